@@ -61,7 +61,7 @@ struct space {
     uint64_t doubtful; /* slots that are marked as used, and have no known owner */
     uint64_t quota;
     uint64_t charge_max, charge_limit; /* of both trees, without the rows' addresses */
-    bool is_rebuilt; /* `changes` holds whole rows, and the stored ones are void */
+    bool is_rebuilt;                   /* the stored rows are void */
 
     struct space_load *load;
     struct space_update *update;
@@ -70,7 +70,7 @@ struct space {
 
     /* page_io.c */
     struct task io_task;
-    struct list requests_idle, requests_busy, requests_ended;
+    struct list requests_idle, requests_busy, requests_in_doubt, requests_ended;
 };
 
 static inline struct space_device *space_device_of(struct space *sp, uint64_t slot)
@@ -131,11 +131,18 @@ bool pages_address_is_possible(struct space *sp, const struct tree_address *a);
 void page_io_init(struct space *sp);
 void page_io_deinit(struct space *sp);
 
+/* space_update.c */
 void space_update_free(struct space *sp);
+
+/* space_load.c */
 void space_load_free(struct space *sp);
+/* False: a slot is used already. */
+bool space_mark_layout(struct store *s, const struct store_id *id, const struct layout *l);
 
 /* space_rebuild.c: T13. The step returns 0, -EAGAIN until seek->wake is woken, or an error. */
 void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *wake);
 int space_rebuild_step(struct space *sp, struct tree_seek *seek);
+/* A data row for the checkpoint that follows. */
+void space_rebuild_row(const struct space *sp, uint64_t number, struct row *out);
 
 #endif /* STORE_PAGED_SPACE_INTERNAL_H */

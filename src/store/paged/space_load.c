@@ -68,7 +68,7 @@ int space_load_row(struct store *s, const struct tree_item *item)
     return 1;
 }
 
-static bool mark_layout(struct store *s, const struct store_id *id, const struct layout *l)
+bool space_mark_layout(struct store *s, const struct store_id *id, const struct layout *l)
 {
     for (uint32_t b = 0; b < l->count; b++) {
         if (slot_is_real(l->slots[b])) {
@@ -87,6 +87,13 @@ static bool mark_layout(struct store *s, const struct store_id *id, const struct
     return true;
 }
 
+static bool mark_ring_layout(struct store *s, const struct store_id *id, const struct layout *l)
+{
+    if (s->space->is_rebuilt) /* see space_rebuild.c */
+        delta_add_layout(&s->space->tables[TABLE_DATA].changes, -1, id, l);
+    return space_mark_layout(s, id, l);
+}
+
 int space_mark_ring(struct store *s)
 {
     struct layout l;
@@ -95,12 +102,12 @@ int space_mark_ring(struct store *s)
          o = object_at(s, o->age_next)) {
         const struct work *x = object_work(s, o);
         object_read(o, &l);
-        if (!mark_layout(s, &o->id, &l))
+        if (!mark_ring_layout(s, &o->id, &l))
             return -EBADMSG;
         if (x == NULL || x->prepared == NULL)
             continue;
         prepared_changes(x->prepared, &l);
-        if (!mark_layout(s, &o->id, &l))
+        if (!mark_ring_layout(s, &o->id, &l))
             return -EBADMSG;
     }
     return 0;
@@ -161,7 +168,8 @@ static void load_mark_rest(struct space_load *l)
         const struct row_ref *ref = space_ref(sp, id);
         const bool has_delta = delta_has(&t->changes, id.number) ||
                                (t->kind == ROW_DATA && delta_has(&sp->taken, id.number));
-        if (has_delta && (sp->is_rebuilt || (ref->slot == 0 && !ref->is_invalid))) {
+        if (has_delta &&
+            (sp->is_rebuilt ? t->kind == ROW_PAGES : ref->slot == 0 && !ref->is_invalid)) {
             memset(&row, 0, sizeof(row));
             load_mark(l, id, &row);
         }
@@ -306,6 +314,10 @@ static void load_step_reading(struct space_load *l)
 
     if (!load_read_rows(l))
         return;
+    if (s->failed != 0) {
+        load_finish(l->sp, s->failed);
+        return;
+    }
     load_mark_rest(l);
     const char *reason = load_rebuild_reason(l);
     if (reason == NULL) {
@@ -327,7 +339,7 @@ static void load_step_rebuilding(struct space_load *l)
     if (result == -EAGAIN)
         return;
     if (result == 0) {
-        l->has_conflict = space_mark_ring(l->sp->s) < 0;
+        l->has_conflict = false;
         load_mark_rest(l);
         result = l->has_conflict ? -EBADMSG : 0;
     }

@@ -6,10 +6,11 @@
 #include "store/paged/space_internal.h"
 
 /*
- * T13: computes all rows from the object tree, as deltas to empty ones.
+ * T13: marks the slots in use by walking the object tree. Entries that a TAKE hides are left out: their leaf may be lost, and the
+ * log describes them anyway.
  *
- * A base counts as its TAKE describes it, not as its entry does, whose leaf may be lost. The next checkpoint removes the bases from
- * before its cut anyway. So its data rows are the entries that nothing hides, plus the bases since the cut.
+ * A second bitmap would exceed the memory budget. But no data moves until the next checkpoint is published, so that takes its data rows
+ * from the allocator. Their delta removes the pages and the ring's objects, and adds the bases since the cut.
  */
 enum { REBUILD_READ_AHEAD = 32 };
 
@@ -21,7 +22,7 @@ void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *
     sp->s->counters.rebuilds_total++;
     for (struct row_id id = {0}; space_find_row(sp, &id); id.number++) {
         struct row_ref *ref = space_ref(sp, id);
-        ref->must_rewrite = ref->slot != 0 || ref->is_invalid;
+        ref->must_rewrite = id.table == TABLE_DATA || ref->slot != 0 || ref->is_invalid;
         ref->is_doubtful = false;
     }
     delta_clear(changes);
@@ -32,7 +33,8 @@ void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *
         .end = tree_key_end, .wake = wake, .read_ahead = REBUILD_READ_AHEAD, .is_background = true};
 }
 
-static void rebuild_leaf(struct space *sp, const struct tree_page *leaf)
+/* False: a slot is used twice. */
+static bool rebuild_leaf(struct space *sp, const struct tree_page *leaf)
 {
     struct layout l;
 
@@ -43,8 +45,19 @@ static void rebuild_leaf(struct space *sp, const struct tree_page *leaf)
         if (key_kind(&item.key) != KEY_ENTRY || index_hides(sp->s, &id))
             continue;
         entry_decode(item.value, &l);
-        delta_add_layout(&sp->tables[TABLE_DATA].changes, 1, &id, &l);
+        if (!space_mark_layout(sp->s, &id, &l))
+            return false;
     }
+    return true;
+}
+
+static int rebuild_end(struct space *sp)
+{
+    struct delta *changes = &sp->tables[TABLE_DATA].changes;
+
+    delta_merge(changes, -1, &sp->tables[TABLE_DISK_PAGES].changes);
+    delta_merge(changes, -1, &sp->devices[DEVICE_DISK].written);
+    return space_mark_ring(sp->s);
 }
 
 /* A bad page keeps its slot until the checkpoint drops it. Whatever it pointed to is free. */
@@ -55,11 +68,26 @@ int space_rebuild_step(struct space *sp, struct tree_seek *seek)
         const struct tree_page *page = NULL;
         const int result = tree_next_page(sp->s->trees[TREE_OBJECTS], seek, &pointer, &page);
         if (result != 1 && result != -EBADMSG)
-            return result;
+            return result == 0 ? rebuild_end(sp) : result;
         if (!pages_address_is_possible(sp, &pointer.address))
             return -EBADMSG;
         pages_note_in_rows(sp, &pointer.address, 1);
-        if (result == 1 && pointer.level == 0)
-            rebuild_leaf(sp, page);
+        if (result == 1 && pointer.level == 0 && !rebuild_leaf(sp, page))
+            return -EBADMSG;
     }
+}
+
+void space_rebuild_row(const struct space *sp, uint64_t number, struct row *out)
+{
+    const struct store *s = sp->s;
+
+    check(sp->is_rebuilt && s->open != NULL && s->freed.count == 0);
+    memset(out, 0, sizeof(*out));
+    for (size_t i = 0; i < ROW_GROUPS && number * ROW_GROUPS + i < s->sums.groups_count; i++) {
+        const struct space_group g = space_group(s, number * ROW_GROUPS + i);
+        space_group_slots(s, &g, &out->words[i * SLOTS_GROUP_WORDS]);
+        out->sums[i] = s->sums.groups[g.number];
+    }
+    delta_apply(&sp->devices[DEVICE_DISK].retired, number, out); /* now as the start left it */
+    delta_apply(&sp->tables[TABLE_DATA].changes, number, out);
 }

@@ -139,7 +139,10 @@ static void job_begin(struct space *sp, struct row_job *j, struct row_id id)
     j->id = id;
     j->reads = 0;
     j->written = (struct tree_address){0};
-    delta_read(changes, id.number, &row);
+    if (sp->is_rebuilt && id.table == TABLE_DATA)
+        space_rebuild_row(sp, id.number, &row);
+    else
+        delta_read(changes, id.number, &row);
     if (!ref->must_rewrite && (ref->is_invalid || row_is_empty(&row)))
         delta_drop(changes, id.number);
     else if (ref->slot == 0 || sp->is_rebuilt)
