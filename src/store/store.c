@@ -219,6 +219,8 @@ void store_opened(struct store *s, int result, const char *error)
     struct store_open *o = s->open;
 
     recovery_free(s);
+    if (s->failed != 0) /* a device that is gone makes the index look damaged */
+        error = s->failed_what;
     snprintf(o->error, sizeof(o->error), "%.*s", (int)sizeof(o->error) - 1, error);
     o->incarnation = s->super.boot;
     s->is_started = true;

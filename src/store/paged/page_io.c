@@ -8,7 +8,11 @@
  *
  * A flush of the disk takes turns with those of the ring. The kernel reports a failed write-back to one flush only, so the other
  * would vouch for what was lost.
+ *
+ * An unreadable page is given up for good (T12, T13), so a read error counts only between two successful *probes* of other blocks.
+ * A device that answers no probe fails the store instead, which may serve again when the device is back.
  */
+enum { READ_ATTEMPTS = 2, PROBES = 3 };
 
 enum request_kind { REQUEST_READ, REQUEST_WRITE, REQUEST_FLUSH };
 
@@ -20,6 +24,8 @@ struct page_request {
     struct iovec data;
     uint64_t slot;
     enum request_kind kind;
+    uint32_t errors; /* of the read itself */
+    uint32_t probes; /* since the last of these */
 };
 
 static bool is_on_logdev(uint64_t slot)
@@ -46,7 +52,22 @@ static bool copy_from_logdev(const struct store *s, void *buf, uint64_t slot)
     return newer != NULL;
 }
 
+/* At the beginning, the middle and the end of the slot's device. */
+static uint64_t probe_offset(const struct store *s, uint64_t slot, uint32_t probe)
+{
+    return (space_device_of(s->space, slot)->slots->count - 1) * probe / (PROBES - 1) * STORE_BLOCK;
+}
+
+static void device_is_gone(struct store *s, uint64_t slot)
+{
+    store_fail(s, -ENODEV,
+               is_on_logdev(slot) ? "the log device gives nothing back"
+                                  : "the device gives nothing back");
+}
+
 /* ---- Requests ---- */
+
+static void read_continue(struct page_request *r);
 
 static void request_move(struct page_request *r, struct list *to)
 {
@@ -73,6 +94,8 @@ static void page_io_step(struct task *task)
 {
     struct space *sp = container_of(task, struct space, io_task);
 
+    while (!list_empty(&sp->requests_in_doubt))
+        read_continue(container_of(sp->requests_in_doubt.next, struct page_request, link));
     while (!list_empty(&sp->requests_ended))
         request_answer(container_of(sp->requests_ended.next, struct page_request, link));
 }
@@ -99,7 +122,12 @@ static void request_on_done(struct loop_op *op)
         device_wait_end(&s->for_logdev_pages, loop_turn_ns(s->loop));
     else
         device_answered(s, r->kind == REQUEST_READ ? DEVICE_READS : DEVICE_WRITES);
-    if (r->kind != REQUEST_READ && op->result < 0)
+    if (r->kind == REQUEST_READ && (r->probes > 0 || op->result != (int64_t)r->data.iov_len)) {
+        request_move(r, &s->space->requests_in_doubt);
+        loop_wake(s->loop, &s->space->io_task);
+        return;
+    }
+    if (op->result < 0)
         request_fail_store(r);
     if (r->kind == REQUEST_FLUSH && !is_on_logdev(r->slot)) {
         s->flush_running = false;
@@ -118,7 +146,6 @@ static struct page_request *request_new(struct store *s, struct loop_op *caller,
 
     *r = (struct page_request){.caller = caller, .s = s, .slot = slot, .kind = kind};
     list_init(&r->link);
-    loop_op_init(&r->op, request_on_done);
     return r;
 }
 
@@ -126,6 +153,7 @@ static struct loop_op *request_start(struct page_request *r)
 {
     struct store *s = r->s;
 
+    loop_op_init(&r->op, request_on_done);
     request_move(r, &s->space->requests_busy);
     if (is_on_logdev(r->slot))
         device_wait_begin(&s->for_logdev_pages, 1, loop_turn_ns(s->loop));
@@ -136,17 +164,52 @@ static struct loop_op *request_start(struct page_request *r)
 
 /* ---- Reads ---- */
 
+static void read_start(struct page_request *r)
+{
+    r->probes = 0;
+    loop_read(r->s->loop, request_start(r), file_of(r->s, r->slot), r->data.iov_base,
+              r->data.iov_len, offset_of(r->slot));
+}
+
+/* After an error or a probe. */
+static void read_continue(struct page_request *r)
+{
+    struct store *s = r->s;
+    const bool device_answers = r->probes > 0 && r->op.result == STORE_BLOCK;
+
+    r->errors += r->probes == 0;
+    if (!device_answers && r->probes == PROBES)
+        device_is_gone(s, r->slot);
+    if (s->failed != 0 || (device_answers && r->errors == READ_ATTEMPTS))
+        request_end(r, -EIO);
+    else if (device_answers)
+        read_start(r);
+    else
+        loop_read(s->loop, request_start(r), file_of(s, r->slot), r->data.iov_base, STORE_BLOCK,
+                  probe_offset(s, r->slot, r->probes++));
+}
+
 void pages_read(struct store *s, struct loop_op *op, void *buf, uint64_t slot, uint32_t count)
 {
     struct page_request *r = request_new(s, op, REQUEST_READ, slot);
 
+    r->data = (struct iovec){buf, (size_t)count * STORE_BLOCK};
     if (s->failed != 0 || !space_has_slot(s->space, slot))
         request_end(r, -EIO);
     else if (count == 1 && copy_from_logdev(s, buf, slot))
         request_end(r, STORE_BLOCK);
     else
-        loop_read(s->loop, request_start(r), file_of(s, slot), buf, (size_t)count * STORE_BLOCK,
-                  offset_of(slot));
+        read_start(r);
+}
+
+static void probe_now(struct store *s, void *buf, uint64_t slot)
+{
+    for (uint32_t i = 0; i < PROBES; i++) {
+        if (loop_read_now(file_of(s, slot), buf, STORE_BLOCK, probe_offset(s, slot, i)) ==
+            STORE_BLOCK)
+            return;
+    }
+    device_is_gone(s, slot);
 }
 
 int pages_read_now(struct store *s, void *buf, uint64_t slot)
@@ -155,8 +218,12 @@ int pages_read_now(struct store *s, void *buf, uint64_t slot)
         return -EIO;
     if (copy_from_logdev(s, buf, slot))
         return 0;
-    return loop_read_now(file_of(s, slot), buf, STORE_BLOCK, offset_of(slot)) == STORE_BLOCK ? 0
-                                                                                             : -EIO;
+    for (uint32_t i = 0; i < READ_ATTEMPTS && s->failed == 0; i++) {
+        if (loop_read_now(file_of(s, slot), buf, STORE_BLOCK, offset_of(slot)) == STORE_BLOCK)
+            return 0;
+        probe_now(s, buf, slot);
+    }
+    return -EIO;
 }
 
 /* ---- Writes and flushes ---- */
@@ -231,13 +298,14 @@ void page_io_init(struct space *sp)
     list_init(&sp->s->page_writes);
     list_init(&sp->requests_idle);
     list_init(&sp->requests_busy);
+    list_init(&sp->requests_in_doubt);
     list_init(&sp->requests_ended);
 }
 
 void page_io_deinit(struct space *sp)
 {
     struct list *lists[] = {&sp->s->page_writes, &sp->requests_idle, &sp->requests_busy,
-                            &sp->requests_ended};
+                            &sp->requests_in_doubt, &sp->requests_ended};
 
     task_cancel(&sp->io_task);
     for (size_t i = 0; i < COUNT_OF(lists); i++) {

@@ -185,6 +185,12 @@ static const struct mutant paged_mutants[] = {
     PAGED_BY(LOST_IS_ABSENT, "T12", "test_store_flip_paged"),
     PAGED_BY(LOSS_IS_FORGOTTEN, "T12", "test_store_flip_paged"),
     PAGED_BY(RESOLVE_ALL, "T12", "test_store_flip_paged"),
+    PAGED_BY(PAGES_BYPASS_LOGDEV, "T6", "test_store_space"),
+    PAGED_BY(LOGDEV_PAGES_UNFLUSHED, "T6", "test_store_space"),
+    PAGED_BY(DATA_TAKES_QUOTA, "T10", "test_store_space"),
+    PAGED_BY(BAD_ROW_IS_FREE, "T13", "test_store_space"),
+    PAGED_BY(REBUILD_WITHOUT_BASES, "T13", "test_store_space"),
+    PAGED_BY(SCRUB_UNOWNED, "scrub", "test_store_space"),
     PAGED_BY(UNPACED, "pacing", "test_store_checkpoint"),
 };
 

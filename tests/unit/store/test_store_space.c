@@ -375,6 +375,8 @@ static void the_smallest_disk_checkpoints_and_deletes_when_it_is_full(void **sta
             last++;
         for (uint64_t i = 0; i < DEPTH; i++)
             start(t.ops[i], STORE_WRITE, OBJECTS + i, 0, *width);
+        assert_true(t.w.store->slots.free + status().page_bytes / STORE_BLOCK >=
+                    2 * tree_pages_max(pages_charge_limit(t.w.store)));
         world_checkpoint(&t.w);
         for (uint32_t i = 0; i < DEPTH; i++)
             assert_int_equal(finish(t.ops[i]), 0);
@@ -478,6 +480,7 @@ static void a_rebuild_frees_the_slots_of_lost_objects(void **state)
         flip(first_page(TREE_OBJECTS, level).slot, 999);
         world_crash(&t.w, true);
         assert_int_equal(open_and_rebuild(false), 0);
+        assert_int_equal(status().bad_pages_total, 1);
         restart(0);
         assert_in_range(read_all(&slots), 5, OBJECTS - 5);
         scrub();
@@ -485,6 +488,33 @@ static void a_rebuild_frees_the_slots_of_lost_objects(void **state)
         assert_int_equal(status().doubtful_bytes + status().scrub_mismatches_total, 0);
         end();
     }
+}
+
+/* During a checkpoint, three reads fail or all of them. Writes still work. */
+static void a_device_that_fails_reads_for_a_moment_loses_no_page(void **state)
+{
+    uint32_t outcomes[2] = {0};
+    (void)state;
+
+    for (uint64_t zone = 0; zone <= LOGDEV_ZONE; zone += LOGDEV_ZONE) {
+        begin(1, SMALL_MIB, zone);
+        for (uint64_t after = 0; after < 16; after++) {
+            store_set_memory(t.w.store, 0);
+            churn(1);
+            restart(0);
+            for (uint64_t i = 0; i < (after % 2 == 0 ? 1 : 3); i++)
+                sim_disk_fail(t.w.host, "", SIM_DISK_READ, after / 2 + i, -EIO, after % 2 == 1);
+            checkpoint_want(t.w.store);
+            world_settle(&t.w);
+            outcomes[t.w.failed_count]++;
+            assert_true(t.w.failed_count == 0 || t.w.failed_error == -ENODEV);
+            t.w.failed_count = 0;
+            restart(0);
+        }
+        expect_sound();
+        end();
+    }
+    assert_true(outcomes[0] >= 16 && outcomes[1] >= 8);
 }
 
 /* ---- Scrub ---- */
@@ -680,6 +710,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_bad_row_costs_its_free_slots_until_a_rebuild),
         cmocka_unit_test(a_small_disk_rebuilds_a_bad_row_wherever_that_is_interrupted),
         cmocka_unit_test(a_rebuild_frees_the_slots_of_lost_objects),
+        cmocka_unit_test(a_device_that_fails_reads_for_a_moment_loses_no_page),
         cmocka_unit_test(scrub_reads_the_index_only_for_mismatches_and_takes_them_together),
         cmocka_unit_test(scrub_finds_what_only_the_second_checksum_shows),
         cmocka_unit_test(scrub_ignores_an_unreadable_slot_that_is_free),
