@@ -7,7 +7,7 @@
  * random. `full` is the same with four fifths. `large` is a new store whose pool has objects of
  * 4 MiB: it gets each as four of 1 MiB. With `log` it has a log device, which takes 20 to 300 us for
  * a write; with `self` the disk is its own. `rested`: before it is measured, it is left alone until it has
- * joined what is scattered. `scrub`: it is paged, and an unthrottled round of scrub is measured instead.
+ * joined what is scattered. `scrub`: it is migrated, and an unthrottled round of scrub is measured instead.
  *
  * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No
  * object is written in sequence twice, which would find its free space joined. A full log device
@@ -39,6 +39,7 @@ enum {
     AGES = 3,
     DEFRAG_PERCENT = 10,
     PGS = 16,
+    SCRUB_PERIOD_S = 10,    /* less than a round takes */
     SCRUB_MEMORY = 1 << 20, /* so that the index is on the disk */
 };
 
@@ -211,7 +212,6 @@ static void on_opened(struct store_open *o)
     check(o->result == 0);
     bench.store = o->store;
     store_set_pool(bench.store, 0, PGS, PGS, 0);
-    store_set_blocking(bench.store, true);
     bench.running = 0;
 }
 
@@ -226,12 +226,11 @@ static struct loop_file *make_file(const char *path, uint64_t size)
     return file;
 }
 
-static void open_store(struct loop_file *log, bool is_own_log, bool is_paged)
+static void open_store(struct loop_file *log, bool is_own_log)
 {
     static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
                                         .done = on_opened};
     struct store_format format = {.size = SIZE,
-                                  .is_paged = is_paged,
                                   .object_size = bench.object_blocks * STORE_BLOCK,
                                   .self_blocks = is_own_log ? STORE_LOGDEV_BLOCKS : 0};
     int result =
@@ -332,10 +331,11 @@ static bool compare_scrub(struct loop_file *raw, bool has_aim)
 {
     struct store_status status;
 
+    store_migrate(bench.store);
     store_set_memory(bench.store, SCRUB_MEMORY);
     sim_run_until(bench.sim, sim_now(bench.sim) + 600 * NS_PER_S);
     const uint64_t begin = sim_now(bench.sim);
-    store_scrub_set(bench.store, 1, UINT32_MAX);
+    store_scrub_set(bench.store, SCRUB_PERIOD_S, UINT32_MAX);
     sim_run_until_true(bench.sim, has_scrubbed, &status, UINT64_MAX / 2);
     store_scrub_set(bench.store, 0, 0);
     check(status.scrub_mismatches_total == 0 && status.page_bytes > 0);
@@ -378,7 +378,7 @@ int main(int argc, char **argv)
     sim_disk_rotate(host, log);
     sim_disk_set_info(host, &(struct loop_file_info){
                                 .is_device = true, .is_volatile = true, .io_align = STORE_BLOCK});
-    open_store(log, is_own_log, scrubs);
+    open_store(log, is_own_log);
     store_set_rotating(bench.store, true);
     bench.read = (struct store_read){
         .len = OBJECT_BLOCKS * STORE_BLOCK,

@@ -45,6 +45,7 @@ enum {
     SCRUB_HASTE = 4,
     SCRUB_PART = 64, /* it is polite until it is this part of a round behind */
     SCRUB_SAY_MS = 10 * 60 * 1000,
+    SCRUB_SAY_MS_MIN = 5000, /* it costs seeks */
 };
 
 /* A year: times a number of parts it fits 64 bits. */
@@ -185,7 +186,7 @@ static uint64_t scrub_say_every_ms(const struct scrub *sc)
 {
     uint64_t part_ms = sc->round_ms / 100;
 
-    return part_ms < SCRUB_SAY_MS ? part_ms : SCRUB_SAY_MS;
+    return part_ms < SCRUB_SAY_MS_MIN ? SCRUB_SAY_MS_MIN : least_of(part_ms, SCRUB_SAY_MS);
 }
 
 /*
