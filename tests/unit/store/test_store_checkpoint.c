@@ -322,6 +322,9 @@ static void cold_objects_are_purged_though_dedup_records_fill_the_ring(void **st
     run(&w, requests, -ENOSPC);
     assert_int_equal(world_status(&w).log_free_bytes, 0);
     run(&w, covers(0, 60, 1), 0);
+    for (uint32_t i = 0; i < 2 * RING_BLOCKS_MIN;
+         i++) /* a block each, while a TAKE holds the tail */
+        assert_int_equal(world_change(&w, STORE_ZERO, 1, ++version, 1, STORE_BLOCKS_MAX - 1), 0);
     run(&w, purges(1, 59), 0);
     store_dedup_floor(w.store, world_pg(&w, 100), CLIENT + 100, UINT64_MAX);
     run(&w, requests, 0);
@@ -372,6 +375,34 @@ static void repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring(void **sta
         assert_int_equal(world_open(&w), 0);
     }
     world_checkpoint(&w);
+    finish(&w);
+}
+
+/* Nothing vouches for the last block, so a start takes it for torn if it is bad. */
+static void the_old_tree_outlives_a_publication_that_may_yet_be_lost(void **state)
+{
+    struct world w;
+    uint64_t value;
+    (void)state;
+
+    world_init_paged(&w, 14, 0);
+    assert_int_equal(world_write(&w, 3, 1, 0, 1, 100), 0);
+    world_checkpoint(&w);
+    const uint64_t old_page = w.store->checkpoint.address.slot;
+    checkpoint_want(w.store);
+    while (!checkpoint_is_releasing(w.store) ||
+           w.store->head_durable < w.store->checkpoint.published)
+        world_run(&w, 1000);
+    const struct superblock super = w.store->super;
+    const uint64_t published = w.store->checkpoint.published;
+    assert_true(slots_is_used(&w.store->slots, old_page));
+    world_crash(&w, true);
+    erase(&w, ring_slot(&super, published));
+    erase(&w, ring_slot(&super, published + 1));
+    assert_int_equal(world_open(&w), 0);
+    assert_int_equal(w.store->checkpoint.address.slot, old_page);
+    assert_int_equal(world_read(&w, 3, 0, &value), 0);
+    assert_int_equal(value, 100);
     finish(&w);
 }
 
@@ -431,6 +462,7 @@ int main(void)
         cmocka_unit_test(objects_without_a_placement_fill_the_ring_until_they_get_one),
         cmocka_unit_test(cold_objects_are_purged_though_dedup_records_fill_the_ring),
         cmocka_unit_test(repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring),
+        cmocka_unit_test(the_old_tree_outlives_a_publication_that_may_yet_be_lost),
         cmocka_unit_test(a_start_refreezes_an_object_whose_pool_it_never_learns),
         cmocka_unit_test(a_start_has_a_bounded_amount_of_data_to_verify),
     };

@@ -328,6 +328,12 @@ static inline int op_read_prepared(struct op *op, uint64_t object)
     return op->r.result;
 }
 
+/* A checkpoint that a start has resumed may meet the failure while the ledger only reads. */
+static inline bool ledger_has_failed(const struct ledger *l, const struct world *w)
+{
+    return l->device_fails && w->store->failed != 0;
+}
+
 static inline void ledger_read_prepared(struct ledger *l, struct op *op, uint32_t item,
                                         const struct shape *shape)
 {
@@ -336,6 +342,8 @@ static inline void ledger_read_prepared(struct ledger *l, struct op *op, uint32_
 
     if (got == -EIO && l->device_fails)
         got = op_read_prepared(op, item_object(item)); /* only once */
+    if (ledger_has_failed(l, op->world))
+        return;
     if (shape->pending.version == 0) {
         if (got != -ENOENT)
             ledger_fault(l, "object %u: a read of no prepared version ends with %d", item, got);
@@ -361,7 +369,7 @@ static inline void ledger_read(struct ledger *l, struct world *w, uint32_t item,
     int got = op_read(op, item_object(item), 0, LEDGER_BLOCKS);
     if (got == -EIO && l->device_fails)
         got = op_read(op, item_object(item), 0, LEDGER_BLOCKS); /* only once */
-    if (got == -EBADMSG && l->device_lost)
+    if ((got == -EBADMSG && l->device_lost) || ledger_has_failed(l, w))
         l->losses++;
     else if (got != (shape->there ? 0 : -ENOENT) &&
              !(got == -ENOENT && shape_is_trimmable(l, item, shape)))
@@ -386,6 +394,8 @@ static inline bool ledger_check(struct ledger *l, struct world *w, bool adopt)
     for (uint32_t i = 0; i < LEDGER_ITEMS && l->error[0] == 0; i++) {
         struct item *it = &l->items[i];
         int k = ledger_find(l, w->store, i);
+        if (ledger_has_failed(l, w))
+            break;
         if (k < 0) {
             struct store_object o = {0};
             bool there =
