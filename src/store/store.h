@@ -8,7 +8,8 @@
  *     crash, each object is as some submitted write left it: the last answered one or a later one.
  *     It is never a mixture, and never garbage.
  *   - Reading a block that does not match its checksum gives -EBADMSG, never wrong data.
- *   - -ENOSPC comes before anything has changed. -EIO on a write or flush makes the store fail for
+ *   - -ENOSPC comes before anything has changed; if the write had to wait, what it showed is taken back.
+ *     -EIO on a write or flush makes the store fail for
  *     good (`failed`): every op then ends with -EIO. So does a device that gives nothing back, as
  *     one that was pulled out: `failed` then says -ENODEV.
  *
