@@ -601,6 +601,8 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_unknown, a_copied_object_needs_the_joiner_until_its_write_ends)),
     CASE("window_ignores_versions", "R8", "whatever the joiner lists is equal",
          TEST(test_osd_paged_cluster, a_full_comparison_copies_only_what_differs)),
+    CASE("no_deletions_beyond_window", "R13", "a full joiner never gets to later deletions",
+         TEST(test_osd_paged_cluster, a_full_member_gets_the_deletions_beyond_its_window)),
     CASE("no_unknown_abstains", "T12", "a damaged member testifies to a deletion",
          TEST(test_osd_unknown, a_damaged_member_is_no_witness_of_a_deletion)),
     CASE("unknown_is_acknowledged", "T12", "a write to an unknown object is skipped",

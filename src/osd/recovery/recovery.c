@@ -381,7 +381,8 @@ static void recovery_on_answer(struct rpc_call *call)
 static void recovery_fail_data(struct osd_recovery *r, int error)
 {
     r->lacks_space = error == -ENOSPC;
-    if (r->lacks_space && r->window.is_on && r->window.their_count + r->bound > 0)
+    if (r->lacks_space && r->window.is_on && r->window.their_count + r->bound > 0 &&
+        RULE(deletions_beyond_window))
         r->window.only_deletes = true;
     else
         r->failed = true;

@@ -321,6 +321,25 @@ static void a_full_comparison_copies_only_what_differs(void **state)
     assert_in_range(w.table_max, 1, 3 * WINDOW);
 }
 
+/* Even objects come first in key order. */
+static void a_full_member_gets_the_deletions_beyond_its_window(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    each(CLIENT_ZERO, 0, 100, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, 0, 100, 2);
+    each(CLIENT_ZERO, 1, 200, 2);
+    cluster_start_node(&w.cluster, node);
+    struct osd *o = w.cluster.osds[node].object;
+    AWAIT(o->map != NULL);
+    while (osd_disk_has_space(o, OSD_TIER_REPAIR))
+        o->store->slots_live++;
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+}
+
 /* ---- Lost pages ---- */
 
 static void repair_two_members(void)
@@ -427,6 +446,7 @@ int main(void)
         TEST(peering_after_a_full_stop_reads_only_recent_pages),
         TEST(a_member_catches_up_through_a_window_while_clients_write),
         TEST(a_full_comparison_copies_only_what_differs),
+        TEST(a_full_member_gets_the_deletions_beyond_its_window),
         TEST(two_damaged_replicas_repair_each_other),
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),
         TEST(lost_objects_move_as_errors_until_the_loss_is_accepted),
