@@ -38,7 +38,7 @@ truncate -s 192M "$(disk_of 2)"
 grow 2 --sparse -o json | jq -e '.size_bytes == 2 * .added_bytes' >/dev/null || fail "a larger file is not filled"
 wait "$fio_pid" || fail "fio has failed: $(cat "$dir/fio.out")"
 osds | jq -e --argjson before "$before" '[., $before] | transpose |
-    all(.[0].size > 1.9 * .[1].size and .[0].weight > 1.8 * .[1].weight and .[0].incarnation == .[1].incarnation)' >/dev/null ||
+    all(.[0].size_bytes > 1.9 * .[1].size_bytes and .[0].weight > 1.8 * .[1].weight and .[0].incarnation == .[1].incarnation)' >/dev/null ||
     fail "the map had $before, and has $(osds)"
 
 io 0 'write -P 7 0 100M' || fail "the added space takes no data"

@@ -40,7 +40,9 @@ struct rig {
 
 static bool sweep_is_full(void)
 {
-    return getenv("SWEEP") != NULL && strcmp(getenv("SWEEP"), "full") == 0;
+    const char *sweep = getenv("SWEEP");
+
+    return sweep != NULL && strcmp(sweep, "full") == 0;
 }
 
 static struct rig *rig_format(struct shape shape)
