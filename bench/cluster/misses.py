@@ -37,6 +37,9 @@ class Node:
             time.sleep(0.2)
         sys.exit(f"skerry {' '.join(args)}: {done.stdout}{done.stderr}")
 
+    def api(self, path: str, *options: str) -> bytes:
+        return subprocess.check_output(["curl", "-fsS", "--unix-socket", self.admin, *options, f"http://localhost/api/v1/{path}"])
+
     def bench(self, pattern: str, depth: int, ops: int) -> float:
         """Operations per second."""
         answer = self.run("bench", "cold", "--yes", "--stride", "128K", "--pattern", pattern, "--depth", str(depth), "--ops", str(ops))
@@ -44,8 +47,7 @@ class Node:
 
     def counters(self) -> list[float]:
         """CPU time in µs, misses, page reads and page writes."""
-        text = subprocess.check_output(["curl", "-sS", "--unix-socket", self.admin, "http://localhost/api/v1/metrics"])
-        lines = json.loads(text)[0]["metrics"]
+        lines = json.loads(self.api("metrics"))[0]["metrics"]
         values = {line.split("{")[0]: float(line.split()[-1]) for line in lines if line.startswith("skerry_osd_index")}
         ticks = sum(map(int, Path(f"/proc/{self.process.pid}/stat").read_text(encoding="ascii").rsplit(")", 1)[1].split()[11:13]))
         return [ticks * 1e6 / os.sysconf("SC_CLK_TCK"),
@@ -73,7 +75,7 @@ def main() -> None:
             with open(f"{folder}/disk", "wb") as disk:
                 disk.truncate(max(objects << 17, 1 << 30))
             node.run("config", "set", "disk.memory", "4G", tries=100)
-            node.run("disk", "add", f"{folder}/disk")
+            node.api("disks", "--json", json.dumps({"path": f"{folder}/disk", "sparse": True}))
             node.run("image", "create", "cold", str(objects << 17), tries=100)
             node.bench("write", 64, objects)
             print("| `disk.memory` | load | IOPS | node CPU, µs | misses | page reads | page writes |\n|---|---|---|---|---|---|---|")

@@ -4,7 +4,7 @@
 #   tests/process/disks/memory.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
-need jq qemu-io
+need curl jq qemu-io
 
 image_objects=40960
 image_size=$((image_objects * 4096))
@@ -41,7 +41,7 @@ check_peak() { # WHEN
 start
 until_true 20 cli config set disk.memory 32M || fail "the setting is refused"
 truncate -s 64G "$dir/disk"
-until_true 20 cli disk add "$dir/disk" || fail "disk add"
+curl -fsS --unix-socket "$dir/n.sock" --json "{\"path\": \"$dir/disk\", \"sparse\": true}" http://localhost/api/v1/disks >/dev/null
 cli pool create small --replicas 1 --object-size 4K --pgs 16 >/dev/null
 until_true 60 is_served || fail "not served"
 [ "$(disk .format)" = paged ] || fail "a new disk has the format $(disk .format)"
