@@ -20,7 +20,7 @@ enum {
     RECORDS_MIN = 64,
     VARIABLE_PARTS = 4, /* however high the fixed costs are, one part of the budget comes on top */
     CACHE_PARTS = 16,   /* the caches always get one part of the rest */
-    SPARE_PARTS = 12, /* one is left to recovery, dedup records and the allocator's fragmentation */
+    SPARE_PARTS = 8, /* one is left to recovery, dedup records and the allocator's fragmentation */
     OBJECT_COST =
         sizeof(struct object) + 96, /* with its bucket, its place in a PG, and two changes */
     BACKGROUND_BYTES = 5 << 18,     /* the buffers of scrub, and those of defragmentation */
@@ -92,7 +92,8 @@ static uint64_t variable_bytes(const struct store *s)
                   configured_bytes(s) / VARIABLE_PARTS);
 }
 
-/* The caches borrow what resident objects do not use. */
+/* The caches borrow two thirds of what resident objects do not use. Memory that keeps changing hands
+ * between pages and objects fragments the heap, which takes the rest. */
 static void budget_divide(struct store *s)
 {
     struct budget *b = &s->budget;
@@ -101,7 +102,7 @@ static void budget_divide(struct store *s)
     b->cost_max = (usable - variable / CACHE_PARTS) / 2 + 1;
     b->divided_head = s->head;
     b->divided_cost = budget_index_cost(s);
-    cache_set_limit(s, larger(excess(usable, index_bytes(s)), variable / CACHE_PARTS));
+    cache_set_limit(s, larger(excess(usable, index_bytes(s)) / 3 * 2, variable / CACHE_PARTS));
 }
 
 void budget_status(const struct store *s, struct store_status *out)
