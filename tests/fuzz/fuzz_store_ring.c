@@ -92,6 +92,28 @@ static uint64_t take_u64(const uint8_t **data, size_t *size)
     return get_u64(bytes);
 }
 
+/* A TAKE, STABLE or LOST record with the right length, and small numbers in it. Returns that length. */
+static uint32_t paged_record(uint8_t *buf, uint64_t control, const uint8_t *data, size_t len)
+{
+    uint8_t in[RECORD_LOST_ROW_MAX] = {0};
+
+    len = len < sizeof(in) ? len : sizeof(in);
+    for (size_t i = 0; i < len; i++)
+        in[i] = data[i] % 4 == 0 ? data[i] / 16 : 0;
+    if (control % 3 == 0) {
+        stable_encode(buf, in[0], (struct stable_pair[]){{in[1], in[2]}, {in[3], in[4]}}, 2);
+        return stable_size(2);
+    }
+    if (control % 3 == 1)
+        return lost_encode(buf, &(struct record_lost){{.slot = in[1]}, in, (uint32_t)len});
+
+    const struct record_head h = {RECORD_TAKE, 0, 1, 1, .id = {1, in[0]}, .version = in[1]};
+    record_head_encode(buf, &h);
+    record_run_put(buf, 0, &(struct record_run){in[2], 1, 1000u + in[3], true, false});
+    memcpy(buf + record_prepared_at(&h), in + 4, RECORD_PLACEMENT);
+    return record_length(&h);
+}
+
 /* Payload of a block: records made of the input, in pieces that fit; or the input as it is. */
 static void block_fill(uint8_t *block, struct block_head *h, uint64_t *seq, const uint8_t **data,
                        size_t *size)
@@ -107,6 +129,11 @@ static void block_fill(uint8_t *block, struct block_head *h, uint64_t *seq, cons
         memcpy(block + block_header(h->is_paged), *data, len);
         h->record = *seq + 1;
         h->used = (uint32_t)len;
+    } else if (control % 4 == 1) {
+        uint8_t record[RECORD_LOST_HEADER + RECORD_LOST_ROW_MAX] = {0};
+        const uint32_t total = paged_record(record, control, *data, len);
+        piece_put(block, h,
+                  &(struct piece){.seq = ++*seq, .total = total, .len = total, .bytes = record});
     } else {
         uint32_t part =
             (uint32_t)len < block_room(h->is_paged) ? (uint32_t)len : block_room(h->is_paged);
