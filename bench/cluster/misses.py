@@ -47,7 +47,7 @@ class Node:
 
     def counters(self) -> list[float]:
         """CPU time in µs, misses, page reads and page writes."""
-        lines = json.loads(self.api("metrics"))[0]["metrics"]
+        lines = "\n".join(json.loads(self.api("metrics"))[0]["metrics"]).splitlines()
         values = {line.split("{")[0]: float(line.split()[-1]) for line in lines if line.startswith("skerry_osd_index")}
         ticks = sum(map(int, Path(f"/proc/{self.process.pid}/stat").read_text(encoding="ascii").rsplit(")", 1)[1].split()[11:13]))
         return [ticks * 1e6 / os.sysconf("SC_CLK_TCK"),
