@@ -331,15 +331,17 @@ void space_group_slots(const struct store *s, const struct space_group *g,
         slots_clear_bits(out, g->number, ranges[i].first, ranges[i].count);
 }
 
+static const uint64_t CURSORS_PER_TABLE = (uint64_t)1 << 32;
+
 static struct row_id row_at_cursor(uint64_t cursor)
 {
-    return (struct row_id){(uint32_t)(cursor >> 32), (uint32_t)cursor};
+    return (struct row_id){(uint32_t)(cursor / CURSORS_PER_TABLE), (uint32_t)cursor};
 }
 
 bool space_find_row_page(const struct store *s, uint64_t *cursor, struct tree_address *out)
 {
     for (struct row_id id = row_at_cursor(*cursor); space_find_row(s->space, &id); id.number++) {
-        *cursor = (uint64_t)id.table << 32 | id.number;
+        *cursor = id.table * CURSORS_PER_TABLE + id.number;
         *out = row_ref_address(space_ref(s->space, id));
         if (out->slot != 0)
             return true;
