@@ -129,6 +129,7 @@ static void answers_match_the_model_across_checkpoints_splits_and_crashes(void *
                           .spacing = spacings[seed % 4],
                           .memory = seed % 3 == 2 ? AMPLE : TINY,
                           .trusts_pins = seed % 5 == 4};
+        print_message("seed %llu\n", (unsigned long long)seed);
         live(&m, seed);
     }
 }

@@ -425,8 +425,8 @@ static inline uint32_t model_list(struct model *m, struct model_listing l)
             store_list(m->w.store, l.pg, l.above, &l.cursor, some, 1 + total % 3);
         for (const struct store_object *o = some; o < some + count; o++, total++, last = key) {
             const struct expected *e = model_find(m, &o->id);
-            assert_true(e != NULL && model_lists(m, &l, e) && o->version == e->version &&
-                        o->pg == l.pg);
+            check(e != NULL);
+            assert_true(model_lists(m, &l, e) && o->version == e->version && o->pg == l.pg);
             assert_true(store_lookup(m->w.store, &o->id, &again) && again.deleted == e->is_deleted);
             assert_true(store_key_of(m->w.store, l.pg, &o->id, &key));
             assert_true(memcmp(&last, &key, sizeof(key)) < 0);
