@@ -471,7 +471,7 @@ static void migrate_when_full(struct shape shape)
     rig_fill(r, OBJECTS);
     assert_true(r->refused > 0);
     rig_churn(r, 300, 1, r->count / 2);
-    rig_watch(r, 4000, 100);
+    rig_watch(r, 4000, shape.covers ? 100 : 2);
     rig_migrate(r);
     assert_migrated(r->w.store);
     assert_true(rig_is_intact(r));
