@@ -2,7 +2,8 @@
  * Any disk. Each input is a list of patches over a formatted store: bytes at a place, or a block of
  * the ring with any payload behind a checksum that matches, or a superblock with any fields. Then
  * everything that inspect can do is done to it: it refuses, or it reports, in bounded memory, and
- * never crashes; and what it calls sound a start opens.
+ * never crashes; and what it calls sound a start opens. Half of the stores are paged, and have a
+ * checkpoint whose catalog may be patched behind its checksums.
  */
 
 #include <errno.h>
@@ -14,11 +15,12 @@
 #include "io/sim/sim.h"
 #include "store/internal.h"
 #include "store/inspect.h"
+#include "store/placement.h"
 
 enum {
     SIZE = 64 << 20,
     PATCHES_MAX = 16,
-    RING_MAX = 12, /* blocks of the ring that are written by hand */
+    RING_MAX = 24, /* blocks of the ring that are written by hand */
     MEMORY_MAX = 64 << 20,
 };
 
@@ -32,6 +34,10 @@ struct world {
     struct superblock sb;
     uint32_t crc; /* of the ring block before */
     uint64_t seq, record;
+    struct tree_address checkpoint;
+    struct tree_root roots[TREE_COUNT];
+    uint64_t tail, cut, published;
+    uint8_t placement[PLACEMENT_BYTES];
     struct store_open open;
     bool done;
     uint64_t sum; /* of what was told, so that all of it is read */
@@ -75,6 +81,8 @@ static void patch_bytes(struct world *w, struct input *in, uint8_t *block)
     uint8_t bytes[16];
 
     place = (at & 3) == 0 ? place : place % 16;
+    if ((at & 3) == 1 && w->sb.is_paged)
+        place = w->checkpoint.slot - place;
     check(loop_read_now(w->file, block, STORE_BLOCK, place * STORE_BLOCK) == STORE_BLOCK);
     take(in, bytes, sizeof(bytes));
     memcpy(block + (at >> 32) % (STORE_BLOCK - sizeof(bytes)), bytes, sizeof(bytes));
@@ -95,6 +103,27 @@ static void patch_super(struct world *w, struct input *in, uint8_t *block)
     put(w, superblock_place(SIZE / STORE_BLOCK, i), block);
 }
 
+static void put_page(struct world *w, struct tree_address *a, const uint8_t *page)
+{
+    tree_address_seal(a, page);
+    put(w, a->slot, page);
+    put(w, a->mirror, page);
+}
+
+/* It counts from the next block of the log on. */
+static void patch_catalog(struct world *w, struct input *in, uint8_t *page)
+{
+    struct tree_address *leaf = &w->roots[TREE_CATALOG].address;
+    uint8_t bytes[3];
+
+    take(in, bytes, sizeof(bytes));
+    check(loop_read_now(w->file, page, STORE_BLOCK, leaf->slot * STORE_BLOCK) == STORE_BLOCK);
+    page[get_u16(bytes) % 512] = bytes[2];
+    put_page(w, leaf, page);
+    tree_roots_encode(page, w->sb.nonce, w->tail, w->roots);
+    put_page(w, &w->checkpoint, page);
+}
+
 /* A record of few objects, versions and slots, that they may meet; from 8 bytes. */
 static void put_made_record(struct world *w, struct block_head *h, uint8_t *block, uint64_t c)
 {
@@ -108,6 +137,10 @@ static void put_made_record(struct world *w, struct block_head *h, uint8_t *bloc
         .pg = c >> 18 & 1,
         .version = c >> 19 & 7,
     };
+    if (h->is_paged && (c >> 50 & 1) != 0) {
+        r.kind = RECORD_TAKE;
+        r.flags &= RECORD_DELETED;
+    }
     bool both = (r.flags & RECORD_BOTH) != 0;
 
     for (uint32_t i = 0; i < r.runs_count; i++)
@@ -129,8 +162,10 @@ static void put_made_record(struct world *w, struct block_head *h, uint8_t *bloc
         record_dedup_put(bytes, &r, 0, &(struct store_dedup){1, c >> 45 & 3, r.version});
     if (both)
         record_prepared_put(bytes, &r, &(struct record_prepared){.version = c >> 47 & 7});
-    uint32_t len = record_size(r.runs_count, r.crcs_count, r.dedups_count, both);
-    if (h->used + piece_space(len) <= BLOCK_PAYLOAD)
+    if (r.kind == RECORD_TAKE)
+        memcpy(bytes + record_prepared_at(&r), w->placement, sizeof(w->placement));
+    uint32_t len = record_length(&r);
+    if (h->used + piece_space(len) <= block_payload(h->is_paged))
         piece_put(block, h,
                   &(struct piece){.seq = ++w->record, .total = len, .len = len, .bytes = bytes});
 }
@@ -148,12 +183,20 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
         .mark = control >> 8 & 0xff,
         .record = w->record + 1,
         .zeros = (control >> 32 & 1) != 0,
+        .is_paged = w->sb.is_paged,
+        .checkpoint = w->checkpoint,
+        .published = w->published,
     };
     size_t len = control >> 40 & 0xfff;
 
     if ((control & 7) == 7)
         h.seq = 1 + where % (BLOCK_NUMBERS_MAX - 1);
     h.tail = 1 + (control >> 16 & 0xff) % h.seq;
+    if (h.is_paged && (control >> 33 & 3) != 3 && w->tail <= h.seq)
+        h.tail = w->tail;
+    if ((control >> 35 & 3) == 3)
+        w->cut = h.seq;
+    h.cut = w->cut;
     h.durable = (control >> 24 & 0xff) % h.seq;
     memset(block, 0, STORE_BLOCK);
     for (uint32_t i = 0; (control & 0x40) != 0 && i < 1 + (control >> 52); i++) {
@@ -163,11 +206,11 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
         len = 0;
     }
     len = len < in->size ? len : in->size;
-    len = len < BLOCK_PAYLOAD ? len & ~(size_t)7 : BLOCK_PAYLOAD;
+    len = len < block_payload(h.is_paged) ? len & ~(size_t)7 : block_payload(h.is_paged);
     if (h.used == 0 && (control & 0x80) != 0) {
-        take(in, block + BLOCK_HEADER, len);
+        take(in, block + block_header(h.is_paged), len);
         h.used = (uint32_t)len;
-    } else if (h.used == 0 && len > 0 && len <= BLOCK_ROOM) {
+    } else if (h.used == 0 && len > 0 && len <= block_room(h.is_paged)) {
         struct piece p = {
             .seq = ++w->record, .total = (uint32_t)len, .len = (uint32_t)len, .bytes = in->data};
         piece_put(block, &h, &p);
@@ -177,7 +220,7 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
     block_seal(block, &h);
     w->crc = h.crc;
     w->seq = (control & 7) == 7 ? w->seq : h.seq;
-    put(w, 1 + h.seq % w->sb.ring_blocks, block);
+    put(w, ring_slot(&w->sb, h.seq), block);
 }
 
 static void world_patch(struct world *w, struct input *in)
@@ -188,10 +231,13 @@ static void world_patch(struct world *w, struct input *in)
     check(loop_file_open(w->loop, PATH, LOOP_FILE_WRITE, &w->file) == 0);
     check(loop_read_now(w->file, block, STORE_BLOCK, 0) == STORE_BLOCK);
     check(superblock_decode(block, &w->sb) == 0);
-    check(loop_read_now(w->file, block, STORE_BLOCK, 2 * STORE_BLOCK) == STORE_BLOCK);
+    check(loop_read_now(w->file, block, STORE_BLOCK, ring_slot(&w->sb, w->seq) * STORE_BLOCK) ==
+          STORE_BLOCK);
     check(block_open(block, w->sb.nonce, &head) == 0);
     w->crc = head.crc;
-    w->seq = 1;
+    w->tail = head.tail;
+    w->checkpoint = head.checkpoint;
+    w->published = head.published;
     for (uint32_t i = 0; i < PATCHES_MAX && in->size > 0; i++) {
         uint8_t kind;
         take(in, &kind, 1);
@@ -199,6 +245,8 @@ static void world_patch(struct world *w, struct input *in)
             patch_bytes(w, in, block);
         else if (kind % 8 == 1)
             patch_super(w, in, block);
+        else if (kind % 8 == 2 && w->sb.is_paged)
+            patch_catalog(w, in, block);
         else if (w->seq < RING_MAX)
             patch_ring(w, in, block);
     }
@@ -271,7 +319,7 @@ static void on_bad(struct inspect_verify *v, const struct inspect_bad *bad)
 
 static void on_progress(struct inspect_verify *v)
 {
-    check(v->blocks_done <= v->blocks_total);
+    check(v->blocks_done <= v->blocks_total || container_of(v, struct verify, v)->w->sb.is_paged);
 }
 
 static void on_done(struct inspect_verify *v)
@@ -291,9 +339,10 @@ static void world_verify(struct world *w, struct inspect *in)
         .w = w,
     };
 
+    w->done = false;
     inspect_verify_start(&k.v);
     check(sim_run_until_true(w->sim, is_done, w, sim_now(w->sim) + 60 * NS_PER_S));
-    check(k.v.blocks_done == k.v.blocks_total);
+    check(k.v.blocks_done == k.v.blocks_total || w->sb.is_paged);
 }
 
 /* 0 and the verdict, or what it was refused for. */
@@ -350,17 +399,51 @@ static int world_open(struct world *w)
     return w->open.result;
 }
 
+static void on_written(struct store_write *write)
+{
+    check(write->result == 0);
+}
+
+/* Objects 0 and 1 go into the tree. */
+static void world_checkpoint(struct world *w)
+{
+    static _Alignas(STORE_BLOCK) const uint8_t data[STORE_BLOCK] = {1};
+
+    check(world_open(w) == 0);
+    struct store *s = w->open.store;
+    store_set_pool(s, 0, 1, 1, 0);
+    for (uint64_t object = 0; object < 2; object++) {
+        const uint32_t crc = crc32c_block(1, object, 0, data, STORE_BLOCK);
+        struct store_write write = {STORE_WRITE,        {1, object},  .version = 1,
+                                    .len = STORE_BLOCK, .data = data, .crcs = &crc,
+                                    .done = on_written};
+        store_write_start(s, &write);
+        sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
+    }
+    checkpoint_want(s);
+    sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
+    check(checkpoint_is_idle(s) && store_is_quiet(s));
+    w->seq = s->head;
+    w->record = s->seq_last;
+    memcpy(w->roots, s->checkpoint.roots, sizeof(w->roots));
+    placement_put(s, &(struct store_id){1, 0}, w->placement);
+    store_close(s);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct world w = {.sim = sim_create(&(struct sim_config){.seed = 1})};
+    struct world w = {.sim = sim_create(&(struct sim_config){.seed = 1}), .seq = 1};
     struct store_format f = {.osd = 1, .size = SIZE, .object_size = 128 << 10};
     struct input in = {data, size};
     enum inspect_verdict verdict = INSPECT_SOUND;
 
+    f.is_paged = size > 0 && data[0] >= 128;
     w.host = sim_host_create(w.sim, 1);
     w.loop = sim_loop_create(w.host);
     check(store_format(w.loop, PATH, &f, false) == 0);
     check(loop_dir_sync(w.loop, ".") == 0);
+    if (f.is_paged)
+        world_checkpoint(&w);
     world_patch(&w, &in);
     int looked = world_inspect(&w, &verdict);
     int opened = world_open(&w);
