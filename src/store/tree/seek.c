@@ -258,20 +258,34 @@ static void newest_in_leaf(struct tree *t, struct tree_seek *seek, const struct 
     }
 }
 
-/* Children are visited by falling version, then by position. They count from 1 here; 0 is none. */
+/* A child that exceeds the limit says nothing about its other items. It comes last, when a good bound
+ * spares most of its pages. */
+static uint64_t newest_rank(uint64_t version, uint64_t version_max)
+{
+    return version <= version_max ? version : 0;
+}
+
+/* Children are visited by falling rank, then by position. They count from 1 here; 0 is none. */
 static uint8_t newest_next_child(struct tree *t, struct tree_seek *seek,
-                                 const struct tree_page *page, uint32_t last)
+                                 const struct tree_page *page, uint32_t last, uint64_t version_max)
 {
     const struct tree_format *f = &t->config.format;
-    const uint64_t bound = last == 0 ? UINT64_MAX : tree_page_summary(page, f, last - 1).newest;
-    uint64_t best = 0;
+    const struct tree_seek_state *state = &seek->state;
+    const uint64_t last_rank =
+        last == 0 ? UINT64_MAX
+                  : newest_rank(tree_page_summary(page, f, last - 1).newest, version_max);
+    uint64_t next_rank = 0;
     uint32_t next = 0;
 
     for (uint32_t i = tree_page_search(page, &seek->from); seek_reaches(seek, page, i); i++) {
         const uint64_t version = tree_page_summary(page, f, i).newest;
-        const bool is_visited = version > bound || (version == bound && i < last);
-        if (!is_visited && (next == 0 || version > best) && seek_wants(t, seek, page, i)) {
-            best = version;
+        const uint64_t rank = newest_rank(version, version_max);
+        const bool is_visited = rank > last_rank || (rank == last_rank && i < last);
+        const bool is_beaten =
+            state->has_best && (state->best >= version || state->best == version_max);
+        if (!is_visited && !is_beaten && (next == 0 || rank > next_rank) &&
+            seek_wants(t, seek, page, i)) {
+            next_rank = rank;
             next = i + 1;
         }
     }
@@ -294,11 +308,9 @@ static int newest_below(struct tree *t, struct tree_seek *seek, const struct tre
         return 0;
     }
     if (*current == 0)
-        *current = newest_next_child(t, seek, page, 0);
-    for (; *current != 0; *current = newest_next_child(t, seek, page, *current)) {
+        *current = newest_next_child(t, seek, page, 0, version_max);
+    for (; *current != 0; *current = newest_next_child(t, seek, page, *current, version_max)) {
         const struct tree_pointer child = tree_page_pointer(page, *current - 1u, &p->end);
-        if (state->has_best && (state->best >= child.summary.newest || state->best == version_max))
-            break;
         rc = newest_below(t, seek, &child, version_max);
         if (rc < 0)
             return rc;

@@ -716,7 +716,7 @@ static void work_follows_the_changes(void **state)
     empty_cache();
     assert_int_equal(read_alone((struct tree_seek){.end = tree_key_end, .version_min = old + 1}, 0),
                      1 + 2 * 6);
-    assert_in_range(read_alone((struct tree_seek){.end = tree_key_end}, old), 2, 2 + 6);
+    assert_int_equal(read_alone((struct tree_seek){.end = tree_key_end}, old), 2);
     empty_cache();
     assert_int_equal(read_alone((struct tree_seek){.end = tree_key_end}, UINT64_MAX), 3);
     assert_int_equal(look_up(1500), 2);
