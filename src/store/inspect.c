@@ -29,42 +29,42 @@
 static const struct {
     const char *name;
     enum inspect_severity severity;
-    enum inspect_verdict verdict; /* of damage that a start accepts */
+    enum inspect_verdict verdict;
 } codes[INSPECT_CODES_COUNT] = {
-    [INSPECT_SUPER_DAMAGED] = {"super_damaged", INSPECT_WARN},
-    [INSPECT_SUPER_OLDER] = {"super_older", INSPECT_NOTE},
-    [INSPECT_SUPER_DIFFERS] = {"super_differs", INSPECT_WARN},
-    [INSPECT_DEVICE_GREW] = {"device_grew", INSPECT_NOTE},
-    [INSPECT_DEVICE_SHRANK] = {"device_shrank", INSPECT_DAMAGE},
-    [INSPECT_BOOTS_USED_UP] = {"boots_used_up", INSPECT_DAMAGE},
-    [INSPECT_LOG_UNREADABLE] = {"log_unreadable", INSPECT_WARN},
-    [INSPECT_LOG_NEWER] = {"log_newer", INSPECT_DAMAGE},
-    [INSPECT_LOG_SCRAP] = {"log_scrap", INSPECT_NOTE},
-    [INSPECT_LOG_MISPLACED] = {"log_misplaced", INSPECT_WARN},
-    [INSPECT_LOG_NO_END] = {"log_no_end", INSPECT_DAMAGE},
-    [INSPECT_LOG_BLOCK_LOST] = {"log_block_lost", INSPECT_DAMAGE},
-    [INSPECT_LOG_CUT] = {"log_cut", INSPECT_DAMAGE},
-    [INSPECT_LOG_TORN] = {"log_torn", INSPECT_NOTE},
-    [INSPECT_LOG_NO_ROOM] = {"log_no_room", INSPECT_DAMAGE},
-    [INSPECT_LOG_NEARLY_FULL] = {"log_nearly_full", INSPECT_WARN},
-    [INSPECT_DROPS_BAD] = {"drops_bad", INSPECT_DAMAGE},
-    [INSPECT_RECORD_BAD] = {"record_bad", INSPECT_DAMAGE},
-    [INSPECT_RECORD_CONTRADICTS] = {"record_contradicts", INSPECT_DAMAGE},
-    [INSPECT_RECORD_DROPPED] = {"record_dropped", INSPECT_NOTE},
+    [INSPECT_SUPER_DAMAGED] = {"super_damaged", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_SUPER_OLDER] = {"super_older", INSPECT_NOTE, INSPECT_SOUND},
+    [INSPECT_SUPER_DIFFERS] = {"super_differs", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_DEVICE_GREW] = {"device_grew", INSPECT_NOTE, INSPECT_SOUND},
+    [INSPECT_DEVICE_SHRANK] = {"device_shrank", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_BOOTS_USED_UP] = {"boots_used_up", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_UNREADABLE] = {"log_unreadable", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_LOG_NEWER] = {"log_newer", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_SCRAP] = {"log_scrap", INSPECT_NOTE, INSPECT_SOUND},
+    [INSPECT_LOG_MISPLACED] = {"log_misplaced", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_LOG_NO_END] = {"log_no_end", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_BLOCK_LOST] = {"log_block_lost", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_CUT] = {"log_cut", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_TORN] = {"log_torn", INSPECT_NOTE, INSPECT_SOUND},
+    [INSPECT_LOG_NO_ROOM] = {"log_no_room", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_NEARLY_FULL] = {"log_nearly_full", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_DROPS_BAD] = {"drops_bad", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_RECORD_BAD] = {"record_bad", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_RECORD_CONTRADICTS] = {"record_contradicts", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_RECORD_DROPPED] = {"record_dropped", INSPECT_NOTE, INSPECT_SOUND},
     [INSPECT_RECORD_ROTTEN] = {"record_rotten", INSPECT_DAMAGE, INSPECT_LOSES},
-    [INSPECT_OBJECT_HEADLESS] = {"object_headless", INSPECT_DAMAGE},
-    [INSPECT_SLOT_SHARED] = {"slot_shared", INSPECT_DAMAGE},
-    [INSPECT_SLOT_OUTSIDE] = {"slot_outside", INSPECT_DAMAGE},
-    [INSPECT_LOG_REBUILT] = {"log_rebuilt", INSPECT_WARN},
-    [INSPECT_CATALOG_LOST] = {"catalog_lost", INSPECT_DAMAGE},
-    [INSPECT_PAGE_DEGRADED] = {"page_degraded", INSPECT_WARN},
+    [INSPECT_OBJECT_HEADLESS] = {"object_headless", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_SLOT_SHARED] = {"slot_shared", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_SLOT_OUTSIDE] = {"slot_outside", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_LOG_REBUILT] = {"log_rebuilt", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_CATALOG_LOST] = {"catalog_lost", INSPECT_DAMAGE, INSPECT_DAMAGED},
+    [INSPECT_PAGE_DEGRADED] = {"page_degraded", INSPECT_WARN, INSPECT_SOUND},
     [INSPECT_PAGE_LOST] = {"page_lost", INSPECT_DAMAGE, INSPECT_GAPS},
-    [INSPECT_MARKERS_LOST] = {"markers_lost", INSPECT_WARN},
+    [INSPECT_MARKERS_LOST] = {"markers_lost", INSPECT_WARN, INSPECT_SOUND},
     [INSPECT_RANGES_UNKNOWN] = {"ranges_unknown", INSPECT_DAMAGE, INSPECT_GAPS},
     [INSPECT_ENTRY_CONTRADICTS] = {"entry_contradicts", INSPECT_DAMAGE, INSPECT_GAPS},
-    [INSPECT_SPACE_DAMAGED] = {"space_damaged", INSPECT_WARN},
-    [INSPECT_SPACE_IN_DOUBT] = {"space_in_doubt", INSPECT_WARN},
-    [INSPECT_SPACE_REBUILT] = {"space_rebuilt", INSPECT_WARN},
+    [INSPECT_SPACE_DAMAGED] = {"space_damaged", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_SPACE_IN_DOUBT] = {"space_in_doubt", INSPECT_WARN, INSPECT_SOUND},
+    [INSPECT_SPACE_REBUILT] = {"space_rebuilt", INSPECT_WARN, INSPECT_SOUND},
 };
 
 const char *inspect_code_name(enum inspect_code code)
@@ -82,11 +82,8 @@ void inspect_find(struct inspect *in, enum inspect_code code, uint64_t place, co
     };
     va_list args;
 
-    enum inspect_verdict verdict = codes[code].verdict;
-    if (f.severity == INSPECT_DAMAGE && verdict == INSPECT_SOUND)
-        verdict = INSPECT_DAMAGED;
-    if (verdict > in->report.verdict)
-        in->report.verdict = verdict;
+    if (codes[code].verdict > in->report.verdict)
+        in->report.verdict = codes[code].verdict;
     if (in->report.counts[code]++ >= INSPECT_TOLD_MAX)
         return;
     va_start(args, fmt);
