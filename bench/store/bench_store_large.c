@@ -5,7 +5,8 @@
  *   bench_store_large FILE age GB MB                      makes the same by writing and overwriting it all
  *   bench_store_large FILE run MB [CHECKPOINTS [DEPTH]]   measures either, with this budget
  *
- * GB and MB are decimal. Each phase of a run is a process of its own, which ends in a crash.
+ * GB and MB are decimal. Each phase of a run is a process of its own, which ends in a crash. With 0
+ * checkpoints it skips the two long ones: writing, and the start after it.
  */
 
 #include <stdio.h>
@@ -313,11 +314,11 @@ static _Noreturn void usage(void)
     exit(2);
 }
 
-static uint64_t number(const char *text, uint64_t max)
+static uint64_t number(const char *text, uint64_t min, uint64_t max)
 {
     uint64_t value;
 
-    if (!str_to_u64(text, &value) || value == 0 || value > max)
+    if (!str_to_u64(text, &value) || value < min || value > max)
         usage();
     return value;
 }
@@ -330,12 +331,12 @@ int main(int argc, char **argv)
 
     if (!computes && !ages && !runs)
         usage();
-    b.memory = computes ? 0 : number(argv[ages ? 4 : 3], 1000000) * MB;
-    b.checkpoints = runs && argc > 4 ? number(argv[4], 1000) : 2;
+    b.memory = computes ? 0 : number(argv[ages ? 4 : 3], 1, 1000000) * MB;
+    b.checkpoints = runs && argc > 4 ? number(argv[4], 0, 1000) : 2;
     if (argc > 5)
-        b.depth = (uint32_t)number(argv[5], LOAD_DEPTH_MAX);
+        b.depth = (uint32_t)number(argv[5], 1, LOAD_DEPTH_MAX);
     allocator_configure();
-    b.loop = disk_open(argv[1], runs ? 0 : number(argv[3], 100000) * 1000 * MB);
+    b.loop = disk_open(argv[1], runs ? 0 : number(argv[3], 1, 100000) * 1000 * MB);
     if (b.loop == NULL) {
         perror(argv[1]);
         return 1;
@@ -346,7 +347,8 @@ int main(int argc, char **argv)
     }
     if (ages)
         return !run_phase(age);
-    return !(run_phase(phase_write) && run_phase(phase_restart) &&
-             run_phase(phase_read_and_change) && run_phase(phase_peer) &&
+    if (b.checkpoints > 0 && !(run_phase(phase_write) && run_phase(phase_restart)))
+        return 1;
+    return !(run_phase(phase_read_and_change) && run_phase(phase_peer) &&
              run_phase(phase_delete_snapshot));
 }

@@ -232,7 +232,7 @@ void disk_turn(void)
 struct loop *disk_open(const char *path, uint64_t size)
 {
     const struct store_format format = {
-        .size = size, .object_size = sizeof(payload), .is_paged = true};
+        .size = size - size % STORE_BLOCK, .object_size = sizeof(payload), .is_paged = true};
     uint8_t block[STORE_BLOCK];
     struct superblock super;
 
