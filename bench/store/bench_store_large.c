@@ -23,6 +23,7 @@
 
 enum {
     MB = 1000 * 1000,
+    GB_MIN = 2, /* a smaller disk mixes pages and data */
     CHANGES = 1000,
     COLD_READS = 50000,
     LIST_BATCH = 64,
@@ -336,7 +337,7 @@ int main(int argc, char **argv)
     if (argc > 5)
         b.depth = (uint32_t)number(argv[5], 1, LOAD_DEPTH_MAX);
     allocator_configure();
-    b.loop = disk_open(argv[1], runs ? 0 : number(argv[3], 1, 100000) * 1000 * MB);
+    b.loop = disk_open(argv[1], runs ? 0 : number(argv[3], GB_MIN, 100000) * 1000 * MB);
     if (b.loop == NULL) {
         perror(argv[1]);
         return 1;

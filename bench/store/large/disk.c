@@ -61,12 +61,17 @@ static enum area area_of(uint64_t slot)
     return slot < disk.shape.data_first ? AREA_PAGES : AREA_DATA;
 }
 
+/* The store also gives data the groups at the edges of the pages' area. */
+static enum area use_of(uint64_t slot, const uint8_t *block)
+{
+    return block[0] == PAYLOAD_BYTE ? AREA_DATA : area_of(slot);
+}
+
 static void disk_get(uint64_t slot, uint8_t *block)
 {
     const enum area area = area_of(slot);
     uint8_t is_written;
 
-    disk.traffic.read[area]++;
     if (area != AREA_DATA) {
         file_read(block, STORE_BLOCK, block_offset(slot));
         if (area == AREA_PAGES && get_u64(block) == 0)
@@ -84,7 +89,7 @@ void disk_put(uint64_t slot, const uint8_t *block)
 {
     const enum area area = area_of(slot);
 
-    disk.traffic.written[area]++;
+    disk.traffic.written[use_of(slot, block)]++;
     check(area != AREA_DATA || memcmp(block, payload, STORE_BLOCK) == 0);
     if (area == AREA_DATA)
         file_write(block, 1, flag_offset(slot));
@@ -97,8 +102,11 @@ void disk_put(uint64_t slot, const uint8_t *block)
 static int64_t on_read_now(struct loop_file *f, void *buf, size_t len, uint64_t offset)
 {
     (void)f;
-    for (size_t at = 0; at < len; at += STORE_BLOCK)
-        disk_get((offset + at) / STORE_BLOCK, (uint8_t *)buf + at);
+    for (size_t at = 0; at < len; at += STORE_BLOCK) {
+        const uint64_t slot = (offset + at) / STORE_BLOCK;
+        disk_get(slot, (uint8_t *)buf + at);
+        disk.traffic.read[use_of(slot, (uint8_t *)buf + at)]++;
+    }
     return (int64_t)len;
 }
 
