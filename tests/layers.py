@@ -37,7 +37,7 @@ BELOW = {
     "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
-ONE_MODULE = ("osd/", "meta/", "admin/", "gw/s3/", "cli/")  # their subfolders are chapters, which may include each other
+ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "cli/")  # their subfolders are chapters, which may include each other
 FUNCTION_LINES_MAX = 70
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
