@@ -24,7 +24,9 @@ enum {
     CLEAN_PLAY_LIVE = 3,     /* the play is not more than so many times what lives … */
     CLEAN_PLAY_MIN = 524288, /* … or so many blocks */
     CLEAN_STALE_WEIGHT = 2,  /* it grows faster than the log does, so paying begins sooner */
-    CLEAN_PACE = 8,          /* bytes of copies for one of the head's when the play is used up */
+    CLEAN_BATCH_BYTES =
+        1024,       /* a paged store does not hurry, so even its shortest batch pays for so many */
+    CLEAN_PACE = 8, /* bytes of copies for one of the head's when the play is used up */
 };
 
 static_assert(CLEAN_GROUP_BYTES + RECORD_BYTES_MAX < (STORE_BATCH_BLOCKS - 2) * BLOCK_ROOM,
@@ -72,15 +74,21 @@ static uint64_t clean_stale(const struct store *s)
     return reserve >= limit ? 1000 : (reserve - least) * 1000 / (limit - least);
 }
 
-/* The budget limits the log, too. 0: copies would take too much of it, or gain nothing. */
-static uint64_t clean_fill_paged(const struct store *s, uint64_t fill)
+uint64_t clean_urgency(const struct store *s)
 {
-    const struct budget *b = &s->budget;
+    const uint64_t play = CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes);
+    const uint64_t fill = clean_fill(s, play > CLEAN_PLAY_MIN ? play : CLEAN_PLAY_MIN);
+    const uint64_t stale = CLEAN_STALE_WEIGHT * clean_stale(s);
 
-    if (!clean_is_possible(s) || CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes) > b->blocks_max ||
-        CLEAN_PLAY_LIVE * (uint64_t)s->objects.count > b->records_max)
-        return 0;
-    return b->log_permille > fill ? b->log_permille : fill;
+    return stale <= fill ? fill : stale < 1000 ? stale : 1000;
+}
+
+bool clean_is_cheap(const struct store *s)
+{
+    const uint64_t blocks = CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes);
+
+    return blocks <= s->budget.blocks_max && blocks <= s->ring_limit * 3 / 4 &&
+           CLEAN_PLAY_LIVE * (uint64_t)s->objects.count <= s->budget.records_max;
 }
 
 /*
@@ -95,19 +103,15 @@ static uint64_t clean_fill_paged(const struct store *s, uint64_t fill)
  */
 void clean_pay(struct store *s, uint64_t bytes)
 {
-    uint64_t play = CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes);
-    uint64_t fill = clean_fill(s, play > CLEAN_PLAY_MIN ? play : CLEAN_PLAY_MIN);
-    const uint64_t stale = CLEAN_STALE_WEIGHT * clean_stale(s);
+    const uint64_t fill = s->super.is_paged ? s->budget.clean_permille : clean_urgency(s);
 
-    if (stale > fill)
-        fill = stale < 1000 ? stale : 1000;
-    if (s->super.is_paged)
-        fill = clean_fill_paged(s, fill);
-    if (fill <= CLEAN_FILL_BEGIN)
+    if (fill <= CLEAN_FILL_BEGIN) {
         s->clean_credit = 0;
-    else
-        s->clean_credit +=
-            bytes * CLEAN_PACE * (fill - CLEAN_FILL_BEGIN) / (1000 - CLEAN_FILL_BEGIN);
+        return;
+    }
+    if (s->super.is_paged && bytes > 0 && bytes < CLEAN_BATCH_BYTES)
+        bytes = CLEAN_BATCH_BYTES;
+    s->clean_credit += bytes * CLEAN_PACE * (fill - CLEAN_FILL_BEGIN) / (1000 - CLEAN_FILL_BEGIN);
     if (s->clean_credit > CLEAN_GROUP_BYTES)
         s->clean_credit = CLEAN_GROUP_BYTES;
 }
@@ -136,6 +140,7 @@ void clean_abandon(struct store *s)
     while (!list_empty(&s->wanted))
         object_rest(s, container_of(list_pop(&s->wanted), struct work, in_wanted)->object);
     s->clean_credit = 0;
+    s->budget.clean_permille = 0;
 }
 
 /* The store may have become a paged one in the middle of a round. */

@@ -797,8 +797,7 @@ static bool compose_batch(struct store *s, struct batch *b)
 
     /* Most steps have nothing to compose. */
     if (list_empty(&s->queue) && list_empty(&s->wanted) && s->clean_credit == 0 &&
-        list_empty(&s->notes.urgent) && list_empty(&s->notes.waiting) &&
-        !s->checkpoint.has_copies && !ring_wants_empty(s))
+        !notes_are_waiting(&s->notes) && !s->checkpoint.has_copies && !ring_wants_empty(s))
         return false;
     if (s->geometry != NULL && geometry_holds_head(s))
         return false;
@@ -811,8 +810,10 @@ static bool compose_batch(struct store *s, struct batch *b)
     s->copied_last = b->count > 0 && s->checkpoint.cut != 0;
     if (!s->copied_last) {
         compose_copies(&c);
-        compose_notes(&c, &s->notes.urgent);
-        compose_notes(&c, &s->notes.waiting);
+        if (notes_are_waiting(&s->notes)) {
+            compose_notes(&c, &s->notes.urgent);
+            compose_notes(&c, &s->notes.waiting);
+        }
         c.copied = c.bytes;
         compose_queue(&c, compose_leave(s));
         clean_pay(s, c.bytes - c.copied);

@@ -295,8 +295,8 @@ uint64_t object_full(const struct store *s, const struct object *o)
 {
     if (o->full_place == FULL_NOWHERE)
         return 0;
-    return s->tail_durable +
-           ((uint64_t)o->full_place + FULL_NOWHERE - s->tail_durable % FULL_NOWHERE) % FULL_NOWHERE;
+    const uint64_t block = s->tail_durable - s->tail_durable % FULL_NOWHERE + o->full_place;
+    return block >= s->tail_durable ? block : block + FULL_NOWHERE;
 }
 
 /* ---- Work ---- */

@@ -648,6 +648,9 @@ uint64_t clean_blocks(uint64_t bytes);
 uint64_t clean_reserve(uint64_t bytes);
 /* So many bytes of ordinary records went to the head. */
 void clean_pay(struct store *s, uint64_t bytes);
+uint64_t clean_urgency(const struct store *s); /* in permille; paying begins at half */
+bool clean_is_cheap(
+    const struct store *s); /* copies of all objects take a small part of a paged store's log */
 void clean_gather(struct store *s);
 void clean_abandon(struct store *s); /* the objects that it has gathered */
 /* A paged store lacks the reserve for a checkpoint, and has to clean first. */

@@ -25,6 +25,8 @@ enum {
         sizeof(struct object) + 96, /* with its bucket, its place in a PG, and two changes */
     BACKGROUND_BYTES = 5 << 18,     /* the buffers of scrub, and those of defragmentation */
     MALLOC_OVERHEAD = 16,
+    REVIEW_PARTS = 128, /* of the log: so often it is reviewed while no checkpoint runs */
+    REVIEW_BLOCKS_MAX = 16,
     DIVIDE_BLOCKS = 256,
     TRIM_BYTES_MIN = 4 << 20,
 };
@@ -135,13 +137,12 @@ static uint64_t budget_log_load(const struct store *s)
                   (s->seq_last - b->first_record) * LOAD_FULL / b->records_max);
 }
 
-static uint64_t budget_load(struct store *s)
+static uint64_t budget_load(const struct store *s)
 {
-    struct budget *b = &s->budget;
+    const struct budget *b = &s->budget;
 
-    const uint64_t log_load = budget_log_load(s);
-    b->log_permille = log_load * 1000 / LOAD_FULL;
-    return larger(excess(budget_index_cost(s), b->old_cost) * LOAD_FULL / b->cost_max, log_load);
+    return larger(excess(budget_index_cost(s), b->old_cost) * LOAD_FULL / b->cost_max,
+                  budget_log_load(s));
 }
 
 /* Writes get their generation and the ring's slack in step with the checkpoint, so they never wait for all of it. */
@@ -174,10 +175,10 @@ void budget_review(struct store *s)
     struct budget *b = &s->budget;
     const bool was_throttled = b->is_throttled, is_idle = s->checkpoint.state == CHECKPOINT_IDLE;
 
-    if (is_idle && !was_throttled && b->reviewed_head == s->head)
-        return;
     const uint64_t cost = budget_index_cost(s);
-    b->reviewed_head = s->head;
+    b->review_head =
+        s->head + 1 +
+        least_of(least_of(b->blocks_max, s->ring_limit) / REVIEW_PARTS, REVIEW_BLOCKS_MAX);
     if (!is_idle || s->head >= b->divided_head + DIVIDE_BLOCKS ||
         cost > b->divided_cost + b->cost_max / 64)
         budget_divide(s);
@@ -186,6 +187,9 @@ void budget_review(struct store *s)
     if (s->tail > b->first_block)
         budget_follow_tail(s);
     const uint64_t load = budget_load(s);
+    b->clean_permille = clean_is_possible(s) && clean_is_cheap(s)
+                            ? larger(clean_urgency(s), budget_log_load(s) * 1000 / LOAD_FULL)
+                            : 0;
     b->is_spent = is_idle && (load >= LOAD_DUE || (b->slack >= STORE_START_RESERVE &&
                                                    ring_slack(s) < b->slack / RING_SPARE_PARTS));
     if (!is_idle || was_throttled || b->is_spent)
@@ -200,7 +204,7 @@ void budget_reset(struct store *s)
         larger(configured_bytes(s) * LOG_PERCENT / 100 / STORE_BLOCK / 2, LOG_BLOCKS_MIN);
     b->records_max = larger(configured_bytes(s) / BYTES_PER_RECORD / 2, RECORDS_MIN);
     b->first_block = larger(b->first_block, s->tail);
-    b->reviewed_head = 0;
+    b->review_head = 0;
     budget_divide(s);
     b->load_first = budget_load(s);
     b->slack = s->checkpoint.state != CHECKPOINT_IDLE
@@ -221,14 +225,20 @@ void store_set_memory(struct store *s, uint64_t bytes)
 
 /* ---- Generations ---- */
 
+bool budget_may_keep_objects(const struct store *s)
+{
+    return budget_index_cost(s) < s->budget.cost_max / 2 && clean_is_cheap(s);
+}
+
 void budget_cut(struct store *s)
 {
     struct budget *b = &s->budget;
 
-    b->old_cost = budget_index_cost(s);
+    if (!s->checkpoint.keeps_objects)
+        b->old_cost = budget_index_cost(s);
     b->first_block = s->checkpoint.cut;
     b->first_record = s->seq_last;
-    b->load_first = 0;
+    b->load_first = s->checkpoint.keeps_objects ? budget_load(s) : 0;
     b->slack = ring_slack(s);
     b->is_throttled = false;
 }
@@ -252,7 +262,7 @@ void budget_end(struct store *s)
     struct budget *b = &s->budget;
 
     b->slack = ring_slack(s);
-    b->reviewed_head = 0;
+    b->review_head = 0;
     budget_divide(s);
     if (b->needs_trim)
         allocator_request_trim();

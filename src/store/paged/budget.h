@@ -16,12 +16,12 @@ enum { BUDGET_WRITING_BLOCKS = (128 << 20) / STORE_BLOCK };
 
 struct budget {
     uint64_t cost_max, blocks_max, records_max; /* of a generation */
-    uint64_t old_cost;                  /* the part of budget_index_cost() from earlier ones */
-    uint64_t first_block, first_record; /* of this one, as if copies past the cut came first */
-    int64_t slack;                      /* ring_slack() when the last checkpoint began or ended */
-    uint64_t load_first;                /* of this generation when pacing began */
-    uint64_t log_permille;              /* its use of blocks or records at the last review */
-    uint64_t reviewed_head;
+    uint64_t old_cost;                   /* the part of budget_index_cost() from earlier ones */
+    uint64_t first_block, first_record;  /* of this one, as if copies past the cut came first */
+    int64_t slack;                       /* ring_slack() when the last checkpoint began or ended */
+    uint64_t load_first;                 /* of this generation when pacing began */
+    uint64_t clean_permille;             /* clean_urgency(), also by the limits of the budget */
+    uint64_t review_head;                /* when the next review is due */
     uint64_t divided_head, divided_cost; /* when memory was last divided */
     uint64_t trickle_ns;                 /* when `trickle` is renewed */
     uint32_t trickle;                    /* writes that may pass although it is throttled */
@@ -37,6 +37,8 @@ void budget_review(struct store *s);
 /* The memory that resident objects take, or will during their checkpoint. */
 uint64_t budget_index_cost(const struct store *s);
 
+/* Only the log has run out, and cleaning can keep up with the objects in the ring. */
+bool budget_may_keep_objects(const struct store *s);
 void budget_cut(struct store *s);
 void budget_copied(struct store *s, uint64_t blocks, uint64_t records);
 void budget_release(struct store *s, uint64_t cost);

@@ -178,7 +178,7 @@ void checkpoint_begin(struct store *s)
     budget_cut(s);
 }
 
-static bool checkpoint_is_due(const struct store *s)
+static inline bool checkpoint_is_due(const struct store *s)
 {
     const bool is_blocked = s->deferred_blocked || s->notes_blocked;
 
@@ -194,6 +194,8 @@ static void checkpoint_cut(struct store *s)
     check(list_empty(&s->queue) && s->durable_said >= c->published);
     clean_abandon(s);
     c->cut = s->head + 1;
+    c->keeps_objects =
+        !c->is_wanted && !s->deferred_blocked && !s->notes_blocked && budget_may_keep_objects(s);
     c->is_wanted = false;
     c->futile = s->deferred_blocked || s->notes_blocked ? c->futile + 1 : 0;
     c->retained_bytes = s->retained_bytes;
@@ -220,7 +222,8 @@ static bool checkpoint_freeze_or_copy(struct store *s, struct object *o)
     if (paged_mutated(s, PAGED_MUTANT_FREEZE_DEDUPS))
         dedup_drop_above(s, o, 0, true);
     o->is_stranded = !o->trimmed && !object_fits_into_tree(s, o);
-    if (!o->is_stranded && !o->trimmed && x->prepared == NULL && dedups_applied(x) == 0) {
+    if (!s->checkpoint.keeps_objects && !o->is_stranded && !o->trimmed && x->prepared == NULL &&
+        dedups_applied(x) == 0) {
         changes_freeze(s, o);
         return true;
     }
@@ -525,6 +528,9 @@ static void checkpoint_advance(struct store *s)
 
 void checkpoint_step(struct store *s)
 {
+    if (s->checkpoint.state == CHECKPOINT_IDLE && s->head < s->budget.review_head &&
+        !checkpoint_is_due(s))
+        return;
     budget_review(s);
     if (!s->checkpoint.is_waiting)
         checkpoint_advance(s);

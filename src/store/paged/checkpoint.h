@@ -43,6 +43,7 @@ struct checkpoint {
     uint32_t futile;        /* checkpoints in a row that have left a record without space */
     bool is_wanted;         /* by checkpoint_want() */
     bool has_stranded;      /* some object had no placement, or did not fit into the quota */
+    bool keeps_objects;     /* it freezes none, so a small working set needs no further TAKE */
     bool has_copies;        /* store.wanted is a complete group */
     bool is_waiting;        /* for one of the operations below */
     bool has_space_rows;    /* CATALOG: more may come */

@@ -49,6 +49,11 @@ void note_drop(struct store *s, struct note *n);
 void note_found(struct store *s, struct note *n, uint64_t block);
 
 /* For the ring. */
+static inline bool notes_are_waiting(const struct notes *notes)
+{
+    return !list_empty(&notes->urgent) || !list_empty(&notes->waiting);
+}
+
 void notes_init(struct notes *notes);
 void note_composed(struct store *s, struct note *n, uint64_t first_block, uint64_t last_block);
 void notes_acknowledge(struct store *s);

@@ -114,6 +114,28 @@ static void finish(struct world *w)
 
 /* ---- Memory ---- */
 
+/* A block of the log each, three times around the ring. */
+static void write_one_by_one(struct world *w, uint64_t objects)
+{
+    for (uint64_t i = 0; i < 3 * w->store->super.ring_blocks; i++)
+        assert_int_equal(world_change(w, STORE_COVER, i % objects, ++version, 0, 1), 0);
+}
+
+static void a_small_working_set_stays_in_the_ring_once_it_is_taken(void **state)
+{
+    struct world w;
+    (void)state;
+
+    world_init_paged(&w, 1, 64 << 20);
+    run(&w, covers(0, 500, OBJECT_BLOCKS), 0);
+    world_checkpoint(&w);
+    const uint64_t checkpoints = world_status(&w).checkpoints_total;
+    write_one_by_one(&w, 100);
+    assert_int_equal(world_status(&w).checkpoints_total, checkpoints + 1);
+    assert_int_equal(w.store->objects.count, 100);
+    finish(&w);
+}
+
 static void an_index_that_fits_needs_no_checkpoint(void **state)
 {
     struct world w;
@@ -126,6 +148,7 @@ static void an_index_that_fits_needs_no_checkpoint(void **state)
     world_run(&w, 20 * NS_PER_S);
     overwrites.among = 50;
     run(&w, overwrites, 0);
+    write_one_by_one(&w, 100);
     assert_true(w.store->head > 2 * w.store->super.ring_blocks);
     assert_int_equal(world_status(&w).checkpoints_total, 0);
     assert_int_equal(store_stable(w.store, 1, 1), 7);
@@ -451,6 +474,7 @@ static void a_start_has_a_bounded_amount_of_data_to_verify(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_small_working_set_stays_in_the_ring_once_it_is_taken),
         cmocka_unit_test(an_index_that_fits_needs_no_checkpoint),
         cmocka_unit_test(memory_and_log_stay_within_the_budget),
         cmocka_unit_test(a_lower_budget_releases_memory_without_any_write),
