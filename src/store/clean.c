@@ -25,7 +25,7 @@ enum {
     CLEAN_PLAY_MIN = 524288, /* … or so many blocks */
     CLEAN_STALE_WEIGHT = 2,  /* it grows faster than the log does, so paying begins sooner */
     CLEAN_BATCH_BYTES =
-        1024,       /* a paged store does not hurry, so even its shortest batch pays for so many */
+        768,        /* a paged store does not hurry, so even its shortest batch pays for so many */
     CLEAN_PACE = 8, /* bytes of copies for one of the head's when the play is used up */
 };
 

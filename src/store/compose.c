@@ -375,9 +375,18 @@ static void record_put_map(uint8_t *buf, struct record_head *h, const struct obj
         struct map_run run = map_run(o->map, i);
         record_run_put(buf, i, &(struct record_run){run.first, run.count, run.slot, true, false});
     }
-    for (uint32_t i = 0; i < o->blocks; i++) {
-        record_crc_put(buf, h, i, map_crc(o->map, o->runs, i));
-        record_crc2_put(buf, h, i, map_crc2(o->map, o->runs, i));
+    if (o->map == NULL)
+        return;
+    const uint32_t *from = map_checksums(o->map, o->runs);
+    const size_t size = (size_t)o->blocks * RECORD_CRC;
+    const bool has_crcs2 = h->has_crcs2;
+    uint8_t *crcs = buf + record_crcs_at(h), *crcs2 = buf + record_crcs2_at(h);
+
+    check(has_crcs2 == map_has_crcs2(o->map));
+    for (size_t at = 0; at < size; at += RECORD_CRC) {
+        put_u32(crcs + at, *from++);
+        if (has_crcs2)
+            put_u32(crcs2 + at, *from++);
     }
 }
 

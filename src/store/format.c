@@ -295,8 +295,9 @@ void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
     check(h->used <= block_payload(h->is_paged) && h->tail <= h->seq && h->durable < h->seq);
     check(h->cut <= h->seq && h->published <= h->seq);
 
-    if (h->flags != BLOCK_PARITY)
-        memset(block + end, 0, STORE_BLOCK - end);
+    if (h->flags !=
+        BLOCK_PARITY) /* with a bound that it can see, the compiler clears whole words */
+        memset(block + end, 0, (STORE_BLOCK - end) % STORE_BLOCK);
     put_u32(block, BLOCK_MAGIC);
     put_u32(block + 4, h->zeros ? BLOCK_VERSION_ZEROS : BLOCK_VERSION_FIRST);
     put_u64(block + 8, h->nonce);

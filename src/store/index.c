@@ -423,15 +423,18 @@ bool object_is_hidden(const struct store *s, const struct object *o)
     return x != NULL ? x->gone_visible : o->gone || o->trimmed;
 }
 
-uint32_t object_blocks(const struct store *s, const struct object *o)
+static inline uint32_t work_blocks(const struct object *o, const struct work *x)
 {
-    const struct work *x = object_work(s, o);
-
     if (x == NULL || x->prepared == NULL)
         return object_own_blocks(o);
     const uint32_t blocks = o->blocks + x->prepared->touched_count;
     const bool has_crcs2 = map_has_crcs2(o->map) || map_has_crcs2(x->prepared->map);
     return blocks + (has_crcs2 ? blocks_for_crcs2(blocks) : 0) + PREPARED_BLOCKS;
+}
+
+uint32_t object_blocks(const struct store *s, const struct object *o)
+{
+    return work_blocks(o, object_work(s, o));
 }
 
 uint32_t object_bytes(const struct store *s, const struct object *o)
@@ -440,7 +443,7 @@ uint32_t object_bytes(const struct store *s, const struct object *o)
 
     if (o->gone || o->trimmed)
         return 0;
-    return bytes_of(object_blocks(s, o), x == NULL ? 0 : x->dedups_count);
+    return bytes_of(work_blocks(o, x), x == NULL ? 0 : x->dedups_count);
 }
 
 static inline void work_retain(struct store *s, const struct object *o, struct work *x,
@@ -461,7 +464,7 @@ void object_account_retained(struct store *s, const struct object *o, struct wor
 void object_account(struct store *s, struct object *o)
 {
     struct work *x = object_work(s, o);
-    const uint32_t blocks = object_blocks(s, o);
+    const uint32_t blocks = work_blocks(o, x);
     uint32_t bytes = o->gone || o->trimmed ? 0 : bytes_of(blocks, x->dedups_count);
     bool is_object = object_is_plain(o), is_tombstone = object_is_tombstone(o);
 
@@ -531,6 +534,20 @@ void object_write(struct store *s, struct object *o, const struct layout *l)
     o->blocks = blocks & 0x1ff;
     s->charge += object_charge(o);
     usage_slots(s, o->id.image, slots, object_slots(o));
+}
+
+struct map_block object_move_block(struct store *s, struct object *o, uint32_t block,
+                                   struct map_block to)
+{
+    uint32_t runs = o->runs;
+
+    if (runs < o->blocks)
+        o->map = map_isolate(o->map, &runs, o->blocks, block);
+    if (runs != o->runs) {
+        s->maps_bytes += map_bytes(o->map, runs, o->blocks) - map_bytes(o->map, o->runs, o->blocks);
+        o->runs = runs & 0x1ff;
+    }
+    return map_move(o->map, runs, block, to.slot, to.crc, to.crc2);
 }
 
 void prepared_changes(const struct prepared *p, struct layout *out)

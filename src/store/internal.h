@@ -477,6 +477,9 @@ uint32_t object_blocks(const struct store *s, const struct object *o);
 uint32_t object_slots(const struct object *o); /* that its map takes */
 void object_read(const struct object *o, struct layout *out);
 void object_write(struct store *s, struct object *o, const struct layout *l);
+/* As map_move(), also in the middle of a run. If that fails, object_write() must follow. */
+struct map_block object_move_block(struct store *s, struct object *o, uint32_t block,
+                                   struct map_block to);
 /* The prepared version, as it is on top of what is; its holes are slot 0. */
 void prepared_read(const struct object *o, const struct prepared *p, struct layout *out);
 /* Only what it changes. */

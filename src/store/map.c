@@ -200,6 +200,39 @@ struct map *map_pack(struct map *m, uint32_t *runs, uint32_t *blocks, const stru
     return m;
 }
 
+/* Blocks first .. end - 1 of a run that is not zeros. */
+static uint64_t run_part(uint64_t run, uint32_t first, uint32_t end)
+{
+    return first | (uint64_t)(end - first - 1) << RUN_COUNT_SHIFT |
+           (run_slot(run) + first - run_first(run)) << RUN_SLOT_SHIFT;
+}
+
+struct map *map_isolate(struct map *m, uint32_t *runs, uint32_t blocks, uint32_t block)
+{
+    uint64_t *words = (uint64_t *)m;
+    uint32_t i = *runs;
+
+    while (i > 0 && run_first(words[i - 1]) > block)
+        i--;
+    if (i-- == 0 || run_end(words[i]) <= block || run_count(words[i]) == 1 || map_has_zeros(m))
+        return m;
+    const uint64_t run = words[i];
+    const bool has_before = run_first(run) < block, has_after = block + 1 < run_end(run);
+    const uint32_t more = (uint32_t)has_before + has_after;
+    const size_t size = map_size(*runs, blocks, map_has_crcs2(m));
+
+    words = mem_realloc(words, size + more * sizeof(*words));
+    memmove(words + i + more, words + i, size - i * sizeof(*words));
+    if (has_before)
+        words[i++] = run_part(run, run_first(run), block);
+    words[i++] = run_part(run, block, block + 1);
+    if (has_after)
+        words[i] = run_part(run, block + 1, run_end(run));
+    words[0] |= run & MAP_HAS_CRCS2;
+    *runs += more;
+    return (struct map *)words;
+}
+
 /* Would they be one run? */
 static bool run_goes_on(uint64_t run, uint64_t next)
 {

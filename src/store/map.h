@@ -127,6 +127,9 @@ struct map_block {
 struct map_block map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
                           uint32_t crc2);
 
+/* Gives a block of a longer run one of its own, for map_move(). Returns the map, which may have moved. */
+struct map *map_isolate(struct map *m, uint32_t *runs, uint32_t blocks, uint32_t block);
+
 struct map *map_copy(const struct map *m, uint32_t runs, uint32_t blocks);
 
 /* Bytes of a map with these counts, with what the allocator takes for it. */

@@ -469,8 +469,9 @@ static bool commit_move_block(struct store *s, struct store_write *w, struct obj
     if (p->touched_count == 0)
         return true;
     const struct map_run run = map_run(p->map, 0);
-    const struct map_block before = map_move(o->map, o->runs, run.first, run.slot,
-                                             map_crc(p->map, 1, 0), map_crc2(p->map, 1, 0));
+    const struct map_block before = object_move_block(
+        s, o, run.first,
+        (struct map_block){run.slot, map_crc(p->map, 1, 0), map_crc2(p->map, 1, 0)});
     write_free_slot(s, w, run.first, before);
     return before.slot != 0;
 }
@@ -578,9 +579,9 @@ static bool write_move_block(struct store *s, struct store_write *w, struct obje
 
     if (w->kind != STORE_WRITE || w->blocks != 1)
         return false;
-    const struct map_block before =
-        map_move(o->map, o->runs, w->offset / STORE_BLOCK, slot_run_first(room->slots[0]),
-                 w->crcs[0], room->crcs2[0]);
+    const struct map_block before = object_move_block(
+        s, o, w->offset / STORE_BLOCK,
+        (struct map_block){slot_run_first(room->slots[0]), w->crcs[0], room->crcs2[0]});
     if (before.slot == 0)
         return false;
     write_free_slot(s, w, w->offset / STORE_BLOCK, before);

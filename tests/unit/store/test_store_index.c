@@ -97,7 +97,7 @@ static void a_block_that_moves_leaves_the_map_that_packing_would(void **state)
     enum { BLOCKS = 12, SLOTS = 8, ROUNDS = 20000 };
     struct layout l = {0};
     struct map *m = NULL;
-    uint32_t runs = 0, blocks = 0, moved = 0;
+    uint32_t runs = 0, blocks = 0, moved = 0, isolated = 0;
     struct prng p;
     (void)state;
 
@@ -106,8 +106,12 @@ static void a_block_that_moves_leaves_the_map_that_packing_would(void **state)
         const uint32_t block = (uint32_t)prng_below(&p, BLOCKS), crc = (uint32_t)prng_next(&p);
         const uint64_t slot = prng_below(&p, SLOTS), had = layout_slot(&l, block);
         const uint32_t crc2 = round / 1000 % 2 * round;
+        const uint32_t runs_before = runs;
+        if (round % 2 == 0)
+            m = map_isolate(m, &runs, blocks, block);
         const uint64_t told = slot != 0 ? map_move(m, runs, block, slot, crc, crc2).slot : 0;
-        if (told == 0)
+        isolated += told != 0 && runs > runs_before;
+        if (told == 0 && runs == runs_before)
             map_is(m, runs, &l, &p);
         layout_set(&l, block, slot, crc, crc2);
         if (told == 0)
@@ -117,6 +121,7 @@ static void a_block_that_moves_leaves_the_map_that_packing_would(void **state)
         moved += told != 0;
     }
     assert_in_range(moved, ROUNDS / 3, ROUNDS * 2 / 3);
+    assert_true(isolated > ROUNDS / 50);
     free(m);
 }
 
