@@ -166,6 +166,14 @@ static void recover_salvage(struct recovery *r, struct recovery_io *io)
     }
 }
 
+static void recover_salvage_all(struct recovery *r)
+{
+    for (uint32_t i = 0; i < COUNT_OF(r->ios); i++) {
+        if (r->ios[i].unreadable)
+            recover_salvage(r, &r->ios[i]);
+    }
+}
+
 static void recover_on_io(struct loop_op *op)
 {
     struct recovery_io *io = container_of(op, struct recovery_io, op);
@@ -909,10 +917,7 @@ static void recover_step(struct task *task)
         recover_fail(r, r->io_result, "a read or write of the disk failed");
         return;
     }
-    for (uint32_t i = 0; i < COUNT_OF(r->ios); i++) {
-        if (r->ios[i].unreadable)
-            recover_salvage(r, &r->ios[i]);
-    }
+    recover_salvage_all(r);
     switch (r->state) {
     case RECOVER_OPEN:
         recover_open(r);
