@@ -8,6 +8,9 @@
 #include "tests/sim/faults/faults.h"
 
 enum { STEP_MS = 20, GROW_GAP_MS = 8000, GROWTHS_MAX = 2, MIGRATE_WITHIN_S = 45 };
+enum {
+    ROTS_MAX = 8
+}; /* for each disk: what lost pages held stays in use, and would fill it (T12) */
 
 void paging_init(struct run *r, struct cluster_options *options)
 {
@@ -123,10 +126,13 @@ static void rot_a_page(struct run *r, uint32_t place)
 
     if (!disk_serves(o) || !atlas_allows(r, FAULT_DISK) || !disk_can_be_spared(o))
         return;
+    if (g->disks[place].rots == ROTS_MAX)
+        return;
     const uint64_t slot = view_any_page(o->object->store, &g->prng);
     if (slot == 0 || !view_flip_slot(o, slot, bit))
         return;
     MARK(index_page_rots);
+    g->disks[place].rots++;
     run_note(r, "an index page rots: osd, slot", o->id, slot);
     paging_expect_damage(r, place);
     r->rotten_ns = sim_now(r->sim) + 2 * NS_PER_S * CLUSTER_SCRUB_S;

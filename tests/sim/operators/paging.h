@@ -16,7 +16,7 @@ struct paging_disk {
     uint64_t migrate_ns;
     uint64_t wanted_bytes; /* while it grows */
     uint32_t osd;          /* … its id then */
-    uint32_t growths;
+    uint32_t growths, rots;
     bool may_leak; /* it may have lost a page, whose objects' slots then stay in use */
 };
 
