@@ -824,6 +824,17 @@ static bool pg_is_home(const struct map_pg *pg)
     return home;
 }
 
+/* A disk gets less if others have grown. */
+static uint64_t share_by_size(const struct map *map, uint32_t id, uint32_t share)
+{
+    const struct map_osd *own = map_osd(map, id);
+    uint64_t largest = 0;
+
+    for (uint32_t i = 0; i < map->osds_count; i++)
+        largest = map->osds[i].size > largest ? map->osds[i].size : largest;
+    return own != NULL && largest > CLUSTER_OSD_BYTES ? share * own->size / largest : share;
+}
+
 /* Who joined has a part of the PGs, and not for the time being; so has each disk of several. */
 static bool pgs_are_spread(const struct cluster *c, const struct map *map)
 {
@@ -833,7 +844,8 @@ static bool pgs_are_spread(const struct cluster *c, const struct map *map)
         uint32_t count = 0;
         for (uint32_t i = 0; i < map->pgs_count; i++)
             count += map_pg_has(&map->pgs[i], c->osds[k].id);
-        if (cluster_has_node(c, k % CLUSTER_NODES) && count <= share)
+        if (cluster_has_node(c, k % CLUSTER_NODES) &&
+            count <= share_by_size(map, c->osds[k].id, share))
             return false;
     }
     return true;

@@ -8,9 +8,7 @@
 #include "tests/sim/faults/faults.h"
 
 enum { STEP_MS = 20, GROW_GAP_MS = 8000, GROWTHS_MAX = 2, MIGRATE_WITHIN_S = 45 };
-enum {
-    ROTS_MAX = 8
-}; /* for each disk: what lost pages held stays in use, and would fill it (T12) */
+enum { ROTS_MAX = 8 }; /* per disk: the charge for lost pages would fill its small index */
 
 void paging_init(struct run *r, struct cluster_options *options)
 {
