@@ -322,22 +322,32 @@ static void a_full_comparison_copies_only_what_differs(void **state)
 }
 
 /* Even objects come first in key order. */
+static void return_full(uint32_t written, uint32_t deleted)
+{
+    each(CLIENT_ZERO, written, 100, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, written, 100, 2);
+    each(CLIENT_ZERO, deleted, 200, 2);
+    cluster_start_node(&w.cluster, node);
+    struct osd *o = w.cluster.osds[node].object;
+    AWAIT(o->map != NULL);
+    uint64_t filled = 0;
+    for (; osd_disk_has_space(o, OSD_TIER_REPAIR); filled++)
+        o->store->slots_live++;
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+    o->store->slots_live -= filled;
+    run_for(3);
+}
+
 static void a_full_member_gets_the_deletions_beyond_its_window(void **state)
 {
     (void)state;
     begin(3, 0, 2);
-    each(CLIENT_ZERO, 0, 100, 2);
-    const uint32_t node = secondary();
-    stop(node);
-    each(CLIENT_WRITE, 0, 100, 2);
-    each(CLIENT_ZERO, 1, 200, 2);
-    cluster_start_node(&w.cluster, node);
-    struct osd *o = w.cluster.osds[node].object;
-    AWAIT(o->map != NULL);
-    while (osd_disk_has_space(o, OSD_TIER_REPAIR))
-        o->store->slots_live++;
-    AWAIT(is_member(node));
-    assert_members_are_equal();
+    /* Either the even or the odd objects come first in key order. */
+    return_full(0, 1);
+    return_full(1, 0);
 }
 
 /* ---- Lost pages ---- */
