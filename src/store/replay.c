@@ -372,12 +372,37 @@ static int replay_step(struct replay *r, struct object *o)
     return 0;
 }
 
+/* Most deltas overwrite one block. False: this one takes the whole layout. */
+static bool replay_move_block(const struct replay *r, struct object *o)
+{
+    const uint8_t *record = r->s->scratch;
+    struct record_run run;
+
+    if (r->head.runs_count != 1 || r->head.crcs_count != 1 || (r->head.flags & RECORD_CLEAR) != 0)
+        return false;
+    record_run_get(record, 0, &run);
+    const struct map_block to = {run.slot, record_crc_get(record, &r->head, 0),
+                                 record_crc2_get(record, &r->head, 0)};
+    return slot_is_real(run.slot) && object_move_block(r->s, o, run.first, to).slot != 0;
+}
+
+static void replay_change_blocks(const struct replay *r, struct object *o)
+{
+    struct layout l;
+    uint64_t touched[STORE_BLOCKS_MAX / 64] = {0};
+
+    if (replay_move_block(r, o))
+        return;
+    l.count = 0;
+    if ((r->head.flags & RECORD_CLEAR) == 0)
+        object_read(o, &l);
+    replay_runs(r, false, &l, touched);
+    object_write(r->s, o, &l);
+}
+
 /* A delta whose full record lies before the tail: a later full record stands for both. */
 static int replay_delta(struct replay *r, struct object *o)
 {
-    struct store *s = r->s;
-    struct layout l = {.count = 0};
-    uint64_t touched[STORE_BLOCKS_MAX / 64] = {0};
     int result = 0;
 
     if (o->gone) {
@@ -387,14 +412,11 @@ static int replay_delta(struct replay *r, struct object *o)
     if ((r->head.flags & (RECORD_PREPARE | RECORD_COMMIT | RECORD_ROLLBACK)) != 0) {
         result = replay_step(r, o);
     } else {
-        if ((r->head.flags & RECORD_CLEAR) == 0)
-            object_read(o, &l);
         if ((r->head.flags & RECORD_KEEP) == 0) {
             o->version = r->head.version;
             o->deleted = (r->head.flags & RECORD_DELETED) != 0;
         }
-        replay_runs(r, false, &l, touched);
-        object_write(s, o, &l);
+        replay_change_blocks(r, o);
     }
     replay_dedups(r, o);
     return result;
