@@ -16,6 +16,7 @@
 #include "store/paged/mutants.h"
 
 enum { SEEDS = 500, NOTE_MAX = 160, PAGED_FIRST = 64 };
+enum { EXIT_NOT_RUN = 127 }; /* a test program exits with its number of failures */
 
 /* ---- Tests of single rules, for what no life comes upon ---- */
 
@@ -237,7 +238,7 @@ static void child_program(const struct mutant *m)
 
     snprintf(path, sizeof(path), "%s/%s", program_path, m->program);
     execl(path, m->program, (char *)NULL);
-    _exit(3);
+    _exit(EXIT_NOT_RUN);
 }
 
 static void child_run(const struct mutant *m, int to)
@@ -248,7 +249,7 @@ static void child_run(const struct mutant *m, int to)
 
     if (getenv("VERBOSE") == NULL &&
         (freopen("/dev/null", "w", stderr) == NULL || freopen("/dev/null", "w", stdout) == NULL))
-        _exit(3);
+        _exit(EXIT_NOT_RUN);
     snprintf(text, sizeof(text), "0x%llx", (unsigned long long)bits);
     setenv(is_paged ? "STORE_PAGED_MUTANTS" : "STORE_MUTANTS", text, 1);
     if (m->program != NULL)
@@ -285,7 +286,7 @@ static bool mutant_is_caught(const struct mutant *m)
     /* A check that fails, or a comparison; another signal is a store that is broken in a way nobody
      * meant. */
     bool caught = WIFSIGNALED(status) ? WTERMSIG(status) == SIGABRT : WEXITSTATUS(status) != 0;
-    assert_true(WIFSIGNALED(status) || WEXITSTATUS(status) != 3); /* could not even be run */
+    assert_true(WIFSIGNALED(status) || WEXITSTATUS(status) != EXIT_NOT_RUN);
     printf("%-22s %-8s %5.1f s  %-22s %s%s\n", m->name, m->rule, seconds() - began,
            !caught              ? "SURVIVED"
            : m->program != NULL ? m->program
