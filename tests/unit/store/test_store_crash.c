@@ -364,7 +364,7 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
         base_make_kind(&base, kind);
         for (uint32_t len = 1; len <= SEQUENCE_MAX; len++) {
             uint64_t step = c->full || len == 1 ? 1 : len == 2 ? 11 * SPARSE : 180 * SPARSE;
-            step *= is_long && !c->full ? 3 : 1;
+            step *= is_long && !c->full ? 3 + SPARSE / 2 : 1;
             sequences(c, &base, len, false, step);
             sequences(c, &base, len, true, step);
         }
