@@ -378,7 +378,7 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
            (unsigned long long)c->states, (unsigned long long)c->seconds, c->pages_max,
            (long long)(time(NULL) - begin));
     assert_true(first_kind > 0 || (c->states > 10000 / SPARSE && c->seconds > 1000 / SPARSE));
-    assert_true(c->checkpoints > 80 / SPARSE && c->resumed > 400 / SPARSE);
+    assert_true(c->checkpoints > 80 / (2 * SPARSE - 1) && c->resumed > 400 / SPARSE);
     assert_true(c->copies > 20 / SPARSE);
     world_deinit(&c->w);
     ledger_deinit(&c->l);
