@@ -24,6 +24,7 @@ class Image(Subject):
         self.disk, self.subsystem, self.opened_in_fault = None, None, False
         self.history = None  # a list collects each new state
         self.trashed_at = None
+        self.trimmed = set()  # offsets of sectors that were not written since
 
     @property
     def path(self):
@@ -94,10 +95,21 @@ class Image(Subject):
         except NoSpace:
             self.no_space(command, len(data))
             is_accepted = False
+        sectors = range(offset, offset + len(data), SECTOR)
+        if command == "trim":
+            self.trimmed.update(sectors)
+            offset, data = self.trimmed_blocks(offset, offset + len(data))
+        elif is_accepted:
+            self.trimmed.difference_update(sectors)
         self.data[offset:offset + len(data)] = data if is_accepted and command != "trim" else self.read(offset, len(data), data)
         if self.history is not None:
             self.history.append(bytes(self.data))
         return is_accepted
+
+    def trimmed_blocks(self, start, end):
+        """A trim may complete an earlier one in its first or last block. Returns the blocks' offset, and their bytes if it does."""
+        sectors = range(start - start % (4 * KIB), min(end + -end % (4 * KIB), len(self.data)), SECTOR)
+        return sectors.start, b"".join(bytes(SECTOR) if at in self.trimmed else self.data[at:at + SECTOR] for at in sectors)
 
     def read_snapshot(self, name, *allowed):
         def send():
