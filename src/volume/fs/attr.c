@@ -394,9 +394,13 @@ static int note_leftovers(struct fs *fs, struct fs_node *n, uint64_t from, uint6
     return fs_node_set(fs, n);
 }
 
-/* Bytes of the file may be others now. Caches and backups go by its ctime. */
+/* Bytes of the file may be others now, also in its holes. Caches and backups go by its ctime. */
 static int note_change(struct fs_call *c, struct fs_node *n)
 {
+    const int rc = fs_holes_remove(c->fs, n, c->req->offset, c->req->offset + c->req->len);
+
+    if (rc != 0)
+        return rc;
     fs_node_touch(n, c->req->now_ns);
     if (c->req->cred.uid != 0)
         drop_setuid(&n->attr);

@@ -115,6 +115,18 @@ static void a_refused_write_keeps_no_reservation(void **state)
     world_close(w);
 }
 
+static void a_failed_write_counts_where_it_may_have_filled_a_hole(void **state)
+{
+    struct world *w = world_with_file((struct fs_policy){0});
+
+    (void)state;
+    assert_int_equal(resize(w, MIB), 0);
+    assert_int_equal(on_bytes(w, FS_NOT_WRITTEN, BLOCK, 3 * BLOCK), 0);
+    assert_int_equal(ASK(w, .op = FS_GETATTR, .file = THE_FILE), 0);
+    assert_int_equal(w->r.attr.used, 3 * BLOCK);
+    world_close(w);
+}
+
 static void files_are_limited(void **state)
 {
     struct world *w = world_with_file((struct fs_policy){.files_max = 2});
@@ -201,6 +213,7 @@ int main(void)
         cmocka_unit_test(a_full_volume_takes_only_what_adds_nothing),
         cmocka_unit_test(a_snapshot_in_the_middle_of_a_resize_counts_no_hole_past_the_end),
         cmocka_unit_test(a_refused_write_keeps_no_reservation),
+        cmocka_unit_test(a_failed_write_counts_where_it_may_have_filled_a_hole),
         cmocka_unit_test(files_are_limited),
         cmocka_unit_test(one_client_cannot_fill_the_lock_table),
         cmocka_unit_test(a_full_lock_table_drops_expired_clients),
