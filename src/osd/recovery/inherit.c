@@ -48,8 +48,6 @@ void inherit_begin(struct osd_recovery *r)
     u->is_accepted = osd_unknown_is_accepted(r->pg);
     u->is_older = r->bound != 0 && (u->ranges.newest <= r->bound || MUTANT(any_row_knows_a_range));
     MARK_IF(u->is_older, joiner_knows_what_the_primary_lost);
-    if (u->is_accepted)
-        r->pg->unknown.offered = u->ranges.serial;
     if (u->is_accepted || u->is_older)
         return;
     r->above = 0;

@@ -994,6 +994,8 @@ static void recovery_note_failure(const struct osd_recovery *r)
         (pg->recoveries_failed >= RECOVERY_TRIES && !has_grace)) {
         pg->passed_over |= target_bit(pg, r->member);
         pg->recoveries_failed = 0;
+        if (r->unknown.is_accepted)
+            pg->unknown.offered = r->unknown.ranges.serial;
     }
 }
 
