@@ -27,8 +27,10 @@ static void gather_changes(const struct map *m, uint32_t pool, struct acceptance
         a->count += doubt_accept_loss(m, pg, a->changes + a->count);
         a->pgs++;
     }
+    if (a->count > 0) /* a lost index needs its own confirmation */
+        return;
     for (uint32_t cursor = 0; (pg = index_loss_next(m, &cursor)) != NULL;)
-        *(a->count == 0 ? &a->pgs : &a->pgs_left) += pg->id >> 32 == pool;
+        a->pgs += pg->id >> 32 == pool;
     a->setting = index_loss_acceptance(m, pool);
 }
 
@@ -40,6 +42,15 @@ static void refuse(struct admin_op *op, const struct acceptance *a)
         problem_set(&p, PROBLEM_USAGE, "not_possible",
                     "no placement group of pool %.128s is in doubt", op->name);
         problem_action(&p, "run skerry status to see what clients are waiting for");
+    } else if (a->count == 0) {
+        problem_set(
+            &p, PROBLEM_SAFETY, "needs_yes",
+            "%u placement groups of pool %.128s would give up the objects of a lost index page",
+            a->pgs, op->name);
+        problem_why(&p, "these would read as zeros or as older data, without an error");
+        problem_action(
+            &p,
+            "first read the pool's images and volumes to learn which are affected; then add --yes");
     } else {
         problem_set(&p, PROBLEM_SAFETY, "needs_yes",
                     "%u placement groups of pool %.128s may lose acknowledged writes",
