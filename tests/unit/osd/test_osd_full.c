@@ -15,6 +15,8 @@
 
 #include "osd/pg.h"
 #include "store/internal.h"
+#include "store/paged/pages.h"
+#include "store/paged/space_internal.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { MIB = 1 << 20, OBJECT = CLUSTER_OBJECT, DEPTH = 16, LIMIT_S = 90 };
@@ -97,7 +99,7 @@ static struct client_handle *create_image(const char *name)
     return h;
 }
 
-/* Either the blocks or the logs run out after a few MiB. */
+/* Either the blocks or the indexes run out after a few MiB. */
 static void begin(uint64_t seed, uint32_t replicas, uint32_t data_shards, bool fills_logs)
 {
     w.sim = sim_create(&(struct sim_config){.seed = seed});
@@ -121,7 +123,7 @@ static void begin(uint64_t seed, uint32_t replicas, uint32_t data_shards, bool f
         struct store *s = w.cluster.osds[i].object->store;
         s->slots_capacity = 32 * MIB / STORE_BLOCK;
         if (fills_logs)
-            s->live_limit = 96 << 10;
+            s->space->charge_limit -= pages_charge_limit(s) - (96 << 10);
         else
             s->slots_live += 18 * MIB / STORE_BLOCK;
     }
