@@ -32,7 +32,7 @@ static const uint64_t ns_switch_gap = 10 * NS_PER_S; /* of one PG */
 static const uint64_t ns_hand_over = 5 * NS_PER_S;   /* after the reign began, or the last offer */
 static const uint64_t ns_cut = 30 * NS_PER_S;    /* without a cut, and primaries even out again */
 static const uint64_t ns_cut_gap = 2 * NS_PER_S; /* a PG that was given back is left there */
-static const uint64_t ns_steady = 10 * NS_PER_S; /* outlasts META_MISSED_MS */
+static const uint64_t ns_lasting_cut = 8 * NS_PER_S; /* outlasts META_MISSED_MS */
 static const uint64_t ns_forget = 3600 * NS_PER_S;
 
 void duties_init(struct duties *d, uint32_t self, uint32_t down_after_ms, uint32_t voter_dead_ms)
@@ -104,12 +104,6 @@ static struct duty_osd *osd_at(struct duties *d, uint32_t id)
 
 /* ---- Reports ---- */
 
-/* Five heartbeats fit into down_after_ns. */
-static bool has_skipped_a_heartbeat(const struct duties *d, const struct duty_node *n, uint64_t now)
-{
-    return n->seen_ns != 0 && now - n->seen_ns > d->down_after_ns * 2 / 5;
-}
-
 void duties_heartbeat(struct duties *d, uint64_t now, const struct map *map, uint32_t node,
                       uint32_t incarnation, const struct meta_osd_state *osds, uint32_t count)
 {
@@ -118,8 +112,6 @@ void duties_heartbeat(struct duties *d, uint64_t now, const struct map *map, uin
 
     if (!d->leading || n == NULL || known == NULL || incarnation < known->incarnation)
         return;
-    if (has_skipped_a_heartbeat(d, n, now))
-        n->steady_ns = now + ns_steady;
     n->alive = true;
     n->incarnation = incarnation;
     n->seen_ns = now;
@@ -728,26 +720,18 @@ static bool misses(const struct duties *d, uint32_t node, uint32_t other)
     return has(n->missed, (uint8_t)n->missed_count, other);
 }
 
-/* A node that was frozen or restarting is reported as unreachable for a while after its return. */
-static bool node_is_steady(const struct duties *d, uint32_t node, uint64_t now)
-{
-    return duties_node_is_alive(d, node, now) &&
-           !has_skipped_a_heartbeat(d, &d->nodes[node], now) && now >= d->nodes[node].steady_ns;
-}
-
-/* By node: its broken links, among the nodes that count. A node that does not reach us either must
- * not count: it is silent, and goes down. NULL: there are none. */
-static uint32_t *count_cuts(const struct duties *d, uint64_t now,
-                            bool (*counts)(const struct duties *, uint32_t node, uint64_t now))
+/* By node: its broken links to live nodes. A node that does not reach us either must not count: it
+ * is silent, and goes down. NULL: there are none. */
+static uint32_t *count_cuts(const struct duties *d, uint64_t now)
 {
     uint32_t *cuts = NULL;
 
     for (uint32_t a = 1; a < d->nodes_size; a++) {
-        if (d->nodes[a].missed_count == 0 || !counts(d, a, now))
+        if (d->nodes[a].missed_count == 0 || !duties_node_is_alive(d, a, now))
             continue;
         for (uint32_t i = 0; i < d->nodes[a].missed_count; i++) {
             uint32_t b = d->nodes[a].missed[i];
-            if (!counts(d, b, now) || (b < a && misses(d, b, a)))
+            if (!duties_node_is_alive(d, b, now) || (b < a && misses(d, b, a)))
                 continue;
             if (cuts == NULL)
                 cuts = mem_zalloc(d->nodes_size * sizeof(*cuts));
@@ -785,7 +769,7 @@ static uint32_t less_cut(const struct duties *d, const struct map *map, const ui
  */
 static void run_cuts(struct duties *d, uint64_t now, const struct map *map, struct duties_out *out)
 {
-    uint32_t *cuts = count_cuts(d, now, duties_node_is_alive);
+    uint32_t *cuts = count_cuts(d, now);
 
     if (cuts == NULL)
         return;
@@ -987,9 +971,21 @@ static uint32_t least_owner(struct duties *d, uint64_t now, const struct map *ma
     return best;
 }
 
-static bool has_fewer_cuts(const uint32_t *cuts, uint32_t node, uint32_t other)
+static void note_worse_connected(struct duties *d, uint64_t now, const uint32_t *cuts,
+                                 uint32_t best)
 {
-    return cuts != NULL && cuts[node] < cuts[other];
+    for (uint32_t id = 1; id < d->nodes_size; id++) {
+        if (cuts == NULL || cuts[id] <= cuts[best])
+            d->nodes[id].cut_off_ns = 0;
+        else if (d->nodes[id].cut_off_ns == 0)
+            d->nodes[id].cut_off_ns = now;
+    }
+}
+
+/* Moving a volume interrupts its clients, and a single timeout is reported for META_MISSED_MS. */
+static bool stays_cut_off(const struct duty_node *n, uint64_t now)
+{
+    return n->cut_off_ns != 0 && now - n->cut_off_ns >= ns_lasting_cut;
 }
 
 /* One at a time: the next is decided on a map that shows this one. An owner that some nodes do not
@@ -999,18 +995,16 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
 {
     if (map->volumes_count == 0)
         return;
-    uint32_t *cuts = count_cuts(d, now, duties_node_is_alive);
-    uint32_t *lasting = cuts != NULL ? count_cuts(d, now, node_is_steady) : NULL;
+    uint32_t *cuts = count_cuts(d, now);
     const uint32_t node = least_owner(d, now, map, cuts);
 
+    note_worse_connected(d, now, cuts, node);
     for (uint32_t i = 0; i < map->volumes_count && node != 0 && out->own.volume == 0; i++) {
         const struct map_volume *v = &map->volumes[i];
-        if (is_owner_lost(d, now, v->owner) ||
-            (has_fewer_cuts(cuts, node, v->owner) && has_fewer_cuts(lasting, node, v->owner)) ||
+        if (is_owner_lost(d, now, v->owner) || stays_cut_off(&d->nodes[v->owner], now) ||
             (is_leaving(map, v->owner) && !is_leaving(map, node)))
             out->own = (struct duty_own){v->id, v->owner, node};
     }
-    free(lasting);
     free(cuts);
 }
 

@@ -52,10 +52,10 @@ struct duty_node {
     bool alive;     /* a heartbeat came in this reign */
     uint32_t level; /* the highest that its program knows, in this incarnation of the node: */
     uint32_t incarnation;
-    uint64_t seen_ns;       /* the last one; or when we began to wait for one */
-    uint64_t steady_ns;     /* until then, reports of broken links may stem from its last silence */
-    uint64_t refused_ns;    /* the first refusal in a row; 0: none */
-    bool refused_now;       /* not yet taken note of by duties_run() */
+    uint64_t seen_ns;    /* the last one; or when we began to wait for one */
+    uint64_t cut_off_ns; /* since when it has more broken links than another node; 0: it has not */
+    uint64_t refused_ns; /* the first refusal in a row; 0: none */
+    bool refused_now;    /* not yet taken note of by duties_run() */
     uint64_t slow_until_ns; /* it has not caught up in time to become a voter */
     bool gone;              /* refused twice */
     /* The last client id there was when it first refused, and when an OSD of it was found dead:

@@ -168,13 +168,37 @@ static void a_volume_goes_to_a_node_that_all_reach(void **unused)
     beat(&w);
     assert_int_equal(give_volumes(&w), 0);
     duties_missed(&w.d, 2, (const uint32_t[]){1}, 1);
+    pass_ms(&w, 9000);
     assert_int_equal(give_volumes(&w), 1);
     assert_int_equal(volume.owner, 3);
     duties_missed(&w.d, 3, (const uint32_t[]){4}, 1);
+    pass_ms(&w, 9000);
     assert_int_equal(give_volumes(&w), 0); /* there is no better one */
     duties_missed(&w.d, 2, NULL, 0);
+    pass_ms(&w, 6500);
+    assert_int_equal(give_volumes(&w), 0); /* the other report may be about to expire too */
+    pass_ms(&w, 2500);
     assert_int_equal(give_volumes(&w), 1);
     assert_int_equal(volume.owner, 1);
+    world_close(&w);
+}
+
+static void single_timeouts_move_no_volume(void **unused)
+{
+    (void)unused;
+    struct map_volume volume = {.id = 1, .owner = 2};
+    struct world w;
+    world_open(&w, 4);
+    w.map.volumes = &volume;
+    w.map.volumes_count = 1;
+    beat(&w);
+    for (uint32_t i = 0; i < 3; i++) {
+        duties_missed(&w.d, 3, (const uint32_t[]){2}, 1);
+        pass_ms(&w, 6500);
+        assert_int_equal(give_volumes(&w), 0);
+        duties_missed(&w.d, 3, NULL, 0);
+        pass_ms(&w, 500);
+    }
     world_close(&w);
 }
 
@@ -1742,6 +1766,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(volumes_are_spread_and_leave_a_node_that_is_silent_or_gone),
         cmocka_unit_test(a_volume_goes_to_a_node_that_all_reach),
+        cmocka_unit_test(single_timeouts_move_no_volume),
         cmocka_unit_test(a_frozen_node_drives_no_volume_from_other_nodes),
         cmocka_unit_test(an_osd_that_nobody_names_is_down_after_a_while_and_not_dead),
         cmocka_unit_test(clients_end_with_their_process),
