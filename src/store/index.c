@@ -174,7 +174,6 @@ struct object *object_get(struct store *s, const struct store_id *id, uint64_t p
         o = object_new(
             s, &(struct object){.id = *id, .gone = true, .full_needed = true, .deleted = true});
     o->state = OBJECT_RING;
-    s->charge += object_charge(o);
     pgs_add(s, o, pg);
     usage_add(s, id, pg);
     return o;
@@ -183,7 +182,6 @@ struct object *object_get(struct store *s, const struct store_id *id, uint64_t p
 static void object_remove(struct store *s, struct object *o)
 {
     check(o->map == NULL);
-    s->charge -= object_charge(o);
     pgs_remove(s, o);
     usage_remove(s, &o->id);
     o->state = OBJECT_SHADOW;
@@ -350,6 +348,7 @@ struct work *object_work_make(struct store *s, struct object *o)
     x->version_visible = o->version;
     x->deleted_visible = o->deleted;
     x->gone_visible = o->gone || o->trimmed;
+    x->counted_entry = object_needs_entry(o);
     x->counted_object = object_is_plain(o);
     x->counted_tombstone = object_is_tombstone(o);
     if (o->state != OBJECT_RING || o->gone)
@@ -473,6 +472,10 @@ void object_account(struct store *s, struct object *o)
         bytes = 0;
     s->live_bytes = s->live_bytes + bytes - x->bytes_counted;
     x->bytes_counted = bytes;
+    if (object_needs_entry(o) != x->counted_entry) { /* object_write() charges the blocks */
+        x->counted_entry = !x->counted_entry;
+        s->charge += x->counted_entry ? entry_charge(0, 0) : -(uint64_t)entry_charge(0, 0);
+    }
     if (is_object != x->counted_object)
         usage_objects(s, o->id.image, is_object ? 1 : -1);
     s->tombstones_count = s->tombstones_count + is_tombstone - x->counted_tombstone;

@@ -155,7 +155,7 @@ struct work {
                                           that came since */
     bool deleted_visible;
     bool gone_visible; /* no look-up finds it: gone or trimmed, with deferred writes */
-    bool counted_object, counted_tombstone;
+    bool counted_entry, counted_object, counted_tombstone;
 };
 
 enum { WORK_SIZE = 256 };
@@ -455,6 +455,13 @@ void object_free(struct store *s, struct object *o); /* a shadow */
 struct object *object_copy(struct store *s, const struct object *o);
 void object_copy_free(struct store *s, struct object *copy);
 uint32_t object_charge(const struct object *o);
+
+/* Only these count in store.charge: on a full disk, no write would make cleaning remove the others. */
+static inline bool object_needs_entry(const struct object *o)
+{
+    return !o->gone && !o->trimmed;
+}
+
 uint64_t object_pg(const struct store *s, const struct object *o);
 void object_set_pg(struct store *s, struct object *o, uint64_t pg);
 /* NULL: nothing goes on with it. */

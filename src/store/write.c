@@ -228,7 +228,7 @@ static bool write_fits_into_index(const struct store *s, const struct store_writ
 {
     if (!s->super.is_paged)
         return bytes == 0 || !write_exceeds(w, s->live_bytes + bytes, s->live_limit);
-    if (bytes > 0 && (new_blocks > 0 || o == NULL) &&
+    if (bytes > 0 && (new_blocks > 0 || o == NULL || !object_needs_entry(o)) &&
         write_exceeds(w, s->charge + bytes, pages_charge_limit(s)))
         return false;
     const bool is_retained = o != NULL && (x != NULL ? x->bytes_retained != 0 : o->is_stranded);

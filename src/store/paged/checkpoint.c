@@ -138,7 +138,7 @@ void checkpoint_recount_begin(struct store *s)
 
     for (const struct object *o = object_at(s, s->age_first); o != NULL;
          o = object_at(s, o->age_next))
-        charge += object_charge(o);
+        charge += object_needs_entry(o) ? object_charge(o) : 0;
     checkpoint_set_charge(s, charge);
     usage_recount_begin(s);
 }

@@ -127,6 +127,8 @@ static inline void audit_resident(struct audit *a, const struct object *o)
         return;
     object_read(o, &l);
     audit_object(a, &l, o->deleted, o->version);
+    if (o->gone || o->trimmed)
+        a->charge -= audit_charge(&l);
     a->live_bytes += bytes;
     if (o->is_stranded || (x != NULL && (x->dedups_count > 0 || x->prepared != NULL)))
         a->retained_bytes += bytes;

@@ -272,6 +272,25 @@ static void a_full_tree_refuses_only_growth(void **state)
     finish(&w);
 }
 
+static void trimmed_tombstones_return_their_quota_without_further_writes(void **state)
+{
+    enum { COUNT = 200, PGS = 2 };
+    struct world w;
+    (void)state;
+
+    world_init_paged(&w, 15, 0);
+    run(&w, (struct load){.kind = STORE_DELETE, .count = COUNT}, 0);
+    world_checkpoint(&w);
+    run(&w, (struct load){.kind = STORE_DELETE, .first = COUNT, .count = COUNT}, 0);
+    for (uint64_t i = 0; i < COUNT; i++)
+        store_trim(w.store, world_pg(&w, i), version);
+    world_run(&w, NS_PER_S);
+    const struct store_status status = world_status(&w);
+    assert_int_equal(status.tombstones, PGS);
+    assert_int_equal(status.log_bytes - status.log_free_bytes, PGS * entry_charge(0, 0));
+    finish(&w);
+}
+
 static void freezing_stops_at_the_quota_and_resumes_when_it_grows(void **state)
 {
     struct world w;
@@ -482,6 +501,7 @@ int main(void)
         cmocka_unit_test(writes_trickle_on_while_a_checkpoint_makes_no_progress),
         cmocka_unit_test(a_full_disk_takes_overwrites_and_deletions),
         cmocka_unit_test(a_full_tree_refuses_only_growth),
+        cmocka_unit_test(trimmed_tombstones_return_their_quota_without_further_writes),
         cmocka_unit_test(freezing_stops_at_the_quota_and_resumes_when_it_grows),
         cmocka_unit_test(objects_without_a_placement_fill_the_ring_until_they_get_one),
         cmocka_unit_test(cold_objects_are_purged_though_dedup_records_fill_the_ring),
