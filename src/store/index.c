@@ -576,6 +576,11 @@ uint32_t prepared_slots(const struct prepared *p)
     return p->blocks - map_zeros(p->map, p->runs);
 }
 
+uint32_t prepared_charge(const struct prepared *p)
+{
+    return entry_charge(p->blocks, STORE_BLOCKS_MAX) - entry_charge(0, 0);
+}
+
 struct prepared *prepared_make(struct store *s, struct object *o, uint64_t version,
                                const struct layout *changes, const uint64_t *touched)
 {
@@ -590,6 +595,7 @@ struct prepared *prepared_make(struct store *s, struct object *o, uint64_t versi
     p->map = map_pack(NULL, &p->runs, &p->blocks, changes);
     s->maps_bytes += map_bytes(p->map, p->runs, p->blocks) + sizeof(*p);
     usage_prepared(s, o->id.image, prepared_slots(p), 1);
+    s->charge += prepared_charge(p);
     x->prepared = p;
     return p;
 }
@@ -601,6 +607,7 @@ void prepared_free(struct store *s, struct object *o)
 
     s->maps_bytes -= map_bytes(p->map, p->runs, p->blocks) + sizeof(*p);
     usage_prepared(s, o->id.image, prepared_slots(p), -1);
+    s->charge -= prepared_charge(p);
     free(p->map);
     free(p);
     x->prepared = NULL;

@@ -494,6 +494,8 @@ void prepared_changes(const struct prepared *p, struct layout *out);
 struct prepared *prepared_make(struct store *s, struct object *o, uint64_t version,
                                const struct layout *changes, const uint64_t *touched);
 void prepared_free(struct store *s, struct object *o);
+/* The most that its COMMIT, which cannot be refused, adds to the object's charge. */
+uint32_t prepared_charge(const struct prepared *p);
 uint32_t prepared_slots(const struct prepared *p);
 void object_forget(struct object *o);
 /* Its newest full record begins in this block of the ring (0: it has none), composed or found. */

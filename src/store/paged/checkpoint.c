@@ -137,8 +137,11 @@ void checkpoint_recount_begin(struct store *s)
     uint64_t charge = 0;
 
     for (const struct object *o = object_at(s, s->age_first); o != NULL;
-         o = object_at(s, o->age_next))
+         o = object_at(s, o->age_next)) {
+        const struct work *x = object_work(s, o);
         charge += object_needs_entry(o) ? object_charge(o) : 0;
+        charge += x != NULL && x->prepared != NULL ? prepared_charge(x->prepared) : 0;
+    }
     checkpoint_set_charge(s, charge);
     usage_recount_begin(s);
 }

@@ -141,6 +141,7 @@ static inline void audit_resident(struct audit *a, const struct object *o)
     a->ring_bytes += x->bytes_ring;
     a->dedups += x->dedups_count;
     if (x->prepared != NULL) {
+        a->charge += prepared_charge(x->prepared);
         prepared_changes(x->prepared, &l);
         audit_data(a, &l);
     }

@@ -291,6 +291,26 @@ static void trimmed_tombstones_return_their_quota_without_further_writes(void **
     finish(&w);
 }
 
+static void a_commit_takes_no_quota_beyond_that_of_its_prepared_version(void **state)
+{
+    struct world w;
+    (void)state;
+
+    world_init_paged(&w, 16, 0);
+    assert_int_equal(world_write(&w, 3, 1, STORE_BLOCKS_MAX - 1, 1, 100), 0);
+    struct op *op = op_new(&w);
+    op_prepare_range(op, STORE_WRITE, 3, 2, 0, OBJECT_BLOCKS, 200);
+    op->w.kind = STORE_PREPARE;
+    bitmap_set(op->w.present, 0, OBJECT_BLOCKS);
+    assert_int_equal(op_run(op), 0);
+    const uint64_t charge = w.store->charge;
+    op_prepare(op, STORE_COMMIT, 3, 2);
+    assert_int_equal(op_run(op), 0);
+    assert_in_range(w.store->charge, entry_charge(OBJECT_BLOCKS + 1, STORE_BLOCKS_MAX), charge);
+    op_free(op);
+    finish(&w);
+}
+
 static void freezing_stops_at_the_quota_and_resumes_when_it_grows(void **state)
 {
     struct world w;
@@ -502,6 +522,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_takes_overwrites_and_deletions),
         cmocka_unit_test(a_full_tree_refuses_only_growth),
         cmocka_unit_test(trimmed_tombstones_return_their_quota_without_further_writes),
+        cmocka_unit_test(a_commit_takes_no_quota_beyond_that_of_its_prepared_version),
         cmocka_unit_test(freezing_stops_at_the_quota_and_resumes_when_it_grows),
         cmocka_unit_test(objects_without_a_placement_fill_the_ring_until_they_get_one),
         cmocka_unit_test(cold_objects_are_purged_though_dedup_records_fill_the_ring),
