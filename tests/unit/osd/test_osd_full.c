@@ -122,10 +122,12 @@ static void begin(uint64_t seed, uint32_t replicas, uint32_t data_shards, bool f
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         struct store *s = w.cluster.osds[i].object->store;
         s->slots_capacity = 32 * MIB / STORE_BLOCK;
-        if (fills_logs)
-            s->space->charge_limit -= pages_charge_limit(s) - (96 << 10);
-        else
+        if (fills_logs) { /* as on a real disk, the reserve's last tier outlasts DEPTH writes */
+            s->space->charge_limit -= pages_charge_limit(s) - (256 << 10);
+            s->charge += 144 << 10;
+        } else {
             s->slots_live += 18 * MIB / STORE_BLOCK;
+        }
     }
     run_for(1);
     w.len = fills_logs ? STORE_BLOCK : OBJECT;
