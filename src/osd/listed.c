@@ -86,6 +86,7 @@ bool osd_list_chunk_decode(struct slice answer, struct store_cursor *cursor,
     *out = (struct osd_list_chunk){.has_more = (p[4] & WIRE_LIST_MORE) != 0,
                                    .has_unknown = (p[4] & WIRE_LIST_UNKNOWN) != 0,
                                    .logs_stable = (p[4] & WIRE_LIST_LOGS_STABLE) != 0,
+                                   .there_is_inexact = (p[4] & WIRE_LIST_INEXACT) != 0,
                                    .below = get_u64(p + 24),
                                    .below_image = get_u64(p + 32),
                                    .items = {p + WIRE_LIST_HEAD, answer.len - WIRE_LIST_HEAD}};

@@ -24,7 +24,7 @@ struct osd_list_question {
 };
 
 struct osd_list_chunk {
-    bool has_more, has_unknown, logs_stable;
+    bool has_more, has_unknown, logs_stable, there_is_inexact;
     uint64_t below, below_image;
     struct slice items; /* whole ones */
 };

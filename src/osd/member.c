@@ -509,7 +509,8 @@ uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
     }
     put_u32(out, count);
     put_u32(out + 4, (*more ? WIRE_LIST_MORE : 0u) | (has_unknown ? WIRE_LIST_UNKNOWN : 0u) |
-                         (o->logs_stable ? WIRE_LIST_LOGS_STABLE : 0u));
+                         (o->logs_stable ? WIRE_LIST_LOGS_STABLE : 0u) |
+                         (cursor->there_is_inexact ? WIRE_LIST_INEXACT : 0u));
     put_u64(out + 8, cursor->position[0]);
     put_u64(out + 16, cursor->position[1]);
     put_u64(out + 24, cursor->below);

@@ -195,6 +195,7 @@ enum {
     WIRE_LIST_MORE = 1,        /* there is another chunk */
     WIRE_LIST_UNKNOWN = 2,     /* an unknown range hides a part of what was asked for */
     WIRE_LIST_LOGS_STABLE = 4, /* the member's W survives a restart */
+    WIRE_LIST_INEXACT = 8, /* deleted images may hide the newest live object that is not listed */
 };
 
 enum {

@@ -184,9 +184,10 @@ static int listing_note_newest(struct listing *l, bool skips_gone)
         .is_gone = skips_gone ? c->is_gone : NULL,
         .arg = skips_gone ? c->arg : NULL,
     };
-    struct seek_answer newest;
+    struct seek_answer newest = {0};
 
     const int result = noted < l->above ? seek_ask(l->store, &query, c->wake, &newest) : 0;
+    c->there_is_inexact = newest.is_truncated;
     if (result != 1)
         return result;
     const struct store_id id = key_id(&newest.item.key);
@@ -333,6 +334,7 @@ uint32_t store_list(struct store *s, uint64_t pg_id, uint64_t above, struct stor
     if (!c->started) {
         c->pg = pg_id;
         c->position[0] = c->position[1] = c->below = c->below_image = c->there = c->looked = 0;
+        c->there_is_inexact = false;
         c->started = true;
     }
     while (result == -EINTR && (result = listing_sort(s, pg, c->wake)) == 0) {

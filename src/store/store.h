@@ -588,7 +588,7 @@ bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block,
  * those with a prepared version. The cursor notes the highest version among the objects that were
  * looked at and are not listed, tombstones included, and the image it belongs to; and the newest of
  * these objects whose image is not gone. These notes are complete once it has ended, and are not taken with `image`.
- * `there` may be too low if hundreds of newer objects are of images that are gone.
+ * `there` may be too low if hundreds of newer objects are of images that are gone: see `there_is_inexact`.
  *
  * If a page has to be read, 0 is returned with `is_waiting`, and `wake` is woken when it is worth
  * calling again. The store keeps no pointer to the cursor, which may be copied, or rebuilt from
@@ -611,6 +611,7 @@ struct store_cursor {
     uint32_t looked; /* private: since a call returned 0 */
     bool started;
     bool ended; /* set by each call: there are no more */
+    bool there_is_inexact;
     uint64_t below, below_image;
     uint64_t there; /* version */
     struct store_id there_id;

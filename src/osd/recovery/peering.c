@@ -76,7 +76,7 @@ struct peer {
     bool is_deaf;                 /* … and this one */
     bool in_flight;
     bool has_unknown; /* ranges: what it does not list may exist all the same */
-    bool logs_stable;
+    bool logs_stable, there_is_inexact;
     bool chosen;        /* a participant of this round: listed when the asking ended */
     uint32_t life_then; /* by the map; 0: it was down */
     struct store_cursor cursor;
@@ -513,6 +513,7 @@ static void peer_take_chunk(struct peer *peer, struct slice answer)
     }
     peer->has_unknown = peer->has_unknown || (chunk.has_unknown && RULE(unknown_abstains));
     peer->logs_stable = chunk.logs_stable;
+    peer->there_is_inexact = chunk.there_is_inexact;
     if (chunk.below > peer->newest)
         peer->newest = chunk.below;
     peer_note_there(peer, chunk.below, chunk.below_image);
@@ -1349,7 +1350,7 @@ static const struct peer *peering_alone_ahead(const struct osd_peering *p, uint6
         return NULL;
     *next = 0;
     for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
-        if (peer->chosen && peer != ahead && peer->has_unknown)
+        if (peer->chosen && peer != ahead && (peer->has_unknown || peer->there_is_inexact))
             return NULL;
         if (peer->chosen && peer != ahead && peer->there > *next)
             *next = peer->there;

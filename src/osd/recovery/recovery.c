@@ -557,7 +557,8 @@ static void recovery_admit_lapse(struct osd_recovery *r)
  */
 static void recovery_look_below(struct osd_recovery *r)
 {
-    const bool looks = r->above != 0 && r->there > r->cursor.there && RULE(list_below_row);
+    const bool looks = r->above != 0 && r->there > r->cursor.there && !r->cursor.there_is_inexact &&
+                       RULE(list_below_row);
 
     if (looks)
         r->above = r->cursor.there;

@@ -150,8 +150,10 @@ static bool search_accepts(struct tree_seek *seek, const struct tree_item *item)
     if ((!e.deleted || e.version >= h->query.graves) && search_may_note(h, &item->key, e.version))
         return true;
     /* A deleted image may have millions of the newest entries. This ends the search with its best so far. */
-    if (h->query.is_gone != NULL && ++h->rejected == GONE_MAX)
+    if (h->query.is_gone != NULL && ++h->rejected == GONE_MAX) {
         seek->version_min = UINT64_MAX;
+        h->answer.is_truncated = true;
+    }
     return false;
 }
 

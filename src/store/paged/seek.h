@@ -26,6 +26,7 @@ struct seek_query {
 struct seek_answer {
     struct tree_item item; /* valid until the next search; no value with version_max */
     uint64_t version;      /* with version_max */
+    bool is_truncated;     /* the search gave up, so there may be a newer entry */
 };
 
 void seeks_init(struct store *s);

@@ -97,6 +97,35 @@ static void a_damaged_member_is_no_witness_of_a_deletion(void **state)
 
 /* ---- Listings ---- */
 
+/* All have version 4.9 of a deleted image. Only OSD 3 names the newest live object. */
+static void find_one_ahead(uint8_t flags_of_2)
+{
+    uint8_t list[WIRE_LIST_HEAD] = {[4] = flags_of_2}, stable[8];
+
+    world->gone = the_pg()->stable = osd_version(4, 9);
+    world->pg.epoch++;
+    world_publish();
+    put_u64(stable, world->gone);
+    put_u64(list + 24, world->gone);
+    put_u64(list + 32, IMAGE - 1);
+    answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 2, 0, list, sizeof(list));
+    list[4] = 0;
+    put_u64(list + 24, osd_version(4, 3));
+    put_u64(list + 32, IMAGE);
+    answer(WIRE_QUERY, 3, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+}
+
+static void peering_lists_below_w_only_if_the_others_know_their_newest(void **state)
+{
+    (void)state;
+    find_one_ahead(0);
+    assert_null(world->proposal);
+    find_one_ahead(WIRE_LIST_INEXACT);
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+}
+
 static void a_list_waits_for_its_page_but_not_as_long_as_the_asker(void **state)
 {
     (void)state;
@@ -249,6 +278,7 @@ int main(void)
         TEST(a_joiner_does_not_log_w),
         TEST(an_old_logged_w_does_not_revive_what_unmigrated_disks_have_trimmed),
         TEST(a_damaged_member_is_no_witness_of_a_deletion),
+        TEST(peering_lists_below_w_only_if_the_others_know_their_newest),
         TEST(a_list_waits_for_its_page_but_not_as_long_as_the_asker),
         TEST(a_list_that_has_waited_is_fenced_by_a_newer_epoch),
         TEST(only_a_complete_member_lists_a_range),
