@@ -452,6 +452,7 @@ struct osd_pg {
     uint64_t recovery_retry_ns;
     uint64_t failing_ns;        /* since when recoveries fail, … */
     uint32_t recoveries_failed; /* … and how many */
+    bool needs_exact_size;      /* a joiner had no space for the estimate */
     uint32_t
         passed_over; /* a bit for each index of the target: it cannot advance, so others go first */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */

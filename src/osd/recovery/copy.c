@@ -833,6 +833,19 @@ static bool push_meets_what_it_expects(const struct osd_pg *pg, const struct osd
     return osd_digest(pg, &c->st.id, &version) == digest;
 }
 
+/* A retry must not rely on what the first attempt has yet to make durable. */
+static bool push_is_early(const struct osd_pg *pg, const struct osd_copy *c)
+{
+    if (c->how != WIRE_PUSH_RECOVERY || c->st.version != 0) /* the store keeps writes in order */
+        return false;
+    list_for_each (pos, &pg->copies) {
+        const struct osd_copy *other = container_of(pos, struct osd_copy, link);
+        if (other->state == OSD_COPY_REPLACING && osd_same_id(&other->st.id, &c->st.id))
+            return true;
+    }
+    return false;
+}
+
 static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_copy *c)
 {
     const uint8_t *p = req->body.base;
@@ -849,7 +862,7 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
         return -EINVAL;
     if (!state_verify(&c->st, req->data))
         return -EBADMSG;
-    if (!copy_pin(c))
+    if (!copy_pin(c) || push_is_early(pg, c))
         return -EAGAIN;
     c->is_of_records = get_u32(p + 12) != 0;
     if (c->how == WIRE_PUSH_RECOVERY && pg->osd->copies[OSD_COPY_PUSH] > OSD_COPIES_PUSHED)

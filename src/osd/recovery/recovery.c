@@ -27,13 +27,11 @@
  */
 
 enum {
-    RECOVERY_RETRY_MS = 500,
     RECOVERY_NO_SPACE_MS = 5000,          /* until a copy that did not fit is tried again */
     RECOVERY_RENEW_MS = 1000,             /* of its reservation */
     RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
     RECOVERY_TRIES = 10,                  /* then another joiner has its turn, … */
     RECOVERY_GRACE_MS = 4000,             /* … but a shard's holder gets at least this long */
-    RECOVERY_UNREADABLE_TRIES = 400,      /* in one window: longer than stuck.c waits */
     RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
 };
 
@@ -50,7 +48,7 @@ static const uint32_t recovery_object_moves[] = {
     [RECOVERY_OBJECT_DIFFERS] = TO(RECOVERY_OBJECT_EQUAL) | TO(RECOVERY_OBJECT_RUNNING),
     [RECOVERY_OBJECT_EQUAL] = TO(RECOVERY_OBJECT_DIFFERS) | TO(RECOVERY_OBJECT_COPIED),
     [RECOVERY_OBJECT_RUNNING] = TO(RECOVERY_OBJECT_DIFFERS) | TO(RECOVERY_OBJECT_COPIED),
-    [RECOVERY_OBJECT_COPIED] = 0,
+    [RECOVERY_OBJECT_COPIED] = TO(RECOVERY_OBJECT_DIFFERS),
 };
 
 static void recovery_move(struct osd_recovery *r, enum recovery_state next)
@@ -109,7 +107,8 @@ struct recovery_object *recovery_add(struct osd_recovery *r, const struct store_
 void recovery_object_move(struct osd_recovery *r, struct recovery_object *object,
                           enum recovery_object_state state)
 {
-    bool was_left = object->state != RECOVERY_OBJECT_EQUAL;
+    bool was_left =
+        object->state == RECOVERY_OBJECT_DIFFERS || object->state == RECOVERY_OBJECT_RUNNING;
     bool is_left = state == RECOVERY_OBJECT_DIFFERS || state == RECOVERY_OBJECT_RUNNING;
 
     check(state_may_move(recovery_object_moves, object->state, state));
@@ -218,7 +217,7 @@ static bool recovery_keeps_equal(const struct osd_recovery *r, const struct reco
 {
     return (object == NULL || object->state == RECOVERY_OBJECT_EQUAL) && !grows &&
            (r->has_copied || MUTANT(equal_before_a_copy)) && !recovery_is_paused(r->pg) &&
-           !r->window.only_deletes;
+           !r->window.only_deletes && r->window.failing_ns == 0;
 }
 
 void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows)
@@ -253,6 +252,22 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
         list_remove(&object->link);
         list_push_front(&r->todo, &object->link);
     }
+}
+
+/* If the write still arrives, the next copy replaces it, or has made it a duplicate. */
+void osd_recovery_write_is_late(struct osd_pg *pg, const struct store_id *id)
+{
+    struct osd_recovery *r = pg->recovery;
+    struct recovery_object *object = recovery_find(r, id);
+
+    if (window_tolerates(r, -ETIMEDOUT)) {
+        recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+        object->is_judged = true;
+        object->bytes = 0;
+    } else {
+        osd_recovery_stop(pg);
+    }
+    osd_pg_wake_writes(pg);
 }
 
 /* A shard that waits for room does not list its write yet. */
@@ -359,6 +374,16 @@ static bool recovery_take(struct osd_recovery *r, struct slice answer)
                                         : recovery_take_theirs(r, answer);
 }
 
+/* A joiner refuses to list if it has dropped what its row promises (I9), so no refusal is retried, nor
+ * a first question, whose lost answer may have been one. */
+static bool recovery_may_ask_again(struct osd_recovery *r, int error)
+{
+    if (error == -EBUSY || r->state == RECOVERY_VETTING)
+        return true;
+    return error != -EAGAIN && (r->state != RECOVERY_THEIRS || r->cursor.started) &&
+           window_tolerates(r, error);
+}
+
 static void recovery_on_answer(struct rpc_call *call)
 {
     struct osd_recovery *r = container_of(call, struct osd_recovery, call);
@@ -369,9 +394,10 @@ static void recovery_on_answer(struct rpc_call *call)
         recovery_free(r);
         return;
     }
-    const bool may_pass = call->status == -EBUSY || r->state == RECOVERY_VETTING;
-    if (call->status != 0 ? may_pass : !osd_pg_knows_split(r->pg, call))
+    if (call->status != 0 ? recovery_may_ask_again(r, call->status)
+                          : !osd_pg_knows_split(r->pg, call))
         return; /* the tick asks again */
+    r->window.failing_ns = 0;
     if (call->status != 0 || !recovery_take(r, call->reply_body))
         r->failed = true;
     osd_pg_wake(r->pg);
@@ -398,11 +424,13 @@ static void recovery_on_reserved(struct rpc_call *call)
         return;
     }
     MARK_IF(call->status == -ENOSPC, move_finds_no_space);
+    r->lacks_space = call->status == -ENOSPC && !r->window.is_sampled;
     if (call->status == 0)
         r->reserved_ns = loop_now(r->pg->osd->loop);
-    else if (!list_empty(&r->todo))
+    else if (call->status == -ENOSPC && r->window.is_sampled)
+        r->failed = r->pg->needs_exact_size = true;
+    else if (!list_empty(&r->todo) && !window_tolerates(r, call->status))
         recovery_fail_data(r, call->status);
-    r->lacks_space = call->status == -ENOSPC;
     osd_pg_wake(r->pg);
 }
 
@@ -640,6 +668,12 @@ static void recovery_enter_ours(struct osd_recovery *r, const struct store_objec
     }
 }
 
+/* Without a row there is no lapse to find, so our first pass only sizes the reservation. A move has time for that. */
+static bool recovery_may_sample(const struct osd_recovery *r)
+{
+    return r->bound == 0 && !r->pg->needs_exact_size && (r->activating || !recovery_is_move(r->pg));
+}
+
 static void recovery_list_ours(struct osd_recovery *r)
 {
     struct osd *o = r->pg->osd;
@@ -659,6 +693,9 @@ static void recovery_list_ours(struct osd_recovery *r)
         if (!r->window.is_on)
             recovery_enter_ours(r, &own, bytes);
     }
+    if (r->state == RECOVERY_OURS && !r->cursor.ended && recovery_may_sample(r) &&
+        window_extrapolate(r))
+        recovery_begin_copying(r);
     if (r->state != RECOVERY_OURS || r->cursor.ended)
         osd_pg_wake(r->pg);
     else if (!r->cursor.is_waiting)
@@ -702,20 +739,19 @@ static void recovery_wake_others(const struct osd_recovery *r)
         osd_pg_wake(container_of(pos, struct osd_recovery, link)->pg);
 }
 
-/* To begin again would cost a large PG more time than stuck.c remembers a failure. */
-static void recovery_copy_failed(struct osd_recovery *r, struct recovery_object *object, int error)
+/* If its push still arrives, the next one replaces it, or has fenced it (I6). */
+static void recovery_copy_failed(struct osd_recovery *r, struct recovery_object *object,
+                                 const struct osd_copy *c)
 {
-    struct recovery_window *w = &r->window;
+    const bool is_unreadable = osd_is_unreadable(c->result);
 
     recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
-    if (w->is_on && osd_is_unreadable(error) && w->retries < RECOVERY_UNREADABLE_TRIES) {
-        const uint64_t now = loop_now(r->pg->osd->loop);
-        w->retries += now >= w->retry_ns;
-        w->retry_ns = now + RECOVERY_RETRY_MS * NS_PER_MS;
+    if (is_unreadable ? window_retries_read(r, object) : window_tolerates(r, c->result)) {
         list_remove(&object->link);
         list_push_front(&r->todo, &object->link);
     } else {
-        recovery_fail_data(r, error);
+        recovery_fail_data(r, c->result);
+        r->failed = r->failed || c->st.blocks == 0;
     }
 }
 
@@ -734,12 +770,12 @@ static void recovery_on_copy(struct osd_copy *c)
         r->pg->osd->counters.recovered_objects_total++;
         r->copies_most++;
         r->has_copied = true;
+        r->window.failing_ns = 0;
         r->bytes_left -= object->bytes < r->bytes_left ? object->bytes : r->bytes_left;
     } else if (c->result == -EBUSY) {
         recovery_copy_again(r, object);
     } else {
-        recovery_copy_failed(r, object, c->result);
-        r->failed = r->failed || c->st.blocks == 0;
+        recovery_copy_failed(r, object, c);
     }
     osd_stuck_note(r->pg, &object->by_id.id, c->result);
     if (osd_is_unreadable(c->result))

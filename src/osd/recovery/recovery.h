@@ -147,6 +147,8 @@ void osd_recovery_stop(struct osd_pg *pg);
 void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows);
 /* Is the object already on the member being recovered, so that writes need it? */
 bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id);
+/* The joiner holds up a write to such an object, and no GROW is pending. It is no longer needed for it. */
+void osd_recovery_write_is_late(struct osd_pg *pg, const struct store_id *id);
 uint32_t osd_recovery_member(const struct osd_pg *pg);
 uint32_t osd_recovery_position(const struct osd_pg *pg);
 uint32_t osd_recovery_incarnation(const struct osd_pg *pg); /* of the member; 0: none */

@@ -16,7 +16,7 @@ enum recovery_state {
     RECOVERY_JOINING,
 };
 
-enum { RECOVERY_LIST_PER_STEP = 256 };
+enum { RECOVERY_LIST_PER_STEP = 256, RECOVERY_RETRY_MS = 500 };
 
 enum recovery_object_state {
     RECOVERY_OBJECT_DIFFERS, /* differs, as far as is known */
@@ -32,14 +32,16 @@ struct recovery_object {
     enum recovery_object_state state;
     uint64_t theirs, ours; /* as listed; ours only in a window */
     uint32_t bytes;        /* its part of bytes_left */
-    bool is_judged;        /* by our own list, or by a write */
+    uint16_t bad_reads;
+    bool is_judged; /* by our own list, or by a write */
 };
 
 struct recovery_window {
     bool is_on;
-    bool only_deletes; /* the joiner is full, and may get space from later deletions */
-    uint32_t retries;  /* of unreadable objects */
-    uint64_t retry_ns;
+    bool only_deletes;   /* the joiner is full, and may get space from later deletions */
+    bool is_sampled;     /* our totals are estimates */
+    uint64_t failing_ns; /* the first error since the last copy or chunk; 0: none */
+    uint64_t retry_ns;   /* no copy starts before this */
     uint64_t own_count, own_bytes, their_count; /* of the first pass; the second counts ours down */
     uint64_t first_pass_ns;
     struct store_key merged, listed;
@@ -113,8 +115,13 @@ enum window_zone { WINDOW_MERGED, WINDOW_LISTED, WINDOW_AHEAD };
 
 enum window_zone window_zone(const struct osd_recovery *r, const struct store_id *id);
 void window_limit(struct osd_recovery *r); /* keeps the table small; call it at every step */
+/* Estimates our totals from what is listed so far. False: that is too little. */
+bool window_extrapolate(struct osd_recovery *r);
 void window_begin(struct osd_recovery *r);
 bool window_step(struct osd_recovery *r); /* true: all that still differs is in the table */
+/* After a failure. True: try again, and copies pause for a moment. */
+bool window_tolerates(struct osd_recovery *r, int error);
+bool window_retries_read(struct osd_recovery *r, struct recovery_object *object);
 
 /* ---- inherit.c ---- */
 

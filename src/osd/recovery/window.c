@@ -12,6 +12,7 @@
 
 #include "osd/recovery/session.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "meta/level.h"
@@ -20,6 +21,8 @@ enum {
     WINDOW_OBJECTS = 8192,
     WINDOW_BATCH = 64,
     WRITTEN_SLACK = 2 * OSD_WRITES_MAX,
+    PATIENCE_S = 10,     /* for errors without any progress */
+    BAD_READS_MAX = 400, /* of one object: longer than stuck.c waits */
 };
 
 static uint64_t window_size(const struct osd_recovery *r)
@@ -85,7 +88,49 @@ void window_limit(struct osd_recovery *r)
         r->failed = true;
 }
 
+/* ---- Errors. A new session would have to list everything again. ---- */
+
+static void window_pause(struct osd_recovery *r)
+{
+    r->window.retry_ns = loop_now(r->pg->osd->loop) + RECOVERY_RETRY_MS * NS_PER_MS;
+}
+
+bool window_tolerates(struct osd_recovery *r, int error)
+{
+    struct recovery_window *w = &r->window;
+    const uint64_t now = loop_now(r->pg->osd->loop);
+
+    if (!w->is_on || (error != -ETIMEDOUT && error != -EPIPE && error != -EAGAIN))
+        return false;
+    if (w->failing_ns == 0)
+        w->failing_ns = now;
+    window_pause(r);
+    return now < w->failing_ns + PATIENCE_S * NS_PER_S;
+}
+
+bool window_retries_read(struct osd_recovery *r, struct recovery_object *object)
+{
+    if (!r->window.is_on || object->bad_reads == BAD_READS_MAX)
+        return false;
+    object->bad_reads++;
+    window_pause(r);
+    return true;
+}
+
 /* ---- The second pass ---- */
+
+bool window_extrapolate(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+
+    if (!w->is_on || w->own_count < window_size(r) || w->own_count < WINDOW_BATCH)
+        return false;
+    const uint64_t mean = w->own_bytes / w->own_count;
+    w->own_count = store_count(r->pg->osd->store, r->pg->id);
+    w->own_bytes = mean * w->own_count;
+    w->is_sampled = true;
+    return true;
+}
 
 void window_begin(struct osd_recovery *r)
 {

@@ -53,6 +53,11 @@ static struct store *store_of(uint32_t node)
     return w.cluster.osds[node].object->store;
 }
 
+static struct osd_recovery *session(void)
+{
+    return osd_pg_find(w.cluster.osds[primary()].object, w.pg)->recovery;
+}
+
 static void run_for(uint64_t seconds)
 {
     sim_run_until(w.sim, sim_now(w.sim) + seconds * NS_PER_S);
@@ -350,6 +355,45 @@ static void a_full_member_gets_the_deletions_beyond_its_window(void **state)
     return_full(1, 0);
 }
 
+static void a_window_survives_a_stall_of_the_joiner(void **state)
+{
+    (void)state;
+    begin(3, 2, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, 0, 200, 1);
+    cluster_start_node(&w.cluster, node);
+    AWAIT(session() != NULL && session()->window.is_on && session()->has_copied);
+    const uint64_t begun_ns = session()->begun_ns;
+    sim_loop_hold(w.cluster.osds[node].loop, 2500 * NS_PER_MS);
+    each(CLIENT_WRITE, 0, 200, 1);
+    assert_true(session() != NULL && session()->begun_ns == begun_ns);
+    AWAIT(session() == NULL || session()->state == RECOVERY_JOINING);
+    assert_true(is_member(node) || session() != NULL);
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+}
+
+static void a_rebuild_samples_its_size_unless_that_is_refused(void **state)
+{
+    (void)state;
+    begin(2, 0, 1);
+    const uint32_t node = secondary();
+    stop(node);
+    take_out(node);
+    AWAIT(session() != NULL && session()->has_copied);
+    assert_true(session()->window.is_sampled);
+    assert_int_equal(session()->window.own_bytes, OBJECTS * STORE_BLOCK);
+
+    session()->bytes_left = 1ull << 40; /* a gross overestimate, which is due for renewal */
+    session()->reserved_ns = 1;
+    AWAIT(session() == NULL);
+    AWAIT(session() != NULL && session()->has_copied);
+    assert_false(session()->window.is_sampled);
+    AWAIT(the_pg()->set_count == 2);
+    assert_members_are_equal();
+}
+
 /* ---- Lost pages ---- */
 
 static void repair_two_members(void)
@@ -457,6 +501,8 @@ int main(void)
         TEST(a_member_catches_up_through_a_window_while_clients_write),
         TEST(a_full_comparison_copies_only_what_differs),
         TEST(a_full_member_gets_the_deletions_beyond_its_window),
+        TEST(a_window_survives_a_stall_of_the_joiner),
+        TEST(a_rebuild_samples_its_size_unless_that_is_refused),
         TEST(two_damaged_replicas_repair_each_other),
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),
         TEST(lost_objects_move_as_errors_until_the_loss_is_accepted),

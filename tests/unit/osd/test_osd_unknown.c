@@ -271,6 +271,97 @@ static void a_copied_object_needs_the_joiner_until_its_write_ends(void **state)
     assert_false(osd_recovery_has(the_pg(), &(struct store_id){IMAGE, 0}));
 }
 
+/* OSD 3 has three objects that we lack. The second pass has asked for its list. */
+static void open_a_window(void)
+{
+    activate();
+    world->map.level = META_LEVEL_PAGED;
+    world->osd->config.recovery_window = 2;
+    lose_osd_3();
+    keep_leases(30);
+    answer_list(3, 3);
+    keep_leases(30);
+}
+
+static void fail_pushes(uint32_t seconds, int error)
+{
+    for (; seconds > 0; seconds--) {
+        while (call_to(WIRE_PUSH, 3) != NULL)
+            answer(WIRE_PUSH, 3, error, NULL, 0);
+        keep_leases(1000);
+    }
+}
+
+static void a_window_ends_only_after_errors_without_progress(void **state)
+{
+    (void)state;
+    open_a_window();
+    answer(WIRE_LIST, 3, -EPIPE, NULL, 0);
+    keep_leases(600);
+    answer_list(3, 3);
+    keep_leases(30);
+    fail_pushes(8, -ETIMEDOUT);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    fail_pushes(8, -EAGAIN);
+    assert_int_equal(the_pg()->recoveries_failed, 0);
+    fail_pushes(4, -EAGAIN);
+    assert_int_equal(the_pg()->recoveries_failed, 1);
+}
+
+static void a_refused_list_ends_a_window(void **state)
+{
+    (void)state;
+    open_a_window();
+    answer(WIRE_LIST, 3, -EAGAIN, NULL, 0);
+    assert_int_equal(the_pg()->recoveries_failed, 1);
+}
+
+static void an_object_whose_write_is_late_is_copied_again(void **state)
+{
+    (void)state;
+    open_a_window();
+    answer_list(3, 2);
+    keep_leases(30);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    world->present = 0; /* so a copy reads nothing */
+    const struct request *r = client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    assert_false(r->answered);
+    keep_leases(2000);
+    assert_true(r->answered && r->status == 0);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    assert_int_equal(the_pg()->pending_add, 0);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    assert_int_equal(the_pg()->pending_add, 3);
+}
+
+static struct request *push_nothing(uint64_t number)
+{
+    struct request *r = request(WIRE_PUSH, net_endpoint_make(NET_OSD, 2), world->pg.epoch);
+
+    put_u64(r->body, number);
+    put_u32(r->body + 8, WIRE_PUSH_RECOVERY);
+    put_u64(r->body + WIRE_PUSH_HEAD, IMAGE);
+    put_u32(r->body + WIRE_PUSH_HEAD + 24, true);
+    r->req.body.len = WIRE_PUSH_HEAD + WIRE_STATE_SIZE;
+    world_handle(&r->req);
+    world_run(1);
+    return r;
+}
+
+static void a_repeated_removal_is_acknowledged_only_when_durable(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->version = osd_version(4, 1);
+    assert_false(push_nothing(1)->answered);
+    assert_int_equal(push_nothing(2)->status, -EAGAIN);
+    answer_store(0, 0);
+    const struct request *r = push_nothing(3);
+    assert_true(r->answered && r->status == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -289,6 +380,10 @@ int main(void)
         TEST(a_list_from_an_earlier_epoch_resolves_nothing),
         TEST(a_page_that_is_lost_during_a_recovery_ends_it),
         TEST(a_copied_object_needs_the_joiner_until_its_write_ends),
+        TEST(a_window_ends_only_after_errors_without_progress),
+        TEST(a_refused_list_ends_a_window),
+        TEST(an_object_whose_write_is_late_is_copied_again),
+        TEST(a_repeated_removal_is_acknowledged_only_when_durable),
     };
 
     log_set(NULL, LOG_INFO, "unknown");
