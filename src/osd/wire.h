@@ -72,7 +72,8 @@
  *      0  u64 image
  *      8  u64 object
  *     16  u64 version above which dedups are wanted
- *     24  u64 optional, from level 2: the only block that is wanted
+ *     24  u64 optional, from level 2: the only block that is wanted. From level 4, UINT64_MAX: all,
+ *         with stand-ins for those that cannot be read (store/lost.h)
  *   Answer: an object state, see below. Data: its blocks.
  *
  * PUSH        candidate or primary -> member: hold this object

@@ -37,7 +37,8 @@ static const uint32_t copy_moves[] = {
         TO(OSD_COPY_READING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_READING] = TO(OSD_COPY_SALVAGING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) |
                          TO(OSD_COPY_ANSWERING) | TO(OSD_COPY_DONE),
-    [OSD_COPY_SALVAGING] = TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
+    [OSD_COPY_SALVAGING] =
+        TO(OSD_COPY_ANSWERING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_REPLACING] = TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_PUSHING] = TO(OSD_COPY_DONE),
     [OSD_COPY_ANSWERING] = 0,
@@ -193,6 +194,16 @@ static bool state_verify(const struct osd_state *st, const uint8_t *data)
     return true;
 }
 
+bool osd_copy_has_stand_in(const struct osd_copy *c)
+{
+    for (uint32_t n = 0, block = 0; n < c->st.blocks; n++, block++) {
+        block = osd_next_block(c->st.present, block);
+        if (store_is_lost(c->data + (size_t)n * STORE_BLOCK, &c->st.id, block, c->st.crcs[n]))
+            return true;
+    }
+    return false;
+}
+
 static void state_add_dedups(struct osd_state *st, const struct store_dedup *add, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -284,6 +295,10 @@ static void copy_begin_fetch(struct osd_copy *c)
 {
     copy_move(c, OSD_COPY_FETCHING);
     copy_prepare_fetch(c, c->from, c->st.dedup_above);
+    if (c->gives_up && c->shard == 0) {
+        put_u64(c->body + WIRE_FETCH_SIZE, UINT64_MAX);
+        c->fetch.body.len = WIRE_FETCH_BLOCK_SIZE;
+    }
     rpc_call_start(c->osd->net, &c->fetch);
 }
 
@@ -774,9 +789,11 @@ void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     const uint8_t *p = req->body.base;
     const bool is_of_block =
         req->body.len == WIRE_FETCH_BLOCK_SIZE && get_u64(p + WIRE_FETCH_SIZE) < STORE_BLOCKS_MAX;
+    const bool takes_stand_ins = req->body.len == WIRE_FETCH_BLOCK_SIZE &&
+                                 get_u64(p + WIRE_FETCH_SIZE) == UINT64_MAX && pg->code.k == 0;
 
     (void)o;
-    if (req->body.len != WIRE_FETCH_SIZE && !is_of_block) {
+    if (req->body.len != WIRE_FETCH_SIZE && !is_of_block && !takes_stand_ins) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
@@ -788,6 +805,7 @@ void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     c->req = req;
     c->st.id = (struct store_id){get_u64(p), get_u64(p + 8)};
     c->st.dedup_above = get_u64(p + 16);
+    c->salvages = takes_stand_ins;
     c->only = is_of_block ? 1 + get_u32(p + WIRE_FETCH_SIZE) : 0;
     if (copy_pin(c))
         copy_begin_read(c);

@@ -104,6 +104,7 @@ struct osd_copy *osd_copy_get(struct osd_pg *pg, enum osd_copy_kind kind);
 void osd_copy_put(struct osd_copy *c);
 void osd_copy_start(struct osd_copy *c); /* st.id, from, replace, how, locked, legs set */
 void osd_copy_target(struct osd_copy *c, uint32_t osd);
+bool osd_copy_has_stand_in(const struct osd_copy *c); /* for a bad block, once it has succeeded */
 /* To its place in c->data. The answer is c->fetch's, and wakes the copy. */
 void osd_copy_fetch_block(struct osd_copy *c, uint32_t osd, uint32_t block);
 void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);

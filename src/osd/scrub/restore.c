@@ -111,6 +111,8 @@ static void attempt_on_copy(struct osd_copy *c)
         a->has_unreadable = true;
     else
         a->has_failed = true;
+    if (c->result == 0 && c->gives_up && osd_copy_has_stand_in(c))
+        osd_repair_note(r->osd, &c->st.id, c->pg->id);
     if (c->result == -ETIMEDOUT) { /* so would all the others */
         a->items.len = 0;
         a->cursor.ended = true;
@@ -139,10 +141,9 @@ static bool attempt_copy(struct osd_restore *r, const struct osd_listed *object)
     c->expect = r->pass.ranges.serial;
     c->how = WIRE_PUSH_RECOVERY;
     c->replace = c->mend = c->restores = true;
-    if (pg->code.k != 0) {
+    if (pg->code.k != 0)
         c->shard = (uint8_t)(1 + map_pg_position(&pg->view, r->osd->config.id));
-        c->gives_up = pg->unknown.failures >= PASSES_BEFORE_GIVING_UP;
-    }
+    c->gives_up = pg->unknown.failures >= PASSES_BEFORE_GIVING_UP;
     c->done = attempt_on_copy;
     c->owner = r;
     r->copies++;
@@ -249,7 +250,7 @@ static void pass_conclude(struct pass *p)
     const bool is_accepted = osd_unknown_is_accepted(pg);
     const bool is_over = is_whole || (is_lost && is_accepted && !pg_awaits_joiner(pg, serial));
 
-    if (is_over && (!is_accepted || pg_forget_rows(pg))) {
+    if (is_over && (!is_accepted || (osd_unknown_name_images(pg) && pg_forget_rows(pg)))) {
         MARK_IF(is_whole, unknown_range_is_repaired);
         log_warn(pg->osd->name, "%s the lost part of the index of pg %u.%x",
                  is_whole ? "repaired" : "gave up", (uint32_t)(pg->id >> 32), (uint32_t)pg->id);
@@ -308,6 +309,7 @@ static struct osd_pg *restore_find_pg(struct osd_restore *r, uint64_t now)
             continue;
         r->search_ns = now + RETRY_MS * NS_PER_MS;
         r->has_damage = true;
+        osd_unknown_name_images(pg);
         if (pg->unknown.retry_ns <= now && !pg->unknown.is_changing && osd_pg_is_complete(pg) &&
             (next == NULL || pg->unknown.retry_ns < next->unknown.retry_ns))
             next = pg;

@@ -108,6 +108,14 @@ static int salvage_go_on(struct osd_copy *c, uint32_t block)
     return -EINPROGRESS;
 }
 
+static int salvage_stand_in(struct osd_copy *c)
+{
+    const uint32_t block = c->salvage.block;
+
+    store_lost_make(salvage_place(c), &c->st.id, block, c->st.crcs[block]);
+    return salvage_go_on(c, block + 1);
+}
+
 static int salvage_give_up(struct osd_copy *c)
 {
     const uint32_t block = c->salvage.block;
@@ -117,8 +125,7 @@ static int salvage_give_up(struct osd_copy *c)
               "no disk gives a block back: it is lost object=%llu image=%llu block=%u",
               (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image, block);
     osd_stuck_give_up(c->pg, &c->st.id);
-    store_lost_make(salvage_place(c), &c->st.id, block, c->st.crcs[block]);
-    return salvage_go_on(c, block + 1);
+    return salvage_stand_in(c);
 }
 
 int osd_salvage_step(struct osd_copy *c)
@@ -132,6 +139,8 @@ int osd_salvage_step(struct osd_copy *c)
     const int silence = s->silence;
     if (salvage_has_block(c))
         return salvage_go_on(c, s->block + 1);
+    if (c->serving) /* the asker will look for it elsewhere (restore.c) */
+        return s->silence != 0 ? s->silence : salvage_stand_in(c);
     if (!c->gives_up && !osd_pg_in_set(c->pg, s->source) && s->source != 0)
         s->silence = silence; /* how long to wait for who has left is for repair.c to say */
     if (salvage_fetch_next(c))

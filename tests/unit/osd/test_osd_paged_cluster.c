@@ -114,12 +114,17 @@ static bool loss_is_reported(void)
     return index_loss_next(the_map(), &(uint32_t){0}) != NULL;
 }
 
-static void accept_loss(void)
+static void submit_acceptance(void)
 {
     AWAIT(loss_is_reported());
     const struct doubt_report setting = index_loss_acceptance(the_map(), (uint32_t)(w.pg >> 32));
     command((struct meta_command){
         .kind = META_SETTING_SET, .name = setting.name, .value = setting.value});
+}
+
+static void accept_loss(void)
+{
+    submit_acceptance();
     AWAIT(!loss_is_reported());
 }
 
@@ -424,12 +429,36 @@ static void two_damaged_shards_are_rebuilt_with_one_parity(void **state)
     assert_int_equal(count_errors(), 0);
 }
 
+static void a_bad_block_of_the_only_source_costs_only_that_block(void **state)
+{
+    struct layout layout;
+
+    (void)state;
+    begin(2, 0, 2);
+    const uint32_t node = secondary();
+    assert_true(
+        view_layout(store_of(primary()), &(struct store_id){w.image_id, VICTIM}, false, &layout));
+    assert_true(view_flip_slot(&w.cluster.osds[primary()], layout.slots[0], 1000));
+    lose_leaf(node, VICTIM);
+    AWAIT(!view_is_damaged(store_of(node)));
+    AWAIT(w.cluster.unreadable_layer == w.image_id);
+    assert_members_are_equal();
+    assert_int_equal(count_errors(), 1);
+
+    /* If the block comes back, it replaces the stand-in. */
+    const uint64_t *repaired = &w.cluster.osds[node].object->counters.repaired_objects_total;
+    const uint64_t before = *repaired;
+    assert_true(view_flip_slot(&w.cluster.osds[primary()], layout.slots[0], 1000));
+    AWAIT(*repaired > before);
+}
+
 static void lost_objects_move_as_errors_until_the_loss_is_accepted(void **state)
 {
     (void)state;
     begin(1, 0, 1);
     const uint32_t node = primary();
     lose_leaf(node, VICTIM);
+    AWAIT(w.cluster.unreadable_layer == w.image_id); /* before any request meets it */
     const uint32_t lost = count_errors();
     assert_in_range(lost, 1, OBJECTS / 6);
     take_out(node);
@@ -488,7 +517,16 @@ static void outdated_objects_are_kept_but_served_only_after_acceptance(void **st
     cluster_start_node(&w.cluster, node);
     run_for(15);
     assert_false(is_member(node));
-    accept_loss();
+    submit_acceptance();
+
+    /* One failed attempt does not give them up, though a pass ends before the next. */
+    struct osd_pg *pg = osd_pg_find(w.cluster.osds[primary()].object, w.pg);
+    AWAIT(session() != NULL && session()->unknown.is_accepted);
+    session()->failed = true;
+    AWAIT(session() == NULL);
+    pg->unknown.retry_ns = 0;
+    pg->recovery_retry_ns += 5 * NS_PER_S;
+    AWAIT(!loss_is_reported());
     const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
     assert_true(t.others == 1 && t.errors + t.zeros == 0);
     assert_members_are_equal();
@@ -505,6 +543,7 @@ int main(void)
         TEST(a_rebuild_samples_its_size_unless_that_is_refused),
         TEST(two_damaged_replicas_repair_each_other),
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),
+        TEST(a_bad_block_of_the_only_source_costs_only_that_block),
         TEST(lost_objects_move_as_errors_until_the_loss_is_accepted),
         TEST(the_last_member_is_repaired_by_one_that_returns),
         TEST(a_newcomer_waits_while_a_former_member_may_return),
