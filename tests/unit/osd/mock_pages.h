@@ -23,6 +23,7 @@ static struct mock_pages {
     uint64_t budget;
     uint32_t wakes_count, loads;
     bool is_cold, is_held, scan_is_loaded, is_migrating, has_migrated, logs_stable;
+    bool there_is_inexact;
 } pages;
 
 static inline void pages_load_pin(struct store_pin *pin)

@@ -244,6 +244,7 @@ uint32_t store_list(struct store *s, uint64_t pg, uint64_t above, struct store_c
         cursor->below = is_older ? world->gone : world->version;
         cursor->below_image = is_older ? IMAGE - 1 : IMAGE;
         cursor->there = world->version;
+        cursor->there_is_inexact = pages.there_is_inexact;
         cursor->there_id = (struct store_id){IMAGE, 0};
     }
     if (cursor->started || world->version <= above)

@@ -127,6 +127,24 @@ static void peering_lists_below_w_only_if_the_others_know_their_newest(void **st
     assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
 }
 
+static void recovery_lists_below_a_row_only_if_we_know_our_newest(void **state)
+{
+    uint8_t list[WIRE_LIST_HEAD] = {0};
+
+    (void)state;
+    activate();
+    world->gone = osd_version(5, 9);
+    world->pg.stale[world->pg.stale_count++] = (struct map_stale){3, world->gone};
+    pages.there_is_inexact = true;
+    lose_osd_3();
+    world_run(30);
+    put_u64(list + 24, world->gone);
+    put_u64(list + 32, IMAGE);
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+    world_run(30);
+    assert_int_equal(the_pg()->pending_add, 3);
+}
+
 static void a_list_waits_for_its_page_but_not_as_long_as_the_asker(void **state)
 {
     (void)state;
@@ -341,6 +359,10 @@ static void a_window_ends_only_after_errors_without_progress(void **state)
     keep_leases(600);
     answer_list(3, 3);
     keep_leases(30);
+    answer(WIRE_RESERVE, 3, -ETIMEDOUT, NULL, 0);
+    keep_leases(600);
+    answer(WIRE_RESERVE, 3, 0, NULL, 0);
+    world->present = 0; /* so it needs no renewal */
     fail_pushes(8, -ETIMEDOUT);
     answer(WIRE_PUSH, 3, 0, NULL, 0);
     fail_pushes(8, -EAGAIN);
@@ -360,11 +382,11 @@ static void a_refused_list_ends_a_window(void **state)
 static void an_object_whose_write_is_late_is_copied_again(void **state)
 {
     (void)state;
+    world->present = 0; /* so a copy reserves and reads nothing */
     open_a_window();
     answer_list(3, 2);
     keep_leases(30);
     answer(WIRE_PUSH, 3, 0, NULL, 0);
-    world->present = 0; /* so a copy reads nothing */
     const struct request *r = client_write(1);
     answer_store(0, 0);
     answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
@@ -411,6 +433,7 @@ int main(void)
         TEST(an_old_logged_w_does_not_revive_what_unmigrated_disks_have_trimmed),
         TEST(a_damaged_member_is_no_witness_of_a_deletion),
         TEST(peering_lists_below_w_only_if_the_others_know_their_newest),
+        TEST(recovery_lists_below_a_row_only_if_we_know_our_newest),
         TEST(a_list_waits_for_its_page_but_not_as_long_as_the_asker),
         TEST(a_list_that_has_waited_is_fenced_by_a_newer_epoch),
         TEST(only_a_complete_member_lists_a_range),

@@ -255,6 +255,7 @@ static void a_listing_does_not_read_all_of_a_deleted_image(void **state)
     while (store_list(m.w.store, pg, m.clock, &cursor, &o, 1) == 0 && cursor.is_waiting)
         model_await_wake(&m);
     assert_true(cursor.ended && cursor.below == m.clock && cursor.there == 0);
+    assert_true(cursor.there_is_inexact);
     assert_in_range(page_reads(&m) - before, 1, 12);
     model_deinit(&m);
 }
