@@ -804,10 +804,6 @@ static bool compose_batch(struct store *s, struct batch *b)
     uint64_t first = b->first;
     uint32_t count = b->count;
 
-    /* Most steps have nothing to compose. */
-    if (list_empty(&s->queue) && list_empty(&s->wanted) && s->clean_credit == 0 &&
-        !notes_are_waiting(&s->notes) && !s->checkpoint.has_copies && !ring_wants_empty(s))
-        return false;
     if (s->geometry != NULL && geometry_holds_head(s))
         return false;
     composer_begin(&c, s, b);
@@ -841,6 +837,12 @@ static bool compose_batch(struct store *s, struct batch *b)
     return true;
 }
 
+static bool compose_is_due(struct store *s)
+{
+    return !list_empty(&s->queue) || !list_empty(&s->wanted) || s->clean_credit > 0 ||
+           notes_are_waiting(&s->notes) || s->checkpoint.has_copies || ring_wants_empty(s);
+}
+
 void compose(struct store *s)
 {
     struct batch *b;
@@ -848,7 +850,7 @@ void compose(struct store *s)
     s->queue_blocked = false;
     s->notes_blocked = false;
     s->copies_blocked = false;
-    while ((b = compose_free_batch(s)) != NULL && compose_batch(s, b))
+    while (compose_is_due(s) && (b = compose_free_batch(s)) != NULL && compose_batch(s, b))
         ;
 }
 

@@ -50,11 +50,6 @@ void index_size(struct store *s)
     usage_size(s, count);
 }
 
-struct object *object_at(const struct store *s, uint32_t handle)
-{
-    return handle == 0 ? NULL : slab_at(&s->objects, handle);
-}
-
 uint32_t object_handle(const struct store *s, const struct object *o)
 {
     return slab_handle(&s->objects, o);
@@ -299,11 +294,6 @@ uint64_t object_full(const struct store *s, const struct object *o)
 
 /* ---- Work ---- */
 
-struct work *object_work(const struct store *s, const struct object *o)
-{
-    return o->work == 0 ? NULL : slab_at(&s->works, o->work);
-}
-
 /* What an object without work stands for in the accounts. */
 static bool object_is_plain(const struct object *o)
 {
@@ -413,13 +403,6 @@ void object_rest(struct store *s, struct object *o)
         object_remove(s, o);
     else if (o->state == OBJECT_CLEAN)
         object_evict(s, o);
-}
-
-bool object_is_hidden(const struct store *s, const struct object *o)
-{
-    const struct work *x = object_work(s, o);
-
-    return x != NULL ? x->gone_visible : o->gone || o->trimmed;
 }
 
 static inline uint32_t work_blocks(const struct object *o, const struct work *x)
@@ -565,7 +548,9 @@ void prepared_read(const struct object *o, const struct prepared *p, struct layo
     object_read(o, out);
     prepared_changes(p, &changes);
     uint32_t end = out->count > changes.count ? out->count : changes.count;
-    for (uint32_t b = 0; b < end; b++) {
+    if (!p->clear && bitmap_end(p->touched) < end)
+        end = bitmap_end(p->touched);
+    for (uint32_t b = p->clear ? 0 : bitmap_next(p->touched, 0); b < end; b++) {
         if (p->clear || bitmap_has(p->touched, b))
             layout_set(out, b, layout_slot(&changes, b), changes.crcs[b], changes.crcs2[b]);
     }

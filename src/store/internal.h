@@ -441,10 +441,26 @@ void freed_pop(struct freed_queue *q);
 void index_init(struct store *s);
 void index_size(struct store *s); /* once the superblock is known */
 void index_deinit(struct store *s);
+
+static inline struct object *object_at(const struct store *s, uint32_t handle)
+{
+    return handle == 0 ? NULL : slab_at(&s->objects, handle, sizeof(struct object));
+}
+
+/* NULL: nothing goes on with it. */
+static inline struct work *object_work(const struct store *s, const struct object *o)
+{
+    return o->work == 0 ? NULL : slab_at(&s->works, o->work, WORK_SIZE);
+}
+
+static inline bool object_is_hidden(const struct store *s, const struct object *o)
+{
+    return o->work != 0 ? object_work(s, o)->gone_visible : o->gone || o->trimmed;
+}
+
 struct object *object_find(struct store *s, const struct store_id *id); /* also hidden ones */
 struct object *object_get(struct store *s, const struct store_id *id,
-                          uint64_t pg);                           /* made hidden */
-struct object *object_at(const struct store *s, uint32_t handle); /* NULL for 0 */
+                          uint64_t pg); /* made hidden */
 uint32_t object_handle(const struct store *s, const struct object *o);
 bool index_hides(struct store *s,
                  const struct store_id *id); /* its entry in the tree does not count */
@@ -464,12 +480,9 @@ static inline bool object_needs_entry(const struct object *o)
 
 uint64_t object_pg(const struct store *s, const struct object *o);
 void object_set_pg(struct store *s, struct object *o, uint64_t pg);
-/* NULL: nothing goes on with it. */
-struct work *object_work(const struct store *s, const struct object *o);
 struct work *object_work_make(struct store *s, struct object *o);
 /* Give the work back if nothing is left of it; the object too, if it is gone. */
 void object_rest(struct store *s, struct object *o);
-bool object_is_hidden(const struct store *s, const struct object *o);
 /* No write of it is under way, and no version prepared. */
 bool object_is_at_rest(const struct store *s, const struct object *o);
 /* Keep counters and accounts right after any change of `o`, which has work. */

@@ -28,18 +28,6 @@ static uint64_t run_slot(uint64_t run)
     return (run & ~(MAP_HAS_ZEROS | MAP_HAS_CRCS2)) >> RUN_SLOT_SHIFT;
 }
 
-/* The slots of a map with zeros, as map_read() tells them, after they were told as those of others. */
-static void read_zeros(const uint64_t *words, uint32_t runs, uint32_t first, uint32_t count,
-                       uint64_t *slots)
-{
-    for (uint32_t i = 0; i < runs; i++) {
-        const uint64_t slot = run_slot(words[i]), step = slot_step(slot);
-        const uint32_t run = run_first(words[i]), end = run + run_count(words[i]);
-        for (uint32_t b = run > first ? run : first; b < end && b < first + count; b++)
-            slots[b - first] = slot + (b - run) * step;
-    }
-}
-
 static uint32_t map_size(uint32_t runs, uint32_t blocks, bool has_crcs2)
 {
     return runs * (uint32_t)sizeof(uint64_t) + (blocks << has_crcs2) * (uint32_t)sizeof(uint32_t);
@@ -69,26 +57,31 @@ void map_read(const struct map *m, uint32_t runs, uint32_t first, uint32_t count
     memset(crcs2, 0, count * sizeof(*crcs2));
     if (m == NULL)
         return;
-    for (uint32_t i = 0, before = 0; i < runs; i++) {
-        uint32_t run = run_first(words[i]), len = run_count(words[i]);
-        uint32_t from = run > first ? run : first;
-        uint32_t to = run + len < first + count ? run + len : first + count;
-        if (run >= first + count)
-            break;
-        for (uint32_t b = from; b < to; b++) {
-            slots[b - first] = run_slot(words[i]) + b - run;
-            crcs[b - first] = map_crc(m, runs, before + b - run);
-            crcs2[b - first] = map_crc2(m, runs, before + b - run);
+    const uint32_t *checksums = map_checksums(m, runs), end = first + count;
+    const bool has_crcs2 = map_has_crcs2(m);
+    for (uint32_t i = 0, before = 0; i < runs && run_first(words[i]) < end;
+         before += run_count(words[i++])) {
+        const uint64_t run = words[i];
+        if (run_end(run) <= first)
+            continue;
+        const uint32_t skipped = first > run_first(run) ? first - run_first(run) : 0;
+        const uint32_t to = (run_end(run) < end ? run_end(run) : end) - first;
+        const uint32_t *crc = checksums + ((before + skipped) << has_crcs2);
+        const uint64_t step = slot_step(run_slot(run));
+        uint64_t slot = run_slot(run) + skipped * step;
+        for (uint32_t k = run_first(run) + skipped - first; k < to; k++, slot += step) {
+            slots[k] = slot;
+            crcs[k] = *crc++;
+            if (has_crcs2)
+                crcs2[k] = *crc++;
         }
-        before += len;
     }
-    if (map_has_zeros(m))
-        read_zeros(words, runs, first, count, slots);
 }
 
 void map_spread(const struct map *m, uint32_t runs, struct layout *out)
 {
     const uint64_t *words = (const uint64_t *)m;
+    size_t b = 0;
 
     out->count = 0;
     if (m == NULL)
@@ -96,19 +89,18 @@ void map_spread(const struct map *m, uint32_t runs, struct layout *out)
     const uint32_t *crc = map_checksums(m, runs);
     const bool has_crcs2 = map_has_crcs2(m);
     for (uint32_t i = 0; i < runs; i++) {
-        uint32_t first = run_first(words[i]), len = run_count(words[i]);
+        const size_t first = run_first(words[i]), end = run_end(words[i]);
         uint64_t slot = run_slot(words[i]);
-        while (out->count < first)
-            out->slots[out->count++] = 0;
-        for (uint32_t k = 0; k < len; k++) { /* most runs are short: no memcpy() */
-            out->slots[first + k] = slot + k;
-            out->crcs[first + k] = *crc++;
-            out->crcs2[first + k] = has_crcs2 ? *crc++ : 0;
+        const uint64_t step = slot_step(slot);
+        for (; b < first; b++)
+            out->slots[b] = 0;
+        for (; b < end; b++, slot += step) { /* most runs are short: no memcpy() */
+            out->slots[b] = slot;
+            out->crcs[b] = *crc++;
+            out->crcs2[b] = has_crcs2 ? *crc++ : 0;
         }
-        out->count = first + len;
     }
-    if (map_has_zeros(m))
-        read_zeros(words, runs, 0, out->count, out->slots);
+    out->count = (uint32_t)b;
 }
 
 void map_present(const struct map *m, uint32_t runs, uint32_t blocks,
@@ -221,8 +213,10 @@ struct map *map_isolate(struct map *m, uint32_t *runs, uint32_t blocks, uint32_t
     const uint32_t more = (uint32_t)has_before + has_after;
     const size_t size = map_size(*runs, blocks, map_has_crcs2(m));
 
-    words = mem_realloc(words, size + more * sizeof(*words));
-    memmove(words + i + more, words + i, size - i * sizeof(*words));
+    /* A small block can seldom grow in place, and realloc() bypasses the thread's cache. */
+    words = memcpy(mem_realloc(NULL, size + more * sizeof(*words)), m, i * sizeof(*words));
+    memcpy(words + i + more, (const uint64_t *)m + i, size - i * sizeof(*words));
+    free(m);
     if (has_before)
         words[i++] = run_part(run, run_first(run), block);
     words[i++] = run_part(run, block, block + 1);

@@ -182,7 +182,7 @@ void pgs_touch(struct store *s, const struct object *o)
 {
     if ((o->pg_place & ORDER_PLACED) == 0 || paged_mutated(s, PAGED_MUTANT_STALE_SUMMARY))
         return;
-    struct order_chunk *c = slab_at(&s->pgs->chunks, o->pg_place & ~ORDER_PLACED);
+    struct order_chunk *c = slab_at(&s->pgs->chunks, o->pg_place & ~ORDER_PLACED, ORDER_CHUNK_SIZE);
     c->newest = ORDER_NEWEST_STALE;
 }
 

@@ -142,8 +142,8 @@ uint64_t ring_needed_from(const struct store *s, uint64_t first_new)
         if (r->first_block < tail)
             tail = r->first_block;
     }
-    if (oldest != NULL && object_full(s, oldest) < tail)
-        tail = object_full(s, oldest);
+    if (oldest != NULL)
+        tail = least_of(tail, object_full(s, oldest));
     if (held != NULL && held->key < tail)
         tail = held->key;
     const struct note *note = notes_oldest(s, tail);
@@ -404,9 +404,9 @@ void ring_release_slots(struct store *s)
         oldest_read = container_of(s->reads.next, struct store_read, link)->number;
     while ((f = freed_first(&s->freed)) != NULL && f->seq <= ring_reusable(s) &&
            f->read_number < oldest_read) {
-        for (uint64_t i = 0;
-             i < slot_run_count(f->slots) && !store_mutated(s, STORE_MUTANT_SLOTS_LEAK); i++)
-            slots_mark(&s->slots, slot_run_first(f->slots) + i, false);
+        const uint64_t first = slot_run_first(f->slots);
+        if (!store_mutated(s, STORE_MUTANT_SLOTS_LEAK))
+            slots_release(&s->slots, first, first + slot_run_count(f->slots));
         freed_pop(&s->freed);
     }
 }

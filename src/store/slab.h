@@ -36,12 +36,12 @@ void slab_deinit(struct slab *a);
 void *slab_take(struct slab *a);
 void slab_put(struct slab *a, void *item);
 
-static inline void *slab_at(const struct slab *a, uint32_t handle)
+/* `item_size` is that of slab_init(). A constant is cheaper than reading it. */
+static inline void *slab_at(const struct slab *a, uint32_t handle, size_t item_size)
 {
-    uint32_t shift = SLAB_CHUNK_SHIFT - a->item_shift;
+    const size_t offset = handle * item_size;
 
-    return a->chunks[handle >> shift] +
-           ((size_t)(handle & (((uint32_t)1 << shift) - 1)) << a->item_shift);
+    return a->chunks[offset / SLAB_CHUNK] + offset % SLAB_CHUNK;
 }
 
 /* A chunk is aligned, and its first item is its own place in the list. */

@@ -152,34 +152,24 @@ static inline void slots_count_free(struct slots *sl, uint64_t group, int32_t ch
         slots_sort_group(sl, group, before, now);
 }
 
-static void slots_change(struct slots *sl, uint64_t slot, bool used)
+/* The slots lie in one word of the bitmap. */
+static inline void slots_change(struct slots *sl, uint64_t first, uint32_t count, bool used)
 {
-    check(slots_is_used(sl, slot) != used);
+    const uint64_t mask = UINT64_MAX >> (64 - count) << (first % 64);
 
-    sl->words[slot / 64] ^= (uint64_t)1 << (slot % 64);
-    if (!used && slot < sl->crumbs_from && slot / SLOTS_GROUP == sl->crumbs_next)
-        sl->crumbs_from = slot;
-    slots_count_free(sl, slot / SLOTS_GROUP, used ? -1 : 1);
-}
-
-/* The 64 slots of one word. */
-static void slots_change_word(struct slots *sl, uint64_t first, bool used)
-{
-    check(sl->words[first / 64] == (used ? 0 : UINT64_MAX));
-    sl->words[first / 64] = used ? UINT64_MAX : 0;
-    slots_count_free(sl, first / SLOTS_GROUP, used ? -64 : 64);
+    check(first < sl->count && (sl->words[first / 64] & mask) == (used ? 0 : mask));
+    sl->words[first / 64] ^= mask;
+    if (!used && first < sl->crumbs_from && first / SLOTS_GROUP == sl->crumbs_next)
+        sl->crumbs_from = first;
+    slots_count_free(sl, first / SLOTS_GROUP, used ? -(int32_t)count : (int32_t)count);
 }
 
 static void slots_change_range(struct slots *sl, uint64_t first, uint64_t end, bool used)
 {
     check(end <= sl->count);
-    for (uint64_t slot = first; slot < end;) {
-        const bool is_word = slot % 64 == 0 && end - slot >= 64;
-        if (is_word)
-            slots_change_word(sl, slot, used);
-        else
-            slots_change(sl, slot, used);
-        slot += is_word ? 64 : 1;
+    for (uint64_t slot = first, count; slot < end; slot += count) {
+        count = least_of(end - slot, 64 - slot % 64);
+        slots_change(sl, slot, (uint32_t)count, used);
     }
 }
 
@@ -237,18 +227,24 @@ bool slots_use_group(struct slots *sl, uint64_t group, const uint64_t bits[SLOTS
     return true;
 }
 
+void slots_release(struct slots *sl, uint64_t first, uint64_t end)
+{
+    slots_change_range(sl, first, end, false);
+    for (uint64_t group = first / SLOTS_GROUP; group * SLOTS_GROUP < end; group++)
+        sl->freed[group / 64] |= (uint64_t)1 << (group % 64);
+}
+
 void slots_mark(struct slots *sl, uint64_t slot, bool used)
 {
-    uint64_t group = slot / SLOTS_GROUP;
-
-    slots_change(sl, slot, used);
-    if (!used)
-        sl->freed[group / 64] |= (uint64_t)1 << (group % 64);
+    if (used)
+        slots_change(sl, slot, 1, true);
+    else
+        slots_release(sl, slot, slot + 1);
 }
 
 void slots_return(struct slots *sl, uint64_t slot)
 {
-    slots_change(sl, slot, false);
+    slots_change(sl, slot, 1, false);
 }
 
 bool slots_take_freed(struct slots *sl, uint64_t group)
@@ -436,8 +432,7 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
     if (len == 0)
         len = slots_search(sl, want, 1, first);
     check(len > 0);
-    for (uint32_t i = 0; i < len; i++)
-        slots_mark(sl, *first + i, true);
+    slots_mark_used(sl, *first, *first + len);
     sl->next = *first + len < sl->count ? *first + len : 0;
     return len;
 }

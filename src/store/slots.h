@@ -56,6 +56,8 @@ uint64_t slots_take_in_row(struct slots *sl);
 void slots_mark(struct slots *sl, uint64_t slot, bool used);          /* must change it */
 void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end); /* all must be free */
 void slots_mark_free(struct slots *sl, uint64_t first, uint64_t end); /* all must be used */
+/* Frees used slots, and notes their groups for slots_take_freed(). */
+void slots_release(struct slots *sl, uint64_t first, uint64_t end);
 bool slots_is_used(const struct slots *sl, uint64_t slot);
 uint64_t slots_groups_count(const struct slots *sl);
 /* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */

@@ -157,9 +157,12 @@ static void store_step(struct task *task)
     ring_ack(s);
     ring_release_slots(s);
     writes_run_deferred(s);
-    writes_submit(s);
-    reads_unblock(s);
-    reads_submit_starved(s);
+    if (!list_empty(&s->unsent))
+        writes_submit(s);
+    if (!list_empty(&s->reads_blocked))
+        reads_unblock(s);
+    if (!list_empty(&s->reads_starved))
+        reads_submit_starved(s);
     clean_gather(s);
     compose(s);
     if ((s->queue_blocked || s->copies_blocked) && !s->cleaning && clean_may_hurry(s))

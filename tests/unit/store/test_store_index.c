@@ -145,7 +145,7 @@ static void slab_items_are_zeroed_named_by_handles_and_used_again(void **state)
             assert_non_null(item);
             assert_int_equal(memcmp(item, zeros, 64), 0);
             uint32_t handle = slab_handle(&a, item);
-            assert_true(handle != 0 && slab_at(&a, handle) == item);
+            assert_true(handle != 0 && slab_at(&a, handle, (size_t)1 << a.item_shift) == item);
             memset(item, 0xff, 64);
             put_u32(item + 8, handle);
             items[count++] = item;
