@@ -2,9 +2,12 @@
 
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "store/lookup.h"
 #include "store/paged/key.h"
 #include "store/paged/mutants.h"
+
+enum { RESTORED_MAX = 1 << 20 }; /* markers, which take 32 MiB */
 
 /* What the accounts need of a base or frozen state. Its object stays in the index until the release. */
 struct change {
@@ -119,6 +122,11 @@ static struct keyed_change keyed_pop(struct changes *c)
     return lowest;
 }
 
+static bool keyed_is_next(const struct changes *c, const struct tree_key *key)
+{
+    return c->heap_count > 0 && tree_key_compare(&c->heap[0].key, key) == 0;
+}
+
 /* The next tree gains (1) or loses (-1) an entry (T4, T5). */
 static void change_schedule(struct store *s, const struct change *change, int sign)
 {
@@ -162,13 +170,57 @@ void changes_log_take(struct store *s, struct object *o, const struct object *ba
         checkpoint_hold_tail(s, block);
 }
 
+/* ---- Lost markers ---- */
+
+void changes_restore_marker(struct store *s, const struct tree_key *entry)
+{
+    struct changes *c = &s->changes;
+
+    if (c->restored_serial == 0)
+        return;
+    const struct store_id id = key_id(entry);
+    const struct keyed_change marker = {key_of_marker(key_lane(entry), &id), .kind = TREE_PUT};
+    if (!unknown_has_marker(s, &marker.key))
+        return;
+    keyed_push(c, &marker);
+    if (++c->restored == RESTORED_MAX) {
+        log_warn("store", "too many markers of the index are lost to restore them osd=%u",
+                 s->super.osd);
+        c->restored_serial = 0;
+    }
+}
+
+/* The entry of a base may be lost too, and what replaces it will bring no marker. */
+void changes_restore_begin(struct store *s)
+{
+    struct changes *c = &s->changes;
+    const struct change_list *bases[] = {&c->removed, &c->taken};
+
+    c->restored_serial = unknown_last_markers(s);
+    for (size_t i = 0; i < COUNT_OF(bases) && c->restored_serial != 0; i++) {
+        for (uint32_t k = 0; k < bases[i]->count; k++) {
+            const struct tree_key entry =
+                placement_entry_key(s, &object_at(s, bases[i]->items[k].handle)->id);
+            changes_restore_marker(s, &entry);
+        }
+    }
+}
+
+void changes_restore_end(struct store *s)
+{
+    if (s->changes.restored_serial != 0)
+        unknown_forget_markers(s, s->changes.restored_serial);
+    s->changes.restored_serial = 0;
+    s->changes.restored = 0;
+}
+
 /* ---- A checkpoint ---- */
 
 void changes_cut(struct store *s)
 {
     struct changes *c = &s->changes;
 
-    check(c->removed.items == NULL && c->frozen.items == NULL && c->heap == NULL);
+    check(c->removed.items == NULL && c->frozen.items == NULL && c->heap_count == c->restored);
     c->removed = c->taken;
     c->taken = (struct change_list){0};
     c->gathered = 0;
@@ -235,9 +287,14 @@ int changes_next(struct store *s, struct tree_change *out)
     struct keyed_change next = keyed_pop(c);
     c->merged++;
     *out = (struct tree_change){.item = {next.key, {c->value, 0}}, .kind = next.kind};
-    if (key_kind(&next.key) == KEY_MARKER)
+    if (key_kind(&next.key) == KEY_MARKER) {
+        while (keyed_is_next(c, &next.key)) { /* a restored marker yields to its removal */
+            if (keyed_pop(c).kind == TREE_REMOVE)
+                out->kind = TREE_REMOVE;
+        }
         return 1;
-    if (c->heap_count > 0 && tree_key_compare(&c->heap[0].key, &next.key) == 0) {
+    }
+    if (keyed_is_next(c, &next.key)) {
         keyed_pop(c);
         c->merged += 3;
         out->kind = TREE_PUT;

@@ -36,7 +36,10 @@ struct changes {
         frozen_ring_bytes; /* part of store.ring_bytes, since a start finds them in the ring (T11) */
     uint64_t charge;       /* by which the next tree grows (T10); wraps around */
     uint64_t merged;       /* progress of the update: two for each entry of the heap */
-    uint32_t gathered;     /* of `removed`, into the heap */
+    uint64_t
+        restored_serial; /* the heap gets the lost markers of the ranges up to this one; 0: none */
+    uint32_t restored;   /* markers */
+    uint32_t gathered;   /* of `removed`, into the heap */
     uint8_t value[ENTRY_VALUE_MAX];
 };
 
@@ -48,6 +51,14 @@ uint64_t changes_bytes(const struct changes *c); /* of memory */
 void changes_take(struct store *s, struct object *o);
 /* That TAKE is composed or replayed, which decides its side of the cut. */
 void changes_log_take(struct store *s, struct object *o, const struct object *base, uint64_t block);
+
+/*
+ * A rebuild (T13) restores the markers that were lost before it began. It passes the key of every entry, and ends
+ * before its checkpoint updates the tree. One publication then adds the markers and drops their unknown ranges.
+ */
+void changes_restore_begin(struct store *s);
+void changes_restore_marker(struct store *s, const struct tree_key *entry);
+void changes_restore_end(struct store *s);
 
 /* A checkpoint calls these in order. Those that return a bool do limited work, until they return true. */
 void changes_cut(struct store *s);

@@ -143,6 +143,7 @@ void checkpoint_recount_begin(struct store *s)
         charge += x != NULL && x->prepared != NULL ? prepared_charge(x->prepared) : 0;
     }
     checkpoint_set_charge(s, charge);
+    changes_restore_begin(s);
     usage_recount_begin(s);
 }
 
@@ -152,7 +153,10 @@ void checkpoint_recount(struct store *s, const struct tree_item *item)
     uint32_t first = 0, end = 0, blocks = 0, slots = 0;
     struct layout l;
 
-    if (key_kind(&item->key) != KEY_ENTRY || index_hides(s, &id))
+    if (key_kind(&item->key) != KEY_ENTRY)
+        return;
+    changes_restore_marker(s, &item->key);
+    if (index_hides(s, &id))
         return;
     const struct entry e = entry_decode(item->value, &l);
     for (uint32_t b = 0; b < l.count; b++) {
@@ -372,6 +376,7 @@ static void checkpoint_write_objects(struct store *s)
         return;
     }
     checkpoint_move(c, CHECKPOINT_OBJECTS);
+    changes_restore_end(s);
     c->work_total = 2 * s->changes.heap_count;
     checkpoint_update(s, TREE_OBJECTS);
 }

@@ -70,7 +70,7 @@ bool checkpoint_is_idle(const struct store *s); /* none runs or is wanted */
 bool checkpoint_is_releasing(const struct store *s);
 double checkpoint_progress(const struct store *s); /* from 0 to 1 */
 
-/* After replay, a rebuild (T13) passes every item of the object tree, to correct charge and counters. */
+/* After replay, a rebuild (T13) passes every item of the object tree, to correct charge, counters and markers. */
 void checkpoint_recount_begin(struct store *s);
 void checkpoint_recount(struct store *s, const struct tree_item *item);
 

@@ -283,6 +283,39 @@ uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *
     return count;
 }
 
+/* ---- Markers that a rebuild restores ---- */
+
+uint64_t unknown_last_markers(const struct store *s)
+{
+    uint64_t serial = 0;
+
+    for (const struct unknown_range *r = NULL; (r = unknown_next(s, r)) != NULL;) {
+        if (r->modulus == 0)
+            serial = r->serial;
+    }
+    return serial;
+}
+
+bool unknown_has_marker(const struct store *s, const struct tree_key *key)
+{
+    for (const struct unknown_range *r = NULL; (r = unknown_next(s, r)) != NULL;) {
+        if (r->modulus == 0 && !tree_key_less(key, &r->first) && tree_key_less(key, &r->end))
+            return true;
+    }
+    return false;
+}
+
+void unknown_forget_markers(struct store *s, uint64_t serial)
+{
+    check(s->open != NULL);
+    for (struct list *l = s->unknown->ranges.next; l != &s->unknown->ranges;) {
+        struct range *range = container_of(l, struct range, link);
+        l = l->next;
+        if (range->keys.modulus == 0 && range->keys.serial <= serial)
+            range_remove(s->unknown, range);
+    }
+}
+
 /* ---- LOST records ---- */
 
 static void report_move(struct report *r, struct list *to)

@@ -37,4 +37,9 @@ bool unknown_hides(struct store *s, const struct store_id *id, uint32_t prefix);
 bool unknown_hides_markers(const struct store *s, uint64_t image);
 uint64_t unknown_count(const struct store *s); /* ranges of entries */
 
+/* For a rebuild. It restores the markers of the ranges up to `serial`, which it got from unknown_last_markers(). */
+uint64_t unknown_last_markers(const struct store *s); /* 0: no marker is lost */
+bool unknown_has_marker(const struct store *s, const struct tree_key *key);
+void unknown_forget_markers(struct store *s, uint64_t serial);
+
 #endif /* STORE_PAGED_UNKNOWN_H */

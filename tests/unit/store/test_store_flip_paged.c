@@ -3,6 +3,7 @@
  * page, which are then unknown and never absent (T12). SWEEP=full: many more flips in each block.
  */
 
+#include "test_store_audit.h"
 #include "test_store_model.h"
 
 enum { TARGETS_MAX = 256, OBJECTS = 360, AMPLE = 64 << 20 };
@@ -262,6 +263,58 @@ static void a_listing_that_meets_bad_markers_falls_back_on_entries(void **state)
     }
 }
 
+static void rebuild(struct model *m)
+{
+    m->rebuilds = true;
+    model_restart(m);
+    m->rebuilds = false;
+}
+
+static void list_each_layer(struct model *m)
+{
+    for (uint32_t i = 0; i < MODEL_IMAGES; i++)
+        model_list_all(m, 0, m->objects[i].id.image);
+}
+
+/* The inner page takes the entries of the log's bases with it. Later rounds interrupt a checkpoint. */
+static void a_rebuild_restores_lost_markers(void **state)
+{
+    struct campaign *c = *state;
+
+    for (uint64_t round = 0; round < (getenv("SWEEP") != NULL ? 60 : 6); round++) {
+        struct model *m = campaign_open(c, target_of(c, round % 2 == 0 ? MARKER_LEAF : INNER_PAGE));
+        model_verify_all(m);
+        list_each_layer(m);
+        assert_true(unknown_last_markers(m->w.store) != 0);
+        world_run(&m->w, NS_PER_S);
+        if (round >= 2)
+            checkpoint_want(m->w.store);
+        world_run(&m->w, round * 50000);
+        for (uint32_t i = 0; i < 20; i++)
+            model_write(m, model_pick(m), i % 2 == 0 ? STORE_PURGE : STORE_REPLACE);
+        model_drain(m);
+        rebuild(m);
+        model_checkpoint(m);
+        model_restart(m);
+        assert_int_equal(unknown_last_markers(m->w.store), 0);
+        model_verify_all(m);
+        list_each_layer(m);
+        assert_null(store_audit(m->w.store, 0));
+    }
+}
+
+static void markers_that_a_rebuild_finds_bad_stay_unknown_until_the_next(void **state)
+{
+    struct model *m = campaign_open(*state, NULL);
+
+    target_flip(*state, target_of(*state, MARKER_LEAF));
+    for (uint32_t i = 0; i < 2; i++) {
+        rebuild(m);
+        assert_int_equal(unknown_last_markers(m->w.store) != 0, i == 0);
+        list_each_layer(m);
+    }
+}
+
 static void losing_both_copies_of_the_catalog_is_refused(void **state)
 {
     struct campaign *c = *state;
@@ -429,9 +482,7 @@ static void a_page_that_a_rebuild_finds_bad_is_unknown_too(void **state)
         assert_int_equal(tree_next_page(m->w.store->trees[TREE_OBJECTS], &seek, &p, &page), 1);
     while (p.address.mirror != 0);
     target_flip(c, &(struct target){.slot = p.address.slot});
-    m->rebuilds = true;
-    model_restart(m);
-    m->rebuilds = false;
+    rebuild(m);
     model_restart(m);
     assert_int_equal(world_status(&m->w).objects, 0);
     assert_true(store_next_pg(m->w.store, &(uint32_t){0}, &pg));
@@ -529,6 +580,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(each_half_of_a_split_resolves_for_itself),
         cmocka_unit_test(an_inherited_range_hides_only_what_is_missing),
         cmocka_unit_test(a_listing_that_meets_bad_markers_falls_back_on_entries),
+        cmocka_unit_test(a_rebuild_restores_lost_markers),
+        cmocka_unit_test(markers_that_a_rebuild_finds_bad_stay_unknown_until_the_next),
         cmocka_unit_test(losing_both_copies_of_the_catalog_is_refused),
         cmocka_unit_test(a_crash_at_any_moment_of_a_loss_leaves_nothing_absent),
         cmocka_unit_test(pages_that_fail_under_load_never_make_an_object_absent),
