@@ -5,10 +5,15 @@
 #include "osd/pg.h"
 
 enum { PARKED_MAX = 2048, QUEUES = 256, QUERY_OVERDUE_MS = 500 };
+enum {
+    QUERY_LOADS_MAX = 16,    /* of all queries together, but each may always have one */
+    QUERY_LOADING_MS = 1000, /* from its arrival: half its client's timeout */
+};
 
 struct osd_parking {
     struct pool pool;
     struct list queues[QUEUES]; /* by a hash of the PG, in order of arrival */
+    uint32_t loads;             /* of queries, under way */
 };
 
 /* ---- What a request needs. A malformed one needs nothing, since its handler refuses it. ---- */
@@ -22,6 +27,12 @@ static bool is_query(const struct rpc_request *req)
 static bool is_background(const struct rpc_request *req)
 {
     return req->kind == WIRE_PUSH || req->kind == WIRE_FETCH || req->kind == WIRE_SHARD_SUM;
+}
+
+/* A push or fetch would time out behind the background reads of a checkpoint or a listing. */
+static enum osd_pin_kind pin_kind_of(const struct rpc_request *req)
+{
+    return req->kind == WIRE_SHARD_SUM ? OSD_PIN_BACKGROUND : OSD_PIN_CLIENT;
 }
 
 static bool is_near_read(const struct rpc_request *req)
@@ -130,6 +141,59 @@ static void parked_dequeue(struct osd_parked *p)
     list_remove(&p->link);
 }
 
+/* ---- The objects of a query. Its client waits, and mostly reads them next. ---- */
+
+static void query_count_loads(struct osd_parked *p)
+{
+    const uint32_t loads = osd_pins_are_ready(&p->pins) ? 0 : p->pins.count - p->pins.loaded;
+
+    p->osd->parking->loads += loads - p->loads;
+    p->loads = loads;
+}
+
+/* True: it is time to answer. */
+static bool query_load(struct osd_parked *p)
+{
+    struct osd *o = p->osd;
+    struct osd_pins *pins = &p->pins;
+
+    query_count_loads(p);
+    if (pins->loaded > 0 && loop_now(o->loop) >= p->arrival_ns + QUERY_LOADING_MS * NS_PER_MS)
+        return true;
+    while (pins->count < p->wanted_count &&
+           (p->loads == 0 || o->parking->loads < QUERY_LOADS_MAX)) {
+        const uint32_t i = pins->count++;
+        osd_pin(o, &pins->items[i], &p->wanted[i], OSD_PIN_CLIENT, &p->task);
+        query_count_loads(p);
+    }
+    return pins->loaded == p->wanted_count;
+}
+
+static void query_reset(struct osd_parked *p)
+{
+    osd_pins_end(&p->pins);
+    query_count_loads(p);
+    free(p->wanted);
+    free(p->state);
+    p->wanted = p->state = NULL;
+    p->wanted_count = 0;
+}
+
+void osd_parked_load(struct osd_parked *p, struct store_id *ids, uint32_t count)
+{
+    check(p->wanted == NULL && p->pins.items == NULL);
+    p->wanted = ids;
+    p->wanted_count = count;
+    if (count > 0)
+        p->pins.items = mem_zalloc(count * sizeof(*p->pins.items));
+    query_load(p);
+}
+
+const struct store_id *osd_parked_missing(const struct osd_parked *p)
+{
+    return p->pins.loaded < p->wanted_count ? &p->wanted[p->pins.loaded] : NULL;
+}
+
 /* ---- One request ---- */
 
 static void count_lookup(struct osd *o, const struct rpc_request *req, bool is_miss)
@@ -145,10 +209,9 @@ static void parked_free(struct osd_parked *p)
     struct osd *o = p->osd;
 
     osd_unpin(&p->pin);
-    osd_pins_end(&p->pins);
     if (p->state != NULL)
         store_cancel_wake(o->store, &p->task);
-    free(p->state);
+    query_reset(p);
     task_cancel(&p->task);
     pool_put(&o->parking->pool, p);
 }
@@ -174,8 +237,9 @@ static void parked_step(struct task *task)
 {
     struct osd_parked *p = container_of(task, struct osd_parked, task);
     struct osd *o = p->osd;
+    const bool has_pins = p->wanted != NULL ? query_load(p) : osd_pins_are_ready(&p->pins);
 
-    if (p->pin.result == -EINPROGRESS || !osd_pins_are_ready(&p->pins) ||
+    if (p->pin.result == -EINPROGRESS || !has_pins ||
         (p->pin.osd != NULL && has_predecessor(o, p->req, &p->pin.pin.id)))
         return;
     if (parked_has_failed(p)) {
@@ -209,7 +273,7 @@ static void parked_start(struct osd *o, struct rpc_request *req, const struct st
     list_init(&p->link);
     list_push(queue_of(o, req), &p->link);
     if (id != NULL)
-        osd_pin(o, &p->pin, id, is_background(req) ? OSD_PIN_BACKGROUND : OSD_PIN_CLIENT, &p->task);
+        osd_pin(o, &p->pin, id, pin_kind_of(req), &p->task);
     else if (req->kind == WIRE_COMPARE)
         pin_compared(p);
     parked_step(&p->task);
@@ -237,8 +301,7 @@ bool osd_park(struct osd *o, struct rpc_request *req)
 void *osd_parked_state(struct osd_parked *p, uint64_t name, size_t size)
 {
     if (p->state == NULL || p->state_name != name) {
-        osd_pins_end(&p->pins);
-        free(p->state);
+        query_reset(p);
         p->state = mem_zalloc(size);
         p->state_name = name;
     }

@@ -27,6 +27,8 @@ struct osd_parked {
     struct rpc_request *req;
     struct list link;
     struct osd_pin pin;
+    struct store_id *wanted; /* by osd_parked_load() */
+    uint32_t wanted_count, loads;
     uint64_t state_name;
     void *state;
 };
@@ -41,6 +43,13 @@ bool osd_park(struct osd *o, struct rpc_request *req);
 
 /* Memory that lasts until the reply. When `name` changes, it is zeroed again, and `pins` are released. */
 void *osd_parked_state(struct osd_parked *p, uint64_t name, size_t size);
+/*
+ * Pins these objects in order, a few at a time, and takes ownership of `ids`. If one is missing, the handler suspends the query.
+ * It runs again when all are loaded, or at least the first if the disk is slow.
+ */
+void osd_parked_load(struct osd_parked *p, struct store_id *ids, uint32_t count);
+/* The first of them that is not loaded. NULL: all are. */
+const struct store_id *osd_parked_missing(const struct osd_parked *p);
 /* A query should answer with what it has, before its client times out. */
 bool osd_parked_is_overdue(const struct osd_parked *p);
 

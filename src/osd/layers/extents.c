@@ -26,8 +26,8 @@
  * diff, these are the layers above the common one. An unknown object may be anything.
  */
 
-enum { LOOKUPS_MAX = 4096 };                  /* of one question: others wait meanwhile */
-enum { MISSES_MAX = 64, MISSES_OVERDUE = 4 }; /* objects that one question loads */
+enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
+enum { MISSES_MAX = 64 };    /* objects that one question loads */
 enum { BOOKMARKS = 8192 };
 
 struct extents {
@@ -212,7 +212,7 @@ static void survey_load(const struct extents *e, const struct wire_osd_extents *
 {
     struct osd *o = e->pg->osd;
     struct store_id *ids = mem_zalloc(s->count * sizeof(*ids));
-    uint32_t misses_left = osd_parked_is_overdue(o->resumed) ? MISSES_OVERDUE : MISSES_MAX;
+    uint32_t misses_left = MISSES_MAX;
     uint32_t count = 0, i = 0;
 
     for (; i < s->count && misses_left > 0; i++) {
@@ -222,8 +222,7 @@ static void survey_load(const struct extents *e, const struct wire_osd_extents *
         misses_left -= store_peek(o->store, &ids[count++]) == -EAGAIN;
     }
     s->count = i;
-    osd_pins_start(o, &o->resumed->pins, ids, count, &o->resumed->task);
-    free(ids);
+    osd_parked_load(o->resumed, ids, count);
 }
 
 /* NULL: not yet. A scan that takes too long is given up, and a few objects are loaded instead. */
@@ -259,8 +258,12 @@ static struct extents_survey *survey_in_pages(const struct extents *e,
             return NULL;
         survey_load(e, q, s);
         s->state = SURVEY_LOADING;
+        return osd_parked_missing(o->resumed) == NULL ? s : NULL;
     }
-    return osd_pins_are_ready(&o->resumed->pins) ? s : NULL;
+    const struct store_id *missing = osd_parked_missing(o->resumed);
+    if (missing != NULL)
+        s->count = (uint32_t)((missing->object - q->io.object) / q->stride);
+    return s;
 }
 
 /* ---- The answer ---- */

@@ -24,6 +24,7 @@ static struct mock_pages {
     uint32_t wakes_count, loads;
     bool is_cold, is_held, scan_is_loaded, is_migrating, has_migrated, logs_stable;
     bool there_is_inexact;
+    bool holds_pins; /* unlike is_held, it lets scans go on */
 } pages;
 
 static inline void pages_load_pin(struct store_pin *pin)
@@ -40,7 +41,7 @@ static inline void pages_load(struct task *task)
     (void)task;
     if (pages.is_held)
         return;
-    while (!list_empty(&pages.loading))
+    while (!pages.holds_pins && !list_empty(&pages.loading))
         pages_load_pin(container_of(pages.loading.next, struct store_pin, link));
     struct store_resolve *change = pages.change;
     pages.change = NULL;

@@ -24,7 +24,7 @@ static struct map_snapshot snapshots[] = {
 
 static struct wire_osd_extents question;
 
-static struct request *ask(void)
+static struct request *send_question(void)
 {
     struct request *r = request(WIRE_OSD_EXTENTS, net_endpoint_make(NET_CLIENT, CLIENT), 5);
 
@@ -32,6 +32,13 @@ static struct request *ask(void)
     wire_osd_extents_put(r->body, &question);
     r->req.body.len = WIRE_EXTENTS_SIZE;
     world_handle(&r->req);
+    return r;
+}
+
+static struct request *ask(void)
+{
+    struct request *r = send_question();
+
     assert_true(r->answered);
     return r;
 }
@@ -258,24 +265,60 @@ static void a_diff_loads_only_what_has_changed(void **state)
     assert_int_equal(pages.loads, 1);
 }
 
+/* Loads one object in each 20 ms, as an HDD would. Returns how many waited at most. */
+static uint32_t run_slow_disk(uint32_t ms)
+{
+    uint32_t peak = 0;
+
+    for (; ms > 0; ms -= 20) {
+        uint32_t waiting = 0;
+        list_for_each (pos, &pages.loading)
+            waiting++;
+        peak = waiting > peak ? waiting : peak;
+        if (waiting > 0)
+            pages_load_pin(container_of(pages.loading.next, struct store_pin, link));
+        keep_leases(20);
+    }
+    return peak;
+}
+
 static void a_slow_disk_describes_a_few_objects_before_the_client_times_out(void **state)
 {
-    struct request *r = request(WIRE_OSD_EXTENTS, net_endpoint_make(NET_CLIENT, CLIENT), 5);
-
     (void)state;
     begin();
     pages.is_cold = pages.is_held = true;
     question.count = question.reach = 1000;
-    wire_osd_extents_put(r->body, &question);
-    r->req.body.len = WIRE_EXTENTS_SIZE;
-    world_handle(&r->req);
-    keep_leases(600);
-    while (!list_empty(&pages.loading))
-        pages_load_pin(container_of(pages.loading.next, struct store_pin, link));
-    world_run(1);
-    assert_in_range(get_u32(r->answer), 1, 8);
+    const struct request *r = send_question();
+    keep_leases(1200);
+    assert_false(r->answered); /* an answer without objects is invalid */
+    run_slow_disk(20);
+    assert_int_equal(get_u32(r->answer), 1);
     assert_int_equal(get_u32(r->data), 1 << BLOCK);
     assert_int_equal(pages.wakes_count, 0);
+}
+
+static void questions_about_a_dense_image_share_a_slow_disk(void **state)
+{
+    const struct request *requests[8];
+
+    (void)state;
+    begin();
+    world->is_sparse = false;
+    world->image.size = 1ull << 40;
+    pages.is_cold = pages.holds_pins = true;
+    question.count = question.reach = 1000;
+    for (uint32_t round = 0; round < 2; round++) {
+        for (size_t i = 0; i < COUNT_OF(requests); i++, question.io.object += question.count)
+            requests[i] = send_question();
+        assert_in_range(run_slow_disk(1200), 16, 16 + COUNT_OF(requests));
+        for (size_t i = 0; i < COUNT_OF(requests); i++) {
+            const struct request *r = requests[i];
+            assert_true(r->answered && r->status == 0 && get_u32(r->answer) > 0);
+            for (size_t k = 0; k < get_u32(r->answer); k++)
+                assert_int_equal(get_u32(r->data + k * 2 * BITMAP), 1 << BLOCK);
+        }
+        assert_true(list_empty(&pages.loading) && list_empty(&pages.pinned));
+    }
 }
 
 static void an_unknown_object_may_be_anything(void **state)
@@ -302,6 +345,7 @@ int main(void)
         TEST(who_has_no_lease_says_nothing),
         TEST(a_diff_loads_only_what_has_changed),
         TEST(a_slow_disk_describes_a_few_objects_before_the_client_times_out),
+        TEST(questions_about_a_dense_image_share_a_slow_disk),
         TEST(an_unknown_object_may_be_anything),
         TEST(objects_of_another_pg_may_be_anything),
         TEST(one_question_does_not_hold_up_others),

@@ -143,6 +143,21 @@ static void pushes_keep_their_order_whichever_page_comes_first(void **state)
     assert_int_equal(world->writes[0]->id.object, 1);
 }
 
+static void copies_do_not_queue_behind_background_reads(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    hold_pages();
+    push_deletion(1);
+    struct request *fetch = request(WIRE_FETCH, net_endpoint_make(NET_OSD, 2), 6);
+    put_u64(fetch->body, IMAGE);
+    fetch->req.body.len = 16;
+    world_handle(&fetch->req);
+    assert_ptr_not_equal(pages.loading.next, pages.loading.prev);
+    list_for_each (pos, &pages.loading)
+        assert_false(container_of(pos, struct store_pin, link)->is_background);
+}
+
 static void a_hung_disk_keeps_no_request_that_another_osd_can_serve(void **state)
 {
     (void)state;
@@ -280,6 +295,7 @@ int main(void)
         TEST(a_parked_sub_write_obeys_a_later_promise),
         TEST(a_hit_does_not_overtake_a_parked_request_for_its_object),
         TEST(pushes_keep_their_order_whichever_page_comes_first),
+        TEST(copies_do_not_queue_behind_background_reads),
         TEST(a_hung_disk_keeps_no_request_that_another_osd_can_serve),
         TEST(a_failed_osd_refuses_what_is_parked),
         TEST(an_unknown_object_is_neither_read_nor_taken_for_zeros),
