@@ -20,7 +20,7 @@ sources=$top
 level=$(level_of "$sources")
 python3 -m interface declared "$sources" "$build/libskerry.so" >"$dir/declared"
 
-# record FILE COMMANDS [NODES]: of one program, or of commands of one on nodes of another.
+# record FILE COMMANDS [NODES [DISK_TOOLS]]: of one program, or of commands of one on nodes of another.
 record() {
     local file=$1
     shift
@@ -32,7 +32,7 @@ record() {
     rm -r "$dir/clusters"
 }
 
-# check COMMANDS [NODES]; $excuses: files of lines that need not hold
+# check COMMANDS [NODES [DISK_TOOLS]]; $excuses: files of lines that need not hold
 excuses=(tests/fixtures/interface.excused)
 compare() {
     local commit
@@ -61,7 +61,7 @@ case $what in
     level=$old_level
     check "$skerry" "$old"
     [ "$new_level" = "$old_level" ] || excuses+=(tests/fixtures/interface.mixed)
-    check "$old" "$skerry"
+    check "$old" "$skerry" "$skerry" # no release reads a later disk format
     ;;
 '') check "$skerry" ;;
 *) fail "not understood: $what" ;;

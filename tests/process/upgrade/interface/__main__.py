@@ -8,12 +8,14 @@ from interface.facts import Facts
 from interface.program import Program
 
 
-def record(level: str, skerry: str, directory: str, nodes: str = "") -> None:
+def record(level: str, skerry: str, directory: str, nodes: str = "", disk_tools: str = "") -> None:
     facts = Facts()
     with Program(skerry, pathlib.Path(directory), facts, nodes) as program:
         program.start_demo()
         for part in (commands, admin, nbd, nfs, s3, figures, node):
             part.record(program)
+        program.path = disk_tools or skerry
+        node.record_disk(program)
     print(facts.text(), end="")
     for number, record_level in enumerate([level2.record, level3.record][:int(level) - 1], 2):
         facts, folder = Facts(), pathlib.Path(directory, str(number))

@@ -177,4 +177,3 @@ def record(program: Program) -> None:
     record_environment(program)
     record_demo(program)
     record_failures(program)
-    record_disk(program)
