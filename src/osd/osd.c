@@ -316,6 +316,7 @@ static void osd_look_at_self(struct osd *o)
     }
     if (self->up && !o->registered) {
         o->registered = true;
+        store_drops_reported(o->store);
         o->rejoin.begun_ns = loop_now(o->loop);
         log_debug(o->name, "serving incarnation=%u", o->incarnation);
         if (o->config.serving != NULL)

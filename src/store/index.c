@@ -623,6 +623,7 @@ void index_deinit(struct store *s)
             object_drop(s, o);
     }
     dedup_free_clients(s);
+    free(s->drops);
     free(s->buckets);
     heap_deinit(&s->held);
     slab_deinit(&s->objects);

@@ -734,9 +734,6 @@ static void recover_replayed(struct recovery *r)
               s->super.osd, (unsigned long long)s->objects_count,
               (unsigned long long)(s->head - s->tail + 1),
               (unsigned long long)r->replay.dropped.count, s->super.boot);
-    s->drops = r->replay.drops;
-    s->drops_count = r->replay.drops_count;
-    r->replay.drops = NULL;
     if (!s->super.is_paged) {
         recover_start_block(r);
         return;

@@ -48,7 +48,6 @@ void replay_deinit(struct replay *r)
     free(r->named.items);
     free(r->named_in.items);
     free(r->dropped.items);
-    free(r->drops);
     free(r->broken);
 }
 
@@ -464,11 +463,16 @@ static void replay_note_drop(struct replay *r)
         if (d.version > had && d.version < first)
             first = d.version;
     }
-    if (r->drops_count == r->drops_capacity) {
-        r->drops_capacity = r->drops_capacity == 0 ? 64 : 2 * r->drops_capacity;
-        r->drops = mem_realloc(r->drops, r->drops_capacity * sizeof(*r->drops));
-    }
-    r->drops[r->drops_count++] = (struct store_drop){r->head.pg, first, r->boot};
+    replay_add_drop(r->s, (struct store_drop){r->head.pg, first, r->boot});
+}
+
+void replay_add_drop(struct store *s, struct store_drop drop)
+{
+    const uint64_t count = s->drops_count++;
+
+    if ((count & (count - 1)) == 0)
+        s->drops = mem_realloc(s->drops, (2 * count + 1) * sizeof(*s->drops));
+    s->drops[count] = drop;
 }
 
 static int drops_compare(const void *a, const void *b)
@@ -628,8 +632,8 @@ int replay_end(struct replay *r)
         object_rest(s, o);
     }
     r->broken_count = 0;
-    if (r->drops_count > 0)
-        qsort(r->drops, r->drops_count, sizeof(*r->drops), drops_compare);
+    if (s->drops_count > 0)
+        qsort(s->drops, s->drops_count, sizeof(*s->drops), drops_compare);
     if (r->headless_count > 0 || (s->checkpoint.cut != 0 && s->checkpoint.state == CHECKPOINT_IDLE))
         return -EBADMSG;
     if (s->seq_last == 0)

@@ -24,10 +24,8 @@ struct replay {
     bool begun;
     bool has_changes; /* beyond the mark: records other than the copies of a checkpoint (T9) */
     struct replay_seqs dropped; /* by this one */
-    struct store_drop *drops;   /* what is lacking by both */
-    uint64_t drops_count, drops_capacity;
-    uint64_t headless_count; /* objects of which only deltas were found so far */
-    struct object **broken;  /* objects that lost a record */
+    uint64_t headless_count;    /* objects of which only deltas were found so far */
+    struct object **broken;     /* objects that lost a record */
     uint64_t broken_count, broken_capacity;
 
     /* The record that is being put together in store.scratch. */
@@ -39,6 +37,8 @@ struct replay {
 };
 
 void replay_deinit(struct replay *r);
+/* Adds to store.drops, which replay_end() sorts. */
+void replay_add_drop(struct store *s, struct store_drop drop);
 
 /* Take note of the drops that a block names. Before replay_begin(), this may be any block of the
  * ring, and only replay_begin() decides which drops count. Afterwards, it must be a block of the

@@ -242,6 +242,11 @@ void store_opened(struct store *s, int result, const char *error)
         store_answer_open(s);
 }
 
+void store_drops_reported(struct store *s)
+{
+    s->drops_count = 0;
+}
+
 void store_renewed(struct store *s, struct store_renew *n, int result)
 {
     recovery_free(s);
@@ -279,7 +284,6 @@ void store_close(struct store *s)
     index_deinit(s);
     space_free(s);
     free(s->freed.items);
-    free(s->drops);
     stable_free(s);
     ring_deinit(s);
     pool_deinit(&s->transfers_pool);

@@ -264,7 +264,7 @@ struct store_open {
     char error[160];      /* a sentence */
     struct store *store;  /* set by store_open_start(): if its loop dies before done(), close it */
     uint32_t incarnation; /* boot number, durable before done(): 1 after format, then 2, … */
-    /* What this start has dropped, and what earlier ones have as far as the log still knows,
+    /* What this start has dropped, and what earlier ones have as far as log and catalog know,
      * ordered by PG and version. Belongs to the store while it is open. */
     const struct store_drop *drops;
     uint64_t drops_count;
@@ -273,6 +273,8 @@ struct store_open {
 
 /* Lock the device, raise the boot number, read the ring, and write the start block (S3). */
 void store_open_start(struct store_open *o);
+/* Until this call, checkpoints keep each PG's lowest drops for later starts. */
+void store_drops_reported(struct store *s);
 
 /*
  * Raise the boot number of an open store, as if it had been closed and opened again. So its owner

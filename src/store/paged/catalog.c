@@ -5,6 +5,7 @@
 
 #include "store/lookup.h"
 #include "store/paged/mutants.h"
+#include "store/replay.h"
 
 struct encoded_row {
     struct tree_key key;
@@ -72,7 +73,8 @@ uint64_t catalog_charge(const struct store *s)
 {
     const uint64_t objects = s->objects_count + s->tombstones_count, lanes = s->placement->lanes;
     const uint64_t roots = s->usage->roots.count, pools = smaller(s->placement->pools.count, roots);
-    const uint64_t rows = pools + roots + s->usage->images.count + 3 * unknown_count(s);
+    const uint64_t rows =
+        pools + roots + s->usage->images.count + 3 * unknown_count(s) + s->drops_count;
 
     return rows * (TREE_ITEM_HEADER + sizeof(struct tally)) +
            smaller(objects, lanes / CATALOG_LANES + pools) * (TREE_ITEM_HEADER + 8) +
@@ -114,6 +116,9 @@ int catalog_load_row(struct store *s, const struct tree_item *item)
         break;
     case KEY_POOL:
         placement_set_pool(s, &row.pool);
+        break;
+    case KEY_DROP:
+        replay_add_drop(s, row.drop);
         break;
     case KEY_ENTRY:
     case KEY_MARKER:
@@ -183,6 +188,20 @@ static void seal_pool(struct store *s, const struct pool_use *pool)
         seal_row(s, &(struct catalog_row){KEY_POOL, .pool = pool->lanes});
 }
 
+/* The tail will pass their records. Of each PG, only the lowest version matters, and the lowest of each later boot. */
+static void seal_drops(struct store *s)
+{
+    const struct store_drop *last = NULL;
+
+    for (uint64_t i = 0; i < s->drops_count; i++) {
+        const struct store_drop *d = &s->drops[i];
+        if (last != NULL && d->pg == last->pg && d->boot <= last->boot)
+            continue;
+        seal_row(s, &(struct catalog_row){KEY_DROP, .drop = *d});
+        last = d;
+    }
+}
+
 static int row_compare(const void *a, const void *b)
 {
     const struct encoded_row *const *x = a, *const *y = b;
@@ -206,6 +225,7 @@ void catalog_seal(struct store *s)
     while ((range = unknown_next(s, range)) != NULL &&
            !paged_mutated(s, PAGED_MUTANT_LOSS_IS_FORGOTTEN))
         seal_row(s, &(struct catalog_row){KEY_UNKNOWN, .range = *range});
+    seal_drops(s);
     if (c->current.count > 0)
         qsort(c->current.rows, c->current.count, sizeof(struct encoded_row *), row_compare);
 }

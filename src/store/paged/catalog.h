@@ -1,5 +1,5 @@
 /*
- * Loads and stores placements, counters and unknown ranges. A checkpoint encodes them all at one
+ * Loads and stores placements, counters, unknown ranges and drops. A checkpoint encodes them all at one
  * moment, and writes the rows that differ from the published ones.
  */
 

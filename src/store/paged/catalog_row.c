@@ -84,6 +84,11 @@ static size_t row_encode(const struct catalog_row *row, struct tree_key *key, ui
         put_u32(value + 4, row->pool.pg_count);
         put_u32(value + 8, row->pool.run_shift);
         return 12;
+    case KEY_DROP:
+        tree_key_put(key, 1, 8, row->drop.pg);
+        tree_key_put(key, 9, 8, row->drop.version);
+        tree_key_put(key, 17, 4, row->drop.boot);
+        return 0;
     case KEY_ENTRY:
     case KEY_MARKER:
     case KEY_DATA_ROW:
@@ -129,6 +134,10 @@ static bool row_decode(const struct tree_key *key, const uint8_t *value, struct 
     case KEY_POOL:
         return lanes_init(&row->pool, id, get_u32(value), get_u32(value + 4), get_u32(value + 8)) &&
                row->pool.pg_count <= CATALOG_PGS_MAX;
+    case KEY_DROP:
+        row->drop = (struct store_drop){tree_key_get(key, 1, 8), tree_key_get(key, 9, 8),
+                                        (uint32_t)tree_key_get(key, 17, 4)};
+        return row->drop.version != 0;
     case KEY_ENTRY:
     case KEY_MARKER:
     case KEY_DATA_ROW:

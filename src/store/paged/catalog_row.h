@@ -8,6 +8,7 @@
  *   8, serial (8), pool, modulus, remainder (4 each)  first and end key of an unknown range, newest version (8)
  *   9, likewise                                    none. Only in a LOST record: resolves ranges up to that serial
  *   10, pool (4)                                   turn, PG count, run shift (4 each)
+ *   11, PG, version (8 each), boot (4)             none: a dropped write that has not been reported
  */
 
 #ifndef STORE_PAGED_CATALOG_ROW_H
@@ -49,6 +50,7 @@ struct catalog_row {
         } lane;
         struct unknown_range range; /* KEY_UNKNOWN, KEY_RESOLVED */
         struct lanes pool;
+        struct store_drop drop;
     };
 };
 

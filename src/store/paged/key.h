@@ -25,6 +25,7 @@ enum key_kind {
     KEY_UNKNOWN,
     KEY_RESOLVED,
     KEY_POOL,
+    KEY_DROP,
 };
 
 enum {

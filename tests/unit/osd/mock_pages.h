@@ -222,6 +222,11 @@ int store_grow(struct store *s, uint64_t bytes)
     return -ENOTSUP;
 }
 
+void store_drops_reported(struct store *s)
+{
+    (void)s;
+}
+
 void store_migrate(struct store *s)
 {
     (void)s;

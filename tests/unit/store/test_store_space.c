@@ -490,6 +490,28 @@ static void a_rebuild_frees_the_slots_of_lost_objects(void **state)
     }
 }
 
+static void rebuilds_keep_dropped_writes_until_they_are_reported(void **state)
+{
+    (void)state;
+
+    begin(1, SMALL_MIB, 0);
+    store_set_memory(t.w.store, 0);
+    assert_int_equal(change(STORE_WRITE, 7, 1), 0);
+    flip(slot_of(7), 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        world_crash(&t.w, true);
+        assert_int_equal(open_and_rebuild(false), 0);
+        assert_int_equal(t.w.open.drops_count, 1);
+        const struct store_drop *d = t.w.open.drops;
+        assert_true(d->pg == world_pg(&t.w, 7) && d->version == t.version && d->boot == 1);
+    }
+    store_drops_reported(t.w.store);
+    world_checkpoint(&t.w);
+    restart(0);
+    assert_int_equal(t.w.open.drops_count, 0);
+    end();
+}
+
 /* During a checkpoint, three reads fail or all of them. Writes still work. */
 static void a_device_that_fails_reads_for_a_moment_loses_no_page(void **state)
 {
@@ -710,6 +732,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_bad_row_costs_its_free_slots_until_a_rebuild),
         cmocka_unit_test(a_small_disk_rebuilds_a_bad_row_wherever_that_is_interrupted),
         cmocka_unit_test(a_rebuild_frees_the_slots_of_lost_objects),
+        cmocka_unit_test(rebuilds_keep_dropped_writes_until_they_are_reported),
         cmocka_unit_test(a_device_that_fails_reads_for_a_moment_loses_no_page),
         cmocka_unit_test(scrub_reads_the_index_only_for_mismatches_and_takes_them_together),
         cmocka_unit_test(scrub_finds_what_only_the_second_checksum_shows),
