@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "admin/health/peer_report.h"
+#include "admin/health/probes.h"
+#include "admin/health/status.h"
 #include "admin/json.h"
 
 static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
@@ -47,6 +49,28 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
         assert_false(peer_report_get((struct slice){buf, len}, 1, &back));
 }
 
+static void disks_that_cannot_migrate_are_named_by_other_nodes(void **state)
+{
+    static const struct map map;
+    static struct peer_report sent, received;
+    static struct probes probes = {.reports = {&probes.own, &received}, .reports_count = 2};
+    static struct status_report r;
+    const struct status_input in = {.map = &map, .probes = &probes};
+    uint8_t buf[PEER_REPORT_MAX];
+
+    (void)state;
+    status_check_watched(&in, &r);
+    assert_int_equal(r.checks_count, 0);
+    sent.index.of[INDEX_CANNOT_MIGRATE].count = 3;
+    sent.index.of[INDEX_CANNOT_MIGRATE].osd = 7;
+    assert_true(peer_report_get(peer_report_put(&sent, buf), 2, &received));
+    status_check_watched(&in, &r);
+    assert_int_equal(r.checks_count, 1);
+    assert_string_equal(r.checks[0].code, "DISK_NOT_MIGRATED");
+    assert_int_equal(r.checks[0].count, 3);
+    assert_non_null(strstr(r.checks[0].message, "osd.7 and 2 more on node.2"));
+}
+
 static void only_the_first_release_is_known_by_not_telling_its_version(void **state)
 {
     const struct map_node node = {.id = 1, .name = "n1"};
@@ -67,6 +91,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_largest_report_fits_and_no_part_of_it_is_accepted),
+        cmocka_unit_test(disks_that_cannot_migrate_are_named_by_other_nodes),
         cmocka_unit_test(only_the_first_release_is_known_by_not_telling_its_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
