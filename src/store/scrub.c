@@ -329,9 +329,10 @@ static bool scrub_work(struct scrub *sc)
         scrub_pause(sc);
     if (scrub_has_suspects(sc))
         search = scrub_search(sc, &blocks);
+    const bool repair_continues = space_repair_step(sc->s, &sc->task, &blocks);
     sc->read_ns = loop_now(sc->s->loop) + (uint64_t)blocks * STORE_BLOCK * NS_PER_S / sc->rate;
     scrub_note_position(sc);
-    return sweep == SCRUB_CONTINUES || search == SCRUB_CONTINUES;
+    return sweep == SCRUB_CONTINUES || search == SCRUB_CONTINUES || repair_continues;
 }
 
 static void scrub_step(struct task *task)
@@ -346,7 +347,8 @@ static void scrub_step(struct task *task)
         return;
     if (now < sc->read_ns)
         loop_timer_start(s->loop, &sc->timer, sc->read_ns);
-    else if ((scrub_is_sweeping(sc) || scrub_has_suspects(sc)) && scrub_is_polite(sc))
+    else if ((scrub_is_sweeping(sc) || scrub_has_suspects(sc) || space_is_repairing(s)) &&
+             scrub_is_polite(sc))
         loop_timer_start(s->loop, &sc->timer, now + SCRUB_BUSY_MS * NS_PER_MS);
     else if (scrub_work(sc))
         loop_timer_start(s->loop, &sc->timer, now + SCRUB_STEP_MS * NS_PER_MS);

@@ -222,6 +222,17 @@ void usage_stored(struct store *s, const struct store_id *id, uint32_t slots, en
     placement_tally(s, id, TALLY_STORED, sign);
 }
 
+uint64_t usage_stored_slots(const struct store *s)
+{
+    uint64_t slots = 0;
+
+    list_for_each (r, &s->usage->all_roots) {
+        list_for_each (l, &container_of(r, struct root_use, in_all)->images)
+            slots += container_of(l, struct image_use, in_root)->tallies[TALLY_STORED].slots;
+    }
+    return slots;
+}
+
 void usage_published(struct store *s)
 {
     for (struct list *r = s->usage->all_roots.next; r != &s->usage->all_roots;) {

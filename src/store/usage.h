@@ -74,6 +74,7 @@ void usage_stored(struct store *s, const struct store_id *id, uint32_t slots, en
                   int sign);
 /* Counts entries as stored, as paged out and in all totals, but not in their lanes. */
 void usage_load(struct store *s, uint64_t id, struct tally t, int sign);
+uint64_t usage_stored_slots(const struct store *s);
 /* Forgets the images that the new tree no longer has. */
 void usage_published(struct store *s);
 

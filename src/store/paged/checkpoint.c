@@ -465,6 +465,7 @@ static void checkpoint_publish(struct store *s)
         c->roots[i] = c->next_roots[i];
         tree_set_root(s->trees[i], &c->roots[i]);
     }
+    space_published(s);
     lookup_published(s);
     while (paged_mutated(s, PAGED_MUTANT_PAGES_REUSED_EARLY) && !pages_release(s))
         continue;

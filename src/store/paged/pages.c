@@ -104,6 +104,7 @@ void pages_note_in_rows(struct space *sp, const struct tree_address *a, int sign
         struct row_table *t = space_page_table_of(sp, slots[i]);
         delta_add(&t->changes, sign, slots[i] - t->device->first, a->crc, a->crc2);
     }
+    space_repair_note_page(sp, sign > 0 ? SLOT_ADDED : SLOT_REMOVED, a);
 }
 
 static void pages_note_exchanged(struct space *sp, const struct tree_address *a, int sign)

@@ -67,6 +67,15 @@ bool row_is_empty(const struct row *row)
            memcmp(row->words, empty.words, sizeof(empty.words)) == 0;
 }
 
+uint16_t row_used_slots(const struct row *row)
+{
+    uint32_t slots = 0;
+
+    for (size_t g = 0; g < ROW_GROUPS; g++)
+        slots += row->sums[g].slots;
+    return (uint16_t)slots;
+}
+
 struct tree_key row_key(enum row_kind kind, uint64_t number)
 {
     struct tree_key key = {{kind == ROW_DATA ? KEY_DATA_ROW : KEY_PAGE_ROW}};

@@ -39,6 +39,7 @@ int row_decode(const uint8_t page[STORE_BLOCK], enum row_kind kind, uint64_t num
 /* Each group counts as many slots as its bitmap has. */
 bool row_is_consistent(const struct row *row);
 bool row_is_empty(const struct row *row);
+uint16_t row_used_slots(const struct row *row);
 
 struct tree_key row_key(enum row_kind kind, uint64_t number);
 /* False: the key is no space row's. */

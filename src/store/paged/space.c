@@ -185,6 +185,7 @@ void space_free(struct store *s)
         return;
     space_load_free(sp);
     space_update_free(sp);
+    free(sp->repair);
     page_io_deinit(sp);
     space_free_slots(sp);
     for (struct space_device *d = sp->devices; d < sp->devices + DEVICES; d++) {
@@ -257,6 +258,7 @@ void space_take(struct store *s, const struct store_id *id, const struct layout 
 {
     if (!paged_mutated(s, PAGED_MUTANT_BASE_KEEPS_SLOTS))
         delta_add_layout(&s->space->taken, -1, id, base);
+    space_repair_note_layout(s->space, SLOT_REMOVED, id, base);
 }
 
 void space_cut(struct store *s)
@@ -279,6 +281,7 @@ void space_freeze(struct store *s, const struct store_id *id, const struct layou
 {
     check(s->space->update == NULL);
     delta_add_layout(&s->space->tables[TABLE_DATA].changes, 1, id, l);
+    space_repair_note_layout(s->space, SLOT_ADDED, id, l);
 }
 
 bool space_open_row(const struct space *sp, struct row_id id, const uint8_t *page, struct row *out)

@@ -35,6 +35,7 @@ void space_update_start(struct store *s, struct space_op *op);
 double space_update_progress(const struct store *s); /* from 0 to 1 */
 /* Then the catalog's update takes their addresses, in key order. An item is valid until the next call. False: the end. */
 bool space_next_change(struct store *s, struct tree_change *out);
+void space_published(struct store *s); /* after the trees have their new roots */
 
 /* ---- A start ---- */
 
@@ -70,5 +71,9 @@ void space_group_slots(const struct store *s, const struct space_group *g,
 bool space_find_row_page(const struct store *s, uint64_t *cursor, struct tree_address *out);
 /* The next checkpoint writes that row again, or makes it invalid. */
 void space_report_row(struct store *s, uint64_t cursor);
+
+/* Invalid rows are recomputed at scrub's pace. A step adds the pages that it has read. False: it waits for `wake`, or has ended. */
+bool space_is_repairing(const struct store *s);
+bool space_repair_step(struct store *s, struct task *wake, uint32_t *blocks);
 
 #endif /* STORE_PAGED_SPACE_H */

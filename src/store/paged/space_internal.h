@@ -27,6 +27,8 @@ struct space_device {
 struct row_ref {
     uint64_t slot; /* of its page; 0: the row is empty or invalid */
     uint32_t crc, crc2;
+    uint16_t used;  /* slots, once its page has been read or written */
+    uint16_t draft; /* its number in the running repair, from 1; 0: none */
     bool is_invalid;
     bool is_doubtful;  /* the start could not load it */
     bool must_rewrite; /* even if it has no delta */
@@ -62,7 +64,9 @@ struct space {
     uint64_t quota;
     uint64_t charge_max, charge_limit; /* of both trees, without the rows' addresses */
     bool is_rebuilt;                   /* the stored rows are void */
+    bool wants_repair;                 /* a row has become invalid since the last one began */
 
+    struct space_repair *repair;
     struct space_load *load;
     struct space_update *update;
     struct row_id next_change;
@@ -144,5 +148,14 @@ void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *
 int space_rebuild_step(struct space *sp, struct tree_seek *seek);
 /* A data row for the checkpoint that follows. */
 void space_rebuild_row(const struct space *sp, uint64_t number, struct row *out);
+
+/* space_repair.c */
+enum slot_event { SLOT_ADDED, SLOT_REMOVED, SLOT_FOUND };
+void space_repair_note_layout(struct space *sp, enum slot_event event, const struct store_id *id,
+                              const struct layout *l);
+void space_repair_note_page(struct space *sp, enum slot_event event, const struct tree_address *a);
+/* If the walk is complete, the update that now begins must rewrite the rows that have a draft. */
+void space_repair_schedule(struct space *sp);
+void space_repair_row(const struct space *sp, struct row_id id, struct row *out);
 
 #endif /* STORE_PAGED_SPACE_INTERNAL_H */

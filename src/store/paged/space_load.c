@@ -59,6 +59,7 @@ int space_load_row(struct store *s, const struct tree_item *item)
         return -EBADMSG;
     if (item->value.len == 0) {
         t->refs[number] = (struct row_ref){.is_invalid = true, .is_doubtful = true};
+        sp->wants_repair = true;
         return 1;
     }
     const struct tree_address a = tree_address_get(item->value.base);
@@ -226,6 +227,7 @@ static void load_take_read(struct space_load *l, struct load_read *r)
         if ((has_come && space_open_row(sp, id, page, &row)) ||
             (pages_read_now(sp->s, page, r->rows[i].slot) == 0 &&
              space_open_row(sp, id, page, &row))) {
+            space_ref(sp, id)->used = row_used_slots(&row);
             load_mark(l, id, &row);
         } else {
             space_ref(sp, id)->is_doubtful = true;
@@ -299,8 +301,8 @@ static void load_finish(struct space *sp, int result)
         delta_clear(&d->written);
     if (result == 0 && sp->doubtful > 0)
         log_warn("store",
-                 "part of the space map is damaged; skerry store rebuild regains its space osd=%u "
-                 "bytes=%llu",
+                 "part of the space map is damaged; a restart regains its space once scrub has "
+                 "repaired it osd=%u bytes=%llu",
                  sp->s->super.osd, (unsigned long long)sp->doubtful * STORE_BLOCK);
     space_load_free(sp);
     op->result = result;
@@ -321,6 +323,8 @@ static void load_step_reading(struct space_load *l)
     load_mark_rest(l);
     const char *reason = load_rebuild_reason(l);
     if (reason == NULL) {
+        if (s->checkpoint.cut == 0)
+            space_published(s);
         load_finish(l->sp, 0);
         return;
     }

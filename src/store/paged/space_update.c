@@ -27,6 +27,7 @@ struct row_job {
     struct row_id id;
     enum job_state state;
     uint32_t reads;
+    uint16_t used; /* slots of the written row */
     bool is_waiting;
 };
 
@@ -68,6 +69,7 @@ static void job_finish(struct space *sp, struct row_job *j, bool is_invalid)
     *ref = (struct row_ref){.slot = j->written.slot,
                             .crc = j->written.crc,
                             .crc2 = j->written.crc2,
+                            .used = j->used,
                             .is_invalid = is_invalid,
                             .is_doubtful = ref->is_doubtful,
                             .is_changed = true};
@@ -77,11 +79,10 @@ static void job_finish(struct space *sp, struct row_job *j, bool is_invalid)
 
 static void job_invalidate(struct space *sp, struct row_job *j)
 {
-    log_warn("store",
-             "a page of the space map is damaged: from the next start, its slots count as used "
-             "osd=%u row=%llu",
+    log_warn("store", "a page of the space map is damaged; scrub will repair it osd=%u row=%llu",
              sp->s->super.osd, (unsigned long long)space_row_number(sp, j->id));
     sp->s->counters.bad_rows_total++;
+    sp->wants_repair = true;
     job_finish(sp, j, !paged_mutated(sp->s, PAGED_MUTANT_BAD_ROW_IS_FREE));
 }
 
@@ -102,6 +103,7 @@ static void job_write(struct space *sp, struct row_job *j, const struct row *row
         store_fail(s, -ENOSPC, "write of the index");
         return;
     }
+    j->used = row_used_slots(row);
     row_encode(row, sp->tables[j->id.table].kind, space_row_number(sp, j->id), j->page);
     tree_address_seal(&j->written, j->page);
     pages_account(s, PAGE_OF_CATALOG, &j->written, 1);
@@ -137,10 +139,12 @@ static void job_begin(struct space *sp, struct row_job *j, struct row_id id)
     struct row row;
 
     j->id = id;
-    j->reads = 0;
+    j->reads = j->used = 0;
     j->written = (struct tree_address){0};
     if (sp->is_rebuilt && id.table == TABLE_DATA)
         space_rebuild_row(sp, id.number, &row);
+    else if (ref->must_rewrite && ref->draft != 0)
+        space_repair_row(sp, id, &row);
     else
         delta_read(changes, id.number, &row);
     if (!ref->must_rewrite && (ref->is_invalid || row_is_empty(&row)))
@@ -157,7 +161,7 @@ static bool update_find_row(struct space_update *u)
 
     for (; space_find_row(sp, &u->next); u->next.number++) {
         const struct row_ref *ref = space_ref(sp, u->next);
-        check(!ref->must_rewrite || ref->slot != 0 || sp->is_rebuilt);
+        check(!ref->must_rewrite || ref->slot != 0 || ref->draft != 0 || sp->is_rebuilt);
         if (ref->must_rewrite || delta_has(&sp->tables[u->next.table].changes, u->next.number))
             return true;
     }
@@ -226,6 +230,7 @@ void space_update_start(struct store *s, struct space_op *op)
     s->space->update = u;
     u->sp = s->space;
     u->op = op;
+    space_repair_schedule(u->sp);
     u->rows_total = rows_left(u->sp);
     u->pages = mem_alloc_aligned((size_t)UPDATE_JOBS * STORE_BLOCK, STORE_BLOCK);
     for (size_t i = 0; i < UPDATE_JOBS; i++)

@@ -352,9 +352,11 @@ static int walk_below(struct tree *t, struct tree_seek *seek, const struct tree_
     if (page == NULL || p->level == 0) {
         seek->from = p->end;
         seek->state.walked = 0;
+        seek->wants_path = false;
         return rc < 0 ? -EBADMSG : 1;
     }
-    if ((walked == 0 || p->level < walked) && !tree_key_less(&p->first, &seek->from)) {
+    if ((walked == 0 || p->level < walked) &&
+        (seek->wants_path || !tree_key_less(&p->first, &seek->from))) {
         seek->state.walked = (uint8_t)p->level;
         return 1;
     }

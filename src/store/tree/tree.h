@@ -112,6 +112,7 @@ struct tree_seek {
     bool is_background;    /* its reads yield to others, and its pages displace few */
     bool is_blocking;      /* never -EAGAIN: for tools and tests */
     bool skips_leaves;     /* tree_next_page() returns leaves without reading them */
+    bool wants_path;       /* it begins with all pages above `from`, and then clears this */
 
     bool has_bad_pages; /* a result of tree_newest() */
 

@@ -410,7 +410,7 @@ static void data_stays_out_of_a_zone_and_pages_go_there(void **state)
 
 /* ---- Damaged rows (T13) ---- */
 
-static void a_bad_row_costs_its_free_slots_until_a_rebuild(void **state)
+static void a_bad_row_costs_its_free_slots_until_it_is_repaired_or_rebuilt(void **state)
 {
     (void)state;
 
@@ -428,14 +428,100 @@ static void a_bad_row_costs_its_free_slots_until_a_rebuild(void **state)
         assert_in_range(status().doubtful_bytes / STORE_BLOCK, SLOTS_GROUP, ROW_SLOTS);
         assert_int_equal(status().data_bytes, capacity - status().doubtful_bytes);
         churn(20);
-        expect_sound();
-        world_crash(&t.w, true);
-        assert_int_equal(open_and_rebuild(false), 0);
+        if (i % 3 == 0) {
+            world_crash(&t.w, true);
+            assert_int_equal(open_and_rebuild(false), 0);
+        }
+        expect_sound(); /* its scrub repairs the row */
         restart(0);
         assert_int_equal(status().data_bytes, capacity);
         expect_sound();
         end();
     }
+}
+
+static void invalidate_row(uint32_t table, uint64_t slot)
+{
+    struct row_ref *ref = row_of(table, slot);
+
+    world_settle(&t.w);
+    flip(ref->slot, 999);
+    ref->must_rewrite = true;
+    world_checkpoint(&t.w);
+    assert_true(ref->is_invalid);
+}
+
+static void ignore_wake(struct task *task)
+{
+    (void)task;
+}
+
+/* All objects and pages are in these rows. The walk stops at each cache miss. */
+static void rows_are_repaired_while_their_slots_change_owners(void **state)
+{
+    (void)state;
+
+    for (uint64_t seed = 0; seed < env_number("SEEDS", 4); seed++) {
+        const uint32_t pages = seed % 2 == 0 ? TABLE_DISK_PAGES : TABLE_LOGDEV_PAGES;
+        uint32_t blocks = 0;
+        struct task wake;
+        task_init(&wake, ignore_wake);
+        begin(seed, SMALL_MIB, seed % 2 * LOGDEV_ZONE);
+        invalidate_row(seed % 4 < 2 ? TABLE_DATA : pages, 0);
+        invalidate_row(seed % 4 < 2 ? pages : TABLE_DATA, 0);
+        const uint64_t checkpoints = status().checkpoints_total;
+        for (uint32_t i = 0; row_of(TABLE_DATA, 0)->is_invalid || row_of(pages, 0)->is_invalid;
+             i++) {
+            assert_true(i < 1000);
+            checkpoint_want(t.w.store);
+            space_repair_step(t.w.store, &wake, &blocks);
+            churn(1);
+        }
+        world_settle(&t.w);
+        assert_in_range(status().checkpoints_total - checkpoints, 3, 1000);
+        restart(0);
+        world_audit(&t.w);
+        expect_sound();
+        end();
+    }
+}
+
+static void a_repair_may_be_interrupted_at_any_write(void **state)
+{
+    uint64_t writes = 0;
+    (void)state;
+
+    begin(1, LARGE_MIB, 0);
+    const uint64_t slot = slot_of(100);
+    invalidate_row(TABLE_DATA, slot);
+    store_set_memory(t.w.store, t.w.memory = 0);
+    assert_int_equal(change(STORE_WRITE, 100, 1), 0);
+    for (; row_of(TABLE_DATA, slot)->is_invalid; writes++) {
+        assert_true(writes < 100);
+        sim_disk_fail(t.w.host, "", SIM_DISK_WRITE, writes, -ENODEV, false);
+        store_scrub_set(t.w.store, 3600, 0);
+        world_run(&t.w, NS_PER_S);
+        t.w.failed_count = 0;
+        restart(0);
+    }
+    assert_true(writes > 5);
+    world_audit(&t.w);
+    expect_sound();
+    end();
+}
+
+static void a_row_with_slots_of_lost_objects_is_left_to_a_rebuild(void **state)
+{
+    (void)state;
+
+    begin(1, SMALL_MIB, 0);
+    flip(first_page(TREE_OBJECTS, 0).slot, 999);
+    restart(0);
+    invalidate_row(TABLE_DATA, 0);
+    scrub();
+    scrub();
+    assert_true(row_of(TABLE_DATA, 0)->is_invalid && !space_is_repairing(t.w.store));
+    end();
 }
 
 /* The log has bases, and every other time on both sides of a cut. */
@@ -623,7 +709,6 @@ static void scrub_finds_a_bad_page_and_a_checkpoint_replaces_it(void **state)
         restart(0);
         for (uint32_t kind = 0; kind < PAGE_KINDS; kind++) {
             if (kind == LEAF) {
-                restart(1); /* for the row */
                 restart(0); /* a cached leaf would be rewritten */
                 scrub();
             }
@@ -729,7 +814,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_paged_disk_holds_as_much_data_as_an_old_one),
         cmocka_unit_test(the_smallest_disk_checkpoints_and_deletes_when_it_is_full),
         cmocka_unit_test(data_stays_out_of_a_zone_and_pages_go_there),
-        cmocka_unit_test(a_bad_row_costs_its_free_slots_until_a_rebuild),
+        cmocka_unit_test(a_bad_row_costs_its_free_slots_until_it_is_repaired_or_rebuilt),
+        cmocka_unit_test(rows_are_repaired_while_their_slots_change_owners),
+        cmocka_unit_test(a_repair_may_be_interrupted_at_any_write),
+        cmocka_unit_test(a_row_with_slots_of_lost_objects_is_left_to_a_rebuild),
         cmocka_unit_test(a_small_disk_rebuilds_a_bad_row_wherever_that_is_interrupted),
         cmocka_unit_test(a_rebuild_frees_the_slots_of_lost_objects),
         cmocka_unit_test(rebuilds_keep_dropped_writes_until_they_are_reported),
