@@ -34,7 +34,6 @@ class Device:
         self.log_device: dict[int, Any] = {}  # durable, and copied to the disk later
         self.has_log_device = has_log_device
         self.unreadable: set[int] = set()
-        self.unreadable_rows: set[Key] = set()  # a real space row has a leaf of its own
         self.writes_left = -1  # until the power fails
 
     def read(self, slot: int) -> Any:
@@ -112,7 +111,7 @@ class Pager:
     device: Device
     bypasses_log_device: bool = False
     bad: dict[Extent, Range] = field(default_factory=dict)  # never read again; the next checkpoint drops them
-    lost: set[Extent] = field(default_factory=set)  # those with a LOST record, which count as empty
+    lost: set[Extent] = field(default_factory=set)  # those that are declared lost, and count as empty
 
     def read(self, pointer: Item, end: Key) -> Optional[Page]:
         if isinstance(pointer.value, Page):

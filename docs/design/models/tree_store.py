@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 from collections import Counter
+from functools import cache
 from typing import Any, Callable, Iterable, Iterator, NamedTuple, Optional, Union
 
-from tree_pages import PAGE_SIZE, Changes, Device, Extent, Item, Key, Pager, Range, Root, Update, checksums, require
+from tree_keys import DATA_ROW, OBJECT, PAGE_ROW, Loss, Pool, lost_entries, marker
+from tree_pages import EVERYTHING, PAGE_SIZE, Changes, Device, Extent, Item, Key, Pager, Range, Root, Update, checksums, require
+from tree_rows import ADDED, FOUND, GROUP, REMOVED, Row, RowPage, RowRepair, Rows, account
 
-OBJECT, MARKER, DATA_ROW, PAGE_ROW = range(4)  # a key's first part; an object's others are lane, number and layer
-BAD_PAGE, UNKNOWN = "bad page", "unknown"  # a loss before and after it is logged
+BAD_PAGE, UNKNOWN = "bad page", "unknown"  # a loss before and after it is declared
 SUPERBLOCKS = (-1, -2)
-OLD_RING, SHORT_RING, GROUP = 72, 40, 32
-MEMORY, TURNOVER, SPACE_PAGES = 7, 3, 4  # in objects, slots and pages
+OLD_RING, SHORT_RING = 72, 40
+MEMORY, TURNOVER, SPACE_PAGES = 7, 3, 12  # in objects, slots and pages
 SLACK = 4  # ring blocks without a record: for S3, S11, T6 and T7
 
 
 class Geometry(NamedTuple):
-    size: int = 155
+    size: int = 171
     capacity: int = 20  # for data
     has_tree: bool = False
     ring_first: int = 0
@@ -26,8 +28,9 @@ class Geometry(NamedTuple):
     def place(self, number: int) -> int:
         return (self.ring_first + (number - self.ring_base) % self.ring_blocks) % OLD_RING
 
-    def ring(self) -> set[int]:
-        return {(self.ring_first + n) % OLD_RING for n in range(self.ring_blocks)}
+    @cache
+    def ring(self) -> frozenset[int]:
+        return frozenset((self.ring_first + n) % OLD_RING for n in range(self.ring_blocks))
 
     def page_quota(self) -> int:
         return self.size - self.ring_blocks - self.capacity - TURNOVER
@@ -47,26 +50,22 @@ class Record(NamedTuple):
     data: Optional[Extent] = None  # not settled: a start verifies it
     base: Optional[Object] = None  # makes it a full record
     has_dedup: bool = False
-
-
-class Loss(NamedTuple):
-    """A LOST record. It replaces any earlier one for that page."""
-    page: Extent
-    keys: Range
-    resolved: frozenset[tuple[int, int]] = frozenset()  # PGs, as modulus and remainder
-
-    def hides(self, key: Key) -> bool:
-        return self.keys[0] <= key < self.keys[1] and not (key[0] == OBJECT and any(key[2] % m == r for m, r in self.resolved))
+    pool: Optional[Pool] = None  # of a TAKE
 
 
 class Checkpoint(NamedTuple):
     """With the catalog. Both are mirrored, so the model does not damage them."""
     objects: Root = Root()
-    space: Optional[Root] = Root()  # None: the next start rebuilds it
-    layers: Counter[int] = Counter()
+    rows: dict[Key, Optional[Extent]] = {}  # None: invalid
+    pool: Optional[Pool] = None
+    lanes: Counter[int] = Counter()
     charge: int = 0
-    unknown: tuple[Loss, ...] = ()
+    slots: int = 0  # of data
+    unknown: frozenset[Loss] = frozenset()
     published_in: int = 0
+
+    def row_pages(self) -> list[Extent]:
+        return [page for page in self.rows.values() if page]
 
 
 class Block(NamedTuple):
@@ -83,8 +82,6 @@ class Block(NamedTuple):
 
 
 Found = Union[Object, str, None]
-Rows = dict[Key, tuple[frozenset[int], int]]  # a group's bitmap and sum
-INVALID_ROW: tuple[frozenset[int], int] = (frozenset({-1}), 0)
 PURGES = ("purge", "trim")
 
 
@@ -114,19 +111,8 @@ def pages_max(size: int) -> int:
     return 4 * size // PAGE_SIZE + 2 + SPACE_PAGES
 
 
-def marker(key: Key) -> Key:
-    return (MARKER, key[3], key[1], key[2])
-
-
-def layers(keys: Iterable[Key]) -> Counter[int]:
-    return Counter(key[3] for key in keys)
-
-
-def account(rows: Rows, kind: int, sign: int, changed: Iterable[Extent]) -> None:
-    for e in changed:
-        slots, total = rows.get((kind, e.slot // GROUP), (frozenset(), 0))
-        if (slots, total) != INVALID_ROW:
-            rows[kind, e.slot // GROUP] = (slots | {e.slot} if sign > 0 else slots - {e.slot}, total + sign * hash(e))
+def lanes(keys: Iterable[Key]) -> Counter[int]:
+    return Counter(key[1] for key in keys)
 
 
 class Store:
@@ -139,14 +125,22 @@ class Store:
         self.removed: dict[Key, Object] = {}  # and of those before it, until its checkpoint is published
         self.frozen: dict[Key, Object] = {}
         self.full: dict[Key, int] = {}  # the block of the newest acknowledged full record
+        self.newest_full: dict[Key, int] = {}  # acknowledged or not
         self.latest: dict[Key, int] = {}  # and of the newest record
         self.takes: list[int] = []  # the blocks of TAKE and LOST records since the last cut
         self.dedups: set[Key] = set()
         self.trimmed: set[Key] = set()
-        self.rewritten: set[Extent] = set()  # pages that the running checkpoint has read
+        self.rewritten: set[Extent] = set()  # pages that the running checkpoint has read or dropped
+        self.pinned: dict[Key, Object] = {}  # entries of the tree that are in use
+        self.rescues: dict[Key, Object] = {}  # such entries of lost pages, until their TAKE
+        self.notes: list[tuple[Loss, ...]] = []  # blocks of LOST records that wait for space
+        self.recounted: set[int] = set()  # lanes that had entries before a rebuild
+        self.uncopied = 0  # objects that a start may still have to copy past the cut
         self.in_flight: list[Block] = []
         self.freed: list[tuple[int, int]] = []  # the mark that releases it, and a slot
         self.rebuilt: Optional[Rows] = None
+        self.restored: set[Key] = set()  # lost markers that a rebuild has derived
+        self.row_repair = RowRepair()
         self.resizing: Iterator[None] = iter(())
         self.window_end: Optional[int] = None
         self.end = 0
@@ -154,7 +148,7 @@ class Store:
 
     # ---- Starting ----
 
-    def start(self, superblock: int) -> None:
+    def start(self, superblock: int, rebuilds: bool = False) -> None:
         copies = [g for g in (self.device.read(superblock), *map(self.device.read, SUPERBLOCKS)) if isinstance(g, Geometry)]
         require(copies, "no superblock")
         self.geometry = copies[0]
@@ -162,11 +156,14 @@ class Store:
         log = self.read_log()
         self.head = self.durable = log[-1]
         self.tail, self.cut, self.checkpoint = self.head.tail, 0, self.head.checkpoint
-        self.unknown = {loss.page: loss for loss in self.checkpoint.unknown}
+        self.pool, self.unknown = self.checkpoint.pool, self.checkpoint.unknown
+        self.counters = self.checkpoint  # a rebuild corrects them
+        self.serial = max((loss.serial for loss in self.unknown), default=0)
         self.end, self.dropped = self.head.number, self.replay(log)
-        self.load_space()
+        self.load_space(rebuilds)
         copy_kinds = () if self.mutant == "start_block_after_copies" else ("copy", "trim")
-        has_changes = any(b.losses or (b.record and b.record.kind not in copy_kinds) for b in log if b.number > self.head.mark)
+        has_changes = any(b.losses or (b.record and not (b.cut and b.record.kind in copy_kinds))
+                          for b in log if b.number > self.head.mark)
         if has_changes or self.head.mark < self.checkpoint.published_in:
             self.append(drops=self.dropped)  # S3
             self.flush()
@@ -194,7 +191,8 @@ class Store:
         for b in log:
             if b.number == self.head.cut and self.mutant != "new_cut_after_crash":
                 self.make_cut(b.number)
-            self.note_losses(b)
+            self.apply_losses(b.losses)
+            self.hold_tail(b)
             if (r := b.record) is None or b.number in named:
                 continue
             if r.key in dropped.values() or (b.number > self.head.mark and r.data and self.device.read(r.data.slot) != r.data):
@@ -204,6 +202,8 @@ class Store:
                 headless.discard(r.key)
             elif r.key not in self.ring:
                 headless.add(r.key)
+            self.pool = self.pool or r.pool
+            self.uncopied -= r.kind != "take" and self.precedes_cut(r.key)
             if r.kind == "take" and r.key in self.ring:
                 if self.mutant == "new_cut_after_crash":
                     r = r._replace(kind="copy")
@@ -214,12 +214,12 @@ class Store:
         require(not headless, "a delta has no full record")
         return frozenset(dropped)
 
-    def read_space(self) -> Optional[Rows]:
-        if self.checkpoint.space is None:
-            return None
-        rows, is_whole = self.pager.entries(self.checkpoint.space)
-        rows |= dict.fromkeys(self.device.unreadable_rows, (frozenset(), 0) if self.mutant == "bad_row_is_free" else INVALID_ROW)
-        return rows if is_whole or self.mutant == "bad_bitmap_is_free" else None
+    def read_row(self, key: Key) -> Optional[Row]:
+        """None: it is bad or invalid."""
+        address = self.checkpoint.rows[key]
+        if address and isinstance(page := self.device.read(address.slot), RowPage) and page.checksum == address.checksum:
+            return page.row
+        return None
 
     def bases(self) -> dict[Key, Object]:
         """The entries of the published tree that no longer count."""
@@ -228,34 +228,74 @@ class Store:
     def rebuild(self) -> Rows:
         entries, _ = self.pager.entries(self.checkpoint.objects)
         objects = {key: o for key, o in entries.items() if key[0] == OBJECT} | self.bases()
-        stale_markers = entries.keys() - objects.keys() - set(map(marker, objects))
         rows: Rows = {}
         account(rows, DATA_ROW, 1, extents(objects.values()))
         account(rows, self.page_row, 1, (p.value for p, _ in self.pager.walk(self.checkpoint.objects)))
-        self.checkpoint = self.checkpoint._replace(space=None, layers=layers(objects),
-                                                   charge=charge(objects.values()) + len(stale_markers))
+        self.recounted = set() if self.mutant == "rebuild_forgets_lanes" else set(self.counters.lanes)
+        self.counters = Checkpoint(lanes=lanes(objects), charge=charge(objects.values()), slots=len(extents(objects.values())))
+        sources = objects.keys() & entries if self.mutant == "base_gets_no_marker" else objects
+        self.restored = set(filter(self.is_unknown, map(marker, sources)))
+        self.unknown = frozenset(loss for loss in self.unknown if loss.modulus)
         return rows
 
-    def load_space(self) -> None:
-        """Reads no page of the object tree, unless the space tree is too damaged."""
-        if (stored := self.read_space()) is not None:
-            self.mark_slots(stored)
-            if INVALID_ROW not in stored.values() or len(self.used - self.pages) <= self.geometry.capacity:
-                return
-        self.rebuilt = self.rebuild()
-        self.mark_slots(self.rebuilt)
+    def load_space(self, rebuilds: bool) -> None:
+        """Reads no page of the object tree, unless it rebuilds."""
+        stored = {key: row for key in self.checkpoint.rows if (row := self.read_row(key))}
+        self.mark_slots(stored, self.checkpoint.rows.keys() - stored.keys())
+        if (rebuilds and self.geometry.has_tree) or (self.doubtful and len(self.used - self.pages) > self.geometry.capacity):
+            self.rebuilt = self.rebuild()
+            self.mark_slots(self.rebuilt, set())
+        elif not self.cut:
+            self.begin_row_repair()
 
-    def mark_slots(self, stored: Rows) -> None:
+    def mark_slots(self, stored: Rows, doubtful: set[Key]) -> None:
+        """The real store would rebuild after a contradiction, but no fault should cause one."""
         rows = dict(stored)
         account(rows, DATA_ROW, -1, extents(self.bases().values()))
+        rows = {key: row for key, row in rows.items() if key not in doubtful}
         account(rows, DATA_ROW, 1, extents(self.ring.values()))
-        self.space_pages = [p.value for p, _ in self.pager.walk(self.checkpoint.space or Root())]
-        account(rows, self.page_row, 1, [] if self.mutant == "space_pages_are_free" else self.space_pages)
-        self.rows_at_start = rows
-        self.used = {slot for row in rows.values() if row != INVALID_ROW for slot in row[0]}
-        self.used |= {slot for slot in set(range(self.geometry.size)) - self.geometry.ring()
-                      if rows.get((DATA_ROW, slot // GROUP)) == INVALID_ROW}
-        self.pages = {slot for key, (slots, _) in rows.items() if key[0] == PAGE_ROW for slot in slots}
+        account(rows, self.page_row, 1, [] if self.mutant == "space_pages_are_free" else self.checkpoint.row_pages())
+        self.rows_at_start, self.doubtful = rows, doubtful
+        self.used = {slot for row in rows.values() for slot in row.bits}
+        self.pages = {slot for key, row in rows.items() if key[0] == PAGE_ROW for slot in row.bits}
+        require(len(self.used) == sum(row.slots for row in rows.values()), "the rows contradict the log")
+        for _, group in () if self.mutant == "bad_row_is_free" else doubtful:
+            self.used |= set(range(self.geometry.size)[group * GROUP:][:GROUP]) - self.geometry.ring()
+        live = self.counters.slots - len(extents(self.bases().values())) + len(extents(self.ring.values()))
+        require(len(self.used - self.pages) >= live, "the rows contradict the counters")
+
+    # ---- Repairing invalid rows ----
+
+    def begin_row_repair(self) -> None:
+        if invalid := {key: Row() for key, page in self.checkpoint.rows.items() if not page}:
+            valid = sum(row.slots for key in self.checkpoint.rows if key[0] == DATA_ROW and (row := self.read_row(key)))
+            self.row_repair = RowRepair(invalid, self.counters.slots - valid)
+            self.row_repair.note(DATA_ROW, REMOVED, extents(self.taken.values()))
+
+    def step_row_repair(self) -> None:
+        """Reads the path to the next leaf. After a failure, the next publication begins another repair."""
+        repair = self.row_repair
+        if repair.is_complete or not repair.drafts:
+            return
+        for pointer, page in self.pager.walk(self.checkpoint.objects, (repair.cursor, EVERYTHING[1])):
+            if not page or not page.items:
+                self.row_repair = RowRepair()
+                return
+            repair.note(self.page_row, FOUND, [pointer.value])
+            if page.level == 0 and page.items[-1].key >= repair.cursor:
+                repair.note(DATA_ROW, FOUND, extents(item.value for item in page.items))
+                repair.cursor = page.items[-1].key + (0,)
+                return
+        repair.is_complete = True
+        if repair.unseen and self.mutant != "repaired_row_lacks_lost_slots":
+            self.row_repair = RowRepair()
+
+    def end_row_repair(self) -> Rows:
+        """The new tree still has the bases that were taken since its cut."""
+        repair, self.row_repair = self.row_repair, RowRepair()
+        if self.mutant != "repaired_row_lacks_bases":
+            repair.note(DATA_ROW, ADDED, extents(self.taken.values()))
+        return repair.drafts
 
     # ---- The ring ----
 
@@ -273,21 +313,20 @@ class Store:
                           self.checkpoint, record, drops, losses)
         self.device.write(self.geometry.place(number), self.head)
         self.in_flight.append(self.head)
-        self.note_losses(self.head)
+        self.hold_tail(self.head)
         if record:
             self.freed += [(number, e.slot) for e in self.index(record, number)]
 
-    def note_losses(self, b: Block) -> None:
-        for loss in b.losses:
-            self.unknown[loss.page], self.pager.bad[loss.page] = loss, loss.keys
-            self.pager.lost.add(loss.page)
-            self.takes += [] if self.mutant == "tail_passes_loss" else [b.number]
+    def hold_tail(self, b: Block) -> None:
+        if b.losses and self.mutant != "tail_passes_loss":
+            self.takes.append(b.number)
 
     def index(self, r: Record, number: int) -> list[Extent]:
         """Returns what the record replaces."""
         if r.kind == "take" and r.base:
             self.taken[r.key] = r.base
             self.takes.append(number)
+            self.row_repair.note(DATA_ROW, REMOVED, extents([r.base]))
         old = self.ring.pop(r.key, None)
         if new := apply(old, r):
             self.ring[r.key] = new
@@ -297,6 +336,8 @@ class Store:
             self.dedups.discard(r.key)
         self.trimmed.discard(r.key)
         self.latest[r.key] = number
+        if r.base:
+            self.newest_full[r.key] = number
         return [e for e in extents([old]) if e not in extents([new])]
 
     def acknowledge(self, b: Block) -> None:
@@ -317,7 +358,7 @@ class Store:
 
     def settle(self) -> None:
         self.flush()
-        if self.freed:  # S11
+        if self.freed or self.durable.mark < self.checkpoint.published_in:  # S11, T7
             self.append()
             self.flush()
 
@@ -329,48 +370,96 @@ class Store:
 
     def has_space(self, ring_blocks: int, is_purge: bool = False) -> bool:
         """For a TAKE and a change. Only a purge may take the last object."""
-        frozen = 0 if self.mutant == "no_reserve_for_frozen" else len(self.frozen)
-        reserve = SLACK + (0 if self.mutant == "no_ring_reserve" else len(self.ring) + frozen + (1 if is_purge else 2))
+        reserve = SLACK + (0 if self.mutant == "no_ring_reserve" else len(self.ring) + len(self.frozen) + (1 if is_purge else 2))
+        first = SLACK + self.uncopied if self.cut and self.mutant != "no_ring_reserve" else reserve
         end = self.head.number + 3
-        return max(end - self.durable.tail + reserve, end - (self.cut or self.head.number + 1) + 2 * reserve) <= ring_blocks
+        return first + max(end - self.durable.tail, end - (self.cut or self.head.number + 1) + reserve) <= ring_blocks
 
-    def copy(self, key: Key) -> None:
+    def await_records(self, key: Key) -> None:
         if self.latest[key] > self.durable.number:  # S7
             self.flush()
+
+    def copy(self, key: Key) -> None:
+        self.await_records(key)
         if key in self.trimmed:
             self.append(Record("trim", key))
             self.on_trim(key)
         else:
             self.append(Record("copy", key, base=self.ring[key], has_dedup=key in self.dedups))
 
+    def by_age(self) -> list[Key]:
+        return sorted(self.ring, key=lambda key: self.newest_full[key])
+
+    def begin_cleaning(self) -> None:
+        """The copies of an old store use its reserve, and it may migrate before the tail has followed."""
+        if not self.geometry.has_tree and self.has_space(self.ring_blocks()):
+            for key in self.by_age():
+                self.copy(key)
+
     def clean(self) -> None:
         if not self.cut and not self.takes:
-            self.flush()
-            for key in list(self.ring):
+            for key in self.by_age():
+                self.flush()
                 self.copy(key)
             self.flush()
             self.append()
             self.flush()
+
+    # ---- Lost pages ----
+
+    def is_unknown(self, key: Key) -> bool:
+        return any(loss.hides(key) for loss in self.unknown)
+
+    def apply_losses(self, losses: Iterable[Loss]) -> None:
+        for loss in losses:
+            self.serial = max(self.serial, loss.serial)
+            self.unknown = frozenset(r for old in self.unknown for r in old.after(loss)) if loss.resolves else self.unknown | {loss}
+            if loss.page:
+                self.pager.bad[loss.page] = loss.keys
+                self.pager.lost.add(loss.page)
+
+    def lose_page(self, page: Extent, keys: Range) -> None:
+        """Takes effect at once. The records follow, and only the last one names the page."""
+        own = Loss(self.serial + 1, keys, page=page)
+        ranges = tuple(lost_entries(self.pool, own.serial, keys, self.recounted.union(self.tree_lanes()))) if self.pool else ()
+        self.apply_losses((*ranges, own))
+        self.notes += filter(None, [(own,), ranges] if self.mutant == "page_is_named_first" else [ranges, (own,)])
+        if self.mutant != "no_rescue":
+            self.rescues |= {key: o for key, o in self.pinned.items() if keys[0] <= key < keys[1]}
+
+    def declare_losses(self) -> None:
+        for page, keys in list(self.pager.bad.items()):
+            if page not in self.pager.lost and (page not in self.rewritten or self.mutant == "rewritten_page_is_lost"):
+                self.lose_page(page, keys)
+
+    def step_losses(self) -> None:
+        if self.notes or self.rescues:
+            self.make_space(is_purge=True)
+            self.append(losses=self.notes.pop(0)) if self.notes else self.take(*self.rescues.popitem())
+
+    def resolve(self, serial: int, modulus: int, pg: int) -> None:
+        while self.wait_for_space(is_purge=True) and self.rescues and self.mutant != "resolve_before_rescue":
+            self.step_losses()
+        serial = self.serial if self.mutant == "resolve_later_losses" else serial
+        self.append(losses=(Loss(serial, modulus=modulus, remainder=pg, resolves=True),))
+        self.apply_losses(self.head.losses)
 
     # ---- Look-ups and writes ----
 
     def resident(self) -> dict[Key, Optional[Object]]:
         """What hides the published tree."""
         purged = {} if self.mutant == "purge_uncovers_entry" else dict.fromkeys(self.taken)
-        return {**dict.fromkeys(self.removed), **self.frozen, **purged, **self.ring}
+        return {**self.pinned, **self.rescues, **dict.fromkeys(self.removed), **self.frozen, **purged, **self.ring}
 
-    def is_unknown(self, key: Key) -> bool:
-        return any(loss.hides(key) for loss in self.unknown.values())
+    def pin(self, key: Key) -> None:
+        if key not in self.resident() and isinstance(found := self.get(key), Object):
+            self.pinned[key] = found
 
-    def log_losses(self) -> None:
-        if self.wait_for_space():
-            spared = self.pager.lost | (set() if self.mutant == "rewritten_page_is_lost" else self.rewritten)
-            pages = [p.value for p, page in self.pager.walk(self.checkpoint.objects) if page is None and p.value not in spared]
-            if pages:
-                self.append(losses=tuple(Loss(page, self.pager.bad[page]) for page in pages))
-
-    def resolve(self, modulus: int, pg: int) -> None:
-        self.append(losses=tuple(loss._replace(resolved=loss.resolved | {(modulus, pg)}) for loss in self.unknown.values()))
+    def take(self, key: Key, base: Object) -> None:
+        self.pinned.pop(key, None)
+        self.rescues.pop(key, None)
+        pool = None if self.mutant == "take_without_placement" else self.pool
+        self.append(Record("copy" if self.mutant == "no_take" else "take", key, base=base, pool=pool))
 
     def lookup(self, key: Key) -> Iterator[Found]:
         """Yields after each page. The last value is the result."""
@@ -385,7 +474,7 @@ class Store:
                 found = BAD_PAGE
             elif page and page.level == 0:
                 found = next((i.value for i in page.items if i.key == key), None)
-        yield self.resident().get(key, found or (UNKNOWN if self.is_unknown(key) else None))
+        yield self.resident().get(key, found) or (UNKNOWN if self.is_unknown(key) else None)
 
     def get(self, key: Key) -> Found:
         return self.ring.get(key) or list(self.lookup(key))[-1]
@@ -402,7 +491,10 @@ class Store:
         return slot
 
     def tree_charge(self) -> int:
-        return self.checkpoint.charge - charge(self.removed.values()) + charge(self.frozen.values())
+        return self.counters.charge - charge(self.removed.values()) + charge(self.frozen.values())
+
+    def tree_lanes(self) -> Counter[int]:
+        return self.counters.lanes - lanes(self.removed) + lanes(self.frozen)
 
     def fits(self, size: int) -> bool:
         return 2 * pages_max(size) <= self.geometry.page_quota()
@@ -417,10 +509,10 @@ class Store:
         final_quota = self.geometry._replace(ring_blocks=SHORT_RING).page_quota()
         return growth <= 0 or not self.geometry.has_tree or 2 * pages_max(total + growth) <= final_quota
 
-    def wait_for_space(self, is_purge: bool = False) -> bool:
+    def make_space(self, is_purge: bool) -> bool:
         """False: retained objects fill the ring."""
         retained = self.dedups | {key for key, o in self.ring.items() if o.prepared}
-        if self.geometry.has_tree and len(self.ring.keys() - retained | self.taken.keys()) >= MEMORY:
+        if self.geometry.has_tree and self.pool and len(self.ring.keys() - retained | self.taken.keys()) >= MEMORY:
             self.finish_checkpoint()
         if len(self.used - self.pages) >= self.geometry.capacity + TURNOVER:
             self.settle()
@@ -431,13 +523,19 @@ class Store:
         require(has_space or (not is_purge and len(self.ring) > self.ring_blocks() // 3), "a write waits for ever")
         return has_space
 
+    def wait_for_space(self, is_purge: bool) -> bool:
+        """Nothing overtakes a LOST record."""
+        while (has_space := self.make_space(is_purge)) and self.notes and self.mutant != "repair_before_loss_is_logged":
+            self.step_losses()
+        return has_space
+
     def write(self, r: Record) -> Optional[Record]:
         """Returns the record, with the slot of its data; None if it is refused."""
         if not self.wait_for_space(r.kind in ("purge", "commit", "rollback")):
             return None
         old = self.get(r.key)
         if isinstance(old, str):
-            if not r.base or (old == BAD_PAGE and self.mutant != "repair_before_loss_is_logged"):
+            if old == BAD_PAGE or not (r.base or r.kind == "purge"):
                 return None
             old = None
         if old is None and r.kind != "purge":
@@ -448,7 +546,10 @@ class Store:
             r = r._replace(data=(data := Extent(self.allocate(), next(checksums))))
             self.device.write(data.slot, data)
         if old and r.key not in self.ring:
-            self.append(Record("copy" if self.mutant == "no_take" else "take", r.key, base=old))
+            self.take(r.key, old)
+        if self.precedes_cut(r.key) and self.mutant != "delta_after_cut":
+            self.await_records(r.key)
+            r = r._replace(base=r.base or old, has_dedup=r.has_dedup or r.key in self.dedups)
         self.append(r)
         return r
 
@@ -456,15 +557,21 @@ class Store:
 
     def make_cut(self, number: int) -> None:
         self.cut, self.removed, self.taken, self.takes = number, self.taken, {}, []
+        self.uncopied = len(self.ring)
+
+    def precedes_cut(self, key: Key) -> bool:
+        return key in self.ring and self.newest_full[key] < self.cut
 
     def freeze(self, key: Key) -> None:
+        require(self.pool, "an entry has no placement")
+        self.uncopied -= self.mutant == "no_reserve_for_frozen"
         self.frozen[key] = self.ring.pop(key)._replace(prepared=None)  # an entry cannot hold one
+        self.row_repair.note(DATA_ROW, ADDED, extents([self.frozen[key]]))
         self.dedups.discard(key)
         self.full.pop(key, None)
 
     def may_freeze(self, key: Key) -> bool:
-        return ((self.latest[key] < self.cut or self.mutant == "freeze_after_write")
-                and self.latest[key] <= self.durable.number
+        return (self.pool is not None
                 and (not self.ring[key].prepared or self.mutant == "freeze_prepared")
                 and (key not in self.dedups or self.mutant == "freeze_dedup") and key not in self.trimmed
                 and (self.fits(self.tree_charge() + charge([self.ring[key]])) or self.mutant == "tree_exceeds_quota"))
@@ -479,66 +586,79 @@ class Store:
                 changes.pop(marker(key), None)
             elif self.mutant != "no_marker":
                 changes[marker(key)] = Item(marker(key), None, 1)
-        return changes
+        return {**{key: Item(key, None, 1) for key in self.restored}, **changes}
 
-    def write_space(self, objects: Update, space: Update) -> Optional[Root]:
-        stored = self.read_space()
-        if stored is None and self.rebuilt is None:
-            return None
-        rows = dict(stored or self.rebuilt or {})
-        steps = [(-1, self.removed, objects.retired), (1, self.frozen, objects.written)]
-        for sign, entries, pages in reversed(steps) if self.mutant == "set_bits_first" else steps:
-            account(rows, DATA_ROW, sign, extents(entries.values()))
-            account(rows, self.page_row, sign, pages)
-        changes: Changes = {key: Item(key, row, 1) for key, row in rows.items()
-                            if row == INVALID_ROW or row != (stored or {}).get(key)}
-        return space.run(self.checkpoint.space or Root(), changes)
+    def write_rows(self, objects: Update) -> dict[Key, Optional[Extent]]:
+        """Reads and replaces only the rows that change, and returns the addresses of all."""
+        addresses, changes = (dict(self.checkpoint.rows), {}) if self.rebuilt is None else ({}, dict(self.rebuilt))
+        for sign, entries, pages in (-1, self.removed, objects.retired), (1, self.frozen, objects.written):
+            account(changes, DATA_ROW, sign, extents(entries.values()))
+            account(changes, self.page_row, sign, pages)
+        for key, draft in self.end_row_repair().items() if self.row_repair.is_complete else ():
+            changes[key] = draft
+            del addresses[key]
+        for key in [key for key, change in changes.items() if any(change)]:
+            if (stored := self.read_row(key) if key in addresses else Row()) is None:
+                addresses[key] = addresses[key] if self.mutant == "bad_row_stays_valid" else None
+            elif any(row := stored.plus(changes[key])):
+                require(len(row.bits) == row.slots, "a row contradicts itself")
+                addresses[key] = page = Extent(self.allocate_page(), next(checksums))
+                self.device.write(page.slot, RowPage(row, page.checksum), self.pager.bypasses_log_device)
+            else:
+                del addresses[key]
+        return addresses
 
-    def run_checkpoint(self) -> Iterator[None]:
-        self.flush()
-        for key in list(self.ring):
-            if key in self.ring and self.may_freeze(key):
+    def run_checkpoint(self, keeps_objects: bool = False) -> Iterator[None]:
+        for key in filter(self.precedes_cut, self.by_age()):
+            self.await_records(key)
+            if not keeps_objects and self.may_freeze(key):
                 self.freeze(key)
-            elif key in self.ring and self.full.get(key, self.cut) < self.cut and self.mutant != "no_copies":
+            elif self.mutant != "no_copies":
                 self.copy(key)
+                self.uncopied -= 1
             yield
         require(self.fits(self.tree_charge()), "the tree could not be rewritten")
-        objects, space = (Update(self.pager, self.allocate_page, self.mutant != "no_merges") for _ in range(2))
+        objects = Update(self.pager, self.allocate_page, self.mutant != "no_merges")
         root = objects.run(self.checkpoint.objects, self.changes())
-        self.rewritten = set(objects.retired) - objects.lost.keys()
+        self.row_repair.note(self.page_row, REMOVED, objects.retired)
+        self.row_repair.note(self.page_row, ADDED, objects.written)
+        for page, keys in objects.lost.items():
+            self.lose_page(page, keys)
+        self.rewritten = {*objects.retired, *self.pager.bad}
         yield
-        space_root = self.write_space(objects, space)
+        counts, unknown = self.tree_lanes(), frozenset() if self.mutant == "loss_is_forgotten" else self.unknown
+        slots = self.counters.slots - len(extents(self.removed.values())) + len(extents(self.frozen.values()))
+        new = Checkpoint(root, self.write_rows(objects), self.pool if counts else None, counts, self.tree_charge(), slots, unknown)
         require(len(self.pages) <= self.geometry.page_quota(), "pages exceed their quota")
         if self.mutant != "publish_before_flush":
-            self.device.flush(e.slot for e in objects.written + space.written)
+            self.device.flush(e.slot for e in objects.written + new.row_pages())
         if self.needed_tail() < self.cut and self.mutant != "tail_before_cut":
             self.flush()
         yield
-        self.publish(root, space_root, objects, space)
+        self.publish(new, {*objects.retired, *self.checkpoint.row_pages()} - set(new.row_pages()))
         yield
         self.flush()
         yield
         self.settle()
 
-    def publish(self, root: Root, space_root: Optional[Root], objects: Update, space: Update) -> None:
+    def publish(self, new: Checkpoint, retired: set[Extent]) -> None:
         number = self.head.number + 1
-        if self.mutant != "loss_is_forgotten":
-            self.unknown = {page: Loss(page, keys) for page, keys in objects.lost.items()} | self.unknown
-        counts = self.checkpoint.layers - layers(self.removed) + layers(self.frozen)
-        self.checkpoint = Checkpoint(root, space_root, counts, self.tree_charge(), tuple(self.unknown.values()), number)
+        self.checkpoint = self.counters = new._replace(published_in=number)
         if self.mutant == "no_copies":
             self.full = {key: max(n, self.cut) for key, n in self.full.items()}
-        self.cut, self.removed, self.frozen, self.rebuilt, self.rewritten = 0, {}, {}, None, set()
+        self.pager.bad = {page: keys for page, keys in self.pager.bad.items() if page not in self.rewritten}
+        self.cut, self.removed, self.frozen, self.rebuilt, self.rewritten, self.restored = 0, {}, {}, None, set(), set()
+        if not self.row_repair.drafts:
+            self.begin_row_repair()
         self.append()
-        retired = objects.retired + (space.retired if space_root else self.space_pages)
-        self.space_pages = [e for e in self.space_pages if e not in retired] + space.written
-        self.pager.bad = {e: keys for e, keys in self.pager.bad.items() if e not in retired and keys[0][0] < DATA_ROW}
         self.freed += [(0 if self.mutant == "reuse_before_vouched" else number, e.slot) for e in retired]
 
-    def step_checkpoint(self) -> None:
+    def step_checkpoint(self, keeps_objects: bool = False) -> None:
         if is_over(self.job) and self.geometry.has_tree:
+            if self.ring_free() < len(self.ring) + SLACK and self.mutant != "cut_without_reserve":
+                self.clean()
             self.make_cut(self.head.number + 1)
-            self.job = self.run_checkpoint()
+            self.job = self.run_checkpoint(keeps_objects)
 
     def finish_checkpoint(self) -> None:
         if not self.cut:
