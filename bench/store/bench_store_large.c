@@ -151,6 +151,7 @@ static void phase_write(void)
     report("  of it in pages", ratio(t.written[AREA_PAGES], writes), "");
     report("writes for each checkpoint", ratio(writes, b.checkpoints), "");
     report("memory by the store's own account", ratio(status().memory_bytes, MB), "MB");
+    report("  of it fixed costs", ratio(status().memory_min_bytes, MB), "MB");
     report_peak_memory("peak memory while writing");
 }
 
