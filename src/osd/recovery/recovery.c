@@ -220,6 +220,19 @@ static bool recovery_keeps_equal(const struct osd_recovery *r, const struct reco
            !r->window.only_deletes && r->window.failing_ns == 0;
 }
 
+/* The joiner may be unreachable, so clients must wait neither for it nor for a copy to it. */
+static void recovery_postpone(struct osd_recovery *r, struct recovery_object *object)
+{
+    if (object->state == RECOVERY_OBJECT_COPIED) {
+        recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+        object->is_judged = true;
+        object->bytes = 0;
+    } else if (object->state == RECOVERY_OBJECT_DIFFERS) {
+        list_remove(&object->link);
+        list_push(&r->todo, &object->link);
+    }
+}
+
 void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows)
 {
     struct osd_recovery *r = pg->recovery;
@@ -248,9 +261,11 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
         recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
     if (RULE(written_differs)) /* our store may still show the version that the member has */
         object->is_judged = true;
-    if (object->state == RECOVERY_OBJECT_DIFFERS) { /* next: soon its writes are on the member */
+    if (r->window.failing_ns != 0) {
+        recovery_postpone(r, object);
+    } else if (object->state == RECOVERY_OBJECT_DIFFERS) {
         list_remove(&object->link);
-        list_push_front(&r->todo, &object->link);
+        list_push_front(&r->todo, &object->link); /* so that its writes soon reach the joiner */
     }
 }
 
@@ -258,15 +273,11 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
 void osd_recovery_write_is_late(struct osd_pg *pg, const struct store_id *id)
 {
     struct osd_recovery *r = pg->recovery;
-    struct recovery_object *object = recovery_find(r, id);
 
-    if (window_tolerates(r, -ETIMEDOUT)) {
-        recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
-        object->is_judged = true;
-        object->bytes = 0;
-    } else {
+    if (window_tolerates(r, -ETIMEDOUT))
+        recovery_postpone(r, recovery_find(r, id));
+    else
         osd_recovery_stop(pg);
-    }
     osd_pg_wake_writes(pg);
 }
 
@@ -932,6 +943,8 @@ static void recovery_copy_some(struct osd_recovery *r)
 
     if (most > r->copies_most)
         most = r->copies_most;
+    if (r->window.failing_ns != 0) /* each copy blocks its object's writes until it times out */
+        most = 1;
     for (struct recovery_object *object; r->copies < most && (object = recovery_next(r)) != NULL;) {
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
         if (bytes > 0 && !recovery_reserve(r)) /* deletions go first, and may make the space */

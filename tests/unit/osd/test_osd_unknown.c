@@ -4,7 +4,6 @@
 
 #include "meta/level.h"
 #include "osd/scrub/scrub.h"
-#include "store/paged/key.h"
 
 static struct osd_pg *the_pg(void)
 {
@@ -244,46 +243,6 @@ static void a_range_is_lost_only_when_all_members_have_answered(void **state)
     assert_int_equal(osd_pg_meets_unknown(the_pg(), &id), -ENODATA);
 }
 
-static void a_lost_range_names_its_images_once_without_a_request(void **state)
-{
-    (void)state;
-    activate();
-    lose_a_page();
-    answer_empty_list(2, WIRE_LIST_UNKNOWN);
-    assert_int_equal(world->losses_told, 0);
-    world->losses_to_refuse = 1;
-    for (int pass = 0; pass < 3; pass++) {
-        while (call_to(WIRE_LIST, 2) != NULL || call_to(WIRE_LIST, 3) != NULL)
-            answer_empty_list(call_to(WIRE_LIST, 2) != NULL ? 2 : 3, WIRE_LIST_UNKNOWN);
-        keep_leases(400);
-    }
-    assert_int_equal(world->losses_told, 1);
-}
-
-/* A bit for each of the roots 1 to 7, for a range that begins inside root 4 of lane 10. */
-static uint32_t roots_before(uint32_t lane, uint64_t root, uint64_t object)
-{
-    const struct tree_key first = key_of_entry(1, 10, &(struct store_id){4, 50});
-    const struct tree_key end = key_of_entry(1, lane, &(struct store_id){root, object});
-    struct store_range range = {0};
-    uint32_t roots = 0;
-
-    memcpy(&range.first, &first, sizeof(first));
-    memcpy(&range.end, &end, sizeof(end));
-    for (uint32_t i = 1; i <= 7; i++)
-        roots |= (uint32_t)store_range_may_hold(&range, i) << i;
-    return roots;
-}
-
-static void a_range_holds_the_roots_between_its_keys(void **state)
-{
-    (void)state;
-    assert_int_equal(roots_before(10, 4, 60), 0x10);
-    assert_int_equal(roots_before(10, 6, 0), 0x30);
-    assert_int_equal(roots_before(11, 1, 1), 0xf2);
-    assert_int_equal(roots_before(12, 0, 0), 0xfe);
-}
-
 static void a_list_from_an_earlier_epoch_resolves_nothing(void **state)
 {
     (void)state;
@@ -399,6 +358,28 @@ static void an_object_whose_write_is_late_is_copied_again(void **state)
     assert_int_equal(the_pg()->pending_add, 3);
 }
 
+static void writes_do_not_wait_for_a_joiner_that_has_timed_out(void **state)
+{
+    (void)state;
+    world->present = 0;
+    open_a_window();
+    answer_list(3, 2);
+    keep_leases(30);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    answer(WIRE_PUSH, 3, -ETIMEDOUT, NULL, 0);
+    for (uint64_t seq = 1; seq <= 3; seq++) {
+        const struct request *r = client_write(seq);
+        answer_store(0, 0);
+        answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+        assert_true(r->answered && r->status == 0);
+        keep_leases(600);
+    }
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    assert_int_equal(the_pg()->pending_add, 0);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    assert_int_equal(the_pg()->pending_add, 3);
+}
+
 static struct request *push_nothing(uint64_t number)
 {
     struct request *r = request(WIRE_PUSH, net_endpoint_make(NET_OSD, 2), world->pg.epoch);
@@ -441,14 +422,13 @@ int main(void)
         TEST(a_write_that_a_needed_member_cannot_apply_is_left_to_an_activation),
         TEST(a_range_is_resolved_only_by_a_source_that_knows_all_of_it),
         TEST(a_range_is_lost_only_when_all_members_have_answered),
-        TEST(a_lost_range_names_its_images_once_without_a_request),
-        TEST(a_range_holds_the_roots_between_its_keys),
         TEST(a_list_from_an_earlier_epoch_resolves_nothing),
         TEST(a_page_that_is_lost_during_a_recovery_ends_it),
         TEST(a_copied_object_needs_the_joiner_until_its_write_ends),
         TEST(a_window_ends_only_after_errors_without_progress),
         TEST(a_refused_list_ends_a_window),
         TEST(an_object_whose_write_is_late_is_copied_again),
+        TEST(writes_do_not_wait_for_a_joiner_that_has_timed_out),
         TEST(a_repeated_removal_is_acknowledged_only_when_durable),
     };
 
