@@ -333,12 +333,9 @@ struct osd_rotten {
 
 /* Our store has lost pages of a PG's index (unknown.c, restore.c). */
 struct osd_unknown {
-    uint64_t lost;    /* store_unknown() when no member could repair it */
-    uint64_t offered; /* … when a joiner kept failing after its loss was accepted */
-    uint64_t named;   /* … when we began to report its images, … */
-    uint64_t named_ns;
-    uint64_t named_root; /* … and the last of them; UINT64_MAX: all are reported */
-    uint64_t awaits_ns;  /* until then, a former member may still return (inherit.c) */
+    uint64_t lost;      /* store_unknown() when no member could repair it */
+    uint64_t offered;   /* … when a joiner kept failing after its loss was accepted */
+    uint64_t awaits_ns; /* until then, a former member may still return (inherit.c) */
     uint64_t retry_ns;
     uint32_t failures; /* passes in a row */
     bool is_changing;

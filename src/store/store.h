@@ -379,9 +379,6 @@ struct store_range {
     uint64_t newest; /* no lost object had a higher version */
 };
 
-/* Whether a range of store_unknown_ranges() has keys of this root image, if that is of the PG's pool. */
-bool store_range_may_hold(const struct store_range *range, uint64_t root);
-
 /* The PG's unresolved ranges, oldest first; they may overlap. Returns how many there are, and fills in at most out_max. */
 uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *out,
                               uint32_t out_max);

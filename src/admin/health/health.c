@@ -143,8 +143,8 @@ const struct health_code health_codes[] = {
      "leave the placement group degraded or blocked.",
      "The pool has one replica, the other replicas are down or out of sync, or all have lost the "
      "same page.",
-     "Start anything that is down. Otherwise note the images and volumes that may be affected, "
-     "which DATA_UNREADABLE names within minutes. Read them to find out which are, and then run "
+     "Start anything that is down. Otherwise read all of the pool's images and volumes, and note "
+     "those that fail. Then run "
      "`skerry pool accept-loss POOL --yes`. The objects then get a returning disk's older data, or "
      "read as never written. Restore those images from a backup."},
     {"DATA_DIFFERS", STATUS_WARN,

@@ -250,7 +250,7 @@ static void pass_conclude(struct pass *p)
     const bool is_accepted = osd_unknown_is_accepted(pg);
     const bool is_over = is_whole || (is_lost && is_accepted && !pg_awaits_joiner(pg, serial));
 
-    if (is_over && (!is_accepted || (osd_unknown_name_images(pg) && pg_forget_rows(pg)))) {
+    if (is_over && (!is_accepted || pg_forget_rows(pg))) {
         MARK_IF(is_whole, unknown_range_is_repaired);
         log_warn(pg->osd->name, "%s the lost part of the index of pg %u.%x",
                  is_whole ? "repaired" : "gave up", (uint32_t)(pg->id >> 32), (uint32_t)pg->id);
@@ -309,7 +309,6 @@ static struct osd_pg *restore_find_pg(struct osd_restore *r, uint64_t now)
             continue;
         r->search_ns = now + RETRY_MS * NS_PER_MS;
         r->has_damage = true;
-        osd_unknown_name_images(pg);
         if (pg->unknown.retry_ns <= now && !pg->unknown.is_changing && osd_pg_is_complete(pg) &&
             (next == NULL || pg->unknown.retry_ns < next->unknown.retry_ns))
             next = pg;

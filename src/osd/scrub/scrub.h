@@ -42,8 +42,6 @@ int osd_pg_meets_unknown(struct osd_pg *pg, const struct store_id *id);
 bool osd_unknown_is_lost(const struct osd_pg *pg);     /* no member can repair it */
 bool osd_unknown_is_accepted(const struct osd_pg *pg); /* by an operator */
 void osd_unknown_retry(struct osd_pg *pg);             /* there are other members to ask */
-/* Once the ranges are lost, reports the images that they may hold as unreadable. False: call it again. */
-bool osd_unknown_name_images(struct osd_pg *pg);
 /* These two do nothing while the PG's ranges are being changed. */
 void osd_unknown_resolve(struct osd_pg *pg, uint64_t serial);
 void osd_unknown_discard(struct osd_pg *pg); /* nobody relies on our replica */

@@ -71,49 +71,6 @@ int osd_pg_meets_unknown(struct osd_pg *pg, const struct store_id *id)
     return -ENODATA;
 }
 
-/* The lowest root image above `after` that the ranges may hold; UINT64_MAX: none. */
-static uint64_t next_affected_root(const struct osd_pg *pg, uint64_t after)
-{
-    const struct map *m = pg->osd->map;
-    const struct osd_ranges ranges = osd_ranges_get(pg);
-    uint64_t next = UINT64_MAX;
-
-    for (uint32_t n = 0; n < m->images_count; n++) {
-        const struct map_image *image = &m->images[n];
-        if (image->pool != pg->id >> 32 || image->root <= after)
-            continue;
-        for (uint32_t i = 0; i < ranges.count && image->root < next; i++) {
-            if (store_range_may_hold(&ranges.items[i], image->root))
-                next = image->root;
-        }
-    }
-    free(ranges.items);
-    return next;
-}
-
-bool osd_unknown_name_images(struct osd_pg *pg)
-{
-    enum { RENEW_S = 6 * 3600 }; /* health shows a report for a day */
-    struct osd_unknown *u = &pg->unknown;
-    const uint64_t now = loop_now(pg->osd->loop);
-    const bool is_final = pg->mine && osd_unknown_is_lost(pg) && !osd_repair_awaits_return(pg);
-
-    if (!is_final && !osd_unknown_is_accepted(pg))
-        return false;
-    if (u->named != osd_pg_unknown(pg) || now >= u->named_ns + RENEW_S * NS_PER_S) {
-        u->named = osd_pg_unknown(pg);
-        u->named_ns = now;
-        u->named_root = 0;
-    }
-    while (u->named_root != UINT64_MAX) {
-        const struct store_id id = {.image = next_affected_root(pg, u->named_root)};
-        if (id.image != UINT64_MAX && !osd_repair_tell_loss(pg->osd, &id))
-            return false;
-        u->named_root = id.image;
-    }
-    return true;
-}
-
 /* ---- Changes ---- */
 
 static void change_on_done(struct store_resolve *change)

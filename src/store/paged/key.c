@@ -1,7 +1,5 @@
 #include "store/paged/key.h"
 
-#include <string.h>
-
 #include "base/place.h"
 
 /* Offsets of the fields. */
@@ -98,19 +96,6 @@ struct tree_key key_of_marker(uint32_t lane, const struct store_id *id)
     tree_key_put(&key, MARKER_LANE, LANE_BYTES, lane);
     tree_key_put(&key, MARKER_OBJECT, 8, id->object);
     return key;
-}
-
-bool store_range_may_hold(const struct store_range *range, uint64_t root)
-{
-    struct tree_key first;
-
-    memcpy(first.bytes, range->first.bytes, TREE_KEY);
-    const uint32_t pool = (uint32_t)tree_key_get(&first, ENTRY_POOL, 4);
-    const uint32_t lane = (uint32_t)tree_key_get(&first, ENTRY_LANE, LANE_BYTES);
-    const bool is_passed = root < tree_key_get(&first, ENTRY_ROOT, 4);
-    const struct tree_key next =
-        key_of_entry(pool, lane + is_passed, &(struct store_id){store_layer(root, 0), 0});
-    return memcmp(next.bytes, range->end.bytes, TREE_KEY) < 0;
 }
 
 static bool key_is_entry(const struct tree_key *key)

@@ -458,7 +458,6 @@ static void lost_objects_move_as_errors_until_the_loss_is_accepted(void **state)
     begin(1, 0, 1);
     const uint32_t node = primary();
     lose_leaf(node, VICTIM);
-    AWAIT(w.cluster.unreadable_layer == w.image_id); /* before any request meets it */
     const uint32_t lost = count_errors();
     assert_in_range(lost, 1, OBJECTS / 6);
     take_out(node);
