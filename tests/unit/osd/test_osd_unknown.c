@@ -369,7 +369,7 @@ static void writes_do_not_wait_for_a_joiner_that_has_timed_out(void **state)
     answer(WIRE_PUSH, 3, -ETIMEDOUT, NULL, 0);
     for (uint64_t seq = 1; seq <= 3; seq++) {
         const struct request *r = client_write(seq);
-        answer_store(0, 0);
+        answer_store(seq - 1, 0);
         answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
         assert_true(r->answered && r->status == 0);
         keep_leases(600);
