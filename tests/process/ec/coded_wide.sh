@@ -55,7 +55,7 @@ same "after shards have moved, without four others"
 node_restart 4
 until_true 120 is_whole 0 || fail "not whole after shards have moved"
 
-# ---- Shards are wrong, beside other writes: to add the polynomial of a crc does not change that ----
+# ---- Shards are wrong, beside other writes: adding the product of both CRC polynomials changes neither checksum ----
 
 cli pool create bare --ec 2+1 --domain osd --pgs 1 >/dev/null
 cli image create x 1M --pool bare >/dev/null
@@ -79,7 +79,7 @@ assert any(block)
 with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
     places = [at for at in range(0, len(disk), 4096) if disk[at:at + 4096] == block]
     for at in places:
-        disk[at + 100:at + 105] = bytes(map(operator.xor, block[100:105], bytes.fromhex("f176ec0501")))
+        disk[at + 100:at + 113] = bytes(map(operator.xor, block[100:113], bytes.fromhex("fbcd0fa092d7b03ca586282e01")))
     disk.flush()
 assert places
 PYTHON
