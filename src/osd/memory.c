@@ -5,7 +5,6 @@
 #include "meta/level.h"
 
 enum {
-    HOST_SHARE = 4, /* by default, a node's disks share one part in so many */
     WINDOW_S = 60,
     WINDOW_MISSES_MIN = 600, /* fewer do not trouble even an HDD */
     WINDOWS_TO_WARN = 5,
@@ -16,11 +15,15 @@ uint64_t osd_memory_budget(const struct map *map, uint32_t node, uint64_t host_m
     const uint64_t setting = map_config(map, SETTING_DISK_MEMORY);
     uint32_t disks = 0;
 
-    if (setting != 0 || host_memory == 0)
+    if (host_memory == 0)
         return setting;
     for (uint32_t i = 0; map != NULL && i < map->osds_count; i++)
         disks += map->osds[i].node == node;
-    return host_memory / HOST_SHARE / (disks > 0 ? disks : 1);
+    const uint64_t quarter = host_memory / 4 / (disks > 0 ? disks : 1);
+    if (setting == 0)
+        return quarter;
+    /* The setting is the cluster's, and must not exhaust its smallest host. */
+    return setting < 3 * quarter ? setting : 3 * quarter;
 }
 
 void osd_memory_see_map(struct osd *o)

@@ -208,6 +208,8 @@ static void the_disks_of_a_node_share_a_quarter_of_its_memory(void **state)
     assert_int_equal(pages.budget, 1 << 30);
     world_set(SETTING_DISK_MEMORY, 32 << 20);
     assert_int_equal(pages.budget, 32 << 20);
+    world_set(SETTING_DISK_MEMORY, 1ull << 40);
+    assert_int_equal(pages.budget, 3ull << 30);
 }
 
 static bool warns_after(uint32_t minutes, uint64_t hits, uint64_t misses)
