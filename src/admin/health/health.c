@@ -35,7 +35,8 @@ const struct health_code health_codes[] = {
      "Disks are full, and new data fails with \"no space left on device\". Reads, in-place "
      "overwrites and deletes still work, so `writable` stays yes.",
      "Data has grown, or the data of failed disks was rebuilt on the rest.",
-     "Delete data, or add disks with `skerry disk add PATH`. If snapshots hold the data, delete "
+     "Delete data, or add space on each host that has a full disk, with `skerry disk add PATH` or "
+     "`skerry osd grow`. If snapshots hold the data, delete "
      "them first. Space is freed in the background; "
      "`skerry status` shows what is pending."},
     {"NO_POOL", STATUS_WARN, "Nothing can be stored yet: the pool `default` is missing.",

@@ -372,13 +372,13 @@ static void status_check_room(const struct status_input *in, struct status_repor
         struct status_check *c = status_add(r, "FULL", STATUS_ERROR);
         c->count = r->osds_full;
         say(c->message,
-            "disks are full: %s; new data is refused there, overwrites in place still work", full);
-        say(c->action, "%s%sdelete images%s, or add disks with skerry disk add PATH",
+            "disks are full: %s; new data is refused there, block overwrites still work", full);
+        say(c->action,
+            "%s%sdelete images%s, or add disks with skerry disk add PATH on each host that has a "
+            "full one",
             map_has_trash(in->map) ? "empty the trash (skerry trash purge --all), " : "",
             in->map->snapshots_count > 0 ? "delete snapshots, then " : "",
-            in->map->volumes_count > 0
-                ? ", files or objects (their room takes minutes to come back)"
-                : "");
+            in->map->volumes_count > 0 ? ", files or objects" : "");
     }
     if (nearly[0] != '\0') {
         struct status_check *c = status_add(r, "NEARFULL", STATUS_WARN);

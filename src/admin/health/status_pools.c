@@ -86,7 +86,7 @@ static void check_quota(const struct map *m, const struct map_pool *p, const str
     c = status_add(r, "POOL_QUOTA", STATUS_WARN);
     snprintf(c->message, sizeof(c->message), "pool %.100s holds %s of its quota of %s%s", p->name,
              used, quota,
-             room.stored >= p->quota ? "; new data is refused there, overwrites in place still work"
+             room.stored >= p->quota ? "; new data is refused there, block overwrites still work"
                                      : "");
     snprintf(c->action, sizeof(c->action),
              "delete something in it%s, or raise its quota: skerry pool set %.100s --quota SIZE",
