@@ -31,7 +31,7 @@ nbd() {
     local uri
     uri=$(of "$1" nbd)
     timeout 100 /usr/bin/python3 -c "
-import nbd, os, signal, socket, time
+import nbd, os, select, signal, socket, time
 h = nbd.NBD()
 h.set_export_name('$2')
 h.connect_socket(socket.create_connection(('127.0.0.1', ${uri##*:}), source_address=('${4:-127.0.0.1}', 0)).detach())
@@ -69,7 +69,10 @@ try:
     assert h.pread(4096, 0) == block('c')
     assert waits(h.aio_flush()), 'a flush is answered'
     assert waits(h.aio_pwrite(nbd.Buffer(4096), 8192, flags=nbd.CMD_FLAG_FUA)), 'a write with FUA is answered'
-    os.kill($(node_pid "$(of 0 dir)"), signal.SIGKILL)
+    victim = os.pidfd_open($(node_pid "$(of 0 dir)"))
+    signal.pidfd_send_signal(victim, signal.SIGKILL)
+    # If the others sent to it while it exits, they would see only resets, as from a firewall.
+    select.select([victim], [], [], 1)
 finally:
     others(signal.SIGCONT)" || fail "writes are not answered from memory"
 }

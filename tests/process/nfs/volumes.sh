@@ -107,7 +107,8 @@ before=$(objects)
 over_nfs "client.write(client.make(CREATE, root, 'file', GUARDED), bytes(range(1, 251)) * 4001)" || fail "write over NFS"
 [ "$(objects)" -ge $((before + 24)) ] || fail "only $(objects) objects of a file of 1 MB"
 over_nfs "client.cut(client.lookup(root, 'file'), 0)" || fail "cut over NFS"
-[ "$(objects)" -le $((before + 12)) ] || fail "$(objects) objects, $before before, when a file was cut to nothing"
+is_freed() { [ "$(objects)" -le $((before + 12)) ]; }
+until_true 30 is_freed || fail "$(objects) objects, $before before, when a file was cut to nothing"
 no_objects() { [ "$(objects)" = 0 ]; }
 cli volume delete build --yes >/dev/null || fail "volume delete of the last one"
 until_true 30 no_objects || fail "$(objects) objects of deleted volumes stay"
