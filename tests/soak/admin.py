@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import subprocess
 import threading
 import time
@@ -24,7 +25,7 @@ class Refused(AssertionError):
 
     def __init__(self, what, status, error):
         super().__init__(f"{what} is refused with {status}: {error}")
-        self.status, self.code = status, error.get("code")
+        self.status, self.code, self.error = status, error.get("code"), error
 
 
 def route_of(method, path):
@@ -146,7 +147,12 @@ class Admin:
     def add_disk(self, node, size):
         body = {"path": self.new_disk_path(), "size_bytes": size, "sparse": True}
         with self.nodes.spare(node):
-            return self("POST", "disks", body, node)["name"]
+            try:
+                return self("POST", "disks", body, node)["name"]
+            except Refused as refusal:
+                if refusal.code != "disk_in_use_here":  # the documented answer to a retry after a timeout
+                    raise
+                return re.search(r"osd\.\d+", refusal.error["message"])[0]
 
     def capture(self):
         state = {"down": dict(self.nodes.down)}

@@ -135,7 +135,8 @@ def convert(soak, pool, options):
     except Skip:
         soak.ballast.shed(8 * MIB)
     except Refused as refusal:
-        if refusal.status != PARTIAL and not (refusal.code == "too_few_hosts" and soak.nodes.disturbed()):
+        lacks_hosts = refusal.code == "too_few_hosts" or refusal.error.get("reason") == "too_few_disks"
+        if refusal.status != PARTIAL and not (lacks_hosts and soak.nodes.disturbed()):
             raise
     soak.monitor.sleep(2)
     return False
