@@ -399,6 +399,22 @@ static void a_rebuild_samples_its_size_unless_that_is_refused(void **state)
     assert_members_are_equal();
 }
 
+static void a_pool_that_was_deleted_before_a_start_is_purged(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t node = secondary();
+    page_out(node);
+    stop(node);
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    command((struct meta_command){.kind = META_POOL_DELETE, .name = "pool"});
+    cluster_start_node(&w.cluster, node);
+    sim_loop_hold(w.cluster.osds[node].loop, 3 * NS_PER_S); /* so its first map lacks the pool */
+    AWAIT(w.cluster.osds[node].object != NULL && store_of(node) != NULL);
+    assert_true(store_count(store_of(node), w.pg) > 0);
+    AWAIT(store_count(store_of(node), w.pg) == 0);
+}
+
 /* ---- Lost pages ---- */
 
 static void repair_two_members(void)
@@ -540,6 +556,7 @@ int main(void)
         TEST(a_full_member_gets_the_deletions_beyond_its_window),
         TEST(a_window_survives_a_stall_of_the_joiner),
         TEST(a_rebuild_samples_its_size_unless_that_is_refused),
+        TEST(a_pool_that_was_deleted_before_a_start_is_purged),
         TEST(two_damaged_replicas_repair_each_other),
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),
         TEST(a_bad_block_of_the_only_source_costs_only_that_block),
