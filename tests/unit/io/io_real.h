@@ -618,6 +618,22 @@ static void an_accept_without_a_descriptor_fails_and_a_later_one_gets_the_connec
     loop_destroy(l);
 }
 
+/* Several programs run these tests at once, so each keeps its files in a directory of its own. */
+static char real_dir[32];
+
+static int real_dir_enter(void **state)
+{
+    (void)state;
+    strcpy(real_dir, "io_real.XXXXXX");
+    return mkdtemp(real_dir) != NULL ? chdir(real_dir) : -1;
+}
+
+static int real_dir_leave(void **state)
+{
+    (void)state;
+    return chdir("..") == 0 ? rmdir(real_dir) : -1;
+}
+
 static int real_run(enum loop_kind kind, uint64_t busy_poll_ns)
 {
     const struct CMUnitTest tests[] = {
@@ -641,7 +657,7 @@ static int real_run(enum loop_kind kind, uint64_t busy_poll_ns)
 
     real_kind = kind;
     real_busy_poll_ns = busy_poll_ns;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, real_dir_enter, real_dir_leave);
 }
 
 #endif /* TESTS_UNIT_IO_REAL_H */
