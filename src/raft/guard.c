@@ -684,11 +684,21 @@ static int guard_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
     return rv;
 }
 
+/* G19. Not in guard_load(): until the entries are in its log, the core can free only batches. */
+static void guard_unbatch_log(struct raft_log *log)
+{
+    for (size_t i = log->front; i != log->back; i = (i + 1) % log->size) {
+        check(log->entries[i].batch == log->entries[i].buf.base);
+        log->entries[i].batch = NULL;
+    }
+}
+
 static int guard_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick,
                        raft_io_recv_cb recv)
 {
     struct raft_guard *g = guard_of(io);
 
+    guard_unbatch_log(&g->raft->log);
     g->tick = tick;
     g->recv = recv;
     return guard_result(g, g->inner->start(g->inner, msecs, guard_tick, guard_recv));

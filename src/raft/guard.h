@@ -26,6 +26,8 @@
  *  G16  Entries that begin before our log are answered with the end of our snapshot.
  *  G17  A snapshot replaces a log that has another entry at its end.
  *  G18  A follower applies a long backlog in batches, so that its loop keeps running.
+ *  G19  Loaded entries belong to no batch, so that discarding them takes linear time. `inner`
+ *       must load each entry as a batch of its own.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *

@@ -898,6 +898,24 @@ static void g17_a_snapshot_replaces_an_entry_of_a_later_term(void **state)
     assert_int_equal(b.raft.log.snapshot.last_term, 2);
 }
 
+/* The core searches its whole log whenever it discards an entry that is part of a batch. */
+static void g19_loaded_entries_are_in_no_batch(void **state)
+{
+    char data[2];
+    struct raft_entry entries[3] = {{.buf = {&data[0], 1}, .batch = &data[0]},
+                                    {.buf = {&data[1], 1}, .batch = &data[1]}};
+    struct bench b;
+    (void)state;
+
+    bench_init(&b, RAFT_UNAVAILABLE);
+    b.raft.log = (struct raft_log){.entries = entries, .size = 3, .back = 2, .offset = 7};
+    assert_int_equal(b.guard.io.start(&b.guard.io, 100, core_ticks, core_receives), 0);
+    for (size_t i = 0; i < COUNT_OF(data); i++) {
+        assert_null(entries[i].batch);
+        assert_ptr_equal(entries[i].buf.base, &data[i]);
+    }
+}
+
 static void a_peer_that_claims_our_own_term_is_not_heard(void **state)
 {
     struct bench b;
@@ -922,6 +940,7 @@ int main(void)
         cmocka_unit_test(g13_who_was_offered_the_lead_gets_no_second_vote),
         cmocka_unit_test(g9_an_empty_log_is_not_searched),
         cmocka_unit_test(g17_a_snapshot_replaces_an_entry_of_a_later_term),
+        cmocka_unit_test(g19_loaded_entries_are_in_no_batch),
         cmocka_unit_test(a_peer_that_claims_our_own_term_is_not_heard),
         cmocka_unit_test(an_old_entry_on_a_majority_is_not_committed),
         cmocka_unit_test(a_tail_the_leader_never_saw_is_not_acknowledged),
