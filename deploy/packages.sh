@@ -6,7 +6,7 @@
 PACKAGES_BUILD="gcc libc6-dev python3-minimal cmake ninja-build make pkg-config liburing-dev libisal-dev libgnutls28-dev
 libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
 libcurl4-gnutls-dev libexpat1-dev libblkid-dev libnl-genl-3-dev nettle-dev libgmp-dev libibverbs-dev
-libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler protobuf-compiler"
+libzstd-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler protobuf-compiler"
 # Only Debian 12 has libraft 0.15. Elsewhere CMake fetches it: deploy/fetch-libraft.sh.
 ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || PACKAGES_BUILD="$PACKAGES_BUILD libraft-dev"
 PACKAGES_DEB="dpkg-dev file"

@@ -30,14 +30,15 @@ BELOW = {
     "host": "base io net raft meta store osd client volume gw admin",
     "transfer": "base io net raft meta store osd client volume gw admin host",
     "attach": "base io net raft meta store osd client volume gw admin host transfer",
-    "node": "base io net raft meta store osd client volume gw admin host transfer attach",
+    "backup": "base io net raft meta store osd client volume gw admin host transfer",
+    "node": "base io net raft meta store osd client volume gw admin host transfer attach backup",
     "lib": "base io net raft meta store osd client volume gw admin host node",
     "kube": "base io net raft meta store osd client volume gw admin host transfer attach",
-    "cli": "base io net raft meta store osd client volume gw admin host transfer attach node kube",
+    "cli": "base io net raft meta store osd client volume gw admin host transfer attach backup node kube",
     "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
-ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "cli/")  # their subfolders are chapters, which may include each other
+ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "backup/", "cli/")  # their subfolders may include each other
 FUNCTION_LINES_MAX = 70
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')

@@ -1,0 +1,28 @@
+/* A repository's key, and the file in which people keep it. Repositories may share a key. */
+
+#ifndef BACKUP_REPO_KEY_H
+#define BACKUP_REPO_KEY_H
+
+#include <stdint.h>
+
+#include "admin/problem.h"
+
+enum { BACKUP_KEY_SIZE = 32 };
+
+struct backup_key {
+    uint8_t bytes[BACKUP_KEY_SIZE];
+};
+
+void backup_key_generate(struct backup_key *out);
+
+/* Creates the file durably, for its owner alone. It never replaces a file. */
+int backup_key_write(const char *path, const struct backup_key *key, struct problem *p);
+
+/* The file has a checksum, so a mistyped key is not taken for another repository's. */
+int backup_key_read(const char *path, struct backup_key *out, struct problem *p);
+
+/* The same from a text with a terminator, which it changes. `path` is for messages. */
+int backup_key_parse(char *text, size_t len, const char *path, struct backup_key *out,
+                     struct problem *p);
+
+#endif /* BACKUP_REPO_KEY_H */

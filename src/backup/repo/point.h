@@ -1,0 +1,79 @@
+/*
+ * Restore points. Each is complete, and is known by the number of the run that made it.
+ *
+ * The JSON values are the caller's own: the repository stores them, encrypted, and gives them back.
+ * Those that it returns are never NULL, and last as long as what holds them.
+ */
+
+#ifndef BACKUP_REPO_POINT_H
+#define BACKUP_REPO_POINT_H
+
+#include "backup/repo/repo.h"
+
+enum { BACKUP_NAME_SIZE = 256, BACKUP_ROOT_SIZE = 49 };
+
+/* The root of an object's index: a plain value, valid while a retained point has it. All zeros is the
+ * empty index. Equal bytes mean equal contents. */
+struct backup_index {
+    uint8_t root[BACKUP_ROOT_SIZE];
+};
+
+/* How many chunks it has. */
+uint64_t backup_index_chunks(const struct backup_index *index);
+
+/* What the caller says about an object. */
+struct backup_description {
+    bool is_image; /* `backup extract` can write it to a file */
+    uint64_t size; /* of an image, in bytes; at most INT64_MAX */
+    json_t *info;
+};
+
+struct backup_object {
+    char name[BACKUP_NAME_SIZE]; /* UTF-8 */
+    struct backup_description description;
+    struct backup_index index;
+    uint64_t next_key; /* BACKUP_KEY_END, except in an unfinished draft (run.h) */
+};
+
+struct backup_point {
+    uint64_t run;
+    int64_t time_ms; /* since 1970 */
+    json_t *config;
+    struct backup_object *objects; /* sorted by name */
+    size_t objects_count;
+};
+
+/* A line in the list of retained points. */
+struct backup_retained {
+    uint64_t run;
+    int64_t time_ms;
+    json_t *summary;
+    bool is_damaged; /* it uses a pack in which a run has found damage */
+};
+
+struct backup_points {
+    struct backup_retained *points; /* by run, oldest first */
+    size_t count;
+    uint64_t last_run;     /* the highest number that any run has used, finished or not */
+    uint64_t stored_bytes; /* in the packs that are still needed */
+    uint32_t unreadable;   /* newer lists than this one that are damaged, and were passed over */
+};
+
+/* The retained points, in two requests. A new repository has none. */
+int backup_points_list(struct backup_repo *r, struct backup_points *out, struct problem *p);
+void backup_points_deinit(struct backup_points *list);
+
+/* The last one that was made at or before this time; or NULL. */
+const struct backup_retained *backup_points_at(const struct backup_points *list, int64_t time_ms);
+
+/* One request. *run: the newest point if its number is above `after`, or else 0. */
+int backup_points_poll(struct backup_repo *r, uint64_t after, uint64_t *run, struct problem *p);
+
+/* BACKUP_MISSING: it was pruned, or never made. */
+int backup_point_load(struct backup_repo *r, uint64_t run, struct backup_point **out,
+                      struct problem *p);
+void backup_point_free(struct backup_point *point); /* NULL is fine */
+
+const struct backup_object *backup_point_find(const struct backup_point *point, const char *name);
+
+#endif /* BACKUP_REPO_POINT_H */

@@ -1,0 +1,129 @@
+/*
+ * Where a repository is stored: named objects in a directory or under a prefix of an S3 bucket.
+ *
+ * A name is `NAME` or `FOLDER/NAME`, of lower-case letters, digits, dots and hyphens. An object is
+ * written once. It appears whole or not at all, and is durable and listed when the put returns.
+ *
+ * All calls block, and return 0, or -1 with a problem (error.h). One thread at a time may make
+ * them; any thread may read the counters.
+ */
+
+#ifndef BACKUP_TARGET_TARGET_H
+#define BACKUP_TARGET_TARGET_H
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+#include "backup/target/error.h"
+#include "base/bytes.h"
+
+enum {
+    BACKUP_URL_SIZE = 1024, /* with the terminator, like the next ones */
+    BACKUP_CREDENTIAL_SIZE = 257,
+    BACKUP_VERSION_SIZE = 1025,
+};
+
+struct backup_credentials {
+    char access_key[BACKUP_CREDENTIAL_SIZE];
+    char secret_key[BACKUP_CREDENTIAL_SIZE];
+};
+
+/* Reads `aws_access_key_id` and `aws_secret_access_key` from a file in the AWS format: from its only
+ * profile, or from `[default]`. Nothing else is ever searched for credentials. */
+int backup_credentials_read(const char *path, struct backup_credentials *out, struct problem *p);
+
+struct backup_target_config {
+    const char *url; /* /DIRECTORY, file:///DIRECTORY or s3://BUCKET[/PREFIX] */
+    uint64_t rate;   /* bytes a second, both directions together; 0: no limit */
+
+    /* For S3. NULL and "" both mean that a text is not given. */
+    const char *endpoint; /* http[s]://HOST[:PORT]; required */
+    const char *region;   /* default: us-east-1 */
+    const char *ca_pem;   /* certificates to trust instead of the system's */
+    struct backup_credentials credentials;
+    uint32_t attempts;  /* of one request; 0: 6, with pauses of 15 s in all */
+    uint32_t timeout_s; /* without a connection, or without progress; 0: 60 */
+};
+
+struct backup_counters {
+    uint64_t requests; /* retries included */
+    uint64_t bytes_sent, bytes_received;
+};
+
+/* One version of an object. The texts last until the callback returns. */
+struct backup_listed {
+    const char *name;
+    const char *version; /* "" where objects have no versions */
+    uint64_t size;
+    int64_t written_s; /* since 1970, by the target's clock */
+};
+
+struct backup_listing {
+    const char *prefix; /* `FOLDER/`, `FOLDER/NAME` or `NAME`: names in one folder that begin so */
+    const char *after;  /* only names that sort after this one; or NULL */
+    /* In any order. It may call the target, except to list. -1 ends the listing. */
+    int (*each)(void *arg, const struct backup_listed *object, struct problem *p);
+    void *arg;
+};
+
+struct backup_range {
+    const char *name;
+    const char *version; /* NULL or "": the current one */
+    uint64_t offset;
+    size_t len; /* > 0 */
+    void *buf;
+    size_t received; /* the result: less than `len` only where the object ends */
+};
+
+struct backup_target;
+
+/* What a kind of target implements. Callers use the functions below. */
+struct backup_target_ops {
+    int (*prepare)(struct backup_target *t, struct problem *p);
+    int (*put)(struct backup_target *t, const char *name, struct slice data, int64_t lock_until_s,
+               struct problem *p);
+    int (*get)(struct backup_target *t, struct backup_range *range, struct problem *p);
+    int (*list)(struct backup_target *t, const struct backup_listing *l, struct problem *p);
+    int (*remove)(struct backup_target *t, const char *name, const char *version,
+                  struct problem *p);
+    int (*lock)(struct backup_target *t, const char *name, const char *version, int64_t until_s,
+                struct problem *p);
+    void (*close)(struct backup_target *t);
+};
+
+struct backup_target {
+    const struct backup_target_ops *ops;
+    char url[BACKUP_URL_SIZE];
+    /* Private. */
+    uint64_t rate, paced_until_ns;
+    _Atomic uint64_t requests, bytes_sent, bytes_received;
+    atomic_bool is_cancelled;
+};
+
+/* Checks and copies the configuration. It does not touch the target, so it does not block. */
+int backup_target_open(const struct backup_target_config *config, struct backup_target **out,
+                       struct problem *p);
+void backup_target_close(struct backup_target *t); /* NULL is fine */
+
+struct backup_counters backup_target_counters(const struct backup_target *t);
+
+/* For a new repository: creates the directory, but not its parent. A bucket must exist. */
+int backup_target_prepare(struct backup_target *t, struct problem *p);
+
+/* lock_until_s: nobody can delete it before then (S3 object lock, compliance mode); 0: no lock. */
+int backup_target_put(struct backup_target *t, const char *name, struct slice data,
+                      int64_t lock_until_s, struct problem *p);
+int backup_target_get(struct backup_target *t, struct backup_range *range, struct problem *p);
+
+/* Lists every version, also those behind a delete marker. */
+int backup_target_list(struct backup_target *t, const struct backup_listing *l, struct problem *p);
+
+/* Succeeds if it is already gone. BACKUP_REFUSED: it may be locked. */
+int backup_target_remove(struct backup_target *t, const char *name, const char *version,
+                         struct problem *p);
+
+/* Extends a lock. A lock that already lasts longer is left as it is. */
+int backup_target_lock(struct backup_target *t, const char *name, const char *version,
+                       int64_t until_s, struct problem *p);
+
+#endif /* BACKUP_TARGET_TARGET_H */
