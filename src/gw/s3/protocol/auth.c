@@ -346,10 +346,8 @@ static void signing_key(const char *secret, const struct claim *c, uint8_t key[3
     gnutls_memset(first, 0, sizeof(first));
 }
 
-/* Signs `what` LF DATE LF SCOPE LF and `rest`, and compares: in constant time, or the right
- * signature could be found out digit by digit. */
-static bool chain_next(struct s3_chain *chain, const char *what, const char *rest,
-                       const char claimed[64])
+/* Signs `what` LF DATE LF SCOPE LF and `rest`. */
+static void chain_sign(struct s3_chain *chain, const char *what, const char *rest)
 {
     char text[512];
     uint8_t digest[32];
@@ -358,7 +356,46 @@ static bool chain_next(struct s3_chain *chain, const char *what, const char *res
     check(len > 0 && (size_t)len < sizeof(text));
     hmac(chain->key, sizeof(chain->key), (struct slice){text, (size_t)len}, digest);
     hex_encode(digest, sizeof(digest), chain->signature, sizeof(chain->signature));
+}
+
+/* Signs and compares: in constant time, or the right signature could be found out digit by digit. */
+static bool chain_next(struct s3_chain *chain, const char *what, const char *rest,
+                       const char claimed[64])
+{
+    chain_sign(chain, what, rest);
     return gnutls_memcmp(chain->signature, claimed, 64) == 0;
+}
+
+void s3_auth_sign(const struct s3_signer *signer, const char *method,
+                  const struct s3_target *target, const struct s3_pairs *headers,
+                  char out[S3_AUTHORIZATION_SIZE])
+{
+    struct s3_chain chain;
+    char names[256], request[65];
+    uint8_t digest[32];
+    size_t len = 0;
+
+    for (const struct s3_pair *h = headers->at; h < headers->at + headers->count; h++) {
+        check(s3_slice_copy(h->name, names + len, sizeof(names) - len));
+        len += h->name.len;
+        names[len++] = ';';
+    }
+    check(s3_slice_copy(s3_header(headers, "x-amz-date"), chain.date, sizeof(chain.date)));
+    snprintf(chain.scope, sizeof(chain.scope), "%.8s/%.64s/s3/aws4_request", chain.date,
+             signer->region);
+    const struct claim c = {.signed_headers = {names, len - 1},
+                            .day = {chain.date, 8},
+                            .region = {signer->region, strlen(signer->region)},
+                            .payload = s3_header(headers, "x-amz-content-sha256")};
+    check(request_hash(method, target, headers, &c, true, digest));
+    hex_encode(digest, sizeof(digest), request, sizeof(request));
+    signing_key(signer->secret, &c, chain.key);
+    chain_sign(&chain, algorithm, request);
+    gnutls_memset(chain.key, 0, sizeof(chain.key));
+    check(snprintf(out, S3_AUTHORIZATION_SIZE,
+                   "%s Credential=%s/%s, SignedHeaders=%.*s, Signature=%s", algorithm,
+                   signer->access_key, chain.scope, (int)c.signed_headers.len, names,
+                   chain.signature) < S3_AUTHORIZATION_SIZE);
 }
 
 bool s3_chain_next_chunk(struct s3_chain *chain, const uint8_t data_sha256[32],

@@ -77,6 +77,19 @@ enum s3_error s3_auth_check(const struct s3_auth_config *config, const char *met
                             const struct s3_target *target, const struct s3_pairs *headers,
                             struct s3_auth *out);
 
+/* The client's side. */
+struct s3_signer {
+    const char *access_key, *secret, *region;
+};
+
+enum { S3_AUTHORIZATION_SIZE = 768 };
+
+/* The Authorization header that signs all of `headers`. These are few, in lower case and sorted, and
+ * include x-amz-content-sha256 and x-amz-date. */
+void s3_auth_sign(const struct s3_signer *signer, const char *method,
+                  const struct s3_target *target, const struct s3_pairs *headers,
+                  char out[S3_AUTHORIZATION_SIZE]);
+
 /* Version 2, for s3_auth_check(): is the URL presigned with it? Is that, or the header, right? */
 bool s3_auth_is_v2(const struct s3_target *target);
 enum s3_error s3_auth_check_v2(const struct s3_auth_config *config, const char *method,

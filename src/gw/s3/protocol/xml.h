@@ -86,6 +86,8 @@ enum s3_error s3_xml_end(struct s3_xml_in *in, const struct s3_xml_said **said);
 /* A whole document, as the members of its root, which has one of the names in `root`. The caller
  * releases it with json_decref(). NULL: it is malformed. */
 json_t *s3_xml_tree(struct slice text, const char *root);
+/* The same where other elements repeat, as in a server's listing. */
+json_t *s3_xml_tree_repeating(struct slice text, const char *root, const char *repeating);
 
 /* ---- Out ---- */
 

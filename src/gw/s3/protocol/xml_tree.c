@@ -21,7 +21,7 @@ static const char containers[] =
 
 struct reader {
     XML_Parser parser;
-    const char *root;
+    const char *root, *repeating;
     bool has_failed;
     uint32_t depth, elements;
     json_t *open[S3_XML_DEPTH_MAX];
@@ -106,7 +106,7 @@ static void on_end(void *arg, const char *name)
         value = leaf(in, name);
     }
     if (!add(in->open[in->depth - 1], name, value,
-             is_among(name, repeated) && !in->is_filter[in->depth - 1]))
+             is_among(name, in->repeating) && !in->is_filter[in->depth - 1]))
         fail(in);
     json_decref(value);
 }
@@ -123,9 +123,14 @@ static void on_doctype(void *arg, const char *name, const char *system, const ch
 
 json_t *s3_xml_tree(struct slice text, const char *root)
 {
+    return s3_xml_tree_repeating(text, root, repeated);
+}
+
+json_t *s3_xml_tree_repeating(struct slice text, const char *root, const char *repeating)
+{
     if (text.len == 0 || text.len > S3_LIFECYCLE_MAX)
         return NULL;
-    struct reader in = {.parser = XML_ParserCreate(NULL), .root = root};
+    struct reader in = {.parser = XML_ParserCreate(NULL), .root = root, .repeating = repeating};
     check(in.parser != NULL);
     XML_SetUserData(in.parser, &in);
     XML_SetElementHandler(in.parser, on_begin, on_end);
