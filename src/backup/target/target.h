@@ -19,8 +19,10 @@
 
 enum {
     BACKUP_URL_SIZE = 1024, /* with the terminator, like the next ones */
-    BACKUP_CREDENTIAL_SIZE = 257,
+    BACKUP_CREDENTIAL_SIZE = 129,
+    BACKUP_FILE_SIZE = 64, /* a name */
     BACKUP_VERSION_SIZE = 1025,
+    BACKUP_RATE_MIN = 64 << 10,
 };
 
 struct backup_credentials {
@@ -31,6 +33,10 @@ struct backup_credentials {
 /* Reads `aws_access_key_id` and `aws_secret_access_key` from a file in the AWS format: from its only
  * profile, or from `[default]`. Nothing else is ever searched for credentials. */
 int backup_credentials_read(const char *path, struct backup_credentials *out, struct problem *p);
+
+/* The same from a text with a terminator, which it changes. `path` is for messages. */
+int backup_credentials_parse(char *text, size_t len, const char *path,
+                             struct backup_credentials *out, struct problem *p);
 
 struct backup_target_config {
     const char *url; /* /DIRECTORY, file:///DIRECTORY or s3://BUCKET[/PREFIX] */
@@ -107,6 +113,9 @@ void backup_target_close(struct backup_target *t); /* NULL is fine */
 
 struct backup_counters backup_target_counters(const struct backup_target *t);
 
+/* From any thread: while this is set, calls end as soon as they can, with PROBLEM_INTERRUPTED. */
+void backup_target_cancel(struct backup_target *t, bool is_cancelled);
+
 /* For a new repository: creates the directory, but not its parent. A bucket must exist. */
 int backup_target_prepare(struct backup_target *t, struct problem *p);
 
@@ -115,7 +124,9 @@ int backup_target_put(struct backup_target *t, const char *name, struct slice da
                       int64_t lock_until_s, struct problem *p);
 int backup_target_get(struct backup_target *t, struct backup_range *range, struct problem *p);
 
-/* Lists every version, also those behind a delete marker. */
+/* Lists every version, also those behind a delete marker. A put that was cut off may have left its
+ * name with BACKUP_PARTIAL at the end. */
+#define BACKUP_PARTIAL ".partial"
 int backup_target_list(struct backup_target *t, const struct backup_listing *l, struct problem *p);
 
 /* Succeeds if it is already gone. BACKUP_REFUSED: it may be locked. */

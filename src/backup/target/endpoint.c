@@ -1,0 +1,335 @@
+/*
+ * A target in an S3 bucket, addressed by path.
+ *
+ * Listings ask for versions, whether or not the bucket has them, and objects are deleted and locked by
+ * version. So pruning frees space in a versioned bucket too, and leaves no delete markers.
+ */
+
+#include "backup/target/request.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "gw/s3/protocol/xml.h"
+
+#define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+enum {
+    ATTEMPTS = 6,
+    TIMEOUT_S = 60,
+    PAGES_MAX = 100000, /* of one listing, so that a server cannot keep it going for ever */
+};
+
+static struct endpoint *endpoint_of(struct backup_target *t)
+{
+    return container_of(t, struct endpoint, target);
+}
+
+static const char *given(const char *text)
+{
+    return is_given(text) ? text : NULL;
+}
+
+/* For requests whose reply is of no use. */
+static int send_only(struct backup_target *t, struct request *r, struct problem *p)
+{
+    const int result = endpoint_send(endpoint_of(t), r, p);
+
+    free(r->reply);
+    return result;
+}
+
+/* ---- Objects ---- */
+
+static int endpoint_prepare(struct backup_target *t, struct problem *p)
+{
+    (void)t, (void)p;
+    return 0;
+}
+
+static int advise_lock(struct problem *p)
+{
+    if (backup_error_is(p, BACKUP_REFUSED))
+        problem_action(p,
+                       "check that the bucket has object lock, and that the key may set retention");
+    return -1;
+}
+
+static int endpoint_put(struct backup_target *t, const char *name, struct slice data,
+                        int64_t lock_until_s, struct problem *p)
+{
+    struct request r = {
+        .method = "PUT", .what = "write", .name = name, .body = data, .lock_until_s = lock_until_s};
+
+    if (send_only(t, &r, p) == 0)
+        return 0;
+    return lock_until_s != 0 ? advise_lock(p) : -1;
+}
+
+static int endpoint_get(struct backup_target *t, struct backup_range *range, struct problem *p)
+{
+    struct request r = {.method = "GET",
+                        .what = "read",
+                        .name = range->name,
+                        .params = {{"versionId", given(range->version)}},
+                        .range = range};
+
+    return send_only(t, &r, p);
+}
+
+static int endpoint_remove(struct backup_target *t, const char *name, const char *version,
+                           struct problem *p)
+{
+    struct request r = {.method = "DELETE",
+                        .what = "delete",
+                        .name = name,
+                        .params = {{"versionId", given(version)}}};
+
+    return send_only(t, &r, p) == 0 || backup_error_is(p, BACKUP_MISSING) ? 0 : -1;
+}
+
+static bool is_locked_until(struct endpoint *e, const char *name, const char *version,
+                            int64_t until_s)
+{
+    struct request r = {.method = "GET",
+                        .what = "read the lock of",
+                        .name = name,
+                        .params = {{"retention", ""}, {"versionId", given(version)}}};
+    struct problem ignored;
+    json_t *tree = NULL;
+    int64_t ms;
+
+    if (endpoint_send(e, &r, &ignored) == 0)
+        tree = s3_xml_tree((struct slice){r.reply, r.reply_len}, "Retention ObjectLockRetention");
+    const bool is_locked =
+        document_date(document_member(tree, "RetainUntilDate"), &ms) && ms / 1000 >= until_s;
+    json_decref(tree);
+    free(r.reply);
+    return is_locked;
+}
+
+static int endpoint_lock(struct backup_target *t, const char *name, const char *version,
+                         int64_t until_s, struct problem *p)
+{
+    char until[S3_DATE_ISO_SIZE], body[256];
+
+    s3_date_iso(until_s * 1000000000, until);
+    snprintf(body, sizeof(body),
+             "<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Mode>COMPLIANCE</Mode>"
+             "<RetainUntilDate>%s</RetainUntilDate></Retention>",
+             until);
+    struct request r = {.method = "PUT",
+                        .what = "lock",
+                        .name = name,
+                        .params = {{"retention", ""}, {"versionId", given(version)}},
+                        .body = text_slice(body)};
+    if (send_only(t, &r, p) == 0)
+        return 0;
+    /* S3 refuses to shorten a lock. */
+    if (backup_error_is(p, BACKUP_REFUSED) &&
+        is_locked_until(endpoint_of(t), name, version, until_s))
+        return 0;
+    return advise_lock(p);
+}
+
+/* ---- Listings ---- */
+
+static int list_page(struct endpoint *e, const char *prefix, const struct backup_listing *l,
+                     struct marker *marker, struct problem *p)
+{
+    struct request versions = {.method = "GET",
+                               .what = "list the versions in",
+                               .params = {{"key-marker", given(marker->key)},
+                                          {"prefix", prefix},
+                                          {"version-id-marker", given(marker->token)},
+                                          {"versions", ""}}};
+    struct request objects = {.method = "GET",
+                              .what = "list",
+                              .params = {{"continuation-token", given(marker->token)},
+                                         {"list-type", "2"},
+                                         {"prefix", prefix},
+                                         {"start-after", given(marker->key)}}};
+    struct request *r = e->lists_no_versions ? &objects : &versions;
+    int result = endpoint_send(e, r, p);
+
+    if (result == 0) {
+        result = endpoint_parse_listing(e, (struct slice){r->reply, r->reply_len}, l, marker, p);
+    } else if (r == &versions && r->status == 501) { /* a server that knows no versions */
+        e->lists_no_versions = true;
+        result = 0;
+    }
+    free(r->reply);
+    return result;
+}
+
+static int endpoint_list(struct backup_target *t, const struct backup_listing *l, struct problem *p)
+{
+    struct endpoint *e = endpoint_of(t);
+    char prefix[sizeof(e->prefix) + BACKUP_FILE_SIZE];
+    struct marker marker = {0};
+
+    snprintf(prefix, sizeof(prefix), "%s%s", e->prefix, l->prefix);
+    if (l->after != NULL)
+        snprintf(marker.key, sizeof(marker.key), "%s%s", e->prefix, l->after);
+    for (uint32_t pages = 0; !marker.is_at_end; pages++) {
+        if (pages == PAGES_MAX)
+            return backup_fail(p, BACKUP_LIMIT, "the listing of %.200s does not end", t->url);
+        if (list_page(e, prefix, l, &marker, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- Opening ---- */
+
+static bool has_only(const char *text, const char *allowed)
+{
+    return text[0] != '\0' && text[strspn(text, allowed)] == '\0';
+}
+
+static int refuse(const char *what, const char *text, const char *rule, struct problem *p)
+{
+    problem_set(p, PROBLEM_USAGE, "usage", "\"%.200s\" is not a valid %s", text, what);
+    problem_why(p, "%s", rule);
+    return -1;
+}
+
+static bool prefix_is_valid(struct slice prefix)
+{
+    const uint8_t *bytes = prefix.base;
+
+    if (prefix.len > ENDPOINT_PREFIX_MAX || !s3_slice_is_text(prefix))
+        return false;
+    for (size_t i = 0; i < prefix.len; i++) {
+        if (bytes[i] < ' ')
+            return false;
+    }
+    while (prefix.base != NULL) {
+        const struct slice part = s3_slice_cut(&prefix, '/');
+        if (part.len == 0 || s3_slice_is(part, ".") || s3_slice_is(part, ".."))
+            return false;
+    }
+    return true;
+}
+
+static struct slice without_last_slash(const char *text)
+{
+    const size_t len = strlen(text);
+
+    return (struct slice){text, len > 0 && text[len - 1] == '/' ? len - 1 : len};
+}
+
+static int parse_url(struct endpoint *e, const char *url, struct problem *p)
+{
+    struct slice prefix = without_last_slash(url + strlen("s3://"));
+
+    if (!s3_slice_copy(s3_slice_cut(&prefix, '/'), e->bucket, sizeof(e->bucket)) ||
+        !has_only(e->bucket, LETTERS_AND_DIGITS ".-_") || e->bucket[0] == '.')
+        return refuse("S3 URL", url, "it must begin with s3:// and a bucket's name", p);
+    if (prefix.base == NULL)
+        return 0;
+    if (!prefix_is_valid(prefix))
+        return refuse("S3 URL", url,
+                      "the prefix must be text of at most 200 bytes, without //, /./ or /../", p);
+    snprintf(e->prefix, sizeof(e->prefix), "%.*s/", (int)prefix.len, (const char *)prefix.base);
+    return 0;
+}
+
+static int parse_endpoint(struct endpoint *e, const char *endpoint, struct problem *p)
+{
+    if (!is_given(endpoint))
+        return problem_set(p, PROBLEM_USAGE, "usage", "an S3 target needs --endpoint URL");
+    e->scheme = strncasecmp(endpoint, "http://", strlen("http://")) == 0 ? "http://" : "https://";
+    const size_t len = strlen(e->scheme);
+    CURLU *parsed = curl_url();
+    const bool is_valid =
+        strncasecmp(endpoint, e->scheme, len) == 0 &&
+        s3_slice_copy(without_last_slash(endpoint + len), e->host, sizeof(e->host)) &&
+        has_only(e->host, LETTERS_AND_DIGITS ".-_:[]") &&
+        curl_url_set(parsed, CURLUPART_URL, endpoint, 0) == CURLUE_OK;
+    curl_url_cleanup(parsed);
+    if (is_valid)
+        return 0;
+    /* It is not repeated, since it may have a password in it. */
+    return problem_set(
+        p, PROBLEM_USAGE, "usage",
+        "the endpoint must be https://HOST[:PORT] or http://HOST[:PORT], without a path");
+}
+
+static int parse_identity(struct endpoint *e, const struct backup_target_config *config,
+                          struct problem *p)
+{
+    const char *region = is_given(config->region) ? config->region : "us-east-1";
+
+    if (!has_only(region, LETTERS_AND_DIGITS ".-_") ||
+        !str_copy(e->region, sizeof(e->region), region))
+        return refuse("region", region, "it has up to 64 letters, digits and hyphens", p);
+    e->credentials = config->credentials;
+    if (!is_given(e->credentials.access_key) || !is_given(e->credentials.secret_key))
+        return problem_set(p, PROBLEM_USAGE, "usage", "an S3 target needs --credentials FILE");
+    if (!has_only(e->credentials.access_key, LETTERS_AND_DIGITS ".-_+@:$=~"))
+        return problem_set(p, PROBLEM_USAGE, "bad_credentials",
+                           "the access key has a character that S3 does not allow");
+    return 0;
+}
+
+/* libcurl with GnuTLS takes certificates only from a file. */
+static int keep_ca(struct endpoint *e, const char *pem, struct problem *p)
+{
+    if (!is_given(pem))
+        return 0;
+    if (strstr(pem, "-----BEGIN CERTIFICATE-----") == NULL)
+        return problem_set(p, PROBLEM_USAGE, "usage", "the CA file has no certificate in PEM form");
+    e->ca_file = memfd_create("ca", MFD_CLOEXEC);
+    if (e->ca_file < 0 || write(e->ca_file, pem, strlen(pem)) != (ssize_t)strlen(pem))
+        return problem_set(p, PROBLEM_FAILED, "no_file", "cannot keep the CA's certificate: %s",
+                           strerror(errno));
+    return 0;
+}
+
+static void endpoint_close(struct backup_target *t)
+{
+    struct endpoint *e = endpoint_of(t);
+
+    curl_easy_cleanup(e->curl);
+    if (e->ca_file >= 0)
+        close(e->ca_file);
+    explicit_bzero(&e->credentials, sizeof(e->credentials));
+    free(e);
+}
+
+int target_open_endpoint(const struct backup_target_config *config, struct backup_target **out,
+                         struct problem *p)
+{
+    static const struct backup_target_ops ops = {
+        .prepare = endpoint_prepare,
+        .put = endpoint_put,
+        .get = endpoint_get,
+        .list = endpoint_list,
+        .remove = endpoint_remove,
+        .lock = endpoint_lock,
+        .close = endpoint_close,
+    };
+    struct endpoint *e = mem_zalloc(sizeof(*e));
+
+    e->target.ops = &ops;
+    e->ca_file = -1;
+    e->attempts = config->attempts != 0 ? config->attempts : ATTEMPTS;
+    e->timeout_s = config->timeout_s != 0 ? config->timeout_s : TIMEOUT_S;
+    if (parse_url(e, config->url, p) < 0 || parse_endpoint(e, config->endpoint, p) < 0 ||
+        parse_identity(e, config, p) < 0 || keep_ca(e, config->ca_pem, p) < 0) {
+        endpoint_close(&e->target);
+        return -1;
+    }
+    e->curl = curl_easy_init();
+    check(e->curl != NULL);
+    *out = &e->target;
+    return 0;
+}

@@ -1,0 +1,323 @@
+/*
+ * The S3 gateway's own code signs the requests, because libcurl's signatures are wrong in some of its
+ * versions. No proxy, netrc file or redirect is followed: a request goes to the endpoint and nowhere else.
+ */
+
+#include "backup/target/request.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "gw/s3/protocol/auth.h"
+#include "gw/s3/protocol/xml.h"
+
+enum {
+    REPLY_MAX = S3_LIFECYCLE_MAX, /* what the XML parser takes */
+    PAUSE_FIRST_MS = 500,
+    PAUSE_MAX_MS = 8000,
+    PROGRESS_MIN = 1024, /* bytes a second; less counts as none */
+};
+
+/* A request as it is sent, and one attempt at it. */
+struct exchange {
+    struct endpoint *endpoint;
+    struct request *request;
+    char path[S3_TARGET_MAX]; /* encoded, with the query */
+    size_t path_len;
+    char sha256[65], md5[S3_SUM_TEXT_SIZE];
+    size_t sent;
+    bool is_overlong; /* the reply was cut off by us */
+    char error[CURL_ERROR_SIZE];
+};
+
+/* ---- What is sent ---- */
+
+static void path_add(struct exchange *s, const char *mark, const char *text, bool is_param)
+{
+    s->path_len +=
+        (size_t)snprintf(s->path + s->path_len, sizeof(s->path) - s->path_len, "%s", mark);
+    check(s->path_len + 3 * strlen(text) < sizeof(s->path));
+    s->path_len += s3_uri_encode(text_slice(text), is_param, s->path + s->path_len,
+                                 sizeof(s->path) - s->path_len);
+    s->path[s->path_len] = '\0';
+}
+
+static void path_build(struct exchange *s)
+{
+    const struct request *r = s->request;
+    const char *mark = "?";
+
+    path_add(s, "/", s->endpoint->bucket, false);
+    if (r->name != NULL) {
+        path_add(s, "/", s->endpoint->prefix, false);
+        path_add(s, "", r->name, false);
+    }
+    for (size_t i = 0; i < REQUEST_PARAMS_MAX; i++) {
+        if (r->params[i].value == NULL)
+            continue;
+        path_add(s, mark, r->params[i].name, true);
+        path_add(s, "=", r->params[i].value, true);
+        mark = "&";
+    }
+}
+
+/* S3 wants Content-MD5 with whatever sets a lock, and so with any PUT to a bucket that has a default
+ * retention. */
+static void body_hash(struct exchange *s)
+{
+    const struct request *r = s->request;
+    const bool has_md5 = strcmp(r->method, "PUT") == 0;
+    uint8_t digest[S3_SUM_MAX];
+    struct s3_sums sums;
+
+    s3_sums_init(&sums, 1u << S3_SHA256 | (has_md5 ? 1u << S3_MD5 : 0));
+    if (r->body.len > 0)
+        s3_sums_add(&sums, r->body.base, r->body.len);
+    s3_sums_end(&sums, S3_SHA256, digest);
+    hex_encode(digest, 32, s->sha256, sizeof(s->sha256));
+    if (has_md5) {
+        s3_sums_end(&sums, S3_MD5, digest);
+        s3_sum_put(S3_MD5, digest, s->md5);
+    }
+    s3_sums_deinit(&sums);
+}
+
+static void header_add(struct s3_pairs *headers, const char *name, const char *value)
+{
+    if (value[0] != '\0')
+        check(s3_pairs_add(headers, text_slice(name), text_slice(value)));
+}
+
+/* Signed now, because a retry may be long after the first attempt. */
+static struct curl_slist *headers_build(const struct exchange *s)
+{
+    const struct endpoint *e = s->endpoint;
+    const struct request *r = s->request;
+    const struct s3_signer signer = {e->credentials.access_key, e->credentials.secret_key,
+                                     e->region};
+    char date[S3_DATE_BASIC_SIZE], until[S3_DATE_ISO_SIZE] = "", range[64] = "";
+    char authorization[S3_AUTHORIZATION_SIZE], line[S3_AUTHORIZATION_SIZE + 64];
+    struct s3_pairs headers = {0};
+    struct s3_target target;
+    struct curl_slist *list = NULL;
+
+    s3_date_basic(time(NULL), date);
+    if (r->lock_until_s != 0)
+        s3_date_iso(r->lock_until_s * 1000000000, until);
+    if (r->range != NULL)
+        snprintf(range, sizeof(range), "bytes=%llu-%llu", (unsigned long long)r->range->offset,
+                 (unsigned long long)(r->range->offset + r->range->len - 1));
+    header_add(&headers, "content-md5", s->md5);
+    header_add(&headers, "host", e->host);
+    header_add(&headers, "range", range);
+    header_add(&headers, "x-amz-content-sha256", s->sha256);
+    header_add(&headers, "x-amz-date", date);
+    header_add(&headers, "x-amz-object-lock-mode", r->lock_until_s != 0 ? "COMPLIANCE" : "");
+    header_add(&headers, "x-amz-object-lock-retain-until-date", until);
+    check(s3_target_parse(&target, text_slice(s->path), text_slice(e->host), NULL) == S3_OK);
+    s3_auth_sign(&signer, r->method, &target, &headers, authorization);
+    header_add(&headers, "authorization", authorization);
+    for (const struct s3_pair *h = headers.at; h < headers.at + headers.count; h++) {
+        snprintf(line, sizeof(line), "%s: %s", (const char *)h->name.base,
+                 (const char *)h->value.base);
+        list = curl_slist_append(list, line);
+        check(list != NULL);
+    }
+    return list;
+}
+
+/* ---- libcurl's callbacks ---- */
+
+static size_t on_send(char *buf, size_t size, size_t count, void *arg)
+{
+    struct exchange *s = arg;
+    const struct slice body = s->request->body;
+    const size_t len = body.len - s->sent < size * count ? body.len - s->sent : size * count;
+
+    if (len > 0)
+        memcpy(buf, (const uint8_t *)body.base + s->sent, len);
+    s->sent += len;
+    return target_sent(&s->endpoint->target, len) ? len : CURL_READFUNC_ABORT;
+}
+
+/* libcurl starts again by itself if a connection that it kept turns out to be closed. */
+static int on_seek(void *arg, curl_off_t offset, int origin)
+{
+    struct exchange *s = arg;
+
+    if (origin != SEEK_SET || offset != 0)
+        return CURL_SEEKFUNC_CANTSEEK;
+    s->sent = 0;
+    return CURL_SEEKFUNC_OK;
+}
+
+static size_t on_receive(char *data, size_t size, size_t count, void *arg)
+{
+    struct exchange *s = arg;
+    struct request *r = s->request;
+    size_t len = size * count;
+
+    curl_easy_getinfo(s->endpoint->curl, CURLINFO_RESPONSE_CODE, &r->status);
+    const bool is_data = r->range != NULL && r->status / 100 == 2;
+    const size_t space = is_data ? r->range->len - r->range->received : REPLY_MAX - r->reply_len;
+    s->is_overlong = len > space;
+    len = s->is_overlong ? space : len;
+    if (is_data) {
+        memcpy((uint8_t *)r->range->buf + r->range->received, data, len);
+        r->range->received += len;
+    } else {
+        r->reply = mem_realloc(r->reply, r->reply_len + len);
+        memcpy(r->reply + r->reply_len, data, len);
+        r->reply_len += len;
+    }
+    return target_received(&s->endpoint->target, len) ? len : 0;
+}
+
+static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+{
+    const struct exchange *s = arg;
+
+    (void)a, (void)b, (void)c, (void)d;
+    return s->endpoint->target.is_cancelled;
+}
+
+/* ---- One attempt ---- */
+
+static void set_connection(const struct endpoint *e)
+{
+    char ca_path[64];
+
+    curl_easy_setopt(e->curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(e->curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(e->curl, CURLOPT_PATH_AS_IS, 1L);
+    curl_easy_setopt(e->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(e->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
+    curl_easy_setopt(e->curl, CURLOPT_CONNECTTIMEOUT, (long)e->timeout_s);
+    curl_easy_setopt(e->curl, CURLOPT_LOW_SPEED_TIME, (long)e->timeout_s);
+    curl_easy_setopt(e->curl, CURLOPT_LOW_SPEED_LIMIT, (long)PROGRESS_MIN);
+    curl_easy_setopt(e->curl, CURLOPT_BUFFERSIZE, 64L << 10);
+    if (e->ca_file >= 0) {
+        snprintf(ca_path, sizeof(ca_path), "/proc/self/fd/%d", e->ca_file);
+        curl_easy_setopt(e->curl, CURLOPT_CAINFO, ca_path);
+        curl_easy_setopt(e->curl, CURLOPT_CAPATH, NULL);
+    }
+}
+
+static CURLcode perform(struct exchange *s)
+{
+    struct endpoint *e = s->endpoint;
+    struct request *r = s->request;
+    struct curl_slist *headers = headers_build(s);
+    char url[sizeof("https://") + sizeof(e->host) + sizeof(s->path)];
+
+    snprintf(url, sizeof(url), "%s%s%s", e->scheme, e->host, s->path);
+    curl_easy_reset(e->curl);
+    set_connection(e);
+    curl_easy_setopt(e->curl, CURLOPT_URL, url);
+    curl_easy_setopt(e->curl, CURLOPT_CUSTOMREQUEST, r->method);
+    curl_easy_setopt(e->curl, CURLOPT_HTTPHEADER, headers);
+    curl_easy_setopt(e->curl, CURLOPT_ERRORBUFFER, s->error);
+    curl_easy_setopt(e->curl, CURLOPT_WRITEFUNCTION, on_receive);
+    curl_easy_setopt(e->curl, CURLOPT_WRITEDATA, s);
+    curl_easy_setopt(e->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(e->curl, CURLOPT_XFERINFODATA, s);
+    curl_easy_setopt(e->curl, CURLOPT_NOPROGRESS, 0L);
+    if (strcmp(r->method, "PUT") == 0) {
+        curl_easy_setopt(e->curl, CURLOPT_UPLOAD, 1L);
+        curl_easy_setopt(e->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body.len);
+        curl_easy_setopt(e->curl, CURLOPT_READFUNCTION, on_send);
+        curl_easy_setopt(e->curl, CURLOPT_READDATA, s);
+        curl_easy_setopt(e->curl, CURLOPT_SEEKFUNCTION, on_seek);
+        curl_easy_setopt(e->curl, CURLOPT_SEEKDATA, s);
+    }
+    e->target.requests++;
+    const CURLcode code = curl_easy_perform(e->curl);
+    curl_easy_getinfo(e->curl, CURLINFO_RESPONSE_CODE, &r->status);
+    curl_easy_setopt(e->curl, CURLOPT_ERRORBUFFER, NULL);
+    curl_slist_free_all(headers);
+    return code;
+}
+
+/* The reply has the bytes that were asked for, or ends where the object does. Anything else would be
+ * taken for damage. */
+static bool range_is_right(const struct exchange *s)
+{
+    const struct backup_range *range = s->request->range;
+    const uint64_t end = range->offset + range->received;
+    struct curl_header *header;
+    char expected[96];
+
+    if (s->request->status != 206) /* the whole object */
+        return range->offset == 0;
+    if (curl_easy_header(s->endpoint->curl, "Content-Range", 0, CURLH_HEADER, -1, &header) !=
+        CURLHE_OK)
+        return false;
+    const int len = snprintf(expected, sizeof(expected), "bytes %llu-%llu/",
+                             (unsigned long long)range->offset, (unsigned long long)end - 1);
+    uint64_t size;
+    return strncmp(header->value, expected, (size_t)len) == 0 &&
+           (range->received == range->len ||
+            (str_to_u64(header->value + len, &size) && size == end));
+}
+
+static int unreachable(const struct exchange *s, const char *why, struct problem *p)
+{
+    backup_fail(p, BACKUP_UNREACHABLE, "no usable reply from %s%s", s->endpoint->scheme,
+                s->endpoint->host);
+    problem_why(p, "%s", why);
+    return -1;
+}
+
+static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
+{
+    struct request *r = s->request;
+
+    s->sent = r->reply_len = 0;
+    s->is_overlong = false;
+    s->error[0] = r->code[0] = '\0';
+    if (r->range != NULL)
+        r->range->received = 0;
+    const CURLcode code = perform(s);
+    const char *why = s->error[0] != '\0' ? s->error : curl_easy_strerror(code);
+    *may_retry = code != CURLE_PEER_FAILED_VERIFICATION && code != CURLE_SSL_CACERT_BADFILE;
+    if (s->endpoint->target.is_cancelled)
+        return target_cancelled(p);
+    if (!*may_retry) {
+        unreachable(s, why, p);
+        problem_action(p, "check the endpoint's name, or give the certificate of its CA");
+        return -1;
+    }
+    if (code != CURLE_OK && !s->is_overlong)
+        return unreachable(s, why, p);
+    if (r->range != NULL && r->status == 416) /* it begins past the end */
+        return 0;
+    if (r->status / 100 != 2) {
+        *may_retry = endpoint_explain(s->endpoint, r, p);
+        return -1;
+    }
+    if (r->range != NULL && !range_is_right(s))
+        return unreachable(s, "it sent another range than was asked for", p);
+    return 0;
+}
+
+int endpoint_send(struct endpoint *e, struct request *r, struct problem *p)
+{
+    struct exchange s = {.endpoint = e, .request = r};
+    uint64_t pause_ms = PAUSE_FIRST_MS;
+    bool may_retry;
+
+    path_build(&s);
+    body_hash(&s);
+    for (uint32_t count = 1; attempt(&s, &may_retry, p) < 0; count++) {
+        if (!may_retry || count >= e->attempts)
+            return -1;
+        if (!target_sleep(&e->target, pause_ms))
+            return target_cancelled(p);
+        pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms * 2 : pause_ms;
+    }
+    return 0;
+}
