@@ -33,6 +33,7 @@ struct backup_object {
     struct backup_description description;
     struct backup_index index;
     uint64_t next_key; /* BACKUP_KEY_END, except in an unfinished draft (run.h) */
+    uint32_t number;   /* private: marks its packs */
 };
 
 struct backup_point {
@@ -48,7 +49,8 @@ struct backup_retained {
     uint64_t run;
     int64_t time_ms;
     json_t *summary;
-    bool is_damaged; /* it uses a pack in which a run has found damage */
+    bool is_damaged; /* it is lost, or uses a pack in which a run has found damage */
+    bool is_lost;    /* its own file is missing or damaged */
 };
 
 struct backup_points {
@@ -72,6 +74,11 @@ int backup_points_poll(struct backup_repo *r, uint64_t after, uint64_t *run, str
 /* BACKUP_MISSING: it was pruned, or never made. */
 int backup_point_load(struct backup_repo *r, uint64_t run, struct backup_point **out,
                       struct problem *p);
+
+/* The last point at or before this time that is still stored, even if it is no longer retained: a lock
+ * keeps it after an intruder has had it pruned. It reads every newer one. */
+int backup_point_load_unlisted(struct backup_repo *r, int64_t time_ms, struct backup_point **out,
+                               struct problem *p);
 void backup_point_free(struct backup_point *point); /* NULL is fine */
 
 const struct backup_object *backup_point_find(const struct backup_point *point, const char *name);

@@ -36,7 +36,7 @@ struct backup_repo_config {
 
     /*
      * Optional: returns when `fd` is readable, as image_io_await_file() does. All waiting for the
-     * target happens in here. It must not call the repository. If it returns -1, the call in
+     * target happens in here, and it is called for every request, however quick. It must not call the repository. If it returns -1, the call in
      * progress fails with its problem, and the repository can only be closed.
      */
     int (*await)(void *arg, int fd, struct problem *p);

@@ -10,7 +10,7 @@
 
 struct backup_damage {
     const char *file;              /* its name on the target */
-    const char *object;            /* whose data it holds; NULL for a point */
+    const char *object;            /* whose data it holds; NULL for a point, or if it was dropped */
     uint64_t first_run, last_run;  /* the retained points between these may be affected */
     const struct problem *problem; /* BACKUP_MISSING or BACKUP_DAMAGED */
 };

@@ -1,0 +1,31 @@
+/*
+ * Takes changes in the order of their keys, downloads their chunks in batches, and hands them to a sink.
+ * One batch is downloaded while the one before is delivered.
+ */
+
+#ifndef BACKUP_REPO_DELIVERY_H
+#define BACKUP_REPO_DELIVERY_H
+
+#include "backup/repo/cursor.h"
+#include "backup/repo/read.h"
+
+struct delivery;
+
+struct delivery *delivery_open(struct backup_repo *r, const struct backup_sink *sink);
+void delivery_close(struct delivery *d); /* finished or not */
+
+int delivery_add_chunk(struct delivery *d, const struct page_entry *chunk, struct problem *p);
+
+/* Extends the last range of zeros, if nothing has come between. */
+int delivery_add_zeros(struct delivery *d, uint64_t key, struct problem *p);
+
+/* A chunk or a subtree stays as it is, so no range of zeros may span it. */
+void delivery_add_same(struct delivery *d);
+
+/* Enters the cursor's entry. If that is lost and the sink salvages, it delivers the loss and raises the
+ * cursor's `from` past it. */
+int delivery_enter(struct delivery *d, struct index_cursor *c, struct problem *p);
+
+int delivery_finish(struct delivery *d, struct problem *p);
+
+#endif /* BACKUP_REPO_DELIVERY_H */

@@ -1,0 +1,43 @@
+/* An open repository, as the files of this folder see it. */
+
+#ifndef BACKUP_REPO_INTERNAL_H
+#define BACKUP_REPO_INTERNAL_H
+
+#include "backup/repo/storage.h"
+
+enum {
+    PACK_SIZE = 16 << 20,
+    PACK_MAX = PACK_SIZE + BLOB_MAX, /* the blob that fills a pack may reach beyond its size */
+    WINDOWS = 32,
+};
+
+/* A stretch of a pack of index pages. */
+struct page_window {
+    struct file_id pack; /* run 0: none */
+    uint32_t offset;
+    size_t len;
+    uint64_t used_at;
+    uint8_t *bytes;
+};
+
+struct backup_repo {
+    struct storage storage;
+    struct codec codec;
+    char owner[BACKUP_OWNER_SIZE];
+    uint32_t pack_size, page_entries;
+
+    struct page_window windows[WINDOWS];
+    uint64_t pages_read;
+};
+
+static inline uint64_t lesser(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t greater(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+#endif /* BACKUP_REPO_INTERNAL_H */

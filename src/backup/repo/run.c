@@ -1,0 +1,291 @@
+/* The order of a run's writes and listings is what makes pruning safe: README.md, K1 to K3. */
+
+#include "backup/repo/run_internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/text.h"
+
+enum { LOCK_YEARS_MAX = 100 };
+
+/* ---- Who else is running ---- */
+
+/* A listing that lacks what was just written cannot be trusted to have anything else (K3). */
+static int check_newest(const struct backup_run *run, const struct stored_files *files,
+                        struct problem *p)
+{
+    const char *url = run->repo->storage.target->url;
+    const struct rank own = {run->number, run->step};
+    struct rank rank;
+
+    for (size_t i = files->count; i-- > 0;) {
+        if (storage_parse_rank(files->at[i].name, &rank) != NAME_WHOLE)
+            continue;
+        if (rank_compare(rank, own) == 0)
+            return 0;
+        if (rank_compare(rank, own) < 0)
+            break;
+        return backup_fail(p, BACKUP_SUPERSEDED,
+                           "run %" PRIu64 " cannot go on: %.200s already has run %" PRIu64,
+                           run->number, url, rank.run);
+    }
+    backup_fail(p, BACKUP_UNREACHABLE, "%.200s does not list a file that was just written", url);
+    problem_why(p, "backups need a target whose listings are up to date");
+    return -1;
+}
+
+/* ---- Beginning ---- */
+
+static int note_pack(void *arg, const struct backup_listed *object, struct problem *p)
+{
+    struct file_id id;
+
+    (void)p;
+    if (storage_parse_pack(object->name, &id) == NAME_WHOLE) {
+        struct pack_row *row = table_find(arg, id);
+        if (row != NULL && object->size >= row->size)
+            row->is_seen = true;
+    }
+    return 0;
+}
+
+/* A pack that is not listed, or too short, counts as damaged. Its chunks are uploaded again. */
+static int find_missing_packs(struct backup_run *run, struct problem *p)
+{
+    struct pack_table *table = &run->head->packs;
+    struct backup_listing listing = {PACKS_FOLDER, NULL, note_pack, table};
+
+    if (table->count > 0 && storage_list(&run->repo->storage, &listing, p) < 0)
+        return -1;
+    for (size_t i = 0; i < table->count; i++)
+        table->rows[i].is_damaged |= !table->rows[i].is_seen;
+    return 0;
+}
+
+static int claim(struct backup_run *run, struct problem *p)
+{
+    struct storage *s = &run->repo->storage;
+    char name[BACKUP_FILE_SIZE];
+    struct stored_files files;
+
+    storage_name_rank((struct rank){run->number, STEP_CLAIM}, name);
+    if (storage_put(s, name, (struct slice){"", 0}, 0, p) < 0 ||
+        storage_collect(s, RUNS_FOLDER, NULL, &files, p) < 0)
+        return -1;
+    int result = check_newest(run, &files, p);
+    if (result == 0)
+        result = head_load_newest(run->repo, &files, &run->head, p);
+    storage_forget(&files);
+    return result;
+}
+
+static int check_config(const struct backup_repo *r, const struct backup_run_config *config,
+                        struct problem *p)
+{
+    check(config->number > 0 && config->number <= INT64_MAX);
+    if (config->lock_s > UINT64_C(86400) * 366 * LOCK_YEARS_MAX)
+        return problem_set(p, PROBLEM_USAGE, "usage", "a lock lasts %d years at most",
+                           LOCK_YEARS_MAX);
+    if (strcmp(config->owner, r->owner) == 0)
+        return 0;
+    backup_fail(p, BACKUP_REFUSED, "the repository at %.200s belongs to another cluster",
+                r->storage.target->url);
+    problem_why(p, "any cluster can restore from it, but only the one that created it can write");
+    problem_action(p, "add a target with an empty directory or prefix for this cluster's backups");
+    return -1;
+}
+
+int backup_run_begin(struct backup_repo *r, const struct backup_run_config *config,
+                     struct backup_run **out, struct problem *p)
+{
+    *out = NULL;
+    if (check_config(r, config, p) < 0)
+        return -1;
+    struct backup_run *run = mem_zalloc(sizeof(*run));
+    run->repo = r;
+    run->number = config->number;
+    run->lock_s = (int64_t)config->lock_s;
+    /* The marker's lock comes first, so that a target without locks is refused before any work. */
+    if (claim(run, p) < 0 || find_missing_packs(run, p) < 0 ||
+        run_lock_marker(run, time(NULL) + run->lock_s, p) < 0) {
+        backup_run_close(run);
+        return -1;
+    }
+    run->head->point.run = run->number;
+    packer_init(&run->packer, r, &run->head->packs, run->number, run_lock_span_s(run));
+    *out = run;
+    return 0;
+}
+
+void backup_run_close(struct backup_run *run)
+{
+    if (run == NULL)
+        return;
+    check(!run->has_writer);
+    packer_deinit(&run->packer);
+    head_free(run->head);
+    free(run);
+}
+
+/* ---- What it has ---- */
+
+const struct backup_point *backup_run_point(const struct backup_run *run)
+{
+    return &run->head->point;
+}
+
+const struct backup_point *backup_run_drafts(const struct backup_run *run)
+{
+    return &run->head->drafts;
+}
+
+const struct backup_points *backup_run_retained(struct backup_run *run)
+{
+    head_summarize(run->head);
+    return &run->head->retained;
+}
+
+struct backup_run_stats backup_run_stats(const struct backup_run *run)
+{
+    struct backup_run_stats stats = run->stats;
+
+    stats.packs_written = run->packer.packs_written;
+    for (size_t i = 0; i < run->head->packs.count; i++) {
+        const struct pack_row *row = &run->head->packs.rows[i];
+        stats.packs_damaged += row->is_damaged && table_row_is_needed(row, &run->head->retained);
+    }
+    return stats;
+}
+
+/* ---- Changing it ---- */
+
+void run_change(struct backup_run *run)
+{
+    check(!run->has_writer && run->step != STEP_POINT);
+    run->may_prune = false;
+}
+
+void run_discard_draft(struct backup_run *run, const char *name)
+{
+    const struct backup_object *draft = head_find(&run->head->drafts, name);
+    struct pack_row *row = NULL;
+
+    while (draft != NULL && (row = table_next_of(&run->head->packs, draft->number, row)) != NULL)
+        row->draft = 0;
+    head_remove(&run->head->drafts, name);
+}
+
+void backup_run_take(struct backup_run *run, const char *name)
+{
+    const struct backup_object *draft = head_find(&run->head->drafts, name);
+    struct pack_row *row = NULL;
+
+    run_change(run);
+    check(draft != NULL && draft->next_key == BACKUP_KEY_END);
+    while ((row = table_next_of(&run->head->packs, draft->number, row)) != NULL)
+        row->live = row->draft;
+    head_put(&run->head->point, draft);
+    run_discard_draft(run, name);
+}
+
+void backup_run_drop(struct backup_run *run, const char *name)
+{
+    const struct backup_object *object = head_find(&run->head->point, name);
+    char copy[BACKUP_NAME_SIZE]; /* `name` may be the object's own, or its draft's */
+    struct pack_row *row = NULL;
+
+    run_change(run);
+    while (object != NULL && (row = table_next_of(&run->head->packs, object->number, row)) != NULL)
+        row->live = 0;
+    str_copy(copy, sizeof(copy), name);
+    run_discard_draft(run, copy);
+    head_remove(&run->head->point, copy);
+}
+
+void backup_run_forget(struct backup_run *run, uint64_t point)
+{
+    struct backup_points *list = &run->head->retained;
+    const size_t at = retained_from(list, point);
+
+    run_change(run);
+    if (at == list->count || list->points[at].run != point)
+        return;
+    json_decref(list->points[at].summary);
+    list->count--;
+    memmove(list->points + at, list->points + at + 1, (list->count - at) * sizeof(*list->points));
+}
+
+/* ---- Saving it ---- */
+
+/* A pack that nobody needs stays in the table while it is locked, so that nobody tries to delete it. */
+static int save(struct backup_run *run, uint32_t step, int64_t lock_until_s, struct problem *p)
+{
+    struct repo_head *h = run->head;
+    const int64_t now_s = time(NULL);
+    char claim_name[BACKUP_FILE_SIZE];
+    struct stored_files files;
+
+    run->may_prune = false;
+    run->step = step;
+    h->rank = (struct rank){run->number, step};
+    for (size_t i = 0; i < h->packs.count; i++) {
+        struct pack_row *row = &h->packs.rows[i];
+        row->is_saved = table_row_is_needed(row, &h->retained) || row->locked_until_s > now_s;
+    }
+    storage_name_rank((struct rank){run->number, STEP_CLAIM}, claim_name);
+    if (head_store(run->repo, h, lock_until_s, p) < 0 ||
+        storage_collect(&run->repo->storage, RUNS_FOLDER, claim_name, &files, p) < 0)
+        return -1;
+    run->may_prune = check_newest(run, &files, p) == 0;
+    storage_forget(&files);
+    return run->may_prune ? 0 : -1;
+}
+
+int run_checkpoint(struct backup_run *run, struct problem *p)
+{
+    check(run->step < STEP_POINT - 1);
+    if (save(run, run->step + 1, 0, p) < 0)
+        return -1;
+    /* A first run may last for days, and its checkpoints must not pile up. */
+    return run->step > 1 ? run_prune_heads(run, p) : 0;
+}
+
+int backup_run_checkpoint(struct backup_run *run, struct problem *p)
+{
+    run_change(run);
+    return run_checkpoint(run, p);
+}
+
+static json_t *copy_of(const json_t *value)
+{
+    return value != NULL ? json_deep_copy(value) : json_null();
+}
+
+int backup_run_commit(struct backup_run *run, const struct backup_commit *commit, struct problem *p)
+{
+    struct repo_head *h = run->head;
+    struct backup_points *list = &h->retained;
+    const int64_t until_s = run->lock_s != 0 ? time(NULL) + run->lock_s : 0;
+
+    run_change(run);
+    if (run_lock_marker(run, until_s, p) < 0 || run_lock_packs(run, until_s, p) < 0)
+        return -1;
+    json_decref(h->point.config);
+    h->point.config = copy_of(commit->config);
+    h->point.time_ms = commit->time_ms;
+    list->points = mem_realloc(list->points, (list->count + 1) * sizeof(*list->points));
+    list->points[list->count++] = (struct backup_retained){
+        .run = run->number, .time_ms = commit->time_ms, .summary = copy_of(commit->summary)};
+    for (size_t i = 0; i < h->packs.count; i++) {
+        struct pack_row *row = &h->packs.rows[i];
+        if (row->live > 0) {
+            row->first_run = row->first_run != 0 ? row->first_run : run->number;
+            row->last_run = run->number;
+        }
+    }
+    return save(run, STEP_POINT, until_s, p);
+}

@@ -1,0 +1,117 @@
+/*
+ * A repository's files: their names, and the calls that reach them.
+ *
+ * Calls run on another thread, one at a time, while the caller compresses the next pack,
+ * delivers the last batch, or waits in its `await`.
+ */
+
+#ifndef BACKUP_REPO_STORAGE_H
+#define BACKUP_REPO_STORAGE_H
+
+#include <pthread.h>
+#include <semaphore.h>
+
+#include "backup/repo/codec.h"
+
+#define MARKER_NAME  "skerry-backup"
+#define PACKS_FOLDER "packs/"
+#define RUNS_FOLDER  "runs/"
+
+/* ---- Names ---- */
+
+/* A file in `runs/`: a run's claim, then its checkpoints from step 1 on, then its point. Names sort as
+ * ranks do. */
+struct rank {
+    uint64_t run;
+    uint32_t step;
+};
+
+#define STEP_CLAIM 0u
+#define STEP_POINT UINT32_MAX
+
+int rank_compare(struct rank a, struct rank b);
+
+void storage_name_rank(struct rank rank, char name[BACKUP_FILE_SIZE]);
+void storage_name_pack(struct file_id pack, char name[BACKUP_FILE_SIZE]);
+
+enum name_kind { NAME_FOREIGN, NAME_PARTIAL, NAME_WHOLE };
+enum name_kind storage_parse_rank(const char *name, struct rank *out);
+enum name_kind storage_parse_pack(const char *name, struct file_id *out);
+
+/* ---- Calls ---- */
+
+struct storage_call {
+    int (*run)(struct backup_target *t, void *arg, struct problem *p); /* on the other thread */
+    void *arg;
+    /* Private. */
+    int result;
+    struct problem problem;
+};
+
+struct storage {
+    struct backup_target *target;
+    int (*await)(void *arg, int fd, struct problem *p);
+    void *arg;
+
+    struct storage_call *running; /* or NULL */
+    pthread_t thread;
+    bool has_thread;
+    sem_t started, ended;
+    int done; /* an eventfd that says the same as `ended`, for `await` */
+    bool is_interrupted;
+    struct problem interruption;
+};
+
+int storage_init(struct storage *s, const struct backup_repo_config *config, struct problem *p);
+void storage_deinit(struct storage *s);
+
+/* Waits for the call before, whose result stays in its own struct. */
+void storage_start(struct storage *s, struct storage_call *call);
+/* When it returns, the call has ended. One that is all zeros has succeeded. */
+int storage_wait(struct storage *s, struct storage_call *call, struct problem *p);
+/* Both at once. */
+int storage_do(struct storage *s, int (*run)(struct backup_target *t, void *arg, struct problem *p),
+               void *arg, struct problem *p);
+
+int storage_put(struct storage *s, const char *name, struct slice data, int64_t lock_until_s,
+                struct problem *p);
+int storage_get(struct storage *s, struct backup_range *range, struct problem *p);
+/* The listing's callback runs on the other thread. */
+int storage_list(struct storage *s, struct backup_listing *listing, struct problem *p);
+
+/* ---- Listings in memory, and reading past a bad version ---- */
+
+struct stored_file {
+    char name[BACKUP_FILE_SIZE];
+    char *version;
+    uint64_t size;
+};
+
+struct stored_files {
+    struct stored_file *at; /* by name */
+    size_t count, capacity;
+};
+
+int storage_collect(struct storage *s, const char *prefix, const char *after,
+                    struct stored_files *out, struct problem *p);
+void storage_forget(struct stored_files *files);
+
+/* Says whether range->buf has what it should; -1 with the problem. */
+typedef int storage_judge(void *arg, const struct backup_range *range, struct problem *p);
+
+/*
+ * After a read found a loss, which is in `p`: reads the range again, from each version of the file,
+ * until the judge is content. So a download that went wrong is not taken for damage, and a locked file is
+ * still found under whatever was written over it.
+ */
+int storage_recover(struct storage *s, struct backup_range *range, storage_judge *judge, void *arg,
+                    struct problem *p);
+
+/* A read, its judgement, and storage_recover() if need be. */
+int storage_get_judged(struct storage *s, struct backup_range *range, storage_judge *judge,
+                       void *arg, struct problem *p);
+
+/* "NAME in URL is damaged". Returns -1. */
+int storage_damaged(const struct storage *s, const char *name, const char *why, struct problem *p);
+
+#endif /* BACKUP_REPO_STORAGE_H */

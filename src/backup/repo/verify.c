@@ -1,0 +1,218 @@
+/*
+ * Every blob was decoded before its pack was uploaded, and the table has the hash of each whole pack. So
+ * a pack with that hash is intact, and no index has to be walked.
+ */
+
+#include "backup/repo/verify.h"
+
+#include <stdlib.h>
+
+#include "backup/repo/run_internal.h"
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/prng.h"
+
+struct verifier {
+    struct backup_repo *repo;
+    const struct backup_verify_config *config;
+    struct backup_verified *result;
+    struct repo_head *head;
+    struct repo_head *later; /* one that was written during the check; or NULL */
+    const struct pack_row *row;
+    uint8_t *buffer;
+};
+
+/* A run's serial numbers are consecutive, so the shares are even. */
+static bool is_in_share(const struct verifier *v, uint64_t number)
+{
+    const uint32_t shares = v->config->shares;
+
+    return shares <= 1 || number % shares == v->config->turn % shares;
+}
+
+static bool is_chosen(const struct verifier *v, const struct pack_row *row)
+{
+    return is_in_share(v, row->id.serial) && table_row_is_needed(row, &v->head->retained);
+}
+
+static void report(struct verifier *v, const struct backup_damage *damage)
+{
+    v->result->damaged++;
+    if (v->config->on_damage != NULL)
+        v->config->on_damage(v->config->arg, damage);
+}
+
+static int note_head(void *arg, const struct backup_listed *object, struct problem *p)
+{
+    struct rank rank;
+
+    (void)p;
+    *(bool *)arg |=
+        storage_parse_rank(object->name, &rank) == NAME_WHOLE && rank.step != STEP_CLAIM;
+    return 0;
+}
+
+/* A file is not missing if a run has pruned it meanwhile. Returns the head that decides, or NULL. */
+static const struct repo_head *current_head(struct verifier *v, struct problem *p)
+{
+    const struct repo_head *known = v->later != NULL ? v->later : v->head;
+    char name[BACKUP_FILE_SIZE];
+    bool has_newer = false;
+    struct backup_listing listing = {RUNS_FOLDER, name, note_head, &has_newer};
+
+    storage_name_rank(known->rank, name);
+    if (v->config->run == NULL && storage_list(&v->repo->storage, &listing, p) < 0)
+        return NULL;
+    if (!has_newer)
+        return known;
+    head_free(v->later);
+    return head_fetch_newest(v->repo, &v->later, p) == 0 ? v->later : NULL;
+}
+
+/* ---- Packs ---- */
+
+static int judge_pack(void *arg, const struct backup_range *range, struct problem *p)
+{
+    const struct verifier *v = arg;
+
+    if (range->received < range->len)
+        return storage_damaged(&v->repo->storage, range->name, "it is too short", p);
+    if (!hash_equals(codec_hash(&v->repo->codec, (struct slice){range->buf, range->len}),
+                     v->row->hash))
+        return storage_damaged(&v->repo->storage, range->name, "its bytes have changed", p);
+    return 0;
+}
+
+/* NULL: only older points have that object. */
+static const char *name_of(const struct repo_head *h, uint32_t number)
+{
+    const struct backup_point *const lists[] = {&h->point, &h->drafts};
+
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = 0; i < lists[k]->objects_count; i++) {
+            if (lists[k]->objects[i].number == number)
+                return lists[k]->objects[i].name;
+        }
+    }
+    return NULL;
+}
+
+static int verify_pack(struct verifier *v, struct pack_row *row, struct problem *p)
+{
+    char name[BACKUP_FILE_SIZE];
+    struct backup_range range = {.name = name, .len = row->size, .buf = v->buffer};
+
+    storage_name_pack(row->id, name);
+    v->row = row;
+    if (storage_get_judged(&v->repo->storage, &range, judge_pack, v, p) == 0) {
+        row->is_damaged = false;
+        return 0;
+    }
+    const struct problem loss = *p;
+    const struct repo_head *now = backup_error_is_loss(p) ? current_head(v, p) : NULL;
+    if (now == NULL)
+        return -1;
+    const struct pack_row *current = table_find(&now->packs, row->id);
+    row->is_damaged = true;
+    if (current != NULL && table_row_is_needed(current, &now->retained))
+        report(v, &(struct backup_damage){name, name_of(v->head, row->object), row->first_run,
+                                          row->last_run, &loss});
+    return 0;
+}
+
+static int verify_packs(struct verifier *v, struct problem *p)
+{
+    const struct pack_table *table = &v->head->packs;
+    uint64_t total = 0;
+
+    for (size_t i = 0; i < table->count; i++)
+        total += is_chosen(v, &table->rows[i]) ? table->rows[i].size : 0;
+    for (size_t i = 0; i < table->count; i++) {
+        if (!is_chosen(v, &table->rows[i]))
+            continue;
+        if (verify_pack(v, &table->rows[i], p) < 0)
+            return -1;
+        v->result->packs++;
+        v->result->bytes += table->rows[i].size;
+        if (v->config->on_progress != NULL)
+            v->config->on_progress(v->config->arg, v->result->bytes, total);
+    }
+    return 0;
+}
+
+/* ---- Points ---- */
+
+static int verify_point(struct verifier *v, const struct stored_files *files, struct rank rank,
+                        bool *is_lost, struct problem *p)
+{
+    char name[BACKUP_FILE_SIZE];
+    struct repo_head *h;
+
+    v->result->points++;
+    const int result = head_load(v->repo, files, rank, &h, p);
+    head_free(h);
+    if (result < 0 && !backup_error_is_loss(p))
+        return -1;
+    *is_lost = result < 0;
+    if (!*is_lost)
+        return 0;
+    const struct problem loss = *p;
+    const struct repo_head *now = current_head(v, p);
+    if (now == NULL)
+        return -1;
+    const size_t at = retained_from(&now->retained, rank.run);
+    storage_name_rank(rank, name);
+    if (rank_compare(rank, now->rank) > 0 ||
+        (at < now->retained.count && now->retained.points[at].run == rank.run))
+        report(v, &(struct backup_damage){name, NULL, rank.run, rank.run, &loss});
+    return 0;
+}
+
+/* Those in the share, and all that are newer than the head: they were passed over as unreadable. */
+static int verify_points(struct verifier *v, const struct stored_files *files, struct problem *p)
+{
+    const struct backup_points *list = &v->head->retained;
+    struct rank rank, checked = v->head->rank;
+    bool is_lost;
+
+    for (size_t i = 0; i < list->count; i++) {
+        struct backup_retained *point = &list->points[i];
+        if (is_in_share(v, mix64(point->run)) &&
+            verify_point(v, files, (struct rank){point->run, STEP_POINT}, &point->is_lost, p) < 0)
+            return -1;
+    }
+    for (size_t i = 0; i < files->count && list->unreadable > 0; i++) {
+        if (storage_parse_rank(files->at[i].name, &rank) != NAME_WHOLE || rank.step != STEP_POINT ||
+            rank_compare(rank, checked) <= 0)
+            continue;
+        checked = rank;
+        if (verify_point(v, files, rank, &is_lost, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int backup_verify(struct backup_repo *r, const struct backup_verify_config *config,
+                  struct backup_verified *out, struct problem *p)
+{
+    struct verifier v = {.repo = r, .config = config, .result = out};
+    struct stored_files files;
+
+    *out = (struct backup_verified){0};
+    if (config->run != NULL) {
+        check(!config->run->has_writer);
+        v.head = config->run->head;
+    } else if (head_fetch_newest(r, &v.head, p) < 0) {
+        return -1;
+    }
+    v.buffer = mem_realloc(NULL, PACK_MAX);
+    int result = storage_collect(&r->storage, RUNS_FOLDER, NULL, &files, p);
+    if (result == 0)
+        result = verify_points(&v, &files, p) < 0 ? -1 : verify_packs(&v, p);
+    storage_forget(&files);
+    free(v.buffer);
+    head_free(v.later);
+    if (config->run == NULL)
+        head_free(v.head);
+    return result;
+}
