@@ -99,7 +99,8 @@ int image_io_await_file(struct image_io *io, int file, short events, struct prob
     while (image_io_interrupted(p) == 0) {
         if (poll(&f, 1, PIPE_MS) > 0)
             return 0;
-        wait_some(io, 0);
+        if (io != NULL)
+            wait_some(io, 0);
     }
     return -1;
 }

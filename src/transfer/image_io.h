@@ -83,7 +83,7 @@ int image_io_do(struct image_io *io, struct client_op *op, struct problem *p);
 /* Somebody pressed Ctrl-C. */
 int image_io_interrupted(struct problem *p);
 /* Until a pipe can be read or written (POLLIN, POLLOUT). That may take long, and a client that is
- * silent meanwhile would be taken for dead. -1: interrupted. */
+ * silent meanwhile would be taken for dead. `io` is NULL without a client. -1: interrupted. */
 int image_io_await_file(struct image_io *io, int file, short events, struct problem *p);
 
 /* Is it time to tell the state how far a copy is? A run that dies then loses little, and the state hears little. */
