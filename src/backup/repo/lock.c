@@ -28,10 +28,15 @@ static int lock_version(void *arg, const struct backup_listed *object, struct pr
     return 0;
 }
 
+static int lock_marker(void *arg, const struct backup_listed *object, struct problem *p)
+{
+    return strcmp(object->name, MARKER_NAME) == 0 ? lock_version(arg, object, p) : 0;
+}
+
 int run_lock_marker(struct backup_run *run, int64_t until_s, struct problem *p)
 {
     struct locking l = {run, until_s, time(NULL) + run_lock_span_s(run)};
-    struct backup_listing listing = {MARKER_NAME, NULL, lock_version, &l};
+    struct backup_listing listing = {MARKER_NAME, NULL, lock_marker, &l};
 
     if (run->lock_s == 0 || run->head->marker_locked_until_s >= until_s)
         return 0;

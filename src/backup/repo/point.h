@@ -68,7 +68,8 @@ void backup_points_deinit(struct backup_points *list);
 /* The last one that was made at or before this time; or NULL. */
 const struct backup_retained *backup_points_at(const struct backup_points *list, int64_t time_ms);
 
-/* One request. *run: the newest point if its number is above `after`, or else 0. */
+/* One request. *run: the newest point if its number is above `after`, or else 0. That may be a
+ * superseded run's, which is never listed: use only what backup_points_list() has. */
 int backup_points_poll(struct backup_repo *r, uint64_t after, uint64_t *run, struct problem *p);
 
 /* BACKUP_MISSING: it was pruned, or never made. */

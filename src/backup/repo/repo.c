@@ -120,7 +120,7 @@ static int refuse_file(void *arg, const struct backup_listed *object, struct pro
 {
     const struct backup_target *t = arg;
 
-    if (strcmp(object->name, MARKER_NAME BACKUP_PARTIAL) == 0)
+    if (strchr(object->name, '/') == NULL && strcmp(object->name, MARKER_NAME) != 0)
         return 0;
     problem_set(p, PROBLEM_EXISTS, "exists", "%.200s already holds a backup repository", t->url);
     problem_why(p, "it has %s", object->name);

@@ -100,8 +100,9 @@ static const char *name_of(const struct repo_head *h, uint32_t number)
 static int verify_pack(struct verifier *v, struct pack_row *row, struct problem *p)
 {
     char name[BACKUP_FILE_SIZE];
-    struct backup_range range = {.name = name, .len = row->size, .buf = v->buffer};
 
+    v->buffer = mem_realloc(v->buffer, row->size);
+    struct backup_range range = {.name = name, .len = row->size, .buf = v->buffer};
     storage_name_pack(row->id, name);
     v->row = row;
     if (storage_get_judged(&v->repo->storage, &range, judge_pack, v, p) == 0) {
@@ -205,7 +206,6 @@ int backup_verify(struct backup_repo *r, const struct backup_verify_config *conf
     } else if (head_fetch_newest(r, &v.head, p) < 0) {
         return -1;
     }
-    v.buffer = mem_realloc(NULL, PACK_MAX);
     int result = storage_collect(&r->storage, RUNS_FOLDER, NULL, &files, p);
     if (result == 0)
         result = verify_points(&v, &files, p) < 0 ? -1 : verify_packs(&v, p);

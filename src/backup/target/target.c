@@ -136,6 +136,7 @@ int target_report(const struct backup_listing *l, const struct backup_listed *ob
                   struct problem *p)
 {
     if (!file_is_valid(object->name) || strncmp(object->name, l->prefix, strlen(l->prefix)) != 0 ||
+        strchr(object->name + strlen(l->prefix), '/') != NULL ||
         (l->after != NULL && strcmp(object->name, l->after) <= 0))
         return 0;
     return l->each(l->arg, object, p);
