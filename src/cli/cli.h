@@ -245,6 +245,7 @@ int cli_image_lock(struct cli *c, struct problem *p);
 int cli_image_unlock(struct cli *c, struct problem *p);
 int cli_snapshot_schedule(struct cli *c, struct problem *p);
 int cli_image_delete(struct cli *c, struct problem *p);
+int cli_backup_extract(struct cli *c, struct problem *p);
 int cli_trash_list(struct cli *c, struct problem *p);
 int cli_trash_restore(struct cli *c, struct problem *p);
 int cli_trash_purge(struct cli *c, struct problem *p);

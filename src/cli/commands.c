@@ -387,6 +387,21 @@ static const struct cli_option store_export_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option backup_extract_options[] = {
+    {"--key", "FILE", "the repository's key (required)"},
+    {"--at", "TIME",
+     "use the last restore point at or before this time, such as 2030-01-31T12:00:00Z (default: "
+     "the newest)"},
+    {"--salvage", NULL, "write zeros for data that is missing or damaged, and list it"},
+    {"--unlisted", NULL, "also consider restore points that were pruned, but are still locked"},
+    {"--endpoint", "URL", "for S3: https://HOST[:PORT] or http://HOST[:PORT]"},
+    {"--credentials", "FILE", "for S3: the access key and secret, in the format of AWS"},
+    {"--region", "NAME", "for S3: the bucket's region (default us-east-1)"},
+    {"--endpoint-ca", "FILE", "for S3: the endpoint's CA certificate (default: the system's CAs)"},
+    {"--yes", NULL, "overwrite the data on a device"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option token_create_options[] = {
     {"--for", "TIME", "token lifetime, such as 90min or 7d (default 1d)"},
     {NULL, NULL, NULL},
@@ -695,6 +710,11 @@ const struct cli_command cli_commands[] = {
      "for trash.keep, or until the space is needed. Needs --yes. --now alone refuses an image with "
      "snapshots.",
      cli_image_delete},
+    {"backup", "extract", "URL NAME FILE", 3, 3, backup_extract_options,
+     "write an image from a backup to a file, without a cluster",
+     "URL is the repository: a directory, or s3://BUCKET/PREFIX. Writes a raw image, sparse if the "
+     "file is new; - is standard output. If --salvage finds lost data, the exit code is 8.",
+     cli_backup_extract},
     {"trash", "list", "", 0, 0, NULL, "list restorable images", NULL, cli_trash_list},
     {"trash", "restore", "NAME [NEW-NAME]", 1, 2, NULL,
      "restore a deleted image with its snapshots",

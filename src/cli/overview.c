@@ -50,6 +50,7 @@ static const struct {
     {"node", "run this machine's node, or manage nodes"},
     {"osd", "drives in use"},
     {"pool", "replication and erasure coding"},
+    {"backup", "restore points outside the cluster"},
     {"config", "cluster settings"},
     {"user", "users of the admin API"},
     {"ca", "the cluster's certificates"},

@@ -1,0 +1,258 @@
+"""The S3 target against a real server, in the current directory. A proxy of its own adds faults and TLS.
+
+    s3_target.py BUILD_DIR ENDPOINT ACCESS_KEY SECRET_KEY
+"""
+
+import http.client
+import http.server
+import json
+import os
+import socket
+import ssl
+import subprocess
+import sys
+import threading
+import time
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+import boto3
+
+BUILD, ENDPOINT, ACCESS_KEY, SECRET_KEY = sys.argv[1:]
+CHUNK = 65536
+s3 = boto3.client("s3", endpoint_url=ENDPOINT, aws_access_key_id=ACCESS_KEY, aws_secret_access_key=SECRET_KEY,
+                  region_name="us-east-1")
+
+
+def credentials(name, secret):
+    Path(name).write_text(f"[default]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {secret}\n")
+    return name
+
+
+def tool(url, *args, error=None, **settings):
+    env = {"ENDPOINT": ENDPOINT, "CREDENTIALS": "credentials", **{k.upper(): str(v) for k, v in settings.items()}}
+    command = [f"{BUILD}/tests/process/backup_tool", url, "key", *map(str, args)]
+    result = json.loads(subprocess.run(command, env=env, stdout=subprocess.PIPE).stdout)
+    assert result.get("code") == error, (args, result)
+    return result
+
+
+def run(url, number, data, **settings):
+    Path("image").write_bytes(data)
+    return tool(url, "run", number, "vm", "image", **settings)
+
+
+def extract(url, *options, endpoint=ENDPOINT):
+    command = [f"{BUILD}/skerry", "backup", "extract", url, "vm", "-", "--key", "key", "--endpoint", endpoint,
+               "--credentials", "credentials", *options]
+    return subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout
+
+
+def versions(bucket, prefix="", kind="Versions"):
+    pages = s3.get_paginator("list_object_versions").paginate(Bucket=bucket, Prefix=prefix)
+    return [version for page in pages for version in page.get(kind, [])]
+
+
+def locked_until(bucket, version):
+    retention = s3.get_object_retention(Bucket=bucket, Key=version["Key"], VersionId=version["VersionId"])["Retention"]
+    assert retention["Mode"] == "COMPLIANCE"
+    return retention["RetainUntilDate"]
+
+
+def later(seconds):
+    return datetime.now(timezone.utc) + timedelta(seconds=seconds)
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """Passes requests on, unless fault(request) names something else to do."""
+
+    def __init__(self, fault=lambda request: None, tls=False):
+        super().__init__(("127.0.0.1", 0), ProxyRequest)
+        self.fault = fault
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
+        if tls:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain("proxy.pem", "proxy.key")
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, request, client_address):
+        """Clients hang up on faults."""
+
+
+class ProxyRequest(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def log_message(self, *args):
+        pass
+
+    def reply(self, status, body, headers=(), cut=0):
+        self.send_response(status)
+        for name, value in headers:
+            self.send_header(name, value)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body[:len(body) - cut])
+
+    def serve(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        fault = self.server.fault(self)
+        if isinstance(fault, tuple):
+            status, code = fault
+            return self.reply(status, f"<Error><Code>{code}</Code></Error>".encode() if code else b"<html/>")
+        self.close_connection = fault is not None
+        if fault == "stall":
+            return self.rfile.read()
+        server = http.client.HTTPConnection(ENDPOINT.removeprefix("http://"))
+        server.request(self.command, self.path, body, {k: v for k, v in self.headers.items() if k != "Expect"})
+        answer = server.getresponse()
+        data = answer.read()
+        server.close()
+        headers = [(k, v) for k, v in answer.getheaders() if k.lower() == "content-range"]
+        if fault != "lose":
+            self.reply(answer.status, data[:-1] if fault == "shorten" else data, headers, cut=fault == "cut")
+
+    do_GET = do_PUT = do_DELETE = serve
+
+
+def once_each(**faults):
+    """Each method's first requests about packs meet these faults."""
+    def fault(request):
+        left = faults.get(request.command) if "/packs/" in request.path else None
+        return left.pop(0) if left else None
+    return fault
+
+
+def a_plain_bucket_holds_repositories_under_any_prefix():
+    s3.create_bucket(Bucket="plain")
+    first = os.urandom(300 * CHUNK + 512)
+    second = os.urandom(CHUNK) + first[CHUNK:]
+    for url, old, new in ("s3://plain/a b/ü+&=", first, second), ("s3://plain", first[:512], second[:512]):
+        tool(url, "verify", error="backup_no_repository")
+        tool(url, "create")
+        tool(url, "create", error="exists")
+        run(url, 1, old)
+        assert extract(url) == old
+        result = run(url, 2, new, keep=1)
+        assert result["chunks_stored"] == 1 and result["requests"] < 20, result
+        assert extract(url) == new
+        assert tool(url, "verify")["damaged"] == 0
+        assert tool(url, "poll", 1) == {"newest": 2, "requests": 2}  # with that for the marker
+        assert tool(url, "poll", 2)["newest"] == 0
+    assert len(versions("plain", "runs/")) == 1
+
+
+def refusals_are_told_apart():
+    tool("s3://no-such-bucket", "create", error="backup_no_repository")
+    result = tool("s3://plain", "verify", credentials=credentials("wrong", "x"), error="backup_refused")
+    assert result["requests"] == 1
+    run("s3://plain", 3, b"x", lock_s=60, error="backup_refused")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        endpoint = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        assert tool("s3://plain", "verify", endpoint=endpoint, attempts=2, error="backup_unreachable")["requests"] == 2
+    full = Proxy(lambda request: (507, "XMinioStorageFull") if "/packs/" in request.path else None)
+    run("s3://plain", 4, b"x", endpoint=full.url, error="backup_full")
+    lost = Proxy(lambda request: (404, None) if "/packs/" in request.path else None)
+    tool("s3://plain", "verify", endpoint=lost.url, attempts=1, error="backup_unreachable")
+    assert tool("s3://plain", "verify")["damaged"] == 0
+
+
+def damage_is_found():
+    url = "s3://plain/damage"
+    tool(url, "create")
+    run(url, 1, os.urandom(3 * CHUNK), pack_size=1)
+    flipped, emptied, removed = (v["Key"] for v in versions("plain", "damage/packs/")[:3])
+    data = s3.get_object(Bucket="plain", Key=flipped)["Body"].read()
+    s3.put_object(Bucket="plain", Key=flipped, Body=bytes([data[0] ^ 1]) + data[1:])
+    s3.put_object(Bucket="plain", Key=emptied, Body=b"")
+    s3.delete_object(Bucket="plain", Key=removed)
+    assert tool(url, "verify")["damaged"] == 3
+
+
+def pruning_a_versioned_bucket_leaves_nothing_and_listings_have_pages():
+    s3.create_bucket(Bucket="versioned")
+    s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Enabled"})
+    url, data = "s3://versioned/r", b"x".ljust(CHUNK, b"\0") * 900
+    tool(url, "create")
+    run(url, 1, data, pack_size=1)
+    count = len(versions("versioned", "r/packs/"))
+    assert count > 1000
+    plain = Proxy(lambda request: (501, "NotImplemented") if "versions" in request.path else None)
+    result = run(url, 2, data, endpoint=plain.url, pack_size=1)
+    assert result["packs_damaged"] == result["chunks_stored"] == 0, result
+    s3.delete_object(Bucket="versioned", Key=(marker := versions("versioned", "r/runs/", "DeleteMarkers")[0])["Key"],
+                     VersionId=marker["VersionId"])  # the claim, which that run could not delete by version
+    result = run(url, 3, b"y", keep=1)
+    assert result["packs_damaged"] == 0 and result["packs_removed"] == count, result
+    assert len(versions("versioned")) == 4 and not versions("versioned", kind="DeleteMarkers")
+    assert extract(url) == b"y"
+
+
+def locks_are_extended_and_outlast_an_intruder():
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    url, first = "s3://locked/r", os.urandom(4 * CHUNK)
+    for key in "r/skerry-backup.txt", "r/skerry-backup-old/skerry-backup":
+        s3.put_object(Bucket="locked", Key=key, Body=b"another's")
+    tool(url, "create")
+    assert run(url, 1, first, lock_s=1000)["locks_extended"] == 1  # the marker alone
+    data, index = versions("locked", "r/packs/")
+    assert later(900) < locked_until("locked", data) < later(1300)
+    s3.put_object_retention(Bucket="locked", Key=index["Key"], VersionId=index["VersionId"],
+                            Retention={"Mode": "COMPLIANCE", "RetainUntilDate": later(90000).replace(microsecond=0)})
+    assert run(url, 2, first, lock_s=10000)["locks_extended"] == 3  # with the marker
+    assert locked_until("locked", data) > later(10000) and locked_until("locked", index) > later(80000)
+    assert run(url, 3, first, lock_s=10000)["locks_extended"] == 0
+    result = run(url, 4, b"second", lock_s=10000, keep=1)
+    assert result["packs_removed"] == result["removals_refused"] == 0, result
+
+    # One with the cluster's key prunes without a lock. Then another, with the bucket's, replaces and deletes.
+    assert run(url, 5, b"third", keep=1)["removals_refused"] == 4  # the points
+    for number, version in enumerate(versions("locked")):
+        s3.put_object(Bucket="locked", Key=version["Key"], Body=os.urandom(version["Size"]))
+        if number % 2:
+            s3.delete_object(Bucket="locked", Key=version["Key"])
+    assert extract(url) == b"third"
+    assert extract(url, "--unlisted", "--at", "2030-01-01T03:30:00Z") == first
+    assert tool(url, "verify")["damaged"] == 0
+
+
+def what_was_locked_is_pruned_once_its_lock_has_ended():
+    url = "s3://locked/brief"
+    tool(url, "create")
+    run(url, 1, b"first", lock_s=1)
+    for number in range(2, 100):
+        run(url, number, b"second", keep=1)
+        if len(versions("locked", "brief/")) == 4:
+            return
+        time.sleep(0.5)
+    raise AssertionError(versions("locked", "brief/"))
+
+
+def requests_that_fail_are_sent_again():
+    url, data = "s3://versioned/faults", os.urandom(20 * CHUNK)
+    faults = {"PUT": [(503, "SlowDown"), "lose", "stall"], "GET": ["cut", "shorten"], "DELETE": ["lose"]}
+    proxy = Proxy(once_each(**faults))
+    tool(url, "create")
+    run(url, 1, data, endpoint=proxy.url, timeout_s=3)
+    assert extract(url, endpoint=proxy.url) == data
+    run(url, 2, b"x", keep=1, endpoint=proxy.url)
+    assert not any(faults.values()), faults
+    assert len(versions("versioned", "faults/")) == 4  # also the version whose reply was lost is gone
+
+
+def https_needs_a_trusted_certificate():
+    url, proxy = "s3://versioned/faults", Proxy(tls=True)
+    assert tool(url, "verify", endpoint=proxy.url, error="backup_unreachable")["requests"] == 1
+    data = os.urandom(20 * CHUNK)
+    run(url, 3, data, endpoint=proxy.url, ca_pem=Path("proxy.pem").read_text())
+    assert extract(url, "--endpoint-ca", "proxy.pem", endpoint=proxy.url) == data
+
+
+credentials("credentials", SECRET_KEY)
+for test in (a_plain_bucket_holds_repositories_under_any_prefix, refusals_are_told_apart, damage_is_found,
+             pruning_a_versioned_bucket_leaves_nothing_and_listings_have_pages,
+             locks_are_extended_and_outlast_an_intruder, what_was_locked_is_pruned_once_its_lock_has_ended,
+             requests_that_fail_are_sent_again, https_needs_a_trusted_certificate):
+    print(test.__name__.replace("_", " "), flush=True)
+    test()
