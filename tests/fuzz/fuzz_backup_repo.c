@@ -103,9 +103,10 @@ static void forge_head(struct memory *memory, enum victim victim, struct slice e
 static void forge(struct memory *memory, uint8_t choice, struct slice edits)
 {
     const enum victim victim = choice % VICTIMS;
+
+    check(memory->count > 0);
     struct memory_file *file = victim == MARKER ? memory_find(memory, MARKER_NAME)
                                                 : &memory->files[choice / VICTIMS % memory->count];
-
     if (victim == POINT || victim == PAGE) {
         forge_head(memory, victim, edits);
         return;

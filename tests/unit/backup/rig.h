@@ -61,7 +61,7 @@ static inline size_t seed_data(uint16_t seed, uint8_t *data)
     const size_t len = seed == 0 ? 0 : 1000 + (size_t)seed % 64 * 8;
 
     for (size_t at = 0; at < len; at += 8)
-        put_u64(data + at, mix64(seed * 100000u + at) | UINT64_C(1) << 56);
+        put_u64(data + at, mix64((uint64_t)seed << 16 | at) | UINT64_C(1) << 56);
     if (len > 0)
         put_u16(data, seed);
     return len;
