@@ -7,18 +7,16 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/crc32c.h"
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "volume/layout.h"
 #include "volume/wal.h"
 
 enum {
-    VFS_MAGIC = 0x62644b53, /* "SKdb" */
-    VFS_VERSION = 1,
     VFS_CHUNK = 1 << 20,               /* the WAL is read, and its size written down, in these */
     VFS_CACHED_PAGE = VFS_BLOCK + 320, /* with SQLite's headers */
     VFS_RUNS = 4,
@@ -27,9 +25,6 @@ enum {
     VFS_AHEAD = 64,   /* blocks, at most */
     VFS_PATH_MAX = 64,
 };
-
-#define VFS_WAL_BEGIN (1ull << 20)
-#define VFS_DB_BEGIN  (VFS_WAL_BEGIN + (1ull << 30))
 
 /*
  * A file as SQLite sees it. What was written is kept back until SQLite wants it durable. Of the WAL
@@ -124,11 +119,6 @@ static int disk_write(struct vfs *v, uint32_t count)
 
 /* ---- The header ---- */
 
-static bool header_is_whole(const uint8_t *p)
-{
-    return get_u32(p) == VFS_MAGIC && get_u32(p + 32) == crc32c(0, p, 32);
-}
-
 static bool block_is_zero(const uint8_t *p)
 {
     for (uint32_t i = 0; i < VFS_BLOCK; i++) {
@@ -141,18 +131,13 @@ static bool block_is_zero(const uint8_t *p)
 /* The other header than the newest: so there is always one that is whole. */
 static void header_compose(struct vfs *v, uint64_t generation, uint64_t watermark)
 {
-    uint8_t *p = v->buf;
+    const struct layout_header h = {.generation = generation,
+                                    .db_size = v->file.stored,
+                                    .wal_size = v->wal.stored,
+                                    .watermark = watermark};
 
-    memset(p, 0, VFS_BLOCK);
-    put_u32(p, VFS_MAGIC);
-    put_u32(p + 4, VFS_VERSION);
-    put_u64(p + 8, generation);
-    put_u64(p + 16, v->file.stored);
-    put_u64(p + 24, v->wal.stored);
-    put_u32(p + 32, crc32c(0, p, 32));
-    put_u64(p + 36, watermark);
-    v->writes[0] =
-        (struct volume_write){.buf = p, .offset = generation % 2 * VFS_BLOCK, .len = VFS_BLOCK};
+    v->writes[0] = (struct volume_write){
+        .buf = v->buf, .offset = layout_header_put(&h, v->buf), .len = VFS_BLOCK};
 }
 
 static int header_write(struct vfs *v)
@@ -167,23 +152,22 @@ static int header_write(struct vfs *v)
  */
 static int header_read(struct vfs *v)
 {
-    const uint8_t *first = v->buf, *second = v->buf + VFS_BLOCK, *p = NULL;
+    struct layout_header h[2];
 
     int result = disk_read(v, v->buf, 0, 2 * VFS_BLOCK);
     if (result < 0)
         return result;
-    if (header_is_whole(first))
-        p = first;
-    if (header_is_whole(second) && (p == NULL || get_u64(second + 8) > get_u64(p + 8)))
-        p = second;
-    if (p == NULL)
-        return block_is_zero(first) ? 0 : vfs_fail(v, -EBADMSG);
-    if (get_u32(p + 4) != VFS_VERSION)
-        return vfs_fail(v, -EPROTONOSUPPORT);
-    v->generation = get_u64(p + 8);
-    v->file.size = v->file.stored = get_u64(p + 16);
-    v->wal.size = v->wal.stored = get_u64(p + 24);
-    v->watermark = get_u64(p + 36);
+    const int results[] = {layout_header_get(v->buf, &h[0]),
+                           layout_header_get(v->buf + VFS_BLOCK, &h[1])};
+    const int newest = h[1].generation > h[0].generation;
+    if (results[newest] == -EBADMSG && block_is_zero(v->buf))
+        return 0;
+    if (results[newest] < 0 || h[newest].staged_at != 0)
+        return vfs_fail(v, results[newest] < 0 ? results[newest] : -EUCLEAN);
+    v->generation = h[newest].generation;
+    v->file.size = v->file.stored = h[newest].db_size;
+    v->wal.size = v->wal.stored = h[newest].wal_size;
+    v->watermark = h[newest].watermark;
     return 0;
 }
 
@@ -713,8 +697,8 @@ int vfs_open(const struct volume_disk *disk, struct vfs **out)
     v->buf = mem_alloc_aligned(VFS_WRITE_MAX, VFS_BLOCK);
     for (uint32_t i = 0; i < VFS_RUNS; i++)
         v->runs[i].blocks = mem_alloc_aligned((size_t)VFS_AHEAD * VFS_BLOCK, VFS_BLOCK);
-    region_init(&v->file, v, VFS_DB_BEGIN, false);
-    region_init(&v->wal, v, VFS_WAL_BEGIN, true);
+    region_init(&v->file, v, LAYOUT_DB_BEGIN, false);
+    region_init(&v->wal, v, LAYOUT_WAL_BEGIN, true);
     int result = header_read(v);
     if (result == 0)
         result = wal_load(packed_store(v), &v->wal.packed);
@@ -764,7 +748,8 @@ void vfs_set_cached_only(struct vfs *v, bool is_cached_only)
 /* The headers' object ends in a hole, unless it is so small that they fill it. */
 int vfs_probe(struct vfs *v)
 {
-    const uint64_t end = v->disk.object_size < VFS_WAL_BEGIN ? v->disk.object_size : VFS_WAL_BEGIN;
+    const uint64_t end =
+        v->disk.object_size < LAYOUT_WAL_BEGIN ? v->disk.object_size : LAYOUT_WAL_BEGIN;
 
     return disk_read(v, v->buf, end - VFS_BLOCK, VFS_BLOCK);
 }
@@ -776,7 +761,7 @@ void vfs_pack_wal(struct vfs *v)
 
 struct vfs_range vfs_pages(const struct vfs *v)
 {
-    return (struct vfs_range){VFS_DB_BEGIN, VFS_DB_BEGIN + v->file.stored};
+    return (struct vfs_range){LAYOUT_DB_BEGIN, LAYOUT_DB_BEGIN + v->file.stored};
 }
 
 uint64_t vfs_watermark(const struct vfs *v)

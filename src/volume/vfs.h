@@ -7,15 +7,7 @@
  * connection: from then on everything fails until the disk is opened again. README.md has the
  * argument for what a crash leaves behind.
  *
- * On the disk, in blocks of 4 KiB, little-endian:
- *
- *   0              header A     the newer one that is whole counts; they are written in turn, so
- *   4 KiB          header B     one is whole at any time
- *   1 MiB          the WAL, 1 GiB: as SQLite writes it, or packed (wal.h)
- *   1 GiB + 1 MiB  the database
- *
- *   header: 0 u32 magic   4 u32 version (1)   8 u64 generation   16 u64 database's size
- *          24 u64 WAL's size   32 u32 crc32c of these 32 bytes   36 u64 watermark (0 below level 4)
+ * layout.h says where they lie on the disk.
  *
  * Threading: all calls come from one thread at a time, and block. Memory: the WAL, which is about 4
  * MiB, since a checkpoint follows every 1,000 pages. A large transaction makes it longer, up to
@@ -88,7 +80,7 @@ struct volume_disk {
 };
 
 /* Recovers what is there, or makes an empty database. 0; -errno of the disk; -EBADMSG: what is
- * there is no database of ours. */
+ * there is no database of ours; -EUCLEAN: a salvage has not finished. */
 int vfs_open(const struct volume_disk *disk, struct vfs **out);
 
 /* Without a last checkpoint: the next who opens it reads the WAL. */
