@@ -183,38 +183,60 @@ static int list(struct listing *l, struct problem *p)
     return -1;
 }
 
-/* ---- Reading ---- */
-
-static int read_spans(const struct listing *l, struct image_ring *r, struct problem *p)
+static int visit_spans(const struct listing *l, volume_visit visit, void *arg, struct problem *p)
 {
     const uint64_t size = l->pool.object_size, index_mask = (1ull << META_FILE_SHIFT) - 1;
 
     for (const struct span *s = l->spans; s < l->spans + l->spans_count; s++) {
-        r->file = s->first >> META_FILE_SHIFT;
-        if (image_read_range(r, (s->first & index_mask) * size, ((s->last & index_mask) + 1) * size,
-                             true, l->moment->since, p) < 0)
+        if (visit(arg, s->first >> META_FILE_SHIFT, (s->first & index_mask) * size,
+                  ((s->last & index_mask) + 1) * size, p) < 0)
             return -1;
     }
     return 0;
 }
 
-int volume_read_from(struct image_ring *r, struct image_ring *pages,
-                     const struct volume_moment *moment, uint64_t object, struct problem *p)
+int volume_list_from(struct image_ring *pages, const struct volume_moment *moment, uint64_t object,
+                     volume_visit visit, void *arg, struct problem *p)
 {
     struct listing l = {.ring = pages, .moment = moment, .from = object};
     int result;
 
     l.spans = mem_alloc_aligned(SPANS_MAX * sizeof(*l.spans), IMAGE_BLOCK);
-    pages->handle = r->handle;
     pages->since = moment->since;
     pages->retire = on_page;
     pages->arg = &l;
     do {
-        result = list(&l, p) < 0 ? -1 : read_spans(&l, r, p);
+        result = list(&l, p) < 0 ? -1 : visit_spans(&l, visit, arg, p);
         l.from = l.to + 1;
     } while (result == 0 && l.to != UINT64_MAX);
     pages->arg = NULL;
     free(l.spans);
     free(l.cursors);
-    return result < 0 ? -1 : image_ring_drain(r, p);
+    return result;
+}
+
+/* ---- Reading ---- */
+
+struct reading {
+    struct image_ring *ring;
+    uint32_t since;
+};
+
+static int read_span(void *arg, uint64_t file, uint64_t from, uint64_t end, struct problem *p)
+{
+    const struct reading *r = arg;
+
+    r->ring->file = file;
+    return image_read_range(r->ring, from, end, true, r->since, p);
+}
+
+int volume_read_from(struct image_ring *r, struct image_ring *pages,
+                     const struct volume_moment *moment, uint64_t object, struct problem *p)
+{
+    struct reading reading = {r, moment->since};
+
+    pages->handle = r->handle;
+    return volume_list_from(pages, moment, object, read_span, &reading, p) < 0
+               ? -1
+               : image_ring_drain(r, p);
 }

@@ -15,6 +15,13 @@ struct volume_moment {
     uint32_t since;    /* a snapshot; 0: there was nothing */
 };
 
+/* Names ranges of files that cover all changes, in order, and reads no data. `pages`: a ring with the
+ * volume's handle, for the disks' answers. */
+typedef int (*volume_visit)(void *arg, uint64_t file, uint64_t from, uint64_t end,
+                            struct problem *p);
+int volume_list_from(struct image_ring *pages, const struct volume_moment *moment, uint64_t object,
+                     volume_visit visit, void *arg, struct problem *p);
+
 /* As image_read_from() with only_changed, from the object with this number on. `pages`: another
  * ring, for the disks' answers. */
 int volume_read_from(struct image_ring *r, struct image_ring *pages,
