@@ -209,6 +209,13 @@ groups:
         annotations:
           summary: "The file system of a node directory is running out of space. `skerry status` names it: free space there before the node stops."
 
+      - alert: SkerryVolumeDamaged
+        expr: max by (cluster) (skerry_cluster_health_check{code="VOLUME_DAMAGED"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A volume's database is damaged, so some or all of its requests fail. `skerry status` names it; see `skerry health explain VOLUME_DAMAGED`."
+
       - alert: SkerryVolumeNearlyFull
         expr: max by (cluster) (skerry_cluster_health_check{code="VOLUME_QUOTA"}) > 0
         for: 10m

@@ -1,6 +1,7 @@
 #include "cli/cli.h"
 
 #include "cli/request.h"
+#include "cli/volumes/salvage.h"
 
 /* The options of a command that has only the flags of a route. */
 #define ROUTE_OPTIONS(route) ((const struct cli_option[]){{FLAGS_OF(route)}, {NULL, NULL, NULL}})
@@ -110,6 +111,13 @@ static const struct cli_option events_options[] = {
 static const struct cli_option pool_set_options[] = {
     {FLAGS_OF("PATCH pools/{name}")},
     {"--dry-run", NULL, "change nothing; only warn if the replicas would not fit"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option volume_salvage_options[] = {
+    {"--dry-run", NULL, "list what is lost, and change nothing"},
+    {"--owner", "USER", "S3 user for buckets whose owner is lost (default: a new user)"},
+    {"--force", NULL, "give up unreadable blocks even though a disk that is down may have them"},
     {NULL, NULL, NULL},
 };
 
@@ -780,6 +788,13 @@ const struct cli_command cli_commands[] = {
      "Runs online against a point-in-time view, and takes a few seconds per million files. Prints "
      "any inconsistencies and exits 1. Scrub checks file contents.",
      cli_volume_check},
+    {"volume", "salvage", "NAME", 1, 1, volume_salvage_options,
+     "rebuild a volume's damaged database from what is readable",
+     "Lists the files, objects and settings that are lost, and keeps data that has lost its name. "
+     "An intact volume is not changed. The volume's clients wait meanwhile, also for a dry run. If "
+     "it is interrupted, run it again. Run it on a node, with about twice the database's size free "
+     "in TMPDIR (default /var/tmp).",
+     cli_volume_salvage},
     {"volume", "delete", "NAME", 1, 1, volume_delete_options,
      "delete a volume, its files and its exports", "Needs --yes.", cli_volume_delete},
     {"export", "add", "VOLUME NETWORK", 2, 2, ROUTE_OPTIONS("POST exports"),

@@ -422,6 +422,8 @@ int cli_volume_check(struct cli *c, struct problem *p)
             printf("%s\n", json_string_value(line));
         printf("Volume %s, %ld files: %s\n", c->args[0], cli_number_of(reply, NULL, "files"),
                sound ? "all metadata is consistent." : "DAMAGED.");
+        if (!sound)
+            printf("Next: skerry volume salvage %s --dry-run\n", c->args[0]);
     }
     json_decref(reply);
     return 0;

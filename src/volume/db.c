@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <sqlite3.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -82,7 +83,8 @@ struct db {
     uint64_t replies_max;
     uint64_t lease_ns, lease_end_ns; /* until then nobody else serves the volume (V3) */
     bool is_new_epoch;               /* no request was executed in it yet */
-    int disk_error;                  /* the first, of what does not go through vfs; 0: none */
+    bool has_met_damage;
+    int disk_error; /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     uint8_t memory[TABLES_REPLY_MAX], reply[TABLES_REPLY_MAX];
 };
@@ -111,6 +113,8 @@ static int db_error(struct db *db, int code)
         return 0;
     if (code > 0 && code != SQLITE_INTERRUPT)
         log_error("volume", "SQLite: %s code=%d", sqlite3_errmsg(vfs_db(db->vfs)), code);
+    if (code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_IOERR)
+        db->has_met_damage = true;
     if (code == SQLITE_FULL || code == SQLITE_TOOBIG)
         return -EFBIG;
     return code < 0 ? code : -EIO;
@@ -548,6 +552,54 @@ bool db_request_is_check(enum map_volume_kind kind, struct slice request)
     return request.len > 0 && *(const uint8_t *)request.base == op; /* both codecs begin with it */
 }
 
+/* ---- Damage ---- */
+
+bool db_take_damage(struct db *db)
+{
+    const bool has_met_damage = db->has_met_damage;
+
+    db->has_met_damage = false;
+    return has_met_damage;
+}
+
+bool db_check_has_passed(enum map_volume_kind kind, struct slice reply)
+{
+    struct bucket_reply buckets;
+    struct fs_reply files;
+
+    if (kind == MAP_VOLUME_BUCKETS)
+        return bucket_reply_decode(reply, &buckets) == 0 && buckets.status == 0 &&
+               buckets.entries.len == 0;
+    return fs_reply_decode(reply, &files) == 0 && files.status == 0 && files.text.len == 0;
+}
+
+/* SQLite's table `dbstat` decodes each page of each B-tree. */
+static int db_parse_pages(struct db *db)
+{
+    sqlite3_stmt *st;
+    bool found = false;
+    int rc = sqlite3_prepare_v2(vfs_db(db->vfs),
+                                "SELECT 1 FROM dbstat WHERE pagetype = 'corrupted'", -1, &st, NULL);
+
+    if (rc == SQLITE_OK)
+        rc = query_row(st, &found);
+    sqlite3_finalize(st);
+    return db_error(db, found ? SQLITE_CORRUPT : rc);
+}
+
+int db_read_all(struct db *db, int (*yield)(void *arg), void *arg)
+{
+    const struct vfs_range pages = vfs_pages(db->vfs);
+    int result = 0;
+
+    for (uint64_t at = pages.from; at < pages.end && result == 0; at += sizeof(db->memory)) {
+        const uint64_t len = MIN(pages.end - at, sizeof(db->memory));
+        result = yield(arg) != 0 ? -ECANCELED
+                                 : db->disk.read(db->disk.arg, db->memory, at, (uint32_t)len);
+    }
+    return result < 0 ? result : db_parse_pages(db);
+}
+
 /* ---- At leisure ---- */
 
 /* *has_more: there may be more rows that nobody will ask for. */
@@ -693,14 +745,19 @@ struct fs_usage db_usage(const struct db *db)
 
 /* ---- Opening ---- */
 
+int db_create_tables(struct sqlite3 *sqlite, enum map_volume_kind kind, int64_t now_ns)
+{
+    const int rc = tables_format(sqlite, kind, now_ns);
+
+    return rc != 0 ? rc : sqlite3_exec(sqlite, db_schema, NULL, NULL, NULL);
+}
+
 static int db_format(struct db *db, enum map_volume_kind kind)
 {
     int result = db_error(db, sqlite3_exec(vfs_db(db->vfs), "BEGIN", NULL, NULL, NULL));
 
     if (result == 0)
-        result = db_error(db, tables_format(vfs_db(db->vfs), kind, db->now.wall_ns));
-    if (result == 0)
-        result = db_error(db, sqlite3_exec(vfs_db(db->vfs), db_schema, NULL, NULL, NULL));
+        result = db_error(db, db_create_tables(vfs_db(db->vfs), kind, db->now.wall_ns));
     if (result == 0)
         result = db_error(db, sqlite3_exec(vfs_db(db->vfs), "COMMIT", NULL, NULL, NULL));
     return result == 0 ? db_error(db, tables_open(vfs_db(db->vfs), kind, &db->tables)) : result;

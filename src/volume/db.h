@@ -61,6 +61,15 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
             struct db **out);
 void db_close(struct db *db);
 
+/* The tables that a new database begins with. Returns 0, -errno or an error of SQLite. */
+int db_create_tables(struct sqlite3 *sqlite, enum map_volume_kind kind, int64_t now_ns);
+
+/* Whether a statement has met a lost or malformed page since the last call. */
+bool db_take_damage(struct db *db);
+
+/* Reads every page, also those that a check does not need. -ENODATA, -EIO: one is lost or malformed. */
+int db_read_all(struct db *db, int (*yield)(void *arg), void *arg);
+
 /* From now on it may store what the cluster's feature level allows (schema.h). */
 int db_upgrade(struct db *db, uint32_t cluster_level);
 
@@ -99,6 +108,9 @@ int db_prepare_snapshot(struct db *db);
 
 /* It reads the whole database. */
 bool db_request_is_check(enum map_volume_kind kind, struct slice request);
+
+/* The reply to such a request names no fault. */
+bool db_check_has_passed(enum map_volume_kind kind, struct slice reply);
 
 /* As fs_set_written(), for db_clean() and db_make_room(). */
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count);

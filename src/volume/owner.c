@@ -14,6 +14,7 @@
 #include "volume/bucket/bucket.h"
 #include "volume/cache.h"
 #include "volume/cut.h"
+#include "volume/damage.h"
 #include "volume/db.h"
 #include "volume/disk.h"
 #include "volume/reader.h"
@@ -89,6 +90,7 @@ struct owner_request {
     struct admit admit;
     struct snapdir_call snapdir;
     struct reader_request reading;
+    bool is_check;    /* of the live database */
     uint8_t body[12]; /* of the answer */
 };
 
@@ -113,14 +115,16 @@ struct owned {
     struct worker *worker;
     struct worker_job job;
     bool has_job;
-    int result;               /* of the last job */
-    uint32_t failures;        /* to open the database, one after the other */
-    struct db_time now;       /* for the job: when it began */
-    uint32_t level;           /* of the cluster then */
-    struct room_of_pool room; /* in its pool */
-    uint64_t room_told_ns;    /* by what the disks said then */
-    uint64_t room_at_ns;      /* when that is looked at again in any case */
-    uint64_t quota;           /* that the pool had then */
+    int result;        /* of the last job */
+    uint32_t failures; /* to open the database, one after the other */
+    bool cannot_open;  /* the last of these was for damage */
+    enum { FINDING_NONE, FINDING_DAMAGED, FINDING_INTACT } finding; /* not yet told */
+    struct db_time now;                                             /* for the job: when it began */
+    uint32_t level;                                                 /* of the cluster then */
+    struct room_of_pool room;                                       /* in its pool */
+    uint64_t room_told_ns; /* by what the disks said then */
+    uint64_t room_at_ns;   /* when that is looked at again in any case */
+    uint64_t quota;        /* that the pool had then */
     bool is_full;
     struct fs_policy policy;
     struct fs_usage usage; /* after the last job */
@@ -180,6 +184,7 @@ struct owners {
     struct list volumes;
     struct readers readers;
     struct list orphans; /* zeroer_abandon() */
+    struct damage_teller teller;
 
     /* Only on the first loop. */
     struct task news_task;
@@ -197,6 +202,52 @@ struct owners {
     bool is_asking;
     struct gateway asked, silent; /* silent: the last one that gave no answer */
 };
+
+static struct owned *owners_find(struct owners *o, uint32_t volume)
+{
+    list_for_each (pos, &o->volumes) {
+        struct owned *v = container_of(pos, struct owned, link);
+        if (v->volume == volume)
+            return v;
+    }
+    return NULL;
+}
+
+/* ---- Damage ---- */
+
+static void owned_tell_finding(struct owned *v)
+{
+    struct owners *o = v->owners;
+
+    if (v->finding != FINDING_NONE && damage_tell(&o->teller, o->loop, o->config.meta, o->map,
+                                                  v->volume, v->finding == FINDING_DAMAGED))
+        v->finding = FINDING_NONE;
+}
+
+/* A reader has finished a request, which may have been a check. */
+static void request_note_check(const struct owner_request *r, int status)
+{
+    struct volumes_head head;
+
+    volumes_head_get(r->rpc->body.base, &head);
+    struct owned *v = owners_find(r->serving, head.volume);
+    if (v == NULL || !r->is_check || (status < 0 && !damage_explains(status)))
+        return;
+    const struct slice reply = {r->db.reply, r->db.reply_len};
+    v->finding =
+        status == 0 && db_check_has_passed(v->kind, reply) ? FINDING_INTACT : FINDING_DAMAGED;
+    owned_tell_finding(v);
+}
+
+/* After any later epoch, as of a salvage or a rollback, the database may open again. */
+static bool owned_is_unreadable(const struct owned *v)
+{
+    const struct map_volume *row = map_volume(v->owners->map, v->volume);
+    const struct map_image *image = row != NULL ? map_image(v->owners->map, row->image) : NULL;
+
+    return v->cannot_open && v->state == OWNED_WAITING && image != NULL &&
+           image->epoch == v->epoch_last;
+}
 
 /* ---- WRITEs of files ---- */
 
@@ -388,6 +439,7 @@ static void request_on_read(struct reader_request *reading, int status)
 {
     struct owner_request *r = container_of(reading, struct owner_request, reading);
 
+    request_note_check(r, status);
     status = snapdir_end(&r->snapdir, &r->db, status);
     if (status == 0) {
         r->rpc->reply_body = (struct slice){r->body, 4};
@@ -514,6 +566,8 @@ static void owned_on_job(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     v->has_job = false;
+    if (damage_explains(v->result) || (v->db != NULL && db_take_damage(v->db)))
+        v->finding = FINDING_DAMAGED;
     v->usage = v->db != NULL ? db_usage(v->db) : (struct fs_usage){0};
     loop_wake(v->owners->loop, &v->task);
 }
@@ -680,6 +734,11 @@ static void owned_step_waiting(struct owned *v)
     const struct map_image *image = map_image(map, map_volume(map, v->volume)->image);
     if (image == NULL || map_image_is_held(image) || loop_timer_is_running(&v->timer))
         return;
+    if (damage_is_marked(map, DAMAGE_SALVAGING, v->volume, loop_wall_ms(v->owners->loop))) {
+        v->failures = 0;
+        owned_wait(v);
+        return;
+    }
     v->state = OWNED_FENCING;
     owned_start_fence(v, image->id, image->epoch);
 }
@@ -744,11 +803,15 @@ static void owned_step_opening(struct owned *v)
 
     if (v->has_job)
         return;
+    if (v->cannot_open && v->result == 0 && v->finding == FINDING_NONE)
+        v->finding = FINDING_INTACT; /* a disk has returned, or the volume was rolled back */
+    v->cannot_open = damage_explains(v->result);
     if (v->result < 0) {
         log_warn("volume", "not taken over volume=%u: %s", v->volume,
                  v->result == -EPROTONOSUPPORT
                      ? "a newer version of skerry wrote it: upgrade this node"
-                     : strerror(-v->result));
+                 : v->cannot_open ? "its database is damaged: see skerry volume salvage --help"
+                                  : strerror(-v->result));
         client_handle_close(v->image);
         v->failures += v->failures < OWNER_DOUBLINGS_MAX;
         owned_wait(v);
@@ -1010,6 +1073,7 @@ static void owned_step(struct task *task)
     struct owned *v = container_of(task, struct owned, task);
 
     owned_check(v);
+    owned_tell_finding(v);
     switch (v->state) {
     case OWNED_WAITING:
         owned_step_waiting(v);
@@ -1036,16 +1100,6 @@ static void owned_step(struct task *task)
 }
 
 /* ---- All of them ---- */
-
-static struct owned *owners_find(struct owners *o, uint32_t volume)
-{
-    list_for_each (pos, &o->volumes) {
-        struct owned *v = container_of(pos, struct owned, link);
-        if (v->volume == volume)
-            return v;
-    }
-    return NULL;
-}
 
 static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind kind)
 {
@@ -1212,7 +1266,9 @@ static void request_on_lent(struct loop_msg *msg)
     volumes_head_get(r->rpc->body.base, &head);
     struct owned *v = owners_find(r->serving, head.volume);
     if (v == NULL || v->state != OWNED_SERVING || head.level > v->owners->map->level) {
-        request_return(r, -EAGAIN);
+        const bool is_hopeless =
+            v != NULL && owned_is_unreadable(v) && db_request_is_check(v->kind, r->db.request);
+        request_return(r, is_hopeless ? -EUCLEAN : -EAGAIN);
         return;
     }
     if (r->db.request.len == 0) {
@@ -1227,7 +1283,7 @@ static void request_on_lent(struct loop_msg *msg)
         return;
     v->cache.used_ns = loop_turn_ns(v->owners->loop);
     list_init(&r->link);
-    const bool is_check = db_request_is_check(v->kind, r->db.request);
+    const bool is_check = r->is_check = db_request_is_check(v->kind, r->db.request);
     if (is_check && readers_join_check(&v->owners->readers, v->volume, request_for_reader(v, r)))
         return;
     if (is_check && v->check == NULL)

@@ -83,7 +83,10 @@ static void job_check(struct worker_job *job)
     struct db_request *request = &r->check.db;
 
     db_set_yield(r->db, job_yield, r);
-    r->result = db_execute(r->db, &request, &(uint32_t){1}, (struct db_time){0});
+    /* Without an id, it must finish in one step. */
+    r->result = request->id != 0 ? db_read_all(r->db, job_yield, r) : 0;
+    if (r->result == 0)
+        r->result = db_execute(r->db, &request, &(uint32_t){1}, (struct db_time){0});
     db_set_yield(r->db, NULL, NULL);
 }
 

@@ -25,6 +25,7 @@
  * Status: 0; -EAGAIN: not now, or not here: try again, under the same id; -EPROTO: it is not a
  * request; -ECANCELED: its id is below a floor that was given before, or its contents were begun before a rollback;
  * -EINPROGRESS: a check with an id needs another step (reader.h). Release 0.2 neither sends nor heeds that id.
+ * A check of a database that cannot be read gets an error for which damage_explains() holds.
  */
 
 #ifndef VOLUME_WIRE_H

@@ -13,7 +13,8 @@ from admin import BROKEN
 
 HEALTHY_WAIT_TICKS, WAIT_TICKS, JOB_TICKS = 15, 45, 150
 ENDLESS_JOBS = {"scrub", "lifecycle"}
-DAMAGE = {"DATA_UNREADABLE", "DATA_DIFFERS", "WRITES_LOST", "OSD_FAILED", "NODE_COPIED", "INDEX_DAMAGED"}  # no action causes these
+DAMAGE = {"DATA_UNREADABLE", "DATA_DIFFERS", "WRITES_LOST", "OSD_FAILED", "NODE_COPIED", "INDEX_DAMAGED",
+          "VOLUME_DAMAGED"}  # no action causes these
 
 
 @dataclasses.dataclass(eq=False)

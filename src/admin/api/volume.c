@@ -12,6 +12,7 @@
 #include "meta/level.h"
 #include "meta/ref.h"
 #include "volume/bucket/bucket.h"
+#include "volume/damage.h"
 #include "volume/fs/fs.h"
 
 enum {
@@ -243,6 +244,12 @@ static void admin_volume_checked(struct admin_op *op)
     int result = volume_facts(op, &f);
 
     op->is_unchanged = result == -EINPROGRESS;
+    if (damage_explains(result)) {
+        json_array_append_new(f.faults,
+                              json_string("its database has an unreadable or malformed page, or a "
+                                          "salvage was interrupted"));
+        result = 0;
+    }
     if (result == 0)
         admin_answer(op, 200,
                      json_pack("{s:s, s:I, s:b, s:O}", "name", op->name, "files",

@@ -136,8 +136,16 @@ const struct health_code health_codes[] = {
      "IMAGE - >/dev/null`, and rewrite all 4 KiB from a backup. This finds bad blocks in "
      "IMAGE@SNAPSHOT too, but snapshots cannot be repaired. In a K+M EC pool, rewrite the aligned "
      "K times 16 KiB in one write, taking only the unreadable part from the backup. In a volume, "
-     "replace the file or object. Then run `skerry health mute DATA_UNREADABLE`, which also hides "
+     "replace the file or object, or see VOLUME_DAMAGED. Then run `skerry health mute "
+     "DATA_UNREADABLE`, which also hides "
      "further damage to the same images."},
+    {"VOLUME_DAMAGED", STATUS_ERROR,
+     "A volume's database has an unreadable or malformed page, or fails its check. Requests that "
+     "need the page get I/O errors. If the database does not open, all requests wait.",
+     "No disk could read a block (see DATA_UNREADABLE), or a salvage was interrupted.",
+     "Start any disk that is down, and run `skerry volume check NAME`: the warning ends if it "
+     "passes. Otherwise `skerry volume salvage NAME --dry-run` lists what is lost, and the same "
+     "without `--dry-run` rebuilds the database from the rest."},
     {"INDEX_LOST", STATUS_WARN,
      "A damaged index page cannot be repaired, so its objects return I/O errors. Other objects are "
      "served. A returning disk whose replicas of them may be outdated is not recovered, which can "

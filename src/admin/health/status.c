@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "meta/leader/duties.h"
 #include "meta/map/map_coverage.h"
+#include "volume/damage.h"
 
 static void say(char *dst, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
@@ -610,6 +611,29 @@ static void status_check_damage(const struct status_input *in, struct status_rep
     }
 }
 
+static void status_check_damaged_volumes(const struct status_input *in, struct status_report *r)
+{
+    const struct map *m = in->map;
+    char volumes[STATUS_LIST_MAX] = "";
+    const char *last = NULL;
+    uint32_t count = 0;
+
+    for (const struct map_volume *v = m->volumes; v < m->volumes + m->volumes_count; v++) {
+        if (!damage_is_marked(m, DAMAGE_FOUND, v->id, in->now_ms))
+            continue;
+        status_list(volumes, v->name);
+        last = v->name;
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "VOLUME_DAMAGED", STATUS_ERROR);
+    c->count = count;
+    say(c->message, "volumes have a damaged database: %s", volumes);
+    say(c->action, "start any disk that is down; else run skerry volume salvage %.128s --dry-run",
+        count == 1 ? last : "NAME");
+}
+
 /* Counts them, and lists those that do not answer. */
 static void status_count_voters(const struct status_input *in, struct status_report *r,
                                 char missing[STATUS_LIST_MAX])
@@ -932,6 +956,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_space_waits(in, out);
     status_check_losses(in, out);
     status_check_sessions(in, out);
+    status_check_damaged_volumes(in, out);
     status_check_damage(in, out);
     status_check_pauses(in, out);
     status_check_lifecycle_day(in->map, out);

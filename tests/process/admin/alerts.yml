@@ -460,6 +460,16 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNodeDirectoryLow"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a volume's database is damaged
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="VOLUME_DAMAGED",instance="n1"}', values: 0x29 1x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryVolumeDamaged"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: a volume nears its limit
     interval: 1m
     input_series:

@@ -37,6 +37,7 @@ client close mixed
 expect_locks 2 "beside old nodes"
 id=$("${cli[@]}" volume locks home | jq -r '.locks[1].id')
 refused 1 "finish the upgrade" "${cli[@]}" volume locks home --break-lock "$id" --yes
+refused 1 "finish the upgrade" "$skerry" --dir "$(of 0 dir)" volume salvage home
 
 upgrade 1
 upgrade 2
@@ -49,4 +50,5 @@ expect_locks 1 "after a CLOSE"
 "${cli[@]}" volume locks home --break "Linux NFSv4.1 unique/test" --yes
 expect_locks 0 "after a break by the name that release 0.3 showed"
 until_true 30 says 0 'any(.checks[]; .code == "VOLUME_QUOTA")' || fail "no warning about the full volume"
+"$skerry" --dir "$(of 0 dir)" volume salvage home | has "is not damaged" || fail "a volume of release 0.3 counts as damaged"
 "${cli[@]}" volume check home

@@ -95,6 +95,7 @@ offline() {
     refused 2 'its format is 5' "$old" store check "$dir/own"
 }
 new_program() { # COMMAND: with the new nodes
+    local volume
     skerry=$new
     demo_start
     same 0 "after the upgrade"
@@ -114,6 +115,10 @@ new_program() { # COMMAND: with the new nodes
     demo_start
     same 1 "after it was changed"
     checked
+    for volume in home s3; do
+        [ "$1" = early ] || "$new" --dir "$(of 0 dir)" volume salvage $volume | has "is not damaged" ||
+            fail "a salvage takes $volume for damaged"
+    done
     demo_stop
     "$new" store verify "$dir/demo/n1/disk" >"$dir/verify.out" || fail "a disk is damaged: $(cat "$dir/verify.out")"
 }

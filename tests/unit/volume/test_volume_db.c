@@ -595,6 +595,12 @@ static int open_without(struct world *w, uint64_t block)
     return db_open(&w->volume, w->kind, at(0, 0), &w->db);
 }
 
+static int never_yield(void *arg)
+{
+    (void)arg;
+    return 0;
+}
+
 static void a_lost_page_fails_only_who_needs_it(void **state)
 {
     enum { NAMES = 500 };
@@ -616,7 +622,14 @@ static void a_lost_page_fails_only_who_needs_it(void **state)
             refused += status != 0;
         }
         pages_of_a_few += refused > 0 && refused < 15;
+        assert_int_equal(db_take_damage(w.db), refused > 0);
+        assert_int_equal(db_read_all(w.db, never_yield, NULL), -ENODATA);
     }
+    assert_int_equal(open_without(&w, 0), 0);
+    assert_int_equal(db_read_all(w.db, never_yield, NULL), 0);
+    lossy_at(&w.disk, PAGES_BEGIN + 30)[0] = 0xff;
+    assert_int_equal(open_without(&w, 0), 0);
+    assert_int_equal(db_read_all(w.db, never_yield, NULL), -EIO);
     assert_true(pages_of_a_few >= 4);
     world_deinit(&w);
 }

@@ -1,0 +1,126 @@
+#include "transfer/volume_relink.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "meta/s3.h"
+#include "volume/bucket/bucket.h"
+#include "volume/damage.h"
+#include "volume/volume.h"
+
+enum { CALL_MS = 30000 };
+
+struct relink {
+    struct image_io *io;
+    struct volumes *volumes;
+    uint32_t catalog;
+    struct volume_call call;
+    uint8_t request[BUCKET_REQUEST_MAX];
+    uint8_t listing[BUCKET_REPLY_MAX], reply[BUCKET_REPLY_MAX];
+};
+
+static int refuse(const struct relink *r, uint32_t volume, int error, struct problem *p)
+{
+    const struct map_volume *v = map_volume(client_map(r->io->way.net.client), volume);
+
+    problem_set(p, PROBLEM_PARTIAL, "relink_unfinished",
+                "buckets on shards may be unreachable, since volume %s %s",
+                v != NULL ? v->name : "?",
+                damage_explains(error) ? "is damaged" : "does not answer");
+    problem_action(p, "salvage that volume, or run this command again when it is served");
+    return -1;
+}
+
+static void on_answer(struct volume_call *call)
+{
+    call->done = NULL;
+}
+
+/* The reply points into `memory`. Even an interrupt waits for the call, which borrows that. */
+static int ask(struct relink *r, uint32_t volume, const struct bucket_request *request,
+               uint8_t *memory, struct bucket_reply *reply)
+{
+    struct problem ignored;
+
+    if (damage_is_marked(client_map(r->io->way.net.client), DAMAGE_FOUND, volume,
+                         loop_wall_ms(r->io->loop)))
+        return -EUCLEAN;
+    r->call = (struct volume_call){
+        .volume = volume,
+        .request = {r->request, bucket_request_encode(request, r->request, sizeof(r->request))},
+        .changes = request->op == BUCKET_MAKE,
+        .reply = memory,
+        .reply_size = BUCKET_REPLY_MAX,
+        .deadline_ns = loop_now(r->io->loop) + CALL_MS * NS_PER_MS,
+        .done = on_answer,
+    };
+    volume_call_start(r->volumes, &r->call);
+    while (r->call.done != NULL) {
+        if (image_io_rest(r->io, 1, &ignored) < 0)
+            volume_call_cancel(&r->call);
+    }
+    int result = r->call.result;
+    if (result == 0)
+        result = bucket_reply_decode((struct slice){memory, r->call.reply_len}, reply);
+    return result < 0 ? result : reply->status;
+}
+
+/* Follows the chain. Where it ends early, a MAKE that names the shard stores only the forward. */
+static int bucket_relink(struct relink *r, struct slice name, uint32_t shard, struct problem *p)
+{
+    const struct bucket_request make = {
+        .op = BUCKET_MAKE, .action = ACTION_CREATE_BUCKET, .bucket = name, .shard = shard};
+    uint32_t at = r->catalog;
+
+    for (int hops = 0; at != shard && hops < MAP_BUCKET_VOLUMES_MAX; hops++) {
+        struct bucket_reply reply = {0};
+        int result = ask(r, at, &(struct bucket_request){.op = BUCKET_HEAD, .bucket = name},
+                         r->reply, &reply);
+        if (result == -ENXIO)
+            result = ask(r, at, &make, r->reply, &reply);
+        if (result == 0 || result == -EEXIST) /* it was deleted, and made again there */
+            return 0;
+        if (result != -EREMOTE)
+            return refuse(r, at, result, p);
+        at = (uint32_t)reply.number;
+    }
+    return 0;
+}
+
+static int shard_relink(struct relink *r, uint32_t shard, struct problem *p)
+{
+    struct bucket_request list = {.op = BUCKET_ALL};
+    struct bucket_reply reply;
+    struct bucket_entry e;
+
+    do {
+        const int result = ask(r, shard, &list, r->listing, &reply);
+        if (result < 0)
+            return refuse(r, shard, result, p);
+        for (size_t at = 0; bucket_entry_next(reply.entries, &at, &e); list.after = e.name) {
+            if (bucket_relink(r, e.name, shard, p) < 0)
+                return -1;
+        }
+    } while (reply.more);
+    return 0;
+}
+
+int volume_relink(struct image_io *io, struct problem *p)
+{
+    const struct client_net *net = &io->way.net;
+    const struct volumes_config config = {.loop = io->loop, .net = net->net, .client = net->client};
+    struct relink *r = mem_zalloc(sizeof(*r));
+    struct s3_volumes all;
+    int result = image_io_look(io, p);
+
+    s3_volumes_of(client_map(net->client), 0, &all);
+    r->io = io;
+    r->catalog = all.ids[0];
+    volumes_open(&config, &r->volumes);
+    for (uint32_t i = 1; i < all.count && result == 0; i++)
+        result = shard_relink(r, all.ids[i], p);
+    volumes_close(r->volumes);
+    free(r);
+    return result;
+}

@@ -1,0 +1,410 @@
+/*
+ * A salvage has the volume's database to itself. It ends the owner's epoch and works in the next, so
+ * nobody else can write without ending that one too. A mark that expires (volume/damage.h) only keeps
+ * owners from doing so.
+ */
+
+#include "transfer/volume_salvage.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "base/pool.h"
+#include "base/text.h"
+#include "meta/level.h"
+#include "meta/s3.h"
+#include "transfer/volume_read.h"
+#include "transfer/volume_relink.h"
+#include "volume/damage.h"
+
+enum { HOLD_MS = 60000, RENEW_MS = 10000, FENCE_TRIES = 10, ZERO_OBJECTS = 256 };
+
+/* What a function of the disk returns once it has set the problem. */
+enum { REPORTED = -ECANCELED };
+
+struct run {
+    const struct transfer *transfer;
+    const struct salvage_order *order;
+    struct problem *problem;
+    struct problem unfinished; /* it does not keep the report from being told */
+    struct image_io io;
+    struct image_ring pages;
+    struct client_handle *handle;
+    struct map_volume volume;
+    char tag[9];
+    uint64_t renew_ns; /* of the hold; 0: we have none */
+    struct salvage salvage;
+
+    /* During disk_list(). */
+    int (*found)(void *context, const struct salvage_span *span);
+    void *found_context;
+    int found_result;
+};
+
+static const struct map *map_of(const struct run *r)
+{
+    return client_map(r->io.way.net.client);
+}
+
+/* ---- The hold ---- */
+
+/* Only the first one replaces another run's mark. That run is fenced, and leaves ours alone. */
+static int hold_set(struct run *r, bool holds, struct problem *p)
+{
+    char name[META_NAME_MAX];
+    struct meta_command command = {.kind = META_SETTING_SET,
+                                   .name = name,
+                                   .value = holds ? r->tag : "",
+                                   .was = r->renew_ns != 0 ? r->tag : "",
+                                   .until = loop_wall_ms(r->io.loop) + HOLD_MS};
+
+    damage_mark_name(DAMAGE_SALVAGING, r->volume.id, name);
+    r->renew_ns = holds ? loop_now(r->io.loop) + RENEW_MS * NS_PER_MS : 0;
+    return image_io_command(&r->io, &command, p);
+}
+
+static int refuse_as_taken(struct run *r)
+{
+    problem_set(r->problem, PROBLEM_FAILED, "changed_meanwhile",
+                "volume %s was taken away from this salvage", r->volume.name);
+    problem_why(r->problem, "another salvage began, it was rolled back, converted or deleted, or "
+                            "this command was stalled for a minute");
+    problem_action(r->problem, "run the command again");
+    return REPORTED;
+}
+
+static int hold_renew(struct run *r)
+{
+    if (loop_now(r->io.loop) < r->renew_ns || hold_set(r, true, r->problem) == 0)
+        return 0;
+    return r->io.call.result.code == -ESTALE ? refuse_as_taken(r) : REPORTED;
+}
+
+/* An owner may end one more epoch before its map shows the hold. */
+static int epoch_take(struct run *r, struct problem *p)
+{
+    for (int i = 0; i < FENCE_TRIES; i++) {
+        if (image_io_look(&r->io, p) < 0)
+            return -1;
+        const struct map_image *image = map_image(map_of(r), r->volume.image);
+        if (image == NULL)
+            break;
+        if (image_io_fence(&r->io, image->id, image->epoch, p) < 0) {
+            if (r->io.fence.result != -ESTALE)
+                return -1;
+            continue;
+        }
+        if (client_volume_open(r->io.way.net.client, r->volume.id, &r->handle) == 0 &&
+            client_handle_epoch(r->handle) == r->io.fence.epoch_next)
+            return 0;
+    }
+    refuse_as_taken(r);
+    return -1;
+}
+
+/* ---- The disk ---- */
+
+/* It takes op->buf, and leaves one to be freed. */
+static int disk_do(struct run *r, struct client_op *op)
+{
+    op->handle = r->handle;
+    const int result = hold_renew(r);
+    if (result < 0 || image_io_do(&r->io, op, r->problem) == 0)
+        return result;
+    if (op->result == -EKEYREVOKED || op->result == -ENOENT)
+        return refuse_as_taken(r);
+    return op->result == -ENODATA ? -ENODATA : REPORTED;
+}
+
+/* A PG that is down makes reads wait. But one that serves may have left a good replica behind. */
+static int loss_confirm(struct run *r)
+{
+    const struct map *m = map_of(r);
+    const struct map_image *image = map_image(m, r->volume.image);
+
+    if (image == NULL || map_pool(m, image->pool)->replicas == 1 || r->order->ignores_down_disks)
+        return -ENODATA;
+    for (const struct map_osd *osd = m->osds; osd < m->osds + m->osds_count; osd++) {
+        if (osd->up)
+            continue;
+        problem_set(r->problem, PROBLEM_SAFETY, "disk_down",
+                    "a block of volume %s is unreadable, but osd.%u is down and may have it",
+                    r->volume.name, osd->id);
+        problem_action(r->problem, "start that disk, or add --force if it is gone for good");
+        return REPORTED;
+    }
+    return -ENODATA;
+}
+
+static int disk_read(void *arg, void *buf, uint64_t offset, uint32_t len)
+{
+    struct client_op op = {.kind = CLIENT_READ,
+                           .offset = offset,
+                           .len = len,
+                           .buf = mem_alloc_aligned(len, IMAGE_BLOCK)};
+    const int result = disk_do(arg, &op);
+
+    if (result == 0)
+        memcpy(buf, op.buf, len);
+    free(op.buf);
+    return result == -ENODATA ? loss_confirm(arg) : result;
+}
+
+/* In pieces, since a long silence counts as a timeout. */
+static int disk_zero(struct run *r, uint64_t from, uint64_t end)
+{
+    struct client_op op;
+    int result = 0;
+
+    for (uint64_t at = from; at < end && result == 0; at += op.len) {
+        op = (struct client_op){.kind = CLIENT_ZERO,
+                                .offset = at,
+                                .len = end - at,
+                                .reserve = true,
+                                .work_max = ZERO_OBJECTS};
+        result = disk_do(r, &op);
+    }
+    return result;
+}
+
+/* As an owner does, it takes the pool's reserve: without a database, nobody could delete anything. */
+static int disk_write(void *arg, const void *buf, uint64_t offset, uint64_t len)
+{
+    struct client_op op = {.kind = CLIENT_WRITE, .offset = offset, .len = len, .reserve = true};
+
+    if (buf == NULL)
+        return disk_zero(arg, offset, offset + len);
+    op.buf = memcpy(mem_alloc_aligned(len, IMAGE_BLOCK), buf, len);
+    const int result = disk_do(arg, &op);
+    free(op.buf);
+    return result;
+}
+
+static int disk_on_span(void *arg, uint64_t file, uint64_t from, uint64_t end, struct problem *p)
+{
+    struct run *r = arg;
+
+    (void)p;
+    r->found_result = r->found(r->found_context, &(struct salvage_span){file, from, end});
+    return r->found_result != 0 ? -1 : 0;
+}
+
+static int disk_list(void *arg, int (*found)(void *context, const struct salvage_span *span),
+                     void *context)
+{
+    struct run *r = arg;
+    const struct volume_moment moment = {.image = r->volume.image};
+
+    r->found = found;
+    r->found_context = context;
+    if (volume_list_from(&r->pages, &moment, 0, disk_on_span, r, r->problem) == 0)
+        return 0;
+    return r->found_result != 0 ? r->found_result : REPORTED;
+}
+
+static int blocks_end(struct run *r, const struct salvage_span *span, uint64_t *out)
+{
+    struct client_op op;
+    int result = 0;
+
+    *out = 0;
+    for (uint64_t at = span->from; at < span->end && result == 0; at += op.len) {
+        op = (struct client_op){.kind = CLIENT_EXTENTS,
+                                .file = span->file,
+                                .offset = at,
+                                .len = MIN(span->end - at, CLIENT_EXTENTS_MAX)};
+        op.buf = mem_alloc_aligned(client_extents_size(r->handle, at, op.len), IMAGE_BLOCK);
+        result = disk_do(r, &op);
+        for (uint64_t next = at; result == 0 && next < at + op.len;) {
+            const struct client_extent run = client_extents_next(&op, next);
+            next += run.len;
+            *out = run.has_data ? next : *out;
+        }
+        free(op.buf);
+    }
+    return result;
+}
+
+/* Writes are padded to whole blocks, or rows. Data that cannot be read keeps that padding. */
+static int disk_data_end(void *arg, const struct salvage_span *span, uint64_t *out)
+{
+    struct run *r = arg;
+    int result = blocks_end(r, span, out);
+
+    if (result < 0 || *out == 0)
+        return result;
+    const uint64_t len = MIN(*out, r->salvage.disk.unit);
+    struct client_op op = {.kind = CLIENT_READ,
+                           .file = span->file,
+                           .offset = *out - len,
+                           .len = len,
+                           .buf = mem_alloc_aligned(len, IMAGE_BLOCK)};
+    result = disk_do(r, &op);
+    while (result == 0 && *out > op.offset + 1 && ((uint8_t *)op.buf)[*out - 1 - op.offset] == 0)
+        --*out;
+    free(op.buf);
+    return result == -ENODATA ? 0 : result;
+}
+
+/* A client that stays silent is taken for dead. */
+static int disk_tick(void *arg)
+{
+    struct run *r = arg;
+
+    return image_io_rest(&r->io, 0, r->problem) < 0 ? REPORTED : hold_renew(r);
+}
+
+/* ---- The steps ---- */
+
+static const char *scratch_dir(void)
+{
+    const char *dir = getenv("TMPDIR");
+
+    return dir != NULL && dir[0] != '\0' ? dir : "/var/tmp";
+}
+
+static int refuse_scratch(const char *why, struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "scratch_failed", "temporary files in %.200s failed: %s",
+                scratch_dir(), why);
+    problem_action(p, "set TMPDIR to a directory with twice the database's size free");
+    return -1;
+}
+
+/* The file loses its name at once, so a run that is killed leaves nothing behind. */
+static int scratch_open(struct run *r, struct problem *p)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof(path), "%s/skerry-salvage-XXXXXX", scratch_dir());
+    const int file = mkstemp(path);
+    if (file < 0)
+        return refuse_scratch(strerror(errno), p);
+    close(file);
+    const int rc = sqlite3_open_v2(path, &r->salvage.scratch, SQLITE_OPEN_READWRITE, NULL);
+    unlink(path);
+    return rc == SQLITE_OK ? 0 : refuse_scratch(sqlite3_errstr(rc), p);
+}
+
+/* Of a function of salvage.h. */
+static int result_explain(const struct run *r, int result, struct problem *p)
+{
+    if (result == 0 || result == REPORTED)
+        return result == 0 ? 0 : -1;
+    if (result == SQLITE_FULL || result == SQLITE_IOERR || result == SQLITE_CANTOPEN)
+        return refuse_scratch(sqlite3_errstr(result), p);
+    problem_set(p, PROBLEM_FAILED, "salvage_failed", "volume %s cannot be salvaged",
+                r->volume.name);
+    problem_why(p, "%s",
+                result == -EPROTONOSUPPORT ? "a newer version of skerry wrote its database"
+                : result == -ENODATA       ? "too much of its database is unreadable"
+                : result == -EUCLEAN       ? "the rows that are left could not be made consistent"
+                : result > 0               ? sqlite3_errstr(result)
+                                           : strerror(-result));
+    problem_action(p, "restore it from a snapshot or a backup");
+    return -1;
+}
+
+static int volume_find(struct run *r, struct problem *p)
+{
+    const char *owner = r->order->owner;
+
+    if (owner != NULL && !name_is_valid(owner))
+        return problem_set(p, PROBLEM_USAGE, "invalid_name", "\"%.100s\" is not a valid user name",
+                           owner);
+    if (image_io_look(&r->io, p) < 0)
+        return -1;
+    const struct map_volume *volume = map_volume_by_name(map_of(r), r->transfer->from);
+    if (volume == NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "volume_not_found", "there is no volume \"%.128s\"",
+                    r->transfer->from);
+        problem_action(p, "see skerry volume list");
+        return -1;
+    }
+    r->volume = *volume;
+    return map_of(r)->level < META_LEVEL_DAMAGE ? problem_before_upgrade(p) : 0;
+}
+
+static int rebuild(struct run *r, struct problem *p)
+{
+    const struct client_grain grain = client_handle_grain(r->handle);
+    struct salvage *s = &r->salvage;
+
+    image_ring_open(&r->pages, &r->io, r->handle);
+    s->disk = (struct salvage_disk){.read = disk_read,
+                                    .write = disk_write,
+                                    .list = disk_list,
+                                    .data_end = disk_data_end,
+                                    .tick = disk_tick,
+                                    .arg = r,
+                                    .size = (uint64_t)grain.object_size << META_FILE_SHIFT,
+                                    .unit = grain.unit};
+    s->kind = r->volume.kind;
+    s->now_ns = (int64_t)(loop_wall_ms(r->io.loop) * NS_PER_MS);
+    s->epoch = client_handle_epoch(r->handle);
+    s->retained_ms = s3_guarded_ms(map_of(r));
+    s->tag = r->tag;
+    s->owner = r->order->owner;
+    return result_explain(r, salvage_rebuild(s), p);
+}
+
+static int install(struct run *r, struct problem *p)
+{
+    char name[META_NAME_MAX];
+
+    if (result_explain(r, salvage_install(&r->salvage), p) < 0)
+        return -1;
+    damage_mark_name(DAMAGE_FOUND, r->volume.id, name);
+    return image_io_command(
+        &r->io, &(struct meta_command){.kind = META_SETTING_SET, .name = name, .value = ""}, p);
+}
+
+/* If the release fails, the hold expires. */
+static int work_alone(struct run *r, struct problem *p)
+{
+    struct problem ignored;
+
+    if (hold_set(r, true, p) < 0)
+        return -1;
+    const bool is_done =
+        epoch_take(r, p) == 0 && rebuild(r, p) == 0 && (r->order->is_dry || install(r, p) == 0);
+    hold_set(r, false, &ignored);
+    return is_done ? 0 : -1;
+}
+
+static int run_steps(struct run *r, struct problem *p)
+{
+    if (image_io_open(&r->io, r->transfer, "salvaged", p) < 0)
+        return -1;
+    r->io.gives_up = true;
+    snprintf(r->tag, sizeof(r->tag), "%08x", (uint32_t)loop_random_u64(r->io.loop));
+    if (volume_find(r, p) < 0 || scratch_open(r, p) < 0 || work_alone(r, p) < 0)
+        return -1;
+    if (r->volume.kind == MAP_VOLUME_BUCKETS && !r->order->is_dry)
+        volume_relink(&r->io, &r->unfinished);
+    return 0;
+}
+
+int volume_salvage(const struct transfer *t, const struct salvage_order *order, struct problem *p)
+{
+    struct run *r = mem_zalloc(sizeof(*r));
+
+    r->transfer = t;
+    r->order = order;
+    r->problem = p;
+    int result = run_steps(r, p);
+    image_io_close(&r->io);
+    image_ring_close(&r->pages);
+    if (result == 0) {
+        order->on_findings(order->arg, &r->salvage.findings,
+                           r->unfinished.kind != PROBLEM_NONE ? &r->unfinished : NULL);
+        result = result_explain(r, salvage_losses(&r->salvage, order->on_loss, order->arg), p);
+    }
+    sqlite3_close(r->salvage.scratch);
+    free(r);
+    return result;
+}

@@ -1,0 +1,83 @@
+#include "volume/salvage/report.h"
+
+#include "base/check.h"
+#include "volume/query.h"
+#include "volume/salvage/salvage.h"
+
+const char salvage_report_schema[] =
+    "CREATE TABLE salvage_loss (kind TEXT NOT NULL, path BLOB, bucket BLOB, key BLOB, after BLOB,"
+    " before BLOB, user BLOB, policy BLOB, bytes INTEGER);"
+    "CREATE TEMP TABLE loss (kind, path, bucket, key, after, before, user, policy, bytes);";
+
+const char salvage_report_store[] =
+    "DELETE FROM salvage_loss;"
+    "INSERT INTO salvage_loss SELECT kind, CAST(path AS BLOB), CAST(bucket AS BLOB),"
+    " CAST(key AS BLOB), CAST(after AS BLOB), CAST(before AS BLOB), CAST(user AS BLOB),"
+    " CAST(policy AS BLOB), bytes FROM loss;";
+
+/* In the order of the report. */
+static const struct {
+    const char *kind, *meaning;
+} kinds[] = {
+    {"recent_changes",
+     "The WAL is damaged, so the latest changes to the metadata may be undone: new names, "
+     "deletions, permissions and locks."},
+    {"file", "Lost, with their contents."},
+    {"names", "Directories that may have lost names in these ranges."},
+    {"attributes",
+     "Lost their owner, mode and times, and now belong to root. Files may lack trailing zeros."},
+    {"size", "Extended to the data that was written to them; they may lack trailing zeros."},
+    {"locks", "All NFS locks are released."},
+    {"buckets", "Names of buckets are lost. Empty ones are gone, and others have a new name."},
+    {"owner", "Buckets that lost their owner, and now belong to this user."},
+    {"settings",
+     "Buckets that may have lost settings. Their policy now admits only their owner, who should "
+     "review all settings and then remove its statements named Salvage."},
+    {"lifecycle", "Buckets whose lifecycle rules are suspended until they are set again."},
+    {"keys", "Objects with keys in these ranges are lost."},
+    {"versions", "Older versions and delete markers may be lost in these ranges, ends included."},
+    {"uploads", "Unfinished uploads may be lost in these ranges, ends included."},
+    {"object", "Objects that are removed, because some of their data is gone."},
+    {"version", "Older versions that are removed, because some of their data is gone."},
+    {"latest", "Keys that lost their latest version. A new delete marker hides the older ones."},
+    {"parts", "Unfinished uploads that may have lost parts."},
+    {"found", "Data that lost its name is kept here."},
+};
+
+static void loss_read(sqlite3_stmt *st, struct salvage_loss *out)
+{
+    out->fields_count = 0;
+    for (int i = 1; i < sqlite3_column_count(st); i++) {
+        const int type = sqlite3_column_type(st, i);
+        if (type == SQLITE_NULL)
+            continue;
+        check(out->fields_count < SALVAGE_FIELDS_MAX);
+        struct salvage_field *f = &out->fields[out->fields_count++];
+        *f = (struct salvage_field){.name = sqlite3_column_name(st, i)};
+        if (type == SQLITE_INTEGER)
+            f->number = sqlite3_column_int64(st, i);
+        else
+            f->text =
+                sqlite3_column_bytes(st, i) > 0 ? query_column_bytes(st, i) : (struct slice){"", 0};
+    }
+}
+
+int salvage_losses(struct salvage *s, void (*visit)(void *arg, const struct salvage_loss *loss),
+                   void *arg)
+{
+    sqlite3_stmt *st;
+    int rc =
+        sqlite3_prepare_v2(s->scratch, "SELECT * FROM salvage_loss WHERE kind = ?1", -1, &st, NULL);
+
+    for (size_t i = 0; i < COUNT_OF(kinds) && rc == 0; i++) {
+        struct salvage_loss loss = {.kind = kinds[i].kind, .meaning = kinds[i].meaning};
+        bool found;
+        rc = sqlite3_bind_text(st, 1, loss.kind, -1, SQLITE_STATIC);
+        while (rc == 0 && (rc = query_row(st, &found)) == 0 && found) {
+            loss_read(st, &loss);
+            visit(arg, &loss);
+        }
+    }
+    sqlite3_finalize(st);
+    return rc;
+}
