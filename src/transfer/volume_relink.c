@@ -60,9 +60,9 @@ static int ask(struct relink *r, uint32_t volume, const struct bucket_request *r
         if (image_io_rest(r->io, 1, &ignored) < 0)
             volume_call_cancel(&r->call);
     }
-    int result = r->call.result;
-    if (result == 0)
-        result = bucket_reply_decode((struct slice){memory, r->call.reply_len}, reply);
+    if (r->call.result != 0)
+        return r->call.result;
+    const int result = bucket_reply_decode((struct slice){memory, r->call.reply_len}, reply);
     return result < 0 ? result : reply->status;
 }
 
@@ -91,7 +91,7 @@ static int bucket_relink(struct relink *r, struct slice name, uint32_t shard, st
 static int shard_relink(struct relink *r, uint32_t shard, struct problem *p)
 {
     struct bucket_request list = {.op = BUCKET_ALL};
-    struct bucket_reply reply;
+    struct bucket_reply reply = {0};
     struct bucket_entry e;
 
     do {

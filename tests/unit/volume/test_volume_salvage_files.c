@@ -5,8 +5,8 @@
 enum { FOLDERS = 4, FILES = 150, PATH_BYTES = 300, DATA_BYTES = 10000 };
 
 static struct model {
-    char path[PATH_BYTES];
     uint64_t file, size;
+    char path[PATH_BYTES];
     bool is_inline, is_removed;
 } model[FOLDERS + FILES];
 
