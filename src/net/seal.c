@@ -7,10 +7,10 @@
 #include "base/check.h"
 #include "base/text.h"
 
-enum { BYTES_MAX = SEAL_NONCE + SEAL_PLAIN_MAX + SEAL_TAG };
+enum { BYTES_MAX = SEAL_NONCE + SEAL_LONG_PLAIN_MAX + SEAL_TAG };
 
 /* Of base64, with what an incomplete group leaves unused. */
-enum { DECODED_MAX = (SEAL_TEXT - 2 - SEAL_ID) / 4 * 3 };
+enum { DECODED_MAX = (SEAL_LONG_TEXT - 2 - SEAL_ID) / 4 * 3 };
 
 static gnutls_aead_cipher_hd_t cipher_of(const uint8_t secret[32])
 {
@@ -49,15 +49,15 @@ bool seal_has_id(const char *text, const struct seal_id *id)
     return strncmp(text, id->text, 1 + SEAL_ID) == 0;
 }
 
-bool seal_close(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
-                const char *plain, char dst[SEAL_TEXT])
+static bool seal_text(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
+                      const char *plain, size_t len_max, char *dst)
 {
     uint8_t bytes[BYTES_MAX];
     size_t len = strlen(plain), sealed_len = sizeof(bytes) - SEAL_NONCE;
     gnutls_datum_t text = {NULL, 0};
 
     dst[0] = '\0';
-    if (len > SEAL_PLAIN_MAX)
+    if (len > len_max)
         return false;
     gnutls_aead_cipher_hd_t cipher = cipher_of(secret);
     memcpy(bytes, nonce, SEAL_NONCE);
@@ -66,7 +66,7 @@ bool seal_close(const uint8_t secret[32], const char *name, const uint8_t nonce[
     gnutls_aead_cipher_deinit(cipher);
     check(error == 0 && sealed_len == len + SEAL_TAG);
     const gnutls_datum_t all = {bytes, (unsigned)(SEAL_NONCE + sealed_len)};
-    check(gnutls_base64_encode2(&all, &text) == 0 && text.size + SEAL_ID + 2 <= SEAL_TEXT);
+    check(gnutls_base64_encode2(&all, &text) == 0 && text.size == (all.size + 2) / 3 * 4);
     struct seal_id id;
     seal_id_of(secret, &id);
     memcpy(dst, id.text, 1 + SEAL_ID);
@@ -74,6 +74,18 @@ bool seal_close(const uint8_t secret[32], const char *name, const uint8_t nonce[
     dst[1 + SEAL_ID + text.size] = '\0';
     gnutls_free(text.data);
     return true;
+}
+
+bool seal_close(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
+                const char *plain, char dst[SEAL_TEXT])
+{
+    return seal_text(secret, name, nonce, plain, SEAL_PLAIN_MAX, dst);
+}
+
+bool seal_close_long(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
+                     const char *plain, char dst[SEAL_LONG_TEXT])
+{
+    return seal_text(secret, name, nonce, plain, SEAL_LONG_PLAIN_MAX, dst);
 }
 
 static bool decrypt(const uint8_t secret[32], const char *name, const gnutls_datum_t *all,
@@ -121,9 +133,9 @@ bool seal_open(const struct keys *keys, const char *name, const char *text, char
     if (!seal_is_text(text))
         return str_copy(dst, size, text);
     dst[0] = '\0';
-    size_t len = strnlen(text, SEAL_TEXT);
+    size_t len = strnlen(text, SEAL_LONG_TEXT);
     const uint8_t *secret = secret_of(keys, text);
-    if (secret == NULL || len <= 1 + SEAL_ID || len >= SEAL_TEXT)
+    if (secret == NULL || len <= 1 + SEAL_ID || len >= SEAL_LONG_TEXT)
         return false;
     const gnutls_datum_t in = {(unsigned char *)(uintptr_t)(text + 1 + SEAL_ID),
                                (unsigned)(len - 1 - SEAL_ID)};

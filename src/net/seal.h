@@ -25,6 +25,8 @@ enum {
     SEAL_ID = 7,
     SEAL_TEXT = 1 + SEAL_ID + (SEAL_NONCE + SEAL_PLAIN_MAX + SEAL_TAG + 2) / 3 * 4 +
                 1, /* with the terminator */
+    SEAL_LONG_PLAIN_MAX = 192,
+    SEAL_LONG_TEXT = 1 + SEAL_ID + (SEAL_NONCE + SEAL_LONG_PLAIN_MAX + SEAL_TAG + 2) / 3 * 4 + 1,
 };
 
 #define SEAL_MARK '$'
@@ -42,6 +44,9 @@ bool seal_has_id(const char *text, const struct seal_id *id);
 /* False, and an empty `dst`: the secret is too long. */
 bool seal_close(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
                 const char *plain, char dst[SEAL_TEXT]);
+/* The same for longer secrets, from feature level 4 on. */
+bool seal_close_long(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
+                     const char *plain, char dst[SEAL_LONG_TEXT]);
 
 /* A text that is not sealed is given back as it is: what was stored before there were seals. False: it is
  * another cluster's, another name's, or damaged; or it does not fit. */
