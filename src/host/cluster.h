@@ -9,6 +9,7 @@
 
 struct cluster_way {
     struct client_net net;
+    struct keys keys; /* they follow the node directory's */
 
     /* Private. */
     struct loop *loop;
@@ -16,7 +17,6 @@ struct cluster_way {
     struct net_tls *tls;
     char dir[NODEDIR_PATH_MAX];
     struct identity id;
-    struct keys keys;
 };
 
 /* On the loop's thread. -1 with the problem: cluster_close() frees what there is. */

@@ -21,7 +21,8 @@ enum {
     CONNECT_MS = 10000,
     LOOK_MS = 10000,
     COMMAND_MS = 30000,
-    SILENCE_MS = 8000, /* longer than a failover takes */
+    SNAPSHOT_MS = 4000, /* writes wait meanwhile, and the cluster gives up after 5 s */
+    SILENCE_MS = 8000,  /* longer than a failover takes */
     GIVE_UP_MS = 30000,
     TICK_MS = 200, /* a signal is seen then at the latest */
     PIPE_MS = 20,
@@ -430,6 +431,25 @@ int image_io_drain(struct image_io *io, const struct map_image *i, struct proble
     return run_fence(io, i->id, i->epoch - 1, true, p);
 }
 
+static void on_snapshot(struct client_snapshot *s)
+{
+    s->done = NULL;
+    wake_by_answer(container_of(s, struct image_io, snapshot));
+}
+
+int image_io_snapshot(struct image_io *io, const char *name, const char *images, struct problem *p)
+{
+    io->snapshot =
+        (struct client_snapshot){.name = name,
+                                 .images = images,
+                                 .deadline_ns = loop_now(io->loop) + SNAPSHOT_MS * NS_PER_MS,
+                                 .done = on_snapshot};
+    client_snapshot_start(io->way.net.client, &io->snapshot);
+    while (io->snapshot.done != NULL)
+        wait_for_cluster(io);
+    return command_problem(io->snapshot.result, io->snapshot.message, p);
+}
+
 int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p)
 {
     wait_some(io, ms);
@@ -619,6 +639,28 @@ int image_ring_drain(struct image_ring *r, struct problem *p)
         if (image_ring_take(r, p) == NULL)
             return -1;
     }
+    return 0;
+}
+
+int image_ring_abandon(struct image_ring *r, struct problem *p)
+{
+    struct image_io *io = r->io;
+
+    if (r->handle != NULL)
+        client_handle_cancel(r->handle);
+    for (uint32_t i = 0; i < IMAGE_PIECES; i++) {
+        while (r->pieces[i].is_busy || (io->single != NULL && io->single->is_busy)) {
+            if (image_io_interrupted(p) < 0)
+                return -1;
+            wait_some(io, TICK_MS);
+        }
+        r->pieces[i].is_used = false;
+    }
+    if (io->single != NULL)
+        free(io->single->op.buf);
+    free(io->single);
+    io->single = NULL;
+    io->silent_ticks = 0;
     return 0;
 }
 

@@ -31,11 +31,12 @@ struct image_io {
     bool is_woken; /* something was answered, or time has passed */
     struct meta_call leave;
     struct client_look look;
-    struct image_session *sessions; /* they last until image_io_close() */
-    struct task watcher;            /* of these */
-    struct meta_call call;          /* of the last image_io_command() */
-    struct client_fence fence;      /* … and image_io_fence() */
-    struct image_piece *single;     /* one that was begun by itself, and has not ended; or NULL */
+    struct image_session *sessions;  /* they last until image_io_close() */
+    struct task watcher;             /* of these */
+    struct meta_call call;           /* of the last image_io_command() */
+    struct client_fence fence;       /* … and image_io_fence() */
+    struct client_snapshot snapshot; /* … and image_io_snapshot() */
+    struct image_piece *single;      /* one that was begun by itself, and has not ended; or NULL */
 
     /* What is said to a terminal, and in the end. */
     const char *what; /* "exported" */
@@ -60,6 +61,8 @@ int image_io_command(struct image_io *io, const struct meta_command *command, st
 int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p);
 /* Waits until no write from before the image's current epoch is in flight. */
 int image_io_drain(struct image_io *io, const struct map_image *i, struct problem *p);
+/* Takes a snapshot of these images (one a line) at one moment. */
+int image_io_snapshot(struct image_io *io, const char *name, const char *images, struct problem *p);
 /* -1: interrupted. */
 int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p);
 
@@ -109,6 +112,9 @@ struct image_ring {
     struct client_handle *handle;
     uint64_t file;  /* of the pieces that are begun next, as in a client_op */
     uint32_t since; /* likewise */
+    /* Optional, for only_changed: what has changed is rounded outwards to multiples of this. */
+    uint32_t grain;
+    uint64_t grain_file, grain_end; /* how far that has come; zero them for each pass */
     /* Optional: what to do with one that has been carried out. */
     int (*retire)(void *arg, struct image_piece *piece, struct problem *p);
     void *arg;
@@ -128,6 +134,8 @@ void image_ring_start(struct image_ring *r, struct image_piece *piece, enum clie
                       uint64_t offset, uint64_t len);
 /* All of them are retired. */
 int image_ring_drain(struct image_ring *r, struct problem *p);
+/* After a failure: forgets its pieces, so that it and its handle can be used or closed. -1: interrupted. */
+int image_ring_abandon(struct image_ring *r, struct problem *p);
 /* -1: its pool has lost data since it was opened, perhaps some that it has written. */
 int image_ring_check_no_loss(struct image_ring *r, struct problem *p);
 

@@ -19,6 +19,32 @@ static int read_run(struct image_ring *r, const struct client_extent *run, struc
     return 0;
 }
 
+/* Grains that are partly zeros are read. Each grain comes once, whatever runs it is a part of. */
+static int read_grains(struct image_ring *r, const struct client_extent *run, struct problem *p)
+{
+    const uint64_t grain = r->grain, size = client_handle_size(r->handle);
+    const uint64_t first = run->offset, last = run->offset + run->len;
+    const uint64_t inner = (first + grain - 1) / grain * grain, inner_end = last / grain * grain;
+    const uint64_t outer_end = (last + grain - 1) / grain * grain;
+    const bool has_hole = !run->has_data && inner < inner_end;
+    const uint64_t ends[] = {has_hole ? inner : 0, has_hole ? inner_end : 0,
+                             size != 0 && size < outer_end ? size : outer_end};
+
+    if (r->grain_file != r->file || r->grain_end < first / grain * grain)
+        r->grain_end = first / grain * grain;
+    r->grain_file = r->file;
+    for (size_t i = 0; i < COUNT_OF(ends); i++) {
+        if (ends[i] <= r->grain_end)
+            continue;
+        const struct client_extent part = {
+            .offset = r->grain_end, .len = ends[i] - r->grain_end, .has_data = i != 1};
+        r->grain_end = ends[i];
+        if (read_run(r, &part, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* What is there from `at` on, and what has changed? `left`: to the end that the image had when we
  * began. The caller frees the buffer. */
 static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint64_t at,
@@ -46,7 +72,8 @@ static int read_range(struct image_ring *r, const struct client_op *extents, boo
 
     for (uint64_t at = extents->offset; at < end;) {
         const struct client_extent run = client_extents_next(extents, at);
-        if ((!only_changed || run.has_changed) && read_run(r, &run, p) < 0)
+        if ((!only_changed || run.has_changed) &&
+            (r->grain != 0 ? read_grains(r, &run, p) : read_run(r, &run, p)) < 0)
             return -1;
         at += run.len;
     }
