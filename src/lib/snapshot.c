@@ -132,7 +132,7 @@ static void list_on_map(struct ask *a)
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
         const struct map_snapshot *t = &m->snapshots[i];
         size_t size = strlen(t->name);
-        if (t->image != image->id)
+        if (t->image != image->id || map_snapshot_is_internal(t))
             continue;
         has_room = has_room && len + size + 1 < a->names_size;
         if (has_room) {

@@ -14,6 +14,7 @@
 #ifndef META_ARGS_H
 #define META_ARGS_H
 
+#include "meta/args_backup.h"
 #include "meta/map/map.h"
 
 /* A new value for a property of an image (meta/property.h). */
@@ -75,6 +76,23 @@ struct meta_client_expire {
     X(META_SESSION_END, session_end, META_LEVEL_SESSIONS) \
     X(META_CLIENT_RENEW, client_renew, META_LEVEL_SESSIONS) \
     X(META_CLIENT_EXPIRE, client_expire, META_LEVEL_SESSIONS) \
+    X(META_BACKUP_TARGET_ADD, backup_target_add, META_LEVEL_BACKUP) \
+    X(META_BACKUP_TARGET_SET, backup_target_set, META_LEVEL_BACKUP) \
+    X(META_BACKUP_TARGET_REMOVE, backup_target_remove, META_LEVEL_BACKUP) \
+    X(META_BACKUP_JOB_ADD, backup_job_add, META_LEVEL_BACKUP) \
+    X(META_BACKUP_JOB_REMOVE, backup_job_remove, META_LEVEL_BACKUP) \
+    X(META_BACKUP_BEGIN, backup_begin, META_LEVEL_BACKUP) \
+    X(META_BACKUP_PROGRESS, backup_progress, META_LEVEL_BACKUP) \
+    X(META_BACKUP_END, backup_end, META_LEVEL_BACKUP) \
+    X(META_BACKUP_NUMBER, backup_number, META_LEVEL_BACKUP) \
+    X(META_BACKUP_LIST, backup_list, META_LEVEL_BACKUP) \
+    X(META_BACKUP_FREEZE, backup_freeze, META_LEVEL_BACKUP) \
+    X(META_BACKUP_AIM, backup_aim, META_LEVEL_BACKUP) \
+    X(META_BACKUP_COPIED, backup_copied, META_LEVEL_BACKUP) \
+    X(META_BACKUP_DROP, backup_drop, META_LEVEL_BACKUP) \
+    X(META_BACKUP_ADOPT, backup_adopt, META_LEVEL_BACKUP) \
+    X(META_BACKUP_SETTLE, backup_settle, META_LEVEL_BACKUP) \
+    X(META_BACKUP_PUBLISH, backup_publish, META_LEVEL_BACKUP) \
     /* end of the list */
 /* clang-format on */
 

@@ -123,7 +123,8 @@ const struct map_snapshot *copy_next_snapshot(const struct map *m, uint64_t imag
 
     for (const struct map_snapshot *s = m->snapshots; s < m->snapshots + m->snapshots_count; s++) {
         if (s->image == image && s->id > since && s->id <= last &&
-            !convert_owns_snapshot(s->name) && (next == NULL || s->id < next->id))
+            !convert_owns_snapshot(s->name) && !map_snapshot_is_internal(s) &&
+            (next == NULL || s->id < next->id))
             next = s;
     }
     return next;

@@ -98,6 +98,7 @@ enum {
     META_LEVEL_DISK_CLAIM = 4,  /* a disk records that a node has it open */
     META_LEVEL_PAGED = 4,       /* disks keep their index in pages */
     META_LEVEL_DAMAGE = 4,      /* damaged volumes are reported, and can be salvaged */
+    META_LEVEL_BACKUP = 4,      /* backup targets, their jobs and snapshots; restores */
     META_LEVEL_LAST = 4
 };
 

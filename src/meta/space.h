@@ -8,6 +8,9 @@
 /* The trash is purged when less than a fifth of a pool's capacity is free. */
 enum { SPACE_TRASH_PART = 5 };
 
+/* The snapshots of backups are dropped below a tenth; those that are being read, below a fiftieth. */
+enum { SPACE_BACKUP_PART = 10, SPACE_BACKUP_READ_PART = 50 };
+
 /* Of the `capacity` that an OSD has for clients, what moves and rebuilds must leave free so that no trash is purged. */
 uint64_t space_kept_from_moves(const struct map *m, const struct map_osd *osd, uint64_t capacity);
 

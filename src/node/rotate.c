@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "gw/certificate.h"
+#include "meta/map/map_backup.h"
 #include "meta/meta_join.h"
 #include "meta/s3.h"
 #include "net/seal.h"
@@ -177,6 +178,8 @@ static bool all_is_sealed(const struct node *n, const struct map *map)
         const char *secret = map->s3_keys[i].secret;
         left += seal_is_text(secret) && !seal_has_id(secret, &id);
     }
+    for (uint32_t i = 0; i < map->backup_targets_count; i++)
+        left += !seal_has_id(map->backup_targets[i].sealed, &id);
     const struct map_setting *master = map_setting(map, S3_MASTER_SETTING);
     return left == 0 && (master == NULL || seal_has_id(master->value, &id));
 }

@@ -722,6 +722,12 @@ void db_pause_lifecycle(struct db *db, bool is_paused)
         buckets_pause_lifecycle(db->tables.buckets, is_paused);
 }
 
+void db_set_shards(struct db *db, const struct map *map)
+{
+    if (db->tables.buckets != NULL)
+        buckets_set_shards(db->tables.buckets, map);
+}
+
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)
 {
     const uint64_t replies = (is_full ? 0 : room->total) / DB_REPLIES_ROOM / DB_REPLY_SIZE;

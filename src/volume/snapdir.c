@@ -91,7 +91,8 @@ static enum snapdir_route refuse(struct db_request *r, int status)
 /* Those of a pool conversion would show deleted files, though nobody asked to keep them. */
 static bool folder_shows(const struct map_snapshot *snapshot, uint64_t image)
 {
-    return snapshot->image == image && !convert_owns_snapshot(snapshot->name);
+    return snapshot->image == image && !convert_owns_snapshot(snapshot->name) &&
+           !map_snapshot_is_internal(snapshot);
 }
 
 /* Its time is that of the newest snapshot. Clients cache by it, so the nanoseconds stand for all names. */

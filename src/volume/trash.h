@@ -16,6 +16,7 @@
 #include "meta/state/state.h"
 #include "volume/garbage.h"
 #include "volume/room.h"
+#include "volume/yield.h"
 
 enum { TRASH_WANT_MS = 300000 };
 
@@ -54,6 +55,7 @@ struct trash {
     struct garbage_survey garbage;
     uint64_t settled_ns;
     uint32_t turn; /* place of the pool that is asked first: one may have nothing to give */
+    struct yield yield;
 };
 
 /* Does the pool want room that images in its trash may have? Pure. */

@@ -91,7 +91,8 @@ static const struct map_snapshot *find_snapshot(struct admin_origins *o, uint64_
             high = mid;
     }
     for (; low > 0 && layer_of(o->snapshots[low - 1]) == layer; low--)
-        if (o->snapshots[low - 1]->image != image)
+        if (o->snapshots[low - 1]->image != image &&
+            !map_snapshot_is_internal(o->snapshots[low - 1]))
             return o->snapshots[low - 1];
     return NULL;
 }

@@ -37,7 +37,7 @@ static bool say_snapshots(const struct map *m, const struct map_image *i, struct
     len += snprintf(text + len, sizeof(text) - (size_t)len, "skerry snapshot delete");
     for (uint32_t n = 0; n < m->snapshots_count; n++) {
         const struct map_snapshot *t = &m->snapshots[n];
-        if (t->image != i->id)
+        if (t->image != i->id || map_snapshot_is_internal(t))
             continue;
         const size_t size = strlen(name) + strlen(t->name) + 2;
         if (said == DELETED_AT_ONCE || more > 0 || (size_t)len + size >= sizeof(text)) {

@@ -122,7 +122,8 @@ static uint32_t find_snapshots(const struct admin_op *op, uint32_t after,
 
     for (uint32_t n = 0; n < m->snapshots_count; n++) {
         const struct map_snapshot *t = &m->snapshots[n];
-        if (ref_of(t) <= after || (count >= q->limit && t->first_id == 0))
+        if (map_snapshot_is_internal(t) || ref_of(t) <= after ||
+            (count >= q->limit && t->first_id == 0))
             continue;
         if (q->snapshot[0] != '\0' && strcmp(t->name, q->snapshot) != 0)
             continue;

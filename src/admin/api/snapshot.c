@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/level.h"
+#include "meta/map/map_backup.h"
 #include "meta/ref.h"
 
 enum {
@@ -165,6 +166,8 @@ static bool all_have(const struct map *m, const json_t *images, const char *snap
 static bool take_name(const json_t *body, struct snapshot_request *q, struct problem *p)
 {
     str_copy(q->name, sizeof(q->name), body_text(body, "name"));
+    if (q->name[0] == MAP_BACKUP_SNAPSHOT_PREFIX[0])
+        q->name[0] = '\0'; /* as for any other name that is not valid */
     if (!convert_owns_snapshot(q->name) || body_flag(body, "of_conversion"))
         return true;
     problem_set(p, problem_of_errno(-EINVAL), "bad_name",

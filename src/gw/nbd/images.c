@@ -130,7 +130,7 @@ static bool images_next_snapshot(struct nbd_backend *b, const char *name, uint32
 
     for (uint32_t at = 0; i != NULL && at < map->snapshots_count; at++) {
         const struct map_snapshot *s = &map->snapshots[at];
-        if (s->image != i->id || s->id <= *cursor)
+        if (s->image != i->id || s->id <= *cursor || map_snapshot_is_internal(s))
             continue;
         *cursor = s->id;
         return str_copy(out, META_NAME_MAX, s->name);

@@ -309,6 +309,8 @@ static bool freeze(struct meta_state *s, const struct meta_command *c, struct pa
 {
     if (x->image.epoch != c->image_epoch)
         meta_refuse(r, -ESTALE, REASON_HAS_CLIENTS, "a client has begun to write to it");
+    else if (x->note.demoted != 0)
+        meta_refuse(r, -EBUSY, REASON_READ_ONLY, "it is demoted: see skerry standby promote");
     else if (x->note.writes_back && x->image.pen != 0 && !x->image.pen_has_session)
         meta_refuse(r, -EBUSY, REASON_HAS_CLIENTS, "a host may have writes to it in memory");
     if (r->code != 0 || !apply_sessions_allow(s, &x->image, SESSION_THREAT_MOVE, r) ||
@@ -421,7 +423,7 @@ void apply_convert_begin(struct meta_state *s, const struct meta_command *c, str
     else if (from.converts_to != 0 || from.converts_from != 0)
         meta_refuse(r, -EBUSY, REASON_CONVERSION_IN_PROGRESS,
                     "pool %.64s is being converted already", from.name);
-    if (r->code != 0)
+    if (r->code != 0 || !apply_restore_spares_pool(s, from.id, r))
         return;
     snprintf(name, sizeof(name), "%s" CONVERT_POOL_SUFFIX, from.name);
     create.name = name;

@@ -37,7 +37,7 @@ static bool is_for_one(struct meta_state *s, uint64_t root, uint32_t number)
 static bool lowest_own(struct meta_state *s, const struct map_image *i, struct map_layer *l)
 {
     uint32_t count, number = i->head;
-    uint64_t *ids = state_snapshots_list(s, i->id, &count);
+    uint64_t *ids = state_snapshots_list_all(s, i->id, &count);
     struct map_snapshot t;
 
     for (uint32_t n = 0; n < count; n++) {

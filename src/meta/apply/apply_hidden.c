@@ -97,6 +97,18 @@ static void hide(struct meta_state *s, const struct meta_command *c, struct map_
     apply_convert_drop_snapshots(s, i->id);
 }
 
+void apply_image_discard(struct meta_state *s, struct map_image *i, bool keeps_snapshots,
+                         uint64_t time_ms)
+{
+    const struct meta_command c = {.set = keeps_snapshots ? META_RETIRE_KEEP_SNAPSHOTS : 0,
+                                   .time_ms = time_ms};
+
+    if (!keeps_snapshots && apply_layers_may_go(s, i, LAYERS_FROM_TRASH, &(struct meta_result){0}))
+        apply_image_drop(s, i->id);
+    else
+        hide(s, &c, i, &(struct meta_result){0});
+}
+
 /* The sender has looked for clients without a session. If one has written since, it began an epoch. */
 static bool is_unused(struct meta_state *s, const struct meta_command *c, const struct map_image *i,
                       struct meta_result *r)

@@ -407,6 +407,7 @@ static void image_update(struct meta_state *s, const struct meta_image_update *u
     if ((changed & META_IMAGE_READ_ONLY) != 0) {
         i.read_only = (u->set & META_IMAGE_READ_ONLY) != 0;
         n.frozen = 0; /* a conversion can no longer count on it (apply_convert.c, V4) */
+        n.demoted = 0;
     }
     if ((changed & META_IMAGE_PROTECTED) != 0)
         i.is_protected = (u->set & META_IMAGE_PROTECTED) != 0;

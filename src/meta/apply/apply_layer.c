@@ -145,6 +145,8 @@ static bool snapshot_may_be_named(struct meta_state *s, const char *name, const 
     if (convert_owns_snapshot(name) &&
         (!state_pool_get(s, i->pool, &pool) || pool.converts_to == 0))
         meta_result_set(r, -EINVAL, "%.64s is a name that only `pool convert` gives", name);
+    else if (name[0] == MAP_BACKUP_SNAPSHOT_PREFIX[0] && !apply_backup_names_snapshot(s, name))
+        meta_result_set(r, -EINVAL, "the backup was cancelled, or a newer one has begun");
     return r->code == 0;
 }
 
@@ -231,7 +233,8 @@ static void snapshot_set_pending(struct meta_state *s, const struct meta_command
 /* Its number is the attempt's (L2): what is answered to an earlier one counts for nothing. */
 void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    if (!snapshot_name_is_valid(c->name, s->cluster.feature_level))
+    if (!snapshot_name_is_valid(c->name, s->cluster.feature_level) &&
+        !apply_backup_names_snapshot(s, c->name))
         meta_result_set(r, -EINVAL, "not a valid name for a snapshot");
     else if (c->value[0] == '\0')
         meta_result_set(r, -EINVAL, "no image is named");
@@ -315,6 +318,31 @@ static void snapshot_drop(struct meta_state *s, const struct map_snapshot *t)
     apply_hidden_collect(s, t->image);
 }
 
+void apply_snapshots_drop_internal(struct meta_state *s, uint64_t image)
+{
+    struct map_snapshot t;
+    uint32_t count;
+
+    if (s->cluster.feature_level < META_LEVEL_BACKUP)
+        return;
+    uint64_t *ids = state_snapshots_list_all(s, image, &count);
+    for (uint32_t n = 0; n < count; n++) {
+        if (state_snapshot_get(s, (uint32_t)ids[n], &t) && map_snapshot_is_internal(&t))
+            snapshot_drop(s, &t);
+    }
+    free(ids);
+}
+
+/* What a failback has replaced may be the only copy of objects under compliance retention. */
+static bool retention_allows_deletion(struct meta_state *s, const struct map_snapshot *t,
+                                      const struct map_image *i, struct meta_result *r)
+{
+    return s->cluster.feature_level < META_LEVEL_BACKUP ||
+           strncmp(t->name, MAP_DIVERGED_SNAPSHOT_PREFIX, strlen(MAP_DIVERGED_SNAPSHOT_PREFIX)) !=
+               0 ||
+           apply_volume_may_lose_data(s, i->volume, r);
+}
+
 void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
@@ -327,9 +355,10 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
                         (unsigned long long)c->image);
         return;
     }
-    if (!convert_owns_snapshot(t.name) && state_image_get(s, t.image, &i) &&
+    if (!convert_owns_snapshot(t.name) && !map_snapshot_is_internal(&t) &&
+        state_image_get(s, t.image, &i) &&
         (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r) ||
-         !apply_shards_of(s, &i, &shards, r)))
+         !retention_allows_deletion(s, &t, &i, r) || !apply_shards_of(s, &i, &shards, r)))
         return;
     snapshot_drop(s, &t);
     for (uint32_t n = 0; n < shards.count; n++) {
@@ -575,7 +604,7 @@ void apply_layers_of_deleted(struct meta_state *s, const struct map_image *i)
 
     if (i->head == 0) /* it never had a snapshot */
         return;
-    uint64_t *ids = state_snapshots_list(s, i->id, &count);
+    uint64_t *ids = state_snapshots_list_all(s, i->id, &count);
     for (uint32_t n = 0; n < count; n++) {
         struct map_snapshot t = {0};
         state_snapshot_get(s, (uint32_t)ids[n], &t);

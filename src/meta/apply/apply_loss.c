@@ -19,6 +19,7 @@ void apply_loss_in_pool(struct meta_state *s, uint32_t pool)
     if (s->cluster.feature_level < META_LEVEL_JOBS)
         return;
     apply_copy_data_is_lost(s, pool);
+    apply_restore_data_is_lost(s, pool);
     pool_loss_setting(pool, name);
     snprintf(value, sizeof(value), "%llu",
              state_setting_by_name(s, name, &t) ? strtoull(t.value, NULL, 10) + 1 : 1);

@@ -1104,6 +1104,13 @@ static void run_members(struct duties *d, uint64_t now, const struct map *map,
 
 /* ---- Snapshots ---- */
 
+static bool is_held_by_conversion(const struct map *map, const struct map_image *i)
+{
+    const struct map_note *note = map_image_is_held(i) ? map_note(map, i->id) : NULL;
+
+    return map_image_is_held(i) && (note == NULL || note->demoted == 0);
+}
+
 /* Attempts have rising numbers. The oldest is watched; those that were there with it count from the same moment.
  * Of volumes that a conversion holds, one is watched at a time. */
 static void note_attempts(struct duties *d, uint64_t now, const struct map *map)
@@ -1112,7 +1119,8 @@ static void note_attempts(struct duties *d, uint64_t now, const struct map *map)
     uint64_t held = 0;
 
     for (uint32_t i = 0; i < map->images_count; i++) {
-        if (map_image_is_held(&map->images[i]) && (held == 0 || map->images[i].id == d->held))
+        if (is_held_by_conversion(map, &map->images[i]) &&
+            (held == 0 || map->images[i].id == d->held))
             held = map->images[i].id;
         const uint32_t attempt = map->images[i].pending;
         oldest = attempt != 0 && (oldest == 0 || attempt < oldest) ? attempt : oldest;

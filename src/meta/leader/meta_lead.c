@@ -200,6 +200,32 @@ static void run_seal(struct meta *m, const struct map *map, uint64_t now)
     }
 }
 
+/* The same for the secrets of backup targets. */
+static void run_seal_backups(struct meta *m, const struct map *map, uint64_t now)
+{
+    uint8_t nonce[SEAL_NONCE];
+    char plain[SEAL_LONG_PLAIN_MAX + 1], sealed[SEAL_LONG_TEXT];
+    struct seal_id id;
+
+    if (map->backup_targets_count == 0 || duty_is_busy(m, &m->seal, now))
+        return;
+    seal_id_of(keys_shown(&m->keys), &id);
+    for (uint32_t i = 0; i < map->backup_targets_count; i++) {
+        const struct map_backup_target *t = &map->backup_targets[i];
+        if (seal_has_id(t->sealed, &id) ||
+            !seal_open(&m->keys, t->name, t->sealed, plain, sizeof(plain)))
+            continue;
+        loop_random(m->config.loop, nonce, sizeof(nonce));
+        check(seal_close_long(keys_shown(&m->keys), t->name, nonce, plain, sealed));
+        gnutls_memset(plain, 0, sizeof(plain));
+        m->seal.call.command = (struct meta_command){
+            .kind = META_BACKUP_TARGET_SET,
+            .backup_target_set = {t->name, t->location, sealed, .was_sealed = t->sealed}};
+        duty_start(&m->seal, now);
+        return;
+    }
+}
+
 /* By the clock in the middle, if ours is ahead. 0: the clocks were not compared since we lead, or since
  * ours has jumped. */
 static uint64_t trusted_wall_ms(struct meta *m, uint64_t now)
@@ -385,6 +411,7 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
     run_member(m);
     run_hash(m, now);
     run_seal(m, map, now);
+    run_seal_backups(m, map, now);
     run_trash(m, map, now);
     run_expiry(m, map, now);
     call_home(m, now);

@@ -61,6 +61,12 @@ static const struct table {
     [META_TABLE_ATTACHMENT] = {sizeof(struct map_attachment), offsetof(struct meta_row, attachment),
                                true},
     [META_TABLE_SESSION] = {sizeof(struct map_session), offsetof(struct meta_row, session), true},
+    [META_TABLE_BACKUP_TARGET] = {sizeof(struct map_backup_target),
+                                  offsetof(struct meta_row, backup_target), false},
+    [META_TABLE_BACKUP_JOB] = {sizeof(struct map_backup_job), offsetof(struct meta_row, backup_job),
+                               false},
+    [META_TABLE_BACKUP_POINT] = {sizeof(struct map_backup_point),
+                                 offsetof(struct meta_row, backup_point), true},
 };
 
 static_assert(offsetof(struct map_node, id) == 0, "items begin with their key");
@@ -76,6 +82,9 @@ static_assert(offsetof(struct map_trashed, id) == 0, "items begin with their key
 static_assert(offsetof(struct map_note, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_attachment, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_session, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_backup_target, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_backup_job, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_backup_point, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_setting, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_event, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_layer, id) == 0, "items begin with their key");
@@ -443,11 +452,12 @@ const struct map_snapshot *map_snapshot_by_name(const struct map *m, uint64_t im
 
     if (ref_parse(name, &id)) {
         const struct map_snapshot *t = map_snapshot_by_ref(m, id);
-        return t != NULL && t->image == image ? t : NULL;
+        return t != NULL && t->image == image && !map_snapshot_is_internal(t) ? t : NULL;
     }
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
-        if (m->snapshots[i].image == image && strcmp(m->snapshots[i].name, name) == 0)
-            return &m->snapshots[i];
+        const struct map_snapshot *t = &m->snapshots[i];
+        if (t->image == image && strcmp(t->name, name) == 0 && !map_snapshot_is_internal(t))
+            return t;
     }
     return NULL;
 }
@@ -592,6 +602,12 @@ static void map_point(struct map_full *f)
     m->attachments_count = f->blocks[META_TABLE_ATTACHMENT]->count;
     m->sessions = (void *)f->blocks[META_TABLE_SESSION]->items;
     m->sessions_count = f->blocks[META_TABLE_SESSION]->count;
+    m->backup_targets = (void *)f->blocks[META_TABLE_BACKUP_TARGET]->items;
+    m->backup_targets_count = f->blocks[META_TABLE_BACKUP_TARGET]->count;
+    m->backup_jobs = (void *)f->blocks[META_TABLE_BACKUP_JOB]->items;
+    m->backup_jobs_count = f->blocks[META_TABLE_BACKUP_JOB]->count;
+    m->backup_points = (void *)f->blocks[META_TABLE_BACKUP_POINT]->items;
+    m->backup_points_count = f->blocks[META_TABLE_BACKUP_POINT]->count;
     m->images_by_name = (const void *)f->blocks[BLOCK_NAMES]->items;
 }
 

@@ -236,6 +236,7 @@ struct map_note {
     uint8_t frozen;                   /* meta/convert.h; 0: it is not */
     uint32_t copy_since, copy_moment; /* of a copy: the snapshots that it has, and gets */
     uint64_t copy_done;               /* … up to this byte; of a volume, to this object */
+    uint8_t demoted;                  /* map_backup.h; 0: it is not */
 };
 
 /* What was written to an image between two snapshots. Its number is one that no image has. */
@@ -265,6 +266,12 @@ struct map_snapshot {
     bool is_scheduled; /* so it may be deleted when there are newer ones */
     uint32_t first_id; /* its number before any pool conversion; 0: it still has that */
 };
+
+/* A backup's or a standby's own (map_backup.h). Users neither see it nor can name it. */
+static inline bool map_snapshot_is_internal(const struct map_snapshot *t)
+{
+    return t->name[0] == '~';
+}
 
 /* A deleted image that can be had back. Its row among the images has a name that nobody can ask for. */
 struct map_trashed {
@@ -298,6 +305,7 @@ struct map_volume {
     uint64_t image;
     uint32_t owner;                /* the node that runs its database; 0: none yet */
     uint64_t bytes_max, files_max; /* 0: no limit */
+    uint32_t first_id; /* of restored buckets: the number by which their shards know it; 0: `id` */
 };
 
 /* Addresses that begin with the first `bits` of `ip`; the others are 0. IPv4 as ::ffff:a.b.c.d, so
@@ -387,7 +395,7 @@ struct map {
     uint32_t nodes_count, osds_count, pools_count, pgs_count, images_count, clients_count;
     uint32_t volumes_count, exports_count, s3_keys_count, settings_count, events_count;
     uint32_t layers_count, snapshots_count, trash_count, notes_count, attachments_count;
-    uint32_t sessions_count;
+    uint32_t sessions_count, backup_targets_count, backup_jobs_count, backup_points_count;
     struct map_node *nodes;
     struct map_osd *osds;
     struct map_pool *pools;
@@ -405,6 +413,9 @@ struct map {
     struct map_note *notes;
     struct map_attachment *attachments;
     struct map_session *sessions;
+    struct map_backup_target *backup_targets; /* these three: map_backup.h */
+    struct map_backup_job *backup_jobs;
+    struct map_backup_point *backup_points;
     uint64_t client_last; /* highest client id ever given: an id <= this and not in clients[] is
                              gone (fenced) */
     uint64_t image_last;  /* the same for images and layers: gone means deleted */
@@ -445,7 +456,7 @@ static inline bool map_image_is_deleted(const struct map_image *i)
 {
     return i->name[0] == '@' && i->name[1] == META_TRASH_PREFIX[1];
 }
-/* A volume's, just before it moves to another pool (apply_convert.c): its owner and gateways wait. */
+/* A volume's, while it is demoted or just before it moves to another pool: its owner and gateways wait. */
 static inline bool map_image_is_held(const struct map_image *i)
 {
     return i->volume != 0 && i->read_only;

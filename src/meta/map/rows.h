@@ -7,7 +7,7 @@
 #ifndef META_MAP_ROWS_H
 #define META_MAP_ROWS_H
 
-#include "meta/map/map.h"
+#include "meta/map/map_backup.h"
 #include "meta/pack.h"
 
 enum meta_table {
@@ -29,7 +29,10 @@ enum meta_table {
     META_TABLE_NOTE,
     META_TABLE_ATTACHMENT,
     META_TABLE_SESSION,
-    META_TABLE_LAST = META_TABLE_SESSION
+    META_TABLE_BACKUP_TARGET,
+    META_TABLE_BACKUP_JOB,
+    META_TABLE_BACKUP_POINT,
+    META_TABLE_LAST = META_TABLE_BACKUP_POINT
 };
 
 struct meta_row_cluster {
@@ -63,10 +66,13 @@ struct meta_row {
         struct map_note note;
         struct map_attachment attachment;
         struct map_session session;
+        struct map_backup_target backup_target;
+        struct map_backup_job backup_job;
+        struct map_backup_point backup_point;
     };
 };
 
-enum { META_ROW_MAX = 2048 }; /* bytes of an encoded row */
+enum { META_ROW_MAX = 2304 }; /* bytes of an encoded row */
 
 /* For a program that knows this level, and the table. */
 void meta_row_put(struct pack *p, const struct meta_row *row, uint32_t level);

@@ -266,6 +266,15 @@ static json_t *plain_table(enum meta_table number, const void *rows, uint32_t co
 #define PLAIN_TABLE(number, rows, count) \
     plain_table(META_TABLE_##number, rows, count, sizeof(*(rows)))
 
+static json_t *backup_target_table(const struct map *m)
+{
+    json_t *array = PLAIN_TABLE(BACKUP_TARGET, m->backup_targets, m->backup_targets_count);
+
+    for (size_t i = 0; i < json_array_size(array); i++)
+        json_object_set_new(json_array_get(array, i), "sealed", json_string("(sealed)"));
+    return array;
+}
+
 char *meta_dump_json(struct meta *m)
 {
     const struct map *map = meta_map(m);
@@ -291,6 +300,11 @@ char *meta_dump_json(struct meta *m)
     json_object_set_new(all, "attachment",
                         PLAIN_TABLE(ATTACHMENT, map->attachments, map->attachments_count));
     json_object_set_new(all, "session", PLAIN_TABLE(SESSION, map->sessions, map->sessions_count));
+    json_object_set_new(all, "backup_target", backup_target_table(map));
+    json_object_set_new(all, "backup_job",
+                        PLAIN_TABLE(BACKUP_JOB, map->backup_jobs, map->backup_jobs_count));
+    json_object_set_new(all, "backup_point",
+                        PLAIN_TABLE(BACKUP_POINT, map->backup_points, map->backup_points_count));
     check(all != NULL);
     char *text = json_dumps(all, JSON_INDENT(2));
     json_decref(all);

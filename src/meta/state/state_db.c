@@ -13,7 +13,7 @@
  * protocol.
  */
 
-enum { SQL_MAX = 1024 };
+enum { SQL_MAX = 1536 };
 
 static const char put_cluster[] = "INSERT OR REPLACE INTO cluster"
                                   " VALUES(1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
@@ -80,8 +80,11 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_SNAPSHOT_BY_NAME] = "SELECT * FROM snapshot WHERE image = ? AND name = ?",
     [Q_SNAPSHOT_BY_LAYER] = "SELECT * FROM snapshot WHERE layer = ?",
     [Q_SNAPSHOT_OF_LAYER] = "SELECT COUNT(*) FROM snapshot WHERE root = ? AND layer = ?",
-    [Q_SNAPSHOT_OF_IMAGE] = "SELECT COUNT(*) FROM snapshot WHERE image = ?",
-    [Q_SNAPSHOT_LIST] = "SELECT id FROM snapshot WHERE image = ? ORDER BY id",
+    [Q_SNAPSHOT_OF_IMAGE] = "SELECT COUNT(*) FROM snapshot WHERE image = ? AND name < '~'",
+    [Q_SNAPSHOT_LIST] = "SELECT id FROM snapshot WHERE image = ? AND name < '~' ORDER BY id",
+    [Q_SNAPSHOT_LIST_ALL] = "SELECT id FROM snapshot WHERE image = ? ORDER BY id",
+    [Q_SNAPSHOT_LIKE] = "SELECT id FROM snapshot WHERE name > ?1 AND name < ?1 || '~' ORDER BY id",
+    [Q_IMAGE_LIKE] = "SELECT id FROM image WHERE name > ?1 AND name < ?1 || '~' ORDER BY id",
     [Q_IMAGE_PENDING] = "SELECT id FROM image WHERE pending = ? ORDER BY id",
     [Q_TRASH_VISIBLE] = "SELECT id FROM trash WHERE NOT is_hidden ORDER BY deleted_ms, id",
     [Q_TRASH_OLDEST] = "SELECT id FROM trash ORDER BY deleted_ms, id",

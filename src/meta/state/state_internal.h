@@ -120,6 +120,7 @@ bool state_image_by_name(struct meta_state *s, const char *name, struct map_imag
 uint32_t state_images_of(struct meta_state *s, uint32_t pool); /* how many; volumes' too */
 /* Their ids, ascending; free() them. */
 uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count);
+uint64_t *state_images_like(struct meta_state *s, const char *prefix, uint32_t *count);
 /* Who may open one image may open the other instead. */
 void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to);
 void state_image_delete_rules(struct meta_state *s, uint64_t id);
@@ -178,9 +179,11 @@ bool state_snapshot_by_name(struct meta_state *s, uint64_t image, const char *na
 /* Of a layer that is not a first one. */
 bool state_snapshot_by_layer(struct meta_state *s, uint32_t layer, struct map_snapshot *out);
 uint32_t state_snapshots_of(struct meta_state *s, uint64_t root, uint32_t layer);
-uint32_t state_snapshots_of_image(struct meta_state *s, uint64_t image);
+uint32_t state_snapshots_of_image(struct meta_state *s, uint64_t image); /* but internal ones */
 /* Their numbers, ascending; free() them. */
 uint64_t *state_snapshots_list(struct meta_state *s, uint64_t image, uint32_t *count);
+uint64_t *state_snapshots_list_all(struct meta_state *s, uint64_t image, uint32_t *count);
+uint64_t *state_snapshots_like(struct meta_state *s, const char *prefix, uint32_t *count);
 void state_snapshot_put(struct meta_state *s, const struct map_snapshot *t);
 void state_snapshot_delete(struct meta_state *s, uint32_t id);
 /* False: nothing is said of this image, and *out is all zero but for its number. */
@@ -225,6 +228,14 @@ void state_session_delete(struct meta_state *s, uint64_t id);
 void state_sessions_clear(struct meta_state *s, uint64_t image);
 void state_sessions_clear_clean(struct meta_state *s); /* of all images, unless they are dirty */
 enum session_standing state_session_standing(struct meta_state *s, const struct map_session *t);
+
+bool state_backup_target_get(struct meta_state *s, uint32_t id, struct map_backup_target *out);
+bool state_backup_job_get(struct meta_state *s, uint32_t id, struct map_backup_job *out);
+bool state_backup_point_get(struct meta_state *s, uint64_t id, struct map_backup_point *out);
+/* For any of these three tables. The ids ascend; free() them. */
+uint64_t *state_backup_ids(struct meta_state *s, enum meta_table table, uint32_t *count);
+void state_backup_put(struct meta_state *s, enum meta_table table, const void *row);
+void state_backup_delete(struct meta_state *s, enum meta_table table, uint64_t id);
 
 bool state_request_get(struct meta_state *s, const uint8_t id[16], struct meta_result *out);
 void state_request_put(struct meta_state *s, const uint8_t id[16], const struct meta_result *r);
@@ -436,6 +447,21 @@ bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t i
                               struct meta_result *r);
 /* Its clients are cut off: what they have under way is over once the epoch is fenced (R11). */
 bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
+
+/* Backups (apply_backup.c). */
+bool apply_backup_turn(struct meta_state *s, uint32_t job, uint32_t turn,
+                       struct map_backup_job *out, struct meta_result *r);
+bool apply_backup_names_snapshot(struct meta_state *s, const char *name); /* a current run does */
+void apply_snapshots_drop_internal(struct meta_state *s, uint64_t image); /* apply_layer.c */
+/* It is deleted, or becomes a hidden parent if clones need it or its snapshots are to be kept. */
+void apply_image_discard(struct meta_state *s, struct map_image *i, bool keeps_snapshots,
+                         uint64_t time_ms);
+
+/* The copies of restores and standbys (apply_restore.c). False: refused. */
+bool apply_restore_may_drop_copies(struct meta_state *s, uint32_t job, struct meta_result *r);
+void apply_restore_drop_copies(struct meta_state *s, const struct meta_command *c, uint32_t job);
+bool apply_restore_spares_pool(struct meta_state *s, uint32_t pool, struct meta_result *r);
+void apply_restore_data_is_lost(struct meta_state *s, uint32_t pool);
 
 /* Lost data (apply_loss.c). */
 void apply_loss_in_pool(struct meta_state *s, uint32_t pool);

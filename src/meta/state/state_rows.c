@@ -507,6 +507,13 @@ bool state_image_by_name(struct meta_state *s, const char *name, struct map_imag
     return TAKE(st, IMAGE, out);
 }
 
+uint64_t *state_images_like(struct meta_state *s, const char *prefix, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_IMAGE_LIKE);
+    db_bind_text(st, 1, prefix);
+    return db_ids(st, count);
+}
+
 uint32_t state_images_of(struct meta_state *s, uint32_t pool)
 {
     sqlite3_stmt *st = db_query(s, Q_IMAGE_OF_POOL);
@@ -723,6 +730,39 @@ void state_s3_key_delete(struct meta_state *s, uint32_t id)
     row_delete(s, META_TABLE_S3_KEY, id);
 }
 
+/* ---- backups ---- */
+
+bool state_backup_target_get(struct meta_state *s, uint32_t id, struct map_backup_target *out)
+{
+    return GET(s, BACKUP_TARGET, id, out);
+}
+
+bool state_backup_job_get(struct meta_state *s, uint32_t id, struct map_backup_job *out)
+{
+    return GET(s, BACKUP_JOB, id, out);
+}
+
+bool state_backup_point_get(struct meta_state *s, uint64_t id, struct map_backup_point *out)
+{
+    return GET(s, BACKUP_POINT, id, out);
+}
+
+uint64_t *state_backup_ids(struct meta_state *s, enum meta_table table, uint32_t *count)
+{
+    *count = 0;
+    return has_table(s, table) ? db_ids(db_table_query(s, Q_ALL, table), count) : NULL;
+}
+
+void state_backup_put(struct meta_state *s, enum meta_table table, const void *row)
+{
+    row_put(s, table, row);
+}
+
+void state_backup_delete(struct meta_state *s, enum meta_table table, uint64_t id)
+{
+    row_delete(s, table, id);
+}
+
 /* ---- setting ---- */
 
 bool state_setting_by_name(struct meta_state *s, const char *name, struct map_setting *out)
@@ -867,6 +907,20 @@ uint64_t *state_snapshots_list(struct meta_state *s, uint64_t image, uint32_t *c
 {
     sqlite3_stmt *st = db_query(s, Q_SNAPSHOT_LIST);
     db_bind_u64(st, 1, image);
+    return db_ids(st, count);
+}
+
+uint64_t *state_snapshots_list_all(struct meta_state *s, uint64_t image, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_SNAPSHOT_LIST_ALL);
+    db_bind_u64(st, 1, image);
+    return db_ids(st, count);
+}
+
+uint64_t *state_snapshots_like(struct meta_state *s, const char *prefix, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_SNAPSHOT_LIKE);
+    db_bind_text(st, 1, prefix);
     return db_ids(st, count);
 }
 
@@ -1045,64 +1099,20 @@ void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key, s
     memset(row, 0, sizeof(*row));
     row->table = table;
     row->key = key;
-    switch (table) {
-    case META_TABLE_CLUSTER:
+    if (table == META_TABLE_CLUSTER) {
         row->present = true;
         row_read_cluster(s, row);
-        return;
-    case META_TABLE_PG:
+    } else if (table == META_TABLE_PG) {
         row->present = state_pg_get(s, key, &row->pg);
-        return;
-    case META_TABLE_NODE:
+    } else if (table == META_TABLE_NODE) {
         row->present = GET(s, NODE, key, &node);
         row->node = node.map;
-        return;
-    case META_TABLE_CLIENT:
+    } else if (table == META_TABLE_CLIENT) {
         row->present = GET(s, CLIENT, key, &client);
         row->client = client.map;
-        return;
-    case META_TABLE_OSD:
-        row->present = GET(s, OSD, key, &row->osd);
-        return;
-    case META_TABLE_POOL:
-        row->present = GET(s, POOL, key, &row->pool);
-        return;
-    case META_TABLE_IMAGE:
-        row->present = GET(s, IMAGE, key, &row->image);
-        return;
-    case META_TABLE_VOLUME:
-        row->present = GET(s, VOLUME, key, &row->volume);
-        return;
-    case META_TABLE_EXPORT:
-        row->present = GET(s, EXPORT, key, &row->export);
-        return;
-    case META_TABLE_S3_KEY:
-        row->present = GET(s, S3_KEY, key, &row->s3_key);
-        return;
-    case META_TABLE_SETTING:
-        row->present = GET(s, SETTING, key, &row->setting);
-        return;
-    case META_TABLE_EVENT:
-        row->present = GET(s, EVENT, key, &row->event);
-        break;
-    case META_TABLE_LAYER:
-        row->present = GET(s, LAYER, key, &row->layer);
-        break;
-    case META_TABLE_SNAPSHOT:
-        row->present = GET(s, SNAPSHOT, key, &row->snapshot);
-        return;
-    case META_TABLE_TRASH:
-        row->present = GET(s, TRASH, key, &row->trashed);
-        return;
-    case META_TABLE_NOTE:
-        row->present = GET(s, NOTE, key, &row->note);
-        return;
-    case META_TABLE_ATTACHMENT:
-        row->present = GET(s, ATTACHMENT, key, &row->attachment);
-        return;
-    case META_TABLE_SESSION:
-        row->present = GET(s, SESSION, key, &row->session);
-        return;
+    } else { /* the table has just what travels, and each member of the union begins here */
+        row->present =
+            row_get(s, table, key, &row->node, sizeof(*row) - offsetof(struct meta_row, node));
     }
 }
 

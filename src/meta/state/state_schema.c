@@ -65,6 +65,9 @@ static const struct definition {
     {NULL, META_TABLE_ATTACHMENT},
     {NULL, META_TABLE_SESSION},
     {"CREATE INDEX session_client ON session(client, serial)", META_TABLE_SESSION},
+    {NULL, META_TABLE_BACKUP_TARGET},
+    {NULL, META_TABLE_BACKUP_JOB},
+    {NULL, META_TABLE_BACKUP_POINT},
 };
 
 static const char *sql_type(const struct column *c)

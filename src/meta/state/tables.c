@@ -28,6 +28,9 @@
 #define NOTE(m)    MEMBER(struct map_note, m)
 #define ATTACH(m)  MEMBER(struct map_attachment, m)
 #define SESSION(m) MEMBER(struct map_session, m)
+#define TARGET(m)  MEMBER(struct map_backup_target, m)
+#define JOB(m)     MEMBER(struct map_backup_job, m)
+#define POINT(m)   MEMBER(struct map_backup_point, m)
 
 static const struct column node_columns[] = {
     ID(struct map_node),
@@ -144,6 +147,7 @@ static const struct column volume_columns[] = {
     {"owner", COLUMN_INTEGER, VOLUME(owner)},
     {"bytes_max", COLUMN_INTEGER, VOLUME(bytes_max), .level = META_LEVEL_TENANTS},
     {"files_max", COLUMN_INTEGER, VOLUME(files_max), .level = META_LEVEL_TENANTS},
+    {"first_id", COLUMN_INTEGER, VOLUME(first_id), .level = META_LEVEL_BACKUP},
 };
 
 static const struct column export_columns[] = {
@@ -248,6 +252,7 @@ static const struct column note_columns[] = {
     {"rolled_epoch", COLUMN_INTEGER, NOTE(rolled_epoch)},
     {"reserved", COLUMN_BOOL, NOTE(is_reserved), .is_detail = true},
     {"first_id", COLUMN_INTEGER, NOTE(first_id)},
+    {"demoted", COLUMN_INTEGER, NOTE(demoted), .level = META_LEVEL_BACKUP},
 };
 
 static const struct column attachment_columns[] = {
@@ -279,6 +284,50 @@ static const struct column session_columns[] = {
     {"is_dirty", COLUMN_BOOL, SESSION(is_dirty)},
 };
 
+static const struct column backup_target_columns[] = {
+    ID(struct map_backup_target),
+    {"name", COLUMN_TEXT, TARGET(name)},
+    {"location", COLUMN_TEXT, TARGET(location)},
+    {"sealed", COLUMN_TEXT, TARGET(sealed)},
+    {"run_last", COLUMN_INTEGER, TARGET(run_last)},
+    {"listed_ms", COLUMN_INTEGER, TARGET(listed_ms)},
+    {"stored_bytes", COLUMN_INTEGER, TARGET(stored_bytes)},
+    {"is_foreign", COLUMN_BOOL, TARGET(is_foreign)},
+};
+
+static const struct column backup_job_columns[] = {
+    ID(struct map_backup_job),
+    {"target", COLUMN_INTEGER, JOB(target)},
+    {"kind", COLUMN_INTEGER, JOB(kind), .min = 1, .max = MAP_BACKUP_KIND_LAST},
+    {"spec", COLUMN_TEXT, JOB(spec)},
+    {"every_s", COLUMN_INTEGER, JOB(every_s)},
+    {"late_s", COLUMN_INTEGER, JOB(late_s)},
+    {"made_ms", COLUMN_INTEGER, JOB(made_ms)},
+    {"due_ms", COLUMN_INTEGER, JOB(due_ms)},
+    {"turn", COLUMN_INTEGER, JOB(turn)},
+    {"is_running", COLUMN_BOOL, JOB(is_running)},
+    {"percent", COLUMN_INTEGER, JOB(percent), .max = 100},
+    {"begun_ms", COLUMN_INTEGER, JOB(begun_ms)},
+    {"bytes", COLUMN_INTEGER, JOB(bytes)},
+    {"aim", COLUMN_INTEGER, JOB(aim)},
+    {"point", COLUMN_INTEGER, JOB(point)},
+    {"good_ms", COLUMN_INTEGER, JOB(good_ms)},
+    {"failures", COLUMN_INTEGER, JOB(failures)},
+    {"problem", COLUMN_INTEGER, JOB(problem)},
+    {"code", COLUMN_TEXT, JOB(code)},
+    {"message", COLUMN_TEXT, JOB(message)},
+    {"advice", COLUMN_TEXT, JOB(action)},
+    {"stats", COLUMN_TEXT, JOB(stats)},
+};
+
+static const struct column backup_point_columns[] = {
+    ID(struct map_backup_point),
+    {"time_ms", COLUMN_INTEGER, POINT(time_ms)},
+    {"objects", COLUMN_INTEGER, POINT(objects)},
+    {"is_partial", COLUMN_BOOL, POINT(is_partial)},
+    {"is_damaged", COLUMN_BOOL, POINT(is_damaged)},
+};
+
 #define TABLE(name, constraint)                                        \
     {                                                                  \
 #name, name##_columns, constraint, COUNT_OF(name##_columns), 0 \
@@ -307,6 +356,9 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_NOTE] = LATER_TABLE(note, META_LEVEL_NOTES),
     [META_TABLE_ATTACHMENT] = LATER_TABLE(attachment, META_LEVEL_ATTACH),
     [META_TABLE_SESSION] = LATER_TABLE(session, META_LEVEL_SESSIONS),
+    [META_TABLE_BACKUP_TARGET] = LATER_TABLE(backup_target, META_LEVEL_BACKUP),
+    [META_TABLE_BACKUP_JOB] = LATER_TABLE(backup_job, META_LEVEL_BACKUP),
+    [META_TABLE_BACKUP_POINT] = LATER_TABLE(backup_point, META_LEVEL_BACKUP),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,

@@ -23,6 +23,30 @@ int bucket_call_keep(struct bucket_call *c, sqlite3_stmt *st, int i, size_t max,
     return 0;
 }
 
+void buckets_set_shards(struct buckets *b, const struct map *map)
+{
+    if (b->restored.revision == map->revision)
+        return;
+    b->restored.revision = map->revision;
+    b->restored.count = 0;
+    for (uint32_t i = 0; i < map->volumes_count; i++) {
+        if (map->volumes[i].first_id == 0 || b->restored.count == MAP_BUCKET_VOLUMES_MAX)
+            continue;
+        b->restored.ids[b->restored.count] = map->volumes[i].id;
+        b->restored.first_ids[b->restored.count++] = map->volumes[i].first_id;
+    }
+}
+
+static uint64_t renumber(const struct buckets *b, const uint32_t *from, const uint32_t *to,
+                         uint64_t shard)
+{
+    for (uint32_t i = 0; i < b->restored.count; i++) {
+        if (from[i] == shard)
+            return to[i];
+    }
+    return shard;
+}
+
 /* Of a bucket that is not here: -EREMOTE or -ENXIO. */
 static int forward_find(struct bucket_call *c, struct slice name)
 {
@@ -34,15 +58,17 @@ static int forward_find(struct bucket_call *c, struct slice name)
         rc = query_row(st, &found);
     if (rc != 0 || !found)
         return rc != 0 ? rc : -ENXIO;
-    c->reply->number = query_column(st, 0);
+    c->reply->number =
+        renumber(c->b, c->b->restored.first_ids, c->b->restored.ids, query_column(st, 0));
     sqlite3_reset(st);
     return -EREMOTE;
 }
 
 static int forward_add(struct bucket_call *c)
 {
-    sqlite3_stmt *st =
-        bucket_query(c->b, BUCKET_FORWARD_ADD, 1, (int64_t[]){(int64_t)c->req->shard});
+    const uint64_t first_id =
+        renumber(c->b, c->b->restored.ids, c->b->restored.first_ids, c->req->shard);
+    sqlite3_stmt *st = bucket_query(c->b, BUCKET_FORWARD_ADD, 1, (int64_t[]){(int64_t)first_id});
     int rc = query_bind_bytes(st, 2, c->req->bucket);
 
     if (rc == 0)

@@ -396,6 +396,10 @@ void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s);
 void buckets_set_compliance_max(struct buckets *b, int64_t ms); /* of new retention; 0: none */
 void buckets_pause_lifecycle(struct buckets *b, bool is_paused);
 
+/* A restore gives shards new numbers. The table `forward` keeps those that they first had. */
+struct map;
+void buckets_set_shards(struct buckets *b, const struct map *map);
+
 /* One request. A refusal is a reply, and changes nothing. The reply's slices point into `memory`
  * (BUCKET_REPLY_MAX bytes) and into `b`, until its next call. */
 int buckets_execute(struct buckets *b, const struct bucket_request *req, struct bucket_reply *reply,

@@ -8,6 +8,7 @@
 #ifndef VOLUME_BUCKET_INTERNAL_H
 #define VOLUME_BUCKET_INTERNAL_H
 
+#include "meta/map/map.h"
 #include "volume/bucket/bucket.h"
 #include "volume/bucket/document.h"
 #include "volume/query.h"
@@ -137,6 +138,10 @@ struct buckets {
     int64_t sweep_second; /* expire.c: in which … */
     uint32_t sweep_rows;  /* … so many rows were examined */
     bool sweep_is_paused;
+    struct {
+        uint64_t revision; /* of the map */
+        uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX], first_ids[MAP_BUCKET_VOLUMES_MAX];
+    } restored; /* buckets_set_shards() */
     uint64_t parsed_uses;
     struct bucket_parsed policies[BUCKET_PARSED_SLOTS], lifecycles[BUCKET_PARSED_SLOTS];
     uint8_t rows[BUCKET_ROWS_SIZE]; /* what the current call has read */

@@ -1,0 +1,504 @@
+/*
+ * Commands about the hidden *copies* that a restore or a standby fills, and publishes in the end.
+ *
+ *     for each object:  AIM --> COPIED (so far) ... --> COPIED (all)
+ *     SETTLE, and for a standby the same again with each newer point
+ *     for each object:  PUBLISH
+ *
+ * 1. A standby's copy has a snapshot of the last point that was settled. SETTLE renews all of these
+ *    in one command, so the copies never stand for two points.
+ * 2. A copy's head is that snapshot, plus a part of the way to the point `copy_moment` of its note.
+ *    If another point is next, AIM drops the head.
+ * 3. AIM begins an epoch, which the worker fences before it writes: an earlier worker's writes are over.
+ * 4. With `copy_since` in its note, a copy may hold anything. The worker compares all of it.
+ * 5. A published volume has a higher number and a higher epoch than its source ever had. Its database
+ *    holds both: the number in its locks, and the epoch in its tickets (volume/ticket.h).
+ */
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "meta/convert.h"
+#include "meta/property.h"
+#include "meta/s3.h"
+#include "meta/state/state_internal.h"
+
+enum { NUMBERS_A_STEP = 6 }; /* of images, layers and snapshots that one copy needs at most */
+
+struct copy {
+    struct map_image image;
+    struct map_note note;
+};
+
+static bool copy_get(struct meta_state *s, uint32_t job, const char *key, struct copy *out)
+{
+    char name[META_NAME_MAX];
+
+    map_backup_copy_name(job, key, name);
+    if (!state_image_by_name(s, name, &out->image)) {
+        memset(out, 0, sizeof(*out));
+        return false;
+    }
+    state_note_get(s, out->image.id, &out->note);
+    return true;
+}
+
+static bool copy_find(struct meta_state *s, uint32_t job, const char *key, struct copy *out,
+                      struct meta_result *r)
+{
+    if (copy_get(s, job, key, out))
+        return true;
+    meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "the restored data was deleted meanwhile");
+    return false;
+}
+
+static uint64_t *copies_of(struct meta_state *s, uint32_t job, uint32_t *count)
+{
+    char prefix[META_NAME_MAX];
+
+    map_backup_copy_name(job, "", prefix);
+    return state_images_like(s, prefix, count);
+}
+
+static void rename_image(struct map_image *i, const char *name)
+{
+    memset(i->name, 0, sizeof(i->name));
+    str_copy(i->name, sizeof(i->name), name);
+}
+
+/* The snapshot needs no attempt: the only writer has had all its answers, and its epoch ends. */
+static void take_snapshot(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                          const char *name)
+{
+    const struct meta_command named = {.name = name, .by = "", .time_ms = c->time_ms};
+
+    check(apply_snapshot_take(s, &named, i, &(struct meta_result){0}));
+    state_image_put(s, i);
+}
+
+static bool pool_is_settled(struct meta_state *s, uint32_t id, struct meta_result *r)
+{
+    struct map_pool pool;
+
+    if (state_pool_get(s, id, &pool) && (pool.converts_to != 0 || pool.converts_from != 0))
+        meta_refuse(r, -EBUSY, REASON_CONVERSION_IN_PROGRESS,
+                    "pool %.64s is being converted: restore into it afterwards", pool.name);
+    return r->code == 0;
+}
+
+/* ---- Dropping ---- */
+
+/* Buckets that were taken over may hold objects under compliance retention. */
+static bool copy_may_go(struct meta_state *s, const struct map_image *i, struct meta_result *r)
+{
+    struct map_setting guard;
+
+    if (i->volume != 0 && state_snapshots_of_image(s, i->id) > 0 &&
+        state_setting_by_name(s, S3_GUARD_SETTING, &guard))
+        meta_refuse(r, -EPERM, REASON_RETENTION,
+                    "the standby has taken over volumes while S3 objects are under compliance "
+                    "retention: promote it first");
+    return r->code == 0;
+}
+
+bool apply_restore_may_drop_copies(struct meta_state *s, uint32_t job, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t *ids = copies_of(s, job, &count);
+    struct map_image i;
+
+    for (uint32_t n = 0; n < count && r->code == 0; n++) {
+        if (state_image_get(s, ids[n], &i))
+            copy_may_go(s, &i, r);
+    }
+    free(ids);
+    return r->code == 0;
+}
+
+void apply_restore_drop_copies(struct meta_state *s, const struct meta_command *c, uint32_t job)
+{
+    uint32_t count;
+    uint64_t *ids = copies_of(s, job, &count);
+    struct map_image i;
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (state_image_get(s, ids[n], &i))
+            apply_image_discard(s, &i, !copy_may_go(s, &i, &(struct meta_result){0}), c->time_ms);
+    }
+    free(ids);
+}
+
+void apply_backup_drop(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_drop *a = &c->backup_drop;
+    struct map_backup_job j;
+    struct copy x;
+
+    if (apply_backup_turn(s, a->job, a->turn, &j, r) && copy_get(s, j.id, a->key, &x))
+        apply_image_discard(s, &x.image, !copy_may_go(s, &x.image, &(struct meta_result){0}),
+                            c->time_ms);
+}
+
+/* ---- Filling ---- */
+
+static bool copy_make(struct meta_state *s, const struct meta_backup_aim *a, struct copy *x,
+                      struct meta_result *r)
+{
+    const uint64_t previous = x->image.id;
+
+    if (!pool_is_settled(s, a->pool, r))
+        return false;
+    apply_image_drop(s, previous); /* then there is room for another */
+    *x = (struct copy){.image = {.volume = a->is_volume ? MAP_BACKUP_COPY_VOLUME : 0}};
+    map_backup_copy_name(a->job, a->key, x->image.name);
+    return apply_image_make(s, &(struct meta_command){.pool = a->pool}, &x->image, r);
+}
+
+void apply_backup_aim(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_aim *a = &c->backup_aim;
+    struct map_snapshot base;
+    struct map_backup_job j;
+    struct copy x;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) || !apply_has_numbers(s, NUMBERS_A_STEP, r))
+        return;
+    const bool exists = copy_get(s, j.id, a->key, &x);
+    const bool has_base =
+        exists && state_snapshot_by_name(s, x.image.id, MAP_STANDBY_SNAPSHOT, &base);
+    const bool goes_on = exists && a->point != 0 && x.note.copy_moment == a->point;
+    if (exists && (x.image.volume != 0) != a->is_volume) {
+        meta_result_set(r, -EINVAL, "an image cannot be restored over a volume");
+        return;
+    }
+    if (a->point == 0 && !has_base) {
+        apply_image_drop(s, x.image.id);
+        return;
+    }
+    if (goes_on) {
+        apply_image_next_epoch(&x.image, r);
+    } else if (has_base) {
+        apply_image_rollback(s, &(struct meta_command){.image = base.id}, r);
+        state_image_get(s, x.image.id, &x.image);
+    } else {
+        copy_make(s, a, &x, r);
+    }
+    if (r->code != 0)
+        return;
+    /* If the image has shrunk, the worker clears what is behind its end. */
+    x.image.size = x.image.size > a->size ? x.image.size : a->size;
+    state_image_put(s, &x.image);
+    x.note.id = x.image.id;
+    x.note.copy_moment = a->point;
+    x.note.copy_done = goes_on ? x.note.copy_done : 0;
+    state_note_put(s, &x.note);
+    r->id = convert_ticket(x.image.id, x.image.epoch);
+}
+
+void apply_backup_copied(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_copied *a = &c->backup_copied;
+    struct map_backup_job j;
+    struct copy x;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) || !copy_find(s, j.id, a->key, &x, r))
+        return;
+    x.note.copy_done = a->done;
+    state_note_put(s, &x.note);
+    if (a->done == MAP_BACKUP_COPY_DONE) {
+        x.image.size = a->size;
+        state_image_put(s, &x.image);
+    }
+}
+
+static void copy_settle(struct meta_state *s, const struct meta_command *c, struct copy *x,
+                        bool keeps_base)
+{
+    struct map_snapshot before;
+
+    x->image.epoch += x->image.epoch < UINT32_MAX;
+    state_image_put(s, &x->image);
+    if (keeps_base) {
+        const bool had_base = state_snapshot_by_name(s, x->image.id, MAP_STANDBY_SNAPSHOT, &before);
+        take_snapshot(s, c, &x->image, MAP_STANDBY_SNAPSHOT);
+        if (had_base)
+            apply_snapshot_delete(s, &(struct meta_command){.image = before.id},
+                                  &(struct meta_result){0});
+    }
+    state_note_put(s, &(struct map_note){.id = x->image.id, .first_id = x->note.first_id});
+}
+
+void apply_backup_settle(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_settle *a = &c->backup_settle;
+    struct map_backup_job j;
+    struct copy x;
+    uint32_t count;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r))
+        return;
+    uint64_t *ids = copies_of(s, j.id, &count);
+    apply_has_numbers(s, 2 * (uint64_t)count, r);
+    if (j.kind == MAP_BACKUP_FOLLOW && j.point == 0 &&
+        state_count(s, META_TABLE_SNAPSHOT) + count > META_SNAPSHOTS_MAX)
+        meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d snapshots",
+                    META_SNAPSHOTS_MAX);
+    for (uint32_t n = 0; n < count && r->code == 0; n++) {
+        if (state_note_get(s, ids[n], &x.note) && x.note.copy_done == MAP_BACKUP_COPY_DONE &&
+            x.note.copy_moment == j.aim && state_image_get(s, ids[n], &x.image))
+            copy_settle(s, c, &x, j.kind == MAP_BACKUP_FOLLOW);
+    }
+    free(ids);
+    if (r->code != 0)
+        return;
+    j.point = a->point;
+    j.good_ms = a->point_ms;
+    state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
+}
+
+/* Rule 4. The turn of each job that is concerned ends, so that nothing it has written is settled. */
+void apply_restore_data_is_lost(struct meta_state *s, uint32_t pool)
+{
+    uint32_t jobs_count, count;
+    uint64_t *jobs = state_backup_ids(s, META_TABLE_BACKUP_JOB, &jobs_count);
+    struct map_backup_job j;
+    struct copy x;
+
+    for (uint32_t k = 0; k < jobs_count && state_backup_job_get(s, (uint32_t)jobs[k], &j); k++) {
+        uint64_t *ids = copies_of(s, j.id, &count);
+        bool is_concerned = false;
+        for (uint32_t n = 0; n < count; n++) {
+            if (!state_image_get(s, ids[n], &x.image) || x.image.pool != pool)
+                continue;
+            state_note_get(s, ids[n], &x.note);
+            x.note.copy_since = 1;
+            x.note.copy_moment = 0;
+            state_note_put(s, &x.note);
+            is_concerned = true;
+        }
+        free(ids);
+        j.is_running = false;
+        j.point = j.kind == MAP_BACKUP_RESTORE ? 0 : j.point;
+        if (is_concerned)
+            state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
+    }
+    free(jobs);
+}
+
+bool apply_restore_spares_pool(struct meta_state *s, uint32_t pool, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t *ids = state_images_like(s, MAP_BACKUP_COPY_PREFIX, &count);
+    struct map_image i;
+
+    for (uint32_t n = 0; n < count && r->code == 0; n++) {
+        if (state_image_get(s, ids[n], &i) && i.pool == pool)
+            meta_refuse(r, -EBUSY, REASON_COPY_IN_PROGRESS,
+                        "a restore or a standby writes to this pool: see skerry jobs");
+    }
+    free(ids);
+    return r->code == 0;
+}
+
+/* ---- Failback: what the cluster has becomes a copy ---- */
+
+static bool may_adopt(struct meta_state *s, uint32_t job, const struct meta_backup_adopted *a,
+                      struct meta_result *r)
+{
+    struct map_image i;
+    struct map_note n;
+    struct copy x;
+
+    state_note_get(s, a->image, &n);
+    if (!state_image_get(s, a->image, &i) || !convert_moves(&i) || copy_get(s, job, a->key, &x))
+        meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "it was deleted or replaced meanwhile");
+    else if (i.pending != 0)
+        meta_refuse(r, -EBUSY, REASON_SNAPSHOT_IN_PROGRESS, "a snapshot of it is being taken");
+    else if (n.demoted == 0)
+        meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE, "it was made writable meanwhile");
+    return r->code == 0 && pool_is_settled(s, i.pool, r) && apply_copy_spares(s, &i, r) &&
+           apply_image_next_epoch(&i, r);
+}
+
+/* The worker has frozen and fenced it, so its snapshots need no attempt. */
+static void adopt(struct meta_state *s, const struct meta_command *c,
+                  const struct meta_backup_adopted *a)
+{
+    const uint32_t job = c->backup_adopt.job;
+    char diverged[META_NAME_MAX];
+    struct map_snapshot same;
+    struct map_image i;
+    struct map_note n;
+
+    check(state_image_get(s, a->image, &i));
+    apply_snapshots_drop_internal(s, i.id);
+    apply_flatten_end(s, &i);
+    apply_attachments_drop(s, i.id);
+    state_sessions_clear(s, i.id);
+    state_image_delete_rules(s, i.id);
+    if (i.volume != 0)
+        apply_volume_drop(s, i.volume);
+    struct map_image copy = {.id = i.id,
+                             .root = i.root,
+                             .size = i.size,
+                             .pool = i.pool,
+                             .epoch = i.epoch + 1,
+                             .head = i.head,
+                             .volume = i.volume != 0 ? MAP_BACKUP_COPY_VOLUME : 0};
+    map_backup_copy_name(job, a->key, copy.name);
+    snprintf(diverged, sizeof(diverged), MAP_DIVERGED_SNAPSHOT_PREFIX "%u", job);
+    if (!state_snapshot_by_name(s, i.id, diverged, &same))
+        take_snapshot(s, c, &copy, diverged);
+    take_snapshot(s, c, &copy, MAP_STANDBY_SNAPSHOT);
+    state_note_get(s, i.id, &n);
+    state_note_put(s, &(struct map_note){.id = i.id, .first_id = n.first_id, .copy_since = 1});
+}
+
+void apply_backup_adopt(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_adopt *a = &c->backup_adopt;
+    struct map_backup_job j;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) ||
+        !apply_has_numbers(s, NUMBERS_A_STEP * (uint64_t)a->images_count, r))
+        return;
+    if (state_count(s, META_TABLE_SNAPSHOT) + 2 * a->images_count > META_SNAPSHOTS_MAX)
+        meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d snapshots",
+                    META_SNAPSHOTS_MAX);
+    for (uint32_t n = 0; n < a->images_count && r->code == 0; n++)
+        may_adopt(s, j.id, &a->images[n], r);
+    for (uint32_t n = 0; n < a->images_count && r->code == 0; n++)
+        adopt(s, c, &a->images[n]);
+}
+
+/* ---- Publishing ---- */
+
+static bool part_may_be_published(struct meta_state *s, const struct meta_backup_publish *a,
+                                  const struct meta_backup_part *part, struct meta_result *r)
+{
+    struct map_volume same;
+    struct copy x;
+
+    if (!copy_find(s, a->job, part->key, &x, r))
+        return false;
+    if (x.note.copy_moment != 0 || (x.image.volume != 0) != (a->volume_kind != 0) ||
+        (a->volume_kind == 0 && x.image.size == 0))
+        meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE, "%.64s is not complete", part->name);
+    else if (x.image.epoch == UINT32_MAX)
+        meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "the image has had all of its epochs");
+    else if (a->volume_kind == 0)
+        apply_image_may_be_named(s, part->name, 0, r);
+    else if (state_volume_by_name(s, part->name, &same))
+        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a volume named %.64s already",
+                    part->name);
+    return r->code == 0;
+}
+
+static bool may_publish(struct meta_state *s, const struct meta_backup_publish *a,
+                        struct map_note *note, struct meta_result *r)
+{
+    char labels[META_LABELS_MAX];
+
+    for (uint32_t n = 0; n < a->properties_count; n++)
+        property_set(&a->properties[n], note);
+    memcpy(labels, note->labels, sizeof(labels));
+    if (!map_labels_parse(labels, s->cluster.feature_level, note->labels) ||
+        (note->every_s != 0 && note->keep == 0))
+        meta_result_set(r, -EINVAL, "the labels or the schedule of %.64s are not valid",
+                        a->parts[0].name);
+    else if (a->volume_kind == MAP_VOLUME_BUCKETS && state_volumes_have_buckets(s))
+        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN,
+                    "a cluster has one set of buckets, and this one has its own");
+    else if (a->volume_kind != 0 &&
+             (state_count(s, META_TABLE_VOLUME) + a->parts_count > META_VOLUMES_MAX ||
+              s->cluster.volume_last > UINT32_MAX - 2 * MAP_BUCKET_VOLUMES_MAX))
+        meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d volumes",
+                    META_VOLUMES_MAX);
+    for (uint32_t n = 0; n < a->parts_count && r->code == 0; n++)
+        part_may_be_published(s, a, &a->parts[n], r);
+    return r->code == 0;
+}
+
+/* Before anybody can see the buckets. The guard is only ever raised. */
+static void install_s3_settings(struct meta_state *s, const struct meta_command *c)
+{
+    const struct meta_backup_publish *a = &c->backup_publish;
+    struct map_setting t;
+    char until[24];
+
+    if (a->master_key[0] != '\0') {
+        apply_setting_put(
+            s, &(struct meta_command){.name = S3_MASTER_SETTING, .value = a->master_key});
+        if (state_setting_by_name(s, S3_HOLDERS_SETTING, &t))
+            state_setting_delete(s, t.id);
+    }
+    const bool has_guard = state_setting_by_name(s, S3_GUARD_SETTING, &t);
+    if (a->retained_until_ms <= (has_guard ? strtoull(t.value, NULL, 10) : 0))
+        return;
+    snprintf(until, sizeof(until), "%llu", (unsigned long long)a->retained_until_ms);
+    apply_setting_put(s, &(struct meta_command){.name = S3_GUARD_SETTING, .value = until});
+}
+
+static void publish_volume(struct meta_state *s, uint32_t kind, const struct meta_backup_part *part,
+                           struct map_image *i)
+{
+    struct map_volume v = {.id = ++s->cluster.volume_last,
+                           .kind = (uint8_t)kind,
+                           .image = i->id,
+                           .bytes_max = part->bytes_max,
+                           .files_max = part->files_max,
+                           .first_id = kind == MAP_VOLUME_BUCKETS ? part->first_id : 0};
+    char name[META_NAME_MAX];
+
+    str_copy(v.name, sizeof(v.name), part->name);
+    state_volume_put(s, &v);
+    snprintf(name, sizeof(name), "@%u", v.id);
+    rename_image(i, name);
+    i->volume = v.id;
+    i->epoch = i->epoch > part->epoch ? i->epoch : part->epoch;
+}
+
+static void publish_image(const struct meta_backup_publish *a, struct map_image *i)
+{
+    rename_image(i, a->parts[0].name);
+    i->many_writers = (a->flags & META_IMAGE_MANY_WRITERS) != 0;
+    i->one_host = (a->flags & META_IMAGE_ONE_HOST) != 0;
+    i->read_only = (a->flags & META_IMAGE_READ_ONLY) != 0;
+    i->is_protected = (a->flags & META_IMAGE_PROTECTED) != 0;
+    i->is_closed = (a->flags & META_IMAGE_CLOSED) != 0;
+    i->has_4k_blocks = a->has_4k_blocks;
+}
+
+void apply_backup_publish(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_publish *a = &c->backup_publish;
+    struct map_note note = {0};
+    struct map_backup_job j;
+    struct copy x;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) || !may_publish(s, a, &note, r))
+        return;
+    if (a->volume_kind == MAP_VOLUME_BUCKETS)
+        install_s3_settings(s, c);
+    for (uint32_t n = 0; n < a->parts_count && a->volume_kind != 0; n++) {
+        if (s->cluster.volume_last < a->parts[n].source_id)
+            s->cluster.volume_last = a->parts[n].source_id;
+    }
+    for (uint32_t n = 0; n < a->parts_count; n++) {
+        check(copy_get(s, j.id, a->parts[n].key, &x));
+        apply_snapshots_drop_internal(s, x.image.id);
+        if (a->volume_kind != 0)
+            publish_volume(s, a->volume_kind, &a->parts[n], &x.image);
+        else
+            publish_image(a, &x.image);
+        x.image.epoch++;
+        state_image_put(s, &x.image);
+        note.id = x.image.id;
+        note.first_id = x.note.first_id;
+        state_note_put(s, &note);
+        note = (struct map_note){0};
+    }
+}

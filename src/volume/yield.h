@@ -1,0 +1,33 @@
+/*
+ * The snapshots of backups give way when their pool runs out of space (meta/space.h). They hold on to
+ * overwritten data for as long as a target is unreachable, and without them a backup only reads more.
+ * The node that leads the pool's first PG drops them, and says so among the events.
+ *
+ * Threading: the loop of the volumes.
+ */
+
+#ifndef VOLUME_YIELD_H
+#define VOLUME_YIELD_H
+
+#include "meta/meta.h"
+#include "volume/room.h"
+
+struct yield {
+    const struct room *room;
+    struct meta_access *meta;
+    uint32_t node;
+
+    /* Private. */
+    struct meta_call call;
+    uint32_t pool; /* whose snapshots are being dropped; 0: none */
+    uint32_t last; /* the snapshot that was dropped last, which the map may still show */
+    char event[META_NAME_MAX];
+};
+
+/* The first snapshot above `after` that has to go; or NULL. Pure. */
+const struct map_snapshot *yield_next(const struct room_table *t, const struct map *map,
+                                      uint32_t pool, uint32_t after);
+
+void yield_look(struct yield *y); /* again and again */
+
+#endif /* VOLUME_YIELD_H */

@@ -1,0 +1,220 @@
+/* Backups in the replicated state, and their retention. Each test starts with the image "vm" and the open target "off". */
+
+#include "meta/retention.h"
+#include "tests/unit/meta/meta_images_world.h"
+
+#define COMMAND(w, KIND, member, ...) \
+    apply(w, &(struct meta_command){.kind = META_BACKUP_##KIND, .backup_##member = {__VA_ARGS__}})
+
+struct turn {
+    uint32_t job, turn;
+};
+
+static struct turn next_turn(struct world *w, uint32_t job)
+{
+    assert_int_equal(COMMAND(w, BEGIN, begin, job), 0);
+    return (struct turn){job, (uint32_t)w->result.id};
+}
+
+static struct turn order(struct world *w, enum map_backup_job_kind kind)
+{
+    assert_int_equal(
+        COMMAND(w, JOB_ADD, job_add, "off", kind, "{}", .every_s = kind == MAP_BACKUP_FOLLOW), 0);
+    return next_turn(w, (uint32_t)w->result.id);
+}
+
+static int setup(void **arg)
+{
+    static struct world w;
+
+    *arg = &w;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "vm"), 0);
+    assert_int_equal(COMMAND(&w, TARGET_ADD, target_add, "off", "{}", "$sealed", "{}"), 0);
+    const struct turn t = next_turn(&w, (uint32_t)w.result.id);
+    assert_int_equal(COMMAND(&w, LIST, list, .job = t.job, .turn = t.turn), 0);
+    return COMMAND(&w, END, end, .job = t.job, .turn = t.turn);
+}
+
+static int teardown(void **arg)
+{
+    world_close(*arg);
+    return 0;
+}
+
+/* Fills the copy of this key with a point, and returns its id. */
+static uint64_t fill(struct world *w, struct turn t, const char *key, uint32_t point,
+                     bool is_volume)
+{
+    const uint64_t size = is_volume ? 0 : point * 4096;
+
+    assert_int_equal(COMMAND(w, PROGRESS, progress, t.job, t.turn, .aim = point), 0);
+    assert_int_equal(COMMAND(w, AIM, aim, t.job, t.turn, key, point, 1, is_volume, size), 0);
+    const uint64_t id = w->result.id >> 32;
+    assert_int_equal(COMMAND(w, COPIED, copied, t.job, t.turn, key, MAP_BACKUP_COPY_DONE, size), 0);
+    return id;
+}
+
+static int take_snapshot(struct world *w, const char *name)
+{
+    if (apply(w, &(struct meta_command){
+                     .kind = META_SNAPSHOT_BEGIN, .name = name, .value = "vm"}) != 0)
+        return w->result.code;
+    return apply(w, &(struct meta_command){
+                        .kind = META_SNAPSHOT_END, .name = name, .attempt = w->result.id});
+}
+
+static void backups_are_refused_below_their_level(void **arg)
+{
+    const struct meta_command add = {.kind = META_BACKUP_TARGET_ADD};
+
+    (void)arg;
+    assert_int_equal(meta_command_level(&add), 4);
+    for (enum meta_table table = META_TABLE_BACKUP_TARGET; table <= META_TABLE_BACKUP_POINT;
+         table++) {
+        struct world old;
+        uint32_t count;
+        world_open_at(&old, 3);
+        assert_null(state_backup_ids(old.state, table, &count));
+        assert_int_equal(image_create(&old, "vm"), 0);
+        assert_int_equal(take_snapshot(&old, "~backup.1.0"), -EINVAL);
+        world_close(&old);
+    }
+}
+
+static void only_the_newest_worker_is_believed(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn old = order(w, MAP_BACKUP_RUN), new = next_turn(w, old.job);
+
+    assert_int_equal(COMMAND(w, NUMBER, number, old.job, old.turn, 0), -ECANCELED);
+    assert_int_equal(COMMAND(w, END, end, .job = old.job, .turn = old.turn), -ECANCELED);
+    assert_int_equal(COMMAND(w, NUMBER, number, new.job, new.turn, 41), 0);
+    assert_int_equal(w->result.id, 42);
+    assert_int_equal(COMMAND(w, NUMBER, number, new.job, new.turn, 0), 0);
+    assert_int_equal(w->result.id, 43);
+}
+
+static void only_the_newest_run_takes_snapshots_and_they_block_no_deletion(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_RUN);
+    struct map_backup_job job;
+    char name[META_NAME_MAX];
+
+    assert_true(state_backup_job_get(w->state, t.job, &job));
+    assert_int_equal(COMMAND(w, NUMBER, number, t.job, t.turn, 1), 0);
+    map_backup_snapshot_name(job.target, 1, name);
+    assert_int_equal(take_snapshot(w, name), -EINVAL);
+    map_backup_snapshot_name(job.target, 2, name);
+    assert_int_equal(take_snapshot(w, name), 0);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"}), 0);
+    assert_int_equal(
+        state_count(w->state, META_TABLE_SNAPSHOT) + state_count(w->state, META_TABLE_LAYER), 0);
+}
+
+static void a_copy_with_a_part_of_a_newer_point_is_not_published(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn follower = order(w, MAP_BACKUP_FOLLOW);
+    const struct meta_backup_part part = {.key = "a", .name = "new"};
+
+    fill(w, follower, "a", 1, false);
+    assert_int_equal(COMMAND(w, SETTLE, settle, follower.job, follower.turn, 1, 1000), 0);
+    fill(w, follower, "a", 2, false);
+    const struct turn t = order(w, MAP_BACKUP_PROMOTE);
+    assert_int_equal(COMMAND(w, SETTLE, settle, follower.job, follower.turn, 2, 2000), -ECANCELED);
+    assert_int_equal(COMMAND(w, PUBLISH, publish, t.job, t.turn, .parts = &part, .parts_count = 1),
+                     -ESTALE);
+    assert_int_equal(COMMAND(w, AIM, aim, t.job, t.turn, .key = "a"), 0);
+    assert_int_equal(COMMAND(w, PUBLISH, publish, t.job, t.turn, .parts = &part, .parts_count = 1),
+                     0);
+    assert_int_equal(image(w, "new").size, 4096);
+    assert_int_equal(state_count(w->state, META_TABLE_SNAPSHOT), 0);
+}
+
+static void buckets_come_back_above_their_numbers_and_under_their_guard(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_RESTORE);
+    const struct meta_backup_part parts[] = {
+        {"a", "s3", .epoch = 70, .source_id = 5, .first_id = 5},
+        {"b", "s3/1", .epoch = 3, .source_id = 9, .first_id = 6}};
+    struct map_volume catalog = {0}, shard = {0};
+    struct map_image i;
+
+    fill(w, t, "b", 1, true);
+    fill(w, t, "a", 1, true);
+    assert_int_equal(COMMAND(w, SETTLE, settle, t.job, t.turn, 1, 1000), 0);
+    assert_int_equal(COMMAND(w, PUBLISH, publish, t.job, t.turn, MAP_VOLUME_BUCKETS, parts, 2,
+                             .retained_until_ms = 5000),
+                     0);
+    assert_true(state_volume_by_name(w->state, "s3", &catalog) &&
+                state_volume_by_name(w->state, "s3/1", &shard));
+    assert_true(catalog.id > 9 && shard.id > catalog.id && shard.first_id == 6);
+    assert_true(state_image_get(w->state, catalog.image, &i) && i.epoch > 70);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_VOLUME_DELETE, .name = "s3"}),
+                     -EPERM);
+}
+
+static void a_cancelled_restore_leaves_nothing(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_RESTORE);
+
+    fill(w, t, "a", 1, false);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_CONVERT_BEGIN, .pool = 1}),
+                     -EBUSY);
+    assert_int_equal(COMMAND(w, JOB_REMOVE, job_remove, t.job), 0);
+    assert_int_equal(state_count(w->state, META_TABLE_IMAGE), 1);
+}
+
+static void lost_data_ends_the_turn_and_puts_the_copies_in_doubt(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_FOLLOW);
+    const uint64_t copy = fill(w, t, "a", 1, false);
+    struct map_note note;
+
+    apply_loss_in_pool(w->state, 1);
+    assert_int_equal(COMMAND(w, SETTLE, settle, t.job, t.turn, 1, 1000), -ECANCELED);
+    assert_true(state_note_get(w->state, copy, &note) && note.copy_since != 0 &&
+                note.copy_moment == 0);
+}
+
+static void retention_counts_the_periods_that_have_a_point(void **arg)
+{
+    const int64_t hour = 3600 * INT64_C(1000), day = 24 * hour;
+    const int64_t times[] = {
+        0, hour, day, day + hour, 400 * day, 400 * day + 1, 400 * day + hour, 400 * day + hour + 1};
+    const bool expected[] = {false, true, false, true, false, true, false, true};
+    bool is_kept[COUNT_OF(times)];
+    struct retention r;
+
+    (void)arg;
+    assert_null(retention_parse("hourly=2,daily=3", &r));
+    retention_select(&r, times, COUNT_OF(times), is_kept);
+    assert_memory_equal(is_kept, expected, sizeof(expected));
+    const char *const bad[] = {
+        "", "last", "last=0", "last=1,", "last=1,last=2", "last=900,daily=1", "often=1"};
+    for (size_t i = 0; i < COUNT_OF(bad); i++)
+        assert_non_null(retention_parse(bad[i], &r));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(backups_are_refused_below_their_level),
+        TEST(only_the_newest_worker_is_believed),
+        TEST(only_the_newest_run_takes_snapshots_and_they_block_no_deletion),
+        TEST(a_copy_with_a_part_of_a_newer_point_is_not_published),
+        TEST(buckets_come_back_above_their_numbers_and_under_their_guard),
+        TEST(a_cancelled_restore_leaves_nothing),
+        TEST(lost_data_ends_the_turn_and_puts_the_copies_in_doubt),
+        TEST(retention_counts_the_periods_that_have_a_point),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
