@@ -231,6 +231,27 @@ groups:
         annotations:
           summary: "A background job makes no progress. `skerry status` names it; see `skerry health explain JOB_STALLED`."
 
+      - alert: SkerryBackupLate
+        expr: max by (cluster) (skerry_cluster_health_check{code="BACKUP_LATE"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A scheduled backup or verification fails or is overdue. `skerry backup target show TARGET` has the last error."
+
+      - alert: SkerryBackupDamaged
+        expr: max by (cluster) (skerry_cluster_health_check{code="BACKUP_DAMAGED"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Restore points are damaged. See `skerry health explain BACKUP_DAMAGED`."
+
+      - alert: SkerryStandbyLate
+        expr: max by (cluster) (skerry_cluster_health_check{code="STANDBY_LATE"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby falls behind its source. `skerry backup target show TARGET` has the lag and the last error."
+
       - alert: SkerryElectsAgain
         expr: max by (cluster) (changes(skerry_raft_term[1h])) > 6
         labels: {severity: warning}

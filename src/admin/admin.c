@@ -237,6 +237,8 @@ static const char *admin_noun(enum meta_kind kind)
         return "osd";
     if (kind == META_NODE_DRAIN || kind == META_NODE_RENAME || kind == META_NODE_REMOVE)
         return "node";
+    if (kind >= META_BACKUP_TARGET_ADD && kind <= META_BACKUP_JOB_REMOVE)
+        return "backup target";
     if (kind == META_SETTING_SET)
         return "user";
     return kind == META_EXPORT_REMOVE || kind == META_EXPORT_HOLD ? "export" : "volume";
@@ -304,6 +306,8 @@ static void admin_advise_busy(const struct admin_op *op, const struct meta_call 
     else if (command == META_IMAGE_PROVISION || call->result.reason == REASON_SHRINK_IN_PROGRESS ||
              call->result.reason == REASON_SNAPSHOT_IN_PROGRESS)
         problem_action(p, "try again in a moment");
+    else if (route_is_in(op->route, "backup-targets"))
+        problem_action(p, "see skerry backup target show %.64s", op->subject);
     else if (strcmp(noun, "image") == 0 || command == META_IMAGE_ROLLBACK)
         admin_say_busy_image(op, &call->command, p);
     else if (strcmp(noun, "volume") == 0)

@@ -10,6 +10,8 @@ extern const struct route activity_routes[];
 extern const struct route allow_routes[];
 extern const struct route attachment_routes[];
 extern const struct route authority_routes[];
+extern const struct route backup_job_routes[];
+extern const struct route backup_target_routes[];
 extern const struct route blank_routes[];
 extern const struct route bucket_routes[];
 extern const struct route cluster_routes[];
@@ -41,7 +43,8 @@ static const struct route *const tables[] = {
     token_routes,      pool_routes,    accept_loss_routes, list_routes,      image_routes,
     create_routes,     trash_routes,   delete_routes,      blank_routes,     flatten_routes,
     attachment_routes, allow_routes,   snapshot_routes,    volume_routes,    file_system_routes,
-    s3_routes,         bucket_routes,  disk_routes,        authority_routes,
+    s3_routes,         bucket_routes,  disk_routes,        authority_routes, backup_target_routes,
+    backup_job_routes,
 };
 
 const char *const route_methods[ROUTE_METHODS] = {"GET", "POST", "PATCH", "DELETE"};

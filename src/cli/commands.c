@@ -426,6 +426,38 @@ static const struct cli_option help_options[] = {
     {NULL, NULL, NULL},
 };
 
+#define CREDENTIALS_OPTION \
+    "--credentials", "FILE", "for S3: the access key and secret, in the format of AWS"
+#define JOB_OPTIONS(route)        \
+    ((const struct cli_option[]){ \
+        {FLAGS_OF(route)}, {"--background", NULL, "do not wait for the job"}, {NULL, NULL, NULL}})
+
+static const struct cli_option backup_target_add_options[] = {
+    {"--new-key", "FILE", "create a repository, and write its new key to this file"},
+    {"--key", "FILE", "the key of an existing repository; with --create, of a new one"},
+    {CREDENTIALS_OPTION},
+    {FLAGS_OF("POST backup-targets")},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option backup_target_set_options[] = {
+    {CREDENTIALS_OPTION},
+    {FLAGS_OF("PATCH backup-targets/{name}")},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option backup_list_options[] = {
+    {"--refresh", NULL, "read the list from the repository first"},
+    {"--point", "N", "show what this restore point holds (on a node)"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option standby_demote_options[] = {
+    {"--yes", NULL, "confirm that all writers are cut off"},
+    {"--background", NULL, "do not wait for the job"},
+    {NULL, NULL, NULL},
+};
+
 const struct cli_command cli_commands[] = {
     {"demo", NULL, "", 0, 0, demo_options, "run a whole cluster on this machine",
      "Starts nodes on loopback with sparse files as disks, and prints commands to try. Needs no "
@@ -731,6 +763,57 @@ const struct cli_command cli_commands[] = {
      cli_trash_restore},
     {"trash", "purge", "[NAME...]", 0, CLI_NAMES_MAX, trash_purge_options,
      "permanently delete images from the trash", "Needs --yes.", cli_trash_purge},
+    {"backup", "target add", "NAME URL", 2, 2, backup_target_add_options,
+     "add a repository for backups",
+     "URL is an absolute directory, which must be mounted on every voter, or s3://BUCKET/PREFIX. "
+     "Only the cluster that has created a repository writes to it; others can restore from it.",
+     cli_backup_target_add},
+    {"backup", "target list", "", 0, 0, NULL, "list backup targets", NULL, cli_backup_target_list},
+    {"backup", "target show", "NAME", 1, 1, NULL,
+     "show a target's schedules, its standby's lag and last errors", NULL, cli_backup_target_show},
+    {"backup", "target set", "NAME", 1, 1, backup_target_set_options,
+     "change a target's credentials or rate limit", NULL, cli_backup_target_set},
+    {"backup", "target remove", "NAME", 1, 1, ROUTE_OPTIONS("DELETE backup-targets/{name}"),
+     "remove a backup target", "Ends its jobs and forgets its key. The repository is not touched.",
+     cli_run_route},
+    {"backup", "run", "TARGET [NAME...]", 1, CLI_ARGS_MAX,
+     JOB_OPTIONS("POST backup-targets/{name}/run"), "make a restore point now",
+     "NAME is an image, or volume:NAME. Without names or options, it backs up what the schedule "
+     "does, or else everything. If only some groups fail, the exit code is 8.",
+     cli_backup_run},
+    {"backup", "schedule", "TARGET [NAME...]", 1, CLI_ARGS_MAX,
+     ROUTE_OPTIONS("POST backup-targets/{name}/schedule"),
+     "back up regularly, and expire old points",
+     "Needs --every, --keep, and one of names, --label and --all. It replaces the target's "
+     "schedule.",
+     cli_backup_schedule},
+    {"backup", "list", "TARGET", 1, 1, backup_list_options, "list restore points",
+     "Shows them as the target's last job saw them.", cli_backup_list},
+    {"backup", "verify", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/verify"),
+     "download a repository's data and check it", "The next backup uploads damaged data again.",
+     cli_backup_verify},
+    {"backup", "restore", "TARGET [NAME...]", 1, CLI_ARGS_MAX,
+     JOB_OPTIONS("POST backup-targets/{name}/restore"), "restore images, volumes or everything",
+     "NAME is an image, or volume:NAME. Nothing is overwritten, and nothing appears before it is "
+     "complete. Buckets can only be restored where there are none.",
+     cli_backup_restore},
+    {"backup", "work", "JOB", 1, 1, NULL, "internal: make one attempt at a backup job", NULL,
+     cli_backup_work},
+    {"standby", "follow", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/follow"),
+     "keep restoring another cluster's newest point",
+     "The data stays hidden until `standby promote`. Waits for the first point; `backup target "
+     "show` "
+     "has the lag.",
+     cli_standby_follow},
+    {"standby", "promote", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/promote"),
+     "publish the standby's last complete point",
+     "Needs neither the other cluster nor the repository. It also undoes `standby demote`.",
+     cli_standby_promote},
+    {"standby", "demote", "TARGET", 1, 1, standby_demote_options,
+     "stop all writers, and make a final restore point",
+     "What is backed up to TARGET becomes read-only, and its volumes and buckets stop. Needs "
+     "--yes.",
+     cli_standby_demote},
     {"client", "list", "[IMAGE]", 0, 1, NULL, "list clients that have images open",
      "Shows NBD and NVMe/TCP clients, mappings, vhost guests, libskerry programs and tools across "
      "all nodes, with their state and I/O totals; `skerry top` shows rates. Clients that no node "

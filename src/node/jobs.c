@@ -75,6 +75,7 @@ struct job_choice node_job_choose(struct runner *r, const struct job_kind *kind,
 struct round {
     struct node *node;
     struct job_choice choices[JOB_KINDS];
+    bool has_targets; /* then a job may come at any time, and somebody waits for it */
 };
 
 /* Main waits meanwhile. */
@@ -85,6 +86,7 @@ static int choose_on_control(void *arg)
     const struct job_view view = {.map = runner_map_if_leading(n),
                                   .wall_ms = loop_wall_ms(n->control.loop)};
 
+    round->has_targets = view.map != NULL && view.map->backup_targets_count > 0;
     for (uint32_t k = 0; view.map != NULL && k < JOB_KINDS; k++) {
         if (job_kinds[k]->worker.noun != NULL)
             round->choices[k] =
@@ -148,7 +150,7 @@ bool node_jobs_step(struct node *n)
             memset(r, 0, sizeof(*r));
         has_jobs |= choice->has_jobs;
     }
-    return has_jobs;
+    return has_jobs || round.has_targets;
 }
 
 void node_jobs_close(struct node *n)

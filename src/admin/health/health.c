@@ -329,6 +329,31 @@ const struct health_code health_codes[] = {
      "schedules are paused.",
      "Take one by hand: the error says why. `skerry trash purge` frees the snapshots of deleted "
      "images."},
+    {"BACKUP_LATE", STATUS_WARN,
+     "A scheduled backup or verification has failed, has left out a group, or has not succeeded "
+     "for two intervals (and at least five minutes beyond one).",
+     "The target is unreachable or full, a directory is not mounted on the leader, a pool is down, "
+     "runs take longer than their interval, or backups are paused.",
+     "`skerry backup target show TARGET` has the last error. The cluster keeps trying; "
+     "`skerry backup run TARGET` tries at once."},
+    {"BACKUP_DAMAGED", STATUS_WARN,
+     "Some restore points need data that is missing from their repository, or corrupt.",
+     "The target has lost or altered files, or somebody has deleted them.",
+     "Check the target's storage, then `skerry backup run TARGET`: it uploads the damaged data "
+     "again, so the new point is whole. The warning ends when the damaged points expire. "
+     "`skerry backup restore --salvage` reads what is left of them."},
+    {"STANDBY_LATE", STATUS_WARN,
+     "This cluster is a standby, and its last attempt to follow has failed, or its data is older "
+     "than `--max-lag`.",
+     "The other site makes no restore points, the target is unreachable or damaged, or a pool is "
+     "full or down.",
+     "`skerry backup target show TARGET` has the lag and the last error. If the other site is "
+     "lost, `skerry standby promote TARGET`."},
+    {"DEMOTED", STATUS_WARN,
+     "Images are read-only and volumes are stopped, so that another site can take over.",
+     "`skerry standby demote` was run.",
+     "Make this cluster the standby of the other with `skerry standby follow TARGET`, or undo the "
+     "demotion with `skerry standby promote TARGET`."},
     {"PG_MISPLACED", STATUS_WARN,
      "Placement groups have two replicas or shards in one failure domain, so one failure would "
      "take both. The message says if some accept writes in fewer domains than `min_size`.",

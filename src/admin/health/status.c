@@ -953,6 +953,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_copies(in, out);
     status_check_held_up_jobs(in->map, out);
     status_check_schedules(in, out);
+    status_check_backups(in, out);
     status_check_space_waits(in, out);
     status_check_losses(in, out);
     status_check_sessions(in, out);

@@ -32,7 +32,7 @@
 #include "meta/meta.h"
 #include "volume/room.h"
 
-enum { STATUS_CHECKS_MAX = 48, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
+enum { STATUS_CHECKS_MAX = 56, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
 
 struct status_check {
     const char *code; /* of health_codes[] */
@@ -116,6 +116,7 @@ struct status_check *status_find(struct status_report *r, const char *code); /* 
 void status_list(char *list, const char *name);
 void status_check_schedules(const struct status_input *in,
                             struct status_report *r); /* status_schedules.c */
+void status_check_backups(const struct status_input *in, struct status_report *r);
 void status_check_sessions(const struct status_input *in, struct status_report *r);
 void status_check_pools(const struct status_input *in,
                         struct status_report *r); /* status_pools.c */

@@ -24,7 +24,11 @@
     X(ca_rotation)       \
     X(deletion)          \
     X(scrub)             \
-    X(lifecycle)
+    X(lifecycle)         \
+    X(backup)            \
+    X(backup_list)       \
+    X(restore)           \
+    X(standby)
 
 /* What a node knows. Only `map` is required: with less, jobs are described in less detail. */
 struct job_view {

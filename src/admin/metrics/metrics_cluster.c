@@ -5,6 +5,7 @@
 
 #include "admin/jobs/watch.h"
 #include "base/pool.h"
+#include "meta/map/map_backup.h"
 
 #define OF(member) METRIC_OF(struct status_report, member)
 
@@ -136,6 +137,53 @@ static void metrics_jobs(struct list *rows, const struct job_watch *w)
     }
 }
 
+struct backup_figures {
+    uint64_t stored_bytes, age_s, lag_s;
+    uint32_t points, damaged;
+};
+
+#undef OF
+#define OF(member) METRIC_OF(struct backup_figures, member)
+
+static const struct metric_field backup_fields[] = {
+    {"cluster_backup_points", METRIC_GAUGE, OF(points), .help = "Restore points."},
+    {"cluster_backup_damaged_points", METRIC_GAUGE, OF(damaged),
+     .help = "Restore points that are known to be damaged."},
+    {"cluster_backup_stored_bytes", METRIC_GAUGE, OF(stored_bytes),
+     .help = "Space that the restore points take on the target."},
+    {"cluster_backup_age_seconds", METRIC_GAUGE, OF(age_s),
+     .help = "Time since the last whole scheduled backup began, or since the schedule was made; 0 "
+             "without a schedule."},
+    {"cluster_standby_lag_seconds", METRIC_GAUGE, OF(lag_s),
+     .help = "Age of the data that a promotion would publish; 0 unless this is a standby."},
+};
+
+const struct metric_table backup_metrics = {"Backup targets, as this node sees them", "target",
+                                            sizeof(struct backup_figures), backup_fields,
+                                            COUNT_OF(backup_fields)};
+
+static uint64_t standing_lag_s(const struct status_input *in, uint32_t target,
+                               enum map_backup_job_kind kind)
+{
+    const struct map_backup_job *j = map_backup_job_of(in->map, target, kind, true);
+
+    return j != NULL ? map_backup_job_lag_ms(j, in->now_ms) / 1000 : 0;
+}
+
+static void metrics_backups(struct list *rows, const struct status_input *in)
+{
+    for (uint32_t i = 0; i < in->map->backup_targets_count; i++) {
+        const struct map_backup_target *t = &in->map->backup_targets[i];
+        struct backup_figures f = {.stored_bytes = t->stored_bytes,
+                                   .age_s = standing_lag_s(in, t->id, MAP_BACKUP_RUN),
+                                   .lag_s = standing_lag_s(in, t->id, MAP_BACKUP_FOLLOW)};
+        const struct map_backup_point *points = map_backup_points_of(in->map, t->id, &f.points);
+        for (uint32_t k = 0; k < f.points; k++)
+            f.damaged += points[k].is_damaged;
+        metric_row_label(metric_row_add(rows, &backup_metrics, &f), "target", t->name);
+    }
+}
+
 #undef OF
 #define OF(member) METRIC_OF(struct room_of_pool, member)
 
@@ -173,6 +221,7 @@ void metrics_cluster(struct list *rows, const struct status_input *in)
     metric_row_add(rows, &cluster_metrics, &report);
     metrics_checks(rows, &report);
     metrics_pgs(rows, in->map);
+    metrics_backups(rows, in);
     if (in->jobs != NULL)
         metrics_jobs(rows, in->jobs);
 }

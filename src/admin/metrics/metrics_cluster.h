@@ -11,6 +11,7 @@
 extern const struct metric_table check_metrics;
 extern const struct metric_table cluster_metrics; /* of struct status_report */
 extern const struct metric_table jobs_metrics;    /* a row for each kind */
+extern const struct metric_table backup_metrics;  /* a row for each target */
 extern const struct metric_table pgs_metrics;     /* a row for each pool */
 
 void metrics_cluster(struct list *rows, const struct status_input *in);

@@ -5,6 +5,7 @@ import { h } from './core/dom.js';
 import { failedFeeds, read } from './core/live.js';
 import { currentPlace, href } from './core/router.js';
 import { recordTraffic } from './core/traffic.js';
+import { backupPage, backupsPage } from './pages/backups.js';
 import { bucketPage, bucketsPage } from './pages/buckets.js';
 import { eventsPage } from './pages/events.js';
 import { imagePage, imagesPage } from './pages/images.js';
@@ -29,6 +30,7 @@ const PAGES = [
   { id: 'volumes', title: 'Volumes', needs: 'GET volumes', view: volumesPage, detail: volumePage },
   { id: 'buckets', title: 'Buckets', needs: 'GET buckets', view: bucketsPage, detail: bucketPage },
   { id: 'trash', title: 'Trash', needs: 'GET trash', view: trashPage },
+  { id: 'backups', title: 'Backups', needs: 'GET backup-targets', view: backupsPage, detail: backupPage },
   { id: 'pools', title: 'Pools', needs: 'GET pools', view: poolsPage },
   { id: 'nodes', title: 'Nodes', needs: 'GET nodes', view: nodesPage },
   { id: 'events', title: 'Events', needs: 'GET events', view: eventsPage },

@@ -490,6 +490,36 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryJobStalled"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a backup is late
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="BACKUP_LATE",instance="n1"}', values: 0x29 1x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 40m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryBackupLate"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: a backup is damaged
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="BACKUP_DAMAGED",instance="n1"}', values: 0x29 1x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 40m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryBackupDamaged"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: the standby falls behind
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="STANDBY_LATE",instance="n1"}', values: 0x29 1x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 40m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryStandbyLate"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: the node directory has no room left
     interval: 1m
     input_series:

@@ -50,10 +50,21 @@ CREATIONS = [
     ("POST", "health/PAUSED/mute", {"seconds": 60}),
     ("PATCH", "nodes/one", {"leaving": False}),
     ("PATCH", "osds/osd.1", {"tags": "fast"}),
+    ("POST", "backup-targets", {"name": "off", "url": f"{DIR}/backups", "key": "0" * 64, "create": True}),
+    ("PATCH", "backup-targets/off", {"bytes_per_second": 1 << 20}),
+    ("POST", "jobs/backup/pause"),
+    ("POST", "backup-targets/off/schedule", {"all": True, "every_seconds": 3600, "keep": "last=1"}),
+    ("POST", "backup-targets/off/verify", {"every_seconds": 3600}),
+    ("POST", "backup-targets/off/refresh"),
+    ("POST", "backup-targets/off/restore", {"names": ["a"], "as": "again"}),
+    ("POST", "backup-targets/off/demote"),
 ]
 NAMES = {"images": "a", "snapshots": "a@s", "volumes": "v", "pools": "p", "osds": "osd.1", "nodes": "one",
-         "settings": "trash.keep", "health": "PAUSED", "trash": "c", "buckets": "bucket"}
+         "settings": "trash.keep", "health": "PAUSED", "trash": "c", "buckets": "bucket", "backup-targets": "off"}
 DELETIONS = [
+    ("DELETE", "backup-targets/off/schedule"),
+    ("DELETE", "backup-targets/off/verify"),
+    ("DELETE", "backup-targets/off"),
     ("POST", "health/PAUSED/unmute"),
     ("DELETE", "images/b/flatten"),
     ("POST", "jobs/flatten/resume"),
@@ -82,7 +93,8 @@ DELETIONS = [
 ]
 # These succeed only with another host, or after a failure.
 NOT_RUN = {("DELETE", "nodes/{name}"), ("DELETE", "osds/{name}"), ("POST", "osds/{name}/lost"),
-           ("POST", "pools/{name}/accept-loss"), ("DELETE", "tokens/{name}")}
+           ("POST", "pools/{name}/accept-loss"), ("DELETE", "tokens/{name}"),
+           ("POST", "backup-targets/{name}/follow"), ("POST", "backup-targets/{name}/promote")}
 
 api = Api(f"{DIR}/n.sock")
 operations = api.operations()
@@ -123,6 +135,8 @@ jsonschema.Draft4Validator(json.loads(STANDARD.read_text())).validate(api.descri
 attempt(check_routes)
 for request in CREATIONS:
     attempt(api, *request)
+NAMES["backup-jobs"] = api("GET", "backup-jobs")[0]["name"]
+attempt(api, "DELETE", "backup-jobs/" + api("POST", "backup-targets/off/run")["name"])
 client = nbd.NBD()
 client.connect_uri(api.send("GET", "images/a")[1]["nbd"])
 client.pwrite(b"x" * 4096, 0)

@@ -48,6 +48,8 @@ scrape 0 "$dir/metrics.0"
 [ "$(sample "$dir/metrics.0" 'skerry_nfs_call_bytes_total{op="write"}')" = 123456 ] || fail "other bytes written over NFS than were"
 [ "$(sample "$dir/metrics.0" 'skerry_nfs_calls_total{procedure="create"}')" = 1 ] || fail "other files made over NFS than were"
 
+"$skerry" --admin "$(of 0 admin)" backup target add off "$dir/backups" --new-key "$dir/key" >/dev/null
+
 # What is shown is what the reference lists, and the other way round. Only its owner shows a file system.
 shows_the_reference() {
     local k

@@ -54,6 +54,22 @@ class Forms(ConsoleTest):
         self.act("Purge", row(f"{name}2"), confirm=f"{name}2")
         self.see("No deleted images")
 
+    def test_images_are_backed_up_and_restored(self):
+        name = f"{self.tag}-saved"
+        skerry(f"image create {name} 1M")
+        skerry(f"backup target add {name} {DIR}/{name} --new-key {DIR}/{name}.key")
+        point = skerry(f"backup run {name} {name}")["point"]
+        self.go("backups")
+        self.see(name)
+        self.go(f"backups/{name}")
+        self.act("Restore", row(str(point)), names=name, **{"as": f"{name}2"})
+        self.see(f"Restored {name}2", part("Recent jobs"))
+        self.screenshot("backups")
+        self.check(f"image show {name}2", size_bytes=MIB)
+        skerry(f"backup target remove {name}")
+        for image in name, f"{name}2":
+            skerry(f"image delete {image} --now --yes")
+
     def test_snapshots_are_taken_cloned_and_rolled_back(self):
         name = f"{self.tag}-b"
 

@@ -9,7 +9,7 @@ from admin_api import Api
 from browser import DIALOG, ConsoleTest, row
 from cluster import NODES, skerry
 
-PLACES = "overview images images/db volumes volumes/home buckets buckets/photos trash pools nodes events".split()
+PLACES = "overview images images/db volumes volumes/home buckets buckets/photos trash backups pools nodes events".split()
 
 
 class Layout(ConsoleTest):

@@ -33,6 +33,8 @@ cli jobs cancel a/b
 
 upgrade 0
 for kind in convert merge copy schedule lifecycle; do refused 1 "finish the upgrade" "${run[@]}" jobs pause $kind; done
+refused 1 "finish the upgrade" "${run[@]}" backup target add off "$dir/backups" --new-key "$dir/key"
+refused 1 "finish the upgrade" "${run[@]}" standby follow off
 curl -sS -X DELETE --unix-socket "$(of 0 admin)" http://localhost/api/v1/authority | has "finish the upgrade" ||
     fail "a rotation could be cancelled in a mixed cluster"
 shows jobs 'map(select(.kind == "flatten") | [.name, .state]) == [["kept", "paused"]]' || fail "the flatten is not carried over"
@@ -42,3 +44,6 @@ until_true 60 shows jobs 'all(.kind != "flatten")' || fail "a mixed cluster does
 upgrade 1
 upgrade 2
 until_true 60 cli jobs pause copy || fail "copies cannot be paused after the upgrade"
+cli backup target add off "$dir/backups" --new-key "$dir/key"
+cli backup run off base
+cli backup restore off base --as restored

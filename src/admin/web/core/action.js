@@ -13,7 +13,7 @@ import { parseSize, shell } from './format.js';
  * @property {Key} key Its key in the request's body.
  * @property {string} label
  * @property {string} [flag] Its option in the command. Without one, it is a required argument.
- * @property {'size' | 'number' | 'checkbox'} [type] Text by default.
+ * @property {'size' | 'number' | 'checkbox' | 'list'} [type] Text by default. A list is sent as an array of its one entry.
  * @property {string} [value] The initial value.
  * @property {boolean} [isNullable] Clearing it sends null instead of 0.
  * @property {string} [placeholder]
@@ -53,10 +53,11 @@ export const defineAction = description => description;
 export const fieldsToSend = ({ fields = [], isEdit }, values) =>
   fields.filter(field => !field.flag || values[field.key] !== (isEdit ? field.value ?? '' : ''));
 
-/** @type {(field: Field, text: string) => string | number | boolean | null} */
+/** @type {(field: Field, text: string) => string | string[] | number | boolean | null} */
 function jsonOf({ type, isNullable }, text) {
   if (isNullable && !text) return null;
   if (type === 'checkbox') return text !== '';
+  if (type === 'list') return [text];
   if (type === 'size') return parseSize(text || '0');
   return type === 'number' ? Number(text) : text;
 }

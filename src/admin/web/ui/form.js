@@ -13,6 +13,7 @@ import { button, copyLine, notice, notify, problemNotice } from './widgets.js';
 
 const INPUT_TYPES = {
   text: {},
+  list: {},
   size: { pattern: SIZE_PATTERN, title: 'A size such as 500M, 20G or 1.5T' },
   number: { type: 'number', min: 1 },
   checkbox: { type: 'checkbox' },

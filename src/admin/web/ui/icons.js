@@ -10,6 +10,7 @@ const PATHS = {
   volumes: 'M3 5h6l2 3h10v11H3z',
   buckets: 'M4 6c0-3.5 16-3.5 16 0S4 9.5 4 6l2 13c1 2.5 11 2.5 12 0l2-13',
   trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13M10 11v5M14 11v5',
+  backups: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4',
   pools: 'M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5',
   nodes: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   events: `${CIRCLE}M12 7v5l3 2`,

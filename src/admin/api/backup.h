@@ -1,0 +1,23 @@
+/* What the routes of backups (backup_target.c, backup_job.c) share with each other and with workers. */
+
+#ifndef ADMIN_API_BACKUP_H
+#define ADMIN_API_BACKUP_H
+
+#include <jansson.h>
+
+#include "meta/map/map_backup.h"
+
+/* A target's sealed text is its key in so many hex digits, followed by the S3 secret, if any. */
+enum { BACKUP_KEY_DIGITS = 64, BACKUP_SECRET_MAX = 128 };
+
+json_t *admin_json_backup_job(const struct map *m, const struct map_backup_job *j, uint64_t now_ms);
+
+struct admin_op;
+/* The one that the path names. NULL: the request is answered, or will start again. */
+const struct map_backup_target *admin_backup_target(struct admin_op *op);
+/* Answers with the job that the command has made. */
+void admin_backup_job_added(struct admin_op *op);
+/* False: it is too long, and the request is answered. */
+bool admin_backup_encode(struct admin_op *op, const json_t *object, char dst[MAP_BACKUP_JSON_SIZE]);
+
+#endif /* ADMIN_API_BACKUP_H */

@@ -1,0 +1,91 @@
+/* Are backups made, intact and followed? By the map alone, so that any node can say it. */
+
+#include <stdio.h>
+
+#include "admin/health/status.h"
+#include "base/text.h"
+#include "meta/map/map_backup.h"
+
+struct finding {
+    uint32_t count;
+    char names[STATUS_LIST_MAX];
+    const char *first, *why; /* the first target, and its last error or NULL */
+};
+
+static void finding_add(struct finding *f, const struct map_backup_target *t, const char *why)
+{
+    status_list(f->names, t->name);
+    if (f->count++ > 0)
+        return;
+    f->first = t->name;
+    f->why = why;
+}
+
+static void finding_report(const struct finding *f, const char *code, const char *what,
+                           const char *verb, struct status_report *r)
+{
+    if (f->count == 0)
+        return;
+    struct status_check *c = status_add(r, code, STATUS_WARN);
+    c->count = f->count;
+    snprintf(c->message, sizeof(c->message), "%.60s: %s", what, f->names);
+    snprintf(c->action, sizeof(c->action), "see skerry backup %.12s %.64s%s%.140s", verb, f->first,
+             f->why != NULL ? "; the last error: " : "", f->why != NULL ? f->why : "");
+}
+
+static bool has_damage(const struct map *m, const struct map_backup_target *t)
+{
+    uint32_t count;
+    const struct map_backup_point *points = map_backup_points_of(m, t->id, &count);
+
+    while (count > 0 && !points[count - 1].is_damaged)
+        count--;
+    return count > 0;
+}
+
+static void check_demoted(const struct map *m, struct status_report *r)
+{
+    char names[STATUS_LIST_MAX] = "", name[MAP_SUBJECT_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < m->notes_count; i++) {
+        const struct map_image *image =
+            m->notes[i].demoted != 0 ? map_image(m, m->notes[i].id) : NULL;
+        if (image == NULL || map_image_is_deleted(image))
+            continue;
+        map_subject(m, image, name);
+        status_list(names, name);
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "DEMOTED", STATUS_WARN);
+    c->count = count;
+    snprintf(c->message, sizeof(c->message), "demoted, so nobody can write to: %s", names);
+    str_copy(
+        c->action, sizeof(c->action),
+        "follow the other site with skerry standby follow, or undo it with skerry standby promote");
+}
+
+void status_check_backups(const struct status_input *in, struct status_report *r)
+{
+    const struct map *m = in->map;
+    struct finding late = {0}, lagging = {0}, damaged = {0};
+
+    for (uint32_t i = 0; i < m->backup_jobs_count; i++) {
+        const struct map_backup_job *j = &m->backup_jobs[i];
+        const struct map_backup_target *t = map_backup_target(m, j->target);
+        if (t != NULL && map_backup_job_is_late(j, in->now_ms))
+            finding_add(j->kind == MAP_BACKUP_FOLLOW ? &lagging : &late, t,
+                        j->failures > 0 ? j->message : NULL);
+    }
+    for (uint32_t i = 0; i < m->backup_targets_count; i++) {
+        if (has_damage(m, &m->backup_targets[i]))
+            finding_add(&damaged, &m->backup_targets[i], NULL);
+    }
+    finding_report(&late, "BACKUP_LATE", "scheduled backups or verifications are late",
+                   "target show", r);
+    finding_report(&damaged, "BACKUP_DAMAGED", "restore points are damaged", "list", r);
+    finding_report(&lagging, "STANDBY_LATE", "the standby falls behind", "target show", r);
+    check_demoted(m, r);
+}

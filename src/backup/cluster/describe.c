@@ -1,0 +1,241 @@
+/* From the map to the JSON of a restore point. plan.c and configure.c read it back. */
+
+#include "backup/cluster/worker.h"
+
+#include <gnutls/crypto.h>
+#include <gnutls/gnutls.h>
+
+#include "admin/api/user.h"
+#include "admin/json.h"
+#include "client/access.h"
+#include "host/api.h"
+#include "meta/convert.h"
+#include "meta/property.h"
+#include "meta/s3.h"
+#include "net/seal.h"
+
+const struct described_flag described_flags[] = {
+    {"many_writers", META_IMAGE_MANY_WRITERS},
+    {"one_host", META_IMAGE_ONE_HOST},
+    {"read_only", META_IMAGE_READ_ONLY},
+    {"protected", META_IMAGE_PROTECTED},
+    {"closed", META_IMAGE_CLOSED},
+    {0},
+};
+
+const char *const described_kinds[] = {"image", "files", "buckets"};
+
+bool describes_buckets(const json_t *info)
+{
+    return strcmp(api_text_of(info, "kind"), described_kinds[MAP_VOLUME_BUCKETS]) == 0;
+}
+
+/* ---- Secrets, which a standby stores for a long time: so they are sealed within the point ---- */
+
+void describe_seal(const uint8_t key[32], const char *name, const char *plain, char *dst)
+{
+    uint8_t nonce[SEAL_NONCE];
+
+    check(gnutls_rnd(GNUTLS_RND_NONCE, nonce, sizeof(nonce)) == 0);
+    check(seal_close_long(key, name, nonce, plain, dst));
+}
+
+bool described_secret(const struct worker *w, const char *name, const char *sealed, char *dst,
+                      size_t size)
+{
+    struct keys keys;
+
+    keys_init(&keys, w->key.bytes);
+    const bool is_open =
+        sealed != NULL && seal_is_text(sealed) && seal_open(&keys, name, sealed, dst, size);
+    gnutls_memset(&keys, 0, sizeof(keys));
+    return is_open;
+}
+
+/* NULL: this node cannot open it. */
+static json_t *reseal(const struct worker *w, const char *name, const char *stored)
+{
+    char plain[META_S3_SECRET_MAX], sealed[SEAL_LONG_TEXT];
+
+    if (!seal_open(&w->io.way.keys, name, stored, plain, sizeof(plain)))
+        return NULL;
+    describe_seal(w->key.bytes, name, plain, sealed);
+    gnutls_memset(plain, 0, sizeof(plain));
+    return json_string(sealed);
+}
+
+/* ---- Images and volumes ---- */
+
+static json_t *describe_properties(const struct map_note *note, bool is_volume)
+{
+    json_t *all = json_object();
+
+    for (const struct column *c = property_next(NULL); c != NULL && note != NULL;
+         c = property_next(c)) {
+        const struct meta_property value = property_get(c, note);
+        if (is_volume && !c->is_for_volumes)
+            continue;
+        if (value.text != NULL && value.text[0] != '\0')
+            json_object_set_new(all, value.key, problem_text(value.text));
+        else if (value.number != 0)
+            json_object_set_new(all, value.key, json_integer((json_int_t)value.number));
+    }
+    return all;
+}
+
+static void describe_device(const struct map *m, const struct map_image *i, json_t *info)
+{
+    const struct map_note *note = map_note(m, i->id);
+    const bool is_read_only =
+        i->read_only && (note == NULL || (note->demoted != MAP_DEMOTED_WAS_WRITABLE &&
+                                          note->frozen != CONVERT_WAS_WRITABLE));
+    const uint32_t flags =
+        (i->many_writers ? META_IMAGE_MANY_WRITERS : 0) | (i->one_host ? META_IMAGE_ONE_HOST : 0) |
+        (is_read_only ? META_IMAGE_READ_ONLY : 0) | (i->is_protected ? META_IMAGE_PROTECTED : 0) |
+        (i->is_closed ? META_IMAGE_CLOSED : 0);
+    json_t *rules = json_object();
+    struct access_rule rule;
+
+    for (const struct described_flag *f = described_flags; f->name != NULL; f++)
+        json_object_set_new(info, f->name, json_boolean(flags & f->flag));
+    json_object_set_new(info, "4k_blocks", json_boolean(i->has_4k_blocks));
+    for (uint32_t n = 0; n < m->settings_count; n++) {
+        if (access_rule_of(&m->settings[n], i->id, &rule))
+            json_object_set_new(rules, rule.who, json_string(access_rule_value(rule.right)));
+    }
+    json_object_set_new(info, "rules", rules);
+}
+
+static json_t *describe_export(const struct map_export *e)
+{
+    char network[MAP_NETWORK_STR];
+
+    map_network_format(&e->network, network, sizeof(network));
+    return json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:I, s:I, s:s}", "network", network, "squash",
+                     admin_squash_name(e->squash), "read_only", e->read_only, "any_port",
+                     e->any_port, "server_groups", e->server_groups, "has_anon", e->has_anon,
+                     "anon_uid", (json_int_t)e->anon_uid, "anon_gid", (json_int_t)e->anon_gid,
+                     "holders", e->holders);
+}
+
+static void describe_volume(const struct map *m, const struct map_volume *v, uint32_t epoch,
+                            json_t *info)
+{
+    json_t *exports = json_array();
+
+    for (uint32_t n = 0; n < m->exports_count; n++) {
+        if (m->exports[n].volume == v->id)
+            json_array_append_new(exports, describe_export(&m->exports[n]));
+    }
+    json_object_update_new(
+        info, json_pack("{s:I, s:I, s:I, s:I, s:I, s:o}", "id", (json_int_t)v->id, "first_id",
+                        (json_int_t)(v->first_id != 0 ? v->first_id : v->id), "epoch",
+                        (json_int_t)epoch, "bytes_max", (json_int_t)v->bytes_max, "files_max",
+                        (json_int_t)v->files_max, "exports", exports));
+}
+
+json_t *describe_image(const struct map *m, const struct map_image *i)
+{
+    const struct map_volume *v = map_volume(m, i->volume);
+    const struct map_pool *pool = map_pool(m, i->pool);
+
+    if (pool->converts_from != 0) /* it will take that one's name */
+        pool = map_pool(m, pool->converts_from);
+    json_t *info =
+        json_pack("{s:s, s:s, s:o}", "kind", described_kinds[v != NULL ? v->kind : 0], "pool",
+                  pool->name, "properties", describe_properties(map_note(m, i->id), v != NULL));
+    if (v != NULL)
+        describe_volume(m, v, i->epoch, info);
+    else
+        describe_device(m, i, info);
+    return info;
+}
+
+/* ---- The cluster ---- */
+
+/* As POST pools takes it. */
+static json_t *describe_pool(const struct map_pool *pool)
+{
+    char domain[ADMIN_DOMAIN_MAX];
+
+    admin_domain_name(pool->domain, domain);
+    json_t *object = json_pack("{s:s, s:s, s:I, s:s*, s:s*}", "name", pool->name, "domain", domain,
+                               "object_size_bytes", (json_int_t)map_pool_run_size(pool), "class",
+                               pool->class[0] != '\0' ? pool->class : NULL, "tags",
+                               pool->tags[0] != '\0' ? pool->tags : NULL);
+    if (pool->data_shards != 0)
+        json_object_set_new(
+            object, "ec",
+            json_sprintf("%u+%u", pool->data_shards, pool->replicas - pool->data_shards));
+    else
+        json_object_set_new(object, "replicas", json_integer(pool->replicas));
+    json_object_set_new(object, "min_size", json_integer(pool->min_size));
+    if (pool->quota != 0)
+        json_object_set_new(object, "quota_bytes", json_integer((json_int_t)pool->quota));
+    return object;
+}
+
+static json_t *describe_settings(const struct map *m)
+{
+    json_t *all = json_object();
+    char key[META_NAME_MAX];
+
+    for (enum setting_id id = 0; id < SETTINGS; id++) {
+        setting_key(id, key, sizeof(key));
+        const struct map_setting *t = map_setting(m, key);
+        if (t != NULL && t->until_ms == 0)
+            json_object_set_new(all, settings[id].name, json_string(t->value));
+    }
+    return all;
+}
+
+static json_t *describe_users(const struct map *m)
+{
+    json_t *all = json_array();
+    struct user user;
+
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (user_of_setting(&m->settings[i], &user))
+            json_array_append_new(all, json_pack("{s:s, s:s, s:I}", "name", user.name, "record",
+                                                 m->settings[i].value, "until_ms",
+                                                 (json_int_t)user.until_ms));
+    }
+    return all;
+}
+
+/* A key that this cluster cannot open is of no use to it either, and is left out. */
+static json_t *describe_s3_keys(const struct worker *w)
+{
+    const struct map *m = worker_map(w);
+    json_t *all = json_array();
+
+    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
+        const struct map_s3_key *k = &m->s3_keys[i];
+        json_t *secret = reseal(w, k->access, k->secret);
+        if (secret != NULL)
+            json_array_append_new(all, json_pack("{s:s, s:o, s:s, s:s, s:b}", "id", k->access,
+                                                 "secret", secret, "user", k->user, "buckets",
+                                                 k->scope, "read_only", k->read_only));
+    }
+    return all;
+}
+
+int describe_cluster(struct worker *w, json_t **out, struct problem *p)
+{
+    if (image_io_look(&w->io, p) < 0)
+        return -1;
+    const struct map *m = worker_map(w);
+    const struct map_setting *master = map_setting(m, S3_MASTER_SETTING);
+    json_t *master_key = master != NULL ? reseal(w, S3_MASTER_SETTING, master->value) : NULL;
+    if (master != NULL && master_key == NULL)
+        return problem_set(p, PROBLEM_FAILED, "key_not_readable",
+                           "the S3 master key is sealed with another secret than this node's");
+    json_t *pools = json_array();
+    for (uint32_t i = 0; i < m->pools_count; i++)
+        json_array_append_new(pools, describe_pool(&m->pools[i]));
+    *out = json_pack("{s:i, s:o, s:o, s:o, s:o, s:o*, s:I}", "version", DESCRIPTION_VERSION,
+                     "pools", pools, "settings", describe_settings(m), "users", describe_users(m),
+                     "s3_keys", describe_s3_keys(w), "s3_master_key", master_key,
+                     "s3_retained_until_ms", (json_int_t)s3_guarded_ms(m));
+    return 0;
+}

@@ -1,0 +1,85 @@
+/*
+ * What a restore or a standby is to bring into the cluster. A plan is made from a *manifest*: a
+ * restore point without its data, as JSON. That is foreign input, so everything is checked here,
+ * before any data moves.
+ *
+ *     {"point": N, "time_ms": N, "config": {...},
+ *      "objects": {NAME: {"size": N, "index": HEX, "info": {...}}}}
+ */
+
+#ifndef BACKUP_CLUSTER_PLAN_H
+#define BACKUP_CLUSTER_PLAN_H
+
+#include "backup/cluster/worker.h"
+
+struct plan_item {
+    const char *source;       /* its name in the point */
+    char name[META_NAME_MAX]; /* that it gets; of a volume, without the prefix */
+    char key[MAP_BACKUP_COPY_KEY_SIZE];
+    uint32_t volume_kind; /* 0: an image */
+    uint64_t size;
+    struct backup_index index;
+    json_t *info;
+    uint32_t pool; /* set by plan_place() */
+};
+
+struct plan {
+    json_t *manifest; /* it holds all that is pointed to */
+    json_t *config;
+    uint32_t point;
+    uint64_t time_ms;
+    struct plan_item *items; /* those of buckets come first, and the catalog before its shards */
+    uint32_t count, buckets_count;
+    bool is_everything; /* with the configuration */
+    bool is_renamed;    /* it is restored beside the original */
+};
+
+json_t *plan_manifest_of(const struct backup_point *point);
+
+/* Takes the manifest's reference. `spec` has the keys "names" and "as"; without them it means
+ * everything. The plan needs plan_free() even if this fails. Pure. */
+int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct problem *p);
+void plan_free(struct plan *plan);
+
+/* These give what a command takes, from an item or a configuration that plan_make() has accepted. */
+uint32_t plan_flags(const struct plan_item *item);
+uint32_t plan_properties(const struct plan_item *item,
+                         struct meta_property out[META_PROPERTIES_MAX]);
+bool plan_export(const json_t *described, struct meta_command *out);
+bool plan_user(const json_t *described, struct map_setting *out);
+
+void plan_key(const char *source, char key[MAP_BACKUP_COPY_KEY_SIZE]);
+/* Does a standby of this cluster hold the object of this name? */
+bool plan_is_followed(const struct map *m, const char *source);
+
+/* ---- place.c ---- */
+
+/* The image of the cluster that has the item's name; or NULL. */
+const struct map_image *plan_rival(const struct map *m, const struct plan_item *item);
+/* Chooses each item's pool, and checks its space. For everything, it creates the pools that it needs. */
+int plan_place(struct worker *w, struct plan *plan, struct problem *p);
+
+/* ---- fill.c ---- */
+
+struct fill_losses {
+    uint64_t ranges;
+    char first[200];
+};
+
+/* Prepares a copy for w->job.aim, or with `point` 0 takes it back. Returns its id in *image. */
+int fill_aim(struct worker *w, const struct plan_item *item, uint32_t point, uint64_t *image,
+             struct problem *p);
+uint32_t fill_base(const struct map *m, uint64_t copy); /* the snapshot of its last point; or 0 */
+int fill_done(struct worker *w, const struct plan_item *item, struct problem *p);
+/* Brings the item's copy to w->job.aim. base: what its last complete point had, if that is known.
+ * losses: NULL, unless it is to salvage. */
+int fill_item(struct worker *w, const struct plan_item *item, const struct backup_index *base,
+              struct fill_losses *losses, struct problem *p);
+int fill_settle(struct worker *w, const struct plan *plan, struct problem *p);
+
+/* ---- publish.c ---- */
+
+/* Publishes the copies that are left, and then installs the configuration. It may be repeated. */
+int plan_publish(struct worker *w, const struct plan *plan, struct problem *p);
+
+#endif /* BACKUP_CLUSTER_PLAN_H */

@@ -1,0 +1,217 @@
+/*
+ * Turning complete copies into images, volumes and buckets, and installing the configuration. What
+ * protects data (access rules, the retention guard) is there before anybody can see it; what gives
+ * access (exports, keys, users) comes afterwards.
+ */
+
+#include "backup/cluster/plan.h"
+
+#include <gnutls/gnutls.h>
+
+#include "base/text.h"
+#include "client/access.h"
+#include "host/api.h"
+#include "meta/s3.h"
+#include "net/seal.h"
+
+/* From the point's key to this cluster's. Secrets that are too long for a seal are stored as they are. */
+static int reseal(const struct worker *w, const char *name, const char *described,
+                  char dst[SEAL_LONG_TEXT], struct problem *p)
+{
+    char plain[META_S3_SECRET_MAX];
+
+    if (!described_secret(w, name, described, plain, sizeof(plain)))
+        return backup_fail(p, BACKUP_DAMAGED, "the restore point has an invalid secret for %.100s",
+                           name);
+    if (strlen(plain) <= SEAL_PLAIN_MAX)
+        describe_seal(keys_shown(&w->io.way.keys), name, plain, dst);
+    else
+        str_copy(dst, SEAL_LONG_TEXT, plain);
+    gnutls_memset(plain, 0, sizeof(plain));
+    return 0;
+}
+
+/* ---- Data ---- */
+
+static int install_rules(struct worker *w, const struct plan_item *item, uint64_t image,
+                         struct problem *p)
+{
+    json_t *rules = json_object_get(item->info, "rules"), *right;
+    char name[META_NAME_MAX], normal[ACCESS_WHO_MAX];
+    const char *who;
+
+    json_object_foreach(rules, who, right)
+    {
+        check(access_rule_who(who, normal) == NULL);
+        access_rule_name(image, normal, name);
+        if (worker_command(w,
+                           (struct meta_command){.kind = META_SETTING_SET,
+                                                 .name = name,
+                                                 .value = json_string_value(right)},
+                           p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Drivers find what is theirs by its labels, so a second one must not have them. */
+static uint32_t take_properties(const struct plan *plan, const struct plan_item *item,
+                                struct meta_property out[META_PROPERTIES_MAX])
+{
+    uint32_t count = plan_properties(item, out);
+
+    for (uint32_t i = 0; plan->is_renamed && i < count; i++) {
+        if (strcmp(out[i].key, "labels") == 0)
+            out[i] = out[--count];
+    }
+    return count;
+}
+
+/* One image or volume, or all volumes of buckets. Without a copy, that is done already. */
+static int publish(struct worker *w, const struct plan *plan, const struct plan_item *items,
+                   uint32_t count, struct problem *p)
+{
+    const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, items->key);
+    const char *master = body_text(plan->config, "s3_master_key");
+    const bool is_buckets = items->volume_kind == MAP_VOLUME_BUCKETS;
+    struct meta_backup_part parts[MAP_BUCKET_VOLUMES_MAX];
+    struct meta_property properties[META_PROPERTIES_MAX];
+    char master_key[SEAL_LONG_TEXT] = "";
+
+    if (copy == NULL)
+        return 0;
+    if ((items->volume_kind == 0 && install_rules(w, items, copy->id, p) < 0) ||
+        (is_buckets && master != NULL && reseal(w, S3_MASTER_SETTING, master, master_key, p) < 0))
+        return -1;
+    for (uint32_t i = 0; i < count; i++) {
+        const json_t *info = items[i].volume_kind != 0 ? items[i].info : NULL;
+        parts[i] = (struct meta_backup_part){.key = items[i].key,
+                                             .name = items[i].name,
+                                             .epoch = (uint32_t)body_number(info, "epoch", 0),
+                                             .source_id = (uint32_t)body_number(info, "id", 0),
+                                             .first_id = (uint32_t)body_number(info, "first_id", 0),
+                                             .bytes_max = body_number(info, "bytes_max", 0),
+                                             .files_max = body_number(info, "files_max", 0)};
+    }
+    const struct meta_command command = {
+        .kind = META_BACKUP_PUBLISH,
+        .backup_publish = {WORKER_TURN(w), items->volume_kind, parts, count, plan_flags(items),
+                           body_flag(items->info, "4k_blocks"), properties,
+                           take_properties(plan, items, properties), master_key,
+                           is_buckets ? body_number(plan->config, "s3_retained_until_ms", 0) : 0}};
+    if (worker_command(w, command, p) == 0)
+        return 0;
+    if (p->kind == PROBLEM_EXISTS)
+        problem_action(p, "rename or delete that one; the job then goes on by itself");
+    return -1;
+}
+
+/* ---- Configuration ---- */
+
+static int install_exports(struct worker *w, const struct plan_item *item, struct problem *p)
+{
+    const json_t *exports = json_object_get(item->info, "exports");
+    struct meta_command set;
+
+    for (size_t i = 0; item->volume_kind == MAP_VOLUME_FILES && i < json_array_size(exports) &&
+                       map_volume_by_name(worker_map(w), item->name) != NULL;
+         i++) {
+        const json_t *export = json_array_get(exports, i);
+        check(plan_export(export, &set));
+        set.name = item->name;
+        struct meta_command hold = {.kind = META_EXPORT_HOLD,
+                                    .export_hold = {item->name, .bits = set.network.bits,
+                                                    .holders = api_text_of(export, "holders")}};
+        memcpy(hold.export_hold.ip, set.network.ip, sizeof(set.network.ip));
+        if (worker_command(w, set, p) < 0 ||
+            (hold.export_hold.holders[0] != '\0' && worker_command(w, hold, p) < 0))
+            return -1;
+    }
+    return 0;
+}
+
+static bool has_key(const json_t *keys, const char *access)
+{
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        if (strcmp(api_text_of(json_array_get(keys, i), "id"), access) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The cluster had no buckets, so its other keys are leftovers, or were revoked at the other site. */
+static int install_s3_keys(struct worker *w, const json_t *keys, struct problem *p)
+{
+    char access[META_S3_ACCESS_MAX], secret[SEAL_LONG_TEXT];
+
+    for (uint32_t i = 0; i < worker_map(w)->s3_keys_count;) {
+        str_copy(access, sizeof(access), worker_map(w)->s3_keys[i].access);
+        if (has_key(keys, access))
+            i++;
+        else if (worker_command(
+                     w, (struct meta_command){.kind = META_S3_KEY_DELETE, .access = access}, p) < 0)
+            return -1;
+    }
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const json_t *k = json_array_get(keys, i);
+        const struct meta_command create = {.kind = META_S3_KEY_LIMITED,
+                                            .name = body_text(k, "user"),
+                                            .access = body_text(k, "id"),
+                                            .secret = secret,
+                                            .value = body_text(k, "buckets"),
+                                            .read_only = body_flag(k, "read_only")};
+        if (map_s3_key_by_access(worker_map(w), create.access) == NULL &&
+            (reseal(w, create.access, body_text(k, "secret"), secret, p) < 0 ||
+             worker_command(w, create, p) < 0))
+            return -1;
+    }
+    return 0;
+}
+
+/* What this cluster has set itself stays. */
+static int add_setting(struct worker *w, const struct map_setting *t, struct problem *p)
+{
+    if (map_setting(worker_map(w), t->name) != NULL)
+        return 0;
+    return worker_command(
+        w,
+        (struct meta_command){
+            .kind = META_SETTING_SET, .name = t->name, .value = t->value, .until = t->until_ms},
+        p);
+}
+
+static int install_settings(struct worker *w, const json_t *config, struct problem *p)
+{
+    const json_t *users = json_object_get(config, "users");
+    struct map_setting t;
+    uint64_t value;
+
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        check(plan_user(json_array_get(users, i), &t));
+        if (add_setting(w, &t, p) < 0)
+            return -1;
+    }
+    for (enum setting_id id = 0; id < SETTINGS; id++) {
+        const char *text = body_text(json_object_get(config, "settings"), settings[id].name);
+        t = (struct map_setting){0};
+        setting_key(id, t.name, sizeof(t.name));
+        if (text != NULL && setting_parse(&settings[id], text, &value) &&
+            str_copy(t.value, sizeof(t.value), text) && add_setting(w, &t, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
+{
+    for (uint32_t i = 0, count; i < plan->count; i += count) {
+        count = i < plan->buckets_count ? plan->buckets_count : 1;
+        if (publish(w, plan, &plan->items[i], count, p) < 0 ||
+            (!plan->is_renamed && install_exports(w, &plan->items[i], p) < 0))
+            return -1;
+    }
+    if (plan->buckets_count > 0 &&
+        install_s3_keys(w, json_object_get(plan->config, "s3_keys"), p) < 0)
+        return -1;
+    return plan->is_everything ? install_settings(w, plan->config, p) : 0;
+}

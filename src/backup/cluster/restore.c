@@ -1,0 +1,166 @@
+/* A restore: choose a point, fill copies, publish them. A later worker goes on with the same point. */
+
+#include "backup/cluster/plan.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct restore {
+    struct worker *w;
+    struct plan plan;
+    struct fill_losses losses;
+    bool is_historical; /* the point is not the newest */
+};
+
+/* Times are shown in whole seconds, so a time stands for the end of its second. */
+static int64_t wanted_time_ms(const json_t *spec)
+{
+    return (int64_t)body_number(spec, "at_seconds", INT64_MAX / 2000) * 1000 + 999;
+}
+
+static int load_listed(struct restore *r, struct backup_point **out, struct problem *p)
+{
+    struct worker *w = r->w;
+    const uint64_t wanted = w->job.aim != 0 ? w->job.aim : body_number(w->spec, "point", 0);
+    struct backup_points list;
+
+    if (backup_points_list(w->repo, &list, p) < 0)
+        return -1;
+    const struct backup_retained *point =
+        wanted == 0 ? backup_points_at(&list, wanted_time_ms(w->spec)) : NULL;
+    for (size_t i = 0; i < list.count; i++)
+        point = list.points[i].run == wanted ? &list.points[i] : point;
+    r->is_historical = point != NULL && point != &list.points[list.count - 1];
+    const uint64_t run = point != NULL ? point->run : 0;
+    const int result = worker_record_points(w, &list, false, p);
+    backup_points_deinit(&list);
+    if (result < 0 || run != 0)
+        return result < 0 ? -1 : backup_point_load(w->repo, run, out, p);
+    w->retries = false;
+    problem_set(p, PROBLEM_NOT_FOUND, "no_restore_point",
+                "the repository has no such restore point");
+    problem_action(p, "see skerry backup list");
+    return -1;
+}
+
+/* The state learns of the point at once, so that retention spares it. */
+static int choose_point(struct restore *r, struct problem *p)
+{
+    struct worker *w = r->w;
+    struct backup_point *point = NULL;
+
+    r->is_historical = body_flag(w->spec, "unlisted");
+    if ((r->is_historical ? backup_point_load_unlisted(w->repo, wanted_time_ms(w->spec), &point, p)
+                          : load_listed(r, &point, p)) < 0)
+        return -1;
+    const int result = plan_make(plan_manifest_of(point), w->spec, &r->plan, p);
+    backup_point_free(point);
+    if (result < 0)
+        return -1;
+    if (w->job.aim != 0 && w->job.aim != r->plan.point)
+        return backup_fail(p, BACKUP_MISSING, "restore point %u is gone", w->job.aim);
+    w->job.aim = r->plan.point;
+    return worker_report(w, p);
+}
+
+static int check_names(const struct restore *r, struct problem *p)
+{
+    const struct map *m = worker_map(r->w);
+    const struct map_volume *buckets = map_volume_of_buckets(m);
+
+    if (r->plan.buckets_count > 0 && buckets != NULL) {
+        problem_set(p, PROBLEM_EXISTS, "exists",
+                    "a cluster has one set of buckets, and this one has its own");
+        problem_action(p,
+                       "restore onto a cluster without the volume %.40s, or name the images and "
+                       "volumes to restore",
+                       buckets->name);
+        return -1;
+    }
+    for (const struct plan_item *item = r->plan.items; item < r->plan.items + r->plan.count;
+         item++) {
+        if (plan_rival(m, item) == NULL)
+            continue;
+        problem_set(p, PROBLEM_EXISTS, "exists", "there is %s named %s already",
+                    item->volume_kind != 0 ? "a volume" : "an image", item->name);
+        problem_action(p, "a restore overwrites nothing: use --as NAME, or rename that one");
+        return -1;
+    }
+    return 0;
+}
+
+static int fill(struct restore *r, struct problem *p)
+{
+    struct worker *w = r->w;
+
+    if (check_names(r, p) < 0 || plan_place(w, &r->plan, p) < 0)
+        return -1;
+    w->retries = true; /* from here on, giving up would waste what was downloaded */
+    w->steps = r->plan.count;
+    for (w->steps_done = 0; w->steps_done < w->steps; w->steps_done++) {
+        if (fill_item(w, &r->plan.items[w->steps_done], NULL,
+                      body_flag(w->spec, "salvage") ? &r->losses : NULL, p) < 0)
+            return -1;
+    }
+    return fill_settle(w, &r->plan, p);
+}
+
+/* Old objects would expire as soon as they are back. */
+static int pause_lifecycle(struct worker *w, struct problem *p)
+{
+    char name[META_NAME_MAX], since[24];
+
+    setting_key(SETTING_PAUSE_LIFECYCLE, name, sizeof(name));
+    snprintf(since, sizeof(since), "%" PRIu64, loop_wall_ms(w->io.loop));
+    return worker_command(
+        w, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = since}, p);
+}
+
+static int conclude(const struct restore *r, bool has_paused, struct problem *p)
+{
+    const struct plan *plan = &r->plan;
+    char what[META_NAME_MAX + 32];
+
+    if (r->losses.ranges > 0) {
+        r->w->retries = false;
+        problem_set(p, PROBLEM_PARTIAL, "backup_salvaged",
+                    "restored with zeros in place of %" PRIu64 " lost range%s", r->losses.ranges,
+                    r->losses.ranges == 1 ? "" : "s");
+        problem_why(p, "the first is in %s", r->losses.first);
+        problem_action(
+            p, "backup extract --salvage lists those of an image; check volumes with volume check");
+        return -1;
+    }
+    if (plan->count == 1)
+        snprintf(what, sizeof(what), "%s", plan->items[0].name);
+    else
+        snprintf(what, sizeof(what), "%u images and volumes", plan->count);
+    snprintf(r->w->result, sizeof(r->w->result), "Restored %s from point %u.%s", what, plan->point,
+             has_paused ? " Lifecycle rules are paused until skerry jobs resume lifecycle." : "");
+    return 0;
+}
+
+static int restore(struct restore *r, struct problem *p)
+{
+    struct worker *w = r->w;
+
+    w->retries = w->job.aim != 0;
+    if (worker_open_repo(w, false, p) < 0 || choose_point(r, p) < 0 ||
+        (w->job.point == 0 && fill(r, p) < 0))
+        return -1;
+    const bool pauses = r->is_historical && r->plan.buckets_count > 0;
+    if ((pauses && pause_lifecycle(w, p) < 0) || plan_publish(w, &r->plan, p) < 0)
+        return -1;
+    return conclude(r, pauses, p);
+}
+
+int job_restore(struct worker *w, struct problem *p)
+{
+    struct restore r = {.w = w};
+    const int result = restore(&r, p);
+
+    if (result < 0 && (backup_error_is_loss(p) || p->kind == PROBLEM_USAGE))
+        w->retries = false;
+    plan_free(&r.plan);
+    return result;
+}

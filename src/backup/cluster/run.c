@@ -1,0 +1,437 @@
+/*
+ * Making a restore point:
+ *
+ *     a run number --> for each group: snapshot, upload --> commit --> prune --> drop old snapshots
+ *
+ * The repository alone says which snapshots are bases. So whatever an earlier worker has left, and
+ * whether or not its commit went through, this one starts from what is really there.
+ */
+
+#include "backup/cluster/worker.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "backup/cluster/plan.h"
+#include "backup/cluster/selection.h"
+#include "backup/cluster/upload.h"
+#include "base/pool.h"
+#include "meta/retention.h"
+
+enum {
+    ATTEMPTS = 4, /* at a group: a failover or a shrink may be in the way for a moment */
+    PAUSE_MS = 1000,
+    CHECKPOINT_MS = 120000,
+    GROUP_MAX = META_SNAPSHOT_IMAGES_MAX + MAP_BUCKET_VOLUMES_MAX,
+};
+
+struct making {
+    struct worker *w;
+    struct backup_run *run;
+    uint32_t number;
+    json_t *schedule;    /* the spec of the target's standing job; or NULL */
+    const json_t *scope; /* the spec that says what to back up */
+    struct selection selection;
+    uint32_t failed, succeeded; /* groups */
+    struct problem first_failure;
+};
+
+int run_begin(struct worker *w, uint64_t lock_s, struct backup_run **out, struct problem *p)
+{
+    struct backup_points list;
+
+    if (backup_points_list(w->repo, &list, p) < 0)
+        return -1;
+    const uint32_t above = list.last_run < UINT32_MAX ? (uint32_t)list.last_run : UINT32_MAX;
+    backup_points_deinit(&list);
+    if (worker_command(w,
+                       (struct meta_command){.kind = META_BACKUP_NUMBER,
+                                             .backup_number = {WORKER_TURN(w), above}},
+                       p) < 0)
+        return -1;
+    w->job.aim = (uint32_t)w->io.call.result.id;
+    return backup_run_begin(w->repo, &(struct backup_run_config){w->job.aim, w->owner, lock_s}, out,
+                            p);
+}
+
+/* ---- Snapshots ---- */
+
+static void mark_bases(const struct worker *w, const struct backup_point *point, bool *is_base)
+{
+    const struct map *m = worker_map(w);
+
+    for (size_t i = 0; i < point->objects_count; i++) {
+        const struct backup_object *o = &point->objects[i];
+        const uint32_t ids[] = {
+            run_snapshot_of(w, o->description.info, "snapshot"),
+            o->next_key != BACKUP_KEY_END ? run_snapshot_of(w, o->description.info, "since") : 0};
+        for (size_t k = 0; k < COUNT_OF(ids); k++) {
+            if (ids[k] != 0)
+                is_base[map_snapshot(m, ids[k]) - m->snapshots] = true;
+        }
+    }
+}
+
+/* Those of this target that neither an object nor a draft names. */
+static int drop_unneeded_snapshots(struct making *k, struct problem *p)
+{
+    const struct map *m = worker_map(k->w);
+    bool *is_base = mem_zalloc(m->snapshots_count + 1);
+    uint32_t *ids = mem_zalloc((m->snapshots_count + 1) * sizeof(*ids)), count = 0, target, run;
+    int result = 0;
+
+    mark_bases(k->w, backup_run_point(k->run), is_base);
+    mark_bases(k->w, backup_run_drafts(k->run), is_base);
+    for (uint32_t i = 0; i < m->snapshots_count; i++) {
+        if (!is_base[i] && map_backup_snapshot_parse(m->snapshots[i].name, &target, &run) &&
+            target == k->w->job.target && run <= k->number)
+            ids[count++] = m->snapshots[i].id;
+    }
+    for (uint32_t i = 0; i < count && result == 0; i++) {
+        result = worker_command(
+            k->w, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = ids[i]}, p);
+        result = k->w->io.call.result.code == -ENOENT ? 0 : result;
+    }
+    free(is_base);
+    free(ids);
+    return result;
+}
+
+/* Finds this run's snapshots above a number. They are the last ones in the map. */
+static uint32_t find_snapshots(const struct making *k, const char *name, uint64_t above,
+                               uint32_t ids[GROUP_MAX])
+{
+    const struct map *m = worker_map(k->w);
+    uint32_t count = 0;
+
+    for (uint32_t i = m->snapshots_count; i > 0 && m->snapshots[i - 1].id > above; i--) {
+        if (strcmp(m->snapshots[i - 1].name, name) == 0 && count < GROUP_MAX)
+            ids[count++] = m->snapshots[i - 1].id;
+    }
+    return count;
+}
+
+/* Returns how many were taken, with the shards of buckets; or -1. What was deleted is left out. */
+static int take_snapshots(struct making *k, const struct selected *group, uint32_t size,
+                          uint32_t ids[GROUP_MAX], struct problem *p)
+{
+    struct worker *w = k->w;
+    const uint64_t above = worker_map(w)->image_last;
+    char name[META_NAME_MAX], refs[META_SNAPSHOT_IMAGES_MAX * REF_MAX];
+
+    if (size > META_SNAPSHOT_IMAGES_MAX)
+        return problem_set(p, PROBLEM_USAGE, "group_too_large",
+                           "its group has %u members, and at most %d can be taken at one moment",
+                           size, META_SNAPSHOT_IMAGES_MAX);
+    map_backup_snapshot_name(w->job.target, k->number, name);
+    for (uint32_t attempt = 1;; attempt++) {
+        size_t len = 0;
+        for (uint32_t i = 0; i < size; i++) {
+            if (selected_exists(worker_map(w), &group[i]))
+                len += (size_t)snprintf(refs + len, sizeof(refs) - len, "%s%s", len > 0 ? "\n" : "",
+                                        group[i].ref);
+        }
+        const int result = len > 0 ? image_io_snapshot(&w->io, name, refs, p) : 0;
+        if (image_io_look(&w->io, p) < 0)
+            return -1;
+        const uint32_t count = find_snapshots(k, name, above, ids);
+        if (count > 0 || len == 0)
+            return (int)count;
+        if (result == 0)
+            problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
+        if (attempt == ATTEMPTS || image_io_rest(&w->io, (uint64_t)PAUSE_MS << attempt, p) < 0)
+            return -1;
+    }
+}
+
+/* ---- Groups ---- */
+
+/* Drops the objects of buckets, or the others, but for those whose names are keys of `kept`. */
+static void drop_objects(struct making *k, bool of_buckets, const json_t *kept)
+{
+    for (int list = 0; list < 2; list++) {
+        const struct backup_point *all =
+            list == 0 ? backup_run_point(k->run) : backup_run_drafts(k->run);
+        for (size_t i = all->objects_count; i > 0; i--) {
+            const struct backup_object o = all->objects[i - 1];
+            if (describes_buckets(o.description.info) == of_buckets &&
+                json_object_get(kept, o.name) == NULL &&
+                !plan_is_followed(worker_map(k->w), o.name))
+                backup_run_drop(k->run, o.name);
+            all = list == 0 ? backup_run_point(k->run) : backup_run_drafts(k->run);
+        }
+    }
+}
+
+static int back_up_group(struct making *k, const struct selected *group, uint32_t size,
+                         struct problem *p)
+{
+    uint32_t ids[GROUP_MAX] = {0};
+    char name[MAP_SUBJECT_MAX];
+    const int count = take_snapshots(k, group, size, ids, p);
+    json_t *names = json_object(), *value;
+    bool has_buckets = false;
+    const char *key;
+    int result = count < 0 ? -1 : 0;
+
+    for (int i = 0; i < count && result == 0; i++) {
+        result = upload_snapshot(k->w, k->run, ids[i], name, p);
+        if (result == 0)
+            json_object_set_new(names, name, json_true());
+    }
+    if (result < 0)
+        json_object_clear(names);
+    json_object_foreach(names, key, value)
+    {
+        backup_run_take(k->run, key);
+        has_buckets |=
+            describes_buckets(backup_point_find(backup_run_point(k->run), key)->description.info);
+    }
+    if (has_buckets)
+        drop_objects(k, true, names);
+    json_decref(names);
+    return result;
+}
+
+/* The target's own troubles would only recur with each group. */
+static bool ends_run(const struct making *k, const struct problem *p)
+{
+    return worker_must_stop(k->w, p) || backup_error_is(p, BACKUP_UNREACHABLE) ||
+           backup_error_is(p, BACKUP_FULL) || backup_error_is(p, BACKUP_REFUSED) ||
+           backup_error_is(p, BACKUP_SUPERSEDED) || backup_error_is(p, BACKUP_NO_REPOSITORY);
+}
+
+static int back_up_groups(struct making *k, struct problem *p)
+{
+    struct worker *w = k->w;
+    uint64_t saved_ns = loop_now(w->io.loop);
+
+    w->steps = k->selection.count;
+    for (uint32_t place = 0, size; place < k->selection.count; place += size) {
+        const struct selected *group = &k->selection.items[place];
+        size = selection_group_size(&k->selection, place);
+        w->steps_done = place;
+        w->step_part = 0;
+        if (back_up_group(k, group, size, p) == 0)
+            k->succeeded++;
+        else if (ends_run(k, p))
+            return -1;
+        else if (k->failed++ == 0)
+            problem_set(&k->first_failure, p->kind != PROBLEM_TIMED_OUT ? p->kind : PROBLEM_FAILED,
+                        p->code, "%.140s: %.250s", group->name, p->message);
+        if (loop_now(w->io.loop) - saved_ns >= CHECKPOINT_MS * NS_PER_MS) {
+            saved_ns = loop_now(w->io.loop);
+            if (backup_run_checkpoint(k->run, p) < 0)
+                return -1;
+        }
+    }
+    return 0;
+}
+
+/* What was deleted or renamed, or is no longer selected. A run of chosen objects keeps all others. */
+static void drop_unselected(struct making *k)
+{
+    json_t *kept = json_object();
+    bool has_buckets = false;
+    struct selection now;
+
+    selection_make(worker_map(k->w), k->w->is_as_scheduled ? k->scope : NULL, &now);
+    for (uint32_t i = 0; i < now.count; i++) {
+        json_object_set_new(kept, now.items[i].name, json_true());
+        has_buckets |= now.items[i].is_catalog;
+    }
+    drop_objects(k, false, kept);
+    if (!has_buckets)
+        drop_objects(k, true, NULL);
+    selection_free(&now);
+    json_decref(kept);
+}
+
+/* ---- Retention ---- */
+
+static bool is_being_restored(const struct making *k, uint64_t point)
+{
+    const struct map *m = worker_map(k->w);
+
+    for (uint32_t i = 0; i < m->backup_jobs_count; i++) {
+        const struct map_backup_job *j = &m->backup_jobs[i];
+        if (j->target == k->w->job.target && j->kind == MAP_BACKUP_RESTORE && j->due_ms != 0 &&
+            (j->aim == point || j->aim == 0)) /* it may not have chosen yet */
+            return true;
+    }
+    return false;
+}
+
+/* new_ms: the time of the point that is about to be made; or 0. Returns how many have expired. */
+static size_t forget_expired(struct making *k, int64_t new_ms)
+{
+    const char *keep = body_text(k->schedule, "keep");
+    const struct backup_points *list = backup_run_retained(k->run);
+    const size_t count = list->count;
+    struct retention retention;
+    size_t expired = 0;
+
+    if (keep == NULL || retention_parse(keep, &retention) != NULL)
+        return 0;
+    int64_t *times = mem_zalloc((count + 1) * sizeof(*times));
+    uint64_t *runs = mem_zalloc((count + 1) * sizeof(*runs));
+    bool *is_kept = mem_zalloc(count + 1);
+    for (size_t i = 0; i < count; i++) {
+        times[i] = list->points[i].time_ms;
+        runs[i] = list->points[i].run;
+    }
+    times[count] = new_ms;
+    retention_select(&retention, times, count + (new_ms != 0), is_kept);
+    for (size_t i = 0; i < count; i++) {
+        if (!is_kept[i] && !is_being_restored(k, runs[i])) {
+            backup_run_forget(k->run, runs[i]);
+            expired++;
+        }
+    }
+    free(times);
+    free(runs);
+    free(is_kept);
+    return expired;
+}
+
+/* If the rules were tightened, that takes effect first: the target may be full. */
+static int make_space(struct making *k, struct problem *p)
+{
+    if (forget_expired(k, 0) > 0 &&
+        (backup_run_checkpoint(k->run, p) < 0 || backup_run_prune(k->run, p) < 0))
+        return -1;
+    if (backup_run_retained(k->run)->count >= MAP_BACKUP_POINTS_MAX)
+        return backup_fail(p, BACKUP_LIMIT,
+                           "the repository has %d restore points, which is the most",
+                           MAP_BACKUP_POINTS_MAX);
+    return 0;
+}
+
+/* ---- Demotion ---- */
+
+int run_freeze(struct worker *w, uint64_t image, struct problem *p)
+{
+    const struct meta_command freeze = {.kind = META_BACKUP_FREEZE,
+                                        .backup_freeze = {WORKER_TURN(w), image}};
+
+    /* A volume's owner may begin an epoch of its own just then. */
+    for (uint32_t attempt = 1;; attempt++) {
+        if (worker_command(w, freeze, p) < 0)
+            return -1;
+        if (image_io_fence(&w->io, image, (uint32_t)w->io.call.result.id, p) == 0)
+            return 0;
+        if (w->io.fence.result != -ESTALE || attempt == ATTEMPTS)
+            return -1;
+    }
+}
+
+static int freeze_selected(struct making *k, struct problem *p)
+{
+    for (uint32_t i = 0; i < k->selection.count; i++) {
+        const struct selected *s = &k->selection.items[i];
+        int result = run_freeze(k->w, s->image, p);
+        const struct map_volume *v = map_volume_of_buckets(worker_map(k->w));
+        for (uint32_t after = v != NULL ? v->id : 0;
+             s->is_catalog && result == 0 &&
+             (v = map_next_volume_of_buckets(worker_map(k->w), after)) != NULL;) {
+            after = v->id;
+            result = run_freeze(k->w, v->image, p);
+        }
+        if (result < 0) {
+            const struct problem cause = *p;
+            problem_set(p, cause.kind, cause.code, "cannot demote %.140s: %.200s", s->name,
+                        cause.message);
+            problem_action(p, "try again, or undo the demotion with skerry standby promote");
+            return -1;
+        }
+    }
+    return 0;
+}
+
+/* ---- The run ---- */
+
+static int commit(struct making *k, int64_t time_ms, struct problem *p)
+{
+    struct backup_commit commit = {.time_ms = time_ms};
+
+    if (describe_cluster(k->w, &commit.config, p) < 0)
+        return -1;
+    drop_unselected(k);
+    forget_expired(k, time_ms);
+    commit.summary =
+        json_pack("{s:I, s:b}", "objects", (json_int_t)backup_run_point(k->run)->objects_count,
+                  "partial", k->failed > 0);
+    const int result = backup_run_commit(k->run, &commit, p);
+    json_decref(commit.config);
+    json_decref(commit.summary);
+    return result;
+}
+
+static int conclude(struct making *k, struct problem *p)
+{
+    struct worker *w = k->w;
+    const struct backup_run_stats stats = backup_run_stats(k->run);
+    char size[32];
+
+    w->chunks = stats.chunks_stored;
+    size_to_str(stats.bytes_stored, size, sizeof(size));
+    snprintf(w->result, sizeof(w->result), "Made restore point %u, with %s of new data.", k->number,
+             size);
+    if (k->failed == 0)
+        return 0;
+    w->retries = false; /* each attempt would make another point, and expire a better one */
+    problem_set(p, PROBLEM_PARTIAL, "backup_partial",
+                "restore point %u lacks the current data of %u group%s", k->number, k->failed,
+                k->failed == 1 ? "" : "s");
+    problem_why(p, "%s", k->first_failure.message);
+    problem_action(p, "see skerry status, and run the backup again");
+    return -1;
+}
+
+static int make_point(struct making *k, struct problem *p)
+{
+    struct worker *w = k->w;
+
+    if (worker_open_repo(w, false, p) < 0 ||
+        run_begin(w, body_number(k->schedule, "lock_seconds", 0), &k->run, p) < 0)
+        return -1;
+    k->number = w->job.aim;
+    selection_make(worker_map(w), k->scope, &k->selection);
+    if (drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
+        (w->job.kind == MAP_BACKUP_DEMOTE && freeze_selected(k, p) < 0))
+        return -1;
+    const int64_t time_ms = (int64_t)loop_wall_ms(w->io.loop);
+    if (back_up_groups(k, p) < 0)
+        return -1;
+    if (k->failed > 0 && k->succeeded == 0) {
+        *p = k->first_failure;
+        return -1;
+    }
+    if (commit(k, time_ms, p) < 0)
+        return -1;
+    w->point_made = k->number;
+    w->retries = false;
+    if (worker_record_points(w, backup_run_retained(k->run), false, p) < 0 ||
+        drop_unneeded_snapshots(k, p) < 0 || backup_run_prune(k->run, p) < 0)
+        return -1;
+    return conclude(k, p);
+}
+
+int job_run(struct worker *w, struct problem *p)
+{
+    const struct map_backup_job *standing =
+        map_backup_job_of(worker_map(w), w->job.target, MAP_BACKUP_RUN, true);
+    struct making k = {.w = w,
+                       .schedule = standing != NULL ? json_loads(standing->spec, 0, NULL) : NULL};
+
+    w->is_as_scheduled =
+        k.schedule != NULL && (w->job.every_s != 0 || json_object_size(w->spec) == 0);
+    k.scope = w->is_as_scheduled ? k.schedule : w->spec;
+    const int result = make_point(&k, p);
+    backup_run_close(k.run);
+    selection_free(&k.selection);
+    json_decref(k.schedule);
+    return result;
+}

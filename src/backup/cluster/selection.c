@@ -1,0 +1,111 @@
+#include "backup/cluster/selection.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "admin/body.h"
+#include "base/pool.h"
+#include "meta/convert.h"
+#include "meta/copy.h"
+#include "meta/level.h"
+
+static bool is_wanted(const struct map *m, const json_t *spec, const struct map_image *i)
+{
+    const json_t *names = json_object_get(spec, "names");
+    const char *label = body_text(spec, "label");
+    const struct map_note *note = map_note(m, i->id);
+    char name[MAP_SUBJECT_MAX], wanted[META_LABELS_MAX];
+
+    if (label != NULL)
+        return note != NULL && map_labels_parse(label, META_LEVEL_LAST, wanted) &&
+               map_labels_match(note->labels, wanted);
+    map_subject(m, i, name);
+    for (size_t n = 0; n < json_array_size(names); n++) {
+        const char *text = json_string_value(json_array_get(names, n));
+        if (text != NULL && strcmp(text, name) == 0)
+            return true;
+    }
+    return json_array_size(names) == 0;
+}
+
+static bool are_buckets_wanted(const struct map *m, const json_t *spec)
+{
+    const struct map_volume *v = map_volume_of_buckets(m);
+
+    while (v != NULL && !is_wanted(m, spec, map_image(m, v->image)))
+        v = map_next_volume_of_buckets(m, v->id);
+    return v != NULL;
+}
+
+static void find_group(const json_t *spec, const struct map_note *note, char dst[META_NAME_MAX])
+{
+    const char *key = body_text(spec, "group_by_label");
+    char labels[META_LABELS_MAX];
+
+    if (body_flag(spec, "together"))
+        str_copy(dst, META_NAME_MAX, "all");
+    if (dst[0] != '\0' || key == NULL || note == NULL)
+        return;
+    memcpy(labels, note->labels, sizeof(labels));
+    for (char *rest = labels; rest != NULL;) {
+        const char *label = strsep(&rest, ",");
+        if (strcspn(label, "=") == strlen(key) && strncmp(label, key, strlen(key)) == 0)
+            snprintf(dst, META_NAME_MAX, "%.128s", label);
+    }
+}
+
+static int by_group(const void *a, const void *b)
+{
+    const struct selected *x = a, *y = b;
+    const int order = strcmp(x->group, y->group);
+
+    return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+void selection_make(const struct map *m, const json_t *spec, struct selection *out)
+{
+    const struct map_volume *catalog = map_volume_of_buckets(m);
+    struct copy_order order;
+
+    *out = (struct selection){.items = mem_zalloc((m->images_count + 1) * sizeof(*out->items))};
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        const struct map_volume *v = map_volume(m, i->volume);
+        const bool is_buckets = v != NULL && v->kind == MAP_VOLUME_BUCKETS;
+        if (!convert_moves(i) || (v == NULL && copy_order_of(m, i->name, &order)) ||
+            !(is_buckets ? v == catalog && are_buckets_wanted(m, spec) : is_wanted(m, spec, i)))
+            continue;
+        struct selected *s = &out->items[out->count++];
+        map_subject(m, i, s->name);
+        map_image_ref(m, i->id, s->ref);
+        find_group(spec, map_note(m, i->id), s->group);
+        s->image = i->id;
+        s->is_catalog = is_buckets;
+    }
+    qsort(out->items, out->count, sizeof(*out->items), by_group);
+}
+
+void selection_free(struct selection *s)
+{
+    free(s->items);
+    *s = (struct selection){0};
+}
+
+bool selected_exists(const struct map *m, const struct selected *s)
+{
+    const size_t prefix = strlen(MAP_VOLUME_PREFIX);
+
+    return strncmp(s->ref, MAP_VOLUME_PREFIX, prefix) == 0
+               ? map_volume_by_name(m, s->ref + prefix) != NULL
+               : map_image_by_name(m, s->ref) != NULL;
+}
+
+uint32_t selection_group_size(const struct selection *s, uint32_t place)
+{
+    const char *group = s->items[place].group;
+    uint32_t size = 1;
+
+    while (group[0] != '\0' && place + size < s->count &&
+           strcmp(s->items[place + size].group, group) == 0)
+        size++;
+    return size;
+}

@@ -1,0 +1,33 @@
+/* Which images and volumes a job's spec names, in groups that are taken at one moment. Pure. */
+
+#ifndef BACKUP_CLUSTER_SELECTION_H
+#define BACKUP_CLUSTER_SELECTION_H
+
+#include <jansson.h>
+
+#include "meta/ref.h"
+
+struct selected {
+    char name[MAP_SUBJECT_MAX];
+    char ref[REF_MAX];
+    char group[META_NAME_MAX]; /* empty: it is alone */
+    uint64_t image;
+    bool is_catalog; /* of the buckets: it stands for its shards, too */
+};
+
+struct selection {
+    struct selected *items; /* by group */
+    uint32_t count;
+};
+
+/* Without "names" or "label", the spec means everything. */
+void selection_make(const struct map *m, const json_t *spec, struct selection *out);
+void selection_free(struct selection *s);
+
+/* False: it was deleted. A pool conversion gives it another id, but the same ref. */
+bool selected_exists(const struct map *m, const struct selected *s);
+
+/* How many, from this place on, are one group. */
+uint32_t selection_group_size(const struct selection *s, uint32_t place);
+
+#endif /* BACKUP_CLUSTER_SELECTION_H */

@@ -1,0 +1,370 @@
+/*
+ * A standby is a restore that keeps following. One more copy holds the manifest of its last complete
+ * point, and is settled together with the others. So a promotion needs neither source nor repository.
+ *
+ * In a failback, the cluster's own images and volumes become the copies. Their description is stored
+ * first, as point 0, so that a promotion at any moment gives them back.
+ */
+
+#include "backup/cluster/plan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "base/text.h"
+#include "meta/s3.h"
+#include "net/seal.h"
+
+enum { MANIFEST_MAX = 256 << 20, ATTEMPTS_AT_A_POINT = 3 };
+
+#define MANIFEST_KEY "manifest"
+#define OWN_POINT    UINT32_MAX /* what the manifest of point 0 is aimed at */
+
+/* ---- The manifest ---- */
+
+static int store_manifest(struct worker *w, const struct plan *plan, uint32_t pool,
+                          struct problem *p)
+{
+    char *text = json_dumps(plan->manifest, JSON_COMPACT);
+    const struct plan_item item = {.key = MANIFEST_KEY, .size = strlen(text), .pool = pool};
+    uint64_t image;
+    /* From its start: an earlier worker may have stored another text for the same point. */
+    int result =
+        fill_aim(w, &item, 0, &image, p) < 0 ? -1 : fill_aim(w, &item, w->job.aim, &image, p);
+
+    w->to.file = 0;
+    for (uint64_t at = 0, len; at < item.size && result == 0; at += len) {
+        struct image_piece *piece = image_ring_take(&w->to, p);
+        len = item.size - at < IMAGE_PIECE ? item.size - at : IMAGE_PIECE;
+        if (piece == NULL) {
+            result = -1;
+            break;
+        }
+        memcpy(piece->buf, text + at, len);
+        image_ring_start(&w->to, piece, CLIENT_WRITE, at, len);
+    }
+    free(text);
+    return result < 0 ? -1 : fill_done(w, &item, p);
+}
+
+static int on_manifest_chunk(void *arg, uint64_t key, const void *data, size_t len,
+                             struct problem *p)
+{
+    (void)p;
+    memcpy((char *)arg + key * BACKUP_CHUNK, data, len);
+    return 0;
+}
+
+/* That of the last complete point. Without one, the plan stays empty. */
+static int load_plan(struct worker *w, struct plan *out, struct problem *p)
+{
+    const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, MANIFEST_KEY);
+    const struct map_snapshot *t =
+        map_snapshot(worker_map(w), copy != NULL ? fill_base(worker_map(w), copy->id) : 0);
+
+    if (t == NULL || t->size > MANIFEST_MAX)
+        return 0;
+    const size_t size = (size_t)t->size;
+    char *text = mem_zalloc(size + BACKUP_CHUNK);
+    const struct chunk_source source = {t->image, t->id, .put = on_manifest_chunk, .arg = text};
+    const int result = chunks_read(w, &source, p) < 0
+                           ? -1
+                           : plan_make(json_loadb(text, size, 0, NULL), NULL, out, p);
+    free(text);
+    return result;
+}
+
+/* Calls `each` for every copy of the job, and says whether the plan has it. */
+static int visit_copies(struct worker *w, const struct plan *plan,
+                        int (*each)(struct worker *, const struct plan_item *, bool,
+                                    struct problem *),
+                        struct problem *p)
+{
+    uint32_t count;
+    const uint64_t *ids = map_backup_copies_of(worker_map(w), w->job.id, &count);
+    struct plan_item *copies = mem_zalloc((count + 1) * sizeof(*copies));
+    json_t *planned = json_pack("{s:b}", MANIFEST_KEY, true);
+    int result = 0;
+
+    for (uint32_t i = 0; i < plan->count; i++)
+        json_object_set_new(planned, plan->items[i].key, json_true());
+    for (uint32_t i = 0; i < count; i++) {
+        const struct map_image *image = map_image(worker_map(w), ids[i]);
+        str_copy(copies[i].key, sizeof(copies[i].key), strrchr(image->name, '.') + 1);
+        copies[i].volume_kind = image->volume != 0 ? MAP_VOLUME_FILES : 0;
+    }
+    for (uint32_t i = 0; i < count && result == 0; i++)
+        result = each(w, &copies[i], json_object_get(planned, copies[i].key) != NULL, p);
+    json_decref(planned);
+    free(copies);
+    return result;
+}
+
+static bool is_unsettled(const struct worker *w, const char *key)
+{
+    const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, key);
+    const struct map_note *note = copy != NULL ? map_note(worker_map(w), copy->id) : NULL;
+
+    return copy == NULL || (note != NULL && (note->copy_moment != 0 || note->copy_since != 0));
+}
+
+static int drop_unplanned(struct worker *w, const struct plan_item *copy, bool is_planned,
+                          struct problem *p)
+{
+    if (is_planned)
+        return 0;
+    return worker_command(
+        w,
+        (struct meta_command){.kind = META_BACKUP_DROP, .backup_drop = {WORKER_TURN(w), copy->key}},
+        p);
+}
+
+static int take_back(struct worker *w, const struct plan_item *copy, bool is_planned,
+                     struct problem *p)
+{
+    uint64_t image;
+
+    return is_planned && is_unsettled(w, copy->key) ? fill_aim(w, copy, 0, &image, p) : 0;
+}
+
+/* ---- Failback ---- */
+
+static void add_rival(const struct map *m, const struct map_image *i, json_t *objects)
+{
+    char name[MAP_SUBJECT_MAX], index[2 * BACKUP_ROOT_SIZE + 1] = "";
+
+    memset(index, '0', sizeof(index) - 1);
+    map_subject(m, i, name);
+    json_object_set_new(objects, name,
+                        json_pack("{s:I, s:s, s:o}", "size", (json_int_t)i->size, "index", index,
+                                  "info", describe_image(m, i)));
+}
+
+/* What the cluster has under the plan's names, as the objects of a manifest. */
+static json_t *find_rivals(const struct map *m, const struct plan *plan)
+{
+    json_t *objects = json_object();
+
+    for (const struct map_volume *v = map_volume_of_buckets(m);
+         v != NULL && plan->buckets_count > 0; v = map_next_volume_of_buckets(m, v->id))
+        add_rival(m, map_image(m, v->image), objects);
+    for (uint32_t i = 0; i < plan->count; i++) {
+        if (plan_rival(m, &plan->items[i]) != NULL)
+            add_rival(m, plan_rival(m, &plan->items[i]), objects);
+    }
+    return objects;
+}
+
+/* Their snapshots stay, and could not be read with another master key. */
+static bool are_same_buckets(const struct worker *w, const struct plan *theirs,
+                             const struct plan *own)
+{
+    const char *sealed = body_text(own->config, "s3_master_key");
+    char a[META_S3_SECRET_MAX], b[META_S3_SECRET_MAX];
+
+    return theirs->buckets_count > 0 &&
+           (sealed == NULL ||
+            (described_secret(w, S3_MASTER_SETTING, sealed, a, sizeof(a)) &&
+             described_secret(w, S3_MASTER_SETTING, body_text(theirs->config, "s3_master_key"), b,
+                              sizeof(b)) &&
+             strcmp(a, b) == 0));
+}
+
+static int check_take_over(const struct worker *w, const struct plan *theirs,
+                           const struct plan *own, struct problem *p)
+{
+    if (own->buckets_count > 0 && !are_same_buckets(w, theirs, own)) {
+        problem_set(p, PROBLEM_EXISTS, "exists",
+                    "a cluster has one set of buckets, and this one has its own");
+        problem_action(p, "use a cluster without the volume %.40s as the standby",
+                       own->items[0].name);
+        return -1;
+    }
+    for (uint32_t i = 0; i < own->count && !body_flag(w->spec, "take_over"); i++) {
+        const struct map_image *rival = plan_rival(worker_map(w), &own->items[i]);
+        const struct map_note *note = rival != NULL ? map_note(worker_map(w), rival->id) : NULL;
+        if (rival == NULL || (note != NULL && note->demoted != 0))
+            continue;
+        problem_set(p, PROBLEM_SAFETY, "needs_yes",
+                    "%.140s exists here, and may have writes that the other site lacks",
+                    own->items[i].source);
+        problem_action(p, "add --yes to cut off its clients and follow the other site; its data "
+                          "stays as a snapshot");
+        return -1;
+    }
+    return 0;
+}
+
+static int adopt(struct worker *w, const struct plan_item *items, uint32_t count, struct problem *p)
+{
+    struct meta_backup_adopted images[MAP_BUCKET_VOLUMES_MAX];
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct map_image *rival = plan_rival(worker_map(w), &items[i]);
+        if (rival == NULL || map_backup_copy(worker_map(w), w->job.id, items[i].key) != NULL)
+            return 0; /* an earlier worker has done it */
+        images[i] = (struct meta_backup_adopted){items[i].key, rival->id};
+        if (run_freeze(w, images[i].image, p) < 0)
+            return -1;
+    }
+    return worker_command(w,
+                          (struct meta_command){.kind = META_BACKUP_ADOPT,
+                                                .backup_adopt = {WORKER_TURN(w), images, count}},
+                          p);
+}
+
+/* `own` is point 0, if an earlier worker has stored it. */
+static int take_over(struct worker *w, const struct plan *theirs, struct plan *own,
+                     struct problem *p)
+{
+    const bool is_stored = own->manifest != NULL;
+    json_t *config;
+
+    if (!is_stored) {
+        if (describe_cluster(w, &config, p) < 0)
+            return -1;
+        json_t *manifest =
+            json_pack("{s:I, s:o, s:o}", "time_ms", (json_int_t)loop_wall_ms(w->io.loop), "config",
+                      config, "objects", find_rivals(worker_map(w), theirs));
+        if (plan_make(manifest, NULL, own, p) < 0)
+            return -1;
+    }
+    if (own->count == 0 || check_take_over(w, theirs, own, p) < 0)
+        return own->count == 0 ? 0 : -1;
+    const struct map_image *first = plan_rival(worker_map(w), &own->items[0]);
+    w->job.aim = OWN_POINT;
+    if (!is_stored && (store_manifest(w, own, first != NULL ? first->pool : 0, p) < 0 ||
+                       fill_settle(w, own, p) < 0))
+        return -1;
+    for (uint32_t i = 0, count; i < own->count; i += count) {
+        count = i < own->buckets_count ? own->buckets_count : 1;
+        if (adopt(w, &own->items[i], count, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- Following ---- */
+
+static int advance(struct worker *w, struct plan *next, const struct plan *last, struct problem *p)
+{
+    const json_t *had = last->point != 0 ? json_object_get(last->manifest, "objects") : NULL;
+    struct backup_index base;
+
+    w->job.aim = next->point;
+    if (worker_report(w, p) < 0 || plan_place(w, next, p) < 0)
+        return -1;
+    w->steps = next->count;
+    for (w->steps_done = 0; w->steps_done < w->steps; w->steps_done++) {
+        const struct plan_item *item = &next->items[w->steps_done];
+        const json_t *before = json_object_get(had, item->source);
+        const bool has_base =
+            before != NULL && hex_decode(body_text(before, "index"), base.root, BACKUP_ROOT_SIZE);
+        const bool is_same = has_base && body_number(before, "size", 0) == item->size &&
+                             memcmp(&base, &item->index, sizeof(base)) == 0 &&
+                             !is_unsettled(w, item->key);
+        if (!is_same && fill_item(w, item, has_base ? &base : NULL, NULL, p) < 0)
+            return -1;
+    }
+    if (store_manifest(w, next, next->count > 0 ? next->items[0].pool : 0, p) < 0 ||
+        fill_settle(w, next, p) < 0)
+        return -1;
+    return visit_copies(w, next, drop_unplanned, p);
+}
+
+static bool has_doubtful_copy(const struct worker *w)
+{
+    uint32_t count;
+    const uint64_t *ids = map_backup_copies_of(worker_map(w), w->job.id, &count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct map_note *note = map_note(worker_map(w), ids[i]);
+        if (note != NULL && note->copy_since != 0)
+            return true;
+    }
+    return false;
+}
+
+/* A point that was begun is finished first, if it is still there: or a slow link would never end one. */
+static int load_next(struct worker *w, struct backup_point **out, struct problem *p)
+{
+    uint64_t newest;
+
+    *out = NULL;
+    if (w->job.aim > w->job.point && w->job.aim != OWN_POINT &&
+        w->job.failures < ATTEMPTS_AT_A_POINT &&
+        backup_point_load(w->repo, w->job.aim, out, p) == 0)
+        return 0;
+    if (backup_points_poll(w->repo, has_doubtful_copy(w) ? 0 : w->job.point, &newest, p) < 0)
+        return -1;
+    return newest != 0 ? backup_point_load(w->repo, newest, out, p) : 0;
+}
+
+static int follow(struct worker *w, struct plan *next, struct plan *last, struct problem *p)
+{
+    struct backup_point *point;
+
+    if (worker_open_repo(w, false, p) < 0 || load_next(w, &point, p) < 0)
+        return -1;
+    if (point == NULL)
+        return 0;
+    const int result = plan_make(plan_manifest_of(point), NULL, next, p);
+    backup_point_free(point);
+    if (result < 0 || worker_refresh_points(w, p) < 0)
+        return -1;
+    if (load_plan(w, last, p) < 0) {
+        if (!backup_error_is_loss(p))
+            return -1;
+        plan_free(last); /* then every copy is compared */
+    }
+    if (w->job.point == 0 && take_over(w, next, last, p) < 0)
+        return -1;
+    return advance(w, next, last, p);
+}
+
+int job_follow(struct worker *w, struct problem *p)
+{
+    struct plan next = {0}, last = {0};
+    const int result = follow(w, &next, &last, p);
+
+    if (w->job.point != 0)
+        snprintf(w->result, sizeof(w->result), "The standby has restore point %u.", w->job.point);
+    else
+        snprintf(w->result, sizeof(w->result), "The standby waits for the first restore point.");
+    plan_free(&next);
+    plan_free(&last);
+    return result;
+}
+
+/* ---- Promotion ---- */
+
+static int thaw_all(struct worker *w, struct problem *p)
+{
+    for (uint32_t i = 0; i < worker_map(w)->notes_count;) {
+        const struct map_note *note = &worker_map(w)->notes[i];
+        const struct meta_command thaw = {
+            .kind = META_BACKUP_FREEZE, .backup_freeze = {WORKER_TURN(w), note->id, .thaws = true}};
+        if (note->demoted == 0)
+            i++;
+        else if (worker_command(w, thaw, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int job_promote(struct worker *w, struct problem *p)
+{
+    struct plan plan = {0};
+    const bool has_failed =
+        load_plan(w, &plan, p) < 0 || visit_copies(w, &plan, take_back, p) < 0 ||
+        (plan.manifest != NULL && plan_publish(w, &plan, p) < 0) || thaw_all(w, p) < 0;
+
+    if (plan.point != 0)
+        snprintf(w->result, sizeof(w->result), "Promoted: this cluster serves restore point %u.",
+                 plan.point);
+    else
+        snprintf(w->result, sizeof(w->result), "This cluster serves its own data again.");
+    plan_free(&plan);
+    return has_failed ? -1 : 0;
+}

@@ -1,0 +1,155 @@
+#include "backup/cluster/upload.h"
+
+#include "backup/repo/writer.h"
+#include "base/text.h"
+
+enum { CHECKPOINT_MS_MIN = 5000 };
+
+/* One pass through a snapshot. */
+struct pass {
+    struct worker *w;
+    struct backup_writer *writer;
+    uint64_t saved_ns;
+};
+
+/* A number alone might recur in a cluster that was recovered from an old state. */
+static json_t *name_snapshot(const struct map *m, uint32_t id)
+{
+    const struct map_snapshot *t = map_snapshot(m, id);
+
+    return t != NULL
+               ? json_pack("{s:I, s:I}", "id", (json_int_t)id, "time_ms", (json_int_t)t->made_ms)
+               : json_object();
+}
+
+uint32_t run_snapshot_of(const struct worker *w, const json_t *info, const char *key)
+{
+    const json_t *named = json_object_get(info, key);
+    const struct map_snapshot *t =
+        map_snapshot(worker_map(w), (uint32_t)body_number(named, "id", 0));
+
+    return t != NULL && map_snapshot_is_internal(t) &&
+                   t->made_ms == body_number(named, "time_ms", 0)
+               ? t->id
+               : 0;
+}
+
+static int on_chunk(void *arg, uint64_t key, const void *data, size_t len, struct problem *p)
+{
+    struct pass *x = arg;
+    const uint64_t now_ns = loop_now(x->w->io.loop);
+
+    if (now_ns - x->saved_ns >= CHECKPOINT_MS_MIN * NS_PER_MS && image_io_note_is_due(&x->w->io)) {
+        x->saved_ns = now_ns;
+        if (backup_writer_checkpoint(x->writer, key, p) < 0)
+            return -1;
+    }
+    return backup_writer_put(x->writer, key, data, len, p);
+}
+
+static int on_zeros(void *arg, uint64_t key, uint64_t end, struct problem *p)
+{
+    return backup_writer_zero(((struct pass *)arg)->writer, key, end, p);
+}
+
+static int on_fetch(void *arg, uint64_t key, uint8_t *data, struct problem *p)
+{
+    return chunks_fetch(((struct pass *)arg)->w, key, data, p);
+}
+
+static int on_end(void *arg, struct problem *p)
+{
+    return backup_writer_finish(((struct pass *)arg)->writer, p);
+}
+
+/* The description names the snapshot to read, and the one since which. */
+static int pass(struct worker *w, struct backup_run *run, struct backup_writer_config config,
+                uint64_t from_key, struct problem *p)
+{
+    struct pass x = {.w = w, .saved_ns = loop_now(w->io.loop)};
+    struct chunk_source source = {.snapshot =
+                                      run_snapshot_of(w, config.description.info, "snapshot"),
+                                  .since = run_snapshot_of(w, config.description.info, "since"),
+                                  .from_key = from_key,
+                                  .put = on_chunk,
+                                  .zero = on_zeros,
+                                  .arg = &x};
+
+    if (source.snapshot == 0)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
+    source.image = map_snapshot(worker_map(w), source.snapshot)->image;
+    config.full_from = source.since != 0 ? BACKUP_KEY_END : from_key;
+    config.on_draft |= source.since == 0;
+    config.fetch = on_fetch;
+    config.arg = &x;
+    if (backup_writer_open(run, &config, &x.writer, p) < 0)
+        return -1;
+    const int result = chunks_read_then(w, &source, on_end, p);
+    backup_writer_close(x.writer);
+    return result;
+}
+
+/* 0: there is none, or it is another image's that had the same name. */
+static uint32_t base_of(const struct worker *w, const struct backup_object *o, uint64_t image)
+{
+    const uint32_t id = o != NULL ? run_snapshot_of(w, o->description.info, "snapshot") : 0;
+
+    return id != 0 && map_snapshot(worker_map(w), id)->image == image ? id : 0;
+}
+
+/* Finishes what an earlier worker has begun, as of that worker's snapshot. */
+static int resume(struct worker *w, struct backup_run *run, const char *name, uint64_t image,
+                  struct problem *p)
+{
+    const struct backup_object *draft = backup_point_find(backup_run_drafts(run), name);
+
+    if (base_of(w, draft, image) == 0 || draft->next_key == BACKUP_KEY_END)
+        return 0;
+    struct backup_writer_config config = {
+        .name = name, .description = draft->description, .on_draft = true};
+    json_incref(config.description.info);
+    const int result = pass(w, run, config, draft->next_key, p);
+    json_decref(config.description.info);
+    return result;
+}
+
+static int upload(struct worker *w, struct backup_run *run, struct backup_writer_config config,
+                  uint64_t image, struct problem *p)
+{
+    if (resume(w, run, config.name, image, p) < 0)
+        return -1;
+    const struct backup_object *draft = backup_point_find(backup_run_drafts(run), config.name);
+    uint32_t since =
+        draft != NULL && draft->next_key == BACKUP_KEY_END ? base_of(w, draft, image) : 0;
+    config.on_draft = since != 0;
+    if (since == 0)
+        since = base_of(w, backup_point_find(backup_run_point(run), config.name), image);
+    if (backup_run_needs_full_pass(run, config.name))
+        since = 0;
+    json_object_set_new(config.description.info, "since", name_snapshot(worker_map(w), since));
+    return pass(w, run, config, 0, p);
+}
+
+int upload_snapshot(struct worker *w, struct backup_run *run, uint32_t snapshot,
+                    char name[MAP_SUBJECT_MAX], struct problem *p)
+{
+    const struct map *m = worker_map(w);
+    const struct map_snapshot *t = map_snapshot(m, snapshot);
+
+    if (t == NULL)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
+    const struct map_image *i = map_image(m, t->image);
+    const uint64_t image = i->id;
+    const struct backup_writer_config config = {
+        .name = name,
+        .description = {.is_image = i->volume == 0, .size = t->size, .info = describe_image(m, i)}};
+    map_subject(m, i, name);
+    json_object_set_new(config.description.info, "snapshot", name_snapshot(m, snapshot));
+    int result = upload(w, run, config, image, p);
+    if (result < 0 && backup_error_is_loss(p)) { /* of its index, which a full pass repairs */
+        json_object_del(config.description.info, "since");
+        result = pass(w, run, config, 0, p);
+    }
+    json_decref(config.description.info);
+    return result;
+}

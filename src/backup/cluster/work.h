@@ -1,0 +1,15 @@
+/* A cluster's backups, for the command line. Both run on a node, and block. */
+
+#ifndef BACKUP_CLUSTER_WORK_H
+#define BACKUP_CLUSTER_WORK_H
+
+#include "host/target.h"
+
+/* One attempt at the job of this name. If the job fails, that is recorded, and this succeeds. */
+int backup_work(const struct target *node, const char *job, struct problem *p);
+
+/* What a restore point of the named target holds, as a new array. */
+int backup_point_contents(const struct target *node, const char *target, uint64_t run, json_t **out,
+                          struct problem *p);
+
+#endif /* BACKUP_CLUSTER_WORK_H */

@@ -1,0 +1,381 @@
+#include "backup/cluster/worker.h"
+
+#include <errno.h>
+#include <gnutls/gnutls.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "admin/api/backup.h"
+#include "admin/json.h"
+#include "backup/cluster/work.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "host/api.h"
+#include "host/interrupt.h"
+#include "io/whole_file.h"
+#include "meta/level.h"
+#include "net/seal.h"
+
+enum { REPORT_MS = 2000, CA_FILE_MAX = 1 << 20 };
+
+/* ---- Talking to the cluster ---- */
+
+static int submit(struct worker *w, const struct meta_command *command, struct problem *p)
+{
+    const int result = image_io_command(&w->io, command, p);
+
+    w->is_dismissed |= w->io.call.result.code == -ECANCELED;
+    return result;
+}
+
+int worker_command(struct worker *w, struct meta_command command, struct problem *p)
+{
+    if (submit(w, &command, p) < 0)
+        return -1;
+    return worker_map(w)->revision >= w->io.call.result.revision ? 0 : image_io_look(&w->io, p);
+}
+
+int worker_report(struct worker *w, struct problem *p)
+{
+    const double done =
+        w->steps > 0 ? ((double)w->steps_done + w->step_part) / (double)w->steps : 0;
+    const struct backup_counters moved =
+        w->target != NULL ? backup_target_counters(w->target) : (struct backup_counters){0};
+
+    w->reported_ns = loop_now(w->io.loop);
+    return submit(
+        w,
+        &(struct meta_command){
+            .kind = META_BACKUP_PROGRESS,
+            .backup_progress = {WORKER_TURN(w), .percent = done < 1 ? (uint32_t)(100 * done) : 100,
+                                .aim = w->job.aim,
+                                .bytes = moved.bytes_sent + moved.bytes_received}},
+        p);
+}
+
+int worker_tick(struct worker *w, struct problem *p)
+{
+    if (w->job.turn == 0 || loop_now(w->io.loop) - w->reported_ns < REPORT_MS * NS_PER_MS)
+        return 0;
+    return worker_report(w, p);
+}
+
+bool worker_must_stop(const struct worker *w, const struct problem *p)
+{
+    return w->is_dismissed || interrupt_has_come() || p->kind == PROBLEM_INTERRUPTED;
+}
+
+/* ---- The repository ---- */
+
+static int await_target(void *arg, int fd, struct problem *p)
+{
+    struct worker *w = arg;
+
+    /* The loop must run even if the target always answers at once. */
+    if (image_io_rest(&w->io, 0, p) < 0 || worker_tick(w, p) < 0)
+        return -1;
+    return image_io_await_file(&w->io, fd, POLLIN, p);
+}
+
+/* `plain` gets the key's digits, and the S3 secret behind them. */
+static int take_key(struct worker *w, char plain[SEAL_LONG_PLAIN_MAX + 1], struct problem *p)
+{
+    const struct map_backup_target *t = map_backup_target(worker_map(w), w->job.target);
+    char digits[BACKUP_KEY_DIGITS + 1] = "";
+
+    if (t == NULL)
+        return problem_set(p, PROBLEM_NOT_FOUND, "backup_target_not_found",
+                           "the backup target was removed");
+    if (seal_open(&w->io.way.keys, t->name, t->sealed, plain, SEAL_LONG_PLAIN_MAX + 1))
+        snprintf(digits, sizeof(digits), "%.*s", BACKUP_KEY_DIGITS, plain);
+    const bool is_key = hex_decode(digits, w->key.bytes, sizeof(w->key.bytes));
+    gnutls_memset(digits, 0, sizeof(digits));
+    if (is_key)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "key_not_readable",
+                "the target's key is sealed with another secret than this node's");
+    problem_action(p, "remove the target, and add it again with its key file");
+    return -1;
+}
+
+static int open_location(struct worker *w, const json_t *location, const char *secret,
+                         struct problem *p)
+{
+    const char *ca_file = api_text_of(location, "ca_file");
+    struct backup_target_config config = {.url = api_text_of(location, "url"),
+                                          .rate = body_number(location, "bytes_per_second", 0),
+                                          .endpoint = body_text(location, "endpoint"),
+                                          .region = body_text(location, "region")};
+    struct backup_credentials *credentials = &config.credentials;
+    char *ca = NULL;
+    size_t len;
+
+    if (!str_copy(credentials->access_key, BACKUP_CREDENTIAL_SIZE,
+                  api_text_of(location, "access_key")) ||
+        !str_copy(credentials->secret_key, BACKUP_CREDENTIAL_SIZE, secret))
+        return problem_set(p, PROBLEM_USAGE, "invalid_value", "the credentials are too long");
+    const int error = ca_file[0] != '\0' ? whole_file_read(ca_file, CA_FILE_MAX, &ca, &len) : 0;
+    if (error != 0)
+        return problem_set(p, PROBLEM_FAILED, "no_file", "the leader cannot read %.200s: %s",
+                           ca_file, strerror(-error));
+    config.ca_pem = ca;
+    const int result = backup_target_open(&config, &w->target, p);
+    gnutls_memset(credentials, 0, sizeof(*credentials));
+    free(ca);
+    return result;
+}
+
+/* This takes the key, and contacts nobody. */
+static int open_target(struct worker *w, bool is_needed, struct problem *p)
+{
+    char plain[SEAL_LONG_PLAIN_MAX + 1];
+
+    if (take_key(w, plain, p) < 0)
+        return -1;
+    json_t *location =
+        json_loads(map_backup_target(worker_map(w), w->job.target)->location, 0, NULL);
+    const int result = is_needed ? open_location(w, location, plain + BACKUP_KEY_DIGITS, p) : 0;
+    gnutls_memset(plain, 0, sizeof(plain));
+    json_decref(location);
+    return result;
+}
+
+int worker_open_repo(struct worker *w, bool creates, struct problem *p)
+{
+    const struct backup_repo_config config = {
+        .target = w->target, .key = w->key, .await = await_target, .arg = w};
+    struct problem ignored;
+
+    if (!creates)
+        return backup_repo_open(&config, &w->repo, p);
+    if (backup_repo_create(&config, w->owner, &w->repo, p) == 0)
+        return 0;
+    /* An earlier worker may have created it. */
+    return p->kind == PROBLEM_EXISTS && w->job.turn > 1 &&
+                   backup_repo_open(&config, &w->repo, &ignored) == 0 &&
+                   strcmp(backup_repo_owner(w->repo), w->owner) == 0
+               ? 0
+               : -1;
+}
+
+int worker_record_points(struct worker *w, const struct backup_points *list, bool is_verified,
+                         struct problem *p)
+{
+    struct meta_backup_listed *points = mem_zalloc(MAP_BACKUP_POINTS_MAX * sizeof(*points));
+    uint32_t count = 0;
+
+    for (size_t i = list->count > MAP_BACKUP_POINTS_MAX ? list->count - MAP_BACKUP_POINTS_MAX : 0;
+         i < list->count && list->points[i].run <= UINT32_MAX; i++) {
+        const struct backup_retained *x = &list->points[i];
+        points[count++] =
+            (struct meta_backup_listed){.run = (uint32_t)x->run,
+                                        .objects = (uint32_t)body_number(x->summary, "objects", 0),
+                                        .time_ms = x->time_ms > 0 ? (uint64_t)x->time_ms : 0,
+                                        .is_partial = body_flag(x->summary, "partial"),
+                                        .is_damaged = x->is_damaged};
+    }
+    const int result = worker_command(
+        w,
+        (struct meta_command){
+            .kind = META_BACKUP_LIST,
+            .backup_list = {WORKER_TURN(w), points, count, list->stored_bytes,
+                            .is_foreign = strcmp(backup_repo_owner(w->repo), w->owner) != 0,
+                            .is_verified = is_verified}},
+        p);
+    free(points);
+    return result;
+}
+
+int worker_refresh_points(struct worker *w, struct problem *p)
+{
+    struct backup_points list;
+
+    if (backup_points_list(w->repo, &list, p) < 0)
+        return -1;
+    const int result = worker_record_points(w, &list, false, p);
+    backup_points_deinit(&list);
+    return result;
+}
+
+static int job_open(struct worker *w, struct problem *p)
+{
+    str_copy(w->result, sizeof(w->result), "Read the list of restore points.");
+    return worker_open_repo(w, body_flag(w->spec, "create"), p) < 0 ? -1
+                                                                    : worker_refresh_points(w, p);
+}
+
+/* ---- One attempt ---- */
+
+static struct worker *worker_new(const struct target *node)
+{
+    struct worker *w = mem_zalloc(sizeof(*w));
+
+    w->transfer = (struct transfer){.target = *node, .is_quiet = true};
+    image_ring_open(&w->from, &w->io, NULL);
+    image_ring_open(&w->pages, &w->io, NULL);
+    image_ring_open(&w->to, &w->io, NULL);
+    return w;
+}
+
+static int worker_connect(struct worker *w, struct problem *p)
+{
+    if (image_io_open(&w->io, &w->transfer, "", p) < 0 || image_io_look(&w->io, p) < 0)
+        return -1;
+    w->io.gives_up = true; /* or a pool that is down would hold up the others */
+    uuid_encode(worker_map(w)->cluster, w->owner);
+    return worker_map(w)->level >= META_LEVEL_BACKUP ? 0 : problem_before_upgrade(p);
+}
+
+static void worker_free(struct worker *w)
+{
+    backup_repo_close(w->repo);
+    backup_target_close(w->target);
+    image_io_close(&w->io);
+    image_ring_close(&w->from);
+    image_ring_close(&w->pages);
+    image_ring_close(&w->to);
+    json_decref(w->spec);
+    gnutls_memset(&w->key, 0, sizeof(w->key));
+    free(w);
+}
+
+static int begin(struct worker *w, const char *name, struct problem *p)
+{
+    const struct map_backup_job *j = map_backup_job_by_name(worker_map(w), name);
+    const uint32_t id = j != NULL ? j->id : UINT32_MAX;
+
+    if (worker_command(w, (struct meta_command){.kind = META_BACKUP_BEGIN, .backup_begin = {id}},
+                       p) < 0)
+        return -1;
+    j = map_backup_job(worker_map(w), id);
+    if (j == NULL || j->turn != w->io.call.result.id)
+        return problem_set(p, PROBLEM_FAILED, "changed", "another worker has the job now");
+    w->job = *j;
+    w->spec = json_loads(j->spec, 0, NULL);
+    w->reported_ns = loop_now(w->io.loop);
+    return 0;
+}
+
+/* Rows hold ASCII, so that they can be cut anywhere. */
+static void append_ascii(char *dst, size_t size, const char *text)
+{
+    size_t len = strlen(dst);
+
+    for (; *text != '\0' && len + 1 < size; text++)
+        dst[len++] = (char)(*text >= ' ' && *text <= '~' ? *text : '?');
+    dst[len] = '\0';
+}
+
+static int end(struct worker *w, const struct problem *outcome, struct problem *p)
+{
+    char message[MAP_BACKUP_MESSAGE_SIZE] = "", action[MAP_BACKUP_ACTION_SIZE] = "";
+    char stats[MAP_BACKUP_STATS_SIZE];
+    const struct backup_counters moved =
+        w->target != NULL ? backup_target_counters(w->target) : (struct backup_counters){0};
+    struct rusage usage = {0};
+
+    append_ascii(message, sizeof(message),
+                 outcome->kind != PROBLEM_NONE ? outcome->message : w->result);
+    append_ascii(message, sizeof(message), outcome->why[0] != '\0' ? ": " : "");
+    append_ascii(message, sizeof(message), outcome->why);
+    append_ascii(action, sizeof(action), outcome->action);
+    getrusage(RUSAGE_SELF, &usage);
+    snprintf(stats, sizeof(stats),
+             "{\"requests\":%" PRIu64 ",\"sent_bytes\":%" PRIu64 ",\"received_bytes\":%" PRIu64
+             ",\"chunks\":%" PRIu64 ",\"memory_bytes\":%" PRIu64 "}",
+             moved.requests, moved.bytes_sent, moved.bytes_received, w->chunks,
+             (uint64_t)usage.ru_maxrss << 10);
+    return submit(
+        w,
+        &(struct meta_command){.kind = META_BACKUP_END,
+                               .backup_end = {WORKER_TURN(w), outcome->kind, outcome->code, message,
+                                              action, stats, w->point_made,
+                                              w->retries || outcome->kind == PROBLEM_TIMED_OUT,
+                                              w->is_as_scheduled}},
+        p);
+}
+
+static int attempt(struct worker *w, struct problem *p)
+{
+    static int (*const jobs[MAP_BACKUP_KIND_LAST + 1])(struct worker *, struct problem *) = {
+        [MAP_BACKUP_OPEN] = job_open,     [MAP_BACKUP_RUN] = job_run,
+        [MAP_BACKUP_VERIFY] = job_verify, [MAP_BACKUP_RESTORE] = job_restore,
+        [MAP_BACKUP_FOLLOW] = job_follow, [MAP_BACKUP_PROMOTE] = job_promote,
+        [MAP_BACKUP_DEMOTE] = job_run};
+    struct problem outcome = {0};
+
+    w->retries = w->job.every_s != 0;
+    if (open_target(w, w->job.kind != MAP_BACKUP_PROMOTE, &outcome) == 0 &&
+        jobs[w->job.kind](w, &outcome) == 0) {
+        outcome = (struct problem){0};
+        w->steps_done = w->steps = 1;
+    }
+    if (outcome.kind != PROBLEM_NONE && worker_must_stop(w, &outcome)) {
+        *p = outcome;
+        return -1;
+    }
+    return worker_report(w, p) < 0 ? -1 : end(w, &outcome, p);
+}
+
+int backup_work(const struct target *node, const char *job, struct problem *p)
+{
+    struct worker *w = worker_new(node);
+    const int result = worker_connect(w, p) < 0 || begin(w, job, p) < 0 ? -1 : attempt(w, p);
+
+    worker_free(w);
+    return result;
+}
+
+/* ---- A point's contents ---- */
+
+static json_t *json_contents(const struct backup_point *point)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < point->objects_count; i++) {
+        const struct backup_object *o = &point->objects[i];
+        const json_t *info = o->description.info;
+        const uint64_t data_bytes = backup_index_chunks(&o->index) * BACKUP_CHUNK;
+        json_array_append_new(
+            list,
+            json_pack("{s:o, s:s, s:s, s:o, s:I, s:o}", "name", problem_text(o->name), "kind",
+                      api_text_of(info, "kind"), "pool", api_text_of(info, "pool"), "size_bytes",
+                      o->description.is_image ? json_integer((json_int_t)o->description.size)
+                                              : json_null(),
+                      "data_bytes", (json_int_t)data_bytes, "time",
+                      admin_json_time(body_number(json_object_get(info, "snapshot"), "time_ms", 0) /
+                                      1000)));
+    }
+    return list;
+}
+
+static int load_contents(struct worker *w, const char *name, uint64_t run, json_t **out,
+                         struct problem *p)
+{
+    const struct map_backup_target *t = map_backup_target_by_name(worker_map(w), name);
+    struct backup_point *point;
+
+    if (t == NULL)
+        return problem_set(p, PROBLEM_NOT_FOUND, "backup_target_not_found",
+                           "there is no backup target \"%.100s\"", name);
+    w->job.target = t->id;
+    if (open_target(w, true, p) < 0 || worker_open_repo(w, false, p) < 0 ||
+        backup_point_load(w->repo, run, &point, p) < 0)
+        return -1;
+    *out = json_contents(point);
+    backup_point_free(point);
+    return 0;
+}
+
+int backup_point_contents(const struct target *node, const char *target, uint64_t run, json_t **out,
+                          struct problem *p)
+{
+    struct worker *w = worker_new(node);
+    const int result = worker_connect(w, p) < 0 ? -1 : load_contents(w, target, run, out, p);
+
+    worker_free(w);
+    return result;
+}

@@ -1,0 +1,115 @@
+/*
+ * What the files of this folder share: one attempt at one job. Functions block, and return 0, or -1
+ * with the problem. Each may take a newer map, so nothing that points into a map outlives a call.
+ */
+
+#ifndef BACKUP_CLUSTER_WORKER_H
+#define BACKUP_CLUSTER_WORKER_H
+
+#include "admin/body.h"
+#include "backup/repo/read.h"
+#include "backup/repo/run.h"
+#include "meta/map/map_backup.h"
+#include "transfer/image_io.h"
+
+struct worker {
+    struct transfer transfer;
+    struct image_io io;
+    struct image_ring from, pages, to;
+
+    struct map_backup_job
+        job; /* as it was when this turn began; but `aim` and `point` are kept up */
+    json_t *spec;
+    char owner[BACKUP_OWNER_SIZE]; /* this cluster, as repositories name it */
+    struct backup_key key;
+    struct backup_target *target;
+    struct backup_repo *repo; /* NULL until worker_open_repo() */
+
+    /* Progress: so many of the steps are done, and this part of the next. */
+    uint64_t steps_done, steps;
+    double step_part;
+    uint64_t reported_ns;
+    bool is_dismissed; /* the job is cancelled, or another worker's */
+
+    /* For the job's end. */
+    char result[MAP_BACKUP_MESSAGE_SIZE];
+    uint64_t chunks; /* uploaded or downloaded */
+    uint32_t point_made;
+    bool retries, is_as_scheduled;
+};
+
+static inline const struct map *worker_map(const struct worker *w)
+{
+    return client_map(w->io.way.net.client);
+}
+
+/* The start of a worker's command. */
+#define WORKER_TURN(w) .job = (w)->job.id, .turn = (w)->job.turn
+
+/* Carries it out, and waits for a map that shows it. The result's id is in w->io.call. */
+int worker_command(struct worker *w, struct meta_command command, struct problem *p);
+int worker_report(struct worker *w, struct problem *p);
+int worker_tick(struct worker *w, struct problem *p); /* reports now and then */
+int worker_open_repo(struct worker *w, bool creates, struct problem *p);
+int worker_record_points(struct worker *w, const struct backup_points *list, bool is_verified,
+                         struct problem *p);
+int worker_refresh_points(struct worker *w, struct problem *p);
+/* Nothing more can be done in this attempt. */
+bool worker_must_stop(const struct worker *w, const struct problem *p);
+
+/* ---- chunks.c: reading an image or a volume as a repository sees it ---- */
+
+struct chunk_source {
+    uint64_t image;
+    uint32_t snapshot; /* 0: the image itself, to which nobody writes */
+    uint32_t since;    /* only what has changed since this snapshot; 0: all that it has */
+    uint64_t from_key;
+
+    /* In ascending order of keys. `zero` is optional, and is only called with `since`. */
+    int (*put)(void *arg, uint64_t key, const void *data, size_t len, struct problem *p);
+    int (*zero)(void *arg, uint64_t key, uint64_t end, struct problem *p);
+    void *arg;
+};
+
+int chunks_read(struct worker *w, const struct chunk_source *source, struct problem *p);
+/* One chunk, into BACKUP_CHUNK zeros. Only from the callbacks of chunks_read(), or of its `last`. */
+int chunks_fetch(struct worker *w, uint64_t key, uint8_t *data, struct problem *p);
+/* The same as chunks_read(), and then last(source->arg), in which chunks may still be fetched. */
+int chunks_read_then(struct worker *w, const struct chunk_source *source,
+                     int (*last)(void *arg, struct problem *p), struct problem *p);
+
+/* ---- describe.c: what a point says besides data (docs/reference/backup.md) ---- */
+
+enum { DESCRIPTION_VERSION = 1 };
+
+struct described_flag {
+    const char *name;
+    uint32_t flag; /* enum meta_image_flag */
+};
+extern const struct described_flag described_flags[]; /* ends with {0} */
+extern const char *const described_kinds[];           /* by enum map_volume_kind; 0: an image */
+
+json_t *describe_image(const struct map *m, const struct map_image *i);
+int describe_cluster(struct worker *w, json_t **out, struct problem *p);
+bool describes_buckets(const json_t *info);
+/* Opens a secret of a point's configuration. */
+bool described_secret(const struct worker *w, const char *name, const char *sealed, char *dst,
+                      size_t size);
+/* Seals a secret with this key. */
+void describe_seal(const uint8_t key[32], const char *name, const char *plain, char *dst);
+
+/* ---- The jobs ---- */
+
+int run_begin(struct worker *w, uint64_t lock_s, struct backup_run **out, struct problem *p);
+/* The snapshot that an object's `info` names under this key, if it still exists; or 0. */
+uint32_t run_snapshot_of(const struct worker *w, const json_t *info, const char *key);
+/* Makes it read-only, and ends what its clients have under way. */
+int run_freeze(struct worker *w, uint64_t image, struct problem *p);
+
+int job_run(struct worker *w, struct problem *p); /* also a demotion */
+int job_verify(struct worker *w, struct problem *p);
+int job_restore(struct worker *w, struct problem *p);
+int job_follow(struct worker *w, struct problem *p);
+int job_promote(struct worker *w, struct problem *p);
+
+#endif /* BACKUP_CLUSTER_WORKER_H */

@@ -1,0 +1,13 @@
+#!/bin/bash
+# Backups of a cluster: runs one of the programs in this folder, each of which starts its own clusters.
+#
+#   tests/process/backup/cluster.sh BUILD_DIR images|unattended|everything|standby
+# shellcheck source=tests/process/lib.sh
+. "$(dirname "$0")/../lib.sh"
+need python3 nfs-cp
+python3 -c 'import boto3, nbd' 2>/dev/null || skip "no boto3 or libnbd for Python"
+export AWS_EC2_METADATA_DISABLED=true
+
+python3 -B "$(dirname "$0")/${2:?}.py" "$skerry" "$dir" &
+pids+=($!)
+wait $! || fail "$2"

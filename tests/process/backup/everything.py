@@ -1,0 +1,130 @@
+"""A cluster is destroyed under load, and restored from a second Skerry's S3 onto a third with other pools."""
+
+import datetime
+import threading
+import time
+
+import nbd
+from botocore.exceptions import ClientError
+from sites import DIR, KIB, MIB, Site, noise, step, until
+
+KEY = DIR / "key"
+FILES = {"small": noise(1, 100), "medium": noise(2, 70 * KIB), "large": noise(3, 3 * MIB + 1)}
+store = Site("store")
+options = store.as_target("backups")
+old = Site("old")
+
+
+def is_refused(call, **arguments):
+    try:
+        call(**arguments)
+    except ClientError as error:
+        return error.response["ResponseMetadata"]["HTTPStatusCode"] == 403
+    return False
+
+
+def load():
+    try:
+        with old.disk("busy") as disk:
+            while True:
+                disk.pwrite(b"x" * 4096, 0)
+                threading.Event().wait(0.02)
+    except nbd.Error:
+        pass
+
+
+step("images, files, buckets on two shards, keys, users and settings")
+old("pool", "create", "fast", "--replicas", "1", "--object-size", "64K")
+old("pool", "create", "kept", "--replicas", "1")
+old("image", "create", "vm", "4M", "--pool", "fast")
+old("image", "create", "busy", "1M", "--pool", "kept")
+old.write("vm", (MIB, noise(4, MIB)))
+old("image", "set", "vm", "--iops", "500", "--protect", "on")
+old.share("home", "--pool", "fast", "--size", "1G")
+old.put_file("home/gone", noise(5, MIB))
+old("volume", "create", "s3/fast", "--buckets", "--pool", "fast")
+key = old("s3", "key", "create", "ann")
+old("bucket", "create", "sharded", "--user", "ann", "--pool", "fast")
+s3 = old.s3(key)
+s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+old("user", "create", "backupper", "--role", "viewer")
+old("config", "set", "trash.keep", "3h")
+threading.Thread(target=load, daemon=True).start()
+
+old("backup", "target", "add", "off", "s3://backups/site", "--new-key", KEY, *options)
+old("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1", "--lock", "1d")
+first = until(lambda: old("backup", "list", "off"))[0]
+for name, data in FILES.items():
+    old.put_file(f"home/{name}", data)
+    s3.put_object(Bucket="sharded", Key=name, Body=data, ServerSideEncryption="AES256")
+tomorrow = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
+versions = [s3.put_object(Bucket="locked", Key="k", Body=noise(n, 100 * KIB), ObjectLockMode="COMPLIANCE",
+                          ObjectLockRetainUntilDate=tomorrow)["VersionId"] for n in range(2)]
+until(lambda: time.strftime("%FT%TZ", time.gmtime()) > first["time"])
+old("backup", "run", "off")
+packs = store.s3().list_object_versions(Bucket="backups")["Versions"]
+assert all(is_refused(store.s3().delete_object, Bucket="backups", Key=row["Key"], VersionId=row["VersionId"])
+           for row in packs if "/packs/" in row["Key"])
+assert store.demo["s3_secret"] not in str(old("meta", "dump")) + str(old("backup", "target", "list"))
+
+step("a full target fails the run, and leaves its points")
+points = old("backup", "list", "off")
+store("bucket", "set", "backups", "--quota", "1M")
+old.refuses(1, "add space", "backup", "run", "off")
+store("bucket", "set", "backups", "--quota", "none")
+assert old("backup", "list", "off", "--refresh") == points
+
+step("a volume is restored beside its original; buckets are not")
+old("backup", "restore", "off", "volume:home", "--as", "home-old")
+assert old("volume", "show", "home-old")["exports"] == []
+old("export", "add", "home-old", "127.0.0.1", "--squash", "none", "--any-port")
+assert old.get_file("home-old/large") == FILES["large"]
+old.refuses(4, "one set of buckets", "backup", "restore", "off", "volume:s3")
+master, exports, image = old("s3", "master-key")["key"], old("volume", "show", "home")["exports"], old.read("vm")
+ids = {row["id"] for row in old.state("volume") if row["name"] != "home-old"}
+users = [row for row in old.state("setting") if row["name"] == "user/backupper"]
+old.destroy()
+
+step("everything comes back from the URL, the credentials and the key")
+new = Site("new", nodes=3, empty=True)
+new("pool", "create", "coded", "--ec", "2+1")
+new("backup", "target", "add", "off", "s3://backups/site", "--key", KEY, *options)
+new.refuses(5, "another cluster", "backup", "run", "off")
+point = new("backup", "list", "off")[-1]["point"]
+assert {row["name"] for row in new("backup", "list", "off", "--point", point)} == {
+    "vm", "busy", "volume:home", "volume:s3", "volume:s3/fast"}
+new("backup", "restore", "off", "--all", "--pool", "fast=coded")
+shown = new("image", "show", "vm")
+assert new.read("vm") == image and (shown["pool"], shown["iops"], shown["protected"]) == ("coded", 500, True)
+assert new("image", "show", "busy")["pool"] == "kept"
+assert not ids & {row["id"] for row in new.state("volume")}
+(export,) = new("volume", "show", "home")["exports"]
+assert all(export[option] == exports[0][option] for option in ("network", "squash", "any_port"))
+assert [row["value"] for row in new.state("setting") if row["name"] == "user/backupper"] == [users[0]["value"]]
+assert new("s3", "master-key")["key"] == master and new("config", "get", "trash.keep")["value"] == "3h"
+s3 = new.s3(key)
+for name, data in FILES.items():
+    assert new.get_file(f"home/{name}") == data == s3.get_object(Bucket="sharded", Key=name)["Body"].read()
+for n, version in enumerate(versions):
+    assert s3.get_object(Bucket="locked", Key="k", VersionId=version)["Body"].read() == noise(n, 100 * KIB)
+    assert is_refused(s3.delete_object, Bucket="locked", Key="k", VersionId=version)
+new.refuses(5, "compliance", "volume", "delete", "s3", "--yes")
+
+step("and it can be written to")
+new.put_file("home/new", b"new")
+s3.put_object(Bucket="sharded", Key="large", Body=b"overwritten")
+assert s3.get_object(Bucket="sharded", Key="large")["Body"].read() == b"overwritten"
+new("bucket", "create", "later", "--user", "ann", "--pool", "coded")
+s3.put_object(Bucket="later", Key="k", Body=b"later")
+for volume in "home", "s3", "s3/fast":
+    new("volume", "check", volume)
+
+step("a point that has expired can be restored for as long as it is locked")
+assert first["point"] not in [row["point"] for row in new("backup", "list", "off")]
+job = new("backup", "restore", "off", "vm", "--as", "expired", "--at", first["time"], "--unlisted", "--pool", "coded")
+assert job["point"] == first["point"] and new.read("expired") == image
+
+step("an unreachable target is an error")
+store.stop()
+new.refuses(7, "", "backup", "list", "off", "--refresh")
+assert new("backup", "list", "off")[-1]["point"] == point

@@ -1,0 +1,161 @@
+"""Backups of images to a directory: what they cost, what they leave alone, and how they fail."""
+
+import random
+import signal
+import subprocess
+import threading
+
+from sites import CHUNK, DIR, KIB, MIB, SKERRY, Site, noise, step, until
+
+REPO, KEY = DIR / "repo", DIR / "key"
+site = Site("a", empty=True)
+
+
+def backup(*words):
+    return site("backup", "run", "off", *words)
+
+
+def restored(name, *words):
+    site("backup", "restore", "off", name, "--as", "restored", *words)
+    data = site.read("restored")
+    site("image", "delete", "restored", "--now", "--yes")
+    return data
+
+
+def hidden_snapshots():
+    return [row for row in site.state("snapshot") if row["name"].startswith("~")]
+
+
+step("a target that cannot be opened is not added, and no secret is shown")
+site.refuses(3, "", "backup", "target", "add", "off", DIR / "no" / "such", "--new-key", KEY)
+assert not KEY.exists() and site("backup", "target", "list") == []
+site("backup", "target", "add", "off", REPO, "--new-key", KEY)
+site("backup", "target", "add", "other", DIR / "other", "--new-key", DIR / "other.key")
+site.refuses(5, "key", "backup", "target", "add", "wrong", REPO, "--key", DIR / "other.key")
+site("backup", "target", "remove", "other")
+assert [row["sealed"] for row in site.state("backup_target")] == ["(sealed)"]
+
+step("each point is the image as it was, also after a trim, a shrink, a growth and a rollback")
+site("image", "create", "vm", 8 * MIB + 512, "--labels", "team=web")
+site("image", "allow", "vm", "127.0.0.1")
+site.write("vm", (0, noise(1, 8 * MIB + 512)))
+site("snapshot", "create", "vm@mine")
+first, original = backup()["point"], site.read("vm")
+with site.disk("vm") as disk:
+    disk.zero(MIB, MIB + 4 * KIB)
+    disk.pwrite(b"x" * 512, 5 * MIB - 256)
+site("image", "resize", "vm", 6 * MIB + 4 * KIB, "--shrink")
+second, shrunk = backup()["point"], site.read("vm")
+site("image", "resize", "vm", "9M")
+backup()
+assert restored("vm") == shrunk.ljust(9 * MIB, b"\0")
+site("snapshot", "rollback", "vm@mine", "--yes")
+backup()
+assert restored("vm") == original == restored("vm", "--point", first)
+assert restored("vm", "--point", second) == shrunk
+site.refuses(4, "--as", "backup", "restore", "off", "vm")
+site.refuses(3, "has no", "backup", "restore", "off", "nothing")
+site.refuses(3, "no such restore point", "backup", "restore", "off", "vm", "--as", "b", "--at", "2001-01-01T00:00:00Z")
+
+step("its snapshots are hidden, and block no deletion")
+assert len(hidden_snapshots()) == 1 and [row["snapshot"] for row in site("snapshot", "list")] == ["mine"]
+site.refuses(3, "", "snapshot", "delete", f"vm@id:{hidden_snapshots()[0]['id']}")
+site("snapshot", "delete", "vm@mine")
+site("image", "delete", "vm", "--now", "--yes")
+assert hidden_snapshots() == []
+site("backup", "restore", "off", "vm")
+shown = site("image", "show", "vm")
+assert site.read("vm") == original and shown["labels"] == "team=web" and len(shown["allowed"]) == 1
+assert backup()["counters"]["chunks"] == 0, "without a base, only differing hashes are uploaded"
+
+step("100 scattered writes to 1 GiB upload under 10 MiB in under 20 requests; no change uploads no chunk")
+site("image", "create", "big", "1G")
+site.write("big", *((at * 4 * MIB, noise(at, CHUNK)) for at in range(256)))  # with fewer, half of a pack would die, and be compacted
+backup()
+site.write("big", *((at * 4 * MIB + 8 * KIB, noise(at + 1000, 4 * KIB)) for at in random.sample(range(256), 100)))
+cost = backup()["counters"]
+assert cost["chunks"] == 100 and cost["sent_bytes"] < 10 * MIB and cost["requests"] < 20, cost
+assert backup()["counters"]["chunks"] == 0
+assert "match their source: 2" in site("backup", "verify", "off", "--source")["result"]
+site("image", "delete", "big", "--now", "--yes")
+
+step("a counter that is written alternately to two grouped images restores at most one apart")
+is_over = threading.Event()
+
+
+def count():
+    with site.disk("left") as left, site.disk("right") as right:
+        for number in range(1, 1 << 30):
+            for disk in left, right:
+                disk.pwrite(number.to_bytes(512, "little"), 0)
+            if is_over.wait(0.002):
+                return
+
+
+for name in "left", "right":
+    site("image", "create", name, "1M", "--labels", "vm=db")
+writer = threading.Thread(target=count)
+writer.start()
+points = [backup("--all", "--group-by-label", "vm")["point"] for _ in range(2)]
+is_over.set()
+writer.join()
+for point in points:
+    left, right = (int.from_bytes(restored(name, "--point", point)[:512], "little") for name in ("left", "right"))
+    assert left > 0 and left - right in (0, 1), (left, right)
+
+step("verify reports flipped, truncated and missing packs, and the next point is whole")
+before = set(REPO.rglob("*"))
+for name in "abc":
+    site("image", "create", name, "1M")
+    site.write(name, (0, noise(name, MIB)))
+damaged = backup()["point"]
+packs = sorted((path for path in set(REPO.rglob("*")) - before if path.is_file()), key=lambda path: -path.stat().st_size)[:3]
+data = bytearray(packs[0].read_bytes())
+data[len(data) // 2] ^= 1
+for pack in packs:
+    pack.chmod(0o600)
+packs[0].write_bytes(data)
+packs[1].write_bytes(packs[1].read_bytes()[:MIB // 2])
+packs[2].unlink()
+site.refuses(1, "damaged in 3 places", "backup", "verify", "off")
+assert "BACKUP_DAMAGED" in site.checks()
+failed = [name for name in "abc" if site.run("backup", "restore", "off", name, "--as", "broken").returncode != 0]
+assert failed == ["a", "b", "c"] and not [row for row in site.state("image") if row["name"].startswith("@copy")]
+site.refuses(8, "lost range", "backup", "restore", "off", "a", "--as", "salvaged", "--salvage")
+backup()
+assert all(restored(name) == noise(name, MIB) for name in "abc")
+assert [row["point"] for row in site("backup", "list", "off") if row["state"] != "ok"] == [damaged]
+
+step("a worker that was frozen and wakes after its successor harms nothing")
+site("jobs", "pause", "backup")
+site("backup", "target", "set", "off", "--rate", "256K")
+site.write("a", (0, noise("new", MIB)))
+name = site("backup", "run", "off", "--background")["name"]
+with subprocess.Popen([SKERRY, "--dir", site.node["dir"], "backup", "work", name], stderr=subprocess.DEVNULL) as frozen:
+    until(lambda: len(hidden_snapshots()) > len(site("image", "list")))
+    frozen.send_signal(signal.SIGSTOP)
+    try:
+        site("backup", "target", "set", "off", "--rate", "none")
+        site("jobs", "resume", "backup")
+        until(lambda: int(site.job(name)["due_ms"]) == 0)
+    finally:
+        frozen.send_signal(signal.SIGCONT)
+assert frozen.returncode != 0 and site.job(name)["problem"] == 0
+assert restored("a") == noise("new", MIB) and restored("vm", "--point", first) == original
+
+step("an unmounted directory is an error, and nothing is written or deleted")
+REPO.rename(DIR / "away")
+REPO.mkdir()
+site.refuses(3, "mounted", "backup", "run", "off")
+assert not any(REPO.iterdir())
+REPO.rmdir()
+(DIR / "away").rename(REPO)
+
+step("the snapshots yield to a pool that is nearly full, and go with their target")
+site("pool", "set", "default", "--quota", "8M")
+until(lambda: hidden_snapshots() == [])
+site("pool", "set", "default", "--quota", "none")
+backup()
+assert hidden_snapshots() != []
+site("backup", "target", "remove", "off")
+assert hidden_snapshots() == site.state("backup_point") == []

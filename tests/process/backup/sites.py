@@ -1,0 +1,139 @@
+"""Demo clusters for the tests of backups. The program's arguments are the binary and a directory."""
+
+import atexit
+import contextlib
+import json
+import os
+import pathlib
+import random
+import signal
+import subprocess
+import sys
+import time
+
+import boto3
+import nbd
+from botocore.config import Config
+
+SKERRY, DIR = sys.argv[1], pathlib.Path(sys.argv[2])
+KIB, MIB, CHUNK = 1 << 10, 1 << 20, 64 << 10
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+
+
+def step(text):
+    print(f"[{time.strftime('%T')}] {text}", flush=True)
+
+
+def noise(seed, size):
+    return random.Random(seed).randbytes(size)
+
+
+def until(condition, seconds=120):
+    end = time.monotonic() + seconds
+    while not (value := condition()):
+        assert time.monotonic() < end, "it did not happen in time"
+        time.sleep(0.3)
+    return value
+
+
+class Site:
+    def __init__(self, name, nodes=1, size="1G", empty=False):
+        """`empty`: without the image and the buckets that a demo begins with."""
+        self.home, self.index = DIR / name, 0
+        self.process = subprocess.Popen([SKERRY, "demo", "--dir", self.home, "--nodes", str(nodes), "--size", size, "--keep-data"],
+                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        atexit.register(self.stop)
+        assert "ready\n" in self.process.stdout, "the demo did not start"
+        self.demo = json.loads((self.home / "demo.json").read_text())
+        self.nodes = self.demo["nodes"]
+        for image in self("image", "list"):
+            self("image", "delete", image["name"], "--now", "--yes")
+        for volume in self("volume", "list"):
+            if empty or volume["name"] != "s3":
+                self("volume", "delete", volume["name"], "--yes")
+
+    def stop(self):
+        if self.process.poll() is None:
+            self.process.terminate()
+            self.process.communicate()
+
+    def kill(self, index):
+        os.kill(int((pathlib.Path(self.nodes[index]["dir"]) / "pid").read_text()), signal.SIGKILL)
+
+    def destroy(self):
+        for index in range(len(self.nodes)):
+            self.kill(index)
+        self.stop()
+
+    @property
+    def node(self):
+        return self.nodes[self.index]
+
+    def run(self, *words, **options):
+        return subprocess.run([SKERRY, "--dir", self.node["dir"], *map(str, words)], capture_output=True, timeout=300, **options)
+
+    def __call__(self, *words):
+        done = self.run("-o", "json", *words, text=True)
+        assert done.returncode == 0, done
+        return json.loads(done.stdout)
+
+    def refuses(self, exit_code, text, *words):
+        done = self.run(*words, text=True)
+        assert done.returncode == exit_code and text in done.stderr, done
+
+    def checks(self):
+        return {check["code"] for check in json.loads(self.run("-o", "json", "status").stdout)["checks"]}
+
+    def state(self, table):
+        return self("meta", "dump")[table]
+
+    def target(self, name):
+        return self("backup", "target", "show", name)
+
+    def job(self, name):
+        return next(job for job in self.state("backup_job") if name.endswith(f".{job['id']}"))
+
+    @contextlib.contextmanager
+    def disk(self, name):
+        handle = nbd.NBD()
+        handle.connect_uri(f"{self.node['nbd']}/{name}")
+        yield handle
+        handle.shutdown()
+
+    def write(self, name, *pieces):
+        with self.disk(name) as disk:
+            for offset, data in pieces:
+                for at in range(0, len(data), MIB):
+                    disk.pwrite(data[at:at + MIB], offset + at)
+
+    def read(self, name):
+        done = self.run("image", "export", name, "-")
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def s3(self, key=None):
+        key = key or {"id": self.demo["s3_key"], "secret": self.demo["s3_secret"]}
+        return boto3.client("s3", endpoint_url=self.node["s3"], region_name="us-east-1", aws_access_key_id=key["id"],
+                            aws_secret_access_key=key["secret"], config=Config(retries={"total_max_attempts": 8}))
+
+    def as_target(self, bucket):
+        """Creates a bucket with object lock, and returns the options that reach it."""
+        self.s3().create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+        path = DIR / f"{bucket}.credentials"
+        path.write_text(f"[default]\naws_access_key_id = {self.demo['s3_key']}\naws_secret_access_key = {self.demo['s3_secret']}\n")
+        return ["--endpoint", self.node["s3"], "--credentials", path]
+
+    def nfs(self, path):
+        port = self.node["nfs"]["port"]
+        return f"nfs://127.0.0.1/{path}?version=3&nfsport={port}&mountport={port}"
+
+    def put_file(self, path, data):
+        (DIR / "file").write_bytes(data)
+        subprocess.run(["nfs-cp", DIR / "file", self.nfs(path)], check=True, stdout=subprocess.DEVNULL, timeout=120)
+
+    def get_file(self, path):
+        return subprocess.run(["nfs-cat", self.nfs(path)], check=True, stdout=subprocess.PIPE, timeout=120).stdout
+
+    def share(self, volume, *options):
+        self("volume", "create", volume, *options)
+        self("export", "add", volume, "127.0.0.1", "--squash", "none", "--any-port")

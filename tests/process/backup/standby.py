@@ -1,0 +1,89 @@
+"""A standby follows, is promoted in mid-transfer, and hands back with a failback that loses nothing."""
+
+from sites import CHUNK, DIR, MIB, Site, noise, step, until
+
+KEY, SIZE = DIR / "key", 25 * MIB
+a, b = Site("a"), Site("b", empty=True)
+
+
+def has_point(site, target, point):
+    return site.target(target)["standby"]["point"] == point
+
+
+def get(site, key):
+    return site.s3(s3_key).get_object(Bucket="docs", Key=key)["Body"].read()
+
+
+step("the standby follows, shows its lag, and shows no data")
+s3_key = a("s3", "key", "create", "ann")
+a("volume", "create", "s3/more", "--buckets")
+a("bucket", "create", "docs", "--user", "ann")
+a("image", "create", "vm", SIZE)
+a("image", "create", "gone", "1M")
+a.write("vm", (0, noise(1, SIZE)))
+a.share("home")
+a("backup", "target", "add", "off", DIR / "off", "--new-key", KEY)
+a("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1")
+until(lambda: a("backup", "list", "off"))
+b("backup", "target", "add", "off", DIR / "off", "--key", KEY)
+b.refuses(3, "no standby", "standby", "promote", "off")
+b("standby", "follow", "off", "--every", "2s", "--max-lag", "1s")
+assert b("image", "list") == b("volume", "list") == b("snapshot", "list") == []
+until(lambda: "STANDBY_LATE" in b.checks())
+assert b.target("off")["standby"]["lag_seconds"] >= 1
+b.refuses(6, "standby", "backup", "target", "remove", "off")
+
+a("image", "delete", "gone", "--now", "--yes")
+a("image", "resize", "vm", SIZE - MIB - 512, "--shrink")
+a.write("vm", (MIB, noise(2, CHUNK)))
+a.put_file("home/one", noise(3, 200_000))
+a.s3(s3_key).put_object(Bucket="docs", Key="one", Body=noise(4, 200_000), ServerSideEncryption="AES256")
+point, previous = a("backup", "run", "off")["point"], a.read("vm")
+until(lambda: has_point(b, "off", point))
+
+step("a promotion in mid-transfer yields exactly the previous point, without the repository")
+b("backup", "target", "set", "off", "--rate", "1M")
+a.write("vm", (0, noise(5, SIZE - 2 * MIB)))
+a.put_file("home/diverged", b"lost with the site")
+a("backup", "run", "off")
+until(lambda: b.target("off")["standby"]["moved_bytes"] > 10 * MIB)
+(DIR / "off").rename(DIR / "away")
+assert b("standby", "promote", "off")["point"] == point
+assert [row["name"] for row in b("image", "list")] == ["vm"] and b.read("vm") == previous
+assert b.get_file("home/one") == noise(3, 200_000) and get(b, "one") == noise(4, 200_000)
+assert b.target("off")["standby"] is None and not [row for row in b.state("snapshot")]
+
+step("failback needs --yes for data that has diverged, and downloads only what differs")
+a.write("vm", (0, previous))
+a.write("vm", (0, b"diverged"))
+b.write("vm", *((at * 8 * MIB, noise(at, CHUNK)) for at in range(3)))  # 1% of its chunks
+b("backup", "target", "add", "back", DIR / "back", "--key", KEY, "--create")
+b("backup", "run", "back")
+a("backup", "target", "add", "back", DIR / "back", "--key", KEY)
+a.refuses(6, "--yes", "standby", "follow", "back", "--every", "1h")
+assert a.read("vm").startswith(b"diverged")
+cost = a("standby", "follow", "back", "--every", "2s", "--yes")["counters"]
+assert cost["received_bytes"] < 0.03 * SIZE, cost
+assert a("image", "list") == []
+
+step("a planned switch loses nothing")
+b.put_file("home/last", b"last words")
+b.s3(s3_key).put_object(Bucket="docs", Key="one", Body=b"overwritten")
+b.write("vm", (2 * MIB, b"last write"))
+b.refuses(6, "--yes", "standby", "demote", "back")
+final = b("standby", "demote", "back", "--yes")["point"]
+assert b("image", "show", "vm")["read_only"] and "DEMOTED" in b.checks()
+a("standby", "promote", "back", "--point", final)
+assert a.read("vm") == b.read("vm") and not a("image", "show", "vm")["read_only"]
+assert a.get_file("home/last") == b"last words" and get(a, "one") == b"overwritten"
+a.s3(s3_key).put_object(Bucket="docs", Key="one", Body=b"at home")
+assert get(a, "one") == b"at home"
+(kept,) = (row["name"] for row in a("snapshot", "list") if row["image"] == "vm")
+assert kept.startswith("vm@before-follow.") and a.read(kept).startswith(b"diverged")
+for volume in "home", "s3", "s3/more":
+    a("volume", "check", volume)
+
+step("a demotion can be undone")
+b("standby", "promote", "back")
+b.write("vm", (0, b"writable"))
+assert b.get_file("home/last") == b"last words" and "DEMOTED" not in b.checks()
