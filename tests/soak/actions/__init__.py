@@ -9,6 +9,9 @@ from journal import Skip
 # Routes that change something and have no action, each with the reason.
 NOT_DRAWN = {
     "POST pools/{name}/accept-loss": "it needs a torn write, and discards acknowledged data, after which no model holds",
+    "POST backup-targets/{name}/follow": "a standby follows another cluster, and the soak has one",
+    "POST backup-targets/{name}/demote": "it hands the data to another cluster, and the soak has one",
+    "POST backup-targets/{name}/promote": "it needs a standby or a demotion",
 }
 
 Action = collections.namedtuple("Action", "name run routes deck")
