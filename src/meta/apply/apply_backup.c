@@ -332,6 +332,7 @@ static void count_for_schedule(struct meta_state *s, const struct map_backup_job
     j.failures = j.problem = 0;
     j.good_ms = done->good_ms;
     j.point = done->point;
+    memcpy(j.message, done->message, sizeof(j.message));
     state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
 }
 
