@@ -38,7 +38,7 @@ def until(condition, seconds=120):
 
 class Site:
     def __init__(self, name, nodes=1, size="1G", empty=False):
-        """`empty`: without the image and the buckets that a demo begins with."""
+        """`empty`: without the volume of buckets that a demo begins with."""
         self.home, self.index = DIR / name, 0
         self.process = subprocess.Popen([SKERRY, "demo", "--dir", self.home, "--nodes", str(nodes), "--size", size, "--keep-data"],
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -46,11 +46,8 @@ class Site:
         assert "ready\n" in self.process.stdout, "the demo did not start"
         self.demo = json.loads((self.home / "demo.json").read_text())
         self.nodes = self.demo["nodes"]
-        for image in self("image", "list"):
-            self("image", "delete", image["name"], "--now", "--yes")
-        for volume in self("volume", "list"):
-            if empty or volume["name"] != "s3":
-                self("volume", "delete", volume["name"], "--yes")
+        if empty:
+            self("volume", "delete", "s3", "--yes")
 
     def stop(self):
         if self.process.poll() is None:

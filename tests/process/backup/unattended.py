@@ -53,5 +53,14 @@ site("backup", "target", "set", "off", "--rate", "none")
 site.kill(leader)
 job = until(lambda: (row := site.job(name))["due_ms"] in (0, "0") and row)
 assert job["problem"] == 0 and job["turn"] > 1 and int(job["bytes"]) < 30 * MIB, job
-site("backup", "restore", "off", "vm", "--as", "again")
-assert site.read("again") == data
+
+step("a restore that was stopped goes on where it was, and shows nothing until it is complete")
+site("backup", "target", "set", "off", "--rate", "2M")
+name = site("backup", "restore", "off", "vm", "--as", "again", "--background")["name"]
+until(lambda: any(int(note["copy_done"]) > 0 for note in site.state("note")))
+site("jobs", "pause", "restore")
+assert [row["name"] for row in site("image", "list")] == ["vm"]
+site("backup", "target", "set", "off", "--rate", "none")
+assert site.run("backup", "work", name).returncode == 0
+job = site.job(name)
+assert job["problem"] == 0 and job["turn"] == 2 and int(job["bytes"]) < 30 * MIB and site.read("again") == data, job
