@@ -117,6 +117,8 @@ static int db_error(struct db *db, int code)
         db->has_met_damage = true;
     if (code == SQLITE_FULL || code == SQLITE_TOOBIG)
         return -EFBIG;
+    if (code == SQLITE_NOMEM)
+        return -ENOMEM;
     return code < 0 ? code : -EIO;
 }
 
@@ -562,18 +564,19 @@ bool db_take_damage(struct db *db)
     return has_met_damage;
 }
 
-bool db_check_has_passed(enum map_volume_kind kind, struct slice reply)
+int db_check_result(enum map_volume_kind kind, struct slice reply)
 {
     struct bucket_reply buckets;
     struct fs_reply files;
 
-    if (kind == MAP_VOLUME_BUCKETS)
-        return bucket_reply_decode(reply, &buckets) == 0 && buckets.status == 0 &&
-               buckets.entries.len == 0;
-    return fs_reply_decode(reply, &files) == 0 && files.status == 0 && files.text.len == 0;
+    if (kind == MAP_VOLUME_BUCKETS && bucket_reply_decode(reply, &buckets) == 0)
+        return buckets.entries.len > 0 ? -EUCLEAN : buckets.status;
+    if (kind != MAP_VOLUME_BUCKETS && fs_reply_decode(reply, &files) == 0)
+        return files.text.len > 0 ? -EUCLEAN : files.status;
+    return -EPROTO;
 }
 
-/* SQLite's table `dbstat` decodes each page of each B-tree. */
+/* SQLite's table `dbstat` decodes each page of each B-tree. Not every build has it. */
 static int db_parse_pages(struct db *db)
 {
     sqlite3_stmt *st;
@@ -581,6 +584,8 @@ static int db_parse_pages(struct db *db)
     int rc = sqlite3_prepare_v2(vfs_db(db->vfs),
                                 "SELECT 1 FROM dbstat WHERE pagetype = 'corrupted'", -1, &st, NULL);
 
+    if (rc == SQLITE_ERROR)
+        return 0;
     if (rc == SQLITE_OK)
         rc = query_row(st, &found);
     sqlite3_finalize(st);

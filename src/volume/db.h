@@ -109,8 +109,8 @@ int db_prepare_snapshot(struct db *db);
 /* It reads the whole database. */
 bool db_request_is_check(enum map_volume_kind kind, struct slice request);
 
-/* The reply to such a request names no fault. */
-bool db_check_has_passed(enum map_volume_kind kind, struct slice reply);
+/* Of the reply to such a request: 0, -EUCLEAN if it names a fault, or why the check failed. */
+int db_check_result(enum map_volume_kind kind, struct slice reply);
 
 /* As fs_set_written(), for db_clean() and db_make_room(). */
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count);

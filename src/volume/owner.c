@@ -231,11 +231,13 @@ static void request_note_check(const struct owner_request *r, int status)
 
     volumes_head_get(r->rpc->body.base, &head);
     struct owned *v = owners_find(r->serving, head.volume);
-    if (v == NULL || !r->is_check || (status < 0 && !damage_explains(status)))
+    if (v == NULL || !r->is_check)
         return;
-    const struct slice reply = {r->db.reply, r->db.reply_len};
-    v->finding =
-        status == 0 && db_check_has_passed(v->kind, reply) ? FINDING_INTACT : FINDING_DAMAGED;
+    if (status == 0)
+        status = db_check_result(v->kind, (struct slice){r->db.reply, r->db.reply_len});
+    if (status != 0 && !damage_explains(status))
+        return;
+    v->finding = status == 0 ? FINDING_INTACT : FINDING_DAMAGED;
     owned_tell_finding(v);
 }
 

@@ -634,6 +634,39 @@ static void a_lost_page_fails_only_who_needs_it(void **state)
     world_deinit(&w);
 }
 
+static int drop_modules(sqlite3 *sqlite, char **error, const struct sqlite3_api_routines *api)
+{
+    (void)error;
+    (void)api;
+    return sqlite3_drop_modules(sqlite, NULL);
+}
+
+static void a_lack_of_dbstat_or_memory_is_no_damage(void **state)
+{
+    static uint8_t bytes[FS_REPLY_MAX];
+    const struct fs_reply refusal = {.status = -ENOMEM};
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    sqlite3_auto_extension((void (*)(void))drop_modules);
+    world_open(&w, false);
+    sqlite3_cancel_auto_extension((void (*)(void))drop_modules);
+    assert_int_equal(db_read_all(w.db, never_yield, NULL), 0);
+
+    assert_int_equal(open_without(&w, 0), 0);
+    sqlite3_hard_heap_limit64(1);
+    const int result = db_read_all(w.db, never_yield, NULL);
+    sqlite3_hard_heap_limit64(0);
+    sqlite3_soft_heap_limit64(0);
+    assert_int_equal(result, -ENOMEM);
+    assert_false(db_take_damage(w.db));
+
+    const struct slice reply = {bytes, fs_reply_encode(&refusal, bytes, sizeof(bytes))};
+    assert_int_equal(db_check_result(MAP_VOLUME_FILES, reply), -ENOMEM);
+    world_deinit(&w);
+}
+
 /* Those with kept replies too: a refusal cannot be kept there, and they cannot be cleaned. */
 static void no_lost_page_ends_the_volume_or_all_freeing(void **state)
 {
@@ -1188,6 +1221,7 @@ int main(void)
         cmocka_unit_test(a_file_that_is_cut_where_nobody_serves_does_not_stop_its_volume),
         cmocka_unit_test(a_database_follows_the_level_of_its_cluster),
         cmocka_unit_test(a_lost_page_fails_only_who_needs_it),
+        cmocka_unit_test(a_lack_of_dbstat_or_memory_is_no_damage),
         cmocka_unit_test(no_lost_page_ends_the_volume_or_all_freeing),
         cmocka_unit_test(a_lost_block_of_the_log_counts_only_before_its_end),
         cmocka_unit_test(each_request_to_buckets_is_done_once_whatever_fails),
