@@ -22,6 +22,9 @@
 #define STORED(of) \
     "(SELECT ifnull(max(data_end(span.file, start, stop)), 0) FROM span WHERE span.file = " of ")"
 
+/* Of an object or version: it has retention, or a hold. */
+#define IS_LOCKED "length(attrs) > 0 AND substr(attrs, 2, 2) <> x'0000'"
+
 #define NUMBER_MAX "0x7fffffffffffffff"
 #define FILE_MAX   "0xfffffffff" /* VOLUME_FILES_MAX */
 

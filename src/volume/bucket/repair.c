@@ -55,6 +55,7 @@ static const char *const repair_objects[] = {
     "CREATE TEMP TABLE reborn (number INTEGER PRIMARY KEY, name);"
     "CREATE TEMP TABLE miscounted (number INTEGER PRIMARY KEY);"
     "CREATE TEMP TABLE whole (body INTEGER PRIMARY KEY, size, segments);"
+    "CREATE TEMP TABLE blank (body INTEGER PRIMARY KEY, segments);"
     "CREATE TEMP TABLE hidden (number INTEGER PRIMARY KEY, bucket, key);",
 
     /* A lost bucket gets its name from the index, or else a new one. */
@@ -82,13 +83,18 @@ static const char *const repair_objects[] = {
     "INSERT OR IGNORE INTO gone VALUES (1, 0);"
     "UPDATE gone SET ticket = max(ticket, " FACT(ticket) ");",
 
-    /* In lost changes, objects may have been deleted and their data freed, and uploads finished. */
+    /* In lost changes, objects may have been deleted and their data freed, and uploads finished.
+     * But zeros look like freed data, so a body goes only if it has nothing else, and no lock. */
     "DELETE FROM segment WHERE len NOT BETWEEN 1 AND 5 << 30 OR at NOT BETWEEN 0 AND 1 << 50"
     " OR content NOT BETWEEN 0 AND " FILE_MAX " OR offset < 0 OR (content <> 0 AND offset > 5 << 30)"
     " OR (content = 0 AND len IS NOT"
     "  iif(offset = 0, length(bytes), (SELECT length(data) FROM inline WHERE number = offset)));"
-    "DELETE FROM segment WHERE CASE WHEN content <> 0 AND " FACT(has_lost_changes)
-    " THEN " STORED("content") " = 0 END;"
+    "INSERT INTO blank SELECT body, count(*) FROM segment WHERE CASE WHEN content <> 0"
+    " AND " FACT(has_lost_changes) " THEN " STORED("content") " = 0 END GROUP BY body;"
+    "DELETE FROM segment WHERE body IN (SELECT body FROM blank"
+    "  WHERE segments = (SELECT count(*) FROM segment AS s WHERE s.body = blank.body)"
+    "  EXCEPT SELECT body FROM object WHERE " IS_LOCKED
+    "  EXCEPT SELECT body FROM version WHERE " IS_LOCKED ");"
     "DELETE FROM begun WHERE " FACT(has_lost_changes) ";"
     "INSERT INTO whole SELECT body, sum(len), count(*) FROM segment GROUP BY body"
     " HAVING min(at) = 0 AND sum(len) = max(at + len);",
@@ -98,7 +104,10 @@ static const char *const repair_objects[] = {
     "DELETE FROM object WHERE body = 0 OR " IS_BROKEN("object") ";"
     "INSERT INTO loss (kind, bucket, key, bytes) SELECT 'version', " NAME_OF("bucket") ", key, size"
     " FROM version WHERE " IS_BROKEN("version") ";"
-    "DELETE FROM version WHERE " IS_BROKEN("version") ";",
+    "DELETE FROM version WHERE " IS_BROKEN("version") ";"
+    "INSERT INTO loss (kind, bucket, key, bytes) SELECT 'zeros', " NAME_OF("bucket") ", key, size"
+    " FROM (SELECT bucket, key, size FROM object JOIN blank USING (body)"
+    "  UNION ALL SELECT bucket, key, size FROM version JOIN blank USING (body));",
 
     /* What hid a version may have been a delete marker, so no older one takes its place. */
     "UPDATE version AS v SET superseded = " FACT(now)

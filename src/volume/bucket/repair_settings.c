@@ -19,7 +19,6 @@ static_assert(BUCKET_VERSIONING == 2 && BUCKET_LOCK == 3 && BUCKET_POLICY == 4 &
 
 /* clang-format off */
 
-#define IS_LOCKED "length(attrs) > 0 AND substr(attrs, 2, 2) <> x'0000'" /* retention, or a hold */
 #define POLICY    "(SELECT value FROM setting WHERE bucket = number AND kind = 4)"
 #define HAS_RULES "(SELECT bucket FROM setting WHERE kind = 5 AND length(value) > 0)"
 

@@ -27,7 +27,7 @@ static const char *const statements[] = {
     "CREATE TEMP TABLE named (file INTEGER, folder INTEGER, name BLOB,"
     " PRIMARY KEY (file, folder, name)) WITHOUT ROWID;"
     "CREATE TEMP TABLE made (file INTEGER PRIMARY KEY, type, size);"
-    "CREATE TEMP TABLE suspect (file INTEGER PRIMARY KEY, stored);"
+    "CREATE TEMP TABLE suspect (file INTEGER PRIMARY KEY, stored, is_in_gap);"
     "CREATE TEMP TABLE home (file, name, is_new);",
 
     /* Names are lost only if their index is damaged too. */
@@ -68,15 +68,18 @@ static const char *const statements[] = {
     "   SELECT file_last FROM total))),"
     " cookie_last = " COUNTER_MARGIN " + max(cookie_last, (SELECT ifnull(max(cookie), 2) FROM entry));",
 
-    /* A file whose data is gone must not read as zeros. After lost changes, it was probably removed. */
-    "INSERT OR IGNORE INTO suspect SELECT file, 0 FROM gap CROSS JOIN node"
+    /* A file whose inline data is lost must not read as zeros. After lost changes, one without data may
+     * have been removed, but it may as well be sparse or all zeros, so it stays. */
+    "INSERT OR IGNORE INTO suspect SELECT file, 0, 1 FROM gap CROSS JOIN node"
     " WHERE tree = 'inline' AND type = 1 AND size BETWEEN 1 AND 4096 AND file > ifnull(a, 0)"
     " AND file < ifnull((SELECT min(file) FROM inline WHERE file > ifnull(a, 0)), " NUMBER_MAX ");"
-    "INSERT OR IGNORE INTO suspect SELECT file, 0 FROM node"
+    "INSERT OR IGNORE INTO suspect SELECT file, 0, 0 FROM node"
     " WHERE type = 1 AND " FACT(has_lost_changes) ";"
     "UPDATE suspect SET stored = " STORED("suspect.file") ";"
-    "DELETE FROM node WHERE file IN (SELECT file FROM suspect WHERE stored = 0)"
-    " AND size > 0 AND holes = 0 AND file NOT IN (SELECT file FROM inline);",
+    "DELETE FROM node WHERE file IN (SELECT file FROM suspect WHERE stored = 0 AND is_in_gap)"
+    " AND holes = 0 AND file NOT IN (SELECT file FROM inline);"
+    "INSERT INTO note (kind, file, bytes) SELECT 'zeros', file, size FROM suspect JOIN node USING (file)"
+    " WHERE stored = 0 AND size > holes AND file NOT IN (SELECT file FROM inline);",
 
     /* What was appended in lost changes would be zeroed when the file grows. */
     "DELETE FROM suspect WHERE NOT " FACT(has_lost_changes) " OR NOT EXISTS (SELECT 1 FROM node"

@@ -27,6 +27,9 @@ static const struct {
     {"attributes",
      "Lost their owner, mode and times, and now belong to root. Files may lack trailing zeros."},
     {"size", "Extended to the data that was written to them; they may lack trailing zeros."},
+    {"zeros",
+     "Kept, but all or part of them reads as zeros. Either they were written so, or their data was "
+     "freed in the lost changes."},
     {"locks", "All NFS locks are released."},
     {"buckets", "Names of buckets are lost. Empty ones are gone, and others have a new name."},
     {"owner", "Buckets that lost their owner, and now belong to this user."},

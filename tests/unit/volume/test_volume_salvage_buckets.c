@@ -334,6 +334,31 @@ static void a_damaged_wal_does_not_undo_a_policy_or_serve_freed_data(void **stat
     world_destroy(w);
 }
 
+static void zeros_that_are_locked_or_beside_data_outlast_a_damaged_wal(void **state)
+{
+    struct world *w = world_filled();
+    const struct model *partly = &model[2], *locked = &model[31], *older = &model[28];
+    const uint64_t bodies[] = {partly->id, locked->locked_id, older->locked_id};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(bodies); i++) {
+        const int64_t content =
+            sql_number(w, "SELECT content FROM segment WHERE body = %lld", bodies[i]);
+        assert_true(w->data[content] > 0);
+        w->data[content] = 0;
+    }
+    world_keep(w);
+    world_damage(w, WAL_BLOCK, 1, LOST);
+    world_recover(w);
+    assert_true(is_reported(w, "zeros", "plain", partly->key));
+    assert_true(is_reported(w, "zeros", "vault", locked->key));
+    assert_true(is_reported(w, "zeros", "vault", older->key));
+    assert_false(is_reported(w, "zeros", "plain", model[1].key));
+    assert_false(is_reported(w, "object", NULL, NULL) || is_reported(w, "version", NULL, NULL));
+    assert_int_equal(compare_with_model(w), 0);
+    world_destroy(w);
+}
+
 static void buckets_whose_names_are_lost_twice_get_new_ones(void **state)
 {
     struct world *w = world_filled();
@@ -417,6 +442,7 @@ int main(void)
         cmocka_unit_test(so_does_a_malformed_one),
         cmocka_unit_test(data_that_lost_its_key_is_private_and_stays_locked),
         cmocka_unit_test(a_damaged_wal_does_not_undo_a_policy_or_serve_freed_data),
+        cmocka_unit_test(zeros_that_are_locked_or_beside_data_outlast_a_damaged_wal),
         cmocka_unit_test(buckets_whose_names_are_lost_twice_get_new_ones),
         cmocka_unit_test(any_flipped_bit_leaves_consistent_buckets),
         cmocka_unit_test(a_volume_of_the_first_release_is_salvaged_before_and_after_its_upgrade),
