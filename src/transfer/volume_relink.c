@@ -1,6 +1,7 @@
 #include "transfer/volume_relink.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/pool.h"
@@ -15,6 +16,8 @@ struct relink {
     struct image_io *io;
     struct volumes *volumes;
     uint32_t catalog;
+    uint32_t hidden_count;
+    char hidden[PROBLEM_TEXT_MAX]; /* the first one's name */
     struct volume_call call;
     uint8_t request[BUCKET_REQUEST_MAX];
     uint8_t listing[BUCKET_REPLY_MAX], reply[BUCKET_REPLY_MAX];
@@ -66,6 +69,31 @@ static int ask(struct relink *r, uint32_t volume, const struct bucket_request *r
     return result < 0 ? result : reply->status;
 }
 
+/* The chain ends at another bucket of this name. If the shard still has its own, that other one was
+ * created while the forward was missing. */
+static int bucket_note_hidden(struct relink *r, struct slice name, uint32_t shard,
+                              struct problem *p)
+{
+    struct bucket_reply reply = {0};
+    const int result = ask(r, shard, &(struct bucket_request){.op = BUCKET_HEAD, .bucket = name},
+                           r->reply, &reply);
+
+    if (result == 0 && r->hidden_count++ == 0)
+        snprintf(r->hidden, sizeof(r->hidden), "%.*s", (int)name.len, (const char *)name.base);
+    return result == 0 || result == -ENXIO || result == -EREMOTE ? 0 : refuse(r, shard, result, p);
+}
+
+static int refuse_as_hidden(const struct relink *r, struct problem *p)
+{
+    problem_set(
+        p, PROBLEM_PARTIAL, "bucket_hidden",
+        "bucket %.100s on a shard is hidden by a newer one of that name (hidden in all: %u)",
+        r->hidden, r->hidden_count);
+    problem_action(p,
+                   "move the newer bucket's objects away, delete it, and run this command again");
+    return -1;
+}
+
 /* Follows the chain. Where it ends early, a MAKE that names the shard stores only the forward. */
 static int bucket_relink(struct relink *r, struct slice name, uint32_t shard, struct problem *p)
 {
@@ -79,8 +107,8 @@ static int bucket_relink(struct relink *r, struct slice name, uint32_t shard, st
                          r->reply, &reply);
         if (result == -ENXIO)
             result = ask(r, at, &make, r->reply, &reply);
-        if (result == 0 || result == -EEXIST) /* it was deleted, and made again there */
-            return 0;
+        if (result == 0 || result == -EEXIST)
+            return bucket_note_hidden(r, name, shard, p);
         if (result != -EREMOTE)
             return refuse(r, at, result, p);
         at = (uint32_t)reply.number;
@@ -120,6 +148,8 @@ int volume_relink(struct image_io *io, struct problem *p)
     volumes_open(&config, &r->volumes);
     for (uint32_t i = 1; i < all.count && result == 0; i++)
         result = shard_relink(r, all.ids[i], p);
+    if (result == 0 && r->hidden_count > 0)
+        result = refuse_as_hidden(r, p);
     volumes_close(r->volumes);
     free(r);
     return result;
