@@ -22,7 +22,9 @@ struct span {
 struct listing {
     struct image_ring *ring;
     const struct volume_moment *moment;
+    const struct volume_visitor *visitor;
     struct map_pool pool;
+    uint32_t folds;    /* layers that matter and fold */
     uint64_t from, to; /* the objects that are wanted; `to` falls if they are too many */
     struct span *spans;
     uint32_t spans_count;
@@ -97,6 +99,8 @@ static int ask_round(struct listing *l, struct problem *p)
     for (uint32_t run = 0; run < map_pool_turn(&l->pool); run++) {
         if (l->cursors[run] == cursor_ended)
             continue;
+        if (l->visitor->tick != NULL && l->visitor->tick(l->visitor->arg, p) < 0)
+            return -1;
         struct image_piece *piece = image_ring_take(l->ring, p);
         if (piece == NULL)
             return -1;
@@ -118,24 +122,24 @@ static uint64_t layer_of(const struct map *m, const struct map_image *i, uint32_
 
 /*
  * While a layer folds or a PG is split, an object may go from where a listing has not been yet to where it
- * has been. This number changes with all of that. 0: a layer that matters folds just now.
+ * has been. This number changes with all of that. 0: we wait for a fold. Sets l->folds.
  */
-static uint64_t layout_of(const struct listing *l, const struct map_image *i)
+static uint64_t layout_of(struct listing *l, const struct map_image *i)
 {
     const struct map *m = map_of(l);
     uint64_t layout = mix64(map_pool(m, i->pool)->pg_count);
     uint64_t a = layer_of(m, i, l->moment->snapshot);
     uint64_t b = l->moment->since != 0 ? layer_of(m, i, l->moment->since) : 0;
 
+    l->folds = 0;
     while (a != b) {
         uint64_t *higher = a > b ? &a : &b;
         const struct map_layer *layer = map_layer(m, store_layer_number(*higher));
-        if (layer != NULL && layer->folds)
-            return 0;
-        layout = mix64(layout ^ *higher);
+        l->folds += layer != NULL && layer->folds;
+        layout = mix64(layout ^ *higher) + l->folds;
         *higher = map_layer_below(m, *higher);
     }
-    return layout | 1;
+    return l->folds > 0 && !l->visitor->ignores_merges ? 0 : layout | 1;
 }
 
 static int look(struct listing *l, uint64_t *layout, struct problem *p)
@@ -153,17 +157,20 @@ static int look(struct listing *l, uint64_t *layout, struct problem *p)
     return 0;
 }
 
+/* A fold moves an object once, so it can hide that object from only one pass. */
 static int ask_all(struct listing *l, struct problem *p)
 {
-    int asked;
+    int asked = 0;
 
-    free(l->cursors);
-    l->cursors = mem_zalloc(map_pool_turn(&l->pool) * sizeof(*l->cursors));
     l->spans_count = 0;
     l->to = UINT64_MAX;
-    do {
-        asked = ask_round(l, p);
-    } while (asked > 0);
+    for (uint32_t pass = 0; pass <= l->folds && asked == 0; pass++) {
+        free(l->cursors);
+        l->cursors = mem_zalloc(map_pool_turn(&l->pool) * sizeof(*l->cursors));
+        do {
+            asked = ask_round(l, p);
+        } while (asked > 0);
+    }
     spans_merge(l);
     return asked;
 }
@@ -183,22 +190,23 @@ static int list(struct listing *l, struct problem *p)
     return -1;
 }
 
-static int visit_spans(const struct listing *l, volume_visit visit, void *arg, struct problem *p)
+static int visit_spans(const struct listing *l, struct problem *p)
 {
     const uint64_t size = l->pool.object_size, index_mask = (1ull << META_FILE_SHIFT) - 1;
 
     for (const struct span *s = l->spans; s < l->spans + l->spans_count; s++) {
-        if (visit(arg, s->first >> META_FILE_SHIFT, (s->first & index_mask) * size,
-                  ((s->last & index_mask) + 1) * size, p) < 0)
+        if (l->visitor->visit(l->visitor->arg, s->first >> META_FILE_SHIFT,
+                              (s->first & index_mask) * size, ((s->last & index_mask) + 1) * size,
+                              p) < 0)
             return -1;
     }
     return 0;
 }
 
 int volume_list_from(struct image_ring *pages, const struct volume_moment *moment, uint64_t object,
-                     volume_visit visit, void *arg, struct problem *p)
+                     const struct volume_visitor *visitor, struct problem *p)
 {
-    struct listing l = {.ring = pages, .moment = moment, .from = object};
+    struct listing l = {.ring = pages, .moment = moment, .visitor = visitor, .from = object};
     int result;
 
     l.spans = mem_alloc_aligned(SPANS_MAX * sizeof(*l.spans), IMAGE_BLOCK);
@@ -206,7 +214,7 @@ int volume_list_from(struct image_ring *pages, const struct volume_moment *momen
     pages->retire = on_page;
     pages->arg = &l;
     do {
-        result = list(&l, p) < 0 ? -1 : visit_spans(&l, visit, arg, p);
+        result = list(&l, p) < 0 ? -1 : visit_spans(&l, p);
         l.from = l.to + 1;
     } while (result == 0 && l.to != UINT64_MAX);
     pages->arg = NULL;
@@ -234,9 +242,8 @@ int volume_read_from(struct image_ring *r, struct image_ring *pages,
                      const struct volume_moment *moment, uint64_t object, struct problem *p)
 {
     struct reading reading = {r, moment->since};
+    const struct volume_visitor visitor = {.visit = read_span, .arg = &reading};
 
     pages->handle = r->handle;
-    return volume_list_from(pages, moment, object, read_span, &reading, p) < 0
-               ? -1
-               : image_ring_drain(r, p);
+    return volume_list_from(pages, moment, object, &visitor, p) < 0 ? -1 : image_ring_drain(r, p);
 }

@@ -117,7 +117,7 @@ static int disk_do(struct run *r, struct client_op *op)
         return result;
     if (op->result == -EKEYREVOKED || op->result == -ENOENT)
         return refuse_as_taken(r);
-    return op->result == -ENODATA ? -ENODATA : REPORTED;
+    return op->result == -ENODATA || op->result == -ENOSPC ? op->result : REPORTED;
 }
 
 /* A PG that is down makes reads wait. But one that serves may have left a good replica behind. */
@@ -171,17 +171,25 @@ static int disk_zero(struct run *r, uint64_t from, uint64_t end)
     return result;
 }
 
-/* As an owner does, it takes the pool's reserve: without a database, nobody could delete anything. */
-static int disk_write(void *arg, const void *buf, uint64_t offset, uint64_t len)
+static int disk_put(struct run *r, const void *buf, uint64_t offset, uint64_t len, bool reserve)
 {
-    struct client_op op = {.kind = CLIENT_WRITE, .offset = offset, .len = len, .reserve = true};
+    struct client_op op = {.kind = CLIENT_WRITE, .offset = offset, .len = len, .reserve = reserve};
 
-    if (buf == NULL)
-        return disk_zero(arg, offset, offset + len);
     op.buf = memcpy(mem_alloc_aligned(len, IMAGE_BLOCK), buf, len);
-    const int result = disk_do(arg, &op);
+    const int result = disk_do(r, &op);
     free(op.buf);
     return result;
+}
+
+static int disk_write(void *arg, const void *buf, uint64_t offset, uint64_t len)
+{
+    return buf == NULL ? disk_zero(arg, offset, offset + len)
+                       : disk_put(arg, buf, offset, len, true);
+}
+
+static int disk_stage(void *arg, const void *buf, uint64_t offset, uint64_t len)
+{
+    return disk_put(arg, buf, offset, len, false);
 }
 
 static int disk_on_span(void *arg, uint64_t file, uint64_t from, uint64_t end, struct problem *p)
@@ -193,15 +201,24 @@ static int disk_on_span(void *arg, uint64_t file, uint64_t from, uint64_t end, s
     return r->found_result != 0 ? -1 : 0;
 }
 
+static int disk_on_question(void *arg, struct problem *p)
+{
+    (void)p;
+    return hold_renew(arg) != 0 ? -1 : 0;
+}
+
+/* A merge may be stuck on the very block that we are here for. */
 static int disk_list(void *arg, int (*found)(void *context, const struct salvage_span *span),
                      void *context)
 {
     struct run *r = arg;
     const struct volume_moment moment = {.image = r->volume.image};
+    const struct volume_visitor visitor = {
+        .visit = disk_on_span, .tick = disk_on_question, .arg = r, .ignores_merges = true};
 
     r->found = found;
     r->found_context = context;
-    if (volume_list_from(&r->pages, &moment, 0, disk_on_span, r, r->problem) == 0)
+    if (volume_list_from(&r->pages, &moment, 0, &visitor, r->problem) == 0)
         return 0;
     return r->found_result != 0 ? r->found_result : REPORTED;
 }
@@ -290,11 +307,21 @@ static int scratch_open(struct run *r, struct problem *p)
     return rc == SQLITE_OK ? 0 : refuse_scratch(sqlite3_errstr(rc), p);
 }
 
+static int refuse_as_full(const struct run *r, struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "write_failed",
+                "the pool of volume %s has no room for its new database", r->volume.name);
+    problem_action(p, "raise the pool's quota, free space or add disks, and run the command again");
+    return -1;
+}
+
 /* Of a function of salvage.h. */
 static int result_explain(const struct run *r, int result, struct problem *p)
 {
     if (result == 0 || result == REPORTED)
         return result == 0 ? 0 : -1;
+    if (result == -ENOSPC)
+        return refuse_as_full(r, p);
     if (result == SQLITE_FULL || result == SQLITE_IOERR || result == SQLITE_CANTOPEN)
         return refuse_scratch(sqlite3_errstr(result), p);
     problem_set(p, PROBLEM_FAILED, "salvage_failed", "volume %s cannot be salvaged",
@@ -337,6 +364,7 @@ static int rebuild(struct run *r, struct problem *p)
     image_ring_open(&r->pages, &r->io, r->handle);
     s->disk = (struct salvage_disk){.read = disk_read,
                                     .write = disk_write,
+                                    .stage = disk_stage,
                                     .list = disk_list,
                                     .data_end = disk_data_end,
                                     .tick = disk_tick,
@@ -358,6 +386,11 @@ static int install(struct run *r, struct problem *p)
 
     if (result_explain(r, salvage_install(&r->salvage), p) < 0)
         return -1;
+    if (r->salvage.findings.has_leftover) {
+        problem_set(&r->unfinished, PROBLEM_PARTIAL, "cleanup_unfinished",
+                    "a temporary copy of the database may still take space in the pool");
+        problem_action(&r->unfinished, "run this command again");
+    }
     damage_mark_name(DAMAGE_FOUND, r->volume.id, name);
     return image_io_command(
         &r->io, &(struct meta_command){.kind = META_SETTING_SET, .name = name, .value = ""}, p);

@@ -12,7 +12,7 @@ struct salvage_order {
     bool ignores_down_disks;
 
     /* When all is done and the volume is served again: first this, and then each loss.
-     * `unfinished` is NULL, or why buckets on shards could not be relinked. */
+     * `unfinished` is NULL, or a warning: buckets on shards are not relinked, or space not freed. */
     void (*on_findings)(void *arg, const struct salvage_findings *findings,
                         const struct problem *unfinished);
     void (*on_loss)(void *arg, const struct salvage_loss *loss);

@@ -1,7 +1,8 @@
 /*
  * Puts the scratch database in the place of the damaged one:
  *
- *   1. Stage a copy beyond the end of both.
+ *   1. Stage a copy beyond the end of both. It leaves the pool's reserve to step 3, which frees
+ *      nothing that a snapshot has.
  *   2. Point both headers to it. From here on, no owner opens the volume, and a salvage reads the copy.
  *   3. Free the old database and its WAL, with their lost blocks, and write the new one there.
  *   4. Point both headers to that, and free the copy.
@@ -9,6 +10,7 @@
 
 #include "volume/salvage/salvage.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -26,6 +28,7 @@ struct install {
     sqlite3_file *file;
     struct layout_header header;
     uint8_t *buf;
+    bool has_leftover;
 };
 
 static int free_between(const struct salvage_disk *disk, uint64_t from, uint64_t end)
@@ -47,13 +50,17 @@ static int tail_on_span(void *arg, const struct salvage_span *span)
                : 0;
 }
 
-/* Staged copies, also those of interrupted runs, wherever they are. */
-static int free_beyond_database(const struct salvage_disk *disk, uint64_t db_size)
+/* The copy of a run that was interrupted in step 4. Behind a database that no salvage made there may be
+ * something else: the rest of an older one, if an owner has formatted the volume after a loss. */
+static int free_leftover(const struct salvage_disk *disk, const struct salvage_place *old)
 {
-    return disk->list(disk->arg, tail_on_span, &(struct tail){disk, LAYOUT_DB_BEGIN + db_size});
+    struct tail tail = {disk, LAYOUT_DB_BEGIN + (uint64_t)old->pages * VFS_BLOCK};
+
+    return old->is_salvaged ? disk->list(disk->arg, tail_on_span, &tail) : 0;
 }
 
-static int database_write(struct install *in, uint64_t offset)
+static int database_write(struct install *in, uint64_t offset,
+                          int (*put)(void *arg, const void *buf, uint64_t offset, uint64_t len))
 {
     int result = 0;
 
@@ -63,8 +70,18 @@ static int database_write(struct install *in, uint64_t offset)
         if (at == 0)
             memset(in->buf + SQLITE_VERSIONS_AT, 2, 2);
         if (result == 0)
-            result = in->disk->write(in->disk->arg, in->buf, offset + at, len);
+            result = put(in->disk->arg, in->buf, offset + at, len);
     }
+    return result;
+}
+
+/* After other errors the disk takes no more writes, and the next run overwrites the partial copy. */
+static int database_stage(struct install *in, uint64_t staged_at)
+{
+    const int result = database_write(in, staged_at, in->disk->stage);
+
+    if (result == -ENOSPC)
+        free_between(in->disk, staged_at, staged_at + in->header.db_size);
     return result;
 }
 
@@ -109,7 +126,7 @@ static int replace(struct install *in, const struct salvage_place *old)
 
     if (LAYOUT_DB_BEGIN + size > staged_at || staged_at + size > in->disk->size)
         return -EFBIG;
-    int result = old->staged_at == 0 ? database_write(in, staged_at) : 0;
+    int result = old->staged_at == 0 ? database_stage(in, staged_at) : 0;
     in->header.db_size = old->staged_at == 0 ? size : old_size;
     if (result == 0)
         result = headers_write(in, staged_at);
@@ -117,10 +134,13 @@ static int replace(struct install *in, const struct salvage_place *old)
     if (result == 0)
         result = free_between(in->disk, LAYOUT_WAL_BEGIN, staged_at);
     if (result == 0)
-        result = database_write(in, LAYOUT_DB_BEGIN);
+        result = database_write(in, LAYOUT_DB_BEGIN, in->disk->write);
     if (result == 0)
         result = headers_write(in, 0);
-    return result != 0 ? result : free_beyond_database(in->disk, size);
+    if (result == 0)
+        in->has_leftover = free_between(in->disk, staged_at,
+                                        MIN(staged_at + MAX(size, old_size), in->disk->size)) != 0;
+    return result;
 }
 
 int salvage_install(struct salvage *s)
@@ -130,8 +150,10 @@ int salvage_install(struct salvage *s)
         .header = {.generation = s->old.generation, .watermark = s->old.watermark}};
     sqlite3_int64 size = 0;
 
-    if (!s->findings.is_damaged)
-        return free_beyond_database(&s->disk, (uint64_t)s->old.pages * VFS_BLOCK);
+    if (!s->findings.is_damaged) {
+        s->findings.has_leftover = free_leftover(&s->disk, &s->old) != 0;
+        return 0;
+    }
     int result = sqlite3_file_control(s->scratch, "main", SQLITE_FCNTL_FILE_POINTER, &in.file);
     if (result == 0)
         result = in.file->pMethods->xFileSize(in.file, &size);
@@ -140,6 +162,7 @@ int salvage_install(struct salvage *s)
     in.header.db_size = (uint64_t)size;
     in.buf = mem_zalloc(SALVAGE_IO_MAX);
     result = replace(&in, &s->old);
+    s->findings.has_leftover = in.has_leftover;
     free(in.buf);
     return result;
 }

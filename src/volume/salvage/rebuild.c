@@ -139,6 +139,18 @@ static int old_try_open(struct salvage *s)
     return damage_explains(result) ? -EUCLEAN : result;
 }
 
+static int old_note_origin(struct salvage *s)
+{
+    sqlite3_stmt *st;
+    int rc = sqlite3_prepare_v2(s->scratch, "SELECT 1 FROM old_schema WHERE name = 'salvage_loss'",
+                                -1, &st, NULL);
+
+    if (rc == 0)
+        rc = query_row(st, &s->old.is_salvaged);
+    sqlite3_finalize(st);
+    return rc;
+}
+
 static int scratch_repair(struct salvage *s, const struct source *source)
 {
     const char *fault;
@@ -168,8 +180,10 @@ static int rebuild_from(struct salvage *s, const struct source *source)
 {
     const char *fault;
 
-    s->old = (struct salvage_place){source->header.generation, source->header.watermark,
-                                    source->header.staged_at, source->pages};
+    s->old = (struct salvage_place){.generation = source->header.generation,
+                                    .watermark = source->header.watermark,
+                                    .staged_at = source->header.staged_at,
+                                    .pages = source->pages};
     s->findings = (struct salvage_findings){
         .is_damaged = source->unreadable_blocks > 0 || source->has_bad_header ||
                       source->has_bad_preamble || source->has_lost_changes,
@@ -178,6 +192,8 @@ static int rebuild_from(struct salvage *s, const struct source *source)
     if (source->pages == 0)
         return 0;
     int rc = scratch_fill(s, source);
+    if (rc == 0)
+        rc = old_note_origin(s);
     if (rc == 0 && !s->findings.is_damaged)
         rc = scratch_check(s, &fault);
     if (rc == 0 && !s->findings.is_damaged && !s->findings.is_staged)

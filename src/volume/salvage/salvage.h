@@ -30,6 +30,8 @@ struct salvage_disk {
     int (*read)(void *arg, void *buf, uint64_t offset, uint32_t len);
     /* Durable when it returns. `buf` NULL: zeros, of any length, whose space is freed. */
     int (*write)(void *arg, const void *buf, uint64_t offset, uint64_t len);
+    /* Writes data too, but leaves the pool's reserve to `write`. */
+    int (*stage)(void *arg, const void *buf, uint64_t offset, uint64_t len);
     /* Names spans that together cover all data of the volume. */
     int (*list)(void *arg, int (*found)(void *context, const struct salvage_span *span),
                 void *context);
@@ -55,7 +57,8 @@ struct salvage {
     /* Set by salvage_rebuild(). */
     struct salvage_findings {
         bool is_damaged;
-        bool is_staged; /* an earlier salvage was interrupted; its losses are listed */
+        bool is_staged;    /* an earlier salvage was interrupted; its losses are listed */
+        bool has_leftover; /* salvage_install() has done all but free the staged copy */
         uint64_t unreadable_blocks;
     } findings;
 
@@ -63,6 +66,7 @@ struct salvage {
     struct salvage_place {
         uint64_t generation, watermark, staged_at;
         uint32_t pages;
+        bool is_salvaged; /* a salvage made this database */
     } old;
     int error; /* of the disk, inside a statement */
 };

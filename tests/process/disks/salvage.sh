@@ -15,6 +15,9 @@ url() { echo "nfs://127.0.0.1/$1?nfsport=$(of 0 nfs.port)&mountport=$(of 0 nfs.p
 s3() { PYTHONPATH=$(dirname "$0")/../s3 timeout 120 python3 -B - "$@"; }
 warns_of() { cli -o json status | jq -e --arg about "$1" '[.checks[] | select(.code == "VOLUME_DAMAGED") | .message | sub(".*: "; "")] | join("") == $about'; }
 is_held() { cli meta dump | has volume-salvage; }
+is_merging() { cli meta dump | jq -e 'any(.layer[]; .folds)'; }
+has_merged() { ! is_merging; }
+is_full() { ! cli image import "$dir/ballast" ballast --pool single || ! cli image delete ballast --yes; }
 
 # flip START_IN_HEX TEXT: one bit of each block, on any disk, that begins so and has the text.
 flip() {
@@ -49,6 +52,7 @@ refused 3 'no volume "none"' "$skerry" --dir "$(of 0 dir)" volume salvage none
 
 # ---- Files. They are so many that the first pages have left the WAL. ----
 
+cli snapshot create volume:single@empty >/dev/null
 mkdir -p "$dir/tree/early" "$dir/tree/late"
 for i in $(seq 20); do printf '%-900s' "small file $i." >"$dir/tree/early/\"small\" $i"; done
 for i in $(seq 200); do printf '%5000s' "large file $i." >"$dir/tree/late/$i"; done
@@ -81,17 +85,27 @@ until_true 60 is_whole 0 || fail "the node does not come back"
 flip 0d "small file 7."
 refused 1 "skerry volume salvage single" "$skerry" --dir "$(of 0 dir)" volume check single
 until_true 30 warns_of single || fail "health does not name the volume"
+cli snapshot delete volume:single@empty >/dev/null # its merge gets stuck on the lost block
+until_true 30 is_merging || fail "no merge begins"
 cli volume salvage single --dry-run | tee "$dir/dry.out"
 grep -qF 'path "/\"small\" 7"' "$dir/dry.out" || fail "the dry run does not name the file"
 ! has_files single "$expected" 2>/dev/null || fail "the dry run has repaired the volume"
 warns_of single >/dev/null || fail "the dry run has ended the warning"
 
+printf '%8192s' ballast >"$dir/ballast"
+cli pool set single --quota 1M >/dev/null
+until_true 30 is_full || fail "the quota does not count"
+refused 1 "has no room for its new database" "$skerry" --dir "$(of 0 dir)" volume salvage single
+cli pool set single --quota none >/dev/null
+
+is_merging >/dev/null || fail "the merge is not stuck"
 cli -o json volume salvage single >"$dir/files.json"
 jq -e '.salvaged and .unreadable_blocks == 1 and (.losses | length <= 4 and all(.kind == "file"))' "$dir/files.json" >/dev/null ||
     fail "more than a page is lost: $(cat "$dir/files.json")"
 jq -r '.losses[].path' "$dir/files.json" | while read -r path; do rm "$expected$path"; done
 has_files single "$expected" || fail "the other files are not as they were"
 cli volume check single
+until_true 60 has_merged || fail "the merge stays stuck"
 until_true 30 warns_of "" || fail "the warning stays"
 [ "$(cli -o json volume salvage single | jq -c '[.damaged, .earlier_losses]')" = "$(jq -c '[false, .losses]' "$dir/files.json")" ] ||
     fail "a second run does not repeat the report"
@@ -100,6 +114,8 @@ until_true 30 warns_of "" || fail "the warning stays"
 
 cli volume create s3/single --buckets --pool single >/dev/null
 cli bucket create photos --pool single >/dev/null
+cli bucket create sequestered --pool single >/dev/null
+cli bucket create filler --pool default >/dev/null
 s3 <<'PYTHON' || fail "no objects"
 from s3_clients import client
 s3 = client()
@@ -124,6 +140,27 @@ s3.put_object(Bucket="photos", Key="key-0007", Body=b"new" * 2000)
 assert outcome(s3.list_objects_v2, Bucket=found[0]["bucket"]) == "AccessDenied"
 finder = user(found[0]["user"])
 assert {read(finder, Bucket=f["bucket"], Key=f["key"]) for f in found} == {bodies[key] for key in lost}
+PYTHON
+
+# ---- The catalog loses its forwards, and a name is taken before they are back ----
+
+s3 <<'PYTHON' || fail "no objects to push the forwards out of the WAL"
+from s3_clients import client
+s3 = client()
+for i in range(250):
+    s3.put_object(Bucket="filler", Key=f"fill-{i:04}", Body=b"%05d" % i * 1000)
+PYTHON
+flip 0a sequestered
+refused 1 "unreadable or malformed page" "$skerry" --dir "$(of 0 dir)" volume check s3/single
+until_true 30 warns_of s3/single || fail "health does not name the shard"
+refused 8 "since volume s3/single is damaged" "$skerry" --dir "$(of 0 dir)" volume salvage s3
+cli bucket create sequestered --pool default --user "$(jq -r 'first(.losses[].user | values)' "$dir/buckets.json")" >/dev/null
+refused 8 "bucket sequestered on a shard is hidden" "$skerry" --dir "$(of 0 dir)" volume salvage s3/single
+cli bucket delete sequestered >/dev/null
+cli volume salvage s3/single >/dev/null || fail "the bucket stays hidden"
+s3 <<'PYTHON' || fail "the hidden bucket is not back"
+from s3_clients import client
+client(2).head_bucket(Bucket="sequestered")
 PYTHON
 
 # ---- No owner can open anything ----

@@ -416,6 +416,23 @@ static void the_start_of_a_checkpointed_wal_does_not_undo_its_end(void **state)
     world_destroy(w);
 }
 
+static void a_file_of_zeros_outlasts_a_damaged_wal(void **state)
+{
+    struct world *w = world_filled();
+    const struct model *m = &model[FILES + 1];
+
+    (void)state;
+    assert_true(w->data[m->file] > 0);
+    w->data[m->file] = 0;
+    const uint64_t first = add_commits(w, true);
+    world_keep(w);
+    world_damage(w, WAL_BLOCK + 2, 1, LOST);
+    recover_commits(w, first);
+    assert_true(is_reported(w, "zeros", NULL, m->path));
+    assert_false(is_reported(w, "zeros", NULL, model[FILES - 2].path));
+    world_destroy(w);
+}
+
 static void a_torn_commit_is_no_damage(void **state)
 {
     (void)state;
@@ -437,6 +454,46 @@ static void a_torn_commit_is_no_damage(void **state)
 
 /* ---- Interruptions ---- */
 
+static bool has_blocks_beyond_database(const struct world *w)
+{
+    for (uint64_t i = 0; i <= w->disk.blocks.mask; i++) {
+        for (struct hash_link *l = w->disk.blocks.buckets[i]; l != NULL; l = l->next) {
+            if (l->key >= DB_BLOCK + PAGES_MAX)
+                return true;
+        }
+    }
+    return false;
+}
+
+static void a_full_pool_leaves_the_volume_as_it_was(void **state)
+{
+    struct world *w = world_filled();
+
+    (void)state;
+    world_keep(w);
+    world_damage(w, DB_BLOCK + page_find(w, "node", "leaf") - 1, 1, LOST);
+    w->is_full = true;
+    assert_int_equal(world_salvage(w, false), -ENOSPC);
+    assert_false(has_blocks_beyond_database(w));
+    for (uint64_t block = 0; block < 2; block++)
+        assert_memory_equal(lossy_at(&w->disk, block), lossy_at(&w->intact, block), VFS_BLOCK);
+    world_destroy(w);
+}
+
+/* It may be the rest of an older database. */
+static void what_lies_behind_an_intact_database_is_kept(void **state)
+{
+    struct world *w = world_filled();
+
+    (void)state;
+    world_keep(w);
+    world_damage(w, DB_BLOCK + PAGES_MAX, 1, GARBAGE);
+    assert_int_equal(world_salvage(w, false), 0);
+    assert_false(w->findings.is_damaged);
+    assert_true(has_blocks_beyond_database(w));
+    world_destroy(w);
+}
+
 static void a_salvage_may_die_in_any_write(void **state)
 {
     struct world *w = world_filled();
@@ -453,7 +510,9 @@ static void a_salvage_may_die_in_any_write(void **state)
         world_reset(w);
         world_damage(w, block, 1, LOST);
         w->writes_left = writes;
-        assert_int_equal(world_salvage(w, false), -EINTR);
+        const bool is_cleanup = writes == 7;
+        assert_int_equal(world_salvage(w, false), is_cleanup ? 0 : -EINTR);
+        assert_int_equal(w->findings.has_leftover, is_cleanup);
         const int opened = world_open_vfs(w);
         if (opened == 0)
             vfs_close(w->vfs);
@@ -465,10 +524,7 @@ static void a_salvage_may_die_in_any_write(void **state)
         world_recover(w);
         assert_int_equal(w->lines_count, lines);
         assert_int_equal(compare_with_model(w), affected);
-        for (uint64_t i = 0; i <= w->disk.blocks.mask; i++) {
-            for (struct hash_link *l = w->disk.blocks.buckets[i]; l != NULL; l = l->next)
-                assert_true(l->key < DB_BLOCK + PAGES_MAX);
-        }
+        assert_false(has_blocks_beyond_database(w));
     }
     assert_true(staged >= 3);
     world_destroy(w);
@@ -514,7 +570,10 @@ int main(void)
         cmocka_unit_test(contradicting_rows_are_repaired),
         cmocka_unit_test(a_damaged_wal_ends_early_and_later_data_is_kept),
         cmocka_unit_test(the_start_of_a_checkpointed_wal_does_not_undo_its_end),
+        cmocka_unit_test(a_file_of_zeros_outlasts_a_damaged_wal),
         cmocka_unit_test(a_torn_commit_is_no_damage),
+        cmocka_unit_test(a_full_pool_leaves_the_volume_as_it_was),
+        cmocka_unit_test(what_lies_behind_an_intact_database_is_kept),
         cmocka_unit_test(a_salvage_may_die_in_any_write),
         cmocka_unit_test(other_errors_of_the_disk_are_no_damage),
         cmocka_unit_test(a_newer_database_is_refused),

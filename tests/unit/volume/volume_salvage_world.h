@@ -33,6 +33,7 @@ struct world {
     uint64_t lost_from, lost_end; /* blocks; each until it is written */
     uint64_t writes_left;         /* then the salvage dies in the middle of one */
     int read_error;
+    bool is_full;             /* but for one block and the reserve */
     uint64_t data[FILES_MAX]; /* bytes that each file has on the disks */
 
     struct vfs *vfs;
@@ -245,6 +246,14 @@ static int salvage_write(void *arg, const void *buf, uint64_t offset, uint64_t l
     return dies ? -EINTR : 0;
 }
 
+static int salvage_stage(void *arg, const void *buf, uint64_t offset, uint64_t len)
+{
+    const struct world *w = arg;
+    const int result = salvage_write(arg, buf, offset, w->is_full ? VFS_BLOCK : len);
+
+    return w->is_full ? -ENOSPC : result;
+}
+
 /* As the disks do, it also names files that have nothing. */
 static int salvage_list(void *arg, int (*found)(void *context, const struct salvage_span *span),
                         void *context)
@@ -295,6 +304,7 @@ static int world_salvage(struct world *w, bool is_dry)
 {
     struct salvage s = {.disk = {.read = salvage_read,
                                  .write = is_dry ? NULL : salvage_write,
+                                 .stage = is_dry ? NULL : salvage_stage,
                                  .list = salvage_list,
                                  .data_end = salvage_data_end,
                                  .tick = salvage_tick,
