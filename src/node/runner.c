@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "base/text.h"
 
 enum { REST_S_MIN = 2, STOP_MS = 2000, STOP_LOOK_MS = 10 };
@@ -116,11 +117,11 @@ int runner_start(struct runner *r, uint32_t subject, const char *name, const cha
     return spawn_tied(words, r);
 }
 
-static bool reap(struct runner *r, int how, int *code)
+static bool reap(struct runner *r, int *code)
 {
     int status = 0;
 
-    if (waitpid(r->pid, &status, how) == 0)
+    if (waitpid(r->pid, &status, WNOHANG) == 0)
         return false;
     close(r->tie);
     r->pid = 0;
@@ -130,23 +131,30 @@ static bool reap(struct runner *r, int how, int *code)
 
 bool runner_has_ended(struct runner *r, int *code)
 {
-    return r->pid != 0 && reap(r, WNOHANG, code);
+    return r->pid != 0 && reap(r, code);
 }
 
-/* It is asked first, since it may have to make an image writable again. */
-void runner_stop(struct runner *r)
+static bool ends_on(struct runner *r, int signal_number)
 {
     const struct timespec moment = {.tv_nsec = STOP_LOOK_MS * 1000000L};
     int code;
 
-    if (r->pid == 0)
-        return;
-    kill(r->pid, SIGTERM);
+    kill(r->pid, signal_number);
     for (uint32_t ms = 0; ms < STOP_MS; ms += STOP_LOOK_MS) {
-        if (reap(r, WNOHANG, &code))
-            return;
+        if (reap(r, &code))
+            return true;
         nanosleep(&moment, NULL);
     }
-    kill(r->pid, SIGKILL);
-    reap(r, 0, &code);
+    return false;
+}
+
+/* It is asked first, since it may have to make an image writable again. One that hangs in the kernel,
+ * as on a dead mount, is left behind: once killed, it runs no more code. */
+void runner_stop(struct runner *r)
+{
+    if (r->pid == 0 || ends_on(r, SIGTERM) || ends_on(r, SIGKILL))
+        return;
+    log_warn("node", "the worker of %s was killed, but has not ended pid=%d", r->name, (int)r->pid);
+    close(r->tie);
+    r->pid = 0;
 }

@@ -35,14 +35,26 @@ static bool is_due(const struct map_backup_job *j, uint64_t now_ms)
     return j->is_running || j->due_ms <= now_ms || j->due_ms - now_ms > longest_ms;
 }
 
+/* A follower may be stuck on a repository that is gone, so a promotion must never wait for one. */
+static bool yields_to_promotion(const struct job_view *view, const struct map_backup_job *j)
+{
+    for (uint32_t i = 0; j->kind == MAP_BACKUP_FOLLOW && i < view->map->backup_jobs_count; i++) {
+        const struct map_backup_job *other = &view->map->backup_jobs[i];
+        if (other->kind == MAP_BACKUP_PROMOTE && other->due_ms != 0 && is_due(other, view->wall_ms))
+            return true;
+    }
+    return false;
+}
+
 static void add(const struct job_view *view, struct job_list *list, const struct map_backup_job *j)
 {
     const struct map_backup_target *t = map_backup_target(view->map, j->target);
     char name[META_NAME_MAX], size[32], moved[48] = "";
 
     map_backup_job_name(view->map, j, name);
-    struct job job = job_make(list, j->id, name);
-    job.needs_worker = is_due(j, view->wall_ms);
+    /* With an id other than its follower's, it gets a new worker. No job has a target's number. */
+    struct job job = job_make(list, j->kind == MAP_BACKUP_PROMOTE ? j->target : j->id, name);
+    job.needs_worker = is_due(j, view->wall_ms) && !yields_to_promotion(view, j);
     job.is_queued = job.needs_worker && !j->is_running;
     job.obstacle = j->failures > 0 && !j->is_running ? j->message : NULL;
     if (j->is_running) {

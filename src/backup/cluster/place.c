@@ -13,6 +13,30 @@ const struct map_image *plan_rival(const struct map *m, const struct plan_item *
     return v != NULL ? map_image(m, v->image) : NULL;
 }
 
+int plan_check_names(const struct map *m, const struct plan *plan, struct problem *p)
+{
+    const struct map_volume *buckets = map_volume_of_buckets(m);
+
+    if (plan->buckets_count > 0 && buckets != NULL) {
+        problem_set(p, PROBLEM_EXISTS, "exists",
+                    "a cluster has one set of buckets, and this one has its own");
+        problem_action(p,
+                       "restore onto a cluster without the volume %.40s, or name the images and "
+                       "volumes to restore",
+                       buckets->name);
+        return -1;
+    }
+    for (const struct plan_item *item = plan->items; item < plan->items + plan->count; item++) {
+        if (plan_rival(m, item) == NULL)
+            continue;
+        problem_set(p, PROBLEM_EXISTS, "exists", "there is %s named %s already",
+                    item->volume_kind != 0 ? "a volume" : "an image", item->name);
+        problem_action(p, "a restore overwrites nothing: use --as NAME, or rename that one");
+        return -1;
+    }
+    return 0;
+}
+
 static uint32_t pool_id(const struct map *m, const char *name)
 {
     for (uint32_t i = 0; i < m->pools_count; i++) {

@@ -56,6 +56,8 @@ bool plan_is_followed(const struct map *m, const char *source);
 
 /* The image of the cluster that has the item's name; or NULL. */
 const struct map_image *plan_rival(const struct map *m, const struct plan_item *item);
+/* Fails if an item has a rival, or if both the plan and the cluster have buckets. */
+int plan_check_names(const struct map *m, const struct plan *plan, struct problem *p);
 /* Chooses each item's pool, and checks its space. For everything, it creates the pools that it needs. */
 int plan_place(struct worker *w, struct plan *plan, struct problem *p);
 
@@ -79,7 +81,8 @@ int fill_settle(struct worker *w, const struct plan *plan, struct problem *p);
 
 /* ---- publish.c ---- */
 
-/* Publishes the copies that are left, and then installs the configuration. It may be repeated. */
+/* Publishes the copies that are left, and installs the configuration. It may be repeated. If a name is
+ * taken, it does all the rest before it fails. */
 int plan_publish(struct worker *w, const struct plan *plan, struct problem *p);
 
 #endif /* BACKUP_CLUSTER_PLAN_H */

@@ -14,6 +14,8 @@
 #include "meta/s3.h"
 #include "net/seal.h"
 
+#define CLASH_CODE "name_clash" /* of an attempt that has done all but what has a rival */
+
 /* From the point's key to this cluster's. Secrets that are too long for a seal are stored as they are. */
 static int reseal(const struct worker *w, const char *name, const char *described,
                   char dst[SEAL_LONG_TEXT], struct problem *p)
@@ -99,11 +101,7 @@ static int publish(struct worker *w, const struct plan *plan, const struct plan_
                            body_flag(items->info, "4k_blocks"), properties,
                            take_properties(plan, items, properties), master_key,
                            is_buckets ? body_number(plan->config, "s3_retained_until_ms", 0) : 0}};
-    if (worker_command(w, command, p) == 0)
-        return 0;
-    if (p->kind == PROBLEM_EXISTS)
-        problem_action(p, "rename or delete that one; the job then goes on by itself");
-    return -1;
+    return worker_command(w, command, p);
 }
 
 /* ---- Configuration ---- */
@@ -202,16 +200,38 @@ static int install_settings(struct worker *w, const json_t *config, struct probl
     return 0;
 }
 
+static int give_access(struct worker *w, const struct plan *plan, const struct plan_item *item,
+                       struct problem *p)
+{
+    if (item->volume_kind == MAP_VOLUME_BUCKETS)
+        return install_s3_keys(w, json_object_get(plan->config, "s3_keys"), p);
+    return plan->is_renamed ? 0 : install_exports(w, item, p);
+}
+
 int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
 {
+    /* Then the rest is in use, and its keys, exports and users may have been changed since. */
+    const bool is_rest_done = !w->is_successor && strcmp(w->job.code, CLASH_CODE) == 0;
+    struct problem clash = {0};
+
     for (uint32_t i = 0, count; i < plan->count; i += count) {
+        const struct plan_item *item = &plan->items[i];
         count = i < plan->buckets_count ? plan->buckets_count : 1;
-        if (publish(w, plan, &plan->items[i], count, p) < 0 ||
-            (!plan->is_renamed && install_exports(w, &plan->items[i], p) < 0))
+        if (is_rest_done && map_backup_copy(worker_map(w), w->job.id, item->key) == NULL)
+            continue;
+        if (publish(w, plan, item, count, p) < 0) {
+            if (p->kind != PROBLEM_EXISTS)
+                return -1;
+            problem_set(&clash, PROBLEM_EXISTS, CLASH_CODE, "%s", p->message);
+        } else if (give_access(w, plan, item, p) < 0) {
             return -1;
+        }
     }
-    if (plan->buckets_count > 0 &&
-        install_s3_keys(w, json_object_get(plan->config, "s3_keys"), p) < 0)
+    if (plan->is_everything && !is_rest_done && install_settings(w, plan->config, p) < 0)
         return -1;
-    return plan->is_everything ? install_settings(w, plan->config, p) : 0;
+    if (clash.kind == PROBLEM_NONE)
+        return 0;
+    *p = clash;
+    problem_action(p, "rename or delete that one; the job then goes on by itself");
+    return -1;
 }

@@ -10,6 +10,7 @@ struct restore {
     struct plan plan;
     struct fill_losses losses;
     bool is_historical; /* the point is not the newest */
+    bool was_filled;    /* by an earlier worker, which alone has counted the losses */
 };
 
 /* Times are shown in whole seconds, so a time stands for the end of its second. */
@@ -63,37 +64,11 @@ static int choose_point(struct restore *r, struct problem *p)
     return worker_report(w, p);
 }
 
-static int check_names(const struct restore *r, struct problem *p)
-{
-    const struct map *m = worker_map(r->w);
-    const struct map_volume *buckets = map_volume_of_buckets(m);
-
-    if (r->plan.buckets_count > 0 && buckets != NULL) {
-        problem_set(p, PROBLEM_EXISTS, "exists",
-                    "a cluster has one set of buckets, and this one has its own");
-        problem_action(p,
-                       "restore onto a cluster without the volume %.40s, or name the images and "
-                       "volumes to restore",
-                       buckets->name);
-        return -1;
-    }
-    for (const struct plan_item *item = r->plan.items; item < r->plan.items + r->plan.count;
-         item++) {
-        if (plan_rival(m, item) == NULL)
-            continue;
-        problem_set(p, PROBLEM_EXISTS, "exists", "there is %s named %s already",
-                    item->volume_kind != 0 ? "a volume" : "an image", item->name);
-        problem_action(p, "a restore overwrites nothing: use --as NAME, or rename that one");
-        return -1;
-    }
-    return 0;
-}
-
 static int fill(struct restore *r, struct problem *p)
 {
     struct worker *w = r->w;
 
-    if (check_names(r, p) < 0 || plan_place(w, &r->plan, p) < 0)
+    if (plan_check_names(worker_map(w), &r->plan, p) < 0 || plan_place(w, &r->plan, p) < 0)
         return -1;
     w->retries = true; /* from here on, giving up would waste what was downloaded */
     w->steps = r->plan.count;
@@ -121,12 +96,18 @@ static int conclude(const struct restore *r, bool has_paused, struct problem *p)
     const struct plan *plan = &r->plan;
     char what[META_NAME_MAX + 32];
 
-    if (r->losses.ranges > 0) {
+    if (r->losses.ranges > 0 || (r->was_filled && body_flag(r->w->spec, "salvage"))) {
         r->w->retries = false;
-        problem_set(p, PROBLEM_PARTIAL, "backup_salvaged",
-                    "restored with zeros in place of %" PRIu64 " lost range%s", r->losses.ranges,
-                    r->losses.ranges == 1 ? "" : "s");
-        problem_why(p, "the first is in %s", r->losses.first);
+        if (r->was_filled) {
+            problem_set(p, PROBLEM_PARTIAL, "backup_salvaged",
+                        "restored, possibly with zeros in place of lost ranges");
+            problem_why(p, "the job was interrupted, and has no count of them");
+        } else {
+            problem_set(p, PROBLEM_PARTIAL, "backup_salvaged",
+                        "restored with zeros in place of %" PRIu64 " lost range%s",
+                        r->losses.ranges, r->losses.ranges == 1 ? "" : "s");
+            problem_why(p, "the first is in %s", r->losses.first);
+        }
         problem_action(
             p, "backup extract --salvage lists those of an image; check volumes with volume check");
         return -1;
@@ -146,7 +127,7 @@ static int restore(struct restore *r, struct problem *p)
 
     w->retries = w->job.aim != 0;
     if (worker_open_repo(w, false, p) < 0 || choose_point(r, p) < 0 ||
-        (w->job.point == 0 && fill(r, p) < 0))
+        (!r->was_filled && fill(r, p) < 0))
         return -1;
     const bool pauses = r->is_historical && r->plan.buckets_count > 0;
     if ((pauses && pause_lifecycle(w, p) < 0) || plan_publish(w, &r->plan, p) < 0)
@@ -156,7 +137,7 @@ static int restore(struct restore *r, struct problem *p)
 
 int job_restore(struct worker *w, struct problem *p)
 {
-    struct restore r = {.w = w};
+    struct restore r = {.w = w, .was_filled = w->job.point != 0};
     const int result = restore(&r, p);
 
     if (result < 0 && (backup_error_is_loss(p) || p->kind == PROBLEM_USAGE))

@@ -129,7 +129,7 @@ static int take_snapshots(struct making *k, const struct selected *group, uint32
     for (uint32_t attempt = 1;; attempt++) {
         size_t len = 0;
         for (uint32_t i = 0; i < size; i++) {
-            if (selected_exists(worker_map(w), &group[i]))
+            if (selected_exists(worker_map(w), group[i].ref))
                 len += (size_t)snprintf(refs + len, sizeof(refs) - len, "%s%s", len > 0 ? "\n" : "",
                                         group[i].ref);
         }
@@ -230,18 +230,98 @@ static int back_up_groups(struct making *k, struct problem *p)
     return 0;
 }
 
-/* What was deleted or renamed, or is no longer selected. A run of chosen objects keeps all others. */
+/* ---- What is gone ---- */
+
+/* Each is a group that has failed. */
+static void count_missing_names(struct making *k)
+{
+    const struct map *m = worker_map(k->w);
+    const json_t *names = json_object_get(k->scope, "names");
+
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (name == NULL || selected_exists(m, name) || plan_is_followed(m, name) ||
+            k->failed++ > 0)
+            continue;
+        problem_set(&k->first_failure, PROBLEM_NOT_FOUND, "image_not_found",
+                    "%.140s was renamed or deleted", name);
+        problem_action(&k->first_failure,
+                       "name what to back up again, with skerry backup schedule");
+    }
+}
+
+/* Empty points would in time expire all that have data. */
+static int check_selection(const struct making *k, struct problem *p)
+{
+    const struct backup_point *last = backup_run_point(k->run);
+
+    for (size_t i = 0; k->selection.count == 0 && i < last->objects_count; i++) {
+        if (plan_is_followed(worker_map(k->w), last->objects[i].name))
+            continue;
+        problem_set(p, PROBLEM_NOT_FOUND, "nothing_selected",
+                    "no image or volume is selected, but the last restore point has %.140s",
+                    last->objects[i].name);
+        problem_action(p, "check the names or labels, or end the schedule with --every none");
+        return -1;
+    }
+    return 0;
+}
+
+/* Adds the objects that a spec names to `kept`, even if they are gone. True: some are of buckets. */
+static bool keep_named(const struct making *k, const json_t *spec, json_t *kept)
+{
+    const json_t *names = json_object_get(spec, "names");
+    bool has_buckets = false;
+
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        const struct backup_object *o =
+            name != NULL ? backup_point_find(backup_run_point(k->run), name) : NULL;
+        if (o == NULL)
+            continue;
+        json_object_set_new(kept, name, json_true());
+        has_buckets |= describes_buckets(o->description.info);
+    }
+    return has_buckets;
+}
+
+/* The image that an object was read from, if its base still tells; or NULL. */
+static const struct map_image *source_of(const struct worker *w, const struct backup_object *o)
+{
+    const uint32_t base = o != NULL ? run_snapshot_of(w, o->description.info, "snapshot") : 0;
+
+    return base != 0 ? map_image(worker_map(w), map_snapshot(worker_map(w), base)->image) : NULL;
+}
+
+/* What is kept, but was renamed, stays under its old name until the point has it under the new one. */
+static void keep_renamed(const struct making *k, json_t *kept)
+{
+    const struct backup_point *point = backup_run_point(k->run);
+    char name[MAP_SUBJECT_MAX];
+
+    for (size_t i = 0; i < point->objects_count; i++) {
+        const struct map_image *image = source_of(k->w, &point->objects[i]);
+        map_subject(worker_map(k->w), image, name);
+        if (image != NULL && json_object_get(kept, name) != NULL &&
+            source_of(k->w, backup_point_find(point, name)) != image)
+            json_object_set_new(kept, point->objects[i].name, json_true());
+    }
+}
+
+/* What was deleted, or is no longer selected. A run of chosen objects keeps all others. */
 static void drop_unselected(struct making *k)
 {
     json_t *kept = json_object();
-    bool has_buckets = false;
+    bool has_buckets = keep_named(k, k->schedule, kept);
     struct selection now;
 
+    has_buckets |= keep_named(k, k->scope, kept);
     selection_make(worker_map(k->w), k->w->is_as_scheduled ? k->scope : NULL, &now);
     for (uint32_t i = 0; i < now.count; i++) {
         json_object_set_new(kept, now.items[i].name, json_true());
         has_buckets |= now.items[i].is_catalog;
     }
+    keep_renamed(k, kept);
     drop_objects(k, false, kept);
     if (!has_buckets)
         drop_objects(k, true, NULL);
@@ -386,7 +466,10 @@ static int conclude(struct making *k, struct problem *p)
                 "restore point %u lacks the current data of %u group%s", k->number, k->failed,
                 k->failed == 1 ? "" : "s");
     problem_why(p, "%s", k->first_failure.message);
-    problem_action(p, "see skerry status, and run the backup again");
+    problem_action(p, "%s",
+                   k->first_failure.action[0] != '\0'
+                       ? k->first_failure.action
+                       : "see skerry status, and run the backup again");
     return -1;
 }
 
@@ -399,12 +482,13 @@ static int make_point(struct making *k, struct problem *p)
         return -1;
     k->number = w->job.aim;
     selection_make(worker_map(w), k->scope, &k->selection);
-    if (drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
+    if (check_selection(k, p) < 0 || drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
         (w->job.kind == MAP_BACKUP_DEMOTE && freeze_selected(k, p) < 0))
         return -1;
     const int64_t time_ms = (int64_t)loop_wall_ms(w->io.loop);
     if (back_up_groups(k, p) < 0)
         return -1;
+    count_missing_names(k);
     if (k->failed > 0 && k->succeeded == 0) {
         *p = k->first_failure;
         return -1;

@@ -90,13 +90,13 @@ void selection_free(struct selection *s)
     *s = (struct selection){0};
 }
 
-bool selected_exists(const struct map *m, const struct selected *s)
+bool selected_exists(const struct map *m, const char *subject)
 {
     const size_t prefix = strlen(MAP_VOLUME_PREFIX);
 
-    return strncmp(s->ref, MAP_VOLUME_PREFIX, prefix) == 0
-               ? map_volume_by_name(m, s->ref + prefix) != NULL
-               : map_image_by_name(m, s->ref) != NULL;
+    return strncmp(subject, MAP_VOLUME_PREFIX, prefix) == 0
+               ? map_volume_by_name(m, subject + prefix) != NULL
+               : map_image_by_name(m, subject) != NULL;
 }
 
 uint32_t selection_group_size(const struct selection *s, uint32_t place)

@@ -24,8 +24,8 @@ struct selection {
 void selection_make(const struct map *m, const json_t *spec, struct selection *out);
 void selection_free(struct selection *s);
 
-/* False: it was deleted. A pool conversion gives it another id, but the same ref. */
-bool selected_exists(const struct map *m, const struct selected *s);
+/* Takes a name or a ref. A pool conversion gives an image another id, but the same ref. */
+bool selected_exists(const struct map *m, const char *subject);
 
 /* How many, from this place on, are one group. */
 uint32_t selection_group_size(const struct selection *s, uint32_t place);

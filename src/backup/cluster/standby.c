@@ -301,14 +301,26 @@ static int load_next(struct worker *w, struct backup_point **out, struct problem
     return newest != 0 ? backup_point_load(w->repo, newest, out, p) : 0;
 }
 
+/* The standby goes on, but its operator is to know before a disaster. */
+static int check_promotable(const struct worker *w, const struct plan *plan, struct problem *p)
+{
+    if (plan_check_names(worker_map(w), plan, p) == 0)
+        return 0;
+    problem_why(p, "the other site's could not be promoted");
+    problem_action(p, "rename or delete this cluster's");
+    return -1;
+}
+
 static int follow(struct worker *w, struct plan *next, struct plan *last, struct problem *p)
 {
     struct backup_point *point;
 
     if (worker_open_repo(w, false, p) < 0 || load_next(w, &point, p) < 0)
         return -1;
-    if (point == NULL)
+    if (point == NULL && w->job.point == 0)
         return 0;
+    if (point == NULL)
+        return load_plan(w, last, p) < 0 ? -1 : check_promotable(w, last, p);
     const int result = plan_make(plan_manifest_of(point), NULL, next, p);
     backup_point_free(point);
     if (result < 0 || worker_refresh_points(w, p) < 0)
@@ -320,7 +332,7 @@ static int follow(struct worker *w, struct plan *next, struct plan *last, struct
     }
     if (w->job.point == 0 && take_over(w, next, last, p) < 0)
         return -1;
-    return advance(w, next, last, p);
+    return advance(w, next, last, p) < 0 ? -1 : check_promotable(w, next, p);
 }
 
 int job_follow(struct worker *w, struct problem *p)

@@ -247,6 +247,7 @@ static int begin(struct worker *w, const char *name, struct problem *p)
     const struct map_backup_job *j = map_backup_job_by_name(worker_map(w), name);
     const uint32_t id = j != NULL ? j->id : UINT32_MAX;
 
+    w->is_successor = j != NULL && j->is_running;
     if (worker_command(w, (struct meta_command){.kind = META_BACKUP_BEGIN, .backup_begin = {id}},
                        p) < 0)
         return -1;

@@ -18,6 +18,7 @@
 #include "meta/convert.h"
 #include "meta/level.h"
 #include "meta/snapshot_name.h"
+#include "meta/s3.h"
 #include "meta/state/state_internal.h"
 
 /* ---- The tree of one root ---- */
@@ -337,10 +338,19 @@ void apply_snapshots_drop_internal(struct meta_state *s, uint64_t image)
 static bool retention_allows_deletion(struct meta_state *s, const struct map_snapshot *t,
                                       const struct map_image *i, struct meta_result *r)
 {
-    return s->cluster.feature_level < META_LEVEL_BACKUP ||
-           strncmp(t->name, MAP_DIVERGED_SNAPSHOT_PREFIX, strlen(MAP_DIVERGED_SNAPSHOT_PREFIX)) !=
-               0 ||
-           apply_volume_may_lose_data(s, i->volume, r);
+    struct map_setting guard;
+    struct map_trashed hidden;
+
+    if (s->cluster.feature_level < META_LEVEL_BACKUP ||
+        strncmp(t->name, MAP_DIVERGED_SNAPSHOT_PREFIX, strlen(MAP_DIVERGED_SNAPSHOT_PREFIX)) != 0)
+        return true;
+    if (i->volume != MAP_BACKUP_COPY_VOLUME)
+        return apply_volume_may_lose_data(s, i->volume, r);
+    if (state_setting_by_name(s, S3_GUARD_SETTING, &guard) &&
+        (!state_trashed_get(s, i->id, &hidden) || hidden.volume_kind == MAP_VOLUME_BUCKETS))
+        meta_refuse(r, -EPERM, REASON_RETENTION,
+                    "it may have S3 objects under compliance retention");
+    return r->code == 0;
 }
 
 void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,

@@ -13,6 +13,8 @@
  * 4. With `copy_since` in its note, a copy may hold anything. The worker compares all of it.
  * 5. A published volume has a higher number and a higher epoch than its source ever had. Its database
  *    holds both: the number in its locks, and the epoch in its tickets (volume/ticket.h).
+ * 6. An adopted copy has visible snapshots, which only a user deletes. If it is dropped, it becomes a
+ *    hidden parent. For that, its note's description says what it was: its kind's digit, and its name.
  */
 
 #include <errno.h>
@@ -91,28 +93,32 @@ static bool pool_is_settled(struct meta_state *s, uint32_t id, struct meta_resul
 
 /* ---- Dropping ---- */
 
-/* Buckets that were taken over may hold objects under compliance retention. */
-static bool copy_may_go(struct meta_state *s, const struct map_image *i, struct meta_result *r)
+/* Rule 6. */
+static void copy_drop(struct meta_state *s, struct map_image *i, uint64_t time_ms)
 {
-    struct map_setting guard;
+    struct map_trashed t;
+    struct map_note n;
 
-    if (i->volume != 0 && state_snapshots_of_image(s, i->id) > 0 &&
-        state_setting_by_name(s, S3_GUARD_SETTING, &guard))
-        meta_refuse(r, -EPERM, REASON_RETENTION,
-                    "the standby has taken over volumes while S3 objects are under compliance "
-                    "retention: promote it first");
-    return r->code == 0;
+    state_note_get(s, i->id, &n);
+    apply_image_discard(s, i, state_snapshots_of_image(s, i->id) > 0, time_ms);
+    if (n.description[0] == '\0' || !state_trashed_get(s, i->id, &t))
+        return;
+    t.volume_kind = (uint8_t)(n.description[0] - '0');
+    memset(t.name, 0, sizeof(t.name));
+    str_copy(t.name, sizeof(t.name), n.description + 1);
+    state_trashed_put(s, &t);
 }
 
 bool apply_restore_may_drop_copies(struct meta_state *s, uint32_t job, struct meta_result *r)
 {
     uint32_t count;
     uint64_t *ids = copies_of(s, job, &count);
-    struct map_image i;
 
     for (uint32_t n = 0; n < count && r->code == 0; n++) {
-        if (state_image_get(s, ids[n], &i))
-            copy_may_go(s, &i, r);
+        if (state_snapshots_of_image(s, ids[n]) > 0)
+            meta_refuse(r, -EBUSY, REASON_WOULD_LOSE_DATA,
+                        "the standby has taken over this cluster's own images or volumes: promote "
+                        "it first");
     }
     free(ids);
     return r->code == 0;
@@ -126,7 +132,7 @@ void apply_restore_drop_copies(struct meta_state *s, const struct meta_command *
 
     for (uint32_t n = 0; n < count; n++) {
         if (state_image_get(s, ids[n], &i))
-            apply_image_discard(s, &i, !copy_may_go(s, &i, &(struct meta_result){0}), c->time_ms);
+            copy_drop(s, &i, c->time_ms);
     }
     free(ids);
 }
@@ -138,8 +144,7 @@ void apply_backup_drop(struct meta_state *s, const struct meta_command *c, struc
     struct copy x;
 
     if (apply_backup_turn(s, a->job, a->turn, &j, r) && copy_get(s, j.id, a->key, &x))
-        apply_image_discard(s, &x.image, !copy_may_go(s, &x.image, &(struct meta_result){0}),
-                            c->time_ms);
+        copy_drop(s, &x.image, c->time_ms);
 }
 
 /* ---- Filling ---- */
@@ -217,6 +222,7 @@ void apply_backup_copied(struct meta_state *s, const struct meta_command *c, str
 static void copy_settle(struct meta_state *s, const struct meta_command *c, struct copy *x,
                         bool keeps_base)
 {
+    struct map_note settled = {.id = x->image.id, .first_id = x->note.first_id};
     struct map_snapshot before;
 
     x->image.epoch += x->image.epoch < UINT32_MAX;
@@ -228,7 +234,8 @@ static void copy_settle(struct meta_state *s, const struct meta_command *c, stru
             apply_snapshot_delete(s, &(struct meta_command){.image = before.id},
                                   &(struct meta_result){0});
     }
-    state_note_put(s, &(struct map_note){.id = x->image.id, .first_id = x->note.first_id});
+    memcpy(settled.description, x->note.description, sizeof(settled.description));
+    state_note_put(s, &settled);
 }
 
 void apply_backup_settle(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -305,13 +312,22 @@ bool apply_restore_spares_pool(struct meta_state *s, uint32_t pool, struct meta_
 
 /* ---- Failback: what the cluster has becomes a copy ---- */
 
+static void name_diverged(uint32_t job, char dst[META_NAME_MAX])
+{
+    snprintf(dst, META_NAME_MAX, MAP_DIVERGED_SNAPSHOT_PREFIX "%u", job);
+}
+
 static bool may_adopt(struct meta_state *s, uint32_t job, const struct meta_backup_adopted *a,
                       struct meta_result *r)
 {
+    char diverged[META_NAME_MAX];
+    struct map_snapshot same;
+    struct map_volume v;
     struct map_image i;
     struct map_note n;
     struct copy x;
 
+    name_diverged(job, diverged);
     state_note_get(s, a->image, &n);
     if (!state_image_get(s, a->image, &i) || !convert_moves(&i) || copy_get(s, job, a->key, &x))
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "it was deleted or replaced meanwhile");
@@ -319,6 +335,11 @@ static bool may_adopt(struct meta_state *s, uint32_t job, const struct meta_back
         meta_refuse(r, -EBUSY, REASON_SNAPSHOT_IN_PROGRESS, "a snapshot of it is being taken");
     else if (n.demoted == 0)
         meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE, "it was made writable meanwhile");
+    else if (state_snapshot_by_name(s, i.id, diverged, &same))
+        meta_refuse(
+            r, -EEXIST, REASON_NAME_TAKEN,
+            "%.64s has a snapshot named %.32s already: delete it, or promote and follow again",
+            apply_image_title(s, &i, &v), diverged);
     return r->code == 0 && pool_is_settled(s, i.pool, r) && apply_copy_spares(s, &i, r) &&
            apply_image_next_epoch(&i, r);
 }
@@ -329,11 +350,16 @@ static void adopt(struct meta_state *s, const struct meta_command *c,
 {
     const uint32_t job = c->backup_adopt.job;
     char diverged[META_NAME_MAX];
-    struct map_snapshot same;
+    struct map_volume v = {0};
     struct map_image i;
-    struct map_note n;
+    struct map_note was;
 
     check(state_image_get(s, a->image, &i));
+    state_note_get(s, i.id, &was);
+    struct map_note note = {.id = i.id, .first_id = was.first_id, .copy_since = 1};
+    const char *title = apply_image_title(s, &i, &v);
+    snprintf(note.description, sizeof(note.description), "%c%.*s", '0' + v.kind, META_NAME_MAX - 2,
+             title);
     apply_snapshots_drop_internal(s, i.id);
     apply_flatten_end(s, &i);
     apply_attachments_drop(s, i.id);
@@ -347,14 +373,13 @@ static void adopt(struct meta_state *s, const struct meta_command *c,
                              .pool = i.pool,
                              .epoch = i.epoch + 1,
                              .head = i.head,
+                             .has_4k_blocks = i.has_4k_blocks,
                              .volume = i.volume != 0 ? MAP_BACKUP_COPY_VOLUME : 0};
     map_backup_copy_name(job, a->key, copy.name);
-    snprintf(diverged, sizeof(diverged), MAP_DIVERGED_SNAPSHOT_PREFIX "%u", job);
-    if (!state_snapshot_by_name(s, i.id, diverged, &same))
-        take_snapshot(s, c, &copy, diverged);
+    name_diverged(job, diverged);
+    take_snapshot(s, c, &copy, diverged);
     take_snapshot(s, c, &copy, MAP_STANDBY_SNAPSHOT);
-    state_note_get(s, i.id, &n);
-    state_note_put(s, &(struct map_note){.id = i.id, .first_id = n.first_id, .copy_since = 1});
+    state_note_put(s, &note);
 }
 
 void apply_backup_adopt(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

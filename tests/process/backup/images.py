@@ -110,6 +110,7 @@ for name in "abc":
     site.write(name, (0, noise(name, MIB)))
 damaged = backup()["point"]
 packs = sorted((path for path in set(REPO.rglob("*")) - before if path.is_file()), key=lambda path: -path.stat().st_size)[:3]
+packs.sort(key=lambda path: path.stat().st_mtime_ns)
 data = bytearray(packs[0].read_bytes())
 data[len(data) // 2] ^= 1
 for pack in packs:
@@ -122,6 +123,15 @@ assert "BACKUP_DAMAGED" in site.checks()
 failed = [name for name in "abc" if site.run("backup", "restore", "off", name, "--as", "broken").returncode != 0]
 assert failed == ["a", "b", "c"] and not [row for row in site.state("image") if row["name"].startswith("@copy")]
 site.refuses(8, "lost range", "backup", "restore", "off", "a", "--as", "salvaged", "--salvage")
+site("backup", "target", "set", "off", "--rate", "128K")
+name = site("backup", "restore", "off", "a", "--as", "late", "--salvage", "--background")["name"]
+until(lambda: any(row["name"].startswith("@copy") for row in site.state("image")))
+site("image", "create", "late", "1M")  # so that a second worker has to publish it
+until(lambda: site.job(name)["code"] == "name_clash")
+site("backup", "target", "set", "off", "--rate", "none")
+site("image", "delete", "late", "--now", "--yes")
+until(lambda: int(site.job(name)["due_ms"]) == 0)
+assert site.job(name)["code"] == "backup_salvaged" and site.read("late") == site.read("salvaged") != noise("a", MIB)
 backup()
 assert all(restored(name) == noise(name, MIB) for name in "abc")
 assert [row["point"] for row in site("backup", "list", "off") if row["state"] != "ok"] == [damaged]
@@ -159,3 +169,34 @@ backup()
 assert hidden_snapshots() != []
 site("backup", "target", "remove", "off")
 assert hidden_snapshots() == site.state("backup_point") == []
+
+
+def newest():
+    point = site("backup", "list", "off")[-1]
+    return point["state"], sorted(row["name"] for row in site("backup", "list", "off", "--point", point["point"]))
+
+
+step("a renamed image stays in the points under its old name until they have it under the new one")
+site("backup", "target", "add", "off", DIR / "names", "--key", KEY, "--create")
+backup("left", "right")
+site("image", "rename", "left", "port")
+backup("right")
+assert newest() == ("ok", ["left", "right"])
+backup("port")
+assert newest() == ("ok", ["port", "right"])
+
+step("a schedule does not silently lose what it names")
+site("backup", "schedule", "off", "port", "right", "--every", "365d", "--keep", "last=1")
+until(lambda: len(site("backup", "list", "off")) == 1 and not any(job["is_running"] for job in site.state("backup_job")))
+site("image", "rename", "port", "left")
+site.refuses(8, "port was renamed or deleted", "backup", "run", "off")
+assert newest() == ("partial", ["port", "right"])
+backup("right")
+assert newest() == ("ok", ["port", "right"])
+
+step("nor does a schedule that selects nothing expire the points that have data")
+points = site("backup", "list", "off")
+site("backup", "schedule", "off", "--label", "vm=none", "--every", "365d", "--keep", "last=1")
+until(lambda: "BACKUP_LATE" in site.checks())
+site.refuses(3, "no image or volume is selected", "backup", "run", "off")
+assert site("backup", "list", "off", "--refresh") == points

@@ -54,8 +54,15 @@ class Site:
             self.process.terminate()
             self.process.communicate()
 
+    def pid(self, index):
+        return int((pathlib.Path(self.nodes[index]["dir"]) / "pid").read_text())
+
     def kill(self, index):
-        os.kill(int((pathlib.Path(self.nodes[index]["dir"]) / "pid").read_text()), signal.SIGKILL)
+        os.kill(self.pid(index), signal.SIGKILL)
+
+    def freeze_worker(self):
+        (worker,) = subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(self.pid(self.index))]).split()
+        os.kill(int(worker), signal.SIGSTOP)
 
     def destroy(self):
         for index in range(len(self.nodes)):

@@ -22,6 +22,8 @@ a("image", "create", "vm", SIZE)
 a("image", "create", "gone", "1M")
 a.write("vm", (0, noise(1, SIZE)))
 a.share("home")
+a("image", "create", "app", "1M")
+a.share("tmp")
 a("backup", "target", "add", "off", DIR / "off", "--new-key", KEY)
 a("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1")
 until(lambda: a("backup", "list", "off"))
@@ -41,21 +43,36 @@ a.s3(s3_key).put_object(Bucket="docs", Key="one", Body=noise(4, 200_000), Server
 point, previous = a("backup", "run", "off")["point"], a.read("vm")
 until(lambda: has_point(b, "off", point))
 
-step("a promotion in mid-transfer yields exactly the previous point, without the repository")
+step("a name that the standby's cluster takes is reported before the promotion")
+b("image", "create", "app", "2M")
+follower = until(lambda: [job for job in b.state("backup_job") if job["code"] == "exists"])[0]
+
+step("a promotion in mid-transfer yields exactly the previous point, without the repository or the follower")
 b("backup", "target", "set", "off", "--rate", "1M")
 a.write("vm", (0, noise(5, SIZE - 2 * MIB)))
 a.put_file("home/diverged", b"lost with the site")
 a("backup", "run", "off")
 until(lambda: b.target("off")["standby"]["moved_bytes"] > 10 * MIB)
+b.freeze_worker()
 (DIR / "off").rename(DIR / "away")
-assert b("standby", "promote", "off")["point"] == point
-assert [row["name"] for row in b("image", "list")] == ["vm"] and b.read("vm") == previous
-assert b.get_file("home/one") == noise(3, 200_000) and get(b, "one") == noise(4, 200_000)
-assert b.target("off")["standby"] is None and not [row for row in b.state("snapshot")]
+b.refuses(4, "rename or delete", "standby", "promote", "off")
+assert b.read("vm") == previous and b.get_file("home/one") == noise(3, 200_000) and get(b, "one") == noise(4, 200_000)
+
+step("the name that was taken follows later, and what was changed meanwhile stays")
+new_key = b("s3", "key", "create", "bob")
+b("export", "remove", "tmp", "127.0.0.1")
+b("image", "delete", "app", "--now", "--yes")
+until(lambda: b.target("off")["standby"] is None)
+assert b.job(f"off.{follower['id']}")["point"] == point and len(b.read("app")) == MIB
+assert b.s3(new_key).list_buckets()["Buckets"] == [] and b("volume", "show", "tmp")["exports"] == []
+assert sorted(row["name"] for row in b("image", "list")) == ["app", "vm"]
+assert b.state("snapshot") == []
 
 step("failback needs --yes for data that has diverged, and downloads only what differs")
 a.write("vm", (0, previous))
 a.write("vm", (0, b"diverged"))
+a.write("app", (0, b"only here"))
+a.put_file("tmp/mine", b"only here")
 b.write("vm", *((at * 8 * MIB, noise(at, CHUNK)) for at in range(3)))  # 1% of its chunks
 b("backup", "target", "add", "back", DIR / "back", "--key", KEY, "--create")
 b("backup", "run", "back")
@@ -65,6 +82,9 @@ assert a.read("vm").startswith(b"diverged")
 cost = a("standby", "follow", "back", "--every", "2s", "--yes")["counters"]
 assert cost["received_bytes"] < 0.03 * SIZE, cost
 assert a("image", "list") == []
+a.refuses(6, "promote it first", "backup", "target", "remove", "back", "--yes")
+b("image", "rename", "app", "app2")
+b("volume", "delete", "tmp", "--yes")
 
 step("a planned switch loses nothing")
 b.put_file("home/last", b"last words")
@@ -82,6 +102,13 @@ assert get(a, "one") == b"at home"
 assert kept.startswith("vm@before-follow.") and a.read(kept).startswith(b"diverged")
 for volume in "home", "s3", "s3/more":
     a("volume", "check", volume)
+
+step("what the other site has renamed or deleted is still there as a snapshot")
+refs = {row["deleted_image"]: row["ref"] for row in a("snapshot", "list")}
+a("image", "clone", refs["app"], "app")
+a("volume", "clone", refs["tmp"], "tmp")
+a("export", "add", "tmp", "127.0.0.1", "--squash", "none", "--any-port")
+assert a.read("app").startswith(b"only here") and a.get_file("tmp/mine") == b"only here"
 
 step("a demotion can be undone")
 b("standby", "promote", "back")

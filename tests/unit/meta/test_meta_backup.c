@@ -182,6 +182,78 @@ static void lost_data_ends_the_turn_and_puts_the_copies_in_doubt(void **arg)
                 note.copy_moment == 0);
 }
 
+/* Takes the image over as the copy "a". */
+static int adopt(struct world *w, struct turn t, uint64_t id)
+{
+    const struct meta_backup_adopted adopted = {"a", id};
+
+    assert_int_equal(COMMAND(w, FREEZE, freeze, t.job, t.turn, id), 0);
+    return COMMAND(w, ADOPT, adopt, t.job, t.turn, &adopted, 1);
+}
+
+static uint32_t diverged_snapshot(struct world *w, struct turn t, uint64_t id)
+{
+    char name[META_NAME_MAX];
+    struct map_snapshot snapshot;
+
+    snprintf(name, sizeof(name), MAP_DIVERGED_SNAPSHOT_PREFIX "%u", t.job);
+    assert_true(state_snapshot_by_name(w->state, id, name, &snapshot));
+    return snapshot.id;
+}
+
+static void a_standby_never_deletes_the_snapshots_of_what_it_has_adopted(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_FOLLOW);
+    const uint64_t vm = image(w, "vm").id;
+    const uint32_t mine = take(w, "mine", "vm");
+    struct map_trashed hidden;
+
+    assert_int_equal(adopt(w, t, vm), 0);
+    assert_int_equal(COMMAND(w, TARGET_REMOVE, target_remove, "off", true), -EBUSY);
+    fill(w, t, "a", 1, false);
+    assert_int_equal(COMMAND(w, SETTLE, settle, t.job, t.turn, 1, 1000), 0);
+    assert_int_equal(COMMAND(w, DROP, drop, t.job, t.turn, "a"), 0);
+    assert_int_equal(COMMAND(w, TARGET_REMOVE, target_remove, "off", true), 0);
+    assert_true(state_trashed_get(w->state, vm, &hidden) && hidden.is_hidden);
+    assert_string_equal(hidden.name, "vm");
+    assert_int_equal(command(w, META_SNAPSHOT_DELETE, diverged_snapshot(w, t, vm), NULL), 0);
+    assert_int_equal(command(w, META_SNAPSHOT_DELETE, mine, NULL), 0);
+    assert_int_equal(state_count(w->state, META_TABLE_IMAGE), 0);
+}
+
+static void nothing_is_adopted_without_a_snapshot_of_its_own(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_FOLLOW);
+    char name[META_NAME_MAX];
+
+    snprintf(name, sizeof(name), MAP_DIVERGED_SNAPSHOT_PREFIX "%u", t.job);
+    take(w, name, "vm");
+    assert_int_equal(adopt(w, t, image(w, "vm").id), -EEXIST);
+}
+
+static void buckets_that_a_standby_drops_stay_under_retention(void **arg)
+{
+    struct world *w = *arg;
+    const struct meta_backup_part part = {"a", "s3", .source_id = 1, .first_id = 1};
+    struct turn t = order(w, MAP_BACKUP_RESTORE);
+    const uint64_t id = fill(w, t, "a", 1, true);
+
+    assert_int_equal(COMMAND(w, SETTLE, settle, t.job, t.turn, 1, 1000), 0);
+    assert_int_equal(COMMAND(w, PUBLISH, publish, t.job, t.turn, MAP_VOLUME_BUCKETS, &part, 1,
+                             .retained_until_ms = 5000),
+                     0);
+    t = order(w, MAP_BACKUP_FOLLOW);
+    assert_int_equal(adopt(w, t, id), 0);
+    const uint32_t kept = diverged_snapshot(w, t, id);
+    assert_int_equal(command(w, META_SNAPSHOT_DELETE, kept, NULL), -EPERM);
+    assert_int_equal(COMMAND(w, DROP, drop, t.job, t.turn, "a"), 0);
+    assert_int_equal(command(w, META_SNAPSHOT_DELETE, kept, NULL), -EPERM);
+    assert_int_equal(command(w, META_IMAGE_CLONE, kept, "s3"), 0);
+    assert_true(state_volumes_have_buckets(w->state));
+}
+
 static void retention_counts_the_periods_that_have_a_point(void **arg)
 {
     const int64_t hour = 3600 * INT64_C(1000), day = 24 * hour;
@@ -213,6 +285,9 @@ int main(void)
         TEST(buckets_come_back_above_their_numbers_and_under_their_guard),
         TEST(a_cancelled_restore_leaves_nothing),
         TEST(lost_data_ends_the_turn_and_puts_the_copies_in_doubt),
+        TEST(a_standby_never_deletes_the_snapshots_of_what_it_has_adopted),
+        TEST(nothing_is_adopted_without_a_snapshot_of_its_own),
+        TEST(buckets_that_a_standby_drops_stay_under_retention),
         TEST(retention_counts_the_periods_that_have_a_point),
     };
 
