@@ -386,7 +386,8 @@ static void any_flipped_bit_leaves_consistent_buckets(void **state)
     for (uint64_t i = 0; i < number_from("FLIPS", 20); i++) {
         const uint64_t at = prng_below(&w->prng, 80), page = prng_below(&w->prng, w->pages_count);
         world_reset(w);
-        lossy_at(&w->disk, DB_BLOCK + page)[i % 4 == 0 ? at / 4 : VFS_BLOCK - 1 - at] ^= 1 << i % 7;
+        lossy_at(&w->disk, DB_BLOCK + page)[i % 4 == 0 ? at / 4 : VFS_BLOCK - 1 - at] ^=
+            (uint8_t)(1 << i % 7);
         world_recover(w);
         assert_consistent(w);
         damaged += w->findings.is_damaged;

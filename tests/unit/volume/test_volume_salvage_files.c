@@ -313,8 +313,8 @@ static void any_flipped_bit_leaves_a_consistent_volume(void **state)
         struct fs_faults faults;
         const uint64_t at = prng_below(&w->prng, 200), page = prng_below(&w->prng, w->pages_count);
         world_reset(w);
-        lossy_at(&w->disk, DB_BLOCK + page)[i % 4 == 0 ? at / 10 : VFS_BLOCK - 1 - at] ^= 1
-                                                                                          << i % 7;
+        lossy_at(&w->disk, DB_BLOCK + page)[i % 4 == 0 ? at / 10 : VFS_BLOCK - 1 - at] ^=
+            (uint8_t)(1 << i % 7);
         world_recover(w);
         assert_int_equal(fs_check(w->tables.files, &faults), 0);
         assert_int_equal(faults.count, 0);
