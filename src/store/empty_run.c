@@ -174,6 +174,9 @@ bool store_find_empty_run(struct store *s, struct store_run *run)
             run_give_up(run);
     }
     run->generation = generation;
+    /* An object that is repaired while we wait is neither unknown afterwards, nor in the tree. */
+    if (run->bits != NULL)
+        run_scan_unknown(s, run);
     if (root != NULL && root->pool->groups_count > 0 && run->count > 0 &&
         !paged_mutated(s, PAGED_MUTANT_RUN_IGNORES_TREE)) {
         const int result = run_scan_tree(s, root, run);
