@@ -169,6 +169,19 @@ static bool take_settings(struct admin_op *op, json_t *location, char *plain,
     return admin_backup_encode(op, location, out->location);
 }
 
+/* `stored`: the target's location so far. It wipes `plain`. NULL: the request was refused. */
+static struct target_texts *make_texts(struct admin_op *op, const char *stored,
+                                       char plain[SEAL_LONG_PLAIN_MAX + 1])
+{
+    struct target_texts *texts = admin_memory(op, sizeof(*texts));
+    json_t *location = json_loads(stored, 0, NULL);
+    const bool is_valid = take_settings(op, location, plain, texts);
+
+    json_decref(location);
+    gnutls_memset(plain, 0, SEAL_LONG_PLAIN_MAX + 1);
+    return is_valid ? texts : NULL;
+}
+
 static bool take_key(struct admin_op *op, char plain[SEAL_LONG_PLAIN_MAX + 1])
 {
     const char *name = body_text(op->body, "name"), *key = body_text(op->body, "key");
@@ -194,12 +207,8 @@ static void add_target(struct admin_op *op)
 
     if (!admin_has_level(op, META_LEVEL_BACKUP) || !take_key(op, plain))
         return;
-    struct target_texts *texts = admin_memory(op, sizeof(*texts));
-    json_t *location = json_object();
-    const bool is_valid = take_settings(op, location, plain, texts);
-    json_decref(location);
-    gnutls_memset(plain, 0, sizeof(plain));
-    if (!is_valid)
+    const struct target_texts *texts = make_texts(op, "{}", plain);
+    if (texts == NULL)
         return;
     op->u.call.command = (struct meta_command){
         .kind = META_BACKUP_TARGET_ADD,
@@ -221,14 +230,10 @@ static void set_target(struct admin_op *op)
                "remove the target, and add it again with its key file");
         return;
     }
-    struct target_texts *texts = admin_memory(op, sizeof(*texts));
-    str_copy(texts->was_sealed, sizeof(texts->was_sealed), t->sealed);
-    json_t *location = json_loads(t->location, 0, NULL);
-    const bool is_valid = take_settings(op, location, plain, texts);
-    json_decref(location);
-    gnutls_memset(plain, 0, sizeof(plain));
-    if (!is_valid)
+    struct target_texts *texts = make_texts(op, t->location, plain);
+    if (texts == NULL)
         return;
+    str_copy(texts->was_sealed, sizeof(texts->was_sealed), t->sealed);
     op->u.call.command = (struct meta_command){
         .kind = META_BACKUP_TARGET_SET,
         .backup_target_set = {op->subject, texts->location, texts->sealed, texts->was_sealed}};
