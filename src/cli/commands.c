@@ -750,11 +750,6 @@ const struct cli_command cli_commands[] = {
      "for trash.keep, or until the space is needed. Needs --yes. --now alone refuses an image with "
      "snapshots.",
      cli_image_delete},
-    {"backup", "extract", "URL NAME FILE", 3, 3, backup_extract_options,
-     "write an image from a backup to a file, without a cluster",
-     "URL is the repository: a directory, or s3://BUCKET/PREFIX. Writes a raw image, sparse if the "
-     "file is new; - is standard output. If --salvage finds lost data, the exit code is 8.",
-     cli_backup_extract},
     {"trash", "list", "", 0, 0, NULL, "list restorable images", NULL, cli_trash_list},
     {"trash", "restore", "NAME [NEW-NAME]", 1, 2, NULL,
      "restore a deleted image with its snapshots",
@@ -797,6 +792,11 @@ const struct cli_command cli_commands[] = {
      "NAME is an image, or volume:NAME. Nothing is overwritten, and nothing appears before it is "
      "complete. Buckets can only be restored where there are none.",
      cli_backup_restore},
+    {"backup", "extract", "URL NAME FILE", 3, 3, backup_extract_options,
+     "write an image from a backup to a file, without a cluster",
+     "URL is the repository: a directory, or s3://BUCKET/PREFIX. Writes a raw image, sparse if the "
+     "file is new; - is standard output. If --salvage finds lost data, the exit code is 8.",
+     cli_backup_extract},
     {"backup", "work", "JOB", 1, 1, NULL, "internal: make one attempt at a backup job", NULL,
      cli_backup_work},
     {"standby", "follow", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/follow"),
