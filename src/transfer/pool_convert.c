@@ -13,6 +13,7 @@
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/level.h"
+#include "meta/map/map_backup.h"
 
 enum {
     FORM_MAX = 32,
@@ -191,6 +192,34 @@ static int check_images(const struct job *j, uint64_t root, struct problem *p)
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
         if (i->pool == j->from.id && (root == 0 || i->root == root) && check_image(j, i, p) < 0)
             return -1;
+    }
+    return 0;
+}
+
+/* The state refuses this too, but only once there is a plan, and never in a dry run. */
+static int check_no_restore(const struct job *j, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+    char name[META_NAME_MAX];
+    uint32_t count;
+
+    for (const struct map_backup_job *b = m->backup_jobs; b < m->backup_jobs + m->backup_jobs_count;
+         b++) {
+        const uint64_t *copies = map_backup_copies_of(m, b->id, &count);
+        while (count > 0 && map_image(m, copies[count - 1])->pool != j->from.id)
+            count--;
+        if (count == 0)
+            continue;
+        const bool is_restore = b->kind == MAP_BACKUP_RESTORE;
+        map_backup_job_name(m, b, name);
+        problem_set(p, PROBLEM_SAFETY, "has_restore", "the %s %.80s has data in pool %.64s",
+                    is_restore ? "restore" : "standby", name, j->from.name);
+        problem_why(p, "data that is not published yet cannot be converted");
+        problem_action(p, "%s",
+                       is_restore ? "let it finish, or cancel it: see skerry jobs"
+                                  : "promote it; or discard it with skerry backup target remove "
+                                    "--yes, convert, and follow again");
+        return -1;
     }
     return 0;
 }
@@ -387,7 +416,8 @@ static int begin(struct job *j, struct problem *p)
         problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
         return -1;
     }
-    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, p) < 0 || check_images(j, 0, p) < 0)
+    if (check_no_restore(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_room(j, &plan, p) < 0 ||
+        check_images(j, 0, p) < 0)
         return -1;
     size_to_str(plan.data, data, sizeof(data));
     size_to_str(j->needs, need, sizeof(need));
