@@ -12,7 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const char valid[] =
     "{\"point\":1,\"time_ms\":5,\"objects\":{"
-    "\"vm\":{" INDEX ",\"size\":512,\"info\":{\"kind\":\"image\",\"pool\":\"p\",\"closed\":true,"
+    "\"vm\":{" INDEX
+    ",\"number\":1,\"size\":512,\"info\":{\"kind\":\"image\",\"pool\":\"p\",\"closed\":true,"
     "\"rules\":{\"10.0.0.0/8\":\"rw\"},\"properties\":{\"labels\":\"a=b\",\"iops\":9}}},"
     "\"volume:v\":{" VOLUME
     "\"kind\":\"files\",\"exports\":[{\"network\":\"::1\",\"squash\":\"all\","
@@ -45,6 +46,7 @@ static bool is_accepted(const char *text, size_t len)
 
     for (uint32_t i = 0; is_valid && i < plan.count; i++) {
         check_item(&plan.items[i]);
+        check(plan_find(&plan, plan.items[i].key) == &plan.items[i]);
         check((plan.items[i].volume_kind == MAP_VOLUME_BUCKETS) == (i < plan.buckets_count));
     }
     plan_free(&plan);

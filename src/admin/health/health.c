@@ -333,7 +333,8 @@ const struct health_code health_codes[] = {
      "A scheduled backup or verification has failed, has left out a group, or has not succeeded "
      "for two intervals (and at least five minutes beyond one).",
      "The target is unreachable or full, a directory is not mounted on the leader, a pool is down, "
-     "runs take longer than their interval, or backups are paused.",
+     "runs take longer than their interval, backups are paused, or an image has lost the name or "
+     "label by which it was scheduled.",
      "`skerry backup target show TARGET` has the last error. The cluster keeps trying; "
      "`skerry backup run TARGET` tries at once."},
     {"BACKUP_DAMAGED", STATUS_WARN,

@@ -11,6 +11,7 @@
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/property.h"
+#include "meta/ref.h"
 #include "meta/s3.h"
 #include "net/seal.h"
 
@@ -138,12 +139,14 @@ json_t *describe_image(const struct map *m, const struct map_image *i)
 {
     const struct map_volume *v = map_volume(m, i->volume);
     const struct map_pool *pool = map_pool(m, i->pool);
+    char ref[REF_MAX];
 
+    map_image_ref(m, i->id, ref);
     if (pool->converts_from != 0) /* it will take that one's name */
         pool = map_pool(m, pool->converts_from);
-    json_t *info =
-        json_pack("{s:s, s:s, s:o}", "kind", described_kinds[v != NULL ? v->kind : 0], "pool",
-                  pool->name, "properties", describe_properties(map_note(m, i->id), v != NULL));
+    json_t *info = json_pack(
+        "{s:s, s:s, s:s, s:o}", "kind", described_kinds[v != NULL ? v->kind : 0], "ref", ref,
+        "pool", pool->name, "properties", describe_properties(map_note(m, i->id), v != NULL));
     if (v != NULL)
         describe_volume(m, v, i->epoch, info);
     else

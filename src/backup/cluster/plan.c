@@ -13,26 +13,16 @@
 #include "meta/property.h"
 #include "meta/state/state.h"
 
-void plan_key(const char *source, char key[MAP_BACKUP_COPY_KEY_SIZE])
+/* By its number, so that a standby's copy follows a rename; by its name if it has none. */
+static void make_key(struct plan_item *item)
 {
+    char numbered[32];
     uint8_t digest[32];
 
-    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, source, strlen(source), digest) == 0);
-    hex_encode(digest, MAP_BACKUP_COPY_KEY_SIZE / 2, key, MAP_BACKUP_COPY_KEY_SIZE);
-}
-
-bool plan_is_followed(const struct map *m, const char *source)
-{
-    char key[MAP_BACKUP_COPY_KEY_SIZE];
-
-    plan_key(source, key);
-    for (const struct map_backup_job *j = m->backup_jobs; j < m->backup_jobs + m->backup_jobs_count;
-         j++) {
-        if ((j->kind == MAP_BACKUP_FOLLOW || j->kind == MAP_BACKUP_PROMOTE) &&
-            map_backup_copy(m, j->id, key) != NULL)
-            return true;
-    }
-    return false;
+    snprintf(numbered, sizeof(numbered), "#%u.%d", item->number, item->volume_kind != 0);
+    const char *text = item->number != 0 ? numbered : item->source;
+    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, text, strlen(text), digest) == 0);
+    hex_encode(digest, MAP_BACKUP_COPY_KEY_SIZE / 2, item->key, sizeof(item->key));
 }
 
 json_t *plan_manifest_of(const struct backup_point *point)
@@ -44,8 +34,9 @@ json_t *plan_manifest_of(const struct backup_point *point)
          o++) {
         hex_encode(o->index.root, BACKUP_ROOT_SIZE, index, sizeof(index));
         json_object_set_new(objects, o->name,
-                            json_pack("{s:I, s:s, s:O}", "size", (json_int_t)o->description.size,
-                                      "index", index, "info", o->description.info));
+                            json_pack("{s:I, s:I, s:s, s:O}", "number", (json_int_t)o->number,
+                                      "size", (json_int_t)o->description.size, "index", index,
+                                      "info", o->description.info));
     }
     return json_pack("{s:I, s:I, s:O, s:o}", "point", (json_int_t)point->run, "time_ms",
                      (json_int_t)point->time_ms, "config", point->config, "objects", objects);
@@ -200,14 +191,15 @@ static const char *read_item(const char *source, const json_t *object, struct pl
     const bool is_volume = strncmp(source, MAP_VOLUME_PREFIX, prefix) == 0;
 
     *item = (struct plan_item){.source = source,
+                               .number = (uint32_t)body_number(object, "number", 0),
                                .size = body_number(object, "size", 0),
                                .info = json_object_get(object, "info")};
-    plan_key(source, item->key);
     while (item->volume_kind <= MAP_VOLUME_BUCKETS &&
            strcmp(api_text_of(item->info, "kind"), described_kinds[item->volume_kind]) != 0)
         item->volume_kind++;
     if (item->volume_kind > MAP_VOLUME_BUCKETS || is_volume != (item->volume_kind != 0))
         return "kind";
+    make_key(item);
     if (!str_copy(item->name, sizeof(item->name), source + (is_volume ? prefix : 0)) ||
         !name_is_valid(item->name))
         return "name";
@@ -340,6 +332,24 @@ static int read_items(struct plan *plan, const json_t *names, struct problem *p)
     return wrong != NULL ? invalid(p, wrong, name) : 0;
 }
 
+static int index_items(struct plan *plan, struct problem *p)
+{
+    plan->places = json_object();
+    for (uint32_t i = 0; i < plan->count; i++) {
+        if (plan_find(plan, plan->items[i].key) != NULL)
+            return invalid(p, "number", plan->items[i].source);
+        json_object_set_new(plan->places, plan->items[i].key, json_integer(i));
+    }
+    return 0;
+}
+
+const struct plan_item *plan_find(const struct plan *plan, const char *key)
+{
+    const json_t *place = json_object_get(plan->places, key);
+
+    return place != NULL ? &plan->items[json_integer_value(place)] : NULL;
+}
+
 int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct problem *p)
 {
     const json_t *names = json_object_get(spec, "names");
@@ -355,7 +365,7 @@ int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct pro
     if (body_number(out->config, "version", 0) == 0 || !is_at_most(manifest, "point", UINT32_MAX) ||
         !is_at_most(manifest, "time_ms", INT64_MAX))
         return invalid(p, "version, number or time", "its header");
-    if (read_items(out, names, p) < 0)
+    if (read_items(out, names, p) < 0 || index_items(out, p) < 0)
         return -1;
     if ((wrong = check_buckets(out)) != NULL)
         return invalid(p, wrong, "its buckets");
@@ -368,6 +378,7 @@ int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct pro
 void plan_free(struct plan *plan)
 {
     json_decref(plan->manifest);
+    json_decref(plan->places);
     free(plan->items);
     *plan = (struct plan){0};
 }

@@ -4,7 +4,7 @@
  * before any data moves.
  *
  *     {"point": N, "time_ms": N, "config": {...},
- *      "objects": {NAME: {"size": N, "index": HEX, "info": {...}}}}
+ *      "objects": {NAME: {"number": N, "size": N, "index": HEX, "info": {...}}}}
  */
 
 #ifndef BACKUP_CLUSTER_PLAN_H
@@ -13,10 +13,11 @@
 #include "backup/cluster/worker.h"
 
 struct plan_item {
-    const char *source;       /* its name in the point */
-    char name[META_NAME_MAX]; /* that it gets; of a volume, without the prefix */
-    char key[MAP_BACKUP_COPY_KEY_SIZE];
-    uint32_t volume_kind; /* 0: an image */
+    const char *source;                 /* its name in the point */
+    char name[META_NAME_MAX];           /* that it gets; of a volume, without the prefix */
+    uint32_t number;                    /* in its repository; 0: it is in none */
+    char key[MAP_BACKUP_COPY_KEY_SIZE]; /* of its copy */
+    uint32_t volume_kind;               /* 0: an image */
     uint64_t size;
     struct backup_index index;
     json_t *info;
@@ -30,6 +31,7 @@ struct plan {
     uint64_t time_ms;
     struct plan_item *items; /* those of buckets come first, and the catalog before its shards */
     uint32_t count, buckets_count;
+    json_t *places;     /* of the items, by key */
     bool is_everything; /* with the configuration */
     bool is_renamed;    /* it is restored beside the original */
 };
@@ -40,6 +42,7 @@ json_t *plan_manifest_of(const struct backup_point *point);
  * everything. The plan needs plan_free() even if this fails. Pure. */
 int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct problem *p);
 void plan_free(struct plan *plan);
+const struct plan_item *plan_find(const struct plan *plan, const char *key); /* or NULL */
 
 /* These give what a command takes, from an item or a configuration that plan_make() has accepted. */
 uint32_t plan_flags(const struct plan_item *item);
@@ -47,10 +50,6 @@ uint32_t plan_properties(const struct plan_item *item,
                          struct meta_property out[META_PROPERTIES_MAX]);
 bool plan_export(const json_t *described, struct meta_command *out);
 bool plan_user(const json_t *described, struct map_setting *out);
-
-void plan_key(const char *source, char key[MAP_BACKUP_COPY_KEY_SIZE]);
-/* Does a standby of this cluster hold the object of this name? */
-bool plan_is_followed(const struct map *m, const char *source);
 
 /* ---- place.c ---- */
 

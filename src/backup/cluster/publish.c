@@ -14,8 +14,6 @@
 #include "meta/s3.h"
 #include "net/seal.h"
 
-#define CLASH_CODE "name_clash" /* of an attempt that has done all but what has a rival */
-
 /* From the point's key to this cluster's. Secrets that are too long for a seal are stored as they are. */
 static int reseal(const struct worker *w, const char *name, const char *described,
                   char dst[SEAL_LONG_TEXT], struct problem *p)
@@ -69,7 +67,7 @@ static uint32_t take_properties(const struct plan *plan, const struct plan_item 
     return count;
 }
 
-/* One image or volume, or all volumes of buckets. Without a copy, that is done already. */
+/* One image or volume, or all volumes of buckets. */
 static int publish(struct worker *w, const struct plan *plan, const struct plan_item *items,
                    uint32_t count, struct problem *p)
 {
@@ -80,8 +78,6 @@ static int publish(struct worker *w, const struct plan *plan, const struct plan_
     struct meta_property properties[META_PROPERTIES_MAX];
     char master_key[SEAL_LONG_TEXT] = "";
 
-    if (copy == NULL)
-        return 0;
     if ((items->volume_kind == 0 && install_rules(w, items, copy->id, p) < 0) ||
         (is_buckets && master != NULL && reseal(w, S3_MASTER_SETTING, master, master_key, p) < 0))
         return -1;
@@ -210,24 +206,26 @@ static int give_access(struct worker *w, const struct plan *plan, const struct p
 
 int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
 {
-    /* Then the rest is in use, and its keys, exports and users may have been changed since. */
-    const bool is_rest_done = !w->is_successor && strcmp(w->job.code, CLASH_CODE) == 0;
+    const struct plan_item *unfinished = plan_find(plan, w->job.published);
     struct problem clash = {0};
 
+    /* First, since the job remembers only one. */
+    if (unfinished != NULL && give_access(w, plan, unfinished, p) < 0)
+        return -1;
     for (uint32_t i = 0, count; i < plan->count; i += count) {
         const struct plan_item *item = &plan->items[i];
         count = i < plan->buckets_count ? plan->buckets_count : 1;
-        if (is_rest_done && map_backup_copy(worker_map(w), w->job.id, item->key) == NULL)
+        if (map_backup_copy(worker_map(w), w->job.id, item->key) == NULL)
             continue;
         if (publish(w, plan, item, count, p) < 0) {
             if (p->kind != PROBLEM_EXISTS)
                 return -1;
-            problem_set(&clash, PROBLEM_EXISTS, CLASH_CODE, "%s", p->message);
+            problem_set(&clash, PROBLEM_EXISTS, MAP_BACKUP_CLASH_CODE, "%s", p->message);
         } else if (give_access(w, plan, item, p) < 0) {
             return -1;
         }
     }
-    if (plan->is_everything && !is_rest_done && install_settings(w, plan->config, p) < 0)
+    if (plan->is_everything && !w->job.has_waited && install_settings(w, plan->config, p) < 0)
         return -1;
     if (clash.kind == PROBLEM_NONE)
         return 0;

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backup/cluster/plan.h"
+#include "backup/cluster/roster.h"
 #include "backup/cluster/selection.h"
 #include "backup/cluster/upload.h"
 #include "base/pool.h"
@@ -31,8 +31,7 @@ struct making {
     struct worker *w;
     struct backup_run *run;
     uint32_t number;
-    json_t *schedule;    /* the spec of the target's standing job; or NULL */
-    const json_t *scope; /* the spec that says what to back up */
+    struct roster roster;
     struct selection selection;
     uint32_t failed, succeeded; /* groups */
     struct problem first_failure;
@@ -148,39 +147,30 @@ static int take_snapshots(struct making *k, const struct selected *group, uint32
 
 /* ---- Groups ---- */
 
-/* Drops the objects of buckets, or the others, but for those whose names are keys of `kept`. */
-static void drop_objects(struct making *k, bool of_buckets, const json_t *kept)
+static int back_up_snapshot(struct making *k, uint32_t id, json_t *names, struct problem *p)
 {
-    for (int list = 0; list < 2; list++) {
-        const struct backup_point *all =
-            list == 0 ? backup_run_point(k->run) : backup_run_drafts(k->run);
-        for (size_t i = all->objects_count; i > 0; i--) {
-            const struct backup_object o = all->objects[i - 1];
-            if (describes_buckets(o.description.info) == of_buckets &&
-                json_object_get(kept, o.name) == NULL &&
-                !plan_is_followed(worker_map(k->w), o.name))
-                backup_run_drop(k->run, o.name);
-            all = list == 0 ? backup_run_point(k->run) : backup_run_drafts(k->run);
-        }
-    }
+    const struct map_snapshot *t = map_snapshot(worker_map(k->w), id);
+    char name[MAP_SUBJECT_MAX];
+
+    if (t == NULL)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
+    roster_name(&k->roster, map_image(worker_map(k->w), t->image), name);
+    json_object_set_new(names, name, json_true());
+    return upload_snapshot(k->w, k->run, t, name, p);
 }
 
 static int back_up_group(struct making *k, const struct selected *group, uint32_t size,
                          struct problem *p)
 {
     uint32_t ids[GROUP_MAX] = {0};
-    char name[MAP_SUBJECT_MAX];
     const int count = take_snapshots(k, group, size, ids, p);
     json_t *names = json_object(), *value;
     bool has_buckets = false;
     const char *key;
     int result = count < 0 ? -1 : 0;
 
-    for (int i = 0; i < count && result == 0; i++) {
-        result = upload_snapshot(k->w, k->run, ids[i], name, p);
-        if (result == 0)
-            json_object_set_new(names, name, json_true());
-    }
+    for (int i = 0; i < count && result == 0; i++)
+        result = back_up_snapshot(k, ids[i], names, p);
     if (result < 0)
         json_object_clear(names);
     json_object_foreach(names, key, value)
@@ -190,7 +180,7 @@ static int back_up_group(struct making *k, const struct selected *group, uint32_
             describes_buckets(backup_point_find(backup_run_point(k->run), key)->description.info);
     }
     if (has_buckets)
-        drop_objects(k, true, names);
+        roster_drop_buckets(&k->roster, names);
     json_decref(names);
     return result;
 }
@@ -230,105 +220,6 @@ static int back_up_groups(struct making *k, struct problem *p)
     return 0;
 }
 
-/* ---- What is gone ---- */
-
-/* Each is a group that has failed. */
-static void count_missing_names(struct making *k)
-{
-    const struct map *m = worker_map(k->w);
-    const json_t *names = json_object_get(k->scope, "names");
-
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        if (name == NULL || selected_exists(m, name) || plan_is_followed(m, name) ||
-            k->failed++ > 0)
-            continue;
-        problem_set(&k->first_failure, PROBLEM_NOT_FOUND, "image_not_found",
-                    "%.140s was renamed or deleted", name);
-        problem_action(&k->first_failure,
-                       "name what to back up again, with skerry backup schedule");
-    }
-}
-
-/* Empty points would in time expire all that have data. */
-static int check_selection(const struct making *k, struct problem *p)
-{
-    const struct backup_point *last = backup_run_point(k->run);
-
-    for (size_t i = 0; k->selection.count == 0 && i < last->objects_count; i++) {
-        if (plan_is_followed(worker_map(k->w), last->objects[i].name))
-            continue;
-        problem_set(p, PROBLEM_NOT_FOUND, "nothing_selected",
-                    "no image or volume is selected, but the last restore point has %.140s",
-                    last->objects[i].name);
-        problem_action(p, "check the names or labels, or end the schedule with --every none");
-        return -1;
-    }
-    return 0;
-}
-
-/* Adds the objects that a spec names to `kept`, even if they are gone. True: some are of buckets. */
-static bool keep_named(const struct making *k, const json_t *spec, json_t *kept)
-{
-    const json_t *names = json_object_get(spec, "names");
-    bool has_buckets = false;
-
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        const struct backup_object *o =
-            name != NULL ? backup_point_find(backup_run_point(k->run), name) : NULL;
-        if (o == NULL)
-            continue;
-        json_object_set_new(kept, name, json_true());
-        has_buckets |= describes_buckets(o->description.info);
-    }
-    return has_buckets;
-}
-
-/* The image that an object was read from, if its base still tells; or NULL. */
-static const struct map_image *source_of(const struct worker *w, const struct backup_object *o)
-{
-    const uint32_t base = o != NULL ? run_snapshot_of(w, o->description.info, "snapshot") : 0;
-
-    return base != 0 ? map_image(worker_map(w), map_snapshot(worker_map(w), base)->image) : NULL;
-}
-
-/* What is kept, but was renamed, stays under its old name until the point has it under the new one. */
-static void keep_renamed(const struct making *k, json_t *kept)
-{
-    const struct backup_point *point = backup_run_point(k->run);
-    char name[MAP_SUBJECT_MAX];
-
-    for (size_t i = 0; i < point->objects_count; i++) {
-        const struct map_image *image = source_of(k->w, &point->objects[i]);
-        map_subject(worker_map(k->w), image, name);
-        if (image != NULL && json_object_get(kept, name) != NULL &&
-            source_of(k->w, backup_point_find(point, name)) != image)
-            json_object_set_new(kept, point->objects[i].name, json_true());
-    }
-}
-
-/* What was deleted, or is no longer selected. A run of chosen objects keeps all others. */
-static void drop_unselected(struct making *k)
-{
-    json_t *kept = json_object();
-    bool has_buckets = keep_named(k, k->schedule, kept);
-    struct selection now;
-
-    has_buckets |= keep_named(k, k->scope, kept);
-    selection_make(worker_map(k->w), k->w->is_as_scheduled ? k->scope : NULL, &now);
-    for (uint32_t i = 0; i < now.count; i++) {
-        json_object_set_new(kept, now.items[i].name, json_true());
-        has_buckets |= now.items[i].is_catalog;
-    }
-    keep_renamed(k, kept);
-    drop_objects(k, false, kept);
-    if (!has_buckets)
-        drop_objects(k, true, NULL);
-    selection_free(&now);
-    json_decref(kept);
-}
-
 /* ---- Retention ---- */
 
 static bool is_being_restored(const struct making *k, uint64_t point)
@@ -347,7 +238,7 @@ static bool is_being_restored(const struct making *k, uint64_t point)
 /* new_ms: the time of the point that is about to be made; or 0. Returns how many have expired. */
 static size_t forget_expired(struct making *k, int64_t new_ms)
 {
-    const char *keep = body_text(k->schedule, "keep");
+    const char *keep = body_text(k->roster.schedule, "keep");
     const struct backup_points *list = backup_run_retained(k->run);
     const size_t count = list->count;
     struct retention retention;
@@ -432,13 +323,21 @@ static int freeze_selected(struct making *k, struct problem *p)
 
 /* ---- The run ---- */
 
+/* Each is a group that has failed. */
+static void count_missing(struct making *k)
+{
+    struct problem later;
+
+    k->failed += roster_count_missing(&k->roster, k->failed == 0 ? &k->first_failure : &later);
+}
+
 static int commit(struct making *k, int64_t time_ms, struct problem *p)
 {
     struct backup_commit commit = {.time_ms = time_ms};
 
     if (describe_cluster(k->w, &commit.config, p) < 0)
         return -1;
-    drop_unselected(k);
+    roster_finish(&k->roster, commit.config);
     forget_expired(k, time_ms);
     commit.summary =
         json_pack("{s:I, s:b}", "objects", (json_int_t)backup_run_point(k->run)->objects_count,
@@ -478,17 +377,20 @@ static int make_point(struct making *k, struct problem *p)
     struct worker *w = k->w;
 
     if (worker_open_repo(w, false, p) < 0 ||
-        run_begin(w, body_number(k->schedule, "lock_seconds", 0), &k->run, p) < 0)
+        run_begin(w, body_number(k->roster.schedule, "lock_seconds", 0), &k->run, p) < 0)
         return -1;
     k->number = w->job.aim;
-    selection_make(worker_map(w), k->scope, &k->selection);
-    if (check_selection(k, p) < 0 || drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
+    k->roster.run = k->run;
+    roster_open(&k->roster);
+    selection_make(worker_map(w), k->roster.scope, &k->selection);
+    if ((k->selection.count == 0 && roster_check_empty(&k->roster, p) < 0) ||
+        drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
         (w->job.kind == MAP_BACKUP_DEMOTE && freeze_selected(k, p) < 0))
         return -1;
     const int64_t time_ms = (int64_t)loop_wall_ms(w->io.loop);
     if (back_up_groups(k, p) < 0)
         return -1;
-    count_missing_names(k);
+    count_missing(k);
     if (k->failed > 0 && k->succeeded == 0) {
         *p = k->first_failure;
         return -1;
@@ -507,15 +409,19 @@ int job_run(struct worker *w, struct problem *p)
 {
     const struct map_backup_job *standing =
         map_backup_job_of(worker_map(w), w->job.target, MAP_BACKUP_RUN, true);
-    struct making k = {.w = w,
-                       .schedule = standing != NULL ? json_loads(standing->spec, 0, NULL) : NULL};
+    json_t *schedule = standing != NULL ? json_loads(standing->spec, 0, NULL) : NULL;
 
     w->is_as_scheduled =
-        k.schedule != NULL && (w->job.every_s != 0 || json_object_size(w->spec) == 0);
-    k.scope = w->is_as_scheduled ? k.schedule : w->spec;
+        schedule != NULL && (w->job.every_s != 0 || json_object_size(w->spec) == 0);
+    struct making k = {.w = w,
+                       .roster = {.w = w,
+                                  .schedule = schedule,
+                                  .schedule_ms = standing != NULL ? standing->made_ms : 0,
+                                  .scope = w->is_as_scheduled ? schedule : w->spec}};
     const int result = make_point(&k, p);
     backup_run_close(k.run);
     selection_free(&k.selection);
-    json_decref(k.schedule);
+    roster_close(&k.roster);
+    json_decref(schedule);
     return result;
 }

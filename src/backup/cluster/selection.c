@@ -90,6 +90,20 @@ void selection_free(struct selection *s)
     *s = (struct selection){0};
 }
 
+json_t *selection_index(const struct map *m, const json_t *spec)
+{
+    json_t *index = json_object();
+    struct selection all;
+
+    selection_make(m, spec, &all);
+    for (const struct selected *s = all.items; s < all.items + all.count; s++) {
+        json_object_set_new(index, s->name, json_string(s->name));
+        json_object_set_new(index, s->ref, json_string(s->name));
+    }
+    selection_free(&all);
+    return index;
+}
+
 bool selected_exists(const struct map *m, const char *subject)
 {
     const size_t prefix = strlen(MAP_VOLUME_PREFIX);

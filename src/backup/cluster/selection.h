@@ -24,6 +24,9 @@ struct selection {
 void selection_make(const struct map *m, const json_t *spec, struct selection *out);
 void selection_free(struct selection *s);
 
+/* The same as a new JSON object, in which each one's name and its ref both lead to its name. */
+json_t *selection_index(const struct map *m, const json_t *spec);
+
 /* Takes a name or a ref. A pool conversion gives an image another id, but the same ref. */
 bool selected_exists(const struct map *m, const char *subject);
 

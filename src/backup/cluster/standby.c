@@ -84,19 +84,18 @@ static int visit_copies(struct worker *w, const struct plan *plan,
     uint32_t count;
     const uint64_t *ids = map_backup_copies_of(worker_map(w), w->job.id, &count);
     struct plan_item *copies = mem_zalloc((count + 1) * sizeof(*copies));
-    json_t *planned = json_pack("{s:b}", MANIFEST_KEY, true);
     int result = 0;
 
-    for (uint32_t i = 0; i < plan->count; i++)
-        json_object_set_new(planned, plan->items[i].key, json_true());
     for (uint32_t i = 0; i < count; i++) {
         const struct map_image *image = map_image(worker_map(w), ids[i]);
         str_copy(copies[i].key, sizeof(copies[i].key), strrchr(image->name, '.') + 1);
         copies[i].volume_kind = image->volume != 0 ? MAP_VOLUME_FILES : 0;
     }
-    for (uint32_t i = 0; i < count && result == 0; i++)
-        result = each(w, &copies[i], json_object_get(planned, copies[i].key) != NULL, p);
-    json_decref(planned);
+    for (uint32_t i = 0; i < count && result == 0; i++) {
+        const char *key = copies[i].key;
+        result =
+            each(w, &copies[i], plan_find(plan, key) != NULL || strcmp(key, MANIFEST_KEY) == 0, p);
+    }
     free(copies);
     return result;
 }
@@ -130,15 +129,19 @@ static int take_back(struct worker *w, const struct plan_item *copy, bool is_pla
 
 /* ---- Failback ---- */
 
-static void add_rival(const struct map *m, const struct map_image *i, json_t *objects)
+/* With the number of their object of that name, whose copy it is to become. */
+static void add_rival(const struct map *m, const struct map_image *i, const struct plan *theirs,
+                      json_t *objects)
 {
     char name[MAP_SUBJECT_MAX], index[2 * BACKUP_ROOT_SIZE + 1] = "";
 
     memset(index, '0', sizeof(index) - 1);
     map_subject(m, i, name);
+    const json_t *their = json_object_get(json_object_get(theirs->manifest, "objects"), name);
     json_object_set_new(objects, name,
-                        json_pack("{s:I, s:s, s:o}", "size", (json_int_t)i->size, "index", index,
-                                  "info", describe_image(m, i)));
+                        json_pack("{s:O*, s:I, s:s, s:o}", "number",
+                                  json_object_get(their, "number"), "size", (json_int_t)i->size,
+                                  "index", index, "info", describe_image(m, i)));
 }
 
 /* What the cluster has under the plan's names, as the objects of a manifest. */
@@ -148,10 +151,10 @@ static json_t *find_rivals(const struct map *m, const struct plan *plan)
 
     for (const struct map_volume *v = map_volume_of_buckets(m);
          v != NULL && plan->buckets_count > 0; v = map_next_volume_of_buckets(m, v->id))
-        add_rival(m, map_image(m, v->image), objects);
+        add_rival(m, map_image(m, v->image), plan, objects);
     for (uint32_t i = 0; i < plan->count; i++) {
         if (plan_rival(m, &plan->items[i]) != NULL)
-            add_rival(m, plan_rival(m, &plan->items[i]), objects);
+            add_rival(m, plan_rival(m, &plan->items[i]), plan, objects);
     }
     return objects;
 }
@@ -249,22 +252,17 @@ static int take_over(struct worker *w, const struct plan *theirs, struct plan *o
 
 static int advance(struct worker *w, struct plan *next, const struct plan *last, struct problem *p)
 {
-    const json_t *had = last->point != 0 ? json_object_get(last->manifest, "objects") : NULL;
-    struct backup_index base;
-
     w->job.aim = next->point;
     if (worker_report(w, p) < 0 || plan_place(w, next, p) < 0)
         return -1;
     w->steps = next->count;
     for (w->steps_done = 0; w->steps_done < w->steps; w->steps_done++) {
         const struct plan_item *item = &next->items[w->steps_done];
-        const json_t *before = json_object_get(had, item->source);
-        const bool has_base =
-            before != NULL && hex_decode(body_text(before, "index"), base.root, BACKUP_ROOT_SIZE);
-        const bool is_same = has_base && body_number(before, "size", 0) == item->size &&
-                             memcmp(&base, &item->index, sizeof(base)) == 0 &&
+        const struct plan_item *before = last->point != 0 ? plan_find(last, item->key) : NULL;
+        const bool is_same = before != NULL && before->size == item->size &&
+                             memcmp(&before->index, &item->index, sizeof(item->index)) == 0 &&
                              !is_unsettled(w, item->key);
-        if (!is_same && fill_item(w, item, has_base ? &base : NULL, NULL, p) < 0)
+        if (!is_same && fill_item(w, item, before != NULL ? &before->index : NULL, NULL, p) < 0)
             return -1;
     }
     if (store_manifest(w, next, next->count > 0 ? next->items[0].pool : 0, p) < 0 ||

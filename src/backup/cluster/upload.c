@@ -130,21 +130,17 @@ static int upload(struct worker *w, struct backup_run *run, struct backup_writer
     return pass(w, run, config, 0, p);
 }
 
-int upload_snapshot(struct worker *w, struct backup_run *run, uint32_t snapshot,
-                    char name[MAP_SUBJECT_MAX], struct problem *p)
+int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_snapshot *t,
+                    const char *name, struct problem *p)
 {
     const struct map *m = worker_map(w);
-    const struct map_snapshot *t = map_snapshot(m, snapshot);
-
-    if (t == NULL)
-        return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
     const struct map_image *i = map_image(m, t->image);
     const uint64_t image = i->id;
     const struct backup_writer_config config = {
         .name = name,
         .description = {.is_image = i->volume == 0, .size = t->size, .info = describe_image(m, i)}};
-    map_subject(m, i, name);
-    json_object_set_new(config.description.info, "snapshot", name_snapshot(m, snapshot));
+
+    json_object_set_new(config.description.info, "snapshot", name_snapshot(m, t->id));
     int result = upload(w, run, config, image, p);
     if (result < 0 && backup_error_is_loss(p)) { /* of its index, which a full pass repairs */
         json_object_del(config.description.info, "since");

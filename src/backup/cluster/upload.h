@@ -5,8 +5,8 @@
 
 #include "backup/cluster/worker.h"
 
-/* Leaves a finished draft under the name of the snapshot's image or volume, which it stores in `name`. */
-int upload_snapshot(struct worker *w, struct backup_run *run, uint32_t snapshot,
-                    char name[MAP_SUBJECT_MAX], struct problem *p);
+/* Leaves a finished draft under this name. */
+int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_snapshot *t,
+                    const char *name, struct problem *p);
 
 #endif /* BACKUP_CLUSTER_UPLOAD_H */

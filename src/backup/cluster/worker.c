@@ -6,7 +6,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 
 #include "admin/api/backup.h"
 #include "admin/json.h"
@@ -247,7 +246,6 @@ static int begin(struct worker *w, const char *name, struct problem *p)
     const struct map_backup_job *j = map_backup_job_by_name(worker_map(w), name);
     const uint32_t id = j != NULL ? j->id : UINT32_MAX;
 
-    w->is_successor = j != NULL && j->is_running;
     if (worker_command(w, (struct meta_command){.kind = META_BACKUP_BEGIN, .backup_begin = {id}},
                        p) < 0)
         return -1;
@@ -270,25 +268,40 @@ static void append_ascii(char *dst, size_t size, const char *text)
     dst[len] = '\0';
 }
 
+/* In bytes; 0: not known. getrusage() would give the peak of the node that has spawned the worker. */
+static uint64_t peak_memory(void)
+{
+    static const char label[] = "VmHWM:";
+    FILE *status = fopen("/proc/self/status", "re");
+    uint64_t kib = 0;
+    char line[256];
+
+    if (status == NULL)
+        return 0;
+    while (fgets(line, sizeof(line), status) != NULL) {
+        if (strncmp(line, label, strlen(label)) == 0)
+            kib = strtoull(line + strlen(label), NULL, 10);
+    }
+    fclose(status);
+    return kib << 10;
+}
+
 static int end(struct worker *w, const struct problem *outcome, struct problem *p)
 {
     char message[MAP_BACKUP_MESSAGE_SIZE] = "", action[MAP_BACKUP_ACTION_SIZE] = "";
     char stats[MAP_BACKUP_STATS_SIZE];
     const struct backup_counters moved =
         w->target != NULL ? backup_target_counters(w->target) : (struct backup_counters){0};
-    struct rusage usage = {0};
 
     append_ascii(message, sizeof(message),
                  outcome->kind != PROBLEM_NONE ? outcome->message : w->result);
     append_ascii(message, sizeof(message), outcome->why[0] != '\0' ? ": " : "");
     append_ascii(message, sizeof(message), outcome->why);
     append_ascii(action, sizeof(action), outcome->action);
-    getrusage(RUSAGE_SELF, &usage);
     snprintf(stats, sizeof(stats),
              "{\"requests\":%" PRIu64 ",\"sent_bytes\":%" PRIu64 ",\"received_bytes\":%" PRIu64
              ",\"chunks\":%" PRIu64 ",\"memory_bytes\":%" PRIu64 "}",
-             moved.requests, moved.bytes_sent, moved.bytes_received, w->chunks,
-             (uint64_t)usage.ru_maxrss << 10);
+             moved.requests, moved.bytes_sent, moved.bytes_received, w->chunks, peak_memory());
     return submit(
         w,
         &(struct meta_command){.kind = META_BACKUP_END,

@@ -29,7 +29,6 @@ struct worker {
     uint64_t steps_done, steps;
     double step_part;
     uint64_t reported_ns;
-    bool is_successor; /* the previous turn has not ended: the job's outcome is an older one's */
     bool is_dismissed; /* the job is cancelled, or another worker's */
 
     /* For the job's end. */

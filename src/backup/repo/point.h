@@ -33,7 +33,7 @@ struct backup_object {
     struct backup_description description;
     struct backup_index index;
     uint64_t next_key; /* BACKUP_KEY_END, except in an unfinished draft (run.h) */
-    uint32_t number;   /* private: marks its packs */
+    uint32_t number;   /* marks its packs; it stays when the object is renamed */
 };
 
 struct backup_point {

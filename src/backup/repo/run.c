@@ -206,6 +206,26 @@ void backup_run_drop(struct backup_run *run, const char *name)
     head_remove(&run->head->point, copy);
 }
 
+static void rename_in(struct backup_point *list, const char *name, const char *to)
+{
+    const struct backup_object *object = head_find(list, name);
+
+    if (object == NULL)
+        return;
+    struct backup_object renamed = *object;
+    check(str_copy(renamed.name, sizeof(renamed.name), to));
+    head_put(list, &renamed);
+    head_remove(list, name);
+}
+
+void backup_run_rename(struct backup_run *run, const char *name, const char *to)
+{
+    check(strcmp(name, to) != 0);
+    backup_run_drop(run, to);
+    rename_in(&run->head->point, name, to);
+    rename_in(&run->head->drafts, name, to);
+}
+
 void backup_run_forget(struct backup_run *run, uint64_t point)
 {
     struct backup_points *list = &run->head->retained;

@@ -56,6 +56,9 @@ void backup_run_take(struct backup_run *run, const char *name);
 /* The new point has no such object, and its draft is discarded. */
 void backup_run_drop(struct backup_run *run, const char *name);
 
+/* The object and its draft get a valid name, and whatever had that one is dropped. */
+void backup_run_rename(struct backup_run *run, const char *name, const char *to);
+
 /* The new point does not retain that one. */
 void backup_run_forget(struct backup_run *run, uint64_t point);
 

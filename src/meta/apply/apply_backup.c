@@ -85,12 +85,11 @@ static bool job_make_room(struct meta_state *s, struct meta_result *r)
     return has_room;
 }
 
-/* It is due at once, whatever the clocks say. */
 static void job_order(struct meta_state *s, struct map_backup_job *j, const char *spec,
                       struct meta_result *r)
 {
     SET_TEXT(j->spec, spec);
-    j->due_ms = 1;
+    j->due_ms = MAP_BACKUP_DUE_NOW;
     state_backup_put(s, META_TABLE_BACKUP_JOB, j);
     r->id = j->id;
 }
@@ -237,9 +236,9 @@ void apply_backup_job_add(struct meta_state *s, const struct meta_command *c, st
     if (a->every_s == 0 || !job_of(s, t.id, a->kind, true, &j)) {
         if (!apply_has_numbers(s, 1, r) || !job_make_room(s, r))
             return;
-        j = (struct map_backup_job){
-            .id = next_id(s), .target = t.id, .kind = (uint8_t)a->kind, .made_ms = c->time_ms};
+        j = (struct map_backup_job){.id = next_id(s), .target = t.id, .kind = (uint8_t)a->kind};
     }
+    j.made_ms = c->time_ms;
     j.turn += j.is_running; /* its worker has the old settings */
     j.is_running = false;
     j.every_s = a->every_s;
@@ -354,6 +353,10 @@ void apply_backup_end(struct meta_state *s, const struct meta_command *c, struct
     SET_TEXT(j.message, a->message);
     SET_TEXT(j.action, a->action);
     SET_TEXT(j.stats, a->stats);
+    if (strcmp(j.code, MAP_BACKUP_CLASH_CODE) == 0) {
+        j.has_waited = true;
+        SET_TEXT(j.published, "");
+    }
     j.due_ms = next_due_ms(&j, a->retries || j.kind == MAP_BACKUP_PROMOTE, c->time_ms);
     state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
     if (a->problem == 0 && a->is_as_scheduled)

@@ -15,6 +15,8 @@
  *    holds both: the number in its locks, and the epoch in its tickets (volume/ticket.h).
  * 6. An adopted copy has visible snapshots, which only a user deletes. If it is dropped, it becomes a
  *    hidden parent. For that, its note's description says what it was: its kind's digit, and its name.
+ * 7. PUBLISH leaves its key in the job. A later worker gives that one its exports or S3 keys, and no
+ *    earlier one: those are in use, and may have been changed since.
  */
 
 #include <errno.h>
@@ -508,6 +510,9 @@ void apply_backup_publish(struct meta_state *s, const struct meta_command *c, st
         return;
     if (a->volume_kind == MAP_VOLUME_BUCKETS)
         install_s3_settings(s, c);
+    memset(j.published, 0, sizeof(j.published));
+    str_copy(j.published, sizeof(j.published), a->parts[0].key);
+    state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
     for (uint32_t n = 0; n < a->parts_count && a->volume_kind != 0; n++) {
         if (s->cluster.volume_last < a->parts[n].source_id)
             s->cluster.volume_last = a->parts[n].source_id;

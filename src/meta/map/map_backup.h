@@ -12,6 +12,8 @@ enum {
     MAP_BACKUP_TARGETS_MAX = 16,
     MAP_BACKUP_JOBS_MAX = 128,    /* the oldest finished one makes way for a new one */
     MAP_BACKUP_POINTS_MAX = 1000, /* of one target */
+    MAP_BACKUP_DUE_NOW =
+        1, /* the `due_ms` of a job that was just ordered, whatever the clocks say */
 
     /* Texts, with their terminators. */
     MAP_BACKUP_NAME_SIZE = 65,
@@ -56,8 +58,8 @@ struct map_backup_job {
     char spec[MAP_BACKUP_JSON_SIZE]; /* JSON: the body of the request that made it */
     uint32_t every_s;                /* 0: it is done once */
     uint32_t late_s;                 /* a standing job is late if `good_ms` is older than this */
-    uint64_t made_ms;
-    uint64_t due_ms; /* of its next attempt; 0: it is over */
+    uint64_t made_ms;                /* of a standing job: when it was last set */
+    uint64_t due_ms;                 /* of its next attempt; 0: it is over */
 
     /* The attempt that is under way, or was last. */
     uint32_t turn; /* counts the workers; only the newest is believed */
@@ -69,6 +71,9 @@ struct map_backup_job {
     /* What it has achieved. */
     uint32_t point;   /* that it has made, or that its copies have in full */
     uint64_t good_ms; /* the moment that its last success stands for */
+    char published
+        [MAP_BACKUP_COPY_KEY_SIZE]; /* the last copy, which may still lack exports or keys */
+    bool has_waited;                /* an attempt has done all but publish what has a rival */
 
     /* How the last attempt has ended. */
     uint32_t failures; /* in a row */
@@ -78,6 +83,9 @@ struct map_backup_job {
     char action[MAP_BACKUP_ACTION_SIZE];
     char stats[MAP_BACKUP_STATS_SIZE]; /* JSON: counters */
 };
+
+/* The code of such an attempt. */
+#define MAP_BACKUP_CLASH_CODE "name_clash"
 
 struct map_backup_point {
     uint64_t id; /* target << 32 | run */

@@ -318,6 +318,8 @@ static const struct column backup_job_columns[] = {
     {"message", COLUMN_TEXT, JOB(message)},
     {"advice", COLUMN_TEXT, JOB(action)},
     {"stats", COLUMN_TEXT, JOB(stats)},
+    {"published", COLUMN_TEXT, JOB(published)},
+    {"has_waited", COLUMN_BOOL, JOB(has_waited)},
 };
 
 static const struct column backup_point_columns[] = {

@@ -1,25 +1,28 @@
-"""A cluster is destroyed under load, and restored from a second Skerry's S3 onto a third with other pools."""
+"""A cluster is destroyed under load, and restored from S3 onto another with other pools."""
 
 import datetime
+import subprocess
 import threading
 import time
 
 import nbd
 from botocore.exceptions import ClientError
-from sites import DIR, KIB, MIB, Site, noise, step, until
+from sites import DIR, KIB, MIB, Site, Store, noise, step, until
 
 KEY = DIR / "key"
 FILES = {"small": noise(1, 100), "medium": noise(2, 70 * KIB), "large": noise(3, 3 * MIB + 1)}
-store = Site("store")
-options = store.as_target("backups")
+store = Store()
+store.s3.create_bucket(Bucket="backups", ObjectLockEnabledForBucket=True)
+options = store.options()
 old = Site("old")
 
 
 def is_refused(call, **arguments):
+    """MinIO reports a lock as an invalid request."""
     try:
         call(**arguments)
     except ClientError as error:
-        return error.response["ResponseMetadata"]["HTTPStatusCode"] == 403
+        return error.response["ResponseMetadata"]["HTTPStatusCode"] == 403 or "WORM" in error.response["Error"]["Message"]
     return False
 
 
@@ -47,7 +50,7 @@ key = old("s3", "key", "create", "ann")
 old("bucket", "create", "sharded", "--user", "ann", "--pool", "fast")
 s3 = old.s3(key)
 s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
-old("user", "create", "backupper", "--role", "viewer")
+token = old("user", "create", "backupper", "--role", "viewer")["token"]
 old("config", "set", "trash.keep", "3h")
 threading.Thread(target=load, daemon=True).start()
 
@@ -62,17 +65,18 @@ versions = [s3.put_object(Bucket="locked", Key="k", Body=noise(n, 100 * KIB), Ob
                           ObjectLockRetainUntilDate=tomorrow)["VersionId"] for n in range(2)]
 until(lambda: time.strftime("%FT%TZ", time.gmtime()) > first["time"])
 old("backup", "run", "off")
-packs = store.s3().list_object_versions(Bucket="backups")["Versions"]
-assert all(is_refused(store.s3().delete_object, Bucket="backups", Key=row["Key"], VersionId=row["VersionId"])
-           for row in packs if "/packs/" in row["Key"])
-assert store.demo["s3_secret"] not in str(old("meta", "dump")) + str(old("backup", "target", "list"))
+packs = store.s3.list_object_versions(Bucket="backups", Prefix="site/packs/")["Versions"]
+assert packs and all(is_refused(store.s3.delete_object, Bucket="backups", Key=row["Key"], VersionId=row["VersionId"]) for row in packs)
+assert "match their source: 5" in old("backup", "verify", "off", "--source")["result"]
+assert store.key["secret"] not in str(old("meta", "dump")) + str(old("backup", "target", "list"))
 
-step("a full target fails the run, and leaves its points")
-points = old("backup", "list", "off")
-store("bucket", "set", "backups", "--quota", "1M")
-old.refuses(1, "add space", "backup", "run", "off")
-store("bucket", "set", "backups", "--quota", "none")
-assert old("backup", "list", "off", "--refresh") == points
+if store.site:
+    step("a full target fails the run, and leaves its points")
+    points = old("backup", "list", "off")
+    store.site("bucket", "set", "backups", "--quota", "1M")
+    old.refuses(1, "add space", "backup", "run", "off")
+    store.site("bucket", "set", "backups", "--quota", "none")
+    assert old("backup", "list", "off", "--refresh") == points
 
 step("a volume is restored beside its original; buckets are not")
 old("backup", "restore", "off", "volume:home", "--as", "home-old")
@@ -82,7 +86,6 @@ assert old.get_file("home-old/large") == FILES["large"]
 old.refuses(4, "one set of buckets", "backup", "restore", "off", "volume:s3")
 master, exports, image = old("s3", "master-key")["key"], old("volume", "show", "home")["exports"], old.read("vm")
 ids = {row["id"] for row in old.state("volume") if row["name"] != "home-old"}
-users = [row for row in old.state("setting") if row["name"] == "user/backupper"]
 old.destroy()
 
 step("everything comes back from the URL, the credentials and the key")
@@ -100,7 +103,8 @@ assert new("image", "show", "busy")["pool"] == "kept"
 assert not ids & {row["id"] for row in new.state("volume")}
 (export,) = new("volume", "show", "home")["exports"]
 assert all(export[option] == exports[0][option] for option in ("network", "squash", "any_port"))
-assert [row["value"] for row in new.state("setting") if row["name"] == "user/backupper"] == [users[0]["value"]]
+api = new.demo["console"].split("#")[0] + "api/v1/images"
+assert b'"vm"' in subprocess.check_output(["curl", "-sf", "-H", f"Authorization: Bearer {token}", api])
 assert new("s3", "master-key")["key"] == master and new("config", "get", "trash.keep")["value"] == "3h"
 s3 = new.s3(key)
 for name, data in FILES.items():

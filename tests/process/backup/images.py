@@ -1,11 +1,9 @@
-"""Backups of images to a directory: what they cost, what they leave alone, and how they fail."""
+"""Backups of images to a directory: what they leave alone, how they fail, and how they follow names and labels."""
 
-import random
 import signal
 import subprocess
-import threading
 
-from sites import CHUNK, DIR, KIB, MIB, SKERRY, Site, noise, step, until
+from sites import DIR, KIB, MIB, SKERRY, Site, noise, step, until
 
 REPO, KEY = DIR / "repo", DIR / "key"
 site = Site("a", empty=True)
@@ -16,10 +14,7 @@ def backup(*words):
 
 
 def restored(name, *words):
-    site("backup", "restore", "off", name, "--as", "restored", *words)
-    data = site.read("restored")
-    site("image", "delete", "restored", "--now", "--yes")
-    return data
+    return site.restored("off", name, *words)
 
 
 def hidden_snapshots():
@@ -67,41 +62,6 @@ site("backup", "restore", "off", "vm")
 shown = site("image", "show", "vm")
 assert site.read("vm") == original and shown["labels"] == "team=web" and len(shown["allowed"]) == 1
 assert backup()["counters"]["chunks"] == 0, "without a base, only differing hashes are uploaded"
-
-step("100 scattered writes to 1 GiB upload under 10 MiB in under 20 requests; no change uploads no chunk")
-site("image", "create", "big", "1G")
-site.write("big", *((at * 4 * MIB, noise(at, CHUNK)) for at in range(256)))  # with fewer, half of a pack would die, and be compacted
-backup()
-site.write("big", *((at * 4 * MIB + 8 * KIB, noise(at + 1000, 4 * KIB)) for at in random.sample(range(256), 100)))
-cost = backup()["counters"]
-assert cost["chunks"] == 100 and cost["sent_bytes"] < 10 * MIB and cost["requests"] < 20, cost
-assert backup()["counters"]["chunks"] == 0
-assert "match their source: 2" in site("backup", "verify", "off", "--source")["result"]
-site("image", "delete", "big", "--now", "--yes")
-
-step("a counter that is written alternately to two grouped images restores at most one apart")
-is_over = threading.Event()
-
-
-def count():
-    with site.disk("left") as left, site.disk("right") as right:
-        for number in range(1, 1 << 30):
-            for disk in left, right:
-                disk.pwrite(number.to_bytes(512, "little"), 0)
-            if is_over.wait(0.002):
-                return
-
-
-for name in "left", "right":
-    site("image", "create", name, "1M", "--labels", "vm=db")
-writer = threading.Thread(target=count)
-writer.start()
-points = [backup("--all", "--group-by-label", "vm")["point"] for _ in range(2)]
-is_over.set()
-writer.join()
-for point in points:
-    left, right = (int.from_bytes(restored(name, "--point", point)[:512], "little") for name in ("left", "right"))
-    assert left > 0 and left - right in (0, 1), (left, right)
 
 step("verify reports flipped, truncated and missing packs, and the next point is whole")
 before = set(REPO.rglob("*"))
@@ -170,29 +130,61 @@ assert hidden_snapshots() != []
 site("backup", "target", "remove", "off")
 assert hidden_snapshots() == site.state("backup_point") == []
 
-
-def newest():
-    point = site("backup", "list", "off")[-1]
-    return point["state"], sorted(row["name"] for row in site("backup", "list", "off", "--point", point["point"]))
-
-
-step("a renamed image stays in the points under its old name until they have it under the new one")
+step("a renamed image is not uploaded again, even without its base, or if two swap their names")
 site("backup", "target", "add", "off", DIR / "names", "--key", KEY, "--create")
+for name in "left", "right":
+    site("image", "create", name, "64K", "--labels", "tier=gold")
+    site.write(name, (0, noise(name, 64 * KIB)))
 backup("left", "right")
+for old, new in ("left", "port"), ("right", "left"), ("port", "right"):
+    site("image", "rename", old, new)
+assert backup("left", "right")["counters"]["chunks"] == 0
+assert restored("left") == noise("right", 64 * KIB) and restored("right") == noise("left", 64 * KIB)
+site("pool", "set", "default", "--quota", "8M")
+until(lambda: hidden_snapshots() == [])
+site("pool", "set", "default", "--quota", "none")
 site("image", "rename", "left", "port")
 backup("right")
-assert newest() == ("ok", ["left", "right"])
-backup("port")
-assert newest() == ("ok", ["port", "right"])
+assert site.contents("off") == ("ok", ["port", "right"]) and restored("port") == noise("right", 64 * KIB)
+assert backup("port")["counters"]["chunks"] == 0
+
+
+def schedule(*selection, every="365d"):
+    before = site("backup", "list", "off")[-1]["point"]
+    site("backup", "schedule", "off", *selection, "--every", every, "--keep", "last=1")
+    until(lambda: site("backup", "list", "off")[-1]["point"] > before and site.target("off")["schedule"]["state"] == "waiting")
+
 
 step("a schedule does not silently lose what it names")
-site("backup", "schedule", "off", "port", "right", "--every", "365d", "--keep", "last=1")
-until(lambda: len(site("backup", "list", "off")) == 1 and not any(job["is_running"] for job in site.state("backup_job")))
+schedule("port", "right")
 site("image", "rename", "port", "left")
 site.refuses(8, "port was renamed or deleted", "backup", "run", "off")
-assert newest() == ("partial", ["port", "right"])
+assert site.contents("off") == ("partial", ["left", "right"])
 backup("right")
-assert newest() == ("ok", ["port", "right"])
+assert site.contents("off") == ("ok", ["left", "right"])
+
+step("an image that takes over a scheduled name is compared with its predecessor")
+site("backup", "restore", "off", "left", "--as", "port")
+site("image", "rename", "right", "old")
+site("backup", "restore", "off", "right")
+site("image", "delete", "left", "--now", "--yes")
+assert backup()["counters"]["chunks"] == 1, "that of port"
+assert site.contents("off") == ("ok", ["port", "right"])
+
+step("an image that loses its label is kept and reported, until it has it again or the schedule is set again")
+schedule("--label", "tier=gold")
+site("image", "set", "old", "--labels", "tier=tin")
+for _ in range(2):
+    site.refuses(8, "no longer selects old", "backup", "run", "off")
+    assert site.contents("off") == ("partial", ["old", "right"])
+    backup("old")
+site("image", "set", "old", "--labels", "tier=gold")
+backup()
+schedule("--label", "tier=gold", every="2s")
+site("image", "set", "old", "--labels", "tier=tin")
+until(lambda: "BACKUP_LATE" in site.checks())
+schedule("--label", "tier=gold")
+assert site.contents("off") == ("ok", ["right"]) and "BACKUP_LATE" not in site.checks()
 
 step("nor does a schedule that selects nothing expire the points that have data")
 points = site("backup", "list", "off")

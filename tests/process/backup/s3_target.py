@@ -1,22 +1,19 @@
-"""The S3 target against a real server, in the current directory. A proxy of its own adds faults and TLS.
+"""The S3 target against a real server, in the current directory.
 
     s3_target.py BUILD_DIR ENDPOINT ACCESS_KEY SECRET_KEY
 """
 
-import http.client
-import http.server
 import json
 import os
 import socket
-import ssl
 import subprocess
 import sys
-import threading
 import time
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 import boto3
+from proxy import Proxy
 
 BUILD, ENDPOINT, ACCESS_KEY, SECRET_KEY = sys.argv[1:]
 CHUNK = 65536
@@ -63,58 +60,6 @@ def later(seconds):
     return datetime.now(timezone.utc) + timedelta(seconds=seconds)
 
 
-class Proxy(http.server.ThreadingHTTPServer):
-    """Passes requests on, unless fault(request) names something else to do."""
-
-    def __init__(self, fault=lambda request: None, tls=False):
-        super().__init__(("127.0.0.1", 0), ProxyRequest)
-        self.fault = fault
-        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
-        if tls:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain("proxy.pem", "proxy.key")
-            self.socket = context.wrap_socket(self.socket, server_side=True)
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def handle_error(self, request, client_address):
-        """Clients hang up on faults."""
-
-
-class ProxyRequest(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def log_message(self, *args):
-        pass
-
-    def reply(self, status, body, headers=(), cut=0):
-        self.send_response(status)
-        for name, value in headers:
-            self.send_header(name, value)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body[:len(body) - cut])
-
-    def serve(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        fault = self.server.fault(self)
-        if isinstance(fault, tuple):
-            status, code = fault
-            return self.reply(status, f"<Error><Code>{code}</Code></Error>".encode() if code else b"<html/>")
-        self.close_connection = fault is not None
-        if fault == "stall":
-            return self.rfile.read()
-        server = http.client.HTTPConnection(ENDPOINT.removeprefix("http://"))
-        server.request(self.command, self.path, body, {k: v for k, v in self.headers.items() if k != "Expect"})
-        answer = server.getresponse()
-        data = answer.read()
-        server.close()
-        headers = [(k, v) for k, v in answer.getheaders() if k.lower() == "content-range"]
-        if fault != "lose":
-            self.reply(answer.status, data[:-1] if fault == "shorten" else data, headers, cut=fault == "cut")
-
-    do_GET = do_PUT = do_DELETE = serve
-
-
 def once_each(**faults):
     """Each method's first requests about packs meet these faults."""
     def fault(request):
@@ -151,9 +96,9 @@ def refusals_are_told_apart():
         closed.bind(("127.0.0.1", 0))
         endpoint = f"http://127.0.0.1:{closed.getsockname()[1]}"
         assert tool("s3://plain", "verify", endpoint=endpoint, attempts=2, error="backup_unreachable")["requests"] == 2
-    full = Proxy(lambda request: (507, "XMinioStorageFull") if "/packs/" in request.path else None)
+    full = Proxy(ENDPOINT, lambda request: (507, "XMinioStorageFull") if "/packs/" in request.path else None)
     run("s3://plain", 4, b"x", endpoint=full.url, error="backup_full")
-    lost = Proxy(lambda request: (404, None) if "/packs/" in request.path else None)
+    lost = Proxy(ENDPOINT, lambda request: (404, None) if "/packs/" in request.path else None)
     tool("s3://plain", "verify", endpoint=lost.url, attempts=1, error="backup_unreachable")
     assert tool("s3://plain", "verify")["damaged"] == 0
 
@@ -178,7 +123,7 @@ def pruning_a_versioned_bucket_leaves_nothing_and_listings_have_pages():
     run(url, 1, data, pack_size=1)
     count = len(versions("versioned", "r/packs/"))
     assert count > 1000
-    plain = Proxy(lambda request: (501, "NotImplemented") if "versions" in request.path else None)
+    plain = Proxy(ENDPOINT, lambda request: (501, "NotImplemented") if "versions" in request.path else None)
     result = run(url, 2, data, endpoint=plain.url, pack_size=1)
     assert result["packs_damaged"] == result["chunks_stored"] == 0, result
     s3.delete_object(Bucket="versioned", Key=(marker := versions("versioned", "r/runs/", "DeleteMarkers")[0])["Key"],
@@ -232,7 +177,7 @@ def what_was_locked_is_pruned_once_its_lock_has_ended():
 def requests_that_fail_are_sent_again():
     url, data = "s3://versioned/faults", os.urandom(20 * CHUNK)
     faults = {"PUT": [(503, "SlowDown"), "lose", "stall"], "GET": ["cut", "shorten"], "DELETE": ["lose"]}
-    proxy = Proxy(once_each(**faults))
+    proxy = Proxy(ENDPOINT, once_each(**faults))
     tool(url, "create")
     run(url, 1, data, endpoint=proxy.url, timeout_s=3)
     assert extract(url, endpoint=proxy.url) == data
@@ -242,7 +187,7 @@ def requests_that_fail_are_sent_again():
 
 
 def https_needs_a_trusted_certificate():
-    url, proxy = "s3://versioned/faults", Proxy(tls=True)
+    url, proxy = "s3://versioned/faults", Proxy(ENDPOINT, tls=True)
     assert tool(url, "verify", endpoint=proxy.url, error="backup_unreachable")["requests"] == 1
     data = os.urandom(20 * CHUNK)
     run(url, 3, data, endpoint=proxy.url, ca_pem=Path("proxy.pem").read_text())

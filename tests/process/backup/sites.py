@@ -1,4 +1,4 @@
-"""Demo clusters for the tests of backups. The program's arguments are the binary and a directory."""
+"""Demo clusters for the tests of backups. The arguments are the binary, a directory, and a port if MinIO is to be used."""
 
 import atexit
 import contextlib
@@ -15,7 +15,7 @@ import boto3
 import nbd
 from botocore.config import Config
 
-SKERRY, DIR = sys.argv[1], pathlib.Path(sys.argv[2])
+SKERRY, DIR, MINIO_PORT = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
 KIB, MIB, CHUNK = 1 << 10, 1 << 20, 64 << 10
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
@@ -32,8 +32,13 @@ def until(condition, seconds=120):
     end = time.monotonic() + seconds
     while not (value := condition()):
         assert time.monotonic() < end, "it did not happen in time"
-        time.sleep(0.3)
+        time.sleep(0.1)
     return value
+
+
+def s3_client(url, key):
+    return boto3.client("s3", endpoint_url=url, region_name="us-east-1", aws_access_key_id=key["id"],
+                        aws_secret_access_key=key["secret"], config=Config(retries={"total_max_attempts": 8}))
 
 
 class Site:
@@ -115,17 +120,23 @@ class Site:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    def s3(self, key=None):
-        key = key or {"id": self.demo["s3_key"], "secret": self.demo["s3_secret"]}
-        return boto3.client("s3", endpoint_url=self.node["s3"], region_name="us-east-1", aws_access_key_id=key["id"],
-                            aws_secret_access_key=key["secret"], config=Config(retries={"total_max_attempts": 8}))
+    @property
+    def s3_key(self):
+        return {"id": self.demo["s3_key"], "secret": self.demo["s3_secret"]}
 
-    def as_target(self, bucket):
-        """Creates a bucket with object lock, and returns the options that reach it."""
-        self.s3().create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
-        path = DIR / f"{bucket}.credentials"
-        path.write_text(f"[default]\naws_access_key_id = {self.demo['s3_key']}\naws_secret_access_key = {self.demo['s3_secret']}\n")
-        return ["--endpoint", self.node["s3"], "--credentials", path]
+    def s3(self, key=None):
+        return s3_client(self.node["s3"], key or self.s3_key)
+
+    def contents(self, target):
+        """The state of the newest point, and the names in it."""
+        point = self("backup", "list", target)[-1]
+        return point["state"], sorted(row["name"] for row in self("backup", "list", target, "--point", point["point"]))
+
+    def restored(self, target, name, *words):
+        self("backup", "restore", target, name, "--as", "restored", *words)
+        data = self.read("restored")
+        self("image", "delete", "restored", "--now", "--yes")
+        return data
 
     def nfs(self, path):
         port = self.node["nfs"]["port"]
@@ -141,3 +152,38 @@ class Site:
     def share(self, volume, *options):
         self("volume", "create", volume, *options)
         self("export", "add", volume, "127.0.0.1", "--squash", "none", "--any-port")
+
+
+class Store:
+    """The S3 server that holds repositories: a second Skerry, which is `site`, or MinIO."""
+
+    def __init__(self):
+        if MINIO_PORT:
+            self.site, self.url, self.key = None, f"http://127.0.0.1:{MINIO_PORT}", {"id": "minio", "secret": "minio-secret"}
+            self.start_minio()
+        else:
+            self.site = Site("store")
+            self.url, self.key, self.process = self.site.node["s3"], self.site.s3_key, self.site.process
+        self.s3 = s3_client(self.url, self.key)
+        (DIR / "credentials").write_text(
+            f"[default]\naws_access_key_id = {self.key['id']}\naws_secret_access_key = {self.key['secret']}\n")
+
+    def start_minio(self):
+        settings = {"HOME": str(DIR), "MINIO_ROOT_USER": self.key["id"], "MINIO_ROOT_PASSWORD": self.key["secret"],
+                    "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "1"}
+        with (DIR / "minio.out").open("w") as log:
+            self.process = subprocess.Popen(["minio", "server", "--address", self.url.removeprefix("http://"), DIR / "minio"],
+                                            env=os.environ | settings, stdout=log, stderr=log)
+        atexit.register(self.stop)
+        until(lambda: subprocess.run(["curl", "-sf", f"{self.url}/minio/health/cluster"]).returncode == 0)
+
+    def stop(self):
+        if self.process.poll() is None:
+            self.process.terminate()
+            self.process.communicate()
+
+    def options(self, endpoint=None):
+        return ["--endpoint", endpoint or self.url, "--credentials", DIR / "credentials"]
+
+    def files(self, bucket, prefix=""):
+        return self.s3.list_objects_v2(Bucket=bucket, Prefix=prefix).get("Contents", [])

@@ -1,9 +1,10 @@
 """A standby follows, is promoted in mid-transfer, and hands back with a failback that loses nothing."""
 
-from sites import CHUNK, DIR, MIB, Site, noise, step, until
+from sites import CHUNK, DIR, MIB, Site, Store, noise, step, until
 
 KEY, SIZE = DIR / "key", 25 * MIB
-a, b = Site("a"), Site("b", empty=True)
+store, a, b = Store(), Site("a"), Site("b", empty=True)
+store.s3.create_bucket(Bucket="backups")
 
 
 def has_point(site, target, point):
@@ -21,20 +22,34 @@ a("bucket", "create", "docs", "--user", "ann")
 a("image", "create", "vm", SIZE)
 a("image", "create", "gone", "1M")
 a.write("vm", (0, noise(1, SIZE)))
-a.share("home")
+a.share("house")
+for name in "left", "right":
+    a("image", "create", name, CHUNK)
+    a.write(name, (0, noise(name, CHUNK)))
 a("image", "create", "app", "1M")
 a.share("tmp")
-a("backup", "target", "add", "off", DIR / "off", "--new-key", KEY)
+a("backup", "target", "add", "off", "s3://backups/off", *store.options(), "--new-key", KEY)
 a("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1")
 until(lambda: a("backup", "list", "off"))
-b("backup", "target", "add", "off", DIR / "off", "--key", KEY)
+b("backup", "target", "add", "off", "s3://backups/off", *store.options(), "--key", KEY)
 b.refuses(3, "no standby", "standby", "promote", "off")
 b("standby", "follow", "off", "--every", "2s", "--max-lag", "1s")
 assert b("image", "list") == b("volume", "list") == b("snapshot", "list") == []
 until(lambda: "STANDBY_LATE" in b.checks())
 assert b.target("off")["standby"]["lag_seconds"] >= 1
 b.refuses(6, "standby", "backup", "target", "remove", "off")
+b.refuses(6, "promote it", "pool", "convert", "default", "--ec", "2+1", "--dry-run")
 
+step("renamed images and volumes keep their copies")
+copies = {row["id"] for row in b.state("image") if row["name"].startswith("@copy")}
+for old, new in ("left", "port"), ("right", "left"), ("port", "right"):
+    a("image", "rename", old, new)
+a("volume", "rename", "house", "home")
+point = a("backup", "run", "off")["point"]
+until(lambda: has_point(b, "off", point))
+assert {row["id"] for row in b.state("image") if row["name"].startswith("@copy")} == copies
+
+step("it follows deletions, a shrink and writes")
 a("image", "delete", "gone", "--now", "--yes")
 a("image", "resize", "vm", SIZE - MIB - 512, "--shrink")
 a.write("vm", (MIB, noise(2, CHUNK)))
@@ -54,9 +69,11 @@ a.put_file("home/diverged", b"lost with the site")
 a("backup", "run", "off")
 until(lambda: b.target("off")["standby"]["moved_bytes"] > 10 * MIB)
 b.freeze_worker()
-(DIR / "off").rename(DIR / "away")
+for row in store.files("backups", "off/"):
+    store.s3.delete_object(Bucket="backups", Key=row["Key"])
 b.refuses(4, "rename or delete", "standby", "promote", "off")
 assert b.read("vm") == previous and b.get_file("home/one") == noise(3, 200_000) and get(b, "one") == noise(4, 200_000)
+assert b.read("left") == noise("right", CHUNK) and b.read("right") == noise("left", CHUNK)
 
 step("the name that was taken follows later, and what was changed meanwhile stays")
 new_key = b("s3", "key", "create", "bob")
@@ -65,7 +82,7 @@ b("image", "delete", "app", "--now", "--yes")
 until(lambda: b.target("off")["standby"] is None)
 assert b.job(f"off.{follower['id']}")["point"] == point and len(b.read("app")) == MIB
 assert b.s3(new_key).list_buckets()["Buckets"] == [] and b("volume", "show", "tmp")["exports"] == []
-assert sorted(row["name"] for row in b("image", "list")) == ["app", "vm"]
+assert sorted(row["name"] for row in b("image", "list")) == ["app", "left", "right", "vm"]
 assert b.state("snapshot") == []
 
 step("failback needs --yes for data that has diverged, and downloads only what differs")
@@ -74,16 +91,17 @@ a.write("vm", (0, b"diverged"))
 a.write("app", (0, b"only here"))
 a.put_file("tmp/mine", b"only here")
 b.write("vm", *((at * 8 * MIB, noise(at, CHUNK)) for at in range(3)))  # 1% of its chunks
-b("backup", "target", "add", "back", DIR / "back", "--key", KEY, "--create")
+b("backup", "target", "add", "back", "s3://backups/back", *store.options(), "--key", KEY, "--create")
 b("backup", "run", "back")
-a("backup", "target", "add", "back", DIR / "back", "--key", KEY)
+a("backup", "target", "add", "back", "s3://backups/back", *store.options(), "--key", KEY)
 a.refuses(6, "--yes", "standby", "follow", "back", "--every", "1h")
 assert a.read("vm").startswith(b"diverged")
 cost = a("standby", "follow", "back", "--every", "2s", "--yes")["counters"]
 assert cost["received_bytes"] < 0.03 * SIZE, cost
 assert a("image", "list") == []
 a.refuses(6, "promote it first", "backup", "target", "remove", "back", "--yes")
-b("image", "rename", "app", "app2")
+b("image", "rename", "left", "port")
+b("image", "delete", "app", "--now", "--yes")
 b("volume", "delete", "tmp", "--yes")
 
 step("a planned switch loses nothing")
@@ -103,7 +121,8 @@ assert kept.startswith("vm@before-follow.") and a.read(kept).startswith(b"diverg
 for volume in "home", "s3", "s3/more":
     a("volume", "check", volume)
 
-step("what the other site has renamed or deleted is still there as a snapshot")
+step("what the other site has renamed keeps its snapshot, and what it has deleted is still there as one")
+assert a.read("port") == a.read(kept.replace("vm@", "port@")) == noise("right", CHUNK)
 refs = {row["deleted_image"]: row["ref"] for row in a("snapshot", "list")}
 a("image", "clone", refs["app"], "app")
 a("volume", "clone", refs["tmp"], "tmp")

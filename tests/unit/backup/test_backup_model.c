@@ -233,6 +233,32 @@ static void a_dropped_object_is_pruned_with_its_last_point(void **state)
     memory_free(&memory);
 }
 
+static void a_renamed_object_keeps_its_packs_and_replaces_another(void **state)
+{
+    struct memory memory = {0};
+    struct model replaced = {{1, 2, 3}}, model = {{4, 5}};
+    struct plan plan = {.number = 3, .model = &model, .keeps = 1, .is_full = true};
+    struct backup_run *run;
+    struct rig rig;
+
+    (void)state;
+    rig_open(&rig, &memory);
+    must(run_plan(rig.repo, &(struct plan){.number = 1, .model = &replaced}, &p));
+    must(run_plan(rig.repo, &(struct plan){.number = 2, .model = &model, .name = "b"}, &p));
+    must(begin_run(rig.repo, 3, &run, &p));
+    backup_run_rename(run, "b", "a");
+    must(write_object(run, &plan, &p));
+    must(end_run(run, &plan, &p));
+    assert_int_equal(backup_run_point(run)->objects_count, 1);
+    assert_int_equal(backup_run_stats(run).packs_written, 0);
+    assert_int_equal(backup_run_stats(run).packs_removed, 2);
+    backup_run_close(run);
+    assert_int_equal(check_points(&memory), 3);
+    audit(&rig);
+    backup_repo_close(rig.repo);
+    memory_free(&memory);
+}
+
 static void points_are_found_by_time_and_by_polling(void **state)
 {
     struct memory memory = {0};
@@ -287,6 +313,7 @@ int main(void)
         cmocka_unit_test(a_diff_reads_only_the_pages_that_differ),
         cmocka_unit_test(a_draft_counts_only_once_it_is_taken),
         cmocka_unit_test(a_dropped_object_is_pruned_with_its_last_point),
+        cmocka_unit_test(a_renamed_object_keeps_its_packs_and_replaces_another),
         cmocka_unit_test(points_are_found_by_time_and_by_polling),
     };
 

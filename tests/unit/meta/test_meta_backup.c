@@ -157,6 +157,28 @@ static void buckets_come_back_above_their_numbers_and_under_their_guard(void **a
                      -EPERM);
 }
 
+static void a_job_remembers_what_it_has_published_until_it_waits_for_a_name(void **arg)
+{
+    struct world *w = *arg;
+    struct turn t = order(w, MAP_BACKUP_RESTORE);
+    const struct meta_backup_part part = {.key = "a", .name = "new"};
+    struct map_backup_job j;
+
+    fill(w, t, "a", 1, false);
+    assert_int_equal(COMMAND(w, SETTLE, settle, t.job, t.turn, 1, 1000), 0);
+    assert_int_equal(COMMAND(w, PUBLISH, publish, t.job, t.turn, .parts = &part, .parts_count = 1),
+                     0);
+    t = next_turn(w, t.job);
+    assert_true(state_backup_job_get(w->state, t.job, &j) && !j.has_waited);
+    assert_string_equal(j.published, "a");
+    assert_int_equal(COMMAND(w, END, end, t.job, t.turn, 1, MAP_BACKUP_CLASH_CODE, .retries = true),
+                     0);
+    t = next_turn(w, t.job);
+    assert_int_equal(COMMAND(w, END, end, t.job, t.turn, 1, "other", .retries = true), 0);
+    assert_true(state_backup_job_get(w->state, t.job, &j) && j.has_waited);
+    assert_string_equal(j.published, "");
+}
+
 static void a_cancelled_restore_leaves_nothing(void **arg)
 {
     struct world *w = *arg;
@@ -283,6 +305,7 @@ int main(void)
         TEST(only_the_newest_run_takes_snapshots_and_they_block_no_deletion),
         TEST(a_copy_with_a_part_of_a_newer_point_is_not_published),
         TEST(buckets_come_back_above_their_numbers_and_under_their_guard),
+        TEST(a_job_remembers_what_it_has_published_until_it_waits_for_a_name),
         TEST(a_cancelled_restore_leaves_nothing),
         TEST(lost_data_ends_the_turn_and_puts_the_copies_in_doubt),
         TEST(a_standby_never_deletes_the_snapshots_of_what_it_has_adopted),
