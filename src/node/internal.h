@@ -250,6 +250,7 @@ struct node {
     struct finder *finder;
     struct node_console console;
     struct map_feed control_settings;
+    uint32_t backups_ordered; /* jobs that waited for their first worker in the last map */
 
     /* Gateway loops. The first one also does what the admin API wants of a client. */
     struct gateway gateways[NODE_GATEWAYS_MAX];
@@ -350,6 +351,7 @@ uint64_t runner_now_s(void);
 void node_jobs_open(struct node *n);
 bool node_jobs_step(struct node *n); /* true: there are jobs to look after */
 void node_jobs_close(struct node *n);
+void node_jobs_see_map(struct node *n, const struct map *m); /* on the control loop */
 
 struct job_kind;
 struct job_view;

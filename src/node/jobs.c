@@ -6,12 +6,15 @@
 
 #include "node/internal.h"
 
+#include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "admin/jobs/job.h"
 #include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/map/map_backup.h"
 
 enum { BACKOFF_S_URGENT = 8 }; /* at most */
 
@@ -75,7 +78,7 @@ struct job_choice node_job_choose(struct runner *r, const struct job_kind *kind,
 struct round {
     struct node *node;
     struct job_choice choices[JOB_KINDS];
-    bool has_targets; /* then a job may come at any time, and somebody waits for it */
+    bool has_targets; /* then a job may become due at any time */
 };
 
 /* Main waits meanwhile. */
@@ -151,6 +154,18 @@ bool node_jobs_step(struct node *n)
         has_jobs |= choice->has_jobs;
     }
     return has_jobs || round.has_targets;
+}
+
+/* Somebody waits for a new backup job, so main takes its next step at once: SIGHUP only ends its wait. */
+void node_jobs_see_map(struct node *n, const struct map *m)
+{
+    uint32_t ordered = 0;
+
+    for (uint32_t i = 0; i < m->backup_jobs_count; i++)
+        ordered += m->backup_jobs[i].due_ms == MAP_BACKUP_DUE_NOW && !m->backup_jobs[i].is_running;
+    if (ordered > n->backups_ordered)
+        kill(getpid(), SIGHUP);
+    n->backups_ordered = ordered;
 }
 
 void node_jobs_close(struct node *n)

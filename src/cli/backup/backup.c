@@ -16,7 +16,7 @@
 #include "host/interrupt.h"
 #include "volume/bucket/document.h"
 
-enum { POLL_MS_FIRST = 100, POLL_MS_MAX = 1000, POLL_FAILURES_MAX = 30 };
+enum { POLL_MS_FIRST = 32, POLL_MS_MAX = 1000, POLL_FAILURES_MAX = 30 };
 
 #define TARGET(action) "backup-targets/{name}" action
 
@@ -27,10 +27,11 @@ static bool has(const struct cli *c, const char *flag)
 
 /* ---- Waiting for a job ---- */
 
+/* The pause grows slowly, so that a command ends soon after its job. */
 static int rest(long *ms, struct problem *p)
 {
     nanosleep(&(struct timespec){.tv_sec = *ms / 1000, .tv_nsec = *ms % 1000 * 1000000}, NULL);
-    *ms = *ms + *ms / 4 < POLL_MS_MAX ? *ms + *ms / 4 : POLL_MS_MAX;
+    *ms = *ms + *ms / 16 < POLL_MS_MAX ? *ms + *ms / 16 : POLL_MS_MAX;
     if (!interrupt_has_come())
         return 0;
     problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted, but the cluster goes on");
