@@ -31,10 +31,11 @@ BELOW = {
     "transfer": "base io net raft meta store osd client volume gw admin host",
     "attach": "base io net raft meta store osd client volume gw admin host transfer",
     "backup": "base io net raft meta store osd client volume gw admin host transfer",
-    "node": "base io net raft meta store osd client volume gw admin host transfer attach backup",
+    "rescue": "base io net raft meta store osd client volume gw admin host transfer backup",
+    "node": "base io net raft meta store osd client volume gw admin host transfer attach backup rescue",
     "lib": "base io net raft meta store osd client volume gw admin host node",
     "kube": "base io net raft meta store osd client volume gw admin host transfer attach",
-    "cli": "base io net raft meta store osd client volume gw admin host transfer attach backup node kube",
+    "cli": "base io net raft meta store osd client volume gw admin host transfer attach backup rescue node kube",
     "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests

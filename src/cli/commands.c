@@ -1,5 +1,7 @@
 #include "cli/cli.h"
 
+#include "cli/access/recovery_key.h"
+#include "cli/offline/recover_disks.h"
 #include "cli/request.h"
 #include "cli/volumes/salvage.h"
 
@@ -272,6 +274,9 @@ static const struct cli_option node_remove_options[] = {
 
 static const struct cli_option recover_options[] = {
     {"--yes", NULL, "confirm that the other voters are lost"},
+    {"--key", "FILE", "the recovery key, to rebuild the cluster from its data disks"},
+    {"--listen", "ADDR", "with --key: this node's cluster address (default: the one that it had)"},
+    {"--accept-loss", NULL, "with --key: go on although disks are missing or lack a readable copy"},
     {NULL, NULL, NULL},
 };
 
@@ -387,6 +392,11 @@ static const struct cli_option store_dump_options[] = {
     {"--count", "N", "with --ring: number of blocks (default: all the rest)"},
     {"--object", "IMAGE/OBJECT", "show one object and its records, by number"},
     {"--objects", NULL, "list all objects, one per line"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option store_scan_options[] = {
+    {"--output", "FILE", "scan file to create (required)"},
     {NULL, NULL, NULL},
 };
 
@@ -943,11 +953,23 @@ const struct cli_command cli_commands[] = {
      "need not be running. IMAGE may be a pattern such as 'vm-*'; I/O alternates between images. "
      "Write workloads need --yes. Exits 1 on an I/O or verification error.",
      cli_bench},
-    {"recover", NULL, "", 0, 0, recover_options,
-     "rebuild quorum from this node after losing the majority",
+    {"recover", NULL, "[DISK...]", 0, CLI_ARGS_MAX, recover_options,
+     "rebuild quorum from this node, or the cluster from its data disks",
      "Use it only if a majority of voters is permanently lost. Stop this node first. Without "
-     "--yes, it only reports how current this node's state is.",
+     "--yes, it only reports how current this node's state is. If no node directory is left, pass "
+     "--key, this host's disks, and each other host's file from `skerry store scan`.",
      cli_recover},
+    {"recovery-key", "create", "FILE", 1, 1, ROUTE_OPTIONS("POST recovery-key"),
+     "create the key that recovers the cluster from its data disks",
+     "From then on, every data disk keeps a sealed copy of the cluster's state. The cluster cannot "
+     "show the key again, so keep FILE away from its hosts.",
+     cli_recovery_key_create},
+    {"recovery-key", "set", "FILE", 1, 1, ROUTE_OPTIONS("POST recovery-key"),
+     "use an existing key as the recovery key",
+     "FILE may be the key of a backup target, or another cluster's recovery key.",
+     cli_recovery_key_set},
+    {"recovery-key", "verify", "FILE", 1, 1, NULL, "check that a saved key is the recovery key",
+     NULL, cli_recovery_key_verify},
     {"meta", "dump", "", 0, 0, NULL, "print the replicated cluster state as JSON, table by table",
      NULL, cli_meta_dump},
     {"store", "format", "PATH", 1, 1, store_format_options,
@@ -984,6 +1006,11 @@ const struct cli_command cli_commands[] = {
      "Pass the directory of the node that ran last (--dir) and all surviving disks. Exits 8, with "
      "details, if data may be missing. Needs as much memory as serving those disks.",
      cli_store_export},
+    {"store", "scan", "DISK...", 1, CLI_ARGS_MAX, store_scan_options,
+     "describe this host's disks for a recovery on another host",
+     "The file has each disk's sealed copy of the state, and a list of its images. It needs no "
+     "key, and reads only the indexes. Scan files may be named as disks, to merge them.",
+     cli_store_scan},
     {"version", NULL, "", 0, 0, NULL, "print the version", NULL, cli_version},
     {"help", NULL, "[COMMAND [VERB]]", 0, 3, help_options, "list commands by task, or explain one",
      NULL, cli_help},

@@ -123,7 +123,7 @@ static int setup_name(const char *given, struct identity *id, struct problem *p)
     return -1;
 }
 
-static int setup_listen(const char *given, struct identity *id, struct problem *p)
+int setup_listen(const char *given, struct identity *id, struct problem *p)
 {
     if (address_of(given, &id->listen, p) < 0)
         return -1;

@@ -13,6 +13,9 @@ int setup_init(const char *dir, const char *name, const char *listen, uint32_t r
 int setup_join(const char *dir, const char *token, const char *name, const char *listen,
                struct identity *id, struct problem *p);
 
+/* Sets id->listen as --listen asks. */
+int setup_listen(const char *given, struct identity *id, struct problem *p);
+
 /* A port that nobody has now on this address. No other node chooses it while this process lives. */
 int setup_free_port(struct loop_addr *addr, struct problem *p);
 

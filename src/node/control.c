@@ -130,6 +130,7 @@ static int control_start_meta(struct node *n)
         return result;
     n->health = node_health_open(n);
     meta_set_keys(n->meta, &n->rotation.keys);
+    node_state_copy_open(n);
     if (n->identity.founder)
         meta_init_cluster(n->meta, n->identity.cluster, n->identity.replicas);
     return 0;

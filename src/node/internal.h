@@ -11,6 +11,7 @@
  *   databases  one thread for each volume that this node owns: its database, which blocks
  *   MHD        libmicrohttpd's own threads, for the admin socket and for metrics: pass requests on
  *   worker     while a disk is added, or disks are listed: what must block
+ *   sealer     while a new map is sealed for the disks (state_copy.h)
  *   watchdog   ends the process if the node directory hangs, or a stop takes too long
  *   finder     looks for disks that are not where they were, and opens them
  *
@@ -46,6 +47,7 @@
 #include "node/console.h"
 #include "node/health.h"
 #include "node/history.h"
+#include "node/state_copy.h"
 #include "node/thread.h"
 #include "osd/osd.h"
 #include "store/store.h"
@@ -102,6 +104,7 @@ struct node_osd {
     struct node_thread thread;
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */
+    struct osd_relay relay;
 
     /* Before its store is opened, the control loop finds out whose it is, and tells the OSD's. */
     struct meta_call call_look;
@@ -248,6 +251,7 @@ struct node {
     pthread_mutex_t osds_lock;
     atomic_uint migrating_osd; /* whose turn it is; 0: nobody's */
     struct finder *finder;
+    struct state_copy *state_copy;
     struct node_console console;
     struct map_feed control_settings;
     uint32_t backups_ordered; /* jobs that waited for their first worker in the last map */

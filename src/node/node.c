@@ -381,6 +381,7 @@ static void node_free(struct node *n)
     node_gateways_end_threads(n);
     node_volumes_end_threads(n);
     node_thread_stop(&n->control);
+    node_state_copy_free(n);
     node_osds_free(n);
     surveys_release(&n->surveys);
     node_says_free(n);

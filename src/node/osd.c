@@ -264,7 +264,7 @@ static int osd_open_on_loop(void *arg)
     struct node *n = o->node;
     struct osd_config config = {.loop = o->thread.loop,
                                 .net = o->net,
-                                .meta = meta_access(n->meta),
+                                .meta = &o->relay.access,
                                 .id = o->id,
                                 .node = n->identity.node,
                                 .path = o->path,
@@ -332,6 +332,7 @@ static int osd_enter_on_control(void *arg)
 {
     struct node_osd *o = arg;
     o->node->osds[o->node->osds_count++] = o;
+    node_state_copy_add(o);
     return 0;
 }
 

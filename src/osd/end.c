@@ -1,5 +1,7 @@
 #include "osd/pg.h"
 
+#include "osd/keep.h"
+
 /*
  * The end of an OSD that has failed, while its loop and its net go on, for the next one.
  *
@@ -16,7 +18,7 @@ static void end_on_feed_removed(struct map_feed *f)
 bool osd_is_over(struct osd *o)
 {
     check(o->failed);
-    if (!osd_is_quiet(o) || (o->store != NULL && !store_is_quiet(o->store)))
+    if (!osd_is_quiet(o) || osd_keep_is_busy(o) || (o->store != NULL && !store_is_quiet(o->store)))
         return false;
     if (!o->opened)
         return true; /* it had no feed yet */

@@ -8,6 +8,7 @@
 #include "meta/level.h"
 #include "osd/ec/ec.h"
 #include "osd/ec/shards.h"
+#include "osd/keep.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
@@ -59,6 +60,8 @@ bool osd_image_is_gone(const void *osd, uint64_t image)
     const struct osd *o = osd;
     uint32_t layer = store_layer_number(image);
 
+    if (image == KEEP_IMAGE)
+        return false;
     if (layer != 0)
         return (layer <= o->map->image_last || MUTANT(unknown_layer_is_gone)) &&
                map_layer(o->map, layer) == NULL;
@@ -766,6 +769,9 @@ static void osd_tick_device(struct osd *o, uint64_t now)
     if (!osd_is_hung(o) || o->hung_calling || o->stopping || self == NULL || !self->up ||
         self->incarnation != o->incarnation)
         return;
+    /* The map that shows the result waits for the device, too. */
+    if (osd_keep_is_busy(o) && now < o->hung_call.deadline_ns)
+        return;
     MARK(device_is_hung);
     log_warn(o->name, "the device has answered nothing for %d s: the OSD goes down", HUNG_S);
     o->hung_calling = true;
@@ -1054,6 +1060,10 @@ static void osd_on_store_failed(void *arg, int error, const char *what)
 /* The range may also cover PGs that are not ours. */
 static void osd_on_page_lost(void *osd)
 {
+    struct osd *o = osd;
+
+    if (osd_keep_distrust(o) && o->registered && !o->failed)
+        osd_find_gone_pgs(o); /* the purge resolves the range of the state's copy */
     osd_want_purge(osd);
     osd_restore_wake(osd);
 }
@@ -1062,7 +1072,10 @@ static void osd_on_scrub_bad(void *arg, const struct store_id *id, uint64_t pg, 
                              int error)
 {
     (void)block, (void)error;
-    osd_repair_note(arg, id, pg);
+    if (id->image == KEEP_IMAGE)
+        osd_keep_distrust(arg);
+    else
+        osd_repair_note(arg, id, pg);
 }
 
 /* The map of a node that is cut off stays as it was, but its leases end. */
@@ -1164,6 +1177,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     o->changes = mem_zalloc(META_LIST_MAX * sizeof(*o->changes));
     o->trims = mem_zalloc(OSD_TRIMS * sizeof(*o->trims));
     osd_purge_open(o);
+    osd_keep_open(o);
     osd_parking_open(o);
     loop_timer_init(&o->walk, osd_on_walk);
     osd_accounts_init(o);
@@ -1261,6 +1275,7 @@ void osd_close(struct osd *o)
     free(o->changes);
     free(o->trims);
     osd_purge_close(o);
+    osd_keep_close(o);
     free(o->bookmarks);
     osd_compare_close(o);
     osd_holds_close(o);

@@ -637,6 +637,7 @@ struct osd {
         uint64_t next_ns, revision; /* the next one waits for this time, and this map */
     } doubts;
     struct osd_purge *purge;
+    struct osd_keeper *keeper;
     struct osd_parking *parking;
     struct osd_parked *resumed; /* the request that is being handled, if it was parked */
     struct osd_memory memory;

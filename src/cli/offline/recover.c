@@ -6,6 +6,7 @@
 
 #include "cli/cli.h"
 #include "cli/offline/offline.h"
+#include "cli/offline/recover_disks.h"
 #include "host/history.h"
 #include "host/nodedir.h"
 #include "raft/core.h"
@@ -62,6 +63,9 @@ int cli_recover(struct cli *c, struct problem *p)
     struct history_file history;
     struct identity id;
 
+    if (c->args_count > 0 || cli_value(c, "--key") != NULL || cli_value(c, "--listen") != NULL ||
+        cli_value(c, "--accept-loss") != NULL)
+        return cli_recover_from_disks(c, p);
     if (nodedir_read_identity(dir, &id, p) < 0 || nodedir_lock(dir, p) < 0 ||
         history_read(dir, &history, p) < 0)
         return -1;

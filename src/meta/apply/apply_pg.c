@@ -37,7 +37,8 @@ static bool leads_less(const struct state_candidate *a, const struct state_candi
     return (uint64_t)a->primaries * b->weight < (uint64_t)b->primaries * a->weight;
 }
 
-/* A member of S that is up, another than `avoid` if there is one; 0: nobody is up. */
+/* A member of S that is up, another than `avoid` if there is one. 0: nobody is up; or S was recovered from
+ * the disks, may be outdated, and lacks a member that could be the only one with the newest writes. */
 static uint32_t pick_primary(struct meta_state *s, const struct map_pg *g, uint32_t avoid)
 {
     bool any = MUTANT(who_is_wanted_leads), avoid_is_up = false;
@@ -45,6 +46,8 @@ static uint32_t pick_primary(struct meta_state *s, const struct map_pg *g, uint3
 
     for (uint8_t i = 0; i < (any ? g->target_count : g->set_count); i++) {
         uint32_t osd = any ? g->target[i] : g->set[i];
+        if (candidate(s, osd)->is_awaited)
+            return 0;
         if (!candidate(s, osd)->up)
             continue;
         if (osd == avoid)
@@ -458,7 +461,7 @@ static bool pg_rotate(struct meta_state *s, struct map_pg *g, const struct meta_
 
 static bool pg_switch(struct meta_state *s, struct map_pg *g, const struct meta_pg_change *c)
 {
-    if (c->epoch != g->epoch || c->primary != g->primary || c->set_count != 1)
+    if (c->epoch != g->epoch || c->primary != g->primary || g->primary == 0 || c->set_count != 1)
         return false;
     if (c->set[0] == g->primary || !has(g->set, g->set_count, c->set[0]) ||
         !candidate(s, c->set[0])->up)

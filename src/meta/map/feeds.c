@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 
-static void map_drop(struct feeds_map *m)
+void feeds_drop(struct feeds_map *m)
 {
     if (m == NULL)
         return;
@@ -36,7 +36,7 @@ static void feed_send(struct feeds *f, struct map_feed *feed)
 
 static void feed_end(struct map_feed *feed)
 {
-    map_drop(feed->current);
+    feeds_drop(feed->current);
     feed->current = NULL;
     if (feed->removed == NULL)
         return;
@@ -57,7 +57,7 @@ static void on_shown(struct loop_msg *msg)
 {
     struct map_feed *feed = container_of(msg, struct map_feed, msg_done);
 
-    map_drop(feed->released);
+    feeds_drop(feed->released);
     feed->released = NULL;
     feed->busy = false;
     if (feed->removing)
@@ -76,19 +76,24 @@ static void on_remove(struct loop_msg *msg)
         feed_end(feed);
 }
 
+void feeds_relay(struct feeds *f, struct feeds_map *m)
+{
+    check(f->current == NULL || m->map->revision >= f->current->map->revision);
+    feeds_hold(m);
+    feeds_drop(f->current);
+    f->current = m;
+    list_for_each (pos, &f->feeds)
+        feed_send(f, container_of(pos, struct map_feed, link));
+}
+
 void feeds_publish(struct feeds *f, const struct map *map)
 {
     struct feeds_map *m = mem_zalloc(sizeof(*m));
 
-    check(f->current == NULL || map->revision >= f->current->map->revision);
     m->map = map;
-    m->holders = 1;
     list_init(&m->link);
     list_push(&f->maps, &m->link);
-    map_drop(f->current);
-    f->current = m;
-    list_for_each (pos, &f->feeds)
-        feed_send(f, container_of(pos, struct map_feed, link));
+    feeds_relay(f, m);
 }
 
 const struct map *feeds_map(const struct feeds *f)

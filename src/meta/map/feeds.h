@@ -30,6 +30,21 @@ void feeds_deinit(struct feeds *f); /* the loops have stopped: touches no feed *
 void feeds_publish(struct feeds *f, const struct map *map);
 const struct map *feeds_map(const struct feeds *f); /* NULL before the first */
 
+/* For a feed on the control loop that passes maps on later, to the feeds of another `struct feeds`. */
+static inline struct feeds_map *feeds_shown(const struct map_feed *feed)
+{
+    return feed->current;
+}
+
+static inline struct feeds_map *feeds_hold(struct feeds_map *m)
+{
+    m->holders++;
+    return m;
+}
+
+void feeds_drop(struct feeds_map *m); /* may be NULL */
+void feeds_relay(struct feeds *f, struct feeds_map *m);
+
 /* On the feed's loop. */
 void feeds_add(struct feeds *f, struct map_feed *feed);
 void feeds_remove(struct feeds *f, struct map_feed *feed);

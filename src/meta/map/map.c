@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/place.h"
 #include "base/pool.h"
+#include "meta/level.h"
+#include "meta/map/diff.h"
 #include "meta/map/rows.h"
 #include "meta/ref.h"
 
@@ -659,6 +661,43 @@ void map_row_get(const struct map *m, enum meta_table table, uint64_t key, struc
     row->present = item != NULL;
     if (item != NULL)
         memcpy((char *)row + tables[table].row_offset, item, tables[table].size);
+}
+
+static void diff_put(const struct map *m, enum meta_table table, uint64_t key, struct pack *out)
+{
+    struct meta_row row;
+
+    map_row_get(m, table, key, &row);
+    meta_row_put(out, &row, META_LEVEL_LAST);
+}
+
+/* Items are compared as bytes: padding can only make a row seem new. */
+void map_diff(const struct map *before, const struct map *after, enum meta_table table,
+              struct pack *out)
+{
+    if (table == META_TABLE_CLUSTER) {
+        diff_put(after, table, 0, out);
+        return;
+    }
+    const struct block *old = before != NULL ? block_of(before, table) : NULL;
+    const struct block *new = block_of(after, table);
+    const uint32_t old_count = old != NULL ? old->count : 0;
+    const size_t size = tables[table].size;
+    uint32_t at = 0;
+
+    if (old == new)
+        return;
+    for (uint32_t i = 0; i < new->count; i++) {
+        const uint64_t key = map_row_key(after, table, i);
+        for (; at < old_count && map_row_key(before, table, at) < key; at++)
+            diff_put(after, table, map_row_key(before, table, at), out);
+        const bool was_there = at < old_count && map_row_key(before, table, at) == key;
+        if (!was_there || memcmp(old->items + at * size, new->items + i *size, size) != 0)
+            diff_put(after, table, key, out);
+        at += was_there;
+    }
+    for (; at < old_count; at++)
+        diff_put(after, table, map_row_key(before, table, at), out);
 }
 
 /* ---- Building ---- */

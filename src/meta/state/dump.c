@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "meta/internal.h"
+#include "meta/recovery_key.h"
 #include "meta/state/tables.h"
 #include "meta/s3.h"
 #include "net/seal.h"
@@ -192,6 +193,8 @@ static json_t *setting_table(const struct map *m)
     for (uint32_t i = 0; i < m->settings_count; i++) {
         const struct map_setting *t = &m->settings[i];
         const char *value = strcmp(t->name, S3_MASTER_SETTING) == 0 ? "(sealed)" : t->value;
+        if (strcmp(t->name, RECOVERY_KEY_SETTING) == 0) /* it authenticates the disks' copies */
+            value = "(hidden)";
         json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:I}", "id", (json_int_t)t->id,
                                                "name", t->name, "value", value, "until_ms",
                                                (json_int_t)t->until_ms));

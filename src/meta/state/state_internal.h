@@ -41,6 +41,7 @@ struct state_candidate {
     uint32_t weight;
     uint32_t primaries; /* PGs it is primary of */
     bool up;
+    bool is_awaited; /* meta/recovery_key.h */
 };
 
 struct state_candidates {
@@ -239,6 +240,9 @@ void state_backup_delete(struct meta_state *s, enum meta_table table, uint64_t i
 
 bool state_request_get(struct meta_state *s, const uint8_t id[16], struct meta_result *out);
 void state_request_put(struct meta_state *s, const uint8_t id[16], const struct meta_result *r);
+
+/* Of a table that holds just what maps show, and needs no checks. */
+void state_row_put(struct meta_state *s, enum meta_table table, const void *row);
 
 /* Reads one row for the change log's readers; row->present tells if it is there. */
 void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key,

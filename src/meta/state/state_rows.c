@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/prng.h"
+#include "meta/recovery_key.h"
 #include "meta/ref.h"
 
 /* ---- Rows of any table: `row` is the struct that the table's columns name ---- */
@@ -333,6 +334,7 @@ struct state_candidate *state_candidates_load(struct meta_state *s, uint32_t *co
     for (uint32_t i = 0; i < osds_count; i++) {
         items[osds[i].id].weight = osds[i].weight;
         items[osds[i].id].up = osds[i].up;
+        items[osds[i].id].is_awaited = !osds[i].up && osds[i].life == RECOVERY_LIFE_AWAITED;
     }
     free(osds);
 
@@ -1089,6 +1091,11 @@ static void row_read_cluster(struct meta_state *s, struct meta_row *row)
     row->cluster.level = s->cluster.feature_level;
     row->cluster.osd_last = s->cluster.osd_last;
     row->cluster.node_last = s->cluster.node_last;
+}
+
+void state_row_put(struct meta_state *s, enum meta_table table, const void *row)
+{
+    row_put(s, table, row);
 }
 
 void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key, struct meta_row *row)
