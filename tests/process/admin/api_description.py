@@ -88,6 +88,7 @@ DELETIONS = [
     ("DELETE", "pools/p"),
     ("POST", "disks", {"path": f"{DIR}/disk2", "size_bytes": 256 << 20, "sparse": True}),
     ("POST", "osds/osd.2/grow", {"size_bytes": 320 << 20, "sparse": True}),
+    ("POST", "recovery-key", {"public_key": "09" + "00" * 31}),
     ("POST", "authority", {}),
     ("DELETE", "authority"),
 ]

@@ -1,6 +1,7 @@
 """Actions on users, tokens, the CA, settings, health and jobs."""
 
 from actions import cluster_action, tenant_action
+from journal import Skip
 
 SETTINGS = {"scrub.period": "2m", "recovery.groups_max": "2", "rebalance.groups_max": "8", "recovery.copies_max": "16",
             "read.near_max": "off", "volume.cache": "1%", "disk.reserve": "10%", "health.nearfull": "80%", "trash.keep": "1d"}
@@ -55,3 +56,11 @@ def pause_jobs(soak, dice):
         soak.admin("POST", f"jobs/{dice.choice(kinds)}/pause")
         soak.monitor.sleep(6)
         soak.advice.pursue("nothing is paused", lambda: "PAUSED" not in soak.monitor.checks)
+
+
+@cluster_action("POST recovery-key")
+def replace_recovery_key(soak, dice):
+    """From then on, every map waits for a copy on its disk."""
+    if soak.admin.level < 4:
+        raise Skip("the upgrade is unfinished")
+    soak.admin("POST", "recovery-key", {"public_key": dice.randbytes(32).hex(), "replace": True})
