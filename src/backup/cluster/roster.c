@@ -70,13 +70,32 @@ static const json_t *wanted(const struct roster *r)
     return r->w->is_as_scheduled ? r->scheduled : r->all;
 }
 
-/* The object of an image that was replaced stays, as the base of its successor. */
+static bool spec_names(const json_t *spec, const char *name)
+{
+    const json_t *names = json_object_get(spec, "names");
+
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *named = json_string_value(json_array_get(names, i));
+        if (named != NULL && strcmp(named, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* As the base of the image that replaced it, or because only that name keeps it in the point. */
+static bool needs_old_name(const struct roster *r, const struct backup_object *o)
+{
+    const bool is_named = spec_names(r->schedule, o->name) || spec_names(r->scope, o->name);
+
+    return has(wanted(r), o->name) || (is_named && !has(r->strays, ref_of(o)));
+}
+
 static void note_rename(const struct roster *r, const struct backup_object *o, json_t *old_names)
 {
     const char *ref = ref_of(o), *name = body_text(r->all, ref);
 
     if (name != NULL && strcmp(name, o->name) != 0 &&
-        (has(wanted(r), ref) || !has(wanted(r), o->name)))
+        (has(wanted(r), ref) || !needs_old_name(r, o)))
         json_object_set_new(old_names, ref, json_string(o->name));
 }
 
