@@ -25,4 +25,13 @@ static inline bool recovery_key_get(const struct map *m, uint8_t public_key[RECO
     return t != NULL && hex_decode(t->value, public_key, RECOVERY_KEY_SIZE);
 }
 
+/* 0: the cluster was never rebuilt. */
+static inline uint64_t recovery_origin(const struct map *m)
+{
+    const struct map_setting *t = map_setting(m, RECOVERY_ORIGIN_SETTING);
+    uint64_t origin;
+
+    return t != NULL && str_to_u64(t->value, &origin) ? origin : 0;
+}
+
 #endif /* META_RECOVERY_KEY_H */

@@ -8,6 +8,10 @@
 #include "node/internal.h"
 #include "rescue/copy.h"
 
+enum {
+    REPEAT_S = 30
+}; /* so often a disk that has lost its copy, or lacked the space, gets it again */
+
 struct base {
     uint32_t refs;
     uint64_t serial;
@@ -16,11 +20,12 @@ struct base {
     struct box box;
 };
 
-/* A map, with its copy if `base` is set. */
+/* A map, with its copy if `base` is set. If it needs one but is too large, the disks must drop theirs. */
 struct edition {
     uint32_t refs;
     uint64_t serial;
     struct feeds_map *map;
+    bool needs_copy;
     struct base *base;
     struct box head;
 };
@@ -29,6 +34,8 @@ struct state_copy {
     struct node *node;
     struct map_feed feed;
     struct task task;
+    struct loop_timer repeat;
+    bool is_repeat_due;
     bool has_news; /* the feed has a map that no edition has */
     uint64_t serial_last;
     struct edition *current;
@@ -131,7 +138,8 @@ static void seal_begin(struct state_copy *c)
         .refs = 1, .serial = ++c->serial_last, .map = feeds_hold(feeds_shown(&c->feed))};
     c->next = e;
     c->has_news = false;
-    if (!needs_copy(c, e->map->map)) {
+    e->needs_copy = needs_copy(c, e->map->map);
+    if (!e->needs_copy) {
         seal_end(c);
         return;
     }
@@ -162,7 +170,8 @@ static void written_on_control(struct loop_msg *msg)
     if (r->keep.result == -ENOSPC && !r->lacks_space)
         log_warn("node", "osd.%u has no space for a copy of the cluster's state", o->id);
     r->lacks_space = r->keep.result == -ENOSPC;
-    feeds_relay(&r->feeds, r->writing->map);
+    if (!r->keep.is_repeat)
+        feeds_relay(&r->feeds, r->writing->map);
     edition_drop(r->writing);
     r->writing = NULL;
     loop_wake(o->node->control.loop, &o->node->state_copy->task);
@@ -186,47 +195,56 @@ static void write_on_loop(struct loop_msg *msg)
         on_kept(&r->keep);
 }
 
-static uint64_t origin_of(const struct map *map)
-{
-    const struct map_setting *t = map_setting(map, RECOVERY_ORIGIN_SETTING);
-    uint64_t origin;
-
-    return t != NULL && str_to_u64(t->value, &origin) ? origin : 0;
-}
-
 static void offer(struct node_osd *o, struct edition *e)
 {
     struct osd_relay *r = &o->relay;
     const struct map *map = e->map->map;
+    const bool is_repeat = r->serial == e->serial;
 
     r->serial = e->serial;
-    if (e->base == NULL) {
+    if (!e->needs_copy) {
         feeds_relay(&r->feeds, e->map);
         return;
     }
     e->refs++;
     r->writing = e;
     r->keep = (struct osd_keep){.head = box_slice(e->head),
-                                .base = box_slice(e->base->box),
-                                .base_serial = e->base->serial,
+                                .base = box_slice(e->base != NULL ? e->base->box : (struct box){0}),
+                                .base_serial = e->base != NULL ? e->base->serial : e->serial,
                                 .stamp = keep_stamp(o->node->net_identity.history, map->revision),
-                                .origin = origin_of(map),
+                                .origin = recovery_origin(map),
+                                .is_repeat = is_repeat,
                                 .done = on_kept};
     r->msg.run = write_on_loop;
     loop_post(o->thread.loop, &r->msg);
 }
 
+static void on_repeat(struct loop_timer *t)
+{
+    struct state_copy *c = container_of(t, struct state_copy, repeat);
+
+    c->is_repeat_due = true;
+    loop_wake(c->node->control.loop, &c->task);
+}
+
 static void state_copy_step(struct task *task)
 {
     struct state_copy *c = container_of(task, struct state_copy, task);
+    struct loop *loop = c->node->control.loop;
 
     if (c->has_news && c->next == NULL)
         seal_begin(c);
-    for (uint32_t i = 0; i < c->node->osds_count && c->current != NULL; i++) {
+    if (c->current == NULL)
+        return;
+    const bool has_copy = c->current->base != NULL, repeats = has_copy && c->is_repeat_due;
+    c->is_repeat_due = false;
+    for (uint32_t i = 0; i < c->node->osds_count; i++) {
         struct node_osd *o = c->node->osds[i];
-        if (o->relay.writing == NULL && o->relay.serial != c->current->serial)
+        if (o->relay.writing == NULL && (repeats || o->relay.serial != c->current->serial))
             offer(o, c->current);
     }
+    if (has_copy && !loop_timer_is_running(&c->repeat))
+        loop_timer_start(loop, &c->repeat, loop_period_end(loop, REPEAT_S * NS_PER_S));
 }
 
 static void on_map(struct map_feed *feed, const struct map *map)
@@ -292,6 +310,7 @@ void node_state_copy_open(struct node *n)
     c->feed = (struct map_feed){.loop = n->control.loop, .on_map = on_map};
     c->msg_sealed.run = on_sealed;
     task_init(&c->task, state_copy_step);
+    loop_timer_init(&c->repeat, on_repeat);
     access->feed_add(access, &c->feed);
 }
 
@@ -306,6 +325,7 @@ void node_state_copy_free(struct node *n)
     for (uint32_t i = 0; i < n->osds_count; i++)
         edition_drop(n->osds[i]->relay.writing);
     edition_drop(c->current);
+    loop_timer_stop(n->control.loop, &c->repeat);
     task_cancel(&c->task);
     explicit_bzero(c, sizeof(*c));
     free(c);

@@ -108,26 +108,24 @@ static bool keep_look(const struct osd_keeper *k, struct store_object *out)
 
 /* ---- The states ---- */
 
-/* A disk that was left out of a recovery may have images that the cluster would purge, and newer writes. */
-static bool is_ahead_of_origin(uint64_t stamp, uint64_t origin)
-{
-    return origin != 0 && stamp > origin &&
-           stamp >> KEEP_REVISION_BITS == origin >> KEEP_REVISION_BITS;
-}
-
 static void keep_step_looking(struct osd_keeper *k)
 {
     struct store_object head;
     const bool has_head = keep_look(k, &head);
 
-    if (has_head && is_ahead_of_origin(head.version >> 1, k->request->origin)) {
+    if (has_head && keep_is_ahead_of_origin(head.version >> 1, k->request->origin)) {
         osd_fail(k->osd, -ESTALE, "the disk has a newer state than the cluster was recovered from");
         return;
     }
     k->is_new_base = !has_head || k->base_serial != k->request->base_serial;
     k->side = has_head ? (uint32_t)(head.version & 1) ^ k->is_new_base : 0;
     k->base_serial = k->request->base_serial;
-    keep_move(k, k->is_new_base ? KEEP_BASE : KEEP_HEAD);
+    if (k->request->head.len == 0)
+        k->write.result = -ENOSPC;
+    else if (k->request->is_repeat && !k->is_new_base)
+        keep_finish(k);
+    else
+        keep_move(k, k->is_new_base ? KEEP_BASE : KEEP_HEAD);
 }
 
 static void keep_step_sweeping(struct osd_keeper *k)

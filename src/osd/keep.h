@@ -45,11 +45,20 @@ static inline uint64_t keep_stamp_revision(uint64_t stamp)
     return stamp & (((uint64_t)1 << KEEP_REVISION_BITS) - 1);
 }
 
+/* A disk that was left out of a recovery may have images that the cluster would purge, and newer writes. */
+static inline bool keep_is_ahead_of_origin(uint64_t stamp, uint64_t origin)
+{
+    return origin != 0 && stamp > origin &&
+           stamp >> KEEP_REVISION_BITS == origin >> KEEP_REVISION_BITS;
+}
+
 struct osd_keep {
-    struct slice head, base; /* page-aligned, in whole blocks */
+    struct slice head, base; /* page-aligned, in whole blocks; empty: the old copy is removed */
     uint64_t base_serial;    /* not 0; the base is written only when this changes */
     uint64_t stamp;
     uint64_t origin; /* the stamp of the copy from which the cluster was rebuilt; 0: it never was */
+    bool
+        is_repeat; /* of the last request: it is written only if that copy is missing or distrusted */
     void (*done)(struct osd_keep *k);
     /*
      * 0: it is durable. -ENOSPC: the disk now has no copy, since its old one would pass for current.

@@ -225,6 +225,42 @@ static void a_change_costs_one_write(void **state)
     crash();
 }
 
+static uint64_t writes_of_repeat(void)
+{
+    struct store_status before, after;
+
+    store_status(rig.osd.store, &before);
+    rig.keep.is_repeat = true;
+    assert_true(osd_keep_start(&rig.osd, &rig.keep));
+    await();
+    store_status(rig.osd.store, &after);
+    return after.writes_total - before.writes_total;
+}
+
+static void a_repeat_writes_only_a_copy_that_is_distrusted(void **state)
+{
+    (void)state;
+    start();
+    assert_int_equal(keep(2), 0);
+    assert_int_equal(writes_of_repeat(), 0);
+    osd_keep_distrust(&rig.osd);
+    assert_true(writes_of_repeat() >= 2);
+    crash();
+    assert_int_equal(scanned_stamp(), 2);
+}
+
+static void a_state_without_a_copy_removes_the_old_one(void **state)
+{
+    (void)state;
+    start();
+    assert_int_equal(keep(2), 0);
+    rig.keep = (struct osd_keep){.base_serial = 9, .stamp = 3, .done = on_kept};
+    assert_true(osd_keep_start(&rig.osd, &rig.keep));
+    await();
+    assert_int_equal(blocks_kept(), 0);
+    crash();
+}
+
 static void on_pinned(struct store_pin *pin)
 {
     (void)pin;
@@ -301,6 +337,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_power_cut_leaves_the_old_copy_or_the_new_one),
         TEST(a_change_costs_one_write),
+        TEST(a_repeat_writes_only_a_copy_that_is_distrusted),
+        TEST(a_state_without_a_copy_removes_the_old_one),
         TEST(a_copy_moves_into_the_paged_index),
         TEST(a_disk_without_space_keeps_no_outdated_copy),
     };
