@@ -119,6 +119,20 @@ static void match_disk(struct rescue_plan *plan, const struct scan_disk *d)
     plan->is_present[place] = true;
 }
 
+/* What such a disk alone has lies below the numbers that were skipped, so it would look deleted. */
+static int refuse_if_left_out(const struct rescue_plan *plan, const struct scan_disk *d,
+                              struct problem *p)
+{
+    if (!keep_is_ahead_of_origin(d->stamp, recovery_origin(plan->map)))
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "left_out",
+                "osd.%u has a newer state than the cluster was last recovered from", d->osd);
+    problem_why(p, "the recovered cluster would delete what only that disk has");
+    problem_action(p, "leave that disk out, and keep it disconnected; skerry store export reads "
+                      "its images");
+    return -1;
+}
+
 enum plan_disk rescue_plan_disk_of(const struct rescue_plan *plan, const struct map_osd *osd)
 {
     const struct scan_disk *d = plan->disks[osd - plan->map->osds];
@@ -152,16 +166,16 @@ static bool looks_like_volume(const struct map_pool *pool, const struct scan_lay
             map_pg_of(pool, &volume, l->end - 1) == l->pg);
 }
 
-/* A disk that is out of sync may still have what was cut off an image since. */
+/* Even an exact copy may lack a resize: OSDs take writes to the first object beyond an image's end. But a disk
+ * that is out of sync may still have what was cut off since. */
 static bool may_have_grown(const struct rescue_plan *plan, const struct scan_disk *d,
                            const struct scan_layer *l)
 {
     const struct map_pool *pool;
     struct map_image place;
 
-    if (plan->is_exact || l->end == 0 || !map_layer_place(plan->map, l->id, &place) ||
-        place.volume != 0 || place.pool != l->pg >> 32 ||
-        (pool = map_pool(plan->map, place.pool)) == NULL)
+    if (l->end == 0 || !map_layer_place(plan->map, l->id, &place) || place.volume != 0 ||
+        place.pool != l->pg >> 32 || (pool = map_pool(plan->map, place.pool)) == NULL)
         return false;
     const struct map_pg *pg = map_pg(plan->map, map_pg_of(pool, &place, l->end - 1));
     return pg != NULL && map_pg_has(pg, d->osd);
@@ -229,6 +243,8 @@ int rescue_plan_make(struct rescue_plan *plan, const struct rescue_scan *scan,
     plan->is_present = mem_zalloc(m->osds_count + 1);
     plan->layers = mem_zalloc(sizeof(*plan->layers));
     for (uint32_t i = 0; i < scan->count; i++) {
+        if (refuse_if_left_out(plan, &scan->disks[i], p) < 0)
+            return -1;
         match_disk(plan, &scan->disks[i]);
         plan->is_exact = plan->is_exact && scan->disks[i].stamp <= plan->source->stamp;
     }

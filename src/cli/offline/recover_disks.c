@@ -152,10 +152,10 @@ int cli_store_scan(struct cli *c, struct problem *p)
 
 static void on_kept(void *list, enum rebuild_kept how, const char *name)
 {
-    static const char *const kinds[] = {[REBUILD_IMAGE] = "image",
-                                        [REBUILD_VOLUME] = "volume",
-                                        [REBUILD_SNAPSHOT] = "snapshot",
-                                        [REBUILD_GROWN] = "enlarged image"};
+    static const char *const kinds[] = {
+        [REBUILD_IMAGE] = "image",         [REBUILD_VOLUME] = "volume",
+        [REBUILD_SNAPSHOT] = "snapshot",   [REBUILD_GROWN] = "enlarged image",
+        [REBUILD_WRITES] = "writes alone", [REBUILD_RELATIVE] = "may lack those writes"};
 
     json_array_append_new(list, json_pack("{s:s, s:s}", "kind", kinds[how], "name", name));
 }
@@ -221,8 +221,9 @@ static void report_print(const json_t *report)
     printf("\nThe disks have data that this state does not know:\n\n");
     cli_print_table(json_object_get(report, "kept"), kept, COUNT_OF(kept));
     printf("\nOnce the cluster runs, export, rename or delete these like any others. Such a "
-           "snapshot\nhas later writes on top of the recovered data: clone it to check it, or roll "
-           "back to it.\n");
+           "snapshot\nhas later writes on top of the recovered data: clone it, and check the clone "
+           "before you\nroll back to it. Never roll back to writes alone: they have zeros between "
+           "them.\n");
 }
 
 static void print_next_steps(const json_t *report, const char *dir)

@@ -50,17 +50,20 @@ static void put_pg(struct meta_state *s, struct rebuild *r, const struct map_pg 
 {
     const struct map_pool *pool = map_pool(r->map, (uint32_t)(old->id >> 32));
     struct map_pg g = *old;
+    uint32_t usable = 0;
 
     g.set_count = g.stale_count = 0;
     for (uint8_t i = 0; i < old->set_count; i++) {
-        if (is_present(r, old->set[i]))
-            g.set[g.set_count++] = old->set[i];
+        if (!is_present(r, old->set[i]))
+            continue;
+        g.set[g.set_count++] = old->set[i];
+        usable += !map_osd(r->map, old->set[i])->failed;
     }
     for (uint8_t i = 0; i < old->stale_count; i++) {
         if (is_present(r, old->stale[i].osd))
             g.stale[g.stale_count++] = old->stale[i];
     }
-    if (g.set_count < map_pool_parts(pool)) {
+    if (usable < map_pool_parts(pool)) {
         g = *old;
         r->pgs_short++;
     }
@@ -71,6 +74,8 @@ static void put_pg(struct meta_state *s, struct rebuild *r, const struct map_pg 
 
 static void put_row(struct meta_state *s, struct rebuild *r, struct meta_row *row)
 {
+    if (row->table == META_TABLE_TRASH) /* nobody could restore it during the outage */
+        row->trashed.deleted_ms = r->time_ms;
     if (row->table == META_TABLE_NODE)
         put_node(s, r, &row->node);
     else if (row->table == META_TABLE_OSD)
@@ -215,27 +220,80 @@ static void adopt_layer(struct meta_state *s, const struct rebuild *r,
     state_snapshot_put(s, &t);
     snprintf(name, sizeof(name), "%s%s@%s", i->volume != 0 ? MAP_VOLUME_PREFIX : "",
              apply_image_title(s, i, &v), t.name);
-    r->kept(r->arg, REBUILD_SNAPSHOT, name);
+    r->kept(r->arg, parent == MAP_NO_LAYER ? REBUILD_WRITES : REBUILD_SNAPSHOT, name);
 }
 
-/* The unknown ones among `count` layers of one root. */
+static bool is_of_family(const struct map *m, const struct map_image *i, uint64_t root)
+{
+    return i->root == root && map_hidden(m, i->id) == NULL;
+}
+
+/* The image that gets the family's unknown layers, if possible one outside the trash. NULL: there is none. */
+static const struct map_image *find_keeper(const struct map *m, uint64_t root, uint32_t *relatives)
+{
+    const struct map_image *keeper = NULL;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (!is_of_family(m, i, root))
+            continue;
+        ++*relatives;
+        if (keeper == NULL || map_trashed(m, keeper->id) != NULL)
+            keeper = i;
+    }
+    return keeper != NULL ? keeper : map_image_of_root(m, root);
+}
+
+/* The trash would purge it with what it keeps. */
+static void take_from_trash(struct meta_state *s, const struct rebuild *r, struct map_image *i)
+{
+    memset(i->name, 0, sizeof(i->name));
+    name_after(s, i->id, i->id, i->name);
+    state_trashed_delete(s, i->id);
+    state_image_put(s, i);
+    r->kept(r->arg, REBUILD_IMAGE, i->name);
+}
+
+static void report_relatives(struct meta_state *s, const struct rebuild *r, uint64_t root)
+{
+    const struct map *m = r->map;
+    char name[MAP_SUBJECT_MAX];
+    struct map_volume v;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        const struct map_trashed *t = map_trashed(m, i->id);
+        if (!is_of_family(m, i, root))
+            continue;
+        snprintf(name, sizeof(name), "%s%s", i->volume != 0 ? MAP_VOLUME_PREFIX : "",
+                 t != NULL ? t->name : apply_image_title(s, i, &v));
+        r->kept(r->arg, REBUILD_RELATIVE, name);
+    }
+}
+
+/* The unknown ones among `count` layers of one root. Among clones, a guess at their parents would mix the data
+ * of different images, so each stands alone. */
 static void adopt_family(struct meta_state *s, const struct rebuild *r,
                          const struct rebuild_layer *layers, size_t count)
 {
-    const struct map_image *known = map_image_of_root(r->map, store_layer_root(layers[0].id));
+    const uint64_t root = store_layer_root(layers[0].id);
+    uint32_t relatives = 0;
     struct map_image i;
 
     if (!rebuild_is_unknown(r->map, layers[count - 1].id))
         return;
+    const struct map_image *known = find_keeper(r->map, root, &relatives);
     if (known == NULL || !state_image_get(s, known->id, &i))
         adopt_root(s, r, layers, count, &i);
+    else if (relatives > 0 && map_trashed(r->map, i.id) != NULL)
+        take_from_trash(s, r, &i);
     uint32_t top = i.head;
     for (const struct rebuild_layer *l = layers; l < layers + count; l++) {
         if (store_layer_number(l->id) == 0 || !rebuild_is_unknown(r->map, l->id))
             continue;
-        adopt_layer(s, r, l, &i, top);
-        top = store_layer_number(l->id);
+        adopt_layer(s, r, l, &i, relatives > 1 ? MAP_NO_LAYER : top);
+        top = relatives > 1 ? top : store_layer_number(l->id);
     }
+    if (relatives > 1)
+        report_relatives(s, r, root);
     if (top != i.head)
         apply_head_replace(s, &i, i.head);
 }

@@ -20,7 +20,14 @@ struct rebuild_layer {
     bool is_volume;
 };
 
-enum rebuild_kept { REBUILD_IMAGE, REBUILD_VOLUME, REBUILD_SNAPSHOT, REBUILD_GROWN };
+enum rebuild_kept {
+    REBUILD_IMAGE,
+    REBUILD_VOLUME,
+    REBUILD_SNAPSHOT,
+    REBUILD_GROWN,
+    REBUILD_WRITES,   /* a snapshot that has only what was written to one of several clones */
+    REBUILD_RELATIVE, /* one of those clones */
+};
 
 struct rebuild {
     const struct map *map;

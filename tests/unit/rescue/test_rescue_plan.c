@@ -98,7 +98,7 @@ static void on_kept(void *arg, enum rebuild_kept how, const char *name)
     const size_t len = strlen(rig.kept);
 
     (void)arg;
-    snprintf(rig.kept + len, sizeof(rig.kept) - len, "%c:%s ", "IVSG"[how], name);
+    snprintf(rig.kept + len, sizeof(rig.kept) - len, "%c:%s ", "IVSGWR"[how], name);
 }
 
 static struct world *rebuild(void)
@@ -112,6 +112,7 @@ static struct world *rebuild(void)
                         .layers = rig.plan.layers,
                         .layers_count = rig.plan.layers_count,
                         .generation = 1,
+                        .time_ms = 900,
                         .node = 1,
                         .join_id = {3},
                         .kept = on_kept};
@@ -307,6 +308,79 @@ static void unknown_data_gets_a_name(void **state)
     map_free(m);
 }
 
+static void command(struct meta_command c)
+{
+    assert_int_equal(apply(&rig.world, &c)->code, 0);
+}
+
+static void writes_to_one_of_several_clones_stand_alone(void **state)
+{
+    struct map_snapshot t;
+
+    (void)state;
+    command((struct meta_command){.kind = META_SNAPSHOT_BEGIN, .name = "s", .value = "a"});
+    command((struct meta_command){
+        .kind = META_SNAPSHOT_END, .name = "s", .image = rig.world.result.id});
+    assert_true(state_snapshot_by_name(rig.world.state, 1, "s", &t));
+    command((struct meta_command){.kind = META_IMAGE_CLONE, .image = t.id, .name = "c"});
+    keep_on(1);
+    add_layer(1, store_layer(1, 50), 1, PG);
+    add_layer(2, store_layer(1, 51), 1, PG);
+    struct map *m = map_now(rebuild());
+    assert_string_equal(rig.kept, "W:a@recovered-50 W:a@recovered-51 R:a R:c ");
+    assert_true(map_layer(m, 50)->parent == MAP_NO_LAYER &&
+                map_layer(m, 51)->parent == MAP_NO_LAYER);
+    assert_int_equal(map_image(m, 1)->head, map_image(rig.plan.map, 1)->head);
+    map_free(m);
+}
+
+static void the_trash_does_not_purge_what_was_kept(void **state)
+{
+    (void)state;
+    command((struct meta_command){.kind = META_IMAGE_TRASH, .name = "a", .time_ms = 5});
+    command((struct meta_command){.kind = META_IMAGE_TRASH, .name = "b", .time_ms = 5});
+    keep_on(1);
+    add_layer(1, store_layer(1, 9), 1, PG);
+    struct map *m = map_now(rebuild());
+    assert_string_equal(rig.kept, "I:recovered-1 S:recovered-1@recovered-9 ");
+    assert_null(map_trashed(m, 1));
+    assert_int_equal(map_trashed(m, 2)->deleted_ms, 900);
+    map_free(m);
+}
+
+static void a_write_just_beyond_the_end_is_kept_by_an_exact_recovery(void **state)
+{
+    (void)state;
+    add_layer(1, 1, 8, PG);
+    add_layer(1, 2, 9, PG);
+    rebuild();
+    assert_true(rig.plan.is_exact);
+    assert_string_equal(rig.kept, "G:b ");
+}
+
+static void a_failed_member_does_not_displace_missing_ones(void **state)
+{
+    (void)state;
+    rig.scan.disks[1].uuid[1] = rig.scan.disks[2].uuid[1] = 9;
+    command((struct meta_command){.kind = META_OSD_FAILED, .osd = 1, .incarnation = 1});
+    keep_on(1);
+    assert_int_equal(pg_now(&rig.world).set_count, 3);
+    assert_int_equal(pg_now(rebuild()).set_count, 3);
+}
+
+static void a_disk_that_an_earlier_recovery_left_out_is_refused(void **state)
+{
+    char origin[24];
+
+    (void)state;
+    snprintf(origin, sizeof(origin), "%llu", (unsigned long long)rig.scan.disks[0].stamp);
+    command((struct meta_command){
+        .kind = META_SETTING_SET, .name = RECOVERY_ORIGIN_SETTING, .value = origin});
+    keep_on(2);
+    assert_int_equal(make_plan(), -1);
+    assert_string_equal(rig.problem.code, "left_out");
+}
+
 static void data_of_an_unknown_pool_stops_the_recovery(void **state)
 {
     (void)state;
@@ -355,6 +429,11 @@ int main(void)
         TEST(a_member_that_never_returns_can_be_given_up),
         TEST(hosts_get_their_old_numbers_and_all_else_new_ones),
         TEST(unknown_data_gets_a_name),
+        TEST(writes_to_one_of_several_clones_stand_alone),
+        TEST(the_trash_does_not_purge_what_was_kept),
+        TEST(a_write_just_beyond_the_end_is_kept_by_an_exact_recovery),
+        TEST(a_failed_member_does_not_displace_missing_ones),
+        TEST(a_disk_that_an_earlier_recovery_left_out_is_refused),
         TEST(data_of_an_unknown_pool_stops_the_recovery),
         TEST(a_ca_rotation_is_cancelled_or_finished),
     };
