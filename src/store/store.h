@@ -547,7 +547,7 @@ struct store_object {
     uint64_t pg;
     uint64_t version;
     bool deleted; /* a tombstone */
-    bool waits;   /* writes of it wait for room: `present`, and what is read, are still of before */
+    bool waits;   /* writes of it wait for room: `present`, `shard` and reads are still as before */
     uint64_t present[STORE_BLOCKS_MAX / 64];
     uint64_t prepared; /* version; 0: none. It shows once its write's turn has come */
     uint32_t dedups;   /* records of requests it has */

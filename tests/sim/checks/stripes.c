@@ -108,7 +108,7 @@ static const char *judge_shard(struct run *r, const struct osd_pg *pg, const str
                    : "neither the version in flight nor the one before";
     if (theirs.version != own->version)
         return "another version";
-    if (own->version == 0)
+    if (own->version == 0 || own->waits || theirs.waits) /* then only the version is new */
         return NULL;
     if (theirs.shard != 1 + map_pg_position(&pg->view, member->config.id))
         return "the shard of another position";
