@@ -27,15 +27,17 @@ void shares_heal(struct run *r)
 
 static void on_done(struct meta_call *call)
 {
-    container_of(call, struct shares, call)->calling = false;
+    container_of(call, struct shares_request, call)->is_open = false;
 }
 
 /* A node that can be asked, and what it knows; CLUSTER_NODES: none. */
-static uint32_t choose_node(struct run *r, const struct map **map)
+static uint32_t choose_node(struct run *r, const struct shares *s, const struct map **map)
 {
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         const struct cluster_node *n = &r->cluster.nodes[i];
-        *map = n->running && !n->stopped && n->stop.state == STOP_NONE ? meta_map(n->meta) : NULL;
+        const bool may_answer =
+            n->running && !n->stopped && n->stop.state == STOP_NONE && !s->requests[i].is_open;
+        *map = may_answer ? meta_map(n->meta) : NULL;
         if (*map != NULL && (*map)->level >= META_LEVEL_LEAVING && (*map)->osds_count > 0)
             return i;
     }
@@ -132,7 +134,7 @@ bool shares_nodes_are_settled(struct run *r)
 {
     const struct map *map;
 
-    if (!r->leavers.is_on || choose_node(r, &map) == CLUSTER_NODES)
+    if (!r->leavers.is_on || choose_node(r, &r->leavers, &map) == CLUSTER_NODES)
         return true;
     for (uint32_t i = 0; i < map->nodes_count; i++) {
         if (map->nodes[i].leaving || shares_node_is_gone(r, map, &map->nodes[i]))
@@ -170,32 +172,43 @@ static bool next_node(struct run *r, struct shares *s, const struct map *map,
     return true;
 }
 
+/* After healing, a node that hangs past the deadline is given up, and another one is asked. */
+static bool operator_waits(const struct run *r, struct shares *s)
+{
+    bool waits = false;
+
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        const struct cluster_node *n = &r->cluster.nodes[i];
+        struct shares_request *q = &s->requests[i];
+        q->is_open = q->is_open && n->running && n->starts == q->starts;
+        waits |= q->is_open && !(s->is_over && sim_now(r->sim) > q->overdue_ns);
+    }
+    return waits;
+}
+
 static void operator_step(struct run *r, struct shares *s, operator_next *next)
 {
     struct meta_command command;
     const struct map *map;
 
-    if (s->calling) {
-        const struct cluster_node *n = &r->cluster.nodes[s->node];
-        s->calling = n->running && n->starts == s->starts;
-    }
-    if (!s->is_on || s->calling || sim_now(r->sim) < s->next_ns)
+    if (!s->is_on || operator_waits(r, s) || sim_now(r->sim) < s->next_ns)
         return;
-    uint32_t node = choose_node(r, &map);
+    uint32_t node = choose_node(r, s, &map);
     if (node == CLUSTER_NODES || !next(r, s, map, &command))
         return;
     struct cluster_node *n = &r->cluster.nodes[node];
     s->next_ns = s->is_over ? 0 : sim_now(r->sim) + prng_below(&s->prng, GAP_MS) * NS_PER_MS;
-    s->calling = true;
-    s->node = node;
-    s->starts = n->starts;
-    s->call = (struct meta_call){
+    struct shares_request *q = &s->requests[node];
+    q->is_open = true;
+    q->starts = n->starts;
+    q->overdue_ns = sim_now(r->sim) + (DEADLINE_S + 1) * NS_PER_S;
+    q->call = (struct meta_call){
         .loop = n->control_loop,
         .command = command,
         .deadline_ns = loop_now(n->control_loop) + DEADLINE_S * NS_PER_S,
         .done = on_done,
     };
-    meta_access(n->meta)->submit(meta_access(n->meta), &s->call);
+    meta_access(n->meta)->submit(meta_access(n->meta), &q->call);
 }
 
 static bool next_victim(struct run *r, struct shares *s, const struct map *map,

@@ -12,14 +12,20 @@
 
 struct run;
 
+/* A command that was given to a node. */
+struct shares_request {
+    bool is_open;
+    uint32_t starts; /* of the node: a restart ends the request */
+    uint64_t overdue_ns;
+    struct meta_call call;
+};
+
 struct shares {
     bool is_on, is_over;
     struct prng prng;
     uint64_t next_ns;
     uint32_t victim; /* of shares_take_out() */
-    bool calling;    /* at the node with this index, in this life of it: */
-    uint32_t node, starts;
-    struct meta_call call;
+    struct shares_request requests[CLUSTER_NODES];
 };
 
 void shares_init(struct run *r);
