@@ -315,6 +315,34 @@ static void markers_that_a_rebuild_finds_bad_stay_unknown_until_the_next(void **
     }
 }
 
+static void an_object_that_is_repaired_while_a_scan_waits_is_no_hole(void **state)
+{
+    struct campaign *c = *state;
+    const struct target *t = target_of(c, ENTRY_LEAF);
+    struct model *m = campaign_open(c, t);
+    const struct store_id id = target_victim(c, t, 0)->id;
+    uint64_t bits[4] = {0};
+    struct store_run run = {.first = id,
+                            .stride = m->turn,
+                            .count = 64 * COUNT_OF(bits),
+                            .is_one_layer = true,
+                            .wake = &m->wake,
+                            .bits = bits};
+
+    for (uint32_t i = 0; i < c->targets_count; i++) {
+        if (c->targets[i].kind == MARKER_LEAF)
+            target_flip(c, &c->targets[i]);
+    }
+    model_verify_all(m);
+    list_each_layer(m);
+    model_drain(m);
+    model_restart(m);
+    assert_false(store_find_empty_run(m->w.store, &run));
+    repair(m, model_pg(m, &id));
+    model_find_run(m, &run);
+    assert_true(bitmap_has(bits, 0));
+}
+
 static void losing_both_copies_of_the_catalog_is_refused(void **state)
 {
     struct campaign *c = *state;
@@ -582,6 +610,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_listing_that_meets_bad_markers_falls_back_on_entries),
         cmocka_unit_test(a_rebuild_restores_lost_markers),
         cmocka_unit_test(markers_that_a_rebuild_finds_bad_stay_unknown_until_the_next),
+        cmocka_unit_test(an_object_that_is_repaired_while_a_scan_waits_is_no_hole),
         cmocka_unit_test(losing_both_copies_of_the_catalog_is_refused),
         cmocka_unit_test(a_crash_at_any_moment_of_a_loss_leaves_nothing_absent),
         cmocka_unit_test(pages_that_fail_under_load_never_make_an_object_absent),
