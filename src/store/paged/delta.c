@@ -124,6 +124,11 @@ void delta_add_layout(struct delta *d, int sign, const struct store_id *id, cons
         }
     }
     for (uint32_t b = 0; b < l->count; b++) {
+        const uint64_t number = l->slots[b] / ROW_SLOTS;
+        if (delta_has(d, number))
+            __builtin_prefetch(&d->rows[number]->items[d->rows[number]->count]);
+    }
+    for (uint32_t b = 0; b < l->count; b++) {
         if (slot_is_real(l->slots[b]))
             delta_add(d, sign, l->slots[b], l->crcs[b] ^ seed ^ sums_block_seed(b), l->crcs2[b]);
     }

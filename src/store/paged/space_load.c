@@ -75,6 +75,7 @@ bool space_mark_layout(struct store *s, const struct store_id *id, const struct 
         if (slot_is_real(l->slots[b])) {
             __builtin_prefetch(&s->slots.words[l->slots[b] / 64]);
             __builtin_prefetch(&s->slots.groups[l->slots[b] / SLOTS_GROUP]);
+            __builtin_prefetch(&s->sums.groups[l->slots[b] / SLOTS_GROUP]);
         }
     }
     sums_add_layout(&s->sums, id, l);
