@@ -149,6 +149,18 @@ void roster_name(const struct roster *r, const struct map_image *i, char dst[MAP
 
 /* ---- What is missing ---- */
 
+bool roster_has_adopted(const struct roster *r)
+{
+    const struct backup_point *point = backup_run_point(r->run);
+    json_t *adopted = find_adopted(worker_map(r->w));
+    size_t i = 0;
+
+    while (i < point->objects_count && !has(adopted, point->objects[i].name))
+        i++;
+    json_decref(adopted);
+    return i < point->objects_count;
+}
+
 int roster_check_empty(const struct roster *r, struct problem *p)
 {
     const struct backup_point *last = backup_run_point(r->run);
@@ -277,6 +289,8 @@ void roster_finish(struct roster *r, json_t *config)
     if (!has_buckets)
         visit(r, drop_bucket_object, kept);
     json_decref(kept);
+    if (roster_has_adopted(r))
+        json_object_set_new(config, ROSTER_OUTDATED, json_true());
     if (r->schedule == NULL)
         return;
     json_t *refs = json_object();

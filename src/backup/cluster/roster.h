@@ -11,6 +11,9 @@
 
 #include "backup/cluster/worker.h"
 
+/* In a point's `config`: it has objects of images that a standby holds, as they were before that. */
+#define ROSTER_OUTDATED "outdated"
+
 struct roster {
     struct worker *w;
     struct backup_run *run;
@@ -29,6 +32,8 @@ void roster_close(struct roster *r); /* opened or not */
 
 void roster_name(const struct roster *r, const struct map_image *i, char dst[MAP_SUBJECT_MAX]);
 
+/* Does the run carry over objects whose images a standby has taken over? */
+bool roster_has_adopted(const struct roster *r);
 /* For a run that selects nothing: empty points would in time expire all that have data. */
 int roster_check_empty(const struct roster *r, struct problem *p);
 /* How many the run should have backed up, but could not select. `first` says why, if there are any. */

@@ -383,8 +383,13 @@ static int make_point(struct making *k, struct problem *p)
     k->roster.run = k->run;
     roster_open(&k->roster);
     selection_make(worker_map(w), k->roster.scope, &k->selection);
-    if ((k->selection.count == 0 && roster_check_empty(&k->roster, p) < 0) ||
-        drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
+    if (k->selection.count == 0 && roster_check_empty(&k->roster, p) < 0)
+        return -1;
+    if (k->selection.count == 0 && roster_has_adopted(&k->roster)) {
+        snprintf(w->result, sizeof(w->result), "Made no restore point: this cluster is a standby.");
+        return 0;
+    }
+    if (drop_unneeded_snapshots(k, p) < 0 || make_space(k, p) < 0 ||
         (w->job.kind == MAP_BACKUP_DEMOTE && freeze_selected(k, p) < 0))
         return -1;
     const int64_t time_ms = (int64_t)loop_wall_ms(w->io.loop);

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/cluster/roster.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/s3.h"
@@ -309,12 +310,39 @@ static int check_promotable(const struct worker *w, const struct plan *plan, str
     return -1;
 }
 
+/* When this cluster stopped its writers. 0: they run, or that is no longer known. */
+static uint64_t demoted_ms(const struct map *m)
+{
+    uint64_t time_ms = 0;
+    bool is_demoted = false;
+
+    for (uint32_t i = 0; i < m->notes_count; i++)
+        is_demoted = is_demoted || m->notes[i].demoted != 0;
+    for (const struct map_backup_job *j = m->backup_jobs; j < m->backup_jobs + m->backup_jobs_count;
+         j++) {
+        if (j->kind == MAP_BACKUP_DEMOTE && j->made_ms > time_ms)
+            time_ms = j->made_ms;
+    }
+    return is_demoted ? time_ms : 0;
+}
+
+/* After a switch of sites, a point from before the other one took over would undo what this one wrote. */
+static bool is_outdated(const struct worker *w, const struct backup_point *point)
+{
+    return body_flag(point->config, ROSTER_OUTDATED) ||
+           (w->job.point == 0 && point->time_ms < (int64_t)demoted_ms(worker_map(w)));
+}
+
 static int follow(struct worker *w, struct plan *next, struct plan *last, struct problem *p)
 {
     struct backup_point *point;
 
     if (worker_open_repo(w, false, p) < 0 || load_next(w, &point, p) < 0)
         return -1;
+    if (point != NULL && is_outdated(w, point)) {
+        backup_point_free(point);
+        point = NULL;
+    }
     if (point == NULL && w->job.point == 0)
         return 0;
     if (point == NULL)
@@ -341,7 +369,7 @@ int job_follow(struct worker *w, struct problem *p)
     if (w->job.point != 0)
         snprintf(w->result, sizeof(w->result), "The standby has restore point %u.", w->job.point);
     else
-        snprintf(w->result, sizeof(w->result), "The standby waits for the first restore point.");
+        snprintf(w->result, sizeof(w->result), "The standby waits for a new restore point.");
     plan_free(&next);
     plan_free(&last);
     return result;
