@@ -207,12 +207,24 @@ int cli_send(const struct cli *c, const char *route, const char *name, json_t *b
     return cli_api(c, route_methods[route_named(route)->method], path, body, reply, p);
 }
 
+static int check_required(const char *route, const json_t *body, struct problem *p)
+{
+    for (const struct field *f = route_named(route)->body; f != NULL && f->name != NULL; f++) {
+        if (!f->is_required || f->flag == NULL || json_object_get(body, f->name) != NULL)
+            continue;
+        problem_set(p, PROBLEM_USAGE, "usage", "%s is missing", f->flag);
+        problem_action(p, "add %s: %s", f->flag, f->help != NULL ? f->help : f->text);
+        return -1;
+    }
+    return 0;
+}
+
 int cli_request(const struct cli *c, const char *route, const char *name, json_t *body,
                 json_t **reply, struct problem *p)
 {
     if (body == NULL && route_named(route)->body != NULL)
         body = json_object();
-    if (cli_add_flags(c, route, body, p) == 0)
+    if (cli_add_flags(c, route, body, p) == 0 && check_required(route, body, p) == 0)
         return cli_send(c, route, name, body, reply, p);
     json_decref(body);
     return -1;

@@ -229,8 +229,12 @@ static bool check_promote(const struct admin_op *op, const struct map_backup_tar
     }
     if (j != NULL || is_possible)
         return true;
-    problem_set(p, PROBLEM_NOT_FOUND, "no_standby", "this cluster is no standby of %s", t->name);
-    problem_action(p, "to restore from it, use skerry backup restore %s --all", t->name);
+    problem_set(p, PROBLEM_NOT_FOUND, "no_standby", "this cluster is not a standby of %s", t->name);
+    problem_why(p, "it was promoted already, or has never followed that target");
+    problem_action(p,
+                   "see what it serves with skerry image list; to become a standby, run skerry "
+                   "standby follow %s",
+                   t->name);
     return false;
 }
 

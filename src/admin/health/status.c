@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "meta/leader/duties.h"
 #include "meta/map/map_coverage.h"
+#include "meta/recovery_key.h"
 #include "volume/damage.h"
 
 static void say(char *dst, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -232,9 +233,11 @@ static void status_check_osds(const struct map *m, struct status_report *r)
 {
     char down[STATUS_LIST_MAX] = "", failed[STATUS_LIST_MAX] = "", name[24];
     uint32_t failed_count = 0;
+    bool is_recovering = false;
 
     for (uint32_t i = 0; i < m->osds_count; i++) {
         const struct map_osd *o = &m->osds[i];
+        is_recovering = is_recovering || o->life == RECOVERY_LIFE_AWAITED;
         if (o->incarnation == 0) {
             r->osds_new++;
             continue;
@@ -255,6 +258,10 @@ static void status_check_osds(const struct map *m, struct status_report *r)
         say(c->action, "start the node that serves it, or see its own skerry status; if the disk "
                        "is gone for good, run skerry osd "
                        "replace OSD PATH, or skerry osd remove OSD --lost");
+        if (is_recovering)
+            say(c->action,
+                "finish the recovery: join each host under its old name (skerry node list), and "
+                "there run skerry disk add PATH for each disk that it does not find");
     }
     if (failed[0] != '\0') {
         struct status_check *c = status_add(r, "OSD_FAILED", STATUS_WARN);

@@ -277,8 +277,8 @@ static json_t *find_wanted(json_t *objects, const json_t *names, struct problem 
         if (object == NULL) {
             problem_set(p, PROBLEM_NOT_FOUND, "not_in_backup",
                         "the restore point has no \"%.140s\"", name != NULL ? name : "");
-            problem_action(
-                p, "see skerry backup list TARGET --point N; a volume is named volume:NAME");
+            problem_action(p, "see skerry backup list TARGET --point N; a volume is named "
+                              "volume:NAME, and buckets come only with --all");
             json_decref(wanted);
             return NULL;
         }

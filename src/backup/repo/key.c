@@ -38,7 +38,7 @@ static int write_key(int file, const struct backup_key *key)
     hex_encode(checked, sizeof(checked), hex, sizeof(hex));
     const int len =
         dprintf(file,
-                "# The backups cannot be restored without this key. Keep a copy outside "
+                "# Nothing that this key protects can be restored without it. Keep a copy outside "
                 "the cluster.\n%s = %s\n",
                 setting, hex);
     explicit_bzero(checked, sizeof(checked));
@@ -52,7 +52,7 @@ int backup_key_write(const char *path, const struct backup_key *key, struct prob
 
     if (file < 0 && errno == EEXIST) {
         problem_set(p, PROBLEM_EXISTS, "exists", "%.200s exists already", path);
-        problem_why(p, "it may hold the key of other backups");
+        problem_why(p, "it may hold a key that is in use");
         problem_action(p, "name another file");
         return -1;
     }

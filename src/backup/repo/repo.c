@@ -103,6 +103,8 @@ static int read_marker(struct backup_repo *r, const struct backup_key *key, stru
         backup_fail(p, BACKUP_NO_REPOSITORY, "there is no backup repository at %.200s",
                     r->storage.target->url);
         problem_why(p, "it has no file " MARKER_NAME);
+        problem_action(p, "check the URL, and that a directory is mounted; to start a new "
+                          "repository with an existing key, add --create");
     }
     return -1;
 }
@@ -124,7 +126,8 @@ static int refuse_file(void *arg, const struct backup_listed *object, struct pro
         return 0;
     problem_set(p, PROBLEM_EXISTS, "exists", "%.200s already holds a backup repository", t->url);
     problem_why(p, "it has %s", object->name);
-    problem_action(p, "choose an empty directory or prefix for new backups");
+    problem_action(
+        p, "open it with --key FILE alone, or choose an empty directory or prefix for new backups");
     return -1;
 }
 

@@ -291,6 +291,11 @@ static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
         problem_action(p, "check the endpoint's name, or give the certificate of its CA");
         return -1;
     }
+    if (code == CURLE_SSL_CONNECT_ERROR) {
+        unreachable(s, why, p);
+        problem_action(p, "check the network; if the endpoint has no TLS, begin it with http://");
+        return -1;
+    }
     if (code != CURLE_OK && !s->is_overlong)
         return unreachable(s, why, p);
     if (r->range != NULL && r->status == 416) /* it begins past the end */

@@ -250,7 +250,7 @@ static int check_consent(const struct cli *c, const struct rescue_plan *plan, st
         problem_why(p, "disks are missing or lack a readable copy. What only they knew is undone: "
                        "writes may be lost, and what was deleted may return with other data. If a "
                        "node still runs, there would be two clusters");
-        problem_action(p, "stop all nodes, and add the scans of the other hosts (skerry store "
+        problem_action(p, "stop all nodes, and add new scans of the other hosts (skerry store "
                           "scan). If those disks are lost, use --accept-loss");
         return -1;
     }

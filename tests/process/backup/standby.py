@@ -29,10 +29,11 @@ for name in "left", "right":
 a("image", "create", "app", "1M")
 a.share("tmp")
 a("backup", "target", "add", "off", "s3://backups/off", *store.options(), "--new-key", KEY)
+a.refuses(2, "--keep is missing", "backup", "schedule", "off", "--all", "--every", "365d")
 a("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1")
 until(lambda: a("backup", "list", "off"))
 b("backup", "target", "add", "off", "s3://backups/off", *store.options(), "--key", KEY)
-b.refuses(3, "no standby", "standby", "promote", "off")
+b.refuses(3, "not a standby", "standby", "promote", "off")
 b("standby", "follow", "off", "--every", "2s", "--max-lag", "1s")
 assert b("image", "list") == b("volume", "list") == b("snapshot", "list") == []
 until(lambda: "STANDBY_LATE" in b.checks())
@@ -93,6 +94,8 @@ a.put_file("tmp/mine", b"only here")
 b.write("vm", *((at * 8 * MIB, noise(at, CHUNK)) for at in range(3)))  # 1% of its chunks
 b("backup", "target", "add", "back", "s3://backups/back", *store.options(), "--key", KEY, "--create")
 b("backup", "run", "back")
+a("backup", "target", "add", "own", "s3://backups/own", *store.options(), "--key", KEY, "--create")
+old_point = a("backup", "run", "own")["point"]
 a("backup", "target", "add", "back", "s3://backups/back", *store.options(), "--key", KEY)
 a.refuses(6, "--yes", "standby", "follow", "back", "--every", "1h")
 assert a.read("vm").startswith(b"diverged")
@@ -100,6 +103,8 @@ cost = a("standby", "follow", "back", "--every", "2s", "--yes")["counters"]
 assert cost["received_bytes"] < 0.03 * SIZE, cost
 assert a("image", "list") == []
 a.refuses(6, "promote it first", "backup", "target", "remove", "back", "--yes")
+assert "no restore point" in a("backup", "run", "own")["result"]
+assert [row["point"] for row in a("backup", "list", "own")] == [old_point]
 b("image", "rename", "left", "port")
 b("image", "delete", "app", "--now", "--yes")
 b("volume", "delete", "tmp", "--yes")
@@ -111,6 +116,15 @@ b.write("vm", (2 * MIB, b"last write"))
 b.refuses(6, "--yes", "standby", "demote", "back")
 final = b("standby", "demote", "back", "--yes")["point"]
 assert b("image", "show", "vm")["read_only"] and "DEMOTED" in b.checks()
+
+step("the demoted site takes no point that lacks its writes, whether older or made by a standby")
+b("backup", "target", "add", "own", "s3://backups/own", *store.options(), "--key", KEY)
+assert b("standby", "follow", "own", "--every", "1h")["point"] is None
+a("image", "create", "local", "1M")
+assert a("backup", "run", "own")["point"] > old_point
+assert b("standby", "follow", "own", "--every", "1h")["point"] is None
+a("image", "delete", "local", "--now", "--yes")
+b("backup", "target", "remove", "own", "--yes")
 a("standby", "promote", "back", "--point", final)
 assert a.read("vm") == b.read("vm") and not a("image", "show", "vm")["read_only"]
 assert a.get_file("home/last") == b"last words" and get(a, "one") == b"overwritten"
