@@ -3,13 +3,14 @@
 #include "backup/repo/writer.h"
 #include "base/text.h"
 
-enum { CHECKPOINT_MS_MIN = 5000 };
+/* Each checkpoint leaves a pack of index pages, which costs the next run a request. So they become rare. */
+enum { CHECKPOINT_MS_FIRST = 5000, CHECKPOINT_GROWTH = 4, CHECKPOINT_MS_MAX = 120000 };
 
 /* One pass through a snapshot. */
 struct pass {
     struct worker *w;
     struct backup_writer *writer;
-    uint64_t saved_ns;
+    uint64_t saved_ns, interval_ms; /* of checkpoints */
 };
 
 /* A number alone might recur in a cluster that was recovered from an old state. */
@@ -39,8 +40,10 @@ static int on_chunk(void *arg, uint64_t key, const void *data, size_t len, struc
     struct pass *x = arg;
     const uint64_t now_ns = loop_now(x->w->io.loop);
 
-    if (now_ns - x->saved_ns >= CHECKPOINT_MS_MIN * NS_PER_MS && image_io_note_is_due(&x->w->io)) {
+    if (now_ns - x->saved_ns >= x->interval_ms * NS_PER_MS && image_io_note_is_due(&x->w->io)) {
+        const uint64_t longer_ms = x->interval_ms * CHECKPOINT_GROWTH;
         x->saved_ns = now_ns;
+        x->interval_ms = longer_ms < CHECKPOINT_MS_MAX ? longer_ms : CHECKPOINT_MS_MAX;
         if (backup_writer_checkpoint(x->writer, key, p) < 0)
             return -1;
     }
@@ -66,7 +69,7 @@ static int on_end(void *arg, struct problem *p)
 static int pass(struct worker *w, struct backup_run *run, struct backup_writer_config config,
                 uint64_t from_key, struct problem *p)
 {
-    struct pass x = {.w = w, .saved_ns = loop_now(w->io.loop)};
+    struct pass x = {.w = w, .saved_ns = loop_now(w->io.loop), .interval_ms = CHECKPOINT_MS_FIRST};
     struct chunk_source source = {.snapshot =
                                       run_snapshot_of(w, config.description.info, "snapshot"),
                                   .since = run_snapshot_of(w, config.description.info, "since"),
