@@ -3,7 +3,7 @@
 #
 #   tests/process/backup/cluster.sh BUILD_DIR images|unattended|endpoint|everything|standby|disks|disks_outdated [minio]
 #
-# The last three keep their repositories in the S3 of a second Skerry, or of MinIO.
+# endpoint, everything and standby keep their repositories in the S3 of a second Skerry, or of MinIO.
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need python3 nfs-cp
