@@ -42,8 +42,11 @@ const struct setting settings[SETTINGS] = {
     [SETTING_SCRUB_RATE_MAX] = {"scrub.rate_max", SETTING_RATE, false, 64 * MIB, MIB, MIB << 20,
                                 "maximum scrub bandwidth per disk"},
     [SETTING_DISK_DEFRAG] = {"disk.defrag", SETTING_PERCENT, true, 10, 1, 100,
-                             "approximate share of a busy HDD's time spent defragmenting; idle "
+                             "approximate share of a busy disk's time spent defragmenting; idle "
                              "disks are not limited, and `off` disables it"},
+    [SETTING_DISK_DEFRAG_WEAR] = {"disk.defrag_wear", SETTING_PERCENT, true, 5, 1, 1000,
+                                  "share of its size that an SSD may rewrite each day to "
+                                  "defragment what clients read; 100% is one drive write per day"},
     [SETTING_DISK_MEMORY] = {"disk.memory", SETTING_SIZE, false, 0, MIB / 16, MIB << 20,
                              "memory for the index of each disk; with `auto`, a node's disks share "
                              "a quarter of the RAM of its host or container"},

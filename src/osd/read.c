@@ -188,6 +188,7 @@ static void read_start_store(struct osd_read *r)
     r->sr.offset = first;
     r->sr.len = wire_pieces(r->io.offset, r->io.len) * STORE_BLOCK;
     r->sr.crcs = r->crcs;
+    r->sr.prompts_defrag = true;
     r->sr.below = store_layer_number(id.image) != 0 ? osd_layer_below : NULL;
     r->sr.below_arg = r->osd;
     r->sr.done = read_on_store;

@@ -49,6 +49,14 @@ static void take_class(struct osd *o)
         store_set_rotating(o->store, strcmp(class, "hdd") == 0);
 }
 
+static void take_defrag(struct osd *o)
+{
+    if (!o->opened || o->map == NULL)
+        return;
+    store_defrag_set_wear(o->store, (uint32_t)map_config(o->map, SETTING_DISK_DEFRAG_WEAR));
+    store_defrag_set(o->store, (uint32_t)map_config(o->map, SETTING_DISK_DEFRAG));
+}
+
 void osd_take_settings(struct osd *o)
 {
     o->slow_op_ns = map_config(o->map, SETTING_OPS_SLOW);
@@ -58,6 +66,5 @@ void osd_take_settings(struct osd *o)
     take_recovery(o);
     take_scrub(o);
     take_class(o);
-    if (o->opened && o->map != NULL)
-        store_defrag_set(o->store, (uint32_t)map_config(o->map, SETTING_DISK_DEFRAG));
+    take_defrag(o);
 }

@@ -37,7 +37,10 @@ enum {
     STORE_TRANSFERS_MAX = 2048,     /* data operations on the device; beyond, they wait in order */
     STORE_TRANSFERS_WRITING = 1536, /* of them: the rest is left to reads */
     STORE_GATHER = 16,              /* runs of slots that may go as one of them */
-    STORE_RECORDS_MAX = 4096,       /* composed and not answered; beyond, composing waits */
+    /* A read passes over so many slots to save a transfer. On SATA, a longer gap takes more time than a command. */
+    STORE_GAP_BLOCKS = 2,
+    STORE_GAPS_MAX = 512,     /* in flight; beyond, only adjacent runs are merged */
+    STORE_RECORDS_MAX = 4096, /* composed and not answered; beyond, composing waits */
     /* Groups of ring blocks that are not durable: one waits for its flush while the next is
      * written. More would only make them smaller. */
     STORE_BATCHES = 2,
@@ -244,7 +247,9 @@ struct transfer {
     struct loop_op op;
     struct store *store;
     struct store_read *read; /* or writes, whose slots follow each other */
-    uint32_t first, count;   /* of the blocks that it reads */
+    uint32_t first, count;   /* the first block that it reads; slots, with gaps */
+    uint32_t parts_count;    /* of a read */
+    uint32_t gaps;           /* a bit for each part that belongs to store.gaps_pool */
     uint32_t writes_count;
     struct store_write *writes[STORE_GATHER];
     struct iovec parts[STORE_GATHER];
@@ -415,9 +420,13 @@ struct store {
     struct discard *discard; /* NULL: off */
 
     struct defrag *defrag; /* NULL: it has never been on */
-    uint32_t defrag_percent;
+    uint32_t defrag_percent, defrag_wear_percent;
     bool has_defrag_percent;
     uint64_t own_reads; /* of counters.reads_total: by scrub and defrag */
+
+    /* Where merged reads put the slots that they pass over. They share no buffer, since btrfs and
+     * dm-integrity verify their checksums in it. */
+    struct pool gaps_pool;
 
     struct store_status counters;
 };
@@ -722,6 +731,9 @@ void log_scrub_pace(struct store *s, uint64_t round_ms); /* it begins, or goes o
 void log_scrub_free(struct store *s);
 
 /* defrag.c */
+enum { DEFRAG_READ_BLOCKS = 4 }; /* a client that reads fewer at once gains too little by a move */
+/* A client reads these blocks of the object. */
+void defrag_note_read(struct store *s, const struct object *o, uint32_t first, uint32_t count);
 void defrag_free(struct store *s);
 /* The slots that a move has taken, while the index does not name them; otherwise NULL. */
 const struct layout *defrag_held(const struct store *s);

@@ -10,7 +10,9 @@
  *                                        an error of the device --> ASKING -+----------+
  *
  * READING begins with the decision what is read: version, slots and checksums belong together, and
- * the slots are not reused before the read is over (S1).
+ * the slots are not reused before the read is over (S1). On flash, runs that lie close behind each other
+ * are merged into one transfer. If that fails, all is read again without merging: the error may be of a
+ * slot in between, or of any of the runs.
  *
  * ASKING: is it the block that is bad, or is the device gone? One that was pulled out fails reads
  * before anybody else notices. So it is asked for a block at its beginning, in the middle and at the
@@ -18,7 +20,10 @@
  */
 enum read_state { READ_BLOCKED, READ_READING, READ_ASKING };
 
-enum { READ_PLACES = 3 };
+enum {
+    READ_PLACES = 3,
+    READ_MERGE_LOOK = 32, /* blocks behind a run, among which the next one is looked for */
+};
 
 static void read_finish(struct store_read *r, int result)
 {
@@ -107,6 +112,16 @@ static uint64_t read_owner(const struct store_read *r, uint32_t block)
 
 static void read_submit(struct store_read *r);
 
+static void read_submit_all(struct store_read *r, bool may_merge)
+{
+    r->may_merge = may_merge;
+    r->has_merge_failed = false;
+    memset(r->merged, 0, sizeof(r->merged));
+    r->next = 0;
+    r->ops_left = 1; /* until all is submitted */
+    read_submit(r);
+}
+
 /* What comes takes the place of the bad block, in the caller's memory too. Slot 0 would be a hole. */
 static void read_ask(struct store_read *r)
 {
@@ -117,9 +132,7 @@ static void read_ask(struct store_read *r)
     memset(r->slots, 0, r->len / STORE_BLOCK * sizeof(*r->slots));
     r->slots[r->bad_block - r->offset / STORE_BLOCK] =
         1 + (last - 1) * r->asked++ / (READ_PLACES - 1);
-    r->next = 0;
-    r->ops_left = 1;
-    read_submit(r);
+    read_submit_all(r, false);
 }
 
 static void read_step_asking(struct store_read *r)
@@ -144,6 +157,10 @@ static void read_step(struct task *task)
     check(r->state != READ_BLOCKED && r->ops_left == 0 && list_empty(&r->starved_link));
     if (r->state == READ_ASKING) {
         read_step_asking(r);
+        return;
+    }
+    if (result == 0 && r->has_merge_failed) {
+        read_submit_all(r, false);
         return;
     }
     if (result == 0 || result == -ENOENT) {
@@ -173,6 +190,48 @@ static bool read_from_logdev(struct store_read *r, uint32_t i)
     return block != NULL;
 }
 
+/* Blocks from `i` on that the disk has in a row. */
+static inline uint32_t read_run(struct store_read *r, uint32_t i)
+{
+    uint32_t run = 1;
+
+    while (i + run < r->len / STORE_BLOCK && r->slots[i + run] == r->slots[i] + run &&
+           !read_from_logdev(r, i + run))
+        run++;
+    return run;
+}
+
+static void transfer_add_part(struct transfer *t, void *buf, uint32_t blocks)
+{
+    t->parts[t->parts_count++] = (struct iovec){buf, (size_t)blocks * STORE_BLOCK};
+    t->count += blocks;
+}
+
+/* Adds later runs that follow on the device: typically what overwrites, or a layer above, have left of one run. */
+static void read_merge(struct store_read *r, struct transfer *t)
+{
+    uint32_t last = r->next;
+
+    for (uint32_t i = last; i < least_of(r->len / STORE_BLOCK, last + READ_MERGE_LOOK); i++) {
+        const uint64_t gap = r->slots[i] - (r->slots[t->first] + t->count);
+        if (gap > STORE_GAP_BLOCKS || !slot_is_real(r->slots[i]) || bitmap_has(r->merged, i))
+            continue;
+        if (t->parts_count + 1 + (gap > 0) > STORE_GATHER)
+            return;
+        if (gap > 0) {
+            void *buf = pool_get(&r->store->gaps_pool);
+            if (buf == NULL)
+                return;
+            t->gaps |= 1u << t->parts_count;
+            transfer_add_part(t, buf, (uint32_t)gap);
+        }
+        const uint32_t run = read_run(r, i);
+        transfer_add_part(t, (uint8_t *)r->buf + (size_t)i * STORE_BLOCK, run);
+        bitmap_set(r->merged, i, run);
+        last = i + run;
+    }
+}
+
 /* Give the device as much as there are transfers for. */
 static void read_submit(struct store_read *r)
 {
@@ -180,14 +239,11 @@ static void read_submit(struct store_read *r)
     uint32_t blocks = r->len / STORE_BLOCK;
 
     while (r->next < blocks) {
-        uint32_t i = r->next, run = 1;
-        if (!slot_is_real(r->slots[i]) || read_from_logdev(r, i)) {
+        const uint32_t i = r->next;
+        if (!slot_is_real(r->slots[i]) || bitmap_has(r->merged, i) || read_from_logdev(r, i)) {
             r->next++;
             continue;
         }
-        while (i + run < blocks && r->slots[i + run] == r->slots[i] + run &&
-               !read_from_logdev(r, i + run))
-            run++;
         struct transfer *t = transfer_get(s, DEVICE_READS);
         if (t == NULL) {
             if (list_empty(&r->starved_link))
@@ -196,14 +252,18 @@ static void read_submit(struct store_read *r)
         }
         t->read = r;
         t->first = i;
-        t->count = run;
-        r->next += run;
+        t->count = t->parts_count = t->gaps = 0;
+        transfer_add_part(t, (uint8_t *)r->buf + (size_t)i * STORE_BLOCK, read_run(r, i));
+        r->next += t->count;
+        if (r->next < blocks && r->may_merge)
+            read_merge(r, t);
         r->ops_left++;
+        s->counters.read_transfers_total++;
         loop_op_init(&t->op, transfer_read_done);
-        loop_read(s->loop, &t->op, s->file, (uint8_t *)r->buf + (size_t)i * STORE_BLOCK,
-                  (size_t)run * STORE_BLOCK, r->slots[i] * STORE_BLOCK);
+        loop_readv(s->loop, &t->op, s->file, t->parts, (int)t->parts_count,
+                   r->slots[i] * STORE_BLOCK);
     }
-    r->ops_left--; /* read_begin()'s own */
+    r->ops_left--; /* read_submit_all()'s own */
     if (r->ops_left == 0)
         loop_wake(s->loop, &r->task);
 }
@@ -272,6 +332,14 @@ static bool read_has_holes(const struct store_read *r)
     return false;
 }
 
+/* So many of its blocks come from this layer. */
+static inline void read_note_layer(const struct store_read *r, const struct object *o,
+                                   uint32_t blocks)
+{
+    if (r->prompts_defrag && (blocks >= DEFRAG_READ_BLOCKS || r->store->config.defrags_reads))
+        defrag_note_read(r->store, o, r->offset / STORE_BLOCK, r->len / STORE_BLOCK);
+}
+
 /* What is above hides what is below. False: data is on its way there. */
 static bool read_find_below(struct store_read *r)
 {
@@ -291,13 +359,16 @@ static bool read_find_below(struct store_read *r)
             read_find_prepared(r, o, slots, crcs, crcs2);
         else
             map_read(o->map, o->runs, first, count, slots, crcs, crcs2);
+        uint32_t shown = 0;
         for (uint32_t i = 0; i < count; i++) {
             if (r->slots[i] == 0) {
+                shown += slots[i] != 0;
                 r->slots[i] = slots[i];
                 r->expected[i] = crcs[i];
                 r->expected2[i] = crcs2[i];
             }
         }
+        read_note_layer(r, o, shown);
         r->result = 0;
     }
     return true;
@@ -316,6 +387,8 @@ static void read_begin(struct store_read *r)
         r->result = is_unknown ? -EBADMSG : o != NULL ? read_find(r, o, x) : -ENOENT;
         if (r->result != 0)
             memset(r->slots, 0, r->len / STORE_BLOCK * sizeof(*r->slots));
+        else
+            read_note_layer(r, o, r->len / STORE_BLOCK);
         waits = r->below != NULL && !is_unknown && !read_find_below(r);
     }
     if ((waits || (s->may_miss && r->below != NULL)) && !r->is_pinned) { /* it looks again later */
@@ -329,10 +402,8 @@ static void read_begin(struct store_read *r)
     }
     r->state = READ_READING;
     r->number = ++s->read_number;
-    r->next = 0;
-    r->ops_left = 1; /* until all is submitted */
     list_push(&s->reads, &r->link);
-    read_submit(r);
+    read_submit_all(r, !s->slots.has_arm && s->logdev == NULL);
 }
 
 void store_read_start(struct store *s, struct store_read *r)

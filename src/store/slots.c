@@ -413,6 +413,14 @@ static uint32_t slots_sweep(const struct slots *sl, uint32_t want, uint64_t *fir
     return slots_free_run(sl, *first, want);
 }
 
+static inline uint32_t slots_take_found(struct slots *sl, uint64_t first, uint32_t len)
+{
+    check(len > 0);
+    slots_mark_used(sl, first, first + len);
+    sl->next = first + len < sl->count ? first + len : 0;
+    return len;
+}
+
 uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
 {
     uint32_t len = 0;
@@ -431,10 +439,23 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
         len = slots_search_long(sl, want, first);
     if (len == 0)
         len = slots_search(sl, want, 1, first);
-    check(len > 0);
-    slots_mark_used(sl, *first, *first + len);
-    sl->next = *first + len < sl->count ? *first + len : 0;
-    return len;
+    return slots_take_found(sl, *first, len);
+}
+
+uint32_t slots_take_long(struct slots *sl, uint32_t want, uint64_t *first)
+{
+    const uint32_t len = sl->roomy_count > 0 ? slots_search_long(sl, want, first) : 0;
+
+    return len > 0 ? slots_take_found(sl, *first, len) : 0;
+}
+
+uint64_t slots_free_in_groups(const struct slots *sl, uint32_t least)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t free = least; free <= SLOTS_GROUP; free += SLOTS_RANK)
+        sum += sl->ranks_count[slots_rank(free)] * free;
+    return sum;
 }
 
 /* ---- Single blocks that come together ---- */

@@ -50,6 +50,8 @@ void slots_init(struct slots *sl, uint64_t count);
 void slots_deinit(struct slots *sl);
 /* Up to `want` slots in a row; without an arm, prefers a run that holds them all. 0: there is none. */
 uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first);
+/* The same from where long runs are, however few slots are wanted. 0: no group is roomy. */
+uint32_t slots_take_long(struct slots *sl, uint32_t want, uint64_t *first);
 /* One slot for a block that comes with others: if possible, the one behind that of the last call.
  * One must be free. */
 uint64_t slots_take_in_row(struct slots *sl);
@@ -60,6 +62,8 @@ void slots_mark_free(struct slots *sl, uint64_t first, uint64_t end); /* all mus
 void slots_release(struct slots *sl, uint64_t first, uint64_t end);
 bool slots_is_used(const struct slots *sl, uint64_t slot);
 uint64_t slots_groups_count(const struct slots *sl);
+/* Of the groups that have at least `least`, a multiple of SLOTS_RANK. Each is rounded down to one. */
+uint64_t slots_free_in_groups(const struct slots *sl, uint32_t least);
 /* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */
 uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least);
 void slots_return(struct slots *sl, uint64_t slot);      /* it becomes free, and that is no news */

@@ -213,6 +213,7 @@ void store_open_start(struct store_open *o)
     list_init(&s->reads_blocked);
     pool_init(&s->rooms_pool, STORE_WRITES_MAX, sizeof(struct room), 64);
     pool_init(&s->transfers_pool, STORE_TRANSFERS_MAX, sizeof(struct transfer), 64);
+    pool_init(&s->gaps_pool, STORE_GAPS_MAX, (size_t)STORE_GAP_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     ring_init(s);
     recovery_start(s);
 }
@@ -286,6 +287,7 @@ void store_close(struct store *s)
     free(s->freed.items);
     stable_free(s);
     ring_deinit(s);
+    pool_deinit(&s->gaps_pool);
     pool_deinit(&s->transfers_pool);
     pool_deinit(&s->rooms_pool);
     logdev_close(s->logdev);

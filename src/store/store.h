@@ -164,6 +164,7 @@ struct store_config {
     bool avoids_logdev_pages; /* no new page goes to the log device */
     bool checks_pins;         /* tests only: a missing pin aborts even if the object is in memory */
     bool defrags_all;         /* tests only: every object is moved, again and again, on any disk */
+    bool defrags_reads;       /* tests only: likewise, every object that a client reads */
     uint64_t mutants; /* tests only: rules to leave out (1 << enum store_mutant); 0 in production */
     uint64_t paged_mutants; /* likewise, of paged/mutants.h */
 };
@@ -503,6 +504,7 @@ struct store_read {
     uint32_t *crcs; /* room for one per block; holes: crc32c_block() of zeros (optional: NULL) */
     bool prepared;  /* of the prepared version, on top of what is; -ENOENT if there is none */
     bool newest;    /* … if there is one, also in what is below */
+    bool prompts_defrag; /* a client's read: on flash, what it finds scattered is rejoined later */
     /* Optional. Where this object has holes, the object of that number in another image is looked
      * at, and then in the next one: what `below` says. It says 0 after the last one. */
     uint64_t (*below)(const void *arg, uint64_t image);
@@ -523,11 +525,14 @@ struct store_read {
     struct task task;
     struct store_pin pin;
     bool is_pinned;
+    bool may_merge, has_merge_failed;
     uint64_t number; /* S1: slots freed from here on stay until this read is over */
     uint32_t state, next, ops_left;
     uint32_t asked; /* so many other places, since the device gave an error */
     uint64_t slots[STORE_BLOCKS_MAX];
     uint32_t expected[STORE_BLOCKS_MAX], expected2[STORE_BLOCKS_MAX];
+    uint64_t
+        merged[STORE_BLOCKS_MAX / 64]; /* blocks that went with the transfer of an earlier one */
     void *priv;
 };
 
@@ -689,6 +694,7 @@ struct store_status {
     uint64_t writes_total, reads_total, blocks_total, cleaned_total, flushes_total,
         crc_errors_total;
     uint64_t data_transfers_total, log_transfers_total; /* writes that the device was given */
+    uint64_t read_transfers_total;                      /* … and reads of objects */
     uint64_t index_bytes;
     /* The paged index. */
     uint64_t memory_bytes, budget_bytes; /* in use; config.memory, or the minimum if that is more */
@@ -712,6 +718,8 @@ struct store_status {
     uint64_t scrub_rounds_total, scrub_blocks_total, scrub_bad_total;
     uint64_t discarded_bytes_total;
     uint64_t defrag_bytes_total;
+    uint64_t defrag_queued, defrag_dropped_total; /* objects on flash */
+    uint64_t defrag_allowance_bytes;              /* what is left of its wear budget */
     bool is_defragmenting; /* not while it rests, or waits for may_defrag() */
     bool is_moving;        /* it has something on its way to or from the device */
     const char *logdev;    /* where its log device is, while the store is open; NULL: it has none */
@@ -723,9 +731,11 @@ void store_status(struct store *s, struct store_status *out);
  * has a log device. */
 void store_set_rotating(struct store *s, bool rotates);
 
-/* If it is taken to rotate by now, it joins scattered objects and free space: while others use it, in about so much of its time.
- * 0, as at first: never. It begins an hour after the first call, or at once when a later one changes the share. */
+/* It joins what is scattered: while others use it, in about so much of its time. 0, as at first: never.
+ * If it is taken to rotate by now, it begins an hour after the first call, or at once when a later one changes the share. */
 void store_defrag_set(struct store *s, uint32_t percent);
+/* Flash joins only what clients read, and writes at most this share of its size a day for that. 0, as at first: nothing. */
+void store_defrag_set_wear(struct store *s, uint32_t percent);
 
 /* From now on: as in the configuration. A round goes on where it was, also after a time without. */
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate);

@@ -121,10 +121,15 @@ void transfer_read_done(struct loop_op *op)
 
     r->ops_left--;
     /* A device that was pulled out has no size any more: reads end, and there is no error. */
-    if (op->result < (int64_t)t->count * STORE_BLOCK) {
+    const bool has_failed = op->result < (int64_t)t->count * STORE_BLOCK;
+    if (has_failed && t->parts_count > 1) {
+        r->has_merge_failed = true;
+    } else if (has_failed) {
         r->result = -EIO;
         r->bad_block = r->offset / STORE_BLOCK + t->first;
     }
+    for (uint32_t gaps = t->gaps; gaps != 0; gaps &= gaps - 1)
+        pool_put(&s->gaps_pool, t->parts[__builtin_ctz(gaps)].iov_base);
     transfer_put(t, DEVICE_READS);
     if (r->ops_left == 0)
         loop_wake(s->loop, &r->task);

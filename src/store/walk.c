@@ -23,6 +23,11 @@ static void walk_on_pinned(struct store_pin *pin)
     walk_end_wait(container_of(pin, struct object_walk, pin));
 }
 
+static void walk_set_object(struct object_walk *w, const struct store_id *id)
+{
+    w->pin = (struct store_pin){.id = *id, .done = walk_on_pinned, .is_background = true};
+}
+
 void object_walk_init(struct object_walk *w, struct store *s, void (*done)(struct object_walk *w))
 {
     *w = (struct object_walk){.s = s, .done = done};
@@ -59,7 +64,7 @@ const struct object *object_walk_next(struct object_walk *w)
     w->is_waiting = count == 0 && w->cursor.is_waiting;
     if (count == 0 || (listed.prepared == 0 && bitmap_end(listed.present) == 0))
         return NULL;
-    w->pin = (struct store_pin){.id = listed.id, .done = walk_on_pinned, .is_background = true};
+    walk_set_object(w, &listed.id);
     return lookup_object(w->s, &listed.id);
 }
 
@@ -68,6 +73,13 @@ void object_walk_pin(struct object_walk *w)
     check(!w->has_pin && !w->is_waiting);
     w->has_pin = true;
     w->is_waiting = store_pin(w->s, &w->pin) == -EINPROGRESS;
+}
+
+void object_walk_pin_other(struct object_walk *w, const struct store_id *id)
+{
+    object_walk_unpin(w);
+    walk_set_object(w, id);
+    object_walk_pin(w);
 }
 
 void object_walk_unpin(struct object_walk *w)

@@ -32,6 +32,8 @@ void object_walk_rewind(struct object_walk *w);
 const struct object *object_walk_next(struct object_walk *w);
 /* Keeps the last object in memory. It may set `is_waiting`. */
 void object_walk_pin(struct object_walk *w);
+/* The same for any object, in place of the last one. The walk keeps its position. */
+void object_walk_pin_other(struct object_walk *w, const struct store_id *id);
 void object_walk_unpin(struct object_walk *w);
 /* That object as it is now. NULL: it is gone or unknown. */
 const struct object *object_walk_pinned(const struct object_walk *w);

@@ -56,7 +56,8 @@ static const struct {
     [KNOB_NVME] = {"nvme", 0, 1, "two NVMe hosts fail over between paths, and migrate"},
     [KNOB_NEAR] = {"near", 0, 1, "who has the pen of an image reads it from its own node"},
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 2, "each disk has a log device; 2: it is its own"},
-    [KNOB_DEFRAG] = {"defrag", 0, 1, "each disk moves all its objects, again and again"},
+    [KNOB_DEFRAG] = {"defrag", 0, 2,
+                     "each disk moves all its objects, again and again; 2: those that are read"},
     [KNOB_CODED] = {"coded", 0, CODED_KINDS - 1,
                     "clients use a pool of 0 replicas, 1 the code 2+1, 2 2+2, 3 3+2, 4 5+1, 5 3+2 "
                     "as if it were wide"},

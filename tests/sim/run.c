@@ -196,7 +196,9 @@ static void run_dump(struct run *r)
 static struct cluster_options run_cluster_options(struct run *r)
 {
     uint64_t snapshot = prng_chance(&r->tides, 1, 3) ? 64 + prng_below(&r->tides, 400) : 0;
-    r->has_defrag = run_knob(r, KNOB_DEFRAG, 0) != 0;
+    const bool draws_defrag = mix64(r->result->seed ^ 0x646566726167ull) % 6 == 0;
+    const uint64_t defrag = run_knob(r, KNOB_DEFRAG, draws_defrag ? 2 : 0);
+    r->has_defrag = defrag != 0;
     struct cluster_options options = {
         .store_mutants = mutants_of_store(r->options->mutant),
         .lease_ms = (uint32_t)run_knob(r, KNOB_LEASE_MS, 0),
@@ -214,7 +216,8 @@ static struct cluster_options run_cluster_options(struct run *r)
         .rdma = run_knob(r, KNOB_RDMA, 0) != 0,
         .log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 1,
         .own_log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 2,
-        .defrags_all = r->has_defrag,
+        .defrags_all = defrag == 1,
+        .defrags_reads = defrag == 2,
         .nodes = r->nodes_count,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,
@@ -423,11 +426,11 @@ static void run_settle_disks(struct run *r)
         run_wait_whole(r, "a disk has grown");
 }
 
-/* The audits want disks at rest. */
+/* The audits want disks at rest. A drawn seed may have been degraded whenever something was read. */
 static void run_end_defrag(struct run *r)
 {
     run_until(r, sim_now(r->sim) + QUIET_MS * NS_PER_MS);
-    if (disks_end_defrag(&r->cluster) == 0 && !run_failed(r))
+    if (disks_end_defrag(&r->cluster) == 0 && run_knob(r, KNOB_DEFRAG, 0) != 0 && !run_failed(r))
         run_fail(r, "no disk has moved an object");
 }
 

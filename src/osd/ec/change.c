@@ -61,6 +61,7 @@ int osd_change_start(struct osd_sub *s)
     r->id = s->sw.id;
     r->offset = s->sw.offset;
     r->len = s->sw.len;
+    r->prompts_defrag = false;
     r->crcs = NULL;
     r->prepared = false;
     r->newest = true;

@@ -158,6 +158,7 @@ static void gather_ask_self(struct osd_stripe *s, uint32_t position)
     s->own_position = position;
     s->own.buf = s->shards[position];
     s->own.crcs = s->crcs[position];
+    s->own.prompts_defrag = true;
     s->own.done = gather_on_own;
     const int result = osd_shard_read(s->pg, &s->view, position, &s->own);
     if (result != 0)

@@ -316,6 +316,7 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
         served_take_all_rows(r, &top);
     r->sr.buf = rpc_reply_buffer(req, r->view.rows.count * STORE_BLOCK);
     r->sr.crcs = r->crcs;
+    r->sr.prompts_defrag = req->kind == WIRE_SHARD_READ;
     r->sr.done = served_on_read;
     const int result =
         r->sr.buf != NULL ? osd_shard_read(pg, &r->view, served_position(r), &r->sr) : -EBUSY;

@@ -61,10 +61,10 @@ static uint64_t fixed_bytes(const struct store *s)
 {
     return sizeof(*s) + RECORD_BYTES_MAX +
            (uint64_t)STORE_BATCHES * STORE_BATCH_BLOCKS * STORE_BLOCK + pool_bytes(&s->rooms_pool) +
-           pool_bytes(&s->transfers_pool) + pool_bytes(&s->records_pool) +
-           s->freed.capacity * sizeof(struct freed) + space_fixed_bytes(s) +
-           logdev_bytes(s->logdev) + (s->scrub != NULL ? BACKGROUND_BYTES : 0u) +
-           (s->defrag != NULL ? BACKGROUND_BYTES : 0u);
+           pool_bytes(&s->transfers_pool) + pool_bytes(&s->gaps_pool) +
+           pool_bytes(&s->records_pool) + s->freed.capacity * sizeof(struct freed) +
+           space_fixed_bytes(s) + logdev_bytes(s->logdev) +
+           (s->scrub != NULL ? BACKGROUND_BYTES : 0u) + (s->defrag != NULL ? BACKGROUND_BYTES : 0u);
 }
 
 static uint64_t index_bytes(const struct store *s)

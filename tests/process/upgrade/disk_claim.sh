@@ -1,6 +1,6 @@
 #!/bin/bash
 # A disk of release 0.3 moves between upgraded nodes. Its superblock records a claim only once the last node is upgraded.
-# Until then, new disks keep the old format, and cannot grow, but `disk.memory` can be set.
+# Until then, new disks keep the old format, and cannot grow, but `disk.memory` and `disk.defrag_wear` can be set.
 #
 #   tests/process/upgrade/disk_claim.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -34,9 +34,11 @@ added=$(cli 1 disk add "$dir/new" --size 128M | jq -r .name)
 refused 1 'disk format of release 0.3' "$skerry" --admin "$(of 1 admin)" osd grow "$added" --size 256M
 [ "$(od -An -tu4 -j8 -N4 "$dir/new")" -eq 2 ] || fail "the release could not open a new disk"
 cli 1 config set disk.memory 48M >/dev/null
+cli 1 config set disk.defrag_wear 20% >/dev/null
 node_kill 2
 start 2
 until_true 60 is_upgraded || fail "the feature level does not rise"
 until_true 30 cli 1 osd grow osd.4 --size 256M || fail "the release's disk does not grow"
 until_true 30 has_budget || fail "the budget that was set before the last upgrade is lost"
+cli 2 config get disk.defrag_wear | has '"20%"' || fail "so is the budget of wear"
 move 1 0 1

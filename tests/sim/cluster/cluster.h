@@ -162,7 +162,7 @@ struct cluster_options {
     void (*services_close)(struct cluster_node *n);
     bool volumes, gateways, nfs, nvme; /* of which these */
     bool log_devices, own_log_devices;
-    bool defrags_all;
+    bool defrags_all, defrags_reads;
     bool old_format, keeps_format; /* of new stores; and they do not migrate by themselves */
     bool checks_pins;
     bool log_device_pages; /* log devices have space for some index pages */

@@ -254,12 +254,12 @@ uint64_t disks_end_defrag(struct cluster *c)
 {
     uint64_t moved = 0;
 
-    c->options.defrags_all = false;
+    c->options.defrags_all = c->options.defrags_reads = false;
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         if (!disk_serves(&c->osds[i]))
             continue;
         struct store *s = c->osds[i].object->store;
-        s->config.defrags_all = false;
+        s->config.defrags_all = s->config.defrags_reads = false;
         moved += s->counters.defrag_bytes_total;
     }
     return moved;

@@ -398,6 +398,11 @@ void store_defrag_set(struct store *s, uint32_t percent)
     (void)s, (void)percent;
 }
 
+void store_defrag_set_wear(struct store *s, uint32_t percent)
+{
+    (void)s, (void)percent;
+}
+
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
 {
     (void)s, (void)period_s, (void)rate;

@@ -4,23 +4,35 @@
 
 enum { SEEDS = 40, WIDE = 32, GROUPS_APART = 6, PERCENT = 10, HOUR_S = 3600 };
 
-static void whatever_happens_to_moves_each_object_is_as_it_was_written(void **state)
+/* Returns the blocks that were moved in an average seed. */
+static uint64_t lives_with_moves(uint64_t first_seed)
 {
     const char *text = getenv("SEEDS");
     const uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : SEEDS;
     uint64_t moved = 0;
-    (void)state;
 
     for (uint64_t i = 0; i < seeds; i++) {
         const uint64_t seed =
-            lives_either_format(i + LIVES_WITH_MOVES + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u));
+            lives_either_format(first_seed + i + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u));
         struct life l;
         lives(&l, seed, 0);
         if (l.error[0] != 0)
             fail_msg("SEED=%llu test_store_random: %s", (unsigned long long)seed, l.error);
         moved += l.total.moved / STORE_BLOCK;
     }
-    assert_true(moved > 100 * seeds);
+    return moved / seeds;
+}
+
+static void whatever_happens_to_moves_each_object_is_as_it_was_written(void **state)
+{
+    (void)state;
+    assert_in_range(lives_with_moves(LIVES_WITH_MOVES), 100, UINT32_MAX);
+}
+
+static void the_same_holds_for_moves_that_reads_have_queued(void **state)
+{
+    (void)state;
+    assert_in_range(lives_with_moves(LIVES_WITH_MOVES | LIVES_QUEUE_MOVES), 25, UINT32_MAX);
 }
 
 static void begin(struct world *w, uint64_t groups)
@@ -117,7 +129,7 @@ static void passes_end_if_no_group_becomes_empty(void **state)
     world_deinit(&w);
 }
 
-static void only_a_rotating_disk_does_it_and_an_hour_after_its_start(void **state)
+static void only_a_rotating_disk_walks_and_an_hour_after_its_start(void **state)
 {
     enum { DOES, FLASH, SPARSE, OFF, FULL, CASES };
     (void)state;
@@ -134,6 +146,7 @@ static void only_a_rotating_disk_does_it_and_an_hour_after_its_start(void **stat
         w.store->slots.is_sparse = c == SPARSE;
         if (c == FULL)
             take_all_slots_but(&w.store->slots, 20);
+        store_defrag_set_wear(w.store, 100);
         store_defrag_set(w.store, c == OFF ? 0 : PERCENT);
         world_run(&w, 120 * NS_PER_S);
         assert_int_equal(moved_blocks(&w), c == DOES ? WIDE : 0);
@@ -354,7 +367,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_is_joined_and_keeps_its_holes_and_zeros),
-        cmocka_unit_test(only_a_rotating_disk_does_it_and_an_hour_after_its_start),
+        cmocka_unit_test(only_a_rotating_disk_walks_and_an_hour_after_its_start),
         cmocka_unit_test(free_space_is_joined_and_then_nothing_moves_any_more),
         cmocka_unit_test(passes_end_if_no_group_becomes_empty),
         cmocka_unit_test(a_move_that_is_held_or_fails_leaves_the_object_where_it_was),
@@ -367,6 +380,7 @@ int main(void)
     };
     const struct CMUnitTest random_tests[] = {
         cmocka_unit_test(whatever_happens_to_moves_each_object_is_as_it_was_written),
+        cmocka_unit_test(the_same_holds_for_moves_that_reads_have_queued),
     };
 
     int failed = cmocka_run_group_tests(random_tests, NULL, NULL);

@@ -88,7 +88,8 @@ struct life {
     uint32_t big_chance; /* per cent of lists that are long */
     uint32_t list_max;
     bool flood;   /* most writes are long records that replace each other, all around */
-    bool moves;   /* all objects are defragmented all the time */
+    bool moves;   /* all objects are defragmented all the time, … */
+    bool queues;  /* … or only those that are read */
     bool pages;   /* the store is paged, or will be */
     bool forgets; /* floors follow the requests closely, so most objects can be frozen */
     uint32_t fillers;
@@ -682,6 +683,7 @@ static inline void life_read(struct life *l)
         .buf = s->op->data,
         .crcs = s->op->crcs,
         .prepared = prng_chance(l->p, 1, 4),
+        .prompts_defrag = true,
         .done = life_on_read,
         .priv = s,
     };
@@ -974,7 +976,8 @@ static inline bool life_open(struct life *l)
     life_discard(l);
     if (l->pages)
         life_open_paged(l);
-    w->store->config.defrags_all = l->moves;
+    w->store->config.defrags_all = l->moves && !l->queues;
+    w->store->config.defrags_reads = l->queues;
     store_defrag_set(w->store, l->moves ? 100 : 0);
     for (uint32_t i = 0; i < OBJECTS && l->error[0] == 0; i++)
         life_check_object(l, i);
@@ -1082,6 +1085,7 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
 enum { LIVES_WITH_LOGDEV = 1 << 30 }; /* from this seed on, the store has a log device */
 enum { LIVES_WITH_MOVES = 1 << 29 };  /* a bit of the seed */
 enum { LIVES_PAGED = 1 << 28 };       /* likewise */
+enum { LIVES_QUEUE_MOVES = 1 << 27 }; /* likewise, with LIVES_WITH_MOVES */
 
 /* For a series of seeds: about every second one is paged. */
 static inline uint64_t lives_either_format(uint64_t seed)
@@ -1091,7 +1095,8 @@ static inline uint64_t lives_either_format(uint64_t seed)
 
 static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
 {
-    *l = (struct life){.moves = (seed & LIVES_WITH_MOVES) != 0};
+    *l = (struct life){.moves = (seed & LIVES_WITH_MOVES) != 0,
+                       .queues = (seed & LIVES_QUEUE_MOVES) != 0};
     bool lame = seed % 2 == 0; /* a disk on which much is in flight at once */
     world_create(&l->w, &(struct sim_config){.seed = seed,
                                              .disk_ns_min = lame ? 100 * 1000 : 0,
