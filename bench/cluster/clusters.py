@@ -19,6 +19,7 @@ ROWS = {
     "read-128": ("randread", 4096, 128),
     "seqwrite": ("write", 128 << 10, 4),
     "seqread": ("read", 4 << 20, 4),
+    "used": ("read", 4 << 20, 4),  # after random overwrites: used.py
 }
 IMAGE, CODED = "bench", "coded"
 PrepareDisk = Optional[Callable[[str], None]]

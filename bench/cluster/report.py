@@ -3,6 +3,7 @@
 from statistics import median
 from typing import Any
 
+import used
 from clusters import ROWS, table
 
 CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
@@ -58,7 +59,8 @@ def figures(row: str, rounds: Rounds) -> list[str]:
     pattern, size, depth = ROWS[row]
     amount = f"{size >> 20} MiB" if size >> 20 else f"{size >> 10} KiB"
     rate, unit = ("iops", "IOPS") if pattern.startswith("rand") else ("mb_per_s", "MB/s")
-    return [f"{pattern.removeprefix('rand')} {amount}, depth {depth}", f"{number(middle(rounds, rate))} {unit}",
+    note = ", used image" if row == used.ROW else ""
+    return [f"{pattern.removeprefix('rand')} {amount}, depth {depth}{note}", f"{number(middle(rounds, rate))} {unit}",
             number(middle(rounds, "median_us")), number(middle(rounds, "p99_us")), cpu(rounds)]
 
 
@@ -70,7 +72,8 @@ def comparison(rows: dict[str, Cell], aims: dict[str, float], baseline: str) -> 
                       f"{median(gains):.2f} ({min(gains):.2f} to {max(gains):.2f})"])
         if aims:
             lines[-1].append(f"{aims[row]:.2f}: {'met' if median(gains) >= aims[row] else '**missed**'}" if row in aims else "")
-    return table([*COLUMNS, f"CPU µs of {baseline}", "gain"] + (["aim"] if aims else []), lines)
+    stages = "\n" + used.section(rows[used.ROW]) if used.ROW in rows else ""
+    return table([*COLUMNS, f"CPU µs of {baseline}", "gain"] + (["aim"] if aims else []), lines) + stages
 
 
 def speeds(result: dict[str, Any]) -> str:

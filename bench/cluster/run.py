@@ -6,7 +6,7 @@ A SETUP is CLIENT/NETWORK/POOL, where * matches anything:
   NETWORK  tls (`tls = always`, on loopback), hosts (default settings, a network namespace for each node), plain
   POOL     3 (replicas), 2+1
 
-The default setups take about ten minutes; '*' runs all. docs/benchmarks/method.md describes the method.
+The default setups take about twenty minutes; '*' runs all. docs/benchmarks/method.md describes the method.
 """
 
 import argparse
@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import Any
 
 import report
+import used
 from clusters import CODED, IMAGE, ROWS, Cluster, Hosts, LoopDevices, cpu_seconds, run, write_all_over
 from profiler import profile
 
@@ -99,6 +100,8 @@ class Contender:
         self.cluster.wait_for("skerry vhost", lambda: os.path.exists(socket))
 
     def measure(self, setup: str, row: str) -> Figures:
+        if row == used.ROW:
+            return used.measure(self.cluster, partial(self.measure, setup), self.options.image_mib << 20)
         client, _, pool = setup.split("/")
         image, node, programs = IMAGES[pool], self.cluster.nodes[0], f"{self.options.build}/bench"
         program = self.nvme_load(pool) if client == "nvme" else {
@@ -136,6 +139,8 @@ def measure_network(options: Options, setups: list[str], cells: report.Cells) ->
         for number in range(options.rounds):
             print(f"round {number + 1} of {options.rounds}: {' '.join(setups)}", file=sys.stderr, flush=True)
             for row, (setup, side, measure) in itertools.product(options.rows, turns):
+                if (setup, row) == ("bare", used.ROW):
+                    continue
                 cells.setdefault(setup, {}).setdefault(row, {}).setdefault(side, []).append(measure(row))
             turns.reverse()
 
@@ -183,6 +188,8 @@ def parse() -> Options:
     options = parser.parse_intermixed_args()
     for name in [row for row in options.rows if row not in ROWS] + [s for s in options.setups if not fnmatch.filter(SETUPS, s)]:
         parser.error(f"unknown row or setup {name}: see --help")
+    if options.profile:  # it counts no operations
+        options.rows = [row for row in options.rows if row != used.ROW]
     options.setups = [setup for setup in SETUPS if any(fnmatch.fnmatch(setup, pattern) for pattern in options.setups)]
     if options.rounds < 1 or options.seconds <= 0 or options.image_mib < 16:
         parser.error("--rounds and --seconds must be positive, and --image-mib at least 16")
