@@ -165,7 +165,7 @@ static void conn_send_batch(struct conn *c)
 {
     struct batch b = {.iov = c->iov};
 
-    if (c->send_busy)
+    if (c->send_busy || (list_empty(&c->queue) && c->preface_len == 0 && !c->ping))
         return;
     batch_add(&b, c->preface, c->preface_len);
     c->preface_len = 0;
@@ -177,10 +177,8 @@ static void conn_send_batch(struct conn *c)
         else
             conn_batch_reply(c, &b, container_of(link, struct request, link));
     }
-    if (b.count == 0 && c->ping)
-        conn_batch_ping(c, &b);
     if (b.count == 0)
-        return;
+        conn_batch_ping(c, &b);
     c->ping = false;
     c->send_busy = true;
     c->sent_ns = loop_now(conn_loop(c));
@@ -357,7 +355,7 @@ static bool rx_header(struct conn *c)
     if (c->rx_end - c->rx_begin < FRAME_HEADER)
         return false;
 
-    int error = frame_decode(c->rx_buf + c->rx_begin, &c->rx_frame);
+    int error = frame_decode(c->rx_buf.bytes + c->rx_begin, &c->rx_frame);
     c->rx_begin += FRAME_HEADER;
     if (error == 0 && !rx_type_is_fine(c, c->rx_frame.type))
         error = -EPROTO;
@@ -384,7 +382,7 @@ static bool rx_take(struct conn *c)
     uint32_t n = have < c->rx_left ? have : c->rx_left;
 
     if (n > 0 && c->rx_dst != NULL) {
-        memcpy(c->rx_dst, c->rx_buf + c->rx_begin, n);
+        memcpy(c->rx_dst, c->rx_buf.bytes + c->rx_begin, n);
         c->rx_dst += n;
     }
     c->rx_begin += n;
@@ -453,7 +451,7 @@ static void conn_parse(struct conn *c)
  */
 static uint32_t rx_buf_wanted(const struct conn *c)
 {
-    uint32_t room = CONN_RX_SIZE - c->rx_end, wanted = room;
+    uint32_t room = c->rx_buf.size - c->rx_end, wanted = room;
 
     if (c->rx_frame.data_len >= CONN_RX_SIZE && c->rx == RX_HEADER)
         wanted = FRAME_HEADER + c->rx_frame.body_len - c->rx_end;
@@ -470,7 +468,7 @@ static void conn_receive(struct conn *c)
         c->rx_begin = 0;
         c->rx_end = 0;
     } else if (c->rx_begin > 0) {
-        memmove(c->rx_buf, c->rx_buf + c->rx_begin, c->rx_end - c->rx_begin);
+        memmove(c->rx_buf.bytes, c->rx_buf.bytes + c->rx_begin, c->rx_end - c->rx_begin);
         c->rx_end -= c->rx_begin;
         c->rx_begin = 0;
     }
@@ -479,7 +477,7 @@ static void conn_receive(struct conn *c)
     if (c->recv_direct)
         stage_recv(&c->stage, &c->recv, c->rx_dst, c->rx_left);
     else
-        stage_recv(&c->stage, &c->recv, c->rx_buf + c->rx_end, rx_buf_wanted(c));
+        stage_recv(&c->stage, &c->recv, c->rx_buf.bytes + c->rx_end, rx_buf_wanted(c));
 }
 
 static void conn_on_received(struct loop_op *op)
@@ -522,6 +520,7 @@ static void conn_received(struct conn *c)
             c->rx_left -= (uint32_t)result;
         } else {
             c->rx_end += (uint32_t)result;
+            elastic_adapt(&c->rx_buf, c->rx_end, c->received_ns);
         }
     }
     if (c->rx_call != NULL && call_is_over(c->rx_call)) {
@@ -710,7 +709,7 @@ struct conn *conn_create(struct net *n, const struct stage *stage, const struct 
 
     c->net = n;
     c->stage = *stage;
-    c->rx_buf = mem_alloc_aligned(CONN_RX_SIZE, ARENA_PAGE);
+    elastic_init(&c->rx_buf, CONN_RX_SIZE);
     c->peer = to_peer;
     c->is_client = to_peer != NULL;
     c->remote = to_peer != NULL ? to_peer->endpoint : h->from;
@@ -744,6 +743,6 @@ struct conn *conn_create(struct net *n, const struct stage *stage, const struct 
 
 void conn_destroy(struct conn *c)
 {
-    free(c->rx_buf);
+    elastic_deinit(&c->rx_buf);
     free(c);
 }

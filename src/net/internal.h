@@ -19,6 +19,7 @@
 
 #include "base/pool.h"
 #include "net/arena.h"
+#include "net/elastic.h"
 #include "net/frame.h"
 #include "net/hello.h"
 #include "net/rdma.h"
@@ -210,6 +211,7 @@ struct conn {
 
     /* Receiving. */
     enum rx_state rx;
+    struct elastic rx_buf;     /* of up to CONN_RX_SIZE */
     uint32_t rx_begin, rx_end; /* bytes in rx_buf not yet taken */
     struct frame rx_frame;
     uint8_t *rx_dst; /* where the rest of this part goes; NULL: nowhere */
@@ -225,8 +227,6 @@ struct conn {
     uint8_t preface[HELLO_WELCOME_SIZE]; /* server role: the handshake's last word */
     uint8_t ping_header[FRAME_HEADER];
     struct iovec iov[CONN_IOV_MAX];
-
-    uint8_t *rx_buf;
 };
 
 /* In the client role, to_peer is set. In the server role, it is NULL, and hello holds the welcome

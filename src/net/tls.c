@@ -9,7 +9,7 @@
  * can be moved to another loop.
  *
  * A receive of the owner ends with what is there, a send when all of it has left. A large send is encrypted and
- * sent piece by piece, so `out` is small.
+ * sent piece by piece, so `out` is small. Both buffers shrink when they are little used (net/elastic.h).
  *
  * A session between members is then handed to the kernel, if that has TLS: see tls_offload().
  */
@@ -26,6 +26,7 @@
 #include "base/pool.h"
 #include "io/socket.h"
 #include "net/authority.h"
+#include "net/elastic.h"
 #include "net/keys.h"
 #include "net/stage.h"
 #include "net/token.h"
@@ -101,6 +102,7 @@ struct tls_conn {
     struct loop_op rx, tx;
     bool rx_busy, rx_came, tx_busy, tx_came;
     struct iovec tx_iov;
+    struct elastic in, out;
     uint32_t in_begin, in_end, out_end; /* of out; `tx` has taken tx_iov.iov_len of it */
 
     /* What the owner waits for; NULL: nothing. */
@@ -109,10 +111,6 @@ struct tls_conn {
     size_t receive_len, send_at, send_bytes; /* send_at: of the first iovec that is left */
     const struct iovec *send_iov;
     int send_count;
-
-    uint8_t record[RECORD];
-    uint8_t in[IN_SIZE];
-    uint8_t out[OUT_SIZE];
 };
 
 /* ---- GnuTLS asks for bytes, and gives some ---- */
@@ -129,20 +127,28 @@ static ssize_t on_pull(gnutls_transport_ptr_t arg, void *buf, size_t len)
         return -1;
     }
     len = len < have ? len : have;
-    memcpy(buf, c->in + c->in_begin, len);
+    memcpy(buf, c->in.bytes + c->in_begin, len);
     c->in_begin += (uint32_t)len;
     return (ssize_t)len;
+}
+
+/* `out` cannot grow while the socket reads from it. */
+static uint32_t tls_out_room(const struct tls_conn *c)
+{
+    return (c->tx_busy ? c->out.size : OUT_SIZE) - c->out_end;
 }
 
 static ssize_t on_push(gnutls_transport_ptr_t arg, const void *buf, size_t len)
 {
     struct tls_conn *c = arg;
 
-    if (len > OUT_SIZE - c->out_end) {
+    if (len > tls_out_room(c)) {
         gnutls_transport_set_errno(c->session, EAGAIN);
         return -1;
     }
-    memcpy(c->out + c->out_end, buf, len);
+    if (len > c->out.size - c->out_end)
+        elastic_resize(&c->out, OUT_SIZE, c->out_end);
+    memcpy(c->out.bytes + c->out_end, buf, len);
     c->out_end += (uint32_t)len;
     return (ssize_t)len;
 }
@@ -211,6 +217,7 @@ static void tls_take_rx(struct tls_conn *c)
         c->is_over = true;
     else if (c->error == 0)
         c->error = (int)c->rx.result;
+    elastic_adapt(&c->in, c->in_end, loop_turn_ns(c->loop));
 }
 
 static void tls_take_tx(struct tls_conn *c)
@@ -221,8 +228,10 @@ static void tls_take_tx(struct tls_conn *c)
     c->tx_came = false;
     if (c->tx.result < 0 && c->error == 0)
         c->error = (int)c->tx.result;
-    memmove(c->out, c->out + sent, c->out_end - sent);
+    elastic_adapt(&c->out, c->out_end, loop_turn_ns(c->loop));
     c->out_end -= sent;
+    if (c->out_end > 0)
+        memmove(c->out.bytes, c->out.bytes + sent, c->out_end);
 }
 
 static void tls_flush(struct tls_conn *c)
@@ -230,7 +239,7 @@ static void tls_flush(struct tls_conn *c)
     if (c->tx_busy || c->out_end == 0 || c->error != 0)
         return;
     c->tx_busy = true;
-    c->tx_iov = (struct iovec){c->out, c->out_end};
+    c->tx_iov = (struct iovec){c->out.bytes, c->out_end};
     loop_send(c->loop, &c->tx, c->conn, &c->tx_iov, 1);
 }
 
@@ -238,11 +247,12 @@ static void tls_fill(struct tls_conn *c)
 {
     if (c->rx_busy || c->is_over || c->error != 0)
         return;
-    memmove(c->in, c->in + c->in_begin, c->in_end - c->in_begin);
     c->in_end -= c->in_begin;
+    if (c->in_end > 0)
+        memmove(c->in.bytes, c->in.bytes + c->in_begin, c->in_end);
     c->in_begin = 0;
     c->rx_busy = true;
-    loop_recv(c->loop, &c->rx, c->conn, c->in + c->in_end, IN_SIZE - c->in_end);
+    loop_recv(c->loop, &c->rx, c->conn, c->in.bytes + c->in_end, c->in.size - c->in_end);
 }
 
 /* ---- Steps ---- */
@@ -264,7 +274,7 @@ static void tls_shake(struct tls_conn *c)
 }
 
 /* The next record: from the owner's memory, or gathered from several small pieces of it. */
-static struct iovec tls_next_record(struct tls_conn *c)
+static struct iovec tls_next_record(const struct tls_conn *c, uint8_t gathered[RECORD])
 {
     size_t len = 0;
 
@@ -279,10 +289,10 @@ static struct iovec tls_next_record(struct tls_conn *c)
         if (n >= RECORD)
             break;
         n = n < RECORD - len ? n : RECORD - len;
-        memcpy(c->record + len, (const uint8_t *)c->send_iov[i].iov_base + at, n);
+        memcpy(gathered + len, (const uint8_t *)c->send_iov[i].iov_base + at, n);
         len += n;
     }
-    return (struct iovec){c->record, len};
+    return (struct iovec){gathered, len};
 }
 
 static void tls_has_sent(struct tls_conn *c, size_t len)
@@ -299,8 +309,10 @@ static void tls_has_sent(struct tls_conn *c, size_t len)
 
 static void tls_write(struct tls_conn *c)
 {
-    while (c->send_count > 0 && OUT_SIZE - c->out_end >= RECORD + RECORD_MORE && c->error == 0) {
-        struct iovec next = tls_next_record(c);
+    uint8_t gathered[RECORD];
+
+    while (c->send_count > 0 && tls_out_room(c) >= RECORD + RECORD_MORE && c->error == 0) {
+        struct iovec next = tls_next_record(c, gathered);
         ssize_t result =
             next.iov_len > 0 ? gnutls_record_send(c->session, next.iov_base, next.iov_len) : 0;
         if (result >= 0)
@@ -344,13 +356,21 @@ static void tls_read(struct tls_conn *c)
         c->error = errno_of(result);
 }
 
+static void tls_destroy(struct tls_conn *c)
+{
+    if (c->session != NULL)
+        gnutls_deinit(c->session);
+    elastic_deinit(&c->in);
+    elastic_deinit(&c->out);
+    free(c);
+}
+
 static void tls_free(struct tls_conn *c)
 {
     conns_lock(c->tls);
     list_remove(&c->link);
     conns_unlock(c->tls);
-    gnutls_deinit(c->session);
-    free(c);
+    tls_destroy(c);
 }
 
 static void tls_step(struct task *task)
@@ -492,10 +512,13 @@ static bool tls_offload(struct stage *s)
         result = loop_conn_offload_tls(c->conn, &send, &receive);
     gnutls_memset(&send, 0, sizeof(send));
     gnutls_memset(&receive, 0, sizeof(receive));
-    if (result == 0)
+    if (result == 0) {
         s->ops = &stage_kernel;
-    else if (result != -ENOTSUP)
+        elastic_deinit(&c->in);
+        elastic_deinit(&c->out);
+    } else if (result != -ENOTSUP) {
         c->error = result;
+    }
     return result == 0;
 }
 
@@ -585,26 +608,24 @@ static int session_make(struct tls_conn *c, bool is_server)
 
 int stage_tls_start(struct stage *s, struct net_tls *tls, bool is_server)
 {
-    struct tls_conn *c = mem_alloc_aligned(sizeof(*c), 64);
+    struct tls_conn *c = mem_zalloc(sizeof(*c));
 
-    memset(c, 0,
-           offsetof(struct tls_conn, record)); /* the buffers take no memory before they are used */
+    elastic_init(&c->in, IN_SIZE);
+    elastic_init(&c->out, OUT_SIZE);
     c->tls = tls;
     c->may_offload = tls->kernel_bytes_max > 0;
     c->credentials = atomic_load(&tls->credentials);
     c->loop = s->loop;
     c->conn = s->conn;
     if (session_make(c, is_server) != 0) {
-        if (c->session != NULL)
-            gnutls_deinit(c->session);
-        free(c);
+        tls_destroy(c);
         return -ENOMEM;
     }
     task_init(&c->task, tls_step);
     loop_op_init(&c->rx, on_rx);
     loop_op_init(&c->tx, on_tx);
     if (is_server && tls->prepare == NULL)
-        c->in[c->in_end++] = STAGE_TLS_FIRST;
+        c->in.bytes[c->in_end++] = STAGE_TLS_FIRST;
     list_init(&c->link);
     conns_lock(tls);
     list_push(&tls->conns, &c->link);
@@ -754,11 +775,8 @@ void net_tls_destroy(struct net_tls *t)
 
     if (t == NULL)
         return;
-    while ((link = list_pop(&t->conns)) != NULL) {
-        struct tls_conn *c = container_of(link, struct tls_conn, link);
-        gnutls_deinit(c->session);
-        free(c);
-    }
+    while ((link = list_pop(&t->conns)) != NULL)
+        tls_destroy(container_of(link, struct tls_conn, link));
     if (t->priority != NULL)
         gnutls_priority_deinit(t->priority);
     for (struct credentials *c = atomic_load(&t->credentials), *before; c != NULL; c = before) {
