@@ -732,7 +732,7 @@ static const struct metric_field client_fields[] = {
      .help = "Direct shard reads retried at the primary after a concurrent write or a failure."},
     {"client_near_reads_total", METRIC_COUNTER, OF(near_reads_total),
      .help =
-         "Local reads: served by a replica on this node, or by one shard, without the primary."},
+         "Local reads: served by a replica on this node, or by one shard, instead of the primary."},
     {"client_near_reads_in_vain_total", METRIC_COUNTER, OF(near_reads_in_vain_total),
      .help = "Local reads retried at the primary after a concurrent write or a cluster change."},
     {"client_cached_writes_total", METRIC_COUNTER, OF(cached_writes_total),

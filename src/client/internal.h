@@ -130,7 +130,7 @@ struct client_route {
     bool is_read_only; /* the image: only then can it be frozen */
 };
 
-/* A question to one shard (rows.c). */
+/* A question to one shard (rows.c), or for the primary's digest (confirm.c). */
 struct client_leg {
     struct client_part *part;
     struct client_leg *next;
@@ -190,8 +190,9 @@ struct client_part {
     uint64_t flow_turn; /* its place in that line */
     uint64_t flies_since_ns;
     uint32_t flow_round;
-    struct client_route route; /* of the last look at the map */
-    struct client_leg *legs;   /* that are sent in place of `call` */
+    struct client_route route;  /* of the last look at the map */
+    struct client_leg *legs;    /* that are sent in place of `call` */
+    struct client_leg *confirm; /* that is sent beside a near `call`; or NULL */
     uint32_t legs_left;
     bool has_failed_leg;
     bool has_had_shortcut; /* legs, or the near copy */
@@ -355,6 +356,7 @@ struct client {
         uint64_t revision;   /* of the newest map by which an OSD has answered us */
         uint64_t paused_ns;  /* until then */
         uint32_t copy_reads; /* under way */
+        bool confirms_all;   /* tests only: C27 for reads of any image and length */
         struct client_writing writing[CLIENT_WRITING_PLACES];
     } near;
 
@@ -536,9 +538,16 @@ int client_extents_take(struct client_part *p);
 void client_extents_end(struct client_op *op);
 
 /* rows.c */
+struct pool *client_legs(struct client *c);  /* made at first use */
 bool client_rows_ask(struct client_part *p); /* false: this one is not read so */
 void client_rows_cancel(struct client_part *p);
 bool client_rows_take(struct client_part *p); /* no leg is left. False: it is not read yet */
+
+/* confirm.c */
+bool client_confirm_begin(struct client_part *p); /* false: the primary is to send the data */
+void client_confirm_ask(struct client_part *p);
+/* Both calls are over. `is_read`: the replica's answer is intact. False: it does not count. */
+bool client_confirm_end(struct client_part *p, bool is_read);
 
 /* near.c */
 void client_near_write_begins(const struct client_part *p);

@@ -11,7 +11,7 @@
  * C17. Who has the pen of an image reads from the copy on its own node, so that nothing crosses the
  * network; and of a coded object from the one shard that has the data, so that nobody else is asked.
  * README.md has the argument. This is a shortcut, tried once: whatever goes wrong, the part
- * is read from the primary.
+ * is read from the primary. A volume has no pen, so the primary confirms its near reads (confirm.c).
  */
 
 enum {
@@ -122,16 +122,17 @@ static const struct map_osd *near_member(const struct client_part *p)
 static bool near_may_help(const struct client_part *p)
 {
     const struct client *c = p->client;
-    const struct client_handle *h = p->op->handle;
 
-    return h->volume == 0 && h->snapshot == 0 && p->route.serves &&
-           c->map->level >= META_LEVEL_NEAR && map_config(c->map, SETTING_READ_NEAR_MAX) != 0 &&
+    return p->route.serves && c->map->level >= META_LEVEL_NEAR &&
+           map_config(c->map, SETTING_READ_NEAR_MAX) != 0 &&
            loop_turn_ns(c->loop) >= c->near.paused_ns;
 }
 
 bool client_near_begin(struct client_part *p, const struct map_osd *osd)
 {
-    if (!near_may_help(p) || !pen_stays(p->client, p->op->handle))
+    const struct client_handle *h = p->op->handle;
+
+    if (h->volume != 0 || h->snapshot != 0 || !near_may_help(p) || !pen_stays(p->client, h))
         return false;
     const struct client_writing *w = writing_of(p);
     if (w->open > 0 && RULE(near_beside_writes)) {
@@ -153,13 +154,19 @@ static bool near_fits(const struct client_part *p)
 /* Many reads at once go to the primaries: all disks together do more than ours. */
 const struct map_osd *client_near_begin_copy(struct client_part *p)
 {
-    const struct client *c = p->client;
+    struct client *c = p->client;
 
     if (c->config.home == 0 || !near_fits(p) ||
         c->near.copy_reads >= map_config(c->map, SETTING_READ_NEAR_MAX))
         return NULL;
     const struct map_osd *osd = near_member(p);
-    return osd != NULL && client_near_begin(p, osd) ? osd : NULL;
+    if (osd == NULL || client_near_begin(p, osd))
+        return osd;
+    if (!near_may_help(p) || !client_confirm_begin(p))
+        return NULL;
+    p->near = osd->id;
+    c->near.copy_reads++;
+    return osd;
 }
 
 uint64_t client_near_revision(const struct client_part *p)
@@ -174,7 +181,9 @@ uint64_t client_near_revision(const struct client_part *p)
 bool client_near_end(struct client_part *p, int status)
 {
     struct client *c = p->client;
-    const bool is_overtaken = writing_of(p)->begun != p->writes_begun && RULE(near_before_writes);
+    const bool is_overtaken =
+        p->confirm != NULL ? !client_confirm_end(p, status == 0)
+                           : writing_of(p)->begun != p->writes_begun && RULE(near_before_writes);
 
     p->near = 0;
     c->near.copy_reads -= !p->route.is_coded;

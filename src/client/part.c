@@ -228,7 +228,8 @@ static uint32_t part_flags(const struct client_part *p)
     const bool is_trim = p->op->is_trim && p->client->map->level >= META_LEVEL_TRIMS;
 
     return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (is_trim ? WIRE_OSD_TRIM : 0) |
-           (p->near != 0 ? WIRE_OSD_NEAR : 0) | (p->op->handle->has_tail ? WIRE_OSD_TAIL : 0);
+           (p->near != 0 ? WIRE_OSD_NEAR : 0) | (p->confirm != NULL ? WIRE_OSD_DIGEST : 0) |
+           (p->op->handle->has_tail ? WIRE_OSD_TAIL : 0);
 }
 
 /* The fixed part of the body; it differs between attempts in the floor. */
@@ -302,6 +303,8 @@ static void part_send(struct client_part *p, const struct map_osd *near)
         call->body_buf_size = sizeof(p->crcs);
         call->data_buf = p->data;
         call->data_buf_size = p->len;
+        if (p->confirm != NULL)
+            client_confirm_ask(p);
         break;
     case CLIENT_ZERO:
         call->kind = WIRE_OSD_ZERO;
@@ -322,8 +325,9 @@ static bool part_read_is_intact(struct client_part *p)
 {
     uint8_t expected[4 * WIRE_OSD_PIECES_MAX];
     const uint32_t size = part_crcs_size(p);
+    const uint32_t body_len = size + (p->confirm != NULL ? WIRE_DIGEST_SIZE : 0);
 
-    if (p->call.reply_data_len != p->len || p->call.reply_body.len != size)
+    if (p->call.reply_data_len != p->len || p->call.reply_body.len != body_len)
         return false;
     part_compute_crcs(p, expected);
     return memcmp(expected, p->call.reply_body.base, size) == 0;
@@ -634,6 +638,8 @@ static void part_take_answer(struct client_part *p)
 
 static void part_take_near(struct client_part *p)
 {
+    if (p->confirm != NULL && p->legs_left > 0)
+        return;
     p->has_had_shortcut = true;
     if (client_near_end(p, part_judge_answer(p)))
         part_finish(p, 0);
@@ -707,6 +713,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->call_is_done = false;
     p->maybe_executed = false;
     p->legs = NULL;
+    p->confirm = NULL;
     p->near = 0;
     p->has_had_shortcut = false;
     p->saw_pg_down = false;
@@ -754,8 +761,11 @@ void client_part_see_map(struct client_part *p)
         if (!part_route_is_same(&route, &p->route))
             client_rows_cancel(p);
     } else if (p->near != 0) {
-        if (!part_route_is_same(&route, &p->route))
-            rpc_call_cancel(c->config.net, &p->call);
+        if (part_route_is_same(&route, &p->route))
+            return;
+        rpc_call_cancel(c->config.net, &p->call);
+        if (p->confirm != NULL)
+            rpc_call_cancel(c->config.net, &p->confirm->call);
     } else if (route.primary != p->route.primary || route.incarnation != p->route.incarnation) {
         rpc_call_cancel(c->config.net, &p->call);
     }

@@ -48,6 +48,13 @@ static uint8_t *block_at(const struct client_part *p, uint32_t i)
 
 /* ---- Asking ---- */
 
+struct pool *client_legs(struct client *c)
+{
+    if (c->legs.count == 0) /* most clients never need them */
+        pool_init(&c->legs, 2 * c->config.parts_max, sizeof(struct client_leg), 64);
+    return &c->legs;
+}
+
 static void leg_on_answer(struct rpc_call *call)
 {
     struct client_part *p = container_of(call, struct client_leg, call)->part;
@@ -125,12 +132,11 @@ bool client_rows_ask(struct client_part *p)
 
     if ((p->offset | p->len) % WIRE_BLOCK != 0 || loop_turn_ns(c->loop) < c->legs_paused_ns)
         return false;
-    if (c->legs.count == 0) /* most clients never need them */
-        pool_init(&c->legs, 2 * c->config.parts_max, sizeof(struct client_leg), 64);
+    const struct pool *legs = client_legs(c);
     p->code = (struct code){pool->data_shards, pool->replicas, pool->object_size / WIRE_BLOCK};
     plan_make(p, &plan);
     const uint32_t count = find_holders(p, &plan, osds);
-    if (count == 0 || count > c->legs.count - c->legs.used)
+    if (count == 0 || count > legs->count - legs->used)
         return false;
     p->legs_left = 0;
     p->has_failed_leg = false;

@@ -90,6 +90,7 @@ enum {
     META_LEVEL_REASONS = 4,     /* a refused command's result has a reason */
     META_LEVEL_JOBS = 4,        /* progress, pausing and cancelling of each job */
     META_LEVEL_SESSIONS = 4,    /* the cluster records who has an image open */
+    META_LEVEL_DIGESTS = 4,     /* a primary confirms what a local replica has read */
     META_LEVEL_PINS = 4,        /* downloads pin their data, and other garbage is freed at once */
     META_LEVEL_COVERAGE = 4,    /* a PG's members are counted by failure domain */
     META_LEVEL_ALLOCATION = 4,  /* OSDs judge space by what an operation allocates */

@@ -31,6 +31,10 @@
  * for a member that does not lead (C17). It answers if its copy is complete, by a map that is at least of
  * the header's revision; -ETIMEDOUT, to READ: its device is slow. Each answer has the revision of the map by which it was given.
  *
+ * READ of a replicated object with the flag WIRE_OSD_DIGEST (feature level 4) has a u64 digest of all of the object's
+ * layers at the end of its answer's body (C27); -EAGAIN: the object is being changed. The primary answers with nothing
+ * else. With WIRE_OSD_NEAR too, a member sends whatever it has, complete or not.
+ *
  * Body of OSD_PEN (feature level 2), for the primary of the image's first object
  *    0 u64 image    8 u32 image epoch
  * Status 0: nobody else gets the pen for WIRE_PEN_STAY_MS after the question was sent.
@@ -123,6 +127,8 @@ enum {
     WIRE_OSD_NEAR = 8,
     WIRE_OSD_TAIL = 16,
     WIRE_OSD_CHANGES = 32,
+    WIRE_OSD_DIGEST = 64,
+    WIRE_DIGEST_SIZE = 8,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,
     WIRE_ROWS_HOLE = 0,

@@ -141,6 +141,18 @@ static int admit_near(const struct osd_pg *pg, const struct rpc_request *req,
     return result == 0 ? osd_fence_check(pg->osd, io) : result;
 }
 
+/* A replica that sends its digest promises nothing else: the reader compares it with the primary's (C27). */
+static int admit_digest(const struct osd_pg *pg, const struct rpc_request *req,
+                        struct wire_osd_io *io)
+{
+    if (pg->code.k != 0 || io->client != 0 || io->len > WIRE_NEAR_LEN_MAX)
+        return -EINVAL;
+    if ((io->flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) != WIRE_OSD_NEAR)
+        return osd_admit_look(pg, req, io);
+    const int result = admit_image(pg, req->revision, io);
+    return result == 0 ? osd_fence_check(pg->osd, io) : result;
+}
+
 /* A shard that does not lead promises nothing, so it need not be sure of anything (E17): unless it is asked alone. */
 static int admit_rows(const struct osd_pg *pg, const struct rpc_request *req,
                       struct wire_osd_io *io)
@@ -148,7 +160,7 @@ static int admit_rows(const struct osd_pg *pg, const struct rpc_request *req,
     if (req->body.len != WIRE_ROWS_SIZE || req->data_len != 0 || pg->code.k == 0)
         return -EINVAL;
     wire_osd_io_get(req->body.base, io);
-    if ((io->offset | io->len) % STORE_BLOCK != 0)
+    if ((io->offset | io->len) % STORE_BLOCK != 0 || (io->flags & WIRE_OSD_DIGEST) != 0)
         return -EINVAL;
     if ((io->flags & WIRE_OSD_LEADS) != 0)
         return osd_admit_look(pg, req, io);
@@ -165,6 +177,8 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
     if (req->body.len != WIRE_OSD_IO_SIZE || req->data_len != 0)
         return -EINVAL;
     wire_osd_io_get(req->body.base, io);
+    if ((io->flags & WIRE_OSD_DIGEST) != 0)
+        return admit_digest(pg, req, io);
     if ((io->flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR)
         return pg->code.k == 0 ? admit_near(pg, req, io) : -EINVAL;
     return admit_look(pg, req, io);

@@ -19,6 +19,9 @@
  * So does one that is read because it is near (C17). It answers only if what let the read in still holds
  * when the data is there. Its reader has others to ask, so it is not kept waiting for a slow device. For
  * that it reads into memory of its own: the request's is freed with the answer.
+ *
+ * A near read that is to be confirmed (C27) needs none of those conditions. The object's digest is taken in the
+ * step in which the store decides what it reads. The primary takes its own in place of reading.
  */
 
 static void read_step(struct task *task);
@@ -106,10 +109,15 @@ static bool read_is_near(const struct osd_read *r)
     return (r->io.flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR;
 }
 
+static bool read_has_digest(const struct osd_read *r)
+{
+    return (r->io.flags & WIRE_OSD_DIGEST) != 0;
+}
+
 /* What has let a near read in holds still. */
 static bool read_holds(const struct osd_read *r)
 {
-    const bool holds = !read_is_near(r) ||
+    const bool holds = !read_is_near(r) || read_has_digest(r) ||
                        (r->revision == r->osd->map->revision && osd_admit_is_near(r->pg, r->req));
 
     MARK_IF(!holds, near_read_is_overtaken_by_a_map);
@@ -142,7 +150,8 @@ static void read_answer(struct osd_read *r)
     task_cancel(&r->task);
     read_count(r);
     req->status = 0;
-    req->reply_body = (struct slice){r->body, read_encode_crcs(r)};
+    req->reply_body =
+        (struct slice){r->body, read_encode_crcs(r) + (read_has_digest(r) ? WIRE_DIGEST_SIZE : 0)};
     req->reply_data = r->buf + (r->io.offset - r->sr.offset);
     req->reply_data_len = r->io.len;
     req->replied = read_on_replied;
@@ -173,6 +182,35 @@ static void read_start_rows(struct osd_read *r)
         read_finish_rows(r, result);
 }
 
+/* Of all layers that a read may look at. False: one of them is being changed. */
+static bool read_put_digest(const struct osd_read *r, uint8_t *out)
+{
+    uint64_t digest = 0, version;
+
+    for (struct store_id id = r->sr.id; id.image != 0;
+         id.image = r->sr.below != NULL && RULE(digest_of_layers)
+                        ? osd_layer_below(r->osd, id.image)
+                        : 0) {
+        const uint64_t own = store_digest(r->osd->store, &id, &version);
+        if (own == STORE_DIGEST_BUSY && RULE(digest_at_rest))
+            return false;
+        if (own != STORE_DIGEST_NOTHING)
+            digest = mix64(mix64(digest ^ id.image) ^ own);
+    }
+    put_u64(out, digest);
+    return true;
+}
+
+static void read_answer_digest(struct osd_read *r)
+{
+    uint8_t body[WIRE_DIGEST_SIZE]; /* so short, it is copied */
+    const bool is_at_rest = read_put_digest(r, body);
+
+    if (is_at_rest)
+        r->req->reply_body = (struct slice){body, sizeof(body)};
+    read_finish(r, is_at_rest ? 0 : -EAGAIN);
+}
+
 static void read_start_store(struct osd_read *r)
 {
     uint32_t first = r->io.offset / STORE_BLOCK * STORE_BLOCK;
@@ -194,6 +232,15 @@ static void read_start_store(struct osd_read *r)
     r->sr.done = read_on_store;
     if (r->req->kind == WIRE_OSD_ROWS) {
         read_start_rows(r);
+        return;
+    }
+    if (read_has_digest(r) && !read_is_near(r)) {
+        read_answer_digest(r);
+        return;
+    }
+    if (read_has_digest(r) &&
+        !read_put_digest(r, r->body + 4 * (size_t)(r->sr.len / STORE_BLOCK))) {
+        read_finish(r, -EAGAIN);
         return;
     }
     r->buf = read_is_near(r) ? pool_get(&r->osd->near_pool) : rpc_reply_buffer(r->req, r->sr.len);

@@ -442,6 +442,10 @@ static uint32_t make_client(uint16_t kind, uint8_t *p)
 
     if (is_near(kind))
         io = (struct wire_osd_io){.image = IMAGE + 1, .len = STORE_BLOCK, .flags = WIRE_OSD_NEAR};
+    if (kind == WIRE_OSD_READ && inputs % 3 == 0) {
+        io.flags |= WIRE_OSD_DIGEST;
+        io.client = io.seq = io.floor = 0;
+    }
     wire_osd_io_put(p, &io);
     if (kind != WIRE_OSD_WRITE)
         return WIRE_OSD_IO_SIZE;

@@ -55,6 +55,9 @@ static const struct {
     [KNOB_RIVALS] = {"rivals", 0, 1, "programs compete for an image, and their sessions expire"},
     [KNOB_NVME] = {"nvme", 0, 1, "two NVMe hosts fail over between paths, and migrate"},
     [KNOB_NEAR] = {"near", 0, 1, "who has the pen of an image reads it from its own node"},
+    [KNOB_CONFIRMS] =
+        {"confirms", 0, 1,
+         "nodes read everything from their own replicas, as they do large parts of volumes"},
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 2, "each disk has a log device; 2: it is its own"},
     [KNOB_DEFRAG] = {"defrag", 0, 2,
                      "each disk moves all its objects, again and again; 2: those that are read"},

@@ -218,6 +218,7 @@ static struct cluster_options run_cluster_options(struct run *r)
         .own_log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 2,
         .defrags_all = defrag == 1,
         .defrags_reads = defrag == 2,
+        .confirms_all = run_knob(r, KNOB_CONFIRMS, r->result->seed % 7 == 6) != 0,
         .nodes = r->nodes_count,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,

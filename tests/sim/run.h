@@ -159,6 +159,7 @@ enum knob {
     KNOB_RDMA,
     KNOB_CACHED,
     KNOB_NEAR,
+    KNOB_CONFIRMS,
     KNOB_NFS4,
     KNOB_RIVALS,
     KNOB_NVME,

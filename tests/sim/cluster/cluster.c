@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "client/internal.h"
 #include "osd/pg.h"
 #include "meta/internal.h"
 #include "store/internal.h"
@@ -411,6 +412,7 @@ void cluster_start_node(struct cluster *c, uint32_t index)
         .home = n->id,
     };
     check(client_open(&client, &n->client) == 0);
+    n->client->near.confirms_all = c->options.confirms_all;
     if (c->options.services_open != NULL)
         c->options.services_open(n);
     for (uint32_t i = index; i < CLUSTER_OSDS; i += CLUSTER_NODES) {

@@ -163,6 +163,7 @@ struct cluster_options {
     bool volumes, gateways, nfs, nvme; /* of which these */
     bool log_devices, own_log_devices;
     bool defrags_all, defrags_reads;
+    bool confirms_all;             /* every read without a pen tries the local replica (C27) */
     bool old_format, keeps_format; /* of new stores; and they do not migrate by themselves */
     bool checks_pins;
     bool log_device_pages; /* log devices have space for some index pages */

@@ -289,6 +289,115 @@ static void long_reads_stay_local_once_all_osds_take_them(void **state)
     world_deinit(&w);
 }
 
+/* ---- Without the pen, the primary confirms (C27) ---- */
+
+enum { CALL_OF_PRIMARY, CALL_OF_COPY }; /* in the order of sending */
+
+static void begin_confirmed_read(struct world *w)
+{
+    begin_without_pen(w);
+    w->map.level = META_LEVEL_DIGESTS;
+    w->client->near.confirms_all = true;
+    assert_int_equal(start_read(w), NEAR);
+    assert_int_equal(w->calls_count, 2);
+    assert_int_equal(net_endpoint_id(w->calls[CALL_OF_PRIMARY]->to), PRIMARY);
+    assert_int_equal(world_io(w->calls[CALL_OF_PRIMARY]).flags, WIRE_OSD_DIGEST);
+    assert_int_equal(world_io(w->calls[CALL_OF_COPY]).flags, WIRE_OSD_DIGEST | WIRE_OSD_NEAR);
+}
+
+static void answer_with_digest(struct world *w, uint32_t place, uint64_t digest)
+{
+    struct rpc_call *c = world_take_call(w, place);
+    const struct wire_osd_io io = world_io(c);
+    const bool has_data = (io.flags & WIRE_OSD_NEAR) != 0;
+    uint8_t *body = has_data ? c->body_buf : c->inline_body;
+    const size_t crcs_len = has_data ? 4 * (size_t)world_crcs(&io, disk, body) : 0;
+
+    if (has_data)
+        memcpy(c->data_buf, disk, io.len);
+    put_u64(body + crcs_len, digest);
+    c->status = 0;
+    c->answered = true;
+    c->reply_body = (struct slice){body, crcs_len + WIRE_DIGEST_SIZE};
+    c->reply_data_len = has_data ? io.len : 0;
+    c->done(c);
+    world_run(w);
+}
+
+static void expect_plain_read_of_primary(struct world *w)
+{
+    assert_int_equal(w->calls_count, 1);
+    assert_int_equal(asked(w), PRIMARY);
+    assert_int_equal(world_io(w->calls[0]).flags, 0);
+    assert_int_equal(w->client->legs.used + w->client->near.copy_reads, 0);
+    answer_read(w);
+    assert_int_equal(reading.result, 0);
+}
+
+static void the_copy_counts_when_the_primary_has_sent_the_same_digest(void **state)
+{
+    (void)state;
+    for (uint32_t first = CALL_OF_PRIMARY; first <= CALL_OF_COPY; first++) {
+        struct world w;
+        begin_confirmed_read(&w);
+        answer_with_digest(&w, first, 5);
+        assert_int_not_equal(reading.state, CLIENT_OP_DONE);
+        answer_with_digest(&w, 0, 5);
+        assert_int_equal(reading.state, CLIENT_OP_DONE);
+        assert_int_equal(reading.result, 0);
+        assert_int_equal(w.calls_count + w.client->legs.used + w.client->near.copy_reads, 0);
+        world_deinit(&w);
+    }
+}
+
+static void a_copy_with_another_digest_does_not_count(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_confirmed_read(&w);
+    answer_with_digest(&w, 0, 5);
+    answer_with_digest(&w, 0, 6);
+    expect_plain_read_of_primary(&w);
+    world_deinit(&w);
+}
+
+static void the_primary_is_read_if_either_refuses(void **state)
+{
+    (void)state;
+    for (uint32_t refuser = CALL_OF_PRIMARY; refuser <= CALL_OF_COPY; refuser++) {
+        struct world w;
+        begin_confirmed_read(&w);
+        world_answer(&w, refuser, -EAGAIN, true);
+        answer_with_digest(&w, 0, 0);
+        expect_plain_read_of_primary(&w);
+        world_deinit(&w);
+    }
+}
+
+static void a_digest_of_an_earlier_epoch_is_not_waited_for(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_confirmed_read(&w);
+    answer_with_digest(&w, CALL_OF_COPY, 5);
+    w.pgs[world_pg_number(0)].epoch++;
+    world_publish(&w);
+    expect_plain_read_of_primary(&w);
+    world_deinit(&w);
+}
+
+static void older_osds_are_not_asked_for_digests(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_without_pen(&w);
+    w.map.level = META_LEVEL_DIGESTS - 1;
+    w.client->near.confirms_all = true;
+    start_read(&w);
+    expect_plain_read_of_primary(&w);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +413,11 @@ int main(void)
         cmocka_unit_test(a_copy_that_leaves_is_not_waited_for),
         cmocka_unit_test(long_reads_stay_local_once_all_osds_take_them),
         cmocka_unit_test(long_reads_many_reads_and_rotating_disks_are_spread),
+        cmocka_unit_test(the_copy_counts_when_the_primary_has_sent_the_same_digest),
+        cmocka_unit_test(a_copy_with_another_digest_does_not_count),
+        cmocka_unit_test(the_primary_is_read_if_either_refuses),
+        cmocka_unit_test(a_digest_of_an_earlier_epoch_is_not_waited_for),
+        cmocka_unit_test(older_osds_are_not_asked_for_digests),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

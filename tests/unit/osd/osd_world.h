@@ -92,7 +92,9 @@ static struct world {
     bool is_covered; /* its blocks are zeros without slots */
     bool is_sparse;  /* only `object` is there; else each that is looked for */
     bool deleted;
-    bool waits; /* a write of it does, for room */
+    bool waits;           /* a write of it does, for room */
+    bool is_busy;         /* by its digest */
+    uint64_t empty_layer; /* by its digest; 0: none */
     bool store_failed;
     bool store_moves;
     uint32_t objects_counted; /* by store_count() */
@@ -303,6 +305,10 @@ uint64_t store_digest(struct store *s, const struct store_id *id, uint64_t *vers
 {
     assert_false(store_is_unknown(s, id));
     *version = world->version;
+    if (world->is_busy)
+        return STORE_DIGEST_BUSY;
+    if (id->image == world->empty_layer)
+        return STORE_DIGEST_NOTHING;
     return world->version == 0 ? STORE_DIGEST_NOTHING : world->version + STORE_DIGEST_MIN;
 }
 

@@ -261,6 +261,103 @@ static void a_bad_block_of_the_copy_is_mended(void **state)
     assert_true(call_to(WIRE_FETCH, 2) != NULL || call_to(WIRE_FETCH, 3) != NULL);
 }
 
+/* ---- Digests (C27) ---- */
+
+static const struct request *ask_digest(uint32_t flags)
+{
+    world->io_flags = WIRE_OSD_DIGEST | flags;
+    const struct request *r = client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK);
+    world->io_flags = 0;
+    return r;
+}
+
+static uint64_t digest_of_primary(void)
+{
+    const struct request *r = ask_digest(0);
+
+    assert_true(r->answered);
+    assert_int_equal(r->status, 0);
+    assert_null(world->read);
+    assert_int_equal(r->req.reply_body.len, WIRE_DIGEST_SIZE);
+    assert_int_equal(r->req.reply_data_len, 0);
+    return get_u64(r->answer);
+}
+
+/* It need not be complete, nor anybody have the pen. */
+static void a_copy_sends_the_digest_of_what_it_has_read(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    world->version = osd_version(4, 1);
+    const uint64_t digest = digest_of_primary();
+    world->version++;
+    assert_int_not_equal(digest_of_primary(), digest);
+    world->version--;
+
+    const struct request *r = ask_digest(WIRE_OSD_NEAR);
+    world->version++;
+    world_publish();
+    assert_int_equal(status_of(r), 0);
+    assert_int_equal(r->req.reply_body.len, 4 + WIRE_DIGEST_SIZE);
+    assert_int_equal(get_u64(r->answer + 4), digest);
+}
+
+static void only_a_primary_with_leases_confirms(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    digest_of_primary();
+    world_run(4000);
+    assert_int_equal(status_of(ask_digest(0)), -EAGAIN);
+    assert_int_equal(status_of(ask_digest(WIRE_OSD_NEAR | WIRE_OSD_LEADS)), -EAGAIN);
+}
+
+/* The replica may have that write too, and yet it may be lost. */
+static void a_digest_waits_for_a_write_of_its_range(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    const struct request *r = ask_digest(0);
+    assert_false(r->answered);
+    answer_write(0);
+    world_run(1);
+    assert_true(r->answered);
+    assert_int_equal(get_u64(r->answer), digest_of_primary());
+}
+
+static void an_object_that_is_being_changed_has_no_digest(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    world->is_busy = true;
+    assert_int_equal(status_of(ask_digest(0)), -EAGAIN);
+    assert_int_equal(status_of(ask_digest(WIRE_OSD_NEAR)), -EAGAIN);
+}
+
+static void a_digest_covers_the_layers_below(void **state)
+{
+    static struct map_layer head = {.id = IMAGE + 1, .root = IMAGE, .image = IMAGE};
+
+    (void)state;
+    activate();
+    grant_leases();
+    world->version = osd_version(4, 1);
+    const uint64_t digest = digest_of_primary();
+    world->map.layers = &head;
+    world->map.layers_count = 1;
+    world->map.image_last = world->image.head = head.id;
+    world_publish();
+    world_run(20);
+    assert_int_not_equal(digest_of_primary(), digest);
+    world->empty_layer = store_layer(IMAGE, head.id);
+    assert_int_equal(digest_of_primary(), digest);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +375,11 @@ int main(void)
         TEST(a_copy_does_not_answer_when_nobody_has_the_pen),
         TEST(nobody_waits_for_a_device_that_hangs),
         TEST(a_bad_block_of_the_copy_is_mended),
+        TEST(a_copy_sends_the_digest_of_what_it_has_read),
+        TEST(only_a_primary_with_leases_confirms),
+        TEST(a_digest_waits_for_a_write_of_its_range),
+        TEST(an_object_that_is_being_changed_has_no_digest),
+        TEST(a_digest_covers_the_layers_below),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
