@@ -12,7 +12,6 @@ enum {
     GW_BLOCK_LARGE = 128 << 10,
     GW_BLOCK_SMALL_MIN = 128, /* buffers, however little memory there is */
     GW_BLOCK_LARGE_MIN = 8,
-    GW_BLOCK_MEMORY = 64 << 20,
 };
 
 /* For one of `loops` loops (0: 1), which divide `memory_max` bytes (0: the default) between them. */
@@ -20,7 +19,8 @@ static inline void gw_block_buffers_init(struct gw_buffers *b, struct loop *loop
                                          uint64_t memory_max, uint32_t loops)
 {
     gw_buffers_init(b, loop,
-                    (memory_max != 0 ? memory_max : GW_BLOCK_MEMORY) / (loops != 0 ? loops : 1),
+                    (memory_max != 0 ? memory_max : gw_memory_default(loops)) /
+                        (loops != 0 ? loops : 1),
                     (struct gw_buffer_kind){GW_BLOCK_SMALL, GW_BLOCK_SMALL_MIN},
                     (struct gw_buffer_kind){GW_BLOCK_LARGE, GW_BLOCK_LARGE_MIN});
     if (loops > 1) /* with two loops, a connection still gets a quarter of the node's */

@@ -45,6 +45,12 @@ struct gw_buffer_kind {
     uint32_t count_min; /* a lone connection gets as many, however little memory there shall be */
 };
 
+/* The default for one protocol on so many loops together: 64 MiB, and more from the fifth loop on. */
+static inline uint64_t gw_memory_default(uint32_t loops)
+{
+    return (uint64_t)(loops > 4 ? loops : 4) * (16 << 20);
+}
+
 /* `memory_max` bytes: a quarter of them for small ones. */
 void gw_buffers_init(struct gw_buffers *b, struct loop *loop, uint64_t memory_max,
                      struct gw_buffer_kind small, struct gw_buffer_kind large);

@@ -193,6 +193,17 @@ static bool conf_busy_poll(const char *text, uint64_t *out_ns)
     return true;
 }
 
+/* "8", or "auto" for 0. */
+static bool conf_threads(const char *text, uint32_t max, uint32_t *out)
+{
+    uint64_t count = 0;
+
+    if (strcasecmp(text, "auto") != 0 && (!str_to_u64(text, &count) || count < 1 || count > max))
+        return false;
+    *out = (uint32_t)count;
+    return true;
+}
+
 /* "a.example, 10.0.0.2:7401". */
 static bool conf_contacts(struct node_conf *conf, const char *text)
 {
@@ -251,6 +262,7 @@ enum conf_key {
     CONF_LOG,
     CONF_IO,
     CONF_BUSY_POLL,
+    CONF_LOOPS,
     CONF_SCRUB_PERIOD,
     CONF_SCRUB_RATE,
     CONF_DISCARD,
@@ -274,6 +286,7 @@ static const struct {
     {"node", "location", CONF_LOCATION},
     {"node", "io", CONF_IO},
     {"node", "busy_poll", CONF_BUSY_POLL},
+    {"node", "loops", CONF_LOOPS},
     {"net", "listen", CONF_LISTEN},
     {"net", "advertise", CONF_ADVERTISE},
     {"net", "tls", CONF_TLS},
@@ -342,6 +355,7 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_LOG] = "debug, info, warn or error",
     [CONF_IO] = "auto, uring or uv",
     [CONF_BUSY_POLL] = "a time such as 50us, up to 1000us, or auto or off",
+    [CONF_LOOPS] = "a number from 1 to 16, or auto",
     [CONF_SCRUB_PERIOD] = "a time such as 14d or 36 hours, from 1m to 366d, or off",
     [CONF_SCRUB_RATE] = "bytes per second such as 64M, at least 1M",
     [CONF_DISCARD] = "auto, on or off",
@@ -406,6 +420,15 @@ static bool conf_listener(struct node_conf *conf, enum conf_key what, const char
     return what == CONF_S3 ? conf_s3(conf, value) : conf_http(conf, value);
 }
 
+static bool conf_threading(struct node_conf *conf, enum conf_key what, const char *value)
+{
+    if (what == CONF_IO)
+        return loop_kind_parse(value, &conf->io);
+    if (what == CONF_BUSY_POLL)
+        return conf_busy_poll(value, &conf->busy_poll_ns);
+    return conf_threads(value, NODE_GATEWAYS_MAX, &conf->loops);
+}
+
 static bool conf_set(struct node_conf *conf, enum conf_key what, const char *value)
 {
     switch (what) {
@@ -452,9 +475,9 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_LOG:
         return conf_log_level(value, &conf->log_level);
     case CONF_IO:
-        return loop_kind_parse(value, &conf->io);
     case CONF_BUSY_POLL:
-        return conf_busy_poll(value, &conf->busy_poll_ns);
+    case CONF_LOOPS:
+        return conf_threading(conf, what, value);
     case CONF_SCRUB_PERIOD:
         return conf_period(value, &conf->scrub_period_s);
     case CONF_SCRUB_RATE:
@@ -632,7 +655,7 @@ static int conf_read_options(const struct node_options *c, struct node_conf *con
     const char *listen = c->listen, *nbd = c->nbd;
     const char *log = c->log, *io = c->io;
     const char *nfs = c->nfs, *http = c->http;
-    const char *s3 = c->s3;
+    const char *s3 = c->s3, *loops = getenv("SKERRY_LOOPS");
     if (listen != NULL) {
         conf->listen_given = true;
         if (setup_parse_addr(listen, "--listen", &conf->listen, p) < 0)
@@ -656,6 +679,9 @@ static int conf_read_options(const struct node_options *c, struct node_conf *con
     if (io != NULL && !loop_kind_parse(io, &conf->io))
         return problem_set(p, PROBLEM_USAGE, "usage",
                            "--io must be auto, uring or uv, not \"%.60s\"", io);
+    if (loops != NULL && loops[0] != '\0' && !conf_set(conf, CONF_LOOPS, loops))
+        return problem_set(p, PROBLEM_USAGE, "usage", "SKERRY_LOOPS must be %s, not \"%.60s\"",
+                           conf_takes[CONF_LOOPS], loops);
     if (log == NULL)
         log = getenv("SKERRY_LOG");
     conf->log_given |= log != NULL;

@@ -16,7 +16,8 @@
 enum {
     NODE_SOCKET_MAX = 108, /* what the kernel takes, with the terminator */
     NODE_DOMAINS_MAX = 1024,
-    NODE_CONTACTS_MAX = 8
+    NODE_CONTACTS_MAX = 8,
+    NODE_GATEWAYS_MAX = 16
 };
 
 /* Where the node listens for whom. */
@@ -62,6 +63,7 @@ struct node_conf {
     bool log_given, scrub_period_given; /* else, the cluster's settings count */
     enum log_level log_level;
     enum loop_kind io;
+    uint32_t loops;                      /* of the gateways; 0: by the host's size */
     uint64_t busy_poll_ns;               /* 0: off */
     uint64_t scrub_period_s, scrub_rate; /* of each disk; 0: none, and the
                                             cluster's setting */

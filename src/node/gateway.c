@@ -4,25 +4,41 @@
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "host/address.h"
+#include "io/cgroup.h"
 
 /* ---- Loops ---- */
 
-/* One for each processor that we may use. */
-static uint32_t gateways_wanted(void)
+static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NBD_OTHERS_MAX, "");
+static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NVME_OTHERS_MAX, "");
+
+static uint32_t cpus_allowed(void)
 {
     cpu_set_t ours;
-    const int processors = sched_getaffinity(0, sizeof(ours), &ours) == 0 ? CPU_COUNT(&ours) : 1;
 
-    return processors < NODE_GATEWAYS_MAX ? (uint32_t)processors : NODE_GATEWAYS_MAX;
+    return sched_getaffinity(0, sizeof(ours), &ours) == 0 ? (uint32_t)CPU_COUNT(&ours) : 1;
+}
+
+/* Up to four, one for each CPU. Beyond that, half of the CPUs are left to OSDs and HTTP workers, and a small container
+ * on a large host gets no more loops than it has memory for. */
+static uint32_t gateways_wanted(void)
+{
+    enum { LOOPS_SMALL = 4 };
+    const uint64_t memory_per_loop = UINT64_C(2) << 30;
+    const uint32_t cpus = cpus_allowed();
+    const uint64_t affordable = cgroup_limit_memory(node_host_memory()) / memory_per_loop;
+    const uint32_t loops = (uint32_t)MIN(MIN(cpus / 2, NODE_GATEWAYS_MAX), affordable);
+
+    return MAX(loops, MIN(cpus, LOOPS_SMALL));
 }
 
 int node_gateways_start_threads(struct node *n)
 {
-    const uint32_t wanted = gateways_wanted();
+    const uint32_t wanted = n->conf.loops != 0 ? n->conf.loops : gateways_wanted();
 
     for (uint32_t i = 0; i < wanted; i++) {
         struct gateway *g = &n->gateways[i];
@@ -56,16 +72,19 @@ void node_gateways_link(struct node *n, net_endpoint peer, struct net *to)
 
 /* ---- Clients ---- */
 
+net_endpoint node_client_endpoint(const struct node *n, uint32_t number)
+{
+    return net_endpoint_make(NET_CLIENT, (uint64_t)number << 48 | (uint64_t)n->identity.node << 24 |
+                                             (n->incarnation & 0xffffff));
+}
+
 static int gateway_client_on_loop(void *arg)
 {
     struct gateway *g = arg;
     struct node *n = g->node;
-    /* Any number that no other process of this cluster has will do: it consists of the loop, the node and its start. */
-    const uint64_t loop = (uint64_t)(g - n->gateways) << 52;
-    const uint64_t id = loop | (uint64_t)n->identity.node << 24 | (n->incarnation & 0xffffff);
     struct net_config net = {.loop = g->thread.loop,
                              .identity = n->net_identity,
-                             .self = net_endpoint_make(NET_CLIENT, id),
+                             .self = node_client_endpoint(n, (uint32_t)(g - n->gateways)),
                              .incarnation = n->incarnation};
     int result = client_net_open(&g->client, &net, meta_access(n->meta), n->identity.node);
     if (result < 0)

@@ -56,7 +56,6 @@
 
 enum {
     NODE_OSDS_MAX = ADMIN_OSDS_MAX,
-    NODE_GATEWAYS_MAX = 4,
     NODE_DISK_SIZE_MIN = STORE_SIZE_MIN,
     NODE_DISK_ANSWER_S = 5, /* a disk that says nothing for so long is left alone */
     NODE_OSD_START_MS = 20000,
@@ -530,6 +529,8 @@ void node_control_free(struct node *n);
 
 /* ---- gateway.c: on a plain thread ---- */
 
+/* Of a loop that is only a client. No other loop of the cluster has it, if `number` is unique in the node. */
+net_endpoint node_client_endpoint(const struct node *n, uint32_t number);
 int node_gateways_start_threads(struct node *n); /* -errno */
 int node_gateway_start(struct node *n, struct problem *p);
 /* Serve what is in flight, drop the connections; within `ms`. */

@@ -10,7 +10,7 @@
 
 /* ---- Loops ---- */
 
-/* One for each processor that we may use, as the gateways have. */
+/* As many as the gateways have, up to a limit. */
 int node_volumes_start_threads(struct node *n)
 {
     for (uint32_t i = 0; i < n->gateways_count && i < OWNERS_LOOPS_MAX; i++) {
@@ -58,12 +58,8 @@ static void volumes_handle(void *arg, struct rpc_request *req)
  * as the gateways' are, and after them. */
 static net_endpoint volumes_endpoint(const struct node *n, uint32_t index)
 {
-    const uint64_t loop = (uint64_t)(NODE_GATEWAYS_MAX + index) << 52;
-
-    if (index == 0)
-        return net_endpoint_make(NET_VOLUMES, n->identity.node);
-    return net_endpoint_make(NET_CLIENT,
-                             loop | (uint64_t)n->identity.node << 24 | (n->incarnation & 0xffffff));
+    return index == 0 ? net_endpoint_make(NET_VOLUMES, n->identity.node)
+                      : node_client_endpoint(n, NODE_GATEWAYS_MAX + index);
 }
 
 static int volumes_open_on_loop(void *arg)

@@ -9,7 +9,7 @@
 #include "base/metric.h"
 #include "io/survey.h"
 
-enum { METRICS_SOURCES_MAX = 72 };
+enum { METRICS_SOURCES_MAX = 84 };
 
 /* A loop that has figures. */
 struct metrics_source {

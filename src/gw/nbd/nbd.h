@@ -86,7 +86,7 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
 
 struct nbd_server;
 
-enum { NBD_OTHERS_MAX = 7 };
+enum { NBD_OTHERS_MAX = 15 };
 
 struct nbd_server_config {
     struct loop *loop;

@@ -16,7 +16,7 @@
 
 struct nvme_server;
 
-enum { NVME_OTHERS_MAX = 7, NVME_CONNECTIONS_MAX = 16384 };
+enum { NVME_OTHERS_MAX = 15, NVME_CONNECTIONS_MAX = 16384 };
 
 struct nvme_server_config {
     struct loop *loop;
