@@ -122,8 +122,8 @@ int main(int argc, char **argv)
     code = parse_options(argc, argv, &config, memory);
     if (code != 0)
         return code;
-    config.loop = bench_loop;
-    config.backend = &memory->backend;
+    config.loops[0] = (struct s3_loop){bench_loop, &memory->backend};
+    config.loops_count = 1;
     signal(SIGPIPE, SIG_IGN);
     code = s3_server_create(&config, &bench_server, &bound);
     if (code != 0) {

@@ -263,6 +263,7 @@ enum conf_key {
     CONF_IO,
     CONF_BUSY_POLL,
     CONF_LOOPS,
+    CONF_S3_WORKERS,
     CONF_SCRUB_PERIOD,
     CONF_SCRUB_RATE,
     CONF_DISCARD,
@@ -311,6 +312,7 @@ static const struct {
     {"s3", "public_read", CONF_PUBLIC_READ},
     {"s3", "domain", CONF_S3_DOMAIN},
     {"s3", "tls", CONF_S3_TLS},
+    {"s3", "workers", CONF_S3_WORKERS},
     {"http", "listen", CONF_HTTP},
     {"http", "tls", CONF_HTTP_TLS},
     {"http", "api", CONF_HTTP_API},
@@ -356,6 +358,7 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_IO] = "auto, uring or uv",
     [CONF_BUSY_POLL] = "a time such as 50us, up to 1000us, or auto or off",
     [CONF_LOOPS] = "a number from 1 to 16, or auto",
+    [CONF_S3_WORKERS] = "a number from 1 to 64, or auto",
     [CONF_SCRUB_PERIOD] = "a time such as 14d or 36 hours, from 1m to 366d, or off",
     [CONF_SCRUB_RATE] = "bytes per second such as 64M, at least 1M",
     [CONF_DISCARD] = "auto, on or off",
@@ -417,6 +420,8 @@ static bool conf_listener(struct node_conf *conf, enum conf_key what, const char
         return conf_switch(value, &conf->nvme_discovery);
     if (what == CONF_NFS)
         return conf_nfs(conf, value);
+    if (what == CONF_PORTMAPPER)
+        return conf_portmapper(conf, value);
     return what == CONF_S3 ? conf_s3(conf, value) : conf_http(conf, value);
 }
 
@@ -426,6 +431,8 @@ static bool conf_threading(struct node_conf *conf, enum conf_key what, const cha
         return loop_kind_parse(value, &conf->io);
     if (what == CONF_BUSY_POLL)
         return conf_busy_poll(value, &conf->busy_poll_ns);
+    if (what == CONF_S3_WORKERS)
+        return conf_threads(value, S3_WORKERS_MAX, &conf->s3_workers);
     return conf_threads(value, NODE_GATEWAYS_MAX, &conf->loops);
 }
 
@@ -464,9 +471,8 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_NFS:
     case CONF_S3:
     case CONF_HTTP:
-        return conf_listener(conf, what, value);
     case CONF_PORTMAPPER:
-        return conf_portmapper(conf, value);
+        return conf_listener(conf, what, value);
     case CONF_PUBLIC_READ:
         conf->s3_private = conf_is_off(value);
         return conf->s3_private || strcasecmp(value, "on") == 0;
@@ -477,6 +483,7 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_IO:
     case CONF_BUSY_POLL:
     case CONF_LOOPS:
+    case CONF_S3_WORKERS:
         return conf_threading(conf, what, value);
     case CONF_SCRUB_PERIOD:
         return conf_period(value, &conf->scrub_period_s);

@@ -63,6 +63,7 @@ struct node_conf {
     bool log_given, scrub_period_given; /* else, the cluster's settings count */
     enum log_level log_level;
     enum loop_kind io;
+    uint32_t s3_workers;                 /* 0: by the host's size */
     uint32_t loops;                      /* of the gateways; 0: by the host's size */
     uint64_t busy_poll_ns;               /* 0: off */
     uint64_t scrub_period_s, scrub_rate; /* of each disk; 0: none, and the

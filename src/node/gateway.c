@@ -15,6 +15,7 @@
 
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NBD_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NVME_OTHERS_MAX, "");
+static_assert(NODE_GATEWAYS_MAX <= (int)S3_LOOPS_MAX, "");
 
 static uint32_t cpus_allowed(void)
 {
@@ -257,20 +258,34 @@ static int gateway_start_portmapper(struct node *n, struct problem *p)
     return 0;
 }
 
+/* One for each CPU, since hashing an upload takes longer than carrying it. Each loop gets equally many. */
+static uint32_t gateway_s3_workers(const struct node *n)
+{
+    enum { WORKERS_MIN = 4, WORKERS_MAX = 32 };
+    const uint32_t wanted = MAX(WORKERS_MIN, MIN(cpus_allowed(), WORKERS_MAX));
+
+    return n->conf.s3_workers != 0 ? n->conf.s3_workers : roundup(wanted, n->gateways_count);
+}
+
 static int gateway_s3_on_loop(void *arg)
 {
-    struct gateway *g = arg;
-    const struct node *n = g->node;
+    struct gateway *first = arg;
+    struct node *n = first->node;
     struct loop_addr bound;
-    s3_volumes_backend_init(&g->s3_backend, g->thread.loop, g->client.client, g->volume_calls,
-                            meta_access(n->meta), &n->rotation.keys);
-    struct s3_server_config s3 = {.loop = g->thread.loop,
-                                  .backend = &g->s3_backend.base,
+    struct s3_server_config s3 = {.loops_count = n->gateways_count,
+                                  .workers = gateway_s3_workers(n),
                                   .listen = n->conf.s3,
                                   .is_https = n->conf.s3_tls,
                                   .is_private = n->conf.s3_private,
                                   .domains = n->conf.s3_domains};
-    return s3_server_create(&s3, &g->s3, &bound);
+
+    for (uint32_t i = 0; i < n->gateways_count; i++) {
+        struct gateway *g = &n->gateways[i];
+        s3_volumes_backend_init(&g->s3_backend, g->thread.loop, g->client.client, g->volume_calls,
+                                meta_access(n->meta), &n->rotation.keys);
+        s3.loops[i] = (struct s3_loop){g->thread.loop, &g->s3_backend.base};
+    }
+    return s3_server_create(&s3, &first->s3, &bound);
 }
 
 static int nbd_cannot_listen(struct node *n, int error, struct problem *p)
@@ -308,7 +323,7 @@ static int gateway_start_clients(struct node *n, struct problem *p)
 
 int node_gateway_start(struct node *n, struct problem *p)
 {
-    struct gateway *nfs = node_nfs_gateway(n), *s3 = node_s3_gateway(n);
+    struct gateway *nfs = node_nfs_gateway(n), *s3 = &n->gateways[0];
     int result = 0;
 
     if (gateway_start_clients(n, p) < 0)
@@ -387,7 +402,7 @@ void node_gateway_stop(struct node *n, uint32_t ms)
         return;
     n->servers_left =
         (n->gateways[0].nbd != NULL ? 1u : 0u) + (n->gateways[0].nvme != NULL ? 1u : 0u) +
-        (node_nfs_gateway(n)->nfs != NULL ? 1u : 0u) + (node_s3_gateway(n)->s3 != NULL ? 1u : 0u);
+        (node_nfs_gateway(n)->nfs != NULL ? 1u : 0u) + (n->gateways[0].s3 != NULL ? 1u : 0u);
     if (n->servers_left == 0)
         return;
     n->msg_nbd_stopped.run = nbd_stopped_on_control;

@@ -4,7 +4,7 @@
  *   main       starts and stops everything, one step after the other; in between waits for signals
  *   control    acceptor, control net, meta (and raft), requests of the admin API, the table of OSDs
  *   gateways   one thread or a few, by the number of processors: each a client, its net, a share of
- *              the images over NBD; the first also listens for NBD, and one each has NFS and S3
+ *              the images over NBD; the first also listens for NBD, and one has NFS. All carry S3 requests
  *   volumes    one thread or a few: each a share of the volumes that this node owns, a net, and a
  *              client of its own; the first also takes the requests for all
  *   OSDs       one thread for each disk: the OSD and its net
@@ -184,7 +184,7 @@ struct gateway {
     struct nfs_volumes_backend nfs_backend;
     struct nfs_server *nfs; /* NULL: --nfs off, or another loop has it */
     struct s3_volumes_backend s3_backend;
-    struct s3_server *s3; /* the same */
+    struct s3_server *s3; /* only the first loop names it, though it uses all; NULL: --s3 off */
     struct map_feed settings;
     const struct map *map; /* that it was told last; may be NULL */
 };
@@ -280,15 +280,9 @@ struct node {
     struct loop_msg msg_worker_done;
 };
 
-/* Each protocol but NBD and NVMe has one of the loops, another one if there are enough. */
 static inline struct gateway *node_nfs_gateway(struct node *n)
 {
     return &n->gateways[1 % n->gateways_count];
-}
-
-static inline struct gateway *node_s3_gateway(struct node *n)
-{
-    return &n->gateways[2 % n->gateways_count];
 }
 
 /* ---- osd.c: on a plain thread ---- */

@@ -192,7 +192,7 @@ static void control_read(void *arg, struct list *rows)
     metrics_cluster(rows, &in);
 }
 
-static void s3_read(const struct s3_server *server, struct list *rows)
+static void s3_read(struct s3_server *server, struct list *rows)
 {
     struct s3_status s3;
 

@@ -291,14 +291,16 @@ static int changed_on_control(void *arg)
     return 0;
 }
 
+struct new_keys {
+    struct gateway *gateway;
+    const struct keys *keys;
+};
+
 static int changed_on_gateway(void *arg)
 {
-    const struct look *l = arg;
+    const struct new_keys *k = arg;
 
-    struct gateway *g = node_s3_gateway(l->node);
-
-    if (g->s3 != NULL)
-        s3_volumes_backend_set_keys(&g->s3_backend, &l->keys);
+    s3_volumes_backend_set_keys(&k->gateway->s3_backend, k->keys);
     return 0;
 }
 
@@ -309,7 +311,9 @@ bool node_rotate(struct node *n)
     node_thread_call(&n->control, look_on_control, &l);
     if (l.is_changed && keys_change(n, &l.keys)) {
         /* First: what is sealed with the next secret comes when all have said that they have it. */
-        node_thread_call(&node_s3_gateway(n)->thread, changed_on_gateway, &l);
+        for (uint32_t i = 0; i < n->gateways_count; i++)
+            node_thread_call(&n->gateways[i].thread, changed_on_gateway,
+                             &(struct new_keys){&n->gateways[i], &l.keys});
         node_thread_call(&n->control, changed_on_control, &l);
         log_info("node", "%s",
                  l.is_cancelled ? "the CA rotation was cancelled"

@@ -2,7 +2,7 @@
  * What the files of the S3 gateway share. README.md says what each of them decides.
  *
  * A request belongs to the thread of its connection. What it cannot do there (ask the owner of the
- * buckets, move bytes, wait for memory) the loop does for it, while the connection is asleep. When
+ * buckets, move bytes, wait for memory) its loop does for it, while the connection is asleep. When
  * it is woken, it checks again whether what it waits for has happened: s3_sleep().
  */
 
@@ -32,6 +32,7 @@ enum {
     S3_SEGMENTS_MAX = 384,                                 /* that are asked for at once */
     S3_SEGMENTS_SIZE = S3_SEGMENTS_MAX * 32,
     S3_ID_SIZE = 17,
+    S3_SILENCE_MAX_S = 60,
     S3_HEAVY_MAX = 64, /* requests of each kind with much memory outside the pools */
 };
 
@@ -114,6 +115,7 @@ static_assert(S3_BUFFER_SIZE / 4096 <= 64, "");
 
 struct s3_request {
     struct s3_server *server;
+    struct s3_carrier *carrier; /* "the loop", for all of its life */
     struct MHD_Connection *connection;
     int fd;          /* its socket */
     const char *uri; /* as it came */
@@ -145,7 +147,7 @@ struct s3_request {
     bool is_gone;
     bool is_abandoned; /* its client has left while it waited */
     struct {
-        struct list link; /* in server.watched, until it is gone */
+        struct list link; /* in carrier.watched, until it is gone */
         uint32_t events;  /* at the last look */
         bool is_seen;
     } watch;
@@ -153,7 +155,7 @@ struct s3_request {
     struct account *room;
     struct s3_charge slot;
     uint64_t slot_volume;
-    struct ledger_waiter waiter; /* in server.rooms */
+    struct ledger_waiter waiter; /* in carrier.rooms */
     uint64_t received, sent;     /* bytes of objects */
     uint32_t named_epoch;        /* of the owner who told it the numbers of its contents */
 
@@ -269,45 +271,70 @@ struct s3_request {
     uint8_t bytes[BUCKET_INLINE_MAX]; /* content that goes into the row */
 };
 
-struct s3_server {
-    struct s3_server_config config;
+/* What one loop has for the requests that it carries. Only the pool and the atomics are used by other threads. */
+struct s3_carrier {
     struct loop *loop;
     struct s3_backend *backend;
+    struct s3_pool replies;
+    struct ledger rooms; /* of `replies`, while their questions are under way */
+    struct list watched;
+    struct loop_timer watch;
+    struct list renewals; /* pin.c */
+    struct list probes;   /* shard.c; the oldest first */
+    struct loop_msg look_msg;
+    _Atomic uint32_t waiting_count;
+    _Atomic bool look_is_posted;
+};
+
+/* A thread of libmicrohttpd, with the connections that it was given. */
+struct s3_worker {
+    struct s3_server *server;
+    struct s3_carrier *carrier;
     struct MHD_Daemon *daemon;
+    _Atomic uint32_t connections;
+};
+
+/* Shared by all threads. */
+struct s3_server {
+    struct s3_server_config config;
+    struct s3_carrier carriers[S3_LOOPS_MAX];
+    struct s3_worker workers[S3_WORKERS_MAX];
+    int listener;
+    pthread_t acceptor;
     struct http_guests *guests;
     struct s3_farewell *farewell;
     uint64_t id;
     _Atomic uint64_t ids;
     _Atomic bool is_stopping, is_closing;
     _Atomic uint32_t connections;
-    struct s3_pool requests, buffers, replies;
+    struct loop *stop_to; /* is set before stop_msg */
+    struct loop_msg *_Atomic stop_msg;
+    struct s3_pool requests, buffers;
+
     pthread_mutex_t ledgers_lock;
     struct ledger ledgers[S3_RESOURCES], anonymous_ledgers[S3_RESOURCES];
 
-    /* The loop's. */
-    struct ledger rooms; /* of `replies`, while their questions are under way */
-    struct list watched;
-    struct loop_timer watch;
-    struct loop_msg look_msg;
-    struct loop *stop_to;
-    struct loop_msg *stop_msg;
+    pthread_mutex_t status_lock;
     struct s3_status status;
+
+    pthread_mutex_t hints_lock;
     struct s3_hint {
         uint32_t volume;
         char bucket[BUCKET_NAME_MAX + 1];
-    } hints[1 << 14];     /* shard.c */
-    struct list renewals; /* pin.c */
-    struct list probes;   /* shard.c; the oldest first */
-
-    _Atomic uint32_t waiting_count;
-    _Atomic bool look_is_posted;
+    } hints[1 << 14]; /* shard.c */
 };
 
 /* front.c */
-int s3_front_open(struct s3_server *s, int fd);
-uint64_t s3_clock_ms(void);     /* the clock of loop_now() */
+struct MHD_Daemon *s3_front_open(struct s3_worker *w); /* NULL: no memory, thread or descriptor */
+uint64_t s3_clock_ms(void);                            /* the clock of loop_now() */
 uint64_t s3_suspended_ms(void); /* for how long this host was suspended since it started */
 void s3_sleep(struct s3_request *r);
+
+/* workers.c */
+int s3_workers_open(struct s3_server *s); /* -errno */
+void s3_workers_close(struct s3_server *s);
+void s3_worker_conn_gone(struct s3_worker *w);
+struct s3_carrier *s3_carrier_for(const struct s3_worker *w, const char *method, const char *uri);
 
 /* account.c */
 void s3_accounts_init(struct s3_server *s);
@@ -321,7 +348,7 @@ void s3_refund(struct s3_server *s, struct s3_charge *charge);
 bool s3_charge_slot(struct s3_request *r, uint64_t volume);
 
 /* watch.c */
-void s3_watch_init(struct s3_server *s);
+void s3_watch_init(struct s3_carrier *c);
 void s3_watch_add(struct s3_request *r);
 void s3_request_cancel(struct s3_request *r); /* whatever it has with the backend */
 
@@ -372,13 +399,13 @@ void s3_request_let_go(struct s3_request *r);
 void s3_pin_hold(const struct s3_piece *piece); /* before it is read */
 void s3_pin_verify(struct s3_piece *piece);     /* afterwards; leads to s3_piece_is_done() */
 void s3_pin_release(struct s3_request *r);
-void s3_pin_close(struct s3_server *s); /* its loop is dead */
+void s3_pin_close(struct s3_carrier *c); /* its loop is dead */
 
 /* shard.c */
 uint64_t s3_shard_guess(struct s3_server *s, const struct s3_key *key, struct slice bucket);
 /* Sets r->key.volume, and calls done(), perhaps at once. */
 void s3_shard_find(struct s3_request *r, struct slice bucket, void (*done)(struct s3_request *r));
-void s3_shard_close(struct s3_server *s); /* its loop is dead */
+void s3_shard_close(struct s3_carrier *c); /* its loop is dead */
 /* True: by its reply, the question has to go to m->volume. */
 bool s3_shard_follow(struct s3_server *s, uint64_t catalog, struct s3_meta *m);
 

@@ -2,19 +2,20 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <gnutls/crypto.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/pool.h"
+#include "gw/buffers.h"
 #include "gw/http_listen.h"
 #include "gw/s3/internal.h"
 
 enum {
-    THREADS_DEFAULT = 4,
+    WORKERS_DEFAULT = 4,
     CONNECTIONS_DEFAULT = 4096,
     REQUESTS_DEFAULT = 1024,
-    MEMORY_DEFAULT = 64 << 20,
     POOL_MIN = 2,
     BACKLOG = 1024,
 };
@@ -27,11 +28,11 @@ static void set_default(uint32_t *value, uint32_t to)
 
 static void fill_in(struct s3_server_config *c)
 {
-    set_default(&c->threads, THREADS_DEFAULT);
+    set_default(&c->workers, WORKERS_DEFAULT);
     set_default(&c->connections_max, CONNECTIONS_DEFAULT);
     set_default(&c->requests_max, REQUESTS_DEFAULT);
     if (c->memory_max == 0)
-        c->memory_max = MEMORY_DEFAULT;
+        c->memory_max = gw_memory_default(c->loops_count);
 }
 
 static int find_port(int fd, const struct loop_addr *listen, struct loop_addr *bound)
@@ -50,26 +51,57 @@ static int find_port(int fd, const struct loop_addr *listen, struct loop_addr *b
     return 0;
 }
 
-/* An eighth of the memory is for replies, which wait for no client; the rest for data. */
-static void init_pools(struct s3_server *s)
+/* An eighth of the memory is for replies, which wait for no client. The loops divide it. */
+static void carrier_init(struct s3_carrier *c, const struct s3_server_config *config,
+                         uint32_t index)
+{
+    const uint32_t replies =
+        (uint32_t)(config->memory_max / 8 / config->loops_count / S3_REPLY_SIZE);
+
+    c->loop = config->loops[index].loop;
+    c->backend = config->loops[index].backend;
+    c->look_msg.run = s3_carry_on_look;
+    s3_pool_init(&c->replies, replies < POOL_MIN ? POOL_MIN : replies, S3_REPLY_SIZE, 4096);
+    ledger_init(&c->rooms, c->replies.count);
+    list_init(&c->probes);
+    list_init(&c->renewals);
+    s3_watch_init(c);
+}
+
+static void carrier_deinit(struct s3_carrier *c)
+{
+    s3_shard_close(c);
+    s3_pin_close(c);
+    ledger_deinit(&c->rooms);
+    s3_pool_deinit(&c->replies);
+}
+
+static void server_init(struct s3_server *s)
 {
     const struct s3_server_config *c = &s->config;
-    uint32_t replies = (uint32_t)(c->memory_max / 8 / S3_REPLY_SIZE);
-    uint32_t buffers = (uint32_t)(c->memory_max / 8 * 7 / S3_BUFFER_SIZE);
+    const uint32_t buffers = (uint32_t)(c->memory_max / 8 * 7 / S3_BUFFER_SIZE);
 
+    check(c->loops_count > 0 && c->loops_count <= S3_LOOPS_MAX && c->workers <= S3_WORKERS_MAX);
+    check(gnutls_rnd(GNUTLS_RND_NONCE, &s->id, sizeof(s->id)) == 0);
+    pthread_mutex_init(&s->status_lock, NULL);
+    pthread_mutex_init(&s->hints_lock, NULL);
     s3_pool_init(&s->requests, c->requests_max, sizeof(struct s3_request), 4096);
-    s3_pool_init(&s->replies, replies < POOL_MIN ? POOL_MIN : replies, S3_REPLY_SIZE, 4096);
     s3_pool_init(&s->buffers, buffers < POOL_MIN ? POOL_MIN : buffers, S3_BUFFER_SIZE, 4096);
+    s3_accounts_init(s);
+    for (uint32_t i = 0; i < c->loops_count; i++)
+        carrier_init(&s->carriers[i], c, i);
 }
 
 static void server_free(struct s3_server *s)
 {
-    s3_shard_close(s);
-    s3_pin_close(s);
+    for (uint32_t i = 0; i < s->config.loops_count; i++)
+        carrier_deinit(&s->carriers[i]);
     s3_accounts_deinit(s);
     s3_pool_deinit(&s->requests);
-    s3_pool_deinit(&s->replies);
     s3_pool_deinit(&s->buffers);
+    pthread_mutex_destroy(&s->hints_lock);
+    pthread_mutex_destroy(&s->status_lock);
+    close(s->listener);
     free(s);
 }
 
@@ -82,21 +114,13 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
         return error;
     struct s3_server *s = mem_zalloc(sizeof(*s));
     s->config = *config;
+    s->listener = fd;
     fill_in(&s->config);
-    s->loop = config->loop;
-    s->backend = config->backend;
-    s->id = loop_random_u64(s->loop);
-    s3_watch_init(s);
-    list_init(&s->probes);
-    list_init(&s->renewals);
-    s->look_msg.run = s3_carry_on_look;
-    init_pools(s);
-    s3_accounts_init(s);
+    server_init(s);
     error = find_port(fd, &config->listen, bound);
     if (error == 0)
-        error = s3_front_open(s, fd);
+        error = s3_workers_open(s);
     if (error != 0) {
-        close(fd);
         server_free(s);
         return error;
     }
@@ -107,12 +131,12 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
 void s3_server_stop(struct s3_server *s, struct loop *to, struct loop_msg *done_msg)
 {
     s->stop_to = to;
-    s->stop_msg = done_msg;
     atomic_store(&s->is_stopping, true);
+    atomic_store(&s->stop_msg, done_msg);
     s3_stop_if_idle(s);
 }
 
-/* The loop is dead, so nobody wakes those who sleep; and libmicrohttpd ends with none asleep. Who
+/* The loops are dead, so nobody wakes those who sleep; and libmicrohttpd ends with none asleep. Who
  * begins now sees that we close before he sleeps. */
 static void wake_all(struct s3_server *s)
 {
@@ -128,9 +152,7 @@ void s3_server_close(struct s3_server *s)
 {
     atomic_store(&s->is_closing, true);
     wake_all(s);
-    MHD_stop_daemon(s->daemon);
-    s3_farewell_close(s->farewell);
-    http_guests_close(s->guests);
+    s3_workers_close(s);
     for (uint32_t i = 0; i < s->requests.count; i++) {
         struct s3_request *r =
             (struct s3_request *)(s->requests.memory + i * s->requests.item_size);
@@ -149,15 +171,20 @@ void s3_server_limit(struct s3_server *s, uint32_t connections_max)
     http_guests_limit(s->guests, connections_max < most ? connections_max : most);
 }
 
-void s3_server_status(const struct s3_server *s, struct s3_status *out)
+void s3_server_status(struct s3_server *s, struct s3_status *out)
 {
+    pthread_mutex_lock(&s->status_lock);
     *out = s->status;
+    pthread_mutex_unlock(&s->status_lock);
     out->connections = atomic_load(&s->connections);
     out->requests_in_flight = atomic_load(&s->requests.used);
-    out->memory_bytes = (uint64_t)atomic_load(&s->buffers.used) * S3_BUFFER_SIZE +
-                        (uint64_t)atomic_load(&s->replies.used) * S3_REPLY_SIZE;
-    out->memory_bytes_max =
-        (uint64_t)s->buffers.count * S3_BUFFER_SIZE + (uint64_t)s->replies.count * S3_REPLY_SIZE;
+    out->memory_bytes = (uint64_t)atomic_load(&s->buffers.used) * S3_BUFFER_SIZE;
+    out->memory_bytes_max = (uint64_t)s->buffers.count * S3_BUFFER_SIZE;
+    for (uint32_t i = 0; i < s->config.loops_count; i++) {
+        const struct s3_pool *replies = &s->carriers[i].replies;
+        out->memory_bytes += (uint64_t)atomic_load(&replies->used) * S3_REPLY_SIZE;
+        out->memory_bytes_max += (uint64_t)replies->count * S3_REPLY_SIZE;
+    }
 }
 
 const char *const s3_kind_names[S3_KINDS] = {"get",  "put",    "copy",   "delete",

@@ -9,9 +9,8 @@
  * Limits: connections, requests under way, memory for the data of all of them together. A client
  * that is faster than the cluster is read no further; one that is silent for a minute is dropped.
  *
- * Threading: libmicrohttpd's own threads read, hash, decide and answer; the loop carries requests
- * to the backend and back. Calls below are made on the loop's thread, but create and close, which
- * any one thread may make.
+ * Threading: workers, which are libmicrohttpd's threads, read, hash, decide and answer; loops carry
+ * requests to their backends and back. Any thread may make the calls of a server.
  */
 
 #ifndef GW_S3_S3_H
@@ -123,15 +122,20 @@ void s3_volumes_backend_set_keys(struct s3_volumes_backend *b, const struct keys
 
 struct s3_server;
 
+enum { S3_LOOPS_MAX = 16, S3_WORKERS_MAX = 64 };
+
 struct s3_server_config {
-    struct loop *loop;
-    struct s3_backend *backend;
+    struct s3_loop {
+        struct loop *loop;
+        struct s3_backend *backend; /* is called only there */
+    } loops[S3_LOOPS_MAX];
+    uint32_t loops_count;
     struct loop_addr listen;  /* port 0: any free one */
     const char *domains;      /* buckets are names below these, too; NULL: only paths */
-    uint32_t threads;         /* 0: 4 */
+    uint32_t workers;         /* 0: 4. Best a multiple of loops_count */
     uint32_t connections_max; /* half of them for one address at most; 0: 4096 */
     uint32_t requests_max;    /* under way; 0: 1024. Others are told to slow down */
-    uint64_t memory_max;      /* bytes of buffers; 0: 64 MiB */
+    uint64_t memory_max;      /* bytes of buffers; 0: gw_memory_default() */
     bool is_https;            /* with the process' certificate (gw/certificate.h) */
     bool is_private;          /* nothing is public, whatever its owner says */
 };
@@ -144,7 +148,7 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
  * `to`. The caller has a deadline, and may close without it. */
 void s3_server_stop(struct s3_server *s, struct loop *to, struct loop_msg *done_msg);
 
-void s3_server_close(struct s3_server *s); /* its loop is dead; ends the threads */
+void s3_server_close(struct s3_server *s); /* its loops are dead; ends the threads */
 
 /* ---- Figures ---- */
 
@@ -177,7 +181,7 @@ struct s3_status {
 /* Serve no more clients than that at once, from now on. */
 void s3_server_limit(struct s3_server *s, uint32_t connections_max);
 
-void s3_server_status(const struct s3_server *s, struct s3_status *out);
+void s3_server_status(struct s3_server *s, struct s3_status *out);
 
 extern const struct metric_table s3_metrics;      /* of struct s3_status */
 extern const struct metric_table s3_kind_metrics; /* of struct s3_kind_status, a row each: `op` */

@@ -309,13 +309,14 @@ static void read_slowly(struct s3_backend *b, struct volume_io *io)
 static void a_read_that_outlasts_garbage_is_not_believed(void **state)
 {
     static struct s3_backend backend = {.submit = read_slowly};
-    static struct s3_server server = {.backend = &backend};
-    static struct s3_request request = {.server = &server, .busy = 1};
+    static struct s3_server server;
+    static struct s3_carrier carrier = {.backend = &backend};
+    static struct s3_request request = {.server = &server, .carrier = &carrier, .busy = 1};
     struct s3_piece *piece = &request.pieces[0];
     struct world *w = world_create();
 
     (void)state;
-    server.loop = w->backend.loop;
+    carrier.loop = w->backend.loop;
     piece->request = &request;
     piece->named_ms = s3_clock_ms();
     piece->len = BUCKET_GARBAGE_S / 2; /* seconds */
@@ -346,14 +347,15 @@ static void zeros_that_outlast_their_pin_need_the_owners_word(void **state)
                  {BUCKET_PIN_S, 0, true, 0, 0},
                  {BUCKET_PIN_S, 0, true, -ENOENT, -ESTALE}};
     static struct s3_backend backend = {.ask = take_renewal, .submit = read_slowly};
-    static struct s3_server server = {.backend = &backend};
-    static struct s3_request request = {.server = &server, .busy = 1};
+    static struct s3_server server;
+    static struct s3_carrier carrier = {.backend = &backend};
+    static struct s3_request request = {.server = &server, .carrier = &carrier, .busy = 1};
     struct s3_piece *piece = &request.pieces[0];
     struct world *w = world_create();
 
     (void)state;
-    server.loop = w->backend.loop;
-    list_init(&server.renewals);
+    carrier.loop = w->backend.loop;
+    list_init(&carrier.renewals);
     *piece = (struct s3_piece){
         .request = &request, .buf = request.own, .body = 5, .named_ms = s3_clock_ms()};
     for (size_t i = 0; i < COUNT_OF(reads); i++) {

@@ -99,6 +99,35 @@ static void values_are_taken_as_people_type_them(void **state)
     place_close(&p);
 }
 
+static void thread_counts_have_limits_and_the_environment_wins(void **state)
+{
+    static const char *const bad[] = {"[node]\nloops = 0\n", "[node]\nloops = 17\n",
+                                      "[s3]\nworkers = 65\n", "[s3]\nworkers = many\n"};
+    struct node_conf conf;
+    struct problem problem;
+    struct place p;
+    (void)state;
+
+    place_open(&p);
+    unsetenv("SKERRY_LOOPS");
+    for (size_t i = 0; i < COUNT_OF(bad); i++) {
+        place_write(&p, "node.conf", bad[i]);
+        assert_int_equal(read_conf(&p, &conf, &problem), -1);
+        assert_non_null(strstr(problem.why, "a number from 1 to"));
+    }
+    place_write(&p, "node.conf", "[node]\nloops = 16\n[s3]\nworkers = 64\n");
+    assert_int_equal(read_conf(&p, &conf, &problem), 0);
+    assert_int_equal(conf.loops, 16);
+    assert_int_equal(conf.s3_workers, 64);
+    setenv("SKERRY_LOOPS", "auto", 1);
+    assert_int_equal(read_conf(&p, &conf, &problem), 0);
+    assert_int_equal(conf.loops, 0);
+    setenv("SKERRY_LOOPS", "17", 1);
+    assert_int_equal(read_conf(&p, &conf, &problem), -1);
+    unsetenv("SKERRY_LOOPS");
+    place_close(&p);
+}
+
 /* What an option said is remembered, for who starts the node without it; what a file said is not. */
 static void a_port_that_the_file_no_longer_names_is_the_usual_one(void **state)
 {
@@ -153,6 +182,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_comment_switches_nothing_off),
         cmocka_unit_test(values_are_taken_as_people_type_them),
+        cmocka_unit_test(thread_counts_have_limits_and_the_environment_wins),
         cmocka_unit_test(a_port_that_the_file_no_longer_names_is_the_usual_one),
         cmocka_unit_test(rdma_does_not_go_round_encryption_that_is_always_wanted),
     };

@@ -23,7 +23,9 @@ static void count(struct s3_request *r)
 {
     struct s3_status *st = &r->server->status;
     struct s3_kind_status *k = &st->kinds[r->op != NULL ? r->op->kind : S3_KIND_OTHER];
+    const uint64_t took_ns = loop_now(r->carrier->loop) - r->started_ns;
 
+    pthread_mutex_lock(&r->server->status_lock);
     st->written_bytes_total += r->received;
     st->read_bytes_total += r->sent;
     if (r->status == 0 || r->is_abandoned)
@@ -34,17 +36,18 @@ static void count(struct s3_request *r)
         k->refused_total++;
     else {
         k->done_total++;
-        metric_time(&k->times, loop_now(r->server->loop) - r->started_ns);
+        metric_time(&k->times, took_ns);
     }
+    pthread_mutex_unlock(&r->server->status_lock);
 }
 
 void s3_stop_if_idle(struct s3_server *s)
 {
-    if (s->stop_msg == NULL || atomic_load(&s->requests.used) > 0)
+    if (atomic_load(&s->stop_msg) == NULL || atomic_load(&s->requests.used) > 0)
         return;
-    struct loop_msg *msg = s->stop_msg;
-    s->stop_msg = NULL;
-    loop_post(s->stop_to, msg);
+    struct loop_msg *msg = atomic_exchange(&s->stop_msg, NULL);
+    if (msg != NULL) /* else another loop was faster */
+        loop_post(s->stop_to, msg);
 }
 
 void s3_request_free(struct s3_request *r)
@@ -114,7 +117,7 @@ bool s3_room_stop_waiting(struct s3_request *r)
     if (r->waiter.account == NULL)
         return false;
     ledger_stop_waiting(&r->waiter);
-    atomic_fetch_sub(&r->server->waiting_count, 1);
+    atomic_fetch_sub(&r->carrier->waiting_count, 1);
     return true;
 }
 
@@ -135,7 +138,7 @@ static void leave_on_loop(struct loop_msg *msg)
 void s3_request_leave(struct s3_request *r)
 {
     r->gone_msg.run = leave_on_loop;
-    loop_post(r->server->loop, &r->gone_msg);
+    loop_post(r->carrier->loop, &r->gone_msg);
 }
 
 /* ---- Questions ---- */
@@ -173,7 +176,7 @@ static void ask_on_reply(struct s3_meta *m)
 
 void s3_ask_start(struct s3_request *r)
 {
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
     uint8_t *room = r->reply_is_large ? r->reply_room : r->long_room;
 
     r->meta.memory = room != NULL ? room : r->own;
@@ -182,7 +185,7 @@ void s3_ask_start(struct s3_request *r)
     r->meta.ticket = s3_change_ticket(r);
     r->meta.done = ask_on_reply;
     if (r->reply_is_large) {
-        r->room = s3_account_of(&r->server->rooms, r, r->key.volume);
+        r->room = s3_account_of(&r->carrier->rooms, r, r->key.volume);
         account_charge(r->room, 1);
     }
     b->ask(b, &r->meta);
@@ -203,7 +206,7 @@ static void many_on_reply(struct s3_meta *m)
 
 void s3_many_start(struct s3_request *r)
 {
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
 
     r->many_left = 1; /* answers may come at once */
     for (uint32_t i = 0; i < r->many_count; i++) {
@@ -254,11 +257,11 @@ static bool op_changes(const struct bucket_request *q)
 
 /* ---- Room for replies ---- */
 
-static void serve_waiting(struct s3_server *s)
+static void serve_waiting(struct s3_carrier *c)
 {
-    for (struct ledger_waiter *w; (w = ledger_next(&s->rooms)) != NULL;) {
+    for (struct ledger_waiter *w; (w = ledger_next(&c->rooms)) != NULL;) {
         struct s3_request *r = container_of(w, struct s3_request, waiter);
-        r->reply_room = s3_pool_get(&s->replies);
+        r->reply_room = s3_pool_get(&c->replies);
         if (r->reply_room == NULL)
             return;
         s3_room_stop_waiting(r);
@@ -268,22 +271,22 @@ static void serve_waiting(struct s3_server *s)
 
 void s3_carry_on_look(struct loop_msg *msg)
 {
-    struct s3_server *s = container_of(msg, struct s3_server, look_msg);
+    struct s3_carrier *c = container_of(msg, struct s3_carrier, look_msg);
 
-    atomic_store(&s->look_is_posted, false);
-    serve_waiting(s);
+    atomic_store(&c->look_is_posted, false);
+    serve_waiting(c);
 }
 
 void s3_reply_done(struct s3_request *r)
 {
-    struct s3_server *s = r->server;
+    struct s3_carrier *c = r->carrier;
 
     if (r->reply_room == NULL)
         return;
-    s3_pool_put(&s->replies, r->reply_room);
+    s3_pool_put(&c->replies, r->reply_room);
     r->reply_room = NULL;
-    if (atomic_load(&s->waiting_count) > 0 && !atomic_exchange(&s->look_is_posted, true))
-        loop_post(s->loop, &s->look_msg);
+    if (atomic_load(&c->waiting_count) > 0 && !atomic_exchange(&c->look_is_posted, true))
+        loop_post(c->loop, &c->look_msg);
 }
 
 /* ---- Memory for data ---- */
@@ -332,9 +335,9 @@ static void ask_volume(struct s3_request *r)
         s3_ask_start(r);
         return;
     }
-    atomic_fetch_add(&r->server->waiting_count, 1);
-    ledger_wait(&r->waiter, s3_account_of(&r->server->rooms, r, r->key.volume));
-    serve_waiting(r->server);
+    atomic_fetch_add(&r->carrier->waiting_count, 1);
+    ledger_wait(&r->waiter, s3_account_of(&r->carrier->rooms, r, r->key.volume));
+    serve_waiting(r->carrier);
 }
 
 static void ask_on_loop(struct loop_msg *msg)
@@ -352,7 +355,7 @@ void s3_post(struct s3_request *r, void (*run)(struct loop_msg *msg))
     atomic_fetch_add(&r->busy, 1);
     atomic_store(&r->is_asking, true);
     r->msg.run = run;
-    loop_post(r->server->loop, &r->msg);
+    loop_post(r->carrier->loop, &r->msg);
 }
 
 enum s3_step s3_ask(struct s3_request *r, enum bucket_op op)
@@ -465,10 +468,10 @@ static void key_on_volume(struct s3_request *r)
 static void key_on_loop(struct loop_msg *msg)
 {
     struct s3_request *r = container_of(msg, struct s3_request, msg);
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
     struct s3_key key;
 
-    r->started_ns = loop_now(r->server->loop);
+    r->started_ns = loop_now(r->carrier->loop);
     r->meta.result = b->find_key(b, r->auth.is_anonymous ? NULL : r->key.access, &key);
     if (r->meta.result != 0) {
         s3_ask_is_done(r);
@@ -508,13 +511,13 @@ static void piece_write_next(struct s3_piece *piece)
     piece->io.offset = piece->offset + from;
     piece->io.buf = piece->buf + from;
     piece->io.len = (end < piece->len ? end : piece->len) - from;
-    piece->request->server->backend->submit(piece->request->server->backend, &piece->io);
+    piece->request->carrier->backend->submit(piece->request->carrier->backend, &piece->io);
 }
 
 static void piece_on_timer(struct loop_timer *timer)
 {
     struct s3_piece *piece = container_of(timer, struct s3_piece, timer);
-    struct s3_backend *b = piece->request->server->backend;
+    struct s3_backend *b = piece->request->carrier->backend;
 
     b->submit(b, &piece->io);
 }
@@ -523,7 +526,7 @@ static void piece_on_timer(struct loop_timer *timer)
  * this node has heard of him. */
 static void piece_move_again(struct s3_piece *piece)
 {
-    struct loop *l = piece->request->server->loop;
+    struct loop *l = piece->request->carrier->loop;
 
     loop_timer_start(l, &piece->timer, loop_now(l) + AGAIN_MS * NS_PER_MS);
 }
@@ -548,7 +551,7 @@ static void piece_on_io(struct volume_io *io)
 static void piece_on_loop(struct loop_msg *msg)
 {
     struct s3_piece *piece = container_of(msg, struct s3_piece, msg);
-    struct s3_backend *b = piece->request->server->backend;
+    struct s3_backend *b = piece->request->carrier->backend;
 
     const struct s3_request *r = piece->request;
     piece->io.volume = piece->io.kind == CLIENT_WRITE ? r->put.volume : r->key.volume;
@@ -576,5 +579,5 @@ void s3_piece_move(struct s3_piece *piece, enum client_op_kind kind)
     atomic_store(&piece->is_moving, true);
     atomic_fetch_add(&piece->request->busy, 1);
     piece->msg.run = piece_on_loop;
-    loop_post(piece->request->server->loop, &piece->msg);
+    loop_post(piece->request->carrier->loop, &piece->msg);
 }

@@ -16,7 +16,7 @@
 enum { PATIENCE_MS = 3000 };
 
 /* A client that waits for its answer sends nothing, but its host answers the probes of our kernel
- * (front.c). The kernel's clock stands still while this host is suspended, so then they say
+ * (workers.c). The kernel's clock stands still while this host is suspended, so then they say
  * nothing. */
 uint64_t s3_change_probed_ms(const struct s3_request *r)
 {
@@ -52,7 +52,7 @@ static void on_ticket(struct s3_ticket *t)
 
 void s3_change_begin(struct s3_request *r)
 {
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
 
     atomic_fetch_add(&r->busy, 1);
     r->change.is_drawing = true;
@@ -82,7 +82,7 @@ bool s3_client_has_closed(const struct s3_request *r)
 
 static bool has_key(const struct s3_request *r)
 {
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
     struct s3_key now;
 
     return b->find_key(b, r->key.access, &now) == 0 && strcmp(now.user, r->key.user) == 0;

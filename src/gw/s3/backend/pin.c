@@ -19,7 +19,7 @@ enum {
 /* It may outlive its request. */
 struct s3_renewal {
     struct s3_meta meta; /* asker NULL: the download is over */
-    struct list link;    /* in s3_server.renewals */
+    struct list link;    /* in s3_carrier.renewals */
     uint64_t asked_ms;
     uint8_t memory[512];
 };
@@ -60,7 +60,7 @@ static bool pin_settle(struct s3_request *r, int error)
 
 static void pin_renew_in(struct s3_request *r, uint64_t ms)
 {
-    struct loop *l = r->server->loop;
+    struct loop *l = r->carrier->loop;
 
     if (r->pin.renewal == NULL)
         loop_timer_start(l, &r->pin.timer, loop_turn_ns(l) + ms * NS_PER_MS);
@@ -96,9 +96,9 @@ static void pin_on_timer(struct loop_timer *timer)
         .asker = r,
         .done = pin_on_reply};
     list_init(&renewal->link);
-    list_push(&r->server->renewals, &renewal->link);
+    list_push(&r->carrier->renewals, &renewal->link);
     r->pin.renewal = renewal;
-    r->server->backend->ask(r->server->backend, &renewal->meta);
+    r->carrier->backend->ask(r->carrier->backend, &renewal->meta);
 }
 
 void s3_pin_hold(const struct s3_piece *piece)
@@ -139,18 +139,18 @@ void s3_pin_release(struct s3_request *r)
 {
     if (r->pin.body == 0)
         return;
-    loop_timer_stop(r->server->loop, &r->pin.timer);
+    loop_timer_stop(r->carrier->loop, &r->pin.timer);
     if (r->pin.renewal != NULL) {
         r->pin.renewal->meta.asker = NULL;
-        if (r->server->backend->cancel_ask != NULL)
-            r->server->backend->cancel_ask(&r->pin.renewal->meta);
+        if (r->carrier->backend->cancel_ask != NULL)
+            r->carrier->backend->cancel_ask(&r->pin.renewal->meta);
     }
     r->pin.body = 0;
     pin_settle(r, -ECANCELED);
 }
 
-void s3_pin_close(struct s3_server *s)
+void s3_pin_close(struct s3_carrier *c)
 {
-    for (struct list *link; (link = list_pop(&s->renewals)) != NULL;)
+    for (struct list *link; (link = list_pop(&c->renewals)) != NULL;)
         free(container_of(link, struct s3_renewal, link));
 }

@@ -1,5 +1,5 @@
 /*
- * Which volume is asked about a bucket. On the loop. What is remembered is only a hint: a volume
+ * Which volume is asked about a bucket. On a loop. What the loops remember is only a hint: a volume
  * that forwards the name says where to, and one that has never heard of it sends us to the catalog.
  * Without a hint, the catalog is probed, and while that is silent, each shard in turn.
  */
@@ -15,13 +15,13 @@ enum { PROBE_PATIENCE_MS = 1000, SEARCH_ROUNDS = 15 };
 /* Asks one volume for a bucket. It may outlive its request, and then shows that the volume is silent. */
 struct probe {
     struct s3_meta meta; /* asker NULL: the search is over */
-    struct list link;    /* in s3_server.probes */
+    struct list link;    /* in s3_carrier.probes */
     uint64_t overdue_ns;
     char bucket[BUCKET_NAME_MAX + 1];
     uint8_t memory[1024];
 };
 
-/* The bucket's own among a few places, else a free one, else the last. */
+/* The bucket's own among a few places, else a free one, else the last. With hints_lock. */
 static struct s3_hint *hint_of(struct s3_server *s, struct slice bucket)
 {
     enum { PLACES = 8 };
@@ -41,18 +41,20 @@ static uint64_t hint_get(struct s3_server *s, const struct s3_key *key, struct s
 {
     if (key->volumes.count <= 1 || !s3_bucket_name_is_valid(bucket))
         return key->volumes.ids[0];
+    pthread_mutex_lock(&s->hints_lock);
     const struct s3_hint *hint = hint_of(s, bucket);
-    return s3_slice_is(bucket, hint->bucket) && s3_volumes_have(&key->volumes, hint->volume)
-               ? hint->volume
-               : 0;
+    const uint32_t volume = s3_slice_is(bucket, hint->bucket) ? hint->volume : 0;
+    pthread_mutex_unlock(&s->hints_lock);
+    return volume != 0 && s3_volumes_have(&key->volumes, volume) ? volume : 0;
 }
 
 static void hint_set(struct s3_server *s, struct slice bucket, uint64_t volume)
 {
+    pthread_mutex_lock(&s->hints_lock);
     struct s3_hint *hint = hint_of(s, bucket);
-
     s3_slice_copy(bucket, hint->bucket, sizeof(hint->bucket));
     hint->volume = (uint32_t)volume;
+    pthread_mutex_unlock(&s->hints_lock);
 }
 
 uint64_t s3_shard_guess(struct s3_server *s, const struct s3_key *key, struct slice bucket)
@@ -64,8 +66,8 @@ uint64_t s3_shard_guess(struct s3_server *s, const struct s3_key *key, struct sl
 
 static void search_end(struct s3_request *r)
 {
-    loop_timer_stop(r->server->loop, &r->search.timer);
-    list_for_each (pos, &r->server->probes) {
+    loop_timer_stop(r->carrier->loop, &r->search.timer);
+    list_for_each (pos, &r->carrier->probes) {
         struct probe *p = container_of(pos, struct probe, link);
         if (p->meta.asker == r)
             p->meta.asker = NULL;
@@ -109,17 +111,17 @@ static void probe_start(struct s3_request *r, uint64_t volume, uint64_t overdue_
                                .asker = r,
                                .done = probe_on_reply};
     list_init(&p->link);
-    list_push(&r->server->probes, &p->link);
-    r->server->backend->ask(r->server->backend, &p->meta);
+    list_push(&r->carrier->probes, &p->link);
+    r->carrier->backend->ask(r->carrier->backend, &p->meta);
 }
 
 /* Such a volume is skipped, so that probes do not pile up. */
-static bool is_silent(struct s3_server *s, uint64_t volume)
+static bool is_silent(struct s3_carrier *c, uint64_t volume)
 {
-    list_for_each (pos, &s->probes) {
+    list_for_each (pos, &c->probes) {
         const struct probe *p = container_of(pos, struct probe, link);
         if (p->meta.volume == volume)
-            return p->overdue_ns <= loop_now(s->loop);
+            return p->overdue_ns <= loop_now(c->loop);
     }
     return false;
 }
@@ -128,16 +130,16 @@ static bool is_silent(struct s3_server *s, uint64_t volume)
 static void search_step(struct s3_request *r)
 {
     const struct s3_volumes *all = &r->key.volumes;
-    const uint64_t overdue_ns = loop_now(r->server->loop) + PROBE_PATIENCE_MS * NS_PER_MS;
+    const uint64_t overdue_ns = loop_now(r->carrier->loop) + PROBE_PATIENCE_MS * NS_PER_MS;
 
     if (r->is_gone || r->is_abandoned || r->search.rounds == SEARCH_ROUNDS ||
         !s3_charge_slot(r, 0)) {
         search_end(r);
         return;
     }
-    loop_timer_stop(r->server->loop, &r->search.timer);
-    loop_timer_start(r->server->loop, &r->search.timer, overdue_ns);
-    while (r->search.next < all->count && is_silent(r->server, all->ids[r->search.next]))
+    loop_timer_stop(r->carrier->loop, &r->search.timer);
+    loop_timer_start(r->carrier->loop, &r->search.timer, overdue_ns);
+    while (r->search.next < all->count && is_silent(r->carrier, all->ids[r->search.next]))
         r->search.next++;
     if (r->search.next < all->count) {
         probe_start(r, all->ids[r->search.next++], overdue_ns);
@@ -164,9 +166,9 @@ void s3_shard_find(struct s3_request *r, struct slice bucket, void (*done)(struc
     search_step(r);
 }
 
-void s3_shard_close(struct s3_server *s)
+void s3_shard_close(struct s3_carrier *c)
 {
-    for (struct list *link; (link = list_pop(&s->probes)) != NULL;)
+    for (struct list *link; (link = list_pop(&c->probes)) != NULL;)
         free(container_of(link, struct probe, link));
 }
 

@@ -9,7 +9,7 @@ enum { WATCH_MS = 1000 };
 
 void s3_request_cancel(struct s3_request *r)
 {
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
 
     if (b->cancel_ask == NULL)
         return;
@@ -41,30 +41,30 @@ static void watch_request(struct s3_request *r)
         s3_ask_refuse(r, -ECONNABORTED);
 }
 
-static void watch_schedule(struct s3_server *s)
+static void watch_schedule(struct s3_carrier *c)
 {
-    if (!list_empty(&s->watched) && !loop_timer_is_running(&s->watch))
-        loop_timer_start(s->loop, &s->watch, loop_now(s->loop) + WATCH_MS * NS_PER_MS);
+    if (!list_empty(&c->watched) && !loop_timer_is_running(&c->watch))
+        loop_timer_start(c->loop, &c->watch, loop_now(c->loop) + WATCH_MS * NS_PER_MS);
 }
 
 static void watch_on_timer(struct loop_timer *timer)
 {
-    struct s3_server *s = container_of(timer, struct s3_server, watch);
+    struct s3_carrier *c = container_of(timer, struct s3_carrier, watch);
 
-    list_for_each (pos, &s->watched)
+    list_for_each (pos, &c->watched)
         watch_request(container_of(pos, struct s3_request, watch.link));
-    watch_schedule(s);
+    watch_schedule(c);
 }
 
-void s3_watch_init(struct s3_server *s)
+void s3_watch_init(struct s3_carrier *c)
 {
-    list_init(&s->watched);
-    loop_timer_init(&s->watch, watch_on_timer);
+    list_init(&c->watched);
+    loop_timer_init(&c->watch, watch_on_timer);
 }
 
 void s3_watch_add(struct s3_request *r)
 {
     if (list_empty(&r->watch.link))
-        list_push(&r->server->watched, &r->watch.link);
-    watch_schedule(r->server);
+        list_push(&r->carrier->watched, &r->watch.link);
+    watch_schedule(r->carrier);
 }

@@ -33,7 +33,7 @@ static void on_reply(struct s3_meta *m)
     struct s3_request *r = m->asker;
 
     if (s3_shard_follow(r->server, r->cors->catalog, m))
-        r->server->backend->ask(r->server->backend, m);
+        r->carrier->backend->ask(r->carrier->backend, m);
     else
         s3_ask_is_done(r);
 }
@@ -42,7 +42,7 @@ static void on_reply(struct s3_meta *m)
 static void ask_on_loop(struct loop_msg *msg)
 {
     struct s3_request *r = container_of(msg, struct s3_request, msg);
-    struct s3_backend *b = r->server->backend;
+    struct s3_backend *b = r->carrier->backend;
     struct s3_meta *m = &r->cors->meta;
     struct s3_key nobody;
 

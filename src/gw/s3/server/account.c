@@ -14,12 +14,10 @@ void s3_accounts_init(struct s3_server *s)
         ledger_init(&s->ledgers[i], totals[i]);
         ledger_init(&s->anonymous_ledgers[i], (totals[i] + 1) / 2);
     }
-    ledger_init(&s->rooms, s->replies.count);
 }
 
 void s3_accounts_deinit(struct s3_server *s)
 {
-    ledger_deinit(&s->rooms);
     for (uint32_t i = 0; i < S3_RESOURCES; i++) {
         ledger_deinit(&s->ledgers[i]);
         ledger_deinit(&s->anonymous_ledgers[i]);

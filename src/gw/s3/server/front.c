@@ -1,6 +1,5 @@
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -25,7 +24,7 @@
  * runs. Every wake-up calls the handler again, whatever it was for.
  */
 
-enum { MEMORY_OF_CONNECTION = 128 << 10, SILENCE_MAX_S = 60, REFUSED_BODY_MAX = 16 << 20 };
+enum { MEMORY_OF_CONNECTION = 128 << 10, REFUSED_BODY_MAX = 16 << 20 };
 
 /* A connection. Its request line comes first; a request is only taken when its headers are here. */
 struct visit {
@@ -101,15 +100,18 @@ static void find_body(struct s3_request *r)
         s3_refuse(r, S3_INVALID_REQUEST, "The request says more than once how long its body is.");
 }
 
-static void request_init(struct s3_request *r, struct s3_server *s,
+static void request_init(struct s3_request *r, const struct s3_worker *w,
                          struct MHD_Connection *connection, const char *method, const char *uri)
 {
+    struct s3_server *s = w->server;
+
     memset(r, 0, offsetof(struct s3_request, is_taken));
     r->key.access[0] = '\0';
     r->key.user[0] = '\0';
     r->headers.count = 0;
     r->stored_len = 0;
     r->server = s;
+    r->carrier = s3_carrier_for(w, method, uri);
     r->connection = connection;
     r->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     r->change.heard_ms = s3_clock_ms();
@@ -185,12 +187,13 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **st
 static void on_connection(void *arg, struct MHD_Connection *connection, void **state,
                           enum MHD_ConnectionNotificationCode code)
 {
-    struct s3_server *s = arg;
+    struct s3_worker *w = arg;
+    struct s3_server *s = w->server;
+
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         struct visit *v = mem_zalloc(sizeof(*v));
         *state = &v->guest;
         http_guest_enter(s->guests, &v->guest, connection);
-        atomic_fetch_add(&s->connections, 1);
     } else {
         struct visit *v = visit_of(connection);
         if (v->is_cut_short)
@@ -200,7 +203,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
         http_guest_leave(&v->guest);
         free(v->uri);
         free(v);
-        atomic_fetch_sub(&s->connections, 1);
+        s3_worker_conn_gone(w);
     }
 }
 
@@ -298,7 +301,8 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
                                   const char *method, const char *version, const char *data,
                                   size_t *len, void **state)
 {
-    struct s3_server *s = arg;
+    const struct s3_worker *w = arg;
+    struct s3_server *s = w->server;
     struct visit *v = *state;
     (void)url;
     (void)version;
@@ -309,7 +313,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
         v->request = s3_pool_get(&s->requests);
         if (v->request == NULL)
             return answer_busy(connection);
-        request_init(v->request, s, connection, method, v->uri);
+        request_init(v->request, w, connection, method, v->uri);
         if (!http_guest_serve(&v->guest))
             return MHD_NO;
     }
@@ -320,57 +324,17 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     return r->phase == S3_PHASE_HEAD ? pass_gate(r) : run(r);
 }
 
-/* Connections inherit them from the listener. The kernel asks a silent client each second whether
- * it is still there (s3_change_probed_ms()). */
-static void probe_clients(int fd)
+/* workers.c enforces the limit on connections, so the library's own is out of reach. */
+struct MHD_Daemon *s3_front_open(struct s3_worker *w)
 {
-    const int yes = 1, second = 1, probes = SILENCE_MAX_S;
+    const struct s3_server_config *c = &w->server->config;
 
-    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &second, sizeof(second));
-    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &second, sizeof(second));
-    setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
-    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
-}
-
-/* A socket has room again when a third of its megabytes have left. Who reads slowly would count as silent before. */
-static void limit_unsent(int fd)
-{
-    const int bytes = 512 << 10;
-
-    setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
-}
-
-int s3_front_open(struct s3_server *s, int fd)
-{
-    const struct s3_server_config *c = &s->config;
-    const struct http_guests_config guests = {.places = c->connections_max,
-                                              .address_places = (c->connections_max + 1) / 2,
-                                              .turn_ms = SILENCE_MAX_S * 1000};
-    int error = http_guests_open(&guests, &s->guests);
-
-    if (error != 0)
-        return error;
-    error = s3_farewell_open(&s->farewell);
-    if (error != 0) {
-        http_guests_close(s->guests);
-        return error;
-    }
-
-    probe_clients(fd);
-    limit_unsent(fd);
-    s->daemon = MHD_start_daemon(
-        MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | (c->is_https ? MHD_USE_TLS : 0),
-        0, NULL, NULL, on_request, s, MHD_OPTION_ARRAY, certificate_options(c->is_https),
-        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_THREAD_POOL_SIZE, (unsigned)c->threads,
-        MHD_OPTION_CONNECTION_LIMIT,
-        (unsigned)(c->connections_max + c->threads * HTTP_GUESTS_SPARE),
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)MEMORY_OF_CONNECTION,
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SILENCE_MAX_S, MHD_OPTION_URI_LOG_CALLBACK, on_uri,
-        s, MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_NOTIFY_CONNECTION,
-        on_connection, s, MHD_OPTION_END);
-    if (s->daemon != NULL)
-        return 0;
-    s3_farewell_close(s->farewell);
-    http_guests_close(s->guests);
-    return -ENOMEM;
+    return MHD_start_daemon(
+        MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME |
+            (c->is_https ? MHD_USE_TLS : 0),
+        0, NULL, NULL, on_request, w, MHD_OPTION_ARRAY, certificate_options(c->is_https),
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)MEMORY_OF_CONNECTION, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)S3_SILENCE_MAX_S,
+        MHD_OPTION_URI_LOG_CALLBACK, on_uri, NULL, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
+        w->server, MHD_OPTION_NOTIFY_CONNECTION, on_connection, w, MHD_OPTION_END);
 }
