@@ -15,6 +15,7 @@
 
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NBD_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NVME_OTHERS_MAX, "");
+static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NFS_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX <= (int)S3_LOOPS_MAX, "");
 
 static uint32_t cpus_allowed(void)
@@ -206,7 +207,11 @@ static int gateway_nfs_on_loop(void *arg)
                                     .backend = &g->nfs_backend.base,
                                     .net = g->client.net,
                                     .listen = n->conf.nfs,
+                                    .no_port = g != &n->gateways[0],
+                                    .sharers = n->gateways_count,
                                     .is_local = n->conf.nfs_hairpin ? address_is_local : NULL};
+    for (uint32_t i = 1; !nfs.no_port && i < n->gateways_count; i++)
+        nfs.others[nfs.others_count++] = n->gateways[i].nfs;
     memcpy(nfs.secret, n->identity.secret, sizeof(nfs.secret));
     return nfs_server_create(&nfs, &g->nfs, &bound);
 }
@@ -230,7 +235,7 @@ static int gateway_register_on_loop(void *arg)
 static int gateway_start_portmapper(struct node *n, struct problem *p)
 {
     enum { NFS_PORT = 2049, PORTMAPPER_PORT = 111 };
-    struct gateway *g = node_nfs_gateway(n);
+    struct gateway *g = &n->gateways[0];
     struct loop_addr *at = &n->conf.portmapper;
     char text[LOOP_ADDR_STR];
     int result = 0;
@@ -323,7 +328,7 @@ static int gateway_start_clients(struct node *n, struct problem *p)
 
 int node_gateway_start(struct node *n, struct problem *p)
 {
-    struct gateway *nfs = node_nfs_gateway(n), *s3 = &n->gateways[0];
+    struct gateway *first = &n->gateways[0];
     int result = 0;
 
     if (gateway_start_clients(n, p) < 0)
@@ -339,16 +344,16 @@ int node_gateway_start(struct node *n, struct problem *p)
     if (result < 0)
         return node_cannot_listen_at(result, &n->conf.nvme, "for NVMe hosts", "--nvme", p);
     if (!n->conf.nfs_off)
-        result = node_thread_call(&nfs->thread, gateway_nfs_on_loop, nfs);
+        result = gateway_start_on_all_loops(n, gateway_nfs_on_loop);
     if (result < 0)
         return node_cannot_listen_at(result, &n->conf.nfs, "for NFS clients", "--nfs", p);
-    if (nfs->nfs != NULL && gateway_start_portmapper(n, p) < 0)
+    if (first->nfs != NULL && gateway_start_portmapper(n, p) < 0)
         return -1;
     if (!n->conf.s3_off)
-        result = node_thread_call(&s3->thread, gateway_s3_on_loop, s3);
+        result = node_thread_call(&first->thread, gateway_s3_on_loop, first);
     if (result < 0)
         return node_cannot_listen_at(result, &n->conf.s3, "for S3 clients", "--s3", p);
-    return node_thread_call(&n->gateways[0].thread, gateway_discovery_on_loop, &n->gateways[0]);
+    return node_thread_call(&first->thread, gateway_discovery_on_loop, first);
 }
 
 /* ---- Stopping ---- */
@@ -379,15 +384,15 @@ static void s3_stopped_on_control(struct loop_msg *msg)
     gateway_server_stopped(container_of(msg, struct node, msg_s3_stopped));
 }
 
-/* The NBD server that listens ends the connections of the others, too. */
+/* The servers that listen end the connections of the others, too. */
 static int gateway_stop_on_loop(void *arg)
 {
     struct gateway *g = arg;
     struct node *n = g->node;
 
-    if (g->nbd != NULL && g == &n->gateways[0])
+    if (g->nbd != NULL)
         nbd_server_stop(g->nbd, n->control.loop, &n->msg_nbd_stopped);
-    if (g->nvme != NULL && g == &n->gateways[0])
+    if (g->nvme != NULL)
         nvme_server_stop(g->nvme, n->control.loop, &n->msg_nvme_stopped);
     if (g->nfs != NULL)
         nfs_server_stop(g->nfs, n->control.loop, &n->msg_nfs_stopped);
@@ -402,7 +407,7 @@ void node_gateway_stop(struct node *n, uint32_t ms)
         return;
     n->servers_left =
         (n->gateways[0].nbd != NULL ? 1u : 0u) + (n->gateways[0].nvme != NULL ? 1u : 0u) +
-        (node_nfs_gateway(n)->nfs != NULL ? 1u : 0u) + (n->gateways[0].s3 != NULL ? 1u : 0u);
+        (n->gateways[0].nfs != NULL ? 1u : 0u) + (n->gateways[0].s3 != NULL ? 1u : 0u);
     if (n->servers_left == 0)
         return;
     n->msg_nbd_stopped.run = nbd_stopped_on_control;
@@ -410,15 +415,16 @@ void node_gateway_stop(struct node *n, uint32_t ms)
     n->msg_nfs_stopped.run = nfs_stopped_on_control;
     n->msg_s3_stopped.run = s3_stopped_on_control;
     sem_init(&n->servers_stopped, 0, 0);
-    for (uint32_t i = 0; i < n->gateways_count; i++)
-        node_thread_call(&n->gateways[i].thread, gateway_stop_on_loop, &n->gateways[i]);
+    node_thread_call(&n->gateways[0].thread, gateway_stop_on_loop, &n->gateways[0]);
     if (!node_sem_wait(&n->servers_stopped, ms))
         log_warn("node", "stopped although requests of clients were still in flight");
 }
 
 static void gateway_free(struct gateway *g)
 {
-    if (g->nfs != NULL)
+    const struct gateway *first = &g->node->gateways[0];
+
+    if (g->nfs != NULL && (g == first || first->nfs == NULL)) /* else it has gone with that one */
         nfs_server_close(g->nfs);
     if (g->nfs_backend.loop != NULL)
         nfs_volumes_backend_deinit(&g->nfs_backend);

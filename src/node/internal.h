@@ -3,8 +3,8 @@
  *
  *   main       starts and stops everything, one step after the other; in between waits for signals
  *   control    acceptor, control net, meta (and raft), requests of the admin API, the table of OSDs
- *   gateways   one thread or a few, by the number of processors: each a client, its net, a share of
- *              the images over NBD; the first also listens for NBD, and one has NFS. All carry S3 requests
+ *   gateways   up to 16 threads: each a client, its net, and a share of the images, NFS hosts and
+ *              S3 requests; the first also listens
  *   volumes    one thread or a few: each a share of the volumes that this node owns, a net, and a
  *              client of its own; the first also takes the requests for all
  *   OSDs       one thread for each disk: the OSD and its net
@@ -182,7 +182,7 @@ struct gateway {
     struct nvme_server *nvme;       /* NULL: --nvme off */
     struct gw_buffers nvme_buffers; /* only if there are none of NBD to share */
     struct nfs_volumes_backend nfs_backend;
-    struct nfs_server *nfs; /* NULL: --nfs off, or another loop has it */
+    struct nfs_server *nfs; /* NULL: --nfs off */
     struct s3_volumes_backend s3_backend;
     struct s3_server *s3; /* only the first loop names it, though it uses all; NULL: --s3 off */
     struct map_feed settings;
@@ -279,11 +279,6 @@ struct node {
     bool worker_started;
     struct loop_msg msg_worker_done;
 };
-
-static inline struct gateway *node_nfs_gateway(struct node *n)
-{
-    return &n->gateways[1 % n->gateways_count];
-}
 
 /* ---- osd.c: on a plain thread ---- */
 

@@ -487,7 +487,7 @@ void nfs_call_execute(struct nfs_call *call)
 static void call_run_simple(struct nfs_call *call)
 {
     struct xdr_out result = xdr_out(call->buf + NFS_CALL_MAX, NFS_BACKEND_SIZE);
-    struct portmap portmap = call->conn->server->portmap;
+    struct portmap portmap = call->conn->portmap;
 
     portmap.has_v4 = nfs_server_offers_v4(call->conn->server);
     if (!portmap_result_put(&portmap, &call->rpc, &result)) {

@@ -378,14 +378,11 @@ static void conn_free_idle_calls(struct nfs_conn *c)
 
 static void conn_free(struct nfs_conn *c)
 {
-    struct nfs_server *s = c->server;
-
     check(c->ops_count == 0);
     nfs_accounts_close(c);
     task_cancel(&c->task);
     list_remove(&c->link);
-    pool_put(&s->conns_pool, c);
-    gw_server_conn_gone(&s->base);
+    nfs_loops_give_back(c);
 }
 
 /* What is still to be answered; a call that has not come in whole will not be. */
@@ -427,8 +424,6 @@ void nfs_conn_init(struct nfs_conn *c, struct nfs_server *s, void (*step)(struct
 {
     c->server = s;
     c->state = NFS_CONN_OPEN;
-    if (s->is_local != NULL && s->is_local(&c->address))
-        memcpy(c->address.ip, c->local.ip, sizeof(c->address.ip));
     struct loop_addr host = c->address;
     host.port = 0;
     c->client_id = nfs_client_id(s, &c->address);
@@ -441,14 +436,11 @@ void nfs_conn_init(struct nfs_conn *c, struct nfs_server *s, void (*step)(struct
     list_init(&c->accounts);
 }
 
-void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket)
+void nfs_conn_start(struct nfs_conn *c)
 {
-    struct nfs_conn *c = pool_get(&s->conns_pool);
+    struct nfs_server *s = c->server;
+    struct loop_conn *socket = c->accepted;
 
-    check(c != NULL); /* we accept only when there is room */
-    memset(c, 0, offsetof(struct nfs_conn, iov));
-    loop_conn_peer(socket, &c->address);
-    loop_conn_local(socket, &c->local);
     nfs_conn_init(c, s, conn_step);
     c->began_ns = loop_now(s->loop) - loop_conn_age_ns(socket);
     c->received_ns = c->backlog.noted_ns = c->began_ns;

@@ -4,6 +4,7 @@
 #define GW_NFS_INTERNAL_H
 
 #include <gnutls/crypto.h>
+#include <stdatomic.h>
 
 #include "gw/buffers.h"
 #include "gw/nfs/nfs.h"
@@ -15,6 +16,7 @@
 enum {
     NFS_CONNECTIONS_DEFAULT = 4096,
     NFS_MEMORY_DEFAULT = 64 << 20,
+    NFS_HOST_SLOTS = 1 << 16,
     NFS_DEPTH_MAX = 64, /* calls in flight for one connection and volume */
     NFS_HANDLES_CACHED = 16384,
     NFS_IOV_MAX = 96,
@@ -154,7 +156,10 @@ enum nfs_input {
 
 struct nfs_conn {
     struct nfs_server *server;
-    struct list link; /* in server.conns */
+    struct list link;           /* in server.conns */
+    struct loop_msg moving;     /* to its server, and at its end back to the front */
+    struct loop_conn *accepted; /* on the way there */
+    struct portmap portmap;     /* the front's, when it was accepted */
     struct task task;
     enum nfs_conn_state state;
     struct loop_addr address; /* the client's */
@@ -205,9 +210,21 @@ struct nfs_refusals {
     uint32_t count, left_out; /* lines since then; refusals without one since the last line */
 };
 
+/* What the servers of a gateway share (loops.c). */
+struct nfs_loops {
+    struct nfs_server *servers[NFS_OTHERS_MAX + 1]; /* the front is first */
+    uint32_t count;
+    _Atomic uint32_t turn;
+    /* By a hash of the address: the index of its server + 1, or 0. */
+    _Atomic uint8_t hosts[NFS_HOST_SLOTS];
+    _Atomic uint32_t lock_waiters_count, lock_monitors_count;
+    struct rpcbind *_Atomic rpcbind; /* the front's; may be NULL */
+};
+
 struct nfs_server {
     struct gw_server base;
     struct loop *loop;
+    struct nfs_loops *loops; /* the front owns it */
     struct nfs_backend *backend;
     bool (*is_local)(const struct loop_addr *client); /* as in nfs_server_config */
     struct nfs4 *v4;
@@ -228,16 +245,36 @@ struct nfs_server {
     struct nlm_udp *udp;         /* may be NULL */
     struct list lock_waiters, lock_monitors;
     struct rpcbind *rpcbind;  /* may be NULL */
+    struct list exchanges;    /* nlm/udp.c: those that run */
     struct nfs_status status; /* what is counted elsewhere comes when it is asked for */
+
+    /* For other loops. */
+    struct loop_msg stop, evict, unlock;
+    _Atomic uint64_t idle_since_ns; /* at the last tick; UINT64_MAX: no connection may be evicted */
+    _Atomic uint64_t unlocked; /* nlm/waiter.c: a bit for each file; not 0: `unlock` is posted */
+    _Atomic bool evict_is_posted;
 };
 
 /* nfs.c */
 bool nfs_server_offers_v4(const struct nfs_server *s);
 
+/* loops.c */
+void nfs_loops_create(struct nfs_server *front, const struct nfs_server_config *config);
+/* On any thread. `client`: the peer's address, which becomes the one that it counts as. */
+struct nfs_server *nfs_loops_route(struct nfs_loops *l, struct loop_addr *client,
+                                   const struct loop_addr *local);
+void nfs_loops_hand_over(struct nfs_server *front, struct loop_conn *socket);
+void nfs_loops_give_back(struct nfs_conn *c);
+void nfs_loops_make_room(struct nfs_server *front);
+/* The connection that has been idle longest, or NULL. Sets idle_since_ns. */
+struct nfs_conn *nfs_loops_find_idle(struct nfs_server *s);
+/* Adds one to a count of all loops. False: it is at `max`. */
+bool nfs_loops_count_up(_Atomic uint32_t *count, uint32_t max);
+
 /* conn.c */
 /* All that its calls need, of a zeroed `c` with `address` and `local`. */
 void nfs_conn_init(struct nfs_conn *c, struct nfs_server *s, void (*step)(struct task *task));
-void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket);
+void nfs_conn_start(struct nfs_conn *c);             /* the same, with `server` and `accepted` */
 void nfs_conn_end(struct nfs_conn *c);               /* answer what is in flight, then close */
 uint64_t nfs_conn_idle_ns(const struct nfs_conn *c); /* 0: it is not */
 

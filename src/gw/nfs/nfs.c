@@ -1,6 +1,7 @@
 #include "gw/nfs/nfs.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/log.h"
 #include "gw/nfs/internal.h"
@@ -18,25 +19,12 @@ static struct nfs_server *server_of(struct gw_server *base)
 
 static void server_start_conn(struct gw_server *base, struct loop_conn *socket)
 {
-    nfs_conn_start(server_of(base), socket);
+    nfs_loops_hand_over(server_of(base), socket);
 }
 
-/* The last place is taken: who has said nothing for the longest time makes room for the next. */
 static bool server_make_room(struct gw_server *base)
 {
-    uint64_t longest_ns = NFS_ROOM_MS * NS_PER_MS;
-    struct nfs_conn *idle = NULL;
-
-    list_for_each (pos, &server_of(base)->conns) {
-        struct nfs_conn *c = container_of(pos, struct nfs_conn, link);
-        uint64_t idle_ns = nfs_conn_idle_ns(c);
-        if (idle_ns > longest_ns) {
-            longest_ns = idle_ns;
-            idle = c;
-        }
-    }
-    if (idle != NULL)
-        nfs_conn_end(idle);
+    nfs_loops_make_room(server_of(base));
     return true; /* newcomers wait: a mount has no answer for them */
 }
 
@@ -61,11 +49,27 @@ static void server_on_tick(struct loop_timer *timer)
         if (c->blocked != NULL)
             loop_wake(s->loop, &c->task);
     }
+    nfs_loops_find_idle(s);
     if (s->rpcbind != NULL)
         rpcbind_offer_v4(s->rpcbind, nfs_server_offers_v4(s));
     s->tock_ns = s->tick_ns;
     s->tick_ns = loop_now(s->loop);
     loop_timer_start(s->loop, &s->tick, s->tick_ns + NFS_TICK_MS * NS_PER_MS);
+}
+
+/* One of several loops has half of the large buffers, but all of the small ones. So a connection can have about as many
+ * calls in flight as with a lone loop. */
+static void server_init_buffers(struct nfs_server *s, const struct nfs_server_config *config)
+{
+    const uint64_t memory = config->memory_max == 0 ? NFS_MEMORY_DEFAULT : config->memory_max;
+    const uint32_t parts = config->sharers > 1 ? 2 : 1;
+    const uint32_t small_count = (uint32_t)(memory / 4 / NFS_SMALL_SIZE);
+
+    gw_buffers_init(&s->buffers, s->loop, memory / parts,
+                    (struct gw_buffer_kind){NFS_SMALL_SIZE, MAX(small_count / 2, NFS_DEPTH_MAX)},
+                    (struct gw_buffer_kind){NFS_LARGE_SIZE, 2});
+    s->buffers.large_max *= parts;
+    gw_buffers_tell(&s->buffers, config->net);
 }
 
 int nfs_server_create(const struct nfs_server_config *config, struct nfs_server **out,
@@ -80,7 +84,7 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     s->is_local = config->is_local;
     s->idle_ns = NFS_IDLE_MS * NS_PER_MS;
     gw_server_init(&s->base, s->loop, &protocol, conns_max);
-    int error = gw_server_listen(&s->base, &config->listen, NULL, bound);
+    int error = gw_server_listen(&s->base, config->no_port ? NULL : &config->listen, NULL, bound);
     if (error != 0) {
         free(s);
         return error;
@@ -91,15 +95,16 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     list_init(&s->lock_monitors);
     list_init(&s->writes);
     list_init(&s->writes_waiting);
-    gw_buffers_init(&s->buffers, s->loop,
-                    config->memory_max == 0 ? NFS_MEMORY_DEFAULT : config->memory_max,
-                    (struct gw_buffer_kind){NFS_SMALL_SIZE, NFS_DEPTH_MAX},
-                    (struct gw_buffer_kind){NFS_LARGE_SIZE, 2});
-    gw_buffers_tell(&s->buffers, config->net);
-    pool_init(&s->conns_pool, conns_max, sizeof(struct nfs_conn), 64);
+    list_init(&s->exchanges);
+    server_init_buffers(s, config);
+    if (!config->no_port) {
+        pool_init(&s->conns_pool, conns_max, sizeof(struct nfs_conn), 64);
+        nfs_loops_create(s, config);
+    }
     pool_init(&s->calls_pool, gw_buffers_count(&s->buffers), sizeof(struct nfs_call), 64);
     nfs_key_init(s, config->secret);
-    s->v4 = nfs4_create(s);
+    s->v4 = nfs4_create(s, config->sharers > 1 ? config->sharers : 1);
+    s->unlock.run = nlm_waiters_on_unlock;
     loop_timer_init(&s->tick, server_on_tick);
     server_on_tick(&s->tick);
     *out = s;
@@ -146,7 +151,9 @@ int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at)
 int nfs_server_register(struct nfs_server *s)
 {
     server_start_udp(s);
-    return rpcbind_open(&s->portmap.nfs, s->udp != NULL, &s->rpcbind);
+    const int error = rpcbind_open(&s->portmap.nfs, s->udp != NULL, &s->rpcbind);
+    atomic_store(&s->loops->rpcbind, s->rpcbind);
+    return error;
 }
 
 void nfs_server_limit(struct nfs_server *s, uint32_t connections_max, uint64_t idle_ns)
@@ -155,25 +162,38 @@ void nfs_server_limit(struct nfs_server *s, uint32_t connections_max, uint64_t i
     s->idle_ns = idle_ns;
 }
 
-void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg)
+static void server_end_all(struct nfs_server *s)
 {
-    if (s->rpcbind != NULL)
-        rpcbind_stop(s->rpcbind);
     loop_timer_stop(s->loop, &s->tick);
     nfs4_stop(s->v4);
-    gw_server_stop(&s->base, to, done_msg);
     list_for_each (pos, &s->conns)
         nfs_conn_end(container_of(pos, struct nfs_conn, link));
 }
 
-void nfs_server_close(struct nfs_server *s)
+/* It follows the last connection that the front has handed over. */
+static void server_on_stop(struct loop_msg *msg)
+{
+    struct nfs_server *s = container_of(msg, struct nfs_server, stop);
+
+    s->base.is_stopping = true;
+    server_end_all(s);
+}
+
+void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg)
 {
     if (s->rpcbind != NULL)
-        rpcbind_close(s->rpcbind);
-    if (s->datagrams != NULL)
-        datagrams_close(s->datagrams);
-    if (s->udp != NULL)
-        nlm_udp_close(s->udp);
+        rpcbind_stop(s->rpcbind);
+    gw_server_stop(&s->base, to, done_msg);
+    server_end_all(s);
+    for (uint32_t i = 1; i < s->loops->count; i++) {
+        struct nfs_server *other = s->loops->servers[i];
+        other->stop.run = server_on_stop;
+        loop_post(other->loop, &other->stop);
+    }
+}
+
+static void server_free(struct nfs_server *s)
+{
     list_for_each (pos, &s->conns)
         nfs_accounts_free(container_of(pos, struct nfs_conn, link));
     nlm_waiters_free(s);
@@ -185,4 +205,21 @@ void nfs_server_close(struct nfs_server *s)
     pool_deinit(&s->calls_pool);
     gw_buffers_deinit(&s->buffers);
     free(s);
+}
+
+/* The front goes last: the others' connections are in its memory. */
+void nfs_server_close(struct nfs_server *s)
+{
+    struct nfs_loops *loops = s->loops; /* NULL: its front could not be made */
+
+    if (s->rpcbind != NULL)
+        rpcbind_close(s->rpcbind);
+    if (s->datagrams != NULL)
+        datagrams_close(s->datagrams);
+    if (s->udp != NULL)
+        nlm_udp_close(s->udp);
+    for (uint32_t i = 1; loops != NULL && i < loops->count; i++)
+        server_free(loops->servers[i]);
+    server_free(s);
+    free(loops);
 }

@@ -10,7 +10,7 @@
  * Limits: connections, 64 calls in flight per connection and volume, memory for all together. At a limit
  * we stop reading from the socket, but not for long if other volumes need it (README.md, F7).
  *
- * Threading: one loop. Memory: all of it is reserved by nfs_server_create().
+ * Threading: a server has one loop, and one that listens may give hosts to `others` (loops.c). Memory: all of it is reserved by nfs_server_create().
  */
 
 #ifndef GW_NFS_NFS_H
@@ -89,6 +89,8 @@ void nfs_volumes_backend_deinit(struct nfs_volumes_backend *b);
 
 struct nfs_server;
 
+enum { NFS_OTHERS_MAX = 15 };
+
 struct nfs_server_config {
     struct loop *loop;
     struct nfs_backend *backend;
@@ -96,7 +98,12 @@ struct nfs_server_config {
     struct loop_addr listen;  /* port 0: any free one */
     uint8_t secret[32];       /* the cluster's: handles are signed with it */
     uint32_t connections_max; /* 0: 4096 */
-    uint64_t memory_max;      /* bytes of buffers; 0: 64 MiB */
+    uint64_t memory_max;      /* bytes of buffers; 0: 64 MiB. With sharers, it takes 5/8 of that */
+    uint32_t sharers;         /* so many servers are one gateway; 0: 1 */
+    bool no_port;             /* it is made first, to be one of the `others` of the last */
+    /* From now on, they are stopped and closed with this one. */
+    struct nfs_server *others[NFS_OTHERS_MAX];
+    uint32_t others_count;
     /* If set: a client on this host counts as coming from the address that it connected to. */
     bool (*is_local)(const struct loop_addr *client);
 };
@@ -117,7 +124,7 @@ int nfs_server_register(struct nfs_server *s);
  * Then `done_msg` is posted to `to`. The caller has a deadline, and may close without it. */
 void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg);
 
-void nfs_server_close(struct nfs_server *s); /* its loop is dead, but not destroyed */
+void nfs_server_close(struct nfs_server *s); /* its loops are dead, but not destroyed */
 
 struct nfs_status {
     uint32_t connections, calls_in_flight;
@@ -133,6 +140,7 @@ struct nfs_status {
  * long; from now on. */
 void nfs_server_limit(struct nfs_server *s, uint32_t connections_max, uint64_t idle_ns);
 
+/* Of this loop. Connections all count at the one that listens. */
 void nfs_server_status(const struct nfs_server *s, struct nfs_status *out);
 
 extern const struct metric_table nfs_metrics; /* of struct nfs_status */

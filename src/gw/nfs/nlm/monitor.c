@@ -74,7 +74,7 @@ static void monitor_step_pausing(struct monitor *m)
 {
     if (loop_timer_is_running(&m->pause) || m->server->base.is_stopping)
         return;
-    if (!rpcbind_has_seen_statd(m->server->rpcbind)) {
+    if (!rpcbind_has_seen_statd(atomic_load(&m->server->loops->rpcbind))) {
         monitor_ask(m, 0);
         return;
     }
@@ -121,6 +121,7 @@ static void monitor_step(struct task *task)
         monitor_step_calling(m);
     } else if (monitor_is_done(m)) {
         list_remove(&m->link);
+        atomic_fetch_sub(&m->server->loops->lock_monitors_count, 1);
         free(m);
     } else {
         m->state = MONITOR_PAUSING;
@@ -154,23 +155,25 @@ static struct monitor *monitor_new(const struct nfs_call *call)
 static struct monitor *monitor_get(const struct nfs_call *call)
 {
     const struct fs_lock *lock = &call->meta.request.lock;
-    uint32_t all = 0, of_host = 0;
+    _Atomic uint32_t *all = &call->conn->server->loops->lock_monitors_count;
+    uint32_t of_host = 0;
 
     list_for_each (pos, &call->conn->server->lock_monitors) {
         struct monitor *m = container_of(pos, struct monitor, link);
         if (m->client == lock->client && m->boot == lock->boot && m->meta.volume == call->volume)
             return m;
-        all++;
         of_host += m->host == call->conn->host_id;
     }
-    return all < MONITORS_MAX && of_host < HOST_MONITORS_MAX ? monitor_new(call) : NULL;
+    if (of_host >= HOST_MONITORS_MAX || !nfs_loops_count_up(all, MONITORS_MAX))
+        return NULL;
+    return monitor_new(call);
 }
 
 void nlm_monitor_add(const struct nfs_call *call)
 {
     const struct nfs_server *s = call->conn->server;
 
-    if (s->rpcbind == NULL || call->meta.request.lock.boot == 0)
+    if (atomic_load(&s->loops->rpcbind) == NULL || call->meta.request.lock.boot == 0)
         return;
     struct monitor *m = monitor_get(call);
     if (m == NULL)

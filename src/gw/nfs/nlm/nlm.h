@@ -21,6 +21,7 @@ void nlm_waiter_add(const struct nfs_call *call, const struct nlm_args *args);
 void nlm_waiter_cancel(const struct nfs_call *call);
 bool nlm_waiter_is_calling(const struct nfs_call *call); /* its process, about that file */
 void nlm_waiters_wake(const struct nfs_call *call);      /* a lock on its file was released */
+void nlm_waiters_on_unlock(struct loop_msg *msg);        /* … on another loop */
 void nlm_waiters_cancel_rebooted(struct nfs_server *s, uint64_t client, uint64_t boot);
 void nlm_message_send(const struct nfs_call *call, struct slice result);
 void nlm_waiters_free(struct nfs_server *s); /* its loop is dead */
@@ -36,6 +37,6 @@ void nsm_call_take_result(struct nfs_call *call);
 /* udp.c */
 int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at,
                  struct nlm_udp **out); /* -errno */
-void nlm_udp_close(struct nlm_udp *u);  /* its loop is dead */
+void nlm_udp_close(struct nlm_udp *u);  /* all loops are dead */
 
 #endif /* GW_NFS_NLM_NLM_H */

@@ -4,7 +4,7 @@
  *
  *   free --a datagram--> posted to the loop --> running --answered or dropped--> free
  *
- * A free exchange belongs to the thread of the datagrams, any other to the server's loop.
+ * A free exchange belongs to the thread of the datagrams, any other to the loop that serves its host.
  */
 
 #include <stdatomic.h>
@@ -18,6 +18,8 @@ static_assert((int)DATAGRAM_MAX <= (int)NFS_CALL_MAX, "a call's buffer takes all
 
 struct exchange {
     struct nlm_udp *udp;
+    struct nfs_server *server; /* while it runs, conn.link is in its `exchanges` */
+    struct loop_addr client;
     atomic_bool is_taken;
     struct loop_msg msg;
     struct datagram_path path;
@@ -28,9 +30,8 @@ struct exchange {
 };
 
 struct nlm_udp {
-    struct nfs_server *server;
+    struct nfs_loops *loops;
     struct datagrams *datagrams;
-    struct list running; /* exchange.conn.link */
     struct exchange exchanges[EXCHANGES_MAX];
 };
 
@@ -79,7 +80,7 @@ static bool exchange_may_run(const struct exchange *x)
 {
     uint32_t of_host = 0;
 
-    list_for_each (pos, &x->udp->running) {
+    list_for_each (pos, &x->server->exchanges) {
         const struct exchange *other = container_of(pos, struct exchange, conn.link);
         if (call_repeats(x->call, other->call))
             return false;
@@ -91,12 +92,12 @@ static bool exchange_may_run(const struct exchange *x)
 static void exchange_on_posted(struct loop_msg *msg)
 {
     struct exchange *x = container_of(msg, struct exchange, msg);
-    struct nfs_server *s = x->udp->server;
+    struct nfs_server *s = x->server;
     /* If we have stood still, its client may have gone on at another gateway. */
     const bool is_late = loop_now(s->loop) - s->tock_ns > NFS_MOVE_MS * NS_PER_MS;
 
     memset(&x->conn, 0, offsetof(struct nfs_conn, iov));
-    x->conn.address = x->path.peer;
+    x->conn.address = x->client;
     x->conn.local = x->path.local;
     x->conn.came_ns = s->tock_ns;
     nfs_conn_init(&x->conn, s, exchange_step);
@@ -107,7 +108,7 @@ static void exchange_on_posted(struct loop_msg *msg)
         exchange_end(x);
         return;
     }
-    list_push(&x->udp->running, &x->conn.link);
+    list_push(&x->server->exchanges, &x->conn.link);
     nfs_call_run(x->call);
     loop_wake(s->loop, &x->conn.task);
 }
@@ -121,10 +122,12 @@ static void udp_post(struct nlm_udp *u, const struct datagram_path *path, struct
             continue;
         x->udp = u;
         x->path = *path;
+        x->client = path->peer;
+        x->server = nfs_loops_route(u->loops, &x->client, &path->local);
         x->len = bytes.len;
         memcpy(x->bytes, bytes.base, bytes.len);
         x->msg.run = exchange_on_posted;
-        loop_post(u->server->loop, &x->msg);
+        loop_post(x->server->loop, &x->msg);
         return;
     }
 }
@@ -153,8 +156,7 @@ int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at, struct nlm_ud
 {
     struct nlm_udp *u = mem_zalloc(sizeof(*u));
 
-    u->server = s;
-    list_init(&u->running);
+    u->loops = s->loops;
     const int result = datagrams_open(at, udp_on_datagram, u, &u->datagrams);
     if (result < 0)
         free(u);
@@ -166,7 +168,9 @@ int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at, struct nlm_ud
 void nlm_udp_close(struct nlm_udp *u)
 {
     datagrams_close(u->datagrams);
-    list_for_each (pos, &u->running)
-        nfs_accounts_free(container_of(pos, struct nfs_conn, link));
+    for (uint32_t i = 0; i < u->loops->count; i++) {
+        list_for_each (pos, &u->loops->servers[i]->exchanges)
+            nfs_accounts_free(container_of(pos, struct nfs_conn, link));
+    }
     free(u);
 }

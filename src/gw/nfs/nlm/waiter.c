@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/prng.h"
 #include "gw/nfs/nlm/callback.h"
 #include "gw/nfs/nlm/nlm.h"
 
@@ -205,6 +206,7 @@ static void waiter_step(struct task *task)
     loop_timer_stop(w->server->loop, &w->pause);
     task_cancel(&w->task);
     list_remove(&w->link);
+    atomic_fetch_sub(&w->server->loops->lock_waiters_count, 1);
     free(w);
 }
 
@@ -214,13 +216,12 @@ static void waiter_step(struct task *task)
 static struct waiter *waiter_new(const struct nfs_conn *c, uint32_t procedure)
 {
     struct nfs_server *s = c->server;
-    uint32_t all = 0, of_host = 0;
+    uint32_t of_host = 0;
 
-    list_for_each (pos, &s->lock_waiters) {
-        all++;
+    list_for_each (pos, &s->lock_waiters)
         of_host += container_of(pos, struct waiter, link)->host == c->host_id;
-    }
-    if (all >= NLM_WAITERS_MAX || of_host >= NLM_HOST_WAITERS_MAX)
+    if (of_host >= NLM_HOST_WAITERS_MAX ||
+        !nfs_loops_count_up(&s->loops->lock_waiters_count, NLM_WAITERS_MAX))
         return NULL;
     struct waiter *w = mem_zalloc(sizeof(*w));
     w->server = s;
@@ -318,16 +319,47 @@ void nlm_waiters_cancel_rebooted(struct nfs_server *s, uint64_t client, uint64_t
     }
 }
 
+/* Files that share a bit only cost a needless test. */
+static uint64_t file_bit(const struct nfs_meta *m)
+{
+    return UINT64_C(1) << (mix64(m->volume) + m->request.file) % 64;
+}
+
+static void waiter_end_pause(struct waiter *w)
+{
+    if (w->state != WAITER_PAUSING)
+        return;
+    loop_timer_stop(w->server->loop, &w->pause);
+    loop_wake(w->server->loop, &w->task);
+}
+
+void nlm_waiters_on_unlock(struct loop_msg *msg)
+{
+    struct nfs_server *s = container_of(msg, struct nfs_server, unlock);
+    const uint64_t files = atomic_exchange(&s->unlocked, 0);
+
+    list_for_each (pos, &s->lock_waiters) {
+        struct waiter *w = container_of(pos, struct waiter, link);
+        if ((files & file_bit(&w->meta)) != 0)
+            waiter_end_pause(w);
+    }
+}
+
 void nlm_waiters_wake(const struct nfs_call *call)
 {
     struct nfs_server *s = call->conn->server;
 
+    if (atomic_load(&s->loops->lock_waiters_count) == 0)
+        return;
     list_for_each (pos, &s->lock_waiters) {
         struct waiter *w = container_of(pos, struct waiter, link);
-        if (w->state == WAITER_PAUSING && waiter_is_on_file(w, &call->meta)) {
-            loop_timer_stop(s->loop, &w->pause);
-            loop_wake(s->loop, &w->task);
-        }
+        if (waiter_is_on_file(w, &call->meta))
+            waiter_end_pause(w);
+    }
+    for (uint32_t i = 0; i < s->loops->count; i++) {
+        struct nfs_server *other = s->loops->servers[i];
+        if (other != s && atomic_fetch_or(&other->unlocked, file_bit(&call->meta)) == 0)
+            loop_post(other->loop, &other->unlock);
     }
 }
 

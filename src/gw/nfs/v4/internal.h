@@ -22,7 +22,7 @@ enum {
     /* Beyond these, the least recently used are forgotten (X1). */
     NFS4_CLIENTS_MAX = 8192,
     NFS4_SESSIONS_MAX = 8192,
-    NFS4_OPENS_MAX = 1 << 18,
+    NFS4_OPENS_MAX = 1 << 18, /* for all loops together */
 };
 
 enum {

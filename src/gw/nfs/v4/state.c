@@ -236,7 +236,7 @@ void nfs4_open_forget(struct nfs4 *v4, struct nfs4_open *open)
 
 /* ---- All of it ---- */
 
-struct nfs4 *nfs4_create(struct nfs_server *server)
+struct nfs4 *nfs4_create(struct nfs_server *server, uint32_t sharers)
 {
     struct nfs4 *v4 = mem_zalloc(sizeof(*v4));
 
@@ -244,7 +244,7 @@ struct nfs4 *nfs4_create(struct nfs_server *server)
     pool_init(&v4->compounds, server->calls_pool.count, sizeof(struct nfs4_compound), 64);
     table_init(&v4->clients, NFS4_CLIENTS_MAX, sizeof(struct nfs4_client));
     table_init(&v4->sessions, NFS4_SESSIONS_MAX, sizeof(struct nfs4_session));
-    table_init(&v4->opens, NFS4_OPENS_MAX, sizeof(struct nfs4_open));
+    table_init(&v4->opens, NFS4_OPENS_MAX / sharers, sizeof(struct nfs4_open));
     hash_init(&v4->client_owners, 0);
     hash_init(&v4->open_owners, 0);
     v4->leases = nfs4_leases_create(v4);

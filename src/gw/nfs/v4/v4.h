@@ -18,7 +18,7 @@ struct nfs_server;
 struct nfs4;
 struct nfs4_compound;
 
-struct nfs4 *nfs4_create(struct nfs_server *server);
+struct nfs4 *nfs4_create(struct nfs_server *server, uint32_t sharers);
 void nfs4_stop(struct nfs4 *v4);
 void nfs4_free(struct nfs4 *v4);
 
