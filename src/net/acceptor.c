@@ -7,6 +7,8 @@
  *       |                  |  +--------- too many there ----+
  *       +----- CLOSING <---+ refused, overdue, or the connection ended
  *
+ * A handshake with TLS goes from SHAKING to AWAY and back: a helper loop does the work (shake_trip.h).
+ *
  * A slot holds one handshake, for at most NET_SHAKE_SERVER_NS. While all slots are taken, nothing
  * is accepted: newcomers wait in the kernel's queue.
  */
@@ -17,15 +19,22 @@
 #include "base/log.h"
 #include "base/state.h"
 #include "net/internal.h"
+#include "net/shake_trip.h"
 
-enum { HANDSHAKES_DEFAULT = 64, REFUSALS = 16, LENT_MS = 100 };
+enum { HANDSHAKES_DEFAULT = 64, REFUSALS = 16, LENT_MS = 100, HELPERS_MAX = 16 };
 
 enum slot_state {
     SLOT_FREE,    /* a connection */
     SLOT_SHAKING, /* the client */
+    SLOT_AWAY,    /* a helper */
     SLOT_LENT,    /* the other loop */
     SLOT_CLOSING, /* the socket's last op */
     SLOT_STATES,
+};
+
+struct helper {
+    struct loop *loop;
+    uint32_t trips;
 };
 
 struct slot {
@@ -37,6 +46,10 @@ struct slot {
     bool overdue, returned;
     bool awaits_turn; /* to be lent */
     uint64_t lent_ns;
+    uint64_t deadline_ns;
+    struct loop_addr peer;
+    struct helper *helper; /* while it is away */
+    struct shake_trip trip;
     struct shake shake;
     struct arrival arrival;
 };
@@ -52,12 +65,15 @@ struct net_acceptor {
     struct list free;
     uint32_t slots_count;
     struct slot *slots;
+    struct helper helpers[HELPERS_MAX];
+    uint32_t helpers_count, helper_last;
     struct refusal refusals[REFUSALS]; /* by who wanted whom */
 };
 
 static const uint32_t slot_moves[SLOT_STATES] = {
     [SLOT_FREE] = TO(SLOT_SHAKING),
-    [SLOT_SHAKING] = TO(SLOT_LENT) | TO(SLOT_CLOSING),
+    [SLOT_SHAKING] = TO(SLOT_AWAY) | TO(SLOT_LENT) | TO(SLOT_CLOSING),
+    [SLOT_AWAY] = TO(SLOT_SHAKING),
     [SLOT_LENT] = TO(SLOT_FREE) | TO(SLOT_SHAKING),
     [SLOT_CLOSING] = TO(SLOT_FREE),
 };
@@ -86,10 +102,8 @@ static void slot_log(const struct slot *s, const char *what, const char *why)
 {
     const struct hello *h = &s->shake.hello;
     char from[NET_ENDPOINT_STR], target[NET_ENDPOINT_STR], addr[LOOP_ADDR_STR];
-    struct loop_addr peer;
 
-    loop_conn_peer(s->shake.stage.conn, &peer);
-    loop_addr_format(&peer, addr, sizeof(addr));
+    loop_addr_format(&s->peer, addr, sizeof(addr));
     log_warn("net", "%s: %s addr=%s claims=%s target=%s", what, why, addr,
              net_endpoint_str(h->from, from), net_endpoint_str(h->target, target));
 }
@@ -153,7 +167,7 @@ static void slot_report_rival(const struct slot *s)
     if (net_endpoint_kind(h->from) == NET_CONTROL)
         rival = (struct net_rival){h->history, h->node, h->advertise};
     else if (net_endpoint_kind(h->from) == NET_CLIENT && h->life == 0)
-        loop_conn_peer(s->shake.stage.conn, &rival.addr);
+        rival.addr = s->peer;
     else
         return;
     if (c->rival != NULL)
@@ -228,6 +242,46 @@ static void slot_route(struct slot *s)
     net_arrive(n, &s->arrival);
 }
 
+/* The one with the fewest trips; of several, the next in turn. NULL: each has its share. Helpers that hang so leave a
+ * quarter of the slots. */
+static struct helper *acceptor_pick_helper(struct net_acceptor *a)
+{
+    struct helper *best = NULL;
+
+    for (uint32_t step = 1; step <= a->helpers_count; step++) {
+        struct helper *h = &a->helpers[(a->helper_last + step) % a->helpers_count];
+        if (best == NULL || h->trips < best->trips)
+            best = h;
+    }
+    if (best == NULL || best->trips >= a->slots_count * 3 / 4 / a->helpers_count)
+        return NULL;
+    a->helper_last = (uint32_t)(best - a->helpers);
+    return best;
+}
+
+static void slot_on_trip_done(struct shake_trip *trip)
+{
+    struct slot *s = container_of(trip, struct slot, trip);
+
+    s->returned = true;
+    loop_wake(acceptor_loop(s->acceptor), &s->task);
+}
+
+/* False: it stays here. */
+static bool slot_send_away(struct slot *s)
+{
+    s->helper = shake_begins_tls(&s->shake) ? acceptor_pick_helper(s->acceptor) : NULL;
+    if (s->helper == NULL)
+        return false;
+    s->helper->trips++;
+    loop_timer_stop(acceptor_loop(s->acceptor), &s->timer);
+    slot_move(s, SLOT_AWAY);
+    s->trip = (struct shake_trip){
+        .shake = &s->shake, .deadline_ns = s->deadline_ns, .done = slot_on_trip_done};
+    shake_trip_start(&s->trip, s->helper->loop);
+    return true;
+}
+
 static void slot_step_shaking(struct slot *s)
 {
     const struct hello *h = &s->shake.hello;
@@ -237,7 +291,7 @@ static void slot_step_shaking(struct slot *s)
         slot_close(s);
         return;
     }
-    if (s->shake.busy || !shake_step(&s->shake))
+    if (s->shake.busy || slot_send_away(s) || !shake_step(&s->shake))
         return;
     if (s->shake.error != 0) {
         if (s->shake.has_received) /* else it has only tested whether the port is open */
@@ -282,6 +336,16 @@ static void slot_step_returned(struct slot *s)
     slot_step_shaking(s);
 }
 
+static void slot_step_back(struct slot *s)
+{
+    s->returned = false;
+    s->helper->trips--;
+    s->overdue = s->trip.is_overdue;
+    slot_move(s, SLOT_SHAKING);
+    loop_timer_start(acceptor_loop(s->acceptor), &s->timer, s->deadline_ns);
+    slot_step_shaking(s);
+}
+
 static void slot_step(struct task *task)
 {
     struct slot *s = container_of(task, struct slot, task);
@@ -289,6 +353,10 @@ static void slot_step(struct task *task)
     switch (s->state) {
     case SLOT_SHAKING:
         slot_step_shaking(s);
+        return;
+    case SLOT_AWAY:
+        if (s->returned)
+            slot_step_back(s);
         return;
     case SLOT_LENT:
         if (s->returned)
@@ -328,10 +396,12 @@ static void slot_start(struct slot *s, struct loop_conn *conn)
     loop_random(acceptor_loop(a), h.nonce, sizeof(h.nonce));
     s->overdue = s->awaits_turn = false;
     s->returned = false;
+    s->deadline_ns = loop_now(acceptor_loop(a)) + NET_SHAKE_SERVER_NS;
+    loop_conn_peer(conn, &s->peer);
     shake_init(&s->shake, acceptor_loop(a), conn, a->config.identity.tls, &s->task);
     hello_server_init(&s->shake.hello, &h);
     slot_move(s, SLOT_SHAKING);
-    loop_timer_start(acceptor_loop(a), &s->timer, loop_now(acceptor_loop(a)) + NET_SHAKE_SERVER_NS);
+    loop_timer_start(acceptor_loop(a), &s->timer, s->deadline_ns);
     loop_wake(acceptor_loop(a), &s->task);
 }
 
@@ -409,6 +479,13 @@ int net_acceptor_create(const struct net_acceptor_config *config, struct loop_ad
     loop_wake(config->loop, &a->task);
     *out = a;
     return 0;
+}
+
+void net_acceptor_add_helper(struct net_acceptor *a, struct loop *helper)
+{
+    check(a->helpers_count < HELPERS_MAX);
+
+    a->helpers[a->helpers_count++].loop = helper;
 }
 
 void net_acceptor_open(struct net_acceptor *a)

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "meta/map/watch.h"
+#include "net/shake_trip.h"
 
 /* ---- The control net: on its loop ---- */
 
@@ -270,6 +271,8 @@ static int meet_on_control(void *arg)
     for (uint32_t i = 0; i < n->identity.contacts_count; i++)
         if (n->identity.contacts[i].node != n->identity.node)
             meta_add_contact(n->meta, &n->identity.contacts[i].addr, n->identity.contacts[i].node);
+    for (uint32_t i = 0; i < n->gateways_count; i++)
+        net_acceptor_add_helper(n->acceptor, n->gateways[i].thread.loop);
     net_acceptor_open(n->acceptor);
     node_health_start(n->health);
     return 0;

@@ -15,6 +15,7 @@
 #include "io/sim/sim.h"
 #include "net/authority.h"
 #include "net/internal.h"
+#include "net/shake_trip.h"
 #include "net/keys.h"
 #include "net/token.h"
 
@@ -31,6 +32,7 @@ struct world {
     struct sim *sim;
     struct side server, client;
     struct net_acceptor *acceptor;
+    struct loop *helper; /* does the server's handshakes */
     struct loop_addr addr;
     struct rpc_call call;
     bool is_done;
@@ -106,6 +108,8 @@ static struct world *world_open(bool server_knows_tls, bool client_knows_tls, ui
         .loop = w->server.loop, .identity = w->server.identity, .route = on_route, .arg = w};
     sim_host_addr(w->server.host, 7400, &acceptor.listen);
     assert_int_equal(net_acceptor_create(&acceptor, &w->addr, &w->acceptor), 0);
+    w->helper = sim_loop_create(w->server.host);
+    net_acceptor_add_helper(w->acceptor, w->helper);
     return w;
 }
 
@@ -113,11 +117,13 @@ static void world_close(struct world *w)
 {
     loop_halt(w->client.loop);
     loop_halt(w->server.loop);
+    loop_halt(w->helper);
     net_acceptor_destroy(w->acceptor);
     net_destroy(w->client.net);
     net_destroy(w->server.net);
     loop_destroy(w->client.loop);
     loop_destroy(w->server.loop);
+    loop_destroy(w->helper);
     net_tls_destroy(w->client.identity.tls);
     net_tls_destroy(w->server.identity.tls);
     sim_destroy(w->sim);
@@ -477,6 +483,42 @@ static void a_record_behind_a_new_key_is_read_at_once(void **state)
     world_close(w);
 }
 
+static void on_stranger_sent(struct loop_op *op)
+{
+    assert_int_equal(op->result, 1);
+}
+
+static void on_stranger_connected(struct loop_op *op)
+{
+    static uint8_t first = STAGE_TLS_FIRST;
+    static const struct iovec iov = {&first, 1};
+    struct loop_conn *conn = op->conn;
+
+    assert_int_equal(op->result, 0);
+    op->done = on_stranger_sent;
+    loop_send(op->loop, op, conn, &iov, 1);
+}
+
+/* The strangers take every slot, on the helper and at home, and say no more than that they speak TLS. */
+static void handshakes_that_stall_give_their_slots_back(void **state)
+{
+    static struct loop_op strangers[2][64];
+    struct world *w = world_open(true, true, 1);
+
+    (void)state;
+    net_tls_demand(w->client.identity.tls);
+    for (size_t round = 0; round < COUNT_OF(strangers); round++) {
+        for (size_t i = 0; i < COUNT_OF(strangers[0]); i++) {
+            loop_op_init(&strangers[round][i], on_stranger_connected);
+            loop_connect(w->client.loop, &strangers[round][i], &w->addr);
+        }
+        sim_run_until(w->sim, sim_now(w->sim) + NET_SHAKE_SERVER_NS + NS_PER_S);
+    }
+    assert_int_equal(call(w), 0);
+    assert_true(is_encrypted(w->server.net));
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -493,6 +535,7 @@ int main(void)
         cmocka_unit_test(a_node_that_does_not_answer_gets_one_handshake),
         cmocka_unit_test(an_authority_is_made_from_the_secret),
         cmocka_unit_test(a_record_behind_a_new_key_is_read_at_once),
+        cmocka_unit_test(handshakes_that_stall_give_their_slots_back),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
