@@ -73,8 +73,8 @@ class Call:
 class Client:
     xids = itertools.count(int(time.time()) << 8 & 0xFFFFFFFF)
 
-    def __init__(self, ports):
-        self.ports = itertools.cycle(ports)
+    def __init__(self, ports, source=""):
+        self.ports, self.source = itertools.cycle(ports), source
         self.own_port, self.socket = 0, None
         self.longest_s, self.calls, self.repeats = 0, 0, 0
 
@@ -88,7 +88,7 @@ class Client:
         for option, value in (socket.TCP_KEEPIDLE, 5), (socket.TCP_KEEPINTVL, 5):
             self.socket.setsockopt(socket.IPPROTO_TCP, option, value)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        self.socket.bind(("", self.own_port))
+        self.socket.bind((self.source, self.own_port))
         self.own_port = self.socket.getsockname()[1]
         self.socket.connect(self.next_address())
 
@@ -114,7 +114,7 @@ class Client:
         """The result behind its status, which must be 0."""
         return self.do(Call(program, procedure, arguments))
 
-    def do(self, call):
+    def do(self, call, statuses=(0,)):
         begin, tries = time.monotonic(), 0
         while True:
             try:
@@ -134,7 +134,7 @@ class Client:
         if head != (call.xid, 1, 0, 0, 0, 0):
             raise RuntimeError(f"procedure {call.procedure}: an odd reply: {head}")
         status = reply.u32()
-        if status != 0:
+        if status not in statuses:
             raise RuntimeError(f"procedure {call.procedure}: status {status} after {tries} lost answers")
         return reply
 

@@ -7,8 +7,8 @@
 . "$(dirname "$0")/../lib.sh"
 seconds=${2:-20}
 need jq fio curl nbdcopy python3
-[ "$(nproc)" -gt 1 ] || skip "one processor"
 
+export SKERRY_LOOPS=4
 demo_start --size 1G
 admin=$(of 0 admin) nbd=$(of 0 nbd)
 metric() { # a loop that is late is left out of an answer
@@ -38,7 +38,9 @@ images=(one two three four)
 for image in "${images[@]}"; do
     "$skerry" --admin "$admin" image create "$image" 64M >/dev/null || fail "image create"
 done
-first=$(cpu_ms gateway) second=$(cpu_ms gateway.1) first_osd=$(cpu_ms osd.1) second_osd=$(cpu_ms osd.4)
+gateways=(gateway gateway.{1..3}) before=()
+for loop in "${gateways[@]}"; do before+=("$(cpu_ms "$loop")"); done
+first_osd=$(cpu_ms osd.1) second_osd=$(cpu_ms osd.4)
 
 fios=()
 for image in "${images[@]}"; do
@@ -58,7 +60,9 @@ node_restart 1
 for pid in "${fios[@]}"; do
     wait "$pid" || fail "fio ended with $?"
 done
-are_alike "the gateways' loops" $(($(cpu_ms gateway) - first)) $(($(cpu_ms gateway.1) - second))
+for i in 1 2 3; do
+    are_alike "gateway and ${gateways[i]}" $(($(cpu_ms gateway) - before[0])) $(($(cpu_ms "${gateways[i]}") - before[i]))
+done
 are_alike "the OSDs" $(($(cpu_ms osd.1) - first_osd)) $(($(cpu_ms osd.4) - second_osd))
 
 # Four connections write to one image: if they came to two clients, the pen would end some.
@@ -88,8 +92,7 @@ are_owned() { cli -o json volume list | jq -e 'all(.owner != null)'; }
 until_true 30 are_owned || fail "a volume has no owner"
 mapfile -t volumes < <(cli -o json volume list | jq -r '.[] | select(.owner == "n1" and .kind == "files").name')
 [ ${#volumes[@]} -ge 3 ] || fail "n1 owns only ${#volumes[@]} volumes"
-loops=(volumes volumes.1)
-[ "$(nproc)" -lt 3 ] || loops+=(volumes.2)
+loops=(volumes volumes.1 volumes.2)
 
 before=()
 for loop in "${loops[@]}"; do before+=("$(cpu_ms "$loop")"); done

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """WRITEs that are carried out after their client has gone on at another gateway.
 
-    late_nfs.py pause|alive|kill VOLUME LATE_PORT LATE_PID PORT NODE_PORT,...
+    late_nfs.py pause|alive|loop|kill VOLUME LATE_PORT LATE_PID PORT NODE_PORT,...
 
 The gateway at LATE_PORT gets WRITEs that it cannot finish: it stands still; or it does not reach the nodes that listen at
 the NODE_PORTs; or it is killed in that state, and its kernel still has what was on its way to them. The client sends the
 same WRITEs, and then newer data, through PORT. Then the first gateway, or its kernel, goes on.
+With `loop`, the client comes back from another address, so that the same gateway can serve it on another loop.
 
 Every other block is written with version 4.1, in a session that was created at the first gateway.
 """
@@ -20,7 +21,7 @@ import nfs4_client
 import nfs_load as nfs
 
 MODE, VOLUME, LATE_PORT, LATE_PID, PORT, NODE_PORTS = sys.argv[1:]
-BLOCK, COUNT = 4096, 48
+BLOCK, COUNT, DELAY = 4096, 48, 10008
 OFFSETS = [number << 17 for number in range(COUNT)]  # each in an object of its own
 
 
@@ -54,7 +55,7 @@ def letter_at(client, file, offset):
 
 def main():
     pid = int(LATE_PID)
-    late, client = nfs.Client([int(LATE_PORT)]), nfs.Client([int(PORT)])
+    late, client = nfs.Client([int(LATE_PORT)]), nfs.Client([int(PORT)], "127.0.0.2" if MODE == "loop" else "")
     file = late.make(nfs.CREATE, late.mount(VOLUME), MODE, nfs.GUARDED)
     session = nfs4_client.Session(late)
     for offset in OFFSETS:
@@ -71,8 +72,8 @@ def main():
     late.socket.close()
 
     begin = time.monotonic()
-    for call in calls:
-        client.do(call)
+    for call in calls:  # in a session, DELAY says that the first copy has ended unwritten, and asks for a new WRITE
+        client.do(call, (0, DELAY) if call.procedure == nfs4_client.COMPOUND else (0,))
     for call in write_calls(session, file, b"2"):
         client.do(call)
     took = time.monotonic() - begin

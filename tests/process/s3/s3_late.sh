@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../lib.sh"
 need jq python3
 
-demo_start
+SKERRY_LOOPS=4 demo_start
 key=$(jq -r .s3_key "$dir/demo/demo.json") secret=$(jq -r .s3_secret "$dir/demo/demo.json")
 port() { of "$1" s3 | sed 's/.*://'; }
 late() { python3 -B "$(dirname "$0")/s3_late.py" "$@"; }
