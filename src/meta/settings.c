@@ -25,10 +25,11 @@ const struct setting settings[SETTINGS] = {
                                      "maximum placement groups recovering at once per disk"},
     [SETTING_RECOVERY_RATE_MAX] = {"recovery.rate_max", SETTING_RATE, true, 0, MIB, MIB << 20,
                                    "maximum recovery bandwidth per source disk; with `off`, only "
-                                   "client latency throttles it"},
+                                   "`recovery.slowdown` throttles it"},
     [SETTING_RECOVERY_SLOWDOWN] =
-        {"recovery.slowdown", SETTING_PERCENT, false, 100, 10, 1000,
-         "how much recovery may increase client latency before it is throttled"},
+        {"recovery.slowdown", SETTING_PERCENT, false, 60, 10, 1000,
+         "how much longer a busy client's requests may take on average during recovery, which "
+         "pauses for a part of each second; data with no redundancy left does not wait"},
     [SETTING_REBALANCE_GROUPS_MAX] =
         {"rebalance.groups_max", SETTING_COUNT, false, 4, 1, 8,
          "like `recovery.groups_max`, for healthy placement groups that are only moving"},

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "osd/recovery/recovery.h"
+
 /*
  * Leases (R7): every needed member permits the primary to answer reads, for a time L from the
  * moment the request for the lease was *sent*. One message from one OSD to another has the list of
@@ -29,6 +31,7 @@ enum {
     LEASE_GRANTED = 1,
     LEASE_GRANTED_FULL = 2,  /* and the granter's store has no room beyond its reserve ... */
     LEASE_GRANTED_TIGHT = 3, /* ... and little of that */
+    LEASE_REPORTS_SIZE = WIRE_SPACE_SIZE + WIRE_LOAD_SIZE,
 };
 
 static_assert(LEASE_ITEMS_MAX / 4 <= NET_BODY_INLINE, "the answer is copied by the net");
@@ -188,13 +191,15 @@ static void lease_on_answer(struct rpc_call *call)
             osd_pg_wake(container_of(pos, struct osd_pg, ours_link));
     }
     const size_t len = (c->count + 3) / 4;
-    const bool has_report = call->status == 0 && call->reply_body.len == len + WIRE_SPACE_SIZE;
+    const bool has_report = call->status == 0 && call->reply_body.len == len + LEASE_REPORTS_SIZE;
     if (call->status != 0 || (call->reply_body.len != len && !has_report)) {
         c->queue_count = 0; /* the next period asks anew */
         return;
     }
-    if (has_report)
+    if (has_report) {
         osd_disk_report_take(o, c->to, granted + len);
+        osd_load_report_take(o, c->to, granted + len + WIRE_SPACE_SIZE);
+    }
     for (uint32_t i = 0; i < c->count; i++) {
         const uint32_t grant = (uint32_t)granted[i / 4] >> (2 * (i % 4)) & 3u;
         lease_take(c, lease_item(c, i), grant);
@@ -470,8 +475,10 @@ void osd_lease_handle(struct osd *o, struct rpc_request *req)
             granted[i / 4] = (uint8_t)(granted[i / 4] | yes << (2 * (i % 4)));
     }
     size_t len = (count + 3) / 4;
-    if (len + WIRE_SPACE_SIZE <= sizeof(granted))
+    if (len + LEASE_REPORTS_SIZE <= sizeof(granted)) {
         len += osd_disk_report_put(o, granted + len);
+        len += osd_load_report_put(o, granted + len);
+    }
     req->status = 0;
     req->reply_body = (struct slice){granted, len};
     rpc_reply(req);

@@ -531,6 +531,7 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
     }
     switch (req->kind) {
     case WIRE_SUB_WRITE:
+        pace_request(&o->pace);
         osd_sub_handle(o, pg, req);
         return;
     case WIRE_QUERY:
@@ -592,7 +593,11 @@ static void osd_handle_osd(struct osd *o, struct rpc_request *req)
 static void osd_handle_client(struct osd *o, struct rpc_request *req)
 {
     struct osd_pg *pg = osd_pg_find(o, req->pg);
+    const bool is_read = req->kind == WIRE_OSD_READ || req->kind == WIRE_OSD_ROWS;
+    const bool is_write = req->kind == WIRE_OSD_WRITE || req->kind == WIRE_OSD_ZERO;
 
+    if (is_read || is_write)
+        pace_request(&o->pace);
     if (req->kind == WIRE_OSD_FENCE)
         osd_fence_handle(o, req);
     else if (req->kind == WIRE_OSD_ROOM)
@@ -605,9 +610,9 @@ static void osd_handle_client(struct osd *o, struct rpc_request *req)
         osd_pen_handle(o, req);
     else if (pg == NULL)
         rpc_reply_status(req, -EAGAIN);
-    else if (req->kind == WIRE_OSD_READ || req->kind == WIRE_OSD_ROWS)
+    else if (is_read)
         osd_read_handle(pg, req);
-    else if (req->kind == WIRE_OSD_WRITE || req->kind == WIRE_OSD_ZERO)
+    else if (is_write)
         osd_write_handle(pg, req);
     else if (req->kind == WIRE_OSD_EXTENTS)
         osd_extents_handle(pg, req);

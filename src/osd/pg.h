@@ -496,6 +496,7 @@ struct osd_peer {
     uint64_t down_ns;                          /* … since then (stuck.c) */
     uint64_t prompt_until_ns, probed_until_ns; /* account.c */
     uint32_t acks_owed;                        /* for our writes */
+    bool has_clients;                          /* by its last load report */
 };
 
 enum osd_rejoin_state {

@@ -129,7 +129,7 @@ static void read_count(struct osd_read *r)
     uint64_t took_ns = loop_now(r->osd->loop) - r->started_ns;
 
     if (r->buf != NULL)
-        pace_op(&r->osd->pace, PACE_READ, took_ns);
+        pace_op(&r->osd->pace, took_ns);
     if (took_ns > r->osd->slow_op_ns)
         osd_note_slow_read(r);
     if (read_is_beside_primary(r) && !read_is_near(r))

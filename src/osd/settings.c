@@ -12,7 +12,7 @@ static void take_recovery(struct osd *o)
     o->recovery_is_paused = map_config(o->map, SETTING_PAUSE_RECOVERY) != 0;
     o->flatten_is_paused = map_config(o->map, SETTING_PAUSE_FLATTEN) != 0;
     o->pace.window_max = (uint32_t)map_config(o->map, SETTING_RECOVERY_COPIES_MAX);
-    o->pace.felt_percent = (uint32_t)map_config(o->map, SETTING_RECOVERY_SLOWDOWN);
+    o->pace.slowdown_percent = (uint32_t)map_config(o->map, SETTING_RECOVERY_SLOWDOWN);
 }
 
 /* What the configuration of this OSD says goes first. */

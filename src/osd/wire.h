@@ -29,7 +29,8 @@
  *      8  per PG: u64 pg, u32 epoch, u32 flags, u64 W, u64 floor of tombstones
  *   The flag WIRE_LEASE_COMPLETE: the receiver is in S, and in the life in which its copy was checked.
  *   Answer: two bits per PG, lowest first: 0 refused, 1 granted, 2 granted and the store is full,
- *   3 granted and its reserve is nearly full too. Then a space report, if the answer stays within 512 bytes.
+ *   3 granted and its reserve is nearly full too. Then a space report and a load report, if the answer
+ *   stays within 512 bytes.
  *
  * RELEASE     deposed primary -> member: it uses no lease of these PGs below this epoch any more
  *      0  u32 count
@@ -82,6 +83,7 @@
  *     12  u32 0; from level 2, 1: the state has no blocks, and is only for who has its version
  *     16  u64 digest of what it replaces, to mend only
  *     24  an object state. Data: its blocks.
+ *   Answer: a load report, if it has succeeded.
  *
  * COMPARE     primary -> member, or member -> primary: this is what I have
  *      0  u32 count
@@ -99,6 +101,9 @@
  *      0  u8 the first tier that has blocks left (osd/space.h)
  *      1  u8 the first tier that has log space left
  *      2  u16 MiB that the receiver may have in flight to this disk
+ *
+ * A load report, from level 4
+ *      0  u8 flags (WIRE_LOAD_*); unknown ones are ignored
  *
  * HOLD        member -> primary, from level 4: hold back this object's writes while I repair it
  *      0  u64 image
@@ -175,7 +180,10 @@ enum {
     WIRE_STATE_SIZE = 80,
     WIRE_RESERVE_SIZE = 8,
     WIRE_SPACE_SIZE = 4,
+    WIRE_LOAD_SIZE = 1,
 };
+
+enum { WIRE_LOAD_CLIENTS = 1 }; /* they have used this disk lately, so recovery yields */
 
 enum {
     WIRE_RESERVE_ROUTINE, /* stops before the trash would be purged */

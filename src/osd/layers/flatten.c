@@ -269,15 +269,12 @@ static struct flatten_op *free_op(struct osd *o)
 {
     struct osd_flattener *fr = o->flattener;
     struct flatten_op *f = NULL;
-    uint32_t busy = 0;
 
     for (uint32_t i = 0; i < OPS_MAX; i++) {
         if (fr->ops[i].state == FLATTEN_FREE)
             f = &fr->ops[i];
-        else
-            busy++;
     }
-    return busy < o->pace.window ? f : NULL; /* clients feel it as they do recovery */
+    return f;
 }
 
 /* False: no more can be done at once. */

@@ -250,6 +250,9 @@ static void copy_finish(struct osd_copy *c, int result)
         return;
     }
     struct rpc_request *req = c->req;
+    uint8_t report[WIRE_LOAD_SIZE]; /* a body this short is copied by rpc_reply() */
+    if (c->kind == OSD_COPY_PUSH && result == 0)
+        req->reply_body = (struct slice){report, osd_load_report_put(c->osd, report)};
     osd_copy_put(c);
     rpc_reply_status(req, result);
 }
@@ -528,6 +531,8 @@ static void copy_on_leg(struct rpc_call *call)
 {
     struct osd_copy_leg *leg = container_of(call, struct osd_copy_leg, call);
 
+    if (call->status == 0 && call->reply_body.len == WIRE_LOAD_SIZE)
+        osd_load_report_take(leg->copy->osd, leg->osd, call->reply_body.base);
     leg->result = call->status;
     leg->copy->waits--;
     loop_wake(leg->copy->osd->loop, &leg->copy->task);

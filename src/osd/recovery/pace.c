@@ -4,79 +4,62 @@
 
 enum {
     STEP_MS = 100,
-    MEAN_SHIFT = 4,     /* each operation counts for a sixteenth */
-    FELT_PERCENT = 100, /* so much longer than without recovery is felt … */
-    RATE_SHIFT = 4,     /* of steps */
-    DRIFT_SHIFT = 6,    /* how soon a longer latency is taken for what there is */
+    SECOND_MS = 1000,
+    TURN_MS_MIN = 50, /* two of the OSD's ticks, so that each turn starts some copies */
+    MEAN_SHIFT = 4,   /* each operation counts for a sixteenth */
+    PEAK_SHIFT = 6,   /* how soon a long copy is forgotten */
+    RATE_STEPS = 64,  /* several turns and pauses */
 };
 
-static const uint64_t busy_slack_ns = 1000 * 1000; /* … beyond this */
-static const uint64_t late_ns = 300 * 1000 * 1000; /* of a copy, unless writes are slow anyway */
+static const uint64_t ms_ns = 1000ull * 1000;
+static const uint64_t late_ns = 300 * 1000 * 1000; /* of a copy, beyond a usual operation */
 static const uint64_t too_late_ns = 1000 * 1000 * 1000;
 static const uint64_t wary_ns = 60ull * 1000 * 1000 * 1000; /* after a late one */
-static const uint64_t unknown_ns = 10 * 1000 * 1000; /* while it is not known what is usual */
 
 void pace_init(struct pace *p)
 {
-    *p = (struct pace){
-        .window = PACE_WINDOW_START, .window_max = PACE_WINDOW_MAX, .felt_percent = FELT_PERCENT};
+    *p = (struct pace){.window = PACE_WINDOW_START, .window_max = PACE_WINDOW_MAX};
 }
 
-static void mean_add(uint64_t *mean, uint64_t value)
+bool pace_has_clients(const struct pace *p)
 {
-    if (*mean == 0)
-        *mean = value;
-    else
-        *mean = *mean - (*mean >> MEAN_SHIFT) + (value >> MEAN_SHIFT);
+    return p->requests >= PACE_REQUESTS_MIN || p->requests_before >= PACE_REQUESTS_MIN;
 }
 
-void pace_op(struct pace *p, enum pace_kind kind, uint64_t ns)
+void pace_op(struct pace *p, uint64_t ns)
 {
-    struct pace_latency *l = &p->of[kind];
+    if (p->copying)
+        return;
+    if (p->usual_ns == 0)
+        p->usual_ns = ns;
+    p->usual_ns = p->usual_ns - (p->usual_ns >> MEAN_SHIFT) + (ns >> MEAN_SHIFT);
+}
 
-    l->ops++;
-    mean_add(p->copying ? &l->busy_ns : &l->quiet_ns, ns);
+/* The last copies must end within the turn, too: on an HDD they take much of it. */
+bool pace_is_turn(const struct pace *p, uint64_t wall_ms)
+{
+    const uint64_t turn_ms = SECOND_MS * p->slowdown_percent / (100 + p->slowdown_percent);
+    const uint64_t at_ms = wall_ms % SECOND_MS;
+
+    return at_ms < TURN_MS_MIN || at_ms + p->copy_ns / ms_ns < turn_ms;
 }
 
 void pace_copied(struct pace *p, uint64_t ns, bool went_well)
 {
     p->copies += went_well;
-    if (ns > late_ns && (ns > 4 * p->of[PACE_WRITE].quiet_ns || ns > too_late_ns))
+    if (went_well)
+        p->copy_ns = ns >= p->copy_ns ? ns : p->copy_ns - ((p->copy_ns - ns) >> PEAK_SHIFT);
+    if (ns > p->usual_ns + late_ns || ns > too_late_ns)
         p->is_late = true;
-}
-
-static bool latency_is_felt(const struct pace *p, const struct pace_latency *l)
-{
-    uint64_t more_ns = l->quiet_ns * p->felt_percent / 100;
-    uint64_t usual = l->quiet_ns != 0 ? l->quiet_ns + more_ns + busy_slack_ns : unknown_ns;
-
-    return l->ops > 0 && l->busy_ns > usual;
-}
-
-/* It stays long though hardly anything is copied: that is not ours, and is usual from now on. */
-static void latency_drift(struct pace_latency *l)
-{
-    if (l->busy_ns > l->quiet_ns)
-        l->quiet_ns += (l->busy_ns - l->quiet_ns) >> DRIFT_SHIFT;
 }
 
 static void pace_adapt(struct pace *p, uint64_t now)
 {
-    const bool is_wary = p->is_late || now < p->wary_until_ns;
-    uint32_t ops = 0;
-    bool felt = p->is_late;
-
-    for (uint32_t i = 0; i < PACE_KINDS; i++) {
-        ops += p->of[i].ops;
-        felt = felt || latency_is_felt(p, &p->of[i]);
-        if (p->window == PACE_WINDOW_MIN && p->of[i].ops > 0)
-            latency_drift(&p->of[i]);
-    }
-    if (ops == 0 && !is_wary)
-        p->window = p->window_max;
-    else if (felt)
+    if (p->is_late)
         p->window = p->window / 2 > PACE_WINDOW_MIN ? p->window / 2 : PACE_WINDOW_MIN;
-    else if (!is_wary || p->copies > p->copies_before)
+    else if (now >= p->wary_until_ns)
+        p->window = p->window_max;
+    else if (p->copies > p->copies_before && p->copy_ns < p->usual_ns + late_ns / 4 * 3)
         p->window += PACE_WINDOW_STEP;
     if (p->window > p->window_max)
         p->window = p->window_max;
@@ -87,29 +70,28 @@ static void pace_rate(struct pace *p, uint64_t passed_ns)
     uint64_t now = (p->copies - p->copies_before) * 1000 * 1000 * 1000 * 1000 / passed_ns;
 
     p->copies_before = p->copies;
-    if (p->rate_milli == 0)
-        p->rate_milli = now;
-    p->rate_milli = p->rate_milli - (p->rate_milli >> RATE_SHIFT) + (now >> RATE_SHIFT);
+    p->rate_steps += p->rate_steps < RATE_STEPS;
+    p->rate_milli = (p->rate_milli * (p->rate_steps - 1) + now) / p->rate_steps;
 }
 
 void pace_step(struct pace *p, uint64_t now, bool copying)
 {
-    const uint64_t step_ns = (uint64_t)STEP_MS * 1000 * 1000;
+    const uint64_t step_ns = STEP_MS * ms_ns;
 
+    if (now >= p->second_end_ns) {
+        p->requests_before = p->requests;
+        p->requests = 0;
+        p->second_end_ns = now + SECOND_MS * ms_ns;
+    }
     if (now < p->next_ns && copying == p->copying)
         return;
     if (p->copying && copying) {
         pace_adapt(p, now);
         pace_rate(p, now - p->next_ns + step_ns);
     } else if (copying) { /* it begins */
-        p->window = PACE_WINDOW_START;
-        p->rate_milli = 0;
+        p->window = PACE_WINDOW_START < p->window_max ? PACE_WINDOW_START : p->window_max;
+        p->rate_milli = p->rate_steps = 0;
         p->copies_before = p->copies;
-    }
-    for (uint32_t i = 0; i < PACE_KINDS; i++) {
-        p->of[i].ops = 0;
-        if (copying && !p->copying)
-            p->of[i].busy_ns = 0;
     }
     if (p->is_late)
         p->wary_until_ns = now + wary_ns;

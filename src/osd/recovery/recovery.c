@@ -33,6 +33,7 @@ enum {
     RECOVERY_TRIES = 10,                  /* then another joiner has its turn, … */
     RECOVERY_GRACE_MS = 4000,             /* … but a shard's holder gets at least this long */
     RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
+    RECOVERY_RANK_LAST = 0,               /* of a PG that is down to its last replica */
 };
 
 static const uint32_t recovery_moves[] = {
@@ -159,7 +160,7 @@ static bool recovery_wants(const struct osd_pg *pg, uint32_t osd)
              pg->view.set_count > pg->code.k);
 }
 
-static uint64_t recovery_left(const struct osd_recovery *r)
+uint64_t recovery_left(const struct osd_recovery *r)
 {
     return r->left + (r->window.is_on ? r->window.own_count : 0);
 }
@@ -798,9 +799,16 @@ static void recovery_on_copy(struct osd_copy *c)
     osd_copy_put(c);
 }
 
+static bool recovery_lacks_redundancy(const struct osd_pg *pg)
+{
+    return pg->coverage.domains <= (pg->code.k != 0 ? pg->code.k : 1);
+}
+
 uint32_t osd_recovery_rank(const struct osd_pg *pg)
 {
-    return pg->coverage.domains <= pg->min_size ? 0 : pg->coverage.domains - pg->min_size;
+    if (recovery_lacks_redundancy(pg) && pg->coverage.missing > 0)
+        return RECOVERY_RANK_LAST;
+    return 1 + (pg->coverage.domains <= pg->min_size ? 0 : pg->coverage.domains - pg->min_size);
 }
 
 bool osd_recovery_is_copying(const struct osd_pg *pg)
@@ -810,7 +818,7 @@ bool osd_recovery_is_copying(const struct osd_pg *pg)
     return r != NULL && r->state == RECOVERY_COPYING && (r->copies > 0 || !list_empty(&r->todo));
 }
 
-/* As many as clients do not feel, half of them at least for those that need it most. A PG that
+/* As many as the window holds, half of them at least for those that need it most. A PG that
  * cannot be active without it waits for nobody. */
 static bool recovery_may_copy(const struct osd_recovery *r, uint32_t weight)
 {
@@ -861,7 +869,7 @@ static bool recovery_follows_loss(const struct osd_pg *pg)
 static uint8_t recovery_priority(const struct osd_recovery *r)
 {
     const struct osd_pg *pg = r->pg;
-    const bool is_last = pg->coverage.domains <= (pg->code.k != 0 ? pg->code.k : 1);
+    const bool is_last = recovery_lacks_redundancy(pg);
 
     if (r->activating || osd_pg_is_read_only(pg) || osd_pg_writes_await_shard(pg))
         return WIRE_RESERVE_BLOCKED;
@@ -949,6 +957,8 @@ static void recovery_copy_some(struct osd_recovery *r)
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
         if (bytes > 0 && !recovery_reserve(r)) /* deletions go first, and may make the space */
             return;
+        if (yield_is_due(r) && recovery_priority(r) == WIRE_RESERVE_ROUTINE)
+            return; /* the tick finds the next turn */
         if (!recovery_may_copy(r, weight) ||
             (kind == OSD_COPY_OWN && !recovery_leaves_copies(r->pg->osd)))
             return;
@@ -1140,6 +1150,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     pg->courted_epoch = pg->view.epoch;
     r->cursor = (struct store_cursor){.pg = pg->id};
     r->copies_most = OSD_COPIES_RECOVERY;
+    r->backlog_least = UINT64_MAX;
     list_init(&r->link);
     list_push(&pg->osd->recoveries, &r->link);
     list_init(&r->todo);
@@ -1154,6 +1165,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
 static bool recovery_step_copying(struct osd_recovery *r)
 {
     recovery_copy_some(r);
+    yield_note_backlog(r);
     if (r->failed || !window_step(r) || r->copies > 0 || !list_empty(&r->todo))
         return false;
     if (r->window.only_deletes)
@@ -1216,6 +1228,28 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
     return lapse != 0 ? lapse : 1;
 }
 
+/*
+ * Sessions may take hours, so a last replica ends the newest one that can wait. It does so once in
+ * an epoch, or one that keeps failing would let no other finish.
+ */
+static void recovery_take_session(const struct osd_pg *pg)
+{
+    struct osd_pg *victim = NULL;
+
+    if (osd_recovery_rank(pg) != RECOVERY_RANK_LAST || pg->courted_epoch == pg->view.epoch)
+        return;
+    list_for_each (pos, &pg->osd->recoveries) {
+        const struct osd_recovery *r = container_of(pos, struct osd_recovery, link);
+        if (r->pg->pending_add == 0 && recovery_priority(r) == WIRE_RESERVE_ROUTINE &&
+            osd_recovery_rank(r->pg) != RECOVERY_RANK_LAST)
+            victim = r->pg;
+    }
+    if (victim == NULL)
+        return;
+    osd_recovery_stop(victim);
+    osd_pg_wake_writes(victim);
+}
+
 static void recovery_start_next(struct osd_pg *pg)
 {
     struct osd *o = pg->osd;
@@ -1232,9 +1266,12 @@ static void recovery_start_next(struct osd_pg *pg)
     const uint32_t position = osd_position_for(pg, member, 0);
     const bool is_move = joins_as_move(pg, member, position);
     const bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
-    uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
+    const bool takes_fewer = !is_worst && o->moves_max < o->sessions_max;
+    uint32_t most = is_move || takes_fewer ? o->moves_max : o->sessions_max;
     if (o->recovery_is_paused) /* those that stand still keep their sessions */
         most = o->sessions_max + OSD_SESSIONS_MAX;
+    if (o->sessions >= most && !is_move)
+        recovery_take_session(pg);
     if (o->sessions >= most || (is_move && !osd_pg_is_calm(pg)))
         return;
     recovery_start(pg, member, position, false);

@@ -163,6 +163,12 @@ uint32_t osd_recovery_rank(const struct osd_pg *pg);
 bool osd_recovery_is_copying(const struct osd_pg *pg);
 uint32_t osd_recovery_candidate(const struct osd_pg *pg); /* who is to join; 0: nobody */
 
+/* ---- yield.c ---- */
+
+/* Returns the report's size: WIRE_LOAD_SIZE, or 0 below its feature level. */
+uint32_t osd_load_report_put(const struct osd *o, uint8_t *out);
+void osd_load_report_take(struct osd *o, uint32_t from, const uint8_t *report);
+
 /* ---- stuck.c ---- */
 
 /* For a block, before it is given up: an error of a device may pass. */

@@ -1,4 +1,4 @@
-/* One recovery of one joiner: what recovery.c shares with window.c and inherit.c. */
+/* One recovery of one joiner: what recovery.c shares with window.c, inherit.c and yield.c. */
 
 #ifndef OSD_RECOVERY_SESSION_H
 #define OSD_RECOVERY_SESSION_H
@@ -82,6 +82,7 @@ struct osd_recovery {
     bool lacks_space;           /* that is why it failed */
     uint32_t copies, weight;    /* under way */
     uint32_t copies_most;       /* that the member takes at once, as far as we know */
+    uint64_t backlog_least;     /* the fewest objects that have waited for a copy */
     struct store_cursor cursor; /* theirs, then ours */
     struct osd_vet vet;
     struct rpc_call call;
@@ -97,6 +98,7 @@ struct osd_recovery {
 
 /* ---- recovery.c ---- */
 
+uint64_t recovery_left(const struct osd_recovery *r); /* objects, with those under way */
 struct recovery_object *recovery_find(const struct osd_recovery *r, const struct store_id *id);
 struct recovery_object *recovery_add(struct osd_recovery *r, const struct store_id *id);
 struct recovery_object *recovery_enter_theirs(struct osd_recovery *r, const struct osd_listed *l);
@@ -129,5 +131,10 @@ void inherit_begin(struct osd_recovery *r);
 /* The joiner has an object that is unknown to us. That may end the session. */
 void inherit_judge(struct osd_recovery *r, const struct recovery_object *object);
 bool inherit_step(struct osd_recovery *r); /* true: the joiner has all ranges that it needs */
+
+/* ---- yield.c ---- */
+
+bool yield_is_due(const struct osd_recovery *r); /* clients have the disks now */
+void yield_note_backlog(struct osd_recovery *r); /* after copies were started */
 
 #endif /* OSD_RECOVERY_SESSION_H */

@@ -307,6 +307,35 @@ static void a_member_catches_up_through_a_window_while_clients_write(void **stat
     assert_members_are_equal();
 }
 
+static void a_member_catches_up_while_a_client_creates_objects(void **state)
+{
+    static uint8_t block[STORE_BLOCK] = {1};
+    struct client_op ops[2];
+
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, 0, OBJECTS, 1);
+    cluster_start_node(&w.cluster, node);
+    AWAIT(w.table_max > 0);
+    for (uint64_t object = OBJECTS; !is_member(node);) {
+        w.pending = COUNT_OF(ops);
+        for (size_t i = 0; i < COUNT_OF(ops); i++) {
+            ops[i] = (struct client_op){.kind = CLIENT_WRITE,
+                                        .handle = w.image,
+                                        .offset = object++ * CLUSTER_OBJECT,
+                                        .len = STORE_BLOCK,
+                                        .buf = block,
+                                        .done = on_op};
+            client_op_start(w.cluster.nodes[0].client, &ops[i]);
+        }
+        AWAIT(w.pending == 0);
+        assert_in_range(object, 0, 10 * OBJECTS);
+    }
+    assert_members_are_equal();
+}
+
 static void a_full_comparison_copies_only_what_differs(void **state)
 {
     (void)state;
@@ -552,6 +581,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(peering_after_a_full_stop_reads_only_recent_pages),
         TEST(a_member_catches_up_through_a_window_while_clients_write),
+        TEST(a_member_catches_up_while_a_client_creates_objects),
         TEST(a_full_comparison_copies_only_what_differs),
         TEST(a_full_member_gets_the_deletions_beyond_its_window),
         TEST(a_window_survives_a_stall_of_the_joiner),

@@ -2,6 +2,7 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "meta/level.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
@@ -728,6 +729,173 @@ static void recovery_leaves_room_for_copies_of_an_activation(void **state)
     world->osd->copies[OSD_COPY_PUSH] -= OSD_COPIES_PUSHED;
 }
 
+/* ---- Beside clients ---- */
+
+enum { IN_THE_TURN_MS = 100, IN_THE_PAUSE_MS = 500 };
+
+static void run_to(uint64_t ms_of_second)
+{
+    while ((loop_wall_ms(world->loop) - ms_of_second) % 1000 >= 20)
+        keep_leases(10);
+}
+
+static void read_as_a_client(void)
+{
+    for (uint32_t i = 0; i < PACE_REQUESTS_MIN; i++) {
+        client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK);
+        answer_read();
+    }
+}
+
+static void activate_beside_a_client(void)
+{
+    activate();
+    grant_leases();
+    run_to(IN_THE_PAUSE_MS);
+    read_as_a_client();
+}
+
+/* Answers pushes until no more come; returns how many. */
+static uint32_t take_pushes(uint8_t load)
+{
+    uint32_t count = 0;
+
+    for (; pushes_to(3) > 0; count++)
+        answer(WIRE_PUSH, 3, 0, &load, sizeof(load));
+    return count;
+}
+
+static void expect_a_pause_and_then_a_turn(uint32_t objects)
+{
+    run_to(950);
+    assert_int_equal(pushes_to(3), 0);
+    run_to(IN_THE_TURN_MS);
+    assert_int_equal(take_pushes(WIRE_LOAD_CLIENTS), objects);
+}
+
+static void without_clients_recovery_makes_no_pause(void **state)
+{
+    (void)state;
+    activate();
+    run_to(IN_THE_PAUSE_MS);
+    come_back_to_active(MISSED);
+    assert_int_equal(take_pushes(0), MISSED);
+}
+
+static void recovery_yields_to_our_clients(void **state)
+{
+    (void)state;
+    activate_beside_a_client();
+    come_back_to_active(MISSED);
+    expect_a_pause_and_then_a_turn(MISSED);
+}
+
+static void recovery_yields_to_the_clients_of_another_member(void **state)
+{
+    const uint8_t grant[1 + WIRE_SPACE_SIZE + WIRE_LOAD_SIZE] = {1, 0, 0, 8, 0, WIRE_LOAD_CLIENTS};
+
+    (void)state;
+    activate();
+    world_run(30);
+    answer(WIRE_LEASE, 2, 0, grant, sizeof(grant));
+    run_to(IN_THE_PAUSE_MS);
+    come_back_to_active(MISSED);
+    expect_a_pause_and_then_a_turn(MISSED);
+}
+
+static void recovery_yields_to_the_clients_of_the_joiner(void **state)
+{
+    (void)state;
+    activate();
+    run_to(IN_THE_PAUSE_MS);
+    come_back_to_active(MISSED);
+    assert_int_equal(take_pushes(WIRE_LOAD_CLIENTS), PACE_WINDOW_START);
+    expect_a_pause_and_then_a_turn(MISSED - PACE_WINDOW_START);
+}
+
+static void what_clients_add_in_a_pause_is_copied_at_once(void **state)
+{
+    (void)state;
+    activate_beside_a_client();
+    come_back_to_active(MISSED);
+    struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    for (uint64_t object = MISSED - 5; object < MISSED + 3; object++)
+        osd_recovery_written(pg, &(struct store_id){IMAGE, object}, true);
+    world_run(30);
+    assert_int_equal(take_pushes(0), 3);
+    expect_a_pause_and_then_a_turn(MISSED);
+}
+
+static void a_last_replica_yields_to_nobody(void **state)
+{
+    (void)state;
+    world->pool.min_size = 1;
+    activate_beside_a_client();
+    world->osds[1].up = false;
+    world->pg.epoch = 6;
+    world->pg.set_count = 1;
+    world_publish();
+    world_run(30);
+    answer_list(3, MISSED);
+    world_run(30);
+    assert_int_equal(take_pushes(WIRE_LOAD_CLIENTS), MISSED);
+}
+
+static void a_last_replica_takes_the_session_of_another_pg_once(void **state)
+{
+    static struct map_pool pools[2];
+    static struct map_pg pgs[2];
+
+    (void)state;
+    world->pool.min_size = 1;
+    world_set(SETTING_RECOVERY_GROUPS_MAX, 1);
+    come_back(MISSED);
+    pools[0] = pools[1] = world->pool;
+    pgs[0] = pgs[1] = world->pg;
+    pools[1].id = 2;
+    pgs[1].id = 2ull << 32;
+    pgs[1].activated = pgs[1].epoch;
+    pgs[1].set_count = 1;
+    world->map.pools = pools;
+    world->map.pgs = pgs;
+    world->map.pools_count = world->map.pgs_count = 2;
+    world_publish();
+    struct osd_pg *degraded = osd_pg_find(world->osd, PG_ID);
+    struct osd_pg *last = osd_pg_find(world->osd, pgs[1].id);
+    assert_non_null(degraded->recovery);
+    last->acting = true;
+    world_publish();
+    world_run(30);
+    assert_non_null(last->recovery);
+    assert_null(degraded->recovery);
+    answer(WIRE_LIST, 2, -EIO, NULL, 0);
+    keep_leases(1000);
+    assert_non_null(degraded->recovery);
+    assert_null(last->recovery);
+}
+
+/* Earlier releases take no lease from an answer that is longer than they expect. */
+static void we_report_our_clients_but_not_during_an_upgrade(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->map.level = META_LEVEL_ALLOCATION;
+    assert_int_equal(ask_for_lease(1000, 0)->answer[1 + WIRE_SPACE_SIZE], 0);
+    for (uint32_t i = 0; i < PACE_REQUESTS_MIN; i++) {
+        sub_write(2, 6, osd_version(6, i + 1), world->version);
+        answer_store(i, 0);
+    }
+    assert_int_equal(ask_for_lease(1000, 0)->answer[1 + WIRE_SPACE_SIZE], WIRE_LOAD_CLIENTS);
+    const struct request *pushed = push(6, 1);
+    answer_store(PACE_REQUESTS_MIN, 0);
+    assert_int_equal(pushed->answer[0], WIRE_LOAD_CLIENTS);
+    world->map.level = META_LEVEL_ALLOCATION - 1;
+    assert_int_equal(ask_for_lease(1000, 0)->req.reply_body.len, 1);
+    pushed = push(6, 2);
+    answer_store(PACE_REQUESTS_MIN + 1, 0);
+    assert_true(pushed->answered && pushed->req.reply_body.len == 0);
+}
+
 /* ---- Moves ---- */
 
 static void a_move_leaves_sessions_to_who_lacks_a_copy(void **state)
@@ -1034,6 +1202,14 @@ int main(void)
         TEST(who_has_its_hands_full_gets_fewer_copies_at_once_and_all_of_them),
         TEST(recovery_leaves_room_for_writes),
         TEST(recovery_leaves_room_for_copies_of_an_activation),
+        TEST(without_clients_recovery_makes_no_pause),
+        TEST(recovery_yields_to_our_clients),
+        TEST(recovery_yields_to_the_clients_of_another_member),
+        TEST(recovery_yields_to_the_clients_of_the_joiner),
+        TEST(what_clients_add_in_a_pause_is_copied_at_once),
+        TEST(a_last_replica_yields_to_nobody),
+        TEST(a_last_replica_takes_the_session_of_another_pg_once),
+        TEST(we_report_our_clients_but_not_during_an_upgrade),
         TEST(a_move_leaves_sessions_to_who_lacks_a_copy),
         TEST(a_primary_that_is_not_wanted_hands_over),
         TEST(of_seven_copies_one_leaves_before_the_next_comes),

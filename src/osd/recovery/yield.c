@@ -1,0 +1,65 @@
+/*
+ * Which recoveries yield to clients, and so copy only in their turn (pace.h).
+ *
+ * A copy loads the primary, the joiner and, with erasure coding, other members. Any of them may be
+ * the one that has clients. Members say so with their leases, and the joiner with each push.
+ */
+
+#include "osd/recovery/session.h"
+
+#include "meta/level.h"
+
+uint32_t osd_load_report_put(const struct osd *o, uint8_t *out)
+{
+    if (o->map->level < META_LEVEL_ALLOCATION) /* as the space report, which it follows */
+        return 0;
+    out[0] = pace_has_clients(&o->pace) ? WIRE_LOAD_CLIENTS : 0;
+    return WIRE_LOAD_SIZE;
+}
+
+void osd_load_report_take(struct osd *o, uint32_t from, const uint8_t *report)
+{
+    osd_peer(o, from)->has_clients = (report[0] & WIRE_LOAD_CLIENTS) != 0;
+}
+
+static bool yield_sees_clients(const struct osd_recovery *r)
+{
+    const struct map_pg *view = &r->pg->view;
+    struct osd *o = r->pg->osd;
+
+    for (uint32_t i = 0; i < view->set_count; i++) {
+        if (view->set[i] != o->config.id && osd_peer(o, view->set[i])->has_clients)
+            return true;
+    }
+    return pace_has_clients(&o->pace) || osd_peer(o, r->member)->has_clients;
+}
+
+static uint64_t yield_backlog(const struct osd_recovery *r)
+{
+    return recovery_left(r) - r->copies;
+}
+
+void yield_note_backlog(struct osd_recovery *r)
+{
+    if (yield_backlog(r) < r->backlog_least)
+        r->backlog_least = yield_backlog(r);
+}
+
+/*
+ * Clients that create objects could outrun a recovery that pauses, so what they add is copied at
+ * once. Ahead of a window that shows only when the listing finds more than was counted.
+ */
+static bool yield_is_outrun(const struct osd_recovery *r)
+{
+    const struct recovery_window *w = &r->window;
+
+    return yield_backlog(r) > r->backlog_least || (w->is_on && w->own_count == 0 && !w->own.ended);
+}
+
+bool yield_is_due(const struct osd_recovery *r)
+{
+    const struct osd *o = r->pg->osd;
+
+    return yield_sees_clients(r) && !pace_is_turn(&o->pace, loop_wall_ms(o->loop)) &&
+           !yield_is_outrun(r);
+}
