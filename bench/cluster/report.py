@@ -3,6 +3,7 @@
 from statistics import median
 from typing import Any
 
+import rebuild
 import used
 from clusters import ROWS, table
 
@@ -86,6 +87,8 @@ def speeds(result: dict[str, Any]) -> str:
             parts += [heading(setup), "Gain is relative to NBD on the same cluster.\n", comparison(rows, NVME_AIMS, "NBD")]
         else:
             parts += [heading(setup), comparison(rows, aims.get(setup, {}), result["baseline"])]
+    if "rebuild" in result:
+        parts.append(rebuild.section(result["rebuild"], result["baseline"]))
     return "\n".join(parts)
 
 

@@ -26,6 +26,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import rebuild
 import report
 import used
 from clusters import CODED, IMAGE, ROWS, Cluster, Hosts, LoopDevices, cpu_seconds, run, write_all_over
@@ -177,7 +178,8 @@ def parse() -> Options:
     parser.add_argument("build", type=absolute, help="the build directory")
     parser.add_argument("setups", nargs="*", default=DEFAULT_SETUPS, metavar="SETUP", help="default: " + " ".join(DEFAULT_SETUPS))
     parser.add_argument("--baseline", type=absolute, metavar="DIR", help="the build to compare with (default: 0.2)")
-    parser.add_argument("--rows", type=lambda text: text.split(","), default=list(ROWS), help="some of " + ",".join(ROWS))
+    parser.add_argument("--rows", type=lambda text: text.split(","), default=list(ROWS),
+                        help=f"some of {','.join(ROWS)} (the default), and {rebuild.ROW}")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--seconds", type=float, default=1.5, help="of each measurement (default: %(default)s)")
     parser.add_argument("--image-mib", type=int, default=256, help="a disk has 3 times that, 5 with nvme (default: %(default)s)")
@@ -186,6 +188,8 @@ def parse() -> Options:
     output.add_argument("--profile", action="store_true", help="report where the CPU time goes (needs perf)")
     output.add_argument("--publish", action="store_true", help="write the report to docs/benchmarks")
     options = parser.parse_intermixed_args()
+    options.rebuilds = rebuild.ROW in options.rows
+    options.rows = [row for row in options.rows if row != rebuild.ROW]
     for name in [row for row in options.rows if row not in ROWS] + [s for s in options.setups if not fnmatch.filter(SETUPS, s)]:
         parser.error(f"unknown row or setup {name}: see --help")
     if options.profile:  # it counts no operations
@@ -214,14 +218,16 @@ def main() -> None:
     if not options.baseline:
         options.baseline = options.build if all(map(report.is_nvme, options.setups)) else build_release(options.build)
     words = [*options.setups, "--rounds", options.rounds, "--seconds", options.seconds, "--image-mib", options.image_mib]
-    if options.rows != list(ROWS):
-        words += ["--rows", ",".join(options.rows)]
+    if options.rows != list(ROWS) or options.rebuilds:
+        words += ["--rows", ",".join(options.rows + [rebuild.ROW] * options.rebuilds)]
     result: dict[str, Any] = {
         "machine": describe_machine(), "options": shlex.join(map(str, words)), "disks": "files" if options.files else "loop devices",
         "baseline": run([f"{options.baseline}/skerry", "--version"]).split()[1], "cells": {}}
     begin, others = time.monotonic(), others_seconds()
-    for _, setups in itertools.groupby(options.setups, network_of):
+    for _, setups in itertools.groupby(options.setups if options.rows else [], network_of):
         measure_network(options, list(setups), result["cells"])
+    if options.rebuilds:
+        result["rebuild"] = rebuild.measure(options)
     result["others"] = round(max(0, others_seconds() - others) / (time.monotonic() - begin), 2)
     if options.publish:
         (ROOT / "docs/benchmarks/results.json").write_text(json.dumps(result) + "\n")

@@ -27,12 +27,12 @@ OBJECTS = 8192
 POOLS = {"copies": (["--replicas", "3"], "1G"), "shards": (["--ec", "2+1"], "2G")}
 
 
-def wait_until(holds: Callable[[], bool]) -> None:
+def wait_until(holds: Callable[[], bool], interval: float = 0.02) -> None:
     end = time.monotonic() + 120
     while not holds():
         if time.monotonic() > end:
             sys.exit("FAILED: the cluster does not come to rest")
-        time.sleep(0.02)
+        time.sleep(interval)
 
 
 def ask(cluster: Any, route: str) -> Any:
