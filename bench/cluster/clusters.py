@@ -106,6 +106,14 @@ class Cluster:
         with open(os.path.join(node_dir, "node.conf"), "a", encoding="utf-8") as f:
             f.write(f"\n[disk]\ndiscard = off\n[net]\ntls = {self.tls}\n")
 
+    def add_disks(self, count: int, size: int, prepare_disk: Callable[[str], None]) -> None:
+        """So many more on each node."""
+        for node in self.nodes:
+            for disk in (f"{node['dir']}.disk{number}" for number in range(count)):
+                run(["truncate", "--size", str(size), disk])
+                prepare_disk(disk)
+                run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk)])
+
     def on_host(self, argv: list[str], number: int = 1) -> list[str]:
         """The command that runs `argv` on a node's host."""
         return argv

@@ -8,7 +8,7 @@ import used
 from clusters import ROWS, table
 
 CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
-NETWORKS = {"tls": "TLS everywhere", "hosts": "TLS between hosts", "plain": "No TLS"}
+NETWORKS = {"tls": "TLS everywhere", "hosts": "TLS between hosts", "plain": "No TLS", "nine": "Nine OSDs, TLS everywhere"}
 SIDES = ("baseline", "build")
 # The rate to reach, as a multiple of release 0.2's: the aim over what 0.2 reached, both relative to Vitastor 3.0.8.
 AIMS = {

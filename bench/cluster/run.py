@@ -3,7 +3,8 @@
 A SETUP is CLIENT/NETWORK/POOL, where * matches anything:
 
   CLIENT   lib (libskerry), nbd, vhost, nvme (compared with this build's NBD instead of a release)
-  NETWORK  tls (`tls = always`, on loopback), hosts (default settings, a network namespace for each node), plain
+  NETWORK  tls (`tls = always`, on loopback), hosts (default settings, a network namespace for each node), plain,
+           nine (as tls, with three OSDs on each node)
   POOL     3 (replicas), 2+1
 
 The default setups take about twenty minutes; '*' runs all. docs/benchmarks/method.md describes the method.
@@ -36,7 +37,7 @@ ROOT = Path(__file__).resolve().parents[2]
 RELEASE = "2231a5c3"
 IMAGES = {"3": IMAGE, "2+1": CODED}
 SETUPS = [f"{client}/{network}/{pool}" for network, pool, client in itertools.product(report.NETWORKS, IMAGES, report.CLIENTS)]
-DEFAULT_SETUPS = ["lib/tls/3", "nbd/tls/3", "lib/plain/3", "nbd/plain/3"]
+DEFAULT_SETUPS = ["lib/tls/3", "nbd/tls/3", "lib/plain/3", "nbd/plain/3", "nbd/nine/3"]
 HOST_NQN = "nqn.2014-08.org.example:bench"
 Options = argparse.Namespace
 Figures = dict[str, float]
@@ -59,10 +60,13 @@ class Contender:
         network, pools = network_of(setups[0]), {setup.split("/")[2] for setup in setups}
         directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="skerry-bench-", dir=options.files or "/dev/shm"))
         devices = stack.enter_context(contextlib.closing(LoopDevices(directory)))
+        disks = 3 if network == "nine" else 1
+        size = max((5 if any(map(report.is_nvme, setups)) else 3) * options.image_mib // disks, 256) << 20
+        prepare_disk = write_all_over if options.files else devices.put_in_place_of
         self.cluster = (Hosts if network == "hosts" else Cluster)(
-            f"{build}/skerry", directory, max((5 if any(map(report.is_nvme, setups)) else 3) * options.image_mib, 256) << 20,
-            write_all_over if options.files else devices.put_in_place_of, "always" if network == "tls" else "on")
+            f"{build}/skerry", directory, size, prepare_disk, "always" if network in ("tls", "nine") else "on")
         stack.callback(self.cluster.stop)
+        self.cluster.add_disks(disks - 1, size, prepare_disk)
         self.vhost_pids: dict[str, int] = {}
         self.subsystems: dict[str, Any] = {}
         for pool in sorted(pools):
