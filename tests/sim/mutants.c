@@ -251,7 +251,7 @@ static const struct mutant_case cases[] = {
     CASE("no_pen_of_near_reader", "C17", "a near copy answers although many may write",
          TEST(test_osd_near, a_copy_does_not_answer_when_nobody_has_the_pen)),
     CASE("no_same_digest", "C27", "a near read counts whatever the primary has",
-         .set = {"confirms=1", "coded=0", "upgrade=0"}, .seed = 1),
+         TEST(test_client_near, a_copy_with_another_digest_does_not_count)),
     CASE("no_digest_at_rest", "C27", "an object has a digest while it is being changed",
          TEST(test_osd_near, an_object_that_is_being_changed_has_no_digest)),
     CASE("no_digest_of_layers", "C27", "a digest leaves out the layers below",
