@@ -957,7 +957,8 @@ static void recovery_copy_some(struct osd_recovery *r)
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
         if (bytes > 0 && !recovery_reserve(r)) /* deletions go first, and may make the space */
             return;
-        if (yield_is_due(r) && recovery_priority(r) == WIRE_RESERVE_ROUTINE)
+        if (yield_is_due(r) && recovery_priority(r) == WIRE_RESERVE_ROUTINE &&
+            osd_recovery_rank(r->pg) != RECOVERY_RANK_LAST)
             return; /* the tick finds the next turn */
         if (!recovery_may_copy(r, weight) ||
             (kind == OSD_COPY_OWN && !recovery_leaves_copies(r->pg->osd)))
@@ -1232,12 +1233,12 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
  * Sessions may take hours, so a last replica ends the newest one that can wait. It does so once in
  * an epoch, or one that keeps failing would let no other finish.
  */
-static void recovery_take_session(const struct osd_pg *pg)
+static bool recovery_take_session(const struct osd_pg *pg)
 {
     struct osd_pg *victim = NULL;
 
     if (osd_recovery_rank(pg) != RECOVERY_RANK_LAST || pg->courted_epoch == pg->view.epoch)
-        return;
+        return false;
     list_for_each (pos, &pg->osd->recoveries) {
         const struct osd_recovery *r = container_of(pos, struct osd_recovery, link);
         if (r->pg->pending_add == 0 && recovery_priority(r) == WIRE_RESERVE_ROUTINE &&
@@ -1245,9 +1246,10 @@ static void recovery_take_session(const struct osd_pg *pg)
             victim = r->pg;
     }
     if (victim == NULL)
-        return;
+        return false;
     osd_recovery_stop(victim);
     osd_pg_wake_writes(victim);
+    return true;
 }
 
 static void recovery_start_next(struct osd_pg *pg)
@@ -1270,9 +1272,8 @@ static void recovery_start_next(struct osd_pg *pg)
     uint32_t most = is_move || takes_fewer ? o->moves_max : o->sessions_max;
     if (o->recovery_is_paused) /* those that stand still keep their sessions */
         most = o->sessions_max + OSD_SESSIONS_MAX;
-    if (o->sessions >= most && !is_move)
-        recovery_take_session(pg);
-    if (o->sessions >= most || (is_move && !osd_pg_is_calm(pg)))
+    const bool has_session = o->sessions < most || (!is_move && recovery_take_session(pg));
+    if (!has_session || (is_move && !osd_pg_is_calm(pg)))
         return;
     recovery_start(pg, member, position, false);
     o->session_last = pg->id;

@@ -864,10 +864,12 @@ static void a_last_replica_takes_the_session_of_another_pg_once(void **state)
     struct osd_pg *last = osd_pg_find(world->osd, pgs[1].id);
     assert_non_null(degraded->recovery);
     last->acting = true;
+    world->osd->sessions++; /* a move, whose limit is higher */
     world_publish();
     world_run(30);
     assert_non_null(last->recovery);
     assert_null(degraded->recovery);
+    world->osd->sessions--;
     answer(WIRE_LIST, 2, -EIO, NULL, 0);
     keep_leases(1000);
     assert_non_null(degraded->recovery);
