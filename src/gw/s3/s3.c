@@ -51,12 +51,14 @@ static int find_port(int fd, const struct loop_addr *listen, struct loop_addr *b
     return 0;
 }
 
-/* An eighth of the memory is for replies, which wait for no client. The loops divide it. */
+/* An eighth of one loop's memory is for replies, which wait for no client. Each loop gets that much, or a few stalled
+ * volumes would take all of its slots (S9). */
 static void carrier_init(struct s3_carrier *c, const struct s3_server_config *config,
                          uint32_t index)
 {
-    const uint32_t replies =
-        (uint32_t)(config->memory_max / 8 / config->loops_count / S3_REPLY_SIZE);
+    const uint64_t most = gw_memory_default(1);
+    const uint64_t memory = config->memory_max < most ? config->memory_max : most;
+    const uint32_t replies = (uint32_t)(memory / 8 / S3_REPLY_SIZE);
 
     c->loop = config->loops[index].loop;
     c->backend = config->loops[index].backend;
