@@ -31,6 +31,8 @@ static const struct metric_field fields[] = {
 
     {"osd_size_bytes", METRIC_GAUGE, OF(store.data_bytes), .help = "Data capacity."},
     {"osd_used_bytes", METRIC_GAUGE, OF(store.used_bytes), .help = "Space in use."},
+    {"osd_state_copy_bytes", METRIC_GAUGE, OF(state_copy_bytes),
+     .help = "Space used by the copy of the cluster's state; 0 if the disk has none."},
     {"osd_free_bytes", METRIC_GAUGE, OF(store.free_bytes), .help = "Free space."},
     {"osd_log_size_bytes", METRIC_GAUGE, OF(store.log_bytes), .help = "Size of the metadata log."},
     {"osd_log_free_bytes", METRIC_GAUGE, OF(store.log_free_bytes),

@@ -1303,8 +1303,10 @@ void osd_status(struct osd *o, struct osd_status *out)
     out->incarnation = o->incarnation;
     out->registered = o->registered;
     out->failed = o->failed;
-    if (o->store != NULL)
+    if (o->store != NULL) {
         store_status(o->store, &out->store);
+        out->state_copy_bytes = store_image_blocks(o->store, KEEP_IMAGE) * STORE_BLOCK;
+    }
     osd_memory_status(o, out);
     if (!osd_is_left_out(o, out->slow_osd))
         out->slow_osd = 0;

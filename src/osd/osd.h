@@ -112,6 +112,7 @@ struct osd_status {
     /* Left out of S by this primary because it is slow; 0: none, or it may come back. */
     uint32_t slow_osd;
     uint64_t slow_mean_ns, slow_usual_ns;
+    uint64_t state_copy_bytes;
     uint64_t recovery_objects_left;
     uint64_t recovery_rate_milli; /* thousandths of an object a second, lately; 0: none */
     uint64_t recovery_eta_s;      /* at that rate; METRIC_NEVER: nothing is copied just now */

@@ -78,6 +78,15 @@ def delete_everything(soak):
             soak.admin("POST", f"volumes/{row['ref']}/delete", {"any_order": True})
 
 
+def disk_usage(soak):
+    """Beyond the copy of the state that a recovery key adds."""
+    metrics = "".join(line for row in soak.admin.get("metrics") for line in row["metrics"])
+    copies = dict(re.findall(r'^skerry_osd_state_copy_bytes{osd="(\d+)"} (\d+)$', metrics, re.M))
+    usage = {osd["name"]: (osd["taken_bytes"] or 0) - int(copies.get(osd["name"].removeprefix("osd."), 0))
+             for osd in soak.monitor.osds}
+    return {name: size for name, size in usage.items() if size}
+
+
 def check_space(soak):
     def excess():
         return {name: pool["used_bytes"] or 0 for name, pool in soak.monitor.pools.items()
@@ -92,8 +101,7 @@ def check_space(soak):
         if refusal.status not in (403, 428) or "COMPLIANCE" not in soak.retention_modes:
             raise
     else:
-        await_none(soak, "disks still use space",
-                   lambda: {osd["name"]: osd["taken_bytes"] for osd in soak.monitor.osds if osd["taken_bytes"]})
+        await_none(soak, "disks still use space", lambda: disk_usage(soak))
 
 
 def busy_gauges(soak):
