@@ -744,9 +744,8 @@ static void who_installs_while_the_lead_changes_catches_up(void **state)
         assert_int_equal(node_start(&c.nodes[3]), 0);
         assert_true(
             sim_run_until_true(c.sim, installs, &c.nodes[3], sim_now(c.sim) + 5 * NS_PER_S));
-        sim_disk_set_slow(c.nodes[3].host, 1, 1, 2 * NS_PER_S);
+        sim_disk_stick(c.nodes[3].host, NS_PER_S);
         sim_run_until(c.sim, sim_now(c.sim) + 10 * NS_PER_MS);
-        sim_disk_clear_faults(c.nodes[3].host);
         hand_over(&c, 2);
         sim_run_until(c.sim, sim_now(c.sim) + 60 * NS_PER_MS);
         assert_true(installs(&c.nodes[3]));
