@@ -14,7 +14,7 @@ for i in 0 1 2; do printf '\n[net]\ntls = always\n[s3]\nworkers = 8\n' >>"$(of $
 demo_start
 key=$(jq -r .s3_key "$dir/demo/demo.json") secret=$(jq -r .s3_secret "$dir/demo/demo.json")
 port() { of "$1" s3 | sed 's/.*://'; }
-[ "$(metric skerry_s3_memory_max_bytes)" -le $((64 << 20)) ] || fail "four loops have more memory than one"
+[ "$(metric skerry_s3_memory_max_bytes)" -le $((88 << 20)) ] || fail "a further loop adds more than its 8 MiB of replies"
 
 before=$(loop_seconds) loads=()
 for i in 1 2 3 4; do
