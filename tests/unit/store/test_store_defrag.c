@@ -20,7 +20,7 @@ static uint64_t lives_with_moves(uint64_t first_seed)
             fail_msg("SEED=%llu test_store_random: %s", (unsigned long long)seed, l.error);
         moved += l.total.moved / STORE_BLOCK;
     }
-    return moved / seeds;
+    return seeds > 0 ? moved / seeds : 0;
 }
 
 static void whatever_happens_to_moves_each_object_is_as_it_was_written(void **state)
