@@ -43,6 +43,7 @@ struct client_pen {
     uint32_t first, ended;
     uint32_t oldest;     /* handles from before this epoch are refused */
     uint32_t attachment; /* for which we took it */
+    bool was_ours;       /* in the epoch `ended` too */
     uint32_t begun;      /* how often we have begun to take it */
     struct task task;
     struct loop_timer timer;
@@ -64,13 +65,26 @@ static const struct map_image *pen_row(const struct client_pen *p)
     return p->client->map != NULL ? map_image(p->client->map, p->image) : NULL;
 }
 
-/* By the map; the fence may not be done yet. */
-static bool pen_is_ours(const struct client_pen *p, const struct map_image *row)
+static bool pen_is_ours_in(const struct client_pen *p, const struct map_image *row, uint32_t epoch)
 {
     const struct client *c = p->client;
 
     return row != NULL && row->pen == c->id && c->id_state == CLIENT_ID_VALID &&
-           row->epoch == p->ended + 1 && row->pen_attachment == p->attachment;
+           row->epoch == epoch && row->pen_attachment == p->attachment;
+}
+
+/* By the map; the fence may not be done yet. */
+static bool pen_is_ours(const struct client_pen *p, const struct map_image *row)
+{
+    return pen_is_ours_in(p, row, p->ended + 1);
+}
+
+/* Also if our request for a further epoch has had no effect. */
+static bool pen_has_not_moved(const struct client_pen *p, const struct map_image *row,
+                              uint32_t attachment)
+{
+    return attachment == p->attachment &&
+           (pen_is_ours(p, row) || (p->was_ours && pen_is_ours_in(p, row, p->ended)));
 }
 
 /* ---- Who may write ---- */
@@ -87,7 +101,7 @@ static void take_answer(struct client_pen_take *t, int result, bool is_shared)
 static uint32_t pen_oldest_epoch(const struct client *c, const struct client_pen *p,
                                  const struct map_image *row, uint32_t attachment)
 {
-    if (p != NULL && pen_is_ours(p, row) && attachment == p->attachment)
+    if (p != NULL && pen_has_not_moved(p, row, attachment))
         return p->oldest;
     const struct map_attachment *a = map_attachment(c->map, row->id, attachment);
     return a != NULL ? a->pen_epoch : row->epoch;
@@ -229,7 +243,8 @@ static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
     const uint32_t attachment = first->attachment;
 
     p->oldest = pen_oldest_epoch(p->client, p, row, attachment);
-    if (!pen_is_ours(p, row) || attachment != p->attachment)
+    p->was_ours = pen_has_not_moved(p, row, attachment);
+    if (!p->was_ours)
         p->first = row->epoch;
     p->attachment = attachment;
     p->ended = row->epoch;

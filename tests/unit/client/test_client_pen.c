@@ -345,6 +345,27 @@ static void an_unfinished_fence_is_made_again(void **state)
     world_deinit(&w);
 }
 
+static void a_second_attempt_that_times_out_refuses_nobody(void **state)
+{
+    (void)state;
+    struct client_pen_take t;
+    struct world w;
+    world_init(&w);
+    ask(&w, &t, w.disk);
+    answer_command(&w, 0);
+    world_pass(&w, 10100);
+    while (w.calls_count > 0)
+        world_take_call(&w, 0);
+    answer_command(&w, -ETIMEDOUT);
+    world_pass(&w, 100);
+    assert_null(taken);
+    answer_command(&w, 0);
+    answer_fence(&w);
+    assert_ptr_equal(taken, &t);
+    assert_int_equal(t.result, 0);
+    world_deinit(&w);
+}
+
 static void a_deleted_image_has_none(void **state)
 {
     (void)state;
@@ -409,6 +430,7 @@ int main(void)
         cmocka_unit_test(an_image_with_many_writers_has_no_pen),
         cmocka_unit_test(the_second_writer_waits_for_what_the_pen_was_promised),
         cmocka_unit_test(an_unfinished_fence_is_made_again),
+        cmocka_unit_test(a_second_attempt_that_times_out_refuses_nobody),
         cmocka_unit_test(a_deleted_image_has_none),
         cmocka_unit_test(whoever_leaves_hears_nothing),
         cmocka_unit_test(who_has_lost_the_pen_writes_no_more_and_reads_on),
