@@ -117,7 +117,7 @@ uint64_t loop_now(struct loop *l);
  * what loop_now() has said, by any time. So it is for patience and figures, never for whether a lease still holds. */
 uint64_t loop_turn_ns(struct loop *l);
 
-/* Milliseconds since 1970, UTC. May step. For people to read, never for decisions. */
+/* Milliseconds since 1970, UTC. May step, so no guarantee may rest on it. */
 uint64_t loop_wall_ms(struct loop *l);
 
 /* Random bytes fit for secrets (from the seed in the simulator). */
