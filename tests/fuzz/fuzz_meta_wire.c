@@ -63,6 +63,12 @@ uint64_t net_silent_ns(const struct net *n, net_endpoint peer)
     return UINT64_MAX;
 }
 
+enum net_presence net_presence(struct net *n, uint32_t node)
+{
+    (void)n, (void)node;
+    return NET_ABSENT;
+}
+
 void rpc_reply(struct rpc_request *req)
 {
     bool found = false;
