@@ -185,7 +185,6 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
         .zeros = (control >> 32 & 1) != 0,
         .is_paged = w->sb.is_paged,
         .checkpoint = w->checkpoint,
-        .published = w->published,
     };
     size_t len = control >> 40 & 0xfff;
 
@@ -196,7 +195,8 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
         h.tail = w->tail;
     if ((control >> 35 & 3) == 3)
         w->cut = h.seq;
-    h.cut = w->cut;
+    h.cut = w->cut <= h.seq ? w->cut : h.seq;
+    h.published = w->published <= h.seq ? w->published : h.seq;
     h.durable = (control >> 24 & 0xff) % h.seq;
     memset(block, 0, STORE_BLOCK);
     for (uint32_t i = 0; (control & 0x40) != 0 && i < 1 + (control >> 52); i++) {
