@@ -80,6 +80,8 @@ struct raft_core {
     bool started, stopped, in_step;
 
     uint64_t snapshot_tried; /* applied index when the last one was begun */
+    struct raft_proposal snapshot_barrier;
+    bool replacing_snapshot;
 
     struct list waiting; /* struct raft_proposal */
     uint32_t waiting_count, in_flight_count;
@@ -431,6 +433,27 @@ void raft_core_barrier(struct raft_core *r, struct raft_proposal *p)
     core_enqueue(r, p);
 }
 
+/* ---- Replacing a bad snapshot ---- */
+
+static void core_on_snapshot_barrier(struct raft_proposal *p)
+{
+    struct raft_core *r = p->core;
+
+    r->replacing_snapshot = false;
+    r->disk.snapshot_is_bad = false; /* if it still is, the next attempt to send it will tell */
+    raft_set_snapshot_threshold(&r->raft, r->config.snapshot_entries);
+}
+
+/* The core takes a snapshot only after it has applied an entry, and an idle cluster has none. */
+static void core_replace_snapshot(struct raft_core *r)
+{
+    r->replacing_snapshot = true;
+    r->snapshot_tried = 0;
+    raft_set_snapshot_threshold(&r->raft, 1);
+    r->snapshot_barrier.done = core_on_snapshot_barrier;
+    raft_core_barrier(r, &r->snapshot_barrier);
+}
+
 /* ---- Membership ---- */
 
 static const struct raft_server *core_member(const struct raft_core *r, uint32_t id)
@@ -718,6 +741,8 @@ static void core_step(struct task *task)
     core_update_leading(r);
     core_update_followed(r);
     change_step(r);
+    if (r->disk.snapshot_is_bad && !r->replacing_snapshot)
+        core_replace_snapshot(r);
     core_submit_waiting(r);
     raft_guard_poll(&r->guard);
     raft_guard_tell(&r->guard);
@@ -1008,6 +1033,8 @@ void raft_core_close(struct raft_core *r)
     if (r->repair != NULL)
         raft_repair_free(r->repair);
     raft_close(&r->raft, core_on_closed);
+    if (r->replacing_snapshot)
+        task_cancel(&r->snapshot_barrier.task);
     raft_guard_deinit(&r->guard);
     raft_disk_close(&r->disk);
     free(r);

@@ -498,6 +498,8 @@ static void disk_on_get(struct raft_snapshot_op *op)
     }
     if (op->result != 0)
         log_error("raft", "the snapshot cannot be read error=%d", op->result);
+    if (op->result == -EBADMSG || op->result == -EIO || op->result == -ENOENT)
+        d->snapshot_is_bad = true;
     list_remove(&s->link);
     s->get->cb = s->get_cb;
     s->get_cb(s->get, op->snapshot, disk_error(&d->io, op->result));

@@ -41,6 +41,7 @@ struct raft_disk {
     struct raft_transport transport;
     struct raft_snapshot *snapshot; /* read at open, until load() */
     uint64_t snapshot_index, snapshot_term;
+    bool snapshot_is_bad; /* it could not be read for a follower; core.c replaces it */
 
     raft_io_tick_cb tick;
     raft_io_recv_cb recv;

@@ -121,7 +121,10 @@ static int snapshot_unlink(struct raft_snapshots *s, uint64_t index)
 {
     char path[SNAPSHOT_PATH];
     int rv = snapshot_path(s, index, path);
-    return rv != 0 ? rv : loop_unlink(s->loop, path);
+
+    if (rv == 0)
+        rv = loop_unlink(s->loop, path);
+    return rv == -ENOENT ? 0 : rv;
 }
 
 struct snapshot_listing {

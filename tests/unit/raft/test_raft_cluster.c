@@ -986,6 +986,39 @@ static void a_damaged_snapshot_of_one_peer_leaves_that_of_the_other(void **state
     }
 }
 
+static void a_leader_replaces_a_snapshot_that_it_cannot_read(void **state)
+{
+    (void)state;
+    for (int is_deleted = 0; is_deleted <= 1; is_deleted++) {
+        struct cluster c;
+        struct node *leader = &c.nodes[1], *late = &c.nodes[2];
+        char path[64];
+        cluster_init(&c, 61, 3);
+        c.snapshot_entries = 40;
+        c.trailing_entries = 2;
+        begin_with_three(&c);
+        node_crash(late, true);
+        while (last_index(leader) < 80)
+            propose_and_wait(&c, 1);
+        sim_run_until(c.sim, sim_now(c.sim) + NS_PER_S);
+        assert_int_equal(status_of(&c, 1).snapshot_index, 80); /* and no entry follows it */
+        snprintf(path, sizeof(path), "raft/snap/%016x", 80);
+        assert_int_equal(is_deleted ? loop_unlink(leader->loop, path)
+                                    : sim_disk_flip(leader->host, path, 2 * RAFT_LOG_PAGE * 8),
+                         0);
+
+        assert_int_equal(node_start(late), 0);
+        cluster_await_even(&c);
+        propose_and_wait(&c, 20);
+        assert_int_equal(status_of(&c, 1).snapshot_index, 81); /* the usual interval is back */
+        propose_and_wait(&c, 100);
+        assert_int_equal(leader->fatal, 0);
+        node_crash(leader, true);
+        cluster_await_leader(&c);
+        end_when_mended(&c, leader);
+    }
+}
+
 /* Nothing is left to check a peer's entry against. */
 static void a_snapshot_covers_an_unknown_entry_that_peers_still_have(void **state)
 {
@@ -1296,6 +1329,7 @@ int main(void)
         cmocka_unit_test(a_corrupt_entry_is_fetched_from_a_peer),
         cmocka_unit_test(a_corrupt_entry_is_covered_by_a_peers_snapshot),
         cmocka_unit_test(a_damaged_snapshot_of_one_peer_leaves_that_of_the_other),
+        cmocka_unit_test(a_leader_replaces_a_snapshot_that_it_cannot_read),
         cmocka_unit_test(a_snapshot_covers_an_unknown_entry_that_peers_still_have),
         cmocka_unit_test(power_may_be_lost_while_a_corrupt_entry_is_cut_away),
         cmocka_unit_test(a_corrupt_entry_that_no_majority_holds_is_cut_away),
