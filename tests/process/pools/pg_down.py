@@ -1,6 +1,6 @@
 """The clients of pg_down.sh, which restarts the killed node when MARKER appears.
 
-    pg_down.py NBD_URI PID_TO_KILL MARKER
+    pg_down.py NBD_URI METRICS_URL PID_TO_KILL PID_TO_PAUSE MARKER
 """
 
 import os
@@ -10,14 +10,16 @@ import signal
 import subprocess
 import sys
 import time
+import urllib.request
 
 import nbd
 
-URI, VICTIM, MARKER = sys.argv[1:]
+URI, METRICS, VICTIM, BYSTANDER, MARKER = sys.argv[1:]
 SMALL, OBJECT = 4096, 128 << 10
 STRIDE = 3 * OBJECT  # from an object to the next one of its group
 GROUPS = range(0, STRIDE, OBJECT)
-LOADS = {"4K reads": "-s 4k -c 4000", "128K reads": "-s 128k -c 600", "4K writes": "-w -s 4k -c 1200"}
+DEPTH = 16
+LOADS = ["-s 4k -c 4000", "-s 128k -c 600", "-w -s 4k -c 1200"]
 pending = []
 
 
@@ -27,15 +29,15 @@ def connect(image):
     return handle
 
 
-def rate(load, group):
-    """Requests per second of one connection that stays in one group; 0 if it hangs."""
-    options = LOADS[load].split()
-    command = ["qemu-img", "bench", "-f", "raw", "-d", "16", "-o", str(group), "-S", str(STRIDE), *options]
-    try:
-        output = subprocess.check_output([*command, f"{URI}/image0"], timeout=10, text=True)
-    except subprocess.TimeoutExpired:
-        return 0
-    return int(options[-1]) / float(re.search(r"completed in ([\d.]+)", output)[1])
+def run_load(load, group):
+    """One connection that stays in one group."""
+    command = f"qemu-img bench -f raw -d {DEPTH} -o {group} -S {STRIDE} {load} {URI}/image0"
+    subprocess.run(command.split(), timeout=10, check=True)
+
+
+def in_flight():
+    with urllib.request.urlopen(METRICS, timeout=10) as page:
+        return sum(map(int, re.findall(rb"^skerry_client_operations_in_flight\S* (\d+)", page.read(), re.MULTILINE)))
 
 
 def poll(seconds):
@@ -64,19 +66,39 @@ def find_dead_groups():
     sys.exit("not exactly one group is down")
 
 
-def keeps_rate(load, group, before):
-    for _ in range(5):  # the machine may be busier than it was
-        now = rate(load, group)
-        print(f"{load} at {group}: {before:.0f}/s before, {now:.0f}/s now ({now / before:.0%})", flush=True)
-        if now == 0 or now >= before / 2:
-            break
-    return now >= before / 2
+def depth_granted(method, size, groups):
+    """How many of a connection's requests the gateway starts at once. They pile up while their primary is paused."""
+    handles = [connect("image0") for _ in groups]
+
+    def fill_queues():
+        for handle, group in zip(handles, groups):
+            start(handle, method, size, range(group, DEPTH * STRIDE, STRIDE))
+
+    fill_queues()  # when buffers are short, a connection earns its depth by completing requests
+    wait_until_idle(handles, 2)
+    before = in_flight()
+    os.kill(int(BYSTANDER), signal.SIGSTOP)
+    try:
+        fill_queues()
+        wait_until_idle(handles, 1)  # the other group's primary is the gateway's own node
+        granted = in_flight() - before
+    finally:
+        os.kill(int(BYSTANDER), signal.SIGCONT)
+    wait_until_idle(handles, 2)
+    return granted
 
 
-def measure():
+def wait_until_idle(handles, count):
+    for _ in range(300):
+        poll(0.1)
+        if sum(handle.aio_in_flight() == 0 for handle in handles) >= count:
+            return
+    sys.exit("requests to a healthy group hang")
+
+
+def check_healthy_groups():
     writer = connect("image0")
     writer.pwrite(b"\1" * writer.get_size(), 0)
-    before = {(load, group): rate(load, group) for load in LOADS for group in GROUPS}
     os.kill(int(VICTIM), signal.SIGKILL)
     for _ in range(4):
         start(connect("strict"), nbd.NBD.aio_pwrite, OBJECT, range(0, 128 * OBJECT, OBJECT))
@@ -86,14 +108,20 @@ def measure():
         for size in [SMALL, OBJECT] * 4:
             start(connect(f"image{i}"), nbd.NBD.aio_pread, size, [group + k % 32 * STRIDE for k in range(128)])
     poll(2)
-    return [keeps_rate(load, group, value) for (load, group), value in before.items() if group != dead[0]]
+    healthy = [group for group in GROUPS if group != dead[0]]
+    for group in healthy:
+        for load in LOADS:
+            run_load(load, group)
+    for method, size in (nbd.NBD.aio_pread, SMALL), (nbd.NBD.aio_pread, OBJECT), (nbd.NBD.aio_pwrite, SMALL):
+        granted = depth_granted(method, size, healthy)
+        print(f"{method.__name__} of {size} bytes: {granted} of {DEPTH} at once")
+        assert granted >= DEPTH / 2
 
 
 try:
-    kept = measure()
+    check_healthy_groups()
 finally:
     pathlib.Path(MARKER).touch()
-assert all(kept), "less than half the rate"
 poll(60)
 assert all(handle.aio_command_completed(cookie) for handle, cookie in pending), "requests still wait"
 print(f"all {len(pending)} requests were answered once the group was back")

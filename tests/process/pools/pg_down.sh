@@ -1,5 +1,6 @@
 #!/bin/bash
-# One placement group is down, and thousands of requests wait for it. Connections that do not need it keep their rate.
+# One placement group is down, and thousands of requests wait for it. Connections that do not need it keep their queue depth.
+# bench/cluster/dead_pool.py measures rates.
 #
 #   tests/process/pools/pg_down.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -17,7 +18,8 @@ cli pool create strict --replicas 3 --min-size 3 --pgs 3 >/dev/null
 cli image create strict 64M --pool strict --writers many >/dev/null
 until_true 60 is_whole 0 || fail "the pools are not whole"
 
-/usr/bin/python3 -B "$(dirname "$0")/pg_down.py" "$(of 0 nbd)" "$(node_pid "$(of 2 dir)")" "$dir/measured" &
+/usr/bin/python3 -B "$(dirname "$0")/pg_down.py" "$(of 0 nbd)" "$(of 0 metrics)" \
+    "$(node_pid "$(of 2 dir)")" "$(node_pid "$(of 1 dir)")" "$dir/measured" &
 clients=$!
 pids+=("$clients")
 until_true 200 test -e "$dir/measured" || fail "the clients do not finish"
