@@ -82,6 +82,15 @@ class ConsoleTest(unittest.TestCase):
     def go(self, place):
         self.driver.execute_script("location.hash = arguments[0]", f"#/{place}")
 
+    def amend_replies(self, route, **fields):
+        """Overrides fields of the node's replies, for states that the demo cannot be held in."""
+        self.driver.execute_script("""
+            const [route, fields] = arguments, fetch = window.fetch;
+            window.fetch = async (...request) => {
+              const reply = await fetch(...request);
+              return new URL(reply.url).pathname.endsWith(route) ? Response.json({...await reply.json(), ...fields}) : reply;
+            };""", f"/{route}", fields)
+
     def texts(self, xpath):
         return self.driver.execute_script("""
             const found = document.evaluate(arguments[0], document, null, XPathResult.ORDERED_NODE_SNAPSHOT_TYPE);

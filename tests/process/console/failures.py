@@ -3,7 +3,7 @@
 import signal
 
 from browser import DIALOG, SUBMIT, ConsoleTest, part, row
-from cluster import NODES, names, restart, run, send_signal, skerry
+from cluster import NODES, join_client, names, restart, run, send_signal, skerry
 
 
 class Failures(ConsoleTest):
@@ -105,6 +105,28 @@ class Failures(ConsoleTest):
         self.see('cannot be "<b>soon</b>"', DIALOG)
         self.screenshot("setting-refused")
         self.assertFalse(skerry("config get scrub.period")["set"])
+
+    def test_a_setting_names_the_node_that_does_not_respond(self):
+        self.see("Survives a node failure")
+        send_signal("n3")
+        self.addCleanup(restart, "n3")
+        self.see("down", part("n3") + "/header")
+        self.go("settings")
+        self.click("Edit", row("scrub.period"))
+        self.see("n3 is not responding", f"{DIALOG}//*[@role='alert']")
+
+    def test_hosts_that_may_still_connect_are_pointed_out(self):
+        self.see("Survives a node failure")
+        join_client("leaver")
+        self.go("hosts")
+        self.amend_replies("status", checks=[{"code": "SHARED_SECRET_ACCEPTED", "severity": "warn",
+                                              "message": "the shared secret still admits any host", "action": "run skerry host enforce"}])
+        self.see("skerry host enforce", "//main//*[@role='alert']")
+        self.amend_replies("hosts/leaver", unconfirmed=["n2", "n3"])
+        self.click("Remove", row("leaver"))
+        self.fill(confirm="leaver")
+        self.submit()
+        self.see("have not yet confirmed that: n2, n3", DIALOG)
 
     def test_refusals_say_what_to_do(self):
         self.expected_errors = ["status of 400", "status of 404"]
