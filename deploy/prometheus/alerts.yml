@@ -277,7 +277,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Pool {{ $labels.pool }} has {{ $value | humanizePercentage }} of its room left. Add disks with `skerry disk add`, or delete data."
+          summary: "Pool {{ $labels.pool }} has {{ $value | humanizePercentage }} of its space left. Add disks with `skerry disk add`, or delete data."
 
       - alert: SkerryPoolFullSoon
         expr: >-
@@ -335,7 +335,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The file system of the node directory of {{ $labels.instance }} is nearly full, and then the node stops. Make room in /var/lib/skerry's file system."
+          summary: "The file system of the node directory of {{ $labels.instance }} is nearly full, and then the node stops. Free space in /var/lib/skerry's file system."
 
       - alert: SkerryOpenFiles
         expr: skerry_process_open_files > 0.9 * skerry_process_open_files_max
@@ -371,7 +371,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "osd.{{ $labels.osd }} has little room left. Add disks with `skerry disk add`, or delete data."
+          summary: "osd.{{ $labels.osd }} has little space left. Add disks with `skerry disk add`, or delete data."
 
       - alert: SkerryDiskFull
         expr: skerry_osd_full == 1

@@ -368,7 +368,8 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         problem_set(&p, kind, "exists", "%s", r->message);
         problem_why(&p, "names are unique in the whole cluster");
         if (command == META_IMAGE_RESTORE)
-            problem_action(&p, "give it another name: skerry trash restore NAME NEW-NAME");
+            problem_action(&p, "give it another name: skerry trash restore %.128s NEW-NAME",
+                           op->name);
         else
             problem_action(&p, "choose another name, or use the existing one (skerry %s list)",
                            command == META_IMAGE_CLONE && admin_is_of_volume(op) ? "volume" : noun);
@@ -609,8 +610,8 @@ void admin_report(struct admin *a, const struct admin_osds *osds, const struct m
         if (row->objects > 0)
             in.recovery_bytes_left += row->recovery_objects_left * (row->used_bytes / row->objects);
         if (row->failed)
-            uses[in.uses_count++] =
-                (struct status_use){.osd = row->id, .error = row->error, .refused = row->why};
+            uses[in.uses_count++] = (struct status_use){
+                .osd = row->id, .error = row->error, .refused = row->why, .path = row->path};
         else if (row->data_bytes > 0)
             uses[in.uses_count++] = (struct status_use){.osd = row->id,
                                                         .full = row->full,

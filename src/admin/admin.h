@@ -138,9 +138,10 @@ struct admin_osd_index {
 struct admin_osd_row {
     uint32_t id;
     bool registered, failed;
-    int error;       /* with which it failed */
-    const char *why; /* … it failed: a sentence of the node's */
-    bool full;       /* it refuses what is new */
+    int error;        /* with which it failed */
+    const char *why;  /* … it failed: a sentence of the node's */
+    const char *path; /* of a failed disk */
+    bool full;        /* it refuses what is new */
     uint32_t pgs_primary, pgs_active, pgs_recovering;
     uint64_t recovery_rate_milli; /* osd.h */
     uint64_t recovery_objects_left, used_bytes, data_bytes, free_bytes, objects, crc_errors;

@@ -114,7 +114,7 @@ static int submit(struct job *j, struct meta_command c, struct problem *p)
     c.node = host.node;
     memcpy(c.addr.ip, host.ip, sizeof(host.ip));
     if (image_io_command(&j->io, &c, p) < 0) {
-        attachment_explain_refusal(&j->io.call.result, p);
+        attachment_explain_refusal(&j->io.call.result, j->ref, p);
         return -1;
     }
     if (c.kind == META_IMAGE_ATTACH && c.set != META_OTHERS_DETACH)

@@ -309,7 +309,8 @@ static const struct cli_option recover_options[] = {
     {"--yes", NULL, "confirm that the other voters are lost"},
     {"--key", "FILE", "the recovery key, to rebuild the cluster from its data disks"},
     {"--listen", "ADDR", "with --key: this node's cluster address (default: the one that it had)"},
-    {"--accept-loss", NULL, "with --key: go on although disks are missing or lack a readable copy"},
+    {"--accept-loss", NULL,
+     "with --key: continue although disks are missing or lack a readable copy"},
     EXTERNAL_KEY_OPTIONS,
     {NULL, NULL, NULL},
 };

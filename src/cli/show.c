@@ -18,6 +18,7 @@
 #include "host/log_device.h"
 #include "host/path.h"
 #include "io/loop.h"
+#include "base/plural.h"
 
 enum {
     NFS_PORT = 2049,
@@ -190,19 +191,19 @@ static void say_flush(const json_t *disk)
     const bool is_apart = has_log && !store_logdev_is_self(cli_text_of(disk, "log"));
 
     if (has_log && !is_apart)
-        printf("Writes are answered from its first 128 MiB, and go to their places later.\n");
-    else if (has_log)
         printf(
-            "Writes are answered from its log device %s. Without that, the disk cannot be read.\n",
-            cli_text_of(disk, "log"));
+            "Writes are acknowledged from a log in its first 128 MiB, and written back later.\n");
+    else if (has_log)
+        printf("Writes are acknowledged from its log device %s. Without that, the disk cannot be "
+               "read.\n",
+               cli_text_of(disk, "log"));
     if (us >= SLOW_US && is_apart)
         printf("A durable write takes %.1f ms on that log device, which is slow for one. An SSD "
                "with capacitors takes a tenth of a millisecond.\n",
                (double)us / 1000);
     else if (us >= SLOW_US && !has_log)
-        printf("A durable write takes %.1f ms there, as on rotating disks and on SSDs without "
-               "capacitors.\n"
-               "Writes that come together share that time. For single ones, give the disk a log "
+        printf("A durable write takes %.1f ms there, as on HDDs and on SSDs without capacitors.\n"
+               "Concurrent writes share that time. To speed up single writes, give the disk a log "
                "device: a part of an SSD (`skerry help store set-log`), or of itself (`skerry help "
                "disk add`).\n",
                (double)us / 1000);
@@ -223,11 +224,11 @@ int cli_disk_add(struct cli *c, struct problem *p)
                is_back ? " again, with its data" : "");
         cli_print_encryption(reply);
         say_flush(reply);
-        printf("Next: %s\n",
-               there_is_a_pool(c)
-                   ? "see with skerry status what is being copied there, or run skerry image "
-                     "create NAME SIZE"
-                   : "add disks on the other nodes, then run skerry image create NAME SIZE");
+        printf(
+            "Next: %s\n",
+            there_is_a_pool(c)
+                ? "follow the rebalancing with skerry status, or run skerry image create NAME SIZE"
+                : "add disks on the other nodes, then run skerry image create NAME SIZE");
     }
     json_decref(reply);
     return 0;
@@ -322,9 +323,9 @@ int cli_pool_show(struct cli *c, struct problem *p)
         if (is_coded)
             cli_pool_say_code(reply);
         else
-            printf("Keeps %ld copies on different %s. Stays writable with %ld of those %s "
-                   "down, and blocks with %ld down.\n",
-                   replicas, where, replicas - min, where, replicas - min + 1);
+            printf("Keeps %ld %s on different %s. Stays writable with %ld of those %s down, and "
+                   "blocks with %ld down.\n",
+                   COUNTED(replicas, "replica"), where, replicas - min, where, replicas - min + 1);
         print_conversion(reply);
     }
     json_decref(reply);
@@ -342,7 +343,7 @@ int cli_image_fence(struct cli *c, struct problem *p)
         cli_print_warning(reply);
     if (!cli_print_json(c, reply))
         printf("Image %s is fenced: clients that had it open get errors, and none of their writes "
-               "is on the way.\n",
+               "is in flight.\n",
                c->args[0]);
     json_decref(reply);
     return 0;
@@ -430,7 +431,8 @@ int cli_volume_check(struct cli *c, struct problem *p)
     if (!cli_print_json(c, reply)) {
         json_array_foreach(json_object_get(reply, "faults"), index, line)
             printf("%s\n", json_string_value(line));
-        printf("Volume %s, %ld files: %s\n", c->args[0], cli_number_of(reply, NULL, "files"),
+        printf("Volume %s, %ld %s: %s\n", c->args[0],
+               COUNTED(cli_number_of(reply, NULL, "files"), "file"),
                sound ? "all metadata is consistent." : "DAMAGED.");
         if (!sound)
             printf("Next: skerry volume salvage %s --dry-run\n", c->args[0]);
@@ -469,9 +471,8 @@ static void say_how_to_mount(const struct cli *c, const json_t *export)
            cli_text_of(export, "volume"),
            json_is_true(json_object_get(export, "read_only")) ? ", read-only" : "");
     if (strcmp(cli_text_of(export, "squash"), "none") != 0 && cli_value(c, "--anon-uid") == NULL)
-        printf(
-            "Note: root of a client counts as nobody there: it cannot write to a new volume, and "
-            "may not read all files. To let it, say so again with --squash none.\n");
+        printf("Note: a client's root is mapped to nobody: it cannot write to a new volume, and "
+               "may not read all files. To allow that, repeat this command with --squash none.\n");
     say_mount(export);
 }
 

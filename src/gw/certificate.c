@@ -300,7 +300,7 @@ void certificate_set_secret(const uint8_t secret[32])
     bool is_new = own.now != NULL && memcmp(own.secret, secret, sizeof(own.secret)) != 0;
     memcpy(own.secret, secret, sizeof(own.secret));
     if (is_new && own.config.file == NULL && write_own(now_s()) < 0)
-        log_error("gw", "there is no certificate of the new authority: the old one stays");
+        log_error("gw", "there is no certificate from the new CA: the old one stays");
     pthread_mutex_unlock(&own.lock);
 }
 

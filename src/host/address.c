@@ -54,7 +54,7 @@ static int choose(struct loop_addr *out, struct problem *p)
         return 0;
     }
     if (count < 1) {
-        problem_set(p, PROBLEM_FAILED, "no_address", "this machine is in no network");
+        problem_set(p, PROBLEM_FAILED, "no_address", "this host has no network address");
         problem_action(p, "bring its network up, or name an address with --listen IP");
         return -1;
     }
@@ -66,7 +66,7 @@ static int choose(struct loop_addr *out, struct problem *p)
     }
     problem_set(p, PROBLEM_USAGE, "many_addresses", "this machine has several addresses");
     problem_why(p, "the other nodes need one of them: %s", names);
-    problem_action(p, "name the one in the network that the nodes share, with --listen IP");
+    problem_action(p, "choose the one on the cluster's network with --listen IP");
     return -1;
 }
 

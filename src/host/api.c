@@ -95,7 +95,7 @@ static int api_read_token(const char *path, struct problem *p)
         problem_set(p, PROBLEM_USAGE, "bad_token_file", "there is no token in %.200s", path);
         if (error != 0)
             problem_why(p, "%s", strerror(error));
-        problem_action(p, "write there what `skerry user create` printed");
+        problem_action(p, "save the token from `skerry user create` in that file");
         return -1;
     }
     snprintf(login.header, sizeof(login.header), "Authorization: Bearer %s", token);
@@ -112,7 +112,7 @@ int api_login(const char *url, const char *token_file, const char *ca, struct pr
     if (!is_safe) {
         problem_set(p, PROBLEM_USAGE, "bad_url",
                     "--connect must be https://HOST:PORT, not \"%.100s\"", url);
-        problem_why(p, "a token is only sent encrypted, or within this machine");
+        problem_why(p, "a token is only sent encrypted, or over loopback");
         return -1;
     }
     login.ca = ca;
@@ -153,12 +153,11 @@ static int api_unreachable(CURL *curl, CURLcode code, const char *admin_path, st
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_trusted",
                     "the certificate of %.100s is not trusted", admin_path);
         problem_why(p, "%s",
-                    code == CURLE_SSL_CACERT_BADFILE ? "the file of --ca cannot be read"
+                    code == CURLE_SSL_CACERT_BADFILE ? "the --ca file cannot be read"
                                                      : curl_easy_strerror(code));
-        problem_action(
-            p,
-            "give --ca a file with what `skerry ca show` prints on a node. A name or address that "
-            "is not the machine's own has to be in `names` of [tls] in the node file");
+        problem_action(p, "save the output of `skerry ca show` on a node, and pass that file to "
+                          "--ca. Any name or address that is not the host's own must be listed in "
+                          "[tls] `names` in the node file");
     } else if (api_is_url(admin_path)) {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node answers at %.100s", admin_path);
         problem_why(p, "%s", os_error != 0 ? strerror((int)os_error) : curl_easy_strerror(code));

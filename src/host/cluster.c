@@ -29,7 +29,7 @@ static int encrypt_as_node(struct cluster_way *c, struct problem *p)
     if (error == 0)
         error = net_tls_set_keys(c->tls, c->id.cluster, &c->keys);
     if (error != 0)
-        return problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
+        return problem_set(p, PROBLEM_FAILED, "no_tls", "cannot create a certificate: %s",
                            strerror(-error));
     if (nodedir_is_encrypted(c->dir))
         net_tls_demand(c->tls);
@@ -47,7 +47,7 @@ static int encrypt_as_client(struct cluster_way *c, struct problem *p)
     nodedir_read_peers(c->dir, &c->peers);
     const int error = net_tls_create_host(key.seed, NULL, &c->tls);
     return error == 0 ? 0
-                      : problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
+                      : problem_set(p, PROBLEM_FAILED, "no_tls", "cannot create a certificate: %s",
                                     strerror(-error));
 }
 
@@ -137,7 +137,7 @@ static void on_follow(struct loop_timer *timer)
         return;
     int error = net_tls_set_keys(c->tls, c->id.cluster, &keys);
     if (error != 0)
-        log_warn("client", "cannot make a certificate: %s", strerror(-error));
+        log_warn("client", "cannot create a certificate: %s", strerror(-error));
     else
         c->keys = keys;
 }
@@ -291,7 +291,7 @@ int cluster_refuse_overwrite(const char *name, const char *why, struct problem *
     problem_set(p, PROBLEM_SAFETY, "in_use", "a program writes to image %.80s", name);
     problem_reason(p, REASON_HAS_CLIENTS);
     problem_why(p, "%s", why);
-    problem_action(p, "end it first; if it has crashed: skerry image fence %.80s", name);
+    problem_action(p, "stop it first; if it has crashed: skerry image fence %.80s", name);
     return -1;
 }
 

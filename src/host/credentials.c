@@ -16,7 +16,7 @@ static int add_certificate(const struct identity *id, const uint8_t secret[32], 
     int result = authority_make(id->cluster, secret, &authority);
 
     if (result < 0)
-        return problem_set(p, PROBLEM_FAILED, "no_certificate", "cannot make the certificate: %s",
+        return problem_set(p, PROBLEM_FAILED, "no_certificate", "cannot create the certificate: %s",
                            strerror(-result));
     char *text = authority_text(&authority);
     authority_free(&authority);

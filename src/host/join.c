@@ -154,27 +154,25 @@ static int join_failed(const struct join *j, struct problem *p)
         problem_set(p, PROBLEM_NOT_PERMITTED, "wrong_token", "the cluster at %s refuses this token",
                     addr);
         problem_why(
-            p,
-            is_over ? "the time of this token is over"
-            : j->id->grant.len > 0
-                ? "it is from before skerry ca rotate, its node was removed or rekeyed, it has "
-                  "expired by the clock there, or it is of another cluster"
-            : token != 0
-                ? "its time is over by the clock there, the cluster's "
-                  "certificates were replaced or host keys enforced since, or it is of another "
-                  "cluster"
-                : "it holds the secret of another cluster, or is from before skerry host enforce");
+            p, is_over ? "the token has expired"
+               : j->id->grant.len > 0
+                   ? "it predates skerry ca rotate, its node was removed or rekeyed, it has "
+                     "expired by that node's clock, or it belongs to another cluster"
+               : token != 0
+                   ? "it has expired by that node's clock, predates skerry ca rotate or skerry "
+                     "host enforce, or belongs to another cluster"
+                   : "it holds the secret of another cluster, or predates skerry host enforce");
         problem_action(p, "use a token that skerry token create prints on a node of that cluster");
     } else if (j->answer.code == -EACCES) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "token_used", "%.150s", j->answer.message);
-        problem_action(p, "make a new one with skerry token create on a node of the cluster");
+        problem_action(p, "get a new one with skerry token create on a node of the cluster");
     } else if (j->answer.code == -EEXIST) {
         problem_set(p, PROBLEM_EXISTS, "name_taken", "%.150s", j->answer.message);
         problem_action(p, "choose another name with --name NAME");
     } else if (j->answer.code == -ENOTSUP) {
         problem_before_upgrade(p);
-        problem_action(
-            p, "until then, join with what skerry token show prints on a node of the cluster");
+        problem_action(p, "until then, join with the token that skerry token show prints on a node "
+                          "of the cluster");
     } else if (j->answer.code != -EAGAIN) {
         problem_set(p, problem_of_errno(j->answer.code), "refused",
                     "the cluster refuses this node: %.150s", j->answer.message);
@@ -205,7 +203,7 @@ static int join_take(const struct join *j, struct problem *p)
                            "another cluster answers at the address in this token");
     const bool needs_secret = id->token != 0 || id->grant.len > 0;
     if (needs_secret && !a->has_secret)
-        return problem_set(p, PROBLEM_FAILED, "no_secret", "the cluster did not tell its secret");
+        return problem_set(p, PROBLEM_FAILED, "no_secret", "the cluster did not send its secret");
     if (needs_secret)
         memcpy(id->secret, a->secret, sizeof(id->secret));
     if (needs_secret)
@@ -243,7 +241,7 @@ static int join_take_nodes(struct join *j, const uint8_t *own, struct host_list 
 {
     if (!host_list_parse(j->answer.node_keys, strlen(j->answer.node_keys), nodes))
         return problem_set(p, PROBLEM_FAILED, "newer_version",
-                           "the cluster has told keys that this version does not know");
+                           "the cluster sent keys in a format that this version cannot read");
     if (j->id->node <= NET_NODES_MAX && host_list_find(nodes, own) == 0)
         host_list_add(nodes, j->id->node, own);
     return 0;

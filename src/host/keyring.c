@@ -81,7 +81,7 @@ int keyring_use_key(const char *dir, struct net_tls *tls, struct problem *p)
         return -1;
     const int result = key.exists ? net_tls_set_host_key(tls, key.seed) : 0;
     return result == 0 ? 0
-                       : problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
+                       : problem_set(p, PROBLEM_FAILED, "no_tls", "cannot create a certificate: %s",
                                      strerror(-result));
 }
 

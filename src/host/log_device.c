@@ -146,7 +146,7 @@ int device_must_fit(const struct loop_file *file, const char *name, struct probl
     loop_file_info(file, &info);
     if (!info.is_zoned && info.io_align <= STORE_BLOCK)
         return 0;
-    problem_set(p, PROBLEM_USAGE, "not_a_disk", "%.200s does not take single blocks of 4 KiB",
+    problem_set(p, PROBLEM_USAGE, "not_a_disk", "%.200s does not support random 4 KiB writes",
                 name);
     if (info.is_zoned)
         problem_why(p, "it has zones that must be written in sequence");
@@ -164,12 +164,12 @@ int device_must_be_the_store(struct loop_file *file, const char *name,
     if (loop_file_size(file) / STORE_BLOCK <= of->size / STORE_BLOCK ||
         disk_signatures(file, what) < 0 || what[0] == '\0')
         return 0;
-    problem_set(p, PROBLEM_SAFETY, "disk_is_around", "%.200s is around the disk of osd.%u", name,
+    problem_set(p, PROBLEM_SAFETY, "disk_is_around", "%.200s contains the disk of osd.%u", name,
                 of->osd);
-    problem_why(p, "it is larger than that, and holds %s", what);
+    problem_why(p, "it is larger than that disk, and holds %s", what);
     problem_action(p,
-                   "name the partition or the array; if that is of no use any more: skerry osd "
-                   "remove osd.%u --lost, and then add this with --yes",
+                   "name the partition or the array; if its data is no longer needed, run skerry "
+                   "osd remove osd.%u --lost, then add this device with --yes",
                    of->osd);
     return -1;
 }

@@ -384,7 +384,7 @@ static int dir_has_no_node(const char *dir, struct problem *p)
 {
     problem_set(p, PROBLEM_NOT_FOUND, "no_node", "there is no node in %.200s", dir);
     if (file_is_there(dir, "joining")) {
-        problem_why(p, "a skerry join was begun there, and has not finished");
+        problem_why(p, "skerry join was started there, but has not finished");
         problem_action(p, "run that skerry join again");
         return -1;
     }
@@ -567,7 +567,8 @@ int nodedir_lock(const char *dir, struct problem *p)
         problem_why(p, "process %d holds its lock", (int)pid);
     else
         problem_why(
-            p, "a process that cannot be seen from here holds its lock, as in another container");
+            p,
+            "its lock is held by a process that is not visible here, perhaps in another container");
     problem_action(p, "stop that node first, or choose another --dir");
     return -1;
 }
@@ -614,8 +615,8 @@ static int nodedir_check_outdated(const char *dir, struct problem *p)
         return 0;
     problem_set(p, PROBLEM_SAFETY, "outdated", "%.200s is an old copy of this node's directory",
                 dir);
-    problem_why(p, "the cluster has seen later starts of this node, so it has forgotten what it "
-                   "voted for; if it took part, data could be lost");
+    problem_why(p, "the cluster has seen later starts of this node, so this copy lacks its recent "
+                   "votes; running it could lose data");
     problem_action(p,
                    "use the newest directory, or remove the node and let this machine join again "
                    "(skerry node remove, then skerry join); its disks can stay");
@@ -639,7 +640,7 @@ int nodedir_count_start(const char *dir, uint32_t *incarnation, struct problem *
     if (!ok) {
         problem_set(p, PROBLEM_FAILED, "bad_incarnation", "%.200s/incarnation is damaged", dir);
         problem_why(p, "it counts the starts of this node, and the cluster refuses a node whose "
-                       "count goes back");
+                       "count decreases");
         problem_action(p, "write a number into it that is higher than every earlier one");
         return -1;
     }

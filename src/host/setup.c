@@ -186,7 +186,7 @@ int setup_init(const char *dir, const char *name, const char *listen, uint32_t r
 int setup_no_loop(enum loop_kind kind, int error, struct problem *p)
 {
     if (error == -EMFILE || error == -ENFILE || error == -ENOMEM) {
-        problem_set(p, PROBLEM_FAILED, "no_room", "the system's limits allow no other event loop");
+        problem_set(p, PROBLEM_FAILED, "no_room", "a resource limit prevents another event loop");
         problem_action(p, "raise the limit on open files or locked memory (ulimit -n, ulimit -l)");
     } else if (kind == LOOP_URING) {
         problem_set(p, PROBLEM_FAILED, "no_io_uring", "this system does not allow io_uring");
@@ -228,7 +228,7 @@ static int write_keys(const char *dir, const struct identity *id, struct problem
         return 0;
     if (!keys_get(id->keys, &keys))
         return problem_set(p, PROBLEM_FAILED, "newer_version",
-                           "the cluster has told keys that this version does not know");
+                           "the cluster sent keys in a format that this version cannot read");
     return nodedir_write_keys(dir, &keys, p);
 }
 
@@ -245,7 +245,7 @@ int setup_parse_token(const char *text, struct identity *out, struct problem *p)
     if (token_find(text, strlen(text), found) && token_parse(found, out))
         return 0;
     problem_set(p, PROBLEM_NOT_PERMITTED, "bad_token", "this is not a join token");
-    problem_why(p, "it does not start like \"skerry3.\", or a character is missing or wrong");
+    problem_why(p, "it does not start with \"skerry3.\", or a character is missing or wrong");
     problem_action(p,
                    "copy the whole token that skerry token create prints on a node of the cluster");
     return -1;

@@ -225,7 +225,7 @@ static bool file_can_reserve(const struct os_file *f)
         bool is_set = ioctl(f->fd, FS_IOC_GETFLAGS, &flags) == 0;
         flags |= is_set ? FS_NOCOW_FL : 0;
         if (!is_set || ioctl(f->fd, FS_IOC_SETFLAGS, &flags) != 0)
-            log_warn("io", "btrfs will not write a file in place: keep room free error=%d", errno);
+            log_warn("io", "btrfs will not write a file in place: keep space free error=%d", errno);
     }
     return fs.f_type != ZFS_MAGIC;
 }
@@ -251,7 +251,7 @@ static int file_reserve(const struct os_file *f, uint64_t size)
 
     if (!file_can_reserve(f)) {
         if (!atomic_flag_test_and_set(&is_said))
-            log_warn("io", "ZFS reserves no room for files: keep as much free as they may take");
+            log_warn("io", "ZFS reserves no space for files: keep as much free as they may take");
         return 0;
     }
     if (file_lacks_room(f, size))

@@ -308,7 +308,7 @@ static void slot_step_shaking(struct slot *s)
     const struct hello *h = &s->shake.hello;
 
     if (s->overdue) {
-        slot_log(s, "handshake given up", "it took too long");
+        slot_log(s, "handshake aborted", "it timed out");
         slot_close(s);
         return;
     }
@@ -316,7 +316,7 @@ static void slot_step_shaking(struct slot *s)
         return;
     if (s->shake.error != 0) {
         if (s->shake.has_received) { /* else it has only tested whether the port is open */
-            slot_log(s, "handshake given up", "the connection ended");
+            slot_log(s, "handshake aborted", "the connection ended");
             slot_audit(s, s->shake.error == -EACCES ? "tls_failed" : "aborted", NULL);
         }
         slot_close(s);

@@ -271,7 +271,7 @@ static void rx_reply_begin(struct conn *c)
     uint32_t body_room = call->body_buf != NULL ? call->body_buf_size : NET_BODY_INLINE;
     uint32_t data_room = call->data_buf != NULL ? call->data_buf_size : 0;
     if (f->body_len > body_room || f->data_len > data_room) {
-        log_warn("net", "an answer does not fit self=%s kind=%u body=%u data=%u", c->net->name,
+        log_warn("net", "a reply is too large self=%s kind=%u body=%u data=%u", c->net->name,
                  f->kind, f->body_len, f->data_len);
         call_end(call, -EPROTO, false);
         rx_part(c, RX_BODY, NULL, f->body_len);
@@ -371,8 +371,8 @@ static bool rx_header(struct conn *c)
         error = -EPROTO;
     if (error != 0) {
         conn_lose(c, -EPIPE,
-                  error == -EMSGSIZE          ? "a frame over the limit came"
-                  : error == -EPROTONOSUPPORT ? "a frame of another version came"
+                  error == -EMSGSIZE          ? "received an oversized frame"
+                  : error == -EPROTONOSUPPORT ? "received a frame of another version"
                                               : "garbage came");
         return false;
     }
@@ -408,7 +408,7 @@ static bool rx_body(struct conn *c)
         return false;
     const void *body = c->rx_dst != NULL ? c->rx_dst - f->body_len : NULL;
     if (body != NULL && frame_check_body(f, body) != 0) {
-        conn_lose(c, -EPIPE, "a damaged body came");
+        conn_lose(c, -EPIPE, "received a corrupt body");
         return false;
     }
     if (c->rx_request != NULL)
@@ -615,15 +615,15 @@ static void conn_check_life(struct conn *c)
     if (now - c->heard_ns >= NET_SILENCE_NS)
         conn_lose(c, -ETIMEDOUT, "nothing heard for 3 s");
     else if (conn_is_stuck(c, now))
-        conn_lose(c, -EPIPE, "the peer does not take what we send");
+        conn_lose(c, -EPIPE, "the peer has stopped reading");
     else if (conn_is_trickling(c, now))
-        conn_lose(c, -EPIPE, "a frame does not come to its end");
+        conn_lose(c, -EPIPE, "timed out in the middle of a frame");
     else if (c->is_client && stage_is_bare(&c->stage, c->net->config.identity.tls))
-        conn_lose(c, -EPIPE, "it is made again, encrypted");
+        conn_lose(c, -EPIPE, "reconnecting with encryption");
     else if (distrust != NULL)
         conn_lose(c, -EPIPE, distrust);
     else if (stage_is_outdated(&c->stage))
-        conn_lose(c, -EPIPE, "it is made again, with new certificates or keys");
+        conn_lose(c, -EPIPE, "reconnecting with new certificates or keys");
     else if (conn_is_idle(c, now))
         conn_lose(c, 0, NULL);
     else if (c->is_client && c->net->rdma.memory.device != NULL)

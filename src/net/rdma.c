@@ -226,7 +226,7 @@ static bool pair_open(struct rdma_conn *c)
 
     if (error != 0) {
         say_plain(c, error == -ENOMEM     ? "this process may not lock enough memory (ulimit -l)"
-                     : error == -ENETDOWN ? "the device has no port that is up and speaks RoCE v2"
+                     : error == -ENETDOWN ? "the device has no active RoCE v2 port"
                                           : "the device refuses another connection");
         avoid(c);
         return false;
@@ -311,13 +311,13 @@ static void step_client(struct rdma_conn *c)
     if (c->state == RDMA_ANSWER && !c->tx_busy && under_heard(c)) {
         if (!c->own.is_yes || !c->peer.is_yes) {
             if (c->own.is_yes)
-                say_plain(c, "the peer cannot (its log says why)");
+                say_plain(c, "the peer declined (see its log)");
             avoid(c);
             go_plain(c);
         } else if (pair_try(c)) {
             rdma_move(c, RDMA_PROOF);
         } else {
-            say_plain(c, "the device knows no way to it");
+            say_plain(c, "the device has no route to it");
             client_decide(c, false);
         }
     }
@@ -327,7 +327,7 @@ static void step_client(struct rdma_conn *c)
         if (is_there) {
             client_decide(c, true);
         } else if (!works || c->has_heard || c->is_late) {
-            say_plain(c, "the test message does not come through (check the link and its MTU)");
+            say_plain(c, "the test message did not arrive (check the link and its MTU)");
             client_decide(c, false);
         }
     }

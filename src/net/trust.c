@@ -112,7 +112,7 @@ static const char *review_keyless(const struct conn *c, struct net_hosts *hosts)
     if (hosts->is_enforced)
         return "the shared secret is no longer accepted";
     if (c->is_client)
-        return c->stage.tls == NULL && hosts->uses_key ? "it is made again, with host keys" : NULL;
+        return c->stage.tls == NULL && hosts->uses_key ? "reconnecting with host keys" : NULL;
     loop_conn_peer(c->stage.conn, &addr);
     net_hosts_note_keyless(hosts, &addr, loop_now(net_loop(c->net)));
     return NULL;

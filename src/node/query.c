@@ -83,6 +83,7 @@ static void query_on_osd(struct survey_question *question)
                                     .failed = status.failed,
                                     .error = r->osd->error,
                                     .why = r->osd->why,
+                                    .path = r->osd->path,
                                     .full = status.full,
                                     .pgs_primary = status.pgs_primary,
                                     .pgs_active = status.pgs_active,

@@ -444,7 +444,7 @@ static void disk_on_put(struct raft_snapshot_op *op)
     if (d->failed)
         return;
     if (op->result != 0 && s->trailing > 0 && disk_has_no_room(op->result)) {
-        log_error("raft", "a snapshot finds no room, the log keeps growing error=%d", op->result);
+        log_error("raft", "no space for a snapshot, so the log keeps growing error=%d", op->result);
         disk_put_finish(s, disk_error(&d->io, op->result));
         return;
     }

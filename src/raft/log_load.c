@@ -140,7 +140,7 @@ static int load_header(struct load *ld, uint64_t number, struct log_segment_head
     uint8_t *b = ld->bytes + (1 - good) * RAFT_LOG_PAGE;
     if (memcmp(a, b, RAFT_LOG_HEADER) == 0)
         return 0;
-    log_warn("raft", "a header of a log segment was bad and is written anew number=%llx",
+    log_warn("raft", "a header of a log segment was bad and is rewritten number=%llx",
              (unsigned long long)number);
     memcpy(b, a, RAFT_LOG_PAGE);
     int rv = log_write_pages(ld->file, b, (uint32_t)(1 - good), 1);

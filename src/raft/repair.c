@@ -202,7 +202,7 @@ static int repair_try_mend(struct raft_repair *r)
         int rv = raft_log_mend_now(&r->disk->log, r->index, &p->entry);
         MARK_IF(rv == 0, corrupt_record_is_written_anew);
         if (rv == 0)
-            log_warn("raft", "a corrupt record was written anew index=%llu from=node.%llu",
+            log_warn("raft", "a corrupt record was rewritten index=%llu from=node.%llu",
                      (unsigned long long)r->index, (unsigned long long)p->id);
         if (rv != -EINVAL)
             return rv;
@@ -385,7 +385,7 @@ static void repair_finish(struct raft_repair *r, int result)
 static void repair_pause(struct raft_repair *r)
 {
     MARK(corrupt_record_waits_for_peers);
-    log_error("raft", "the log is corrupt and the peers cannot mend it yet index=%llu",
+    log_error("raft", "the log is corrupt and the peers cannot repair it yet index=%llu",
               (unsigned long long)r->index);
     r->state = REPAIR_PAUSING;
     loop_timer_start(r->disk->config.loop, &r->timer,

@@ -167,7 +167,7 @@ static int term_load(struct raft_term_file *t)
 
     MARK_IF(rv[0] != 0 || rv[1] != 0, slot_of_the_term_is_written_anew);
     if (rv[0] != 0 || rv[1] != 0)
-        log_warn("raft", "a copy of the term file was bad and is written anew slot=%u", 1 - best);
+        log_warn("raft", "a copy of the term file was bad and is rewritten slot=%u", 1 - best);
     term_encode(t->copy, &r[best]);
     return term_write_copy(t->file, t->copy, 1 - best);
 }

@@ -60,7 +60,7 @@ static void log_scrub_on_read(struct loop_op *op)
 
     device_answered(s, DEVICE_READS);
     if (bad > s->clean_past && ls->doubts) {
-        log_warn("store", "scrub: bad block in the log, which is written anew osd=%u block=%llu",
+        log_warn("store", "scrub: bad block in the log, which is rewritten osd=%u block=%llu",
                  s->super.osd, (unsigned long long)bad);
         s->counters.scrub_bad_total++;
         s->clean_past = bad;

@@ -755,7 +755,7 @@ static int convert(struct job *j, struct problem *p)
     if (j->options->is_dry)
         say(j, "Nothing was changed.\n");
     else if (j->is_left_to_cluster)
-        say(j, "The cluster goes on with it. skerry jobs shows how far it is.\n");
+        say(j, "The conversion continues in the background. skerry jobs shows its progress.\n");
     else
         say(j, "Pool %s has %s%s.\n", j->name, form, j->cancels ? ", and stays so" : " now");
     return 0;

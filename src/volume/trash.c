@@ -123,8 +123,8 @@ static void trash_on_usage(struct client_usage *usage)
         trash_end_in_vain(t);
         return;
     }
-    snprintf(t->event, sizeof(t->event), "purged image %.50s from the trash: pool %.30s needs room",
-             image->name, pool->name);
+    snprintf(t->event, sizeof(t->event),
+             "purged image %.50s from the trash: pool %.30s needs space", image->name, pool->name);
     t->image = image->id;
     t->state = TRASH_SURVEYING;
     garbage_survey_start(&t->garbage, map);

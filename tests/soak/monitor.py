@@ -28,7 +28,7 @@ class Wait:
 
 def progress_of(job):
     """Leaves out the figures that clients' writes change."""
-    return job["name"], job["percent"], re.sub(r"\d+ objects in |to be |; it waits.*", "", job["text"])
+    return job["name"], job["percent"], re.sub(r"; waiting: .*|\d+ objects? in |^[a-z ]+ replicas: |waiting to be |being ", "", job["text"])
 
 
 class Monitor:

@@ -470,12 +470,22 @@ static void admin_attachment_step(struct admin_op *op)
         answer_image(op, i, q);
 }
 
-bool attachment_explain_refusal(const struct meta_result *r, struct problem *p)
+static void advise_about_image(const char *action, const char *image, struct problem *p)
+{
+    const char *gap = strstr(action, "NAME");
+
+    if (gap == NULL)
+        problem_action(p, "%s", action);
+    else
+        problem_action(p, "%.*s%s%s", (int)(gap - action), action, image, gap + strlen("NAME"));
+}
+
+bool attachment_explain_refusal(const struct meta_result *r, const char *image, struct problem *p)
 {
     static const struct {
         int error;
         enum problem_kind kind;
-        const char *code, *action;
+        const char *code, *action; /* NAME stands for the image */
     } refusals[] = {
         {-EUSERS, PROBLEM_SAFETY, "attached_elsewhere",
          "add --shared for a live migration, or --exclusive to fence the other host"},
@@ -498,7 +508,7 @@ bool attachment_explain_refusal(const struct meta_result *r, struct problem *p)
         if (refusals[n].error == r->code) {
             problem_set(p, refusals[n].kind, refusals[n].code, "%s", r->message);
             problem_reason(p, r->reason);
-            problem_action(p, "%s", refusals[n].action);
+            advise_about_image(refusals[n].action, image, p);
             return true;
         }
     }
@@ -510,7 +520,7 @@ bool admin_attachment_refused(struct admin_op *op)
     struct problem p;
 
     if (op->route->finish != admin_attachment_step ||
-        !attachment_explain_refusal(&op->u.call.result, &p))
+        !attachment_explain_refusal(&op->u.call.result, op->name, &p))
         return false;
     admin_answer_problem(op, &p);
     return true;

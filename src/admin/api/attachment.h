@@ -11,6 +11,6 @@ bool attachment_may_disturb_writer(const struct map *m, const struct map_image *
                                    const struct meta_command *c);
 
 /* Explains why an attach, detach or close was refused. False: the reason is not specific to them. */
-bool attachment_explain_refusal(const struct meta_result *r, struct problem *p);
+bool attachment_explain_refusal(const struct meta_result *r, const char *image, struct problem *p);
 
 #endif /* ADMIN_API_ATTACHMENT_H */

@@ -318,7 +318,7 @@ static bool may_enforce(struct admin_op *op, struct problem *p)
                        "before the upgrade, or cut them off with --force");
     } else if (!body_flag(op->body, "yes")) {
         problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                    "this would admit only the listed keys, for good");
+                    "this would permanently admit only the listed keys");
         problem_why(
             p, "earlier versions of skerry and libskerry, and their join tokens, stop working");
         problem_action(

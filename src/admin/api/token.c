@@ -17,8 +17,8 @@ static void admin_token_revoke(struct admin_op *op)
     struct problem p;
 
     if (token == 0) {
-        problem_set(&p, PROBLEM_NOT_FOUND, "token_not_found",
-                    "\"%.100s\" is not the number of a token", op->name);
+        problem_set(&p, PROBLEM_NOT_FOUND, "token_not_found", "\"%.100s\" is not a token ID",
+                    op->name);
         admin_answer_problem(op, &p);
         return;
     }
@@ -45,7 +45,7 @@ static void admin_token_revoked(struct admin_op *op)
 /* ---- Routes ---- */
 
 const struct route token_routes[] = {
-    {ROUTE(DELETE, "tokens/{name}", ROLE_ADMIN, SCOPE_CLOSED, "revoked a token to join"),
+    {ROUTE(DELETE, "tokens/{name}", ROLE_ADMIN, SCOPE_CLOSED, "revoked a join token"),
      .event_flags = EVENT_NO_NAME, .id = "revokeJoinToken", .summary = "Revoke a join token",
      .returns = "TokenRevoked", .start = admin_token_revoke, .finish = admin_token_revoked},
     {0},

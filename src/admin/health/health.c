@@ -73,7 +73,7 @@ const struct health_code health_codes[] = {
      "where the node listens. No restart is needed."},
     {"LINK_MTU", STATUS_WARN,
      "Small packets get from one node to another, but packets as large as the sender's MTU are "
-     "lost. Writes go on without the node behind that link, if enough replicas remain. Its own "
+     "lost. Writes continue without the node behind that link, if enough replicas remain. Its own "
      "clients wait, and it may be shown as down.",
      "The hosts use jumbo frames, and a switch port, bond, VLAN or tunnel between them has a "
      "lower MTU. A node that appears in every link is the one behind that port.",

@@ -218,8 +218,10 @@ static void status_count_pgs(const struct map *m, struct status_report *r)
         if (pool == NULL)
             continue;
         enum status_pg state = status_of_pg(m, pool, pg);
-        if (state == STATUS_PG_BLOCKED)
-            r->blocked_pool = counts[state] == 0 || r->blocked_pool == pool->id ? pool->id : 0;
+        if (state == STATUS_PG_BLOCKED && r->blocked_pool == 0)
+            r->blocked_pool = pool->id;
+        else if (state == STATUS_PG_BLOCKED && r->blocked_pool != pool->id)
+            r->blocks_other_pools = true;
         counts[state]++;
         r->pgs++;
         r->pgs_active += pg->active;
@@ -306,20 +308,27 @@ static void status_check_refused(const struct status_input *in, struct status_re
     c->count = count;
     say(c->message, "this node does not serve osd.%u%s: %.200s", first->osd,
         count > 1 ? " and others" : "", first->refused);
+    /* A truncated path could name another disk. */
+    const char *path = strlen(first->path) < STATUS_TEXT_MAX / 2 ? first->path : "PATH";
     if (first->error == -ENOENT)
         say(c->action,
-            "bring it back; if its log device has moved, run skerry store set-log DISK LOG");
+            "bring it back; if its log device has moved, run skerry store set-log %s LOG", path);
     else if (first->error == -ENOKEY)
         say(c->action,
-            "restore the key; the node retries by itself, or at once with skerry disk add PATH");
+            "restore the key; the node retries by itself, or at once with skerry disk add %s",
+            path);
     else if (first->error == -ETIMEDOUT)
-        say(c->action, "repair the device or its mount (see dmesg); the node retries by itself, or "
-                       "at once with skerry disk add PATH");
+        say(c->action,
+            "repair the device or its mount (see dmesg); the node retries by itself, or at once "
+            "with skerry disk add %s",
+            path);
     else if (first->error == -EBUSY)
-        say(c->action, "stop whatever else uses it, and run skerry disk add PATH on the node that "
-                       "should serve it");
+        say(c->action,
+            "stop whatever else uses it, and add it on the node that should serve it; on this one: "
+            "skerry disk add %s",
+            path);
     else
-        say(c->action, "read the node's log; or stop the node and run skerry store check PATH");
+        say(c->action, "read the node's log; or stop the node and run skerry store check %s", path);
 }
 
 /* What the disks of this node say of others, each once. */
@@ -561,9 +570,9 @@ static void status_check_copies(const struct status_input *in, struct status_rep
         first, status_likewise(c));
 }
 
-/* The images that clients have reported under this prefix, each with its host. */
+/* The images that clients have reported under this prefix, each with its host. `last` may be NULL. */
 static uint32_t status_list_reported(const struct status_input *in, const char *prefix,
-                                     char images[STATUS_LIST_MAX])
+                                     char images[STATUS_LIST_MAX], const struct map_image **last)
 {
     char text[STATUS_LIST_MAX];
     uint32_t count = 0;
@@ -578,6 +587,8 @@ static uint32_t status_list_reported(const struct status_input *in, const char *
             continue;
         snprintf(text, sizeof(text), "%.128s (%.40s)", image->name, t->value);
         status_list(images, text);
+        if (last != NULL)
+            *last = image;
         count++;
     }
     return count;
@@ -586,22 +597,29 @@ static uint32_t status_list_reported(const struct status_input *in, const char *
 static void status_check_space_waits(const struct status_input *in, struct status_report *r)
 {
     char images[STATUS_LIST_MAX] = "";
-    const uint32_t count = status_list_reported(in, META_SPACE_SETTING, images);
+    const struct map_image *image = NULL;
+    const uint32_t count = status_list_reported(in, META_SPACE_SETTING, images, &image);
 
     if (count == 0)
         return;
     struct status_check *c = status_add(r, "WRITES_WAITING", STATUS_WARN);
     c->count = count;
     say(c->message, "writes are waiting for space: %s", images);
-    say(c->action, "see skerry df; then delete data, add a disk, or raise the quota: skerry pool "
-                   "set POOL --quota SIZE");
+    const struct map_pool *pool = map_pool(in->map, image->pool);
+    if (pool != NULL && pool->quota != 0)
+        say(c->action,
+            "see skerry df; then delete data, add a disk, or raise the quota: skerry pool set %s "
+            "--quota SIZE",
+            pool->name);
+    else
+        say(c->action, "see skerry df; then delete data, or add a disk");
 }
 
 /* Whoever lost them has told the cluster, which forgets it after a day. */
 static void status_check_losses(const struct status_input *in, struct status_report *r)
 {
     char images[STATUS_LIST_MAX] = "";
-    const uint32_t count = status_list_reported(in, META_LOSS_SETTING, images);
+    const uint32_t count = status_list_reported(in, META_LOSS_SETTING, images, NULL);
 
     if (count == 0)
         return;
@@ -808,9 +826,9 @@ static void status_blocked(const struct map *m, struct status_report *r)
         say(c->action, "%s",
             status_find(r, "PG_IN_DOUBT") != NULL ? "see PG_IN_DOUBT" : "wait a few seconds");
     } else {
-        const struct map_pool *only = map_pool(m, r->blocked_pool);
-        const struct map_pool *pool = m->pools_count > 1 ? only : NULL;
-        const char *name = only != NULL ? only->name : "POOL";
+        const struct map_pool *first = map_pool(m, r->blocked_pool);
+        const struct map_pool *pool = m->pools_count > 1 && !r->blocks_other_pools ? first : NULL;
+        const char *others = r->blocks_other_pools ? "; other pools are blocked too" : "";
         say(r->writable_why, "%u of %u %s %s too few replicas or shards up%s%.64s%s", stuck,
             COUNTED(r->pgs, "placement group"), plural(stuck, "has", "have"),
             pool != NULL ? ", all in pool " : "", pool != NULL ? pool->name : "",
@@ -818,14 +836,14 @@ static void status_blocked(const struct map *m, struct status_report *r)
         if (status_lacks_hosts(m, r))
             say(c->action,
                 "run skerry disk add on more hosts, or accept writes with fewer replicas: skerry "
-                "pool set %s --min-size N",
-                name);
+                "pool set %s --min-size N%s",
+                first->name, others);
         else if (status_has_read_only_pg(m))
             say(c->action,
                 "no disk has space to rebuild them: bring disks back, add one, or delete an "
                 "image or volume; to delete files or objects, first lower min_size: skerry pool "
-                "set %s --min-size N",
-                name);
+                "set %s --min-size N%s",
+                first->name, others);
         else
             say(c->action, "start the nodes that are down, or bring disks back; skerry osd list "
                            "shows which are missing");

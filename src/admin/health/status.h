@@ -56,6 +56,7 @@ struct status_use {
     uint32_t slow_osd; /* that this one leaves out for now, because it is slow; 0: none */
     uint64_t slow_ns, usual_ns;
     const char *refused; /* why this node does not serve it; then the rest says nothing */
+    const char *path;    /* with `refused` */
 };
 
 struct probes;
@@ -93,7 +94,8 @@ struct status_report {
     uint32_t nodes, nodes_up, osds, osds_up, voters, voters_up;
     uint32_t images, volumes;     /* images: block devices only */
     uint32_t nodes_new, osds_new; /* never started; counted nowhere else */
-    uint32_t blocked_pool;        /* that has all PGs with too few copies; 0: none, or several */
+    uint32_t blocked_pool;        /* the first with a blocked PG; 0: none */
+    bool blocks_other_pools;
     uint32_t pgs, pgs_active, pgs_whole, pgs_misplaced, pgs_degraded, pgs_blocked;
     bool knows_shards; /* there are coded PGs, and a quorum that tells which disks are up */
     int shards_above_k, shards_above_min_size; /* that are up: the least of these PGs */

@@ -47,7 +47,7 @@ static void describe_link(const struct map *m, uint32_t from, const struct fault
 
 struct link_list {
     uint32_t count;
-    uint32_t mtu; /* of the first */
+    struct faulty_link first;
     char text[STATUS_LIST_MAX];
 };
 
@@ -66,7 +66,7 @@ static struct link_list list_links(const struct status_input *in, enum link_faul
             describe_link(in->map, from->node, l, text, sizeof(text));
             status_list(list.text, text);
             if (list.count++ == 0)
-                list.mtu = l->mtu;
+                list.first = *l;
             if (l->to == self)
                 r->own_links = STATUS_LINKS_FAULTY;
         }
@@ -74,10 +74,27 @@ static struct link_list list_links(const struct status_input *in, enum link_faul
     return list;
 }
 
-static void check_links(const struct status_input *in, struct status_report *r)
+static void advise_about_mtu(const struct map *m, const struct faulty_link *l,
+                             struct status_check *c)
 {
     enum { PING_HEADERS = 28, PING6_HEADERS = 48 };
+    const struct map_node *to = map_node(m, l->to);
+    char ip[LOOP_ADDR_STR], test[2 * LOOP_ADDR_STR] = "";
 
+    if (to != NULL) {
+        const bool is_v4 = loop_addr_is_v4(&to->addr);
+        loop_addr_format(&to->addr, ip, sizeof(ip));
+        *strrchr(ip, is_v4 ? ':' : ']') = '\0';
+        snprintf(test, sizeof(test), "; test with ping -M do -s %u %s",
+                 l->mtu - (is_v4 ? PING_HEADERS : PING6_HEADERS), is_v4 ? ip : ip + 1);
+    }
+    snprintf(c->action, sizeof(c->action),
+             "set MTU %u on every switch port between these hosts, or lower it on all hosts%s",
+             l->mtu, test);
+}
+
+static void check_links(const struct status_input *in, struct status_report *r)
+{
     r->own_links = in->probes->links_verified ? STATUS_LINKS_OK : STATUS_LINKS_UNKNOWN;
     const struct link_list closed = list_links(in, LINK_UNREACHABLE, r);
     const struct link_list narrow = list_links(in, LINK_DROPS_LARGE, r);
@@ -95,10 +112,7 @@ static void check_links(const struct status_input *in, struct status_report *r)
         c->count = narrow.count;
         snprintf(c->message, sizeof(c->message),
                  "small packets arrive, but full-size ones are lost: %s", narrow.text);
-        snprintf(c->action, sizeof(c->action),
-                 "set MTU %u on every switch port between these hosts, or lower it on all hosts; "
-                 "test with ping -M do -s %u HOST (IPv6: %u)",
-                 narrow.mtu, narrow.mtu - PING_HEADERS, narrow.mtu - PING6_HEADERS);
+        advise_about_mtu(in->map, &narrow.first, c);
     }
 }
 
@@ -223,53 +237,71 @@ static void check_io_flushers(const struct status_input *in, struct status_repor
              "restart them with CAP_SYS_RESOURCE; see skerry health explain NODE_MAY_DEADLOCK");
 }
 
-static void check_log_devices(const struct status_input *in, struct status_report *r)
+struct osd_list {
+    uint32_t count;
+    const struct peer_report *first;
+    char text[STATUS_LIST_MAX];
+};
+
+/* Lists the OSD that `osd_of` finds in each node's report; 0 means none. */
+static struct osd_list list_osds(const struct status_input *in,
+                                 uint32_t (*osd_of)(const struct peer_report *p))
 {
-    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
-    uint32_t count = 0;
+    struct osd_list list = {0};
+    char text[STATUS_TEXT_MAX];
 
     for (uint32_t i = 0; i < in->probes->reports_count; i++) {
         const struct peer_report *p = in->probes->reports[i];
-        if (p->risks.ram_log_osd == 0)
+        if (osd_of(p) == 0)
             continue;
-        snprintf(text, sizeof(text), "osd.%u on %s", p->risks.ram_log_osd,
-                 name_of(in->map, p->node).text);
-        status_list(list, text);
-        count++;
+        snprintf(text, sizeof(text), "osd.%u on %s", osd_of(p), name_of(in->map, p->node).text);
+        status_list(list.text, text);
+        if (list.count++ == 0)
+            list.first = p;
     }
-    if (count == 0)
+    return list;
+}
+
+static uint32_t ram_log_osd(const struct peer_report *p)
+{
+    return p->risks.ram_log_osd;
+}
+
+static void check_log_devices(const struct status_input *in, struct status_report *r)
+{
+    const struct osd_list osds = list_osds(in, ram_log_osd);
+
+    if (osds.count == 0)
         return;
     struct status_check *c = status_add(r, "LOG_DEVICE_IN_RAM", STATUS_WARN);
-    c->count = count;
+    c->count = osds.count;
     snprintf(c->message, sizeof(c->message),
-             "a reboot would lose disks whose log device is in RAM: %s", list);
-    str_copy(c->action, sizeof(c->action),
-             "do not reboot; stop the node, and run skerry store set-log DISK LOG with an SSD, or "
-             "with none");
+             "a reboot would lose disks whose log device is in RAM: %s", osds.text);
+    /* A node's directory has a symbolic link to each of its disks. */
+    snprintf(c->action, sizeof(c->action),
+             "do not reboot; stop node %s, and there run skerry store set-log %s/osd/%u LOG with "
+             "an SSD, or with none%s",
+             name_of(in->map, osds.first->node).text, osds.first->dir, ram_log_osd(osds.first),
+             status_likewise(c));
+}
+
+static uint32_t locked_osd(const struct peer_report *p)
+{
+    return p->risks.locked_osd;
 }
 
 static void check_disk_keys(const struct status_input *in, struct status_report *r)
 {
-    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
-    uint32_t count = 0;
+    const struct osd_list osds = list_osds(in, locked_osd);
 
-    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
-        const struct peer_report *p = in->probes->reports[i];
-        if (p->risks.locked_osd == 0)
-            continue;
-        snprintf(text, sizeof(text), "osd.%u on %s", p->risks.locked_osd,
-                 name_of(in->map, p->node).text);
-        status_list(list, text);
-        count++;
-    }
-    if (count == 0)
+    if (osds.count == 0)
         return;
     struct status_check *c = status_add(r, "DISK_LOCKED", STATUS_WARN);
-    c->count = count;
+    c->count = osds.count;
     snprintf(c->message, sizeof(c->message), "the key of an encrypted disk is missing or wrong: %s",
-             list);
-    str_copy(c->action, sizeof(c->action),
-             "run skerry status on that node to see which key it needs");
+             osds.text);
+    snprintf(c->action, sizeof(c->action), "run skerry status on %s to see which key it needs%s",
+             name_of(in->map, osds.first->node).text, status_likewise(c));
 }
 
 /* ---- Indexes of disks ---- */

@@ -86,7 +86,7 @@ const struct job_kind job_kind_backup = {
     WORKER,
     .pause = "backup",
     .pause_level = META_LEVEL_BACKUP,
-    .paused_text = "no backup is made or verified",
+    .paused_text = "backups are neither taken nor verified",
     CANCEL("The job {} is cancelled. Earlier restore points are not affected."),
 };
 
@@ -104,7 +104,7 @@ const struct job_kind job_kind_restore = {
     .pause = "restore",
     .pause_level = META_LEVEL_BACKUP,
     .paused_text = "nothing is restored",
-    CANCEL("The restore {} is cancelled, and what was unfinished is deleted."),
+    CANCEL("The restore {} is cancelled, and its incomplete images and volumes are deleted."),
 };
 
 const struct job_kind job_kind_standby = {

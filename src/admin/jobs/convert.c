@@ -66,7 +66,7 @@ const struct job_kind job_kind_convert = {
     .pause = "convert",
     .pause_level = META_LEVEL_JOBS,
     .paused_text = "no pool is converted in the background",
-    .cancel = {.refusal = "a conversion is given up by its own command",
+    .cancel = {.refusal = "a conversion is cancelled with its own command",
                .action = "on a node: skerry pool convert {} --cancel"},
     /* A failed attempt may have made the clients of a volume wait, so it is repeated rarely. */
     .worker = {"pool", "convert", "--unattended", .failed_s = 3600, .partial_s = 60},

@@ -33,9 +33,9 @@ static void describe(const struct map *m, const struct copy_order *o, const stru
     job->progress = o->done + o->moment + o->number;
     job->patience_ms = job->obstacle != NULL ? PATIENCE_HELD_UP_MS : PATIENCE_COPYING_MS;
     snprintf(job->text, sizeof(job->text), "%s %s copied to pool %s%s%s%s", source,
-             job->is_queued ? "waits to be" : "is", pool != NULL ? pool->name : "",
-             s != NULL && s->id != o->last ? ", and later snapshots after it" : "",
-             job->obstacle != NULL ? ". Last held up by this: " : "", o->trouble);
+             job->is_queued ? "is waiting to be" : "is being", pool != NULL ? pool->name : "",
+             s != NULL && s->id != o->last ? ", followed by later snapshots" : "",
+             job->obstacle != NULL ? ". Last held up by: " : "", o->trouble);
 }
 
 static void list_copies(const struct job_view *view, struct job_list *list)
@@ -64,8 +64,8 @@ const struct job_kind job_kind_copy = {
     .pause_level = META_LEVEL_JOBS,
     .paused_text = "no image is copied in the background",
     .held_up_code = "COPY_HELD_UP",
-    .held_up_text = "copies of images do not go on",
+    .held_up_text = "image copies are stalled",
     .cancel = {.drops_image = true,
-               .done = "The copy {} is given up, and what there was of it is deleted."},
+               .done = "The copy {} is cancelled, and the partial image is deleted."},
     .worker = {"jobs", "run", .failed_s = RETRY_S},
 };

@@ -7,6 +7,7 @@
 
 #include "admin/api/drain.h"
 #include "base/pool.h"
+#include "base/plural.h"
 
 static void count_osd(const struct map *m, uint32_t osd, uint32_t *counts)
 {
@@ -58,8 +59,8 @@ static void add_drain(const struct job_view *view, struct job_list *list, uint32
     }
     if (needed > 0) {
         job.obstacle = drain_is_blocked(m, &view->room, leaving, &block) ? block.why : NULL;
-        job_add(list, &job, "its data moves to other %s: %u placement groups to go",
-                is_node ? "nodes" : "disks", needed);
+        job_add(list, &job, "moving its data to other %s: %u %s to go", is_node ? "nodes" : "disks",
+                COUNTED(needed, "placement group"));
     }
     free(leaving);
 }
@@ -91,7 +92,7 @@ static void list_nodes(const struct job_view *view, struct job_list *list)
     free(counts);
 }
 
-static const char cancelled[] = "{} is no longer emptied, and gets data for its size again.";
+static const char cancelled[] = "{} is no longer being drained, and gets its share of data again.";
 
 const struct job_kind job_kind_drain_osd = {
     .name = "drain_osd",

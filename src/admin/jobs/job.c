@@ -107,7 +107,7 @@ void job_add(struct job_list *list, struct job *job, const char *format, ...)
     va_end(args);
     const size_t len = strlen(job->text);
     if (job->obstacle != NULL)
-        snprintf(job->text + len, sizeof(job->text) - len, "; it waits: %s", job->obstacle);
+        snprintf(job->text + len, sizeof(job->text) - len, "; waiting: %s", job->obstacle);
     job_add_described(list, job);
 }
 

@@ -104,7 +104,7 @@ static void list_flattens(const struct job_view *view, struct job_list *list)
         struct job job = job_make(list, l->id, name);
         estimate_flatten(view, l, pool->pg_count, &job);
         set_progress(&s, l, &job);
-        job_add(list, &job, "the clone gets what it shares with other images");
+        job_add(list, &job, "copying shared data into the clone");
     }
     free(s.pool_obstacles);
 }
@@ -116,9 +116,9 @@ const struct job_kind job_kind_flatten = {
     .pause = "flatten",
     .paused_text = "no clone is flattened",
     .cancel = {.route = "DELETE images/{name}/flatten",
-               .done = "{} still needs what it shares with other images. What was copied stays in "
-                       "it, and takes room (own, in skerry image show). To go on from there: "
-                       "skerry image flatten {}"},
+               .done =
+                   "{} still shares data with other images. The data copied so far stays, and uses "
+                   "space (own, in skerry image show). To resume: skerry image flatten {}"},
 };
 
 /* ---- Merges ---- */

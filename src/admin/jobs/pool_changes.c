@@ -9,13 +9,13 @@ static void list_changes(const struct job_view *view, struct job_list *list)
         const uint32_t target = map_pool_turn(p);
         if (p->min_size_wanted > p->min_size) {
             struct job rise = job_make(list, 2 * p->id, p->name);
-            job_add(list, &rise, "min_size rises from %u to %u once all copies are there",
+            job_add(list, &rise, "min_size rises from %u to %u once all replicas exist",
                     p->min_size, p->min_size_wanted);
         }
         if (p->pg_count < target) {
             struct job split = job_make(list, 2 * p->id + 1, p->name);
             split.percent = (int)((p->pg_count - target / 2) * 100ull / (target / 2));
-            job_add(list, &split, "%u of %u placement groups are there", p->pg_count, target);
+            job_add(list, &split, "%u of %u placement groups exist", p->pg_count, target);
         }
     }
 }

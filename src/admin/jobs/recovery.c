@@ -6,6 +6,7 @@
 
 #include "admin/health/status.h"
 #include "meta/space.h"
+#include "base/plural.h"
 
 struct backlog {
     uint32_t pgs;         /* that an OSD which is up has yet to receive */
@@ -84,7 +85,8 @@ static void list_recovery(const struct job_view *view, struct job_list *list)
         return;
     estimate(view, &b);
     if (b.objects > 0) /* OSDs may not have counted yet */
-        snprintf(objects, sizeof(objects), "%llu objects in ", (unsigned long long)b.objects);
+        snprintf(objects, sizeof(objects), "%llu %s in ",
+                 COUNTED((unsigned long long)b.objects, "object"));
     job.percent = (int)((m->pgs_count - b.pgs) * 100ull / m->pgs_count);
     job.eta_s = b.eta_s;
     job.progress = b.pgs;
@@ -95,8 +97,9 @@ static void list_recovery(const struct job_view *view, struct job_list *list)
     /* A PG that is being copied may take hours. And a node reports only some of its full OSDs. */
     if (b.pgs_refused == b.pgs || (b.pgs_refused > 0 && b.eta_s == JOB_ETA_UNKNOWN))
         job.patience_ms = JOB_PATIENCE_MS;
-    job_add(list, &job, "copies are %s or compared: %s%u of %u placement groups to go",
-            b.eta_s != JOB_ETA_UNKNOWN ? "made" : "to be made", objects, b.pgs, m->pgs_count);
+    job_add(list, &job, "%s replicas: %s%u of %u placement groups to go",
+            b.eta_s != JOB_ETA_UNKNOWN ? "copying or comparing" : "waiting to copy or compare",
+            objects, b.pgs, m->pgs_count);
 }
 
 const struct job_kind job_kind_recovery = {
@@ -104,6 +107,6 @@ const struct job_kind job_kind_recovery = {
     .title = "rebalancing and",
     .list = list_recovery,
     .pause = "recovery",
-    .paused_text = "no copies are made on other disks",
+    .paused_text = "no replicas are rebuilt or moved",
     .cancel = {.why = "it restores redundancy and balance, and would start again"},
 };

@@ -3,6 +3,7 @@
 #include "admin/jobs/job.h"
 
 #include "admin/health/status.h"
+#include "base/plural.h"
 
 /* At the pace so far, once there is enough of it. */
 static uint64_t time_left_s(const struct wire_osd_room *o, uint64_t passed_s)
@@ -34,7 +35,7 @@ static void list_scrub(const struct job_view *view, struct job_list *list)
     struct job job = job_make(list, 1, "scrub");
     job.percent = (int)(permille / disks / 10);
     job.eta_s = eta_s;
-    job_add(list, &job, "%u disks read and check all of their data", disks);
+    job_add(list, &job, "verifying all data on %u %s", COUNTED(disks, "disk"));
 }
 
 const struct job_kind job_kind_scrub = {
@@ -42,6 +43,6 @@ const struct job_kind job_kind_scrub = {
     .title = "disk",
     .list = list_scrub,
     .pause = "scrub",
-    .paused_text = "no disk is read and checked",
+    .paused_text = "no disk is scrubbed",
     .cancel = {.why = "disks are scrubbed continuously, once in each scrub.period"},
 };

@@ -275,7 +275,7 @@ static int make_space(struct making *k, struct problem *p)
         return -1;
     if (backup_run_retained(k->run)->count >= MAP_BACKUP_POINTS_MAX)
         return backup_fail(p, BACKUP_LIMIT,
-                           "the repository has %d restore points, which is the most",
+                           "the repository has %d restore points, which is the limit",
                            MAP_BACKUP_POINTS_MAX);
     return 0;
 }

@@ -176,7 +176,7 @@ int head_load_newest(struct backup_repo *r, const struct stored_files *files,
     if (*out == NULL && has_points) {
         backup_fail(p, BACKUP_DAMAGED, "no restore point in %.200s can be read",
                     r->storage.target->url);
-        problem_action(p, "put back its folder runs/ from a copy, or back up to a new repository");
+        problem_action(p, "restore its folder runs/ from a copy, or back up to a new repository");
         return -1;
     }
     if (*out == NULL)

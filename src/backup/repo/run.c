@@ -30,7 +30,7 @@ static int check_newest(const struct backup_run *run, const struct stored_files 
         if (rank_compare(rank, own) < 0)
             break;
         return backup_fail(p, BACKUP_SUPERSEDED,
-                           "run %" PRIu64 " cannot go on: %.200s already has run %" PRIu64,
+                           "run %" PRIu64 " cannot continue: %.200s already has run %" PRIu64,
                            run->number, url, rank.run);
     }
     backup_fail(p, BACKUP_UNREACHABLE, "%.200s does not list a file that was just written", url);

@@ -131,7 +131,7 @@ int cli_osd_in(struct cli *c, struct problem *p)
 {
     if (set_share(c, c->args[0], 100, p) < 0)
         return -1;
-    return say_osd(c, "is in: it gets the data for its size", p);
+    return say_osd(c, "is in: it gets its full share of data", p);
 }
 
 int cli_osd_reweight(struct cli *c, struct problem *p)
@@ -145,7 +145,7 @@ int cli_osd_reweight(struct cli *c, struct problem *p)
     if (cli_parse_count(text, "PERCENT", 0, 100, &percent, p) < 0 ||
         set_share(c, c->args[0], (int)percent, p) < 0)
         return -1;
-    snprintf(words, sizeof(words), "gets %d %% of the data for its size", (int)percent);
+    snprintf(words, sizeof(words), "gets %d %% of its share of data", (int)percent);
     return say_osd(c, words, p);
 }
 
@@ -185,7 +185,7 @@ int cli_osd_set(struct cli *c, struct problem *p)
     const char *class = cli_text_of(osd, "class"), *tags = cli_text_of(osd, "tags");
     if (!cli_print_json(c, osd))
         printf("%s %s%s%s%s.\n", cli_text_of(osd, "name"),
-               class[0] != '\0' ? "is of class " : "gets the class that its device says", class,
+               class[0] != '\0' ? "is of class " : "gets the class detected from its device", class,
                tags[0] != '\0' ? ", with tags " : "", tags);
     json_decref(osd);
     return 0;
@@ -228,7 +228,7 @@ static int wait_until_empty(struct cli *c, const char *name,
 
     for (unsigned seconds = 0; (now = left(c, name, p)) > 0; seconds += LEAVE_POLL_S) {
         if (!c->json && now != last && seconds % LEAVE_SAY_S == 0) {
-            printf("%ld placement groups are still to leave %s\n", now, name);
+            printf("%ld %s still to move off %s\n", COUNTED(now, "placement group"), name);
             fflush(stdout);
             last = now;
         }
@@ -253,7 +253,7 @@ static int remove_osd(struct cli *c, const char *name, bool lost, json_t **reply
     const int result = cli_request(c, "POST osds/{name}/lost", name, NULL, reply, p);
     const long pgs = result == 0 ? cli_number_of(*reply, NULL, "pgs_lost") : 0;
     if (pgs > 0 && !c->json)
-        printf("%ld placement groups go on without what only %s had.\n", pgs, name);
+        printf("%ld %s lost the data that only %s had.\n", COUNTED(pgs, "placement group"), name);
     return result;
 }
 
@@ -421,8 +421,8 @@ static void say_if_stuck(struct cli *c, const char *name)
 
     if (c->json || may_drain(c, name, &block) == 0 || !has_no_place(&block))
         return;
-    printf("That cannot end yet: %s.\nThis command waits. Meanwhile: %s; or keep %s: skerry osd in "
-           "%s\n",
+    printf("That cannot finish yet: %s.\n"
+           "This command waits. Meanwhile: %s; or keep %s: skerry osd in %s\n",
            block.why, block.action, name, name);
     fflush(stdout);
 }
@@ -576,7 +576,7 @@ static int wait_until_missed(struct cli *c, const char *node, json_t *row, struc
     for (unsigned seconds = 0; (can = can_be_missed(c, node, row, p)) == 0;
          seconds += LEAVE_POLL_S) {
         if (!c->json && seconds == LEAVE_SAY_S) {
-            printf("%s is empty, but the other nodes cannot go on without its vote yet\n", node);
+            printf("%s is empty, but the other nodes still need its vote\n", node);
             fflush(stdout);
         }
         nanosleep(&pause, NULL);
@@ -587,7 +587,7 @@ static int wait_until_missed(struct cli *c, const char *node, json_t *row, struc
 static void print_drained(const char *node, const json_t *hosts)
 {
     if (json_array_size(hosts) == 0) {
-        printf("%s has no data and no volumes any more, and the others go on without it. Next: "
+        printf("%s has no data and no volumes any more, and the cluster no longer needs it. Next: "
                "skerry node remove %s\n",
                node, node);
         return;

@@ -8,6 +8,7 @@
 #include "cli/cli.h"
 #include "cli/request.h"
 #include "meta/map/map.h"
+#include "base/plural.h"
 
 void cli_pool_say_code(const json_t *pool)
 {
@@ -22,7 +23,7 @@ void cli_pool_say_code(const json_t *pool)
     if (min == shards)
         printf("While one is missing, writes wait.\n");
     else
-        printf("Clients go on with %ld missing, and wait with %ld.\n", shards - min,
+        printf("Clients continue with %ld missing, and wait with %ld.\n", shards - min,
                shards - min + 1);
     if (min == data)
         printf("With %ld missing, one more bad disk or block loses data.\n", shards - min);
@@ -30,8 +31,8 @@ void cli_pool_say_code(const json_t *pool)
 
 static void say_copies(const char *pool, long replicas, long min_size)
 {
-    printf("Pool %s keeps %ld %s and accepts writes with %ld.\n", pool, replicas,
-           replicas == 1 ? "copy" : "copies", min_size);
+    printf("Pool %s keeps %ld %s and accepts writes with %ld.\n", pool,
+           COUNTED(replicas, "replica"), min_size);
     if (replicas == 1)
         printf("A disk that dies takes its part of the data with it.\n");
     else if (replicas == min_size)
@@ -53,23 +54,23 @@ static void say_pool(const json_t *pool)
         say_copies(json_string_value(json_object_get(pool, "name")), replicas, now);
     if (cli_number_of(pool, NULL, "quota_bytes") > 0) {
         size_to_str((uint64_t)cli_number_of(pool, NULL, "quota_bytes"), quota, sizeof(quota));
-        printf("It takes at most %s of data, without copies.\n", quota);
+        printf("It holds at most %s of data, not counting redundancy.\n", quota);
     }
     if (pgs_wanted > pgs)
         printf("It has %ld placement groups, and gets %ld.\n", pgs, pgs_wanted);
     if (wanted > now)
-        printf("Once every placement group has %ld %s, it asks for %ld.\n", wanted,
-               cli_number_of(pool, NULL, "data_shards") > 0 ? "shards" : "copies", wanted);
+        printf("Once every placement group has %ld %s, min_size rises to %ld.\n", wanted,
+               cli_number_of(pool, NULL, "data_shards") > 0 ? "shards" : "replicas", wanted);
 }
 
 /* On stderr, so that it is seen beside JSON too. */
 static void warn_of_one_copy(const char *pool)
 {
     fprintf(stderr,
-            "warning: pool %s has no redundancy now: all copies but one are deleted.\n"
+            "warning: pool %s has no redundancy now: all replicas but one are deleted.\n"
             "  If a disk dies or damages a block, that data is lost for good.\n"
             "  While any of its disks or nodes is down, even for a restart, clients wait.\n"
-            "  For more copies: skerry pool set %s --replicas 3\n",
+            "  For more replicas: skerry pool set %s --replicas 3\n",
             pool, pool);
 }
 
@@ -163,8 +164,8 @@ int cli_pool_accept_loss(struct cli *c, struct problem *p)
     if (cli_request(c, "POST pools/{name}/accept-loss", c->args[0], NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply)) {
-        printf("Accepted the loss for %ld placement groups of pool %s.\n",
-               cli_number_of(reply, NULL, "pgs"), c->args[0]);
+        printf("Accepted the loss for %ld %s of pool %s.\n",
+               COUNTED(cli_number_of(reply, NULL, "pgs"), "placement group"), c->args[0]);
         if (!json_is_true(json_object_get(reply, "complete")))
             printf("Some may still be in doubt: check skerry status, and run this again.\n");
     }

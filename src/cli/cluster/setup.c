@@ -69,7 +69,7 @@ static void setup_report(struct cli *c, const struct identity *id, bool joined, 
     printf("Cluster %s is created, with %s as its first node.\n", cluster, id->name);
     printf("It will listen on %s for the other nodes; the default pool will keep %u %s.\n\n"
            "Next:\n",
-           listen, id->replicas, id->replicas == 1 ? "copy" : "copies on different hosts");
+           listen, id->replicas, id->replicas == 1 ? "replica" : "replicas on different hosts");
     printf("  start it                 skerry node --dir %s\n", dir);
     printf("  on every other node      skerry join -\n");
     printf("  and enter the token      %s\n", token);
@@ -137,7 +137,7 @@ static int setup_read_token(const char *path, char token[TOKEN_TEXT_MAX], struct
     } else if (!token_find(text, len, token)) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "bad_token", "there is no join token in %.200s",
                     name);
-        problem_why(p, len == 0 ? "it is empty" : "nothing in it starts like \"skerry3.\"");
+        problem_why(p, len == 0 ? "it is empty" : "nothing in it starts with \"skerry3.\"");
     } else {
         return 0;
     }
@@ -250,7 +250,7 @@ int cli_token_show(struct cli *c, struct problem *p)
     if (target_identity(&c->target, &id, p) < 0 || nodedir_read_keys(cli_dir(c), &id, &keys, p) < 0)
         return -1;
     if (keys.step != KEYS_WANTED || memcmp(keys.now, id.secret, sizeof(id.secret)) != 0) {
-        problem_set(p, PROBLEM_FAILED, "token_over", "the token that never ends has ended");
+        problem_set(p, PROBLEM_FAILED, "token_over", "the permanent join token is no longer valid");
         problem_why(p, "the cluster's certificates were replaced (skerry ca rotate)");
         problem_action(p, "use skerry token create");
         return -1;

@@ -132,10 +132,9 @@ static void say_room(struct cli *c, const json_t *trashed)
         return;
     if (json_is_integer(json_object_get(pool, "free_bytes")) &&
         cli_number_of(pool, NULL, "free_bytes") < cli_number_of(pool, NULL, "size_bytes") / 5)
-        printf(
-            "Pool %s is nearly full, and gets the room back in some minutes; or now: skerry trash "
-            "purge %s --yes\n",
-            name, cli_text_of(trashed, "id"));
+        printf("Pool %s is nearly full, so the space is reclaimed in a few minutes. To reclaim it "
+               "now: skerry trash purge %s --yes\n",
+               name, cli_text_of(trashed, "id"));
     json_decref(pool);
 }
 
@@ -156,11 +155,11 @@ int cli_image_delete(struct cli *c, struct problem *p)
         say_deleted(c, reply);
         say_cut_off(clients);
         if (json_is_object(trashed)) {
-            printf("Until %s you can have it back: skerry trash restore %s\n",
+            printf("Until %s you can restore it: skerry trash restore %s\n",
                    cli_text_of(trashed, "until"), cli_text_of(trashed, "name"));
             say_room(c, trashed);
         } else if (cli_value(c, "--now") == NULL) {
-            printf("It is not in the trash, and cannot be had back.\n");
+            printf("It is not in the trash, and cannot be restored.\n");
         }
     }
     json_decref(clients);

@@ -62,7 +62,7 @@ int cli_jobs_resume(struct cli *c, struct problem *p)
     if (cli_send(c, "POST jobs/{name}/resume", c->args[0], NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        printf("%s goes on.\n", c->args[0]);
+        printf("%s is resumed.\n", c->args[0]);
     json_decref(reply);
     return 0;
 }
@@ -75,6 +75,20 @@ static bool can_be_cancelled(const json_t *job)
 
     return kind != NULL && kind->cancel.done != NULL &&
            (!kind->cancel.drops_image || json_object_get(job, "image") != NULL);
+}
+
+/* Appends a command that cancels only this job, if there is one. */
+static void add_exact_command(const json_t *job, char dst[PROBLEM_TEXT_MAX])
+{
+    const struct job_kind *kind = job_kind_find(cli_text_of(job, "kind"));
+    const size_t len = strlen(dst), left = PROBLEM_TEXT_MAX - len;
+
+    if (kind->cancel.drops_image)
+        snprintf(dst + len, left, ", or run skerry jobs cancel %s", cli_text_of(job, "image"));
+    else if (kind == &job_kind_drain_node)
+        snprintf(dst + len, left, ", or run skerry node drain %s --undo", cli_text_of(job, "name"));
+    else if (kind == &job_kind_drain_osd)
+        snprintf(dst + len, left, ", or run skerry osd in %s", cli_text_of(job, "name"));
 }
 
 /* Images, pools and nodes may have the same name. NULL with the problem. */
@@ -91,9 +105,11 @@ static const json_t *find_job(const json_t *jobs, const char *name, struct probl
         if (found == NULL || !can_be_cancelled(found)) {
             found = job;
         } else if (can_be_cancelled(job)) {
+            char action[PROBLEM_TEXT_MAX] = "wait until one has finished";
+            add_exact_command(found, action);
+            add_exact_command(job, action);
             problem_set(p, PROBLEM_USAGE, "ambiguous", "two jobs are named \"%.100s\"", name);
-            problem_action(p, "name a copy as skerry image list does; for the other one there is "
-                              "skerry node drain NODE --undo, or skerry osd in OSD");
+            problem_action(p, "%s", action);
             return NULL;
         }
     }

@@ -114,9 +114,9 @@ static void add_cluster(struct bundle *b)
         {"settings", "settings.json", "settings of the cluster"},
         {"nodes", "nodes.json", "nodes, with the version of each"},
         {"osds", "osds.json", "disks"},
-        {"pools", "pools.json", "pools and their room"},
-        {"jobs", "jobs.json", "what goes on in the background"},
-        {"events", "events.json", "what happened lately, and who changed what"},
+        {"pools", "pools.json", "pools and their space"},
+        {"jobs", "jobs.json", "background jobs"},
+        {"events", "events.json", "recent events and changes"},
         {"operations", "operations.json", "what slow operations of clients wait for"},
         {"traffic", "traffic.json", "what clients have done since the nodes started"},
     };

@@ -111,11 +111,11 @@ int cli_recover(struct cli *c, struct problem *p)
         cli_print_recovered_hosts(json_object_get(object, "hosts"));
     if (!cli_print_json(c, object))
         printf("It is the only voter now. Next:\n"
-               "  never start the lost nodes again; let their hosts join anew\n"
-               "  stop all others that are left, also those that do not vote, and all mappings\n"
+               "  never start the lost nodes again; rejoin their hosts\n"
+               "  stop all other surviving nodes, including non-voters, and all mappings\n"
                "  start this node\n"
                "  %s\n"
-               "  start the others that are left\n"
+               "  start the other surviving nodes\n"
                "  for each lost one  skerry node remove NODE --lost\n",
                takes_disks ? "if disks of lost nodes still work: let their hosts join under new "
                              "names, and add all of them before any other disk serves"

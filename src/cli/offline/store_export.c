@@ -18,6 +18,7 @@
 #include "host/coding.h"
 #include "osd/ec/code.h"
 #include "transfer/partial_file.h"
+#include "base/plural.h"
 
 enum { EXPORT_DISKS_MAX = CLI_ARGS_MAX };
 
@@ -399,13 +400,13 @@ static void say_export(struct cli *c, const struct export *e, const char *path)
                    "a rollback or a conversion that it does not know is missing. Take that of the "
                    "node that ran last.\n");
         if (e->bad_blocks > 0)
-            printf("%llu blocks of 4 KiB cannot be read on any of these disks: they are zeros.\n",
-                   (unsigned long long)e->bad_blocks);
+            printf("%llu %s of 4 KiB cannot be read on any of these disks: the export has zeros "
+                   "there.\n",
+                   COUNTED((unsigned long long)e->bad_blocks, "block"));
         if (e->old_objects > 0)
-            printf(
-                "For %llu objects, no disk was given that had the newest data: they may be old, or "
-                "missing.\n",
-                (unsigned long long)e->old_objects);
+            printf("For %llu %s, none of these disks has the newest data: it may be old, or "
+                   "missing.\n",
+                   COUNTED((unsigned long long)e->old_objects, "object"));
     }
     json_decref(o);
     c->exit_code = e->bad_blocks + e->old_objects > 0 || e->is_dir_old ? 8 : 0;

@@ -124,7 +124,7 @@ int vhost_command_parse(struct vhost_chain *c, const struct vhost_terms *t,
     struct virtio_blk_outhdr head;
 
     if (!take_front(&filled, &filled_count, &head, sizeof(head)) || room_count == 0) {
-        *why = "a request has no head, or no room for its status";
+        *why = "a request has no header, or no space for its status";
         return -EPROTO;
     }
     struct iovec *last = &room[room_count - 1];

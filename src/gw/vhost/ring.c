@@ -41,7 +41,7 @@ static int add_segment(struct vhost_chain *c, const struct vhost_memory *m,
     uint64_t at = d->addr, left = d->len;
 
     if (is_filled && c->count != c->filled_count)
-        return fail(why, "a request has data behind the room for its answer");
+        return fail(why, "a request has a readable buffer after a writable one");
     while (left > 0) {
         uint64_t len = left;
         uint8_t *base = vhost_memory_of_guest(m, at, &len);

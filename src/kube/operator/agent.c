@@ -195,12 +195,14 @@ static const char *join(struct agent *a)
     if (patch_secret(pass, key, NULL) != NULL && clear_directory(a) == 0 &&
         setup_join(POD_NODE_DIR, token, a->name, own_address(a), &a->identity, &pass->problem) == 0)
         return "joined the cluster";
-    str_copy(
-        a->join_error, sizeof(a->join_error),
-        pass->problem.kind == PROBLEM_EXISTS
-            ? "the cluster has a node of this name, but dataDir is empty: if it is lost for good, "
-              "run `skerry node remove NAME --lost` in another storage pod"
-            : pass_error(pass));
+    str_copy(a->join_error, sizeof(a->join_error),
+             pass->problem.kind == PROBLEM_EXISTS
+                 ? pass_format(
+                       pass,
+                       "the cluster has a node of this name, but dataDir is empty: if it is lost "
+                       "for good, run `skerry node remove %s --lost` in another storage pod",
+                       a->name)
+                 : pass_error(pass));
     return a->join_error;
 }
 

@@ -80,7 +80,7 @@ static bool job_make_room(struct meta_state *s, struct meta_result *r)
     free(ids);
     if (!has_room)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED,
-                    "%d backup jobs are waiting, which is the most: see skerry jobs",
+                    "%d backup jobs are waiting, which is the limit: see skerry jobs",
                     MAP_BACKUP_JOBS_MAX);
     return has_room;
 }

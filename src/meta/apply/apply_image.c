@@ -290,7 +290,7 @@ void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct 
     if (!image_in_epoch(s, c, &i, r))
         return;
     if (i.volume != 0 || i.many_writers) {
-        meta_result_set(r, -EINVAL, "the image has no pen");
+        meta_result_set(r, -EINVAL, "the image has no write lease");
         return;
     }
     if (!state_client_get(s, c->client, &client)) {

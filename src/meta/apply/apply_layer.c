@@ -526,7 +526,7 @@ void apply_layer_folded(struct meta_state *s, const struct meta_command *c, stru
     uint32_t count;
 
     if (c->layer > UINT32_MAX || !state_layer_get(s, (uint32_t)c->layer, &l) || !l.folds) {
-        meta_result_set(r, -ESTALE, "layer %llu does not fold", (unsigned long long)c->layer);
+        meta_result_set(r, -ESTALE, "layer %llu is not being merged", (unsigned long long)c->layer);
         return;
     }
     uint64_t *above = state_layers_on(s, l.root, l.id, &count);

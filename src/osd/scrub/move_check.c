@@ -132,7 +132,7 @@ enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_
         return OSD_VET_FAILED;
     if (vet_is_stuck(v, pg->osd)) {
         log_warn(pg->osd->name,
-                 "pg %u.%x moves, though its copies could not all be compared and mended",
+                 "pg %u.%x moves, though its replicas could not all be compared and repaired",
                  (uint32_t)(pg->id >> 32), (uint32_t)pg->id);
         return OSD_VET_DONE;
     }

@@ -58,7 +58,7 @@ grep -q "no node of the cluster answered in time" "$dir/join.out" || fail "join 
 refused 3 "that directory does not exist" "$skerry" node --dir "$dir/none"
 refused 3 'it has no file "identity"' "$skerry" recover --dir "$dir"
 refused 3 'it has no file "identity"' "${cli[@]}" token create --dir "$dir"
-refused 3 "join was begun there" "$skerry" status --dir "$dir/n3"
+refused 3 "join was started there" "$skerry" status --dir "$dir/n3"
 if [ ! -e /var/lib/skerry ]; then
     refused 3 "that directory does not exist" "$skerry" token create
     for command in "token create" "token show" "ca show"; do

@@ -68,7 +68,7 @@ until_true 20 all_up || fail "n2 is not back"
 sleep 2
 is_whole 0 >/dev/null && fail "copies were made although recovery is paused"
 on 1 health | grep -q 'PAUSED paused: recovery for' || fail "health does not say that it is paused"
-on 2 jobs | grep -q '^recovery.*copies' || fail "jobs does not show it"
+on 2 jobs | grep -q '^recovery.*replicas' || fail "jobs does not show it"
 on 2 -o json jobs | jq -e '.[] | select(.name == "recovery") | .paused_since != null' >/dev/null ||
     fail "jobs does not say since when"
 refused 2 'cannot be paused' "$skerry" --admin "$(of 0 admin)" jobs pause deletion
@@ -149,7 +149,7 @@ shows_use() {
 until_true 20 shows_use || { on 0 osd list; fail "osd list does not show what is used of each disk"; }
 
 on 0 jobs pause scrub >/dev/null
-no_scrub() { on 0 jobs | grep '^scrub.*no disk is read'; }
+no_scrub() { on 0 jobs | grep '^scrub.*no disk is scrubbed'; }
 until_true 10 no_scrub || fail "scrub is not paused"
 on 0 jobs resume scrub >/dev/null
 

@@ -78,7 +78,7 @@ refused 6 "only 2 hosts would be left" "${ask[@]}" node drain n4
 refused 6 "only 2 hosts would be left" "${ask[@]}" osd drain osd.4
 cli osd out osd.4 | grep -q "stays there for now: pool default" || fail "osd out does not say that nothing will move"
 waits() {
-    cli -o json jobs | jq -e 'any(.[]; .name == "osd.4" and (.text | contains("it waits: pool default")))' &&
+    cli -o json jobs | jq -e 'any(.[]; .name == "osd.4" and (.text | contains("waiting: pool default")))' &&
         cli -o json status | jq -e 'any(.checks[]; .code == "DRAIN_STUCK")'
 }
 until_true 10 waits || { cli jobs; cli status; fail "nothing says why a disk is not emptied"; }

@@ -192,9 +192,9 @@ with open(sys.argv[1], "r+b") as drive:
     rm "$part" "$home"/osd/*
     delpart "$drive" 1
     sum=$(cksum <"$dir/drive")
-    refused 6 "is around" "$skerry" store set-log "$drive" "$dir"
+    refused 6 "contains the disk" "$skerry" store set-log "$drive" "$dir"
     start
-    refused 6 "is around" "$skerry" disk add --yes "$drive"
+    refused 6 "contains the disk" "$skerry" disk add --yes "$drive"
     [ "$(cksum <"$dir/drive")" = "$sum" ] || fail "the drive was written to"
 }
 

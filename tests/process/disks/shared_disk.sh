@@ -18,7 +18,7 @@ cli() { "$skerry" --admin "$(of "$1" admin)" "${@:2}"; }
 is_down() { cli 1 -o json osd list | jq -e 'any(.[]; .id == 4 and (.up | not))'; }
 reports_claim() {
     cli 0 -o json status |
-        jq -e 'any(.checks[]; .code == "DISK_REFUSED" and (.message | test("claimed")) and (.action | test("disk add")))'
+        jq -e --arg disk "${paths[0]}" 'any(.checks[]; .code == "DISK_REFUSED" and (.message | test("claimed")) and (.action | endswith("disk add " + $disk)))'
 }
 
 demo_start --size 256M

@@ -208,6 +208,6 @@ code 1 "$skerry" -o json store check "$dir/d1"
 jq -e '.verdict == "bad_index" and .findings_count.page_lost > 0' "$dir/said" >/dev/null || fail "bad leaves are not reported"
 refused 1 'lost with an index page' "$skerry" store dump "$dir/d1" --object "$one"
 code 8 "$skerry" store export v "$dir/d1" --dir "$dir/n1" --output "$dir/part"
-says 'they may be old, or missing'
+says 'it may be old, or missing'
 
 echo "format, check, dump and verify say what is there"

@@ -16,8 +16,8 @@ same() { qemu-img compare -q -f raw -F raw "$dir/$1" "$(of 0 nbd)/$2" || fail "$
 
 cc -shared -fPIC -o "$dir/wrong.so" "$(dirname "$0")/wrong_coding.c" -lisal
 wrong=(env LD_PRELOAD="$dir/wrong.so" ASAN_OPTIONS=verify_asan_link_order=0 "$skerry" --dir "$(of 0 dir)")
-refused 1 "computes wrongly" "${wrong[@]}" node
-refused 1 "computes wrongly" "${wrong[@]}" store export none "$dir/none" --output "$dir/export"
+refused 1 "fails its self-test" "${wrong[@]}" node
+refused 1 "fails its self-test" "${wrong[@]}" store export none "$dir/none" --output "$dir/export"
 
 # ---- Pools ----
 

@@ -62,8 +62,9 @@ eventually reports NODE_MAY_DEADLOCK
 
 # ---- The advice ----
 
+disk=$(skerry status | grep -o '/[^ ]*/osd/[0-9]*') || fail "the advice names no disk"
 stop
-skerry store set-log /srv/disk none >/dev/null || fail set-log
+skerry store set-log "$disk" none >/dev/null || fail set-log
 start +dac_override,+sys_resource
 mount_nfs
 { mkfs.ext4 -q /dev/nvme0n1 && mount /dev/nvme0n1 /nvme; } || fail "no file system on the image"

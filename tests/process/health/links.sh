@@ -81,6 +81,7 @@ mtu_is_named() {
     echo "the MTU is named after $SECONDS s"
     status_is 1 'all(.checks[]; .message | test("n1 to n2|n2 to n1") | not)' || fail "a sound link is blamed"
     status_is 1 'all(.checks[]; .action | test("^(wait|start)") | not)' || fail "misleading advice: $(ask 1 status)"
+    status_is 1 'any(.checks[]; .action | test("ping -M do -s 8972 [0-9.]+$"))' || fail "the advice names no address"
     has_metric LINK_MTU || fail "no metric shows the MTU"
     ip link set port3 mtu 9000
     expect_healthy 1 "the warning outlasts the wrong MTU"

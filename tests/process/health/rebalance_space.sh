@@ -21,7 +21,7 @@ cli image delete trashed --yes
 cli osd set osd.3 --tag chosen
 cli pool set single --tag chosen
 expect_check 0 JOB_STALLED rebalancing 90
-ask 1 -o json jobs | has "it waits: osd.3 has no space.*trash" || fail "jobs does not say why: $(ask 1 jobs)"
+ask 1 -o json jobs | has "waiting: osd.3 has no space.*trash" || fail "jobs does not say why: $(ask 1 jobs)"
 cli trash purge trashed --yes
 until_true 90 is_placed 0 || fail "the rebalance does not go on"
 expect 0 30 'all(.checks[]; .code != "JOB_STALLED")' "the warning outlasts its cause"

@@ -46,7 +46,7 @@ cli -o json image copy vm@two cold --pool coded --snapshots --background | jq -e
 refused 4 "already being made" "${ask[@]}" image copy vm@one cold --background
 quiet image copy vm@one unwanted --pool coded --background
 for name in cold unwanted; do
-    until_true 60 job $name '.text | test("vm@one is copied to pool coded.*held up.*space")' || fail "jobs does not say why $name waits: $(cli jobs)"
+    until_true 60 job $name '.text | test("vm@one is being copied to pool coded.*held up.*space")' || fail "jobs does not say why $name waits: $(cli jobs)"
 done
 refused 3 "cold" "${ask[@]}" image show cold
 cli -o json status | jq -e '.checks[] | select(.code == "COPY_HELD_UP") | .message | test("cold")' >/dev/null ||

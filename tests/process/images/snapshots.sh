@@ -106,7 +106,7 @@ cli image create gone 1M >/dev/null
 cli image delete gone --yes >/dev/null
 trashed() { [ "$(cli -o json df | jq '.pools[0].trash_bytes / 1048576 | floor')" = "$1" ]; }
 until_true 20 trashed 15 || { cli df; fail "df does not show what is in the trash"; }
-refused 'trash restore NAME NEW-NAME' trash restore vm
+refused 'trash restore vm NEW-NAME' trash restore vm
 cli trash restore vm old >/dev/null || { cli trash list; fail "a deleted image does not come back"; }
 must old "read -P 2 0 8M" "read -P 0 8M 1M" "read -P 1 9M 7M"
 cli image delete old --yes >/dev/null

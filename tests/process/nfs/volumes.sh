@@ -39,7 +39,7 @@ done
 has_files() { "$skerry" --admin "$(of "$1" admin)" -o json volume show home | jq -e ".files == $2"; }
 until_true 20 has_files 0 1 || fail "the owner does not say how many files there are"
 for i in 0 1 2; do
-    "$skerry" --admin "$(of $i admin)" volume check home | grep -q "1 files: all metadata is consistent" || fail "volume check through node $i"
+    "$skerry" --admin "$(of $i admin)" volume check home | grep -q "1 file: all metadata is consistent" || fail "volume check through node $i"
 done
 refused 3 'no volume "x"' "$skerry" --admin "$(of 0 admin)" volume check x
 

@@ -12,7 +12,7 @@ ask=("$skerry" --admin "$(of 0 admin)")
 cli() { "${ask[@]}" "$@"; }
 pool() { cli -o json pool show "$1"; }
 
-cli pool create one --replicas 1 --pgs 16 | grep -q "1 copy" || fail "pool create"
+cli pool create one --replicas 1 --pgs 16 | grep -q "1 replica" || fail "pool create"
 refused 4 "already" "${ask[@]}" pool create one
 refused 2 "replicas" "${ask[@]}" pool create none --replicas 9
 cli image create busy 128M --pool one >/dev/null
@@ -24,7 +24,7 @@ has_copies() {
     cli meta dump | jq -e --arg pool "$(pool "$1" | jq .id)." --argjson n "$2" '[.pg[] | select(.id | startswith($pool))] |
         length > 0 and all(.active and (.in_sync | length == $n))'
 }
-cli pool set one --replicas 3 | grep -q "asks for 2" || fail "min_size is not to rise"
+cli pool set one --replicas 3 | grep -q "min_size rises to 2" || fail "min_size is not to rise"
 until_true 60 has_copies one 3 || fail "no three copies"
 settled() { pool one | jq -e '.min_size == 2 and .min_size_wanted == 2'; }
 until_true 10 settled || fail "min_size does not rise"

@@ -65,6 +65,6 @@ body += struct.pack("<I", crc ^ 0xFFFFFFFF)
 print("skerry2." + base64.urlsafe_b64encode(body).decode().rstrip("="))
 PY
 }
-refuses "$(make -5 "")" 'time of this token is over' over
+refuses "$(make -5 "")" 'token has expired' over
 refuses "$(make 600 "$(printf '11%.0s' {1..32})")" 'refuses this token' forged
-refuses "$(make 600 "")" 'host keys enforced' unsigned
+refuses "$(make 600 "")" 'skerry host enforce' unsigned

@@ -126,4 +126,4 @@ cli status >/dev/null || fail "the node's own socket is refused, too"
 timeout 60 "$skerry" --admin "$dir/n.sock" ca rotate >/dev/null || fail "ca rotate"
 "$skerry" join - --dir "$dir/late" --name late --listen 127.0.0.1:0 <"$dir/permanent" >"$dir/late.out" 2>&1 &&
     fail "the permanent token joins after a rotation"
-grep -q 'before skerry ca rotate' "$dir/late.out" || { cat "$dir/late.out"; fail "the permanent token is refused in other words"; }
+grep -q 'predates skerry ca rotate' "$dir/late.out" || { cat "$dir/late.out"; fail "the permanent token is refused in other words"; }

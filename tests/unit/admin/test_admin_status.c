@@ -530,9 +530,10 @@ static void disks_of_this_node_without_room_are_told(void **state)
     assert_true(w.report.writable);
     assert_non_null(strstr(w.report.writable_why, "overwrites"));
 
-    w.uses[1] = (struct status_use){.osd = 2, .refused = "its log is damaged"};
+    w.uses[1] = (struct status_use){.osd = 2, .refused = "its log is damaged", .path = "/dev/sdb"};
     const struct status_check *refused = world_judge(&w, "DISK_REFUSED");
     assert_non_null(strstr(refused->message, "osd.2: its log is damaged"));
+    assert_non_null(strstr(refused->action, "skerry store check /dev/sdb"));
     assert_int_equal(w.report.local_osds, 1);
 }
 
