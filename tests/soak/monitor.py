@@ -28,7 +28,8 @@ class Wait:
 
 def progress_of(job):
     """Leaves out the figures that clients' writes change."""
-    return job["name"], job["percent"], re.sub(r"; waiting: .*|\d+ objects? in |^[a-z ]+ replicas: |waiting to be |being ", "", job["text"])
+    volatile = r"; waiting: .*|\d+ objects? in |^[a-z ]+ replicas: |waiting to be |being "
+    return job["name"], job["percent"], re.sub(volatile, "", job["text"])
 
 
 class Monitor:

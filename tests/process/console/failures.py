@@ -120,7 +120,7 @@ class Failures(ConsoleTest):
         join_client("leaver")
         self.go("hosts")
         self.amend_replies("status", checks=[{"code": "SHARED_SECRET_ACCEPTED", "severity": "warn",
-                                              "message": "the shared secret still admits any host", "action": "run skerry host enforce"}])
+                                              "message": "any host is admitted", "action": "run skerry host enforce"}])
         self.see("skerry host enforce", "//main//*[@role='alert']")
         self.amend_replies("hosts/leaver", unconfirmed=["n2", "n3"])
         self.click("Remove", row("leaver"))
