@@ -16,6 +16,13 @@ release_select() { # COMMIT
     [ -n "$old_level" ] || fail "$1 is not one of the releases: ${releases[*]}"
 }
 
+# release_files FOLDER PATH...: those sources of $release.
+release_files() {
+    git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null || skip "no $release in this checkout"
+    mkdir -p "$1"
+    git -C "$top" archive "$release" "${@:2}" | tar -x -C "$1"
+}
+
 # Sets $old to the program of $release. It is built once, in a folder of its own below the build directory.
 release_program() {
     local tree=$build/release-$release
@@ -28,12 +35,16 @@ release_program() {
     flock 9
     if [ ! -x "$old" ]; then
         need git cmake ninja
-        git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null || skip "no $release in this checkout: set SKERRY_RELEASES"
         rm -rf "$tree"
-        mkdir "$tree"
-        git -C "$top" archive "$release" | tar -x -C "$tree"
+        release_files "$tree"
         { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE="-O1 -DNDEBUG" -DSKERRY_TESTS=OFF &&
             ninja -C "$tree/build" skerry; } >"$dir/release.log" 2>&1 || fail "$release cannot be built"
     fi
     exec 9>&-
+}
+
+# Puts the release's libskerry beside $old.
+release_library() {
+    [ -n "${SKERRY_RELEASES:-}" ] || flock "$build/release.lock" ninja -C "${old%/*}" libskerry >"$dir/release.log" 2>&1 ||
+        fail "the libskerry of $release cannot be built"
 }

@@ -14,77 +14,10 @@
 . "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/stored.sh"
 . "$(dirname "$0")/release.sh"
+. "$(dirname "$0")/rolling.sh"
 form=${2:?"which form?"}
 release_select "${3:?"which release?"}"
 new=$skerry
-
-# ---- Load ----
-
-end_load() { # a client of a server that is gone does not end by itself
-    local rc=$?
-    set +e
-    [ ${#between[@]} = 0 ] || kill -KILL "${between[@]}" 2>/dev/null
-    return $rc
-}
-trap 'end_load; finish' EXIT
-
-# An image is written and read back through each node, a volume and a bucket through all of them, until load_off.
-loads=() between=()
-load_on() {
-    local i to ports=()
-    local -x PAUSE_SECONDS=0.05
-    cli volume create load >/dev/null
-    cli export add load 127.0.0.1 --squash none --any-port >/dev/null
-    cli -o json s3 key create load >"$dir/load.key"
-    for i in 0 1 2; do
-        cli image create load$i 32M >/dev/null
-        to=$(of $i nbd)
-        qemu-storage-daemon --blockdev "driver=nbd,node-name=x,server.type=inet,server.host=127.0.0.1,server.port=${to##*:},export=load$i,reconnect-delay=120" \
-            --nbd-server "addr.type=unix,addr.path=$dir/load$i.sock" --export type=nbd,id=x,node-name=x,name=x,writable=on >"$dir/qsd$i.out" 2>&1 &
-        pids+=($!) between+=($!)
-        until_true 30 qemu-img info "nbd+unix:///x?socket=$dir/load$i.sock" || fail "qemu-storage-daemon does not listen"
-        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 600 --until "$dir/until" --threads 4 --pause 20
-    done
-    for i in 0 1 2; do ports+=("$(of $i nfs.port)"); done
-    load nfs python3 "$here/../common/nfs_load.py" load 600 "${ports[@]}"
-    for i in 0 1 2; do ports[i]=$(of $i s3 | sed 's/.*://'); done
-    load s3 python3 "$here/../common/s3_load.py" "$(jq -r .id "$dir/load.key")" "$(jq -r .secret "$dir/load.key")" load 600 "${ports[@]}"
-}
-load() { # NAME COMMAND...
-    "${@:2}" >"$dir/$1.json" 2>"$dir/$1.out" &
-    pids+=($!) loads+=("$1:$!")
-}
-load_off() {
-    local load bad=""
-    touch "$dir/until"
-    for load in "${loads[@]}"; do
-        [[ $load = nbd* ]] || kill -TERM "${load#*:}" 2>/dev/null || true
-    done
-    for load in "${loads[@]}"; do
-        wait "${load#*:}" || { bad="$bad ${load%:*}"; cat "$dir/${load%:*}".{out,json} >&2; }
-    done
-    [ -z "$bad" ] || fail "not as promised, by the load of:$bad"
-    jq -cn --arg form "$form" --slurpfile nbd <(cat "$dir"/nbd?.json) --slurpfile nfs "$dir/nfs.json" --slurpfile s3 "$dir/s3.json" \
-        '{upgrade: $form, violations: ($nbd | map(.violations + .bad_blocks + .errors) | add),
-          answers: (($nbd | map(.answers) | add) + $nfs[0].calls + $s3[0].calls),
-          longest_stall_ms: {nbd: ($nbd | map(.gap_max_ms) | max | floor), nfs: $nfs[0].longest_ms, s3: $s3[0].longest_ms}}' >"$dir/figures"
-}
-
-# ---- Nodes ----
-
-# replace INDEX PROGRAM: that node stops in order, and starts with this program. Then all is whole, by every node's word.
-replace() {
-    local pid i
-    pid=$(node_pid "$(of "$1" dir)")
-    kill -TERM "$pid"
-    until_true 20 test ! -e "/proc/$pid/fd/0" || fail "node $1 does not stop"
-    node_restart "$1" "$2"
-    for i in 0 1 2; do
-        until_true 60 is_whole $i || fail "not whole by node $i, 60 s after node $1 was replaced"
-    done
-    sleep 2 # under load
-}
-leader() { cli -o json status | jq '.raft.leader - 1'; }
 
 offline() {
     fill
@@ -133,17 +66,6 @@ same_without_a_node() {
     for i in 0 1 2; do until_true 60 is_whole $i || fail "not whole by node $i, after node 0 was killed"; done
 }
 
-# From here on, most look-ups read index pages.
-migrate_disks() {
-    until_true 30 is_upgraded && cli config set disk.memory 256K >/dev/null && until_true 60 are_paged
-}
-are_paged() {
-    local i
-    for i in 0 1 2; do
-        "$new" --admin "$(of $i admin)" -o json osd list | jq -e 'map(.format | values) | unique == ["paged"]' || return 1
-    done
-}
-
 split_groups() {
     cli pool set default --pgs 128 >/dev/null && until_true 120 are_split
 }
@@ -167,12 +89,6 @@ hide() { # what a snapshot has: zeros that take no room are in the disks' logs f
 }
 are_sealed() { # the secrets of keys that the first release has made
     "$new" --admin "$(of 1 admin)" meta dump | jq -e '.s3_key | length > 0 and all(.is_sealed)'
-}
-is_upgraded() {
-    local i
-    for i in 0 1 2; do
-        "$new" --admin "$(of $i admin)" -o json status | jq -e '.upgrade == null' || return 1
-    done
 }
 
 # The leader first, so that an old one leads a new node, and a new one old nodes.
