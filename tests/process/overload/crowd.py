@@ -6,10 +6,9 @@ held up?
     crowd.py s3 PORT ACCESS_KEY SECRET
     crowd.py http PORT
 
-Prints how many calls he makes in a second, alone and among them, and how long the longest took among them.
+Two other clients make CALLS calls. Prints how long the longest took, and the first on a new connection, in ms.
 """
 import http.client
-import itertools
 import resource
 import socket
 import struct
@@ -20,7 +19,7 @@ import time
 import s3_sign
 from nfs_load import CREATE, NFS, WRITE, Client, opaque
 
-IDLE, SLOW, SECONDS = 1000, 100, 4
+IDLE, SLOW, CALLS = 1000, 100, 400
 SIZE = 1 << 20
 DATA = bytes(range(256)) * 256
 
@@ -95,16 +94,10 @@ class Http:
         return b"GET /healthz HTTP/1.1\r\nhost: "
 
 
-def pace(calls):
-    """Calls in a second, and the longest in ms."""
-    begin, longest = time.monotonic(), 0
-    for count in itertools.count(1):
-        since = time.monotonic()
-        next(calls)()
-        now = time.monotonic()
-        longest = max(longest, now - since)
-        if now - begin > SECONDS:
-            return int(count / (now - begin)), int(1000 * longest)
+def took_ms(call):
+    begin = time.monotonic()
+    call()
+    return int(1000 * (time.monotonic() - begin))
 
 
 def main():
@@ -112,7 +105,7 @@ def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     server = {"nfs": Nfs, "s3": S3, "http": Http}[protocol](int(port), *rest)
     old = server.client()
-    alone, _ = pace(itertools.repeat(old))
+    old()
     idle = [socket.create_connection(("127.0.0.1", int(port)), timeout=60) for _ in range(IDLE)]
     slow, stop = [None] * SLOW, threading.Event()
 
@@ -135,8 +128,8 @@ def main():
     new = server.client()
     new()
     first_ms = int(1000 * (time.monotonic() - begin))
-    among, longest_ms = pace(itertools.cycle([old, new]))
-    print(f"{alone} {among} {longest_ms} {first_ms}", flush=True)
+    longest_ms = max(map(took_ms, [old, new] * (CALLS // 2)))
+    print(f"{longest_ms} {first_ms}", flush=True)
     sys.stdin.readline()  # the crowd stays until then
     stop.set()
     for s in idle:

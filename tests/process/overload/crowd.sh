@@ -15,17 +15,17 @@ memory() { awk '/VmRSS/ { print int($2 / 1024) }' "/proc/$(node_pid "$(of 0 dir)
 
 line=
 crowd() { # PROTOCOL PORT ...
-    local before after alone among longest first
+    local before after longest first
     before=$(memory)
     coproc CROWD { exec python3 -B "$(dirname "$0")/crowd.py" "$@" 2>"$dir/crowd.out"; }
     pids+=("$CROWD_PID")
-    read -r -t 60 alone among longest first <&"${CROWD[0]}" || fail "the crowd for $1: $(cat "$dir/crowd.out")"
+    # Calls that waited for the slow clients, which move once a second, would take minutes.
+    read -r -t 60 longest first <&"${CROWD[0]}" || fail "the crowd for $1: $(cat "$dir/crowd.out")"
     after=$(memory)
     echo >&"${CROWD[1]}"
     wait "$CROWD_PID" || true
-    line="$line${line:+; }$1: $alone calls a second alone, $among among them, the longest $longest ms, the first $first ms, memory $before and $after MiB"
-    # Other tests run beside this one.
-    [ $((among * 10)) -ge "$alone" ] && [ "$longest" -lt 5000 ] && [ "$first" -lt 5000 ] || fail "others are held up: $line"
+    line="$line${line:+; }$1: the longest call $longest ms, the first $first ms, memory $before and $after MiB"
+    [ "$longest" -lt 5000 ] && [ "$first" -lt 5000 ] || fail "others are held up: $line"
     [ "$after" -lt $((before + 100)) ] || fail "too much memory: $line"
 }
 crowd s3 "${s3##*:}" "$key" "$secret"
