@@ -13,6 +13,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . deploy/packages.sh
+PATH=$PATH:/usr/sbin:/sbin # for mke2fs, which a Debian user's PATH lacks
 
 keep_running=0 installed=0
 for arg in "$@"; do
@@ -179,13 +180,13 @@ while_killed() { # COMMAND...
     "$@" >"$work/copy.out" 2>&1 &
     copy_pid=$!
     sleep 0.5
-    kill -0 $copy_pid || { echo "the copy ended before the node could be killed" >&2; exit 1; }
+    kill -0 $copy_pid || { cat "$work/copy.out" >&2; echo "the copy ended before the node could be killed" >&2; exit 1; }
     kill -KILL "${pids[$victim]}"
     wait "${pids[$victim]}" 2>/dev/null || true # or bash speaks of it
     wait $copy_pid || { cat "$work/copy.out" >&2; exit 1; }
 }
 
-"$skerry" volume create home >/dev/null
+"$skerry" volume create home --uid "$(id -u)" >/dev/null
 "$skerry" export add home 127.0.0.1 --squash none --any-port >/dev/null
 url() { echo "nfs://127.0.0.1/home?nfsport=$(of "$1" nfs.port)&mountport=$(of "$1" nfs.port)"; }
 mkdir "$work/tree" "$work/back"
