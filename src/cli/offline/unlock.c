@@ -66,6 +66,8 @@ int offline_unlock(const struct cli *c, struct loop *loop, const char *path, str
                    struct problem *p)
 {
     const char *dir = cli_value(c, "--key-dir"), *command = cli_value(c, "--key-command");
+    /* No admin socket is needed, and this user may have no default one. */
+    const struct node_options options = {.target = {.dir = c->target.dir, .admin = "unused"}};
     struct store_format disk;
     struct node_conf conf;
     struct kek_source source = {.dir = dir != NULL ? dir : conf.key_dir,
@@ -77,7 +79,7 @@ int offline_unlock(const struct cli *c, struct loop *loop, const char *path, str
     const bool needs_master = kek_is_master(disk.slots.kek_name);
     int result = needs_master && cli_value(c, "--key") != NULL
                      ? master_from_escrow(c, loop, disk.cluster, &source.master, p)
-                     : node_conf_read(&(struct node_options){.target = c->target}, &conf, p);
+                     : node_conf_read(&options, &conf, p);
     if (result == 0 && needs_master && !source.master.is_known)
         result = master_from_state(conf.dir, path, disk.cluster, &source.master, p);
     if (result == 0)
