@@ -26,7 +26,8 @@ class Failures(ConsoleTest):
         self.see("PG_DEGRADED", part("Consequences"))
         self.wait(lambda: len(self.texts(part("Needs attention") + "/ul/li")) == 1, "a single problem")
         self.see("skerry node remove n3 --lost", part("Needs attention"))
-        self.assertRegex(run("skerry health"), r"\A!  NODE_DOWN .*n3\n   so: OSD_DOWN .*\n   so: PG_DEGRADED .*\n   do: [^!]*\Z")
+        self.assertRegex(" ".join(run("skerry health").split()),
+                         r"\A! NODE_DOWN [^!]*n3 so: OSD_DOWN [^!]* so: PG_DEGRADED [^!]* a rebuild starts [^!]* do: [^!]*\Z")
         self.screenshot("node-down")
         self.see("n3 down", part("Recent events"))
 

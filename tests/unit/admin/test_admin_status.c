@@ -144,6 +144,19 @@ static void a_dead_node_is_the_cause_only_of_what_it_explains(void **state)
     assert_null(world_judge(&w, "PG_DEGRADED")->caused_by);
 }
 
+static void a_dead_nodes_consequence_says_whether_data_is_rebuilt(void **state)
+{
+    (void)state;
+    struct map_setting off = {.id = 1, .name = "osd.out_after", .value = "off"};
+    struct world w;
+    world_init(&w);
+    world_lose_node(&w, 3);
+    assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->message, "a rebuild starts after 10m"));
+    w.map.settings = &off;
+    w.map.settings_count = 1;
+    assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->message, "nothing is rebuilt"));
+}
+
 static void a_muted_cause_hides_no_consequence(void **state)
 {
     (void)state;
@@ -959,6 +972,7 @@ int main(void)
         cmocka_unit_test(a_whole_cluster_is_writable_and_survives),
         cmocka_unit_test(a_voter_that_stores_nothing_does_not_count),
         cmocka_unit_test(a_dead_node_is_the_cause_only_of_what_it_explains),
+        cmocka_unit_test(a_dead_nodes_consequence_says_whether_data_is_rebuilt),
         cmocka_unit_test(a_muted_cause_hides_no_consequence),
         cmocka_unit_test(advice_names_the_node_and_the_disk),
         cmocka_unit_test(without_one_node_it_is_writable_and_survives_no_more),
