@@ -158,7 +158,7 @@ class Forms(ConsoleTest):
             skerry(f"{kind} create {name} {size}")
             self.go(f"{kind}s/{name}")
             self.act("Add schedule", snapshot_every_seconds="90 min", snapshots_kept="24")
-            self.see("Every 90m, keeping the newest 24")
+            self.see("Every 90m, keeping 24 snapshots")
             self.go("schedules")
             self.act("Change schedule", row(name), snapshots_kept="3", confirm=name)
             self.check(f"{kind} show {name}", snapshot_every_seconds=5400, snapshots_kept=3)
@@ -218,10 +218,16 @@ class Forms(ConsoleTest):
 
     def test_settings_are_changed_and_reset(self):
         self.go("settings")
-        self.act("Edit", row("scrub.period"), value="3 days")
+        self.click("Edit", row("scrub.period"))
+        self.assertFalse(self.find(SUBMIT).is_enabled())  # Saving the default would pin it.
+        self.fill(value="3 days")
+        self.complete()
         self.check("config get scrub.period", value="3d", set=True)
         self.act("Reset", row("scrub.period"))
         self.check("config get scrub.period", value="14d", set=False)
+        self.click("Reset", row("console.port"))
+        self.see("This page will stop working", DIALOG)
+        self.assertFalse(self.find(SUBMIT).is_enabled())
 
     def test_pools_are_created_used_and_deleted(self):
         name = self.tag

@@ -24,7 +24,8 @@ export const setSchedule = (kind, { name, snapshot_every_seconds: every, snapsho
     },
     {
       key: 'snapshots_kept', label: 'Snapshots to keep', flag: '--keep', type: 'number', isRequired: true,
-      value: every ? String(kept) : '', placeholder: '24', hint: 'Older scheduled snapshots are deleted. Manual ones never are.',
+      value: every ? String(kept) : '', placeholder: '24',
+      hint: 'From 1 to 200. Older scheduled snapshots are deleted. Manual ones never are.',
     },
   ],
   loss: ({ snapshots_kept: wanted }) => wanted && Number(wanted) < Number(kept)

@@ -22,6 +22,11 @@ function exceptions(name) {
   return text && notice('warn', text);
 }
 
+/** @param {string} name */
+const lossOf = name => name === 'console.port'
+  ? 'This page will stop working, and client hosts will lose the API on the current port. To get back in, run skerry console on a node.'
+  : '';
+
 /** @param {api.Setting} setting */
 export const editSetting = ({ name, value, help, takes }) => defineAction({
   label: 'Edit',
@@ -32,6 +37,7 @@ export const editSetting = ({ name, value, help, takes }) => defineAction({
   isEdit: true,
   note: () => [h('p', {}, prose(help)), exceptions(name)],
   fields: [{ key: 'value', label: 'Value', value, hint: `Allowed: ${takes}.` }],
+  loss: () => lossOf(name),
 });
 
 /** @param {api.Setting} setting */
@@ -42,4 +48,5 @@ export const resetSetting = ({ name, default: usual }) => defineAction({
   name,
   command: ['config', 'unset', name],
   note: () => [h('p', {}, `Its default is ${usual}.`), exceptions(name)],
+  loss: () => lossOf(name),
 });

@@ -53,7 +53,7 @@ import { parseSize, parseTime, shell } from './format.js';
 export const defineAction = description => description;
 
 /** @type {(action: Action, values: Values) => Field[]} */
-export const fieldsToSend = ({ fields = [], isEdit }, values) =>
+const fieldsToSend = ({ fields = [], isEdit }, values) =>
   fields.filter(field => !field.flag || values[field.key] !== (isEdit ? field.value ?? '' : ''));
 
 /** @type {(field: Field, text: string) => string | string[] | number | boolean | null} */

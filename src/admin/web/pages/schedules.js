@@ -2,7 +2,7 @@
 
 import { removeSchedule, setSchedule } from '../actions/schedules.js';
 import { h } from '../core/dom.js';
-import { count, exactTime } from '../core/format.js';
+import { count, exactTime, plural } from '../core/format.js';
 import { offer } from '../ui/form.js';
 import { remoteTable } from '../ui/table.js';
 import { card, link, muted, pageHeader } from '../ui/widgets.js';
@@ -36,5 +36,5 @@ export const schedulesPage = () => [
 /** @type {(kind: Kind, subject: Subject) => Tree} */
 export const scheduleCard = (kind, subject) => card('Snapshot schedule', h('div.buttons', {}, buttons(kind, subject)),
   subject.snapshot_every_seconds
-    ? h('p', {}, `Every ${exactTime(subject.snapshot_every_seconds)}, keeping the newest ${count(subject.snapshots_kept)}.`)
+    ? h('p', {}, `Every ${exactTime(subject.snapshot_every_seconds)}, keeping ${plural(Number(subject.snapshots_kept), 'snapshot')}.`)
     : muted('No schedule.'));

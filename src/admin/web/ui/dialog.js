@@ -25,6 +25,9 @@ export function closeDialog() {
   redraw();
 }
 
+/** After the redraw, so that a new error and the buttons below it are in view. */
+export const scrollDialogToEnd = () => queueMicrotask(() => element()?.querySelector('footer')?.scrollIntoView());
+
 /** @param {() => Child} view */
 export const isShowing = view => current?.view === view;
 

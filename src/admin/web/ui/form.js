@@ -1,11 +1,11 @@
 // Shows an action as a form, and sends its request.
 
-import { bodyOf, commandOf, fieldsToSend } from '../core/action.js';
+import { bodyOf, commandOf } from '../core/action.js';
 import { ApiError, may, request } from '../core/api.js';
 import { h, redraw } from '../core/dom.js';
 import { SIZE_PATTERN, TIME_PATTERN } from '../core/format.js';
 import { pause, refresh } from '../core/live.js';
-import { closeDialog, isShowing, openDialog, openMessage } from './dialog.js';
+import { closeDialog, isShowing, openDialog, openMessage, scrollDialogToEnd } from './dialog.js';
 import { button, copyLine, notice, notify, problemNotice } from './widgets.js';
 
 /** @import { Action, Field } from '../core/action.js' */
@@ -86,7 +86,7 @@ class Form {
   }
 
   get canSend() {
-    const isUnchanged = this.action.isEdit && fieldsToSend(this.action, this.values).length === 0;
+    const isUnchanged = this.action.isEdit && this.action.fields?.every(({ key, value }) => this.values[key] === (value ?? ''));
     const isConfirmed = !this.loss || this.typedName === this.nameToType;
     return (this.action.isReady?.() ?? true) && isConfirmed && !isUnchanged && !this.isSending;
   }
@@ -111,7 +111,8 @@ class Form {
     } catch (error) {
       const { problem, isTransient } = ApiError.expect(error);
       this.update({ isSending: false, problem, key: isTransient ? this.key : randomKey() });
-      if (!isShowing(this.view)) openMessage(this.title, problemNotice(problem));
+      if (isShowing(this.view)) scrollDialogToEnd();
+      else openMessage(this.title, problemNotice(problem));
     } finally {
       setTimeout(refresh); // After the redraw, which drops the feeds of what is gone.
     }
@@ -127,7 +128,7 @@ class Form {
   view = () => h('form.stack', { onsubmit: this.onSubmit, autocomplete: 'off', spellcheck: 'false' },
     this.action.note && h('div.stack.muted', {}, this.action.note()),
     this.action.fields?.map(field =>
-      fieldView(field, text => this.update({ values: { ...this.values, [field.key]: text }, key: randomKey() }))),
+      fieldView(field, text => this.update({ values: { ...this.values, [field.key]: text }, problem: null, key: randomKey() }))),
     this.loss && notice('warn', this.loss),
     this.loss && fieldView(
       { key: 'confirm', label: `Type ${this.nameToType} to confirm`, value: this.typedName },
