@@ -1,8 +1,10 @@
 """Three-node clusters on this machine, their disks and their loads: what the benchmarks share."""
 
 import glob
+import http.client
 import json
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -30,6 +32,20 @@ def run(argv: list[str]) -> str:
     if result.returncode != 0:
         sys.exit(f"FAILED: {' '.join(argv)}: exit {result.returncode}\n{result.stdout}{result.stderr}")
     return result.stdout
+
+
+def wait_until(holds: Callable[[], bool], interval: float = 0.02) -> None:
+    end = time.monotonic() + 120
+    while not holds():
+        if time.monotonic() > end:
+            sys.exit("FAILED: the cluster does not settle")
+        time.sleep(interval)
+
+
+def label(row: str) -> str:
+    pattern, size, depth = ROWS[row]
+    amount = f"{size >> 20} MiB" if size >> 20 else f"{size >> 10} KiB"
+    return f"{pattern.removeprefix('rand')} {amount}, depth {depth}" + (", aged image" if row == "used" else "")
 
 
 def table(head: list[str], rows: Iterable[list[str]]) -> str:
@@ -142,6 +158,15 @@ class Cluster:
 
     def cli(self, *words: str) -> str:
         return run(self.command(*words))
+
+    def get(self, route: str) -> Any:
+        """Without the command line, whose starts would take a fifth of the machine from what is measured."""
+        with socket.socket(socket.AF_UNIX) as admin:
+            admin.connect(self.nodes[0]["admin"])
+            admin.sendall(f"GET /api/v1/{route} HTTP/1.0\r\n\r\n".encode())
+            with http.client.HTTPResponse(admin) as response:
+                response.begin()
+                return json.load(response)
 
     def bench(self, *words: str, image: str = IMAGE) -> Any:
         return json.loads(self.cli("-o", "json", "bench", image, "--yes", "--cpu-of", ",".join(map(str, self.pids)), *words))

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""What each code costs beside three copies, with all disks and with one missing.
+"""What erasure coding costs beside three replicas, with all disks and with one missing.
 
     bench/cluster/codes.py BUILD_DIR [--rounds N] [--seconds N] [POOL ...]
 
-POOL is K+M, or `copies`. Each pool gets a cluster of three nodes with as many disks as it has shards: files in memory. The
+POOL is K+M, or `replicas`. Each pool gets a cluster of three nodes with as many disks as it has shards: files in memory. The
 third node has one of them, and is killed for the second half. Figures are medians of rounds in which the pools take turns:
-operations a second, and the nodes' CPU for each in us.
+operations per second, and the nodes' CPU time for each.
 """
 
 import argparse
@@ -17,14 +17,11 @@ from statistics import median
 from typing import Any
 
 import clusters as bench
-from shards import ask, wait_until
 
 DISK_BYTES = 512 << 20
 PGS = 32
 ROWS = {
-    "random write 4 KiB, depth 1": bench.ROWS["write-1"],
     "random write 4 KiB, depth 32": bench.ROWS["write-32"],
-    "sequential write 4 KiB, depth 32": ("write", 4096, 32),
     "sequential write 128 KiB, depth 4": bench.ROWS["seqwrite"],
     "random read 4 KiB, depth 1": bench.ROWS["read-1"],
     "sequential read 4 MiB, depth 4": bench.ROWS["seqread"],
@@ -33,18 +30,18 @@ Figures = dict[str, Any]
 
 
 def prepare(cluster: Any, pool: str) -> None:
-    disks = 3 if pool == "copies" else sum(map(int, pool.split("+")))
+    disks = 3 if pool == "replicas" else sum(map(int, pool.split("+")))
     for number in range(3, disks):
         node = cluster.nodes[number % 2]["dir"]
         path = os.path.join(node, f"disk{number}")
         with open(path, "wb") as disk:
             disk.write(bytes(DISK_BYTES))
         bench.run([cluster.skerry, "--dir", node, "disk", "add", path])
-    shape = ["--replicas", "3"] if pool == "copies" else ["--ec", pool]
+    shape = ["--replicas", "3"] if pool == "replicas" else ["--ec", pool]
     cluster.cli("pool", "create", bench.CODED, "--domain", "osd", "--pgs", str(PGS), *shape)
     cluster.cli("image", "create", bench.IMAGE, "128M", "--pool", bench.CODED)
-    wait_until(lambda: bool(ask(cluster, f"pools/{bench.CODED}")["pgs_whole"] == PGS))
-    wait_until(lambda: not ask(cluster, "status")["pgs"]["misplaced"])
+    bench.wait_until(lambda: bool(cluster.get(f"pools/{bench.CODED}")["pgs_whole"] == PGS))
+    bench.wait_until(lambda: not cluster.get("status")["pgs"]["misplaced"])
 
 
 def measure_rows(cluster: Any, seconds: int, suffix: str) -> Figures:
@@ -61,7 +58,7 @@ def measure(skerry: str, pool: str, seconds: int) -> Figures:
             prepare(cluster, pool)
             whole = measure_rows(cluster, seconds, "")
             os.kill(cluster.pids.pop(), signal.SIGKILL)
-            return whole | measure_rows(cluster, seconds, "; a disk missing")
+            return whole | measure_rows(cluster, seconds, ", degraded")
         finally:
             cluster.stop()
 
@@ -73,18 +70,18 @@ def cell(rounds: list[Figures], row: str) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build")
-    parser.add_argument("pools", nargs="*", default=["copies", "2+1", "4+2", "8+3"], metavar="POOL")
+    parser.add_argument("pools", nargs="*", default=["replicas", "2+1", "4+2", "8+3"], metavar="POOL")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=1)
+    parser.add_argument("--seconds", type=int, default=2)
     options = parser.parse_intermixed_args()
-    if min(options.rounds, options.seconds) < 1 or not all(re.fullmatch(r"copies|\d\d?\+\d", pool) for pool in options.pools):
-        parser.error("--rounds and --seconds are at least 1, and a POOL is K+M or copies")
+    if min(options.rounds, options.seconds) < 1 or not all(re.fullmatch(r"replicas|\d\d?\+\d", pool) for pool in options.pools):
+        parser.error("--rounds and --seconds are at least 1, and a POOL is K+M or replicas")
     skerry = os.path.abspath(os.path.join(options.build, "skerry"))
     figures: dict[str, list[Figures]] = {pool: [] for pool in options.pools}
     for pool in options.pools * options.rounds:
         figures[pool].append(measure(skerry, pool, options.seconds))
     lines = [[row, *(cell(rounds, row) for rounds in figures.values())] for row in figures[options.pools[0]][0]]
-    print(bench.table(["a second; us of CPU", *figures], lines))
+    print(bench.table(["operations per second; CPU µs", *figures], lines))
 
 
 if __name__ == "__main__":

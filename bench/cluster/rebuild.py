@@ -16,8 +16,7 @@ import urllib.request
 from statistics import median
 from typing import Iterator
 
-from clusters import IMAGE, ROWS, Cluster, LoopDevices, table, write_all_over
-from shards import ask, wait_until
+from clusters import IMAGE, ROWS, Cluster, LoopDevices, label, table, wait_until, write_all_over
 
 ROW, ALONE, LOST = "rebuild", "none", "lost"
 LOADS = [ALONE, "write-1", "write-32", "read-32"]
@@ -65,7 +64,7 @@ class Rebuilder:
                 process.kill()
 
     def is_whole(self) -> bool:
-        pool = ask(self.cluster, "pools/default")
+        pool = self.cluster.get("pools/default")
         return bool(pool["pgs_whole"] == pool["pg_count"])
 
     def until_whole(self, seconds_min: float = 0) -> tuple[float, float]:
@@ -90,7 +89,7 @@ class Rebuilder:
         time.sleep(max(3, self.settled + CALM_S - time.monotonic()))  # and OSDs forget that client
         with self.client(load):
             self.cluster.pids.append(self.cluster.spawn(self.cluster.nodes[2]["argv"]))
-            wait_until(lambda: bool(ask(self.cluster, "status")["osds"]["up"] == 3))
+            wait_until(lambda: bool(self.cluster.get("status")["osds"]["up"] == 3))
             seconds, rate = self.until_whole()
         self.cluster.wait_for("the pool", self.cluster.is_settled)
         self.settled = time.monotonic()
@@ -100,7 +99,8 @@ class Rebuilder:
 def measure(options: argparse.Namespace) -> Results:
     results: Results = {load: {} for load in LOADS}
     with contextlib.ExitStack() as stack:
-        turns = [("baseline", Rebuilder(options, options.baseline, stack)), ("build", Rebuilder(options, options.build, stack))]
+        builds = {"baseline": options.baseline, "build": options.build}
+        turns = [(side, Rebuilder(options, build, stack)) for side, build in builds.items() if build]
         for number in range(options.rounds):
             print(f"round {number + 1} of {options.rounds}: {ROW}", file=sys.stderr, flush=True)
             for load in LOADS:
@@ -116,6 +116,7 @@ def section(results: Results, sides: dict[str, str]) -> str:
         kept = median(one["kept"] for one in results[load][side])
         return ["", f"{seconds:.1f} s"] if load == ALONE else [f"{kept:.0%}", f"{seconds:.1f} s ({seconds / alone:.1f} times)"]
 
+    suffixes = [f" ({name})" if len(sides) > 1 else "" for name in sides.values()]
     return "## During a rebuild: NBD, three replicas, no TLS\n\n" + table(
-        ["client", *(f"{what} ({name})" for name in sides.values() for what in ("share of its rate", "rebuild"))],
-        ([load, *(cell for side in sides for cell in cells(load, side))] for load in results))
+        ["client", *(what + suffix for suffix in suffixes for what in ("share of its usual rate", "rebuild time"))],
+        ([load if load == ALONE else label(load), *(cell for side in sides for cell in cells(load, side))] for load in results))

@@ -7,7 +7,7 @@ from typing import Any
 import chart
 import rebuild
 import used
-from clusters import ROWS, table
+from clusters import ROWS, label, table
 
 CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
 NETWORKS = {"tls": "TLS everywhere", "hosts": "TLS between hosts", "plain": "No TLS", "nine": "Nine OSDs, TLS everywhere"}
@@ -21,9 +21,8 @@ PAGE_HEAD = """# Benchmarks
 
 ![The rates of the tables below](rates.svg)
 
-This page covers block I/O ([method](method.md)). See also: [where the time goes](profile.md), [overheads](overheads.md),
-[scaling](scaling.md), [erasure coding](codes.md), [snapshots](snapshots.md), [recovery](recovery.md), [the store alone](store.md),
-[placement](placement.md), [NVMe/TCP](nvme.md), [NFS](nfs.md), [S3](s3.md).
+This page covers block I/O ([method and profile](method.md)). The same machine measured [files and objects](files-and-objects.md),
+[failover, erasure coding and snapshots](features.md), and [large clusters and disks](scale.md).
 """
 COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]
 Rounds = list[dict[str, float]]
@@ -58,12 +57,6 @@ def heading(setup: str) -> str:
     return f"## {title(setup)}\n"
 
 
-def label(row: str) -> str:
-    pattern, size, depth = ROWS[row]
-    amount = f"{size >> 20} MiB" if size >> 20 else f"{size >> 10} KiB"
-    return f"{pattern.removeprefix('rand')} {amount}, depth {depth}" + (", used image" if row == used.ROW else "")
-
-
 def unit(row: str) -> str:
     return "IOPS" if ROWS[row][0].startswith("rand") else "MB/s"
 
@@ -89,13 +82,16 @@ def section(setup: str, rows: dict[str, Cell], sides: dict[str, str]) -> str:
         head = head + [f"{what} relative to {'NBD' if is_nvme(setup) else sides['baseline']}" for what in ("rate", "CPU")]
         for line, cell in zip(lines, rows.values()):
             line += [ratio(cell, "mb_per_s"), ratio(cell, "nodes_cpu_us", "client_cpu_us")]
-    stages = [used.section({name: rows[used.ROW][side] for side, name in sides.items()})] if used.ROW in rows else []
-    return "\n".join([heading(setup), table(head, lines), *stages])
+    return "\n".join([heading(setup), table(head, lines)])
 
 
 def speeds(result: dict[str, Any], with_baseline: bool) -> str:
     sides = {"build": "this build"} | ({"baseline": result["baseline"]} if with_baseline else {})
     parts = [INTRODUCTION.format(**result), *(section(setup, rows, sides) for setup, rows in result["cells"].items())]
+    aged = {title(setup) + (f" ({name})" if with_baseline else ""): rows[used.ROW][side]
+            for setup, rows in result["cells"].items() if used.ROW in rows for side, name in sides.items()}
+    if aged:
+        parts.append(used.section(aged))
     if "rebuild" in result:
         parts.append(rebuild.section(result["rebuild"], sides))
     return "\n".join(parts)

@@ -135,11 +135,12 @@ def measure_network(options: Options, setups: list[str], cells: report.Cells) ->
     with contextlib.ExitStack() as stack:
         released = [setup for setup in setups if not report.is_nvme(setup)]
         ours = Contender(options, options.build, setups, stack)
-        theirs = Contender(options, options.baseline, released, stack) if released else ours
+        theirs = Contender(options, options.baseline, released, stack) if released and options.baseline else ours
         turns = []
         for setup in setups:
             baseline = partial(theirs.measure, setup) if setup in released else partial(ours.measure, setup.replace("nvme", "nbd"))
-            turns += [(setup, "baseline", baseline), (setup, "build", partial(ours.measure, setup))]
+            turns += [(setup, "baseline", baseline)] if options.baseline else []
+            turns.append((setup, "build", partial(ours.measure, setup)))
         if released and network_of(setups[0]) == "plain" and not options.profile:
             turns.append(("bare", "build", partial(measure_bare, options)))
         for number in range(options.rounds):
@@ -182,7 +183,7 @@ def parse() -> Options:
     parser = argparse.ArgumentParser("bench/run.sh", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=absolute, help="the build directory")
     parser.add_argument("setups", nargs="*", default=DEFAULT_SETUPS, metavar="SETUP", help="default: " + " ".join(DEFAULT_SETUPS))
-    parser.add_argument("--baseline", type=absolute, metavar="DIR", help="the build to compare with (default: 0.3)")
+    parser.add_argument("--baseline", type=absolute, metavar="DIR", help="the build to compare with (default: 0.3; none with --publish)")
     parser.add_argument("--rows", type=lambda text: text.split(","), default=ALL_ROWS,
                         help=f"some of {','.join(ALL_ROWS)} (the default)")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
@@ -221,15 +222,16 @@ def main() -> None:
     signal.signal(signal.SIGTERM, on_terminate)
     for name in ("SKERRY_ADMIN", "SKERRY_OUTPUT", "SKERRY_LOG"):
         os.environ.pop(name, None)
-    if not options.baseline:
+    if not options.baseline and not options.publish:
         options.baseline = options.build if all(map(report.is_nvme, options.setups)) else build_release(options.build)
     words = [*options.setups, "--rounds", options.rounds, "--seconds", options.seconds, "--image-mib", options.image_mib]
     words += ["--disk-mib", options.disk_mib] if options.disk_mib else []
+    words += ["--publish"] if options.publish else []
     if options.rows != list(ROWS) or not options.rebuilds:
         words += ["--rows", ",".join(options.rows + [rebuild.ROW] * options.rebuilds)]
     result: dict[str, Any] = {
         "machine": describe_machine(), "options": shlex.join(map(str, words)), "disks": "files" if options.files else "loop devices",
-        "baseline": run([f"{options.baseline}/skerry", "--version"]).split()[1], "cells": {}}
+        "baseline": options.baseline and run([f"{options.baseline}/skerry", "--version"]).split()[1], "cells": {}}
     begin, others = time.monotonic(), others_seconds()
     for _, setups in itertools.groupby(options.setups if options.rows else [], network_of):
         measure_network(options, list(setups), result["cells"])
@@ -238,7 +240,7 @@ def main() -> None:
     result["others"] = round(max(0, others_seconds() - others) / (time.monotonic() - begin), 2)
     if options.publish:
         report.publish(result, ROOT / "docs/benchmarks")
-    print(report.profiles(result["cells"]) if options.profile else report.speeds(result, with_baseline=True))
+    print(report.profiles(result["cells"]) if options.profile else report.speeds(result, with_baseline=bool(options.baseline)))
     print(json.dumps(result))
 
 

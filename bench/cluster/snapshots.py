@@ -7,7 +7,7 @@ Starts a demo of three nodes with its files in $TMPDIR, and prints a table in Ma
 to the admin API without the command line, whose start takes longer than they do. Of what is measured several times the
 median is told, and rounds that are compared take turns.
 
-Exits 1 if a block is wrong. A time that misses its aim is only told.
+Exits 1 if a block is wrong.
 """
 
 import http.client
@@ -193,11 +193,10 @@ def layers(demo: Demo) -> dict[str, float]:
         disk.write(i * BLOCK, bytes(BLOCK))
     disk.close()
     figures: dict[str, list[float]] = {"flat": [], "deep": []}
-    for _ in range(9):
+    for _ in range(5):
         for name, found in figures.items():
-            found.append(demo.bench(name, "--time", "1")["latency_us"]["median"])
-    flat, deep = (statistics.median(found) for found in figures.values())
-    return {"flat_us": flat, "deep_us": deep, "ratio": deep / flat}
+            found.append(demo.bench(name, "--time", "2")["latency_us"]["median"])
+    return {f"{name}_us": statistics.median(found) for name, found in figures.items()}
 
 
 def huge(demo: Demo) -> dict[str, float]:
@@ -249,20 +248,18 @@ def stall(demo: Demo) -> dict[str, float]:
 
 PARTS: dict[str, Callable[[Demo], dict[str, float]]] = {"chain": chain, "layers": layers, "huge": huge, "stall": stall, "many": many}
 ROWS = [
-    ("many", "first_ms", f"one of the first of {MANY} snapshots of an image", "ms", None),
-    ("many", "last_ms", "one of the last", "ms", None),
-    ("many", "list_ms", "listing them", "ms", None),
-    ("many", "delete_all_s", "deleting them one by one", "s", None),
-    ("many", "folds", "… after which so many are cleared away in a second", "", None),
-    ("chain", "wrong", f"wrong blocks in {CHAIN} snapshots of {CHAIN_BLOCKS} blocks", "", 0),
-    ("layers", "flat_us", "reading 4 KiB of an image without snapshots", "µs", None),
-    ("layers", "deep_us", f"… through {LAYERS} of them", "µs", None),
-    ("layers", "ratio", "… which is so many times as long", "", 1.3),
-    ("huge", "snapshot_ms", "a snapshot of an image of 1 TiB", "ms", 50),
-    ("huge", "clone_ms", "a clone of it", "ms", 50),
-    ("stall", "median_ms", f"no answer to any of {WRITERS} writers while a snapshot is taken", "ms", 20),
-    ("stall", "longest_ms", "… the longest of 100", "ms", None),
-    ("stall", "without_ms", "… in as long a time without one", "ms", None),
+    ("huge", "snapshot_ms", "a snapshot of a 1 TiB image", "ms"),
+    ("huge", "clone_ms", "a clone of it", "ms"),
+    ("stall", "median_ms", f"pause of {WRITERS} writers during a snapshot, median", "ms"),
+    ("stall", "longest_ms", "… longest of 100", "ms"),
+    ("stall", "without_ms", "… median in an equal interval without a snapshot", "ms"),
+    ("layers", "flat_us", "a 4 KiB read of an image without snapshots", "µs"),
+    ("layers", "deep_us", f"… through {LAYERS} snapshots", "µs"),
+    ("many", "first_ms", f"one of an image's first snapshots, of {MANY:,}", "ms"),
+    ("many", "last_ms", "one of its last", "ms"),
+    ("many", "list_ms", "listing them", "ms"),
+    ("many", "delete_all_s", "deleting them one by one", "s"),
+    ("many", "folds", "merging them in the background", "per second"),
 ]
 
 
@@ -274,12 +271,11 @@ def main() -> None:
         found = {part: PARTS[part](demo) for part in sys.argv[2:] or PARTS}
     finally:
         demo.stop()
-    print("| what | figure | aim |\n|---|---|---|")
-    for part, key, what, unit, aim in ROWS:
+    print("| operation | cost |\n|---|---|")
+    for part, key, what, unit in ROWS:
         if part in found:
             value = found[part][key]
-            said = "" if aim is None else f"{aim} {unit}".strip() + (": met" if value <= aim else ": **missed**")
-            print(f"| {what} | {value:.{0 if value >= 100 or value == 0 else 1}f} {unit} | {said} |".replace("  ", " "))
+            print(f"| {what} | {value:.{0 if value >= 100 else 1}f} {unit} |")
     print(json.dumps({"bench": "snapshots", **found}))
     if "chain" in found and found["chain"]["wrong"]:
         sys.exit(f"{found['chain']['wrong']} blocks of the chain of snapshots are wrong")

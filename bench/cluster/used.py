@@ -57,12 +57,13 @@ def measure(cluster: Cluster, load: Load, image_bytes: int) -> Figures:
     return figures
 
 
-def section(sides: dict[str, list[Figures]]) -> str:
+def section(setups: dict[str, list[Figures]]) -> str:
     def stage(rounds: list[Figures], prefix: str) -> str:
         rate = median(one[prefix + "mb_per_s"] / one["fresh_mb_per_s"] for one in rounds)
         return f"{rate:.2f}; {median(one[prefix + 'device_reads'] for one in rounds):.0f}"
 
-    lines = ([side, *(stage(rounds, prefix) for prefix in ("fresh_", "first_", "")),
-              f"{median(one['rest_seconds'] for one in rounds):.0f}"] for side, rounds in sorted(sides.items()))
-    return table(["relative rate; device reads for 4 MiB", "written in order", "overwritten at random", "after a rest",
-                  "seconds of rest"], lines)
+    lines = ([name, *(stage(rounds, prefix) for prefix in ("fresh_", "first_", "")),
+              f"{median(one['rest_seconds'] for one in rounds):.0f}"] for name, rounds in setups.items())
+    return "## Large reads of an aged image\n\n" + table(
+        ["relative rate; device reads per 4 MiB", "written in order", "overwritten at random", "defragmented",
+         "seconds to defragment"], lines)

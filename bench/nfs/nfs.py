@@ -193,7 +193,7 @@ def main() -> None:
     parser.add_argument("--work", type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--skerry", type=Path, help="measure another program than the build's")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=0.6, help="of one load in one round")
+    parser.add_argument("--seconds", type=float, default=1.5, help="of one load in one round")
     parser.add_argument("--files", type=int, nargs=2, metavar=("FEW", "MANY"), help="compare volumes of these sizes")
     args = parser.parse_args()
     args.skerry = args.skerry or args.build / "skerry"
