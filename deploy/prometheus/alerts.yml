@@ -384,7 +384,7 @@ groups:
         expr: increase(skerry_osd_crc_errors_total[1d]) + increase(skerry_osd_scrub_bad_blocks_total[1d]) > 10
         labels: {severity: warning}
         annotations:
-          summary: "The device of osd.{{ $labels.osd }} returns bad blocks. They are mended from other copies. Replace the device soon: `skerry osd drain osd.{{ $labels.osd }}`."
+          summary: "The device of osd.{{ $labels.osd }} returns bad blocks. They are repaired from other replicas. Replace the device soon: `skerry osd drain osd.{{ $labels.osd }}`."
 
       - alert: SkerryDiskSlow
         expr: skerry_osd_slow_osd > 0
@@ -397,7 +397,7 @@ groups:
         expr: increase(skerry_osd_undecided_objects_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "osd.{{ $labels.osd }} found copies that differ, and cannot tell which is right. Its node's log names them (\"copies differ\"): compare them with a backup."
+          summary: "osd.{{ $labels.osd }} found replicas that differ, and cannot tell which is right. Its node's log names them (\"copies differ\"): compare them with a backup."
 
       - alert: SkerryScrubLate
         expr: skerry_osd_scrub_late == 1

@@ -327,8 +327,10 @@ static void admin_advise_busy(const struct admin_op *op, const struct meta_call 
     else if (command == META_POOL_DELETE)
         problem_action(p, "see skerry image list, volume list, snapshot list and trash list");
     else
-        problem_action(p, "empty it first with `skerry osd drain`; if it will not come back, "
-                          "remove it with --lost");
+        problem_action(p,
+                       "empty it first with `skerry %s drain %.64s`; if it will not come back, "
+                       "remove it with --lost",
+                       noun, op->subject);
 }
 
 void admin_refused(struct admin_op *op, const struct meta_call *call)

@@ -211,6 +211,13 @@ static const struct cli_command *cli_sibling_with(const struct cli_command *of, 
     return found;
 }
 
+/* As with --size for a command that takes NAME SIZE. */
+static bool is_argument(const struct cli_command *cmd, const char *option)
+{
+    return strncmp(option, "--", 2) == 0 && strlen(option) > 4 &&
+           strcasestr(cmd->args, option + 2) != NULL;
+}
+
 static int cli_bad_option(const struct cli_command *cmd, const char *arg, struct problem *p)
 {
     char name[64], guess[CLI_GUESS_MAX];
@@ -219,6 +226,8 @@ static int cli_bad_option(const struct cli_command *cmd, const char *arg, struct
     const struct cli_command *sibling = cli_sibling_with(cmd, name);
     if (strcmp(name, "--yes") == 0) /* a sibling that has it destroys something */
         snprintf(guess, sizeof(guess), "omit it, or ");
+    else if (is_argument(cmd, name))
+        snprintf(guess, sizeof(guess), "pass it as an argument (%.40s), or ", cmd->args);
     else if (sibling != NULL)
         snprintf(guess, sizeof(guess), "skerry %s %s has it. Otherwise, ", sibling->noun,
                  sibling->verb);
@@ -265,7 +274,8 @@ static int cli_take_args(struct cli *c, const struct cli_words *w, int used, str
 {
     c->args_count = w->count - used;
     if (c->args_count < c->command->args_min || c->args_count > c->command->args_max) {
-        problem_set(p, PROBLEM_USAGE, "usage", "the usage is: skerry %s%s%s%s%s", c->command->noun,
+        problem_set(p, PROBLEM_USAGE, "usage", "too %s arguments; the usage is: skerry %s%s%s%s%s",
+                    c->args_count < c->command->args_min ? "few" : "many", c->command->noun,
                     c->command->verb != NULL ? " " : "",
                     c->command->verb != NULL ? c->command->verb : "",
                     c->command->args[0] != '\0' ? " " : "", c->command->args);

@@ -322,10 +322,12 @@ int cli_pool_show(struct cli *c, struct problem *p)
         printf("\n");
         if (is_coded)
             cli_pool_say_code(reply);
+        else if (replicas == 1)
+            printf("Keeps 1 replica, with no redundancy.\n");
         else
-            printf("Keeps %ld %s on different %s. Stays writable with %ld of those %s down, and "
-                   "blocks with %ld down.\n",
-                   COUNTED(replicas, "replica"), where, replicas - min, where, replicas - min + 1);
+            printf("Keeps %ld replicas on different %s. Stays writable with %ld of those %s down, "
+                   "and blocks with %ld down.\n",
+                   replicas, where, replicas - min, where, replicas - min + 1);
         print_conversion(reply);
     }
     json_decref(reply);

@@ -132,7 +132,7 @@ static void snapshot_on_map(struct client_look *l)
     for (uint32_t i = 0; map != NULL && i < map->images_count; i++)
         count += map->images[i].pending == s->attempt;
     if (count == 0) {
-        snapshot_fail(s, -EAGAIN, "the snapshot was given up: try again");
+        snapshot_fail(s, -EAGAIN, "the snapshot was aborted: try again");
         snapshot_end(s);
         return;
     }

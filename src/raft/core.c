@@ -1015,7 +1015,7 @@ static void core_on_repaired(void *arg, int result)
     if (result == 0)
         result = core_start(r);
     if (result != 0)
-        core_fatal(r, "mending the log with the peers", result);
+        core_fatal(r, "repairing the log from the peers", result);
 }
 
 static void core_on_closed(struct raft *raft)

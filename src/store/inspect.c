@@ -589,7 +589,7 @@ static void check_cut(struct inspect *in)
                  "the log can only be followed up to block %llu, but was durable up to block %llu: "
                  "%llu of the blocks between are lost or damaged, and %llu records after them "
                  "cannot be reached. Some of these writes were acknowledged, so a start refuses "
-                 "the disk: its data must come from other copies",
+                 "the disk: its data must come from other replicas",
                  (unsigned long long)rep->end, (unsigned long long)rep->durable,
                  (unsigned long long)lost, (unsigned long long)records);
 }
@@ -677,7 +677,7 @@ static bool check_ring(struct inspect *in)
     if (rep->end == 0)
         inspect_find(in, INSPECT_LOG_NO_END, INSPECT_NO_PLACE,
                      "the log has no intact run of blocks to start from, so a start refuses the "
-                     "disk: its data must come from other copies");
+                     "disk: its data must come from other replicas");
     if (is_cut && rep->durable > rep->end)
         check_cut(in);
     else if (is_cut && rep->end != 0)

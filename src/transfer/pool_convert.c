@@ -8,6 +8,7 @@
 #include "admin/admin.h"
 #include "admin/in_use.h"
 #include "base/layer.h"
+#include "base/plural.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
@@ -66,9 +67,9 @@ static void option_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX
 static void form_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
 {
     if (data_shards != 0)
-        snprintf(dst, FORM_MAX, "the code %u+%u", data_shards, replicas - data_shards);
+        snprintf(dst, FORM_MAX, "erasure coding %u+%u", data_shards, replicas - data_shards);
     else
-        snprintf(dst, FORM_MAX, "%u %s", replicas, replicas == 1 ? "copy" : "copies");
+        snprintf(dst, FORM_MAX, "%u %s", COUNTED(replicas, "replica"));
 }
 
 static bool is_as_wanted(const struct job *j, const struct map_pool *pool)
@@ -424,7 +425,7 @@ static int begin(struct job *j, struct problem *p)
     size_to_str(j->needs, need, sizeof(need));
     form_of(j->from.data_shards, j->from.replicas, before);
     form_of(j->wanted.data_shards, j->wanted.replicas, after);
-    say(j, "Pool %s goes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
+    say(j, "Pool %s changes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
         before, after, plan.images, plan.volumes, data);
     say(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
         j->name);
@@ -663,9 +664,9 @@ static int say_what_is_left(struct job *j, struct problem *p)
         return -1;
     const struct map *m = convert_map(&j->k);
     if (convert_is_unsafe(m, j->from.id))
-        say(j, "Nothing moves while the new pool lacks copies or shards (see skerry status).\n");
+        say(j, "Nothing moves while the new pool lacks replicas or shards (see skerry status).\n");
     say(j, "The conversion is %s. Still to move:\n",
-        convert_goes_forward(&j->from, &j->to) ? "under way" : "being given up");
+        convert_goes_forward(&j->from, &j->to) ? "under way" : "being cancelled");
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
         if (i->pool != j->from.id || !convert_moves(i))
             continue;
@@ -757,7 +758,7 @@ static int convert(struct job *j, struct problem *p)
     else if (j->is_left_to_cluster)
         say(j, "The conversion continues in the background. skerry jobs shows its progress.\n");
     else
-        say(j, "Pool %s has %s%s.\n", j->name, form, j->cancels ? ", and stays so" : " now");
+        say(j, "Pool %s %s uses %s.\n", j->name, j->cancels ? "still" : "now", form);
     return 0;
 }
 

@@ -292,7 +292,7 @@ static void refuse(struct admin_op *op, const char *what, const char *why)
 {
     struct problem p;
 
-    problem_set(&p, PROBLEM_USAGE, "invalid_value", "cannot set %.40s of bucket %.64s", what,
+    problem_set(&p, PROBLEM_USAGE, "invalid_value", "cannot set the %.40s of bucket %.64s", what,
                 op->name);
     problem_why(&p, "%s", why);
     problem_action(&p, "see skerry bucket show %.64s, and skerry bucket set --help", op->name);
@@ -391,7 +391,7 @@ static void change(struct admin_op *op, json_t *body)
         policy_is_extended(json_object_get(body, "policy")) || list.len > BUCKET_SETTINGS_SHORT ||
         document_is_compressed(bucket_settings_find(q.settings, BUCKET_LIFECYCLE));
     if (json_object_size(body) == 0)
-        refuse(op, "anything", "no setting was given");
+        refuse(op, "properties", "no setting was given");
     else
         ask(op, &q, ADMIN_ASK_CHANGE, is_extended ? META_LEVEL_S3_RULES : META_LEVEL_VERSIONS);
 }

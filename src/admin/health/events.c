@@ -8,6 +8,7 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/check.h"
+#include "base/plural.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/convert.h"
@@ -405,7 +406,7 @@ static void say_more(const struct admin_op *op, const json_t *answer, char *dst,
     if (value != NULL) {
         snprintf(dst, size, " to %.40s", value);
     } else if (pgs_lost > 0) {
-        snprintf(dst, size, ": %lld placement groups lost data", pgs_lost);
+        snprintf(dst, size, ": %lld %s lost data", COUNTED(pgs_lost, "placement group"));
     } else if (json_object_get(answer, "taken") != NULL) {
         say_images(json_object_get(op->body, "images"), dst, size);
     } else if (route_is_in(op->route, "images") && json_is_integer(bytes)) {

@@ -748,7 +748,7 @@ static void status_no_quorum(const struct map *m, const char *missing, struct st
         r->voters - r->voters_up, r->voters, plural(r->voters - r->voters_up, "does", "do"),
         missing);
     say(c->action,
-        "start nodes until a majority of the %u voters runs (if their addresses have changed: set "
+        "start a majority of the %u voters (if their addresses have changed: set "
         "[net] contacts in the node file; if they are lost for good: skerry "
         "help recover); %s",
         r->voters,

@@ -277,11 +277,12 @@ static void check_log_devices(const struct status_input *in, struct status_repor
     c->count = osds.count;
     snprintf(c->message, sizeof(c->message),
              "a reboot would lose disks whose log device is in RAM: %s", osds.text);
-    /* A node's directory has a symbolic link to each of its disks. */
+    /* A node's directory has a symbolic link to each of its disks. A long path is abbreviated. */
+    const char *dir = osds.first->dir[0] == '/' ? osds.first->dir : "NODE_DIR";
     snprintf(c->action, sizeof(c->action),
              "do not reboot; stop node %s, and there run skerry store set-log %s/osd/%u LOG with "
              "an SSD, or with none%s",
-             name_of(in->map, osds.first->node).text, osds.first->dir, ram_log_osd(osds.first),
+             name_of(in->map, osds.first->node).text, dir, ram_log_osd(osds.first),
              status_likewise(c));
 }
 

@@ -64,7 +64,7 @@ const struct job_kind job_kind_copy = {
     .pause_level = META_LEVEL_JOBS,
     .paused_text = "no image is copied in the background",
     .held_up_code = "COPY_HELD_UP",
-    .held_up_text = "image copies are stalled",
+    .held_up_text = "image copies are held up",
     .cancel = {.drops_image = true,
                .done = "The copy {} is cancelled, and the partial image is deleted."},
     .worker = {"jobs", "run", .failed_s = RETRY_S},

@@ -84,7 +84,7 @@ int cli_token_revoke(struct cli *c, struct problem *p)
     if (id.token == 0) {
         problem_set(p, PROBLEM_USAGE, "bad_token", "this token cannot be revoked");
         problem_why(p, id.grant.len > 0 ? "it is permanent: only skerry host rekey on the node "
-                                          "that made it, or skerry ca rotate, ends it"
+                                          "that made it, or skerry ca rotate, revokes it"
                                         : "it has the secret of the cluster itself");
         problem_action(p, "keep it secret, and let nodes join with skerry token create");
         return -1;

@@ -599,12 +599,24 @@ static void print_drained(const char *node, const json_t *hosts)
            node);
 }
 
+/* The route that it asks takes disks and nodes, and speaks of disks. */
+static int begin_node_drain(struct cli *c, struct problem *p)
+{
+    const int result = begin_drain(c, p);
+
+    if (result < 0 && p->kind == PROBLEM_NOT_FOUND) {
+        snprintf(p->message, sizeof(p->message), "there is no node \"%.64s\"", c->args[0]);
+        problem_action(p, "see skerry node list");
+    }
+    return result;
+}
+
 int cli_node_drain(struct cli *c, struct problem *p)
 {
     bool undo = cli_value(c, "--undo") != NULL;
     json_t *node;
 
-    if ((!undo && begin_drain(c, p) < 0) ||
+    if ((!undo && begin_node_drain(c, p) < 0) ||
         ask(c, "PATCH", "nodes", c->args[0], json_pack("{s:b}", "leaving", !undo), &node, p) < 0)
         return -1;
     if (!undo && (wait_until_empty(c, c->args[0], count_left, p) < 0 ||

@@ -16,10 +16,10 @@ void cli_pool_say_code(const json_t *pool)
                data = cli_number_of(pool, NULL, "data_shards");
     const long min = cli_number_of(pool, NULL, "min_size_wanted");
 
-    printf("Pool %s keeps %ld shards of data and %ld of parity: %.2f times the data.\n",
+    printf("Pool %s keeps %ld data and %ld parity shards, %.2f times the size of the data.\n",
            json_string_value(json_object_get(pool, "name")), data, shards - data,
            (double)shards / (double)data);
-    printf("Nothing is lost with any %ld of all shards gone. ", shards - data);
+    printf("It survives the loss of any %ld %s. ", COUNTED(shards - data, "shard"));
     if (min == shards)
         printf("While one is missing, writes wait.\n");
     else
@@ -57,7 +57,8 @@ static void say_pool(const json_t *pool)
         printf("It holds at most %s of data, not counting redundancy.\n", quota);
     }
     if (pgs_wanted > pgs)
-        printf("It has %ld placement groups, and gets %ld.\n", pgs, pgs_wanted);
+        printf("It has %ld %s, and is growing to %ld.\n", COUNTED(pgs, "placement group"),
+               pgs_wanted);
     if (wanted > now)
         printf("Once every placement group has %ld %s, min_size rises to %ld.\n", wanted,
                cli_number_of(pool, NULL, "data_shards") > 0 ? "shards" : "replicas", wanted);

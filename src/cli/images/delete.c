@@ -38,12 +38,11 @@ static bool said_yes(const struct cli *c, const char *noun, struct problem *p)
         cli_value(c, "--keep-snapshots") == NULL && cli_value(c, "--now") == NULL &&
         trash_keeps(c, time, sizeof(time)))
         problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                    "image %.128s goes to the trash for %s, and its clients are cut off",
+                    "deleting image %.128s moves it to the trash for %s, and cuts off its clients",
                     c->args[0], time);
     else
-        problem_set(p, PROBLEM_SAFETY, "needs_yes", "deleting %s %.128s destroys its data%s", noun,
-                    c->args[0],
-                    strcmp(noun, "volume") == 0 ? ": all files, or the buckets of all users" : "");
+        problem_set(p, PROBLEM_SAFETY, "needs_yes", "deleting %s %.128s destroys its data", noun,
+                    c->args[0]);
     problem_action(p, "add --yes to confirm");
     return false;
 }
@@ -74,8 +73,15 @@ static int say_users(struct cli *c, const char *collection, struct problem *p)
 
     api_path(path, sizeof(path), collection, c->args[0]);
     strncat(path, "?usage=false", sizeof(path) - strlen(path) - 1);
-    if (cli_api(c, "GET", path, NULL, &subject, &ignored) < 0)
+    if (cli_api(c, "GET", path, NULL, &subject, &ignored) < 0) {
+        if (ignored.kind == PROBLEM_NOT_FOUND) { /* the exit code stays that of a missing --yes */
+            problem_why(p, "but %s", ignored.message);
+            problem_action(p, "%s", ignored.action);
+        }
         return -1;
+    }
+    if (strcmp(cli_text_of(subject, "kind"), "buckets") == 0)
+        problem_why(p, "it holds buckets, of any number of users");
     name_users("it is attached to", json_object_get(subject, "attachments"), "host", p);
     name_users("it is exported to", json_object_get(subject, "exports"), "network", p);
     if (strcmp(collection, "images") == 0 &&

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/plural.h"
 #include "base/text.h"
 #include "cli/request.h"
 
@@ -154,8 +155,8 @@ void cli_print_snapshots(const json_t *image)
     if (!json_is_integer(json_object_get(image, "snapshot_every_seconds")))
         return;
     cli_say_seconds(cli_number_of(image, NULL, "snapshot_every_seconds"), every, sizeof(every));
-    printf("%-14s each %s, and the last %ld are kept\n", "snapshots", every,
-           (long)cli_number_of(image, NULL, "snapshots_kept"));
+    printf("%-14s every %s, keeping %ld %s\n", "snapshots", every,
+           COUNTED((long)cli_number_of(image, NULL, "snapshots_kept"), "snapshot"));
 }
 
 /* What has been set with `image set`; most images have nothing of this. */

@@ -133,8 +133,8 @@ static int copy_in_background(struct cli *c, struct problem *p)
     json_t *object = json_pack("{s:s, s:s, s:I, s:b}", "image", t.to, "from", t.from, "size_bytes",
                                (json_int_t)r.size, "background", true);
     if (!cli_print_json(c, object))
-        printf("The cluster copies %s to pool %s: see skerry jobs. Until all is there, %s is "
-               "called %s.\n",
+        printf("The cluster is copying %s to pool %s: see skerry jobs. Until the copy is complete, "
+               "%s is called %s.\n",
                t.from, t.pool != NULL ? t.pool : "default", t.to, r.unready);
     warn_if_paused(c, "copy");
     json_decref(object);

@@ -6,6 +6,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/api/host.h"
+#include "base/plural.h"
+#include "cli/access/host.h"
 #include "cli/access/recovery_key.h"
 #include "cli/offline/store_cmd.h"
 #include "host/audit_spool.h"
@@ -13,8 +16,6 @@
 #include "osd/keep.h"
 #include "rescue/found.h"
 #include "transfer/partial_file.h"
-#include "admin/api/host.h"
-#include "cli/access/host.h"
 
 /* ---- The arguments: disks of this host, and scan files of others ---- */
 
@@ -219,7 +220,8 @@ static void report_print(const json_t *report)
     if (json_is_true(json_object_get(report, "exact")))
         printf("\nNo disk has acted on a newer state.\n");
     if (pgs > 0)
-        printf("\n%ld placement groups cannot be served without the missing disks.\n", pgs);
+        printf("\n%ld %s cannot be served without the missing disks.\n",
+               COUNTED(pgs, "placement group"));
     cli_print_recovered_hosts(json_object_get(report, "hosts"));
     if (json_array_size(json_object_get(report, "kept")) == 0)
         return;

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/plural.h"
 #include "base/text.h"
 #include "cli/offline/unlock.h"
 #include "host/log_device.h"
@@ -456,9 +457,9 @@ static void print_verdict(const struct store_cmd *sc, uint64_t bad)
         printf("\ndamaged: part of the index is lost. A node serves this disk, and repairs the "
                "affected objects from other disks\n");
     else if (bad > 0)
-        printf("\ndamaged: %" PRIu64 " blocks of data cannot be read. A node serves this disk, and "
-               "reads these blocks from other copies\n",
-               bad);
+        printf("\ndamaged: %" PRIu64 " %s of data cannot be read. A node serves this disk, and "
+               "reads that data from other replicas\n",
+               COUNTED(bad, "block"));
     else if (rep->verdict == INSPECT_DROPS)
         printf("\nsound: a start drops %" PRIu64
                " records, but none of these writes was acknowledged\n",

@@ -367,7 +367,7 @@ static const struct nbd_fault *request_fault(int result)
     static const struct nbd_fault fenced = {
         NBD_EPERM, "an operator has fenced the image since this client connected: connect again"};
     static const struct nbd_fault deleted = {NBD_EIO, "the image or snapshot was deleted"};
-    static const struct nbd_fault unreadable = {NBD_EIO, "no copy of these data can be read"};
+    static const struct nbd_fault unreadable = {NBD_EIO, "no replica of this data can be read"};
     static const struct nbd_fault lost = {NBD_EIO, "writes that were not flushed are lost"};
     static const struct nbd_fault other = {NBD_EIO, "the cluster cannot do this with the image"};
 

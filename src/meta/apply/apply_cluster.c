@@ -187,7 +187,7 @@ void apply_node_set(struct meta_state *s, const struct meta_command *c, struct m
     }
     if (!is_zero16(c->join_id) && memcmp(n.join_id, c->join_id, sizeof(n.join_id)) != 0) {
         meta_result_set(r, -EEXIST,
-                        "node.%u belongs to another directory: this one's join was given up, and "
+                        "node.%u belongs to another directory: this one's join was aborted, and "
                         "its name taken over. Join again under another name",
                         c->node);
         return;

@@ -123,12 +123,16 @@ bool apply_image_begin_anew(struct map_image *i, struct meta_result *r)
 static void image_may_shrink(const struct map_image *i, const struct meta_command *c,
                              struct meta_result *r)
 {
+    char size[32], wanted[32];
+
+    size_to_str(i->size, size, sizeof(size));
+    size_to_str(c->size, wanted, sizeof(wanted));
     if (i->is_protected)
         meta_refuse(r, -EBUSY, REASON_PROTECTED, "%.64s is protected", i->name);
     else if (!c->shrink)
         meta_refuse(r, -EINVAL, REASON_WOULD_LOSE_DATA,
-                    "%.64s has %llu bytes: with --shrink, those beyond %llu are lost", i->name,
-                    (unsigned long long)i->size, (unsigned long long)c->size);
+                    "%.64s is %s: add --shrink to discard its data beyond %s", i->name, size,
+                    wanted);
     else if (i->many_writers)
         meta_refuse(r, -EINVAL, REASON_MANY_WRITERS, "%.64s has many writers: change that first",
                     i->name);
@@ -348,9 +352,9 @@ static bool image_set_note(const struct meta_image_update *u, uint32_t level, st
     for (uint32_t i = 0; i < u->properties_count; i++)
         property_set(&u->properties[i], n);
     if (labels != NULL && !map_labels_parse(labels->text, level, n->labels))
-        meta_result_set(r, -EINVAL, "labels are words like team=web, with commas between them");
+        meta_result_set(r, -EINVAL, "labels are comma-separated words such as team=web");
     if (n->every_s != 0 && n->keep == 0)
-        meta_result_set(r, -EINVAL, "of snapshots that are taken by themselves, keep at least one");
+        meta_result_set(r, -EINVAL, "a schedule must keep at least one snapshot");
     return r->code == 0;
 }
 
@@ -372,7 +376,7 @@ static bool image_may_be_set(struct meta_state *s, const struct meta_image_updat
     if (!apply_image_subject(s, u->name, i))
         meta_result_set(r, -ENOENT, "there is no image named %.80s", u->name);
     else if (i->volume != 0 && !update_suits_volume(u, s->cluster.feature_level))
-        meta_result_set(r, -EINVAL, "of a volume, only the schedule for snapshots can be set");
+        meta_result_set(r, -EINVAL, "this property cannot be set on a volume");
     else if (update_find(u, "snapshot_every_seconds") != NULL)
         apply_shards_of(s, i, &shards, r); /* refuses a single shard */
     return r->code == 0 && apply_copy_spares(s, i, r);

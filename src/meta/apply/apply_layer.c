@@ -282,7 +282,7 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
     struct map_image i;
 
     if (count == 0)
-        meta_result_set(r, -ESTALE, "the snapshot was given up: try again");
+        meta_result_set(r, -ESTALE, "the snapshot was aborted: try again");
     else if (!c->cancel)
         apply_has_numbers(s, 2 * (uint64_t)count, r);
     for (uint32_t n = 0; n < count && r->code == 0 && !c->cancel; n++) {

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "meta/state/state_internal.h"
@@ -74,6 +75,7 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
 {
     struct map_setting t;
     bool is_there = state_setting_by_name(s, c->name, &t);
+    const char *slash = strchr(c->name, '/'); /* after the row's kind, as in user/ann */
 
     if (!name_is_valid(c->name))
         meta_result_set(r, -EINVAL, "not a valid name for a setting");
@@ -83,7 +85,8 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
     else if (!is_there && c->value[0] != '\0' && !has_room(s, c, r))
         return;
     else if (c->is_new && is_there && (t.until_ms == 0 || t.until_ms > c->time_ms))
-        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "%.100s already exists", c->name);
+        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "%.100s already exists",
+                    slash != NULL ? slash + 1 : c->name);
     else if (c->was[0] != '\0' && (!is_there || strcmp(t.value, c->was) != 0))
         meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE, "%.100s has changed meanwhile", c->name);
     if (r->code != 0 || !apply_copy_allows_setting(s, c, r))

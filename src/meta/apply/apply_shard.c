@@ -53,10 +53,10 @@ bool apply_shard_may_begin(struct meta_state *s, const char *name, bool is_clone
     const size_t len = strlen(all[0].name);
     check(state_image_get(s, all[0].image, &catalog));
     if (s->cluster.feature_level < META_LEVEL_VERSIONS || is_clone)
-        meta_result_set(r, -EINVAL, "a cluster has one volume for buckets, and there is one");
+        meta_result_set(r, -EINVAL, "the cluster already has its volume for buckets");
     else if (strncmp(name, all[0].name, len) != 0 || name[len] != '/')
         meta_result_set(r, -EINVAL,
-                        "a cluster has one volume for buckets, and there is one; its shards are "
+                        "the cluster already has its volume for buckets, whose shards are "
                         "named %.32s/NAME",
                         all[0].name);
     else if (count == MAP_BUCKET_VOLUMES_MAX)

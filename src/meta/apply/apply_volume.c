@@ -242,12 +242,14 @@ static bool export_find(struct meta_state *s, const char *volume, const struct m
                         struct map_export *out, struct meta_result *r)
 {
     struct map_volume v;
+    char text[MAP_NETWORK_STR];
 
     if (!volume_find(s, volume, &v, r))
         return false;
     if (state_export_find(s, v.id, network, out))
         return true;
-    meta_result_set(r, -ENOENT, "volume %.64s is not exported to this network", volume);
+    map_network_format(network, text, sizeof(text));
+    meta_result_set(r, -ENOENT, "volume %.64s is not exported to %s", volume, text);
     return false;
 }
 

@@ -28,7 +28,7 @@ refused 2 "not both" "${ask[@]}" pool create none --ec 2+1 --replicas 3
 refused 2 "min_size is 3 to 5" "${ask[@]}" pool create none --ec 3+2 --min-size 2
 refused 1 "see classes and tags" "${ask[@]}" pool create none --ec 2+1 --class hhd
 refused 1 "needs 6, one for each shard" "${ask[@]}" pool create none --ec 4+2
-cli pool create wide --ec 3+2 --pgs 16 | grep -q "Nothing is lost with any 2" || fail "it is not said what 3+2 survives"
+cli pool create wide --ec 3+2 --pgs 16 | grep -q "survives the loss of any 2 shards" || fail "it is not said what 3+2 survives"
 says_spare() { cli status | tr -s '\n ' ' ' | has "shards at worst, $1 more may fail without loss (pool ${3:-[a-z]*}); $2 above min_size"; }
 until_true 60 says_spare 2 1 wide || fail "status does not say how many shards are spare"
 cli pool create narrow --ec 2+1 --pgs 16 | grep -q "one more bad disk" || fail "2+1 comes without a warning"

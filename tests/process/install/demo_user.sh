@@ -61,8 +61,11 @@ qemu-img compare -q -f raw -F raw "$dir/data" "$(of 2 nbd)/vol1" || fail "anothe
 run "$skerry" --admin "$admin" -o json image list | jq -e '.[0].name == "vol1" and .[0].size_bytes == 67108864 and (.[0].id | type) == "string"' >/dev/null || fail "image list"
 refused 4 'an image named .* already exists' "$skerry" --admin "$admin" image create vol1 64M
 grep -q 'why: ' "$dir/refused.out" && grep -q 'do: ' "$dir/refused.out" || fail "no word on why an image exists and what to do"
-refused 6 'goes to the trash for 7 days' "$skerry" --admin "$admin" image delete vol1
+refused 6 'moves it to the trash for 7 days' "$skerry" --admin "$admin" image delete vol1
 refused 6 'destroys its data' "$skerry" --admin "$admin" image delete vol1 --now
+refused 6 'but there is no image' "$skerry" --admin "$admin" image delete vol9
+refused 3 'there is no node' "$skerry" --admin "$admin" node drain n9
+refused 2 'pass it as an argument (NAME SIZE)' "$skerry" --admin "$admin" image create vol9 --size 1G
 run "$skerry" --admin "$admin" image delete vol1 --yes >/dev/null
 refused 3 'no image' "$skerry" --admin "$admin" image show vol1
 

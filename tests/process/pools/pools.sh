@@ -85,7 +85,7 @@ refused 2 "can only be doubled, to 32" "${ask[@]}" pool set next --pgs 24
 cli image create written 128M --pool next >/dev/null
 fio_start "$(of 0 nbd)/written" 10
 sleep 1
-cli pool set next --pgs 32 | grep -q " placement groups, and gets 32" || fail "the groups are not to double"
+cli pool set next --pgs 32 | grep -q " placement groups, and is growing to 32" || fail "the groups are not to double"
 doubled() { pool next | jq -e '.pg_count == 32 and .pgs_whole == 32'; }
 until_true 30 doubled || { pool next; fail "the groups do not double"; }
 wait "$fio_pid" || { cat "$dir/fio.out" >&2; fail "fio ended with an error while groups were split"; }
