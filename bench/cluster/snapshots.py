@@ -259,7 +259,7 @@ ROWS = [
     ("many", "last_ms", "one of its last", "ms"),
     ("many", "list_ms", "listing them", "ms"),
     ("many", "delete_all_s", "deleting them one by one", "s"),
-    ("many", "folds", "merging them in the background", "per second"),
+    ("many", "folds", f"merging them in the background, during the first {FOLD_S} s", "per second"),
 ]
 
 

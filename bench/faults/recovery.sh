@@ -3,7 +3,7 @@
 # as many nodes as COPIES, so that each disk has every object; an image of OBJECTS objects of one block
 # of 4 KiB each; then for each count of CHANGED a node is killed and stays away for a minute, in which so
 # many objects all over the image are overwritten; it comes back, and the time is taken until every
-# placement group is whole. A start reads the whole log, whatever changed, so it is told apart.
+# placement group is whole. The node's start is reported separately.
 #
 #   bench/faults/recovery.sh BUILD_DIR [COPIES [OBJECTS [CHANGED...]]]        (3; 1000000; 1000 10000 100000)
 #
@@ -17,7 +17,7 @@ shift 3 || shift $#
 last=$((copies - 1)) pool=default
 changed=${*:-1000 10000 100000}
 stall=$build/bench/bench_client_stall
-need jq
+need curl jq
 [ -x "$stall" ] || skip "no bench/bench_client_stall"
 
 # Room for the log of objects of one block (docs/limits.md): about 200 bytes each, at two fifths.
@@ -58,7 +58,7 @@ for count in $changed; do
     up=$(jq -n "$(date +%s.%N) - $begin")
     until_true 900 pool_is_whole || fail "not whole"
     took=$(jq -n "$(date +%s.%N) - $begin")
-    there=$(sed -n 's/.*msg="read" .*objects=\([0-9]*\).*/\1/p' "$dir/demo/n$copies.log" | tail -n 1)
+    there=$(curl -sS "$(of $last metrics)" | awk '/^skerry_osd_objects[{ ]/ { print $2 }')
     [ "$there" -ge "$objects" ] || fail "its disk has $there objects, not $objects"
     echo "$count of $there objects changed while it was away for $away s: up $up s after its start, whole $took s after it"
     line="$line${line:+, }$(jq -nc "{changed: $count, away_s: $away, start_s: $up, recovery_s: ($took - $up), objects: $there}")"
