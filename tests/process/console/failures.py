@@ -91,7 +91,7 @@ class Failures(ConsoleTest):
             self.fill(policy=text)
             self.submit()
             self.assertIn(why, self.find("//textarea").get_property("validationMessage"))
-        for text, why in (twice, "uplicate"), ("{}", "Cannot set policy"):
+        for text, why in (twice, "uplicate"), ("{}", "Cannot set the policy"):
             self.fill(policy=text)
             self.submit()
             self.see(why, f"{DIALOG}//*[@role='alert']")
