@@ -34,6 +34,10 @@ serve() { # NAME READY_FILE ARGUMENT...: the release's program
     until_true 30 test -S "$2" || fail "the release's $1 does not start"
 }
 
+# A vhost server that is killed leaves the journal of its cache behind.
+find_journal() { journal=$(grep -o -m 1 '/dev/shm/skerry-[0-9a-f-]*' "/proc/$1/maps"); }
+remove_journal() { rm -f "$journal"; }
+
 start_block_clients() {
     cli image create load-map 32M --pool ec
     cli image create load-vhost 32M
@@ -44,6 +48,8 @@ start_block_clients() {
     serve vhost "$dir/vhost.sock" --dir "$(of 1 dir)" vhost load-vhost "$dir/vhost.sock"
     load nbd3 "$build/tests/chaos/nbd_load" "$dir/map.sock" load-map --seconds 900 --until "$dir/until" --threads 4 --pause 20
     load vhost nice "$build/tests/process/vhost_client" "$dir/vhost.sock" use "$dir/until"
+    until_true 30 find_journal "${servers[-1]}" || fail "the virtual machine has no write-back cache"
+    at_end+=(remove_journal)
     load library "$dir/library" "$(of 2 dir)" load-library "$dir/until"
 } >/dev/null
 
