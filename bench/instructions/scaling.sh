@@ -4,7 +4,7 @@
 # many cores or disks to see it. What else there is stays as it is in each table.
 #
 #   bench/instructions/scaling.sh BUILD_DIR [OBJECTS]     OBJECTS: how many the longest row has (80000: 10 GB of image). 800000 take
-#                                            13 GB of memory, and long: docs/benchmarks/scaling.md has them otherwise
+#                                            13 GB of memory, and long
 #
 # Prints a table, says what is over 10 % more than the first row of its kind, and ends with a line of JSON.
 # Exit 0 also then: a figure is not a failure.

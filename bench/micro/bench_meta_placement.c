@@ -7,7 +7,7 @@
  * with 3 copies, and a power of two of PGs: 64 copies for each OSD, or as many PGs as a cluster may
  * have. What is beyond the most that a pool is made with, it gets by splitting. Then one thing at a
  * time changes, and placement runs again from there. Prints the table of
- * docs/benchmarks/placement.md, which explains the columns.
+ * docs/benchmarks/scale.md, which explains the main columns.
  */
 
 #include <stdio.h>
