@@ -183,7 +183,8 @@ def parse() -> Options:
     parser = argparse.ArgumentParser("bench/run.sh", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=absolute, help="the build directory")
     parser.add_argument("setups", nargs="*", default=DEFAULT_SETUPS, metavar="SETUP", help="default: " + " ".join(DEFAULT_SETUPS))
-    parser.add_argument("--baseline", type=absolute, metavar="DIR", help="the build to compare with (default: 0.3; none with --publish)")
+    parser.add_argument("--baseline", type=absolute, metavar="DIR",
+                        help="the build to compare with (default: 0.3, unless --publish)")
     parser.add_argument("--rows", type=lambda text: text.split(","), default=ALL_ROWS,
                         help=f"some of {','.join(ALL_ROWS)} (the default)")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")

@@ -24,7 +24,7 @@ function exceptions(name) {
 
 /** @param {string} name */
 const lossOf = name => name === 'console.port'
-  ? 'This page will stop working, and client hosts will lose the API on the current port. To get back in, run skerry console on a node.'
+  ? 'This page will stop working, and client hosts will lose the API on this port. To get back in, run skerry console on a node.'
   : '';
 
 /** @param {api.Setting} setting */

@@ -13,8 +13,8 @@ export const createUser = () => defineAction({
     nameField(),
     {
       key: 'role', label: 'Role', flag: '--role', isRequired: true, placeholder: 'Choose a role', choices: () => ROLES,
-      hint: 'metrics reads only status and metrics. A viewer reads the rest too. An operator also manages images, volumes and buckets, ' +
-        'and drains disks and nodes. An admin may do everything. Viewers and operators can be limited to a pool or prefix.',
+      hint: 'metrics reads only status and metrics. A viewer reads the rest too. An operator also manages images, volumes and ' +
+        'buckets, and drains disks and nodes. An admin may do everything. Viewers and operators can be limited to a pool or prefix.',
     },
     { key: 'seconds', label: 'Expires after', flag: '--for', type: 'time', placeholder: 'Never; or a time such as 90d' },
     ...scopeFields(),
