@@ -147,13 +147,11 @@ static void a_dead_node_is_the_cause_only_of_what_it_explains(void **state)
 static void a_dead_nodes_consequence_says_whether_data_is_rebuilt(void **state)
 {
     (void)state;
-    struct map_setting off = {.id = 1, .name = "osd.out_after", .value = "off"};
     struct world w;
     world_init(&w);
     world_lose_node(&w, 3);
-    assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->message, "a rebuild starts after 10m"));
-    w.map.settings = &off;
-    w.map.settings_count = 1;
+    assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->message, "starts after 10 minutes"));
+    w.map.config.is_set = 1u << SETTING_OSD_OUT_AFTER; /* to 0, which is off */
     assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->message, "nothing is rebuilt"));
 }
 

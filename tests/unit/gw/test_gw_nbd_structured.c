@@ -142,7 +142,7 @@ static void late_error_of_a_long_read_is_its_last_chunk(void **state)
         rig_answer(&r, 0, 0);
     say_command(p, NBD_READ, 2, 0, 4096);
     run(&r, 50);
-    hear_error(p, 1, NBD_EIO, "no copy");
+    hear_error(p, 1, NBD_EIO, "no replica");
     rig_answer(&r, 0, 0);
     run(&r, 50);
     hear_data(p, 2, 0, 4096, true);
