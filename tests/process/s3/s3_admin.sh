@@ -113,7 +113,7 @@ jq -e --argjson count "$count" 'length == $count + 2 and . == (sort_by(.name) | 
 
 # They are in a volume, which may have another name than `s3`.
 cli -o json volume show s3 | jq -e '.kind == "buckets" and .files == 0' >/dev/null || fail "the volume of buckets"
-refused 2 'there is one' "$skerry" --admin "$(of 0 admin)" volume create more --buckets
+refused 2 'already has its volume' "$skerry" --admin "$(of 0 admin)" volume create more --buckets
 cli volume delete s3 --yes >/dev/null || fail "volume delete"
 other -o json bucket list | jq -e '. == []' >/dev/null || fail "buckets without a volume"
 refused 3 'volume create NAME --buckets' "$skerry" --admin "$(of 1 admin)" bucket create photos --user ann
