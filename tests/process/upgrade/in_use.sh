@@ -41,13 +41,13 @@ remove_journal() { rm -f "$journal"; }
 start_block_clients() {
     cli image create load-map 32M --pool ec
     cli image create load-vhost 32M
-    cli image set load-vhost --cache writeback
+    cli image set load-vhost --cache writeback --iops 200 # its client never pauses
     cli image create load-library 8M --writers one
     cli snapshot schedule load-library --every 1m --keep 2
     serve map "$dir/map.sock" --dir "$(of 0 dir)" map load-map --foreground --socket "$dir/map.sock"
     serve vhost "$dir/vhost.sock" --dir "$(of 1 dir)" vhost load-vhost "$dir/vhost.sock"
-    load nbd3 "$build/tests/chaos/nbd_load" "$dir/map.sock" load-map --seconds 900 --until "$dir/until" --threads 4 --pause 20
-    load vhost nice "$build/tests/process/vhost_client" "$dir/vhost.sock" use "$dir/until"
+    load nbd3 "$build/tests/chaos/nbd_load" "$dir/map.sock" load-map --seconds 1200 --until "$dir/until" --threads 4 --pause 20
+    load vhost "$build/tests/process/vhost_client" "$dir/vhost.sock" use "$dir/until"
     until_true 30 find_journal "${servers[-1]}" || fail "the virtual machine has no write-back cache"
     at_end+=(remove_journal)
     load library "$dir/library" "$(of 2 dir)" load-library "$dir/until"
@@ -92,12 +92,12 @@ all_go_on() {
 
 cd "$dir"
 unpack_release
-demo_start --size 2G
+demo_start --size 4G
 fill little
 note
 start_api_drivers
 start_block_clients
-load_on
+load_on 0.3 # slowly, since replaced S3 objects keep their space for ten minutes during an upgrade
 command_drivers 0 "$old"
 all_go_on
 

@@ -13,9 +13,9 @@ trap 'end_load; finish' EXIT
 
 # An image is written and read back through each node, a volume and a bucket through all of them, until load_off.
 loads=() between=()
-load_on() {
+load_on() { # [PAUSE_SECONDS]
     local i to ports=()
-    local -x PAUSE_SECONDS=0.05
+    local -x PAUSE_SECONDS=${1:-0.05}
     cli volume create load >/dev/null
     cli export add load 127.0.0.1 --squash none --any-port >/dev/null
     cli -o json s3 key create load >"$dir/load.key"
@@ -26,12 +26,12 @@ load_on() {
             --nbd-server "addr.type=unix,addr.path=$dir/load$i.sock" --export type=nbd,id=x,node-name=x,name=x,writable=on >"$dir/qsd$i.out" 2>&1 &
         pids+=($!) between+=($!)
         until_true 30 qemu-img info "nbd+unix:///x?socket=$dir/load$i.sock" || fail "qemu-storage-daemon does not listen"
-        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 600 --until "$dir/until" --threads 4 --pause 20
+        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 1200 --until "$dir/until" --threads 4 --pause 20
     done
     for i in 0 1 2; do ports+=("$(of $i nfs.port)"); done
-    load nfs python3 "$here/../common/nfs_load.py" load 600 "${ports[@]}"
+    load nfs python3 "$here/../common/nfs_load.py" load 1200 "${ports[@]}"
     for i in 0 1 2; do ports[i]=$(of $i s3 | sed 's/.*://'); done
-    load s3 python3 "$here/../common/s3_load.py" "$(jq -r .id "$dir/load.key")" "$(jq -r .secret "$dir/load.key")" load 600 "${ports[@]}"
+    load s3 python3 "$here/../common/s3_load.py" "$(jq -r .id "$dir/load.key")" "$(jq -r .secret "$dir/load.key")" load 1200 "${ports[@]}"
 }
 load() { # NAME COMMAND...
     "${@:2}" >"$dir/$1.json" 2>"$dir/$1.out" &
