@@ -81,7 +81,10 @@ def depth_granted(method, size, groups):
     try:
         fill_queues()
         wait_until_idle(handles, 1)  # the other group's primary is the gateway's own node
-        granted = in_flight() - before
+        for _ in range(20):  # a write may first wait 100 ms, because the other connection has begun to write
+            if (granted := in_flight() - before) == DEPTH:
+                break
+            poll(0.05)
     finally:
         os.kill(int(BYSTANDER), signal.SIGCONT)
     wait_until_idle(handles, 2)
