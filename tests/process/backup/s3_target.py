@@ -165,7 +165,7 @@ def locks_are_extended_and_outlast_an_intruder():
 def what_was_locked_is_pruned_once_its_lock_has_ended():
     url = "s3://locked/brief"
     tool(url, "create")
-    run(url, 1, b"first", lock_s=1)
+    run(url, 1, b"first", lock_s=5)  # in whole seconds, so 1 can end before the request arrives
     for number in range(2, 100):
         run(url, number, b"second", keep=1)
         if len(versions("locked", "brief/")) == 4:
