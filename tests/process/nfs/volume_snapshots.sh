@@ -82,7 +82,7 @@ over_nfs files "assert 'new' not in client.names(root)" || fail "the clone and i
 
 # They are taken by themselves, and the oldest of these go.
 cli snapshot schedule volume:other --every 1m --keep 1 | grep -q 'every minute; the last 1' || fail "a volume has no schedule"
-cli volume show other | grep -q '^snapshots *each 1 min' || fail "volume show does not say how often: $(cli volume show other)"
+cli volume show other | grep -q '^snapshots *every 1 min' || fail "volume show does not say how often: $(cli volume show other)"
 auto() { cli -o json snapshot list volume:other | jq -r '[.[].snapshot | select(startswith("auto-"))] | join(" ")'; }
 has_auto() { [ -n "$(auto)" ]; }
 until_true 20 has_auto || fail "no snapshot of a volume is taken by itself"
