@@ -9,7 +9,7 @@
 need jq cc curl
 
 cli() { "$skerry" --dir "$dir/n" --admin "$dir/admin" "$@"; }
-is_purged() { cli events | has "purged image large from the trash: pool later needs room"; }
+is_purged() { cli events | has "purged image large from the trash: pool later needs space"; }
 free_is() { cli -o json df | jq -e "all(.pools[]; .free_bytes $1)"; }
 
 # A pool has to want room for 5 minutes. So the clock of the node's loops is ahead by a second for each byte of a file.
