@@ -851,20 +851,17 @@ static void status_blocked(const struct map *m, struct status_report *r)
     say(c->message, "%.200s", r->writable_why);
 }
 
-static void status_say_out_after(const struct map *m, struct status_check *c)
+void status_append_rebuild(const struct map *m, char *text, size_t size)
 {
-    uint64_t ms = map_config(m, SETTING_OSD_OUT_AFTER) / NS_PER_MS;
+    const uint64_t ms = map_config(m, SETTING_OSD_OUT_AFTER) / NS_PER_MS;
+    const size_t len = strlen(text);
     char time[32];
 
     ms_to_str(ms, time, sizeof(time));
     if (ms == 0)
-        say(c->action,
-            "start what is down: its data is not rebuilt on other disks, as osd.out_after is off");
+        snprintf(text + len, size - len, "; nothing is rebuilt, as osd.out_after is off");
     else
-        say(c->action,
-            "start what is down; after %s, its data is rebuilt on other disks, if enough hosts "
-            "have one",
-            time);
+        snprintf(text + len, size - len, "; a rebuild starts after %s, if a host is spare", time);
 }
 
 static void status_check_parity(struct status_report *r)
@@ -901,15 +898,17 @@ static void status_say_narrow(const struct map *m, enum status_pg state, struct 
 static void status_advise_recovery(const struct map *m, struct status_report *r,
                                    struct status_check *c, const char *otherwise)
 {
-    if (status_find(r, "OSD_DOWN") != NULL)
-        status_say_out_after(m, c);
-    else if (map_config(m, SETTING_PAUSE_RECOVERY) != 0)
+    if (status_find(r, "OSD_DOWN") != NULL) {
+        say(c->action, "start what is down");
+        status_append_rebuild(m, c->action, sizeof(c->action));
+    } else if (map_config(m, SETTING_PAUSE_RECOVERY) != 0) {
         say(c->action, "recovery is paused: run skerry jobs resume recovery");
-    else if (status_lacks_hosts(m, r))
+    } else if (status_lacks_hosts(m, r)) {
         say(c->action,
             "run skerry disk add on more hosts: there are too few for all replicas or shards");
-    else
+    } else {
         say(c->action, "%s", otherwise);
+    }
 }
 
 static void status_check_redundancy(const struct map *m, struct status_report *r)

@@ -118,6 +118,8 @@ struct status_check *status_add(struct status_report *r, const char *code,
 struct status_check *status_find(struct status_report *r, const char *code); /* NULL: none yet */
 /* Adds a name to a list of at most STATUS_LIST_MAX bytes. If it does not fit, the list ends with "...". */
 void status_list(char *list, const char *name);
+/* Appends when the data of a disk that stays down is rebuilt. */
+void status_append_rebuild(const struct map *m, char *text, size_t size);
 /* Ends advice that names only one of the check's nodes, disks or images. Empty if there is just one. */
 const char *status_likewise(const struct status_check *c);
 void status_check_schedules(const struct status_input *in,

@@ -3,15 +3,11 @@
  * A check that has any other cause, or needs its own remedy, stays a problem of its own. So does every error.
  */
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "admin/health/status.h"
 #include "base/pool.h"
-#include "base/text.h"
 #include "meta/recovery_key.h"
-#include "meta/settings.h"
 
 /* `is_on_down_node` has an entry for each OSD of the map. */
 static bool has_osd(const struct map *m, const bool *is_on_down_node, uint32_t id)
@@ -58,20 +54,6 @@ static bool explains_degraded_pgs(const struct map *m, const bool *is_on_down_no
     return true;
 }
 
-/* A consequence is shown without its advice, so its message says what waiting would bring. */
-static void add_outlook(const struct map *m, struct status_check *pgs)
-{
-    const uint64_t ms = map_config(m, SETTING_OSD_OUT_AFTER) / NS_PER_MS;
-    const size_t len = strlen(pgs->message), left = sizeof(pgs->message) - len;
-    char time[32];
-
-    ms_to_str(ms, time, sizeof(time));
-    if (ms == 0)
-        snprintf(pgs->message + len, left, "; nothing is rebuilt, as osd.out_after is off");
-    else
-        snprintf(pgs->message + len, left, "; a rebuild starts after %s, if a host is spare", time);
-}
-
 void status_find_causes(const struct status_input *in, struct status_report *r)
 {
     const struct map *m = in->map;
@@ -87,7 +69,8 @@ void status_find_causes(const struct status_input *in, struct status_report *r)
         osds->caused_by = nodes->code;
         if (pgs != NULL && explains_degraded_pgs(m, is_on_down_node)) {
             pgs->caused_by = nodes->code;
-            add_outlook(m, pgs);
+            /* A consequence is shown without its advice, so its message says what waiting brings. */
+            status_append_rebuild(m, pgs->message, sizeof(pgs->message));
         }
     }
     free(is_on_down_node);
