@@ -766,9 +766,7 @@ int node_conf_read(const struct node_options *c, struct node_conf *out, struct p
         conf_read_options(c, out, p) < 0)
         return -1;
     conf_note_ports(out, c);
-    if (admin == NULL || admin[0] == '\0')
-        return target_admin_default(out->admin, sizeof(out->admin), p);
-    if (!str_copy(out->admin, sizeof(out->admin), admin))
+    if (admin != NULL && !str_copy(out->admin, sizeof(out->admin), admin))
         return problem_set(p, PROBLEM_USAGE, "path_too_long", "--admin is too long");
     return 0;
 }

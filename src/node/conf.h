@@ -86,7 +86,7 @@ struct node_conf {
 /* Is this file right? If it can be parsed, its effective values are printed to `values`, which may be NULL. */
 int node_conf_check(const char *path, FILE *values, struct node_conf *out, struct problem *p);
 
-/* Everything but what the node directory remembers. */
+/* Everything but what the node directory remembers. `admin` stays empty if no socket is named. */
 int node_conf_read(const struct node_options *c, struct node_conf *out, struct problem *p);
 
 extern const char *const conf_port_names[CONF_PORTS];

@@ -101,6 +101,11 @@ static bool is_in_other_node(const struct node_conf *conf)
            (theirs.st_ino != ours.st_ino || theirs.st_dev != ours.st_dev);
 }
 
+static int node_default_admin(struct node_conf *conf, struct problem *p)
+{
+    return conf->admin[0] != '\0' ? 0 : target_admin_default(conf->admin, sizeof(conf->admin), p);
+}
+
 /* Whoever has exported SKERRY_ADMIN to ask a node may start another one there. That must not take the place of a
  * node that is down at the moment: a socket that is left over is another's if this node had one elsewhere. */
 static int node_check_admin(const struct node_conf *conf, struct problem *p)
@@ -159,7 +164,7 @@ static int node_identify(struct node *n, struct problem *p)
 
 static int node_prepare(struct node *n, const struct node_options *c, struct problem *p)
 {
-    if (node_conf_read(c, &n->conf, p) < 0 ||
+    if (node_conf_read(c, &n->conf, p) < 0 || node_default_admin(&n->conf, p) < 0 ||
         nodedir_read_identity(n->conf.dir, &n->identity, p) < 0 ||
         nodedir_require_node(n->conf.dir, &n->identity, p) < 0 ||
         nodedir_lock(n->conf.dir, p) < 0 || node_check_space(n->conf.dir, p) < 0 ||

@@ -66,8 +66,7 @@ int offline_unlock(const struct cli *c, struct loop *loop, const char *path, str
                    struct problem *p)
 {
     const char *dir = cli_value(c, "--key-dir"), *command = cli_value(c, "--key-command");
-    /* No admin socket is needed, and this user may have no default one. */
-    const struct node_options options = {.target = {.dir = c->target.dir, .admin = "unused"}};
+    const struct node_options options = {.target = {.dir = c->target.dir}};
     struct store_format disk;
     struct node_conf conf;
     struct kek_source source = {.dir = dir != NULL ? dir : conf.key_dir,
