@@ -34,14 +34,6 @@ def run(argv: list[str]) -> str:
     return result.stdout
 
 
-def wait_until(holds: Callable[[], bool], interval: float = 0.02) -> None:
-    end = time.monotonic() + 120
-    while not holds():
-        if time.monotonic() > end:
-            sys.exit("FAILED: the cluster does not settle")
-        time.sleep(interval)
-
-
 def label(row: str) -> str:
     pattern, size, depth = ROWS[row]
     amount = f"{size >> 20} MiB" if size >> 20 else f"{size >> 10} KiB"
@@ -145,12 +137,12 @@ class Cluster:
         self.processes.append(subprocess.Popen(argv, stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL))
         return self.processes[-1].pid
 
-    def wait_for(self, what: str, is_ready: Callable[[], bool]) -> None:
-        deadline = time.monotonic() + 90
+    def wait_for(self, what: str, is_ready: Callable[[], bool], interval: float = 0.1) -> None:
+        deadline = time.monotonic() + 120
         while not is_ready():
             if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes):
                 sys.exit(f"FAILED: {what} did not become ready\n{Path(self.log.name).read_text()}")
-            time.sleep(0.1)
+            time.sleep(interval)
 
     def command(self, *words: str, number: int = 1) -> list[str]:
         node = self.nodes[number - 1]

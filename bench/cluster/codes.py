@@ -40,8 +40,8 @@ def prepare(cluster: Any, pool: str) -> None:
     shape = ["--replicas", "3"] if pool == "replicas" else ["--ec", pool]
     cluster.cli("pool", "create", bench.CODED, "--domain", "osd", "--pgs", str(PGS), *shape)
     cluster.cli("image", "create", bench.IMAGE, "128M", "--pool", bench.CODED)
-    bench.wait_until(lambda: bool(cluster.get(f"pools/{bench.CODED}")["pgs_whole"] == PGS))
-    bench.wait_until(lambda: not cluster.get("status")["pgs"]["misplaced"])
+    cluster.wait_for("the pool", lambda: bool(cluster.get(f"pools/{bench.CODED}")["pgs_whole"] == PGS))
+    cluster.wait_for("rebalancing", lambda: not cluster.get("status")["pgs"]["misplaced"])
 
 
 def measure_rows(cluster: Any, seconds: int, suffix: str) -> Figures:

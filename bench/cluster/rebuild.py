@@ -16,7 +16,7 @@ import urllib.request
 from statistics import median
 from typing import Iterator
 
-from clusters import IMAGE, ROWS, Cluster, LoopDevices, label, table, wait_until, write_all_over
+from clusters import IMAGE, ROWS, Cluster, LoopDevices, label, table, write_all_over
 
 ROW, ALONE, LOST = "rebuild", "none", "lost"
 LOADS = [ALONE, "write-1", "write-32", "read-32"]
@@ -56,7 +56,7 @@ class Rebuilder:
         before = self.client_bytes()
         with subprocess.Popen(argv) as process:
             try:
-                wait_until(lambda: self.client_bytes() > before + (1 << 20))
+                self.cluster.wait_for("the client", lambda: self.client_bytes() > before + (1 << 20), interval=0.02)
                 yield
                 if process.poll() is not None:
                     sys.exit("FAILED: the client ended during a rebuild")
@@ -70,7 +70,7 @@ class Rebuilder:
     def until_whole(self, seconds_min: float = 0) -> tuple[float, float]:
         """How long it takes, and the client's bytes a second. Asking costs CPU time, so both rates are measured with it."""
         before, begin = self.client_bytes(), time.monotonic()
-        wait_until(lambda: self.is_whole() and time.monotonic() >= begin + seconds_min, interval=0.1)
+        self.cluster.wait_for("the pool", lambda: self.is_whole() and time.monotonic() >= begin + seconds_min)
         seconds = time.monotonic() - begin
         return seconds, (self.client_bytes() - before) / seconds
 
@@ -89,7 +89,7 @@ class Rebuilder:
         time.sleep(max(3, self.settled + CALM_S - time.monotonic()))  # and OSDs forget that client
         with self.client(load):
             self.cluster.pids.append(self.cluster.spawn(self.cluster.nodes[2]["argv"]))
-            wait_until(lambda: bool(self.cluster.get("status")["osds"]["up"] == 3))
+            self.cluster.wait_for("the third OSD", lambda: bool(self.cluster.get("status")["osds"]["up"] == 3), interval=0.02)
             seconds, rate = self.until_whole()
         self.cluster.wait_for("the pool", self.cluster.is_settled)
         self.settled = time.monotonic()
