@@ -44,14 +44,10 @@ load_machine() { # IMAGE
     spawn c "$build/tests/process/vhost_client" "$dir/$1.sock" endure "$dir/until" "$dir/full" >"$dir/$1.out" 2>"$dir/$1.log"
     loads+=("$pid") load_names+=("$1")
 }
-journal=""
-find_journal() { journal=$(grep -o -m 1 '/dev/shm/skerry-[0-9a-f-]*' "/proc/${server_of[$1]}/maps"); }
-remove_journal() { rm -f "$journal"; }
 load_machine_with_cache() { # IMAGE
     cli 1 image set "$1" --cache writeback >/dev/null
     load_machine "$1"
-    until_true 60 find_journal "$1" || fail "the machine has no cache"
-    at_end+=(remove_journal)
+    await_cache "${server_of[$1]}"
 }
 
 # They end, and it must have been as promised.

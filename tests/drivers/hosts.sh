@@ -7,12 +7,6 @@ PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=../chaos/cluster.sh
 . "$here/../chaos/cluster.sh"
 
-unpack_packages() {
-    local package
-    "$here/../../deploy/build-drivers.sh" "$dir/packages" >/dev/null
-    for package in "$dir"/packages/*.deb; do dpkg-deb -x "$package" "$dir/root"; done
-}
-
 collect_guest_files() {
     local k
     mkdir -p "$dir/files/lib"
@@ -38,7 +32,7 @@ join_client_host() { # DIR NAME [OPTION OF THE TOKEN...]
 storage_start() {
     local k
     need dpkg-deb perl qemu-img strip
-    unpack_packages
+    unpack_drivers "$here/../.."
     cluster_net 3
     cluster_start --replicas 3
     for k in 1 2 3; do disk $k; done

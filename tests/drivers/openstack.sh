@@ -12,7 +12,7 @@ need dpkg-deb mke2fs qemu-img
 fetched=${SKERRY_OPENSTACK_DIR:-/var/tmp/skerry-openstack-$(id -u)}
 "$here/openstack/fetch.sh" "$fetched" || skip "Debian 13's os-brick cannot be fetched"
 "$here/../process/guest.sh" --prepare
-unpack_packages
+unpack_drivers "$here/../.."
 logs=${SKERRY_LOGS:-}
 
 cluster_net 3

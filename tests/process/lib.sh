@@ -235,3 +235,18 @@ qemu_reconnect_option() {
     qemu-system-x86_64 --version |
         awk -F '[ .]' 'NR == 1 { print ($4 * 100 + $5 >= 902 ? "reconnect-ms=1000" : "reconnect=1") }'
 }
+
+# await_cache PID: until that server has a write-back cache. A killed server leaves its journal behind, so the test removes it.
+await_cache() {
+    until_true 60 find_journal "$1" || fail "the server has no write-back cache"
+    at_end+=(remove_journal)
+}
+find_journal() { journal=$(grep -o -m 1 '/dev/shm/skerry-[0-9a-f-]*' "/proc/$1/maps"); }
+remove_journal() { rm -f "$journal"; }
+
+# unpack_drivers SOURCE_TREE: builds its driver packages, and unpacks them into $dir/root.
+unpack_drivers() {
+    local package
+    "$1/deploy/build-drivers.sh" "$dir/packages" >/dev/null
+    for package in "$dir"/packages/*.deb; do dpkg-deb -x "$package" "$dir/root"; done
+}

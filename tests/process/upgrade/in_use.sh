@@ -20,10 +20,8 @@ release_library
 form=in_use new=$skerry skerry=$old step=0 servers=()
 
 unpack_release() {
-    local package
     release_files "$dir/source"
-    "$dir/source/deploy/build-drivers.sh" "$dir/packages" >/dev/null
-    for package in "$dir"/packages/*.deb; do dpkg-deb -x "$package" "$dir/root"; done
+    unpack_drivers "$dir/source"
     gcc -std=c17 -D_GNU_SOURCE -O2 -I "$dir/source/src" "$here/released/library.c" -o "$dir/library" \
         -L "${old%/*}" -Wl,-rpath,"${old%/*}" -lskerry
 }
@@ -33,10 +31,6 @@ serve() { # NAME READY_FILE ARGUMENT...: the release's program
     pids+=($!) between+=($!) servers+=($!)
     until_true 30 test -S "$2" || fail "the release's $1 does not start"
 }
-
-# A vhost server that is killed leaves the journal of its cache behind.
-find_journal() { journal=$(grep -o -m 1 '/dev/shm/skerry-[0-9a-f-]*' "/proc/$1/maps"); }
-remove_journal() { rm -f "$journal"; }
 
 start_block_clients() {
     cli image create load-map 32M --pool ec
@@ -48,8 +42,7 @@ start_block_clients() {
     serve vhost "$dir/vhost.sock" --dir "$(of 1 dir)" vhost load-vhost "$dir/vhost.sock"
     load nbd3 "$build/tests/chaos/nbd_load" "$dir/map.sock" load-map --seconds 1200 --until "$dir/until" --threads 4 --pause 20
     load vhost "$build/tests/process/vhost_client" "$dir/vhost.sock" use "$dir/until"
-    until_true 30 find_journal "${servers[-1]}" || fail "the virtual machine has no write-back cache"
-    at_end+=(remove_journal)
+    await_cache "${servers[-1]}"
     load library "$dir/library" "$(of 2 dir)" load-library "$dir/until"
 } >/dev/null
 
