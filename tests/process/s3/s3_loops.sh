@@ -30,9 +30,12 @@ loops_shared_the_work "$before"
 
 stop_first_node
 node_restart 0
-until_true 60 is_whole 0 || fail "n1 does not come back"
+# Recovery yields to clients, so its end is awaited only after theirs.
+is_recovering() { cli -o json status | jq -e '.osds.up == .osds.total and .pgs.whole > 0'; }
+until_true 60 is_recovering || fail "n1 does not come back"
 kill -TERM "${loads[@]}"
 for pid in "${loads[@]}"; do
     wait "$pid" || fail "a client ended with $?"
 done
+until_true 60 is_whole 0 || fail "recovery does not end"
 demo_stop
