@@ -453,7 +453,6 @@ static void place_pool(const struct placement_osd *osds, const struct map *map,
     placement_run(own, map->osds_count, work, count, (uint8_t)pool->replicas);
     free(own);
     for (uint32_t i = 0; i < count; i++) {
-        targets[i].pg = work[i].id;
         targets[i].count = work[i].count;
         memcpy(targets[i].osds, work[i].osds, sizeof(targets[i].osds));
     }
@@ -465,6 +464,8 @@ static void place_all(struct duties *d, const struct placement_osd *osds, const 
     free(d->targets);
     d->targets = mem_zalloc((map->pgs_count + 1) * sizeof(*d->targets));
     d->targets_count = map->pgs_count;
+    for (uint32_t i = 0; i < map->pgs_count; i++)
+        d->targets[i].pg = map->pgs[i].id;
     for (uint32_t i = 0; i < map->pgs_count;) {
         uint32_t pool_id = (uint32_t)(map->pgs[i].id >> 32), end = i;
         const struct map_pool *pool = map_pool(map, pool_id);
@@ -477,16 +478,41 @@ static void place_all(struct duties *d, const struct placement_osd *osds, const 
     }
 }
 
+static int compare_targets(const void *a, const void *b)
+{
+    const struct meta_pg_target *x = a, *y = b;
+
+    return (x->pg > y->pg) - (x->pg < y->pg);
+}
+
+/* A PG that was split off after the placement goes with its parent. The next placement comes only at
+ * the end of the doubling, which may be waiting for that PG to be whole. NULL: there is no plan. */
+static const struct meta_pg_target *planned_for(const struct duties *d, const struct map *map,
+                                                uint64_t pg)
+{
+    struct meta_pg_target key = {.pg = pg};
+    const struct meta_pg_target *own =
+        bsearch(&key, d->targets, d->targets_count, sizeof(key), compare_targets);
+    const struct map_pool *pool = own == NULL ? map_pool(map, (uint32_t)(pg >> 32)) : NULL;
+
+    if (pool == NULL || (uint32_t)pg < doubling_settled(pool))
+        return own;
+    key.pg -= doubling_settled(pool);
+    return bsearch(&key, d->targets, d->targets_count, sizeof(key), compare_targets);
+}
+
 static void list_targets(struct duties *d, const struct map *map, struct duties_out *out)
 {
     const bool needs_stand_ins = stand_in_may_be_needed(map);
 
-    for (uint32_t i = 0; i < d->targets_count && out->targets_count < DUTIES_TARGETS_MAX; i++) {
-        struct meta_pg_target t = d->targets[i];
-        const struct map_pg *g = map_pg(map, t.pg);
+    for (uint32_t i = 0; i < map->pgs_count && out->targets_count < DUTIES_TARGETS_MAX; i++) {
+        const struct map_pg *g = &map->pgs[i];
+        const struct meta_pg_target *planned = planned_for(d, map, g->id);
 
-        if (g == NULL || t.count == 0)
+        if (planned == NULL || planned->count == 0)
             continue;
+        struct meta_pg_target t = *planned;
+        t.pg = g->id;
         if (needs_stand_ins)
             stand_in_apply(map, g, &t);
         if (g->target_count == t.count &&

@@ -96,10 +96,10 @@ struct duties {
     uint32_t nodes_size;
     struct duty_osd *osds; /* by id */
     uint32_t osds_size;
-    uint64_t signature;    /* of what placement depends on */
-    uint64_t signature_ns; /* since when it has been so */
-    bool placed;           /* targets[] are for this signature */
-    struct meta_pg_target *targets;
+    uint64_t signature;             /* of what placement depends on */
+    uint64_t signature_ns;          /* since when it has been so */
+    bool placed;                    /* targets[] are for this signature */
+    struct meta_pg_target *targets; /* sorted by PG */
     uint32_t targets_count;
     uint64_t scanned_revision, scanned_ns;
     uint64_t unrest;   /* of what must not have changed lately when primaries are handed over */

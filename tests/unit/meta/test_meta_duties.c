@@ -1761,6 +1761,34 @@ static void a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves(void
     world_close(&w);
 }
 
+/* The doubling waits for that PG, and the next placement for the end of the doubling. */
+static void a_pg_that_is_split_off_gets_the_targets_planned_for_its_parent(void **unused)
+{
+    (void)unused;
+    enum { BEFORE = PGS / 2 };
+    struct world w;
+    world_open(&w, 4);
+    add_pgs(&w);
+    w.pool.pg_count = w.pool.pg_first = w.map.pgs_count = BEFORE;
+    w.pool.pg_turn = PGS;
+    w.osds[3].failed = true;
+    w.pgs[0].target[2] = 4; /* it was moving there */
+    assert_int_equal(targets_soon(&w), 1);
+    const struct meta_pg_target planned = w.out.targets[0];
+
+    /* The split is applied ahead of the new targets. */
+    w.pgs[BEFORE] = w.pgs[0];
+    w.pgs[BEFORE].id += BEFORE;
+    w.pool.pg_count = ++w.map.pgs_count;
+    memcpy(w.pgs[0].target, planned.osds, sizeof(planned.osds));
+    w.map.revision++;
+    assert_int_equal(targets_soon(&w), 1);
+    assert_int_equal(w.out.targets[0].pg, w.pgs[BEFORE].id);
+    assert_int_equal(w.out.targets[0].count, planned.count);
+    assert_memory_equal(w.out.targets[0].osds, planned.osds, sizeof(planned.osds));
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1823,6 +1851,7 @@ int main(void)
         cmocka_unit_test(a_replaced_disk_sends_nothing_to_a_host_that_is_down),
         cmocka_unit_test(data_moves_to_disks_that_the_pool_takes),
         cmocka_unit_test(a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves),
+        cmocka_unit_test(a_pg_that_is_split_off_gets_the_targets_planned_for_its_parent),
         cmocka_unit_test(a_change_of_the_leader_moves_no_copy),
         cmocka_unit_test(what_was_not_copied_yet_stays_if_the_reason_to_move_is_gone),
         cmocka_unit_test(who_was_given_up_and_returns_gets_what_it_still_has),
