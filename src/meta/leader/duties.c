@@ -495,9 +495,12 @@ static const struct meta_pg_target *planned_for(const struct duties *d, const st
         bsearch(&key, d->targets, d->targets_count, sizeof(key), compare_targets);
     const struct map_pool *pool = own == NULL ? map_pool(map, (uint32_t)(pg >> 32)) : NULL;
 
-    if (pool == NULL || (uint32_t)pg < doubling_settled(pool))
+    if (pool == NULL)
         return own;
-    key.pg -= doubling_settled(pool);
+    uint32_t number = (uint32_t)pg, turn = pool->pg_turn;
+    if (!map_pg_parent(pool, &number, &turn))
+        return NULL;
+    key.pg = (uint64_t)pool->id << 32 | number;
     return bsearch(&key, d->targets, d->targets_count, sizeof(key), compare_targets);
 }
 
