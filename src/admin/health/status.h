@@ -113,6 +113,8 @@ struct status_report {
 };
 
 /* For what adds checks. */
+void status_say(char dst[STATUS_TEXT_MAX], const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
 struct status_check *status_add(struct status_report *r, const char *code,
                                 enum status_severity severity);
 struct status_check *status_find(struct status_report *r, const char *code); /* NULL: none yet */
@@ -129,6 +131,26 @@ void status_check_host_keys(const struct status_input *in, struct status_report 
 void status_check_sessions(const struct status_input *in, struct status_report *r);
 void status_check_pools(const struct status_input *in,
                         struct status_report *r); /* status_pools.c */
+
+/* status_nodes.c */
+void status_check_nodes(const struct status_input *in, struct status_report *r);
+void status_check_voters(const struct status_input *in, struct status_report *r);
+void status_count_voters(const struct status_input *in, struct status_report *r,
+                         char missing[STATUS_LIST_MAX]);
+void status_no_quorum(const struct map *m, const char *missing, struct status_report *r);
+
+/* status_disks.c */
+void status_check_osds(const struct map *m, struct status_report *r);
+void status_check_refused(const struct status_input *in, struct status_report *r);
+void status_check_slow(const struct status_input *in, struct status_report *r);
+void status_check_room(const struct status_input *in, struct status_report *r);
+
+/* status_pgs.c */
+void status_count_pgs(const struct map *m, struct status_report *r);
+void status_no_pool(const struct map *m, struct status_report *r);
+void status_blocked(const struct map *m, struct status_report *r);
+void status_check_parity(struct status_report *r);
+void status_check_redundancy(const struct map *m, struct status_report *r);
 
 /* status_causes.c. Call it last: it depends on what is muted. */
 void status_find_causes(const struct status_input *in, struct status_report *r);
