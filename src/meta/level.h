@@ -7,7 +7,7 @@
  * (duties.c); it never falls. So until the last node has been upgraded, every node can go back to
  * the program that it had.
  *
- * Levels 1 to 3 (releases 0.1 to 0.3) are frozen: nothing may be added to them.
+ * Levels 1 to 4 (releases 0.1 to 0.4) are frozen: nothing may be added to them.
  *
  *   1   all of release 0.1
  *   2   pens of images (R15); images with many writers; nodes tell which program they run; OSDs say
@@ -23,7 +23,8 @@
  *       disks that are their own log devices; reads from a copy that does not lead;
  *       single blocks are fetched, and lost ones copied
  *   3   release 0.3: see the constants below, and docs/reference/formats.md
- *   4   what came after release 0.3: likewise
+ *   4   release 0.4: likewise
+ *   5   what came after release 0.4: likewise
  */
 
 #ifndef META_LEVEL_H
@@ -104,7 +105,14 @@ enum {
     META_LEVEL_DAMAGE = 4,      /* damaged volumes are reported, and can be salvaged */
     META_LEVEL_BACKUP = 4,      /* backup targets, their jobs and snapshots; restores */
     META_LEVEL_HOSTS = 4,       /* each host has its own key */
-    META_LEVEL_LAST = 4
+    META_LEVEL_RETURNS = 5,     /* a shard that left its PG counts for all that it has not missed */
+    META_LEVEL_SHUTDOWN = 5,    /* the whole cluster stops in order */
+    META_LEVEL_DISKS = 5,       /* the cluster records each disk's device and key */
+    META_LEVEL_DEPENDENTS = 5,  /* nodes tell each other which clients they serve */
+    META_LEVEL_LISTEN = 5,      /* settings open the gateways on each node's own address */
+    META_LEVEL_TOKEN_LIST = 5,  /* join tokens are listed, and revoked by ID */
+    META_LEVEL_MONITORS = 5,    /* NFSv3 lock holders are monitored from their volume's rows */
+    META_LEVEL_LAST = 5
 };
 
 static_assert((int)META_LEVEL_LAST == (int)NET_VERSION, "the handshake tells the level");
