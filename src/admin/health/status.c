@@ -288,7 +288,7 @@ static void status_check_damaged_volumes(const struct status_input *in, struct s
         status_likewise(c));
 }
 
-/* ---- The two questions ---- */
+/* ---- Writable ---- */
 
 static void status_judge_writable(const struct status_input *in, const char *missing,
                                   struct status_report *r)
@@ -313,30 +313,6 @@ static void status_judge_writable(const struct status_input *in, const char *mis
     r->knows_shards = r->knows_shards && status_find(r, "NO_QUORUM") == NULL;
     status_check_parity(r);
     status_check_redundancy(in->map, r);
-}
-
-static void status_judge_survives(struct status_report *r)
-{
-    uint32_t majority = r->voters / 2 + 1;
-    if (!r->writable) {
-        status_say(r->survives_why, "the cluster is not writable now");
-    } else if (r->survives_why[0] != '\0') {
-        return; /* a PG would be blocked, and it says which */
-    } else if (r->voters_up < majority + 1) {
-        status_say(
-            r->survives_why,
-            "%u of %u %s %s up; with one fewer, there is no majority, and nothing can be changed",
-            r->voters_up, COUNTED(r->voters, "voter"), plural(r->voters_up, "is", "are"));
-    } else if (status_find(r, "NVME_ONE_PATH") != NULL) {
-        status_say(r->survives_why, "an NVMe host would lose its only path");
-    } else {
-        r->survives = true;
-        status_say(
-            r->survives_why,
-            "whichever node fails next, every placement group keeps enough replicas, and %u of %u "
-            "voters remain",
-            r->voters_up - 1, r->voters);
-    }
 }
 
 /* ---- What somebody knows already ---- */
@@ -408,7 +384,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_pools(in, out);
     status_count_pgs(in->map, out);
     status_judge_writable(in, missing, out);
-    status_judge_survives(out);
+    status_judge_survives(in, out);
     status_blame_links(out);
     status_judge_health(in, out);
     status_find_causes(in, out);

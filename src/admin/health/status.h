@@ -139,6 +139,9 @@ void status_count_voters(const struct status_input *in, struct status_report *r,
                          char missing[STATUS_LIST_MAX]);
 void status_no_quorum(const struct map *m, const char *missing, struct status_report *r);
 
+/* status_survival.c. Call it once `writable` is known. */
+void status_judge_survives(const struct status_input *in, struct status_report *r);
+
 /* status_disks.c */
 void status_check_osds(const struct map *m, struct status_report *r);
 void status_check_refused(const struct status_input *in, struct status_report *r);

@@ -48,15 +48,13 @@ struct status_members {
     uint32_t count, osds[META_MEMBERS_MAX];
 };
 
-/* Members of S that are up and not on node `without` (0: on any node). */
-static struct status_members status_members_up(const struct map *m, const struct map_pg *pg,
-                                               uint32_t without)
+static struct status_members status_members_up(const struct map *m, const struct map_pg *pg)
 {
     struct status_members up = {0};
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct map_osd *o = map_osd(m, pg->set[i]);
-        if (status_osd_is_up(o) && (without == 0 || o->node != without))
+        if (status_osd_is_up(o))
             up.osds[up.count++] = o->id;
     }
     return up;
@@ -80,7 +78,7 @@ enum status_pg status_of_pg(const struct map *m, const struct map_pool *pool,
     const struct map_coverage c = map_coverage(m, pool, pg);
 
     if (c.domains < pool->min_size) {
-        const struct status_members up = status_members_up(m, pg, 0);
+        const struct status_members up = status_members_up(m, pg);
         if (!map_are_enough(m, pool, pg, up.osds, up.count))
             return STATUS_PG_BLOCKED;
     }
@@ -89,45 +87,6 @@ enum status_pg status_of_pg(const struct map *m, const struct map_pool *pool,
     if (c.vacant > 0 || c.down > 0 || (c.missing > 0 && c.awaited > 0))
         return STATUS_PG_DEGRADED;
     return c.missing > 0 ? STATUS_PG_MISPLACED : STATUS_PG_WHOLE;
-}
-
-/* The node whose loss would block this PG, 0 if there is none. */
-static uint32_t status_pg_fatal_node(const struct map *m, const struct map_pool *pool,
-                                     const struct map_pg *pg)
-{
-    const bool shares_domains = map_count_domains(m, pool, pg->set, pg->set_count) < pg->set_count;
-
-    for (uint32_t i = 0; i < pg->set_count; i++) {
-        const struct map_osd *o = map_osd(m, pg->set[i]);
-        if (!status_osd_is_up(o))
-            continue;
-        const struct status_members left = status_members_up(m, pg, o->node);
-        if (left.count < pool->min_size ||
-            (shares_domains && !map_are_enough(m, pool, pg, left.osds, left.count)))
-            return o->node;
-    }
-    return 0;
-}
-
-static void status_judge_pg(const struct map *m, const struct map_pool *pool,
-                            const struct map_pg *pg, struct status_report *r)
-{
-    const uint32_t node = r->survives_why[0] == '\0' ? status_pg_fatal_node(m, pool, pg) : 0;
-    const struct map_node *n = map_node(m, node);
-
-    if (node == 0)
-        return;
-    const uint32_t up = status_members_up(m, pg, 0).count;
-    status_say(r->survives_why,
-               "pg %u.%x of pool \"%s\" has %u in-sync %s up; without node %s, it would %s "
-               "than min_size %u",
-               pool->id, (unsigned)pg->id, pool->name, up,
-               pool->data_shards != 0 ? "shards" : plural(up, "replica", "replicas"),
-               n != NULL ? n->name : "?",
-               status_members_up(m, pg, node).count < pool->min_size
-                   ? "have fewer"
-                   : "be in fewer failure domains",
-               pool->min_size);
 }
 
 /* E12, of one more coded PG. */
@@ -163,9 +122,7 @@ void status_count_pgs(const struct map *m, struct status_report *r)
         r->pgs++;
         r->pgs_active += pg->active;
         if (pool->data_shards != 0)
-            status_count_shards(pool, status_members_up(m, pg, 0).count, r);
-        if (state < STATUS_PG_ACTIVATING)
-            status_judge_pg(m, pool, pg, r);
+            status_count_shards(pool, status_members_up(m, pg).count, r);
     }
     r->pgs_whole = counts[STATUS_PG_WHOLE];
     r->pgs_misplaced = counts[STATUS_PG_MISPLACED];
