@@ -10,10 +10,8 @@
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "cli/cluster/encryption.h"
+#include "cli/cluster/replace.h"
 #include "cli/request.h"
-#include "meta/disk_key.h"
-#include "meta/level.h"
 #include "cli/access/host.h"
 
 enum {
@@ -295,125 +293,6 @@ int cli_osd_remove(struct cli *c, struct problem *p)
     return 0;
 }
 
-/* Pools choose by class and tags, and the class `hdd` also decides how data is laid out. */
-static void say_if_other_kind(struct cli *c, const json_t *old, const char *name)
-{
-    struct problem ignored;
-    json_t *found;
-
-    if (get(c, "osds", name, &found, &ignored) < 0)
-        return;
-    const char *class = cli_text_of(found, "class"), *old_class = cli_text_of(old, "class");
-    if (class[0] != '\0' && old_class[0] != '\0' &&
-        (strcmp(class, "hdd") == 0) != (strcmp(old_class, "hdd") == 0))
-        fprintf(stderr,
-                "note: %s seems to be of the class %s, but gets that of the old disk. If no pool "
-                "asks for that: skerry osd set %s --class %s\n",
-                name, class, name, class);
-    if (strstr(cli_text_of(old, "tags"), "write-through") != NULL &&
-        strstr(cli_text_of(found, "tags"), "write-through") == NULL)
-        fprintf(stderr,
-                "note: %s gets the tag write-through of the old disk, but needs flushes: writes "
-                "are as safe, and may be slower\n",
-                name);
-    json_decref(found);
-}
-
-/* Copies an OSD's tags, except the one for encryption. Returns whether it has that. */
-static bool split_tags(const json_t *osd, char others[META_NAME_MAX])
-{
-    char tags[META_NAME_MAX], *rest;
-    bool is_encrypted = false;
-    size_t len = 0;
-
-    others[0] = '\0';
-    str_copy(tags, sizeof(tags), cli_text_of(osd, "tags"));
-    for (char *tag = strtok_r(tags, ",", &rest); tag != NULL; tag = strtok_r(NULL, ",", &rest)) {
-        if (strcmp(tag, DISK_ENCRYPTED_TAG) == 0)
-            is_encrypted = true;
-        else
-            len += (size_t)snprintf(others + len, META_NAME_MAX - len, "%s%s", len > 0 ? "," : "",
-                                    tag);
-    }
-    return is_encrypted;
-}
-
-static json_t *inherited_tags(const json_t *old, const json_t *added)
-{
-    char others[META_NAME_MAX];
-
-    split_tags(old, others);
-    if (!json_is_string(json_object_get(added, "key_name")))
-        return json_string(others);
-    return json_sprintf(DISK_ENCRYPTED_TAG "%s%s", others[0] != '\0' ? "," : "", others);
-}
-
-/* The new disk gets the data that the old one had for its size, in the same pools. */
-static int take_place(struct cli *c, const json_t *old, const json_t *added, struct problem *p)
-{
-    long share = cli_number_of(old, NULL, "share_percent");
-    json_t *body = json_pack("{s:s, s:o}", "class", cli_text_of(old, "class"), "tags",
-                             inherited_tags(old, added));
-
-    say_if_other_kind(c, old, cli_text_of(added, "name"));
-    if (share > 0 && share < 100)
-        json_object_set_new(body, "share_percent", json_integer(share));
-    if (change(c, "PATCH", "osds", cli_text_of(added, "name"), body, p) < 0)
-        return -1;
-    return share > 0 ? set_share(c, cli_text_of(old, "name"), 0, p) : 0;
-}
-
-/* If nobody else has its data, a dead disk is needed for as long as anybody hopes. */
-static int may_be_replaced(const json_t *old, struct problem *p)
-{
-    long last = cli_number_of(old, NULL, "pgs_last_copy");
-
-    if (cli_number_of(old, NULL, "pgs_last_shard") > 0 &&
-        !json_is_true(json_object_get(old, "up"))) {
-        problem_set(p, PROBLEM_SAFETY, "last_shard",
-                    "%s is down, and too few shards are up to rebuild its data",
-                    cli_text_of(old, "name"));
-        problem_action(p, "bring it back, or other disks that are down: see skerry osd list");
-        return -1;
-    }
-    if (last == 0 || json_is_true(json_object_get(old, "up")))
-        return 0;
-    problem_set(p, PROBLEM_SAFETY, "last_copy", "the newest data of %ld %s is on %s alone",
-                COUNTED(last, "placement group"), cli_text_of(old, "name"));
-    problem_why(p, "it is down, so there is nothing to copy from");
-    problem_action(
-        p, "bring the disk back if at all possible; otherwise run skerry osd remove %s --lost",
-        cli_text_of(old, "name"));
-    return -1;
-}
-
-/* Adds the disk, unless an earlier try was interrupted after that: then the old one is leaving. */
-static int add_in_place(struct cli *c, const json_t *old, json_t **added, struct problem *p)
-{
-    const char *key_name = json_string_value(json_object_get(old, "key_name"));
-    char others[META_NAME_MAX];
-
-    if (key_name == NULL && split_tags(old, others))
-        key_name = "";
-    *added = NULL;
-    if (cli_add_disk(c, c->args[1], key_name, added, p) < 0) {
-        if (strcmp(p->code, "disk_in_use_here") != 0)
-            return -1;
-        if (cli_number_of(old, NULL, "share_percent") == 0)
-            return 0;
-        problem_action(p,
-                       "if it was added in place of %s, continue with skerry osd drain %s, and "
-                       "skerry osd remove",
-                       cli_text_of(old, "name"), cli_text_of(old, "name"));
-        return -1;
-    }
-    if (strcmp(cli_text_of(*added, "name"), cli_text_of(old, "name")) != 0)
-        return take_place(c, old, *added, p);
-    return problem_set(p, PROBLEM_EXISTS, "is_back",
-                       "%s is the disk of %s, which is up again with its data: nothing to replace",
-                       cli_text_of(*added, "path"), cli_text_of(old, "name"));
-}
-
 /* The new disk may be on another host than the old one, or too small. */
 static void say_if_stuck(struct cli *c, const char *name)
 {
@@ -427,44 +306,12 @@ static void say_if_stuck(struct cli *c, const char *name)
     fflush(stdout);
 }
 
-static int replace_osd(struct cli *c, const json_t *old, struct problem *p)
+int cli_osd_retire(struct cli *c, const char *name, json_t **reply, struct problem *p)
 {
-    const char *name = cli_text_of(old, "name");
-    json_t *added, *reply;
-
-    if (may_be_replaced(old, p) < 0 || api_needs_level(&c->target, META_LEVEL_LEAVING, p) < 0)
+    say_if_stuck(c, name);
+    if (wait_until_empty(c, name, count_needed, p) < 0)
         return -1;
-    int result = add_in_place(c, old, &added, p);
-    if (result == 0 && added != NULL && !c->json)
-        printf("%s is now %s of node %s. Copying what %s had.\n", cli_text_of(added, "path"),
-               cli_text_of(added, "name"), cli_text_of(added, "node"), name);
-    if (result == 0 && !c->json)
-        cli_print_encryption(added);
-    if (result == 0) {
-        say_if_stuck(c, name);
-        result = wait_until_empty(c, name, count_needed, p);
-    }
-    if (result == 0)
-        result = remove_osd(c, name, false, &reply, p);
-    if (result == 0) {
-        json_object_set(reply, "replaced_by", json_object_get(added, "name"));
-        if (!cli_print_json(c, reply))
-            printf("Removed %s from the cluster.\n", name);
-        json_decref(reply);
-    }
-    json_decref(added);
-    return result;
-}
-
-int cli_osd_replace(struct cli *c, struct problem *p)
-{
-    json_t *old;
-
-    if (get(c, "osds", c->args[0], &old, p) < 0)
-        return -1;
-    int result = replace_osd(c, old, p);
-    json_decref(old);
-    return result;
+    return remove_osd(c, name, false, reply, p);
 }
 
 static void print_nvme_hosts(const json_t *hosts)
