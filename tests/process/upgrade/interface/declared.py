@@ -17,7 +17,7 @@ from interface.schemas import ACCEPTS, RETURNS, Json, fields, resolve
 
 CHART = "deploy/helm/skerry"
 TUNING = {"resources", "sidecars"}  # chart values whose defaults may change with any release
-CSI_PARAMETERS = ["pool", "iops", "bytesPerSecond", "burstSeconds", "maxFiles"]
+CSI_PARAMETERS = ["pool", "iops", "bytesPerSecond", "burstSeconds", "maxFiles", "authentication"]
 PROXMOX_DUMP = """
     require shift;
     print JSON::encode_json({ map { $_ => PVE::Storage::Custom::SkerryPlugin->$_ } qw(type options properties plugindata) });

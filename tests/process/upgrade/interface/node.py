@@ -79,10 +79,10 @@ OF_ONE_NODE = """
 """
 
 
-def record_keys(program: Program) -> None:
+def record_keys(program: Program, sections: dict[str, dict[str, list[str]]]) -> None:
     """A key and value that are accepted get as far as to the missing node."""
     file = program.directory / "one.conf"
-    for section, keys in VALUES.items():
+    for section, keys in sections.items():
         for key, values in keys.items():
             for value in values:
                 file.write_text(f"[{section}]\n{key} = {value}\n")
@@ -156,7 +156,7 @@ def record_failures(program: Program) -> None:
     change = threading.Thread(target=program.run, args=["image create late 67M"])
     change.start()
     record_by_hand(program)  # meanwhile
-    record_keys(program)
+    record_keys(program, VALUES)
     wait_until(lambda: {"NODE_DOWN", "NO_QUORUM"} <= health_codes(program), "nodes are gone, and nobody says so")
     program.facts.add_json("command status", {"checks": send(program, "GET", "status")[1]["checks"]})
     change.join()

@@ -48,8 +48,9 @@ def ask(connection: http.client.HTTPConnection, method: str, target: str, body: 
 
 
 class Program:
-    def __init__(self, path: str, directory: pathlib.Path, facts: Facts, nodes: str = "") -> None:
-        """`nodes`: the program of the nodes, if it is another one."""
+    def __init__(self, path: str, directory: pathlib.Path, facts: Facts, nodes: str = "", disk_tools: str = "") -> None:
+        """`nodes` and `disk_tools`: the programs of the nodes and of the offline commands, if they are other ones."""
+        self.disk_tools = disk_tools or path
         self.path, self.directory, self.facts, self.nodes = path, directory, facts, nodes or path
         # Creates the clusters. One that is newer than release 0.3 admits no program without a host key.
         self.founder = os.environ.get("FOUNDER", self.nodes)
@@ -110,11 +111,20 @@ class Program:
         if self.founder != self.nodes:
             self.stop(process)
             self.processes.remove(process)
-            self.run_demo(self.nodes)
-            wait_until(lambda: "SHARED_SECRET_ACCEPTED" in self.output("-o", "json", "status"), "the demo is not upgraded")
+            self.upgrade_demo()
+        wait_until(lambda: self.status()["health"] == "ok", "the demo is not well")
+
+    def upgrade_demo(self) -> None:
+        has_host_keys = pathlib.Path(self.demo["nodes"][0]["dir"], "host-key").exists()
+        self.run_demo(self.nodes)
+        wait_until(lambda: self.status()["upgrade"] is None, "the demo is not upgraded")
+        if not has_host_keys:
+            wait_until(lambda: "SHARED_SECRET_ACCEPTED" in str(self.status()), "the nodes register no keys")
             subprocess.run([self.nodes, "health", "mute", "SHARED_SECRET_ACCEPTED"],
                            capture_output=True, env=self.environment, check=True)
-        wait_until(lambda: json.loads(self.output("-o", "json", "status"))["health"] == "ok", "the demo is not well")
+
+    def status(self) -> Any:
+        return json.loads(self.output("-o", "json", "status"))
 
     # ---- Commands ----
 
