@@ -885,7 +885,7 @@ int admin_open(const struct admin_config *config, struct admin **out)
     return 0;
 }
 
-void admin_refuse(struct admin *a)
+void admin_refuse(struct admin *a, bool is_cluster_stop)
 {
     struct problem p;
     problem_set(&p, PROBLEM_UNREACHABLE, "stopping", "this node is stopping");
@@ -898,7 +898,7 @@ void admin_refuse(struct admin *a)
     for (struct list *link = a->ops.next, *next; link != &a->ops; link = next) {
         next = link->next;
         struct admin_op *op = container_of(link, struct admin_op, link);
-        if (op->req != NULL)
+        if (op->req != NULL && !(is_cluster_stop && op->outlasts_stop))
             admin_answer_problem(op, &p);
     }
 }

@@ -59,6 +59,7 @@ struct admin_op {
     bool was_held;               /* it arrived before the map showed this start of the node */
     bool exist_ok, has_collided; /* if its name is taken, it starts again, once */
     bool is_unchanged;           /* it found its work done, so there is no event */
+    bool outlasts_stop;          /* it reports on the stop of the cluster (api/shutdown.h) */
     enum admin_state state;
     bool looks;                    /* its command changes nothing */
     bool has_looked, starts_again; /* admin_look_again() */

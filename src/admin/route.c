@@ -34,6 +34,7 @@ extern const struct route recovery_key_routes[];
 extern const struct route s3_key_routes[];
 extern const struct route s3_routes[];
 extern const struct route settings_routes[];
+extern const struct route shutdown_routes[];
 extern const struct route snapshot_routes[];
 extern const struct route token_routes[];
 extern const struct route trash_routes[];
@@ -52,7 +53,7 @@ static const struct route *const tables[] = {
     file_system_routes,   s3_key_routes,     s3_routes,
     bucket_routes,        disk_routes,       authority_routes,
     backup_target_routes, backup_job_routes, recovery_key_routes,
-    host_routes,
+    host_routes,          shutdown_routes,
 };
 
 const char *const route_methods[ROUTE_METHODS] = {"GET", "POST", "PATCH", "DELETE"};

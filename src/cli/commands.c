@@ -2,6 +2,7 @@
 
 #include "cli/access/recovery_key.h"
 #include "cli/cluster/encryption.h"
+#include "cli/cluster/stop.h"
 #include "cli/offline/recover_disks.h"
 #include "cli/request.h"
 #include "cli/volumes/salvage.h"
@@ -661,6 +662,13 @@ const struct cli_command cli_commands[] = {
      "Files are preallocated. Overwriting existing data needs --yes. A disk that already belongs "
      "to this cluster is reopened as its original OSD.",
      cli_disk_add},
+    {"cluster", "stop", "", 0, 0, ROUTE_OPTIONS("POST shutdown"),
+     "stop all nodes in order, as before a power cut",
+     "No placement group loses a replica or shard, and the cluster resumes by itself when the "
+     "nodes "
+     "start again. Without --yes, it only names the clients that are still connected. Exits 8 "
+     "unless every node is known to have stopped. The stop continues if you interrupt the command.",
+     cli_cluster_stop},
     {"node", "list", "", 0, 0, NULL, "list nodes", NULL, cli_node_list},
     {"node", "drain", "NODE", 1, 1, node_drain_options, "move all data and volumes off a node",
      "Waits until the node can be removed; the drain continues if you interrupt the command. The "

@@ -52,6 +52,7 @@ static const struct {
     {"bench", "benchmark images"},
     {NULL, "Operate"},
     {"node", "run this machine's node, or manage nodes"},
+    {"cluster", "all nodes at once"},
     {"osd", "drives in use"},
     {"pool", "replication and erasure coding"},
     {"config", "cluster settings"},

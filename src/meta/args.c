@@ -11,6 +11,7 @@
 #include "meta/map/map_backup.h"
 #include "meta/map/map_session.h"
 #include "meta/property.h"
+#include "meta/stop.h"
 #include "net/seal.h"
 
 /* Each of these describes the member `m` of struct meta_`name`. */
@@ -203,6 +204,32 @@ static void image_notice_validate(const struct meta_command *c, struct meta_resu
 {
     if (c->image_notice.notice > META_NOTICE_LAST)
         meta_result_set(r, -EINVAL, "not a valid notice");
+}
+
+/* ---- cluster_stop, node_stop ---- */
+
+static const struct meta_arg cluster_stop_fields[] = {
+    ARG(cluster_stop, node),
+    ARG(cluster_stop, incarnation),
+    ARG_TEXT(cluster_stop, by, META_NAME_MAX),
+};
+
+static void cluster_stop_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->cluster_stop.node == 0)
+        meta_result_set(r, -EINVAL, "no node is named");
+}
+
+static const struct meta_arg node_stop_fields[] = {
+    ARG(node_stop, node),
+    ARG(node_stop, incarnation),
+    ARG(node_stop, phase),
+};
+
+static void node_stop_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->node_stop.phase < STOP_ACCEPTED || c->node_stop.phase > STOP_VOLUMES_DONE)
+        meta_result_set(r, -EINVAL, "not a valid phase of a stop");
 }
 
 /* ---- Sessions ---- */

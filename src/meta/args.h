@@ -132,6 +132,18 @@ struct meta_image_notice {
     uint32_t notice; /* enum meta_notice */
 };
 
+/* Orders every node to stop (meta/stop.h). `node` is the one that was asked, and checks the outcome. */
+struct meta_cluster_stop {
+    uint32_t node, incarnation;
+    const char *by; /* for the event */
+};
+
+/* A node's progress in that stop. */
+struct meta_node_stop {
+    uint32_t node, incarnation;
+    uint32_t phase; /* enum stop_phase */
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -170,6 +182,8 @@ struct meta_image_notice {
     X(META_IMAGE_NOTICE, image_notice, META_LEVEL_HOSTS) \
     X(META_NVME_ATTACH, nvme_attach, META_LEVEL_DHCHAP) \
     X(META_ATTACHMENT_RESEAL, attachment_reseal, META_LEVEL_DHCHAP) \
+    X(META_CLUSTER_STOP, cluster_stop, META_LEVEL_SHUTDOWN) \
+    X(META_NODE_STOP, node_stop, META_LEVEL_SHUTDOWN) \
     /* end of the list */
 /* clang-format on */
 

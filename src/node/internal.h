@@ -43,6 +43,7 @@
 #include "io/disks.h"
 #include "meta/state/state.h"
 #include "net/removed.h"
+#include "node/cluster_stop.h"
 #include "node/conf.h"
 #include "node/console.h"
 #include "node/disk_key.h"
@@ -224,6 +225,7 @@ struct node {
     struct node_host_keys host_keys;
     struct net_removed removed;
     struct node_history history;
+    struct cluster_stop cluster_stop;
     bool is_encrypted; /* all nodes know TLS */
     bool is_io_flusher;
     atomic_bool lacks_io_flusher; /* it is none, and the host has kernel clients */

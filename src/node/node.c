@@ -299,7 +299,7 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
         audit_tick();
         allocator_trim_if_requested();
         sig = sigtimedwait(set, NULL, &period);
-    } while (sig != SIGTERM && sig != SIGINT && !node_history_step(n));
+    } while (sig != SIGTERM && sig != SIGINT && !node_history_step(n) && !cluster_stop_accept(n));
     node_jobs_close(n);
     node_contacts_stop(contacts);
 }
@@ -322,11 +322,24 @@ static int refuse_on_control(void *arg)
     if (n->health != NULL)
         node_health_stop(n->health);
     if (n->admin != NULL)
-        admin_refuse(n->admin);
+        admin_refuse(n->admin, n->cluster_stop.is_accepted);
     if (n->metrics != NULL)
         metrics_refuse(n->metrics);
     node_console_stop(n);
     return 0;
+}
+
+static int refuse_rest_on_control(void *arg)
+{
+    struct node *n = arg;
+    admin_refuse(n->admin, false);
+    return 0;
+}
+
+static int worker_idle_on_control(void *arg)
+{
+    struct node *n = arg;
+    return list_empty(&n->jobs);
 }
 
 /* Nothing that only plain threads or libmicrohttpd hold is left on the control loop. */
@@ -348,13 +361,13 @@ static int step_down_on_control(void *arg)
     return 0;
 }
 
-static int hands_over_on_control(void *arg)
+static int has_handed_over_on_control(void *arg)
 {
     struct node *n = arg;
     struct raft_core_status raft;
     meta_group(n->meta, &raft);
     /* It names no leader while it hands over. */
-    return raft.state == RAFT_CORE_LEADER && meta_hands_over(n->meta);
+    return raft.state != RAFT_CORE_LEADER || !meta_hands_over(n->meta);
 }
 
 static int close_listener_on_control(void *arg)
@@ -364,25 +377,38 @@ static int close_listener_on_control(void *arg)
     return 0;
 }
 
+static void node_await(struct node *n, int (*condition_on_control)(void *node))
+{
+    const struct timespec tick = {.tv_nsec = 10 * 1000000L};
+    while (!node_thread_call(&n->control, condition_on_control, n))
+        nanosleep(&tick, NULL);
+}
+
 static void node_stop_serving(struct node *n)
 {
-    struct timespec tick = {.tv_nsec = 10 * 1000000L};
+    const bool is_cluster_stop = n->cluster_stop.is_accepted;
     struct timespec last_words = {.tv_nsec = NODE_STOP_LAST_WORDS_MS * 1000000L};
     log_info("node", "stopping");
-    if (!n->history.wants_restart)
+    /* This starts systemd's stop timeout, after which it would kill the node, and restart it as failed. */
+    if (!n->history.wants_restart && !is_cluster_stop)
         service_notify("STOPPING=1");
     node_thread_call(&n->control, refuse_on_control, n);
-    while (!node_thread_call(&n->control, idle_on_control, n))
-        nanosleep(&tick, NULL);
+    node_await(n, is_cluster_stop ? worker_idle_on_control : idle_on_control);
     node_finder_stop(n);
     node_gateway_stop(n, NODE_STOP_GATEWAY_MS);
+    cluster_stop_reach(n, STOP_GATEWAYS_DONE);
     node_volumes_stop(n, NODE_STOP_VOLUMES_MS);
+    cluster_stop_reach(n, STOP_VOLUMES_DONE);
     node_osds_stop(n, NODE_STOP_OSD_MS);
     if (n->meta != NULL) {
         node_thread_call(&n->control, step_down_on_control, n);
-        while (node_thread_call(&n->control, hands_over_on_control, n))
-            nanosleep(&tick, NULL);
+        node_await(n, has_handed_over_on_control);
         nanosleep(&last_words, NULL); /* they are on their way */
+    }
+    if (is_cluster_stop) {
+        cluster_stop_report(n);
+        node_thread_call(&n->control, refuse_rest_on_control, n);
+        node_await(n, idle_on_control);
     }
     if (n->acceptor != NULL)
         node_thread_call(&n->control, close_listener_on_control, n);
@@ -454,8 +480,11 @@ int node_main(const struct node_options *c, struct problem *p)
     if (watchdog_start(p) < 0)
         return -1;
     int result = node_run(n, c, &set, p);
-    watchdog_expect_exit(result < 0 ? problem_exit_code(p->kind) : 0);
-    node_arm_end(&set);
+    watchdog_expect_exit(result < 0 ? problem_exit_code(p->kind) : 0,
+                         n->cluster_stop.is_accepted ? CLUSTER_STOP_EXTRA_S : 0);
+    if (!n->cluster_stop
+             .is_accepted) /* else a host that shuts down meanwhile sends the first signal */
+        node_arm_end(&set);
     if (n->control.running)
         node_stop_serving(n);
     node_free(n);

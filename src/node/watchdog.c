@@ -41,6 +41,7 @@ static struct {
     struct loop_timer timer; /* on the control loop */
     atomic_bool log_is_hung, has_peers, is_stopping;
     atomic_int exit_code;
+    atomic_uint extra_ticks; /* that the stop may take */
 } watchdog;
 
 /* ---- On the control loop ---- */
@@ -100,7 +101,8 @@ static void *log_reason(void *is_hung)
                   "clients can fail over",
                   HUNG_TICKS);
     else
-        log_warn("node", "the node has not stopped within %d s: it exits now", STOP_TICKS);
+        log_warn("node", "the node has not stopped within %u s: it exits now",
+                 STOP_TICKS + watchdog.extra_ticks);
     log_backlog_wait();
     sem_post(&watchdog.stop);
     return NULL;
@@ -153,7 +155,7 @@ static void *watchdog_main(void *arg)
             stop_ticks++;
         else
             hung_ticks = directory_is_hung(&cpu) ? hung_ticks + 1 : 0;
-        if (stop_ticks == STOP_TICKS || hung_ticks == HUNG_TICKS)
+        if (stop_ticks == STOP_TICKS + watchdog.extra_ticks || hung_ticks == HUNG_TICKS)
             end_process(hung_ticks == HUNG_TICKS);
     }
     return NULL;
@@ -175,8 +177,9 @@ void watchdog_watch(struct node *n)
     node_thread_call(&n->control, watch_on_control, n);
 }
 
-void watchdog_expect_exit(int exit_code)
+void watchdog_expect_exit(int exit_code, unsigned extra_s)
 {
+    watchdog.extra_ticks = extra_s * 1000 / TICK_MS;
     watchdog.exit_code = exit_code;
     watchdog.is_stopping = true;
 }

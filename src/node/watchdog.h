@@ -11,8 +11,9 @@ struct problem;
 
 /* SIGTERM and SIGINT must be blocked. From now on they end the process even if nobody takes them. */
 int watchdog_start(struct problem *p);
-void watchdog_watch(struct node *n);      /* its control loop runs Raft */
-void watchdog_expect_exit(int exit_code); /* the stop has begun */
+void watchdog_watch(struct node *n); /* its control loop runs Raft */
+/* The stop has begun. It may take `extra_s` longer than usual. */
+void watchdog_expect_exit(int exit_code, unsigned extra_s);
 void watchdog_stop(void);
 
 #endif /* NODE_WATCHDOG_H */

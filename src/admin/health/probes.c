@@ -9,8 +9,6 @@
 #include "meta/level.h"
 
 enum {
-    PROBE_KIND_REPORT = 152,  /* of the control endpoint: a report -> a report */
-    PROBE_KIND_PADDING = 153, /* any bytes -> nothing */
 
     PERIOD_MS_MIN = 3000,
     PERIOD_MS_PER_NODE = 50, /* in a large cluster, 20 rounds a second */

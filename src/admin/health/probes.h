@@ -29,6 +29,12 @@
 #include "meta/meta.h"
 #include "net/removed.h"
 
+/* Requests of the control endpoint. Their `pg` is the node that is meant. */
+enum {
+    PROBE_KIND_REPORT = 152,  /* a report -> a report */
+    PROBE_KIND_PADDING = 153, /* any bytes -> nothing */
+};
+
 struct probes {
     /* Set by the owner; the rest begins as zero. */
     struct loop *loop;

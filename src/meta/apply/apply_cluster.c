@@ -218,6 +218,7 @@ void apply_node_set(struct meta_state *s, const struct meta_command *c, struct m
     if (c->incarnation > old.map.incarnation) {
         fence_clients(s, c->node, c->incarnation);
         end_osds(s, c->node, c->time_ms);
+        apply_stop_on_restart(s, c->node);
     }
 }
 

@@ -560,7 +560,7 @@ void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct 
     }
     for (uint32_t i = 0; i < c->list_count; i++) {
         struct map_pg g;
-        if (!state_pg_get(s, c->changes[i].pg, &g))
+        if (!state_pg_get(s, c->changes[i].pg, &g) || apply_stop_forbids(s, &g, &c->changes[i]))
             continue;
         if (c->changes[i].kind == META_PG_DOUBT)
             apply_doubts_of_split(s, &c->changes[i], pg_doubt);

@@ -376,6 +376,8 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_S3_KEY_ADD] = nodes_only,
     [META_S3_KEY_SET] = nodes_only,
     [META_S3_KEY_RESEAL] = nodes_only,
+    [META_CLUSTER_STOP] = nodes_only,
+    [META_NODE_STOP] = nodes_only,
     [META_NVME_ATTACH] = nodes_only,
     [META_ATTACHMENT_RESEAL] = nodes_only,
 };

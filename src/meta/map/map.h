@@ -40,6 +40,7 @@ struct map_node {
     struct loop_addr addr;        /* internal port */
     uint32_t incarnation;         /* of the node process: counts its starts */
     bool leaving;          /* is drained: gets no data and no volumes, and votes only if needed */
+    uint8_t stop_phase;    /* enum stop_phase (meta/stop.h), of this incarnation */
     struct loop_addr nvme; /* its NVMe/TCP portal; port 0: it has none */
 };
 

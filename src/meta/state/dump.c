@@ -60,9 +60,10 @@ static json_t *node_table(const struct map *m)
         const struct map_node *n = &m->nodes[i];
         char addr[LOOP_ADDR_STR];
         loop_addr_format(&n->addr, addr, sizeof(addr));
-        json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:s, s:I}", "id", (json_int_t)n->id,
-                                               "name", n->name, "location", n->location, "addr",
-                                               addr, "incarnation", (json_int_t)n->incarnation));
+        json_array_append_new(
+            array, json_pack("{s:I, s:s, s:s, s:s, s:I, s:i}", "id", (json_int_t)n->id, "name",
+                             n->name, "location", n->location, "addr", addr, "incarnation",
+                             (json_int_t)n->incarnation, "stop_phase", (int)n->stop_phase));
     }
     return array;
 }

@@ -297,6 +297,10 @@ void apply_cluster_init(struct meta_state *s, const struct meta_command *c, stru
 void apply_node_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_node_portal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_node_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* apply_stop.c: a node has a new incarnation; a PG change would drop a member while the cluster stops. */
+void apply_stop_on_restart(struct meta_state *s, uint32_t node);
+bool apply_stop_forbids(struct meta_state *s, const struct map_pg *g,
+                        const struct meta_pg_change *c);
 void apply_client_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_client_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

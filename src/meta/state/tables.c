@@ -45,6 +45,7 @@ static const struct column node_columns[] = {
     {"life", COLUMN_INTEGER, NODE(life), .is_inner = true, .level = META_LEVEL_LIFE},
     {"nvme_ip", COLUMN_BYTES, NODE(map.nvme.ip), .level = META_LEVEL_ATTACH},
     {"nvme_port", COLUMN_INTEGER, NODE(map.nvme.port), .level = META_LEVEL_ATTACH},
+    {"stop_phase", COLUMN_INTEGER, NODE(map.stop_phase), .level = META_LEVEL_SHUTDOWN},
 };
 
 static const struct column osd_columns[] = {

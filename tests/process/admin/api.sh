@@ -21,5 +21,5 @@ until_true 60 "$skerry" osd list || fail "the node does not start"
 until_true 60 is_ready || fail "the cluster is not writable"
 
 /usr/bin/python3 -B "$(dirname "$0")/api_$2.py" "$skerry" "$dir"
-kill -TERM "$node"
+kill -TERM "$node" 2>/dev/null || [ "$2" = description ] # which stops the cluster
 wait "$node" || fail "the node ended with $?"

@@ -99,6 +99,7 @@ DELETIONS = [
     ("POST", "recovery-key", {"public_key": "09" + "00" * 31}),
     ("POST", "authority", {}),
     ("DELETE", "authority"),
+    ("POST", "shutdown", {"yes": True}),  # last: the node exits
 ]
 # These succeed only with another host, or after a failure.
 NOT_RUN = {("DELETE", "nodes/{name}"), ("DELETE", "osds/{name}"), ("POST", "osds/{name}/lost"),
