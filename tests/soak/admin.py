@@ -159,6 +159,7 @@ class Admin:
     def capture(self):
         state = {"down": dict(self.nodes.down)}
         with contextlib.suppress(*BROKEN):
-            for path in "status", "jobs", "pools", "osds", "operations", "clients", "events", "meta", "metrics":
-                state[path] = self.send(self.nodes.pick_current(), "GET", path)[1]
+            for node in sorted(self.nodes.running(), key=self.nodes.back_at.get)[:1]:
+                for path in "status", "jobs", "pools", "osds", "operations", "clients", "events", "meta", "metrics":
+                    state[path] = self.send(node, "GET", path)[1]
         return state

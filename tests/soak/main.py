@@ -57,7 +57,7 @@ WORKLOADS = (
 # What any run must have verified, and what one with --all-actions must have verified as well.
 REQUIRED = {"nbd": "read,write", "nvme": "read,write", "nfs3": "read,write,lock", "nfs4": "read,write,lock",
             "s3": "read,put plain,put SSE-S3,put SSE-C", "faults": "kill"}
-REQUIRED_OF_ALL = {"s3": "retention,expiry,version delete,multipart upload,slow read", "faults": "freeze,stop",
+REQUIRED_OF_ALL = {"s3": "retention,expiry,version delete,multipart upload,slow read", "faults": "freeze,stop,dead disk at power-on",
                    "explained errors": "full pool,pool quota,volume quota"}
 OVERTIME_S = 600  # for actions that have not succeeded yet; and again for the last action and the teardown
 
@@ -93,8 +93,8 @@ class Soak:
         def revisions():
             return [self.admin.revision(node) for node in list(self.nodes.pids) if self.nodes.down.get(node) in (None, "freeze")]
 
-        newest = max(revisions())
-        self.monitor.until(lambda: min(revisions()) >= newest, "a running node lags behind the cluster state")
+        newest = max(revisions(), default=0)
+        self.monitor.until(lambda: min(revisions(), default=0) >= newest, "a running node lags behind the cluster state")
 
     def repeat(self, name, step, until):
         def loop():

@@ -79,7 +79,8 @@ class Monitor:
             self.journal.finding(f"health reports {code}: {self.checks[code]['message']}")
 
     def sample(self):
-        node = min(self.nodes.running(), key=self.nodes.back_at.get)
+        if not (node := min(self.nodes.running(), key=self.nodes.back_at.get, default=None)):
+            return False
         begin = time.monotonic()
         try:
             answers = [self.soak.admin.send(node, "GET", path) for path in ("status", "pools", "osds")]

@@ -26,7 +26,8 @@ class Nodes:
         self.back_at = dict.fromkeys(self.addresses, -math.inf)
         self.handover_end = -math.inf
         self.returning = {}  # nodes that run again but do not serve yet, each with the ticks that this has taken
-        # The veteran is never killed, so its leaks add up. The other has the only replica of the pool `frail`.
+        # Only an early shutdown restarts the veteran, so its leaks add up.
+        # The other has the only replica of the pool `frail`.
         self.veteran, self.frail = self.dice.sample(range(1, 5), 2)
 
     def shell(self, *words):
@@ -44,11 +45,13 @@ class Nodes:
         return {*self.down, *self.returning}
 
     def pick(self):
-        return self.dice.choice(self.running())
+        while not (running := self.running()):  # the whole cluster is shut down
+            time.sleep(0.2)
+        return self.dice.choice(running)
 
     def pick_current(self):
         """A node that has just returned may show an old state."""
-        return self.dice.choice([node for node in self.running() if node not in self.returning] or self.running())
+        return self.dice.choice([node for node in self.running() if node not in self.returning] or [self.pick()])
 
     def disturbed(self, since=None, node=None):
         """Is this node, or any, out of service or just back? With `since`: was it at any time since then?"""
@@ -98,12 +101,39 @@ class Nodes:
                 self.journal.finding(f"n{node} exits with {status} at a {how}")
             return node
 
-    def bring_back(self, node):
+    def exits_within(self, node, seconds):
+        end = time.monotonic() + seconds
+        while Path(f"/proc/{self.pids[node]}").exists():
+            if time.monotonic() >= end:
+                return False
+            time.sleep(0.1)
+        return True
+
+    def stop(self, node):
+        """Part of a shutdown of all nodes, so it spares none. The node may have exited already."""
+        with self.lock:
+            self.down[node] = "stop"
+            self.returning.pop(node, None)
+            self.journal.note(f"shut down n{node}", show=True)
+            status = self.shell("terminate", node)
+        if status != "0":
+            self.journal.finding(f"n{node} exits with {status} at a shutdown")
+
+    def power_on(self, dice):
+        """Nodes answer only once they have a quorum, so all are started first."""
+        order = dice.sample(list(self.down), len(self.down))
+        for node in order:
+            self.shell("start", node)
+            time.sleep(dice.uniform(0, 1))
+        for node in order:
+            self.bring_back(node, "await_status")
+
+    def bring_back(self, node, how="back"):
         with self.lock:
             if self.down.setdefault(node, "new") == "freeze":
                 os.kill(self.pids[node], signal.SIGCONT)
             else:
-                self.shell("back", node)
+                self.shell(how, node)
                 self.pids[node] = int(self.shell("process_of", node))
             self.back_at[node], self.returning[node] = time.monotonic(), 0
             del self.down[node]

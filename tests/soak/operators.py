@@ -2,6 +2,8 @@
 
 from workloads.ballast import LOW
 
+EARLY_TURNS = 2  # other actions that may come before an early one
+
 
 class Operator:
     """Draws without replacement, so that every action has its turn. One that has never succeeded gets more turns."""
@@ -15,8 +17,12 @@ class Operator:
         if missing and self.soak.in_overtime:
             return self.order.choice(missing)
         if not self.pile:
-            self.pile = self.order.sample(self.actions, len(self.actions))
+            actions = [action for action in self.actions if not action.is_early or action in missing] or self.actions
+            self.pile = self.order.sample(actions, len(actions))
             self.pile.sort(key=lambda action: action in missing)
+            for action in filter(lambda action: action.is_early, actions):
+                self.pile.remove(action)
+                self.pile.insert(len(self.pile) - self.order.randint(0, min(EARLY_TURNS, len(self.pile))), action)
         return self.pile.pop()
 
     def perform(self, action):

@@ -29,6 +29,11 @@ exit_status_of() {
     reply=0
     wait "${node[$1]}" || reply=$?
 }
+terminate() { # K, which may have exited
+    kill -TERM "${node[$1]}" 2>/dev/null || true
+    exit_status_of "$1"
+}
+await_status() { until_true 60 cli "$1" status; }
 
 cluster_net 6 # the sixth host is for replacing a node
 for k in $(seq "$nodes"); do

@@ -15,15 +15,16 @@ NOT_DRAWN = {
     "POST backup-targets/{name}/promote": "it needs a standby or a demotion",
 }
 
-Action = collections.namedtuple("Action", "name run routes deck")
+Action = collections.namedtuple("Action", "name run routes deck is_early")
 registry = []
 
 
 def registrar(deck):
-    def with_routes(*routes):
-        """`routes`: those that the action is there to cover. A release that lacks one skips it."""
+    def with_routes(*routes, is_early=False):
+        """`routes`: those that the action is there to cover. A release that lacks one skips it.
+        `is_early`: it restarts every node, which hides their leaks so far. So it runs once, near the start."""
         def register(function):
-            registry.append(Action(function.__name__, function, routes, deck))
+            registry.append(Action(function.__name__, function, routes, deck, is_early))
             return function
         return register
     return with_routes
