@@ -326,11 +326,16 @@ static void admin_advise_busy(const struct admin_op *op, const struct meta_call 
         problem_action(p, "to discard its data, stop its node first");
     else if (command == META_POOL_DELETE)
         problem_action(p, "see skerry image list, volume list, snapshot list and trash list");
+    else if (command == META_NODE_REMOVE)
+        problem_action(p,
+                       "run skerry node drain %.100s, then skerry node remove %.100s, which also "
+                       "removes its disks",
+                       op->name, op->name);
     else
         problem_action(p,
                        "empty it first with `skerry %s drain %.64s`; if it will not come back, "
                        "remove it with --lost",
-                       noun, op->subject);
+                       noun, op->name);
 }
 
 void admin_refused(struct admin_op *op, const struct meta_call *call)

@@ -181,10 +181,11 @@ enum admin_say_what {
     ADMIN_SAY_CLIENTS,
     ADMIN_SAY_ENDPOINTS,
     ADMIN_SAY_PATHS,
-    ADMIN_SAY_HOST_KEYS
+    ADMIN_SAY_HOST_KEYS,
+    ADMIN_SAY_DEPENDENTS /* from META_LEVEL_DEPENDENTS on */
 };
 enum { ADMIN_SAY_LIST_MAX = 1024 }; /* rows of a node: of all its loops together */
-enum { ADMIN_SAYS = ADMIN_SAY_HOST_KEYS + 1 };
+enum { ADMIN_SAYS = ADMIN_SAY_DEPENDENTS + 1 };
 
 struct admin_say {
     /* Set by the caller. */
@@ -235,6 +236,7 @@ int admin_open(const struct admin_config *config, struct admin **out);
 void admin_handle(struct admin *a, struct http_request *req);
 /* Has it any user's token? False: it is answered. */
 bool admin_lets_read(struct admin *a, struct http_request *req);
+json_t *admin_api_callers(const struct admin *a); /* admin/callers.h */
 /* With which a client host may use this node's API (admin/gate.h). */
 void admin_host_token(const struct admin *a, const struct map_host_key *host,
                       char dst[HTTP_TOKEN_MAX]);

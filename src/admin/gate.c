@@ -116,6 +116,8 @@ enum user_role gate_role(struct gate *g, const struct map *map, uint64_t now_ms,
     const bool is_host = strncmp(req->token, HOST_TOKEN_PREFIX, strlen(HOST_TOKEN_PREFIX)) == 0;
     enum user_role role = is_host ? find_host(g, map, req) : find(map, now_ms, req);
     gnutls_memset(req->token, 0, sizeof(req->token));
+    if (role != ROLE_NONE && !is_host)
+        callers_note(&g->callers, req->by, req->ip, now_ms);
     if (role != ROLE_NONE)
         return role;
     const struct gate_address *a = address_of(g, req->ip, now_ms);

@@ -13,6 +13,7 @@
 #define ADMIN_GATE_H
 
 #include "admin/api/user.h"
+#include "admin/callers.h"
 #include "admin/http.h"
 
 enum { GATE_WRONG_MAX = 10, GATE_WRONG_MS = 60000, GATE_ADDRESSES = 64 };
@@ -23,6 +24,7 @@ struct gate {
         uint64_t since_ms; /* the first wrong token; 0: unused */
         uint32_t wrong;
     } addresses[GATE_ADDRESSES];
+    struct callers callers;
     uint8_t secret[32]; /* random; the owner sets it */
 };
 

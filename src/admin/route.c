@@ -17,6 +17,7 @@ extern const struct route bucket_routes[];
 extern const struct route cluster_routes[];
 extern const struct route create_routes[];
 extern const struct route delete_routes[];
+extern const struct route dependents_routes[];
 extern const struct route disk_routes[];
 extern const struct route events_routes[];
 extern const struct route file_system_routes[];
@@ -53,7 +54,7 @@ static const struct route *const tables[] = {
     file_system_routes,   s3_key_routes,     s3_routes,
     bucket_routes,        disk_routes,       authority_routes,
     backup_target_routes, backup_job_routes, recovery_key_routes,
-    host_routes,          shutdown_routes,
+    host_routes,          shutdown_routes,   dependents_routes,
 };
 
 const char *const route_methods[ROUTE_METHODS] = {"GET", "POST", "PATCH", "DELETE"};

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "cli/dependents.h"
 #include "host/cluster.h"
 #include "io/log_stderr.h"
 
@@ -474,7 +475,7 @@ int cli_main(int argc, char **argv)
         cli_help_command(c.command->noun, c.command->verb);
     if (result == 0 && !help) {
         cluster_name_tool(c.command->noun, c.command->verb);
-        result = c.command->run(&c, &p);
+        result = cli_run_naming_dependents(&c, &p);
     }
     if (result == 0 && cli_check_output(&p) == 0)
         return c.exit_code;

@@ -53,7 +53,8 @@ struct cli {
     int given_count;
     bool json;
     struct target target;
-    int exit_code; /* of a handler that returns 0, but has bad news, and has told them */
+    int exit_code;            /* of a handler that returns 0, but has bad news, and has told them */
+    const json_t *dependents; /* a report that joins the command's JSON (dependents.h), or NULL */
 };
 
 int cli_main(int argc, char **argv);
@@ -185,6 +186,7 @@ int cli_health_explain(struct cli *c, struct problem *p);
 int cli_health_mute(struct cli *c, struct problem *p);
 int cli_health_unmute(struct cli *c, struct problem *p);
 int cli_console(struct cli *c, struct problem *p);
+int cli_console_on(struct cli *c, struct problem *p);
 int cli_console_off(struct cli *c, struct problem *p);
 int cli_df(struct cli *c, struct problem *p);
 int cli_events(struct cli *c, struct problem *p);

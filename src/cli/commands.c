@@ -72,6 +72,11 @@ static const struct cli_option console_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option console_on_options[] = {
+    {"--port", "PORT", "the port on every node (default: the current one, or 7490)"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option join_options[] = {
     {"--token-file", "FILE", "read the token from this file"},
     {"--refresh", NULL,
@@ -636,6 +641,9 @@ const struct cli_command cli_commands[] = {
      "Every node then serves the console and the admin API on its cluster address, over HTTPS "
      "unless that is loopback. No restart is needed. Each link belongs to a new, temporary user.",
      cli_console},
+    {"console", "on", "", 0, 0, console_on_options, "open the console's port on every node",
+     "Creates no user and prints no link. Client hosts use the admin API on that port.",
+     cli_console_on},
     {"console", "off", "", 0, 0, NULL, "close the console's port on every node",
      "Nodes with `[http] api = on` still serve the console on that port.", cli_console_off},
     {"user", "create", "NAME", 1, 1, ROUTE_OPTIONS("POST users"), "create an admin API user",
@@ -672,18 +680,20 @@ const struct cli_command cli_commands[] = {
     {"node", "list", "", 0, 0, NULL, "list nodes", NULL, cli_node_list},
     {"node", "drain", "NODE", 1, 1, node_drain_options, "move all data and volumes off a node",
      "Waits until the node can be removed; the drain continues if you interrupt the command. The "
-     "node stays a voter unless there are three others. NVMe hosts that still depend on it are "
+     "node stays a voter unless there are three others. Clients that still depend on it are "
      "listed, but not waited for.",
      cli_node_drain},
     {"node", "remove", "NODE", 1, 1, node_remove_options,
      "remove a node and its disks from the cluster",
-     "Drain it first, or pass --lost if it is permanently dead. Its name can then be reused.",
+     "Drain it first, or pass --lost if it is permanently dead. Its name can then be reused. "
+     "Needs --force while it serves clients, or while its host runs mappings or programs.",
      cli_node_remove},
     {"node", "rename", "NODE NAME", 2, 2, NULL, "rename a node", NULL, cli_node_rename},
     {"osd", "list", "", 0, 0, NULL, "list data disks (OSDs)", NULL, cli_osd_list},
     {"osd", "ok-to-stop", "NAME...", 1, CLI_NAMES_MAX, NULL,
      "check whether OSDs or nodes can stop without blocking clients",
-     "Name everything that will be down at the same time. Exits 1 if the answer is no.",
+     "Name everything that will be down at the same time. Exits 1 if the answer is no. "
+     "The clients of those nodes are listed, but only NVMe hosts affect the answer.",
      cli_osd_ok_to_stop},
     {"osd", "drain", "OSD", 1, 1, osd_drain_options, "move all data off an OSD, and wait",
      "The drain continues if you interrupt the command.", cli_osd_drain},
@@ -825,7 +835,7 @@ const struct cli_command cli_commands[] = {
      "copy an image, optionally to another pool",
      "Unlike a clone, a copy shares no data. Copy a snapshot for a consistent result. Access "
      "rules, limits and other settings are not copied, so anyone can open the copy. Run it on a "
-     "node.",
+     "node or client host; --background needs a node.",
      cli_image_copy},
     {"image", "delete", "NAME", 1, 1, image_delete_options, "delete an image",
      "Disconnects its clients and frees its name. The image and its snapshots stay in the trash "

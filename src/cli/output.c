@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "cli/dependents.h"
 
 enum { CELL_MAX = 160, LINE_MAX = 80 };
 
@@ -15,7 +16,13 @@ bool cli_print_json(const struct cli *c, const json_t *object)
 {
     if (!c->json)
         return false;
-    json_dumpf(object, stdout, JSON_INDENT(2) | JSON_ENCODE_ANY | JSON_REAL_PRECISION(12));
+    json_t *extended =
+        c->dependents != NULL && json_is_object(object) ? json_deep_copy(object) : NULL;
+    if (extended != NULL)
+        cli_add_dependents(extended, c->dependents);
+    json_dumpf(extended != NULL ? extended : object, stdout,
+               JSON_INDENT(2) | JSON_ENCODE_ANY | JSON_REAL_PRECISION(12));
+    json_decref(extended);
     fputc('\n', stdout);
     return true;
 }

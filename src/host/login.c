@@ -130,7 +130,7 @@ static int say_why_not(const struct search *s, struct problem *p)
         problem_action(p, "check skerry status on a node");
     } else if (s->is_off) {
         problem_set(p, PROBLEM_UNREACHABLE, "api_off", "no node serves the admin API to this host");
-        problem_action(p, "turn it on by running skerry console on any node");
+        problem_action(p, "turn it on by running `skerry console on` on a node");
     } else if (s->is_refused) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed", "the cluster refuses this host's key");
         problem_action(p, "check skerry host list on a node; a removed host has to join again");

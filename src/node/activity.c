@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "io/log_stderr.h"
 #include "meta/level.h"
+#include "node/dependents.h"
 
 enum {
     SAY_KIND = 150, /* of the control endpoint; its body is one byte, enum admin_say_what */
@@ -149,6 +150,14 @@ static json_t *gateway_clients(void *arg)
     return json_pack("{s:o}", "clients", array);
 }
 
+static json_t *gateway_dependents(void *gateway)
+{
+    json_t *part = gateway_clients(gateway);
+
+    json_object_update_new(part, node_say_gateway_dependents(gateway));
+    return part;
+}
+
 /* See admin/health/path_watch.h. A loop's list is one row, so none of it is left out. */
 static json_t *gateway_paths(void *arg)
 {
@@ -264,6 +273,7 @@ static const struct {
     [ADMIN_SAY_LOG] = {say_log, NULL, true},
     [ADMIN_SAY_CLIENTS] = {gateway_clients, NULL, false},
     [ADMIN_SAY_PATHS] = {gateway_paths, NULL, false},
+    [ADMIN_SAY_DEPENDENTS] = {gateway_dependents, NULL, false},
 };
 
 /* ---- This node ---- */
@@ -280,7 +290,7 @@ struct say_here {
         json_t *(*say)(void *arg);
         void *arg;
         json_t *part;
-    } parts[NODE_GATEWAYS_MAX + NODE_OSDS_MAX];
+    } parts[NODE_GATEWAYS_MAX + NODE_OSDS_MAX + 1];
 };
 
 static void here_release(struct survey *survey)
@@ -401,6 +411,8 @@ static void here_start(struct node *n, enum admin_say_what what, void *arg,
         metrics_survey_ask(&s->survey, &s->metrics, sources, node_metrics_sources(n, sources));
         return;
     }
+    if (what == ADMIN_SAY_DEPENDENTS)
+        part_ask(s, n->control.loop, node_say_api_dependents, n);
     const uint32_t gateways = says[what].is_of_node ? 1 : n->gateways_count;
     for (uint32_t i = 0; i < gateways; i++)
         part_ask(s, n->gateways[i].thread.loop, says[what].gateway, &n->gateways[i]);

@@ -13,6 +13,7 @@
 #include "meta/audit.h"
 #include "meta/host_gate.h"
 #include "meta/map/map_keys.h"
+#include "node/dependents.h"
 #include "node/internal.h"
 
 enum { DRAIN_POLL_MS = 10, RETRY_MS = 2000, LOOPBACK_PORTS = 100 };
@@ -61,6 +62,14 @@ json_t *node_say_endpoints(void *node)
 
 /* ---- Client hosts ---- */
 
+bool node_has_other_api(const struct node *n)
+{
+    const struct node_conf *conf = &n->conf;
+
+    return conf->http_api && conf->http_tls && !conf->http_off &&
+           !loop_addr_is_loopback(&conf->http);
+}
+
 static int login_fill(struct node *n, uint32_t host_id, struct login *out)
 {
     const struct node_conf *conf = &n->conf;
@@ -72,8 +81,7 @@ static int login_fill(struct node *n, uint32_t host_id, struct login *out)
         return -EAGAIN;
     if (n->console.url[0] != '\0')
         str_copy(url, sizeof(url), n->console.url);
-    else if (conf->http_api && conf->http_tls && !conf->http_off &&
-             !loop_addr_is_loopback(&conf->http))
+    else if (node_has_other_api(n))
         format_endpoint(n, "https://", conf->http, url);
 
     const bool is_https = strncmp(url, "https:", strlen("https:")) == 0;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/api/dependents.h"
 #include "admin/in_use.h"
 #include "admin/json.h"
 #include "meta/level.h"
@@ -61,33 +62,32 @@ static void refuse_in_use(struct admin_op *op, const struct map_image *i, enum r
     admin_answer_problem(op, &p);
 }
 
-/* NFS clients need not say that they have mounted a volume. */
-static bool is_exported(const struct map *m, uint32_t volume, char why[PROBLEM_TEXT_MAX])
+/* Whether the map has a dependent of that kind. If so, `why` becomes "it is STATE to NAME". */
+static bool has_holder(const struct admin_op *op, struct dependents_subject subject,
+                       const char *kind, const char *state, char why[PROBLEM_TEXT_MAX])
 {
-    char network[MAP_NETWORK_STR];
+    json_t *report = admin_dependents(op, &subject), *rows = dependents_select(report, kind);
+    const bool has_any = json_array_size(rows) > 0;
 
-    for (uint32_t n = 0; n < m->exports_count; n++) {
-        if (m->exports[n].volume != volume)
-            continue;
-        map_network_format(&m->exports[n].network, network, sizeof(network));
-        snprintf(why, PROBLEM_TEXT_MAX, "it is exported to %s", network);
-        return true;
-    }
-    return false;
+    if (has_any)
+        snprintf(why, PROBLEM_TEXT_MAX, "it is %s to %s", state,
+                 body_text(json_array_get(rows, 0), "name"));
+    json_decref(rows);
+    json_decref(report);
+    return has_any;
 }
 
-static bool is_attached(const struct map *m, const struct map_image *i, char why[PROBLEM_TEXT_MAX])
+/* NFS clients need not say that they have mounted a volume. */
+static bool is_exported(const struct admin_op *op, uint32_t volume, char why[PROBLEM_TEXT_MAX])
 {
-    json_t *image = json_object();
+    return has_holder(op, (struct dependents_subject){DEPENDENTS_OF_VOLUME, .id = volume}, "export",
+                      "exported", why);
+}
 
-    admin_json_put_attachments(m, i, image);
-    const json_t *first = json_array_get(json_object_get(image, "attachments"), 0);
-    const bool has_any = first != NULL;
-    if (has_any)
-        snprintf(why, PROBLEM_TEXT_MAX, "it is attached to %s",
-                 json_string_value(json_object_get(first, "host")));
-    json_decref(image);
-    return has_any;
+static bool is_attached(const struct admin_op *op, uint64_t image, char why[PROBLEM_TEXT_MAX])
+{
+    return has_holder(op, (struct dependents_subject){DEPENDENTS_OF_IMAGE, .id = image},
+                      "attachment", "attached", why);
 }
 
 /* Without attachments nobody can open a closed image, so silent and crowded nodes leave no doubt. */
@@ -129,7 +129,7 @@ static void admin_delete(struct admin_op *op)
         d->command.image = i->id;
         d->command.image_epoch = i->epoch;
         admin_say(op, ADMIN_SAY_CLIENTS);
-    } else if (must_be_unused && is_exported(op->admin->map, i->volume, why)) {
+    } else if (must_be_unused && is_exported(op, i->volume, why)) {
         refuse_in_use(op, i, REASON_EXPORTED, why);
     } else {
         submit(op);
@@ -147,7 +147,7 @@ static void admin_deleted(struct admin_op *op)
     }
     const struct map_image *i = map_image(op->admin->map, d->command.image);
     json_t *clients = admin_take_clients(op, true);
-    if (i != NULL && is_attached(op->admin->map, i, why))
+    if (i != NULL && is_attached(op, i->id, why))
         refuse_in_use(op, i, REASON_ATTACHED, why);
     else if (i != NULL && is_open(op->admin->map, i, clients, why))
         refuse_in_use(op, i, REASON_HAS_CLIENTS, why);

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/api/dependents.h"
 #include "admin/api/drain.h"
-#include "admin/health/path_watch.h"
 #include "admin/json.h"
 #include "base/plural.h"
 #include "base/pool.h"
@@ -284,23 +284,23 @@ static bool stop_names(struct stop *s, char *path)
     return true;
 }
 
-/* False: the nodes are being asked for their NVMe paths, and the route's finish() runs next. */
-static bool has_current_paths(struct admin_op *op)
+static json_t *dependents_of_nodes(const struct admin_op *op, const bool *nodes)
 {
-    const struct admin *a = op->admin;
-    const struct path_survey survey = {.map = a->map,
-                                       .answers = op->rows,
-                                       .node_is_up = a->config.node_is_up,
-                                       .arg = a->config.arg,
-                                       .now_ms = loop_now(a->config.loop) / NS_PER_MS};
+    return admin_dependents(op, &(struct dependents_subject){DEPENDENTS_OF_NODES, .nodes = nodes});
+}
 
-    if (op->state == ADMIN_SAY) {
-        path_watch_update(a->config.paths, &survey);
-        memset(&op->u, 0, sizeof(op->u));
-    } else if (path_watch_period_ms(a->map) != 0) {
-        admin_say(op, ADMIN_SAY_PATHS);
+/* The report's NVMe hosts, as {host, image}. */
+static json_t *list_last_paths(const json_t *report)
+{
+    json_t *rows = dependents_select(report, "nvme"), *hosts = json_array();
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        json_array_append_new(hosts, json_pack("{s:s, s:s}", "host", body_text(row, "name"),
+                                               "image", body_text(row, "uses")));
     }
-    return !op->busy;
+    json_decref(rows);
+    return hosts;
 }
 
 static void say_last_paths(const json_t *hosts, char why[STATUS_TEXT_MAX])
@@ -316,13 +316,14 @@ static void admin_ok_to_stop(struct admin_op *op)
     struct admin *a = op->admin;
     struct stop s = {.map = a->map};
     char why[STATUS_TEXT_MAX], warning[STATUS_TEXT_MAX];
-    json_t *pools = NULL, *hosts = NULL;
+    json_t *pools = NULL, *hosts = NULL, *report = NULL;
 
-    if (!has_current_paths(op))
+    if (!admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
         return;
     const bool found = stop_names(&s, op->name);
     if (found) {
-        hosts = path_watch_dependents(a->config.paths, s.map, s.nodes);
+        report = dependents_of_nodes(op, s.nodes);
+        hosts = list_last_paths(report);
         pools = list_last_copies(&s);
         count_pgs(&s);
         count_voters(&s, a);
@@ -344,12 +345,13 @@ static void admin_ok_to_stop(struct admin_op *op)
         say_stop(&s, why, sizeof(why));
     /* Such a node may not start again, or may stop while the others are away. */
     const bool warns = status_say_full_dirs(a->config.probes, a->map, warning) > 0;
-    admin_answer(op, 200,
-                 json_pack("{s:b, s:s, s:I, s:I, s:I, s:o, s:s?, s:b, s:o}", "ok", ok, "why", why,
-                           "pgs", (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked,
-                           "pgs_without_copy", (json_int_t)s.last, "pools_last_copy", pools,
-                           "warning", warns ? warning : NULL, "cluster_ok", cluster_ok,
-                           "nvme_hosts", hosts));
+    json_t *verdict =
+        json_pack("{s:b, s:s, s:I, s:I, s:I, s:o, s:s?, s:b, s:o}", "ok", ok, "why", why, "pgs",
+                  (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked, "pgs_without_copy",
+                  (json_int_t)s.last, "pools_last_copy", pools, "warning", warns ? warning : NULL,
+                  "cluster_ok", cluster_ok, "nvme_hosts", hosts);
+    json_object_update_new(verdict, report);
+    admin_answer(op, 200, verdict);
 }
 
 /* ---- Where would the data go? ---- */
@@ -436,26 +438,17 @@ static void say_vote_is_needed(const char *node, bool is_up, struct problem *p)
     }
 }
 
-static bool is_last_path(const struct admin *a, const struct map_node *n, struct problem *p)
+static bool has_clients(const struct admin_op *op, const struct map_node *n, struct problem *p)
 {
-    bool *stopping = mem_zalloc(a->map->nodes_count * sizeof(*stopping));
-    char why[STATUS_TEXT_MAX];
+    const struct map *m = op->admin->map;
+    bool *nodes = mem_zalloc(m->nodes_count * sizeof(*nodes));
 
-    stopping[n - a->map->nodes] = true;
-    json_t *hosts = path_watch_dependents(a->config.paths, a->map, stopping);
-    const bool is_last = json_array_size(hosts) > 0;
-    if (is_last) {
-        say_last_paths(hosts, why);
-        problem_set(p, PROBLEM_SAFETY, "last_nvme_path", "node %.100s is still in use", n->name);
-        problem_why(p, "%s", why);
-        problem_action(
-            p,
-            "connect them to other nodes (skerry osd ok-to-stop %.100s lists them), or add --force",
-            n->name);
-    }
-    json_decref(hosts);
-    free(stopping);
-    return is_last;
+    nodes[n - m->nodes] = true;
+    json_t *report = dependents_of_nodes(op, nodes);
+    const bool is_prevented = dependents_prevent_removal(report, n->name, p);
+    json_decref(report);
+    free(nodes);
+    return is_prevented;
 }
 
 static void admin_node_remove(struct admin_op *op)
@@ -465,8 +458,9 @@ static void admin_node_remove(struct admin_op *op)
     struct problem p;
     const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
 
-    if (!has_current_paths(op))
+    if (!admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
         return;
+    memset(&op->u, 0, sizeof(op->u));
     op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;
     if (n != NULL && vote_is_needed(a, n, is_up)) {
         say_vote_is_needed(op->name, is_up, &p);
@@ -480,7 +474,7 @@ static void admin_node_remove(struct admin_op *op)
         admin_answer_problem(op, &p);
         return;
     }
-    if (n != NULL && !body_flag(op->query.values, "force") && is_last_path(a, n, &p)) {
+    if (n != NULL && !body_flag(op->query.values, "force") && has_clients(op, n, &p)) {
         admin_answer_problem(op, &p);
         return;
     }
@@ -489,7 +483,7 @@ static void admin_node_remove(struct admin_op *op)
 
 static void admin_node_removed(struct admin_op *op)
 {
-    if (op->state == ADMIN_SAY && op->u.say.what == ADMIN_SAY_PATHS)
+    if (op->state == ADMIN_SAY && op->u.say.what != ADMIN_SAY_HOST_KEYS)
         admin_node_remove(op);
     else
         admin_host_revoked(op);
@@ -504,7 +498,7 @@ static const struct field node_fields[] = {
 };
 
 static const struct field node_remove_fields[] = {
-    {"force", FIELD_BOOLEAN, .text = "even if an NVMe host loses its last path", .flag = "--force"},
+    {"force", FIELD_BOOLEAN, .text = "even if that cuts off running clients", .flag = "--force"},
     {0},
 };
 

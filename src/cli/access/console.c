@@ -147,6 +147,19 @@ int cli_console(struct cli *c, struct problem *p)
     return 0;
 }
 
+int cli_console_on(struct cli *c, struct problem *p)
+{
+    char url[ADMIN_URL_MAX] = "";
+
+    if (turn_on(&c->target, cli_value(c, "--port"), p) < 0 || await_url(&c->target, url, p) < 0)
+        return -1;
+    json_t *object = json_pack("{s:s}", "url", url);
+    if (!cli_print_json(c, object))
+        printf("Every node serves the admin API and the console, this one at %s.\n", url);
+    json_decref(object);
+    return 0;
+}
+
 int cli_console_off(struct cli *c, struct problem *p)
 {
     json_t *setting;

@@ -7,10 +7,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "admin/dependents.h"
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "cli/cluster/replace.h"
+#include "cli/dependents.h"
 #include "cli/request.h"
 #include "cli/access/host.h"
 
@@ -19,6 +21,7 @@ enum {
     LEAVE_POLL_S = 1,
     LEAVE_SAY_S = 10,
     LEAVE_DEAD_S = 5,
+    LEAVE_EXPIRY_S = 75, /* somewhat more than the default session.timeout */
     LEAVE_NAMES_MAX = 400
 };
 
@@ -314,15 +317,6 @@ int cli_osd_retire(struct cli *c, const char *name, json_t **reply, struct probl
     return remove_osd(c, name, false, reply, p);
 }
 
-static void print_nvme_hosts(const json_t *hosts)
-{
-    static const struct cli_column columns[] = {{"NVME HOST", "host", CLI_TEXT},
-                                                {"IMAGE", "image", CLI_TEXT}};
-
-    if (json_array_size(hosts) > 0)
-        cli_print_table(hosts, columns, COUNT_OF(columns));
-}
-
 int cli_osd_ok_to_stop(struct cli *c, struct problem *p)
 {
     char names[LEAVE_NAMES_MAX] = "";
@@ -341,7 +335,9 @@ int cli_osd_ok_to_stop(struct cli *c, struct problem *p)
     if (!cli_print_json(c, reply))
         printf("%s: %s\n", ok ? "yes" : "NO", cli_text_of(reply, "why"));
     if (!c->json)
-        print_nvme_hosts(json_object_get(reply, "nvme_hosts"));
+        cli_print_dependents("Clients of its gateways would wait or fail; mappings and programs "
+                             "only if the host stops:",
+                             reply);
     if (!c->json && json_is_string(json_object_get(reply, "warning")))
         printf("warning: %s\n", cli_text_of(reply, "warning"));
     json_decref(reply);
@@ -392,7 +388,7 @@ static long count_left(struct cli *c, const char *node, struct problem *p)
 }
 
 /* Would the others keep a majority without the node, and does another one lead? 1, 0, or -1 with the
- * problem. Notes in `row` which NVMe hosts depend on it. */
+ * problem. Notes in `row` who depends on it. */
 static int can_be_missed(struct cli *c, const char *node, json_t *row, struct problem *p)
 {
     json_t *reply, *nodes, *one;
@@ -403,6 +399,7 @@ static int can_be_missed(struct cli *c, const char *node, json_t *row, struct pr
     bool can = json_is_true(json_object_get(reply, "ok")) ||
                json_is_true(json_object_get(reply, "cluster_ok"));
     json_object_set(row, "nvme_hosts", json_object_get(reply, "nvme_hosts"));
+    cli_add_dependents(row, reply);
     json_decref(reply);
     if (cli_api(c, "GET", "nodes", NULL, &nodes, p) < 0)
         return -1;
@@ -431,18 +428,16 @@ static int wait_until_missed(struct cli *c, const char *node, json_t *row, struc
     return can < 0 ? -1 : 0;
 }
 
-static void print_drained(const char *node, const json_t *hosts)
+static void print_drained(const char *node, const json_t *report)
 {
-    if (json_array_size(hosts) == 0) {
-        printf("%s has no data and no volumes any more, and the cluster no longer needs it. Next: "
-               "skerry node remove %s\n",
-               node, node);
-        return;
-    }
-    printf("%s has no data and no volumes any more, but it is the last path of these hosts:\n",
-           node);
-    print_nvme_hosts(hosts);
-    printf("Next: connect them to other nodes (nvme connect-all), then skerry node remove %s\n",
+    json_t *running = dependents_select(report, NULL);
+    const bool has_clients = json_array_size(running) > 0;
+
+    json_decref(running);
+    printf("%s has no data and no volumes any more%s.\n", node,
+           has_clients ? "" : ", and the cluster no longer needs it");
+    cli_print_dependents("These still depend on it:", report);
+    printf("Next: %sskerry node remove %s\n", has_clients ? "move them to other nodes, then " : "",
            node);
 }
 
@@ -474,7 +469,7 @@ int cli_node_drain(struct cli *c, struct problem *p)
     if (!cli_print_json(c, node) && undo)
         printf("%s is used again.\n", c->args[0]);
     else if (!c->json)
-        print_drained(c->args[0], json_object_get(node, "nvme_hosts"));
+        print_drained(c->args[0], node);
     json_decref(node);
     return 0;
 }
@@ -491,6 +486,58 @@ int cli_node_rename(struct cli *c, struct problem *p)
     return 0;
 }
 
+static bool node_is_down(struct cli *c)
+{
+    struct problem ignored;
+    json_t *nodes, *node;
+    bool is_down = false;
+    size_t index;
+
+    if (cli_api(c, "GET", "nodes", NULL, &nodes, &ignored) < 0)
+        return false;
+    json_array_foreach(nodes, index, node)
+    {
+        if (strcmp(cli_text_of(node, "name"), c->args[0]) == 0)
+            is_down = !json_is_true(json_object_get(node, "up"));
+    }
+    json_decref(nodes);
+    return is_down;
+}
+
+/* --lost says that the host of a node that is down is gone, and so are its programs. */
+static bool ignores_clients(struct cli *c)
+{
+    return cli_value(c, "--force") != NULL || (cli_value(c, "--lost") != NULL && node_is_down(c));
+}
+
+/*
+ * Refuses before any disk is removed. A node that has just died counts as up for some seconds, and the
+ * sessions of its host's programs count until they expire, so this waits for both. `*report` may become NULL.
+ */
+static int check_clients(struct cli *c, json_t **report, struct problem *p)
+{
+    const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
+    struct problem refusal;
+
+    for (unsigned seconds = 0;; seconds += LEAVE_POLL_S) {
+        *report = cli_dependents_of(c, "GET nodes/{name}/dependents", c->args[0]);
+        if (!dependents_prevent_removal(*report, c->args[0], &refusal) || ignores_clients(c))
+            return 0;
+        const bool is_silent = json_array_size(json_object_get(*report, "unanswered")) > 0;
+        json_decref(*report);
+        if (!is_silent || seconds >= (node_is_down(c) ? LEAVE_EXPIRY_S : LEAVE_DEAD_S)) {
+            *p = refusal;
+            return -1;
+        }
+        if (seconds == LEAVE_DEAD_S && !c->json) {
+            printf("%s is down. Waiting to see whether the programs on its host still run.\n",
+                   c->args[0]);
+            fflush(stdout);
+        }
+        nanosleep(&pause, NULL);
+    }
+}
+
 /* A node that has just died counts as up for some seconds. */
 static int remove_node(struct cli *c, json_t **reply, struct problem *p)
 {
@@ -498,9 +545,11 @@ static int remove_node(struct cli *c, json_t **reply, struct problem *p)
     char path[CLI_PATH_MAX];
 
     cli_route_path(c, "DELETE nodes/{name}", c->args[0], path);
+    if (cli_value(c, "--force") == NULL && ignores_clients(c))
+        cli_add_parameter(path, "force", "true");
     int result = cli_api(c, "DELETE", path, NULL, reply, p);
     for (int i = 0; i < LEAVE_DEAD_S && result < 0 && cli_value(c, "--lost") != NULL &&
-                    (strcmp(p->code, "has_vote") == 0 || strcmp(p->code, "last_nvme_path") == 0);
+                    strcmp(p->code, "has_vote") == 0;
          i++) {
         nanosleep(&pause, NULL);
         result = cli_api(c, "DELETE", path, NULL, reply, p);
@@ -533,7 +582,7 @@ static void print_node_removed(const char *name, const json_t *reply)
         "and replace the S3 keys, NVMe secrets and backup credentials.\n");
 }
 
-int cli_node_remove(struct cli *c, struct problem *p)
+static int remove_with_disks(struct cli *c, const json_t *report, struct problem *p)
 {
     const bool lost = cli_value(c, "--lost") != NULL;
     json_t *osds, *reply;
@@ -552,14 +601,31 @@ int cli_node_remove(struct cli *c, struct problem *p)
     if (!is_removed) {
         say_all_pools(c, p);
         say_removed(osds, removed, p);
+        if (!lost && problem_has_reason(p, REASON_NOT_EMPTY))
+            problem_action(p, "empty it first with skerry node drain %.128s%s", c->args[0],
+                           node_is_down(c) ? "; if it will not come back, add --lost" : "");
     }
     json_decref(osds);
     if (!is_removed)
         return -1;
     json_object_set_new(reply, "pgs_lost", json_integer(pgs_lost));
-    if (!cli_print_json(c, reply))
+    cli_add_dependents(reply, report);
+    if (!cli_print_json(c, reply)) {
         print_node_removed(c->args[0], reply);
+        cli_print_dependents("These depended on it, and are cut off:", report);
+    }
     cli_warn_of_unconfirmed_nodes(reply);
     json_decref(reply);
     return 0;
+}
+
+int cli_node_remove(struct cli *c, struct problem *p)
+{
+    json_t *report;
+
+    if (check_clients(c, &report, p) < 0)
+        return -1;
+    const int result = remove_with_disks(c, report, p);
+    json_decref(report);
+    return result;
 }

@@ -47,28 +47,11 @@ static bool said_yes(const struct cli *c, const char *noun, struct problem *p)
     return false;
 }
 
-/* Adds "LEAD a, b, c and 2 more" to the reason. */
-static void name_users(const char *lead, const json_t *rows, const char *key, struct problem *p)
-{
-    enum { NAMED_MAX = 4 };
-
-    for (size_t n = 0; n < json_array_size(rows) && n <= NAMED_MAX; n++) {
-        const size_t len = strlen(p->why), left = sizeof(p->why) - len;
-        const char *name = cli_text_of(json_array_get(rows, n), key);
-        if (n == 0)
-            snprintf(p->why + len, left, "%s%s %s", len > 0 ? "; " : "", lead, name);
-        else if (n < NAMED_MAX)
-            snprintf(p->why + len, left, ", %s", name);
-        else
-            snprintf(p->why + len, left, " and %zu more", json_array_size(rows) - n);
-    }
-}
-
-/* For the confirmation: whom the deletion would cut off, as far as the node can tell. */
-static int say_users(struct cli *c, const char *collection, struct problem *p)
+/* Completes the request for --yes. Returns -1. */
+static int describe_subject(struct cli *c, const char *collection, struct problem *p)
 {
     struct problem ignored;
-    json_t *subject, *clients;
+    json_t *subject;
     char path[600];
 
     api_path(path, sizeof(path), collection, c->args[0]);
@@ -82,13 +65,6 @@ static int say_users(struct cli *c, const char *collection, struct problem *p)
     }
     if (strcmp(cli_text_of(subject, "kind"), "buckets") == 0)
         problem_why(p, "it holds buckets, of any number of users");
-    name_users("it is attached to", json_object_get(subject, "attachments"), "host", p);
-    name_users("it is exported to", json_object_get(subject, "exports"), "network", p);
-    if (strcmp(collection, "images") == 0 &&
-        api_clients_of(&c->target, cli_text_of(subject, "name"), &clients, &ignored) == 0) {
-        name_users("it is in use by", clients, "client", p);
-        json_decref(clients);
-    }
     json_decref(subject);
     return -1;
 }
@@ -114,18 +90,6 @@ static void say_deleted(const struct cli *c, const json_t *reply)
                "image list --hidden\n");
 }
 
-static void say_cut_off(const json_t *clients)
-{
-    const json_t *row;
-    size_t i;
-
-    json_array_foreach(clients, i, row)
-    {
-        printf("Client %s had it open through node %s, and is cut off.\n",
-               cli_text_of(row, "client"), cli_text_of(row, "node"));
-    }
-}
-
 /* When a pool gets full, its trash gives way after some minutes (volume/trash.h). Whoever deletes an
  * image for its room may not want to wait. */
 static void say_room(struct cli *c, const json_t *trashed)
@@ -146,20 +110,15 @@ static void say_room(struct cli *c, const json_t *trashed)
 
 int cli_image_delete(struct cli *c, struct problem *p)
 {
-    json_t *reply, *clients = NULL;
+    json_t *reply;
 
     if (!said_yes(c, "image", p))
-        return say_users(c, "images", p);
-    if (!c->json && api_clients_of(&c->target, c->args[0], &clients, p) < 0)
-        clients = NULL; /* it is deleted all the same */
-    if (cli_request(c, image_route(c), c->args[0], NULL, &reply, p) < 0) {
-        json_decref(clients);
+        return describe_subject(c, "images", p);
+    if (cli_request(c, image_route(c), c->args[0], NULL, &reply, p) < 0)
         return -1;
-    }
     const json_t *trashed = json_object_get(reply, "trash");
     if (!cli_print_json(c, reply)) {
         say_deleted(c, reply);
-        say_cut_off(clients);
         if (json_is_object(trashed)) {
             printf("Until %s you can restore it: skerry trash restore %s\n",
                    cli_text_of(trashed, "until"), cli_text_of(trashed, "name"));
@@ -168,7 +127,6 @@ int cli_image_delete(struct cli *c, struct problem *p)
             printf("It is not in the trash, and cannot be restored.\n");
         }
     }
-    json_decref(clients);
     json_decref(reply);
     return 0;
 }
@@ -178,7 +136,7 @@ int cli_volume_delete(struct cli *c, struct problem *p)
     json_t *reply;
 
     if (!said_yes(c, "volume", p))
-        return say_users(c, "volumes", p);
+        return describe_subject(c, "volumes", p);
     if (cli_request(c, has_options(c) ? "POST volumes/{name}/delete" : "DELETE volumes/{name}",
                     c->args[0], NULL, &reply, p) < 0)
         return -1;

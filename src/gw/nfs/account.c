@@ -24,6 +24,8 @@ static struct nfs_account *account_create(struct nfs_conn *c, uint32_t pool, uin
     if (c->first_volume == 0)
         c->first_volume = volume;
     c->is_shared |= volume != 0 && volume != c->first_volume;
+    if (volume != 0)
+        nfs_volumes_used_add(&c->volumes_used, volume);
     a->volume = volume;
     a->pool = pool;
     gw_share_open(&a->share, &c->server->buffers, &c->task, pool, volume);
@@ -189,6 +191,7 @@ void nfs_accounts_review(struct nfs_conn *c)
 
 void nfs_accounts_close(struct nfs_conn *c)
 {
+    nfs_volumes_used_clear(&c->volumes_used);
     for (struct list *pos = c->accounts.next, *next; pos != &c->accounts; pos = next) {
         next = pos->next;
         account_close(container_of(pos, struct nfs_account, link));
@@ -197,6 +200,7 @@ void nfs_accounts_close(struct nfs_conn *c)
 
 void nfs_accounts_free(struct nfs_conn *c)
 {
+    nfs_volumes_used_clear(&c->volumes_used);
     for (struct list *pos = c->accounts.next, *next; pos != &c->accounts; pos = next) {
         next = pos->next;
         free(container_of(pos, struct nfs_account, link));

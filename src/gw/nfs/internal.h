@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 
 #include "gw/buffers.h"
+#include "gw/nfs/clients.h"
 #include "gw/nfs/nfs.h"
 #include "gw/nfs/portmap.h"
 #include "gw/nfs/proto.h"
@@ -192,6 +193,7 @@ struct nfs_conn {
     struct list accounts;
     struct nfs_account *blocked; /* for which its next call waits, or NULL */
     uint64_t first_volume;
+    struct nfs_volumes_used volumes_used;
     uint32_t exports_seen; /* up to 2; 0: not looked up */
     bool is_shared;        /* it has been used for several volumes */
     bool has_turned_away;

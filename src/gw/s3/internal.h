@@ -319,6 +319,9 @@ struct s3_server {
     pthread_mutex_t status_lock;
     struct s3_status status;
 
+    pthread_mutex_t clients_lock;
+    struct list clients; /* clients.h */
+
     pthread_mutex_t hints_lock;
     struct s3_hint {
         uint32_t volume;

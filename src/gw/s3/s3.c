@@ -87,6 +87,8 @@ static void server_init(struct s3_server *s)
     check(gnutls_rnd(GNUTLS_RND_NONCE, &s->id, sizeof(s->id)) == 0);
     pthread_mutex_init(&s->status_lock, NULL);
     pthread_mutex_init(&s->hints_lock, NULL);
+    pthread_mutex_init(&s->clients_lock, NULL);
+    list_init(&s->clients);
     s3_pool_init(&s->requests, c->requests_max, sizeof(struct s3_request), 4096);
     s3_pool_init(&s->buffers, buffers < POOL_MIN ? POOL_MIN : buffers, S3_BUFFER_SIZE, 4096);
     s3_accounts_init(s);
@@ -101,6 +103,7 @@ static void server_free(struct s3_server *s)
     s3_accounts_deinit(s);
     s3_pool_deinit(&s->requests);
     s3_pool_deinit(&s->buffers);
+    pthread_mutex_destroy(&s->clients_lock);
     pthread_mutex_destroy(&s->hints_lock);
     pthread_mutex_destroy(&s->status_lock);
     close(s->listener);

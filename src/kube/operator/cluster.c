@@ -96,7 +96,10 @@ static json_t *act(struct controller *c, struct cluster_view *v, const struct cl
         return pass_skerry(pass, &c->leader, "DELETE",
                            pass_format(pass, "osds/%s", kobj_text(h->osd, "name")), NULL);
     case HOST_REMOVE_NODE:
-        return pass_skerry(pass, &c->leader, "DELETE", node, NULL);
+        /* The plan has waited for NVMe hosts. Other clients stay until the pod ends, and then
+         * reconnect through the Service. */
+        return pass_skerry(pass, &c->leader, "DELETE", pass_format(pass, "%s?force=true", node),
+                           NULL);
     case HOST_WAIT:
         break;
     }

@@ -145,7 +145,7 @@ jsonschema.Draft4Validator(json.loads(STANDARD.read_text())).validate(api.descri
 attempt(check_routes)
 token = subprocess.check_output([sys.argv[1], "token", "create", "--client", "--dir", f"{DIR}/n"])
 subprocess.check_output([sys.argv[1], "join", "-", "--name", "h", "--dir", f"{DIR}/h"], input=token)
-NAMES["hosts"] = "h"
+NAMES.update(hosts="h", protocols="nbd", exports="v:10.0.0.1", users="u")
 attempt(api, "POST", "hosts/h/rekey", {"fingerprint": api("GET", "hosts")[-1]["fingerprint"]})
 for request in CREATIONS:
     attempt(api, *request)

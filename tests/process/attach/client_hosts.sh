@@ -45,7 +45,7 @@ echo "reading needs no API, and a clone reads through its foreign parent"
 "${host[@]}" image export vms/clone - | cmp - "$dir/data"
 "${admin[@]}" console off >/dev/null
 refused 7 api_off "${host[@]}" image list -o json
-"${admin[@]}" console --port "$(free_port)" >/dev/null
+"${admin[@]}" console on --port "$(free_port)" >/dev/null
 
 echo "commands work within the scope"
 [ "$("${host[@]}" image list -o json | jq -c 'map([.name, .clone_of])')" = '[["vms/clone",null]]' ] || fail "image list"

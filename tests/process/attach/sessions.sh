@@ -175,5 +175,5 @@ until_true 60 warns PG_DEGRADED || fail "the node is not missed"
 refused 6 "writes to image shared" "${sk[@]}" image import --diff "$dir/diff" shared
 refused 8 "renamed: client .* (map) has it open" "${sk[@]}" pool convert p --replicas 2
 says '.pool == "p.new"' image show unused || fail "an unused image waits for the node"
-cli image delete renamed --yes | has "Client map had it open through node n3" || fail "a deletion does not warn"
+cli image delete renamed --yes | has "^mapping .* renamed  *n3" || fail "a deletion does not warn"
 kill -CONT "$(node_pid "$(of 2 dir)")"

@@ -7,6 +7,7 @@
 #include "base/pool.h"
 #include "gw/certificate.h"
 #include "gw/s3/internal.h"
+#include "gw/s3/server/clients.h"
 
 /*
  * A request as libmicrohttpd shows it:
@@ -29,6 +30,7 @@ enum { MEMORY_OF_CONNECTION = 128 << 10, REFUSED_BODY_MAX = 16 << 20 };
 /* A connection. Its request line comes first; a request is only taken when its headers are here. */
 struct visit {
     struct http_guest guest;
+    struct s3_client client;
     struct s3_request *request;
     char *uri;
     bool is_cut_short; /* answered, and its client may still be sending */
@@ -203,6 +205,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
             s3_farewell_say(
                 s->farewell,
                 MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+        s3_client_forget(&v->client, s);
         http_guest_leave(&v->guest);
         free(v->uri);
         free(v);
@@ -265,6 +268,8 @@ static enum MHD_Result pass_gate(struct s3_request *r)
 
     if (step == S3_WAIT)
         return sleep_until_woken(r);
+    if (step != S3_REFUSED)
+        s3_client_note(&visit_of(r->connection)->client, r);
     if (step == S3_REFUSED && r->has_body && !body_comes_anyway(r))
         return answer(r);
     r->phase = S3_PHASE_BODY;

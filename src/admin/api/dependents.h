@@ -1,0 +1,15 @@
+/* For handlers that ask who depends on something (admin/dependents.h). */
+
+#ifndef ADMIN_API_DEPENDENTS_H
+#define ADMIN_API_DEPENDENTS_H
+
+#include "admin/dependents.h"
+
+struct admin_op;
+
+/* False: the nodes are being asked, and the route's finish() must call this again. */
+bool admin_has_surveyed_clients(struct admin_op *op, enum dependents_of of);
+/* A new report. Without that survey, it has only what the map knows. */
+json_t *admin_dependents(const struct admin_op *op, const struct dependents_subject *subject);
+
+#endif /* ADMIN_API_DEPENDENTS_H */
