@@ -348,6 +348,7 @@ struct net *peer_local(const struct peer *p);         /* in this process: never 
 void peer_send_call(struct peer *p, struct rpc_call *c);
 void peer_conn_lost(struct peer *p, const struct conn *c, int why);
 void peer_kick(struct peer *p);
+void peer_give_up(struct peer *p);       /* it is not wanted, and its handshakes are abandoned */
 void peer_destroy(struct peer *p);       /* memory only */
 void attempt_destroy_all(struct net *n); /* memory only */
 
@@ -398,12 +399,21 @@ struct net {
     uint64_t shared;               /* bytes sent through rings */
     uint32_t rings_count;          /* of connections in the server role */
     atomic_bool withdrawn;         /* whoever is linked with it reads this */
+    _Atomic net_endpoint renamed;  /* and this: its endpoint since net_rename(), or 0 */
     char name[32];                 /* for log lines */
 };
 
 static inline uint16_t net_version_of(const struct net_identity *i)
 {
     return i->version != 0 ? i->version : NET_VERSION;
+}
+
+/* Has the net served this endpoint before net_rename(), rather than now? On any thread. */
+static inline bool net_has_left(const struct net *n, net_endpoint e)
+{
+    const net_endpoint renamed = atomic_load(&n->renamed);
+
+    return renamed != 0 && renamed != e;
 }
 
 static inline struct loop *net_loop(const struct net *n)

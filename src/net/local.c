@@ -30,6 +30,7 @@ struct loan {
     struct rpc_call *call; /* NULL: recalled */
     struct peer *peer;
     struct net *from, *to;
+    net_endpoint target; /* `to` may be renamed before it takes the loan */
     uint64_t deadline_ns;
     uint32_t pages; /* that its request needs */
     bool is_copied;
@@ -149,6 +150,7 @@ void local_lend(struct rpc_call *c, struct net *to)
     l->call = c;
     l->peer = c->peer;
     l->to = to;
+    l->target = c->to;
     l->deadline_ns = c->deadline_ns;
     l->pages = local_data_pages(c) + local_body_pages(c);
     l->is_copied = local_is_copied(c);
@@ -230,7 +232,7 @@ static void loan_return(struct loan *l)
 
 static bool loan_is_over(struct loan *l)
 {
-    return (atomic_load(&l->state) & LOAN_RECALLED) != 0 ||
+    return (atomic_load(&l->state) & LOAN_RECALLED) != 0 || net_has_left(l->to, l->target) ||
            l->deadline_ns <= loop_turn_ns(net_loop(l->to));
 }
 

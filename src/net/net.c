@@ -47,7 +47,7 @@ static void net_take_arrival(struct net *n, struct arrival *a)
 {
     struct shake *s = a->shake;
 
-    a->refused = n->conns_incoming >= NET_CONNS_MAX;
+    a->refused = n->conns_incoming >= NET_CONNS_MAX || net_has_left(n, s->hello.target);
     if (a->refused) {
         stage_move(&s->stage, a->home);
     } else {
@@ -169,6 +169,21 @@ void net_withdraw(struct net *n)
 void net_serve_again(struct net *n)
 {
     atomic_store(&n->withdrawn, false);
+}
+
+void net_rename(struct net *n, net_endpoint self)
+{
+    check(atomic_load(&n->withdrawn));
+    list_for_each (pos, &n->peers)
+        peer_give_up(container_of(pos, struct peer, link));
+    list_for_each (pos, &n->conns) {
+        struct conn *c = container_of(pos, struct conn, link);
+        if (c->state == CONN_OPEN)
+            conn_lose(c, 0, NULL);
+    }
+    n->config.self = self;
+    atomic_store(&n->renamed, self);
+    net_endpoint_str(self, n->name);
 }
 
 void net_figures(const struct net *n, struct net_figures *out)

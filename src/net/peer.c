@@ -445,7 +445,11 @@ static void trial_step(struct peer *p)
 
 struct net *peer_local(const struct peer *p)
 {
-    return p->linked != NULL && !atomic_load(&p->linked->withdrawn) ? p->linked : NULL;
+    struct net *other = p->linked;
+
+    return other != NULL && !atomic_load(&other->withdrawn) && !net_has_left(other, p->endpoint)
+               ? other
+               : NULL;
 }
 
 static bool peer_is_needed(const struct peer *p)
@@ -687,6 +691,20 @@ void peer_conn_lost(struct peer *p, const struct conn *c, int why)
 void peer_kick(struct peer *p)
 {
     p->kicked = true;
+    loop_wake(net_loop(p->net), &p->task);
+}
+
+void peer_give_up(struct peer *p)
+{
+    struct attempt *a = p->attempt;
+
+    p->wanted = false;
+    trial_cancel(p);
+    if (a != NULL) {
+        p->attempt = NULL;
+        attempt_abandon(a);
+        peer_move(p, PEER_IDLE);
+    }
     loop_wake(net_loop(p->net), &p->task);
 }
 

@@ -172,6 +172,12 @@ void net_unlink(struct net *n, net_endpoint peer);
 void net_withdraw(struct net *n);
 void net_serve_again(struct net *n);
 
+/*
+ * Gives a net that is withdrawn, and has no calls, another endpoint. Its connections are closed, and
+ * nothing that was addressed to the old endpoint reaches the handler any more. Called on n's loop.
+ */
+void net_rename(struct net *n, net_endpoint self);
+
 /* Data of calls lives here: an RDMA device may use this memory where it is. It is freed after the net's loop is dead. */
 void net_add_memory(struct net *n, void *base, size_t len);
 

@@ -1468,6 +1468,28 @@ static void an_endpoint_whose_net_has_withdrawn_is_called_by_its_address(void **
     world_deinit(w);
 }
 
+static void a_renamed_net_gets_no_calls_for_its_old_endpoint(void **state)
+{
+    struct world *w = &world;
+    struct node *a = linked(w, 36), *b = &w->nodes[1];
+    const struct spec old = {.to = 2, .kind = KIND_ECHO, .timeout_ns = 500 * MS};
+    const net_endpoint renamed = net_endpoint_make(NET_OSD, 3);
+
+    (void)state;
+    net_withdraw(b->net);
+    assert_int_equal(call(a, old)->status, 0);
+    assert_int_equal(b->net->conns_incoming, 1);
+    net_rename(b->net, renamed);
+    net_serve_again(b->net);
+    world_run(w, 10 * MS);
+    assert_int_equal(b->net->conns_incoming, 0);
+    assert_false(
+        call(a, old)->answered); /* by the link, or by the acceptor, which still routes it */
+    net_link(a->net, renamed, b->net);
+    assert_int_equal(call(a, (struct spec){.to = 3, .kind = KIND_ECHO})->status, 0);
+    world_deinit(w);
+}
+
 static void a_call_whose_memory_is_used_in_place_waits_for_its_handler(void **state)
 {
     struct world *w = &world;
@@ -2034,6 +2056,7 @@ int main(void)
         cmocka_unit_test(calls_that_waited_for_an_address_are_handed_over_when_it_is_linked),
         cmocka_unit_test(a_wanted_peer_is_connected_to_once_it_is_not_linked_any_more),
         cmocka_unit_test(an_endpoint_whose_net_has_withdrawn_is_called_by_its_address),
+        cmocka_unit_test(a_renamed_net_gets_no_calls_for_its_old_endpoint),
         cmocka_unit_test(a_call_whose_memory_is_used_in_place_waits_for_its_handler),
         cmocka_unit_test(calls_to_a_local_osd_end_while_its_thread_is_blocked),
         cmocka_unit_test(an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours),
