@@ -29,6 +29,7 @@ static void admin_op_drop(struct admin_op *op)
     if (op->osds != NULL)
         room_table_free(&op->osds->room);
     free(op->osds);
+    free(op->stop_keys);
     admin_usage_free(op->usage);
     json_decref(op->rows);
     json_decref(op->body);

@@ -63,6 +63,18 @@ struct admin_disks {
     uint32_t count;
 };
 
+/* Has a node try the keys of its running disks, and record the outcome (struct map_disk). */
+struct admin_key_trial {
+    /* Set by the caller. */
+    uint32_t node;
+    void (*done)(struct admin_key_trial *t); /* on the control loop, within a few seconds */
+    void *arg;
+
+    bool is_recorded; /* valid in done(); false: the node or a key did not answer in time */
+
+    struct rpc_call call; /* the node's */
+};
+
 /* The end of an image epoch (client.h), on the loop of the node's client. */
 struct admin_fence {
     /* Set by the caller. */
@@ -215,6 +227,7 @@ struct admin_config {
     void (*disk_add)(void *arg, struct admin_disk *d);
     void (*disk_grow)(void *arg, struct admin_disk *d);   /* takes osd, size and sparse */
     void (*disk_rewrap)(void *arg, struct admin_disk *d); /* takes osd and key_name */
+    void (*try_keys)(void *arg, struct admin_key_trial *t);
     void (*disks)(void *arg, struct admin_disks *q);
     void (*image_fence)(void *arg, struct admin_fence *f);
     void (*image_snapshot)(void *arg, struct admin_snapshot *s);

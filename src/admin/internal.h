@@ -86,6 +86,7 @@ struct admin_op {
     struct meta_call note;
     void (*begin)(struct admin_op *op); /* once it is noted */
     struct admin_osds *osds;            /* what the disks say, if they were asked */
+    struct stop_keys *stop_keys;        /* api/stop_keys.h */
     struct usage *usage;                /* of layers, if it was asked for */
     union {
         struct meta_call call;

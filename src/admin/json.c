@@ -1,6 +1,7 @@
 #include "admin/json.h"
 
 #include <inttypes.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -244,12 +245,40 @@ static void osd_row(json_t *object, const struct admin_osd_row *row)
                         row ? json_count(row->discarded_bytes) : json_null());
     json_object_set_new(object, "log",
                         row && row->log[0] != '\0' ? json_string(row->log) : json_null());
-    json_object_set_new(object, "key_name",
-                        row && row->key_name[0] != '\0' ? json_string(row->key_name) : json_null());
     json_object_set_new(object, "scrub", row ? scrub_json(row) : json_null());
     const bool is_open = row != NULL && row->index.format != NULL;
     json_object_set_new(object, "format", is_open ? json_string(row->index.format) : json_null());
     json_object_set_new(object, "index", is_open ? index_json(&row->index) : json_null());
+}
+
+static json_t *text_or_null(const char *text)
+{
+    return text[0] != '\0' ? problem_text(text) : json_null();
+}
+
+/* What this node knows of its own disks comes first: it is newer, and also there below META_LEVEL_DISKS. */
+static void osd_disk(json_t *object, const struct map_osd *o, const struct admin_osd_row *row)
+{
+    const struct map_disk *d = &o->disk;
+    const bool is_open = row != NULL && row->index.format != NULL;
+    const bool is_refused = row != NULL && row->failed;
+    const bool is_read = is_open || (row != NULL && row->key_name[0] != '\0');
+    const bool is_recorded = map_disk_is_recorded(d);
+    const char *key_name = is_read ? row->key_name : d->key_name;
+    const bool is_locked = !o->up && (is_refused ? row->error == -ENOKEY : d->is_locked);
+
+    json_object_set_new(
+        object, "path",
+        text_or_null(is_open || (is_refused && !is_recorded) ? row->path : d->path));
+    json_object_set_new(object, "model", text_or_null(d->model));
+    json_object_set_new(object, "serial", text_or_null(d->serial));
+    json_object_set_new(object, "encrypted",
+                        is_read || is_recorded ? json_boolean(key_name[0] != '\0') : json_null());
+    json_object_set_new(object, "key_name", text_or_null(key_name));
+    json_object_set_new(object, "key_last_worked", admin_json_time(d->key_worked_ms / 1000));
+    json_object_set_new(object, "key_lost", json_boolean(d->key_fails || is_locked));
+    json_object_set_new(object, "locked", json_boolean(is_locked));
+    json_object_set_new(object, "why_down", text_or_null(is_refused ? row->why : ""));
 }
 
 static const char *osd_state(const struct map_osd *o)
@@ -332,6 +361,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     json_object_set_new(object, "down_since", admin_json_time(o->down_since_ms / 1000));
     const struct admin_osd_row *row = row_of_osd(q, o->id);
     osd_row(object, row);
+    osd_disk(object, o, row);
     admin_room_of_osd(object, &q->room, o->id, row != NULL ? &row->used_bytes : NULL);
     return object;
 }

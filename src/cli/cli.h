@@ -154,7 +154,7 @@ int cli_show_list(struct cli *c, const char *path, const struct cli_column *colu
                   int columns_count, bool (*fits)(const json_t *row, const char *arg),
                   const char *arg, struct problem *p);
 /* Asks the node to make this path a data disk, with the options of `disk add`. Takes minutes.
- * Unless they say otherwise, it is encrypted if there is a `key_name`, which is empty for the default key. */
+ * Unless they say otherwise, it is encrypted with `key_name`, if that is not NULL. */
 int cli_add_disk(struct cli *c, const char *name, const char *key_name, json_t **reply,
                  struct problem *p);
 /* Nothing if nobody has it open. */

@@ -689,11 +689,15 @@ const struct cli_command cli_commands[] = {
      "Needs --force while it serves clients, or while its host runs mappings or programs.",
      cli_node_remove},
     {"node", "rename", "NODE NAME", 2, 2, NULL, "rename a node", NULL, cli_node_rename},
-    {"osd", "list", "", 0, 0, NULL, "list data disks (OSDs)", NULL, cli_osd_list},
+    {"osd", "list", "", 0, 0, NULL, "list data disks (OSDs)",
+     "Shows each disk's key, device, model and serial number, also while it is down. On a disk's "
+     "own node, it also says why.",
+     cli_osd_list},
     {"osd", "ok-to-stop", "NAME...", 1, CLI_NAMES_MAX, NULL,
      "check whether OSDs or nodes can stop without blocking clients",
      "Name everything that will be down at the same time. Exits 1 if the answer is no. "
-     "The clients of those nodes are listed, but only NVMe hosts affect the answer.",
+     "The clients of those nodes are listed, but only NVMe hosts affect the answer. "
+     "It tries the external keys of those disks, and says no if one would not open again.",
      cli_osd_ok_to_stop},
     {"osd", "drain", "OSD", 1, 1, osd_drain_options, "move all data off an OSD, and wait",
      "The drain continues if you interrupt the command.", cli_osd_drain},
@@ -705,7 +709,8 @@ const struct cli_command cli_commands[] = {
     {"osd", "set", "OSD", 1, 1, ROUTE_OPTIONS("PATCH osds/{name}"),
      "set an OSD's device class or tags",
      "The class is detected as hdd, ssd or nvme by default. Pools that select a class or tags "
-     "(`skerry pool set`) rebalance to match.",
+     "(`skerry pool set`) rebalance to match. The tag `encrypted` cannot be set or removed: "
+     "encrypted disks have it.",
      cli_osd_set},
     {"osd", "grow", "OSD", 1, 1, ROUTE_OPTIONS("POST osds/{name}/grow"), "enlarge an OSD online",
      "Run it on the OSD's node, after enlarging the device. The OSD's weight rises with its size, "
@@ -716,7 +721,8 @@ const struct cli_command cli_commands[] = {
      "up, and its data is not rewritten. Keep the old key until the command has succeeded.",
      cli_osd_rewrap},
     {"osd", "replace", "OSD PATH", 2, 2, disk_add_options, "replace a failed or retiring disk",
-     "Run it on the node with the new disk. Adds the disk with the old OSD's class and tags, waits "
+     "Run it on the node with the new disk. Adds the disk with the old OSD's class, tags and key "
+     "(unless you pass --key-name or --no-encrypt), waits "
      "for recovery, then removes the old OSD. Recovery continues if you interrupt it: rerun the "
      "command, or remove the old OSD later.",
      cli_osd_replace},

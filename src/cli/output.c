@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "cli/dependents.h"
 
-enum { CELL_MAX = 160, LINE_MAX = 80 };
+enum { CELL_MAX = 160, COLUMNS_MAX = 24, LINE_MAX = 80 };
 
 bool cli_print_json(const struct cli *c, const json_t *object)
 {
@@ -53,11 +53,12 @@ static bool cell_is_right(const struct cli_column *col)
 
 void cli_print_table(const json_t *rows, const struct cli_column *columns, int columns_count)
 {
-    int width[16] = {0};
+    int width[COLUMNS_MAX] = {0};
     char cell[CELL_MAX];
     size_t index;
     const json_t *row;
 
+    check(columns_count <= COLUMNS_MAX);
     for (int i = 0; i < columns_count; i++)
         width[i] = (int)strlen(columns[i].title);
     json_array_foreach((json_t *)(uintptr_t)rows, index, row)

@@ -85,55 +85,6 @@ int cli_node_list(struct cli *c, struct problem *p)
     return show_table(c, "nodes", columns, COUNT_OF(columns), p);
 }
 
-static void print_old_formats(const json_t *osds)
-{
-    for (size_t i = 0; i < json_array_size(osds); i++) {
-        const json_t *osd = json_array_get(osds, i);
-        const char *format = cli_text_of(osd, "format");
-        if (strcmp(format, "migrating") == 0)
-            printf("%s is migrating to the paged format.\n", cli_text_of(osd, "name"));
-        else if (strcmp(format, "resident") == 0)
-            printf("%s has not migrated yet, and keeps its whole index in memory.\n",
-                   cli_text_of(osd, "name"));
-    }
-}
-
-int cli_osd_list(struct cli *c, struct problem *p)
-{
-    static const struct cli_column columns[] = {
-        {"OSD", "name", CLI_TEXT},
-        {"NODE", "node", CLI_TEXT},
-        {"UP", "up", CLI_YESNO},
-        {"SIZE", "size_bytes", CLI_SIZE},
-        {"USED", "taken_bytes", CLI_SIZE},
-        {"FREE", "free_bytes", CLI_SIZE},
-        {"PGS", "pgs", CLI_NUMBER},
-        {"PRIMARY", "pgs_primary", CLI_NUMBER},
-        {"SHARE%", "share_percent", CLI_NUMBER},
-        {"CLASS", "class", CLI_TEXT},
-        {"STARTS", "incarnation", CLI_NUMBER},
-        {"STATE", "state", CLI_TEXT},
-        {"TAGS", "tags", CLI_TEXT},
-        {"LOG DEVICE", "log", CLI_TEXT}, /* if any has one */
-    };
-    json_t *osds, *osd;
-    bool has_log = false;
-    size_t i;
-
-    if (cli_api(c, "GET", "osds", NULL, &osds, p) < 0)
-        return -1;
-    json_array_foreach(osds, i, osd)
-    {
-        has_log = has_log || json_is_string(json_object_get(osd, "log"));
-    }
-    if (!cli_print_json(c, osds)) {
-        cli_print_table(osds, columns, (int)COUNT_OF(columns) - !has_log);
-        print_old_formats(osds);
-    }
-    json_decref(osds);
-    return 0;
-}
-
 int cli_disk_list(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
@@ -174,7 +125,7 @@ int cli_add_disk(struct cli *c, const char *name, const char *key_name, json_t *
         json_pack("{s:s, s:s*}", "path", path, "log", device != NULL ? device_path : NULL);
     if (is_plain || key_name != NULL)
         json_object_set_new(body, "encrypt", json_boolean(!is_plain));
-    if (!is_plain && key_name != NULL && key_name[0] != '\0')
+    if (!is_plain && key_name != NULL)
         json_object_set_new(body, "key_name", json_string(key_name));
     if (cli_add_flags(c, "POST disks", body, p) < 0) {
         json_decref(body);

@@ -186,7 +186,7 @@ bool kek_is_master(const char *name)
     return strcmp(name, DISK_MASTER_NAME) == 0;
 }
 
-static int kek_find(const struct kek_source *s, const char *name, struct kek *out,
+int kek_source_find(const struct kek_source *s, const char *name, struct kek *out,
                     struct problem *p)
 {
     struct material m = {.len = 0};
@@ -236,7 +236,7 @@ int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struc
 {
     struct kek again;
 
-    if (kek_find(s, name, out, p) < 0 || kek_find(s, name, &again, p) < 0)
+    if (kek_source_find(s, name, out, p) < 0 || kek_source_find(s, name, &again, p) < 0)
         return -1;
     const bool is_stable = memcmp(out->bytes, again.bytes, KEK_SIZE) == 0;
     explicit_bzero(&again, sizeof(again));
@@ -255,7 +255,7 @@ int kek_source_unlock(const struct kek_source *s, const char *path, const struct
 
     if (!key_slots_are_used(slots))
         return 0;
-    int result = kek_find(s, slots->kek_name, &kek, p);
+    int result = kek_source_find(s, slots->kek_name, &kek, p);
     if (result < 0) {
         snprintf(p->message, sizeof(p->message),
                  "%.200s is encrypted, and its key %s is not available", path, slots->kek_name);

@@ -22,6 +22,9 @@ struct kek_source {
 
 bool kek_is_master(const char *name);
 
+int kek_source_find(const struct kek_source *s, const char *name, struct kek *out,
+                    struct problem *p);
+
 /* A disk is about to depend on this key. So it must be the same when read twice, and its file is flushed. */
 int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struct kek *out,
                              struct problem *p);

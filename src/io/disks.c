@@ -136,6 +136,70 @@ static bool sys_any_below(const char *folder, int depth, sys_test *test)
     return is_found;
 }
 
+/* A drive's firmware chooses these bytes. The first `skip` of them are a header. */
+static void sys_label(const char *folder, const char *name, size_t skip, char *dst, size_t dst_size)
+{
+    char path[PATH_MAX + 32], raw[256];
+    size_t len = 0;
+
+    snprintf(path, sizeof(path), "%s/%s", folder, name);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t raw_len = fd >= 0 ? read(fd, raw, sizeof(raw)) : 0;
+    if (fd >= 0)
+        close(fd);
+    for (ssize_t i = (ssize_t)skip; i < raw_len && len + 1 < dst_size; i++) {
+        if (raw[i] > ' ' && raw[i] <= '~')
+            dst[len++] = raw[i];
+        else if (raw[i] != ' ' && raw[i] != '\n' && raw[i] != '\0')
+            dst[len++] = '?';
+        else if (len > 0 && dst[len - 1] != ' ')
+            dst[len++] = ' ';
+    }
+    dst[len > 0 && dst[len - 1] == ' ' ? len - 1 : len] = '\0';
+}
+
+/* Moves `folder` to the disk of a partition, or to the only member of a device-mapper or md device. */
+static bool sys_descend(char folder[PATH_MAX])
+{
+    char pattern[PATH_MAX + 16];
+    glob_t found = {0};
+
+    snprintf(pattern, sizeof(pattern), "%s/%s", folder,
+             sys_number(folder, "partition") != 0 ? ".." : "slaves/*");
+    glob(pattern, 0, NULL, &found);
+    const bool has_moved = found.gl_pathc == 1 && realpath(found.gl_pathv[0], folder) != NULL;
+    globfree(&found);
+    return has_moved;
+}
+
+void disk_folder_label(const char *folder, struct disk_label *out)
+{
+    static const struct {
+        const char *name;
+        size_t skip;
+    } serials[] = {{"device/serial", 0} /* NVMe */,
+                   {"device/vpd_pg80", 4} /* SCSI and SATA */,
+                   {"serial", 0} /* virtio */};
+    char drive[PATH_MAX];
+
+    *out = (struct disk_label){0};
+    str_copy(drive, sizeof(drive), folder);
+    for (int depth = 0; depth < STACK_DEPTH_MAX && sys_descend(drive);)
+        depth++;
+    sys_label(drive, "device/model", 0, out->model, sizeof(out->model));
+    for (size_t i = 0; i < COUNT_OF(serials) && out->serial[0] == '\0'; i++)
+        sys_label(drive, serials[i].name, serials[i].skip, out->serial, sizeof(out->serial));
+}
+
+void disk_label_of(const char *path, struct disk_label *out)
+{
+    char folder[64], place[SYS_PLACE_MAX];
+
+    *out = (struct disk_label){0};
+    if (sys_place(path, folder, place))
+        disk_folder_label(folder, out);
+}
+
 static sys_test sys_is_ram;
 
 static bool path_is_ram(const char *path, int depth)
@@ -275,7 +339,7 @@ static bool disk_look(const char *name, struct disk_device *out)
     out->has_partitions = sys_has_partitions(folder);
     snprintf(holders, sizeof(holders), "%s/holders", folder);
     (void)sys_first(holders, "dev", out->holder, sizeof(out->holder));
-    sys_line(folder, "device/model", out->model, sizeof(out->model));
+    sys_label(folder, "device/model", 0, out->model, sizeof(out->model));
     return true;
 }
 

@@ -42,6 +42,14 @@ bool disk_folder_is_cut_off(const char *folder); /* the same of a device's folde
 enum { DISK_CLASS_MAX = 8 };
 void disk_class_of(const char *path, char dst[DISK_CLASS_MAX]);
 
+/* What identifies the drive that holds a device or file, in printable ASCII. A text is empty if the
+ * drive does not say it, or if there are several drives, as in a RAID. */
+struct disk_label {
+    char model[48], serial[48];
+};
+void disk_label_of(const char *path, struct disk_label *out);
+void disk_folder_label(const char *folder, struct disk_label *out); /* of a folder in sysfs */
+
 /* Is any part of it on a RAM disk or tmpfs? Looks through file systems, partitions, device-mapper, md
  * and loop devices. */
 bool disk_is_ram(const char *path);

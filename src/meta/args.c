@@ -36,6 +36,42 @@
      .item_fields_count = COUNT_OF(fields)}
 /* clang-format on */
 
+/* ---- disks_record ---- */
+
+static const struct meta_arg disk_fields[] = {
+    ARG(disk, osd),
+    ARG_TEXT(disk, path, MAP_DISK_PATH_MAX),
+    ARG_TEXT(disk, model, MAP_DISK_LABEL_MAX),
+    ARG_TEXT(disk, serial, MAP_DISK_LABEL_MAX),
+    ARG_TEXT(disk, key_name, MAP_DISK_KEY_MAX),
+    ARG(disk, key_worked_ms),
+    ARG(disk, key_fails),
+    ARG(disk, is_locked),
+};
+
+static const struct meta_arg disks_record_fields[] = {
+    ARG(disks_record, node),
+    ARG_LIST(disks_record, disks, disk_fields, META_DISKS_MAX),
+};
+
+static bool is_printable_ascii(const char *text)
+{
+    while (*text >= ' ' && *text <= '~')
+        text++;
+    return *text == '\0';
+}
+
+static void disks_record_validate(const struct meta_command *c, struct meta_result *r)
+{
+    for (uint32_t i = 0; i < c->disks_record.disks_count; i++) {
+        const struct meta_disk *d = &c->disks_record.disks[i];
+        if (d->path[0] == '\0' || !is_printable_ascii(d->path) || !is_printable_ascii(d->model) ||
+            !is_printable_ascii(d->serial) || !is_printable_ascii(d->key_name) ||
+            d->key_worked_ms > INT64_MAX)
+            meta_result_set(r, -EINVAL, "not a valid record of a disk");
+    }
+}
+
 /* ---- nvme_attach, attachment_reseal ---- */
 
 static const struct meta_arg nvme_attach_fields[] = {

@@ -88,6 +88,23 @@ struct meta_attachment_reseal {
     uint32_t secrets_count;
 };
 
+/* See struct map_disk. */
+struct meta_disk {
+    uint32_t osd;
+    const char *path, *model, *serial, *key_name;
+    uint64_t key_worked_ms;
+    bool key_fails, is_locked;
+};
+
+enum { META_DISKS_MAX = 64 };
+
+/* Replaces the records of a node's disks. Skips the OSDs that have left that node meanwhile. */
+struct meta_disks_record {
+    uint32_t node;
+    const struct meta_disk *disks;
+    uint32_t disks_count;
+};
+
 /* Adds or changes the record of a session: see struct map_session. The result's id is the record's. */
 struct meta_session_set {
     uint64_t client, serial, image;
@@ -184,6 +201,7 @@ struct meta_node_stop {
     X(META_ATTACHMENT_RESEAL, attachment_reseal, META_LEVEL_DHCHAP) \
     X(META_CLUSTER_STOP, cluster_stop, META_LEVEL_SHUTDOWN) \
     X(META_NODE_STOP, node_stop, META_LEVEL_SHUTDOWN) \
+    X(META_DISKS_RECORD, disks_record, META_LEVEL_DISKS) \
     /* end of the list */
 /* clang-format on */
 

@@ -29,8 +29,9 @@ static void control_handle(void *arg, struct rpc_request *req)
         rpc_reply_status(req, refusal);
         return;
     }
-    if (n->meta != NULL && (node_login_handle(n, req) || node_say_handle(n, req) ||
-                            node_rotate_handle(n, req) || probes_handle(&n->health->probes, req)))
+    if (n->meta != NULL &&
+        (node_login_handle(n, req) || node_say_handle(n, req) || node_rotate_handle(n, req) ||
+         node_key_watch_handle(n, req) || probes_handle(&n->health->probes, req)))
         return;
     if (n->meta != NULL)
         meta_handle(n->meta, req);
@@ -138,6 +139,7 @@ static int control_start_meta(struct node *n)
     if (result < 0)
         return result;
     n->health = node_health_open(n);
+    node_key_watch_open(n);
     meta_set_keys(n->meta, &n->rotation.keys);
     node_host_keys_start(n);
     node_state_copy_open(n);
@@ -236,6 +238,7 @@ static int admin_open_on_loop(void *arg)
                                   .disk_add = node_disk_add,
                                   .disk_grow = node_disk_grow,
                                   .disk_rewrap = node_disk_rewrap,
+                                  .try_keys = node_try_keys,
                                   .disks = node_disks_list,
                                   .image_fence = node_image_fence,
                                   .image_snapshot = node_image_snapshot,
@@ -397,6 +400,8 @@ void node_control_free(struct node *n)
         metrics_close(n->metrics);
     if (n->admin != NULL)
         admin_close(n->admin);
+    if (n->meta != NULL)
+        node_key_watch_close(n);
     if (n->meta != NULL)
         meta_close(n->meta);
     if (n->acceptor != NULL)

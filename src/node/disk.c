@@ -704,8 +704,8 @@ static int disk_begin(struct disk_job *j, struct node_osd **out)
         return disk_refuse_served(j, j->osd);
     if (k.is_twin)
         return disk_refuse_twin(j, j->osd);
-    if (!j->adopt && j->job.node->osds_count == NODE_OSDS_MAX)
-        return node_osd_too_many(&j->d->problem);
+    if (!j->adopt && node_osd_check_place(j->job.node, &j->d->problem) < 0)
+        return -1;
     if ((!j->adopt && (disk_number(j) < 0 || disk_format(j) < 0)) || disk_link(j) < 0)
         return -1;
     j->made = false; /* from here on the next start of the node would go on with it */
@@ -735,7 +735,10 @@ static int disk_add(struct disk_job *j)
     if (result < 0)
         return -1;
     check(o != NULL);
-    return disk_wait(j, o);
+    if (disk_wait(j, o) < 0)
+        return -1;
+    node_disk_records_await(j->job.node);
+    return 0;
 }
 
 /* ---- The job ---- */

@@ -203,6 +203,7 @@ int node_osd_unlock(struct node_osd *o, const struct key_slots *slots, struct pr
     source.master = o->keys.master;
     const int result = kek_source_unlock(&source, "it", slots, &o->keys.key, p);
     o->keys.slots = *slots;
+    node_disk_note(o, result == 0);
     explicit_bzero(&source, sizeof(source));
     return result;
 }
@@ -234,13 +235,15 @@ static int rewrap_on_loop(void *arg)
 {
     struct rewrap_job *j = arg;
     struct osd_keys *k = &j->osd->keys;
-    const int result = j->osd->osd != NULL ? osd_rewrap(j->osd->osd, &k->slots) : -ENODEV;
+    const bool is_open = j->osd->osd != NULL && j->osd->id == j->d->osd;
+    const int result = is_open ? osd_rewrap(j->osd->osd, &k->slots) : -ENODEV;
 
     if (result < 0 || memcmp(k->slots.salt, j->salt, sizeof(j->salt)) == 0)
         return result;
     k->master = j->wrapper.source.master;
     wrapper_wrap(&j->wrapper, &k->key, &k->slots);
     memcpy(j->salt, k->slots.salt, sizeof(j->salt));
+    node_disk_note(j->osd, true);
     return osd_rewrap(j->osd->osd, &k->slots);
 }
 
@@ -267,6 +270,8 @@ static void rewrap_run(struct node_job *job)
                     j->d->osd);
         problem_why(p, "its disk has failed, or does not respond");
         problem_action(p, "keep both keys, and repeat the command when the OSD is up");
+    } else {
+        node_disk_records_await(job->node);
     }
 }
 

@@ -162,7 +162,9 @@ static int grow_on_loop(void *arg)
 {
     const struct grow_job *j = arg;
 
-    return j->osd->osd != NULL ? osd_grow(j->osd->osd, j->d->size_bytes) : -ENODEV;
+    if (j->osd->osd == NULL || j->osd->id != j->d->osd)
+        return -ENODEV;
+    return osd_grow(j->osd->osd, j->d->size_bytes);
 }
 
 static int grow_store(struct grow_job *j)

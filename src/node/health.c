@@ -140,6 +140,7 @@ static void health_step(struct task *task)
     h->probes.own.dir_size = atomic_load(&n->dir_size);
     h->probes.own.dir_free = atomic_load(&n->dir_free);
     h->probes.own.risks = node_host_risks(n, m);
+    node_key_watch_tick(n);
     health_ask_volumes(h, m);
     probes_run(&h->probes);
     /* Time in which this node was paused or cut off counts against no job. */

@@ -12,6 +12,7 @@
  *   MHD        libmicrohttpd's own threads, for the admin socket and for metrics: pass requests on
  *   worker     while a disk is added, or disks are listed: what must block
  *   sealer     while a new map is sealed for the disks (state_copy.h)
+ *   keys       while the keys of the disks are tried (key_watch.h)
  *   watchdog   ends the process if the node directory hangs, or a stop takes too long
  *   finder     looks for disks that are not where they were, and opens them
  *
@@ -47,8 +48,10 @@
 #include "node/conf.h"
 #include "node/console.h"
 #include "node/disk_key.h"
+#include "node/disk_record.h"
 #include "node/health.h"
 #include "node/history.h"
+#include "node/key_watch.h"
 #include "node/state_copy.h"
 #include "node/thread.h"
 #include "osd/osd.h"
@@ -88,15 +91,18 @@ struct node_damage {
     char name[META_NAME_MAX], where[24];
 };
 
-struct node_net_link {
+/* Asks the loop of another OSD to link its net with that of `to`. */
+struct node_osd_link {
     struct loop_msg msg;
-    struct net *from, *to;
-    net_endpoint peer;
+    atomic_bool is_posted; /* and not taken yet */
+    struct net *from;
+    struct node_osd *to;
 };
 
+/* A thread and a net, which stay until the node ends, and the OSD that uses them. */
 struct node_osd {
     struct node *node;
-    uint32_t id;
+    _Atomic uint32_t id; /* changes when the next disk takes the place of one that is gone */
     char path[NODEDIR_PATH_MAX];
     char class[DISK_CLASS_MAX];
     struct disk_mark device; /* none: a file. Written before it serves */
@@ -108,6 +114,7 @@ struct node_osd {
     struct osd *osd; /* on its loop; NULL: it is not open */
     struct osd_relay relay;
     struct osd_keys keys;
+    struct disk_note note;
 
     /* Before its store is opened, the control loop finds out whose it is, and tells the OSD's. */
     struct meta_call call_look;
@@ -145,7 +152,7 @@ struct node_osd {
     /* The incarnation that its disk came to, which is an older state; 0: is not. */
     uint32_t refused;
 
-    struct node_net_link links[NODE_OSDS_MAX]; /* to us, of the OSDs that were there before */
+    struct node_osd_link links[NODE_OSDS_MAX]; /* by the other OSD's place in the table */
 
     struct loop_msg msg_stop, msg_stopped;
     sem_t stopped;
@@ -258,6 +265,8 @@ struct node {
     atomic_uint migrating_osd; /* whose turn it is; 0: nobody's */
     struct finder *finder;
     struct state_copy *state_copy;
+    struct disk_records disk_records;
+    struct key_watch key_watch;
     struct node_console console;
     struct map_feed control_settings;
     uint32_t backups_ordered; /* jobs that waited for their first worker in the last map */
@@ -299,9 +308,10 @@ void node_link(struct node_thread *thread, struct net *from, net_endpoint peer, 
 int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_osd **added,
                    struct problem *p);
 
-int node_osd_too_many(struct problem *p);
+/* Under osds_lock. Returns -1 with the problem if the node can serve no further disk. */
+int node_osd_check_place(struct node *n, struct problem *p);
 
-struct node_osd *node_osd_find(struct node *n, uint32_t id); /* NULL: it was never started */
+struct node_osd *node_osd_find(struct node *n, uint32_t id); /* NULL: it has no place here */
 
 /* Close an OSD that has failed, under osds_lock. False: something still uses it; try again
  * later. */

@@ -314,22 +314,32 @@ static int osd_open_on_loop(void *arg)
     return osd_open(&config, &o->osd);
 }
 
+struct link_call {
+    struct net *from, *to;
+    net_endpoint peer;
+};
+
 static int link_on_loop(void *arg)
 {
-    struct node_net_link *l = arg;
+    struct link_call *l = arg;
     net_link(l->from, l->peer, l->to);
     return 0;
 }
 
 void node_link(struct node_thread *thread, struct net *from, net_endpoint peer, struct net *to)
 {
-    struct node_net_link l = {.from = from, .to = to, .peer = peer};
+    struct link_call l = {.from = from, .to = to, .peer = peer};
     node_thread_call(thread, link_on_loop, &l);
 }
 
 static void link_on_msg(struct loop_msg *msg)
 {
-    link_on_loop(container_of(msg, struct node_net_link, msg));
+    struct node_osd_link *l = container_of(msg, struct node_osd_link, msg);
+    struct net *from = l->from;
+    const struct node_osd *to = l->to;
+
+    atomic_store(&l->is_posted, false); /* before the id is read, which may change again */
+    net_link(from, net_endpoint_make(NET_OSD, to->id), to->net);
 }
 
 /* All nets of the process know each other, so a request to a neighbour needs no socket. Nobody waits
@@ -347,9 +357,13 @@ static void osd_link_all(struct node_osd *o)
         struct node_osd *other = n->osds[i];
         if (other == o)
             continue;
-        o->links[i] = (struct node_net_link){
-            .msg.run = link_on_msg, .from = other->net, .to = o->net, .peer = self};
-        loop_post(other->thread.loop, &o->links[i].msg);
+        struct node_osd_link *l = &o->links[i];
+        if (!atomic_exchange(&l->is_posted, true)) {
+            l->msg.run = link_on_msg;
+            l->from = other->net;
+            l->to = o;
+            loop_post(other->thread.loop, &l->msg);
+        }
         node_link(&o->thread, o->net, net_endpoint_make(NET_OSD, other->id), other->net);
     }
 }
@@ -362,12 +376,31 @@ static int osd_enter_on_control(void *arg)
     return 0;
 }
 
-int node_osd_too_many(struct problem *p)
+static int osd_is_gone_on_control(void *arg)
 {
+    const struct node_osd *o = arg;
+
+    return o->outcome == NODE_OSD_GONE;
+}
+
+/* The place of an OSD that has left this node and closed its disk; NULL: there is none. */
+static struct node_osd *osd_find_vacancy(struct node *n)
+{
+    for (uint32_t i = 0; i < n->osds_count; i++) {
+        struct node_osd *o = n->osds[i];
+        if (node_thread_call(&n->control, osd_is_gone_on_control, o) && node_osd_let_go(o))
+            return o;
+    }
+    return NULL;
+}
+
+int node_osd_check_place(struct node *n, struct problem *p)
+{
+    if (n->osds_count < NODE_OSDS_MAX || osd_find_vacancy(n) != NULL)
+        return 0;
     problem_set(p, PROBLEM_FAILED, "too_many_disks", "a node can serve at most %d disks",
                 NODE_OSDS_MAX);
-    problem_action(p, "add the disk to another node; if disks have left this one since it started, "
-                      "restart it: they count until then");
+    problem_action(p, "add the disk to another node, or first remove one from this node");
     return -1;
 }
 
@@ -379,12 +412,55 @@ struct node_osd *node_osd_find(struct node *n, uint32_t id)
     return NULL;
 }
 
-/* With its thread and its net, which stay until the node ends. */
+struct succession {
+    struct node_osd *osd;
+    uint32_t id;
+};
+
+static int osd_succeed_on_loop(void *arg)
+{
+    const struct succession *s = arg;
+    struct node_osd *o = s->osd;
+
+    net_rename(o->net, net_endpoint_make(NET_OSD, s->id));
+    memset(&o->keys.slots, 0, sizeof(o->keys.slots));
+    node_disk_note_clear(o);
+    o->error = 0;
+    o->why[0] = '\0';
+    return 0;
+}
+
+static int osd_succeed_on_control(void *arg)
+{
+    const struct succession *s = arg;
+    struct node_osd *o = s->osd;
+
+    check(o->outcome == NODE_OSD_GONE);
+    loop_timer_stop(o->node->control.loop, &o->broken_timer);
+    o->id = s->id;
+    o->is_locked = false;
+    o->failures = o->refused = 0;
+    return 0;
+}
+
+/* Gives the thread and the net of an OSD that is gone to OSD `id`. */
+static void osd_succeed(struct node_osd *o, uint32_t id)
+{
+    struct succession s = {o, id};
+    char name[16];
+
+    node_thread_call(&o->thread, osd_succeed_on_loop, &s);
+    node_thread_call(&o->node->control, osd_succeed_on_control, &s);
+    snprintf(name, sizeof(name), "osd.%u", id);
+    pthread_setname_np(o->thread.thread, name);
+    osd_link_all(o);
+}
+
 static int osd_create(struct node *n, uint32_t id, struct node_osd **out, struct problem *p)
 {
     char name[16];
-    if (n->osds_count == NODE_OSDS_MAX)
-        return node_osd_too_many(p);
+    if (node_osd_check_place(n, p) < 0)
+        return -1;
     struct node_osd *o = mem_zalloc(sizeof(*o));
     snprintf(name, sizeof(name), "osd.%u", id);
     int result = node_thread_start(&o->thread, n->conf.io, 1024, n->conf.busy_poll_ns, name);
@@ -431,6 +507,8 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
                    struct problem *p)
 {
     struct node_osd *o = node_osd_find(n, id);
+    if (o == NULL && (o = osd_find_vacancy(n)) != NULL)
+        osd_succeed(o, id);
     if (o == NULL && osd_create(n, id, &o, p) < 0)
         return -1;
     check(o->is_closed);

@@ -21,6 +21,7 @@ def plaintext_in(path):
 class Encryption:
     def __init__(self, soak):
         self.soak, self.logs, self.plain = soak, soak.folder / "ssd", []
+        self.soak.advice.intended.add("DISK_NOT_ENCRYPTED")  # one disk in five is the scan's control
         self.kinds = itertools.repeat({})
 
     def set_up(self):

@@ -11,6 +11,7 @@
 
 #include "admin/api/dependents.h"
 #include "admin/api/drain.h"
+#include "admin/api/stop_keys.h"
 #include "admin/json.h"
 #include "base/plural.h"
 #include "base/pool.h"
@@ -351,7 +352,7 @@ static void admin_ok_to_stop(struct admin_op *op)
                   (json_int_t)s.last, "pools_last_copy", pools, "warning", warns ? warning : NULL,
                   "cluster_ok", cluster_ok, "nvme_hosts", hosts);
     json_object_update_new(verdict, report);
-    admin_answer(op, 200, verdict);
+    admin_answer(op, 200, admin_stop_judge_keys(op, verdict));
 }
 
 /* ---- Where would the data go? ---- */
@@ -547,7 +548,7 @@ const struct route leave_routes[] = {
 
     {ROUTE(GET, "osds/{name}/ok-to-stop", ROLE_VIEWER, SCOPE_CLOSED, NO_EVENT),
      .id = "checkWhetherOsdsCanStop", .summary = "Check whether OSDs can stop",
-     .returns = "StopVerdict", .start = admin_catch_up, .finish = admin_ok_to_stop},
+     .returns = "StopVerdict", .start = admin_stop_try_keys, .finish = admin_ok_to_stop},
 
     {ROUTE(GET, "osds/{name}/ok-to-drain", ROLE_VIEWER, SCOPE_CLOSED, NO_EVENT),
      .id = "checkWhetherOsdsCanDrain", .summary = "Check whether OSDs can drain",

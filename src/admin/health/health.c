@@ -20,7 +20,8 @@ const struct health_code health_codes[] = {
      "a lost disk still serves reads, and fails writes with \"no space left on device\".",
      "Fewer than min_size replicas or shards are up, or a new primary is still activating (a few "
      "seconds).",
-     "Start the nodes that `skerry osd list` shows as down, or wait if the groups are activating. "
+     "Bring back the disks that `skerry osd list` shows as down or locked, or wait if the groups "
+     "are activating. "
      "For a permanently lost disk, `skerry osd remove OSD --lost` reports what would be lost. If "
      "space is lacking, add a disk, or delete an image or volume. Deleting files or objects takes "
      "writes: lower `--min-size` with `skerry pool set` until that is done."},
@@ -189,10 +190,9 @@ const struct health_code health_codes[] = {
     {"OSD_DOWN", STATUS_WARN,
      "A disk is offline. After 10 minutes (osd.out_after), its data is rebuilt elsewhere if enough "
      "hosts remain.",
-     "Its node is down, or the disk is missing, busy, or refused by its node.",
-     "Start its node, or look for `DISK_REFUSED` in that node's `skerry status`. If the disk is "
-     "dead, run `skerry osd replace OSD PATH` on the host with the new one, or `skerry osd remove "
-     "OSD --lost`."},
+     "Its node is down, or the disk is missing, busy, locked, or refused by its node.",
+     "If its node is down, start it. Otherwise `skerry osd list` on that node gives the reason. If "
+     "the disk is dead, run `skerry osd replace OSD PATH` on the host with the new one."},
     {"OSD_FAILED", STATUS_WARN,
      "A device failed a write or flush. It stays out of service, even after a restart.",
      "The device, its cable or its controller is broken.",
@@ -205,11 +205,22 @@ const struct health_code health_codes[] = {
      "Read the node's log: `journalctl -u skerry`. Or stop the node and run `skerry store check "
      "PATH`."},
     {"DISK_LOCKED", STATUS_WARN,
-     "An encrypted disk is down because its node cannot unlock it. Its data is intact. One such "
-     "disk is named for each node.",
+     "An encrypted disk is down because its node cannot unlock it. Its data is intact.",
      "Its key file is missing or has changed, or the node's `key_command` fails.",
-     "Run `skerry status` on that node for the key's name and the error, and restore the key. The "
-     "node retries by itself, or at once with `skerry disk add PATH`."},
+     "Run `skerry osd list` on that node for the error, and restore the key. The node retries by "
+     "itself, or at once with `skerry disk add PATH`."},
+    {"DISK_KEY_LOST", STATUS_WARN,
+     "An encrypted disk still runs, but its external key no longer opens it. It will be locked "
+     "when its node restarts. `skerry osd ok-to-stop` says no, unless this code is muted.",
+     "Its key file is missing or has changed, or the node's `key_command` fails. The node's log "
+     "has the error.",
+     "Do not restart the node. Restore the key, or provide a new one and run `skerry osd rewrap "
+     "OSD KEY` on that node, which does not need the old key."},
+    {"DISK_NOT_ENCRYPTED", STATUS_WARN,
+     "The setting `disk.encrypt` is on, but some disks hold unencrypted data.",
+     "They were added before the setting was turned on, or with `--no-encrypt`.",
+     "Replace each with `skerry osd replace OSD PATH`, and erase the old disk. If they are meant "
+     "to stay, turn the setting off, and add the other disks with `--encrypt`."},
     {"LOG_DEVICE_IN_RAM", STATUS_WARN,
      "A disk's log device is backed by RAM, so a reboot would make the disk unreadable. One such "
      "disk is named for each node.",

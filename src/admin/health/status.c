@@ -375,7 +375,8 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_pauses(in, out);
     status_check_lifecycle_day(in->map, out);
     status_count_voters(in, out, missing);
-    status_check_osds(in->map, out);
+    status_check_disk_keys(in, out);
+    status_check_osds(in, out);
     status_check_refused(in, out);
     status_check_slow(in, out);
     status_check_certificate(in, out);

@@ -103,9 +103,10 @@ struct status_report {
     uint32_t pgs_bare;       /* coded ones that have just enough shards up to be read */
     uint32_t pgs_activating; /* those of the blocked that have enough copies up */
     uint64_t size_bytes, recovery_objects_left, recovery_bytes_left;
-    uint64_t recovery_eta_s;         /* at the present rate; UINT64_MAX: not known */
-    uint32_t osds_full;              /* without room */
-    uint32_t local_osds, local_full; /* OSDs of this node; those of them without room */
+    uint64_t recovery_eta_s;            /* at the present rate; UINT64_MAX: not known */
+    char disks_remedy[STATUS_LIST_MAX]; /* what brings back the OSDs that are not up */
+    uint32_t osds_full;                 /* without room */
+    uint32_t local_osds, local_full;    /* OSDs of this node; those of them without room */
     uint64_t local_size_bytes, local_used_bytes;
     enum status_links own_links;
     uint32_t checks_count;
@@ -143,10 +144,15 @@ void status_no_quorum(const struct map *m, const char *missing, struct status_re
 void status_judge_survives(const struct status_input *in, struct status_report *r);
 
 /* status_disks.c */
-void status_check_osds(const struct map *m, struct status_report *r);
+void status_check_osds(const struct status_input *in, struct status_report *r);
 void status_check_refused(const struct status_input *in, struct status_report *r);
 void status_check_slow(const struct status_input *in, struct status_report *r);
 void status_check_room(const struct status_input *in, struct status_report *r);
+
+/* status_disk_keys.c */
+void status_check_disk_keys(const struct status_input *in, struct status_report *r);
+/* The OSD is down because its node, which runs, cannot unlock the disk. */
+bool status_osd_is_locked(const struct status_input *in, const struct map_osd *o);
 
 /* status_pgs.c */
 void status_count_pgs(const struct map *m, struct status_report *r);

@@ -13,75 +13,175 @@ bool status_osd_is_up(const struct map_osd *o)
     return o != NULL && o->up && !o->failed;
 }
 
-void status_check_osds(const struct map *m, struct status_report *r)
-{
-    char down[STATUS_LIST_MAX] = "", failed[STATUS_LIST_MAX] = "", name[24];
-    const struct map_osd *first_down = NULL, *first_failed = NULL;
-    uint32_t failed_count = 0;
-    bool is_recovering = false;
+/* Why an OSD is not up. Each has another remedy. */
+enum absence { ABSENCE_NODE, ABSENCE_DISK, ABSENCE_LOCKED, ABSENCE_FAILED, ABSENCES };
 
-    for (uint32_t i = 0; i < m->osds_count; i++) {
-        const struct map_osd *o = &m->osds[i];
-        is_recovering = is_recovering || o->life == RECOVERY_LIFE_AWAITED;
+static enum absence absence_of(const struct status_input *in, const struct map_osd *o)
+{
+    if (o->failed)
+        return ABSENCE_FAILED;
+    if (!in->node_is_up(in->arg, o->node))
+        return ABSENCE_NODE;
+    return status_osd_is_locked(in, o) ? ABSENCE_LOCKED : ABSENCE_DISK;
+}
+
+struct absent_osds {
+    uint32_t counts[ABSENCES];
+    const struct map_osd *first[ABSENCES];
+    char down[STATUS_LIST_MAX], failed[STATUS_LIST_MAX];
+    bool is_recovering;
+};
+
+static void count_osds(const struct status_input *in, struct status_report *r,
+                       struct absent_osds *out)
+{
+    char name[32];
+
+    for (uint32_t i = 0; i < in->map->osds_count; i++) {
+        const struct map_osd *o = &in->map->osds[i];
+        out->is_recovering = out->is_recovering || o->life == RECOVERY_LIFE_AWAITED;
         if (o->incarnation == 0) {
             r->osds_new++;
             continue;
         }
         r->osds++;
         r->size_bytes += o->size;
-        r->osds_up += status_osd_is_up(o);
-        failed_count += o->failed;
-        snprintf(name, sizeof(name), "osd.%u", o->id);
-        if (!status_osd_is_up(o))
-            status_list(o->failed ? failed : down, name);
-        if (o->failed && first_failed == NULL)
-            first_failed = o;
-        if (!o->failed && !o->up && first_down == NULL)
-            first_down = o;
+        if (status_osd_is_up(o)) {
+            r->osds_up++;
+            continue;
+        }
+        const enum absence why = absence_of(in, o);
+        snprintf(name, sizeof(name), "osd.%u%s", o->id, why == ABSENCE_LOCKED ? " (locked)" : "");
+        status_list(why == ABSENCE_FAILED ? out->failed : out->down, name);
+        if (out->counts[why]++ == 0)
+            out->first[why] = o;
     }
-    if (first_down != NULL) {
-        const struct map_node *n = map_node(m, first_down->node);
+}
+
+static void say_remedy(const struct absent_osds *a, char dst[STATUS_LIST_MAX])
+{
+    static const char *const remedies[ABSENCES] = {
+        [ABSENCE_NODE] = "start the nodes that are down",
+        [ABSENCE_DISK] = "bring back the disks that are down",
+        [ABSENCE_LOCKED] = "restore the keys of the locked disks",
+        [ABSENCE_FAILED] = "replace the failed disks",
+    };
+
+    for (size_t i = 0; i < ABSENCES; i++) {
+        if (a->counts[i] > 0)
+            status_list(dst, remedies[i]);
+    }
+    if (dst[0] == '\0')
+        status_list(dst, "wait for the recovery");
+}
+
+/* Could the OSDs that are up rebuild all of this one's data? */
+static bool can_be_rebuilt(const struct map *m, const struct map_osd *o)
+{
+    for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
+        const struct map_pool *pool =
+            map_pg_has(g, o->id) ? map_pool(m, (uint32_t)(g->id >> 32)) : NULL;
+        uint32_t up = 0;
+        for (uint32_t i = 0; pool != NULL && i < g->set_count; i++)
+            up += status_osd_is_up(map_osd(m, g->set[i]));
+        if (pool != NULL && up < map_pool_parts(pool))
+            return false;
+    }
+    return true;
+}
+
+static void advise_on_down_osds(const struct map *m, const struct absent_osds *a,
+                                struct status_check *c)
+{
+    const enum absence why = a->counts[ABSENCE_DISK] > 0 ? ABSENCE_DISK : ABSENCE_NODE;
+    const struct map_osd *o = a->first[why];
+    char otherwise[STATUS_TEXT_MAX];
+
+    if (a->is_recovering) {
+        status_say(c->action,
+                   "finish the recovery: join each host under its old name (skerry node list), and "
+                   "there run skerry disk add PATH for each disk that it does not find");
+        return;
+    }
+    if (o == NULL) {
+        status_say(c->action, "restore the keys: see DISK_LOCKED");
+        return;
+    }
+    const struct map_node *n = map_node(m, o->node);
+    if (can_be_rebuilt(m, o))
+        status_say(otherwise, "if the disk is gone for good, run skerry osd replace osd.%u PATH",
+                   o->id);
+    else
+        status_say(otherwise, "keep osd.%u: the disks that are up cannot rebuild its data", o->id);
+    status_say(c->action, "%s %.64s; %s%s",
+               why == ABSENCE_NODE ? "start node" : "for the reason, run skerry osd list on",
+               n != NULL ? n->name : "?", otherwise,
+               a->counts[why] == c->count ? status_likewise(c) : "; the others have other causes");
+}
+
+void status_check_osds(const struct status_input *in, struct status_report *r)
+{
+    struct absent_osds a = {0};
+
+    count_osds(in, r, &a);
+    say_remedy(&a, r->disks_remedy);
+    if (a.down[0] != '\0') {
         struct status_check *c = status_add(r, "OSD_DOWN", STATUS_WARN);
-        c->count = r->osds - r->osds_up - failed_count;
-        status_say(c->message, "%u of %u %s down: %s", c->count, COUNTED(r->osds, "OSD"), down);
-        status_say(
-            c->action,
-            "start node %.64s, or see skerry status there; if the disk is gone for good, run "
-            "skerry osd replace osd.%u PATH, or skerry osd remove osd.%u --lost%s",
-            n != NULL ? n->name : "?", first_down->id, first_down->id, status_likewise(c));
-        if (is_recovering)
-            status_say(
-                c->action,
-                "finish the recovery: join each host under its old name (skerry node list), and "
-                "there run skerry disk add PATH for each disk that it does not find");
+        c->count = r->osds - r->osds_up - a.counts[ABSENCE_FAILED];
+        status_say(c->message, "%u of %u %s down: %s", c->count, COUNTED(r->osds, "OSD"), a.down);
+        advise_on_down_osds(in->map, &a, c);
     }
-    if (first_failed != NULL) {
+    if (a.first[ABSENCE_FAILED] != NULL) {
         struct status_check *c = status_add(r, "OSD_FAILED", STATUS_WARN);
-        c->count = failed_count;
+        c->count = a.counts[ABSENCE_FAILED];
         status_say(c->message, "%s a failed device: %s",
-                   plural(c->count, "this OSD has", "these OSDs have"), failed);
+                   plural(c->count, "this OSD has", "these OSDs have"), a.failed);
         status_say(c->action, "replace the disk: skerry osd replace osd.%u PATH%s",
-                   first_failed->id, status_likewise(c));
+                   a.first[ABSENCE_FAILED]->id, status_likewise(c));
     }
+}
+
+/* Gives each disk its own reason, cut to an equal share of the message. */
+static void say_refusals(const struct status_input *in, struct status_check *c)
+{
+    enum { SHOWN_MAX = 3, REASONS_LEN = 200, NAME_LEN = 12 };
+    const uint32_t shown = c->count < SHOWN_MAX ? c->count : SHOWN_MAX;
+    const int share = (int)((REASONS_LEN + NAME_LEN) / shown) - NAME_LEN;
+    char before[STATUS_TEXT_MAX];
+    uint32_t count = 0;
+
+    status_say(c->message, "this node does not serve");
+    for (const struct status_use *u = in->uses; count < shown; u++) {
+        if (u->refused == NULL)
+            continue;
+        const bool is_cut = strlen(u->refused) > (size_t)share;
+        memcpy(before, c->message, sizeof(before));
+        status_say(c->message, "%s%s osd.%u: %.*s%s", before, count++ > 0 ? ";" : "", u->osd,
+                   is_cut ? share - 3 : share, u->refused, is_cut ? "..." : "");
+    }
+    memcpy(before, c->message, sizeof(before));
+    if (c->count > shown)
+        status_say(c->message, "%s; and %u more", before, c->count - shown);
 }
 
 void status_check_refused(const struct status_input *in, struct status_report *r)
 {
     uint32_t count = 0;
-    const struct status_use *first = NULL;
+    const struct status_use *first =
+        NULL; /* DISK_LOCKED advises on locked disks, so others come first */
 
-    for (uint32_t i = 0; i < in->uses_count; i++) {
-        if (in->uses[i].refused == NULL)
+    for (const struct status_use *u = in->uses; u < in->uses + in->uses_count; u++) {
+        if (u->refused == NULL)
             continue;
         count++;
-        first = first != NULL ? first : &in->uses[i];
+        if (first == NULL || (first->error == -ENOKEY && u->error != -ENOKEY))
+            first = u;
     }
     if (first == NULL)
         return;
     struct status_check *c = status_add(r, "DISK_REFUSED", STATUS_WARN);
     c->count = count;
-    status_say(c->message, "this node does not serve osd.%u%s: %.200s", first->osd,
-               count > 1 ? " and others" : "", first->refused);
+    say_refusals(in, c);
     /* A truncated path could name another disk. */
     const char *path = strlen(first->path) < STATUS_TEXT_MAX / 2 ? first->path : "PATH";
     if (first->error == -ENOENT)

@@ -223,9 +223,7 @@ void status_blocked(const struct map *m, struct status_report *r)
                 "set %s --min-size N%s",
                 first->name, others);
         else
-            status_say(c->action,
-                       "start the nodes that are down, or bring disks back; skerry osd list "
-                       "shows which are missing");
+            status_say(c->action, "%s; skerry osd list shows which are missing", r->disks_remedy);
     }
     status_say(c->message, "%.200s", r->writable_why);
 }
@@ -254,7 +252,7 @@ void status_check_parity(struct status_report *r)
                "data%s%s",
                r->pgs_bare, plural(r->pgs_bare, "group has", "groups have"),
                knows_pool ? ", as in pool " : "", knows_pool ? r->shards_pool : "");
-    status_say(c->action, "start what is down, or replace it; stop nothing else meanwhile");
+    status_say(c->action, "%s; stop nothing else meanwhile", r->disks_remedy);
 }
 
 /* PGs in this state that accept writes in fewer domains than min_size, as map_are_enough() lets them. */
@@ -278,7 +276,7 @@ static void status_advise_recovery(const struct map *m, struct status_report *r,
                                    struct status_check *c, const char *otherwise)
 {
     if (status_find(r, "OSD_DOWN") != NULL) {
-        status_say(c->action, "start what is down");
+        status_say(c->action, "%s", r->disks_remedy);
         status_append_rebuild(m, c->action, sizeof(c->action));
     } else if (map_config(m, SETTING_PAUSE_RECOVERY) != 0) {
         status_say(c->action, "recovery is paused: run skerry jobs resume recovery");

@@ -286,25 +286,6 @@ static void check_log_devices(const struct status_input *in, struct status_repor
              status_likewise(c));
 }
 
-static uint32_t locked_osd(const struct peer_report *p)
-{
-    return p->risks.locked_osd;
-}
-
-static void check_disk_keys(const struct status_input *in, struct status_report *r)
-{
-    const struct osd_list osds = list_osds(in, locked_osd);
-
-    if (osds.count == 0)
-        return;
-    struct status_check *c = status_add(r, "DISK_LOCKED", STATUS_WARN);
-    c->count = osds.count;
-    snprintf(c->message, sizeof(c->message), "the key of an encrypted disk is missing or wrong: %s",
-             osds.text);
-    snprintf(c->action, sizeof(c->action), "run skerry status on %s to see which key it needs%s",
-             name_of(in->map, osds.first->node).text, status_likewise(c));
-}
-
 /* ---- Indexes of disks ---- */
 
 /* The caller adds the action. NULL: no disk has this trouble. */
@@ -437,7 +418,6 @@ void status_check_watched(const struct status_input *in, struct status_report *r
         check_dirs(in, r);
         check_io_flushers(in, r);
         check_log_devices(in, r);
-        check_disk_keys(in, r);
         check_disk_memory(in, r);
         check_indexes(in, r);
         check_volumes(in, r);

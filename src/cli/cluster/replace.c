@@ -51,6 +51,16 @@ static void say_if_other_kind(struct cli *c, const json_t *old, const char *name
     json_decref(found);
 }
 
+static void say_if_other_key(const json_t *old, const json_t *added)
+{
+    const char *was = cli_text_of(old, "key_name"), *is = cli_text_of(added, "key_name");
+
+    if (was[0] != '\0' && strcmp(was, is) != 0)
+        fprintf(stderr, "note: %s had the key %s, but %s %s%s\n", cli_text_of(old, "name"), was,
+                cli_text_of(added, "name"), is[0] != '\0' ? "has the key " : "is not encrypted",
+                is);
+}
+
 /* Copies an OSD's tags, except the one for encryption. Returns whether it has that. */
 static bool split_tags(const json_t *osd, char others[META_NAME_MAX])
 {
@@ -88,6 +98,7 @@ static int take_place(struct cli *c, const json_t *old, const json_t *added, str
                              inherited_tags(old, added));
 
     say_if_other_kind(c, old, cli_text_of(added, "name"));
+    say_if_other_key(old, added);
     if (share > 0 && share < 100)
         json_object_set_new(body, "share_percent", json_integer(share));
     if (change_osd(c, added, body, p) < 0)
@@ -113,22 +124,49 @@ static int may_be_replaced(const json_t *old, struct problem *p)
     problem_set(p, PROBLEM_SAFETY, "last_copy", "the newest data of %ld %s is on %s alone",
                 COUNTED(last, "placement group"), cli_text_of(old, "name"));
     problem_why(p, "it is down, so there is nothing to copy from");
-    problem_action(
-        p, "bring the disk back if at all possible; otherwise run skerry osd remove %s --lost",
-        cli_text_of(old, "name"));
+    if (json_is_true(json_object_get(old, "locked")))
+        problem_action(p, "restore its key %s: the disk is intact", cli_text_of(old, "key_name"));
+    else
+        problem_action(
+            p, "bring the disk back if at all possible; otherwise run skerry osd remove %s --lost",
+            cli_text_of(old, "name"));
+    return -1;
+}
+
+/* The key that protects the new disk as well as the old one; NULL: the options or the defaults decide. */
+static int inherit_key(struct cli *c, const json_t *old, const char **key_name, struct problem *p)
+{
+    char others[META_NAME_MAX];
+
+    *key_name = NULL;
+    if (cli_value(c, "--key-name") != NULL || cli_value(c, "--no-encrypt") != NULL)
+        return 0;
+    *key_name = json_string_value(json_object_get(old, "key_name"));
+    if (*key_name != NULL || json_is_false(json_object_get(old, "encrypted")) ||
+        !split_tags(old, others))
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "disk_key_unknown", "%s is encrypted, but its key is not known",
+                cli_text_of(old, "name"));
+    problem_why(p,
+                "the cluster has no record of that disk, which needs all nodes upgraded past 0.4 "
+                "while the disk is there");
+    problem_action(p, "add --key-name with the external key, or with cluster; or add --no-encrypt");
     return -1;
 }
 
 /* Adds the disk, unless an earlier try was interrupted after that: then the old one is leaving. */
 static int add_in_place(struct cli *c, const json_t *old, json_t **added, struct problem *p)
 {
-    const char *key_name = json_string_value(json_object_get(old, "key_name"));
-    char others[META_NAME_MAX];
+    const char *key_name;
 
-    if (key_name == NULL && split_tags(old, others))
-        key_name = "";
     *added = NULL;
+    if (inherit_key(c, old, &key_name, p) < 0)
+        return -1;
     if (cli_add_disk(c, c->args[1], key_name, added, p) < 0) {
+        if (key_name != NULL && strcmp(p->code, "disk_key_missing") == 0)
+            problem_action(
+                p, "%s had that key: provide it on this node, or choose another with --key-name",
+                cli_text_of(old, "name"));
         if (strcmp(p->code, "disk_in_use_here") != 0)
             return -1;
         if (cli_number_of(old, NULL, "share_percent") == 0)

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/text.h"
+#include "meta/apply/apply_disk.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 
@@ -48,7 +49,7 @@ void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct me
     old = o;
     if (c->held_back != META_KEPT)
         o.held_back = (uint16_t)c->held_back;
-    if (!apply_class(c, o.class, o.tags, r))
+    if (!apply_class(c, o.class, o.tags, r) || !apply_disk_tags(s, &old, &o, r))
         return;
     if (o.held_back != old.held_back || strcmp(o.class, old.class) != 0 ||
         strcmp(o.tags, old.tags) != 0)

@@ -380,6 +380,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_NODE_STOP] = nodes_only,
     [META_NVME_ATTACH] = nodes_only,
     [META_ATTACHMENT_RESEAL] = nodes_only,
+    [META_DISKS_RECORD] = nodes_only,
 };
 
 enum host_rule host_rule_of(enum meta_kind kind)

@@ -44,6 +44,24 @@ struct map_node {
     struct loop_addr nvme; /* its NVMe/TCP portal; port 0: it has none */
 };
 
+enum { MAP_DISK_PATH_MAX = 192, MAP_DISK_LABEL_MAX = 48, MAP_DISK_KEY_MAX = 64 };
+
+/* What an OSD's node last saw of its disk (node/disk_record.h). The texts are printable ASCII. */
+struct map_disk {
+    char path[MAP_DISK_PATH_MAX];    /* empty: there is no record yet */
+    char model[MAP_DISK_LABEL_MAX];  /* empty: the drive does not say */
+    char serial[MAP_DISK_LABEL_MAX]; /* likewise */
+    char key_name[MAP_DISK_KEY_MAX]; /* empty: the disk is not encrypted */
+    uint64_t key_worked_ms;          /* since 1970; up to a day behind while the key works */
+    bool key_fails;                  /* the last trial of the key did not open the disk */
+    bool is_locked;                  /* the OSD is down for that reason */
+};
+
+static inline bool map_disk_is_recorded(const struct map_disk *d)
+{
+    return d->path[0] != '\0';
+}
+
 struct map_osd {
     uint32_t id;
     uint32_t node;
@@ -62,6 +80,7 @@ struct map_osd {
     uint64_t down_since_ms; /* 0: it is up, or nobody noted it */
     char class[META_CLASS_MAX]; /* hdd, ssd, nvme or another word; empty: nobody knows */
     char tags[META_NAME_MAX];   /* words, ascending, with commas between them */
+    struct map_disk disk;
 };
 
 enum { MAP_OSD_OUT = 1000 };

@@ -64,6 +64,13 @@ static const struct column osd_columns[] = {
     {"down_since_ms", COLUMN_INTEGER, OSD(down_since_ms), .level = META_LEVEL_LEAVING},
     {"class", COLUMN_TEXT, OSD(class), .level = META_LEVEL_CLASSES},
     {"tags", COLUMN_TEXT, OSD(tags), .level = META_LEVEL_CLASSES},
+    {"path", COLUMN_TEXT, OSD(disk.path), .level = META_LEVEL_DISKS},
+    {"model", COLUMN_TEXT, OSD(disk.model), .level = META_LEVEL_DISKS},
+    {"serial", COLUMN_TEXT, OSD(disk.serial), .level = META_LEVEL_DISKS},
+    {"key_name", COLUMN_TEXT, OSD(disk.key_name), .level = META_LEVEL_DISKS},
+    {"key_worked_ms", COLUMN_INTEGER, OSD(disk.key_worked_ms), .level = META_LEVEL_DISKS},
+    {"key_fails", COLUMN_BOOL, OSD(disk.key_fails), .level = META_LEVEL_DISKS},
+    {"is_locked", COLUMN_BOOL, OSD(disk.is_locked), .level = META_LEVEL_DISKS},
 };
 
 static const struct column pool_columns[] = {

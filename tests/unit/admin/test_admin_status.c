@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -175,7 +176,7 @@ static void advice_names_the_node_and_the_disk(void **state)
     world_init(&w);
     world_lose_node(&w, 3);
     assert_string_equal(strstr(world_judge(&w, "NODE_DOWN")->action, "remove"), "remove n3 --lost");
-    assert_non_null(strstr(world_judge(&w, "OSD_DOWN")->action, "osd remove osd.3 --lost"));
+    assert_non_null(strstr(world_judge(&w, "OSD_DOWN")->action, "osd replace osd.3 PATH"));
     world_lose_node(&w, 2);
     assert_non_null(strstr(world_judge(&w, "NODE_DOWN")->action, "n2 --lost; likewise"));
     w.osds[0].failed = true;
@@ -548,6 +549,94 @@ static void disks_of_this_node_without_room_are_told(void **state)
     assert_int_equal(w.report.local_osds, 1);
 }
 
+static void assert_no_advice(const struct world *w, const char *words)
+{
+    for (uint32_t i = 0; i < w->report.checks_count; i++)
+        assert_null(strstr(w->report.checks[i].action, words));
+}
+
+static void world_lock_disk(struct world *w, uint32_t osd)
+{
+    w->osds[osd - 1].up = false;
+    w->osds[osd - 1].disk = (struct map_disk){
+        .path = "/dev/sdb", .key_name = "rack1", .key_fails = true, .is_locked = true};
+}
+
+static void a_locked_disk_is_one_problem_and_is_not_given_up(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    world_lock_disk(&w, 2);
+    w.uses[w.uses_count++] =
+        (struct status_use){.osd = 2, .error = -ENOKEY, .refused = "no key", .path = "/dev/sdb"};
+    assert_non_null(strstr(world_judge(&w, "DISK_LOCKED")->message, "rack1"));
+    assert_string_equal(world_judge(&w, "OSD_DOWN")->caused_by, "DISK_LOCKED");
+    assert_string_equal(world_judge(&w, "PG_DEGRADED")->caused_by, "DISK_LOCKED");
+    assert_string_equal(world_judge(&w, "DISK_REFUSED")->caused_by, "DISK_LOCKED");
+    assert_null(world_judge(&w, "DISK_KEY_LOST"));
+
+    w.pool.data_shards = 2;
+    assert_non_null(world_judge(&w, "NO_PARITY"));
+    assert_no_advice(&w, "start ");
+    assert_no_advice(&w, "replace");
+    world_lock_disk(&w, 3);
+    assert_non_null(world_judge(&w, "PG_BLOCKED"));
+    assert_no_advice(&w, "start ");
+    assert_no_advice(&w, "--lost");
+
+    w.node_up[2] = w.node_up[3] = false;
+    w.uses_count = 0;
+    assert_null(world_judge(&w, "DISK_LOCKED"));
+    assert_string_equal(world_judge(&w, "OSD_DOWN")->caused_by, "NODE_DOWN");
+}
+
+static void a_missing_disk_is_replaced_only_if_others_have_its_data(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.osds[1].up = false;
+    assert_non_null(strstr(world_judge(&w, "OSD_DOWN")->action, "osd replace osd.2"));
+    assert_no_advice(&w, "start ");
+    w.pgs[1].set_count = 1;
+    w.pgs[1].set[0] = 2;
+    assert_non_null(world_judge(&w, "PG_BLOCKED"));
+    assert_no_advice(&w, "replace");
+    assert_no_advice(&w, "--lost");
+}
+
+static void each_refused_disk_has_its_own_reason(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    world_lock_disk(&w, 1);
+    w.osds[1].up = false;
+    w.uses[0] = (struct status_use){.osd = 1, .error = -ENOKEY, .refused = "no key", .path = "/a"};
+    w.uses[1] = (struct status_use){.osd = 2, .error = -ENOENT, .refused = "gone", .path = "/b"};
+    w.uses_count = 2;
+    const struct status_check *refused = world_judge(&w, "DISK_REFUSED");
+    assert_non_null(strstr(refused->message, "osd.1: no key"));
+    assert_non_null(strstr(refused->message, "osd.2: gone"));
+    assert_null(refused->caused_by);
+    assert_null(world_judge(&w, "OSD_DOWN")->caused_by);
+    assert_int_equal(world_judge(&w, "DISK_LOCKED")->count, 1);
+}
+
+static void a_lost_key_is_reported_while_its_disk_runs(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.osds[0].disk = (struct map_disk){.path = "/a"};
+    w.osds[1].disk = (struct map_disk){.path = "/b", .key_name = "rack1"};
+    world_judge(&w, NULL);
+    assert_int_equal(w.report.health, STATUS_OK);
+    w.osds[1].disk.key_fails = true;
+    assert_non_null(strstr(world_judge(&w, "DISK_KEY_LOST")->action, "osd rewrap osd.2"));
+}
+
 static void disks_of_other_nodes_without_room_are_told(void **state)
 {
     (void)state;
@@ -769,7 +858,7 @@ static void copies_on_one_host_are_misplaced(void **state)
     assert_true(w.report.writable);
     assert_int_equal(w.report.health, STATUS_WARN);
     w.osds[2].up = false; /* there is no other host */
-    assert_non_null(strstr(world_judge(&w, "PG_MISPLACED")->action, "start what is down"));
+    assert_non_null(strstr(world_judge(&w, "PG_MISPLACED")->action, "bring back the disks"));
     assert_int_equal(w.report.pgs_whole, 0);
     assert_int_equal(w.report.pgs_degraded, 1);
     w.pool.min_size = 2;
@@ -1007,6 +1096,10 @@ int main(void)
         cmocka_unit_test(all_that_share_an_unreadable_block_are_named),
         cmocka_unit_test(the_poorest_group_says_how_many_shards_are_spare),
         cmocka_unit_test(disks_of_this_node_without_room_are_told),
+        cmocka_unit_test(a_locked_disk_is_one_problem_and_is_not_given_up),
+        cmocka_unit_test(a_missing_disk_is_replaced_only_if_others_have_its_data),
+        cmocka_unit_test(each_refused_disk_has_its_own_reason),
+        cmocka_unit_test(a_lost_key_is_reported_while_its_disk_runs),
         cmocka_unit_test(disks_of_other_nodes_without_room_are_told),
         cmocka_unit_test(a_disk_with_a_large_reserve_warns_before_it_is_full),
         cmocka_unit_test(a_log_that_fills_up_is_told),

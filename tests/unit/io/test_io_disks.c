@@ -202,6 +202,55 @@ static void ram_is_found_behind_partitions_and_loop_devices(void **state)
     assert_true(!is_ram[0] && is_ram[1] && is_ram[2]);
 }
 
+static void put_bytes(int at, const char *name, const void *bytes, size_t len)
+{
+    const int fd = openat(at, name, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+
+    assert_int_equal(write(fd, bytes, len), len);
+    close(fd);
+}
+
+/* dm-0 lies on a partition of sda, and later on sdb too. */
+static void a_drive_is_named_in_printable_text_through_other_devices(void **state)
+{
+    static const char *const folders[] = {"dm-0", "dm-0/slaves", "sda", "sda/device", "sda/sda1"};
+    static const char *const files[] = {"dm-0/slaves/sda1", "dm-0/slaves/sdb", "sda/sda1/partition",
+                                        "sda/device/model", "sda/device/vpd_pg80"};
+    static const char page[] = "\0\x80\0\x0c    ZC11\0\0\0";
+    char sys[] = "/tmp/skerry-test-sys-XXXXXX", top[64], bytes[300];
+    struct disk_label usual, strange, several;
+
+    (void)state;
+    assert_non_null(mkdtemp(sys));
+    const int at = open(sys, O_DIRECTORY | O_CLOEXEC);
+    snprintf(top, sizeof(top), "%s/dm-0", sys);
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
+        assert_int_equal(mkdirat(at, folders[i], 0700), 0);
+    assert_int_equal(symlinkat("../../sda/sda1", at, files[0]), 0);
+    put_line(at, files[2], "1");
+    put_line(at, files[3], "ST4000  \033[2J\xff ");
+    put_bytes(at, files[4], page, sizeof(page));
+    disk_folder_label(top, &usual);
+    for (int byte = 0; byte <= UINT8_MAX; byte++) {
+        put_bytes(at, files[4], memset(bytes, byte, sizeof(bytes)), sizeof(bytes));
+        disk_folder_label(top, &strange);
+        assert_true(strnlen(strange.serial, sizeof(strange.serial)) < sizeof(strange.serial));
+        for (const char *c = strange.serial; *c != '\0'; c++)
+            assert_in_range(*c, ' ', '~');
+    }
+    assert_int_equal(symlinkat("../../sda", at, files[1]), 0);
+    disk_folder_label(top, &several);
+    for (size_t i = 0; i < COUNT_OF(files); i++)
+        unlinkat(at, files[i], 0);
+    for (size_t i = COUNT_OF(folders); i-- > 0;)
+        unlinkat(at, folders[i], AT_REMOVEDIR);
+    close(at);
+    rmdir(sys);
+    assert_string_equal(usual.model, "ST4000 ?[2J?");
+    assert_string_equal(usual.serial, "ZC11");
+    assert_string_equal(several.serial, "");
+}
+
 /* dm-0 lies on sda, which goes offline, returns, and is pulled out. */
 static void a_disk_that_is_cut_off_is_found_below_another_device(void **state)
 {
@@ -245,6 +294,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test(a_ram_disk_is_found_below_other_devices),
         cmocka_unit_test(ram_is_found_behind_partitions_and_loop_devices),
+        cmocka_unit_test(a_drive_is_named_in_printable_text_through_other_devices),
         cmocka_unit_test(a_disk_that_is_cut_off_is_found_below_another_device),
         cmocka_unit_test_setup_teardown(who_says_nothing_holds_up_nobody, setup, teardown),
     };

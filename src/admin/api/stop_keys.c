@@ -1,0 +1,144 @@
+#include "admin/api/stop_keys.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/json.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "meta/disk_key.h"
+#include "meta/level.h"
+
+/* One allocation, which the op frees. */
+struct stop_keys {
+    char names[HTTP_PATH_MAX]; /* of OSDs and nodes, separated by commas */
+    uint32_t count, left;
+    struct admin_key_trial trials[];
+};
+
+static void mark_named(const struct map *m, const char *name, bool *is_named)
+{
+    const struct map_osd *named = map_osd(m, admin_osd_number(name));
+    uint32_t node = 0;
+
+    for (uint32_t i = 0; i < m->nodes_count; i++) {
+        if (strcmp(m->nodes[i].name, name) == 0)
+            node = m->nodes[i].id;
+    }
+    for (uint32_t i = 0; i < m->osds_count; i++)
+        is_named[i] = is_named[i] || &m->osds[i] == named || m->osds[i].node == node;
+}
+
+/* For each OSD of the map: would it stop, while it is up, encrypted and has data? The caller frees the array. */
+static bool *find_encrypted_osds(const struct map *m, const char *names)
+{
+    bool *is_named = mem_zalloc(m->osds_count + 1), *is_found = mem_zalloc(m->osds_count + 1);
+    char list[HTTP_PATH_MAX], *rest = list;
+
+    str_copy(list, sizeof(list), names);
+    for (const char *name; (name = strsep(&rest, ",")) != NULL;)
+        mark_named(m, name, is_named);
+    for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
+        for (uint32_t i = 0; i < g->set_count; i++) {
+            const struct map_osd *o = map_osd(m, g->set[i]);
+            if (o != NULL && o->up && o->disk.key_name[0] != '\0')
+                is_found[o - m->osds] = is_named[o - m->osds];
+        }
+    }
+    free(is_named);
+    return is_found;
+}
+
+static const struct admin_key_trial *trial_of(const struct stop_keys *k, uint32_t node)
+{
+    for (uint32_t i = 0; i < k->count; i++) {
+        if (k->trials[i].node == node)
+            return &k->trials[i];
+    }
+    return NULL;
+}
+
+static void on_trial(struct admin_key_trial *t)
+{
+    struct admin_op *op = t->arg;
+
+    op->busy = --op->stop_keys->left > 0;
+    loop_wake(op->admin->config.loop, &op->task);
+}
+
+/* Disks with the cluster's key count too: this map may not show a recent rewrap yet. */
+static void start_trials(struct admin_op *op)
+{
+    const struct admin *a = op->admin;
+    const struct map *m = a->map;
+    struct stop_keys *k = mem_zalloc(sizeof(*k) + m->nodes_count * sizeof(k->trials[0]));
+    bool *is_encrypted = find_encrypted_osds(m, op->name);
+
+    str_copy(k->names, sizeof(k->names), op->name);
+    for (uint32_t i = 0; i < m->osds_count && k->count < m->nodes_count; i++) {
+        const uint32_t node = m->osds[i].node;
+        if (is_encrypted[i] && trial_of(k, node) == NULL &&
+            a->config.node_is_up(a->config.arg, node))
+            k->trials[k->count++] =
+                (struct admin_key_trial){.node = node, .done = on_trial, .arg = op};
+    }
+    free(is_encrypted);
+    op->stop_keys = k;
+    k->left = k->count;
+    op->busy = k->count > 0;
+    for (uint32_t i = 0; i < k->count; i++)
+        a->config.try_keys(a->config.arg, &k->trials[i]);
+}
+
+/* The op stays in ADMIN_START, so this runs again when the trials have ended. */
+void admin_stop_try_keys(struct admin_op *op)
+{
+    if (op->stop_keys == NULL && op->admin->map->level >= META_LEVEL_DISKS)
+        start_trials(op);
+    if (!op->busy)
+        admin_catch_up(op);
+}
+
+static void say_no(json_t *verdict, const char *why)
+{
+    if (json_is_true(json_object_get(verdict, "cluster_ok")))
+        json_object_set_new(verdict, "why", json_string(why));
+    json_object_set_new(verdict, "ok", json_false());
+    json_object_set_new(verdict, "cluster_ok", json_false());
+}
+
+json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict)
+{
+    const struct map *m = op->admin->map;
+    char lost[STATUS_LIST_MAX] = "", untried[STATUS_LIST_MAX] = "", text[2 * STATUS_TEXT_MAX];
+    uint32_t count = 0;
+
+    if (op->stop_keys == NULL)
+        return verdict;
+    bool *is_encrypted = find_encrypted_osds(m, op->stop_keys->names);
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        const struct map_osd *o = &m->osds[i];
+        if (!is_encrypted[i] || strcmp(o->disk.key_name, DISK_MASTER_NAME) == 0)
+            continue;
+        const struct admin_key_trial *t = trial_of(op->stop_keys, o->node);
+        if (!o->disk.key_fails && (t == NULL || t->is_recorded))
+            continue;
+        snprintf(text, sizeof(text), "osd.%u (key %s)", o->id, o->disk.key_name);
+        status_list(o->disk.key_fails ? lost : untried, text);
+        count++;
+    }
+    free(is_encrypted);
+    if (count == 0 ||
+        status_muted_until(m, "DISK_KEY_LOST", count, loop_wall_ms(op->admin->config.loop)) != 0)
+        return verdict;
+    if (lost[0] != '\0')
+        snprintf(text, sizeof(text),
+                 "disks would not open again: %s; first restore the key, or run skerry osd rewrap",
+                 lost);
+    else
+        snprintf(text, sizeof(text),
+                 "disks may not open again, since their key did not arrive in time: %s", untried);
+    say_no(verdict, text);
+    return verdict;
+}

@@ -1,0 +1,100 @@
+/* `osd list`: the OSDs, the drives behind them, and their keys. */
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/cli.h"
+
+static const struct cli_column usual_columns[] = {
+    {"OSD", "name", CLI_TEXT},
+    {"NODE", "node", CLI_TEXT},
+    {"UP", "up", CLI_YESNO},
+    {"SIZE", "size_bytes", CLI_SIZE},
+    {"USED", "taken_bytes", CLI_SIZE},
+    {"FREE", "free_bytes", CLI_SIZE},
+    {"PGS", "pgs", CLI_NUMBER},
+    {"PRIMARY", "pgs_primary", CLI_NUMBER},
+    {"SHARE%", "share_percent", CLI_NUMBER},
+    {"CLASS", "class", CLI_TEXT},
+    {"STARTS", "incarnation", CLI_NUMBER},
+    {"STATE", "state", CLI_TEXT},
+    {"TAGS", "tags", CLI_TEXT},
+};
+
+/* Shown if any OSD has a value. */
+static const struct cli_column optional_columns[] = {
+    {"KEY", "key_name", CLI_TEXT},  {"DEVICE", "path", CLI_TEXT},    {"MODEL", "model", CLI_TEXT},
+    {"SERIAL", "serial", CLI_TEXT}, {"LOG DEVICE", "log", CLI_TEXT},
+};
+
+static bool any_has_text(const json_t *osds, const char *key)
+{
+    for (size_t i = 0; i < json_array_size(osds); i++) {
+        if (json_is_string(json_object_get(json_array_get(osds, i), key)))
+            return true;
+    }
+    return false;
+}
+
+/* In JSON a locked OSD's state is "down", as programs expect. */
+static void name_states(const json_t *osds)
+{
+    const bool shows_keys = any_has_text(osds, "key_name");
+
+    for (size_t i = 0; i < json_array_size(osds); i++) {
+        json_t *osd = json_array_get(osds, i);
+        if (json_is_true(json_object_get(osd, "locked")))
+            json_object_set_new(osd, "state", json_string("locked"));
+        if (shows_keys && !json_is_string(json_object_get(osd, "key_name")))
+            json_object_set_new(osd, "key_name",
+                                json_string(json_is_false(json_object_get(osd, "encrypted"))
+                                                ? "(plain)"
+                                                : "(unknown)"));
+    }
+}
+
+static void print_table(const json_t *osds)
+{
+    struct cli_column columns[COUNT_OF(usual_columns) + COUNT_OF(optional_columns)];
+    int count = COUNT_OF(usual_columns);
+
+    memcpy(columns, usual_columns, sizeof(usual_columns));
+    for (size_t i = 0; i < COUNT_OF(optional_columns); i++) {
+        if (any_has_text(osds, optional_columns[i].key))
+            columns[count++] = optional_columns[i];
+    }
+    cli_print_table(osds, columns, count);
+}
+
+static void print_notes(const json_t *osd)
+{
+    const char *name = cli_text_of(osd, "name"), *format = cli_text_of(osd, "format");
+    const char *why = cli_text_of(osd, "why_down"), *worked = cli_text_of(osd, "key_last_worked");
+
+    if (why[0] != '\0')
+        printf("%s is not served: %s\n", name, why);
+    if (json_is_true(json_object_get(osd, "key_lost")))
+        printf("The key %s does not open %s%s%s.\n", cli_text_of(osd, "key_name"), name,
+               worked[0] != '\0' ? ". It is known to have worked at " : "", worked);
+    if (strcmp(format, "migrating") == 0)
+        printf("%s is migrating to the paged format.\n", name);
+    else if (strcmp(format, "resident") == 0)
+        printf("%s has not migrated yet, and keeps its whole index in memory.\n", name);
+}
+
+int cli_osd_list(struct cli *c, struct problem *p)
+{
+    json_t *osds;
+
+    if (cli_api(c, "GET", "osds", NULL, &osds, p) < 0)
+        return -1;
+    if (!cli_print_json(c, osds)) {
+        name_states(osds);
+        print_table(osds);
+        for (size_t i = 0; i < json_array_size(osds); i++)
+            print_notes(json_array_get(osds, i));
+    }
+    json_decref(osds);
+    return 0;
+}
