@@ -252,8 +252,10 @@ class Forms(ConsoleTest):
     def test_a_disk_is_added_drained_and_removed(self):
         before = names("osd")
         self.go("nodes")
-        self.act("Add disk", path=f"{DIR}/{self.tag} disk", size_bytes="256M")
+        self.act("Add disk", row("n1"), path=f"{DIR}/{self.tag} disk", size_bytes="256M", encrypt=True)
         (added,) = set(names("osd")) - set(before)
+        self.see("cluster key", row(added))
+        self.see(f"/{self.tag} disk", row(added))
         self.drain_and_remove(added)
         self.assertEqual(names("osd"), before)
 

@@ -1,47 +1,16 @@
-// Adding, draining and removing nodes and disks.
+// Adding nodes; draining and removing nodes and disks.
 
 import { defineAction } from '../core/action.js';
-import { request, session } from '../core/api.js';
+import { request } from '../core/api.js';
 import { h } from '../core/dom.js';
-import { SLOW_MS, read } from '../core/live.js';
+import { read } from '../core/live.js';
 import { openMessage } from '../ui/dialog.js';
-import { switchButtons } from '../ui/staleness.js';
 import { copyLine, problemNotice } from '../ui/widgets.js';
 
 export const showHowToJoin = () => openMessage('Add node', [
   h('p.muted', {}, 'Install Skerry on the new host, then let it join with a one-time token. It appears here once it has joined.'),
   copyLine('On an existing node, as root', 'skerry token create | ssh root@HOST skerry join - --service'),
 ]);
-
-const freeDevices = () => (read('GET disks', {}, SLOW_MS) ?? []).filter(disk => disk.free).map(disk => disk.path);
-
-export const addDisk = () => defineAction({
-  label: 'Add disk',
-  title: `Add a disk to ${session.user?.node}`,
-  route: 'POST disks',
-  command: ['disk', 'add'],
-  note: () => [
-    'Each node adds its own disks. For another node, switch to its console or run the command there.',
-    switchButtons(),
-  ],
-  fields: [
-    {
-      key: 'path',
-      label: 'Path',
-      placeholder: '/dev/nvme1n1',
-      suggestions: freeDevices,
-      hint: 'A device that holds other data is refused.',
-    },
-    {
-      key: 'size_bytes',
-      label: 'Size',
-      flag: '--size',
-      type: 'size',
-      placeholder: 'The whole device',
-      hint: 'Only needed to create a file.',
-    },
-  ],
-});
 
 /**
  * What draining a node and a disk have in common: it starts only if the data has somewhere to go.

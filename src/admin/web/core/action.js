@@ -41,10 +41,14 @@ import { parseSize, parseTime, shell } from './format.js';
  * @property {(values: Values) => string} [loss] What will be lost. If anything, the user has to type the name.
  * @property {string} [confirm] That name, if it is not `name`.
  * @property {() => Promise<void>} [prepare] Requests that must succeed first.
+ * @property {(reply: api.Routes[R]['reply']) => Promise<void>} [finish] Requests that complete it.
  * @property {(reply: api.Routes[R]['reply']) => Child | void} [done] If it returns a view, the dialog stays open to show it.
  */
 
-/** @typedef {Omit<ActionOn<Route>, 'fields' | 'done'> & {fields?: Field[], done?(reply: unknown): Child | void}} Action */
+/**
+ * @typedef {Omit<ActionOn<Route>, 'fields' | 'finish' | 'done'>
+ *   & {fields?: Field[], finish?(reply: unknown): Promise<void>, done?(reply: unknown): Child | void}} Action
+ */
 
 /**
  * Has the type checker compare an action's fields and reply with its route.

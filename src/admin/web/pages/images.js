@@ -8,7 +8,7 @@ import { endpoint } from '../core/endpoints.js';
 import { UNKNOWN, count, date, plural, shell, size, throughput } from '../core/format.js';
 import { SLOW_MS, read } from '../core/live.js';
 import { offer } from '../ui/form.js';
-import { remoteTable, table } from '../ui/table.js';
+import { pageQuery, remoteTable, table } from '../ui/table.js';
 import { badge, card, connectLine, copyLine, facts, labels, link, muted, pageHeader, usage } from '../ui/widgets.js';
 import { scheduleCard } from './schedules.js';
 import { snapshotsCard } from './snapshots.js';
@@ -28,6 +28,13 @@ function state(image) {
   return badges.some(Boolean) ? badges : muted(clients ? 'idle' : UNKNOWN);
 }
 
+/**
+ * Every disk is asked for this, so it is polled less often than the list.
+ * @param {api.Image} image
+ */
+const usedBytes = ({ id }) =>
+  read('GET images', { ...pageQuery('images'), usage: true }, SLOW_MS)?.find(row => row.id === id)?.used_bytes;
+
 export const imagesPage = () => [
   pageHeader('Images', 'Block devices for virtual machines, containers and hosts', offer(createImage(), 'primary')),
   h('section.card', {}, remoteTable('GET images', {
@@ -36,6 +43,7 @@ export const imagesPage = () => [
     columns: {
       Name: image => link('images', image.name),
       Size: image => size(image.size_bytes),
+      Used: image => size(usedBytes(image)),
       Pool: image => image.pool,
       State: state,
       Labels: image => labels(image.labels),

@@ -4,7 +4,7 @@ import { addExport, createVolume, deleteVolume, removeExport, resizeVolume } fro
 import { h } from '../core/dom.js';
 import { endpoint } from '../core/endpoints.js';
 import { UNKNOWN, count, shell, size } from '../core/format.js';
-import { read } from '../core/live.js';
+import { SLOW_MS, read } from '../core/live.js';
 import { offer } from '../ui/form.js';
 import { remoteTable, table } from '../ui/table.js';
 import { badge, card, connectLine, facts, labels, link, muted, pageHeader, usage } from '../ui/widgets.js';
@@ -18,6 +18,7 @@ export const volumesPage = () => [
     key: volume => volume.name,
     columns: {
       Name: volume => [link('volumes', volume.name), ' ', volume.kind === 'buckets' && badge('holds buckets')],
+      Used: ({ name }) => size(read('GET volumes/{name}', { name }, SLOW_MS)?.used_bytes), // Only its owner knows.
       'Size limit': volume => size(volume.size_bytes),
       Pool: volume => volume.pool,
       'Exported to': volume => volume.exports.map(row => row.network).join(', ') || UNKNOWN,

@@ -104,6 +104,7 @@ class Form {
     try {
       await action.prepare?.();
       const reply = await request(action.route, { name: action.name ?? '' }, { body: bodyOf(action, this.values), key: this.key });
+      await action.finish?.(reply);
       if (isShowing(this.view)) closeDialog();
       const result = action.done?.(reply);
       if (result) openMessage(this.title, result);

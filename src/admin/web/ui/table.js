@@ -88,6 +88,15 @@ export function table(rows, description) {
 }
 
 /**
+ * The query for the page that a remote table shows.
+ * @param {string} noun
+ */
+export function pageQuery(noun) {
+  const { search, cursors } = positionOf(noun);
+  return { search, after: cursors.at(-1) ?? '', limit: PAGE_ROWS + 1 };
+}
+
+/**
  * A table that the API searches and pages.
  * @template {'GET images' | 'GET volumes'} R
  * @param {R} route
@@ -96,7 +105,7 @@ export function table(rows, description) {
  */
 export function remoteTable(route, description, filter) {
   const position = positionOf(description.noun);
-  const rows = read(route, { ...filter, search: position.search, after: position.cursors.at(-1) ?? '', limit: PAGE_ROWS + 1 });
+  const rows = read(route, { ...filter, ...pageQuery(description.noun) });
   position.lastRows = rows ?? position.lastRows; // The old page stays until the new one arrives.
   return page(/** @type {typeof rows} */ (position.lastRows), description, true);
 }

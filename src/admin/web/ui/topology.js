@@ -20,6 +20,7 @@ export function nodeState(node) {
  */
 export function diskState(osd, nodes) {
   const node = nodes?.find(({ name }) => name === osd.node);
+  if (osd.locked) return ['locked', 'error'];
   if (osd.state !== 'up') return [osd.state, 'error'];
   if (node?.up === false) return ['unreachable', 'error'];
   if (osd.share_percent === 0 || node?.leaving) return osd.pgs_needed ? ['draining', 'busy'] : ['drained', 'plain'];
