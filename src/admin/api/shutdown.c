@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/api/stop_keys.h"
 #include "admin/internal.h"
 #include "meta/level.h"
 #include "meta/map/map_coverage.h"
@@ -67,7 +68,8 @@ static void submit_order(struct admin_op *op)
 
 static void shutdown_start(struct admin_op *op)
 {
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_SHUTDOWN))
+    if (!admin_stop_keys_are_tried(op, "") || admin_look_first(op) ||
+        !admin_has_level(op, META_LEVEL_SHUTDOWN) || admin_stop_keys_refuse(op))
         return;
     if (body_flag(op->body, "yes"))
         submit_order(op);

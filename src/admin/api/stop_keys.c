@@ -12,7 +12,7 @@
 
 /* One allocation, which the op frees. */
 struct stop_keys {
-    char names[HTTP_PATH_MAX]; /* of OSDs and nodes, separated by commas */
+    char names[HTTP_PATH_MAX]; /* of OSDs and nodes, separated by commas; empty: all */
     uint32_t count, left;
     struct admin_key_trial trials[];
 };
@@ -43,7 +43,7 @@ static bool *find_encrypted_osds(const struct map *m, const char *names)
         for (uint32_t i = 0; i < g->set_count; i++) {
             const struct map_osd *o = map_osd(m, g->set[i]);
             if (o != NULL && o->up && o->disk.key_name[0] != '\0')
-                is_found[o - m->osds] = is_named[o - m->osds];
+                is_found[o - m->osds] = is_named[o - m->osds] || names[0] == '\0';
         }
     }
     free(is_named);
@@ -68,14 +68,14 @@ static void on_trial(struct admin_key_trial *t)
 }
 
 /* Disks with the cluster's key count too: this map may not show a recent rewrap yet. */
-static void start_trials(struct admin_op *op)
+static void start_trials(struct admin_op *op, const char *names)
 {
     const struct admin *a = op->admin;
     const struct map *m = a->map;
     struct stop_keys *k = mem_zalloc(sizeof(*k) + m->nodes_count * sizeof(k->trials[0]));
-    bool *is_encrypted = find_encrypted_osds(m, op->name);
+    bool *is_encrypted = find_encrypted_osds(m, names);
 
-    str_copy(k->names, sizeof(k->names), op->name);
+    str_copy(k->names, sizeof(k->names), names);
     for (uint32_t i = 0; i < m->osds_count && k->count < m->nodes_count; i++) {
         const uint32_t node = m->osds[i].node;
         if (is_encrypted[i] && trial_of(k, node) == NULL &&
@@ -86,36 +86,28 @@ static void start_trials(struct admin_op *op)
     free(is_encrypted);
     op->stop_keys = k;
     k->left = k->count;
+    op->state = ADMIN_START;
     op->busy = k->count > 0;
     for (uint32_t i = 0; i < k->count; i++)
         a->config.try_keys(a->config.arg, &k->trials[i]);
 }
 
-/* The op stays in ADMIN_START, so this runs again when the trials have ended. */
-void admin_stop_try_keys(struct admin_op *op)
+bool admin_stop_keys_are_tried(struct admin_op *op, const char *names)
 {
     if (op->stop_keys == NULL && op->admin->map->level >= META_LEVEL_DISKS)
-        start_trials(op);
-    if (!op->busy)
-        admin_catch_up(op);
+        start_trials(op, names);
+    return !op->busy;
 }
 
-static void say_no(json_t *verdict, const char *why)
-{
-    if (json_is_true(json_object_get(verdict, "cluster_ok")))
-        json_object_set_new(verdict, "why", json_string(why));
-    json_object_set_new(verdict, "ok", json_false());
-    json_object_set_new(verdict, "cluster_ok", json_false());
-}
-
-json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict)
+/* Returns true, with the problem, if a key failed or did not arrive, unless that is muted. */
+static bool find_problem(const struct admin_op *op, struct problem *p)
 {
     const struct map *m = op->admin->map;
-    char lost[STATUS_LIST_MAX] = "", untried[STATUS_LIST_MAX] = "", text[2 * STATUS_TEXT_MAX];
+    char lost[STATUS_LIST_MAX] = "", untried[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
     uint32_t count = 0;
 
     if (op->stop_keys == NULL)
-        return verdict;
+        return false;
     bool *is_encrypted = find_encrypted_osds(m, op->stop_keys->names);
     for (uint32_t i = 0; i < m->osds_count; i++) {
         const struct map_osd *o = &m->osds[i];
@@ -131,14 +123,43 @@ json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict)
     free(is_encrypted);
     if (count == 0 ||
         status_muted_until(m, "DISK_KEY_LOST", count, loop_wall_ms(op->admin->config.loop)) != 0)
+        return false;
+    problem_set(p, PROBLEM_SAFETY, "disk_key_lost", "%s: %s",
+                lost[0] != '\0' ? "disks would not open again, as their key is missing or wrong"
+                                : "disks may not open again, as their key did not arrive in time",
+                lost[0] != '\0' ? lost : untried);
+    problem_action(p, "restore the key, or run skerry osd rewrap on that node; to stop anyway, run "
+                      "skerry health mute DISK_KEY_LOST");
+    return true;
+}
+
+bool admin_stop_keys_refuse(struct admin_op *op)
+{
+    struct problem p;
+
+    if (!find_problem(op, &p))
+        return false;
+    admin_answer_problem(op, &p);
+    return true;
+}
+
+/* ---- ok-to-stop ---- */
+
+void admin_stop_try_keys(struct admin_op *op)
+{
+    if (admin_stop_keys_are_tried(op, op->name))
+        admin_catch_up(op);
+}
+
+json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict)
+{
+    struct problem p;
+
+    if (!find_problem(op, &p))
         return verdict;
-    if (lost[0] != '\0')
-        snprintf(text, sizeof(text),
-                 "disks would not open again: %s; first restore the key, or run skerry osd rewrap",
-                 lost);
-    else
-        snprintf(text, sizeof(text),
-                 "disks may not open again, since their key did not arrive in time: %s", untried);
-    say_no(verdict, text);
+    if (json_is_true(json_object_get(verdict, "cluster_ok")))
+        json_object_set_new(verdict, "why", json_sprintf("%s; %s", p.message, p.action));
+    json_object_set_new(verdict, "ok", json_false());
+    json_object_set_new(verdict, "cluster_ok", json_false());
     return verdict;
 }

@@ -1,15 +1,21 @@
-/* The part of ok-to-stop that asks whether the disks would open again. */
+/* Before nodes stop: would their encrypted disks open again? */
 
 #ifndef ADMIN_API_STOP_KEYS_H
 #define ADMIN_API_STOP_KEYS_H
 
 #include "admin/internal.h"
 
-/* The route's start(): has the named nodes, and those of the named OSDs, try their keys. Then it catches
- * up, so that the map has the outcomes. */
+/* For a route's start(): has the named nodes, and those of the named OSDs, try their keys. No names mean all.
+ * Returns false while they do, and start() runs again. The op must then catch up, to see the outcomes. */
+bool admin_stop_keys_are_tried(struct admin_op *op, const char *names);
+
+/* If a disk with data would stay locked, or may, answers the request and returns true. */
+bool admin_stop_keys_refuse(struct admin_op *op);
+
+/* The start() of ok-to-stop. */
 void admin_stop_try_keys(struct admin_op *op);
 
-/* Turns a verdict into "no" if a disk with data would stay locked, or may. Returns the verdict. */
+/* Turns its verdict into "no" in the same case. Returns the verdict. */
 json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict);
 
 #endif /* ADMIN_API_STOP_KEYS_H */

@@ -211,7 +211,8 @@ const struct health_code health_codes[] = {
      "itself, or at once with `skerry disk add PATH`."},
     {"DISK_KEY_LOST", STATUS_WARN,
      "An encrypted disk still runs, but its external key no longer opens it. It will be locked "
-     "when its node restarts. `skerry osd ok-to-stop` says no, unless this code is muted.",
+     "when its node restarts. `skerry osd ok-to-stop` and `skerry cluster stop` refuse, "
+     "unless this code is muted.",
      "Its key file is missing or has changed, or the node's `key_command` fails. The node's log "
      "has the error.",
      "Do not restart the node. Restore the key, or provide a new one and run `skerry osd rewrap "

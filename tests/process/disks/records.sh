@@ -39,7 +39,11 @@ case_keys() {
     mv "$dir/keys/rack1" "$dir/saved"
     refused 1 '"cluster_ok": false' "${first[@]}" -o json osd ok-to-stop n2
     has_check 0 DISK_KEY_LOST "$osd" || fail "health does not name the disk"
+    refused 6 disk_key_lost "${first[@]}" -o json cluster stop --yes
     on 0 osd ok-to-stop n3 | is .ok || fail "another node is held up"
+    on 0 health mute DISK_KEY_LOST >/dev/null
+    on 0 osd ok-to-stop n2 | is .ok || fail "the mute does not count"
+    on 0 health unmute DISK_KEY_LOST >/dev/null
     cp "$dir/saved" "$dir/keys/rack1"
     on 1 osd ok-to-stop "$osd" | is .ok || fail "the restored key does not count"
 
