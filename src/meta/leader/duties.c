@@ -1063,8 +1063,28 @@ static struct members_node *member_at(struct duties *d, uint32_t *count, uint32_
         if (d->members[i].id == id)
             return &d->members[i];
     }
-    d->members[*count] = (struct members_node){.id = id, .location = UINT32_MAX};
+    d->members[*count] = (struct members_node){.id = id, .location = ""};
     return &d->members[(*count)++];
+}
+
+/*
+ * A node that returns may take a vote back at once. If it dies again soon, it must first stay for twice
+ * voter_dead_ns, and twice as long each further time. So votes do not follow a rack that comes and goes.
+ */
+static bool note_probation(const struct duties *d, uint64_t now, struct duty_node *n,
+                           const struct members_node *m)
+{
+    enum { DOUBLINGS_MAX = 5 };
+    const uint64_t memory_ns = d->voter_dead_ns << (DOUBLINGS_MAX + 1);
+
+    if (m->dead && !n->was_dead)
+        n->deaths = n->deaths > 0 && now < n->probation_end_ns + memory_ns ? n->deaths + 1 : 1;
+    if (m->alive && n->was_dead) {
+        const uint32_t doublings = n->deaths > DOUBLINGS_MAX ? DOUBLINGS_MAX : n->deaths - 1;
+        n->probation_end_ns = now + (doublings > 0 ? d->voter_dead_ns << doublings : 0);
+    }
+    n->was_dead = m->dead || (n->was_dead && !m->alive);
+    return now < n->probation_end_ns;
 }
 
 /* Nodes that have never started may never do. Members that the map does not show were removed; but
@@ -1072,14 +1092,14 @@ static struct members_node *member_at(struct duties *d, uint32_t *count, uint32_
 static uint32_t note_members(struct duties *d, uint64_t now, const struct map *map,
                              const struct raft_core_status *raft)
 {
-    uint32_t *locations = map_locations(map, MAP_DOMAIN_HOST), count = 0;
+    uint32_t count = 0;
 
     free(d->members);
     d->members = mem_zalloc((map->nodes_count + RAFT_SERVERS_MAX + 1) * sizeof(*d->members));
     for (uint32_t i = 0; i < map->nodes_count; i++) {
         if (map->nodes[i].incarnation > 0)
             d->members[count++] = (struct members_node){.id = map->nodes[i].id,
-                                                        .location = locations[i],
+                                                        .location = map->nodes[i].location,
                                                         .draining = map->nodes[i].leaving};
     }
     for (uint32_t i = 0; i < raft->members_count; i++) {
@@ -1090,12 +1110,12 @@ static uint32_t note_members(struct duties *d, uint64_t now, const struct map *m
     }
     for (uint32_t i = 0; i < count; i++) {
         struct members_node *m = &d->members[i];
-        const struct duty_node *n = node_at(d, m->id);
+        struct duty_node *n = node_at(d, m->id);
         m->alive = m->id == d->self || duties_node_is_alive(d, m->id, now);
         m->is_slow = n != NULL && now < n->slow_until_ns;
         m->dead = !m->alive && n != NULL && n->seen_ns != 0 && now - n->seen_ns > d->voter_dead_ns;
+        m->is_unsteady = n != NULL && note_probation(d, now, n, m);
     }
-    free(locations);
     return count;
 }
 
@@ -1126,7 +1146,10 @@ static void run_members(struct duties *d, uint64_t now, const struct map *map,
     if (raft->members_count == 0)
         return;
     uint32_t count = note_members(d, now, map, raft);
-    bool settled = now - d->reign_ns > d->voter_dead_ns;
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < count; i++)
+        heard += d->members[i].alive;
+    bool settled = heard == count || now - d->reign_ns > d->voter_dead_ns;
     members_next(d->members, count, d->self, settled, &out->member);
     run_farewell(d, now, map, count, out);
 }

@@ -57,7 +57,11 @@ struct duty_node {
     uint64_t refused_ns; /* the first refusal in a row; 0: none */
     bool refused_now;    /* not yet taken note of by duties_run() */
     uint64_t slow_until_ns; /* it has not caught up in time to become a voter */
-    bool gone;              /* refused twice */
+    /* It was dead, and is trusted again once it has been heard until probation_end_ns. */
+    bool was_dead;
+    uint32_t deaths; /* that followed each other closely */
+    uint64_t probation_end_ns;
+    bool gone; /* refused twice */
     /* The last client id there was when it first refused, and when an OSD of it was found dead:
      * those of its clients up to there were of a process that is no more. */
     uint64_t refused_client, dead_client;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "meta/map/map.h"
 
 static bool is_voter(const struct members_node *n)
 {
@@ -44,52 +45,119 @@ static uint32_t voters_wanted(const struct members_node *nodes, uint32_t count)
 
 /* ---- Who ---- */
 
-static bool is_location_taken(const struct members_node *nodes, uint32_t count, uint32_t location)
+/* The levels of a location, from the widest: its first part, its first two, and so on, then all of it. */
+enum { LEVELS = MAP_DOMAIN_LAST - MAP_DOMAIN_PARTS + 2, VOTERS_MAX = 5, VOTERS_SPREAD_MIN = 3 };
+
+struct choice {
+    uint32_t count;
+    struct members_node *voters[VOTERS_MAX];
+};
+
+/* For each level, how many of the chosen voters are in one domain with a node. */
+struct crowd {
+    uint8_t at[LEVELS];
+};
+
+static struct crowd crowd_around(const struct choice *c, const struct members_node *n)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (nodes[i].wanted && nodes[i].location == location)
-            return true;
+    struct crowd crowd = {0};
+
+    for (uint32_t i = 0; i < c->count; i++) {
+        for (uint32_t level = 0; level < LEVELS; level++) {
+            const uint32_t domain = level + 1 < LEVELS ? MAP_DOMAIN_PARTS + level : MAP_DOMAIN_HOST;
+            if (!map_domain_is_same(c->voters[i]->location, n->location, domain))
+                break;
+            crowd.at[level]++;
+        }
     }
-    return false;
+    return crowd;
 }
 
-static int rank_of(const struct members_node *nodes, uint32_t count, const struct members_node *n,
-                   uint32_t self)
+/* The number of levels at which the loss of one domain would end quorum. */
+static uint32_t count_fatal_levels(const struct choice *c)
+{
+    uint32_t levels = 0;
+
+    for (uint32_t i = 0; i < c->count; i++) {
+        const struct crowd crowd = crowd_around(c, c->voters[i]);
+        while (levels < LEVELS && 2 * crowd.at[levels] >= c->count)
+            levels++;
+    }
+    return levels;
+}
+
+/* A higher tier goes first wherever it is. Negative: the node cannot be a voter. */
+static int tier_of(const struct members_node *n, uint32_t self)
 {
     if (n->leaving)
         return -1;
     if (!is_eligible(n))
         return is_voter(n) ? 0 : -1; /* a dead voter, when there is nobody else */
-    int rank = is_location_taken(nodes, count, n->location) ? 1 : 10;
-    if (n->member)
-        rank += n->role == RAFT_CORE_VOTER ? 4 : n->role == RAFT_CORE_STANDBY ? 2 : 0;
-    if (n->is_slow && !is_voter(n))
-        rank = 0;
-    if (n->id == self)
-        rank = 50;
-    return n->draining ? rank : 100 + rank;
+    const bool is_last_resort = (n->is_slow || n->is_unsteady) && !is_voter(n);
+    const int tier = n->id == self ? 3 : is_last_resort ? 1 : 2;
+    return n->draining ? tier : 3 + tier;
+}
+
+static int seniority_of(const struct members_node *n)
+{
+    if (is_voter(n))
+        return n->alive ? 3 : 2;
+    return n->member && n->role == RAFT_CORE_STANDBY;
+}
+
+struct candidate {
+    struct members_node *node;
+    int tier;
+    struct crowd crowd;
+};
+
+static bool is_better(const struct candidate *a, const struct candidate *b)
+{
+    const int order = memcmp(a->crowd.at, b->crowd.at, LEVELS);
+
+    if (a->tier != b->tier)
+        return a->tier > b->tier;
+    return order != 0 ? order < 0 : seniority_of(a->node) > seniority_of(b->node);
+}
+
+/* Adds the best of the nodes that are not wanted yet. False: there is none. */
+static bool choose_next(struct choice *c, struct members_node *nodes, uint32_t count, uint32_t self)
+{
+    struct candidate best = {0};
+
+    check(c->count < VOTERS_MAX);
+    for (struct members_node *n = nodes; n < nodes + count; n++) {
+        const int tier = tier_of(n, self);
+        if (n->wanted || tier < best.tier)
+            continue;
+        const struct candidate next = {n, tier, crowd_around(c, n)};
+        if (best.node == NULL || is_better(&next, &best))
+            best = next;
+    }
+    if (best.node == NULL)
+        return false;
+    best.node->wanted = true;
+    c->voters[c->count++] = best.node;
+    return true;
 }
 
 static void choose(struct members_node *nodes, uint32_t count, uint32_t self)
 {
-    uint32_t wanted = voters_wanted(nodes, count);
+    const uint32_t wanted = voters_wanted(nodes, count);
+    struct choice all = {0};
 
     for (uint32_t i = 0; i < count; i++)
         nodes[i].wanted = false;
-    for (; wanted > 0; wanted--) {
-        struct members_node *best = NULL;
-        int best_rank = -1;
-        for (uint32_t i = 0; i < count; i++) {
-            int rank = nodes[i].wanted ? -1 : rank_of(nodes, count, &nodes[i], self);
-            if (rank > best_rank) {
-                best = &nodes[i];
-                best_rank = rank;
-            }
-        }
-        if (best == NULL)
-            return;
-        best->wanted = true;
-    }
+    while (all.count < wanted && choose_next(&all, nodes, count, self))
+        ;
+    if (all.count <= VOTERS_SPREAD_MIN)
+        return;
+    struct choice fewer = all;
+    fewer.count = VOTERS_SPREAD_MIN;
+    if (count_fatal_levels(&fewer) >= count_fatal_levels(&all))
+        return;
+    for (uint32_t i = fewer.count; i < all.count; i++)
+        all.voters[i]->wanted = false;
 }
 
 /* ---- The next step ---- */
@@ -97,6 +165,8 @@ static void choose(struct members_node *nodes, uint32_t count, uint32_t self)
 enum who {
     DEAD_VOTER,
     NEW_VOTER,
+    WANTED_MEMBER,
+    SILENT_VOTER,
     EXTRA_VOTER,
     DEAD_STANDBY,
     NEW_STANDBY,
@@ -113,6 +183,10 @@ static bool is_one(const struct members_node *n, enum who who)
         return is_voter(n) && !n->wanted && !is_eligible(n);
     case NEW_VOTER:
         return !is_voter(n) && n->wanted;
+    case WANTED_MEMBER:
+        return !is_voter(n) && n->wanted && n->member;
+    case SILENT_VOTER:
+        return is_voter(n) && n->wanted && !n->alive;
     case EXTRA_VOTER:
         return is_voter(n) && !n->wanted && !n->draining;
     case DEAD_STANDBY:
@@ -190,22 +264,26 @@ void members_next(struct members_node *nodes, uint32_t count, uint32_t self, boo
                   struct members_step *out)
 {
     const struct members_node *n, *other;
-    uint32_t members = 0, standbys = 0;
+    uint32_t members = 0, standbys = 0, voters = 0;
 
     memset(out, 0, sizeof(*out));
     choose(nodes, count, self);
     for (uint32_t i = 0; i < count; i++) {
         members += nodes[i].member;
+        voters += is_voter(&nodes[i]);
         standbys += nodes[i].member && nodes[i].role == RAFT_CORE_STANDBY;
     }
     check(members <= RAFT_SERVERS_MAX);
     if ((n = find(nodes, count, DEAD_VOTER)) != NULL)
         *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
-    else if ((n = find(nodes, count, NEW_VOTER)) != NULL)
+    else if ((n = find(nodes, count, WANTED_MEMBER)) != NULL)
+        *out = step_to(MEMBERS_ASSIGN, n, RAFT_CORE_VOTER);
+    else if (voters < RAFT_SERVERS_MAX && (n = find(nodes, count, NEW_VOTER)) != NULL)
         *out = step_in(nodes, count, n, RAFT_CORE_VOTER, members);
     else if ((n = find_leaver(nodes, count, self)) != NULL)
         *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
-    else if (settled && (n = find(nodes, count, EXTRA_VOTER)) != NULL)
+    else if (settled && find(nodes, count, SILENT_VOTER) == NULL &&
+             (n = find(nodes, count, EXTRA_VOTER)) != NULL)
         *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
     else if ((other = find(nodes, count, NEW_STANDBY)) == NULL)
         return;

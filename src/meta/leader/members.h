@@ -7,8 +7,13 @@
  * died: what one voter alone acknowledged, one disk alone holds. Nobody counts for growing who is
  * not heard now, and nobody for shrinking before he is dead; in between all stays as it is.
  *
- * Who: the leader; then whoever is in a location that has no voter yet; then who is a voter
- * already, then who is a standby, then the lowest id; who has failed to catch up comes after these. Who is being drained comes after all others
+ * But three rather than five if they survive the loss of a wider domain: with racks of 3, 1 and 1
+ * nodes, five voters would have their majority in the first.
+ *
+ * Who: the leader; then, one at a time, the node with the fewest chosen voters around it, comparing
+ * the parts of the locations from the first. Only among equals, a voter goes before a standby, and
+ * that before the lowest id; so a cluster whose voters are crowded heals. A node that is slow or
+ * unsteady comes after all these, and thus displaces no voter. Who is being drained comes after all others
  * that live, the leader too: it votes only while there would not be three without it.
  *
  * In which order:
@@ -20,7 +25,8 @@
  *   2. who is wanted becomes a voter, when it has caught up
  *   3. who is gone from the cluster, or is being drained and not wanted, goes, unless that would
  *      stop the group; the leader, when another leads
- *   4. a live voter that is not wanted goes: others have been promoted before. It does not become
+ *   4. a live voter that is not wanted goes, while all wanted voters are heard: others have been
+ *      promoted before, as far as the group has places. It does not become
  *      a standby in one step: if only it got that entry, it would neither stand for election nor
  *      vote for those with a shorter log
  *   5. standbys
@@ -38,13 +44,14 @@ enum { MEMBERS_STANDBYS_MAX = 2 };
 
 struct members_node {
     uint32_t id;
-    uint32_t location; /* equal numbers share a failure domain */
-    bool alive;        /* heard from just now */
-    bool dead;         /* silent for so long that nobody waits for it */
-    bool is_slow;      /* it was to become a voter lately, and did not catch up: others go first */
-    bool draining;     /* on its way out of the cluster: a member only while it is wanted */
-    bool leaving;      /* gone from the cluster: it shall not be a member */
-    bool member;       /* of the Raft group, as: */
+    const char *location; /* never NULL */
+    bool alive;           /* heard from just now */
+    bool dead;            /* silent for so long that nobody waits for it */
+    bool is_slow;     /* it was to become a voter lately, and did not catch up: others go first */
+    bool is_unsteady; /* it keeps dying and returning: others go first, too */
+    bool draining;    /* on its way out of the cluster: a member only while it is wanted */
+    bool leaving;     /* gone from the cluster: it shall not be a member */
+    bool member;      /* of the Raft group, as: */
     enum raft_core_role role;
     bool wanted; /* out: as a voter */
 };

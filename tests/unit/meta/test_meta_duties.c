@@ -1244,9 +1244,11 @@ static void voters_are_spread_over_locations(void **unused)
     assert_int_equal(count_as(&w, RAFT_CORE_VOTER), 3);
     assert_true(is_member_as(&w, 4, RAFT_CORE_VOTER));
 
-    set_nodes(&w, 5); /* in a place of its own; but five is five */
+    set_nodes(&w, 5); /* five voters would have their majority in one place */
     obey(&w);
-    assert_int_equal(count_as(&w, RAFT_CORE_VOTER), 5);
+    assert_int_equal(count_as(&w, RAFT_CORE_VOTER), 3);
+    assert_true(is_member_as(&w, 4, RAFT_CORE_VOTER));
+    assert_true(is_member_as(&w, 5, RAFT_CORE_VOTER));
     world_close(&w);
 }
 
@@ -1269,6 +1271,131 @@ static void a_voter_moves_to_a_location_that_has_none(void **unused)
     world_close(&w);
 }
 
+/* `racks` has a letter for each node. With `has_paths`, each is at RACK/NUMBER. */
+static void set_racks(struct world *w, const char *racks, bool has_paths)
+{
+    for (uint32_t i = 0; racks[i] != '\0'; i++)
+        snprintf(w->nodes[i].location, sizeof(w->nodes[i].location), has_paths ? "%c/%u" : "%c",
+                 racks[i], i);
+}
+
+static uint32_t most_voters_in_a_rack(const struct world *w)
+{
+    uint32_t voters[UINT8_MAX + 1] = {0}, most = 0;
+
+    for (uint32_t i = 0; i < w->map.nodes_count; i++) {
+        uint32_t *here = &voters[(uint8_t)w->nodes[i].location[0]];
+        *here += is_member_as(w, i + 1, RAFT_CORE_VOTER);
+        most = *here > most ? *here : most;
+    }
+    return most;
+}
+
+static void no_rack_gets_a_majority_of_the_voters(void **unused)
+{
+    static const struct {
+        const char *racks;
+        uint32_t voters, most;
+    } cases[] = {{"aaabbcc", 5, 2}, {"aaaaabbbc", 5, 2}, {"aaabc", 3, 1},  {"abbbbbbc", 3, 1},
+                 {"aaabcd", 5, 2},  {"aaaaabcde", 5, 1}, {"aaaabb", 5, 3}, {"aaaaa", 5, 5}};
+
+    (void)unused;
+    for (size_t i = 0; i < 2 * COUNT_OF(cases); i++) {
+        struct world w;
+        world_open(&w, 1);
+        set_racks(&w, cases[i / 2].racks, i % 2 != 0);
+        for (uint32_t nodes = 1; nodes <= strlen(cases[i / 2].racks); nodes++) {
+            set_nodes(&w, nodes);
+            obey(&w);
+        }
+        assert_int_equal(count_as(&w, RAFT_CORE_VOTER), cases[i / 2].voters);
+        assert_int_equal(most_voters_in_a_rack(&w), cases[i / 2].most);
+        world_close(&w);
+    }
+}
+
+/* Four votes have to move, but the group has only two places to spare. */
+static void crowded_voters_of_an_existing_cluster_are_spread(void **unused)
+{
+    struct world w;
+
+    (void)unused;
+    world_open(&w, 9);
+    set_racks(&w, "aaaaabcde", true);
+    w.raft.members_count = 5;
+    for (uint32_t i = 0; i < 5; i++)
+        w.raft.members[i] = (struct raft_core_member){.id = i + 1, .role = RAFT_CORE_VOTER};
+    obey(&w);
+    assert_int_equal(count_as(&w, RAFT_CORE_VOTER), 5);
+    assert_int_equal(most_voters_in_a_rack(&w), 1);
+    world_close(&w);
+}
+
+static void voters_settle_in_every_layout_of_three_racks(void **unused)
+{
+    enum { COUNT = 7, LAYOUTS = 729 /* the leader is in rack a */ };
+
+    (void)unused;
+    for (uint32_t layout = 0; layout < LAYOUTS; layout++) {
+        char racks[COUNT + 1] = "a";
+        struct world w;
+        for (uint32_t i = 1, rest = layout; i < COUNT; i++, rest /= 3)
+            racks[i] = (char)('a' + rest % 3);
+        world_open(&w, COUNT);
+        obey(&w);
+        set_racks(&w, racks, layout % 2 != 0);
+        obey(&w);
+        if (strchr(racks, 'b') != NULL && strchr(racks, 'c') != NULL)
+            assert_true(2 * most_voters_in_a_rack(&w) < count_as(&w, RAFT_CORE_VOTER));
+        assert_int_equal(obey(&w), 0);
+        world_close(&w);
+    }
+}
+
+static void no_voter_is_demoted_while_a_wanted_one_is_silent(void **unused)
+{
+    struct world w;
+
+    (void)unused;
+    world_open(&w, 5);
+    obey(&w);
+    pass_ms(&w, 2 * DEAD_MS);
+    kill(&w, 4);
+    kill(&w, 5);
+    pass_ms(&w, 5000);
+    set_racks(&w, "aaabc", false);
+    assert_int_equal(obey(&w), 0);
+    revive(&w, 4);
+    revive(&w, 5);
+    obey(&w);
+    assert_int_equal(count_as(&w, RAFT_CORE_VOTER), 3);
+    world_close(&w);
+}
+
+static void votes_do_not_follow_a_rack_that_comes_and_goes(void **unused)
+{
+    struct world w;
+
+    (void)unused;
+    world_open(&w, 6);
+    set_racks(&w, "aaabbc", false);
+    obey(&w);
+    for (uint32_t round = 0; round < 8; round++) {
+        kill(&w, 6);
+        pass_ms(&w, DEAD_MS + 1000);
+        obey(&w);
+        assert_false(is_member_as(&w, 6, RAFT_CORE_VOTER));
+        revive(&w, 6);
+        pass_ms(&w, DEAD_MS);
+        obey(&w);
+        assert_int_equal(is_member_as(&w, 6, RAFT_CORE_VOTER), round == 0);
+    }
+    pass_ms(&w, 32 * DEAD_MS);
+    obey(&w);
+    assert_int_equal(most_voters_in_a_rack(&w), 2);
+    world_close(&w);
+}
+
 static void who_did_not_catch_up_lets_another_become_a_voter(void **unused)
 {
     struct members_node nodes[4];
@@ -1277,7 +1404,7 @@ static void who_did_not_catch_up_lets_another_become_a_voter(void **unused)
     (void)unused;
     for (uint32_t i = 0; i < 4; i++)
         nodes[i] = (struct members_node){.id = i + 1,
-                                         .location = i,
+                                         .location = "",
                                          .alive = true,
                                          .member = i < 3,
                                          .role = i < 2 ? RAFT_CORE_VOTER : RAFT_CORE_STANDBY};
@@ -1297,7 +1424,7 @@ static void a_spare_that_was_left_makes_room_for_a_standby(void **unused)
     (void)unused;
     for (uint32_t i = 0; i < 8; i++)
         nodes[i] = (struct members_node){.id = i + 1,
-                                         .location = i,
+                                         .location = "",
                                          .alive = i != 6,
                                          .member = i < 7,
                                          .role = i < 5    ? RAFT_CORE_VOTER
@@ -1839,6 +1966,11 @@ int main(void)
         cmocka_unit_test(an_even_number_of_voters_is_made_odd),
         cmocka_unit_test(voters_are_spread_over_locations),
         cmocka_unit_test(a_voter_moves_to_a_location_that_has_none),
+        cmocka_unit_test(no_rack_gets_a_majority_of_the_voters),
+        cmocka_unit_test(crowded_voters_of_an_existing_cluster_are_spread),
+        cmocka_unit_test(voters_settle_in_every_layout_of_three_racks),
+        cmocka_unit_test(no_voter_is_demoted_while_a_wanted_one_is_silent),
+        cmocka_unit_test(votes_do_not_follow_a_rack_that_comes_and_goes),
         cmocka_unit_test(who_did_not_catch_up_lets_another_become_a_voter),
         cmocka_unit_test(a_spare_that_was_left_makes_room_for_a_standby),
         cmocka_unit_test(a_full_group_makes_room_for_a_voter),
