@@ -360,13 +360,22 @@ static bool demo_has_leader(const struct demo *d, const json_t *status)
     return demo_number(status, "raft", "leader") != 0;
 }
 
+/* The leader promotes nodes one at a time. A demo that comes back keeps the voters that it had. */
+static bool demo_has_all_voters(const struct demo *d, const json_t *status)
+{
+    const json_int_t most = d->count >= 5 ? 5 : d->count >= 3 ? 3 : 1;
+    const json_int_t up = demo_number(status, "raft", "voters_up");
+
+    return up >= most || (d->again && up == demo_number(status, "raft", "voters"));
+}
+
 static bool demo_is_whole(const struct demo *d, const json_t *status)
 {
     return demo_number(status, "pgs", "total") > 0 &&
            demo_number(status, "pgs", "whole") == demo_number(status, "pgs", "total") &&
            demo_number(status, "osds", "up") >= d->count && /* more may have been added */
            demo_number(status, "nodes", "up") >= d->count &&
-           json_is_true(json_object_get(status, "writable"));
+           json_is_true(json_object_get(status, "writable")) && demo_has_all_voters(d, status);
 }
 
 /* The first node, then the others through it. */
