@@ -17,7 +17,8 @@ struct http_guests {
     pthread_mutex_t mutex; /* of all below */
     pthread_cond_t closing;
     bool is_closing;
-    struct places places; /* idle: who is waited for */
+    struct places places;           /* idle: who is waited for */
+    struct sockaddr_storage closed; /* the listener that was shut out last; AF_UNSPEC: none */
 };
 
 /* The clock that a condition can wait by. It stands still while the host is suspended, and so do
@@ -99,6 +100,40 @@ static void make_room(struct http_guests *g, struct http_guest *newest)
         guest_end(guest_of(out));
 }
 
+/* ---- Listeners that close ---- */
+
+static bool is_at_closed_address(const struct http_guests *g, int fd)
+{
+    struct sockaddr_storage name;
+    socklen_t len = sizeof(name);
+
+    return g->closed.ss_family != AF_UNSPEC &&
+           getsockname(fd, (struct sockaddr *)&name, &len) == 0 &&
+           memcmp(&name, &g->closed, len) == 0;
+}
+
+void http_guests_shut_out(struct http_guests *g, int listener)
+{
+    socklen_t len = sizeof(g->closed);
+
+    pthread_mutex_lock(&g->mutex);
+    check(getsockname(listener, (struct sockaddr *)&g->closed, &len) == 0);
+    list_for_each (pos, &g->places.all) {
+        struct http_guest *guest = container_of(pos, struct http_guest, place.link);
+        if (is_at_closed_address(g, guest->fd))
+            guest_end(guest);
+    }
+    pthread_mutex_unlock(&g->mutex);
+}
+
+void http_guests_let_in(struct http_guests *g, int listener)
+{
+    pthread_mutex_lock(&g->mutex);
+    if (is_at_closed_address(g, listener))
+        g->closed.ss_family = AF_UNSPEC;
+    pthread_mutex_unlock(&g->mutex);
+}
+
 /* ---- A connection ---- */
 
 static void begin_to_wait(struct http_guest *guest)
@@ -118,7 +153,10 @@ void http_guest_enter(struct http_guests *g, struct http_guest *guest,
     pthread_mutex_lock(&g->mutex);
     place_enter(&g->places, &guest->place, guest->ip);
     begin_to_wait(guest);
-    make_room(g, guest);
+    if (is_at_closed_address(g, guest->fd))
+        guest_end(guest);
+    else
+        make_room(g, guest);
     pthread_mutex_unlock(&g->mutex);
 }
 

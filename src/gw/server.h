@@ -5,18 +5,26 @@
  * The connections themselves are the protocol's. It hears of each new socket, says when a
  * connection has gone, and is asked to make room when all places are taken.
  *
+ * Besides its fixed listeners, a server has a *port* that can be opened and closed while it runs. Each
+ * such opening has a number, which the protocol keeps with its connections to end them afterwards.
+ *
  * Threading: one loop.
  */
 
 #ifndef GW_SERVER_H
 #define GW_SERVER_H
 
+#include <stdatomic.h>
+
 #include "io/loop.h"
 
 enum {
-    GW_LISTENERS_MAX = 2,
-    GW_REFUSED_MAX = 16 /* connections beyond the limit, which are being refused */
+    GW_LISTENERS_MAX = 2, /* fixed ones */
+    GW_REFUSED_MAX = 16   /* connections beyond the limit, which are being refused */
 };
+
+/* The indexes of the port's listeners. The helper is where clients look the port up. */
+enum gw_port { GW_PORT_MAIN = GW_LISTENERS_MAX, GW_PORT_HELPER, GW_PORT_END };
 
 struct gw_server;
 
@@ -32,20 +40,22 @@ struct gw_protocol {
 
 struct gw_listener {
     struct gw_server *server;
-    struct loop_listener *listener;
+    struct loop_listener *listener; /* NULL: closed */
     struct task task;
     struct loop_op accept;
     struct loop_timer retry;
     bool is_accepting, is_done;
+    bool is_stale;   /* the accept is of a listener that has been closed */
     bool is_surplus; /* there was no place for whom it accepts */
 };
 
 struct gw_server {
     struct loop *loop;
     const struct gw_protocol *protocol;
-    struct gw_listener listeners[GW_LISTENERS_MAX];
-    uint32_t listeners_count;
-    uint32_t accepted_by; /* during start(): the index of the listener */
+    struct gw_listener listeners[GW_PORT_END];
+    uint32_t listeners_count; /* that are open */
+    atomic_uint closings;     /* of the port */
+    uint32_t accepted_by;     /* during start(): the index of the listener */
     uint32_t connections, connections_max, connections_most;
     uint64_t connections_total;
     bool is_stopping;
@@ -64,6 +74,13 @@ void gw_server_limit(struct gw_server *s, uint32_t connections_max);
  * zero: there is none, or it was refused. */
 int gw_server_listen(struct gw_server *s, const struct loop_addr *addr, const char *unix_path,
                      struct loop_addr *bound);
+
+/* The listener must be closed. Returns -errno. */
+int gw_server_open_port(struct gw_server *s, enum gw_port which, const struct loop_addr *addr);
+void gw_server_close_port(struct gw_server *s); /* both listeners; their connections stay */
+/* During start() or refuse(): the opening that the connection came through, or 0 for a fixed listener. */
+uint32_t gw_server_opening(const struct gw_server *s);
+bool gw_server_has_closed(const struct gw_server *s, uint32_t opening); /* on any loop */
 
 void gw_server_conn_gone(struct gw_server *s); /* its memory is free again */
 

@@ -1,6 +1,7 @@
 #include "io/datagrams.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
@@ -13,7 +14,8 @@
 #include "io/os.h"
 
 struct datagrams {
-    int fd, end_fd;
+    int fd, end_fd; /* `fd` keeps its number: without a socket, it is a copy of `end_fd` */
+    bool is_listening;
     pthread_t thread;
     struct loop_addr addr;
     datagrams_answer_fn *answer;
@@ -86,21 +88,55 @@ static void *datagrams_main(void *arg)
     return NULL;
 }
 
-static int datagrams_start(struct datagrams *d, const struct loop_addr *addr)
+static int socket_bind(const struct loop_addr *addr)
 {
     const int on = 1;
     struct sockaddr_in6 sa;
     socklen_t sa_len = os_sockaddr(addr, &sa);
     bool is_v6 = sa.sin6_family == AF_INET6;
+    const int fd = socket(sa.sin6_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
-    d->fd = socket(sa.sin6_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    d->end_fd = eventfd(0, EFD_CLOEXEC);
-    if (d->fd < 0 || d->end_fd < 0 ||
-        setsockopt(d->fd, is_v6 ? IPPROTO_IPV6 : IPPROTO_IP, is_v6 ? IPV6_RECVPKTINFO : IP_PKTINFO,
-                   &on, sizeof(on)) != 0 ||
-        bind(d->fd, (const struct sockaddr *)&sa, sa_len) != 0)
+    if (fd < 0)
         return -errno;
-    return -pthread_create(&d->thread, NULL, datagrams_main, d);
+    if (setsockopt(fd, is_v6 ? IPPROTO_IPV6 : IPPROTO_IP, is_v6 ? IPV6_RECVPKTINFO : IP_PKTINFO,
+                   &on, sizeof(on)) == 0 &&
+        bind(fd, (const struct sockaddr *)&sa, sa_len) == 0)
+        return fd;
+    const int error = -errno;
+    close(fd);
+    return error;
+}
+
+static void datagrams_stop(struct datagrams *d)
+{
+    eventfd_t count;
+
+    if (d->is_listening) {
+        check(eventfd_write(d->end_fd, 1) == 0);
+        pthread_join(d->thread, NULL);
+        check(eventfd_read(d->end_fd, &count) == 0);
+    }
+    d->is_listening = false;
+    dup3(d->end_fd, d->fd, O_CLOEXEC);
+}
+
+int datagrams_move(struct datagrams *d, const struct loop_addr *addr)
+{
+    datagrams_stop(d);
+    if (addr == NULL)
+        return 0;
+    const int fd = socket_bind(addr);
+    if (fd < 0)
+        return fd;
+    d->addr = *addr;
+    const int result = dup3(fd, d->fd, O_CLOEXEC) < 0
+                           ? -errno
+                           : -pthread_create(&d->thread, NULL, datagrams_main, d);
+    close(fd);
+    d->is_listening = result == 0;
+    if (result != 0)
+        datagrams_stop(d);
+    return result;
 }
 
 static void datagrams_free(struct datagrams *d)
@@ -117,10 +153,11 @@ int datagrams_open(const struct loop_addr *addr, datagrams_answer_fn *answer, vo
 {
     struct datagrams *d = mem_zalloc(sizeof(*d));
 
-    d->addr = *addr;
     d->answer = answer;
     d->arg = arg;
-    int result = datagrams_start(d, addr);
+    d->end_fd = eventfd(0, EFD_CLOEXEC);
+    d->fd = d->end_fd < 0 ? -1 : fcntl(d->end_fd, F_DUPFD_CLOEXEC, 0);
+    const int result = d->fd < 0 ? -errno : datagrams_move(d, addr);
     if (result < 0)
         datagrams_free(d);
     else
@@ -130,7 +167,6 @@ int datagrams_open(const struct loop_addr *addr, datagrams_answer_fn *answer, vo
 
 void datagrams_close(struct datagrams *d)
 {
-    check(eventfd_write(d->end_fd, 1) == 0);
-    pthread_join(d->thread, NULL);
+    datagrams_stop(d);
     datagrams_free(d);
 }

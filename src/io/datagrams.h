@@ -31,6 +31,8 @@ int datagrams_open(const struct loop_addr *addr, datagrams_answer_fn *answer, vo
 /* From any thread. It never blocks, and may lose the answer. */
 void datagrams_send(struct datagrams *d, struct datagram_path *path, struct iovec *iov,
                     size_t count);
+/* Listens at `addr` instead; NULL, or after -errno: nowhere. It waits for the thread, and may run beside datagrams_send(). */
+int datagrams_move(struct datagrams *d, const struct loop_addr *addr);
 void datagrams_close(struct datagrams *d); /* waits for the thread */
 
 #endif /* IO_DATAGRAMS_H */

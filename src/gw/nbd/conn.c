@@ -619,6 +619,7 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     list_init(&c->finished);
     list_init(&c->export_link);
     loop_conn_peer(socket, &c->address);
+    c->opening = gw_server_opening(&s->base);
     c->is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
     gw_socket_init(&c->socket, s->loop, socket, &c->task, c->rx, sizeof(c->rx));
     loop_timer_init(&c->deadline, conn_on_deadline);

@@ -145,6 +145,7 @@ struct nbd_conn {
     uint32_t snapshot_cursor; /* the last that fitted */
     uint64_t unknown_until_ns;
 
+    uint32_t opening;             /* gw_server_opening() */
     bool is_local;                /* by a unix socket, or from a loopback address */
     struct client_handle *handle; /* of the image */
     uint64_t image;               /* its number */

@@ -54,7 +54,8 @@ static void conn_on_arrival(struct loop_msg *msg)
         c->is_lent = false;
     list_push(&s->conns, &c->link);
     loop_timer_start(s->loop, &c->deadline, c->opened_ns + NBD_HANDSHAKE_MS * NS_PER_MS);
-    if (s->base.is_stopping || atomic_load(&c->makes_room))
+    if (s->base.is_stopping || atomic_load(&c->makes_room) ||
+        gw_server_has_closed(&c->front->base, c->opening))
         nbd_conn_drop(c);
     loop_wake(s->loop, &c->task);
 }

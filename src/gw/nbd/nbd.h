@@ -114,6 +114,11 @@ uint32_t nbd_connections_of(uint64_t memory);
 int nbd_server_create(const struct nbd_server_config *config, struct nbd_server **out,
                       struct loop_addr *bound);
 
+/* One more port, of the server that listens. Returns -errno. */
+int nbd_server_open_port(struct nbd_server *s, const struct loop_addr *addr);
+void nbd_server_close_port(struct nbd_server *s);
+void nbd_server_end_closed(struct nbd_server *s); /* then on each loop: ends its connections */
+
 /*
  * Orderly stop: accept nobody, start nothing new, answer what is in flight, drop the connections.
  * Then `done_msg` is posted to `to`. It takes as long as the cluster needs to answer: the caller

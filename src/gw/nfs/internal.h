@@ -12,6 +12,7 @@
 #include "gw/nfs/portmap.h"
 #include "gw/nfs/proto.h"
 #include "gw/server.h"
+#include "io/datagrams.h"
 #include "gw/socket.h"
 
 enum {
@@ -160,6 +161,7 @@ struct nfs_conn {
     struct list link;           /* in server.conns */
     struct loop_msg moving;     /* to its server, and at its end back to the front */
     struct loop_conn *accepted; /* on the way there */
+    uint32_t opening;           /* gw_server_opening() */
     struct portmap portmap;     /* the front's, when it was accepted */
     struct task task;
     enum nfs_conn_state state;
@@ -223,6 +225,16 @@ struct nfs_loops {
     struct rpcbind *_Atomic rpcbind; /* the front's; may be NULL */
 };
 
+datagrams_answer_fn nfs_on_portmap; /* its argument is a struct portmap */
+
+/* port.c */
+struct nfs_port {
+    struct portmap portmap;
+    struct datagrams *datagrams; /* for the portmapper; may be NULL */
+    struct nlm_udp *udp;         /* may be NULL */
+};
+void nfs_port_free(struct nfs_port *p); /* the loops are dead */
+
 struct nfs_server {
     struct gw_server base;
     struct loop *loop;
@@ -245,6 +257,7 @@ struct nfs_server {
     struct portmap portmap;
     struct datagrams *datagrams; /* for the portmapper; may be NULL */
     struct nlm_udp *udp;         /* may be NULL */
+    struct nfs_port port;
     struct list lock_waiters, lock_monitors;
     struct rpcbind *rpcbind;  /* may be NULL */
     struct list exchanges;    /* nlm/udp.c: those that run */

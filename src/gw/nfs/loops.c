@@ -62,7 +62,8 @@ void nfs_loops_hand_over(struct nfs_server *front, struct loop_conn *socket)
     loop_conn_peer(socket, &c->address);
     loop_conn_local(socket, &c->local);
     c->accepted = socket;
-    c->portmap = front->portmap;
+    c->opening = gw_server_opening(&front->base);
+    c->portmap = c->opening != 0 ? front->port.portmap : front->portmap;
     c->server = nfs_loops_route(front->loops, &c->address, &c->local);
     if (c->server != front)
         loop_conn_move(socket, c->server->loop);

@@ -123,8 +123,8 @@ static void server_start_udp(struct nfs_server *s)
                  s->portmap.nfs.port, strerror(-error));
 }
 
-static size_t server_on_portmap(void *portmap, const struct datagram_path *path, struct slice call,
-                                uint8_t *reply, size_t size)
+size_t nfs_on_portmap(void *portmap, const struct datagram_path *path, struct slice call,
+                      uint8_t *reply, size_t size)
 {
     (void)path;
     return portmap_answer(portmap, call, reply, size);
@@ -136,7 +136,7 @@ int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at)
 
     server_start_udp(s);
     s->portmap.own = *at;
-    int error = datagrams_open(at, server_on_portmap, &s->portmap, &s->datagrams);
+    int error = datagrams_open(at, nfs_on_portmap, &s->portmap, &s->datagrams);
     if (error == 0)
         error = gw_server_listen(&s->base, at, NULL, &bound);
     if (error != 0 && s->datagrams != NULL) {
@@ -218,6 +218,7 @@ void nfs_server_close(struct nfs_server *s)
         datagrams_close(s->datagrams);
     if (s->udp != NULL)
         nlm_udp_close(s->udp);
+    nfs_port_free(&s->port);
     for (uint32_t i = 1; loops != NULL && i < loops->count; i++)
         server_free(loops->servers[i]);
     server_free(s);

@@ -120,6 +120,17 @@ int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at);
  * -errno: there is no thread for that. */
 int nfs_server_register(struct nfs_server *s);
 
+struct nfs_port_config {
+    struct loop_addr addr;
+    bool has_udp;        /* for locks and reboot notices */
+    bool has_portmapper; /* its own, or else the host's rpcbind, as far as either is possible */
+};
+
+/* One more port, of a server that listens and is not registered. It always has the same IP address. Returns -errno. */
+int nfs_server_open_port(struct nfs_server *s, const struct nfs_port_config *config);
+void nfs_server_close_port(struct nfs_server *s);
+void nfs_server_end_closed(struct nfs_server *s); /* then on each loop: ends its connections */
+
 /* Orderly stop: accept nobody, start nothing new, answer what is in flight, drop the connections.
  * Then `done_msg` is posted to `to`. The caller has a deadline, and may close without it. */
 void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg);

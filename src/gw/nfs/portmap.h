@@ -11,6 +11,8 @@
 #include "gw/nfs/proto.h"
 #include "io/loop.h"
 
+enum { PORTMAP_OWN_PORT = 111, PORTMAP_NFS_PORT = 2049 };
+
 struct portmap {
     struct loop_addr nfs; /* MOUNT, NLM and NSM, too */
     struct loop_addr own; /* port 0: nowhere but at that one */

@@ -30,6 +30,8 @@ enum {
      * is short after a change, and doubles from there. */
     PAUSE_MS_MIN = 250,
     PAUSE_MS_MAX = 8000,
+    PAUSE_MS_WITHOUT_PORT = 1000,
+    PORT_HAS_UDP = 1 << 16,
 };
 
 /* What is in the place of an entry. */
@@ -45,6 +47,9 @@ struct rpcbind {
     struct errand *errand;
     struct rpcbind_entry entries[ENTRIES_MAX];
     uint32_t entries_count;
+    struct loop_addr addr;
+    uint32_t port;           /* of the entries, perhaps with PORT_HAS_UDP */
+    atomic_uint port_wanted; /* likewise */
     uint32_t xid, pause_ms;
     atomic_bool has_seen_statd, offers_v4;
     bool may_hold;              /* some entry may be ours */
@@ -269,32 +274,6 @@ static void rpcbind_say(struct rpcbind *r, const char trouble[TROUBLE_SIZE])
     memcpy(r->trouble, trouble, TROUBLE_SIZE);
 }
 
-static uint32_t rpcbind_run(struct errand *errand, void *arg, bool is_last)
-{
-    struct rpcbind *r = arg;
-    char trouble[TROUBLE_SIZE] = "";
-
-    if (is_last) {
-        /* What stays behind is dropped by rpcbind when a client asks for it, or by our next start. */
-        if (r->may_hold && !r->is_silent && rpcbind_read_list(r, errand) == 0)
-            rpcbind_give_back(r, errand);
-        return 0;
-    }
-    const int result = rpcbind_look(r, errand, trouble);
-    if (result == -ECANCELED)
-        return r->pause_ms;
-    r->is_silent = result == -ETIMEDOUT;
-    if (strcmp(trouble, r->trouble) != 0) {
-        rpcbind_say(r, trouble);
-        r->pause_ms = PAUSE_MS_MIN;
-    } else if (r->pause_ms < PAUSE_MS_MAX) {
-        r->pause_ms *= 2;
-    }
-    return r->pause_ms;
-}
-
-/* ---- Open, stop, close ---- */
-
 static void rpcbind_want(struct rpcbind *r, const struct loop_addr *addr, bool has_udp)
 {
     static const struct rpcbind_entry services[] = {
@@ -316,20 +295,76 @@ static void rpcbind_want(struct rpcbind *r, const struct loop_addr *addr, bool h
     }
 }
 
+/* What stays behind is dropped by rpcbind when a client asks for it, or by our next start. */
+static void rpcbind_withdraw(struct rpcbind *r, struct errand *errand)
+{
+    if (r->may_hold && !r->is_silent && rpcbind_read_list(r, errand) == 0)
+        rpcbind_give_back(r, errand);
+}
+
+static void rpcbind_take_port(struct rpcbind *r, uint32_t port)
+{
+    const bool has_udp = (port & PORT_HAS_UDP) != 0;
+
+    r->port = port;
+    r->addr.port = (uint16_t)port;
+    r->entries_count = 0;
+    r->pause_ms = PAUSE_MS_MIN;
+    if (r->addr.port == 0)
+        return;
+    if (loop_addr_equal(&r->addr,
+                        &(struct loop_addr){.port = r->addr.port})) /* [::] takes IPv4, too */
+        rpcbind_want(r, &(struct loop_addr){.ip = {[10] = 0xff, 0xff}, .port = r->addr.port},
+                     has_udp);
+    rpcbind_want(r, &r->addr, has_udp);
+}
+
+static uint32_t rpcbind_run(struct errand *errand, void *arg, bool is_last)
+{
+    struct rpcbind *r = arg;
+    char trouble[TROUBLE_SIZE] = "";
+    const uint32_t port = atomic_load(&r->port_wanted);
+
+    if (is_last || port != r->port)
+        rpcbind_withdraw(r, errand);
+    if (is_last)
+        return 0;
+    if (port != r->port)
+        rpcbind_take_port(r, port);
+    if (r->entries_count == 0)
+        return PAUSE_MS_WITHOUT_PORT;
+    const int result = rpcbind_look(r, errand, trouble);
+    if (result == -ECANCELED)
+        return r->pause_ms;
+    r->is_silent = result == -ETIMEDOUT;
+    if (strcmp(trouble, r->trouble) != 0) {
+        rpcbind_say(r, trouble);
+        r->pause_ms = PAUSE_MS_MIN;
+    } else if (r->pause_ms < PAUSE_MS_MAX) {
+        r->pause_ms *= 2;
+    }
+    return r->pause_ms;
+}
+
+/* ---- Open, stop, close ---- */
+
 int rpcbind_open(const struct loop_addr *nfs, bool has_udp, struct rpcbind **out)
 {
     struct rpcbind *r = mem_zalloc(sizeof(*r));
 
-    r->pause_ms = PAUSE_MS_MIN;
-    if (loop_addr_equal(nfs, &(struct loop_addr){.port = nfs->port})) /* [::] takes IPv4, too */
-        rpcbind_want(r, &(struct loop_addr){.ip = {[10] = 0xff, 0xff}, .port = nfs->port}, has_udp);
-    rpcbind_want(r, nfs, has_udp);
+    r->addr = *nfs;
+    rpcbind_move(r, nfs->port, has_udp);
     const int result = errand_open(rpcbind_run, r, &r->errand);
     if (result < 0)
         free(r);
     else
         *out = r;
     return result;
+}
+
+void rpcbind_move(struct rpcbind *r, uint16_t port, bool has_udp)
+{
+    atomic_store(&r->port_wanted, port | (has_udp ? (uint32_t)PORT_HAS_UDP : 0));
 }
 
 void rpcbind_offer_v4(struct rpcbind *r, bool is_offered)

@@ -15,6 +15,8 @@ struct rpcbind;
 
 /* Keeps `nfs` registered from now on. What keeps it from that is logged. -errno: no thread. */
 int rpcbind_open(const struct loop_addr *nfs, bool has_udp, struct rpcbind **out);
+/* From the next look on, another port of the same address; 0: none. */
+void rpcbind_move(struct rpcbind *r, uint16_t port, bool has_udp);
 void rpcbind_offer_v4(struct rpcbind *r, bool is_offered); /* for the next look */
 void rpcbind_stop(struct rpcbind *r); /* begins to take the entries back; does not wait */
 /* The same, and waits: ERRAND_RUN_MS after the stop at most. */

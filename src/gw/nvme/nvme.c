@@ -39,7 +39,8 @@ static void server_accept(struct gw_server *base, struct loop_conn *socket)
     struct nvme_server *s = container_of(base, struct nvme_server, base);
     struct nvme_queue *q = nvme_queue_create(s, socket);
 
-    q->is_discovery_only = base->accepted_by != 0;
+    q->is_discovery_only = base->accepted_by != 0 && base->accepted_by != GW_PORT_MAIN;
+    q->opening = gw_server_opening(base);
     if (places_address_is_full(&s->places, &q->place) &&
         !evict(places_first_idle_of_address(&s->places, &q->place))) {
         s->status.refused_total++;

@@ -27,7 +27,7 @@ struct nvme_server_config {
     uint32_t node;
     struct keys keys;               /* unseal the attachments' secrets */
     const char *version;            /* reported as the firmware revision */
-    const struct loop_addr *listen; /* NULL: this is one of a listener's `others` */
+    const struct loop_addr *listen; /* NULL: it has no fixed port */
     struct nvme_server *others[NVME_OTHERS_MAX];
     uint32_t others_count;
 };
@@ -36,6 +36,11 @@ struct nvme_server_config {
 int nvme_server_create(const struct nvme_server_config *config, struct nvme_server **out);
 /* A second port. It serves no I/O, so it is no way around a firewall rule for the first. */
 int nvme_server_listen_for_discovery(struct nvme_server *s, const struct loop_addr *addr);
+/* One more port, of the listener. `discovery` may be NULL, and may fail unnoticed. Returns -errno. */
+int nvme_server_open_port(struct nvme_server *s, const struct loop_addr *addr,
+                          const struct loop_addr *discovery);
+void nvme_server_close_port(struct nvme_server *s);
+void nvme_server_end_closed(struct nvme_server *s); /* then on each loop: ends its connections */
 /* For the listener. Closes the controllers of all loops, and posts `done_msg` once their paths are
  * released. That needs the cluster, so the caller has a deadline. */
 void nvme_server_stop(struct nvme_server *s, struct loop *to, struct loop_msg *done_msg);

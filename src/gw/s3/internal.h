@@ -296,13 +296,20 @@ struct s3_worker {
     _Atomic uint32_t connections;
 };
 
+/* A listening socket, and the thread that accepts from it. */
+struct s3_acceptor {
+    struct s3_server *server; /* NULL: it has no thread */
+    int fd;
+    pthread_t thread;
+    _Atomic bool is_closing;
+};
+
 /* Shared by all threads. */
 struct s3_server {
     struct s3_server_config config;
     struct s3_carrier carriers[S3_LOOPS_MAX];
     struct s3_worker workers[S3_WORKERS_MAX];
-    int listener;
-    pthread_t acceptor;
+    struct s3_acceptor fixed, port;
     struct http_guests *guests;
     struct s3_farewell *farewell;
     uint64_t id;
@@ -338,6 +345,9 @@ void s3_sleep(struct s3_request *r);
 /* workers.c */
 int s3_workers_open(struct s3_server *s); /* -errno */
 void s3_workers_close(struct s3_server *s);
+int s3_acceptor_start(struct s3_acceptor *a,
+                      struct s3_server *s); /* -errno; `fd` stays the caller's */
+void s3_acceptor_stop(struct s3_acceptor *a);
 void s3_worker_conn_gone(struct s3_worker *w);
 struct s3_carrier *s3_carrier_for(const struct s3_worker *w, const char *method, const char *uri);
 

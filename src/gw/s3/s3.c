@@ -106,7 +106,7 @@ static void server_free(struct s3_server *s)
     pthread_mutex_destroy(&s->clients_lock);
     pthread_mutex_destroy(&s->hints_lock);
     pthread_mutex_destroy(&s->status_lock);
-    close(s->listener);
+    close(s->fixed.fd);
     free(s);
 }
 
@@ -119,7 +119,7 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
         return error;
     struct s3_server *s = mem_zalloc(sizeof(*s));
     s->config = *config;
-    s->listener = fd;
+    s->fixed.fd = fd;
     fill_in(&s->config);
     server_init(s);
     error = find_port(fd, &config->listen, bound);
@@ -131,6 +131,27 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
     }
     *out = s;
     return 0;
+}
+
+int s3_server_open_port(struct s3_server *s, const struct loop_addr *addr)
+{
+    check(s->port.server == NULL);
+    int error = http_listen_tcp(addr, BACKLOG, &s->port.fd);
+
+    if (error != 0)
+        return error;
+    http_guests_let_in(s->guests, s->port.fd);
+    error = s3_acceptor_start(&s->port, s);
+    if (error != 0)
+        close(s->port.fd);
+    return error;
+}
+
+void s3_server_close_port(struct s3_server *s)
+{
+    http_guests_shut_out(s->guests, s->port.fd);
+    s3_acceptor_stop(&s->port);
+    close(s->port.fd);
 }
 
 void s3_server_stop(struct s3_server *s, struct loop *to, struct loop_msg *done_msg)
@@ -157,6 +178,8 @@ void s3_server_close(struct s3_server *s)
 {
     atomic_store(&s->is_closing, true);
     wake_all(s);
+    if (s->port.server != NULL)
+        s3_server_close_port(s);
     s3_workers_close(s);
     for (uint32_t i = 0; i < s->requests.count; i++) {
         struct s3_request *r =

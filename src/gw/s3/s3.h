@@ -152,6 +152,10 @@ struct s3_server_config {
 int s3_server_create(const struct s3_server_config *config, struct s3_server **out,
                      struct loop_addr *bound);
 
+/* One more port. Returns -errno. Closing it ends its connections. */
+int s3_server_open_port(struct s3_server *s, const struct loop_addr *addr);
+void s3_server_close_port(struct s3_server *s);
+
 /* Orderly stop: new requests are refused, those under way answered. Then `done_msg` is posted to
  * `to`. The caller has a deadline, and may close without it. */
 void s3_server_stop(struct s3_server *s, struct loop *to, struct loop_msg *done_msg);

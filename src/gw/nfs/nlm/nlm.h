@@ -36,7 +36,8 @@ void nsm_call_take_result(struct nfs_call *call);
 
 /* udp.c */
 int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at,
-                 struct nlm_udp **out); /* -errno */
-void nlm_udp_close(struct nlm_udp *u);  /* all loops are dead */
+                 struct nlm_udp **out);                          /* -errno */
+int nlm_udp_move(struct nlm_udp *u, const struct loop_addr *at); /* as datagrams_move() */
+void nlm_udp_close(struct nlm_udp *u);                           /* all loops are dead */
 
 #endif /* GW_NFS_NLM_NLM_H */

@@ -21,6 +21,7 @@ struct exchange {
     struct nfs_server *server; /* while it runs, conn.link is in its `exchanges` */
     struct loop_addr client;
     atomic_bool is_taken;
+    bool is_running;
     struct loop_msg msg;
     struct datagram_path path;
     size_t len;
@@ -44,6 +45,7 @@ static void exchange_end(struct exchange *x)
     nfs_accounts_close(&x->conn);
     task_cancel(&x->conn.task);
     list_remove(&x->conn.link);
+    x->is_running = false;
     atomic_store(&x->is_taken, false);
 }
 
@@ -109,6 +111,7 @@ static void exchange_on_posted(struct loop_msg *msg)
         return;
     }
     list_push(&x->server->exchanges, &x->conn.link);
+    x->is_running = true;
     nfs_call_run(x->call);
     loop_wake(s->loop, &x->conn.task);
 }
@@ -165,12 +168,20 @@ int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at, struct nlm_ud
     return result;
 }
 
+int nlm_udp_move(struct nlm_udp *u, const struct loop_addr *at)
+{
+    return datagrams_move(u->datagrams, at);
+}
+
+/* An exchange that runs is in its server's list, which those of another port share. */
 void nlm_udp_close(struct nlm_udp *u)
 {
     datagrams_close(u->datagrams);
-    for (uint32_t i = 0; i < u->loops->count; i++) {
-        list_for_each (pos, &u->loops->servers[i]->exchanges)
-            nfs_accounts_free(container_of(pos, struct nfs_conn, link));
+    for (struct exchange *x = u->exchanges; x < u->exchanges + EXCHANGES_MAX; x++) {
+        if (!x->is_running)
+            continue;
+        nfs_accounts_free(&x->conn);
+        list_remove(&x->conn.link);
     }
     free(u);
 }

@@ -63,15 +63,14 @@ void s3_worker_conn_gone(struct s3_worker *w)
 }
 
 /* False: newcomers have to wait in the listener's backlog. */
-static bool accept_one(struct s3_server *s, uint32_t *last)
+static bool accept_one(struct s3_server *s, int listener, uint32_t *last)
 {
     struct sockaddr_storage peer;
     socklen_t len = sizeof(peer);
 
     if (atomic_load(&s->connections) >= s->config.connections_max + SPARE)
         return false;
-    const int fd =
-        accept4(s->listener, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    const int fd = accept4(listener, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)
         return errno == EAGAIN || errno == ECONNABORTED;
     *last = worker_next(s, *last);
@@ -85,13 +84,14 @@ static bool accept_one(struct s3_server *s, uint32_t *last)
 
 static void *accept_all(void *arg)
 {
-    struct s3_server *s = arg;
-    struct pollfd listener = {.fd = s->listener, .events = POLLIN};
+    struct s3_acceptor *a = arg;
+    struct s3_server *s = a->server;
+    struct pollfd listener = {.fd = a->fd, .events = POLLIN};
     uint32_t last = 0;
 
     pthread_setname_np(pthread_self(), "s3.accept");
-    while (!atomic_load(&s->is_closing)) {
-        if (poll(&listener, 1, -1) > 0 && !accept_one(s, &last))
+    while (!atomic_load(&a->is_closing)) {
+        if (poll(&listener, 1, -1) > 0 && !accept_one(s, a->fd, &last))
             poll(NULL, 0, PAUSE_MS);
     }
     return NULL;
@@ -117,6 +117,26 @@ static void limit_unsent(int fd)
     const int bytes = 512 << 10;
 
     setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
+int s3_acceptor_start(struct s3_acceptor *a, struct s3_server *s)
+{
+    probe_clients(a->fd);
+    limit_unsent(a->fd);
+    a->server = s;
+    atomic_store(&a->is_closing, false);
+    const int error = -pthread_create(&a->thread, NULL, accept_all, a);
+    if (error != 0)
+        a->server = NULL;
+    return error;
+}
+
+void s3_acceptor_stop(struct s3_acceptor *a)
+{
+    atomic_store(&a->is_closing, true);
+    shutdown(a->fd, SHUT_RDWR); /* ends its poll() */
+    pthread_join(a->thread, NULL);
+    a->server = NULL;
 }
 
 static void workers_free(struct s3_server *s)
@@ -146,10 +166,8 @@ int s3_workers_open(struct s3_server *s)
         w->daemon = s3_front_open(w);
         error = w->daemon != NULL ? 0 : -ENOMEM;
     }
-    probe_clients(s->listener);
-    limit_unsent(s->listener);
     if (error == 0)
-        error = -pthread_create(&s->acceptor, NULL, accept_all, s);
+        error = s3_acceptor_start(&s->fixed, s);
     if (error != 0)
         workers_free(s);
     return error;
@@ -159,7 +177,6 @@ void s3_workers_close(struct s3_server *s)
 {
     check(atomic_load(&s->is_closing));
 
-    shutdown(s->listener, SHUT_RDWR); /* ends its poll() */
-    pthread_join(s->acceptor, NULL);
+    s3_acceptor_stop(&s->fixed);
     workers_free(s);
 }
