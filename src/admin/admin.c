@@ -359,8 +359,8 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         problem_set(&p, PROBLEM_UNREACHABLE, "no_quorum",
                     "the change may not have been made: this node sees no leader");
         problem_why(&p, "changes need a majority of the voters");
-        problem_action(&p, "start nodes until a majority runs, check whether the change was made, "
-                           "and try again if not");
+        problem_action(&p, "see skerry status for the voters that are missing; once a majority is "
+                           "back, check whether the change was made, and try again if not");
     } else if (kind == PROBLEM_TIMED_OUT) {
         problem_set(&p, kind, "timed_out", "the cluster did not answer within %d s",
                     ADMIN_COMMAND_MS / 1000);
@@ -468,7 +468,7 @@ static void admin_answer_behind(struct admin_op *op)
     problem_set(&p, PROBLEM_UNREACHABLE, "no_quorum",
                 "the change was not made: this node may lack the newest state");
     problem_why(&p, "it cannot reach a majority of the voters, or is far behind them");
-    problem_action(&p, "start nodes until a majority runs, or ask another node");
+    problem_action(&p, "ask another node, or see skerry status for the voters that are missing");
     admin_answer_problem(op, &p);
 }
 
@@ -711,7 +711,8 @@ static void admin_held_step(struct admin_op *op)
             &p, PROBLEM_UNREACHABLE, "no_quorum",
             "the change was not made: this node has not heard from a leader since it started");
         problem_why(&p, "changes need a majority of the voters");
-        problem_action(&p, "start nodes until a majority runs, and try again");
+        problem_action(&p, "see skerry status for the voters that are missing, and try again once "
+                           "a majority is back");
         admin_answer_problem(op, &p);
     }
 }
@@ -756,7 +757,8 @@ static void admin_start(struct admin_op *op)
     } else if (op->admin->map == NULL && !admin_is_alone(op)) {
         problem_set(&p, PROBLEM_UNREACHABLE, "starting", "this node has no cluster state yet");
         problem_why(&p, "it has not heard from a leader since it started");
-        problem_action(&p, "wait a moment; if that does not help, start the other nodes");
+        problem_action(&p, "wait a moment; if that does not help, check that the other nodes run "
+                           "and can be reached");
     } else if (strcmp(op->req->method, "GET") != 0 && ref_is_valid(op->name) &&
                admin_map_since_start(op->admin) != NULL &&
                op->admin->map->level < META_LEVEL_REFS) {
@@ -859,6 +861,16 @@ static void admin_on_map(struct map_feed *feed, const struct map *map)
 
 /* ---- For the owner ---- */
 
+void admin_set_endpoints(struct admin *a, const struct admin_endpoints *e)
+{
+    str_copy(a->nbd, sizeof(a->nbd), e->nbd != NULL ? e->nbd : "");
+    str_copy(a->s3, sizeof(a->s3), e->s3 != NULL ? e->s3 : "");
+    a->config.nbd = e->nbd != NULL ? a->nbd : NULL;
+    a->config.s3 = e->s3 != NULL ? a->s3 : NULL;
+    a->config.nfs = e->nfs;
+    a->config.nfs_loopback = e->nfs_loopback;
+}
+
 int admin_open(const struct admin_config *config, struct admin **out)
 {
     struct admin *a = mem_zalloc(sizeof(*a));
@@ -866,14 +878,8 @@ int admin_open(const struct admin_config *config, struct admin **out)
     memcpy(a->no_map.cluster, config->cluster, sizeof(a->no_map.cluster));
     list_init(&a->ops);
     check(gnutls_rnd(GNUTLS_RND_KEY, a->gate.secret, sizeof(a->gate.secret)) == 0);
-    if (config->nbd != NULL) {
-        str_copy(a->nbd, sizeof(a->nbd), config->nbd);
-        a->config.nbd = a->nbd;
-    }
-    if (config->s3 != NULL) {
-        str_copy(a->s3, sizeof(a->s3), config->s3);
-        a->config.s3 = a->s3;
-    }
+    admin_set_endpoints(
+        a, &(struct admin_endpoints){config->nbd, config->s3, config->nfs, config->nfs_loopback});
 
     struct http_config http = {
         .loop = config->loop, .unix_path = config->unix_path, .handle = admin_on_request, .arg = a};

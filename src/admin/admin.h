@@ -216,10 +216,9 @@ struct admin_config {
     const char *node_name;
     const uint8_t *cluster;  /* 16 bytes */
     const struct keys *keys; /* net/keys.h; they change on the control loop */
-    /* "nbd://HOST:PORT" or "nbd+unix://?socket=PATH"; NULL: this node has no NBD. */
-    const char *nbd;
-    const char *s3;               /* "http://HOST:PORT"; NULL: this node has no S3 */
-    struct loop_addr nfs;         /* port 0: this node has no NFS */
+    /* As in struct admin_endpoints. */
+    const char *nbd, *s3;
+    struct loop_addr nfs, nfs_loopback;
     const struct probes *probes;  /* health/probes.h; may be NULL */
     const struct job_watch *jobs; /* jobs/watch.h; may be NULL */
     struct path_watch *paths;     /* health/path_watch.h */
@@ -244,6 +243,14 @@ struct admin;
 
 /* As http_open(). */
 int admin_open(const struct admin_config *config, struct admin **out);
+
+/* Where this node serves clients. */
+struct admin_endpoints {
+    const char *nbd; /* "nbd://HOST:PORT" or "nbd+unix://?socket=PATH"; NULL: it has no NBD */
+    const char *s3;  /* "http://HOST:PORT"; NULL: it has no S3 */
+    struct loop_addr nfs, nfs_loopback; /* port 0: it has none */
+};
+void admin_set_endpoints(struct admin *a, const struct admin_endpoints *e); /* copies the texts */
 
 /* A request that came over the network, to be answered like one of the socket. Only for users (user.h). */
 void admin_handle(struct admin *a, struct http_request *req);

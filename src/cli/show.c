@@ -1,6 +1,7 @@
 /* The commands that ask a node and print what it says. */
 
 #include "cli/cli.h"
+#include "cli/endpoints.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -396,37 +397,40 @@ int cli_volume_check(struct cli *c, struct problem *p)
 
 /* ---- Exports ---- */
 
-/* With the ports, as not every node has a portmapper. An address of the node's own host is of use only
- * there. */
-static void say_mount(const json_t *export)
+/* With the ports, as not every node has a portmapper. */
+static void say_mount(const char *where, const char *address, const char *volume)
 {
-    const char *network = cli_text_of(export, "network"), *nfs = cli_text_of(export, "nfs");
-    const bool is_here = strncmp(network, "127.", 4) == 0 || strncmp(network, "::1", 3) == 0;
-    struct loop_addr addr = {.port = 0}, any = {.port = 0};
-    int host_len = 0;
+    const char *colon = strrchr(address, ':');
 
-    if (loop_addr_parse(nfs, &addr) && (is_here || !loop_addr_is_loopback(&addr)))
-        host_len = (int)(strrchr(nfs, ':') - nfs);
-    loop_addr_parse(nfs[0] == '[' ? "[::]:1" : "0.0.0.0:1", &any);
-    any.port = addr.port;
-    if (loop_addr_equal(&addr, &any))
-        host_len = 0;
-    const unsigned port = addr.port != 0 ? addr.port : NFS_PORT;
-    printf("Next, on a client: mount -t nfs -o port=%u %.*s:/%s /mnt\n"
-           "For NFSv3, add: -o vers=3,proto=tcp,mountport=%u\n",
-           port, host_len > 0 ? host_len : 4, host_len > 0 ? nfs : "NODE",
-           cli_text_of(export, "volume"), port);
+    printf("Next, on %s: mount -t nfs -o port=%s %.*s:/%s /mnt\n"
+           "For NFSv3, add: -o vers=3,proto=tcp,mountport=%s\n",
+           where, colon + 1, (int)(colon - address), address, volume, colon + 1);
 }
 
-static void say_how_to_mount(const struct cli *c, const json_t *export)
+/* A client's address is on loopback exactly if the one that it connects to is. */
+static void say_how_to_mount(struct cli *c, const json_t *export)
 {
-    printf("%s can now mount volume %s%s.\n", cli_text_of(export, "network"),
-           cli_text_of(export, "volume"),
+    const char *network = cli_text_of(export, "network"), *own = cli_text_of(export, "nfs");
+    const char *volume = cli_text_of(export, "volume");
+    const bool is_local = strncmp(network, "127.", 4) == 0 || strcmp(network, "::1") == 0;
+    struct cli_endpoint nfs = {.advice = "This node's NFS does not listen on loopback."};
+
+    if (is_local)
+        str_copy(nfs.address, sizeof(nfs.address), own);
+    else
+        cli_endpoint_find(c, LISTEN_NFS, own, &nfs);
+    const bool can_mount = strchr(nfs.address, ':') != NULL;
+    printf(can_mount ? "%s can now mount volume %s%s.\n"
+                     : "%s is allowed to mount volume %s%s, but no node listens for it yet.\n",
+           network, volume,
            json_is_true(json_object_get(export, "read_only")) ? ", read-only" : "");
     if (strcmp(cli_text_of(export, "squash"), "none") != 0 && cli_value(c, "--anon-uid") == NULL)
         printf("Note: a client's root is mapped to nobody: it cannot write to a new volume, and "
                "may not read all files. To allow that, repeat this command with --squash none.\n");
-    say_mount(export);
+    if (can_mount)
+        say_mount(is_local ? "the node itself" : "a client", nfs.address, volume);
+    else
+        printf("%s\n", nfs.advice);
 }
 
 int cli_export_add(struct cli *c, struct problem *p)
@@ -470,7 +474,7 @@ int cli_export_remove(struct cli *c, struct problem *p)
 
 /* ---- S3 ---- */
 
-static void print_new_key(const json_t *k)
+static void print_new_key(struct cli *c, const json_t *k)
 {
     const char *url = cli_text_of(k, "s3"), *preset = cli_text_of(k, "preset");
     const bool is_limited =
@@ -478,17 +482,22 @@ static void print_new_key(const json_t *k)
         (preset[0] != '\0' && strcmp(preset, "none") != 0) ||
         strspn(cli_text_of(k, "buckets"), "*") < strlen(cli_text_of(k, "buckets"));
     char word[CLI_WORD_MAX];
+    struct cli_endpoint s3;
 
     printf("Created a key for %s. Its secret is never shown again:\n\n", cli_text_of(k, "user"));
     printf("  export AWS_ACCESS_KEY_ID=%s\n", cli_text_of(k, "id"));
     printf("  export AWS_SECRET_ACCESS_KEY=%s\n\n", cli_text_of(k, "secret"));
     if (cli_text_of(k, "expires")[0] != '\0')
         printf("It expires at %s.\n", cli_text_of(k, "expires"));
+    fflush(stdout); /* the secret does not wait for other nodes */
+    cli_endpoint_find(c, LISTEN_S3, url, &s3);
+    if (s3.address[0] != '\0' || !cli_endpoint_is_usable(c, url))
+        url = s3.address;
     if (url[0] != '\0')
         printf("Next: aws --endpoint-url %s s3 %s\n", shell_word(url, word, sizeof(word)),
                is_limited ? "ls" : "mb s3://my-bucket");
-    else
-        printf("Next: start a node with --s3 IP:PORT (this one does not serve S3)\n");
+    if (s3.address[0] == '\0')
+        printf("%s\n", s3.advice);
 }
 
 int cli_s3_key_create(struct cli *c, struct problem *p)
@@ -498,7 +507,7 @@ int cli_s3_key_create(struct cli *c, struct problem *p)
     if (cli_request(c, "POST s3-keys", NULL, body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        print_new_key(reply);
+        print_new_key(c, reply);
     json_decref(reply);
     return 0;
 }

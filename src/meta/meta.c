@@ -585,11 +585,18 @@ static bool own_portal_is_outdated(struct meta *m)
 {
     const struct map *map = feeds_map(&m->feeds);
 
-    if (map == NULL || map->level < META_LEVEL_ATTACH || map->revision < m->own_revision)
+    if (map == NULL || map->level < META_LEVEL_ATTACH || map->revision < m->own_revision ||
+        m->config.nvme_is_pending)
         return false;
     const struct map_node *n = map_node(map, m->config.node);
     const struct loop_addr portal = own_portal(m);
     return n != NULL && !loop_addr_equal(&n->nvme, &portal);
+}
+
+void meta_set_portal(struct meta *m, const struct loop_addr *nvme)
+{
+    m->config.nvme = *nvme;
+    m->config.nvme_is_pending = false;
 }
 
 static void own_publish_portal(struct meta *m)

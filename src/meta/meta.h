@@ -100,6 +100,7 @@ struct meta_config {
     uint8_t join_id[16];  /* of the join that gave the number; zero: it is not compared */
     struct loop_addr advertise;
     struct loop_addr nvme;  /* where the NVMe/TCP target listens; port 0: nowhere */
+    bool nvme_is_pending;   /* the portal in the state stays until meta_set_portal() */
     uint32_t heartbeat_ms;  /* node -> leader; 0: 500 */
     uint32_t down_after_ms; /* silent this long: its OSDs are down; 0: 2,500 */
     uint32_t voter_dead_ms; /* silent this long: replaced as a voter; 0: 30,000, or twice
@@ -124,6 +125,8 @@ struct meta_access *meta_access(struct meta *m);
 /* Who joins with a token is told these besides the secret, and the leader seals with them (net/seal.h). On the
  * control loop. */
 void meta_set_keys(struct meta *m, const struct keys *keys);
+/* Replaces meta_config.nvme. On the control loop. */
+void meta_set_portal(struct meta *m, const struct loop_addr *nvme);
 
 /*
  * At each start of the node that began the cluster (node 1, after raft_core_bootstrap()): makes

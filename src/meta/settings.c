@@ -72,6 +72,18 @@ const struct setting settings[SETTINGS] = {
     [SETTING_CONSOLE_PORT] = {"console.port", SETTING_COUNT, true, 0, 1024, 65535,
                               "the port on which each node serves the console and the admin API; "
                               "`skerry console` sets it"},
+    [SETTING_NBD_PORT] = {"nbd.port", SETTING_COUNT, true, 0, 1, 65535,
+                          "the port, usually 10809, on which each node serves NBD at its own "
+                          "address; `off` closes it and ends its connections"},
+    [SETTING_NFS_PORT] = {"nfs.port", SETTING_COUNT, true, 0, 1, 65535,
+                          "the port, usually 2049, on which each node serves NFS at its own "
+                          "address; `off` closes it and ends its connections"},
+    [SETTING_NVME_PORT] = {"nvme.port", SETTING_COUNT, true, 0, 1, 65535,
+                           "the port, usually 4420, on which each node serves NVMe/TCP at its own "
+                           "address; `off` closes it and ends its connections"},
+    [SETTING_S3_PORT] = {"s3.port", SETTING_COUNT, true, 0, 1, 65535,
+                         "the port, usually 9000, on which each node serves S3 at its own address; "
+                         "`off` closes it and ends its connections"},
     [SETTING_NBD_CONNECTIONS_MAX] = {"nbd.connections_max", SETTING_COUNT, false, 16384, 16, 16384,
                                      "maximum NBD connections per node; also capped at about 370 "
                                      "per GiB of RAM, a cap that is never below 1,024"},

@@ -20,40 +20,13 @@ enum { DRAIN_POLL_MS = 10, RETRY_MS = 2000, LOOPBACK_PORTS = 100 };
 
 /* ---- Addresses ---- */
 
-/* Clients cannot connect to a wildcard address, so they get the advertised one. */
-static void format_endpoint(const struct node *n, const char *scheme, struct loop_addr addr,
-                            char dst[ADMIN_URL_MAX])
-{
-    static const uint8_t zeros[sizeof(addr.ip)];
-    const size_t start = loop_addr_is_v4(&addr) ? 12 : 0;
-    char text[LOOP_ADDR_STR];
-
-    if (memcmp(addr.ip + start, zeros, sizeof(addr.ip) - start) == 0)
-        memcpy(addr.ip, n->conf.advertise.ip, sizeof(addr.ip));
-    loop_addr_format(&addr, text, sizeof(text));
-    snprintf(dst, ADMIN_URL_MAX, "%s%s", scheme, text);
-}
-
-static json_t *endpoint_json(const struct node *n, bool is_off, const char *scheme,
-                             struct loop_addr addr)
-{
-    char text[ADMIN_URL_MAX];
-
-    format_endpoint(n, scheme, addr, text);
-    return is_off ? json_null() : json_string(text);
-}
-
 json_t *node_say_endpoints(void *node)
 {
     const struct node *n = node;
-    const struct node_conf *conf = &n->conf;
     const struct node_console *c = &n->console;
     json_t *row = json_object();
 
-    json_object_set_new(row, "nbd", endpoint_json(n, conf->nbd_off, "nbd://", conf->nbd));
-    json_object_set_new(row, "nfs", endpoint_json(n, conf->nfs_off, "", conf->nfs));
-    json_object_set_new(
-        row, "s3", endpoint_json(n, conf->s3_off, conf->s3_tls ? "https://" : "http://", conf->s3));
+    node_listen_say_endpoints(n, row);
     json_object_set_new(row, "console", c->url[0] != '\0' ? json_string(c->url) : json_null());
     json_object_set_new(row, "console_error",
                         c->error[0] != '\0' ? problem_text(c->error) : json_null());
@@ -82,7 +55,7 @@ static int login_fill(struct node *n, uint32_t host_id, struct login *out)
     if (n->console.url[0] != '\0')
         str_copy(url, sizeof(url), n->console.url);
     else if (node_has_other_api(n))
-        format_endpoint(n, "https://", conf->http, url);
+        node_format_endpoint(n, "https://", conf->http, url);
 
     const bool is_https = strncmp(url, "https:", strlen("https:")) == 0;
     if (url[0] == '\0' || !str_copy(out->url, sizeof(out->url), url) ||
@@ -161,7 +134,7 @@ static int console_listen(struct node *n, struct problem *p)
         problem_why(p, "cannot listen on port %u: %s", c->port, strerror(-result));
         return -1;
     }
-    format_endpoint(n, config.is_https ? "https://" : "http://", config.addr, c->url);
+    node_format_endpoint(n, config.is_https ? "https://" : "http://", config.addr, c->url);
     log_info("node", "the console is at %s", c->url);
     return 0;
 }

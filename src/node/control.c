@@ -124,6 +124,7 @@ static int control_start_meta(struct node *n)
                                .advertise = n->conf.advertise,
                                .nvme =
                                    n->conf.nvme_off ? (struct loop_addr){.port = 0} : n->conf.nvme,
+                               .nvme_is_pending = node_listen_follows_setting(n, LISTEN_NVME),
                                .heartbeat_ms = n->conf.silence_ms / 5,
                                .down_after_ms = n->conf.silence_ms,
                                .election_ms = n->conf.election_ms,
@@ -229,9 +230,6 @@ static int admin_open_on_loop(void *arg)
                                   .node_name = n->conf.name,
                                   .cluster = n->identity.cluster,
                                   .keys = &n->rotation.keys,
-                                  .nbd = n->nbd_url[0] == '\0' ? NULL : n->nbd_url,
-                                  .s3 = n->s3_url[0] == '\0' ? NULL : n->s3_url,
-                                  .nfs = n->conf.nfs,
                                   .probes = &n->health->probes,
                                   .jobs = &n->health->jobs,
                                   .paths = &n->health->paths,
@@ -249,9 +247,9 @@ static int admin_open_on_loop(void *arg)
                                   .say = node_say,
                                   .node_is_up = node_is_up,
                                   .arg = n};
-    if (n->conf.nfs_off)
-        config.nfs.port = 0;
     int result = admin_open(&config, &n->admin);
+    if (result == 0)
+        node_listen_tell_admin(n);
     if (result == 0 && n->metrics != NULL && n->conf.http_api)
         metrics_set_api(n->metrics, n->admin);
     return result;

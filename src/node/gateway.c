@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "gw/nfs/portmap.h"
 #include "host/address.h"
 #include "io/cgroup.h"
 
@@ -151,6 +152,7 @@ static int gateway_nvme_on_loop(void *arg)
 {
     struct gateway *g = arg;
     const struct node *n = g->node;
+    const bool listens = g == &n->gateways[0];
     struct nvme_server_config nvme = {
         .loop = g->thread.loop,
         .client = g->client.client,
@@ -158,34 +160,44 @@ static int gateway_nvme_on_loop(void *arg)
         .node = n->identity.node,
         .keys = n->rotation.keys,
         .version = SKERRY_VERSION,
-        .listen = g == &n->gateways[0] ? &n->conf.nvme : NULL,
+        .listen = listens && !n->conf.nvme_off ? &n->conf.nvme : NULL,
     };
 
     if (g->nbd == NULL) {
         gw_block_buffers_init(nvme.buffers, nvme.loop, 0, n->gateways_count);
         gw_buffers_tell(nvme.buffers, g->client.net);
     }
-    for (uint32_t i = 1; nvme.listen != NULL && i < n->gateways_count; i++)
+    for (uint32_t i = 1; listens && i < n->gateways_count; i++)
         nvme.others[nvme.others_count++] = n->gateways[i].nvme;
     return nvme_server_create(&nvme, &g->nvme);
 }
 
-/* Where hosts look if they are given no port. It is only a help, so another service may have it. */
+struct loop_addr node_nvme_discovery_address(const struct node_conf *conf,
+                                             const struct loop_addr *nvme)
+{
+    enum { DISCOVERY_PORT = 8009 };
+    const bool has_discovery = conf->nvme_discovery &&
+                               nvme->port == listen_protocols[LISTEN_NVME].usual_port &&
+                               conf->http.port != DISCOVERY_PORT;
+    struct loop_addr at = *nvme;
+
+    at.port = has_discovery ? DISCOVERY_PORT : 0;
+    return at;
+}
+
+/* It is only a help, so another service may have the port. */
 static int gateway_discovery_on_loop(void *arg)
 {
-    enum { NVME_PORT = 4420, DISCOVERY_PORT = 8009 };
     const struct gateway *g = arg;
     const struct node_conf *conf = &g->node->conf;
-    struct loop_addr at = conf->nvme;
+    const struct loop_addr at = node_nvme_discovery_address(conf, &conf->nvme);
 
-    if (g->nvme == NULL || !conf->nvme_discovery || at.port != NVME_PORT ||
-        conf->http.port == DISCOVERY_PORT)
+    if (conf->nvme_off || at.port == 0)
         return 0;
-    at.port = DISCOVERY_PORT;
     const int result = nvme_server_listen_for_discovery(g->nvme, &at);
     if (result < 0)
-        log_info("node", "no NVMe discovery on port %d, so hosts have to name port %d: %s",
-                 DISCOVERY_PORT, NVME_PORT, strerror(-result));
+        log_info("node", "no NVMe discovery on port %u, so hosts have to name port %u: %s", at.port,
+                 conf->nvme.port, strerror(-result));
     return 0;
 }
 
@@ -235,7 +247,6 @@ static int gateway_register_on_loop(void *arg)
  * hosts cannot reach, such as those of a demo. */
 static int gateway_start_portmapper(struct node *n, struct problem *p)
 {
-    enum { NFS_PORT = 2049, PORTMAPPER_PORT = 111 };
     struct gateway *g = &n->gateways[0];
     struct loop_addr *at = &n->conf.portmapper;
     char text[LOOP_ADDR_STR];
@@ -245,9 +256,9 @@ static int gateway_start_portmapper(struct node *n, struct problem *p)
         return 0;
     if (!n->conf.portmapper_given) {
         *at = n->conf.nfs;
-        at->port = PORTMAPPER_PORT;
+        at->port = PORTMAP_OWN_PORT;
     }
-    if (n->conf.portmapper_given || n->conf.nfs.port == NFS_PORT) {
+    if (n->conf.portmapper_given || n->conf.nfs.port == PORTMAP_NFS_PORT) {
         result = node_thread_call(&g->thread, gateway_portmapper_on_loop, g);
         if (result == 0)
             return 0;
@@ -330,17 +341,18 @@ static int gateway_start_clients(struct node *n, struct problem *p)
 int node_gateway_start(struct node *n, struct problem *p)
 {
     struct gateway *first = &n->gateways[0];
+    const bool has_nbd = !n->conf.nbd_off || n->conf.nbd_socket[0] != '\0';
     int result = 0;
 
     if (gateway_start_clients(n, p) < 0)
         return -1;
-    if (n->nbd_url[0] != '\0' && gateway_open_nbd_tls(n, p) < 0)
+    if (has_nbd && gateway_open_nbd_tls(n, p) < 0)
         return -1;
-    if (n->nbd_url[0] != '\0')
+    if (has_nbd)
         result = gateway_start_on_all_loops(n, gateway_nbd_on_loop);
     if (result < 0)
         return nbd_cannot_listen(n, result, p);
-    if (!n->conf.nvme_off)
+    if (!n->conf.nvme_off || node_listen_follows_setting(n, LISTEN_NVME))
         result = gateway_start_on_all_loops(n, gateway_nvme_on_loop);
     if (result < 0)
         return node_cannot_listen_at(result, &n->conf.nvme, "for NVMe hosts", "--nvme", p);
@@ -391,6 +403,7 @@ static int gateway_stop_on_loop(void *arg)
     struct gateway *g = arg;
     struct node *n = g->node;
 
+    n->listen.is_stopped = true;
     if (g->nbd != NULL)
         nbd_server_stop(g->nbd, n->control.loop, &n->msg_nbd_stopped);
     if (g->nvme != NULL)

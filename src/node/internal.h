@@ -52,6 +52,7 @@
 #include "node/health.h"
 #include "node/history.h"
 #include "node/key_watch.h"
+#include "node/listen.h"
 #include "node/state_copy.h"
 #include "node/thread.h"
 #include "osd/osd.h"
@@ -238,8 +239,6 @@ struct node {
     atomic_bool lacks_io_flusher; /* it is none, and the host has kernel clients */
     uint32_t incarnation;
     struct nbd_tls *nbd_tls;
-    char nbd_url[ADMIN_URL_MAX]; /* empty: no NBD */
-    char s3_url[ADMIN_URL_MAX];  /* empty: --s3 off */
 
     struct nodedir_peers peers; /* as they were last written down; main's */
     struct runner *runners;     /* one for each kind of job */
@@ -268,6 +267,7 @@ struct node {
     struct disk_records disk_records;
     struct key_watch key_watch;
     struct node_console console;
+    struct node_listen listen;
     struct map_feed control_settings;
     uint32_t backups_ordered; /* jobs that waited for their first worker in the last map */
 
@@ -541,6 +541,9 @@ void node_control_free(struct node *n);
 net_endpoint node_client_endpoint(const struct node *n, uint32_t number);
 int node_gateways_start_threads(struct node *n); /* -errno */
 int node_gateway_start(struct node *n, struct problem *p);
+/* Where hosts that are given no port look for the target at `nvme`. Port 0: nowhere. On any thread. */
+struct loop_addr node_nvme_discovery_address(const struct node_conf *conf,
+                                             const struct loop_addr *nvme);
 /* Serve what is in flight, drop the connections; within `ms`. */
 void node_gateway_stop(struct node *n, uint32_t ms);
 void node_gateways_end_threads(struct node *n);

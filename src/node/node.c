@@ -127,28 +127,6 @@ static int node_check_admin(const struct node_conf *conf, struct problem *p)
     return -1;
 }
 
-/* The address at which images are said to be reached. If there is a port, it is used, because other
- * machines may reach it, too. */
-static void node_name_nbd(struct node *n)
-{
-    char addr[LOOP_ADDR_STR];
-
-    loop_addr_format(&n->conf.nbd, addr, sizeof(addr));
-    if (!n->conf.nbd_off)
-        snprintf(n->nbd_url, sizeof(n->nbd_url), "nbd://%s", addr);
-    else if (n->conf.nbd_socket[0] != '\0')
-        snprintf(n->nbd_url, sizeof(n->nbd_url), "nbd+unix://?socket=%s", n->conf.nbd_socket);
-}
-
-static void node_name_s3(struct node *n)
-{
-    char addr[LOOP_ADDR_STR];
-
-    loop_addr_format(&n->conf.s3, addr, sizeof(addr));
-    if (!n->conf.s3_off)
-        snprintf(n->s3_url, sizeof(n->s3_url), "http%s://%s", n->conf.s3_tls ? "s" : "", addr);
-}
-
 static int node_identify(struct node *n, struct problem *p)
 {
     struct net_identity *id = &n->net_identity;
@@ -172,8 +150,6 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
         node_check_admin(&n->conf, p) < 0 || node_conf_complete(&n->conf, &n->identity, p) < 0)
         return -1;
 
-    node_name_nbd(n);
-    node_name_s3(n);
     node_make_admin_dir(n->conf.admin);
     log_set(log_stderr(), n->conf.log_level, n->conf.name);
     audit_set_sink(log_stderr_unkept());
@@ -196,6 +172,7 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
         return -1;
     nodedir_read_peers(n->conf.dir, &n->peers);
     node_console_init(n);
+    node_listen_init(n);
     list_init(&n->surveys);
     list_init(&n->says_all);
     list_init(&n->fences);

@@ -11,6 +11,7 @@ static void settings_on_control(struct map_feed *f, const struct map *map)
     struct node *n = container_of(f, struct node, control_settings);
 
     node_console_set_port(n, (uint16_t)map_config(map, SETTING_CONSOLE_PORT));
+    node_listen_see_map(n);
     node_jobs_see_map(n, map);
     cluster_stop_see_map(n, map);
     if (!n->conf.log_given)
@@ -22,8 +23,12 @@ static void settings_on_control(struct map_feed *f, const struct map *map)
 static uint32_t connections_max(const struct gateway *g, enum setting_id id)
 {
     const uint32_t wanted = (uint32_t)map_config(g->map, id);
+    uint32_t most = g->node->connections_most;
 
-    return wanted < g->node->connections_most ? wanted : g->node->connections_most;
+    /* At the start, the descriptors were shared among three protocols. */
+    if (g->node->conf.nvme_off && map_config(g->map, SETTING_NVME_PORT) != 0)
+        most -= most / 4;
+    return wanted < most ? wanted : most;
 }
 
 static void settings_on_gateway(struct map_feed *f, const struct map *map)
@@ -79,8 +84,11 @@ json_t *node_say_settings(void *gateway)
         uint64_t value = map_config(g->map, id);
         bool own = is_own(n, id, &value);
         setting_format(&settings[i], value, text, sizeof(text));
+        const enum listen_kind kind = listen_kind_of(&settings[i]);
         json_object_set_new(all, settings[i].name,
-                            json_pack("{s:s, s:b}", "value", text, "own", own));
+                            kind != LISTEN_KINDS
+                                ? node_listen_say_setting(g, kind)
+                                : json_pack("{s:s, s:b}", "value", text, "own", own));
     }
     return json_pack("{s:o}", "settings", all);
 }

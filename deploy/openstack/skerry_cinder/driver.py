@@ -250,7 +250,7 @@ class SkerryDriver(driver.VolumeDriver):
         })["nvme"]
         if not nvme["portals"]:
             self._release(volume, connector)
-            raise ApiError(data="no node serves NVMe/TCP; set [nvme] listen in the node files")
+            raise ApiError(data="no node serves NVMe/TCP; run skerry config set nvme.port 4420")
         return {"driver_volume_type": "nvmeof", "data": {
             "target_nqn": nvme["nqn"],
             "vol_uuid": nvme["uuid"],

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/internal.h"
+#include "admin/listen.h"
 #include "base/nearest.h"
 #include "base/text.h"
 #include "meta/disk_key.h"
@@ -87,7 +88,9 @@ static json_t *node_to_json(const struct map_node *n, const json_t *said, const 
                         : json_is_true(json_object_get(one, "own")) ? "own"
                                                                     : "cluster";
 
-    return json_pack("{s:s, s:s, s:O?}", "node", n->name, "state", state, "value", value);
+    return json_pack("{s:s, s:s, s:O?, s:O*, s:O*}", "node", n->name, "state", state, "value",
+                     value, "address", json_object_get(one, "address"), "error",
+                     json_object_get(one, "error"));
 }
 
 static const json_t *said_by(const json_t *nodes, const char *name)
@@ -170,6 +173,8 @@ static void admin_setting_set(struct admin_op *op)
         return;
     /* Older nodes would ignore it, and leave gaps in the log. */
     if (s == &settings[SETTING_AUDIT_S3_OBJECTS] && !admin_has_level(op, META_LEVEL_ORIGIN))
+        return;
+    if (listen_kind_of(s) != LISTEN_KINDS && !admin_has_level(op, META_LEVEL_LISTEN))
         return;
     if (take_value(op, s, value, &p))
         submit(op, s, value);

@@ -400,7 +400,12 @@ static void admin_export_add(struct admin_op *op)
 /* … and where this node serves it. */
 static json_t *json_new_export(const struct admin_op *op, const struct map_export *e)
 {
-    const struct loop_addr *nfs = &op->admin->config.nfs;
+    const struct admin_config *config = &op->admin->config;
+    struct loop_addr client = {0};
+
+    memcpy(client.ip, e->network.ip, sizeof(client.ip));
+    const struct loop_addr *nfs =
+        loop_addr_is_loopback(&client) ? &config->nfs_loopback : &config->nfs;
     const struct map_volume *v = map_volume(op->admin->map, e->volume); /* NFS takes no ref */
     json_t *object = admin_json_export(op->admin->map, v != NULL ? v->name : op->subject, e);
     char addr[LOOP_ADDR_STR];

@@ -48,7 +48,24 @@ const struct health_code health_codes[] = {
      "over its vote.",
      "The host, the process or the network is down.",
      "On that host, run `systemctl start skerry`, and find the cause with `journalctl -u skerry`. "
-     "If it is permanently lost, run `skerry node remove NODE --lost`."},
+     "If it is permanently lost, run `skerry node remove NODE --lost`. That gives up any data that "
+     "only this node holds, so `skerry status` suggests it only when there is none."},
+    {"VOTERS_CROWDED", STATUS_WARN,
+     "One failure domain of a pool, such as a rack, holds so many voters that its loss would end "
+     "quorum. Writes would then stop, although the data has replicas elsewhere.",
+     "The nodes that are up are in fewer than three failure domains. Or the leader has not moved a "
+     "vote yet: a node that has failed repeatedly gets none for up to 16 minutes, and a leader of "
+     "release 0.4 spreads votes less well.",
+     "Start any node that is down, and finish any upgrade. With two failure domains, join a node "
+     "in a third; it needs no disk. To accept the risk, mute this check."},
+    {"LISTEN_FAILED", STATUS_WARN,
+     "A node cannot open the port that `nbd.port`, `nvme.port`, `nfs.port` or `s3.port` asks for. "
+     "Clients can still use the other nodes.",
+     "Another program has the port, the port is below 1024 and the node lacks "
+     "`CAP_NET_BIND_SERVICE`, or the node's advertised address is not one of its host's.",
+     "Stop that program (`ss -ltnp` shows it), or choose another port with `skerry config set`. "
+     "The node tries again every 2 s. To give one node another address, set the protocol's "
+     "`listen` in its node file."},
     {"NVME_NO_PATH", STATUS_WARN,
      "An NVMe host has lost its last path to an image, so its I/O waits. Only nodes that have been "
      "running since then report this.",
@@ -59,7 +76,7 @@ const struct health_code health_codes[] = {
      "An NVMe host reaches an image through only one node. Its I/O would wait while that node is "
      "down. `skerry osd ok-to-stop NODE` lists all hosts that depend on a node.",
      "Its other nodes are down, were removed, or were down when it connected. Or the host does not "
-     "use multipath, or only one node has `[nvme] listen`.",
+     "use multipath, or only one node serves NVMe/TCP.",
      "Start the nodes, or run `nvme connect-all` on the host. Under OpenStack, set "
      "`volume_use_multipath` and live-migrate the instance. If one path is intended, mute this "
      "check."},

@@ -11,7 +11,8 @@ enum {
     REPORT_FIELDS_VOLUMES = 6,
     REPORT_FIELDS_OBSTACLES = 7,
     REPORT_FIELDS_RISKS = 8,
-    REPORT_FIELDS = 9
+    REPORT_FIELDS_INDEX = 9,
+    REPORT_FIELDS = 10
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
@@ -104,6 +105,20 @@ static void index_get(struct unpack *u, struct index_troubles *out)
     }
 }
 
+static void listen_errors_put(struct pack *p, const uint8_t errors[LISTEN_KINDS])
+{
+    pack_array(p, LISTEN_KINDS);
+    for (uint32_t i = 0; i < LISTEN_KINDS; i++)
+        pack_u64(p, errors[i]);
+}
+
+static void listen_errors_get(struct unpack *u, uint8_t out[LISTEN_KINDS])
+{
+    unpack_array_exact(u, LISTEN_KINDS);
+    for (uint32_t i = 0; i < LISTEN_KINDS; i++)
+        out[i] = (uint8_t)unpack_u64(u, UINT8_MAX);
+}
+
 struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPORT_MAX])
 {
     struct pack p;
@@ -125,6 +140,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     obstacles_put(&p, &r->obstacles);
     risks_put(&p, &r->risks);
     index_put(&p, &r->index);
+    listen_errors_put(&p, r->listen_errors);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -156,8 +172,10 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
         obstacles_get(&u, &r.obstacles);
     if (fields >= REPORT_FIELDS_RISKS)
         risks_get(&u, &r.risks);
-    if (fields >= REPORT_FIELDS)
+    if (fields >= REPORT_FIELDS_INDEX)
         index_get(&u, &r.index);
+    if (fields >= REPORT_FIELDS)
+        listen_errors_get(&u, r.listen_errors);
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

@@ -5,7 +5,8 @@
  *    [volumes near a limit, the fullest, its percent of bytes, and of files],
  *    [subject, cause, subject, cause... of its OSDs' obstacles],
  *    [an OSD whose log device is in RAM, whether it lacks PR_SET_IO_FLUSHER, has tls = off, has peers without a key],
- *    [MiB of disk.memory that it asks for, and for each enum index_trouble: OSDs, the first one]]
+ *    [MiB of disk.memory that it asks for, and for each enum index_trouble: OSDs, the first one],
+ *    [for each enum listen_kind: the errno with which its port cannot be opened, or 0]]
  *
  * Release 0.3 sends only the first five.
  *
@@ -18,6 +19,7 @@
 
 #include <stdbool.h>
 
+#include "admin/listen.h"
 #include "base/bytes.h"
 #include "meta/obstacles.h"
 #include "volume/fullness.h"
@@ -69,6 +71,7 @@ struct peer_report {
     struct obstacles obstacles;
     struct host_risks risks;
     struct index_troubles index;
+    uint8_t listen_errors[LISTEN_KINDS];
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path); /* keeps the end of a long one */

@@ -300,6 +300,11 @@ void probes_run(struct probes *p)
     probes_list_reports(p);
 }
 
+const char *probes_dir_of(const struct probes *p, uint32_t node)
+{
+    return node <= NET_NODES_MAX && p->peers[node] != NULL ? p->peers[node]->report.dir : "";
+}
+
 bool probes_handle(struct probes *p, struct rpc_request *req)
 {
     const uint64_t node = net_endpoint_id(req->from);

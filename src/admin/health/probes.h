@@ -61,6 +61,9 @@ struct probes {
 void probes_run(struct probes *p);   /* once a second */
 void probes_close(struct probes *p); /* the loop is dead */
 
+/* The directory that a node last reported, however long ago. Empty: it is not known. */
+const char *probes_dir_of(const struct probes *p, uint32_t node);
+
 bool probes_handle(struct probes *p, struct rpc_request *req); /* false: it is not a probe */
 /* For the net's resolve(): whose address a connection to `e` takes. */
 net_endpoint probes_target(net_endpoint e);

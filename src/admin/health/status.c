@@ -127,7 +127,7 @@ static bool status_is_told(const struct status_input *in, const struct map_setti
 static void status_check_copies(const struct status_input *in, struct status_report *r)
 {
     char copies[STATUS_LIST_MAX] = "", text[2 * META_NAME_MAX + 8];
-    const char *first = NULL;
+    bool are_originals_up = true;
     uint32_t count = 0;
     uint64_t id;
 
@@ -140,19 +140,19 @@ static void status_check_copies(const struct status_input *in, struct status_rep
             continue;
         snprintf(text, sizeof(text), "of %s at %s", n->name, t->value);
         status_list(copies, text);
-        if (count++ == 0)
-            first = n->name;
+        count++;
+        are_originals_up &= in->node_is_up(in->arg, n->id);
     }
     if (count == 0)
         return;
     struct status_check *c = status_add(r, "NODE_COPIED", STATUS_WARN);
     c->count = count;
     status_say(c->message, "a copy of a node's directory was started, and refused: %s", copies);
-    status_say(
-        c->action,
-        "delete that copy; if the original is gone, run skerry node remove %s --lost and let the "
-        "host join again%s",
-        first, status_likewise(c));
+    status_say(c->action, "delete that copy%s%s",
+               are_originals_up
+                   ? ""
+                   : ", unless the original is gone: see skerry health explain NODE_COPIED",
+               status_likewise(c));
 }
 
 /* The images that clients have reported under this prefix, each with its host. `last` may be NULL. */
@@ -246,7 +246,7 @@ static void status_check_damage(const struct status_input *in, struct status_rep
         const char *setting, *code, *what, *action;
     } kinds[] = {
         {META_UNREADABLE_SETTING, "DATA_UNREADABLE", "a block is unreadable on every disk",
-         "start what is down, or"},
+         "bring back any disk that skerry osd list shows as down, or"},
         {META_DIFFERS_SETTING, "DATA_DIFFERS", "disks disagree about data",
          "compare it with a backup;"},
     };
@@ -300,7 +300,8 @@ static void status_judge_writable(const struct status_input *in, const char *mis
         status_say(r->writable_why, "too few voters can persist changes");
         status_say(c->message, "only %u of %u voters can persist changes; missing: %s",
                    r->voters_up, r->voters, missing);
-        status_say(c->action, "start what is down, and see VOTER_STUCK");
+        status_say(c->action, "%ssee VOTER_STUCK",
+                   r->nodes_up < r->nodes ? "start the nodes that are down, and " : "");
     } else if (r->pgs == 0) {
         status_no_pool(in->map, r);
     } else if (r->pgs_blocked > 0) {
@@ -362,6 +363,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_watched(in, out);
     status_check_nodes(in, out);
     status_check_voters(in, out);
+    status_check_listeners(in, out);
     status_check_clocks(in, out);
     status_check_copies(in, out);
     status_check_held_up_jobs(in->map, out);

@@ -19,8 +19,9 @@
  * Writable: Raft has a leader, there is a PG, and none is blocked. A full OSD still takes
  * overwrites; it has a check of its own.
  *
- * Survives another failure: the cluster is writable, and whichever node fails next, every PG keeps
- * min_size members of S, Raft a majority of its voters, and every connected NVMe host a path.
+ * Survives another failure: the cluster is writable, and whichever failure domain of a pool fails
+ * next, its PGs keep min_size members of S, and Raft a majority of its voters. Every connected NVMe host
+ * has a path through a second node.
  */
 
 #ifndef ADMIN_HEALTH_STATUS_H
@@ -135,10 +136,15 @@ void status_check_pools(const struct status_input *in,
 
 /* status_nodes.c */
 void status_check_nodes(const struct status_input *in, struct status_report *r);
+bool status_has_node_down(const struct status_input *in);
 void status_check_voters(const struct status_input *in, struct status_report *r);
+bool status_voter_is_up(const struct status_input *in, const struct raft_core_member *member);
 void status_count_voters(const struct status_input *in, struct status_report *r,
                          char missing[STATUS_LIST_MAX]);
 void status_no_quorum(const struct map *m, const char *missing, struct status_report *r);
+
+/* status_listen.c */
+void status_check_listeners(const struct status_input *in, struct status_report *r);
 
 /* status_survival.c. Call it once `writable` is known. */
 void status_judge_survives(const struct status_input *in, struct status_report *r);

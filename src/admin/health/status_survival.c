@@ -1,92 +1,288 @@
-/* Whether the cluster survives another failure. */
+/*
+ * Whether the cluster survives another failure, and whether one failure domain holds its quorum.
+ *
+ * A failure is the loss of one failure domain of a pool, or of one node if the pool's domain is the
+ * disk. A PG is judged by the domains of its own pool, and the voters by those of every pool.
+ */
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "admin/health/status.h"
 #include "base/plural.h"
+#include "base/pool.h"
 
-struct status_members {
-    uint32_t count, osds[META_MEMBERS_MAX];
+enum { DOMAINS_FOR_QUORUM = 3 };
+
+/* What fails together. For each kind of domain, an array numbers the nodes as map_locations() does. */
+struct domains {
+    const struct map *map;
+    uint32_t *of[MAP_DOMAIN_LAST + 1]; /* NULL: no pool has this kind. MAP_DOMAIN_OSD: each node */
 };
 
-/* Members of S that are up and not on node `without` (0: on any node). */
-static struct status_members status_members_up(const struct map *m, const struct map_pg *pg,
-                                               uint32_t without)
-{
-    struct status_members up = {0};
+struct domain {
+    uint32_t kind, number;
+};
 
-    for (uint32_t i = 0; i < pg->set_count; i++) {
-        const struct map_osd *o = map_osd(m, pg->set[i]);
-        if (status_osd_is_up(o) && (without == 0 || o->node != without))
-            up.osds[up.count++] = o->id;
+struct domain_name {
+    char text[STATUS_TEXT_MAX / 3];
+};
+
+static void domains_init(struct domains *d, const struct map *m)
+{
+    *d = (struct domains){.map = m};
+    d->of[MAP_DOMAIN_OSD] = mem_zalloc((m->nodes_count + 1) * sizeof(uint32_t));
+    for (uint32_t i = 0; i < m->nodes_count; i++)
+        d->of[MAP_DOMAIN_OSD][i] = i;
+    for (const struct map_pool *p = m->pools; p < m->pools + m->pools_count; p++) {
+        if (d->of[p->domain] == NULL)
+            d->of[p->domain] = map_locations(m, p->domain);
     }
-    return up;
 }
 
-/* The node whose loss would block this PG, 0 if there is none. */
-static uint32_t status_pg_fatal_node(const struct map *m, const struct map_pool *pool,
-                                     const struct map_pg *pg)
+static void domains_deinit(struct domains *d)
 {
+    for (size_t kind = 0; kind < COUNT_OF(d->of); kind++)
+        free(d->of[kind]);
+}
+
+/* UINT32_MAX: the node has left the map. */
+static uint32_t domain_of(const struct domains *d, uint32_t kind, uint32_t node)
+{
+    const struct map_node *n = map_node(d->map, node);
+
+    return n != NULL ? d->of[kind][n - d->map->nodes] : UINT32_MAX;
+}
+
+/* `node n1`, or `failure domain "hall-1"` if it has several nodes. */
+static struct domain_name domain_name(const struct domains *d, struct domain domain)
+{
+    struct domain_name name = {"a removed node"};
+    uint32_t nodes = 0;
+
+    for (uint32_t i = 0; i < d->map->nodes_count; i++)
+        nodes += d->of[domain.kind][i] == domain.number;
+    if (nodes == 0)
+        return name;
+    const struct map_node *first = &d->map->nodes[domain.number];
+    char path[META_NAME_MAX];
+    memcpy(path, first->location, sizeof(path));
+    for (char *slash = strrchr(path, '/'); slash != NULL; slash = strrchr(path, '/')) {
+        *slash = '\0';
+        if (!map_domain_is_same(path, first->location, domain.kind)) {
+            *slash = '/';
+            break;
+        }
+    }
+    if (nodes == 1)
+        snprintf(name.text, sizeof(name.text), "node %.64s", first->name);
+    else
+        snprintf(name.text, sizeof(name.text), "failure domain \"%.64s\"", path);
+    return name;
+}
+
+static bool has_domain_of_several_nodes(const struct domains *d)
+{
+    for (size_t kind = 0; kind < COUNT_OF(d->of); kind++) {
+        for (uint32_t i = 0; d->of[kind] != NULL && i < d->map->nodes_count; i++) {
+            if (d->of[kind][i] != i)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* ---- PGs ---- */
+
+/* False: the loss of one domain would block the PG, and `why` names it. */
+static bool pg_survives(const struct domains *d, const struct map_pool *pool,
+                        const struct map_pg *pg, char why[STATUS_TEXT_MAX])
+{
+    const struct map *m = d->map;
     const bool shares_domains = map_count_domains(m, pool, pg->set, pg->set_count) < pg->set_count;
+    uint32_t osds[META_MEMBERS_MAX], places[META_MEMBERS_MAX], up = 0;
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct map_osd *o = map_osd(m, pg->set[i]);
         if (!status_osd_is_up(o))
             continue;
-        const struct status_members left = status_members_up(m, pg, o->node);
-        if (left.count < pool->min_size ||
-            (shares_domains && !map_are_enough(m, pool, pg, left.osds, left.count)))
-            return o->node;
+        osds[up] = o->id;
+        places[up++] = domain_of(d, pool->domain, o->node);
     }
-    return 0;
+    for (uint32_t lost = 0; lost < up; lost++) {
+        uint32_t left[META_MEMBERS_MAX], count = 0;
+        for (uint32_t i = 0; i < up; i++) {
+            if (places[i] != places[lost])
+                left[count++] = osds[i];
+        }
+        if (count >= pool->min_size &&
+            (!shares_domains || map_are_enough(m, pool, pg, left, count)))
+            continue;
+        status_say(why,
+                   "pg %u.%x of pool \"%s\" has %u in-sync %s up; without %s, it would %s than "
+                   "min_size %u",
+                   pool->id, (unsigned)pg->id, pool->name, up,
+                   pool->data_shards != 0 ? "shards" : plural(up, "replica", "replicas"),
+                   domain_name(d, (struct domain){pool->domain, places[lost]}).text,
+                   count < pool->min_size ? "have fewer" : "be in fewer failure domains",
+                   pool->min_size);
+        return false;
+    }
+    return true;
 }
 
-static void status_judge_pg(const struct map *m, const struct map_pool *pool,
-                            const struct map_pg *pg, struct status_report *r)
+static bool pgs_survive(const struct domains *d, char why[STATUS_TEXT_MAX])
 {
-    const uint32_t node = r->survives_why[0] == '\0' ? status_pg_fatal_node(m, pool, pg) : 0;
-    const struct map_node *n = map_node(m, node);
+    const struct map *m = d->map;
 
-    if (node == 0)
+    for (const struct map_pg *pg = m->pgs; pg < m->pgs + m->pgs_count; pg++) {
+        const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
+        if (pool != NULL && !pg_survives(d, pool, pg, why))
+            return false;
+    }
+    return true;
+}
+
+/* ---- Voters ---- */
+
+struct crowd {
+    struct domain domain;
+    uint32_t voters;
+};
+
+/* The domain of this kind that has the most voters. */
+static struct crowd largest_crowd(const struct status_input *in, const struct domains *d,
+                                  uint32_t kind, bool only_up)
+{
+    uint32_t places[RAFT_SERVERS_MAX], count = 0;
+    struct crowd largest = {0};
+
+    for (uint32_t i = 0; i < in->raft->members_count; i++) {
+        const struct raft_core_member *member = &in->raft->members[i];
+        const uint32_t place = domain_of(d, kind, member->id);
+        if (member->role != RAFT_CORE_VOTER || place == UINT32_MAX ||
+            (only_up && !status_voter_is_up(in, member)))
+            continue;
+        struct crowd crowd = {{kind, place}, 0};
+        places[count++] = place;
+        for (uint32_t k = 0; k < count; k++)
+            crowd.voters += places[k] == place;
+        if (crowd.voters > largest.voters)
+            largest = crowd;
+    }
+    return largest;
+}
+
+/* The failure that would take the most votes. */
+static struct crowd worst_loss(const struct status_input *in, const struct domains *d)
+{
+    struct crowd worst = {.voters = 1};
+
+    for (uint32_t kind = 0; kind < COUNT_OF(d->of); kind++) {
+        if (d->of[kind] == NULL)
+            continue;
+        const struct crowd crowd = largest_crowd(in, d, kind, true);
+        if (crowd.voters > worst.voters)
+            worst = crowd;
+    }
+    return worst;
+}
+
+/* Domains with a node that could be given a vote. */
+static uint32_t count_domains(const struct status_input *in, const struct domains *d, uint32_t kind,
+                              bool only_up)
+{
+    bool *is_counted = mem_zalloc(d->map->nodes_count + 1);
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < d->map->nodes_count; i++) {
+        const struct map_node *n = &d->map->nodes[i];
+        if (n->incarnation == 0 || n->leaving || (only_up && !in->node_is_up(in->arg, n->id)))
+            continue;
+        count += !is_counted[d->of[kind][i]];
+        is_counted[d->of[kind][i]] = true;
+    }
+    free(is_counted);
+    return count;
+}
+
+static const char *advise_spread(const struct status_input *in, const struct domains *d,
+                                 uint32_t kind)
+{
+    if (count_domains(in, d, kind, true) >= DOMAINS_FOR_QUORUM)
+        return "wait while the leader moves a vote; if this lasts, see skerry health explain "
+               "VOTERS_CROWDED";
+    if (count_domains(in, d, kind, false) >= DOMAINS_FOR_QUORUM)
+        return "bring back the nodes that are down: the leader then spreads the votes";
+    return "join nodes until three failure domains have one; they need no disks. To accept the "
+           "risk, run skerry health mute VOTERS_CROWDED";
+}
+
+/* A sole voter is no crowd, and a pool without redundancy is not meant to survive a failure. */
+static void check_crowded(const struct status_input *in, const struct domains *d,
+                          struct status_report *r)
+{
+    const struct map *m = in->map;
+
+    for (const struct map_pool *p = m->pools; p < m->pools + m->pools_count; p++) {
+        const struct crowd crowd = largest_crowd(in, d, p->domain, false);
+        if (p->replicas < 2 || crowd.voters < 2 || 2 * crowd.voters < r->voters)
+            continue;
+        struct status_check *c = status_add(r, "VOTERS_CROWDED", STATUS_WARN);
+        status_say(c->message, "%s of pool \"%.64s\" has %u of %u voters: its loss ends quorum",
+                   domain_name(d, crowd.domain).text, p->name, crowd.voters, r->voters);
+        status_say(c->action, "%s", advise_spread(in, d, p->domain));
         return;
-    const uint32_t up = status_members_up(m, pg, 0).count;
+    }
+}
+
+/* ---- The verdict ---- */
+
+static bool quorum_survives(const struct domains *d, struct crowd loss, struct status_report *r)
+{
+    const uint32_t majority = r->voters / 2 + 1;
+
+    if (r->voters_up >= majority + loss.voters)
+        return true;
     status_say(r->survives_why,
-               "pg %u.%x of pool \"%s\" has %u in-sync %s up; without node %s, it would %s "
-               "than min_size %u",
-               pool->id, (unsigned)pg->id, pool->name, up,
-               pool->data_shards != 0 ? "shards" : plural(up, "replica", "replicas"),
-               n != NULL ? n->name : "?",
-               status_members_up(m, pg, node).count < pool->min_size
-                   ? "have fewer"
-                   : "be in fewer failure domains",
-               pool->min_size);
+               "%u of %u %s %s up; %s %s, there is no majority, and nothing can be changed",
+               r->voters_up, COUNTED(r->voters, "voter"), plural(r->voters_up, "is", "are"),
+               r->voters_up > majority ? "without" : "with",
+               r->voters_up > majority ? domain_name(d, loss.domain).text : "one fewer");
+    return false;
+}
+
+static bool survives(const struct status_input *in, const struct domains *d,
+                     struct status_report *r)
+{
+    const struct crowd loss = worst_loss(in, d);
+
+    if (!r->writable) {
+        status_say(r->survives_why, "the cluster is not writable now");
+        return false;
+    }
+    if (!pgs_survive(d, r->survives_why) || !quorum_survives(d, loss, r))
+        return false;
+    if (status_find(r, "NVME_ONE_PATH") != NULL) {
+        status_say(r->survives_why, "an NVMe host would lose its only path");
+        return false;
+    }
+    status_say(r->survives_why, "%s keeps enough replicas, and %u of %u voters remain",
+               has_domain_of_several_nodes(d)
+                   ? "whichever failure domain of a pool fails next, each of its placement groups"
+                   : "whichever node fails next, every placement group",
+               r->voters_up - loss.voters, r->voters);
+    return true;
 }
 
 void status_judge_survives(const struct status_input *in, struct status_report *r)
 {
-    uint32_t majority = r->voters / 2 + 1;
+    struct domains d;
 
-    for (uint32_t i = 0; i < in->map->pgs_count; i++) {
-        const struct map_pg *pg = &in->map->pgs[i];
-        const struct map_pool *pool = map_pool(in->map, (uint32_t)(pg->id >> 32));
-        if (pool != NULL)
-            status_judge_pg(in->map, pool, pg, r);
-    }
-    if (!r->writable) {
-        status_say(r->survives_why, "the cluster is not writable now");
-    } else if (r->survives_why[0] != '\0') {
-        return; /* a PG would be blocked, and it says which */
-    } else if (r->voters_up < majority + 1) {
-        status_say(
-            r->survives_why,
-            "%u of %u %s %s up; with one fewer, there is no majority, and nothing can be changed",
-            r->voters_up, COUNTED(r->voters, "voter"), plural(r->voters_up, "is", "are"));
-    } else if (status_find(r, "NVME_ONE_PATH") != NULL) {
-        status_say(r->survives_why, "an NVMe host would lose its only path");
-    } else {
-        r->survives = true;
-        status_say(
-            r->survives_why,
-            "whichever node fails next, every placement group keeps enough replicas, and %u of %u "
-            "voters remain",
-            r->voters_up - 1, r->voters);
-    }
+    domains_init(&d, in->map);
+    if (in->raft->leader != 0)
+        check_crowded(in, &d, r);
+    r->survives = survives(in, &d, r);
+    domains_deinit(&d);
 }

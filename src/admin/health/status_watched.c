@@ -393,7 +393,8 @@ static void check_volumes(const struct status_input *in, struct status_report *r
 /* ---- NVMe paths ---- */
 
 /* Takes the reference to `hosts`. */
-static void check_hosts(json_t *hosts, const char *code, const char *what, struct status_report *r)
+static void check_hosts(const struct status_input *in, json_t *hosts, const char *code,
+                        const char *what, struct status_report *r)
 {
     char names[PATH_HOSTS_TEXT];
 
@@ -403,9 +404,8 @@ static void check_hosts(json_t *hosts, const char *code, const char *what, struc
         path_hosts_format(hosts, names);
         snprintf(c->message, sizeof(c->message), "NVMe hosts %.40s: %s", what, names);
         snprintf(c->action, sizeof(c->action),
-                 "start any node that is down, or run nvme connect-all on these hosts; see skerry "
-                 "health explain %s",
-                 code);
+                 "%srun nvme connect-all on these hosts; see skerry health explain %s",
+                 status_has_node_down(in) ? "start the nodes that are down, or " : "", code);
     }
     json_decref(hosts);
 }
@@ -425,9 +425,9 @@ void status_check_watched(const struct status_input *in, struct status_report *r
     if (in->jobs != NULL)
         status_check_watched_jobs(in->jobs, r);
     if (in->paths != NULL)
-        check_hosts(path_watch_stranded(in->paths, in->map), "NVME_NO_PATH",
+        check_hosts(in, path_watch_stranded(in->paths, in->map), "NVME_NO_PATH",
                     "have lost their last path", r);
     if (in->paths != NULL && in->map->nodes_count > 1)
-        check_hosts(path_watch_single(in->paths, in->map), "NVME_ONE_PATH",
+        check_hosts(in, path_watch_single(in->paths, in->map), "NVME_ONE_PATH",
                     "are connected to only one node", r);
 }

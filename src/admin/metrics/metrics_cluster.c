@@ -14,7 +14,8 @@ static const struct metric_field fields[] = {
     {"cluster_writable", METRIC_GAUGE, OF(writable),
      .help = "1 if clients can write to all placement groups."},
     {"cluster_survives", METRIC_GAUGE, OF(survives),
-     .help = "1 if all placement groups would stay writable after losing any one node."},
+     .help = "1 if all placement groups would stay writable after losing any one node or failure "
+             "domain of their pool."},
     {"cluster_nodes", METRIC_GAUGE, OF(nodes), .help = "Nodes in the cluster."},
     {"cluster_up_nodes", METRIC_GAUGE, OF(nodes_up), .help = "Nodes that are up."},
     {"cluster_osds", METRIC_GAUGE, OF(osds), .help = "OSDs in the cluster."},

@@ -5,10 +5,11 @@
 #include <time.h>
 
 #include "admin/api/settings.h"
+#include "admin/listen.h"
 #include "base/check.h"
 #include "cli/cli.h"
 
-enum { FOLLOW_MS = 1000, FOLLOW_STEP_MS = 50 };
+enum { FOLLOW_MS = 3000, FOLLOW_STEP_MS = 50 };
 
 static int ask(struct cli *c, const char *method, json_t *body, json_t **reply, struct problem *p)
 {
@@ -81,13 +82,22 @@ static void print_others(const json_t *setting)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const char *state = cli_text_of(node, "state"), *name = cli_text_of(node, "node");
-        if (strcmp(state, "own") == 0)
+        if (strcmp(state, "own") == 0 && cli_text_of(node, "address")[0] != '\0')
+            fprintf(stderr, "%s keeps %s: its node file or options say so\n", name,
+                    cli_text_of(node, "address"));
+        else if (strcmp(state, "own") == 0)
             fprintf(stderr, "%s has %s: its node file, options or environment say so\n", name,
                     cli_text_of(node, "value"));
         else if (strcmp(state, "unknown") == 0)
             fprintf(stderr, "%s does not know this setting: upgrade its program\n", name);
         else if (strcmp(state, "silent") == 0)
             fprintf(stderr, "%s does not answer: it follows when it is back\n", name);
+        else if (strcmp(cli_text_of(node, "value"), cli_text_of(setting, "value")) != 0)
+            fprintf(stderr, "%s has not applied it yet\n", name);
+        else if (cli_text_of(node, "error")[0] != '\0')
+            fprintf(stderr, "%s cannot open the port: %s\n", name, cli_text_of(node, "error"));
+        else if (cli_text_of(node, "address")[0] != '\0')
+            fprintf(stderr, "%s listens on %s\n", name, cli_text_of(node, "address"));
     }
 }
 
@@ -118,6 +128,29 @@ int cli_config_get(struct cli *c, struct problem *p)
     return 0;
 }
 
+/* For the port of a protocol: warns of what it exposes, and fails if a node cannot open it. */
+static int check_port(const json_t *setting, struct problem *p)
+{
+    const char *name = cli_text_of(setting, "name"), *port = cli_text_of(setting, "value");
+    const enum listen_kind kind = listen_kind_of(setting_find(name));
+    const json_t *nodes = json_object_get(setting, "nodes");
+
+    if (kind == LISTEN_KINDS || strcmp(port, "off") == 0)
+        return 0;
+    fprintf(stderr, "warning: %s\n", listen_protocols[kind].exposure);
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (cli_text_of(node, "error")[0] == '\0' || strcmp(cli_text_of(node, "value"), port) != 0)
+            continue;
+        problem_set(p, PROBLEM_FAILED, "listen_failed", "%s is set, but %.100s cannot open port %s",
+                    name, cli_text_of(node, "node"), port);
+        problem_why(p, "%s", cli_text_of(node, "error"));
+        problem_action(p, "free the port there, or choose another; the node keeps trying");
+        return -1;
+    }
+    return 0;
+}
+
 /* The change is made. The other nodes hear of it in a moment. */
 static int show_change(struct cli *c, struct problem *p)
 {
@@ -132,15 +165,19 @@ static int show_change(struct cli *c, struct problem *p)
         if (ask(c, "GET", NULL, &reply, p) < 0)
             return -1;
     }
-    if (!cli_print_json(c, reply)) {
+    if (!c->json) {
         printf("%s is %s now.\n", cli_text_of(reply, "name"), cli_text_of(reply, "value"));
+        fflush(stdout);
         print_others(reply);
     }
+    const int result = check_port(reply, p);
+    if (result == 0)
+        cli_print_json(c, reply);
     if (strcmp(cli_text_of(reply, "name"), settings[SETTING_S3_LIFECYCLE_DAY].name) == 0 &&
         strcmp(cli_text_of(reply, "value"), cli_text_of(reply, "default")) != 0)
         fprintf(stderr, "warning: lifecycle rules now delete objects early, in all buckets\n");
     json_decref(reply);
-    return 0;
+    return result;
 }
 
 int cli_config_set(struct cli *c, struct problem *p)

@@ -1,6 +1,7 @@
 /* image attach, detach, attachments, close and open. */
 
 #include "cli/cli.h"
+#include "cli/endpoints.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,19 +31,33 @@ void cli_print_attachments(const json_t *image)
         printf("Image %s is closed, and attached to no host.\n", cli_text_of(image, "name"));
 }
 
-static void print_connect_commands(const json_t *nvme)
+/* There is one command for each portal. */
+static void print_connect_commands(struct cli *c, const json_t *nvme)
 {
     const json_t *commands = json_object_get(nvme, "connect");
+    const json_t *portals = json_object_get(nvme, "portals");
+    struct cli_endpoint open;
+    size_t count = 0;
 
-    if (json_array_size(commands) == 0) {
-        printf("\nNo node serves NVMe/TCP. Set [nvme] listen in the node files, and restart.\n");
-        return;
-    }
-    printf("\nOn the host, run:\n  modprobe nvme-tcp\n");
-    for (size_t n = 0; n < json_array_size(commands); n++)
+    cli_endpoint_find(c, LISTEN_NVME, "", &open);
+    for (size_t n = 0; n < json_array_size(commands); n++) {
+        if (!json_is_true(json_object_get(json_array_get(portals, n), "up")))
+            continue;
+        if (count++ == 0)
+            printf("\nOn the host, run:\n  modprobe nvme-tcp\n");
         printf("  %s\n", json_string_value(json_array_get(commands, n)));
+    }
+    for (size_t n = 0; n < json_array_size(portals); n++) {
+        if (!json_is_true(json_object_get(json_array_get(portals, n), "up")))
+            printf("Node %s is down. When it is back, repeat this command to add its path.\n",
+                   cli_text_of(json_array_get(portals, n), "node"));
+    }
+    if (json_array_size(portals) == 0 || (count > 0 && open.address[0] == '\0'))
+        printf("%s\n", open.advice);
+    if (count == 0)
+        return;
     printf("The device is %s\n", cli_text_of(nvme, "device"));
-    if (json_array_size(commands) > 1)
+    if (count > 1)
         printf("Check first that /sys/module/nvme_core/parameters/multipath is Y. If not, connect "
                "to one node only.\n");
 }
@@ -111,7 +126,7 @@ static int request(struct cli *c, const char *route, struct problem *p)
     if (!cli_print_json(c, image)) {
         cli_print_attachments(image);
         if (cli_value(c, "--from") != NULL)
-            print_connect_commands(json_object_get(image, "nvme"));
+            print_connect_commands(c, json_object_get(image, "nvme"));
         else if (!json_is_true(json_object_get(image, "closed")))
             printf("Image %s is open: only NVMe hosts need an attachment.\n",
                    cli_text_of(image, "name"));

@@ -1,6 +1,7 @@
 /* Creating and cloning, with labels and access in the same request. */
 
 #include "cli/cli.h"
+#include "cli/endpoints.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -58,9 +59,11 @@ int cli_image_create(struct cli *c, struct problem *p)
             printf("Warning: %s.\n", cli_text_of(reply, "warning"));
         if (json_is_true(json_object_get(reply, "closed")))
             printf("Next: skerry map %s --attach\n", cli_text_of(reply, "name"));
-        else if (cli_text_of(reply, "nbd")[0] != '\0')
+        else if (cli_endpoint_is_usable(c, cli_text_of(reply, "nbd")))
             printf("Next: qemu-img info %s\n",
                    shell_word(cli_text_of(reply, "nbd"), word, sizeof(word)));
+        else
+            printf("Next: skerry map %s\n", cli_text_of(reply, "name"));
     }
     json_decref(reply);
     return 0;

@@ -30,6 +30,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     while (r.links_count < PEER_REPORT_LINKS_MAX)
         r.links[r.links_count++] = (struct faulty_link){4096, UINT8_MAX, UINT32_MAX};
     r.index.wanted_mib = UINT32_MAX;
+    memset(r.listen_errors, UINT8_MAX, sizeof(r.listen_errors));
     for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
         r.index.of[i].count = UINT8_MAX;
         r.index.of[i].osd = UINT32_MAX - i;
@@ -41,6 +42,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     assert_memory_equal(back.dir, "...?", 4);
     assert_memory_equal(&back.full_volumes, &r.full_volumes, sizeof(r.full_volumes));
     assert_memory_equal(&back.index, &r.index, sizeof(r.index));
+    assert_memory_equal(back.listen_errors, r.listen_errors, sizeof(r.listen_errors));
     assert_memory_equal(back.links, r.links, sizeof(r.links));
     assert_true(back.risks.ram_log_osd == UINT32_MAX && back.risks.lacks_io_flusher);
     assert_int_equal(back.risks.locked_osd, UINT32_MAX);

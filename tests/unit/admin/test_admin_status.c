@@ -219,7 +219,7 @@ static void two_nodes_of_one_host_do_not_survive_the_third(void **state)
     strcpy(w.nodes[1].location, "host1");
     world_judge(&w, NULL);
     assert_false(w.report.survives);
-    assert_non_null(strstr(w.report.survives_why, "node n3, it would be in fewer failure domains"));
+    assert_non_null(strstr(w.report.survives_why, "failure domain \"host1\", it would have fewer"));
 }
 
 /* OSD 4 is beside OSD 1, which is to be emptied. */

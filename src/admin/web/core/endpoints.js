@@ -18,6 +18,21 @@ export function endpoint(protocol) {
   return addresses.find(address => !isLoopback(address)) ?? addresses.at(0);
 }
 
+/**
+ * The address from which a volume can be mounted. A client that connects to loopback comes from loopback.
+ * @param {string[]} networks Those of its exports.
+ */
+export function nfsEndpoint(networks) {
+  const address = endpoint('nfs');
+  if (address && !isLoopback(address) && networks.some(network => !/^(127\.|::1$)/.test(network))) return address;
+  if (!networks.some(network => /^(127\.|::1$|0\.0\.0\.0\/0$|::\/0$)/.test(network))) return undefined;
+  const rows = endpoints().filter(row => row.nfs_loopback);
+  return (rows.find(row => row.node === session.user?.node) ?? rows.at(0))?.nfs_loopback ?? undefined;
+}
+
+/** @param {'nbd' | 'nvme' | 'nfs' | 's3'} protocol Whether its setting would open it to other machines. */
+export const canOpen = protocol => endpoints().some(row => row.by_setting?.includes(protocol));
+
 /** The consoles of other nodes. Going there takes the token along, so loopback counts only if the browser is local. */
 export function otherConsoles() {
   const isLocal = endpoints().some(row => row.console === location.origin);

@@ -68,7 +68,8 @@ const connectCard = ({ name }) => card('Connect', null,
   connectLine('NBD', endpoint('nbd'), url => shell('qemu-img', 'info', `${url}/${name}`)),
   copyLine('Block device on a node', shell('skerry', 'map', name)),
   read('GET images/{name}/attachments', { name })?.attachments.map(({ host, nvme }) =>
-    nvme && connectLine(`NVMe/TCP on ${host}`, nvme.portals.at(0)?.address, () => nvme.connect.join('\n'))));
+    nvme && connectLine(`NVMe/TCP on ${host}`, nvme.portals.find(portal => portal.up)?.address,
+      () => nvme.connect.filter((_, index) => nvme.portals[index]?.up).join('\n'))));
 
 /** @param {api.Image} image */
 const attachmentsCard = image => card('Attachments',

@@ -2,12 +2,12 @@
 
 import { addExport, createVolume, deleteVolume, removeExport, resizeVolume } from '../actions/volumes.js';
 import { h } from '../core/dom.js';
-import { endpoint } from '../core/endpoints.js';
+import { canOpen, nfsEndpoint } from '../core/endpoints.js';
 import { UNKNOWN, count, shell, size } from '../core/format.js';
 import { SLOW_MS, read } from '../core/live.js';
 import { offer } from '../ui/form.js';
 import { remoteTable, table } from '../ui/table.js';
-import { badge, card, connectLine, facts, labels, link, muted, pageHeader, usage } from '../ui/widgets.js';
+import { badge, card, connectLine, copyLine, facts, labels, link, muted, pageHeader, usage } from '../ui/widgets.js';
 import { scheduleCard } from './schedules.js';
 import { snapshotsCard } from './snapshots.js';
 
@@ -43,9 +43,17 @@ const mountCommand = (volume, options) => address => {
 };
 
 /** @param {api.Volume} volume */
-const connectCard = ({ name, exports }) => card('Connect', exports.length === 0 && muted('Add an export first'),
-  connectLine('NFS', endpoint('nfs'), mountCommand(name, port => `port=${port}`)),
-  connectLine('NFSv3', endpoint('nfs'), mountCommand(name, port => `vers=3,proto=tcp,port=${port},mountport=${port}`)));
+function connectCard({ name, exports }) {
+  if (exports.length === 0) return card('Connect', muted('Add an export first'));
+  const address = nfsEndpoint(exports.map(row => row.network));
+  if (!address) {
+    return card('Connect', null, muted('No node listens where these exports allow clients to connect.'),
+      canOpen('nfs') && copyLine('Open NFS on all nodes', 'skerry config set nfs.port 2049'));
+  }
+  return card('Connect', null,
+    connectLine('NFS', address, mountCommand(name, port => `port=${port}`)),
+    connectLine('NFSv3', address, mountCommand(name, port => `vers=3,proto=tcp,port=${port},mountport=${port}`)));
+}
 
 /** @param {api.Volume} volume */
 const exportsCard = volume => card('Exports', offer(addExport(volume)), table(volume.exports, {
