@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "admin/dependents.h"
+#include "admin/listen.h"
 #include "base/check.h"
 #include "cli/request.h"
 
-#define CUT_OFF "These depended on it, and are cut off:"
+#define CUT_OFF     "These depended on it, and are cut off:"
+#define PORT_CLOSED "These used it. Those that came through the closed port are cut off:"
 
 /* ---- Reports ---- */
 
@@ -102,11 +104,30 @@ static json_t *of_console(const struct cli *c, const char *route)
     return cli_dependents_of(c, route, "console");
 }
 
+/* A new number closes the old port, too. */
+static bool closes_port(const struct cli *c, const struct setting *s)
+{
+    struct problem ignored;
+    uint64_t before = 0, after = 0;
+    json_t *now;
+
+    if ((c->args_count > 1 && !setting_parse(s, c->args[1], &after)) ||
+        cli_send(c, "GET settings/{name}", s->name, NULL, &now, &ignored) < 0)
+        return false;
+    const bool is_known = setting_parse(s, cli_text_of(now, "value"), &before);
+    json_decref(now);
+    return is_known && before != 0 && before != after;
+}
+
 /* For `config set` and `config unset`, if that closes a port. These settings are off by default. */
 static json_t *of_closed_port(const struct cli *c, const char *route)
 {
     const bool turns_off = c->args_count == 1 || strcmp(c->args[1], "off") == 0;
+    const struct setting *s = setting_find(c->args[0]);
+    const enum listen_kind kind = listen_kind_of(s);
 
+    if (kind != LISTEN_KINDS)
+        return closes_port(c, s) ? cli_dependents_of(c, route, listen_protocols[kind].name) : NULL;
     return turns_off && strcmp(c->args[0], "console.port") == 0 ? of_console(c, route) : NULL;
 }
 
@@ -116,8 +137,8 @@ static const struct removal {
     const char *heading;
 } removals[] = {
     {"bucket", "delete", "GET buckets/{name}/dependents", of_argument, "These used it:"},
-    {"config", "set", "GET protocols/{name}/dependents", of_closed_port, CUT_OFF},
-    {"config", "unset", "GET protocols/{name}/dependents", of_closed_port, CUT_OFF},
+    {"config", "set", "GET protocols/{name}/dependents", of_closed_port, PORT_CLOSED},
+    {"config", "unset", "GET protocols/{name}/dependents", of_closed_port, PORT_CLOSED},
     {"console", "off", "GET protocols/{name}/dependents", of_console,
      "These client hosts can still map images, but cannot list, create or change them until "
      "skerry console on:"},

@@ -149,6 +149,17 @@ a_node_that_is_down_is_not_offered_and_opens_its_ports_again() {
     expect_healthy 1 "n3 does not come back"
 }
 
+closing_names_and_cuts_off_a_client() {
+    is_listed() { ask 1 client list in-use | has 192.0.2.4; }
+    ask 1 image create in-use 16M >/dev/null
+    client qemu-io -f raw -c "write 0 4k" -c "sleep 4000" -c "write 0 4k" nbd://192.0.2.1/in-use >/dev/null 2>&1 &
+    local writer=$!
+    until_true 3 is_listed || fail "the client does not connect"
+    says 192.0.2.4 config unset nbd.port
+    ! wait $writer || fail "a client writes through a closed port"
+    ask 1 config set nbd.port 10809 >/dev/null 2>&1
+}
+
 closing_ends_only_the_connections_of_that_port() {
     connections() { on 1 ss -Htn state established "src $1" | wc -l; }
     has_connections() { [ "$(connections "$1")" = "$2" ]; }
@@ -177,5 +188,6 @@ nbd_opens_with_its_guards
 nvme_portals_follow
 a_taken_port_shows_in_health
 a_node_that_is_down_is_not_offered_and_opens_its_ports_again
+closing_names_and_cuts_off_a_client
 closing_ends_only_the_connections_of_that_port
 echo ok
