@@ -436,7 +436,9 @@ static void step_finding(struct mapping *m, uint64_t now)
     } else if (found == -ENOENT && now >= m->map_ns + MISSING_MS * NS_PER_MS) {
         say_missing(m);
     } else if (now >= m->say_ns) {
-        log_warn("map", "waits for a node of the cluster to answer");
+        struct problem p;
+        cluster_fail_unreachable(&m->way, &p);
+        log_warn("map", "waits for a node of the cluster to answer: %s; %s", p.why, p.action);
         m->say_ns = now + SAY_MS * NS_PER_MS;
     }
     tick(m, FIND_MS);

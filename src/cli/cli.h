@@ -278,6 +278,8 @@ int cli_node_list(struct cli *c, struct problem *p);
 int cli_osd_list(struct cli *c, struct problem *p);
 int cli_osd_set(struct cli *c, struct problem *p);
 int cli_osd_out(struct cli *c, struct problem *p);
+/* True, after a warning, if the OSD gets no data because its node is drained. */
+bool cli_warn_if_drained(const struct cli *c, const json_t *osd);
 int cli_osd_in(struct cli *c, struct problem *p);
 int cli_osd_reweight(struct cli *c, struct problem *p);
 int cli_osd_grow(struct cli *c, struct problem *p);

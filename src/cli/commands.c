@@ -622,7 +622,7 @@ const struct cli_command cli_commands[] = {
     {"host", "list", "", 0, 0, NULL, "list nodes and client hosts with their keys", NULL,
      cli_host_list},
     {"host", "set", "NAME", 1, 1, ROUTE_OPTIONS("PATCH hosts/{name}"),
-     "change a client host's rights", NULL, cli_run_route},
+     "change a client host's rights or address", NULL, cli_run_route},
     {"host", "remove", "NAME", 1, 1, NULL, "remove a client host and revoke its key",
      "Its connections are closed, its mappings stop, and its images are detached. For a node, use "
      "`node remove`.",

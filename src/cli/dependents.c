@@ -104,6 +104,11 @@ static json_t *of_console(const struct cli *c, const char *route)
     return cli_dependents_of(c, route, "console");
 }
 
+static json_t *of_cluster(const struct cli *c, const char *route)
+{
+    return cli_dependents_of(c, route, NULL);
+}
+
 /* A new number closes the old port, too. */
 static bool closes_port(const struct cli *c, const struct setting *s)
 {
@@ -137,6 +142,7 @@ static const struct removal {
     const char *heading;
 } removals[] = {
     {"bucket", "delete", "GET buckets/{name}/dependents", of_argument, "These used it:"},
+    {"cluster", "stop", "GET dependents", of_cluster, "These were using the cluster:"},
     {"config", "set", "GET protocols/{name}/dependents", of_closed_port, PORT_CLOSED},
     {"config", "unset", "GET protocols/{name}/dependents", of_closed_port, PORT_CLOSED},
     {"console", "off", "GET protocols/{name}/dependents", of_console,

@@ -26,6 +26,23 @@ static const struct {
     {"image", "rollback", "snapshot rollback IMAGE@SNAPSHOT"},
     {"volume", "snapshot", "snapshot create volume:NAME@SNAPSHOT"},
     {"volume", "rollback", "snapshot rollback volume:NAME@SNAPSHOT"},
+    {"osd", "add", "disk add PATH"},
+    {"osd", "create", "disk add PATH"},
+    {"node", "add", "token create, then skerry join - on the new node"},
+    {"node", "create", "token create, then skerry join - on the new node"},
+    {"node", "join", "token create, then skerry join - on the new node"},
+    {"node", "stop", "osd ok-to-stop NODE, then systemctl stop skerry"},
+    {"node", "ok-to-stop", "osd ok-to-stop NODE"},
+    {"host", "add", "token create --client, then skerry join - on that host"},
+    {"host", "create", "token create --client, then skerry join - on that host"},
+    {"client", "add", "token create --client, then skerry join - on that host"},
+    {"host", "drain", "node drain NODE"},
+    {"image", "map", "map IMAGE"},
+    {"image", "unmap", "unmap IMAGE"},
+    {"image", "mount", "mount IMAGE DIR"},
+    {"volume", "export", "export add VOLUME NETWORK"},
+    {"cluster", "status", "status"},
+    {"shutdown", NULL, "cluster stop"},
     {"restore", NULL, "trash restore NAME"},
     {"undelete", NULL, "trash restore NAME"},
     {"rollback", NULL, "snapshot rollback IMAGE@SNAPSHOT"},
@@ -70,14 +87,27 @@ static const char *nearest_verb(const char *noun, const char *const *words, int 
     return two.word != NULL ? two.word : one.word;
 }
 
+/* A drive is a `disk` until it is added, and an `osd` afterwards. */
+static const char *osd_verb_for_disk(const char *const *words, int count)
+{
+    if (strcmp(words[0], "disk") != 0 || nearest_verb("disk", words + 1, count - 1) != NULL)
+        return NULL;
+    return nearest_verb("osd", words + 1, count - 1);
+}
+
 void cli_guess_command(const char *const *words, int count, char dst[CLI_GUESS_MAX])
 {
     struct nearest noun = nearest_to(words[0]);
     const char *command = command_elsewhere(words, count);
+    const char *osd_verb = osd_verb_for_disk(words, count);
 
     dst[0] = '\0';
     if (command != NULL) {
         snprintf(dst, CLI_GUESS_MAX, "did you mean skerry %s? Otherwise, ", command);
+        return;
+    }
+    if (osd_verb != NULL) {
+        snprintf(dst, CLI_GUESS_MAX, "did you mean skerry osd %s? Otherwise, ", osd_verb);
         return;
     }
     for (const struct cli_command *cmd = cli_commands; cmd->noun != NULL; cmd++)

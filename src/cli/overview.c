@@ -90,6 +90,9 @@ void cli_help_overview(void)
         else
             print_noun(overview[i].noun, overview[i].text);
     }
+    printf("\nTo encrypt disks: skerry disk add --encrypt, or the setting disk.encrypt\n"
+           "To serve an image over NVMe/TCP: skerry help image attach\n"
+           "To upgrade, node by node: skerry osd ok-to-stop NODE, install, restart\n");
     printf("\nA command's arguments and options: skerry help COMMAND [VERB]\n"
            "All commands and global options: skerry help --all\n"
            "To start: skerry demo\n");

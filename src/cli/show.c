@@ -107,6 +107,37 @@ static bool there_is_a_pool(const struct cli *c)
     return pool;
 }
 
+static bool node_is_drained(const struct cli *c, const char *name)
+{
+    struct problem ignored;
+    json_t *nodes;
+    bool is_drained = false;
+
+    if (cli_api(c, "GET", "nodes", NULL, &nodes, &ignored) < 0)
+        return false;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (strcmp(cli_text_of(node, "name"), name) == 0)
+            is_drained = json_is_true(json_object_get(node, "leaving"));
+    }
+    json_decref(nodes);
+    return is_drained;
+}
+
+bool cli_warn_if_drained(const struct cli *c, const json_t *osd)
+{
+    const char *node = cli_text_of(osd, "node");
+    const bool is_drained = node_is_drained(c, node);
+
+    fflush(stdout);
+    if (is_drained)
+        fprintf(
+            stderr,
+            "warning: node %s is drained, so %s gets no data until: skerry node drain %s --undo\n",
+            node, cli_text_of(osd, "name"), node);
+    return is_drained;
+}
+
 int cli_add_disk(struct cli *c, const char *name, const char *key_name, json_t **reply,
                  struct problem *p)
 {
@@ -176,6 +207,8 @@ int cli_disk_add(struct cli *c, struct problem *p)
                is_back ? " again, with its data" : "");
         cli_print_encryption(reply);
         say_flush(reply);
+    }
+    if (!c->json && !cli_warn_if_drained(c, reply)) {
         printf(
             "Next: %s\n",
             there_is_a_pool(c)

@@ -205,15 +205,50 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     return 0;
 }
 
+static void list_contacts(const struct cluster_way *c, char *dst, size_t dst_size)
+{
+    enum { NAMED_MAX = 4 };
+    struct nodedir_contacts contacts;
+    char addr[LOOP_ADDR_STR];
+
+    nodedir_read_contacts(c->dir, &c->id, &contacts);
+    str_copy(dst, dst_size, contacts.count == 0 ? "no address" : "");
+    for (uint32_t i = 0; i < contacts.count && i <= NAMED_MAX; i++) {
+        const size_t len = strlen(dst);
+        loop_addr_format(&contacts.list[i].addr, addr, sizeof(addr));
+        if (i < NAMED_MAX)
+            snprintf(dst + len, dst_size - len, "%s%s", i > 0 ? ", " : "", addr);
+        else
+            snprintf(dst + len, dst_size - len, " and %u more", contacts.count - i);
+    }
+}
+
 int cluster_fail_unreachable(const struct cluster_way *c, struct problem *p)
 {
+    char tried[260];
+
+    list_contacts(c, tried, sizeof(tried));
     problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node of the cluster answers");
-    problem_why(p, "the addresses in the node directory were tried%s",
-                net_tls_proves_key(c->tls) ? ""
-                                           : ", without a host key: a copy of that directory also "
-                                             "needs the files host-key and node-keys");
-    problem_action(p, "start the nodes, or name another node directory with --dir DIR");
+    problem_why(p, "tried %s%s", tried,
+                net_tls_proves_key(c->tls)
+                    ? ""
+                    : ", without a host key: a copy of a node directory also "
+                      "needs the files host-key and node-keys");
+    if (host_is_client(c->id.node))
+        problem_action(p, "check that the nodes are running and reachable. If their addresses have "
+                          "changed, run skerry token create --client on a node, and enter that "
+                          "token here: skerry join --refresh -");
+    else
+        problem_action(p, "start the nodes, or name another node directory with --dir DIR");
     return -1;
+}
+
+void cluster_advise_rejoin(const char *dir, struct problem *p)
+{
+    char word[PROBLEM_WORD_MAX];
+
+    problem_action(p, "to use this host again, delete %s, and run skerry join with a new token",
+                   shell_word(dir, word, sizeof(word)));
 }
 
 int cluster_check_member(const struct cluster_way *c, struct problem *p)
@@ -226,8 +261,7 @@ int cluster_check_member(const struct cluster_way *c, struct problem *p)
         return 0;
     problem_set(p, PROBLEM_NOT_PERMITTED, "host_removed", "%.128s was removed from the cluster",
                 c->id.name);
-    problem_action(
-        p, "to use this host again, run skerry join with a new token and an empty directory");
+    cluster_advise_rejoin(c->dir, p);
     return -1;
 }
 

@@ -41,6 +41,9 @@ void cluster_learn_nodes(struct cluster_way *c, struct host_list *nodes,
 /* Sets the problem that no map has arrived in time, and returns -1. */
 int cluster_fail_unreachable(const struct cluster_way *c, struct problem *p);
 
+/* Sets the action for a host that was removed. */
+void cluster_advise_rejoin(const char *dir, struct problem *p);
+
 /* -1 with the problem, once a node has said that this host was removed. */
 int cluster_check_member(const struct cluster_way *c, struct problem *p);
 

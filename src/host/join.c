@@ -169,6 +169,9 @@ static int join_failed(const struct join *j, struct problem *p)
     } else if (j->answer.code == -EEXIST) {
         problem_set(p, PROBLEM_EXISTS, "name_taken", "%.150s", j->answer.message);
         problem_action(p, "choose another name with --name NAME");
+    } else if (j->answer.code == -EADDRINUSE) {
+        problem_set(p, PROBLEM_EXISTS, "address_taken", "%.150s", j->answer.message);
+        problem_action(p, "give this host an address of its own, or choose another with --listen");
     } else if (j->answer.code == -ENOTSUP) {
         problem_before_upgrade(p);
         problem_action(p, "until then, join with the token that skerry token show prints on a node "

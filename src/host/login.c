@@ -29,7 +29,7 @@ struct search {
     uint64_t begun_ns;
     struct login_reply reply;
     bool is_found;
-    bool is_off, has_no_leader, is_refused; /* as some node has said */
+    bool is_off, has_no_leader, is_refused, is_removed; /* as some node has said */
 };
 
 static int on_resolve(void *arg, net_endpoint peer, struct loop_addr *out)
@@ -56,6 +56,7 @@ static void on_peer_lost(void *arg, net_endpoint peer, uint32_t incarnation, int
     struct search *s = arg;
 
     (void)peer, (void)incarnation;
+    s->is_removed |= why == -ENOENT;
     s->is_refused |= why == -EACCES || why == -ENOENT;
 }
 
@@ -123,7 +124,7 @@ static void search_step(struct task *task)
     }
 }
 
-static int say_why_not(const struct search *s, struct problem *p)
+static int say_why_not(const struct search *s, const struct cluster_way *way, struct problem *p)
 {
     if (s->has_no_leader) {
         problem_set(p, PROBLEM_UNREACHABLE, "no_quorum", "the cluster has no leader at the moment");
@@ -133,10 +134,14 @@ static int say_why_not(const struct search *s, struct problem *p)
         problem_action(p, "turn it on by running `skerry console on` on a node");
     } else if (s->is_refused) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed", "the cluster refuses this host's key");
-        problem_action(p, "check skerry host list on a node; a removed host has to join again");
+        if (s->is_removed) {
+            problem_why(p, "%.128s was removed from the cluster", way->id.name);
+            cluster_advise_rejoin(way->dir, p);
+        } else {
+            problem_action(p, "check skerry host list on a node; a removed host has to join again");
+        }
     } else {
-        problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node of the cluster answers");
-        problem_action(p, "check that the nodes are running, and that this host can reach them");
+        cluster_fail_unreachable(way, p);
     }
     return -1;
 }
@@ -163,7 +168,7 @@ static int search_run(struct search *s, struct cluster_way *way, const char *dir
     loop_timer_init(&s->tick, on_tick);
     loop_wake(s->loop, &s->task);
     loop_run(s->loop);
-    return s->is_found ? 0 : say_why_not(s, p);
+    return s->is_found ? 0 : say_why_not(s, way, p);
 }
 
 int login_fetch(const char *dir, struct login *out, struct problem *p)

@@ -200,22 +200,41 @@ static int dir_make_private(const char *dir, struct problem *p)
     return 0;
 }
 
+static int dir_refuse_taken(const char *dir, struct problem *p)
+{
+    char buf[PROBLEM_WORD_MAX];
+    const char *word = shell_word(dir, buf, sizeof(buf));
+    struct identity id;
+
+    if (nodedir_read_identity(dir, &id, p) == 0 && host_is_client(id.node)) {
+        problem_set(p, PROBLEM_EXISTS, "node_exists", "%.200s already holds the client host %.128s",
+                    dir, id.name);
+        problem_action(p,
+                       "if the nodes' addresses or keys have changed, use skerry join --refresh; "
+                       "if the host was removed, delete %s first",
+                       word);
+    } else {
+        problem_set(p, PROBLEM_EXISTS, "node_exists", "%.200s already holds a node", dir);
+        problem_action(p,
+                       "start that node (skerry node --dir %s), or choose another --dir; if it "
+                       "was removed from its cluster, delete the directory",
+                       word);
+    }
+    problem_why(p, "init and join create a node directory, and never replace one");
+    return -1;
+}
+
 int nodedir_create(const char *dir, struct problem *p)
 {
-    char path[NODEDIR_PATH_MAX], word[PROBLEM_WORD_MAX];
+    char path[NODEDIR_PATH_MAX];
     if (dir_make(dir) < 0)
         return dir_failed(p, "make", dir);
     if (!nodedir_path(dir, "identity", path, sizeof(path))) {
         errno = ENAMETOOLONG;
         return dir_failed(p, "make", dir);
     }
-    if (access(path, F_OK) == 0) {
-        problem_set(p, PROBLEM_EXISTS, "node_exists", "%.200s already holds a node", dir);
-        problem_why(p, "init and join create a node directory, and never replace one");
-        problem_action(p, "start that node (skerry node --dir %s), or choose another --dir",
-                       shell_word(dir, word, sizeof(word)));
-        return -1;
-    }
+    if (access(path, F_OK) == 0)
+        return dir_refuse_taken(dir, p);
     if (dir_refuse_foreign(dir, p) < 0 || dir_make_private(dir, p) < 0)
         return -1;
     static const char *const leftovers[] = {"authority", "node-keys"}; /* of an earlier attempt */

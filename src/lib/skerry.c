@@ -243,6 +243,15 @@ static void on_first_map(struct ask *a)
     ask_finish(a, 0);
 }
 
+static int explain_on_loop(void *arg)
+{
+    const struct opening *o = arg;
+
+    if (cluster_check_member(&o->s->way, o->problem) == 0)
+        cluster_fail_unreachable(&o->s->way, o->problem);
+    return 0;
+}
+
 static int wait_for_cluster(struct skerry *s, int timeout_ms, struct problem *p)
 {
     struct ask a = {.request.s = s,
@@ -250,10 +259,8 @@ static int wait_for_cluster(struct skerry *s, int timeout_ms, struct problem *p)
                     .timeout_ms = timeout_ms > 0 ? (uint32_t)timeout_ms : 1};
 
     int error = ask_wait(&a);
-    if (error != 0) {
-        problem_set(p, PROBLEM_TIMED_OUT, "no_answer", "no node of the cluster answers");
-        problem_action(p, "see `skerry status`");
-    }
+    if (error != 0)
+        node_thread_call(&s->thread, explain_on_loop, &(struct opening){.s = s, .problem = p});
     return error;
 }
 

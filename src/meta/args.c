@@ -403,6 +403,13 @@ static void host_set_validate(const struct meta_command *c, struct meta_result *
     host_scope_validate(c->host_set.pool, c->host_set.prefix, r);
 }
 
+static const struct meta_arg host_move_fields[] = {ARG(host_move, host), ARG_BYTES(host_move, ip)};
+
+static void host_move_validate(const struct meta_command *c, struct meta_result *r)
+{
+    client_host_validate(c->host_move.host, r);
+}
+
 static const struct meta_arg host_remove_fields[] = {ARG(host_remove, host)};
 
 static void host_remove_validate(const struct meta_command *c, struct meta_result *r)

@@ -42,6 +42,12 @@ struct meta_host_set {
     bool read_only;
 };
 
+/* The address by which access rules know a client host. */
+struct meta_host_move {
+    uint32_t host;
+    uint8_t ip[16];
+};
+
 /* Of a client host. A node's key goes with the node. */
 struct meta_host_remove {
     uint32_t host;

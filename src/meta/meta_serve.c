@@ -342,11 +342,27 @@ void meta_refuse_to_join(struct meta *m, struct rpc_request *req, int code, cons
     replies_send(&m->replies, req, 0, (struct slice){body, len});
 }
 
+/* Another node that runs at the joiner's address, or NULL. A dead node's address may be reused. */
+static const struct map_node *node_at_address_of(struct meta *m,
+                                                 const struct meta_join_request *join)
+{
+    const struct map *map = meta_map(m);
+
+    for (const struct map_node *n = map->nodes; n < map->nodes + map->nodes_count; n++) {
+        if (join->addr.port != 0 && loop_addr_equal(&n->addr, &join->addr) && n->incarnation > 0 &&
+            strcmp(n->name, join->name) != 0 && meta_node_is_up(m, n->id))
+            return n;
+    }
+    return NULL;
+}
+
 /* Is it refused, whoever leads? */
 static bool is_refused_to_join(struct meta *m, struct rpc_request *req,
                                const struct meta_join_request *join)
 {
     uint64_t token = net_endpoint_id(req->from);
+    const struct map_node *rival = node_at_address_of(m, join);
+    char addr[LOOP_ADDR_STR];
     struct meta_result r;
 
     if (join->grant.len == 0 && map_keys_are_enforced(meta_map(m))) {
@@ -366,6 +382,11 @@ static bool is_refused_to_join(struct meta *m, struct rpc_request *req,
         /* Everybody with a token knows that one. */
         meta_refuse_to_join(m, req, -EINVAL,
                             "only the node that began the cluster has this join_id");
+    } else if (rival != NULL) {
+        loop_addr_format(&rival->addr, addr, sizeof(addr));
+        meta_result_set(&r, -EADDRINUSE, "the running node %.64s already has the address %s",
+                        rival->name, addr);
+        meta_refuse_to_join(m, req, r.code, r.message);
     } else {
         return false;
     }

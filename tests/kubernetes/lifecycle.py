@@ -447,6 +447,9 @@ class Test:
         self.settle(4)
 
     def shrink(self):
+        """A client that stays connected to the node does not hold up its removal."""
+        client = nbd.NBD()
+        client.connect_uri(f"nbd://{self.hosts['h1'].address}/load")
         select("h1", False)
         self.settle()
         assert self.names("nodes") == {"h2", "h3", "h4"}

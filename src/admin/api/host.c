@@ -124,6 +124,30 @@ int admin_check_host_scope(const char *pool, const char *prefix, struct problem 
     return -1;
 }
 
+static void host_move(struct admin_op *op, const struct map_host_key *h, const char *address)
+{
+    static const uint8_t any4[16] = {[10] = 0xff, [11] = 0xff}, any6[16];
+    struct map_network network;
+    struct problem p;
+
+    if (json_object_size(op->body) > 1) {
+        problem_set(&p, PROBLEM_USAGE, "invalid_body",
+                    "change the address and the rights separately");
+    } else if (map_network_parse(address, &network) != NULL || network.bits != 128 ||
+               memcmp(network.ip, any4, sizeof(any4)) == 0 ||
+               memcmp(network.ip, any6, sizeof(any6)) == 0) {
+        problem_set(&p, PROBLEM_USAGE, "invalid_address",
+                    "\"%.100s\" is not the IP address of one host", address);
+        problem_action(&p, "use an address such as 10.0.0.5, without a port");
+    } else {
+        op->u.call.command = (struct meta_command){.kind = META_HOST_MOVE, .host_move.host = h->id};
+        memcpy(op->u.call.command.host_move.ip, network.ip, sizeof(network.ip));
+        admin_submit(op);
+        return;
+    }
+    admin_answer_problem(op, &p);
+}
+
 static void host_set(struct admin_op *op)
 {
     const struct map_host_key *h = current_host(op);
@@ -131,6 +155,10 @@ static void host_set(struct admin_op *op)
 
     if (h == NULL || refuse_node(op, h))
         return;
+    if (body_string(op, "address") != NULL) {
+        host_move(op, h, body_string(op, "address"));
+        return;
+    }
     const char *pool = body_string(op, "pool"), *prefix = body_string(op, "prefix");
     if (admin_check_host_scope(pool != NULL ? pool : h->pool, prefix != NULL ? prefix : h->prefix,
                                &p) < 0 ||
@@ -364,6 +392,8 @@ static const struct field set_fields[] = {
      .help = "limit it to names that start with this; none: no limit"},
     {"read_only", FIELD_BOOLEAN, .text = "it may only read", .flag = "--access",
      .value = "read|write", .help = "whether it may write"},
+    {"address", FIELD_STRING, .text = "the address by which access rules know it; change it alone",
+     .flag = "--address", .value = "IP"},
     {0},
 };
 
@@ -387,8 +417,9 @@ const struct route host_routes[] = {
      .finish = host_list},
 
     {ROUTE(PATCH, "hosts/{name}", ROLE_ADMIN, SCOPE_CLOSED, "changed host"),
-     .event_flags = EVENT_BODY, .id = "setHost", .summary = "Change a client host's rights",
-     .body = set_fields, .returns = "Host", .start = host_set, .finish = host_changed},
+     .event_flags = EVENT_BODY, .id = "setHost",
+     .summary = "Change a client host's rights or address", .body = set_fields, .returns = "Host",
+     .start = host_set, .finish = host_changed},
 
     {ROUTE(DELETE, "hosts/{name}", ROLE_ADMIN, SCOPE_CLOSED, "removed host"), .id = "removeHost",
      .summary = "Remove a client host", .returns = "Removed", .start = host_remove,

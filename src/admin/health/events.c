@@ -304,8 +304,10 @@ static const char *name_of_change(const struct admin_op *op, const json_t *answe
 
     for (size_t i = 0; i < COUNT_OF(keys) && op->name[0] == '\0'; i++) {
         const char *name = json_string_value(json_object_get(answer, keys[i]));
+        const char *given = body_text(op->body, keys[i]);
+        /* The answer may be a job, with a name of its own. */
         if (name != NULL)
-            return name;
+            return i == 0 && given != NULL ? given : name;
     }
     return op->name;
 }

@@ -68,6 +68,8 @@ static int say_osd(struct cli *c, const char *words, struct problem *p)
         return -1;
     if (!cli_print_json(c, osd))
         printf("%s %s.\n", cli_text_of(osd, "name"), words);
+    if (!c->json && cli_number_of(osd, NULL, "share_percent") > 0)
+        cli_warn_if_drained(c, osd);
     json_decref(osd);
     return 0;
 }

@@ -83,6 +83,22 @@ static void print_notes(const json_t *osd)
         printf("%s has not migrated yet, and keeps its whole index in memory.\n", name);
 }
 
+/* SHARE% is an OSD's own setting, which the drain of its node overrides. */
+static void print_drained_nodes(const struct cli *c)
+{
+    struct problem ignored;
+    json_t *nodes;
+
+    if (cli_api(c, "GET", "nodes", NULL, &nodes, &ignored) < 0)
+        return;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (json_is_true(json_object_get(node, "leaving")))
+            printf("Node %s is drained, so its OSDs get no data.\n", cli_text_of(node, "name"));
+    }
+    json_decref(nodes);
+}
+
 int cli_osd_list(struct cli *c, struct problem *p)
 {
     json_t *osds;
@@ -94,6 +110,7 @@ int cli_osd_list(struct cli *c, struct problem *p)
         print_table(osds);
         for (size_t i = 0; i < json_array_size(osds); i++)
             print_notes(json_array_get(osds, i));
+        print_drained_nodes(c);
     }
     json_decref(osds);
     return 0;

@@ -13,9 +13,11 @@
 #include "base/text.h"
 #include "cli/cluster/setup_service.h"
 #include "host/audit_spool.h"
+#include "host/cluster.h"
 #include "host/setup.h"
 #include "host/credentials.h"
 #include "host/keyring.h"
+#include "host/login.h"
 
 /* What may not be what was wanted. */
 static void setup_report_again(const struct identity *id, const char *dir, const char *listen)
@@ -162,6 +164,30 @@ static const char *setup_take_token(struct cli *c, char buf[TOKEN_TEXT_MAX], str
     return setup_read_token(path, buf, p) < 0 ? NULL : buf;
 }
 
+/* Logs in as the client host in the directory. True, with the problem, if that fails with `code`. */
+static bool login_fails(const struct cli *c, const char *code, struct problem *p)
+{
+    struct login login;
+
+    return login_fetch(cli_dir(c), &login, p) < 0 && strcmp(p->code, code) == 0;
+}
+
+/* If the directory is taken by a client host that the cluster refuses, the error says so. */
+static int join_dir(const struct cli *c, const char *token, struct identity *id, struct problem *p)
+{
+    struct problem refusal;
+
+    if (setup_join(cli_dir(c), token, cli_value(c, "--name"), cli_value(c, "--listen"), id, p) == 0)
+        return 0;
+    if (strcmp(p->code, "node_exists") == 0 &&
+        nodedir_read_identity(cli_dir(c), id, &refusal) == 0 && host_is_client(id->node) &&
+        login_fails(c, "not_allowed", &refusal)) {
+        problem_why(p, "%s", refusal.why[0] != '\0' ? refusal.why : refusal.message);
+        cluster_advise_rejoin(cli_dir(c), p);
+    }
+    return -1;
+}
+
 static int join_as_client(struct cli *c, const char *token, struct problem *p)
 {
     char cluster[UUID_TEXT];
@@ -173,9 +199,11 @@ static int join_as_client(struct cli *c, const char *token, struct problem *p)
         problem_action(p, "leave out --service and --listen");
         return -1;
     }
-    if (service_check(c, p) < 0 ||
-        setup_join(cli_dir(c), token, cli_value(c, "--name"), NULL, &id, p) < 0)
+    if (service_check(c, p) < 0 || join_dir(c, token, &id, p) < 0)
         return -1;
+    if (login_fails(c, "api_off", p))
+        fprintf(stderr,
+                "note: to list, create or change images here, run `skerry console on` on a node\n");
     service_hand_over_dir(c);
     uuid_encode(id.cluster, cluster);
     json_t *object = json_pack("{s:s, s:s, s:I, s:s}", "cluster", cluster, "name", id.name, "host",
@@ -213,6 +241,8 @@ static int refresh_nodes(struct cli *c, const struct identity *token, struct pro
     host_list_free(&nodes);
     if (result < 0 || nodedir_write_peers(dir, &peers, p) < 0)
         return -1;
+    if (host_is_client(id.node) && login_fails(c, "not_allowed", p))
+        return -1;
     json_t *object = json_pack("{s:s, s:s}", "name", id.name, "dir", dir);
     if (!cli_print_json(c, object))
         printf("%s now knows the nodes in this token. Start its node or mappings again.\n",
@@ -235,8 +265,7 @@ int cli_join(struct cli *c, struct problem *p)
     if (grant_read(&id.grant, &terms) && terms.is_client)
         return join_as_client(c, token, p);
     const bool is_permanent = id.token == 0;
-    if (service_check(c, p) < 0 ||
-        setup_join(cli_dir(c), token, cli_value(c, "--name"), cli_value(c, "--listen"), &id, p) < 0)
+    if (service_check(c, p) < 0 || join_dir(c, token, &id, p) < 0)
         return -1;
     setup_report(c, &id, true, is_permanent);
     return service_start(c, p);

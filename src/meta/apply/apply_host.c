@@ -220,6 +220,17 @@ void apply_host_set(struct meta_state *s, const struct meta_command *c, struct m
     r->id = h.id;
 }
 
+void apply_host_move(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_host_key h;
+
+    if (!host_find(s, c->host_move.host, &h, r))
+        return;
+    memcpy(h.ip, c->host_move.ip, sizeof(h.ip));
+    state_host_put(s, &h);
+    r->id = h.id;
+}
+
 void apply_host_revoke(struct meta_state *s, uint32_t host)
 {
     struct map_host_key h;

@@ -371,6 +371,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_HOST_REGISTER] = nodes_only,
     [META_HOST_REKEY] = nodes_only,
     [META_HOST_SET] = nodes_only,
+    [META_HOST_MOVE] = nodes_only,
     [META_HOST_REMOVE] = nodes_only,
     [META_HOST_ENFORCE] = nodes_only,
     [META_S3_KEY_ADD] = nodes_only,

@@ -151,6 +151,10 @@ until(lambda: subprocess.run([SKERRY, "--dir", directory("pve"), "image", "list"
 on_client_host = start_mapping("pve", "vm9")
 assert named(cli("host remove pve")) == [("mapping", "pve", "vm9")]
 
+print("a closed port and a stopped cluster", flush=True)
+assert named(cli("config set console.port off")) == [("host", "renter", None)]
+assert "mapping n4 (vm4)" in cli("cluster stop", code=6)["error"]["why"]
+
 print("--force removes a node that is in use", flush=True)
 assert MAPPING in named(cli("node remove n4 --force"))
 mapping.wait(30)

@@ -19,6 +19,7 @@ join() { # NAME [OPTION OF THE TOKEN...]
 }
 
 map() { # HOST NAME: maps vms/NAME, and sets $mapping
+    : >"$dir/$2.log" # or an earlier mapping's line may be read before this one begins
     "$skerry" --dir "$dir/$1" map "vms/$2" --foreground --socket "$dir/$2.sock" >"$dir/$2.log" 2>&1 &
     mapping=$!
     pids+=("$mapping")
