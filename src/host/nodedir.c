@@ -438,7 +438,7 @@ int nodedir_read_identity(const char *dir, struct identity *out, struct problem 
     }
     problem_set(p, PROBLEM_FAILED, "bad_identity", "%.200s/identity is damaged", dir);
     problem_why(p, "this version does not understand line %u", line != UINT32_MAX ? line : 0);
-    problem_action(p, "restore the file, or wipe the node and let it join again");
+    problem_action(p, "restore the file. Failing that, " NODEDIR_REJOIN_ADVICE);
     return -1;
 }
 
@@ -468,7 +468,7 @@ int nodedir_read_keys(const char *dir, const struct identity *id, struct keys *o
     if (is_good)
         return 0;
     problem_set(p, PROBLEM_FAILED, "bad_keys", "%.200s/authority is damaged", dir);
-    problem_action(p, "copy the file of another node, or wipe this node and let it join again");
+    problem_action(p, "copy the file of another node. Failing that, " NODEDIR_REJOIN_ADVICE);
     return -1;
 }
 

@@ -37,6 +37,11 @@
 #include "net/keys.h"
 #include "net/grant.h"
 
+/* Advice for a node that cannot start from its directory, and so cannot know what other nodes have. */
+#define NODEDIR_REJOIN_ADVICE                                                                    \
+    "join again from a new directory if the other nodes have a quorum, or else see skerry help " \
+    "recover. Keep this directory and the disks: they may hold the only copy of some data"
+
 enum { IDENTITY_CONTACTS_MAX = 8, NODEDIR_PATH_MAX = 4096 };
 
 struct identity_contact {

@@ -205,9 +205,9 @@ static int control_no_log(const struct node *n, int error, struct problem *p)
                 error == -EBADMSG   ? "it is damaged, and the node cannot repair it"
                 : error == -ENOTSUP ? "a newer version of skerry wrote it"
                                     : strerror(-error));
-    problem_action(p, error == -ENOTSUP ? "start the node with that version"
-                                        : "read the log above; if the state is lost, wipe this "
-                                          "node and let it join again");
+    problem_action(p, error == -ENOTSUP
+                          ? "start the node with that version"
+                          : "read the log above. If the state is lost, " NODEDIR_REJOIN_ADVICE);
     return -1;
 }
 

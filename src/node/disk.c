@@ -242,7 +242,11 @@ static int disk_probe_ours(struct disk_job *j, const struct store_format *format
                 : k.has_failed ? "a write to that device failed before, so it is no longer trusted"
                 : k.is_served  ? "it is a copy: that OSD is running on another disk"
                                : "it is an older copy: that OSD has since run on a newer one");
-    problem_action(p, "choose another disk, or use --yes to turn it into a new, empty one");
+    if (k.is_removed || k.is_served)
+        problem_action(p, "choose another disk, or use --yes to erase its data and add it as new");
+    else
+        problem_action(p, "choose another disk. This one may hold the only copy of some data, "
+                          "which skerry store export can save; --yes erases it");
     return -1;
 }
 
@@ -637,8 +641,8 @@ static int disk_wait(struct disk_job *j, struct node_osd *o)
         if (j->adopt)
             problem_action(
                 p,
-                "%sif it is beyond repair: skerry osd remove osd.%u --lost, and then add "
-                "it with --yes",
+                "%sit may hold the only copy of some data: erase it with --yes only after skerry "
+                "osd remove osd.%u --lost has found none",
                 j->format.logdev[0] != '\0' && !store_logdev_is_self(j->format.logdev)
                     ? "if its log device has another name now, stop the node and run skerry store "
                       "set-log DISK LOG; "

@@ -125,7 +125,7 @@ static int write_failed(const char *dir, int error, struct problem *p)
                 dir);
     problem_why(p, "%s",
                 error == -EEXIST ? "an earlier attempt was interrupted there" : strerror(-error));
-    problem_action(p, "remove that directory, and repeat the command");
+    problem_action(p, "move that directory aside, and repeat the command");
     return -1;
 }
 

@@ -42,7 +42,7 @@ static void find_bad_page(struct inspect *in, enum tree_id tree, const struct tr
     else
         find_page(in, INSPECT_PAGE_LOST, d->address.slot,
                   "an index page is damaged, so the objects that it described cannot be found. A "
-                  "node serves the rest, and repairs them from other disks");
+                  "node serves the rest, and repairs them if other disks have them");
 }
 
 static void find_damage(struct inspect *in, enum tree_id tree)

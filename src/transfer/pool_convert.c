@@ -445,7 +445,8 @@ static int begin(struct job *j, struct problem *p)
     if (image_io_command(&j->k.io, &j->wanted, p) == 0)
         return find_pools(j, p);
     if (p->kind == PROBLEM_EXISTS)
-        problem_action(p, "the conversion needs that name: delete that pool first");
+        problem_action(p, "the conversion needs that name: move anything that you need out of that "
+                          "pool, then delete it");
     return -1;
 }
 

@@ -124,9 +124,9 @@ const struct health_code health_codes[] = {
      "In the last day, a duplicate or stale copy of a node tried to connect. It was rejected and "
      "did no harm. Admitting it could lose data, because it has forgotten the node's votes.",
      "A node directory was restored from a backup, or its VM was cloned or rolled back.",
-     "Delete the copy at the listed address. If the original is gone, run `skerry node remove NODE "
-     "--lost` and rejoin the host; it can keep its disks. Then run `skerry health mute "
-     "NODE_COPIED`."},
+     "Stop the copy at the listed address, and delete it only if the original runs. If the "
+     "original is gone, run `skerry node remove NODE --lost` and rejoin the host with its disks, "
+     "keeping any log devices in that directory. Then run `skerry health mute NODE_COPIED`."},
     {"SHARED_SECRET_ACCEPTED", STATUS_WARN,
      "The cluster's shared secret still admits a host without a listed key, so removing a node "
      "does not lock it out.",
@@ -146,7 +146,8 @@ const struct health_code health_codes[] = {
      "They kept running during the recovery, lost nodes have come back, or two nodes were "
      "recovered.",
      "Restart the nodes and mappings that have the old state: a node adopts the recovered one "
-     "within 20 s, unless its side has had a quorum meanwhile. In that case, choose one side. Stop "
+     "within 20 s, unless its side has had a quorum meanwhile. In that case, each side may have "
+     "data that the other lacks. Choose one, and export what you need from the other. Then stop "
      "the other's nodes, run `skerry node remove NODE --lost` for each, and rejoin their hosts."},
     {"WRITES_LOST", STATUS_WARN,
      "In the last day, a host lost cached writes to an image with `--cache writeback`. The "

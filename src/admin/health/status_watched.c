@@ -146,7 +146,8 @@ static void check_rivals(const struct status_input *in, struct status_report *r)
                  "otherwise see skerry health explain HISTORY_SPLIT");
     else if (peer != 0)
         snprintf(c->action, sizeof(c->action),
-                 "two nodes were recovered: to keep this one, stop the other, run skerry node "
+                 "two nodes were recovered: to keep this one, save what only the other has, stop "
+                 "it, run skerry node "
                  "remove %s --lost here, and rejoin that host",
                  name_of(in->map, peer).text);
     else

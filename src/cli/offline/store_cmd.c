@@ -93,7 +93,8 @@ static int store_no_open(const char *path, int error, const char *text, struct p
     else if (error == -ENOMEM)
         problem_action(p, "check the disk on a machine with more memory");
     else if (error == -EBADMSG)
-        problem_action(p, "remove it with skerry osd remove --lost, and add it again with --yes");
+        problem_action(p, "it may hold the only copy of some data: keep it unchanged until skerry "
+                          "osd remove OSD --lost succeeds without --yes");
     else
         problem_why(p, "%s", strerror(-error));
     return -1;
@@ -445,9 +446,10 @@ static void print_verdict(const struct store_cmd *sc, uint64_t bad)
     if (rep->counts[INSPECT_LOG_NEWER] > 0)
         printf("\nnewer: use the version of skerry that wrote the log of this disk\n");
     else if (rep->verdict == INSPECT_DAMAGED)
-        printf("\ndamaged: no node serves this disk as it is. Its cluster has the data on other "
-               "disks: add another disk, or turn this one into a new, empty one (skerry store "
-               "format --force, then skerry disk add --yes)\n");
+        printf("\ndamaged: no node serves this disk as it is. It may hold the only copy of some "
+               "data, which this tool cannot tell. Keep it unchanged, start its node, and look for "
+               "blocked placement groups in skerry status. If there are any, save the images with "
+               "skerry store export. Otherwise replace the disk: skerry osd replace\n");
     else if (rep->verdict == INSPECT_LOSES)
         printf("\ndamaged: a node serves this disk, but drops %" PRIu64
                " records, and some of these writes were acknowledged: make sure that the cluster "
@@ -455,10 +457,10 @@ static void print_verdict(const struct store_cmd *sc, uint64_t bad)
                rep->records_dropped);
     else if (rep->verdict == INSPECT_GAPS)
         printf("\ndamaged: part of the index is lost. A node serves this disk, and repairs the "
-               "affected objects from other disks\n");
+               "affected objects if other disks have them\n");
     else if (bad > 0)
         printf("\ndamaged: %" PRIu64 " %s of data cannot be read. A node serves this disk, and "
-               "reads that data from other replicas\n",
+               "reads that data from other disks if they have it\n",
                COUNTED(bad, "block"));
     else if (rep->verdict == INSPECT_DROPS)
         printf("\nsound: a start drops %" PRIu64
@@ -712,8 +714,8 @@ static int format_fit(const char *path, uint64_t there, struct store_format *f, 
     if (f->size < there || (is_device && f->size > there))
         return problem_set(p, PROBLEM_USAGE, "invalid_size",
                            is_device ? "%.200s can only be used whole: it has %llu bytes"
-                                     : "%.200s has %llu bytes, which is more than --size: remove "
-                                       "it first, or leave out --size",
+                                     : "%.200s has %llu bytes, which is more than --size: leave "
+                                       "out --size, or name another file",
                            path, (unsigned long long)there);
     if (f->size < STORE_SIZE_MIN)
         return problem_set(p, PROBLEM_USAGE, "invalid_size", "a store must have at least 64 MiB");

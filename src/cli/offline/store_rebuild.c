@@ -67,10 +67,11 @@ int store_rebuild_run(struct store_rebuild *r, struct problem *p)
         store_close(o.store);
     loop_destroy(o.config.loop);
     if (r->status.bad_pages_total > 0)
-        fprintf(stderr,
-                "warning: unreadable pages were dropped from the index of %s (%llu). Their objects "
-                "are lost on this disk: start its node, which repairs them from other replicas.\n",
-                r->path, (unsigned long long)r->status.bad_pages_total);
+        fprintf(
+            stderr,
+            "warning: unreadable pages were dropped from the index of %s (%llu). Their objects "
+            "are lost on this disk: start its node, which repairs them if other disks have them.\n",
+            r->path, (unsigned long long)r->status.bad_pages_total);
     if (o.result == 0)
         return 0;
     rebuild_refuse(r->path, o.error, p);

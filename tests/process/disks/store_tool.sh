@@ -161,6 +161,8 @@ flip "$dir/d1" $((byte + 4096))
 code 1 "$skerry" store check "$dir/d1"
 says "log_block_lost, at block $((byte / 4096)) of the device"
 says 'damaged: no node serves this disk'
+says 'skerry store export'
+! grep -q -e 'store format' -e '--force' -e '--yes' "$dir/said" || fail "it advises erasing the only replica"
 code 0 "$skerry" store dump "$dir/d1" --ring
 says ': broken, beyond_end'
 start
