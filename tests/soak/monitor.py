@@ -38,6 +38,7 @@ class Monitor:
         self.ticks, self.calm_ticks, self.waits = 0, 0, set()
         self.status, self.checks, self.pools, self.osds, self.jobs = {}, {}, {}, [], []
         self.job_ages, self.false_claims = {}, collections.Counter()
+        self.most_disks = collections.Counter()  # that each node has had at a time
 
     def sleep(self, ticks):
         end = self.ticks + ticks
@@ -91,6 +92,7 @@ class Monitor:
             assert self.nodes.disturbed(begin), f"n{node} does not report its status: {errors}"
             return False
         self.status, pools, self.osds = (answer for _, answer in answers)
+        self.most_disks |= collections.Counter(osd["node"] for osd in self.osds)
         self.pools = {pool["name"]: pool for pool in pools}
         self.checks = {check["code"]: check for check in self.status["checks"]}
         self.journal.note(f"n{node}: {' '.join(self.checks)}; {[job['name'] + ': ' + job['text'] for job in self.jobs]}")

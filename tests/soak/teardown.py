@@ -19,7 +19,7 @@ LOG_DEVICE_RING = 128 * MIB
 Usage = collections.namedtuple("Usage", "heap mapped loops descriptors links")
 GROWTH_PER_NODE = Usage(96 * MIB, 192 * MIB, 0, 4, 128)
 GROWTH_PER_DISK = Usage(16 * MIB, 16 * MIB, 1, 6, 32)
-KEPT_PER_REMOVED_DISK = Usage(0, 0, 0, 2, 0)  # its idle loop: see the known issues
+SPARE_LOOP = Usage(0, 0, 0, 2, 0)  # a removed disk's, which the node's next disk takes over
 
 
 def descriptors_of(pid):
@@ -114,23 +114,15 @@ def busy_gauges(soak):
             for name, value in re.findall(f"^{IDLE_GAUGES}$", "".join(row["metrics"]), re.M) if float(value)}
 
 
-def removed_disks(soak, pid):
-    names = set()
-    for thread in Path(f"/proc/{pid}/task").iterdir():
-        with contextlib.suppress(OSError):
-            names.add((thread / "comm").read_text().strip())
-    return sum(name.startswith("osd.") for name in names - {osd["name"] for osd in soak.monitor.osds})
-
-
 def excess_usage(soak):
     excess, start = {}, soak.first_usage
     usages = {node: usage_of(pid) for node, pid in soak.nodes.pids.items()}
     soak.journal.note(f"at the start {start}, now {usages}")
     for node, now in usages.items():
-        added = sum(osd["node"] == f"n{node}" for osd in soak.monitor.osds) - 1
-        removed = removed_disks(soak, soak.nodes.pids[node])
-        limit = [first + fixed + added * each + removed * kept
-                 for first, fixed, each, kept in zip(start, GROWTH_PER_NODE, GROWTH_PER_DISK, KEPT_PER_REMOVED_DISK)]
+        disks = sum(osd["node"] == f"n{node}" for osd in soak.monitor.osds)
+        spare = max(soak.monitor.most_disks[f"n{node}"], 2) - disks  # samples may miss the overlap of a replacement
+        limit = [first + fixed + (disks - 1) * each + spare * loop
+                 for first, fixed, each, loop in zip(start, GROWTH_PER_NODE, GROWTH_PER_DISK, SPARE_LOOP)]
         excess.update({f"n{node} {name} over {most}": value - most
                        for name, value, most in zip(Usage._fields, now, limit) if value > most})
     return excess
