@@ -571,9 +571,12 @@ static void say_removed(const json_t *osds, size_t count, struct problem *p)
 
 static void print_node_removed(const char *name, const json_t *reply)
 {
-    printf("Removed %s from the cluster. Its node directory can be deleted, except files "
-           "*.logdev of disks that another node has taken over.\n",
-           name);
+    printf("Removed %s from the cluster. %s\n", name,
+           cli_number_of(reply, NULL, "pgs_lost") > 0
+               ? "If its disks or its node directory turn up, keep them: skerry store export may "
+                 "save the data that only they have."
+               : "Its node directory can be deleted, except files *.logdev of disks that another "
+                 "node has taken over.");
     printf("%s\n",
            json_is_true(json_object_get(reply, "keys_enforced"))
                ? "Its key and its join tokens are revoked."
