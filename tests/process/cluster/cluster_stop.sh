@@ -47,8 +47,10 @@ writer=$!
 pids+=("$writer")
 until_true 30 grep -q wrote "$dir/written" || fail "nothing is written"
 refused 6 needs_yes "$skerry" --admin "${admin[0]}" -o json cluster stop
+jq -e '.error.why | contains("busy")' "$dir/refused.out" >/dev/null || fail "the confirmation does not name the client"
 stop_cluster 0 "stopped stopped stopped"
 jq -e '.pgs_degraded == 0' "$dir/stop.out" >/dev/null || fail "PGs count as degraded"
+jq -e '.dependents | any(.uses == "busy")' "$dir/stop.out" >/dev/null || fail "the client is not named"
 wait "$writer" || true
 until_true 10 all_exited_with_0 || fail "systemd would restart a node"
 grep 'sub=audit' "$dir/demo/n1.log" | grep 'stopCluster' | has 'result="ok"' || fail "the stop is not audited"
@@ -57,7 +59,13 @@ start_nodes 0 1 2
 until_true 60 says 'any(.text == "stopped the cluster")' events || fail "the stop has no event"
 says '.pg | all(.in_sync | length == 3)' meta dump || fail "a PG has lost a member: $(cli meta dump | jq -c .pg)"
 until_true 60 says '.node | all(.stop_phase == 0)' meta dump || fail "a mark outlives the restart"
-stop_cluster 0 "stopped stopped stopped"
+
+echo "--- remotely, by an admin only"
+for role in operator admin; do cli -o json user create $role --role $role | jq -r .token >"$dir/$role"; done
+url=$(grep 'the console is at' "$dir/demo/n1.log" | tail -n 1 | grep -o 'http://[0-9.:]*')
+refused 5 '"error"' "$skerry" --connect "$url" --token-file "$dir/operator" -o json cluster stop --yes
+"$skerry" --connect "$url" --token-file "$dir/admin" cluster stop --yes >"$dir/stop.out" || fail "an admin cannot stop it"
+for k in 0 1 2; do until_true 20 has_exited $k || fail "n$((k + 1)) still runs"; done
 
 echo "--- one disk is dead at power-on"
 for disk in "${disks[@]:0:2}"; do mv "$dir/hidden-${disk//\//-}" "$disk"; done
