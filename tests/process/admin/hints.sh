@@ -27,7 +27,7 @@ address=$("${admin[@]}" node list -o json | jq -r '.[1].address')
 
 echo "the address of a running node is refused"
 refused 4 'address_taken' "$skerry" join "$(token)" --dir "$dir/twin" --name twin --listen "$address" -o json
-grep -q "n2.*$address" "$dir/refused.out" || fail "the clash is not named"
+grep -q "n2 already has the address $address" "$dir/refused.out" || fail "the clash is not named"
 
 echo "an event names the backup target, not its job"
 "${admin[@]}" backup target add nas "$dir/backups" --new-key "$dir/backup.key" >/dev/null

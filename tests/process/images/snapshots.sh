@@ -219,7 +219,7 @@ client=$!
 pids+=("$client")
 is_open() { cli -o json client list back | jq -e 'length == 1 and .[0].writer' >/dev/null; }
 until_true 5 is_open || fail "the client does not write"
-cli image delete back --yes | grep -q '^Client 127.0.0.1.* through node n2' || fail "nobody says who had the image open"
+cli image delete back --yes | has '^nbd .* back  *n2' || fail "nobody says who had the image open"
 until_true 5 nobody || fail "a deleted image has a client: $(cli client list)"
 cli trash restore back >/dev/null || fail "the image does not come back"
 wait "$client" || { cat "$dir/back.out" >&2; fail "the client does not come back"; }
