@@ -749,11 +749,13 @@ const struct cli_command cli_commands[] = {
     {"pool", "delete", "NAME", 1, 1, ROUTE_OPTIONS("DELETE pools/{name}"), "delete an empty pool",
      NULL, cli_run_route},
     {"pool", "accept-loss", "NAME", 1, 1, ROUTE_OPTIONS("POST pools/{name}/accept-loss"),
-     "activate in-doubt placement groups without their missing disks",
+     "give up the data that only a pool's missing disks have",
      "For PG_IN_DOUBT, when those disks cannot be brought back. Writes that only they hold are "
      "lost, "
      "even if they return later. It applies only to the groups that are in doubt now. If there are "
-     "none, it gives up the objects of INDEX_LOST.",
+     "none, it gives up the objects of OBJECTS_MISSING, or else those of INDEX_LOST. Without "
+     "--yes, "
+     "it only says what would be lost.",
      cli_pool_accept_loss},
     {"pool", "list", "", 0, 0, NULL, "list pools", NULL, cli_pool_list},
     {"pool", "show", "NAME", 1, 1, NULL, "show a pool's settings and fault tolerance", NULL,

@@ -1028,6 +1028,7 @@ static void osd_step(struct task *task)
     if (o->registered) {
         osd_trim_in_haste(o, now);
         osd_doubt_reports_step(o, now);
+        osd_missed_step(o, now);
         osd_holds_step(o);
         osd_repairs_step(o);
         osd_restore_step(o, now);
@@ -1196,6 +1197,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     o->changes = mem_zalloc(META_LIST_MAX * sizeof(*o->changes));
     o->trims = mem_zalloc(OSD_TRIMS * sizeof(*o->trims));
     osd_purge_open(o);
+    osd_missed_open(o);
     osd_keep_open(o);
     osd_parking_open(o);
     loop_timer_init(&o->walk, osd_on_walk);
@@ -1295,6 +1297,7 @@ void osd_close(struct osd *o)
     free(o->changes);
     free(o->trims);
     osd_purge_close(o);
+    osd_missed_close(o);
     osd_keep_close(o);
     free(o->bookmarks);
     osd_compare_close(o);

@@ -344,6 +344,12 @@ struct osd_unknown {
     struct rpc_request *req; /* that has asked for the change */
 };
 
+/* A record of missed objects that a candidate waits for (missed.c). */
+struct osd_missed_wish {
+    uint32_t osd, epoch;
+    uint64_t above;
+};
+
 struct osd_lease { /* got from others (R7) */
     uint32_t osd;
     uint64_t sent_ns; /* 0: none */
@@ -461,6 +467,7 @@ struct osd_pg {
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;
+    struct osd_missed_wish missed_wish;
     struct osd_unknown unknown;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     /* When, in a pause of recovery, S was first found to lack a block since then. */
@@ -638,6 +645,7 @@ struct osd {
         struct doubt_report report; /* being sent */
         uint64_t next_ns, revision; /* the next one waits for this time, and this map */
     } doubts;
+    struct osd_missed *missed;
     struct osd_purge *purge;
     struct osd_keeper *keeper;
     struct osd_parking *parking;

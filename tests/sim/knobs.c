@@ -86,6 +86,9 @@ static const struct {
     [KNOB_GROWTH] = {"growth", 0, 1, "disks grow"},
     [KNOB_PAGE_ROT_MS] = {"page_rot_ms", 0, 600000,
                           "mean time between attempts to corrupt an index page; 0: none"},
+    [KNOB_SHUTDOWN] =
+        {"shutdown", 0, 6,
+         "in the end the nodes stop one by one, and one or its disk is dead (shutdowns.h)"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };
 

@@ -15,6 +15,7 @@
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/mutants.h"
 #include "tests/sim/operators/doubts.h"
+#include "tests/sim/operators/shutdowns.h"
 #include "tests/sim/cluster/services.h"
 #include "tests/sim/story.h"
 
@@ -546,11 +547,10 @@ static void run_record_rest(struct run *r)
     }
 }
 
-static void run_check(struct run *r)
+static void run_check_registers(struct run *r)
 {
     uint64_t a, b;
 
-    run_record_rest(r);
     for (uint32_t i = 0; i < REGISTERS; i++) {
         const char *why = history_check(&r->regs[i].history, &a, &b);
         if (why == NULL)
@@ -563,6 +563,12 @@ static void run_check(struct run *r)
         r->result->bad_a = a;
         r->result->bad_b = b;
     }
+}
+
+static void run_check(struct run *r)
+{
+    run_record_rest(r);
+    run_check_registers(r);
     fences_check(r->fences);
     scatter_check(r->scatter);
     snaps_check(r->snaps);
@@ -648,6 +654,22 @@ static void run_doubts(struct run *r)
     run_wait_whole(r, "a power cut");
     run_wait_quiet(r);
     run_reclaim_leaks(r);
+    if (!run_failed(r))
+        audit_cluster(r);
+}
+
+/* The last ending, since it may give up data. If it has not, every register still reads as it must. */
+static void run_shutdown(struct run *r)
+{
+    if (!shutdowns_run(r) || run_failed(r) || r->exceeded)
+        return;
+    run_for(r, LET_GO_MS * NS_PER_MS);
+    run_wait_whole(r, "a shutdown");
+    workers_audit(r, 0);
+    run_wait_idle(r, "a read");
+    run_wait_quiet(r);
+    run_reclaim_leaks(r);
+    run_check_registers(r);
     if (!run_failed(r))
         audit_cluster(r);
 }
@@ -799,6 +821,8 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         run_check(r);
         if (!run_failed(r) && !r->exceeded)
             run_doubts(r);
+        if (!run_failed(r) && !r->exceeded)
+            run_shutdown(r);
     }
     out->hash = sim_trace_hash(r->sim);
     out->events = sim_events_count(r->sim);

@@ -181,6 +181,7 @@ enum knob {
     KNOB_ENCRYPTED,
     KNOB_SCATTER,
     KNOB_PAGE_ROT_MS,
+    KNOB_SHUTDOWN,
     KNOBS
 };
 

@@ -1,16 +1,21 @@
-/* The operator lets the placement groups of a pool go on that are in doubt (meta/doubt.h), or else
- * those that have lost a part of their index (meta/index_loss.h). */
+/*
+ * The operator accepts one kind of loss in a pool, the first of these that it has: placement groups in doubt
+ * (meta/doubt.h), missed objects (meta/missed.h), or a lost part of an index (meta/index_loss.h).
+ */
 
 #include "admin/internal.h"
 #include "base/check.h"
 #include "base/plural.h"
+#include "base/text.h"
 #include "meta/doubt.h"
 #include "meta/index_loss.h"
+#include "meta/missed.h"
 
 struct acceptance {
     uint32_t pgs, pgs_left; /* in this command; beyond what it can hold */
     uint32_t count;         /* of changes; 0: the command is `setting` */
-    struct doubt_report setting;
+    struct missed_setting setting;
+    struct missed_summary missed; /* no objects: the loss is of another kind */
     struct meta_pg_change changes[META_LIST_MAX];
 };
 
@@ -28,11 +33,19 @@ static void gather_changes(const struct map *m, uint32_t pool, struct acceptance
         a->count += doubt_accept_loss(m, pg, a->changes + a->count);
         a->pgs++;
     }
-    if (a->count > 0) /* a lost index needs its own confirmation */
+    if (a->count > 0) /* each kind needs its own confirmation */
         return;
+    a->missed = missed_summarize(m, pool);
+    if (a->missed.objects > 0) {
+        a->pgs = a->missed.pgs;
+        a->setting = missed_acceptance_make(pool, m->revision);
+        return;
+    }
     for (uint32_t cursor = 0; (pg = index_loss_next(m, &cursor)) != NULL;)
         a->pgs += pg->id >> 32 == pool;
-    a->setting = index_loss_acceptance(m, pool);
+    const struct doubt_report index = index_loss_acceptance(m, pool);
+    str_copy(a->setting.name, sizeof(a->setting.name), index.name);
+    str_copy(a->setting.value, sizeof(a->setting.value), index.value);
 }
 
 static void refuse(struct admin_op *op, const struct acceptance *a)
@@ -43,6 +56,14 @@ static void refuse(struct admin_op *op, const struct acceptance *a)
         problem_set(&p, PROBLEM_USAGE, "not_possible",
                     "no placement group of pool %.128s is in doubt", op->name);
         problem_action(&p, "run skerry status to see what clients are waiting for");
+    } else if (a->missed.objects > 0) {
+        problem_set(&p, PROBLEM_SAFETY, "needs_yes", "pool %.64s would give up %llu %s, in %s",
+                    op->name, (unsigned long long)a->missed.objects,
+                    plural(a->missed.objects, "object", "objects"), a->missed.names);
+        problem_why(&p,
+                    "they have too few shards: reading them would fail until they are overwritten; "
+                    "all other objects stay as they are");
+        problem_action(&p, "follow the advice of skerry status if you can; otherwise add --yes");
     } else if (a->count == 0) {
         problem_set(&p, PROBLEM_SAFETY, "needs_yes",
                     "%u %s of pool %.128s would give up the objects of a lost index page",
@@ -93,9 +114,13 @@ static void admin_loss_accepted(struct admin_op *op)
     const bool is_complete =
         a->pgs_left == 0 && (a->count == 0 || op->u.call.result.id == a->count);
 
-    admin_answer(op, 200,
-                 json_pack("{s:s, s:I, s:b}", "name", op->name, "pgs", (json_int_t)a->pgs,
-                           "complete", is_complete));
+    json_t *reply = json_pack("{s:s, s:I, s:b}", "name", op->name, "pgs", (json_int_t)a->pgs,
+                              "complete", is_complete);
+    if (a->missed.objects > 0) {
+        json_object_set_new(reply, "objects", json_integer((json_int_t)a->missed.objects));
+        json_object_set_new(reply, "affected", json_string(a->missed.names));
+    }
+    admin_answer(op, 200, reply);
 }
 
 /* ---- Routes ---- */

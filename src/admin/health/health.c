@@ -29,9 +29,19 @@ const struct health_code health_codes[] = {
      "Some placement groups serve no I/O, because a down disk may hold acknowledged writes that "
      "the others lack. They wait for that disk or for your decision.",
      "A power cut tore a write, and too few disks are left to show that it was never acknowledged. "
-     "Or a disk has lost writes: it corrupted them, or was restored from an old image.",
+     "Or a disk has lost writes: it corrupted them, or was restored from an old image. Or a write "
+     "to an erasure-coded pool was in flight when a disk failed, while another was away.",
      "Bring back the listed disks, and nothing is lost. If you cannot, run `skerry pool "
      "accept-loss POOL --yes`, then check the file systems and databases in that pool."},
+    {"OBJECTS_MISSING", STATUS_ERROR,
+     "Some objects of an erasure-coded pool have fewer than K shards on the disks that are up, and "
+     "requests for them wait. All other objects are served. The message names their images and "
+     "volumes, and the nodes' logs have a line \"an object is missing\" for each.",
+     "They were written while one disk was away, and another disk went down before the first had "
+     "caught up.",
+     "Bring back the disk that the advice names, and the objects are repaired. If it is dead, "
+     "`skerry pool accept-loss POOL --yes` gives up only these objects: reading them then fails "
+     "until they are overwritten, as for DATA_UNREADABLE."},
     {"FULL", STATUS_ERROR,
      "Disks are full, and new data fails with \"no space left on device\". Reads, in-place "
      "overwrites and deletes still work, so `writable` stays yes.",

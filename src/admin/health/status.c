@@ -312,6 +312,7 @@ static void status_judge_writable(const struct status_input *in, const char *mis
                    r->osds_full > 0 ? ", but full disks only accept overwrites" : "");
     }
     r->knows_shards = r->knows_shards && status_find(r, "NO_QUORUM") == NULL;
+    status_check_missed(in->map, r);
     status_check_parity(r);
     status_check_redundancy(in->map, r);
 }

@@ -164,6 +164,7 @@ bool status_osd_is_locked(const struct status_input *in, const struct map_osd *o
 void status_count_pgs(const struct map *m, struct status_report *r);
 void status_no_pool(const struct map *m, struct status_report *r);
 void status_blocked(const struct map *m, struct status_report *r);
+void status_check_missed(const struct map *m, struct status_report *r);
 void status_check_parity(struct status_report *r);
 void status_check_redundancy(const struct map *m, struct status_report *r);
 

@@ -9,7 +9,9 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/leader/duties.h"
+#include "meta/level.h"
 #include "meta/map/map_coverage.h"
+#include "meta/missed.h"
 
 static uint32_t count_hosts_up(const struct map *m)
 {
@@ -189,6 +191,19 @@ static bool status_has_read_only_pg(const struct map *m)
     return false;
 }
 
+/* Some blocked PG is about to go on with shards that had left it (E18). */
+static bool status_has_returners(const struct map *m)
+{
+    for (const struct map_pg *pg = m->pgs; pg < m->pgs + m->pgs_count; pg++) {
+        const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
+        const uint32_t members = status_members_up(m, pg).count;
+        if (pool != NULL && members > 0 && members < pool->data_shards &&
+            members + (uint32_t)__builtin_popcount(missed_returners(m, pg)) >= pool->min_size)
+            return m->level >= META_LEVEL_RETURNS;
+    }
+    return false;
+}
+
 void status_blocked(const struct map *m, struct status_report *r)
 {
     struct status_check *c = status_add(r, "PG_BLOCKED", STATUS_ERROR);
@@ -209,7 +224,12 @@ void status_blocked(const struct map *m, struct status_report *r)
                    COUNTED(r->pgs, "placement group"), plural(stuck, "has", "have"),
                    pool != NULL ? ", all in pool " : "", pool != NULL ? pool->name : "",
                    r->pgs_activating > 0 ? ", and others are being activated" : "");
-        if (status_lacks_hosts(m, r))
+        if (status_has_returners(m))
+            status_say(c->action, "bring back the disks that are down, or %s",
+                       status_find(r, "PG_IN_DOUBT") != NULL
+                           ? "see PG_IN_DOUBT"
+                           : "wait a minute: shards that had left take their place");
+        else if (status_lacks_hosts(m, r))
             status_say(
                 c->action,
                 "run skerry disk add on more hosts, or accept writes with fewer replicas: skerry "
@@ -253,6 +273,32 @@ void status_check_parity(struct status_report *r)
                r->pgs_bare, plural(r->pgs_bare, "group has", "groups have"),
                knows_pool ? ", as in pool " : "", knows_pool ? r->shards_pool : "");
     status_say(c->action, "%s; stop nothing else meanwhile", r->disks_remedy);
+}
+
+void status_check_missed(const struct map *m, struct status_report *r)
+{
+    const struct missed_summary s = missed_summarize(m, 0);
+
+    if (s.pool == NULL)
+        return;
+    struct status_check *c = status_add(r, "OBJECTS_MISSING", STATUS_ERROR);
+    c->count = s.pgs;
+    status_say(c->message, "%llu %s of pool %.40s %s too few shards, in %s%s",
+               (unsigned long long)s.objects, plural(s.objects, "object", "objects"), s.pool->name,
+               plural(s.objects, "has", "have"), s.names,
+               s.has_other_pools ? "; other pools have some too" : "");
+    if (s.awaited != 0)
+        status_say(c->action,
+                   "bring osd.%u back; if it is dead, skerry pool accept-loss %s gives up only "
+                   "these objects",
+                   s.awaited, s.pool->name);
+    else if (s.is_lost)
+        status_say(c->action,
+                   "their disk was removed: run skerry pool accept-loss %s, and restore them from "
+                   "a backup",
+                   s.pool->name);
+    else
+        status_say(c->action, "wait, and stop no node: they are being repaired");
 }
 
 /* PGs in this state that accept writes in fewer domains than min_size, as map_are_enough() lets them. */

@@ -167,6 +167,10 @@ int cli_pool_accept_loss(struct cli *c, struct problem *p)
     if (!cli_print_json(c, reply)) {
         printf("Accepted the loss for %ld %s of pool %s.\n",
                COUNTED(cli_number_of(reply, NULL, "pgs"), "placement group"), c->args[0]);
+        if (json_object_get(reply, "objects") != NULL)
+            printf("Gave up %ld %s, in %s.\n",
+                   COUNTED(cli_number_of(reply, NULL, "objects"), "object"),
+                   cli_text_of(reply, "affected"));
         if (!json_is_true(json_object_get(reply, "complete")))
             printf("Some may still be in doubt: check skerry status, and run this again.\n");
     }

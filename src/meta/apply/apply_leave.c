@@ -73,6 +73,13 @@ void apply_osd_give_up(struct meta_state *s, const struct meta_command *c, struc
 
 /* ---- OSDs that leave ---- */
 
+/* The OSD has left S, but its shards may be all that can restore the PG's missed objects (E20). */
+static bool may_hold_missed(struct meta_state *s, const struct map_pg *g, uint32_t osd)
+{
+    return map_pg_position(g, osd) < g->holders_count && !map_pg_has(g, osd) &&
+           apply_has_missed_objects(s, g);
+}
+
 static uint32_t count_dependent(struct meta_state *s, const uint64_t *pgs, uint32_t count,
                                 uint32_t osd)
 {
@@ -84,7 +91,7 @@ static uint32_t count_dependent(struct meta_state *s, const uint64_t *pgs, uint3
         bool found =
             state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), &pool);
         check(found);
-        dependent += map_pg_needs(&g, &pool, osd);
+        dependent += map_pg_needs(&g, &pool, osd) || may_hold_missed(s, &g, osd);
     }
     return dependent;
 }
@@ -141,20 +148,69 @@ static uint32_t count_others_up(struct meta_state *s, const struct map_pg *g, ui
     return up;
 }
 
-/* A pool that nobody may ever read again without the OSD: k shards of a PG would not be left. Those that are down may be lost too. */
-static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t count, uint32_t osd,
-                        struct map_pool *pool)
+/* Former holders that can make up for members (E18): those that are up, or else all that may start again. */
+static uint32_t count_returners(struct meta_state *s, const struct map_pg *g, bool only_up)
 {
+    uint32_t count = 0;
+    struct map_osd o;
+
+    for (uint32_t p = 0; p < g->holders_count; p++)
+        count += !map_pg_has(g, g->holders[p]) && state_osd_get(s, g->holders[p], &o) &&
+                 (only_up ? o.up : !o.failed);
+    return count;
+}
+
+/* What a PG can hope for if it has fewer than k members up without an OSD. The worst comes last. */
+enum shortage { SHORTAGE_NONE, SHORTAGE_RETURNERS_UP, SHORTAGE_OTHERS_DOWN, SHORTAGE_RUINS };
+
+static enum shortage shortage_of(struct meta_state *s, const struct map_pg *g, uint32_t k,
+                                 uint32_t osd)
+{
+    const uint32_t members = k != 0 && map_pg_has(g, osd) ? count_others_up(s, g, osd) : k;
+
+    if (members >= k)
+        return SHORTAGE_NONE;
+    if (members > 0 && members + count_returners(s, g, true) >= k)
+        return SHORTAGE_RETURNERS_UP;
+    uint32_t others = count_returners(s, g, false);
+    struct map_osd o;
+    for (uint32_t i = 0; i < g->set_count; i++)
+        others += g->set[i] != osd && state_osd_get(s, g->set[i], &o) && !o.failed;
+    return others >= k && g->set_count > 1 ? SHORTAGE_OTHERS_DOWN : SHORTAGE_RUINS;
+}
+
+/* An EC PG never gives up a member without which fewer than k are up. Those that are down may be lost too. */
+static bool refuse_shortage(struct meta_state *s, const uint64_t *pgs, uint32_t count, uint32_t osd,
+                            struct meta_result *r)
+{
+    static const char *const advice[] = {
+        [SHORTAGE_RETURNERS_UP] =
+            "shards that had left are returning, so wait, and see skerry status",
+        [SHORTAGE_OTHERS_DOWN] = "start the other disks that are down first",
+        [SHORTAGE_RUINS] =
+            "bring disks back, or save what `store export` finds and delete the pool",
+    };
+    enum shortage worst = SHORTAGE_NONE;
+    struct map_pool pool, named;
+
     for (uint32_t i = 0; i < count; i++) {
         struct map_pg g;
         bool found =
-            state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), pool);
+            state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), &pool);
         check(found);
-        if (pool->data_shards != 0 && map_pg_has(&g, osd) &&
-            count_others_up(s, &g, osd) < pool->data_shards)
-            return true;
+        const enum shortage shortage = shortage_of(s, &g, pool.data_shards, osd);
+        if (shortage > worst) {
+            worst = shortage;
+            named = pool;
+        }
     }
-    return false;
+    if (worst == SHORTAGE_NONE)
+        return false;
+    const bool is_known = s->cluster.feature_level >= META_LEVEL_RETURNS;
+    meta_refuse(r, -ENODATA, REASON_WOULD_LOSE_DATA,
+                "without osd.%u too few shards of pool %.64s are up: %s", osd, named.name,
+                advice[is_known ? worst : SHORTAGE_RUINS]);
+    return true;
 }
 
 /* PGs whose newest data one OSD has alone. */
@@ -173,7 +229,7 @@ static bool is_last_copy(struct meta_state *s, const struct map_pg *g, uint32_t 
     struct map_osd o;
 
     if (!map_pg_has(g, osd) || !state_pool_get(s, (uint32_t)(g->id >> 32), &pool))
-        return false;
+        return may_hold_missed(s, g, osd);
     for (uint32_t k = 0; k < g->set_count; k++)
         sound += g->set[k] != osd && state_osd_get(s, g->set[k], &o) && !o.failed &&
                  map_pg_stale(g, o.id) == NULL;
@@ -201,7 +257,6 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
                    const uint64_t *pgs, uint32_t count, struct meta_result *r)
 {
     uint32_t dependent = count_dependent(s, pgs, count, o->id);
-    struct map_pool ruined;
 
     if (dependent == 0)
         return true;
@@ -212,12 +267,7 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
     else if (!c->lost)
         meta_refuse(r, -EBUSY, REASON_NOT_EMPTY, "%u %s may still need what is on osd.%u",
                     COUNTED(dependent, "placement group"), o->id);
-    else if (find_ruined(s, pgs, count, o->id, &ruined))
-        meta_refuse(r, -ENODATA, REASON_WOULD_LOSE_DATA,
-                    "without osd.%u too few shards of pool %.64s are up: bring disks back, or "
-                    "save what `store export` finds and delete the pool",
-                    o->id, ruined.name);
-    else if (last.count > 0 && !c->may_lose)
+    else if (!refuse_shortage(s, pgs, count, o->id, r) && last.count > 0 && !c->may_lose)
         meta_refuse(r, -ENOTRECOVERABLE, REASON_WOULD_LOSE_DATA,
                     "the newest data of %u %s is on osd.%u alone, in pool %.40s%s",
                     COUNTED(last.count, "placement group"), o->id, last.pool.name,
@@ -235,7 +285,8 @@ static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, 
         struct map_pg g;
         bool found = state_pg_get(s, pgs[i], &g);
         check(found);
-        const bool is_last = is_last_copy(s, &g, osd), is_alone = is_last && g.set_count == 1;
+        const bool is_last = is_last_copy(s, &g, osd),
+                   is_alone = is_last && g.set_count == 1 && g.set[0] == osd;
         r->id += is_last;
         apply_pg_forget(s, &g, osd, is_alone ? find_heir(osds, osds_count, &g, osd) : 0);
         if (is_last && pgs[i] >> 32 != damaged_pool) {

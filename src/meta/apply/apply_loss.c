@@ -8,6 +8,7 @@
 #include "meta/index_loss.h"
 #include "meta/level.h"
 #include "meta/loss.h"
+#include "meta/missed.h"
 #include "meta/state/state_internal.h"
 
 void apply_loss_in_pool(struct meta_state *s, uint32_t pool)
@@ -38,6 +39,25 @@ void apply_loss_by_expulsion(struct meta_state *s, const struct map_pg *g, uint3
         apply_loss_in_pool(s, (uint32_t)(g->id >> 32));
 }
 
+bool apply_has_missed_objects(struct meta_state *s, const struct map_pg *g)
+{
+    struct missed_record r;
+    struct map_setting t;
+
+    if (s->cluster.feature_level < META_LEVEL_RETURNS || g->holders_count == 0)
+        return false;
+    struct missed_setting named = missed_acceptance_make((uint32_t)(g->id >> 32), 0);
+    const uint64_t acceptance =
+        missed_acceptance_of(state_setting_by_name(s, named.name, &t) ? &t : NULL);
+    for (uint8_t i = 0; i < g->set_count; i++) {
+        named = missed_record_encode(&(struct missed_record){.pg = g->id, .osd = g->set[i]});
+        if (state_setting_by_name(s, named.name, &t) && missed_record_decode(&t, &r) &&
+            !missed_is_accepted(&r, acceptance))
+            return true;
+    }
+    return false;
+}
+
 /* A mute that was set while there was nothing to hide has the count 0, and is meant for what comes. */
 void apply_loss_report(struct meta_state *s, const char *name)
 {
@@ -45,6 +65,8 @@ void apply_loss_report(struct meta_state *s, const char *name)
 
     if (s->cluster.feature_level >= META_LEVEL_PAGED && index_loss_accepted_pool(name) != 0)
         apply_loss_in_pool(s, index_loss_accepted_pool(name));
+    if (s->cluster.feature_level >= META_LEVEL_RETURNS && missed_accepted_pool(name) != 0)
+        apply_loss_in_pool(s, missed_accepted_pool(name));
     if (s->cluster.feature_level >= META_LEVEL_JOBS &&
         strncmp(name, META_LOSS_SETTING, strlen(META_LOSS_SETTING)) == 0 &&
         state_setting_by_name(s, "mute.WRITES_LOST", &mute) && strcmp(mute.value, "0") != 0)

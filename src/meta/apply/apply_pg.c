@@ -481,12 +481,19 @@ static bool pg_forget_stale(struct map_pg *g, const struct meta_pg_change *c)
     return g->stale_count < before;
 }
 
+/* An EC PG keeps k members, unless an operator gives up one that is down: returners take its place (E19). */
+static bool can_do_without(struct meta_state *s, const struct map_pg *g, uint32_t osd)
+{
+    return g->set_count > data_shards_of(s, g) ||
+           (s->cluster.feature_level >= META_LEVEL_RETURNS && !candidate(s, osd)->up);
+}
+
 static bool pg_expel(struct meta_state *s, struct map_pg *g, const struct meta_pg_change *c)
 {
     uint8_t kept = 0;
 
     if (!is_from_primary(s, g, c) || g->active || c->set_count != 1 || c->set[0] == g->primary ||
-        !has(g->set, g->set_count, c->set[0]) || g->set_count <= data_shards_of(s, g))
+        !has(g->set, g->set_count, c->set[0]) || !can_do_without(s, g, c->set[0]))
         return false;
     MARK(pg_expels);
     apply_loss_by_expulsion(s, g, c->set[0]);

@@ -59,7 +59,7 @@ bool apply_pg_count(struct meta_state *s, struct map_pool *p, uint32_t pg_count,
 
 /* ---- One PG ---- */
 
-/* Whoever has a copy is there to split it. */
+/* Whoever has a copy is there to split it. A record of missed objects would cover only one half. */
 static bool is_whole(struct meta_state *s, const struct map_pool *p, const struct map_pg *g)
 {
     for (uint8_t i = 0; i < g->set_count; i++) {
@@ -67,7 +67,7 @@ static bool is_whole(struct meta_state *s, const struct map_pool *p, const struc
         if (!state_osd_get(s, g->set[i], &o) || !o.up)
             return false;
     }
-    return g->active && g->set_count >= p->replicas;
+    return g->active && g->set_count >= p->replicas && !apply_has_missed_objects(s, g);
 }
 
 static void split(struct meta_state *s, struct map_pg *g, uint64_t id)

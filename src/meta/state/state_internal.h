@@ -495,6 +495,8 @@ void apply_restore_data_is_lost(struct meta_state *s, uint32_t pool);
 /* Lost data (apply_loss.c). */
 void apply_loss_in_pool(struct meta_state *s, uint32_t pool);
 void apply_loss_by_expulsion(struct meta_state *s, const struct map_pg *g, uint32_t expelled);
+/* A member has stand-ins for objects whose loss is not accepted (meta/missed.h). */
+bool apply_has_missed_objects(struct meta_state *s, const struct map_pg *g);
 void apply_loss_report(struct meta_state *s, const char *name);    /* this setting has been set */
 void apply_copy_data_is_lost(struct meta_state *s, uint32_t pool); /* apply_copy.c */
 

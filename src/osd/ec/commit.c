@@ -1,5 +1,7 @@
 #include "osd/ec/shards.h"
 
+#include "osd/recovery/recovery.h"
+
 /*
  * W commits (E4). Until a version is known to be on all of S, a store keeps the one before beside it.
  * Nobody is told of single versions: each OSD remembers what it has prepared, and commits what W has
@@ -63,6 +65,17 @@ static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
     return true;
 }
 
+/*
+ * E20. A joiner may have prepared a version that the PG went on without, and the one below it may be
+ * that of a missed object. While our view still counts us in S, it is too old to show their record.
+ */
+static bool commits_wait_for_missed(const struct osd_pg *pg)
+{
+    if (!osd_pg_in_set(pg, pg->osd->config.id))
+        return osd_missed_is_open(pg) && RULE(commits_await_missed);
+    return !pg->view.active && pg->joins >= pg->view.epoch;
+}
+
 void osd_commits_step(struct osd_pg *pg)
 {
     struct osd_prepareds *q = &pg->prepareds;
@@ -72,6 +85,8 @@ void osd_commits_step(struct osd_pg *pg)
         return;
     const uint64_t stable = osd_pg_acting(pg) ? osd_pg_stable(pg) : pg->stable;
     if (stable >> 32 > pg->view.epoch) /* we may not know of a split */
+        return;
+    if (!pg->acting && commits_wait_for_missed(pg))
         return;
     while (q->first < q->end && (q->items[q->first].due <= stable || MUTANT(commit_at_once)) &&
            commit_start(pg, &q->items[q->first]))

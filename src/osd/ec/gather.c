@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
 /*
@@ -95,7 +96,7 @@ static int gather_doubt(const struct osd_stripe *s)
 static void gather_record(struct osd_stripe *s, uint32_t position, int result)
 {
     if (result == -EILSEQ)
-        result = gather_doubt(s);
+        result = (s->returners >> position & 1) != 0 ? -EBADMSG : gather_doubt(s);
     if (result == 0)
         s->have |= 1u << position;
     else
@@ -214,9 +215,15 @@ static uint32_t gather_open(struct osd_stripe *s)
 static void gather_ask_more(struct osd_stripe *s)
 {
     const uint32_t own = 1u << map_pg_position(&s->pg->view, s->pg->osd->config.id);
-    uint32_t open = gather_open(s), next = s->wanted & open;
     const uint32_t coming = s->asked & ~s->failed;
+    uint32_t open = gather_open(s);
 
+    if (count_of_bits(coming | open) < s->code.k && !s->is_of_sums) { /* the last resort (E18) */
+        const uint32_t returners = osd_returns_sources(s->pg) & ~(s->asked | s->failed);
+        s->returners |= returners;
+        open |= returners;
+    }
+    uint32_t next = s->wanted & open;
     if ((s->wanted & ~(coming | next)) != 0) {
         if (count_of_bits(coming | open) < s->code.k)
             return;
@@ -328,7 +335,7 @@ void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, ui
 {
     s->wanted = wanted;
     s->failed = s->avoided = avoided;
-    s->asked = s->have = 0;
+    s->asked = s->have = s->returners = 0;
     s->may_pass = s->was_busy = false;
     if (s->view.count == 0) { /* no layer has any of these rows */
         for (uint32_t left = wanted; left != 0; left &= left - 1)

@@ -15,6 +15,8 @@
  * A row of which fewer than k blocks are left must not keep a joiner out, or the whole PG would stay
  * without its parity. So in time (stuck.c) the joiner gets a bad block there. Reading it is an error, as it
  * was before. Writing it anew ends that, and so does a repair, should the others come back.
+ *
+ * A returner gets such blocks for the objects that it has missed (returns.c).
  */
 
 static int rebuild_ask(struct osd_copy *c, struct code_rows rows);
@@ -26,6 +28,12 @@ static void rebuild_end(struct osd_copy *c, int result)
     c->sr.done(&c->sr);
 }
 
+static void rebuild_stand_in(struct osd_copy *c, uint32_t row)
+{
+    c->st.crcs[row] = 0; /* nobody knows it */
+    store_lost_make(c->data + (size_t)row * STORE_BLOCK, &c->st.id, row, 0);
+}
+
 static void rebuild_give_up_row(struct osd_copy *c, uint32_t row)
 {
     MARK(row_is_lost);
@@ -33,8 +41,7 @@ static void rebuild_give_up_row(struct osd_copy *c, uint32_t row)
               "too few shards are left of a row: it is lost object=%llu image=%llu row=%u",
               (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image, row);
     osd_stuck_give_up(c->pg, &c->st.id);
-    c->st.crcs[row] = 0; /* nobody knows it */
-    store_lost_make(c->data + (size_t)row * STORE_BLOCK, &c->st.id, row, 0);
+    rebuild_stand_in(c, row);
 }
 
 /* Asks for the next row that is there, or ends. */
@@ -68,6 +75,10 @@ static void rebuild_on_gathered(struct osd_stripe *s)
         rebuild_go_on(c, 0);
         return;
     }
+    if (result == -EBADMSG && c->returns && (result = osd_returns_admit_stand_in(c)) == 0) {
+        MARK(returner_gets_a_stand_in);
+        rebuild_stand_in(c, rows.first);
+    }
     if (result == -EBADMSG && gives_up && ++c->row_tries < OSD_STUCK_TRIES) {
         rebuild_go_on(c, rows.first);
         return;
@@ -95,6 +106,7 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
     c->osd->coder->rebuild_pages += s->code.n * rows.count;
     osd_view_see(&s->view, c->st.id.image, c->st.version, c->st.present);
     s->shards[c->shard - 1] = c->data + (size_t)rows.first * STORE_BLOCK;
+    s->ignores_absent = osd_peering_is_short(c->pg);
     s->done = rebuild_on_gathered;
     s->owner = c;
     osd_stripe_gather(s, c->st.id.image, position, c->mend ? position : 0);

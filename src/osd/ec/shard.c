@@ -186,19 +186,37 @@ static int view_check(struct osd *o, const struct osd_view *v, uint32_t position
     return 0;
 }
 
+/* We have left S with a prepared version that the others rolled back, and are asked for the one below it.
+ * Returns that version, or 0. */
+static uint64_t view_below_prepared(const struct osd_pg *pg, const struct osd_view *v,
+                                    uint32_t position)
+{
+    const struct store_id id = {v->layers[0].image, v->object};
+    struct store_object own;
+
+    if (v->count != 1 || osd_pg_in_set(pg, pg->osd->config.id) ||
+        store_peek(pg->osd->store, &id) != 0 || !store_lookup_prepared(pg->osd->store, &id, &own) ||
+        !store_lookup_committed(pg->osd->store, &id, &own))
+        return 0;
+    const bool fits = !own.waits && own.shard == position + 1 &&
+                      osd_shard_digest(own.version, own.present) == v->layers[0].digest;
+    return fits && RULE(shard_below_prepared) ? own.version : 0;
+}
+
 int osd_shard_read(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
                    struct store_read *r)
 {
     const int result = view_check(pg->osd, view, position, 0);
+    const bool is_below = result == -EILSEQ && view_below_prepared(pg, view, position) != 0;
 
     MARK_IF(result == -EILSEQ, shard_is_another_than_asked_for);
-    if (result != 0)
+    if (result != 0 && !is_below)
         return result;
     r->id = (struct store_id){view->layers[0].image, view->object};
     r->offset = view->rows.first * STORE_BLOCK;
     r->len = view->rows.count * STORE_BLOCK;
     r->prepared = false;
-    r->newest = RULE(prepared_shown);
+    r->newest = RULE(prepared_shown) && !is_below;
     r->below = view->count > 1 ? view_below : NULL;
     r->below_arg = view;
     store_read_start(pg->osd->store, r);
@@ -213,7 +231,11 @@ int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t 
         osd_repair_note(pg->osd, &(struct store_id){r->bad_image, view->object}, pg->id);
     if (r->result != 0)
         return osd_is_unreadable(r->result) ? r->result : -EAGAIN;
-    return view_check(pg->osd, view, position, r->version) == 0 ? 0 : -EAGAIN;
+    if (view_check(pg->osd, view, position, r->version) == 0)
+        return 0;
+    return !r->newest && r->version != 0 && r->version == view_below_prepared(pg, view, position)
+               ? 0
+               : -EAGAIN;
 }
 
 /* ---- For another OSD ---- */

@@ -141,6 +141,7 @@ struct osd_stripe {
     struct task task;
     uint8_t *data;
     uint32_t wanted, avoided, asked, failed, have; /* a bit for each position */
+    uint32_t returners; /* … whose holder has left S, and may lack the version */
     uint32_t waits;
     bool may_pass;           /* what has failed may go well next time */
     bool ignores_absent;     /* … but not because a member of S may come back */

@@ -26,7 +26,8 @@
  * is not looked at (R8). A round that fails begins again at ASKING, unless its ACTIVATE was sent:
  * then S' must not change any more, and only the view ends the wait.
  *
- * A coded PG needs k participants. Its COPYING lets versions go on or back instead (settle.c).
+ * A coded PG needs k participants, or returners that make up for them (returns.c). Its COPYING lets
+ * versions go on or back instead (settle.c).
  *
  * If the participants may lack an acknowledged write that an absent member may hold, the PG is in doubt
  * (meta/doubt.h). No round gets past that until the member is back, or is no longer in S.
@@ -865,6 +866,32 @@ bool osd_peering_is_alone(const struct osd_pg *pg)
     return true;
 }
 
+bool osd_peering_is_short(const struct osd_pg *pg)
+{
+    const struct osd_peering *p = pg->peering;
+    uint32_t chosen = 0;
+
+    if (p == NULL || p->state < PEERING_COPYING)
+        return false;
+    for (uint32_t i = 0; i < p->peers_count; i++)
+        chosen += p->peers[i].chosen;
+    return chosen < pg->code.k;
+}
+
+bool osd_peering_is_overtaken(const struct osd_pg *pg)
+{
+    for (uint32_t i = 0; i < pg->peering->peers_count; i++) {
+        if (!pg->peering->peers[i].chosen && osd_is_up(pg->osd, pg->peering->peers[i].osd))
+            return true;
+    }
+    return false;
+}
+
+uint64_t osd_peering_stable(const struct osd_pg *pg)
+{
+    return pg->peering->stable;
+}
+
 /* Of a member of S. */
 bool osd_peering_has(const struct osd_pg *pg, uint32_t osd)
 {
@@ -1021,6 +1048,42 @@ static uint32_t peering_next_joiner(struct osd_peering *p, uint32_t taken)
     return best;
 }
 
+/* The returner that left last has missed least. One that keeps failing lets the others try. 0: none is left. */
+static uint32_t peering_next_returner(struct osd_peering *p, const struct osd_group *returners)
+{
+    uint32_t best = 0, best_turns = UINT32_MAX;
+
+    for (uint32_t i = 0; i < returners->count; i++) {
+        const uint32_t osd = returners->osds[i];
+        const uint32_t turns = peering_record(p, osd)->failed / PEERING_JOIN_ROUNDS;
+        const bool is_newer = osd_pg_stale_of(p->pg, osd) > osd_pg_stale_of(p->pg, best);
+        if (!peering_is_joiner(p, osd) &&
+            (turns < best_turns || (turns == best_turns && is_newer))) {
+            best = osd;
+            best_turns = turns;
+        }
+    }
+    return best;
+}
+
+/* E18: returners make k with the participants, whether or not placement wants them. False: they are too few. */
+static bool peering_choose_returners(struct osd_peering *p, uint32_t *taken)
+{
+    const struct osd_group returners = osd_returners(p->pg);
+    const uint32_t listed = peering_listed(p);
+
+    if (!peering_all_listed(p) || listed + returners.count < p->pg->code.k)
+        return false;
+    MARK(activation_needs_returners);
+    while (listed + p->joiners_count < p->pg->code.k) {
+        const uint32_t osd = peering_next_returner(p, &returners);
+        p->positions[p->joiners_count] = map_pg_position(&p->pg->view, osd);
+        *taken |= 1u << p->positions[p->joiners_count];
+        p->joiners[p->joiners_count++] = osd;
+    }
+    return true;
+}
+
 /* (e) As many as it takes, or none if they are full. False: there are too few. */
 static bool peering_choose_joiners(struct osd_peering *p, uint64_t now)
 {
@@ -1028,7 +1091,9 @@ static bool peering_choose_joiners(struct osd_peering *p, uint64_t now)
     uint32_t listed = peering_listed(p), osd, taken = 0;
 
     p->joiners_count = p->joiners_done = 0;
-    if (now < p->asked_ns + PEERING_JOIN_MS * NS_PER_MS || listed < p->pg->code.k)
+    const bool is_short = listed < p->pg->code.k;
+    if (now < p->asked_ns + PEERING_JOIN_MS * NS_PER_MS ||
+        (is_short && !peering_choose_returners(p, &taken)))
         return false;
     while (!peering_has_enough(p, p->joiners_count) && listed + p->joiners_count < most &&
            (osd = peering_next_joiner(p, taken)) != 0) {
@@ -1039,7 +1104,7 @@ static bool peering_choose_joiners(struct osd_peering *p, uint64_t now)
     if (peering_has_enough(p, p->joiners_count))
         return true;
     p->joiners_count = 0; /* enough members may answer next, and then nobody is to join */
-    for (uint32_t i = 0; i < COUNT_OF(p->records) && !p->is_read_only; i++)
+    for (uint32_t i = 0; i < COUNT_OF(p->records) && !p->is_read_only && !is_short; i++)
         p->is_read_only = p->records[i].is_full && peering_may_be_read_only(p);
     return p->is_read_only;
 }
@@ -1586,6 +1651,10 @@ static void peering_step_joining(struct osd_peering *p)
             peering_admit_lapse(p);
         else if (result == -EUCLEAN)
             peering_suspect_lapse(p);
+        else if (result == -ENOTRECOVERABLE)
+            peering_await_absent(p, loop_now(p->pg->osd->loop));
+        else if (result == -EINPROGRESS)
+            p->awaited = 0;
         else if (result < 0)
             peering_fail_joiner(p, joiner, result);
         if (result < 0)
@@ -1689,7 +1758,9 @@ void osd_peering_step(struct osd_pg *pg)
         peering_copy_some(p);
         if ((p->copies > 0 && RULE(wait_for_copies)) || !list_empty(&p->todo))
             return;
-        p->failed_rounds = p->awaited = 0;
+        p->failed_rounds = 0;
+        if (!osd_peering_is_short(pg)) /* else the doubt may be about a returner (E19) */
+            p->awaited = 0;
         peering_move(p, PEERING_JOINING);
         osd_pg_wake(pg);
         return;

@@ -757,6 +757,8 @@ static void recovery_copy_failed(struct osd_recovery *r, struct recovery_object 
 {
     const bool is_unreadable = osd_is_unreadable(c->result);
 
+    if (c->result == -ENOTRECOVERABLE || (c->result == -EINPROGRESS && r->refusal == 0))
+        r->refusal = c->result;
     recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
     if (is_unreadable ? window_retries_read(r, object) : window_tolerates(r, c->result)) {
         list_remove(&object->link);
@@ -980,6 +982,7 @@ static void recovery_copy_some(struct osd_recovery *r)
         c->locked = true;
         c->gives_up = osd_stuck_is_due(r->pg);
         c->salvages = c->gives_up && osd_salvage_is_known(r->pg);
+        c->returns = osd_peering_is_short(r->pg) && r->pg->view.holders[r->position] == r->member;
         c->done = recovery_on_copy;
         c->owner = r;
         osd_copy_target(c, r->member);
@@ -1217,7 +1220,7 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
         recovery_start(pg, member, position, true);
     struct osd_recovery *r = pg->recovery;
     if (r->failed || osd_incarnation_of(pg->osd, member) != r->incarnation) {
-        const int error = r->lacks_space ? -ENOSPC : -EAGAIN;
+        const int error = r->refusal != 0 ? r->refusal : r->lacks_space ? -ENOSPC : -EAGAIN;
         osd_recovery_stop(pg);
         return error;
     }

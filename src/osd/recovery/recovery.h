@@ -68,6 +68,7 @@ struct osd_copy {
     bool is_fetching;
     bool salvages; /* if no disk gives all blocks back */
     bool gives_up; /* recovery: a block that nobody has goes to the joiner as a bad one */
+    bool returns;  /* … to a returner, which may get stand-ins (returns.c) */
     uint8_t shard; /* of a coded PG: 1 + the position that is made; 0: the state alone is copied */
     uint8_t row_tries; /* … and how often the row that it is at could not be */
     uint32_t from;     /* OSD to fetch from; 0: the own store has it */
@@ -133,6 +134,10 @@ bool osd_is_deaf_by(int result);
 uint32_t osd_peering_awaited(const struct osd_pg *pg);
 void osd_doubt_reports_step(struct osd *o, uint64_t now);
 bool osd_peering_is_alone(const struct osd_pg *pg); /* no other member takes part */
+/* This round has fewer than k participants, and relies on returners (E18). */
+bool osd_peering_is_short(const struct osd_pg *pg);
+bool osd_peering_is_overtaken(const struct osd_pg *pg); /* a member that takes no part is up */
+uint64_t osd_peering_stable(const struct osd_pg *pg);   /* the highest W of the participants */
 void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
 void osd_recoveries_free(struct osd *o);
 
@@ -141,7 +146,8 @@ void osd_recoveries_free(struct osd *o);
 void osd_recovery_step(struct osd_pg *pg);
 /* R6e: bring `member` fully up to date before the activation that includes it. 1: it is; 0: under
  * way, call again; -EAGAIN: it failed; -ESTALE: it shows that we have lost something, which another
- * one of S may have; -EUCLEAN: that may be so; -ENOSPC: its disk is full. */
+ * one of S may have; -EUCLEAN: that may be so; -ENOSPC: its disk is full; or an error of
+ * osd_returns_admit_stand_in(). */
 int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
 void osd_recovery_stop(struct osd_pg *pg);
 /* A write to this object gets a version: it is to be copied, or the write needs the member. */
@@ -180,6 +186,28 @@ void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,
 bool osd_stuck_is_due(const struct osd_pg *pg);        /* its copies may give blocks up … */
 bool osd_stuck_awaits_return(const struct osd_pg *pg); /* … but not yet, as an OSD is down */
 void osd_stuck_give_up(struct osd_pg *pg, const struct store_id *id); /* … and one has */
+
+/* ---- returns.c ---- */
+
+/* The former holders that may now make up for the members that are down. */
+struct osd_group osd_returners(const struct osd_pg *pg);
+/* The positions whose holders are outside S, and may be asked if the members are too few. */
+uint32_t osd_returns_sources(const struct osd_pg *pg);
+/* A row of this copy cannot be computed. 0: the returner gets a stand-in for it; -EINPROGRESS: not yet;
+ * -ENOTRECOVERABLE: the PG is in doubt; -EAGAIN: the round is over. */
+int osd_returns_admit_stand_in(const struct osd_copy *c);
+
+/* ---- missed.c ---- */
+
+void osd_missed_open(struct osd *o);
+void osd_missed_close(struct osd *o);
+void osd_missed_step(struct osd *o, uint64_t now);
+/* True: the state records that `osd` may have stand-ins above this version. False: that was asked for. */
+bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above);
+/* The PG has missed objects, whose loss is not accepted, … */
+bool osd_missed_is_open(const struct osd_pg *pg);
+bool osd_missed_awaits_return(
+    const struct osd_pg *pg); /* … and a holder that is down may have them */
 
 /* ---- doubt.c, rejoin.c ---- */
 

@@ -64,6 +64,7 @@ struct osd_recovery {
     bool given_up, in_flight, failed;
     bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
     int lapse;       /* not 0: we may have lost something that another one of S has */
+    int refusal;     /* of a stand-in for a returner, which is why it failed; 0: there was none */
     bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
     enum recovery_state state;
     uint32_t member, incarnation;

@@ -83,7 +83,7 @@ bool osd_stuck_awaits_return(const struct osd_pg *pg)
             now < osd_peer(pg->osd, osd->id)->down_ns + RETURN_S * NS_PER_S)
             return true;
     }
-    return false;
+    return osd_missed_awaits_return(pg);
 }
 
 void osd_stuck_give_up(struct osd_pg *pg, const struct store_id *id)

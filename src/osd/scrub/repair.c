@@ -269,7 +269,7 @@ bool osd_repair_awaits_return(const struct osd_pg *pg)
         if (away_s < (osd_is_up(pg->osd, pg->view.stale[i].osd) ? OSD_CATCH_UP_S : OSD_RETURN_S))
             return true;
     }
-    return false;
+    return osd_missed_awaits_return(pg);
 }
 
 static int repair_hope(struct osd_pg *pg, const struct store_id *id)

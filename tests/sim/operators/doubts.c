@@ -4,32 +4,16 @@
 
 #include "meta/doubt.h"
 #include "osd/pg.h"
-#include "tests/sim/checks/checks.h"
 #include "tests/sim/cluster/disks.h"
+#include "tests/sim/operators/scene.h"
 
 enum ending { ENDING_NONE, ENDING_RETURN, ENDING_ACCEPT, ENDING_POWER_CUT };
 
 enum {
-    STEP_MS = 20,
-    LIMIT_S = 60,
     HOLD_S = 25,       /* for which a PG in doubt is watched */
     OFFSET = 48 << 20, /* in the workers' image, beyond their registers */
-    PROBES = 16,
     OLD = 1,
     NEW = 2,
-};
-
-/* I/O to one block, in an object of its own. */
-struct probe {
-    struct client_op op;
-    bool is_done;
-};
-
-struct scene {
-    struct run *run;
-    struct prng prng;
-    uint8_t *blocks;
-    struct probe probes[PROBES];
 };
 
 /* ---- The operator ---- */
@@ -39,24 +23,6 @@ static struct cluster_osd *osd_of(struct run *r, uint32_t id)
     return &r->cluster.osds[cluster_find_osd(&r->cluster, id)];
 }
 
-static uint32_t node_of(struct run *r, uint32_t osd)
-{
-    return cluster_find_osd(&r->cluster, osd) % CLUSTER_NODES;
-}
-
-static void accept_loss(struct run *r, const struct map *map, const struct map_pg *pg)
-{
-    static struct meta_pg_change changes[META_MEMBERS_MAX];
-    const struct meta_command command = {.kind = META_PG_CHANGE,
-                                         .list_count = doubt_accept_loss(map, pg, changes),
-                                         .changes = changes};
-    struct meta_result result;
-
-    run_note(r, "the operator accepts the loss in pool, pg", pg->id >> 32, (uint32_t)pg->id);
-    if (cluster_command(&r->cluster, node_of(r, pg->primary), &command, &result))
-        MARK_IF(result.id > 0, operator_accepts_a_loss);
-}
-
 static bool waits_in_vain(struct run *r, const struct map *map, const struct map_pg *pg,
                           uint32_t dead)
 {
@@ -64,7 +30,7 @@ static bool waits_in_vain(struct run *r, const struct map *map, const struct map
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct cluster_osd *o = osd_of(r, pg->set[i]);
-        const bool is_gone = o->id != pg->set[i] || node_of(r, pg->set[i]) == dead;
+        const bool is_gone = o->id != pg->set[i] || scene_node_of(r, pg->set[i]) == dead;
         const bool is_down = (down >> i & 1) != 0;
         if (is_down != is_gone || (!is_down && (!o->node->running || o->node->stopped)))
             return false;
@@ -81,37 +47,13 @@ void doubts_operate(struct run *r, uint32_t dead)
         return;
     for (uint32_t cursor = 0; (pg = doubt_next(map, &cursor)) != NULL;) {
         if (waits_in_vain(r, map, pg, dead)) {
-            accept_loss(r, map, pg);
+            scene_accept_doubt(r, map, pg);
             return; /* the map is outdated now */
         }
     }
 }
 
 /* ---- Waiting ---- */
-
-static bool has_failed(const struct scene *s)
-{
-    return s->run->result->why[0] != 0;
-}
-
-static void step(struct run *r)
-{
-    run_until(r, sim_now(r->sim) + STEP_MS * NS_PER_MS);
-    checks_step(r);
-    faults_due(r);
-}
-
-static bool await(struct scene *s, bool (*holds)(struct run *r), const char *what)
-{
-    const uint64_t limit = sim_now(s->run->sim) + LIMIT_S * NS_PER_S;
-
-    while (!has_failed(s) && !holds(s->run)) {
-        step(s->run);
-        if (sim_now(s->run->sim) > limit)
-            run_fail(s->run, "waited %d s in vain for %s", LIMIT_S, what);
-    }
-    return !has_failed(s);
-}
 
 /* The PG of the first probe. */
 static const struct map_pg *probed_pg(struct run *r)
@@ -120,16 +62,6 @@ static const struct map_pg *probed_pg(struct run *r)
     const struct map_image *image = map_image_by_name(map, "sim");
 
     return map_pg(map, map_pg_of(map_pool(map, image->pool), image, OFFSET / CLUSTER_OBJECT));
-}
-
-static bool is_whole(struct run *r)
-{
-    return cluster_is_whole(&r->cluster);
-}
-
-static bool is_active(struct run *r)
-{
-    return checks_all_active(r);
 }
 
 static bool is_in_doubt(struct run *r)
@@ -157,58 +89,19 @@ static bool has_no_reports(struct run *r)
 
 /* ---- Probes ---- */
 
-static void probe_on_done(struct client_op *op)
-{
-    container_of(op, struct probe, op)->is_done = true;
-    client_handle_close(op->handle);
-}
-
-static bool probe_is_done(void *probe)
-{
-    return ((const struct probe *)probe)->is_done;
-}
-
-/* Writes `value`, or reads if that is 0. */
-static void probe_start(struct scene *s, uint32_t index, uint32_t node, uint8_t value)
-{
-    struct probe *p = &s->probes[index];
-    struct client *client = s->run->cluster.nodes[node].client;
-
-    *p = (struct probe){.op = {.kind = value != 0 ? CLIENT_WRITE : CLIENT_READ,
-                               .offset = OFFSET + (uint64_t)index * CLUSTER_OBJECT,
-                               .len = STORE_BLOCK,
-                               .buf = s->blocks + (size_t)index * STORE_BLOCK,
-                               .done = probe_on_done}};
-    memset(p->op.buf, value, STORE_BLOCK);
-    check(client_image_open(client, "sim", &p->op.handle) == 0);
-    client_op_start(client, &p->op);
-}
-
-/* Returns at the moment of the answer. */
-static bool probe_wait(struct scene *s, uint32_t index)
-{
-    struct probe *p = &s->probes[index];
-
-    sim_run_until_true(s->run->sim, probe_is_done, p, sim_now(s->run->sim) + LIMIT_S * NS_PER_S);
-    if (!p->is_done || p->op.result != 0)
-        run_fail(s->run, "probe %u has failed or hangs: %d", index, p->op.result);
-    return !has_failed(s);
-}
-
 static bool write_block(struct scene *s, uint32_t node, uint8_t value)
 {
-    probe_start(s, 0, node, value);
-    return probe_wait(s, 0);
+    scene_probe_start(s, 0, node, CLIENT_WRITE, value);
+    return scene_probe_wait(s, 0);
 }
 
 static void expect_block(struct scene *s, uint32_t index, uint8_t value)
 {
-    if (has_failed(s))
+    if (scene_has_failed(s))
         return;
-    probe_start(s, index, node_of(s->run, probed_pg(s->run)->primary), 0);
-    if (probe_wait(s, index) && s->blocks[(size_t)index * STORE_BLOCK] != value)
-        run_fail(s->run, "probe %u reads %u, not %u", index, s->blocks[(size_t)index * STORE_BLOCK],
-                 value);
+    scene_probe_start(s, index, scene_node_of(s->run, probed_pg(s->run)->primary), CLIENT_READ, 0);
+    if (scene_probe_wait(s, index) && s->blocks[index][0] != value)
+        run_fail(s->run, "probe %u reads %u, not %u", index, s->blocks[index][0], value);
 }
 
 /* ---- Endings ---- */
@@ -230,19 +123,19 @@ static void end_with_power_cut(struct scene *s)
 {
     struct run *r = s->run;
     const uint32_t dead = (uint32_t)prng_below(&s->prng, CLUSTER_FOUNDERS);
-    const uint64_t limit = sim_now(r->sim) + LIMIT_S * NS_PER_S;
+    const uint64_t limit = sim_now(r->sim) + SCENE_LIMIT_S * NS_PER_S;
 
-    for (uint32_t i = 0; i < PROBES; i++)
-        probe_start(s, i, dead, NEW);
-    probe_wait(s, (uint32_t)prng_below(&s->prng, PROBES));
+    for (uint32_t i = 0; i < SCENE_PROBES; i++)
+        scene_probe_start(s, i, dead, CLIENT_WRITE, NEW);
+    scene_probe_wait(s, (uint32_t)prng_below(&s->prng, SCENE_PROBES));
     cut_power(s, dead);
-    while (r->coded.k != 0 && !is_active(r) && sim_now(r->sim) < limit) {
-        step(r);
+    while (r->coded.k != 0 && !scene_is_active(r) && sim_now(r->sim) < limit) {
+        scene_step(r);
         doubts_operate(r, dead);
     }
-    if (await(s, is_active, "all PGs after a power cut with one dead node"))
+    if (scene_await(s, scene_is_active, "all PGs after a power cut with one dead node"))
         MARK(cluster_returns_from_a_power_cut_without_a_node);
-    for (uint32_t i = 0; i < PROBES; i++) {
+    for (uint32_t i = 0; i < SCENE_PROBES; i++) {
         if (s->probes[i].is_done)
             expect_block(s, i, NEW);
     }
@@ -254,7 +147,7 @@ static bool lose_write(struct scene *s, const uint32_t members[3], uint32_t witn
 {
     struct run *r = s->run;
     struct cluster_osd *victim = osd_of(r, members[0]);
-    const uint32_t third = node_of(r, members[2]);
+    const uint32_t third = scene_node_of(r, members[2]);
 
     if (r->coded.k == 0)
         faults_end_node(r, third, false, UINT64_MAX);
@@ -274,21 +167,22 @@ static void end_in_doubt(struct scene *s, bool accepts)
     struct run *r = s->run;
     const struct map_pg pg = *probed_pg(r);
     const uint32_t *members = r->coded.k != 0 ? pg.holders : pg.set;
-    const uint32_t witness = node_of(r, members[1]);
+    const uint32_t witness = scene_node_of(r, members[1]);
 
-    if (!lose_write(s, members, witness) || !await(s, is_in_doubt, "a PG to report its doubt"))
+    if (!lose_write(s, members, witness) ||
+        !scene_await(s, is_in_doubt, "a PG to report its doubt"))
         return;
-    for (uint32_t ms = 0; !accepts && ms < HOLD_S * 1000; ms += STEP_MS)
-        step(r);
+    for (uint32_t ms = 0; !accepts && ms < HOLD_S * 1000; ms += SCENE_STEP_MS)
+        scene_step(r);
     if (probed_pg(r)->active)
         run_fail(r, "a PG went on without an acknowledged write, and no operator accepted that");
     if (accepts) {
         memset(r->acked, 0, sizeof(r->acked));
-        accept_loss(r, cluster_newest_map(&r->cluster), probed_pg(r));
+        scene_accept_doubt(r, cluster_newest_map(&r->cluster), probed_pg(r));
         expect_block(s, 0, OLD);
     }
     r->restart_ns[witness] = 1;
-    await(s, is_whole, "a whole cluster after a doubt");
+    scene_await(s, scene_is_whole, "a whole cluster after a doubt");
     expect_block(s, 0, accepts ? OLD : NEW);
 }
 
@@ -300,39 +194,27 @@ static bool can_spare_any_node(struct run *r)
     for (const struct map_pg *pg = map->pgs; pg < map->pgs + map->pgs_count; pg++) {
         uint32_t nodes = 0;
         for (uint32_t i = 0; i < pg->set_count; i++)
-            nodes |= 1u << node_of(r, pg->set[i]);
+            nodes |= 1u << scene_node_of(r, pg->set[i]);
         if (pg->set_count != 3 || __builtin_popcount(nodes) != 3)
             return false;
     }
-    return is_whole(r) && cluster_raft_is_whole(&r->cluster);
-}
-
-/* Seeds that were shaped for something else keep their own ending. */
-static bool is_ordinary(const struct run *r)
-{
-    for (uint32_t knob = 0; knob < KNOBS; knob++) {
-        if (knob != KNOB_CODED && r->options->knobs.own[knob] != KNOB_UNSET)
-            return false;
-    }
-    return true;
+    return scene_is_whole(r) && cluster_raft_is_whole(&r->cluster);
 }
 
 bool doubts_run(struct run *r)
 {
-    static _Alignas(STORE_BLOCK) uint8_t blocks[PROBES * STORE_BLOCK];
-    static struct scene s; /* a probe that hangs outlives this function */
+    static struct scene s;
 
-    s = (struct scene){.run = r, .blocks = blocks};
-    prng_init(&s.prng, mix64(r->result->seed ^ 0x646f756274ull));
+    scene_init(&s, r, 0x646f756274ull, OFFSET);
     const uint64_t usual = prng_chance(&s.prng, 1, 4) ? 1 + prng_below(&s.prng, 3) : ENDING_NONE;
-    const uint64_t ending = run_knob(r, KNOB_DOUBT, is_ordinary(r) ? usual : ENDING_NONE);
+    const uint64_t ending = run_knob(r, KNOB_DOUBT, scene_is_ordinary(r) ? usual : ENDING_NONE);
     if (ending == ENDING_NONE || run_knob(r, KNOB_OBJECT_KIB, 0) != 0 || !can_spare_any_node(r))
         return false;
     if (ending == ENDING_POWER_CUT)
         end_with_power_cut(&s);
     else
         end_in_doubt(&s, ending == ENDING_ACCEPT);
-    await(&s, is_whole, "a whole cluster after a power cut");
-    await(&s, has_no_reports, "reports of doubts to be withdrawn");
+    scene_await(&s, scene_is_whole, "a whole cluster after a power cut");
+    scene_await(&s, has_no_reports, "reports of doubts to be withdrawn");
     return true;
 }

@@ -2,6 +2,8 @@
 
 #include "tests/unit/meta/meta_state_world.h"
 
+#include "meta/missed.h"
+
 static int create_coded(struct world *w, uint32_t k, uint32_t n, uint32_t min_size)
 {
     struct meta_command c = {.kind = META_POOL_CREATE,
@@ -141,6 +143,7 @@ static void no_osd_is_given_up_without_which_k_shards_are_not_left(void **unused
     struct meta_command c = {.kind = META_OSD_REMOVE, .osd = other, .lost = true};
     assert_int_equal(apply(&w, &c)->code, -ENODATA);
     assert_non_null(strstr(w.result.message, "too few shards of pool coded"));
+    assert_null(strstr(w.result.message, "delete")); /* the shard that left is up */
     world_close(&w);
 }
 
@@ -195,6 +198,80 @@ static void a_code_gets_no_wider_domains_than_it_finds_enough_of(void **unused)
     world_close(&w);
 }
 
+static void put_setting(struct world *w, struct missed_setting s)
+{
+    struct meta_command c = {.kind = META_SETTING_SET, .name = s.name, .value = s.value};
+
+    assert_int_equal(apply(w, &c)->code, 0);
+}
+
+static void a_record_of_missed_objects_fits_a_setting(void **unused)
+{
+    struct missed_record most = {.pg = UINT64_MAX,
+                                 .osd = UINT32_MAX,
+                                 .epoch = UINT32_MAX,
+                                 .above = UINT64_MAX,
+                                 .acceptance = UINT64_MAX,
+                                 .objects = UINT32_MAX},
+                         read;
+    struct map_setting setting;
+    (void)unused;
+
+    for (uint32_t i = 0; i <= MISSED_IMAGES_MAX; i++)
+        assert_int_equal(missed_record_add_image(&most, UINT32_MAX - i), i < MISSED_IMAGES_MAX);
+    const struct missed_setting written = missed_record_encode(&most);
+    memcpy(setting.name, written.name, sizeof(setting.name));
+    memcpy(setting.value, written.value, sizeof(setting.value));
+    assert_true(missed_record_decode(&setting, &read));
+    assert_true(read.has_more_images && read.images_count == MISSED_IMAGES_MAX);
+    const struct missed_setting again = missed_record_encode(&read);
+    assert_string_equal(again.name, written.name);
+    assert_string_equal(again.value, written.value);
+    strcpy(setting.value, "1 2 x");
+    assert_false(missed_record_decode(&setting, &read));
+}
+
+static void a_disk_that_may_hold_missed_objects_is_removed_only_with_consent(void **unused)
+{
+    struct world w;
+    (void)unused;
+
+    const uint32_t member = world_with_coded_pg(&w), other = member % 3 + 1;
+    shrink_by(&w, member);
+    assert_int_equal(osd_down(&w, member, 1, true), 0);
+    struct missed_record record = {.pg = pg_now(&w).id, .osd = other};
+    const struct meta_command c = {.kind = META_OSD_REMOVE, .osd = member, .lost = true};
+    put_setting(&w, missed_record_encode(&record));
+    put_setting(
+        &w, missed_acceptance_make((uint32_t)(record.pg >> 32), 7)); /* they are not counted yet */
+    assert_int_equal(apply(&w, &c)->code, -ENOTRECOVERABLE);
+    record.objects = 1;
+    record.acceptance = 7;
+    put_setting(&w, missed_record_encode(&record));
+    assert_int_equal(apply(&w, &c)->code, -ENOTRECOVERABLE);
+    put_setting(&w, missed_acceptance_make((uint32_t)(record.pg >> 32), 8));
+    assert_int_equal(apply(&w, &c)->code, 0);
+    world_close(&w);
+}
+
+static void of_k_members_only_one_that_is_down_is_expelled(void **unused)
+{
+    struct world w;
+    (void)unused;
+
+    shrink_by(&w, world_with_coded_pg(&w));
+    struct meta_pg_change c = change_of(&w, META_PG_ROTATE, 0, 0, 0, 0);
+    assert_int_equal(send_change(&w, &c), 1);
+    const struct map_pg g = pg_now(&w);
+    const uint32_t other = g.set[0] != g.primary ? g.set[0] : g.set[1];
+    c = change_of(&w, META_PG_EXPEL, 1, other, 0, 0);
+    assert_int_equal(send_change(&w, &c), 0);
+    assert_int_equal(osd_down(&w, other, 1, true), 0);
+    assert_int_equal(send_change(&w, &c), 1);
+    assert_int_equal(position_of(&w, other), map_pg_position(&g, other));
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +282,9 @@ int main(void)
         cmocka_unit_test(no_osd_is_given_up_without_which_k_shards_are_not_left),
         cmocka_unit_test(a_member_that_is_down_does_not_count_as_a_shard_that_is_left),
         cmocka_unit_test(a_code_gets_no_wider_domains_than_it_finds_enough_of),
+        cmocka_unit_test(a_record_of_missed_objects_fits_a_setting),
+        cmocka_unit_test(a_disk_that_may_hold_missed_objects_is_removed_only_with_consent),
+        cmocka_unit_test(of_k_members_only_one_that_is_down_is_expelled),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

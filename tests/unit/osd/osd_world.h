@@ -88,9 +88,10 @@ static struct world {
     uint64_t answers_revision; /* of the map by which others answer; 0: the newest */
     uint64_t trimmed;          /* the highest version up to which tombstones may go */
     uint64_t tombstones;
-    uint64_t gone;   /* version of what the store has of an image that is gone */
-    bool is_covered; /* its blocks are zeros without slots */
-    bool is_sparse;  /* only `object` is there; else each that is looked for */
+    uint64_t gone;      /* version of what the store has of an image that is gone */
+    bool is_covered;    /* its blocks are zeros without slots */
+    bool has_stand_ins; /* its blocks have the checksum 0 */
+    bool is_sparse;     /* only `object` is there; else each that is looked for */
     bool deleted;
     bool waits;           /* a write of it does, for room */
     bool is_busy;         /* by its digest */
@@ -210,7 +211,8 @@ bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block,
 {
     struct store_object object;
 
-    *crc = block < 2 && world->crcs[block] != 0 ? world->crcs[block] : 1; /* no zeros */
+    *crc = block < 2 && world->crcs[block] != 0 ? world->crcs[block]
+                                                : !world->has_stand_ins; /* no zeros */
     return store_lookup(s, id, &object) && block < 64 && (world->present >> block & 1) != 0;
 }
 

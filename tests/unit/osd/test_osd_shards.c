@@ -2,6 +2,8 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "meta/level.h"
+#include "meta/missed.h"
 #include "osd/ec/shards.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/recovery.h"
@@ -1125,6 +1127,108 @@ static void a_move_within_a_host_fills_a_gap_only_if_writes_need_that(void **sta
     world->map.osds_count = COUNT_OF(world->osds);
 }
 
+/* ---- Returners ---- */
+
+static void leave_set(void)
+{
+    world->pg.set_count = 2;
+    world->pg.set[0] = 2;
+    world->pg.set[1] = 3;
+    world->pg.epoch++;
+    world_publish();
+}
+
+static void record_missed_objects(uint32_t osd)
+{
+    static struct map_setting setting = {.id = 1};
+    const struct missed_setting record = missed_record_encode(&(struct missed_record){
+        .pg = PG_ID, .osd = osd, .objects = 1, .images_count = 1, .images = {IMAGE}});
+
+    memcpy(setting.name, record.name, sizeof(setting.name));
+    memcpy(setting.value, record.value, sizeof(setting.value));
+    world->map.settings = &setting;
+    world->map.settings_count = 1;
+    world_publish();
+}
+
+static void a_returner_gives_the_version_below_a_write_that_went_back(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->prepared = osd_version(5, 2);
+    world->committed = version_read = osd_version(5, 1);
+    assert_int_equal(read_row(0, world->committed), -EILSEQ);
+    leave_set();
+    assert_int_equal(read_row(0, world->committed), 0);
+    assert_int_equal(read_row(1, world->committed), -EILSEQ);
+    assert_int_equal(read_row(0, osd_version(4, 9)), -EILSEQ);
+    version_read = 0;
+}
+
+static void a_joiner_commits_nothing_while_objects_are_missing(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    sub_write_of_shard(WIRE_SUB_DATA, osd_version(6, 2), 0);
+    answer_store(0, 0);
+    leave_set();
+    record_missed_objects(3);
+    ask_for_lease(1000, osd_version(7, 0));
+    world_run(1000);
+    assert_int_equal(world->writes_count, 1);
+    world->map.settings_count = 0;
+    world_publish();
+    world_run(1000);
+    assert_int_equal(world->writes_count, 2);
+}
+
+static void a_returner_repairs_its_stand_ins_when_k_others_are_up(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->version = osd_version(5, 2);
+    world->shard = 1;
+    world->has_stand_ins = world->pg.active = true;
+    world->osds[2].up = false;
+    record_missed_objects(SELF);
+    world_run(3000);
+    assert_int_equal(world->osd->rotten_count, 0);
+    assert_true(osd_repair_awaits_return(osd_pg_find(world->osd, PG_ID)));
+    world->osds[2].up = true;
+    world_publish();
+    world_run(3000);
+    assert_int_equal(world->osd->rotten_count, 1);
+    assert_false(osd_repair_awaits_return(osd_pg_find(world->osd, PG_ID)));
+}
+
+/* OSD 3 has left S, and OSD 2 is down. Is OSD 3 asked for its list within so many seconds? */
+static bool returner_is_asked(uint32_t level, uint32_t seconds)
+{
+    world->map.level = level;
+    world->osds[1].up = false;
+    world->pg.set_count = 2;
+    world->pg.stale[0] = (struct map_stale){3, osd_version(4, 1)};
+    world->pg.stale_count = 1;
+    world->pg.epoch++;
+    world_publish();
+    world_run(seconds * UINT64_C(1000));
+    return call_to(WIRE_LIST, 3) != NULL;
+}
+
+static void a_shard_that_left_makes_up_for_a_member_that_stays_down(void **state)
+{
+    (void)state;
+    assert_false(returner_is_asked(META_LEVEL_RETURNS, 9));
+    assert_true(returner_is_asked(META_LEVEL_RETURNS, 3));
+}
+
+static void a_shard_that_left_counts_only_after_the_upgrade(void **state)
+{
+    (void)state;
+    assert_false(returner_is_asked(META_LEVEL_RETURNS - 1, 30));
+    assert_true(returner_is_asked(META_LEVEL_RETURNS, 3));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1178,6 +1282,11 @@ int main(void)
         CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
         CODED_TEST(what_waited_for_room_while_its_image_went_is_purged),
         CODED_TEST(a_move_within_a_host_fills_a_gap_only_if_writes_need_that),
+        CODED_TEST(a_returner_gives_the_version_below_a_write_that_went_back),
+        CODED_TEST(a_joiner_commits_nothing_while_objects_are_missing),
+        CODED_TEST(a_returner_repairs_its_stand_ins_when_k_others_are_up),
+        CODED_TEST(a_shard_that_left_makes_up_for_a_member_that_stays_down),
+        CODED_TEST(a_shard_that_left_counts_only_after_the_upgrade),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

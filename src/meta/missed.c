@@ -1,0 +1,206 @@
+#include "meta/missed.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/pool.h"
+
+static const char record_prefix[] = "missed.", acceptance_prefix[] = "missed-accepted.";
+
+/* ---- Records ---- */
+
+/* The value has hexadecimal numbers: epoch, version, acceptance, objects, images. "+" stands for more images. */
+struct missed_setting missed_record_encode(const struct missed_record *r)
+{
+    struct missed_setting s;
+
+    static_assert(2 * 9 + 2 * 17 + MISSED_IMAGES_MAX * 9 + 2 <= META_NAME_MAX, "the value fits");
+    snprintf(s.name, sizeof(s.name), "%s%u.%x.%u", record_prefix, (uint32_t)(r->pg >> 32),
+             (uint32_t)r->pg, r->osd);
+    size_t len = (size_t)snprintf(s.value, sizeof(s.value), "%x %" PRIx64 " %" PRIx64 " %x",
+                                  r->epoch, r->above, r->acceptance, r->objects);
+    for (uint32_t i = 0; i < r->images_count; i++)
+        len += (size_t)snprintf(s.value + len, sizeof(s.value) - len, " %x", r->images[i]);
+    if (r->has_more_images)
+        snprintf(s.value + len, sizeof(s.value) - len, " +");
+    return s;
+}
+
+bool missed_record_decode(const struct map_setting *setting, struct missed_record *out)
+{
+    const uint64_t pg = doubt_setting_pg(setting, record_prefix);
+    uint64_t numbers[4 + MISSED_IMAGES_MAX];
+    const char *at = setting->value;
+    uint32_t count = 0;
+
+    if (pg == 0)
+        return false;
+    for (char *end; count < COUNT_OF(numbers); count++, at = end) {
+        numbers[count] = strtoull(at, &end, 16);
+        if (end == at)
+            break;
+    }
+    if (count < 4)
+        return false;
+    *out = (struct missed_record){
+        .pg = pg,
+        .osd = (uint32_t)strtoul(strrchr(setting->name, '.') + 1, NULL, 10),
+        .epoch = (uint32_t)numbers[0],
+        .above = numbers[1],
+        .acceptance = numbers[2],
+        .objects = (uint32_t)numbers[3],
+        .has_more_images = strchr(at, '+') != NULL,
+    };
+    for (uint32_t i = 4; i < count; i++)
+        out->images[out->images_count++] = (uint32_t)numbers[i];
+    return true;
+}
+
+bool missed_record_add_image(struct missed_record *r, uint32_t image)
+{
+    for (uint32_t i = 0; i < r->images_count; i++) {
+        if (r->images[i] == image)
+            return false;
+    }
+    if (r->images_count == MISSED_IMAGES_MAX) {
+        r->has_more_images = true;
+        return false;
+    }
+    r->images[r->images_count++] = image;
+    return true;
+}
+
+/* ---- Acceptance ---- */
+
+struct missed_setting missed_acceptance_make(uint32_t pool, uint64_t revision)
+{
+    struct missed_setting s;
+
+    snprintf(s.name, sizeof(s.name), "%s%u", acceptance_prefix, pool);
+    snprintf(s.value, sizeof(s.value), "%" PRIx64, revision);
+    return s;
+}
+
+uint32_t missed_accepted_pool(const char *name)
+{
+    const size_t len = strlen(acceptance_prefix);
+
+    return strncmp(name, acceptance_prefix, len) == 0 ? (uint32_t)strtoul(name + len, NULL, 10) : 0;
+}
+
+uint64_t missed_acceptance_of(const struct map_setting *setting)
+{
+    return setting != NULL ? strtoull(setting->value, NULL, 16) : 0;
+}
+
+uint64_t missed_acceptance(const struct map *m, uint32_t pool)
+{
+    const struct missed_setting s = missed_acceptance_make(pool, 0);
+
+    return missed_acceptance_of(map_setting(m, s.name));
+}
+
+bool missed_is_open(const struct map *m, const struct missed_record *r)
+{
+    const struct map_pg *pg = map_pg(m, r->pg);
+
+    if (pg == NULL || map_pg_position(pg, r->osd) == pg->holders_count)
+        return false;
+    return (!pg->active || map_pg_has(pg, r->osd)) &&
+           !missed_is_accepted(r, missed_acceptance(m, (uint32_t)(r->pg >> 32)));
+}
+
+/* ---- Holders ---- */
+
+uint32_t missed_returners(const struct map *m, const struct map_pg *pg)
+{
+    uint32_t positions = 0;
+
+    for (uint32_t p = 0; p < pg->holders_count; p++) {
+        const struct map_osd *o = map_osd(m, pg->holders[p]);
+        positions |= (uint32_t)(o != NULL && o->up && !map_pg_has(pg, o->id)) << p;
+    }
+    return positions;
+}
+
+uint32_t missed_awaited(const struct map *m, const struct map_pg *pg)
+{
+    uint32_t positions = 0;
+
+    for (uint32_t p = 0; p < pg->holders_count; p++) {
+        const struct map_osd *o = map_osd(m, pg->holders[p]);
+        positions |= (uint32_t)(o != NULL && !o->up) << p;
+    }
+    return positions;
+}
+
+/* ---- For operators ---- */
+
+/* False: the list is full. */
+static bool names_add(const struct map *m, uint32_t image, char names[MISSED_NAMES_MAX])
+{
+    char subject[MAP_SUBJECT_MAX], list[MISSED_NAMES_MAX + 4], item[MAP_SUBJECT_MAX + 4];
+    const size_t len = strlen(names);
+
+    map_subject(m, map_image_of_root(m, image), subject);
+    snprintf(list, sizeof(list), ", %s,", names);
+    snprintf(item, sizeof(item), ", %s,", subject);
+    if (subject[0] == '\0' || strstr(list, item) != NULL)
+        return true;
+    if (len + strlen(subject) + sizeof(", , ...") > MISSED_NAMES_MAX)
+        return false;
+    snprintf(names + len, MISSED_NAMES_MAX - len, "%s%.*s", len > 0 ? ", " : "",
+             (int)strlen(subject), subject);
+    return true;
+}
+
+static void summary_add_pg(const struct map *m, const struct map_pg *pg, struct missed_summary *s)
+{
+    const uint32_t awaited = missed_awaited(m, pg);
+    uint32_t holders = 0;
+
+    for (uint32_t p = 0; p < pg->holders_count; p++)
+        holders += map_osd(m, pg->holders[p]) != NULL;
+    s->pgs++;
+    s->is_lost = s->is_lost || holders <= s->pool->data_shards;
+    if (awaited != 0)
+        s->awaited = pg->holders[__builtin_ctz(awaited)];
+}
+
+struct missed_summary missed_summarize(const struct map *m, uint32_t pool)
+{
+    struct missed_summary s = {.pool = NULL};
+    uint32_t *objects = NULL; /* by PG number: two returners may have missed the same ones */
+    struct missed_record r;
+    bool is_complete = true;
+
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (!missed_record_decode(&m->settings[i], &r) || r.objects == 0 || !missed_is_open(m, &r))
+            continue;
+        pool = pool != 0 ? pool : (uint32_t)(r.pg >> 32);
+        s.has_other_pools = s.has_other_pools || r.pg >> 32 != pool;
+        if (r.pg >> 32 != pool)
+            continue;
+        if (s.pool == NULL) {
+            s.pool = map_pool(m, pool);
+            objects = mem_zalloc(s.pool->pg_count * sizeof(*objects));
+        }
+        uint32_t *counted = &objects[(uint32_t)r.pg];
+        if (*counted == 0)
+            summary_add_pg(m, map_pg(m, r.pg), &s);
+        if (r.objects > *counted) {
+            s.objects += r.objects - *counted;
+            *counted = r.objects;
+        }
+        for (uint32_t k = 0; k < r.images_count; k++)
+            is_complete = names_add(m, r.images[k], s.names) && is_complete;
+        is_complete = is_complete && !r.has_more_images;
+    }
+    free(objects);
+    const size_t len = strlen(s.names);
+    if (!is_complete)
+        snprintf(s.names + len, sizeof(s.names) - len, "%s...", len > 0 ? ", " : "");
+    return s;
+}

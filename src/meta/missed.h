@@ -1,0 +1,81 @@
+/*
+ * Missed objects (E20): a shard has returned to a PG that had fewer than k, and the objects that were
+ * written without it cannot be computed. Its OSD holds stand-ins for them (store/lost.h). Requests for
+ * them wait until a disk with the real shards is back, or an operator accepts the loss.
+ *
+ * The setting "missed.POOL.NUMBER.OSD" records that. The PG's candidate creates the record before it
+ * sends a stand-in. The OSD then counts its stand-ins into it, and deletes it when none is left.
+ * A record quotes "missed-accepted.POOL", which each acceptance changes, so no acceptance covers objects
+ * that are counted later.
+ *
+ * Pure. Threading: any.
+ */
+
+#ifndef META_MISSED_H
+#define META_MISSED_H
+
+#include "meta/doubt.h"
+
+enum { MISSED_IMAGES_MAX = 8 };
+
+struct missed_record {
+    uint64_t pg;
+    uint32_t osd;
+    uint32_t epoch;      /* of the last activation that sends stand-ins; 0: it is over */
+    uint64_t above;      /* every stand-in has a higher version */
+    uint64_t acceptance; /* the pool's, when the objects were counted */
+    uint32_t objects;    /* 0: they are not counted yet */
+    uint32_t images_count;
+    uint32_t images[MISSED_IMAGES_MAX];
+    bool has_more_images;
+};
+
+struct missed_setting {
+    char name[META_NAME_MAX], value[META_NAME_MAX];
+};
+
+struct missed_setting missed_record_encode(const struct missed_record *r);
+/* False: the setting is no such record. */
+bool missed_record_decode(const struct map_setting *setting, struct missed_record *out);
+/* Returns true if the image is new to the record, and fits. */
+bool missed_record_add_image(struct missed_record *r, uint32_t image);
+
+/* The setting that accepts the loss of all counted objects of the pool. */
+struct missed_setting missed_acceptance_make(uint32_t pool, uint64_t revision);
+/* The pool whose acceptance has this name; 0: it is another setting. */
+uint32_t missed_accepted_pool(const char *name);
+/* What records quote of that setting, which may be NULL. */
+uint64_t missed_acceptance_of(const struct map_setting *setting);
+uint64_t missed_acceptance(const struct map *m, uint32_t pool);
+
+static inline bool missed_is_accepted(const struct missed_record *r, uint64_t acceptance)
+{
+    return r->objects > 0 && r->acceptance != acceptance;
+}
+
+/* The PG depends on the OSD's shard, and the loss is not accepted. */
+bool missed_is_open(const struct map *m, const struct missed_record *r);
+
+/* Of an EC PG's positions, a bit for each: their holders have left S, and are up. */
+uint32_t missed_returners(const struct map *m, const struct map_pg *pg);
+/* … their holders are down, and have not been removed. */
+uint32_t missed_awaited(const struct map *m, const struct map_pg *pg);
+
+enum { MISSED_NAMES_MAX = 120 };
+
+/* The counted objects of one pool's open records. */
+struct missed_summary {
+    const struct map_pool *pool; /* NULL: there are none */
+    bool has_other_pools;
+    uint32_t pgs;
+    uint64_t objects;
+    uint32_t awaited; /* an OSD that is down, and may have some; 0: none */
+    bool is_lost;     /* some PG has too few holders left to restore them */
+    char names
+        [MISSED_NAMES_MAX]; /* of their images and volumes; it ends in "..." if there are more */
+};
+
+/* Pool 0: of the first pool that has any. */
+struct missed_summary missed_summarize(const struct map *m, uint32_t pool);
+
+#endif /* META_MISSED_H */

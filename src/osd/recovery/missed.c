@@ -1,0 +1,366 @@
+/*
+ * The records of missed objects (meta/missed.h), as candidates create them and returners keep them.
+ *
+ * A returner finds its stand-ins in its own index, where their checksum is 0. It walks the PG of each of
+ * its records in turn, and a walk ends in one of three ways:
+ *
+ *   stand-ins are left      the record gets their number and images. While k other holders are up, the
+ *                           walk has also queued them for repair
+ *   the loss is accepted    their images are reported as unreadable, and the record is deleted
+ *   none is left            the record is deleted, once its activation can send no more
+ *
+ * Each change names the value that it replaces, so a late one cannot undo a later candidate's.
+ */
+
+#include "osd/recovery/recovery.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "meta/missed.h"
+#include "osd/scrub/scrub.h"
+
+enum {
+    WALK_STEP = 256,     /* objects in one turn of the loop */
+    PAUSE_S = 1,         /* between two rounds of walks, and after a failed command */
+    PAUSE_PER_WALK = 20, /* … plus so many times as long as the round has spent listing */
+    PAUSE_S_MAX = 600,
+    COMMAND_TIMEOUT_S = 3,
+};
+
+struct osd_missed {
+    uint32_t setting_id;       /* of the last record that this round has looked at */
+    uint64_t round_ns;         /* when the round began; 0: none is under way */
+    uint64_t round_next_ns;    /* when the next one may */
+    uint64_t next_ns;          /* nothing is done before then … */
+    uint64_t revision;         /* … or with an older map than this */
+    uint64_t idle_revision;    /* this map has no record to look after */
+    uint64_t empty_revision;   /* … and this one has none at all */
+    bool has_wishes;           /* some candidate of ours may wait for a record */
+    bool has_queued;           /* repairs, in this round */
+    struct missed_setting set; /* the command in flight */
+    char was[META_NAME_MAX];   /* the record's value when its walk began */
+
+    /* The walk. */
+    bool is_walking, is_accepted, is_activated, logs;
+    struct missed_record found;
+    struct store_cursor cursor;
+    struct store_id untold; /* of an image whose loss is still to be reported; image 0: none */
+};
+
+/* ---- What others ask ---- */
+
+static const struct map_setting *record_find(const struct osd_pg *pg, uint32_t osd,
+                                             struct missed_record *out)
+{
+    const struct missed_setting named =
+        missed_record_encode(&(struct missed_record){.pg = pg->id, .osd = osd});
+    const struct map_setting *setting = map_setting(pg->osd->map, named.name);
+
+    return setting != NULL && missed_record_decode(setting, out) ? setting : NULL;
+}
+
+bool osd_missed_is_open(const struct osd_pg *pg)
+{
+    const struct map *m = pg->osd->map;
+    struct osd_missed *missed = pg->osd->missed;
+    struct missed_record r;
+    bool has_records = false;
+
+    if (pg->code.k == 0 || missed->empty_revision == m->revision)
+        return false;
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (!missed_record_decode(&m->settings[i], &r))
+            continue;
+        if (r.pg == pg->id && missed_is_open(m, &r))
+            return true;
+        has_records = true;
+    }
+    if (!has_records)
+        missed->empty_revision = m->revision;
+    return false;
+}
+
+bool osd_missed_awaits_return(const struct osd_pg *pg)
+{
+    return missed_awaited(pg->osd->map, &pg->view) != 0 && osd_missed_is_open(pg) &&
+           RULE(wait_for_missed);
+}
+
+bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above)
+{
+    struct missed_record r;
+
+    if (record_find(pg, osd, &r) != NULL && r.epoch == pg->view.epoch && r.above <= above &&
+        missed_is_open(pg->osd->map, &r))
+        return true;
+    pg->missed_wish = (struct osd_missed_wish){osd, pg->view.epoch, above};
+    pg->osd->missed->has_wishes = true;
+    loop_wake(pg->osd->loop, &pg->osd->task);
+    return false;
+}
+
+/* ---- Commands ---- */
+
+static void command_on_done(struct meta_call *call)
+{
+    struct osd *o = container_of(call, struct osd, propose_call);
+
+    o->proposing = false;
+    if (call->result.code == 0)
+        o->missed->revision = call->result.revision;
+    else
+        o->missed->next_ns = loop_now(o->loop) + PAUSE_S * NS_PER_S;
+    loop_wake(o->loop, &o->task);
+}
+
+/* Replaces the value `was`, or creates the record if that is empty. */
+static void command_send(struct osd *o, const struct missed_record *r, bool deletes)
+{
+    struct osd_missed *m = o->missed;
+
+    m->set = missed_record_encode(r);
+    o->proposing = true;
+    o->propose_call = (struct meta_call){
+        .loop = o->loop,
+        .command = {.kind = META_SETTING_SET,
+                    .name = m->set.name,
+                    .value = deletes ? "" : m->set.value,
+                    .was = m->was,
+                    .is_new = m->was[0] == '\0'},
+        .deadline_ns = loop_now(o->loop) + COMMAND_TIMEOUT_S * NS_PER_S,
+        .done = command_on_done,
+    };
+    o->config.meta->submit(o->config.meta, &o->propose_call);
+}
+
+/* An earlier record of the returner is extended, since its stand-ins may still be there. */
+static void wish_send(struct osd_pg *pg)
+{
+    const struct osd_missed_wish *wish = &pg->missed_wish;
+    struct osd *o = pg->osd;
+    struct missed_record r = {.pg = pg->id, .osd = wish->osd, .above = wish->above};
+    const struct map_setting *old = record_find(pg, wish->osd, &r);
+
+    str_copy(o->missed->was, sizeof(o->missed->was), old != NULL ? old->value : "");
+    o->missed->is_walking = false; /* it has lost its `was`, and is repeated in the next round */
+    command_send(o,
+                 &(struct missed_record){.pg = pg->id,
+                                         .osd = wish->osd,
+                                         .epoch = wish->epoch,
+                                         .above = r.above < wish->above ? r.above : wish->above},
+                 false);
+}
+
+/* False: no candidate waits for a record. */
+static bool wishes_step(struct osd *o)
+{
+    list_for_each (pos, &o->ours) {
+        struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
+        if (pg->peering == NULL || pg->missed_wish.epoch != pg->view.epoch)
+            continue;
+        wish_send(pg);
+        pg->missed_wish.epoch = 0;
+        return true;
+    }
+    return false;
+}
+
+/* ---- One walk ---- */
+
+static bool has_stand_in(struct osd *o, const struct store_object *object)
+{
+    uint32_t crc;
+
+    for (uint32_t row = 0; !object->deleted && row < CODE_ROWS_MAX; row++) {
+        if (osd_has_block(object->present, row) &&
+            store_block_crc(o->store, &object->id, row, &crc) && crc == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The image that writes to the layer. A snapshot's layer counts for the image that its family began with. */
+static uint32_t image_of_layer(const struct map *m, uint64_t layer)
+{
+    const struct map_layer *l = map_layer(m, store_layer_number(layer));
+
+    return (uint32_t)(l != NULL && l->image != 0 ? l->image : store_layer_root(layer));
+}
+
+static void log_object(const struct osd_pg *pg, const struct store_id *id, uint32_t image_id)
+{
+    const struct map *m = pg->osd->map;
+    const struct map_image *image = map_image_of_root(m, image_id);
+    const uint64_t file = image != NULL && image->volume != 0 ? id->object >> META_FILE_SHIFT : 0;
+    const uint64_t offset = (id->object - (file << META_FILE_SHIFT)) * pg->object_size;
+    char subject[MAP_SUBJECT_MAX];
+
+    map_subject(m, image, subject);
+    log_error(pg->osd->name, "an object is missing image=%s file=%llu offset=%llu bytes=%u",
+              subject, (unsigned long long)file, (unsigned long long)offset, pg->object_size);
+}
+
+static bool can_repair(const struct osd_pg *pg)
+{
+    uint32_t up = 0;
+
+    for (uint32_t p = 0; p < pg->code.n; p++)
+        up += osd_is_up(pg->osd, pg->view.holders[p]);
+    return up > pg->code.k && pg->view.active && osd_pg_in_set(pg, pg->osd->config.id) &&
+           RULE(repair_of_missed);
+}
+
+static void walk_meet(struct osd_pg *pg, const struct store_object *object)
+{
+    struct osd *o = pg->osd;
+    struct osd_missed *m = o->missed;
+
+    if (osd_image_is_gone(o, object->id.image) || !has_stand_in(o, object))
+        return;
+    const uint32_t image = image_of_layer(o->map, object->id.image);
+    m->found.objects++;
+    if (missed_record_add_image(&m->found, image) && m->is_accepted)
+        m->untold = object->id;
+    if (m->logs)
+        log_object(pg, &object->id, image);
+    if (can_repair(pg)) {
+        MARK(missed_object_is_repaired);
+        m->has_queued = true;
+        osd_repair_note(o, &object->id, pg->id);
+    }
+}
+
+static void walk_end(struct osd *o)
+{
+    struct osd_missed *m = o->missed;
+    const struct missed_setting found = missed_record_encode(&m->found);
+
+    m->is_walking = false;
+    if (m->is_accepted || (m->found.objects == 0 && m->is_activated))
+        command_send(o, &m->found, true);
+    else if (strcmp(found.value, m->was) != 0)
+        command_send(o, &m->found, false);
+    else
+        osd_walk_on(o);
+}
+
+static void walk_step(struct osd *o)
+{
+    struct osd_missed *m = o->missed;
+    struct osd_pg *pg = osd_pg_find(o, m->found.pg);
+    struct store_object object;
+
+    m->is_walking = pg != NULL && osd_pg_is_sorted(pg);
+    for (uint32_t i = 0; m->is_walking && i < WALK_STEP; i++) {
+        if (m->untold.image != 0 && !osd_repair_tell_loss(o, &m->untold))
+            return; /* the tick tries again */
+        m->untold.image = 0;
+        if (o->rotten_count >= OSD_ROTTEN_MAX / 2 && can_repair(pg))
+            return; /* the end of a repair wakes us */
+        if (store_list(o->store, pg->id, m->found.above, &m->cursor, &object, 1) == 1) {
+            walk_meet(pg, &object);
+        } else if (m->cursor.ended) {
+            walk_end(o);
+            return;
+        } else if (m->cursor.is_waiting) {
+            return;
+        }
+    }
+    osd_walk_on(o);
+}
+
+static void walk_begin(struct osd *o, const struct missed_record *r, const struct map_pg *pg)
+{
+    struct osd_missed *m = o->missed;
+    const uint64_t acceptance = missed_acceptance(o->map, (uint32_t)(r->pg >> 32));
+
+    m->is_walking = true;
+    m->is_accepted = missed_is_accepted(r, acceptance);
+    m->is_activated = pg->activated >= r->epoch;
+    m->logs = r->epoch != 0 && (m->is_activated || m->is_accepted); /* once */
+    m->found = (struct missed_record){.pg = r->pg,
+                                      .osd = r->osd,
+                                      .epoch = m->is_activated ? 0 : r->epoch,
+                                      .above = r->above,
+                                      .acceptance = acceptance};
+    m->cursor = (struct store_cursor){.pg = r->pg, .wake = &o->task};
+    m->untold.image = 0;
+    osd_walk_on(o);
+}
+
+/* ---- A round ---- */
+
+/* Its pool is gone, or its OSD has lost its position. Either way, the OSD may never run again. */
+static bool record_is_void(const struct missed_record *r, const struct map_pg *pg)
+{
+    return pg == NULL || map_pg_position(pg, r->osd) == pg->holders_count;
+}
+
+/* Begins with the next record that is ours, or that we are to delete. False: there is none. */
+static bool round_step(struct osd *o)
+{
+    struct osd_missed *m = o->missed;
+    struct missed_record r;
+
+    for (uint32_t i = 0; i < o->map->settings_count; i++) {
+        const struct map_setting *setting = &o->map->settings[i];
+        if (setting->id <= m->setting_id || !missed_record_decode(setting, &r))
+            continue;
+        const struct map_pg *pg = map_pg(o->map, r.pg);
+        const bool is_void = record_is_void(&r, pg);
+        if (is_void ? pg != NULL && pg->primary != o->config.id : r.osd != o->config.id)
+            continue;
+        m->setting_id = setting->id;
+        str_copy(m->was, sizeof(m->was), setting->value);
+        if (is_void)
+            command_send(o, &r, true);
+        else
+            walk_begin(o, &r, pg);
+        return true;
+    }
+    return false;
+}
+
+/* The wait may last for days, so walks take only a small part of the time. */
+static void round_end(struct osd *o, uint64_t now)
+{
+    struct osd_missed *m = o->missed;
+    const uint64_t pause_ns = m->has_queued ? 0 : PAUSE_PER_WALK * (now - m->round_ns);
+
+    m->idle_revision = m->setting_id == 0 ? o->map->revision : 0;
+    m->round_next_ns = now + PAUSE_S * NS_PER_S +
+                       (pause_ns < PAUSE_S_MAX * NS_PER_S ? pause_ns : PAUSE_S_MAX * NS_PER_S);
+    m->setting_id = 0;
+    m->round_ns = 0;
+    m->has_queued = false;
+}
+
+void osd_missed_step(struct osd *o, uint64_t now)
+{
+    struct osd_missed *m = o->missed;
+
+    check(!m->is_walking || (m->round_ns != 0 && m->found.osd == o->config.id));
+    if (o->proposing || now < m->next_ns || o->map->revision < m->revision)
+        return;
+    m->has_wishes = m->has_wishes && wishes_step(o);
+    if (m->has_wishes || now < m->round_next_ns || o->map->revision == m->idle_revision)
+        return;
+    if (m->round_ns == 0)
+        m->round_ns = now;
+    if (m->is_walking)
+        walk_step(o);
+    else if (!round_step(o))
+        round_end(o, now);
+}
+
+void osd_missed_open(struct osd *o)
+{
+    o->missed = mem_zalloc(sizeof(*o->missed));
+}
+
+void osd_missed_close(struct osd *o)
+{
+    free(o->missed);
+}
