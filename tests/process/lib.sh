@@ -164,6 +164,14 @@ node_kill() {
 }
 has_no_files() { ! compgen -G "/proc/$1/task/*/fd/0"; } # its first thread may end long before the last
 
+# node_stop INDEX: stop that node of the demo in order, as systemd does.
+node_stop() {
+    local pid
+    pid=$(node_pid "$(of "$1" dir)")
+    kill -TERM "$pid"
+    until_true 30 has_no_files "$pid" || fail "node $1 did not stop"
+}
+
 # is_whole INDEX: by that node's word, every PG is whole and every OSD up.
 is_whole() {
     "$skerry" --admin "$(of "$1" admin)" -o json status |

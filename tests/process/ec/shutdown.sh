@@ -1,0 +1,82 @@
+#!/bin/bash
+# Three nodes are stopped one by one, and the disk of the last one is missing at power-on. One image of a 2+1 pool is written
+# after the first node has stopped. Everything else is served without an operator, in replicated pools too.
+#
+#   tests/process/ec/shutdown.sh BUILD_DIR returns   the disk comes back: nothing is lost
+#   tests/process/ec/shutdown.sh BUILD_DIR dead      the operator gives up the one object that only that disk had
+# shellcheck source=tests/process/lib.sh
+. "$(dirname "$0")/../lib.sh"
+need jq qemu-io
+ending=$2
+
+cli() { "$skerry" --admin "$(of "$1" admin)" "${@:2}"; } # NODE WORD...
+io() { timeout "${4:-100}" qemu-io -f raw -c "$3" "$(of "$1" nbd)/$2" >/dev/null 2>&1; } # NODE IMAGE COMMAND [SECONDS]
+check_of() { cli 0 -o json status | jq -e ".checks[] | select(.code == \"$1\")"; }
+lacks_check() { cli 0 -o json status | jq -e "all(.checks[]; .code != \"$1\")"; }
+# refusal WORD...: the code of a command that must fail.
+refusal() { { cli 0 -o json "$@" 2>&1 || true; } | jq -r '.error.code // .code'; }
+
+demo_start --size 256M
+for pool in quiet busy; do cli 0 pool create $pool --ec 2+1 --pgs 3 >/dev/null; done
+for image in default quiet busy; do
+    cli 0 image create $image 4M --pool $image >/dev/null
+    io 0 $image "write -P 1 0 4M"
+done
+cli 0 image create neighbour 4M --pool busy >/dev/null
+io 0 neighbour "write -P 1 0 4M"
+until_true 60 is_whole 0 || fail "the pools are not whole"
+dead=$(cli 0 -o json osd list | jq -r '.[] | select(.node == "n3") | .name')
+
+node_stop 0
+io 1 busy "write -P 2 0 4k" || fail "writes do not go on without a node"
+io 1 quiet "read -P 1 0 4M"
+sleep 3 # until the members have heard that both have the write
+node_stop 1
+node_stop 2
+disk=$(disk_of 2)
+mv "$disk" "$dir/away"
+for node in 0 1 2; do node_restart $node; done
+
+for image in default quiet; do
+    until_true 40 io 0 $image "read -P 1 0 4M" 40 || fail "pool $image, which nobody wrote to, is not served"
+done
+io 0 quiet "write -P 3 0 1M" || fail "the pool takes no writes"
+until_true 90 check_of OBJECTS_MISSING || fail "the missed object is not reported"
+io 0 neighbour "read -P 1 0 4M" || fail "another image of the pool is not served"
+io 0 busy "read -P 1 1M 3M" || fail "the image's other objects are not served"
+check_of OBJECTS_MISSING | jq -e '.message | startswith("1 object ") and endswith(" busy")' >/dev/null ||
+    fail "the report does not name that image alone"
+status=0
+io 0 busy "read 0 256k" 3 || status=$?
+[ $status = 124 ] || fail "a read of the missed object does not wait: $status"
+[ "$(refusal osd remove "$dead" --lost)" = needs_yes ] || fail "the disk is removed without a warning"
+[ "$(refusal pool accept-loss busy)" = needs_yes ] || fail "the loss is accepted without a warning"
+[ "$(refusal pool accept-loss quiet)" = not_possible ] || fail "a pool that has lost nothing has a loss to accept"
+
+if [ "$ending" = returns ]; then
+    node_stop 2
+    mv "$dir/away" "$disk"
+    node_restart 2
+    until_true 60 lacks_check OBJECTS_MISSING || fail "the object is not repaired"
+    until_true 60 is_whole 0 || fail "the pools do not become whole"
+    node_kill 1 # so the repaired shard is needed
+    io 0 busy "read -P 2 0 4k" || fail "the write is lost"
+    io 0 busy "read -P 1 4k 1020k" || fail "the rest of its object is lost"
+    io 0 quiet "read -P 3 0 1M" || fail "the disk that returned has not caught up"
+    node_restart 1
+else
+    cli 0 -o json pool accept-loss busy --yes | jq -e '.objects == 1 and .affected == "busy"' >/dev/null ||
+        fail "accept-loss does not name what it gives up"
+    until_true 30 lacks_check OBJECTS_MISSING || fail "the report stays"
+    status=0
+    io 0 busy "read 0 256k" || status=$?
+    [ $status = 1 ] || fail "a read of the object that was given up does not fail: $status"
+    grep -q 'an object is missing" image=busy file=0 offset=0 ' "$dir/demo/n1.log" || fail "the log does not name the object"
+    cli 0 osd remove "$dead" --lost >/dev/null || fail "the dead disk cannot be removed"
+    io 0 busy "write -P 4 0 1M" || fail "the object cannot be overwritten"
+    cli 2 disk add "$dir/new" --size 256M >/dev/null
+    until_true 90 is_whole 0 || fail "the pools are not rebuilt on a new disk"
+    io 0 busy "read -P 4 0 1M" || fail "the object does not read as it was overwritten"
+fi
+demo_stop
+echo "a shard that left counts for all that it has not missed"
