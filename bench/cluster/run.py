@@ -1,4 +1,4 @@
-"""Measure a three-node cluster on this machine, interleaved with release 0.3 and a bare yardstick.
+"""Measure a three-node cluster on this machine, interleaved with the last release and a bare yardstick.
 
 A SETUP is CLIENT/NETWORK/POOL, where * matches anything:
 
@@ -34,7 +34,7 @@ from clusters import CODED, IMAGE, ROWS, Cluster, Hosts, LoopDevices, cpu_second
 from profiler import profile
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASE = "cd3ead54"
+RELEASE = "d7b88dc7"
 IMAGES = {"3": IMAGE, "2+1": CODED}
 SETUPS = [f"{client}/{network}/{pool}" for network, pool, client in itertools.product(report.NETWORKS, IMAGES, report.CLIENTS)]
 DEFAULT_SETUPS = ["lib/hosts/3", "nbd/hosts/3", "nbd/nine/3"]
@@ -166,7 +166,7 @@ def describe_machine() -> str:
 def build_release(build: str) -> str:
     tree = f"{build}/baseline-{RELEASE}"
     if not os.path.exists(f"{tree}/build/build.ninja"):
-        print(f"building release 0.3 in {tree}", file=sys.stderr, flush=True)
+        print(f"building release {RELEASE} in {tree}", file=sys.stderr, flush=True)
         os.makedirs(tree, exist_ok=True)
         run(["git", "-C", str(ROOT), "archive", "-o", f"{tree}/source.tar", RELEASE])
         run(["tar", "-C", tree, "-xf", f"{tree}/source.tar"])
@@ -184,7 +184,7 @@ def parse() -> Options:
     parser.add_argument("build", type=absolute, help="the build directory")
     parser.add_argument("setups", nargs="*", default=DEFAULT_SETUPS, metavar="SETUP", help="default: " + " ".join(DEFAULT_SETUPS))
     parser.add_argument("--baseline", type=absolute, metavar="DIR",
-                        help="the build to compare with (default: 0.3, unless --publish)")
+                        help="the build to compare with (default: the last release, unless --publish)")
     parser.add_argument("--rows", type=lambda text: text.split(","), default=ALL_ROWS,
                         help=f"some of {','.join(ALL_ROWS)} (the default)")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Disks can be encrypted once the last node is upgraded. No release takes such a disk, or its log device, for blank.
+# Disks can be encrypted once the last node is upgraded. No release before 0.4 takes such a disk, or its log device, for blank.
 #
 #   tests/process/upgrade/encrypted_disks.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -37,6 +37,7 @@ demo_stop
 
 for commit in "${releases[@]}"; do
     release_select "$commit"
+    [ "$old_level" -lt 4 ] || continue
     release_program
     rm -r "$dir/demo"
     skerry=$old demo_start --size 96M --nodes 1

@@ -10,7 +10,6 @@ native=$skerry other=$(realpath -e "${2:?"which other program?"}") old_level=4
 
 cd "$dir"
 demo_start --size 2G
-cli disk add "$dir/demo/n1/encrypted" --size 1G --encrypt >/dev/null
 cli config set disk.memory 256K >/dev/null # so that the index is in pages, not only in the log
 fill little
 cli -o json osd list | jq -e 'any(.[]; (.tags | index("encrypted")) and .used_bytes > 0)' >/dev/null || fail "no encrypted data"

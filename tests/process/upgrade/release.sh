@@ -6,6 +6,7 @@
 
 releases=(3e3ae5a 2231a5c3 cd3ead54 d7b88dc7)
 declare -A release_levels=([3e3ae5a]=1 [2231a5c3]=2 [cd3ead54]=3 [d7b88dc7]=4)
+last_release=${releases[-1]}
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 level_of() { sed -n 's/.*\bNET_VERSION = \([0-9]*\).*/\1/p' "$1/src/net/rpc.h"; } # SOURCE_TREE
 new_level=$(level_of "$top")

@@ -11,6 +11,8 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 log_devices=/proc/self/cwd/demo/logs
 # shellcheck source=tests/process/upgrade/stored_level3.sh
 . "$here/stored_level3.sh"
+# shellcheck source=tests/process/upgrade/stored_level4.sh
+. "$here/stored_level4.sh"
 
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 
@@ -48,6 +50,7 @@ fill() { # [little]
     buckets fill 2 || fail "fill buckets"
     [ "$old_level" -lt 2 ] || fill_level2
     [ "$old_level" -lt 3 ] || fill_level3
+    [ "$old_level" -lt 4 ] || fill_level4 "$@"
 }
 add_logged_disks() {
     mkdir "$dir/demo/logs"
@@ -95,6 +98,7 @@ more() {
     buckets more 1 || fail "change buckets"
     [ "$old_level" -lt 2 ] || more_level2
     [ "$old_level" -lt 3 ] || more_level3
+    [ "$old_level" -lt 4 ] || more_level4
 }
 more_level2() {
     local pool
@@ -119,6 +123,7 @@ show() {
     buckets show "$1"
     [ "$old_level" -lt 2 ] || show_level2 "$1"
     [ "$old_level" -lt 3 ] || show_level3 "$1"
+    [ "$old_level" -lt 4 ] || show_level4 "$1"
 }
 show_level2() {
     listed "$1" "image list" 'name, writers, protected, labels, description, iops'

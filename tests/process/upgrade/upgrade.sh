@@ -24,12 +24,14 @@ offline() {
     note
     demo_stop
     new_program late
+    [ "$old_level" -lt 4 ] || return 0
     refused 2 'its format is 5' "$old" store check "$dir/demo/n1/disk"
     refused 2 'its format is 5' "$old" store check "$dir/own"
 }
 new_program() { # COMMAND: with the new nodes
     local volume
     skerry=$new
+    [ "$old_level" -lt 4 ] || recovers_from_disks || fail "the cluster cannot be recovered from the release's disks"
     demo_start
     same 0 "after the upgrade"
     [ "$old_level" = 1 ] || same_without_a_node
@@ -123,7 +125,19 @@ waits_for() {
     fi
     if [ "$old_level" = 1 ]; then refuses_level2 "$@"; else uses_level2 "$@"; fi
     if [ "$old_level" -lt 3 ]; then refuses_level3 "$1"; else uses_level3 "$@"; fi
+    [ "$old_level" -lt 4 ] || uses_level4 "$@"
 }
+uses_level4() { # NODE OLD...
+    local ask=("$new" --dir "$(of "$1" dir)") image=load-sealed$1
+    "${ask[@]}" image create "$image" 4M --pool sealed
+    io "$1" "$image" "write -P 33 0 64k"
+    "${ask[@]}" backup target add "mixed$1" "$dir/mixed$1" --new-key "$dir/mixed$1.key"
+    "${ask[@]}" jobs resume backup
+    "${ask[@]}" backup run "mixed$1" "$image"
+    "${ask[@]}" backup restore "mixed$1" "$image" --as "$image-restored"
+    "${ask[@]}" backup target remove "mixed$1"
+    io $((${2#n} - 1)) "$image-restored" "read -P 33 0 64k"
+} >/dev/null
 uses_level3() { # NODE OLD...
     local ask=("$new" --admin "$(of "$1" admin)") image=load-attached$1
     "${ask[@]}" image create "$image" 4M --closed --labels made=mixed
@@ -252,10 +266,10 @@ has_snapshot() { find "$(of "$1" dir)/raft/snap" -type f | grep -q .; } # NODE
 kept() {
     local link
     mkdir "$dir/demo"
-    tar -C "$dir/demo" -xJf "$here/../../fixtures/$release/nodes.tar.xz"
+    cat "$here/../../fixtures/$release"/nodes.tar.xz* | tar -C "$dir/demo" -xJ
     xz -dc "$here/../../fixtures/$release/shown.xz" >"$dir/shown"
-    for link in "$dir"/demo/n?/osd/*; do ln -sfn "${link%/osd/*}/$(basename "$(readlink "$link")")" "$link"; done
-    other_ports "$dir"/demo/n?/{ports,peers}
+    for link in "$dir"/demo/*/osd/*; do ln -sfn "${link%/osd/*}/$(basename "$(readlink "$link")")" "$link"; done
+    other_ports "$dir"/demo/*/{ports,peers}
     # Release 0.1 could not remove a node, so its nodes wait for one that has left.
     if [ "$old_level" = 1 ]; then new_program early; else new_program late; fi
 }
