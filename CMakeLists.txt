@@ -115,7 +115,10 @@ if(sim_sources)
   target_link_libraries(skerry_sim PUBLIC skerry_io)
 endif()
 
-add_executable(skerry src/main.c)
+add_custom_target(commit BYPRODUCTS commit.c COMMENT "Looking up the git commit" VERBATIM
+                  COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DOUTPUT=${CMAKE_BINARY_DIR}/commit.c
+                          -P ${CMAKE_SOURCE_DIR}/deploy/commit.cmake)
+add_executable(skerry src/main.c ${CMAKE_BINARY_DIR}/commit.c)
 target_link_libraries(skerry PRIVATE skerry_cli)
 
 # In the program, the folders that each request passes are optimised as one. Their objects hold plain code too, so that

@@ -2,6 +2,7 @@
 #include <sys/resource.h>
 
 #include "cli/cli.h"
+#include "cli/version.h"
 
 /* A command that serves an image has a connection to each disk. */
 static void allow_all_descriptors(void)
@@ -18,5 +19,5 @@ int main(int argc, char **argv)
 {
     signal(SIGXFSZ, SIG_IGN); /* a limit of files (ulimit -f) is an error like a full disk */
     allow_all_descriptors();
-    return cli_main(argc, argv);
+    return cli_main(argc, argv, &source_commit);
 }

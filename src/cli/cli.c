@@ -368,16 +368,6 @@ int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t m
                        (unsigned long long)min, (unsigned long long)max);
 }
 
-int cli_version(struct cli *c, struct problem *p)
-{
-    (void)p;
-    json_t *object = json_pack("{s:s}", "version", SKERRY_VERSION);
-    if (!cli_print_json(c, object))
-        printf("skerry %s\n", SKERRY_VERSION);
-    json_decref(object);
-    return 0;
-}
-
 /* ---- Main ---- */
 
 static void cli_print_problem(const struct cli *c, const struct problem *p)
@@ -458,11 +448,11 @@ static int cli_check_output(struct problem *p)
                        is_flushed ? "the output is incomplete" : strerror(errno));
 }
 
-int cli_main(int argc, char **argv)
+int cli_main(int argc, char **argv, const struct source_commit *commit)
 {
     bool help = false, of_environment;
     const char *form = cli_form(argc, argv, &of_environment);
-    struct cli c = {.json = strcmp(form, "json") == 0};
+    struct cli c = {.json = strcmp(form, "json") == 0, .commit = commit};
     struct problem p = {0};
 
     log_set_journal(log_stderr_is_journal());

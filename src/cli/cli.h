@@ -55,9 +55,10 @@ struct cli {
     struct target target;
     int exit_code;            /* of a handler that returns 0, but has bad news, and has told them */
     const json_t *dependents; /* a report that joins the command's JSON (dependents.h), or NULL */
+    const struct source_commit *commit; /* cli/version.h */
 };
 
-int cli_main(int argc, char **argv);
+int cli_main(int argc, char **argv, const struct source_commit *commit);
 
 extern const struct cli_command cli_commands[];
 extern const struct cli_option cli_globals[];

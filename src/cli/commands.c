@@ -1115,7 +1115,10 @@ const struct cli_command cli_commands[] = {
      "key only for encrypted disks, and reads only the indexes. Scan files may be named as disks, "
      "to merge them.",
      cli_store_scan},
-    {"version", NULL, "", 0, 0, NULL, "print the version", NULL, cli_version},
+    {"version", NULL, "", 0, 0, NULL, "print the version",
+     "A program that was built from a git checkout also names its commit, and says if the tree was "
+     "modified.",
+     cli_version},
     {"help", NULL, "[COMMAND [VERB]]", 0, 3, help_options, "list commands by task, or explain one",
      NULL, cli_help},
     {NULL, NULL, NULL, 0, 0, NULL, NULL, NULL, NULL},

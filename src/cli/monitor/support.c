@@ -24,6 +24,7 @@
 #include "base/text.h"
 #include "cli/cli.h"
 #include "cli/monitor/tar.h"
+#include "cli/version.h"
 #include "host/nodedir.h"
 
 enum {
@@ -215,11 +216,11 @@ static void add_file(struct bundle *b, const char *path, const char *name, const
 static void add_system(struct bundle *b)
 {
     struct utsname u = {.sysname = ""};
-    char text[1024], file[NODEDIR_PATH_MAX];
+    char text[1024], file[NODEDIR_PATH_MAX], version[VERSION_TEXT_MAX];
 
     uname(&u);
-    snprintf(text, sizeof(text), "skerry %s\n%s %s %s %s\n%ld processors, %ld MiB of memory\n",
-             SKERRY_VERSION, u.sysname, u.release, u.version, u.machine,
+    snprintf(text, sizeof(text), "%s\n%s %s %s %s\n%ld processors, %ld MiB of memory\n",
+             version_text(b->cli->commit, version), u.sysname, u.release, u.version, u.machine,
              sysconf(_SC_NPROCESSORS_ONLN),
              sysconf(_SC_PHYS_PAGES) / 1024 * (sysconf(_SC_PAGESIZE) / 1024));
     add(b, "here-system.txt", "this tool, kernel and machine", text);
