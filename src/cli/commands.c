@@ -183,7 +183,8 @@ static const struct cli_option image_import_options[] = {
     {"--diff", NULL, "the input is a diff from image export or rbd export-diff"},
     {"--manifest", "FILE",
      "verify the data, and the base of a diff, against this manifest (default: NAME.manifest "
-     "beside the file, which only warns)"},
+     "beside the file)"},
+    {"--ignore-manifest", NULL, "import a file that was changed on purpose after its export"},
     {"--size", "SIZE", "make the image larger than the input; not with --diff"},
     {"--pool", "POOL", "pool for a new image (default: default)"},
     {"--raw", NULL, "treat the input as raw even if it looks like QCOW2 or compressed"},

@@ -43,28 +43,52 @@ struct import {
     uint64_t size;
     struct diff_reader diff;
 
-    bool has_manifest, has_sidecar; /* never both */
-    struct manifest manifest, sidecar;
-    struct problem no_sidecar;
-    struct digest seen; /* of the source so far */
+    bool has_manifest; /* one that was named, or the file's sidecar */
+    struct manifest manifest;
+    struct problem no_manifest; /* why it has none */
+    struct digest seen;         /* of the source so far */
     struct image_ring base_ring;
 };
 
 /* ---- The manifest ---- */
 
+static int load_manifest(struct import *m, const struct transfer *t, struct problem *p)
+{
+    if (t->manifest != NULL && t->ignores_manifest)
+        return problem_set(p, PROBLEM_USAGE, "usage",
+                           "--manifest and --ignore-manifest exclude each other");
+    if (t->manifest != NULL) {
+        m->has_manifest = true;
+        return manifest_load(t->manifest, &m->manifest, p);
+    }
+    if (t->ignores_manifest)
+        problem_set(&m->no_manifest, PROBLEM_USAGE, "usage", "--ignore-manifest was given");
+    else if (m->path == NULL)
+        problem_set(&m->no_manifest, PROBLEM_USAGE, "usage", "a stream needs --manifest FILE");
+    else
+        m->has_manifest = manifest_load_sidecar(m->path, &m->manifest, &m->no_manifest) == 0;
+    return 0;
+}
+
 /* data NULL: a hole. */
 static void note_read(struct import *m, const void *data, uint64_t len)
 {
-    if (m->has_manifest || m->has_sidecar)
+    if (m->has_manifest)
         digest_add(&m->seen, data, len);
 }
 
-static int mismatch(const char *how, struct problem *p)
+static int mismatch(const struct import *m, const char *how, struct problem *p)
 {
     problem_set(p, PROBLEM_FAILED, "manifest_mismatch",
                 "the export does not match its manifest: %s", how);
-    problem_action(p,
-                   "check that the two files belong together, or use another copy of the export");
+    if (m->io.transfer->manifest != NULL)
+        problem_action(
+            p, "check that the two files belong together, or use another copy of the export");
+    else
+        problem_action(p,
+                       "use another copy of the export; or, if it was changed on purpose since "
+                       "%.200s.manifest was written, add --ignore-manifest",
+                       m->path);
     return -1;
 }
 
@@ -76,14 +100,14 @@ static int check_length(const struct import *m, uint64_t len, struct problem *p)
         return 0;
     snprintf(how, sizeof(how), "it has %" PRIu64 " bytes instead of %" PRIu64, len,
              m->manifest.content.len);
-    return mismatch(how, p);
+    return mismatch(m, how, p);
 }
 
 static int check_content(const struct import *m, struct problem *p)
 {
     if (!m->has_manifest || digest_equals(m->seen, m->manifest.content))
         return 0;
-    return check_length(m, m->seen.len, p) < 0 ? -1 : mismatch("the checksum differs", p);
+    return check_length(m, m->seen.len, p) < 0 ? -1 : mismatch(m, "the checksum differs", p);
 }
 
 static int check_base(struct import *m, const struct client_handle *h, uint32_t since,
@@ -94,7 +118,7 @@ static int check_base(struct import *m, const struct client_handle *h, uint32_t 
     if (!m->has_manifest || m->manifest.omits_base)
         return 0;
     if (!m->manifest.has_base)
-        return mismatch("the manifest describes a full export", p);
+        return mismatch(m, "the manifest describes a full export", p);
     if (image_digest_snapshot(&m->base_ring, &m->io, h, since, &base, p) < 0)
         return -1;
     if (digest_equals(base, m->manifest.base))
@@ -108,17 +132,11 @@ static int check_base(struct import *m, const struct client_handle *h, uint32_t 
 
 static void report_verification(const struct import *m, struct transfer_result *out)
 {
-    out->is_verified =
-        m->has_manifest || (m->has_sidecar && digest_equals(m->seen, m->sidecar.content));
-    if (!m->has_manifest && !m->has_sidecar)
+    out->is_verified = m->has_manifest;
+    if (!m->has_manifest)
         snprintf(out->warning, sizeof(out->warning),
                  "the data is not verified, and may be truncated or corrupt: %.300s",
-                 m->path != NULL ? m->no_sidecar.message : "a stream needs --manifest FILE");
-    else if (!out->is_verified)
-        snprintf(out->warning, sizeof(out->warning),
-                 "the file does not match %.200s.manifest (%" PRIu64 " bytes exported, %" PRIu64
-                 " imported): unless it was changed on purpose, the image is damaged",
-                 m->path, m->sidecar.content.len, m->seen.len);
+                 m->no_manifest.message);
     else if (m->diff.head.from[0] != '\0' && !m->manifest.has_base)
         str_copy(out->warning, sizeof(out->warning),
                  "the diff is intact, but its base was matched only by name: to compare contents, "
@@ -375,7 +393,7 @@ static int import_raw(struct import *m, struct problem *p)
     const uint64_t size = m->io.transfer->size;
     struct stat st;
 
-    if (!m->has_manifest && check_form(m, p) < 0)
+    if (m->io.transfer->manifest == NULL && check_form(m, p) < 0)
         return -1;
     /* Standard input may be a file that somebody has read a part of: then it is a stream. */
     const off_t end =
@@ -635,12 +653,10 @@ static int check_end(struct import *m, struct problem *p)
 
 static int import_image(struct import *m, const struct transfer *t, struct problem *p)
 {
-    m->has_manifest = t->manifest != NULL;
-    if (m->has_manifest && manifest_load(t->manifest, &m->manifest, p) < 0)
+    if (load_manifest(m, t, p) < 0)
         return -1;
-    m->has_sidecar = !m->has_manifest && m->path != NULL &&
-                     manifest_load_sidecar(m->path, &m->sidecar, &m->no_sidecar) == 0;
-    const bool is_diff = t->is_diff || m->manifest.is_diff;
+    /* A diff changes an existing image, so a file that nobody has named cannot ask for that. */
+    const bool is_diff = t->is_diff || (t->manifest != NULL && m->manifest.is_diff);
     if (image_io_open(&m->io, t, "imported", p) < 0 || open_source(m, p) < 0)
         return -1;
     m->buf = mem_alloc_aligned(STREAM_STEP, IMAGE_BLOCK);

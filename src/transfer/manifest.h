@@ -14,7 +14,7 @@
  * ignored.
  *
  * Without --manifest, an exported FILE gets the *sidecar* FILE.manifest, and an import looks for one.
- * Nobody asked for it, and FILE may have been edited on purpose, so it only ever causes warnings.
+ * An import that does not match it fails. A missing or unreadable sidecar only causes a warning.
  */
 
 #ifndef TRANSFER_MANIFEST_H

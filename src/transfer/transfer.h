@@ -15,8 +15,9 @@ struct transfer {
     const char *manifest;  /* the file that an export writes and an import checks; or NULL */
     uint64_t size;         /* of an imported image; 0: that of its source */
     bool is_diff;
-    bool is_raw;     /* import it even if it looks like another format */
-    bool overwrites; /* export to a device that holds something */
+    bool is_raw;           /* import it even if it looks like another format */
+    bool ignores_manifest; /* import it without checking FILE.manifest */
+    bool overwrites;       /* export to a device that holds something */
     bool with_snapshots;
     bool is_quiet; /* show no progress */
 };

@@ -24,6 +24,7 @@ static struct transfer transfer_of(const struct cli *c)
                              .manifest = cli_value(c, "--manifest"),
                              .is_diff = has(c, "--diff"),
                              .is_raw = has(c, "--raw"),
+                             .ignores_manifest = has(c, "--ignore-manifest"),
                              .overwrites = has(c, "--yes"),
                              .with_snapshots = has(c, "--snapshots"),
                              .is_quiet = c->json};

@@ -63,7 +63,7 @@ refused 4 'already exists' "$skerry" image export vm failed.img --manifest raw.j
 refused 1 'cannot write' "$skerry" image export vm /dev/full --manifest failed.json
 ! compgen -G 'failed.*' || fail "a failed export left files"
 
-# ---- Without --manifest: only warnings ----
+# ---- Without --manifest: FILE.manifest, or a warning ----
 
 imports() { "$skerry" -o json image import "${@:2}" | jq -e "$1" >/dev/null || fail "import ${*:2}: not $1"; }
 imports '.verified and .warning == null' tuesday.img found
@@ -72,11 +72,15 @@ rm auto.img
 cli image export vm@monday auto.img # replaces the stale manifest
 imports .verified auto.img replaced
 truncate -s 4M auto.img
-refused 0 'warning: .*8388608 bytes exported, 4194304 imported' "$skerry" image import auto.img cut
+mismatch auto.img bad
+grep -q -- --ignore-manifest refused.out || fail "the refusal does not name its override"
 mismatch auto.img bad --manifest auto.img.manifest
 corrupt monday.img 1100000
 cp corrupt auto.img
-imports '.verified == false and (.warning | test("does not match"))' auto.img edited
+mismatch auto.img bad
+refused 2 --ignore-manifest "$skerry" image import auto.img bad --ignore-manifest --manifest raw.json
+imports '.verified == false and .warning != null' auto.img edited --ignore-manifest
+holds edited auto.img
 refused 0 'warning: .*not verified.*--manifest' "$skerry" image import - cut-stream <short
 echo mine >taken.img.manifest
 refused 0 'warning: the export has no manifest' "$skerry" image export vm@monday taken.img
@@ -86,6 +90,11 @@ imports '.warning | test("not a manifest")' taken.img foreign
 "$skerry" image export vm@monday - 2>&1 | cmp - monday.img || fail "the warning is in the data"
 cli image export vm@monday auto1.diff --diff
 cli image export vm@tuesday auto2.diff --since monday
+corrupt auto1.diff 1000
+cp auto1.diff.manifest corrupt.manifest
+mismatch --diff corrupt bad
+rm corrupt.manifest
+refused 2 'it is a diff' "$skerry" image import auto1.diff bad
 imports '.verified and .warning == null' --diff auto1.diff chain
 imports '.verified and (.warning | test("only by name"))' auto2.diff chain --manifest auto2.diff.manifest
 
@@ -116,5 +125,7 @@ io from-pipe "write -P 3 5M 512"
 cli snapshot create from-pipe@monday
 cli image export from-pipe before.img
 refused 6 'is not the base of this diff' "$skerry" image import --diff tuesday.diff from-pipe --manifest tuesday.json
+cp tuesday.json tuesday.diff.manifest
+refused 6 'is not the base of this diff' "$skerry" image import --diff tuesday.diff from-pipe
 holds from-pipe before.img
 demo_stop
