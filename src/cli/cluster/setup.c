@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "cli/cluster/setup_mount.h"
 #include "cli/cluster/setup_service.h"
 #include "host/audit_spool.h"
 #include "host/cluster.h"
@@ -43,6 +44,7 @@ static void setup_report(struct cli *c, const struct identity *id, bool joined, 
     struct problem p;
     if (shows_token && credentials_join_token(dir, id, 0, NULL, token, &p) < 0)
         fprintf(stderr, "warning: %s\n", p.message);
+    setup_warn_of_network_mount(dir);
     uuid_encode(id->cluster, cluster);
     loop_addr_format(&id->listen, listen, sizeof(listen));
     json_t *object =
