@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "io/disks.h"
+#include "kube/csi/format_mark.h"
 #include "kube/csi/program.h"
 
 enum { E2FSCK_REPAIRED = 3 }; /* the highest exit code that leaves no errors */
@@ -32,10 +33,24 @@ static int set_formatting(struct csi_call *c, struct csi_attachment *a, bool is_
     return csi_attachment_save(c, a);
 }
 
+static struct format_mark mark_of(const struct csi_attachment *a)
+{
+    return (struct format_mark){a->device.file, a->volume.id, a->device.size};
+}
+
+/* The mark must be gone before the first mount. If mkfs has overwritten it, that block is in use. */
+static int erase_mark(struct csi_call *c, const struct format_mark *mark)
+{
+    if (format_mark_read(mark) == FORMAT_UNMARKED || format_mark_erase(mark) == 0)
+        return 0;
+    return csi_fail_errno(c, "write to", mark->device);
+}
+
 static int format(struct csi_call *c, struct csi_attachment *a, const char *type)
 {
     const json_t *answer = csi_api(c, "GET", NULL, "%s/blank", a->volume.path);
     const char *file = a->device.file;
+    const struct format_mark mark = mark_of(a);
 
     if (answer == NULL)
         return -1;
@@ -49,16 +64,21 @@ static int format(struct csi_call *c, struct csi_attachment *a, const char *type
         return csi_fail(c, GRPC_FAILED_PRECONDITION, "%s is blank, and read-only", a->volume.id);
     if (set_formatting(c, a, true) < 0)
         return -1;
+    if (format_mark_write(&mark) < 0)
+        return csi_fail_errno(c, "write to", file);
     /* Newer xfsprogs default to nrext64, which Linux before 5.19 cannot mount. */
     const int result = strcmp(type, "xfs") == 0
                            ? CSI_RUN(c, "mkfs.xfs", "-q", "-K", "-ssize=4096", "-inrext64=0", file)
                            : CSI_RUN(c, "mkfs.ext4", "-q", "-b4096", "-m0", "-Enodiscard", file);
-    return result < 0 ? -1 : set_formatting(c, a, false);
+    return result < 0 || erase_mark(c, &mark) < 0 ? -1 : set_formatting(c, a, false);
 }
 
 int csi_fs_undo_format(struct csi_call *c, struct csi_attachment *a)
 {
-    const uint64_t range[2] = {0, (uint64_t)a->device.size};
+    const struct format_mark mark = mark_of(a);
+    const int64_t mark_at = format_mark_offset(&mark);
+    /* The mark goes last, in case this worker dies too. */
+    const uint64_t before_mark[2] = {0, (uint64_t)mark_at}, all[2] = {0, (uint64_t)a->device.size};
 
     if (!a->is_formatting || !a->device.is_usable)
         return 0;
@@ -66,11 +86,29 @@ int csi_fs_undo_format(struct csi_call *c, struct csi_attachment *a)
     const int fd = open(a->device.file, O_WRONLY | O_EXCL | O_CLOEXEC);
     if (fd < 0)
         return csi_fail_errno(c, "open", a->device.file);
-    const int result = ioctl(fd, BLKDISCARD, range) < 0
-                           ? csi_fail_errno(c, "discard", a->device.file)
-                           : set_formatting(c, a, false);
+    const int result =
+        (mark_at > 0 && ioctl(fd, BLKDISCARD, before_mark) < 0) || ioctl(fd, BLKDISCARD, all) < 0
+            ? csi_fail_errno(c, "discard", a->device.file)
+            : set_formatting(c, a, false);
     close(fd);
     return result;
+}
+
+/* Takes over from a worker that died between the start of mkfs and the first mount. */
+static int resume_format(struct csi_call *c, struct csi_attachment *a)
+{
+    const struct format_mark mark = mark_of(a);
+
+    if (a->is_read_only || disk_is_taken(mark.device))
+        return 0;
+    csi_step(c, "reading %s", mark.device);
+    const enum format_state state = format_mark_read(&mark);
+    if (state == FORMAT_UNMARKED)
+        return 0;
+    const char *found = probe_type(c, mark.device); /* Btrfs, for one, also begins with zeros */
+    if (state == FORMAT_FINISHED || (found[0] != '\0' && strcmp(found, "xfs") != 0))
+        return erase_mark(c, &mark);
+    return set_formatting(c, a, true) < 0 ? -1 : csi_fs_undo_format(c, a);
 }
 
 /* Returns the type to mount. */
@@ -98,7 +136,7 @@ static const char *prepare(struct csi_call *c, struct csi_attachment *a, const c
 int csi_fs_mount(struct csi_call *c, struct csi_attachment *a, const char *type, const char *path,
                  const char *options)
 {
-    type = prepare(c, a, type);
+    type = resume_format(c, a) == 0 ? prepare(c, a, type) : NULL;
     if (type == NULL)
         return -1;
     /* XFS refuses a second file system with the same UUID, which a clone has. */

@@ -6,7 +6,7 @@
 #include "kube/csi/attachment.h"
 #include "kube/csi/mounts.h"
 
-/* Formats the image first if the cluster says that it is blank. An empty type accepts either file
+/* Formats the image first if it is blank, or if another worker's mkfs was interrupted. An empty type accepts either file
  * system, and makes ext4. Each of the options begins with a comma. */
 int csi_fs_mount(struct csi_call *c, struct csi_attachment *a, const char *type, const char *path,
                  const char *options);

@@ -165,6 +165,47 @@ def test_a_hanging_mkfs_is_named_and_an_interrupted_one_starts_over():
         use.write("fine")
 
 
+def abandon_mkfs(name, after):
+    """Worker a runs mkfs.ext4 and then the script `after`, but never mounts the new volume, and loses it."""
+    a.sh(f"""echo '#!/bin/sh
+             rm $0; mkfs.ext4 "$@"; for V; do :; done; {after}; touch /tmp/{name}; sleep 999' >/x/bin/mkfs.ext4
+             chmod +x /x/bin/mkfs.ext4""")
+    use = new(name, "ext4")
+    use.stage("DEADLINE_EXCEEDED", timeout=4)
+    a.sh(f"until [ -e /tmp/{name} ]; do sleep 0.2; done")
+    a.restart_plugin()
+    csi.detach(use.volume, a.id)
+    a.sh("sed -i 's/\"formatting\": true/\"formatting\": false/' /var/lib/csi/*.json")  # a dead worker tidies nothing up
+    use.release()
+    return use.volume
+
+
+def assert_is_never_formatted_again(volume):
+    with Use(b, volume, "raw") as raw:
+        raw.sh(f"{DD} if=/dev/zero of=$V conv=fsync")
+    use = Use(b, volume, "ext4")
+    assert "holds data" in use.stage("FAILED_PRECONDITION")
+    use.release()
+
+
+def test_another_worker_starts_an_interrupted_mkfs_over_but_not_on_a_clone():
+    volume = abandon_mkfs("unfinished", f"{DD} if=/dev/zero of=$V conv=fsync")
+    clone = Use(b, csi.create("unfinished-clone", "ext4", source=volume), "ext4")
+    assert "holds data" in clone.stage("FAILED_PRECONDITION")
+    clone.release()
+    with Use(b, volume, "ext4") as use:
+        use.write("fine")
+    assert_is_never_formatted_again(volume)
+
+
+def test_another_worker_keeps_what_an_interrupted_mkfs_has_finished():
+    """As if a driver of release 0.4 had mounted it meanwhile."""
+    volume = abandon_mkfs("finished", "mkdir /tmp/m; mount $V /tmp/m; echo precious >/tmp/m/file; umount /tmp/m")
+    with Use(b, volume, "ext4") as use:
+        assert use.read() == "precious"
+    assert_is_never_formatted_again(volume)
+
+
 def test_mounts_outlive_the_plugin():
     with new("restart", "ext4") as block, new("restart", "shared") as shared:
         a.sh("kill -KILL $(cat /run/csi.pid)")
