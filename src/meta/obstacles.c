@@ -1,5 +1,17 @@
 #include "meta/obstacles.h"
 
+#include "meta/level.h"
+
+bool obstacle_is_known_at(struct obstacle o, uint32_t level)
+{
+    return o.cause <= OBSTACLE_MOVE_NO_SPACE ? level >= META_LEVEL_JOBS : level > META_LEVEL_JOBS;
+}
+
+static bool is_of_layer(struct obstacle o)
+{
+    return o.cause != OBSTACLE_MOVE_NO_SPACE && o.cause != OBSTACLE_CLEANING_FAILS;
+}
+
 /* set->count: it is not there. */
 static uint32_t index_of(const struct obstacles *set, struct obstacle o)
 {
@@ -19,7 +31,7 @@ void obstacles_add(struct obstacles *set, const struct map *m, struct obstacle o
 {
     for (uint32_t i = set->count; i-- > 0;) {
         const struct obstacle old = set->items[i];
-        if (old.cause != OBSTACLE_MOVE_NO_SPACE && !layer_has_job(map_layer(m, old.subject)))
+        if (is_of_layer(old) && !layer_has_job(map_layer(m, old.subject)))
             obstacles_remove(set, old);
     }
     if (set->count < OBSTACLES_MAX && !obstacles_has(set, o))

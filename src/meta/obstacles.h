@@ -1,5 +1,5 @@
 /*
- * Background work that an OSD has tried and cannot do. Nodes pass these on in their health reports,
+ * Background work that an OSD or a volume's owner has tried and cannot do. Nodes pass these on in their health reports,
  * so that any node can say why a job waits. Nothing is decided by them. Pure.
  */
 
@@ -13,6 +13,8 @@ enum obstacle_cause {
     OBSTACLE_LAYER_NO_SPACE = 1, /* subject: a layer that is merged or flattened */
     OBSTACLE_LAYER_UNREADABLE,   /* likewise */
     OBSTACLE_MOVE_NO_SPACE,      /* subject: an OSD that a PG is to be copied to */
+    OBSTACLE_LAYER_STUCK,        /* subject: a layer whose job gets nowhere, for no known cause */
+    OBSTACLE_CLEANING_FAILS,     /* subject: a volume of buckets, in which nothing can expire */
 };
 
 enum { OBSTACLES_MAX = 8 };
@@ -25,6 +27,7 @@ struct obstacles {
     } items[OBSTACLES_MAX];
 };
 
+bool obstacle_is_known_at(struct obstacle o, uint32_t level); /* may it be sent? */
 bool obstacles_has(const struct obstacles *set, struct obstacle o);
 /* Drops those of layers whose job is over. If the set is still full, `o` is left out. */
 void obstacles_add(struct obstacles *set, const struct map *m, struct obstacle o);

@@ -23,6 +23,15 @@ static void health_report_index(struct index_troubles *all, const struct admin_o
     }
 }
 
+static void health_report_obstacles(struct peer_report *own, const struct map *m,
+                                    const struct obstacles *set)
+{
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (obstacle_is_known_at(set->items[i], m->level))
+            obstacles_add(&own->obstacles, m, set->items[i]);
+    }
+}
+
 static void health_report_osds(struct peer_report *own, const struct map *m,
                                const struct admin_osds *q)
 {
@@ -32,8 +41,7 @@ static void health_report_osds(struct peer_report *own, const struct map *m,
     for (const struct admin_osd_row *row = q->rows; row < q->rows + q->count; row++) {
         own->layer_steps += row->layer_steps;
         health_report_index(&own->index, row);
-        for (uint32_t i = 0; i < row->obstacles.count && m->level >= META_LEVEL_JOBS; i++)
-            obstacles_add(&own->obstacles, m, row->obstacles.items[i]);
+        health_report_obstacles(own, m, &row->obstacles);
     }
 }
 
@@ -61,6 +69,7 @@ static void health_watch_jobs(struct node_health *h, const struct map *m, uint64
 {
     if (h->query == HEALTH_QUERY_ANSWERED) {
         health_report_osds(&h->probes.own, m, &h->osds);
+        health_report_obstacles(&h->probes.own, m, &h->volume_obstacles);
         health_judge_jobs(h, m, now);
         room_table_free(&h->osds.room);
         h->query = HEALTH_QUERY_NONE;
@@ -101,6 +110,7 @@ static void health_on_volumes(struct loop_msg *msg)
 
     h->asks_volumes = false;
     h->probes.own.full_volumes = h->full_volumes;
+    h->volume_obstacles = h->found_obstacles;
 }
 
 static void health_on_volumes_loop(struct loop_msg *msg)
@@ -109,6 +119,7 @@ static void health_on_volumes_loop(struct loop_msg *msg)
     struct node *n = h->node;
 
     owners_add_full_volumes(n->volumes[h->volumes_loop].owners, &h->full_volumes);
+    owners_add_obstacles(n->volumes[h->volumes_loop].owners, &h->found_obstacles);
     if (++h->volumes_loop < n->volumes_count) {
         loop_post(n->volumes[h->volumes_loop].thread.loop, msg);
     } else {
@@ -121,10 +132,12 @@ static void health_ask_volumes(struct node_health *h, const struct map *m)
 {
     if (m == NULL || m->level < META_LEVEL_FULLNESS || m->volumes_count == 0) {
         h->probes.own.full_volumes = (struct full_volumes){0};
+        h->volume_obstacles.count = 0;
     } else if (!h->asks_volumes) {
         h->asks_volumes = true;
         h->volumes_loop = 0;
         h->full_volumes = (struct full_volumes){0};
+        h->found_obstacles.count = 0;
         h->volumes_msg.run = health_on_volumes_loop;
         loop_post(h->node->volumes[0].thread.loop, &h->volumes_msg);
     }

@@ -84,7 +84,8 @@ struct db {
     uint64_t lease_ns, lease_end_ns; /* until then nobody else serves the volume (V3) */
     bool is_new_epoch;               /* no request was executed in it yet */
     bool has_met_damage;
-    int disk_error; /* the first, of what does not go through vfs; 0: none */
+    bool cleaning_fails; /* the last attempt to clean the tables did */
+    int disk_error;      /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     uint8_t memory[TABLES_REPLY_MAX], reply[TABLES_REPLY_MAX];
 };
@@ -631,7 +632,9 @@ static int clean_tables(struct db *db, bool *has_more)
 
     if (result == 0)
         result = db_error(db, tables_clean(&db->tables, db_ages(db), has_more));
-    return db_commit(db, result);
+    result = db_commit(db, result);
+    db->cleaning_fails = result < 0;
+    return result;
 }
 
 /* A round of reclaim.h. What the scan has found before a lost page is still freed. */
@@ -725,6 +728,11 @@ void db_pause_lifecycle(struct db *db, bool is_paused)
 {
     if (db->tables.buckets != NULL)
         buckets_pause_lifecycle(db->tables.buckets, is_paused);
+}
+
+bool db_lifecycle_fails(const struct db *db)
+{
+    return db->tables.buckets != NULL && db->cleaning_fails;
 }
 
 void db_set_shards(struct db *db, const struct map *map)

@@ -128,6 +128,7 @@ struct owned {
     bool is_full;
     struct fs_policy policy;
     struct fs_usage usage; /* after the last job */
+    bool lifecycle_fails;  /* likewise */
     uint64_t answered_total;
     bool has_more;        /* to clean */
     uint32_t batches;     /* since it was last cleaned */
@@ -571,6 +572,7 @@ static void owned_on_job(struct worker_job *job)
     if (damage_explains(v->result) || (v->db != NULL && db_take_damage(v->db)))
         v->finding = FINDING_DAMAGED;
     v->usage = v->db != NULL ? db_usage(v->db) : (struct fs_usage){0};
+    v->lifecycle_fails = v->db != NULL && db_lifecycle_fails(v->db);
     loop_wake(v->owners->loop, &v->task);
 }
 
@@ -1398,6 +1400,15 @@ void owners_add_full_volumes(const struct owners *o, struct full_volumes *full)
         struct fullness fullness;
         if (owned_fullness(v, &fullness))
             full_volumes_consider(full, v->volume, &fullness);
+    }
+}
+
+void owners_add_obstacles(const struct owners *o, struct obstacles *set)
+{
+    list_for_each (pos, &o->volumes) {
+        const struct owned *v = container_of(pos, struct owned, link);
+        if (v->lifecycle_fails)
+            obstacles_add(set, o->map, (struct obstacle){v->volume, OBSTACLE_CLEANING_FAILS});
     }
 }
 

@@ -17,6 +17,7 @@
 
 #include "base/metric.h"
 #include "client/client.h"
+#include "meta/obstacles.h"
 #include "volume/fullness.h"
 #include "volume/places.h"
 #include "volume/room.h"
@@ -62,6 +63,7 @@ extern const struct metric_table volume_metrics; /* a row for each volume that i
 /* On their loop. */
 void owners_metrics(const struct owners *o, struct list *rows);
 void owners_add_full_volumes(const struct owners *o, struct full_volumes *full);
+void owners_add_obstacles(const struct owners *o, struct obstacles *set);
 
 /* On the first loop: take no more requests. True: none is left, on any loop. */
 bool owners_finish(struct owners *o);

@@ -1,6 +1,7 @@
 /*
  * Flattens, and the merges that follow a snapshot's deletion. Each OSD works on one layer of either
  * kind at a time (osd/layers/), so they all share one figure of progress, unless they have an obstacle.
+ * An OSD reports a layer whose own turns achieve nothing as such an obstacle.
  */
 
 #include "admin/jobs/job.h"
@@ -44,7 +45,11 @@ static const char *find_obstacle(const struct listing *s, const struct map_layer
         return "a block is unreadable";
     if (job_view_has_obstacle(s->view, OBSTACLE_LAYER_NO_SPACE, l->id))
         return "its pool has no space";
-    return pool != NULL ? s->pool_obstacles[pool - s->view->map->pools] : NULL;
+    if (pool != NULL && s->pool_obstacles[pool - s->view->map->pools] != NULL)
+        return s->pool_obstacles[pool - s->view->map->pools];
+    if (job_view_has_obstacle(s->view, OBSTACLE_LAYER_STUCK, l->id))
+        return "a disk keeps trying, but copies nothing";
+    return NULL;
 }
 
 static void set_progress(const struct listing *s, const struct map_layer *l, struct job *job)

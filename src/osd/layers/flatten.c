@@ -50,6 +50,7 @@ struct flatten_op {
     uint32_t first, next, end;               /* blocks */
     uint64_t missing[STORE_BLOCKS_MAX / 64]; /* those that it lacks */
     uint8_t *data;                           /* from `first` to `end` */
+    uint64_t advanced_ns;
     uint32_t crcs[STORE_BLOCKS_MAX];
 };
 
@@ -62,6 +63,8 @@ struct osd_flattener {
     bool failed;  /* something was in the way, in this walk through the PG */
     bool left;    /* … in some PG, since it began with the layer */
     bool retries; /* a walk has failed since this flatten began */
+    bool yielded; /* it has left a PG to a merge, in this round */
+    struct layer_turns turns;
     uint64_t next_ns;
     struct flatten_op ops[OPS_MAX];
 };
@@ -177,13 +180,20 @@ static bool block_is_copied(const struct flatten_op *f, uint32_t block)
     return osd_has_block(f->missing, block) && memcmp(op_block(f, block), zeros, STORE_BLOCK) != 0;
 }
 
+static void op_note_step(const struct flatten_op *f)
+{
+    osd_layer_note_step(f->osd, &f->osd->flattener->turns, store_layer_number(f->to.image));
+}
+
 static void op_on_wrote(void *arg, int status)
 {
     struct flatten_op *f = arg;
 
     f->writing = false;
     f->result = status;
-    f->osd->counters.layer_steps += status == 0;
+    f->advanced_ns = loop_now(f->osd->loop);
+    if (status == 0)
+        op_note_step(f);
     osd_layer_note_result(f->osd, store_layer_number(f->to.image), status);
     loop_wake(f->osd->loop, &f->task);
 }
@@ -206,7 +216,8 @@ static void op_write_next(struct flatten_op *f)
     f->next = end;
     if (first == end) {
         MARK(layer_is_flattened_at_an_object);
-        f->osd->counters.layer_steps += !f->osd->flattener->retries; /* zeros are only read */
+        if (!f->osd->flattener->retries) /* zeros are only read */
+            op_note_step(f);
         op_end(f, true);
         return;
     }
@@ -286,6 +297,7 @@ static bool op_start(struct osd *o, struct osd_pg *pg, const struct store_id *to
     if (data == NULL)
         return false;
     *f = (struct flatten_op){.osd = o, .pg = pg, .state = FLATTEN_WAITING, .to = *to, .data = data};
+    f->advanced_ns = loop_now(o->loop);
     task_init(&f->task, op_step);
     f->use = (struct osd_use){.kind = OSD_USE_COPY,
                               .len = STORE_OBJECT_MAX,
@@ -359,7 +371,9 @@ static void flattener_next_pg(struct osd *o, uint32_t pool)
         struct osd_pg *pg = container_of(next, struct osd_pg, link);
         if (pg->id >> 32 != pool || !osd_pg_acting(pg) || osd_pg_has_flattened(pg, fr->layer))
             continue;
-        if (osd_folds_are_in(pg) || is_busy_in(fr, pg) || !osd_layer_check_listing(pg, fr->layer))
+        if (osd_folds_are_in(pg))
+            fr->left = fr->yielded = true;
+        else if (is_busy_in(fr, pg) || !osd_layer_check_listing(pg, fr->layer))
             fr->left = true;
         else
             fr->pg = pg;
@@ -378,7 +392,7 @@ static void flattener_end_walk(struct osd *o, uint32_t pool)
 
     if (!fr->failed && osd_pg_is_in_reign(fr->pg, fr->reign)) {
         layer_set_add(&pg->flattened, o->map, fr->layer);
-        o->counters.layer_steps++;
+        osd_layer_note_step(o, &fr->turns, fr->layer);
     } else {
         fr->left = fr->retries = true;
     }
@@ -389,11 +403,11 @@ static void flattener_end_round(struct osd *o)
 {
     struct osd_flattener *fr = o->flattener;
 
-    if (!fr->left)
-        osd_layer_clear_obstacles(o, fr->layer);
+    if (!fr->yielded)
+        osd_layer_note_turn(o, &fr->turns, fr->layer, !fr->left);
     fr->layer = next_layer(o, fr->layer);
     fr->next_ns = loop_now(o->loop) + (fr->left ? REST_MS : LOOK_MS) * NS_PER_MS;
-    fr->left = false;
+    fr->left = fr->yielded = false;
 }
 
 /* Is it the newest that shows through? Then one look at it is enough. */
@@ -468,7 +482,7 @@ static const struct map_layer *flattener_layer(struct osd *o)
             fr->layer = next_layer(o, 0);
             fr->pg = NULL;
             fr->next_ns = 0;
-            fr->left = fr->retries = false;
+            fr->left = fr->retries = fr->yielded = false;
         }
     }
     return fr->layer != 0 ? map_layer(o->map, fr->layer) : NULL;
@@ -485,6 +499,10 @@ void osd_flattens_step(struct osd *o)
     struct osd_flattener *fr = o->flattener;
     if (loop_now(o->loop) < fr->next_ns)
         return;
+    for (const struct flatten_op *f = fr->ops; f < fr->ops + OPS_MAX; f++) {
+        if (f->state != FLATTEN_FREE)
+            osd_layer_check_hang(o, store_layer_number(f->to.image), f->advanced_ns);
+    }
     if (fr->pg == NULL)
         flattener_next_pg(o, l->pool);
     else if (!osd_pg_is_in_reign(fr->pg, fr->reign)) /* it may have been split */

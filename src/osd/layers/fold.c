@@ -45,6 +45,7 @@ struct osd_fold {
     bool may_grow;      /* there was room when it began: its end gives back what it takes */
     int result;         /* of the write that has ended */
     uint32_t next, end; /* blocks */
+    uint64_t advanced_ns;
     uint64_t present[STORE_BLOCKS_MAX / 64];
     uint8_t *data; /* all blocks up to `end` */
     uint32_t crcs[STORE_BLOCKS_MAX];
@@ -58,6 +59,8 @@ struct osd_folder {
     bool found;     /* something, in this walk through the PG */
     bool left;      /* … in a PG, since the layer's turn began */
     bool moved;     /* something was brought down since then */
+    bool yielded;   /* it has left a PG to a flatten since then */
+    struct layer_turns turns;
     uint64_t next_ns;
     uint64_t revision; /* of the map that was last looked through for one */
     struct osd_fold folds[FOLDS_AT_ONCE];
@@ -75,7 +78,7 @@ static void fold_end(struct osd_fold *f)
     /* The next one at once; but what cannot be done now waits for a tick. */
     if (f->state == FOLD_DELETING && f->result == 0) {
         f->osd->folder->moved = true;
-        f->osd->counters.layer_steps++;
+        osd_layer_note_step(f->osd, &f->osd->folder->turns, store_layer_number(f->from.image));
         osd_layer_note_result(f->osd, store_layer_number(f->from.image), 0);
         loop_wake(f->osd->loop, &f->osd->task);
     }
@@ -185,6 +188,7 @@ static void fold_on_wrote(void *arg, int status)
 
     f->writing = false;
     f->result = status;
+    f->advanced_ns = loop_now(f->osd->loop);
     loop_wake(f->osd->loop, &f->task);
 }
 
@@ -284,6 +288,7 @@ static bool fold_start(struct osd *o, struct osd_pg *pg, const struct store_id *
                            .state = FOLD_WAITING,
                            .from = *from,
                            .to = {osd_layer_below(o, from->image), from->object},
+                           .advanced_ns = loop_now(o->loop),
                            .data = data};
     task_init(&f->task, fold_step);
     f->use = (struct osd_use){.kind = OSD_USE_COPY,
@@ -338,7 +343,7 @@ static uint32_t next_layer(const struct map *map, uint32_t behind)
 static void pg_note_folded(struct osd_pg *pg, uint32_t layer)
 {
     layer_set_add(&pg->folded, pg->osd->map, layer);
-    pg->osd->counters.layer_steps++;
+    osd_layer_note_step(pg->osd, &pg->osd->folder->turns, layer);
 }
 
 /* Our store does not tell of these: a PREPARE that waits for room is not listed yet, and a deletion may be undone. */
@@ -368,7 +373,9 @@ static void folder_next_pg(struct osd *o)
         if (!osd_pg_acting(pg) || (has_place && pg->id >> 32 != place.pool) ||
             osd_pg_has_folded(pg, fr->layer))
             continue;
-        if (osd_flattens_are_in(pg) || !osd_layer_check_listing(pg, fr->layer))
+        if (osd_flattens_are_in(pg))
+            fr->left = fr->yielded = true;
+        else if (!osd_layer_check_listing(pg, fr->layer))
             fr->left = true;
         else if (is_there || is_busy_in(fr, pg) || is_written_to(pg, fr->layer))
             fr->pg = pg;
@@ -402,13 +409,13 @@ static void folder_end_turn(struct osd *o, uint64_t now)
 {
     struct osd_folder *fr = o->folder;
 
-    if (!fr->left)
-        osd_layer_clear_obstacles(o, fr->layer);
+    if (!fr->yielded)
+        osd_layer_note_turn(o, &fr->turns, fr->layer, !fr->left);
     if (!fr->moved) {
         fr->layer = next_layer(o->map, fr->layer);
         fr->next_ns = now + (fr->left ? FOLD_REST_MS : FOLD_LOOK_MS) * NS_PER_MS;
     }
-    fr->moved = fr->left = false;
+    fr->moved = fr->left = fr->yielded = false;
 }
 
 /* Deep in the reserve they go one by one: many half-merged objects could leave no space to finish any. */
@@ -421,6 +428,15 @@ static bool has_free_fold(const struct osd_folder *fr)
             return true;
     }
     return false;
+}
+
+static void folder_check_hangs(struct osd *o)
+{
+    for (uint32_t i = 0; i < FOLDS_AT_ONCE; i++) {
+        const struct osd_fold *f = &o->folder->folds[i];
+        if (f->state != FOLD_FREE)
+            osd_layer_check_hang(o, store_layer_number(f->from.image), f->advanced_ns);
+    }
 }
 
 void osd_folds_step(struct osd *o)
@@ -446,6 +462,7 @@ void osd_folds_step(struct osd *o)
         osd_tick_by(o, fr->next_ns);
     if (l == NULL || now < fr->next_ns)
         return;
+    folder_check_hangs(o);
     if (fr->pg == NULL)
         folder_next_pg(o);
     else if (!osd_pg_is_in_reign(fr->pg, fr->reign)) /* it may have been split */

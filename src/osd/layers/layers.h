@@ -48,7 +48,22 @@ void osd_layer_note_result(struct osd *o, uint32_t layer, int result);
 /* False: a listing of the PG leaves out unknown objects now. Ask at every step, since a repair may
  * bring them back behind the cursor. */
 bool osd_layer_check_listing(const struct osd_pg *pg, uint32_t layer);
-void osd_layer_clear_obstacles(struct osd *o, uint32_t layer);
+
+/* For some layers, how many turns have ended with work left since their last step. */
+struct layer_turns {
+    uint32_t count;
+    struct layer_count {
+        uint32_t layer, unfinished;
+    } items[OBSTACLES_MAX];
+};
+
+/* The next three tell a job that is stuck from one that waits for its turn. */
+void osd_layer_note_step(struct osd *o, struct layer_turns *turns, uint32_t layer);
+/* Not for a turn that had to leave a PG to a job of the other kind. */
+void osd_layer_note_turn(struct osd *o, struct layer_turns *turns, uint32_t layer,
+                         bool is_finished);
+/* For an object that is being copied, and that last advanced at that time. */
+void osd_layer_check_hang(struct osd *o, uint32_t layer, uint64_t advanced_ns);
 
 /* ---- fold.c ---- */
 

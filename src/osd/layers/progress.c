@@ -7,6 +7,11 @@
 
 #include "osd/scrub/scrub.h"
 
+enum {
+    STUCK_TURNS = 6, /* a second or more apart */
+    STUCK_OBJECT_S = 10,
+};
+
 /* Where the layer is, or would be. */
 static uint32_t set_index(const struct layer_set *set, uint32_t layer)
 {
@@ -51,10 +56,11 @@ void layer_set_add(struct layer_set *set, const struct map *m, uint32_t layer)
     set->ids[i] = layer;
 }
 
-void osd_layer_clear_obstacles(struct osd *o, uint32_t layer)
+static void clear_obstacles(struct osd *o, uint32_t layer)
 {
     obstacles_remove(&o->counters.obstacles, (struct obstacle){layer, OBSTACLE_LAYER_NO_SPACE});
     obstacles_remove(&o->counters.obstacles, (struct obstacle){layer, OBSTACLE_LAYER_UNREADABLE});
+    obstacles_remove(&o->counters.obstacles, (struct obstacle){layer, OBSTACLE_LAYER_STUCK});
 }
 
 /* Jobs like this one would find space too, but their turn may be hours away. */
@@ -75,7 +81,7 @@ void osd_layer_note_result(struct osd *o, uint32_t layer, int result)
     struct obstacles *set = &o->counters.obstacles;
 
     if (result == 0) {
-        osd_layer_clear_obstacles(o, layer);
+        clear_obstacles(o, layer);
         note_space(o, map_layer(o->map, layer));
     } else if (result == -ENOSPC) {
         obstacles_add(set, o->map, (struct obstacle){layer, OBSTACLE_LAYER_NO_SPACE});
@@ -90,4 +96,57 @@ bool osd_layer_check_listing(const struct osd_pg *pg, uint32_t layer)
         return true;
     osd_layer_note_result(pg->osd, layer, -EBADMSG);
     return false;
+}
+
+/* ---- Stuck jobs ---- */
+
+static void note_stuck(struct osd *o, uint32_t layer)
+{
+    struct obstacles *set = &o->counters.obstacles;
+
+    if (!obstacles_has(set, (struct obstacle){layer, OBSTACLE_LAYER_NO_SPACE}) &&
+        !obstacles_has(set, (struct obstacle){layer, OBSTACLE_LAYER_UNREADABLE}))
+        obstacles_add(set, o->map, (struct obstacle){layer, OBSTACLE_LAYER_STUCK});
+}
+
+/* Removes the layer, and those whose job is over. Returns the layer's count. */
+static uint32_t turns_take(struct layer_turns *turns, const struct map *m, uint32_t layer)
+{
+    uint32_t unfinished = 0;
+
+    for (uint32_t i = turns->count; i-- > 0;) {
+        if (turns->items[i].layer == layer)
+            unfinished = turns->items[i].unfinished;
+        else if (layer_has_job(map_layer(m, turns->items[i].layer)))
+            continue;
+        turns->items[i] = turns->items[--turns->count];
+    }
+    return unfinished;
+}
+
+void osd_layer_note_step(struct osd *o, struct layer_turns *turns, uint32_t layer)
+{
+    o->counters.layer_steps++;
+    turns_take(turns, o->map, layer);
+    obstacles_remove(&o->counters.obstacles, (struct obstacle){layer, OBSTACLE_LAYER_STUCK});
+}
+
+void osd_layer_note_turn(struct osd *o, struct layer_turns *turns, uint32_t layer, bool is_finished)
+{
+    const uint32_t unfinished = turns_take(turns, o->map, layer) + 1;
+
+    if (is_finished) {
+        clear_obstacles(o, layer);
+        return;
+    }
+    if (unfinished >= STUCK_TURNS)
+        note_stuck(o, layer);
+    if (turns->count < COUNT_OF(turns->items))
+        turns->items[turns->count++] = (struct layer_count){layer, unfinished};
+}
+
+void osd_layer_check_hang(struct osd *o, uint32_t layer, uint64_t advanced_ns)
+{
+    if (loop_now(o->loop) - advanced_ns > STUCK_OBJECT_S * NS_PER_S)
+        note_stuck(o, layer);
 }

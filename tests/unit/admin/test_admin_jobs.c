@@ -125,6 +125,47 @@ static void a_stuck_flatten_is_noticed_while_another_advances(void **state)
     assert_int_equal(w.watch.kinds[JOB_KIND_flatten].states[JOB_PAUSED], 2);
 }
 
+static void a_merge_that_is_stuck_for_no_known_cause_is_noticed_while_another_advances(void **state)
+{
+    const struct obstacle stuck = {4, OBSTACLE_LAYER_STUCK};
+
+    (void)state;
+    w.layers[0].folds = w.layers[1].folds = true;
+    obstacles_add(&w.probes.own.obstacles, &w.map, stuck);
+    assert_int_equal(stalled_after(25, &w.probes.layer_steps), 1);
+    assert_string_equal(w.watch.kinds[JOB_KIND_merge].stalled.name, "b");
+    obstacles_remove(&w.probes.own.obstacles, stuck);
+    assert_int_equal(stalled_after(1, &w.probes.layer_steps), 0);
+}
+
+static void lifecycle_passes_stall_if_their_volume_keeps_failing(void **state)
+{
+    static struct map_volume volume = {.id = 7, .name = "s3", .kind = MAP_VOLUME_BUCKETS};
+
+    (void)state;
+    w.map.volumes = &volume;
+    w.map.volumes_count = 1;
+    assert_int_equal(stalled_after(100, NULL), 0);
+    obstacles_add(&w.probes.own.obstacles, &w.map, (struct obstacle){7, OBSTACLE_CLEANING_FAILS});
+    obstacles_add(&w.probes.own.obstacles, &w.map, (struct obstacle){1, OBSTACLE_MOVE_NO_SPACE});
+    assert_int_equal(stalled_after(50, NULL), 0);
+    assert_int_equal(stalled_after(20, NULL), 1);
+    assert_string_equal(w.watch.kinds[JOB_KIND_lifecycle].stalled.name, "s3");
+    w.probes.own.obstacles.count = 0;
+    assert_int_equal(stalled_after(1, NULL), 0);
+}
+
+static void new_obstacles_are_sent_only_from_level_5(void **state)
+{
+    (void)state;
+    assert_false(obstacle_is_known_at((struct obstacle){1, OBSTACLE_MOVE_NO_SPACE}, 3));
+    assert_true(obstacle_is_known_at((struct obstacle){1, OBSTACLE_MOVE_NO_SPACE}, 4));
+    for (uint8_t cause = OBSTACLE_LAYER_STUCK; cause <= OBSTACLE_CLEANING_FAILS; cause++) {
+        assert_false(obstacle_is_known_at((struct obstacle){1, cause}, 4));
+        assert_true(obstacle_is_known_at((struct obstacle){1, cause}, 5));
+    }
+}
+
 static void only_an_obstacle_counts_while_a_node_does_not_report(void **state)
 {
     (void)state;
@@ -245,6 +286,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_slow_job_is_not_stalled_until_it_stops),
         TEST(a_stuck_flatten_is_noticed_while_another_advances),
+        TEST(a_merge_that_is_stuck_for_no_known_cause_is_noticed_while_another_advances),
+        TEST(lifecycle_passes_stall_if_their_volume_keeps_failing),
+        TEST(new_obstacles_are_sent_only_from_level_5),
         TEST(only_an_obstacle_counts_while_a_node_does_not_report),
         TEST(a_conversion_that_is_copying_gets_more_time),
         TEST(a_conversion_may_wait_for_its_turn_but_is_not_hidden_by_another),

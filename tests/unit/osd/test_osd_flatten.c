@@ -102,6 +102,31 @@ static void what_no_copy_gives_back_keeps_the_layer(void **state)
         obstacles_has(&status.obstacles, (struct obstacle){HEAD, OBSTACLE_LAYER_UNREADABLE}));
 }
 
+static bool is_reported_stuck_after(uint32_t seconds)
+{
+    struct osd_status status;
+
+    for (uint32_t i = 0; i < seconds; i++) {
+        keep_leases(1000);
+        world_forget_answered_calls();
+    }
+    osd_status(world->osd, &status);
+    return obstacles_has(&status.obstacles, (struct obstacle){HEAD, OBSTACLE_LAYER_STUCK});
+}
+
+static void a_flatten_that_hangs_at_an_object_is_reported_until_it_advances(void **state)
+{
+    (void)state;
+    struct store_read *r = flatten_reads();
+    const size_t before = world->writes_count;
+
+    assert_false(is_reported_stuck_after(5));
+    assert_true(is_reported_stuck_after(7));
+    read_ends(r);
+    answer_write(before);
+    assert_false(is_reported_stuck_after(1));
+}
+
 /* They are committed one by one, which takes longer than to finish them. */
 static void no_finished_layer_is_forgotten_however_many_are_pending(void **state)
 {
@@ -166,6 +191,7 @@ int main(void)
         TEST(what_shows_through_is_copied_but_for_zeros),
         TEST(a_layer_is_not_cut_off_from_unknown_objects),
         TEST(what_no_copy_gives_back_keeps_the_layer),
+        TEST(a_flatten_that_hangs_at_an_object_is_reported_until_it_advances),
         TEST(no_finished_layer_is_forgotten_however_many_are_pending),
         TEST(what_is_being_written_is_waited_for),
     };

@@ -118,6 +118,41 @@ static void a_layer_is_done_when_nothing_is_left_of_it(void **state)
     assert_true(layer_is_done());
 }
 
+static bool is_reported_stuck(void)
+{
+    struct osd_status status;
+
+    osd_status(world->osd, &status);
+    return obstacles_has(&status.obstacles, (struct obstacle){HEAD, OBSTACLE_LAYER_STUCK});
+}
+
+static void fail_reads_for(uint32_t seconds)
+{
+    for (uint32_t i = 0; i < 10 * seconds; i++) {
+        keep_leases(100);
+        world_forget_answered_calls();
+        struct store_read *r = world->read;
+        world->read = NULL;
+        if (r == NULL)
+            continue;
+        r->result = -ENOMEM;
+        r->done(r);
+    }
+}
+
+static void a_merge_whose_turns_achieve_nothing_is_reported_until_it_advances(void **state)
+{
+    (void)state;
+    world->read = fold_reads(0);
+    fail_reads_for(2);
+    assert_false(is_reported_stuck());
+    fail_reads_for(8);
+    assert_true(is_reported_stuck());
+    world->version = 0;
+    fail_reads_for(3);
+    assert_false(is_reported_stuck());
+}
+
 static void a_layer_that_may_have_unknown_objects_is_not_done(void **state)
 {
     (void)state;
@@ -213,6 +248,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(an_object_is_brought_down_then_deleted),
         TEST(a_layer_is_done_when_nothing_is_left_of_it),
+        TEST(a_merge_whose_turns_achieve_nothing_is_reported_until_it_advances),
         TEST(a_layer_that_may_have_unknown_objects_is_not_done),
         TEST(a_deletion_that_only_we_have_does_not_empty_a_layer),
         TEST(what_an_earlier_reign_has_read_is_not_written),

@@ -872,6 +872,31 @@ static void bytes_of_a_removed_object_are_freed_after_a_while(void **state)
     world_deinit(&w);
 }
 
+static void a_volume_reports_that_a_lost_page_stops_its_lifecycle_passes(void **state)
+{
+    const struct bucket_request make = about_key(BUCKET_MAKE, "");
+    uint32_t reports = 0;
+    struct world w;
+    bool has_more;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_BUCKETS, 1);
+    assert_int_equal(ask_buckets(&w, &make).status, 0);
+    world_sql(&w, "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA application_id = 1");
+    for (uint64_t page = 1; page < 40; page++) {
+        if (open_without(&w, PAGES_BEGIN + page) != 0)
+            continue;
+        db_set_agreed_time(w.db, 1000, 86400, 0);
+        assert_int_equal(db_clean(w.db, at(1, 0), &has_more), 0);
+        reports += db_lifecycle_fails(w.db);
+        w.disk.lost = 0;
+        assert_int_equal(db_clean(w.db, at(2, 0), &has_more), 0);
+        assert_false(db_lifecycle_fails(w.db));
+    }
+    assert_true(reports > 0);
+    world_deinit(&w);
+}
+
 /* Else a steady load would fill the disks with what it has replaced. */
 static void garbage_is_freed_as_fast_as_requests_make_it(void **state)
 {
@@ -1226,6 +1251,7 @@ int main(void)
         cmocka_unit_test(a_lost_block_of_the_log_counts_only_before_its_end),
         cmocka_unit_test(each_request_to_buckets_is_done_once_whatever_fails),
         cmocka_unit_test(bytes_of_a_removed_object_are_freed_after_a_while),
+        cmocka_unit_test(a_volume_reports_that_a_lost_page_stops_its_lifecycle_passes),
         cmocka_unit_test(garbage_is_freed_as_fast_as_requests_make_it),
         cmocka_unit_test(requests_that_change_very_much_do_not_go_together),
         cmocka_unit_test(a_clock_that_is_ahead_frees_no_bytes),
