@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+import subprocess
 from typing import Any
 
 import nvme_dhchap
@@ -151,6 +152,8 @@ def run_all(program: Program, lines: str) -> None:
         answer = program.run(line)
         if "token create" in line:
             program.names["TOKEN"] = answer["token"]
+        if line.endswith("--name client") and "error" in answer:  # a release cannot join a cluster of a later one
+            subprocess.run([program.nodes, *line.format(**program.names).split()], capture_output=True, check=True)
         if line.startswith("backup "):
             wait_until(lambda: not running_backup_jobs(program), "a backup job does not end")
 
