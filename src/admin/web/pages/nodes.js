@@ -23,7 +23,7 @@ function raftRole({ leader, voter }) {
 
 /** @param {api.Osd} osd */
 const device = ({ path, model, serial }) =>
-  h('div.device', {}, h('div', {}, path ?? UNKNOWN), muted([model, serial].filter(Boolean).join(' · ')));
+  h('div.device', {}, h('div', {}, path ?? UNKNOWN), muted([model, serial && `S/N ${serial}`].filter(Boolean).join(' · ')));
 
 /** @param {api.Osd} osd */
 function encryption({ encrypted, key_name, key_lost, key_last_worked }) {
