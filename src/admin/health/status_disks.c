@@ -279,12 +279,14 @@ void status_check_room(const struct status_input *in, struct status_report *r)
         r->osds_full += u->full;
         bool log = u->small_total > 0 && is_nearly_full(in->map, u->small_left, u->small_total);
         snprintf(name, sizeof(name), "osd.%u", u->osd);
-        if (u->full)
+        if (u->full) {
             status_list(full, name);
-        else if (disk_is_nearly_full(in->map, u))
+        } else if (disk_is_nearly_full(in->map, u)) {
             status_list(nearly, name);
-        else if (log)
-            status_list(nearly, strcat(name, " (its log)"));
+        } else if (log) {
+            snprintf(name, sizeof(name), "osd.%u (its log)", u->osd);
+            status_list(nearly, name);
+        }
     }
     if (full[0] != '\0') {
         struct status_check *c = status_add(r, "FULL", STATUS_ERROR);
