@@ -44,7 +44,7 @@ sleep 1.1 # until the kernel's cached attributes expire
 start
 stop
 start
-until_true 20 says '.osds.up == 1 and any(.checks[]; .code == "DISK_REFUSED" and (.message | test("not respond; osd.*not respond")))' ||
+until_true 20 says '.osds.up == 1 and any(.checks[]; .code == "DISK_REFUSED" and (.message | test("osd.1: its disk does not respond.*osd.2: its log device does not respond")))' ||
     fail "the hung disks are not named: $(cli status)"
 cli -o json disk list | jq -e --arg path "$dir/disk/file" 'any(.[]; .path == $path and .code == "no_answer")' >/dev/null ||
     fail "disk list does not name the hung disk"
