@@ -119,8 +119,7 @@ static int update_paths(struct csi_call *c, const struct csi_attachment *a, cons
 
     if (needs_dhchap && (secrets == NULL || csi_initiator_check_dhchap(c) < 0))
         return live_count > 0 ? 0 : -1;
-    csi_set_error(c, GRPC_UNAVAILABLE, "no storage node with [nvme] listen serves %s",
-                  a->volume.id);
+    csi_set_error(c, GRPC_UNAVAILABLE, "no storage node serves %s over NVMe/TCP", a->volume.id);
     for (size_t n = 0; n < json_array_size(portals) && live_count < PATHS_WANTED; n++) {
         const json_t *portal = json_array_get(portals, n);
         if (json_is_true(json_object_get(portal, "up")) && !has_path_to(c, d, portal))

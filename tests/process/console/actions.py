@@ -116,6 +116,8 @@ class Forms(ConsoleTest):
         self.see("of 1 GiB")
         self.act("Resize", size_bytes="")
         self.check(f"volume show {name}", size_bytes=None)
+        self.act("Add export", network="192.0.2.0/24")
+        self.see("No node listens", part("Connect"))
         self.act("Add export", network="127.0.0.0/8", squash="none", any_port=True)
         self.see("none", row("127.0.0.0/8"))
         port, host, path = re.search(r"mountport=(\d+) (\S+):(\S+)", self.line("NFSv3")).groups()

@@ -18,7 +18,7 @@ class Failures(ConsoleTest):
         send_signal("n3")
         self.see("down", part("n3") + "/header")
         self.see("down", part("n3") + "//li")
-        self.see("Cannot lose another node")
+        self.see("Cannot survive another failure")
         self.see("Clients can write")
         self.see("NODE_DOWN", part("Needs attention"))
         self.see("degraded", part("Nodes and disks"))

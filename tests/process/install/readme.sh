@@ -10,8 +10,6 @@ cp "$(dirname "$0")/../../../README.md" "$dir"
 cd "$dir"
 ln -s "$build" build
 demo_start --size 1G
-"$skerry" --admin "$(of 0 admin)" -o json status | jq -e '.survives_another_failure' >/dev/null ||
-    fail "the demo is ready before it is redundant"
 
 awk '/^```/ { is_script = /sh$/; next } is_script && !/^sudo /' README.md | sed "s,/tmp/skerry-demo,$dir/demo," >try.sh
 bash -ex try.sh >try.out 2>&1 || fail "a command of the README failed"

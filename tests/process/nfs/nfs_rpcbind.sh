@@ -60,6 +60,20 @@ says() { until_true 60 grep -q "$2" "$dir/$1.log" || fail "the log of $1 does no
 lines() { grep -c 'rpcbind\|portmapper' "$dir/$1.log" || true; }
 
 rpcbind_start
+
+# The entries follow a port that the setting opens, moves and closes.
+"$skerry" init --dir "$dir/own" --name own --listen $host >/dev/null
+"$skerry" node --dir "$dir/own" --admin "$dir/own.sock" --nbd off --s3 off --http off >"$dir/own.log" 2>&1 &
+pid_of[own]=$!
+pids+=($!)
+until_true 60 cli own config set nfs.port 2049 || fail "the port does not open"
+expect "an opened port" "$(of_node tcp $host.8.1)"
+cli own config set nfs.port 2050 >/dev/null 2>&1
+expect "a moved port" "$(of_node tcp $host.8.2)"
+cli own config unset nfs.port >/dev/null 2>&1
+expect "a closed port" ""
+stop own
+
 start a $host:2049
 expect "a node" "$(of_node tcp $host.8.1)"
 cli a disk add "$dir/disk" --size 512M >/dev/null

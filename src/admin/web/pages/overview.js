@@ -33,7 +33,7 @@ const verdicts = status => h('div.columns', {},
     : verdict('error', 'Writes are blocked', status.writable_why),
   status.survives_another_failure
     ? verdict('ok', 'Survives a node failure', status.survives_another_failure_why)
-    : verdict('warn', 'Cannot lose another node', status.survives_another_failure_why),
+    : verdict('warn', 'Cannot survive another failure', status.survives_another_failure_why),
   capacity(status.disks));
 
 /** @param {api.HealthCheck} check */
