@@ -30,6 +30,21 @@ bool cli_endpoint_is_usable(const struct cli *c, const char *own)
     return own[0] != '\0' && (!cli_endpoint_is_loopback(own) || is_on_the_node(c));
 }
 
+void cli_endpoint_hide_unusable(const struct cli *c, json_t *rows)
+{
+    const size_t count = json_is_array(rows) ? json_array_size(rows) : 1;
+
+    if (is_on_the_node(c))
+        return;
+    for (size_t i = 0; i < count; i++) {
+        json_t *row = json_is_array(rows) ? json_array_get(rows, i) : rows;
+        if (!cli_endpoint_is_loopback(cli_text_of(row, "nbd")))
+            continue;
+        json_object_del(row, "nbd");
+        json_object_del(row, "nbd_by_id");
+    }
+}
+
 /* Does some node list the protocol under this key? */
 static bool is_listed(const json_t *rows, const char *key, const char *protocol)
 {

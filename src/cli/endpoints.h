@@ -21,4 +21,7 @@ bool cli_endpoint_is_loopback(const char *address);
 /* Can this machine use `own`, the address on the node that was asked? */
 bool cli_endpoint_is_usable(const struct cli *c, const char *own);
 
+/* Before images or snapshots (one, or an array) are printed as text: drops their NBD URLs if this machine cannot use them. */
+void cli_endpoint_hide_unusable(const struct cli *c, json_t *rows);
+
 #endif /* CLI_ENDPOINTS_H */

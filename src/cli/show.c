@@ -46,8 +46,10 @@ int cli_show_list(struct cli *c, const char *path, const struct cli_column *colu
         if (fits == NULL || fits(row, arg))
             json_array_append(shown, row);
     }
-    if (!cli_print_json(c, shown))
+    if (!cli_print_json(c, shown)) {
+        cli_endpoint_hide_unusable(c, shown);
         cli_print_table(shown, columns, columns_count);
+    }
     json_decref(shown);
     json_decref(all);
     return 0;

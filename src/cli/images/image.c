@@ -1,6 +1,7 @@
 /* One image: what is said of it, and changing that. */
 
 #include "cli/cli.h"
+#include "cli/endpoints.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -207,6 +208,7 @@ int cli_image_show(struct cli *c, struct problem *p)
     if (cli_request(c, "GET images/{name}", c->args[0], NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply)) {
+        cli_endpoint_hide_unusable(c, reply);
         cli_print_object(reply, columns, COUNT_OF(columns));
         print_notes(reply);
         cli_print_rules(json_object_get(reply, "allowed"));

@@ -1,6 +1,7 @@
 /* Snapshots of images, and images that begin with one. */
 
 #include "cli/cli.h"
+#include "cli/endpoints.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -86,8 +87,10 @@ int cli_snapshot_show(struct cli *c, struct problem *p)
         return -1;
     if (cli_request(c, "GET snapshots/{name}", c->args[0], NULL, &reply, p) < 0)
         return cli_suggest_volume(c, p);
-    if (!cli_print_json(c, reply))
+    if (!cli_print_json(c, reply)) {
+        cli_endpoint_hide_unusable(c, reply);
         cli_print_object(reply, columns, COUNT_OF(columns));
+    }
     json_decref(reply);
     return 0;
 }

@@ -87,6 +87,16 @@ hints_say_how_to_open_a_port() {
     has_not_said "nvme connect"
 }
 
+a_client_host_is_given_no_loopback_address() {
+    ask 1 console >/dev/null
+    "$skerry" token create --client --dir "$dir/n1" | client "$skerry" join - --dir "$dir/client" --name client >/dev/null
+    for command in "image create vm 16M" "image show vm" "image list"; do
+        # shellcheck disable=SC2086
+        client "$skerry" $command --dir "$dir/client" >"$dir/said" || fail "a client host cannot run $command"
+        has_not_said 127.0.0.1
+    done
+}
+
 nfs_opens_with_its_side_protocols() {
     says "n3 listens on 192.0.2.3:2049" config set nfs.port 2049
     client nfs-ls nfs://192.0.2.2/home || fail "a client cannot mount through the portmapper"
@@ -183,6 +193,7 @@ closing_ends_only_the_connections_of_that_port() {
 
 [ -z "$earlier" ] || the_settings_wait_for_the_upgrade
 hints_say_how_to_open_a_port
+a_client_host_is_given_no_loopback_address
 nfs_opens_with_its_side_protocols
 nbd_opens_with_its_guards
 nvme_portals_follow
