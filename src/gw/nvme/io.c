@@ -4,6 +4,7 @@
  */
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/crc32c.h"
 #include "base/mark.h"
@@ -97,13 +98,20 @@ static void piece_submit(struct nvme_piece *p, enum client_op_kind kind, uint64_
     client_op_start(q->server->client, &p->op);
 }
 
+/*
+ * A deallocated sector must read the same until it is written. OSDs would note a trimmed part of a block, and
+ * free it when a later trim covers the rest (osd/trim.c). So only whole blocks are passed on.
+ */
 static void piece_deallocate_next(struct nvme_piece *p)
 {
     const uint8_t *range = p->buf + (size_t)--p->request->ranges_left * RANGE_SIZE;
+    const uint64_t offset = get_u64(range + 8) << NVME_LBA_SHIFT;
+    const uint64_t len = (uint64_t)get_u32(range + 4) << NVME_LBA_SHIFT;
+    const uint64_t end = (offset + len) / GW_BLOCK_SMALL * GW_BLOCK_SMALL;
+    const uint64_t from = MIN(roundup(offset, (uint64_t)GW_BLOCK_SMALL), end);
 
     p->op.is_trim = true;
-    piece_submit(p, CLIENT_ZERO, get_u64(range + 8) << NVME_LBA_SHIFT,
-                 (uint64_t)get_u32(range + 4) << NVME_LBA_SHIFT);
+    piece_submit(p, CLIENT_ZERO, from, end - from);
 }
 
 static void piece_take_filled(struct nvme_queue *q, struct nvme_piece *p)

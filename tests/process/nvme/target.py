@@ -100,6 +100,15 @@ def zeroes_deallocate_flush_and_fua():
 
 
 @scenario
+def a_deallocated_sector_does_not_change_when_its_neighbours_follow():
+    c = writer(N2, demo.create("sectors"))
+    assert c.write(NEW * 3) == 0
+    for first, count in (1, 3), (0, 1), (4, 16), (20, 4), (32767, 1):
+        c.io.ok(nvme.DSM, (0, 4), struct.pack("<4xIQ", count, first))
+    assert c.read(3 * 4096) == NEW + bytes(4096) + NEW
+
+
+@scenario
 def every_path_hears_of_a_resize():
     subsystem = demo.create("grown")
     paths = writer(N1, subsystem), Controller(N2, subsystem)
