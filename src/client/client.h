@@ -95,7 +95,8 @@ void client_handle_close(struct client_handle *h); /* no op in flight */
 void client_handle_wait_for_space(struct client_handle *h);
 /* Its user is leaving: ops that wait for space, now or later, end with -ECANCELED. */
 void client_handle_stop_waiting(struct client_handle *h);
-void client_handle_cancel(struct client_handle *h);       /* client_op_cancel() for all its ops */
+/* client_op_cancel() for all its ops. The handle stays behind when this client begins another epoch. */
+void client_handle_cancel(struct client_handle *h);
 bool client_is_waiting_for_space(const struct client *c); /* or was, a moment ago */
 /* A handle writes under the attachment that its host had when it was opened (R16). That host is our
  * own machine, unless one of these is called before the pen is taken. */

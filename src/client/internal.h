@@ -103,8 +103,9 @@ struct client_handle {
     uint32_t attachment; /* the number under which it takes the pen (R16); 0: none */
     uint64_t path;       /* … and its NVMe path (R17); 0: none */
     bool has_pen;
-    bool shares_pen; /* it writes, and nobody has the pen */
-    bool has_tail;   /* it goes on to where its image ended before it was cut */
+    bool shares_pen;   /* it writes, and nobody has the pen */
+    bool is_cancelled; /* its user is gone, so it continues in no later epoch (C26) */
+    bool has_tail;     /* it goes on to where its image ended before it was cut */
     uint32_t ops_count;
     enum client_when_full when_full;
 
@@ -489,6 +490,8 @@ void client_pens_close(struct client *c);
 void client_paths_wake(struct client *c); /* there is a new map or client id */
 /* A new epoch of the image began here, and the handle will belong to it in a moment. */
 bool client_pen_goes_on(const struct client_handle *h);
+/* The handle is cancelled, and a fence of this client has settled all of its writes. */
+bool client_pen_has_fenced(const struct client_handle *h);
 /* The handle has lost the pen, or would be refused it. */
 bool client_pen_is_beyond(const struct client_handle *h, const struct map_image *row);
 /* NULL: we do not hold the pen in the row's epoch. */

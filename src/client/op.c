@@ -267,6 +267,7 @@ void client_op_cancel(struct client_op *op)
 
 void client_handle_cancel(struct client_handle *h)
 {
+    h->is_cancelled = true;
     if (h->ops_count == 0)
         return;
     list_for_each (pos, &h->client->ops_open) {

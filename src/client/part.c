@@ -533,15 +533,23 @@ static void part_lose_name(struct client_part *p)
     part_move(p, CLIENT_PART_UNNAMED);
 }
 
+/* Nobody waits for the outcome of this write, and no attempt of it can land after a newer write (C26). */
+static bool part_is_fenced_off(const struct client_part *p)
+{
+    return p->op->is_cancelled && part_is_write(p) && client_pen_has_fenced(p->op->handle);
+}
+
 /* An attempt in flight is left to end by itself, since aborting it can cost the connection. */
 static bool part_can_be_cancelled(const struct client_part *p)
 {
-    return (p->client->is_revoked || (p->op->is_cancelled && !p->maybe_executed)) &&
+    return (p->client->is_revoked ||
+            (p->op->is_cancelled && (!p->maybe_executed || part_is_fenced_off(p)))) &&
            (p->state == CLIENT_PART_WAITING || p->state == CLIENT_PART_UNNAMED);
 }
 
 static void part_cancel(struct client_part *p)
 {
+    MARK_IF(p->maybe_executed && part_is_fenced_off(p), fence_ends_a_cancelled_write);
     if (client_part_carries(p))
         part_take_apart(p);
     part_finish(p, p->client->is_revoked ? -EKEYREVOKED : -EINTR);
@@ -624,6 +632,10 @@ static void part_take_answer(struct client_part *p)
             client_set_fenced(p->client);
         if (p->client->id_state != CLIENT_ID_VALID) {
             part_lose_name(p);
+            return;
+        }
+        if (part_is_fenced_off(p)) {
+            part_cancel(p);
             return;
         }
     }
@@ -788,6 +800,8 @@ void client_parts_see_cancel(struct task *task)
         struct client_part *p = container_of(pos, struct client_part, link);
         if (part_can_be_cancelled(p))
             loop_wake(c->loop, &p->task);
+        else if (p->state == CLIENT_PART_SENT && part_is_fenced_off(p) && part_pg_is_down(p))
+            rpc_call_cancel(c->config.net, &p->call); /* a silent host would hold it */
     }
 }
 

@@ -18,7 +18,7 @@
  * A handle that asks for the pen waits in `takes` until the pen is held, or until it is refused. It
  * is refused if its epoch ended before we took the pen: then the data it wants to write may be
  * older than what another client has written since. All handles here that write continue in each
- * epoch that we begin.
+ * epoch that we begin, unless they were cancelled: then the fence ends their writes (C26).
  *
  * The pen of a closed image is taken for one attachment at a time (R16), and only that host's handles
  * continue. A handle is then outdated only by its own host, so the target of a live migration keeps
@@ -41,6 +41,7 @@ struct client_pen {
     /* Epochs: we took the pen when `ended` ended. When `first` did, we took it from another client,
      * or from nobody. */
     uint32_t first, ended;
+    uint32_t fenced;     /* the last epoch whose fence we have completed; 0: none */
     uint32_t oldest;     /* handles from before this epoch are refused */
     uint32_t attachment; /* for which we took it */
     bool was_ours;       /* in the epoch `ended` too */
@@ -157,7 +158,14 @@ static void pen_share(struct client_pen *p, uint32_t epoch)
 static bool pen_is_kept_by(const struct client_pen *p, const struct client_handle *h)
 {
     return h->id == p->image && h->has_pen && h->epoch >= p->first &&
-           h->attachment == p->attachment;
+           h->attachment == p->attachment && !h->is_cancelled;
+}
+
+bool client_pen_has_fenced(const struct client_handle *h)
+{
+    const struct client_pen *p = h->is_cancelled ? pen_find(h->client, h->id) : NULL;
+
+    return p != NULL && (h->epoch <= p->fenced || !RULE(fence_before_cancel));
 }
 
 bool client_pen_goes_on(const struct client_handle *h)
@@ -344,7 +352,9 @@ static void pen_step_taking(struct client_pen *p)
         return;
     }
     p->state = PEN_HELD;
+    p->fenced = p->ended;
     pen_renew(p);
+    loop_wake(p->client->loop, &p->client->cancel_task);
     loop_wake(p->client->loop, &p->task);
 }
 

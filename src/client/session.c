@@ -299,7 +299,9 @@ static void step_leasing(struct client_session *s)
 /* The record and the pen are asked for together, unless the record may refuse. */
 void client_session_take_lease(struct client_session *s, enum session_take how)
 {
-    check(s->state == SESSION_OPEN && s->lease == SESSION_LEASE_NONE);
+    check(s->state == SESSION_OPEN);
+    check(s->lease == SESSION_LEASE_NONE ||
+          (s->lease == SESSION_LEASE_HELD && how == SESSION_TAKE_ARRIVED));
 
     if (s->config.via == SESSION_VIA_TOOL)
         client_handle_set_tool(s->handle);

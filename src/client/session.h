@@ -100,7 +100,8 @@ static inline bool client_session_is_opening(const struct client_session *s)
     return s->state > SESSION_CLOSED && s->state < SESSION_OPEN;
 }
 
-/* Once, before the first write. It ends HELD, or REFUSED with an error as of client_pen_take(). */
+/* Before the first write. It ends HELD, or REFUSED with an error as of client_pen_take(). Until that write, a
+ * holder may take it again as ARRIVED, to begin another epoch. */
 void client_session_take_lease(struct client_session *s, enum session_take how);
 /* Its user is leaving, so nothing waits for the lease any more. */
 void client_session_cancel_lease(struct client_session *s);

@@ -293,6 +293,8 @@ static const struct mutant_case cases[] = {
     CASE("no_epoch_after_arrival", "R15",
          "who comes back to a gateway that has the pen goes on in its epoch",
          TEST(test_client_pen, who_comes_back_begins_a_new_epoch)),
+    CASE("no_fence_before_cancel", "C26", "a cancelled write ends while it can still land",
+         TEST(test_client_pen, a_cancelled_write_ends_with_the_next_fence_and_no_sooner)),
     CASE("pen_not_taken", "R15", "a client that appears elsewhere goes on in the same epoch",
          .set = {"movers=1"}, .seed = 1),
     CASE("no_detach_ends_epoch", "R16", "a detached host keeps the pen", .set = {"attachments=1"},

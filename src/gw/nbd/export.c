@@ -240,7 +240,7 @@ static void changes_retry(struct nbd_export *e, const struct client_op *ended);
 /* What `other` has still to read may be older than what `c` writes from now on. */
 static bool conn_is_succeeded(const struct nbd_conn *other, const struct nbd_conn *c)
 {
-    if (other->state != NBD_CONN_TRANSMITTING)
+    if (other->state != NBD_CONN_TRANSMITTING && other->state != NBD_CONN_ENDING)
         return false;
     if (conn_is_paused(other) && loop_conn_is_over(other->socket.conn))
         return true;
@@ -258,9 +258,13 @@ static bool conn_has_waiting_change(const struct nbd_conn *c)
     return false;
 }
 
-/* Our hosts share one pen, so no OSD refuses what an earlier one has begun, or sends later. */
+/* Our hosts share one pen, so no OSD refuses what an earlier one has begun, or sends later. Its writes are cancelled
+ * even after a DISC, as they would be fenced if the next host had come through another gateway. */
 static void conn_outlive(struct nbd_conn *c)
 {
+    const struct nbd_backend *b = c->server->backend;
+    const uint32_t before = c->export->outlived;
+
     c->is_outlived = true;
     list_for_each (at, &c->requests) {
         const struct nbd_request *r = container_of(at, struct nbd_request, link);
@@ -272,6 +276,8 @@ static void conn_outlive(struct nbd_conn *c)
             }
         }
     }
+    if (c->export->outlived > before && b->cancel != NULL)
+        b->cancel(c->handle);
 }
 
 static void export_succeed(struct nbd_conn *c)
@@ -314,7 +320,7 @@ static bool pen_look_at_doubt(struct nbd_conn *c)
 
 void nbd_pen_say_lost(struct nbd_conn *c)
 {
-    if (!c->has_said_lost && c->export != NULL)
+    if (!c->has_said_lost && c->export != NULL && c->state != NBD_CONN_CLOSING)
         log_warn("nbd",
                  "another client writes to an image now: a connection is closed export=%s "
                  "(--writers many allows both)",
@@ -336,6 +342,23 @@ static void pen_take(struct nbd_conn *c)
     loop_wake(c->server->loop, &c->task);
 }
 
+/*
+ * The previous host's writes have continued in the epoch that `c` began, and one to a PG that is down would never
+ * end. Their connections are closed now, so another epoch leaves them behind, and its fence ends them.
+ */
+static bool pen_take_again(struct nbd_conn *c)
+{
+    struct nbd_backend *b = c->server->backend;
+
+    if (c->export->outlived == 0 || c->has_taken_again || b->take_lease == NULL ||
+        c->session.take.result != 0 || c->session.take.is_shared)
+        return false;
+    c->has_taken_again = true;
+    c->pen = NBD_PEN_ASKED;
+    b->take_lease(&c->session, SESSION_TAKE_ARRIVED);
+    return true;
+}
+
 bool nbd_pen_look(struct nbd_conn *c)
 {
     if (c->pen != NBD_PEN_ASKED || c->session.lease == SESSION_LEASE_ASKED)
@@ -350,7 +373,8 @@ bool nbd_pen_look(struct nbd_conn *c)
     c->pen = NBD_PEN_HELD; /* where the image is fenced or deleted, the write will say so */
     if (c->session.take.result == 0)
         export_succeed(c);
-    changes_retry(c->export, NULL);
+    if (!pen_take_again(c))
+        changes_retry(c->export, NULL);
     return true;
 }
 

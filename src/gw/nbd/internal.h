@@ -159,7 +159,8 @@ struct nbd_conn {
     uint64_t came_ns; /* when that was found out */
     enum nbd_pen pen;
     bool has_said_lost, has_said_doubt;
-    bool is_outlived; /* another host has begun to write since it was opened */
+    bool has_taken_again; /* the pen, to fence the writes of the previous host */
+    bool is_outlived;     /* another host has begun to write since it was opened */
     bool is_admitted; /* by the limits: its next request waits for memory, and others behind it */
     uint64_t awaits_data_ns; /* since when the socket is asked for more of a WRITE */
     uint64_t doubted_ns;     /* DOUBTED: a change has come since; 0: none */

@@ -248,6 +248,45 @@ static void who_writes_goes_on_if_another_has_come_and_left(void **state)
     world_deinit(&w);
 }
 
+/* The write's outcome is unknown, and its PG is down. */
+static void a_cancelled_write_ends_with_the_next_fence_and_no_sooner(void **state)
+{
+    (void)state;
+    static uint8_t buf[4096];
+    struct client_pen_take t, next;
+    struct client_handle *second;
+    struct client_op op;
+    struct world w;
+    world_init(&w);
+    assert_int_equal(client_image_open(w.client, "disk", &second), 0);
+    ask(&w, &t, w.disk);
+    answer_command(&w, 0);
+    answer_fence(&w);
+
+    uint64_t object = 1;
+    while (map_pg_of(&w.pool, &w.image, object) == map_pg_of(&w.pool, &w.image, 0))
+        object++;
+    world_start(&w, &op, CLIENT_WRITE, object * w.pool.object_size, sizeof(buf), buf);
+    w.pgs[(uint32_t)w.calls[0]->pg].active = false;
+    world_publish(&w);
+    world_answer(&w, 0, -ETIMEDOUT, false);
+    client_handle_cancel(w.disk);
+
+    taken = NULL;
+    next = (struct client_pen_take){.handle = second, .has_come = true, .done = on_taken};
+    client_pen_take(w.client, &next);
+    world_run(&w);
+    answer_command(&w, 0);
+    assert_int_equal(w.done_count, 0);
+    answer_fence(&w);
+    assert_ptr_equal(taken, &next);
+    assert_int_equal(w.done_count, 1);
+    assert_int_equal(op.result, -EINTR);
+    assert_int_equal(client_handle_epoch(w.disk), 2);
+    assert_int_equal(client_handle_epoch(second), 3);
+    world_deinit(&w);
+}
+
 static void a_fence_is_no_change_of_writers(void **state)
 {
     (void)state;
@@ -426,6 +465,7 @@ int main(void)
         cmocka_unit_test(a_handle_that_is_older_than_the_pen_is_refused),
         cmocka_unit_test(handles_that_write_go_on_when_another_comes),
         cmocka_unit_test(who_writes_goes_on_if_another_has_come_and_left),
+        cmocka_unit_test(a_cancelled_write_ends_with_the_next_fence_and_no_sooner),
         cmocka_unit_test(a_fence_is_no_change_of_writers),
         cmocka_unit_test(an_image_with_many_writers_has_no_pen),
         cmocka_unit_test(the_second_writer_waits_for_what_the_pen_was_promised),

@@ -720,6 +720,37 @@ static void the_first_change_takes_the_pen(void **state)
     rig_deinit(&r);
 }
 
+/* The first host is still connected, or has said goodbye without waiting for its reply. */
+static void a_host_that_takes_over_fences_the_writes_that_are_left(void **state)
+{
+    (void)state;
+    for (uint32_t says_goodbye = 0; says_goodbye < 2; says_goodbye++) {
+        struct rig r;
+        rig_init_with_pen(&r);
+        struct peer *first = peer_open(&r, 0);
+        say_write(first, 1, 0, 1);
+        if (says_goodbye)
+            say_command(first, NBD_DISC, 2, 0, 0);
+        run(&r, 100);
+        rig_give_pen(&r, 0);
+        rig_change_host(&r);
+        say_write(peer_open(&r, 1), 1, 65536, 2);
+        run(&r, 100);
+        rig_give_pen(&r, 0);
+        assert_true(first->is_closed);
+        assert_int_equal(r.takes, 3);
+        assert_true(r.take->take.has_come);
+        rig_give_pen(&r, 0);
+        assert_int_equal(r.pending_count, 1);
+        rig_answer(&r, 0, -EINTR);
+        run(&r, 100);
+        rig_answer(&r, 0, 0);
+        assert_int_equal(r.disk[65536], 2);
+        assert_int_equal(r.takes, 3);
+        rig_deinit(&r);
+    }
+}
+
 /* The network held back what the client had sent by one connection, until it had gone on by
  * another. */
 static void what_comes_late_by_an_older_connection_is_not_done(void **state)
@@ -1156,6 +1187,7 @@ int main(void)
         cmocka_unit_test(another_host_that_writes_ends_the_connections_of_the_first),
         cmocka_unit_test(writers_meet_at_an_image_whatever_it_is_called),
         cmocka_unit_test(the_first_change_takes_the_pen),
+        cmocka_unit_test(a_host_that_takes_over_fences_the_writes_that_are_left),
         cmocka_unit_test(what_comes_late_by_an_older_connection_is_not_done),
         cmocka_unit_test(who_is_refused_the_pen_is_told_nothing),
         cmocka_unit_test(who_is_fenced_does_not_end_the_writer),
