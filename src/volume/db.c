@@ -14,6 +14,7 @@
 #include "volume/bucket/pins.h"
 #include "volume/query.h"
 #include "volume/reclaim.h"
+#include "volume/spill.h"
 #include "volume/tables.h"
 
 enum {
@@ -70,6 +71,7 @@ static const char *const db_queries[DB_QUERIES] = {
 struct db_tenure {
     struct db_time opened;
     struct reclaim reclaim;
+    struct spills spills;
     struct pins pins;
 };
 
@@ -427,25 +429,14 @@ static int db_screen_reply(struct db *db, struct db_request *r)
     return db_is_lost(db) ? result : 0;
 }
 
-/* An inline file moves to its first block (F20). */
-static int db_spill(struct db *db, uint64_t file)
+static int db_record_spills(struct db *db, bool may_write)
 {
-    const struct volume_write block = {.file = file, .buf = db->memory, .len = FS_INLINE_MAX};
-    size_t len = 0;
-    int result = db_error(db, fs_inline_get(db->tables.files, file, db->memory, &len));
+    struct spills *spills = &db->tenure->spills;
 
-    if (result < 0 || len == 0)
-        return result;
-    if (db->disk.write == NULL)
-        return -EROFS;
-    if (RULE(spilled_bytes))
-        result = db->disk.write_files(db->disk.arg, &block, 1);
-    if (result < 0)
-        return zero_must_wait(result) ? result : db_disk_result(db, result);
-    MARK(inline_file_is_spilled);
-    result = db_begin(db);
-    return db_commit(db,
-                     result == 0 ? db_error(db, fs_inline_drop(db->tables.files, file)) : result);
+    if (!spills_have_written(spills))
+        return 0;
+    const int result = db_begin(db);
+    return db_commit(db, result == 0 ? db_error(db, spills_record(spills, may_write)) : result);
 }
 
 /* Repeats a request whose file was prepared with this result. If that takes long, its gateway asks again. */
@@ -460,6 +451,25 @@ static int db_repeat(struct db *db, struct db_request *r, int result)
     return db_refuse(db, r, result == -ENOSPC ? result : -EIO);
 }
 
+/* The request needs an inline file in its first block, or waits for a spill that another one has begun (F20). */
+static int db_spill_for(struct db *db, struct db_request *r)
+{
+    int outcome = 0;
+
+    if (db->disk.write == NULL)
+        return db_repeat(db, r, -EROFS);
+    int result =
+        db_reclaim_result(db, spills_advance(&db->tenure->spills, r->spill_file, &outcome));
+    if (result == 0)
+        result = db_record_spills(db, true);
+    if (result < 0 || outcome == 0)
+        return db_repeat(db, r, result);
+    if (outcome == -EINPROGRESS)
+        return 0;
+    result = db_repeat(db, r, 0); /* the file is no longer held, which may be all that it needed */
+    return result == 0 && r->spill_file != 0 ? db_repeat(db, r, outcome) : result;
+}
+
 /* A request can meet each of these obstacles, in this order. */
 static int db_clear_way(struct db *db, struct db_request *r)
 {
@@ -470,7 +480,7 @@ static int db_clear_way(struct db *db, struct db_request *r)
     if (result == 0 && r->need.file != 0 && r->need.is_stray)
         result = db_repeat(db, r, db_zero_for(db, &r->need));
     if (result == 0 && r->spill_file != 0)
-        result = db_repeat(db, r, db_spill(db, r->spill_file));
+        result = db_spill_for(db, r);
     return result;
 }
 
@@ -652,6 +662,15 @@ static int db_free_garbage(struct db *db, bool waits)
     return result < 0 ? result : scanned;
 }
 
+/* Spills whose requests have not come back. */
+static int clean_spills(struct db *db, bool *has_more)
+{
+    const int result = db_reclaim_result(db, spills_collect(&db->tenure->spills));
+
+    *has_more = false;
+    return result < 0 ? result : db_record_spills(db, !db->tenure->reclaim.defers_commits);
+}
+
 static int clean_garbage(struct db *db, bool *has_more)
 {
     const int result = db_free_garbage(db, false);
@@ -694,12 +713,14 @@ int db_make_room(struct db *db, struct db_time now)
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)
 {
-    int (*const steps[])(struct db *, bool *) = {clean_replies, clean_tables, clean_garbage};
+    int (*const steps[])(struct db *, bool *) = {clean_replies, clean_tables, clean_spills,
+                                                 clean_garbage};
 
     db->now = now;
     *has_more = false;
     for (size_t i = 0; i < COUNT_OF(steps); i++) {
-        if (db->tenure->reclaim.defers_commits && steps[i] != clean_garbage)
+        if (db->tenure->reclaim.defers_commits && steps[i] != clean_spills &&
+            steps[i] != clean_garbage)
             continue;
         bool goes_on = false;
         const int result = steps[i](db, &goes_on);
@@ -788,6 +809,7 @@ static struct db_tenure *db_tenure_create(struct db_time now)
 
     tenure->opened = now;
     reclaim_init(&tenure->reclaim);
+    spills_init(&tenure->spills);
     pins_init(&tenure->pins);
     return tenure;
 }
@@ -797,6 +819,7 @@ void db_tenure_free(struct db_tenure *tenure)
     if (tenure == NULL)
         return;
     reclaim_deinit(&tenure->reclaim);
+    spills_deinit(&tenure->spills);
     pins_deinit(&tenure->pins);
     free(tenure);
 }
@@ -862,6 +885,10 @@ void db_resume(struct db *db, struct db_tenure *tenure)
     db->tenure = tenure;
     tenure->reclaim.disk = &db->disk;
     tenure->reclaim.tables = &db->tables;
+    tenure->spills.disk = &db->disk;
+    tenure->spills.files = db->tables.files;
+    if (db->tables.files != NULL)
+        fs_set_spills(db->tables.files, &tenure->spills.held);
     tenure->pins.stranded_end = vfs_watermark(db->vfs);
     if (db->tables.buckets != NULL && db->disk.write != NULL)
         buckets_set_pins(db->tables.buckets, &tenure->pins);

@@ -78,7 +78,7 @@ void db_set_cache(struct db *db, uint64_t bytes);
 void db_set_yield(struct db *db, int (*yield)(void *arg), void *arg);
 struct vfs_range db_pages(const struct db *db); /* as vfs_pages() */
 
-/* What an owner remembers while it closes and reopens the database: ages, pins, and the progress of
+/* What an owner remembers while it closes and reopens the database: ages, pins, spills, and the progress of
  * freeing. It is valid only if nobody else has had the volume in between. */
 struct db_tenure;
 struct db_tenure *db_suspend(struct db *db); /* closes it */

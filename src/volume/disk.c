@@ -44,7 +44,7 @@ static void disk_start_op(struct cluster_disk *d, struct cluster_op *c)
 {
     struct client_op *op = &c->op;
 
-    if (d->frozen != NULL && op->kind != CLIENT_READ && op->file == 0 &&
+    if (d->frozen != NULL && op->kind != CLIENT_READ &&
         frozen_lacks(d->frozen, op->offset, op->len)) {
         c->kind = op->kind;
         c->buf = op->buf;
@@ -59,14 +59,6 @@ static void disk_on_ask(struct worker_ask *ask)
 {
     struct cluster_disk *d = container_of(ask, struct cluster_disk, ask);
 
-    /* All requests of the volume would wait with the bytes of one file. */
-    for (uint32_t i = 0; i < d->count; i++) {
-        if (d->ops[i].op.file != 0 && !client_op_is_served(&d->ops[i].op)) {
-            d->result = -EAGAIN;
-            worker_answer(&d->ask);
-            return;
-        }
-    }
     for (uint32_t i = 0; i < d->count; i++)
         disk_start_op(d, &d->ops[i]);
 }
@@ -83,13 +75,12 @@ static int disk_do(struct cluster_disk *d, uint32_t count)
     return result < 0 ? result : d->result;
 }
 
-static void disk_set(struct cluster_disk *d, uint32_t i, enum client_op_kind kind, uint64_t file,
-                     uint64_t offset, uint64_t len, void *buf)
+static void disk_set(struct cluster_disk *d, uint32_t i, enum client_op_kind kind, uint64_t offset,
+                     uint64_t len, void *buf)
 {
     d->ops[i].disk = d;
     d->ops[i].op = (struct client_op){.kind = kind,
                                       .handle = d->image,
-                                      .file = file,
                                       .offset = offset,
                                       .len = len,
                                       .buf = buf,
@@ -100,7 +91,7 @@ static int disk_read(void *arg, void *buf, uint64_t offset, uint32_t len)
 {
     struct cluster_disk *d = arg;
 
-    disk_set(d, 0, CLIENT_READ, 0, offset, len, buf);
+    disk_set(d, 0, CLIENT_READ, offset, len, buf);
     return disk_do(d, 1);
 }
 
@@ -116,40 +107,34 @@ static int disk_write_reserve(struct cluster_disk *d, uint32_t count)
             return op->result;
         if (op->result == 0)
             continue;
-        disk_set(d, refused, op->kind, 0, op->offset, op->len, op->buf);
+        disk_set(d, refused, op->kind, op->offset, op->len, op->buf);
         d->ops[refused++].op.reserve = true;
     }
     return disk_do(d, refused);
 }
 
-static int disk_write_files(void *arg, const struct volume_write *writes, uint32_t count)
+static int disk_write(void *arg, const struct volume_write *writes, uint32_t count)
 {
     struct cluster_disk *d = arg;
 
     check(count > 0 && count <= VFS_WRITES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         const struct volume_write *w = &writes[i];
-        disk_set(d, i, w->is_zero ? CLIENT_ZERO : CLIENT_WRITE, w->file, w->offset, w->len,
-                 (void *)w->buf);
+        disk_set(d, i, w->is_zero ? CLIENT_ZERO : CLIENT_WRITE, w->offset, w->len, (void *)w->buf);
         d->ops[i].op.reserve = w->is_zero;
     }
-    return disk_do(d, count);
+    const int result = disk_do(d, count);
+    return result == -ENOSPC ? disk_write_reserve(d, count) : result;
 }
 
-static int disk_write(void *arg, const struct volume_write *writes, uint32_t count)
+static int disk_ask_zeroer(struct cluster_disk *d, struct zeroer *zeroer,
+                           void (*start)(struct worker_ask *ask), uint64_t awaited,
+                           struct zero_batch *batch)
 {
-    const int result = disk_write_files(arg, writes, count);
-
-    return result == -ENOSPC ? disk_write_reserve(arg, count) : result;
-}
-
-static int disk_ask_zeroer(struct cluster_disk *d, void (*start)(struct worker_ask *ask),
-                           uint64_t awaited, struct zero_batch *batch)
-{
-    if (d->worker == NULL || d->zeroer == NULL)
+    if (d->worker == NULL || zeroer == NULL)
         return -ECANCELED;
     d->zero_call = (struct zero_call){.ask.start = start,
-                                      .zeroer = d->zeroer,
+                                      .zeroer = zeroer,
                                       .image = d->image,
                                       .batch = batch,
                                       .awaited = awaited};
@@ -158,12 +143,23 @@ static int disk_ask_zeroer(struct cluster_disk *d, void (*start)(struct worker_a
 
 static int disk_zero_start(void *arg, struct zero_batch *batch)
 {
-    return disk_ask_zeroer(arg, zeroer_on_start, 0, batch);
+    struct cluster_disk *d = arg;
+
+    return disk_ask_zeroer(d, d->zeroer, zeroer_on_start, 0, batch);
 }
 
 static int disk_zero_collect(void *arg, uint64_t awaited, struct zero_batch *out)
 {
-    return disk_ask_zeroer(arg, zeroer_on_collect, awaited, out);
+    struct cluster_disk *d = arg;
+
+    return disk_ask_zeroer(d, d->zeroer, zeroer_on_collect, awaited, out);
+}
+
+static int disk_spill(void *arg, uint64_t awaited, struct zero_batch *batch)
+{
+    struct cluster_disk *d = arg;
+
+    return disk_ask_zeroer(d, d->spiller, zeroer_on_start_and_collect, awaited, batch);
 }
 
 void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loop *loop,
@@ -175,7 +171,7 @@ void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loo
                                    .write = disk_write,
                                    .zero_start = disk_zero_start,
                                    .zero_collect = disk_zero_collect,
-                                   .write_files = disk_write_files,
+                                   .spill = disk_spill,
                                    .arg = d,
                                    .object_size = grain.object_size,
                                    .unit = grain.unit};

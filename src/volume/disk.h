@@ -31,7 +31,7 @@ struct cluster_disk {
     uint64_t full_ns;
     /* NULL, or the view that this disk keeps if it can be written, and shows if not. The loop's. */
     struct frozen *frozen;
-    struct zeroer *zeroer; /* set by the caller, unless the disk is read-only */
+    struct zeroer *zeroer, *spiller; /* set by the caller, unless the disk is read-only */
     /* Private. */
     struct zero_call zero_call;
     struct worker_ask ask;

@@ -108,7 +108,7 @@ struct owned {
 
     struct client_handle *image; /* in our epoch */
     struct cluster_disk disk;
-    struct zeroer zeroer;
+    struct zeroer zeroer, spiller;
     struct db_tenure *tenure; /* while the database is closed; or NULL */
     struct db *db;            /* the worker's while a job runs */
 
@@ -707,6 +707,7 @@ static void owned_start_fence(struct owned *v, uint64_t image, uint32_t epoch)
 static void owned_end_tenure(struct owned *v)
 {
     zeroer_abandon(&v->zeroer, &v->owners->orphans);
+    zeroer_abandon(&v->spiller, &v->owners->orphans);
     db_tenure_free(v->tenure);
     v->tenure = NULL;
 }
@@ -1127,10 +1128,12 @@ static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind k
     list_init(&v->long_queue);
     writes_init(&v->writes, loop_now(o->loop));
     cache_share_init(&v->cache, o->config.index == 0 ? &o->cache : &o->news.first->cache);
-    v->zeroer = (struct zeroer){
+    v->zeroer = v->spiller = (struct zeroer){
         .loop = o->loop, .client = o->config.client, .task = &v->task, .volume = volume};
     zeroer_init(&v->zeroer);
+    zeroer_init(&v->spiller);
     v->disk.zeroer = &v->zeroer;
+    v->disk.spiller = &v->spiller;
     task_init(&v->task, owned_step);
     loop_timer_init(&v->timer, owned_on_timer);
     list_push(&o->volumes, &v->link);

@@ -36,8 +36,7 @@ struct volume_write {
     const void *buf;
     uint64_t offset;
     uint32_t len;
-    bool is_zero;  /* all bytes are 0, so their blocks may be freed */
-    uint64_t file; /* for write_files() */
+    bool is_zero; /* all bytes are 0, so their blocks may be freed */
 };
 
 enum {
@@ -49,6 +48,7 @@ enum {
 struct zero_range {
     uint64_t tag; /* the caller's; not 0 */
     uint64_t file, offset, len;
+    const void *bytes; /* for spill(): written in place of zeros, and copied before it returns */
     int result;
 };
 
@@ -75,8 +75,8 @@ struct volume_disk {
     int (*zero_collect)(void *arg, uint64_t awaited, struct zero_batch *out);
     void *arg;
     uint32_t object_size, unit; /* as in struct client_grain */
-    /* As write(), for other files of the volume, each within one object. Fails as zeros do. */
-    int (*write_files)(void *arg, const struct volume_write *writes, uint32_t count);
+    /* As zero_start() and then zero_collect(), for ranges that have bytes and lie within one object. */
+    int (*spill)(void *arg, uint64_t awaited, struct zero_batch *batch);
 };
 
 /* Recovers what is there, or makes an empty database. 0; -errno of the disk; -EBADMSG: what is

@@ -19,6 +19,7 @@ struct zero_op {
     struct zero_range range;
     uint64_t batch, started_ns;
     uint32_t epoch;
+    uint8_t bytes[]; /* a copy of range.bytes */
 };
 
 static struct zero_op *op_of(struct list *link)
@@ -137,6 +138,12 @@ static bool op_prepare(struct zeroer *z, struct zero_op *o)
                              .reserve = true, /* partial blocks are written */
                              .work_max = ZERO_OBJECTS_MAX,
                              .done = op_on_done};
+    if (o->range.bytes != NULL) {
+        op->kind = CLIENT_WRITE;
+        op->buf = memcpy(o->bytes, o->range.bytes, o->range.len);
+        op->reserve = false;
+        o->range.bytes = NULL;
+    }
     o->range.result = client_volume_open(z->client, z->volume, &op->handle);
     if (o->range.result < 0)
         return false;
@@ -152,17 +159,17 @@ static bool op_prepare(struct zeroer *z, struct zero_op *o)
     return false;
 }
 
-void zeroer_on_start(struct worker_ask *ask)
+static void zeroer_start(const struct zero_call *call)
 {
-    const struct zero_call *call = container_of(ask, struct zero_call, ask);
     struct zeroer *z = call->zeroer;
     const uint64_t now = loop_now(z->loop);
 
     z->batch_last++;
     for (uint32_t i = 0; i < call->batch->count; i++) {
-        struct zero_op *o = mem_zalloc(sizeof(*o));
+        const struct zero_range *range = &call->batch->ranges[i];
+        struct zero_op *o = mem_zalloc(sizeof(*o) + (range->bytes != NULL ? range->len : 0));
         o->zeroer = z;
-        o->range = call->batch->ranges[i];
+        o->range = *range;
         o->batch = z->batch_last;
         o->started_ns = now;
         o->epoch = client_handle_epoch(call->image);
@@ -175,7 +182,18 @@ void zeroer_on_start(struct worker_ask *ask)
             z->due_ns = MIN(z->due_ns, now + OUTAGE_PAUSE_MS * NS_PER_MS);
         }
     }
+}
+
+void zeroer_on_start(struct worker_ask *ask)
+{
+    zeroer_start(container_of(ask, struct zero_call, ask));
     worker_answer(ask);
+}
+
+void zeroer_on_start_and_collect(struct worker_ask *ask)
+{
+    zeroer_start(container_of(ask, struct zero_call, ask));
+    zeroer_on_collect(ask);
 }
 
 void zeroer_init(struct zeroer *z)

@@ -1,5 +1,6 @@
 /*
- * Zeroes ranges of a volume's files in the background: the loop's half of reclaim.h.
+ * Zeroes ranges of a volume's files in the background: the loop's half of reclaim.h. A volume's second
+ * zeroer writes bytes instead, for spill.h.
  *
  * An operation that was sent cannot be cancelled, and waits for as long as its PG is down. So each has
  * its own memory and handle, and may outlive the database, the epoch and the ownership.
@@ -30,7 +31,7 @@ struct zeroer {
     struct loop_timer patience;
 };
 
-/* A call of volume_disk.zero_start() or zero_collect(), on its way from the worker. */
+/* A call of volume_disk.zero_start(), zero_collect() or spill(), on its way from the worker. */
 struct zero_call {
     struct worker_ask ask;
     struct zeroer *zeroer;
@@ -42,6 +43,7 @@ struct zero_call {
 void zeroer_init(struct zeroer *z);
 void zeroer_on_start(struct worker_ask *ask);
 void zeroer_on_collect(struct worker_ask *ask);
+void zeroer_on_start_and_collect(struct worker_ask *ask);
 
 /* Discards all results. Running operations move to `orphans`, which they leave when they end. */
 void zeroer_abandon(struct zeroer *z, struct list *orphans);

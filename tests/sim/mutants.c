@@ -421,6 +421,8 @@ static const struct mutant_case cases[] = {
          TEST(test_volume_owner, a_check_sees_one_moment_and_stops_nobody)),
     CASE("no_spilled_bytes", "F20", "an inline file loses its row without being written",
          .set = {"files=1", "upgrade=0"}, .seed = 1),
+    CASE("no_hold_during_spill", "F20", "a spill lands after its file was changed or freed",
+         TEST(test_volume_owner, a_file_is_neither_truncated_nor_freed_during_its_spill)),
     CASE("failed_piece_counts", "Q2", "garbage in a dead PG is forgotten",
          TEST(test_volume_reclaim, only_the_objects_in_a_dead_pg_wait)),
     CASE("no_restart_of_zeroing", "Q3", "a failed write survives the zeros that it overtook",

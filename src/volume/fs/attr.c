@@ -169,7 +169,8 @@ int fs_setattr_of(struct fs *fs, const struct fs_request *req, struct fs_node *n
     if (rc == 0 && (req->set_mask & FS_SET_SIZE))
         rc = fs_tail_check(fs, n, req->set.size);
     if (rc == 0 && (req->set_mask & FS_SET_SIZE))
-        rc = fs_inline_resize(fs, n, req->set.size);
+        rc = fs_is_spilling(fs, n->attr.file) ? FS_MUST_SPILL
+                                              : fs_inline_resize(fs, n, req->set.size);
     if (rc != 0 || req->set_mask == 0)
         return rc;
     int64_t now = fs_node_touch(n, req->now_ns);

@@ -299,8 +299,11 @@ void fs_tail_done(struct fs *fs, const struct fs_trim *zeroed);
 /*
  * A request that needs the inline attr.file in its objects gets FS_MUST_SPILL. After that transaction,
  * the caller writes what get() yields (padded with zeros; *len 0: it is not inline) to the file's first
- * block, commits drop(), and repeats the request.
+ * block, commits drop(), and repeats the request. Meanwhile it keeps the file's number in `held`. Requests that
+ * would change such a file's bytes or size get FS_MUST_SPILL too, and its garbage is held.
  */
+struct hash;
+void fs_set_spills(struct fs *fs, const struct hash *held);
 int fs_inline_get(struct fs *fs, uint64_t file, uint8_t out[FS_INLINE_MAX], size_t *len);
 int fs_inline_drop(struct fs *fs, uint64_t file);
 

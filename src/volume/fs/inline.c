@@ -14,6 +14,17 @@ static bool may_be_inline(const struct fs_node *n)
     return n->attr.type == FS_FILE && n->attr.size > 0 && n->attr.size <= FS_INLINE_MAX;
 }
 
+void fs_set_spills(struct fs *fs, const struct hash *held)
+{
+    fs->spills = held;
+}
+
+bool fs_is_spilling(const struct fs *fs, uint64_t file)
+{
+    return fs->spills != NULL && fs->spills->count > 0 && hash_find(fs->spills, file) != NULL &&
+           RULE(hold_during_spill);
+}
+
 int fs_inline_get(struct fs *fs, uint64_t file, uint8_t out[FS_INLINE_MAX], size_t *len)
 {
     sqlite3_stmt *st = fs_query(fs, FS_INLINE_GET, 1, (int64_t[]){(int64_t)file});
@@ -81,7 +92,8 @@ int fs_inline_offer(struct fs_call *c)
 
     if (rc != 0)
         return rc;
-    c->reply->wants_bytes = c->req->plus && !c->fs->is_full && write_fits(c, len);
+    c->reply->wants_bytes = c->req->plus && !c->fs->is_full && write_fits(c, len) &&
+                            !fs_is_spilling(c->fs, c->at[0]->attr.file);
     return len > 0 && !c->reply->wants_bytes ? FS_MUST_SPILL : 0;
 }
 
@@ -96,6 +108,8 @@ int fs_inline_write(struct fs_call *c)
         return rc;
     if (req->text.len != req->len || !write_fits(c, len)) /* it has moved since the question */
         return -EAGAIN;
+    if (fs_is_spilling(c->fs, n->attr.file))
+        return FS_MUST_SPILL;
     if (len == 0) {
         memset(c->memory, 0, FS_INLINE_MAX);
         n->cuts += RULE(inline_counts_as_cut);

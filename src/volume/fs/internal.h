@@ -82,7 +82,8 @@ struct fs {
     struct room_of_pool room;
     bool is_full;
     struct fs_tails tails;
-    const uint64_t *written; /* fs_set_written() */
+    const struct hash *spills; /* fs_set_spills(); may be NULL */
+    const uint64_t *written;   /* fs_set_written() */
     uint32_t written_count;
     sqlite3_stmt *queries[FS_QUERY_COUNT];
     struct fs_policy policy;
@@ -215,6 +216,7 @@ int fs_not_written(struct fs_call *c);
 /* ---- inline.c: the last steps of READ_CHECK, WRITE_CHECK, WRITTEN and a change of size that may
  * refuse. The size is still the old one. ---- */
 
+bool fs_is_spilling(const struct fs *fs, uint64_t file);
 int fs_inline_read(struct fs_call *c);
 int fs_inline_offer(struct fs_call *c);
 int fs_inline_write(struct fs_call *c);

@@ -315,8 +315,9 @@ int fs_garbage_from(struct fs *fs, struct ages ages, uint64_t file, struct dead_
     if (out->is_tail)
         out->is_held = out->from == out->end; /* leftovers, for the next truncation (F11) */
     else
-        out->is_held = may_be_written(fs, out->file) && !MUTANT(freed_at_once) &&
-                       !ages_is_older(ages, since_ns, FS_GARBAGE_S);
+        out->is_held = fs_is_spilling(fs, out->file) ||
+                       (may_be_written(fs, out->file) && !MUTANT(freed_at_once) &&
+                        !ages_is_older(ages, since_ns, FS_GARBAGE_S));
     return rc;
 }
 

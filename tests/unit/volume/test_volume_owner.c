@@ -1370,6 +1370,126 @@ static void a_write_that_a_spill_may_have_wiped_is_done_again(void **state)
     world_free(w);
 }
 
+/* The file has "head" inline. The other gateway's WRITE has begun its spill, to a PG that hangs. */
+static uint64_t spill_hangs(struct world *w)
+{
+    const uint64_t file = writers_start(w);
+
+    writer_begin(w, &one, file, "head");
+    assert_int_equal(writer_report(w, &one, file), 0);
+    writer_begin(w, &one, file, "late");
+    w->outage = (struct outage){.file = file};
+    other.offset = 8;
+    other.call++;
+    writer_ask(w, &other, FS_WRITE_CHECK, file);
+    world_pass(w, 300);
+    assert_false(other.question.is_done);
+    return file;
+}
+
+static struct slice inline_bytes(struct world *w, uint64_t file)
+{
+    question_start(w, &question,
+                   &(struct fs_request){.op = FS_READ_CHECK, .file = file, .plus = true}, false);
+    question_wait(w, &question);
+    return question.reply.text;
+}
+
+static void a_spill_that_hangs_holds_only_the_writers_of_its_file(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    const uint64_t file = spill_hangs(w), began_ns = gateway_now(w);
+    assert_int_equal(make_folder(w, "meanwhile"), 0);
+    assert_memory_equal(inline_bytes(w, file).base, "head", 4);
+    assert_in_range(gateway_now(w) - began_ns, 0, 50 * NS_PER_MS);
+    writer_ask(w, &one, FS_WRITTEN, file);
+    world_pass(w, 3000);
+    assert_false(one.question.is_done);
+
+    w->outage.file = 0;
+    writer_wait(w, &other);
+    question_wait(w, &one.question);
+    assert_int_equal(one.question.reply.status, -EAGAIN);
+    assert_int_equal(inline_bytes(w, file).len, 0);
+    assert_string_equal((const char *)world_block(w, file, 0), "head");
+    world_free(w);
+}
+
+/* Its block would land after the zeros, or on the file's next data. */
+static void a_file_is_neither_truncated_nor_freed_during_its_spill(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    const uint64_t file = writers_start(w);
+    writer_begin(w, &one, file, "head");
+    assert_int_equal(writer_report(w, &one, file), 0);
+    w->outage = (struct outage){.file = file, .spares_zeros = true};
+    struct fs_request resize = {.op = FS_SETATTR, .file = file, .set_mask = FS_SET_SIZE};
+    resize.set.size = 1 << 20;
+    question_prepare(w, &one.question,
+                     fs_request_encode(&resize, one.question.request, FS_REQUEST_MAX), true);
+    one.question.call.deadline_ns = gateway_now(w) + 300 * NS_PER_MS; /* then it gives up */
+    volume_call_start(w->volumes, &one.question.call);
+    question_wait(w, &one.question);
+
+    resize.set.size = 0;
+    question_start(w, &other.question, &resize, true);
+    world_pass(w, 3000);
+    assert_false(other.question.is_done);
+    question_start(w, &question,
+                   &(struct fs_request){.op = FS_REMOVE, .file = FS_ROOT, .name = {"one", 3}},
+                   true);
+    question_wait(w, &question);
+    assert_int_equal(question.reply.status, 0);
+    world_pass(w, 5000);
+    assert_int_equal(w->freed_bytes, 0);
+    w->outage.file = 0;
+    world_pass(w, 5000);
+    assert_int_equal(w->freed_bytes, VFS_BLOCK);
+    world_free(w);
+}
+
+/* The last owner lives on, and its write is still under way. A READ without `plus` needs the block. */
+static void a_spill_of_the_last_owner_lands_on_nothing_newer(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    const uint64_t file = writers_start(w);
+    writer_begin(w, &one, file, "head");
+    assert_int_equal(writer_report(w, &one, file), 0);
+    w->outage = (struct outage){.file = file};
+    question_start(w, &question, &(struct fs_request){.op = FS_READ_CHECK, .file = file}, false);
+    world_pass(w, 300);
+    w->parties[1].is_cut = true;
+    w->outage.file = 0;
+    w->owner = 2;
+    tell_all(w);
+    question_wait(w, &question);
+    assert_string_equal((const char *)world_block(w, file, 0), "head");
+    memcpy(world_block(w, file, 0), "new!", 4);
+    w->parties[1].is_cut = false;
+    world_pass(w, 3000);
+    assert_string_equal((const char *)world_block(w, file, 0), "new!");
+    world_free(w);
+}
+
+static void a_spill_without_space_fails_only_the_write_that_needed_it(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    const uint64_t file = spill_hangs(w);
+    writer_ask(w, &one, FS_WRITTEN, file);
+    w->has_no_room_for_files = true;
+    w->outage.file = 0;
+    question_wait(w, &other.question);
+    assert_int_equal(other.question.reply.status, -ENOSPC);
+    question_wait(w, &one.question);
+    assert_int_equal(one.question.reply.status, 0);
+    assert_memory_equal(inline_bytes(w, file).base, "late", 4);
+    world_free(w);
+}
+
 static void fill_root(struct world *w, uint32_t first, uint32_t count)
 {
     char name[128];
@@ -1475,6 +1595,10 @@ int main(void)
         cmocka_unit_test(a_lease_ends_before_the_next_owner_serves),
         cmocka_unit_test(late_inline_bytes_undo_nothing),
         cmocka_unit_test(a_write_that_a_spill_may_have_wiped_is_done_again),
+        cmocka_unit_test(a_spill_that_hangs_holds_only_the_writers_of_its_file),
+        cmocka_unit_test(a_file_is_neither_truncated_nor_freed_during_its_spill),
+        cmocka_unit_test(a_spill_of_the_last_owner_lands_on_nothing_newer),
+        cmocka_unit_test(a_spill_without_space_fails_only_the_write_that_needed_it),
         cmocka_unit_test(a_check_sees_one_moment_and_stops_nobody),
         cmocka_unit_test(a_long_check_runs_in_steps_while_it_is_wanted),
         cmocka_unit_test(busy_volumes_get_more_of_the_cache),

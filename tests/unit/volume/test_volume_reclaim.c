@@ -124,7 +124,7 @@ static void truncate_beside_a_dead_pg(bool is_in_map)
     const uint64_t file = create(w, "file", SIZE), other = create(w, "other", SIZE);
     const struct fs_request grow = resize(file, SIZE);
 
-    w->outage = (struct outage){file, SIZE / 2, is_in_map};
+    w->outage = (struct outage){file, SIZE / 2, .is_in_map = is_in_map};
     ask(w, resize(file, OBJECT));
     assert_int_equal(freeing(w), SIZE - OBJECT);
     ask(w, (struct fs_request){.op = FS_WRITE_CHECK, .file = file, .len = OBJECT});

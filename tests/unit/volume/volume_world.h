@@ -90,6 +90,7 @@ struct block {
 struct outage {
     uint64_t file, offset; /* file 0: there is none */
     bool is_in_map;
+    bool spares_zeros; /* only a write hangs, so later zeros can overtake it */
 };
 
 struct world {
@@ -108,7 +109,7 @@ struct world {
     bool gateway_lost_its_disk;
     int gateways_end; /* how it ends to ask whether they live; 0: they answer */
     bool disk_hangs;  /* in the middle of a WRITE: no fence ends */
-    bool is_deleted, has_no_room;
+    bool is_deleted, has_no_room, has_no_room_for_files;
     bool takes_headers;    /* even without room, since they are overwritten in place */
     uint32_t lost_answers; /* so many to come are lost; the requests are not */
     bool ends_next_epoch;  /* somebody else fences the image at once behind the next fence */
@@ -156,7 +157,8 @@ static uint64_t world_moment(struct client *c)
 
 static bool outage_hits(const struct outage *o, const struct client_op *op)
 {
-    return o->file != 0 && op->file == o->file && o->offset - op->offset < op->len;
+    return o->file != 0 && op->file == o->file && o->offset - op->offset < op->len &&
+           !(o->spares_zeros && op->kind == CLIENT_ZERO);
 }
 
 static void pending_on_timer(struct loop_timer *t)
@@ -174,6 +176,9 @@ static void pending_on_timer(struct loop_timer *t)
     const bool is_header = op->file == 0 && op->offset <= VFS_BLOCK;
     if (op->result == 0 && op->kind == CLIENT_WRITE && c->world->has_no_room &&
         !(is_header && c->world->takes_headers))
+        op->result = -ENOSPC;
+    if (op->result == 0 && op->kind == CLIENT_WRITE && op->file != 0 &&
+        c->world->has_no_room_for_files)
         op->result = -ENOSPC;
     if (op->result == 0)
         world_do(c->world, op);
