@@ -48,7 +48,7 @@ enum {
 };
 
 enum mapping_state {
-    MAPPING_FINDING, /* waits for a map that has the image; for ever if no node answers */
+    MAPPING_FINDING, /* waits for a map that has the image and can be trusted, for ever */
     MAPPING_SERVING, /* waits for a signal, or for the device to be detached */
     MAPPING_STOPPING /* waits for the answers to what is in flight */
 };
@@ -76,6 +76,7 @@ struct mapping {
     bool is_announced, has_failed;
     struct client_look look;
     bool is_looking;
+    bool is_current;  /* the leader has confirmed the map since this process began */
     bool must_leave;  /* the server has stopped */
     bool is_detached; /* its attachment is gone, or it was replaced */
     bool is_revoked;  /* this host was removed from the cluster */
@@ -415,10 +416,61 @@ static void say_missing(struct mapping *m)
     fail(m);
 }
 
+static void say_waiting(struct mapping *m)
+{
+    struct problem p;
+
+    if (client_map(m->way.net.client) != NULL) {
+        log_warn("map", "waits for the cluster to have a quorum");
+        return;
+    }
+    cluster_fail_unreachable(&m->way, &p);
+    log_warn("map", "waits for a node of the cluster to answer: %s; %s", p.why, p.action);
+}
+
+static void on_looked(struct client_look *look)
+{
+    struct mapping *m = container_of(look, struct mapping, look);
+
+    m->is_looking = false;
+    m->is_current = client_look_was_answered(look);
+}
+
+static void look_start(struct mapping *m)
+{
+    m->is_looking = true;
+    m->look = (struct client_look){.done = on_looked, .is_impatient = true};
+    client_look_start(m->way.net.client, &m->look, loop_now(m->loop) + LOOK_MS * NS_PER_MS);
+}
+
+/*
+ * Without quorum, the map may predate a resize or a rename. A new writer waits, as its first write would. Readers, and
+ * a device that has its image already, go on unless the map is visibly older than what the last process served.
+ */
+static bool may_serve_unconfirmed(const struct mapping *m, const struct nbd_opened *opened)
+{
+    return (m->record.is_read_only || m->record.index != DEVICE_NONE) &&
+           opened->terms.size >= m->record.size;
+}
+
+/* As open_only(), but -EAGAIN if the answer needs a current map. */
+static int open_confirmed(struct mapping *m, struct nbd_opened *opened)
+{
+    const int found = open_only(&m->backend.base, m->config->image, opened);
+
+    if (m->is_current || (found == 0 && may_serve_unconfirmed(m, opened)))
+        return found;
+    if (found == 0)
+        client_handle_close(opened->handle);
+    if (found != -EAGAIN)
+        look_start(m);
+    return -EAGAIN;
+}
+
 static void step_finding(struct mapping *m, uint64_t now)
 {
     struct nbd_opened opened = {0};
-    int found = open_only(&m->backend.base, m->config->image, &opened);
+    const int found = open_confirmed(m, &opened);
 
     if (found != -EAGAIN && m->map_ns == 0)
         m->map_ns = now;
@@ -436,9 +488,7 @@ static void step_finding(struct mapping *m, uint64_t now)
     } else if (found == -ENOENT && now >= m->map_ns + MISSING_MS * NS_PER_MS) {
         say_missing(m);
     } else if (now >= m->say_ns) {
-        struct problem p;
-        cluster_fail_unreachable(&m->way, &p);
-        log_warn("map", "waits for a node of the cluster to answer: %s; %s", p.why, p.action);
+        say_waiting(m);
         m->say_ns = now + SAY_MS * NS_PER_MS;
     }
     tick(m, FIND_MS);
@@ -664,12 +714,6 @@ static void on_timer(struct loop_timer *timer)
     loop_wake(m->loop, &m->task);
 }
 
-/* The name and the attachment are pinned, so the first map must not be an old one. */
-static void on_looked(struct client_look *look)
-{
-    container_of(look, struct mapping, look)->is_looking = false;
-}
-
 /* ---- Begin and end ---- */
 
 /* Its own name, and where the kernel finds its server. */
@@ -743,10 +787,8 @@ static int mapping_open(struct mapping *m)
     m->say_ns = loop_now(m->loop) + SAY_MS * NS_PER_MS;
     task_init(&m->task, step);
     loop_timer_init(&m->timer, on_timer);
-    m->is_looking = m->record.index == DEVICE_NONE; /* a device that waits has its image */
-    m->look = (struct client_look){.done = on_looked, .is_impatient = true};
-    if (m->is_looking)
-        client_look_start(m->way.net.client, &m->look, loop_now(m->loop) + LOOK_MS * NS_PER_MS);
+    if (m->record.index == DEVICE_NONE) /* its name and attachment are about to be pinned */
+        look_start(m);
     return 0;
 }
 

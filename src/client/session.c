@@ -175,6 +175,7 @@ static void step_looking(struct client_session *s)
     }
     if (s->handle == NULL) {
         const bool is_current = client_look_was_answered(&s->look);
+        s->is_unconfirmed = !is_current;
         s->config.is_hurried |= !is_current;
         if (client_image_open(s->client, s->config.name, &s->handle) != 0) {
             session_refuse(s, is_current ? -ENOENT : -ETIMEDOUT,

@@ -76,6 +76,7 @@ struct client_session {
     int result;                 /* of an open that failed: -ENOENT, -EACCES, -EBUSY or -ETIMEDOUT */
     char why[SESSION_TEXT_MAX]; /* the same as a sentence; also why it cannot be alone */
     bool is_read_only, is_attached;
+    bool is_unconfirmed; /* its name was resolved without the leader, by a map that may be old */
 
     /* Private. */
     bool is_closing, is_looking, is_taking, is_exclusive, awaits_exclusion;

@@ -21,7 +21,7 @@ struct io {
 
 /* ---- Open and close ---- */
 
-enum { OPEN_MS = 5000 };
+enum { OPEN_MS = 5000, LOOK_MS = 1000 };
 
 struct image_call {
     struct skerry_image *image;
@@ -75,6 +75,7 @@ int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **
     list_init(&image->link);
     list_init(&image->waiting);
     list_init(&image->paced);
+    list_init(&image->unsized);
     task_init(&image->task, image_step);
     image_call(image, open_on_loop, name);
     const int error = image->session.result;
@@ -256,10 +257,16 @@ static int find_since(struct io *io)
     return io->since[0] != '\0' ? client_snapshot_find(op->handle, io->since, &op->since) : 0;
 }
 
+static bool is_beyond_end(const struct client_op *op)
+{
+    const uint64_t size = client_handle_size(op->handle);
+
+    return op->offset > size || op->len > size - op->offset;
+}
+
 static int judge(const struct io *io)
 {
     const struct client_op *op = &io->op;
-    const uint64_t size = client_handle_size(op->handle);
 
     if (client_is_revoked(io->request.image->s->way.net.client))
         return -ESTALE;
@@ -268,7 +275,7 @@ static int judge(const struct io *io)
     if (is_change(io) &&
         (client_handle_is_snapshot(op->handle) || io->request.image->session.right != ACCESS_WRITE))
         return -EROFS;
-    return op->offset > size || op->len > size - op->offset ? -EINVAL : 0;
+    return is_beyond_end(op) ? -EINVAL : 0;
 }
 
 /* A flush stays behind the writes that it is for. */
@@ -302,17 +309,71 @@ static void start_some(struct skerry_image *image)
     }
 }
 
+static void admit(struct io *io)
+{
+    struct skerry_image *image = io->request.image;
+    int error = judge(io);
+    bool is_over = error != 0 || (io->op.len == 0 && io->op.kind != CLIENT_FLUSH);
+
+    if (!is_over && io->op.kind == CLIENT_EXTENTS)
+        is_over = (error = find_since(io)) != 0;
+    if (is_over) {
+        lib_request_finish(&io->request, error);
+        return;
+    }
+    list_push(&image->paced, &io->waiting);
+    start_some(image);
+}
+
+static void on_looked(struct client_look *look)
+{
+    struct skerry_image *image = container_of(look, struct skerry_image, look);
+
+    image->is_looking = false;
+    image->session.is_unconfirmed = !client_look_was_answered(look);
+    loop_wake(image->s->thread.loop, &image->task);
+}
+
+/* An image that was opened without quorum may be larger than its map says. A request keeps it open during the look. */
+static void admit_unsized(struct skerry_image *image)
+{
+    struct client *client = image->s->way.net.client;
+
+    if (image->is_looking || list_empty(&image->unsized))
+        return;
+    if (image->session.is_unconfirmed && !client_is_revoked(client)) {
+        image->is_looking = true;
+        image->look = (struct client_look){.done = on_looked, .is_impatient = true};
+        client_look_start(client, &image->look,
+                          loop_now(image->s->thread.loop) + LOOK_MS * NS_PER_MS);
+        return;
+    }
+    while (!list_empty(&image->unsized))
+        admit(container_of(list_pop(&image->unsized), struct io, waiting));
+}
+
 static void image_step(struct task *task)
 {
     struct skerry_image *image = container_of(task, struct skerry_image, task);
     sem_t *waiter = image->waiter;
 
+    admit_unsized(image);
     start_some(image);
     if (waiter == NULL || client_session_is_opening(&image->session) ||
         (image->is_closing && !client_session_close(&image->session)))
         return;
     image->waiter = NULL;
     sem_post(waiter); /* which may free the image */
+}
+
+/* A flush stays behind the writes that it is for. */
+static bool must_await_size(const struct io *io)
+{
+    const struct skerry_image *image = io->request.image;
+
+    if (io->op.kind == CLIENT_FLUSH)
+        return !list_empty(&image->unsized);
+    return image->session.is_unconfirmed && is_beyond_end(&io->op);
 }
 
 static void on_loop(struct loop_msg *msg)
@@ -322,16 +383,12 @@ static void on_loop(struct loop_msg *msg)
 
     io->op.handle = image->session.handle;
     io->op.done = on_op;
-    int error = judge(io);
-    bool is_over = error != 0 || (io->op.len == 0 && io->op.kind != CLIENT_FLUSH);
-    if (!is_over && io->op.kind == CLIENT_EXTENTS)
-        is_over = (error = find_since(io)) != 0;
-    if (is_over) {
-        lib_request_finish(&io->request, error);
+    if (!must_await_size(io)) {
+        admit(io);
         return;
     }
-    list_push(&image->paced, &io->waiting);
-    start_some(image);
+    list_push(&image->unsized, &io->waiting);
+    loop_wake(image->s->thread.loop, &image->task);
 }
 
 static struct io *io_make(struct skerry_image *image, enum client_op_kind kind, uint64_t offset,

@@ -37,9 +37,11 @@ struct skerry_image {
     /* Of the loop. */
     struct client_session session;
     struct task task;
-    bool is_closing;
+    struct client_look look; /* for a request that waits for the image's current size */
+    bool is_closing, is_looking;
     sem_t *waiter;       /* for the session to open or close; NULL: nobody waits */
     int lost;            /* what later writes end with; 0: they go on */
+    struct list unsized; /* io.waiting: for the image's current size, in order */
     struct list paced;   /* io.waiting: for the throttle, in order */
     struct list waiting; /* io.waiting: for the write lease, in order */
 };

@@ -83,7 +83,8 @@ int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **
  * flight, and nothing was done. */
 int skerry_image_close(struct skerry_image *image);
 
-/* In bytes, now: it may grow. */
+/* In bytes, now: it may grow. If the image was opened without quorum, this is the last size known, and
+ * requests beyond it wait for quorum. */
 uint64_t skerry_image_size(struct skerry_image *image);
 
 /* Any bytes; whole blocks of 4 KiB are fastest. One buffer is used where it is, several are copied.

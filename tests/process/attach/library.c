@@ -6,6 +6,7 @@
  *     library last DIR IMAGE       writes 200 blocks of 'l', and closes the image without a flush
  *     library leave DIR IMAGE      writes a block, and closes the library without closing the image
  *     library try DIR IMAGE        opens it and writes a block: exits with the number of the error
+ *     library beyond DIR IMAGE     says "open", and reads the block after the end that it sees: exits with the number of the error
  *     library crowd DIR IMAGE      threads open it together, and close it; then it stays until it is killed
  */
 
@@ -350,6 +351,17 @@ static void write_last(struct skerry *s, struct skerry_image *i)
     MUST(skerry_image_close(i) == 0);
 }
 
+static int read_beyond_end(struct skerry *s, struct skerry_image *i)
+{
+    char block[BLOCK];
+    const struct iovec iov = {.iov_base = block, .iov_len = sizeof(block)};
+    const uint64_t size = skerry_image_size(i);
+
+    printf("open\n");
+    fflush(stdout);
+    return WAIT(s, skerry_readv(i, &iov, 1, size, on_done, &result));
+}
+
 int main(int argc, char **argv)
 {
     struct skerry_image *i;
@@ -380,10 +392,12 @@ int main(int argc, char **argv)
         MUST(write_at(s, i, 0, BLOCK, 't') == 0 && skerry_image_open(s, argv[3], &i) == 0);
     else if (strcmp(argv[1], "last") == 0)
         write_last(s, i);
+    else if (strcmp(argv[1], "beyond") == 0)
+        error = read_beyond_end(s, i);
     else if (argc == 5)
         write_many(s, i, atoi(argv[4]));
     else
         check_all(argv[2], s, i, argv[3]);
     skerry_close(s);
-    return 0;
+    return -error;
 }
