@@ -351,7 +351,7 @@ void nfs_call_take_result(struct nfs_call *call)
     else if (call->rpc.program == ONC_NLM)
         nlm_call_take_result(call);
     else if (call->rpc.program == ONC_NSM)
-        nsm_call_take_result(call);
+        nsm_call_continue(call);
     else if (call_is_write(call))
         nfs_write_take_result(call);
     else if (call->state == NFS_CALL_MOVING)

@@ -258,10 +258,12 @@ struct nfs_server {
     struct datagrams *datagrams; /* for the portmapper; may be NULL */
     struct nlm_udp *udp;         /* may be NULL */
     struct nfs_port port;
-    struct list lock_waiters, lock_monitors;
-    struct rpcbind *rpcbind;  /* may be NULL */
-    struct list exchanges;    /* nlm/udp.c: those that run */
-    struct nfs_status status; /* what is counted elsewhere comes when it is asked for */
+    struct list lock_waiters, lock_monitors, lock_scans, lock_revocations;
+    uint32_t lock_probes_count;
+    uint64_t sweep_volume, sweep_at_ns; /* nlm/sweep.c: the last one begun; the next round */
+    struct rpcbind *rpcbind;            /* may be NULL */
+    struct list exchanges;              /* nlm/udp.c: those that run */
+    struct nfs_status status;           /* what is counted elsewhere comes when it is asked for */
 
     /* For other loops. */
     struct loop_msg stop, evict, unlock;

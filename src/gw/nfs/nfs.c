@@ -50,8 +50,10 @@ static void server_on_tick(struct loop_timer *timer)
             loop_wake(s->loop, &c->task);
     }
     nfs_loops_find_idle(s);
-    if (s->rpcbind != NULL)
+    if (s->rpcbind != NULL) {
         rpcbind_offer_v4(s->rpcbind, nfs_server_offers_v4(s));
+        nlm_sweep_tick(s);
+    }
     s->tock_ns = s->tick_ns;
     s->tick_ns = loop_now(s->loop);
     loop_timer_start(s->loop, &s->tick, s->tick_ns + NFS_TICK_MS * NS_PER_MS);
@@ -93,6 +95,8 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     list_init(&s->conns);
     list_init(&s->lock_waiters);
     list_init(&s->lock_monitors);
+    list_init(&s->lock_scans);
+    list_init(&s->lock_revocations);
     list_init(&s->writes);
     list_init(&s->writes_waiting);
     list_init(&s->exchanges);
@@ -198,6 +202,8 @@ static void server_free(struct nfs_server *s)
         nfs_accounts_free(container_of(pos, struct nfs_conn, link));
     nlm_waiters_free(s);
     nlm_monitors_free(s);
+    nlm_sweep_free(s);
+    nsm_revocations_free(s);
     gw_server_deinit(&s->base);
     nfs_key_deinit(s);
     nfs4_free(s->v4);

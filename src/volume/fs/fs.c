@@ -38,6 +38,8 @@ static int (*const operations[FS_OP_LAST + 1])(struct fs_call *c) = {
     [FS_LOCK_LIST] = fs_lock_list,
     [FS_LOCK_CLOSE] = fs_lock_close,
     [FS_LOCK_BREAK] = fs_lock_break,
+    [FS_LOCK_CLIENTS] = fs_lock_clients,
+    [FS_LOCK_OBSERVE] = fs_lock_observe,
 };
 
 int fs_call_open(struct fs_call *c, int which, uint64_t file)

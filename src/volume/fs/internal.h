@@ -251,6 +251,8 @@ int fs_lock_revoke(struct fs_call *c);
 int fs_lock_close(struct fs_call *c);
 int fs_lock_break(struct fs_call *c);
 int fs_lock_list(struct fs_call *c);
+int fs_lock_clients(struct fs_call *c);
+int fs_lock_observe(struct fs_call *c);
 
 /* ---- codec.c ---- */
 

@@ -11,6 +11,8 @@
 #include "meta/level.h"
 #include "volume/fs/internal.h"
 
+enum { RESULT_MAX = FS_LOCK_SIZE + 2 * FS_LOCK_TEXT_KEPT };
+
 static const struct lock_range whole_file = {0, UINT64_MAX, LOCK_SHARED};
 
 static struct lock_range range_of(const struct fs_lock *l)
@@ -391,11 +393,34 @@ int fs_lock_revoke(struct fs_call *c)
 
     if (rc == 0) /* boot 0 wraps around, and so covers all */
         rc = lock_holders_revoke(&c->fs->locks, l->client, 0, l->boot - 1);
-    if (rc == 0 && l->boot < UINT64_MAX)
+    if (rc == 0 && l->boot < UINT64_MAX && !c->req->plus)
         rc = lock_holders_revoke(&c->fs->locks, l->client, l->boot + 1, UINT64_MAX);
     if (rc == 0)
         rc = client_counts(c, &after);
     c->reply->files_total = before.ranges - after.ranges;
+    return rc;
+}
+
+/* Behind NAT, the statd at a client's address is the router's. So a higher number means a reboot only if that statd
+ * has once shown the client's own. */
+int fs_lock_observe(struct fs_call *c)
+{
+    const struct fs_lock *l = &c->req->lock;
+    struct lock_counts counts = {0};
+    uint64_t confirmed = 0;
+
+    if (c->fs->level < META_LEVEL_MONITORS)
+        return -ENOLCK;
+    if (l->client == 0 || l->boot == 0)
+        return -EINVAL;
+    int rc = lock_statd_get(&c->fs->locks, l->client, &confirmed);
+    if (rc == 0 && confirmed != 0 && confirmed < l->boot)
+        rc = lock_holders_revoke(&c->fs->locks, l->client, confirmed, confirmed);
+    if (rc == 0 && c->req->plus && confirmed != l->boot)
+        rc = lock_statd_set(&c->fs->locks, l->client, l->boot);
+    if (rc == 0)
+        rc = client_counts(c, &counts);
+    c->reply->files_total = counts.holders;
     return rc;
 }
 
@@ -422,20 +447,41 @@ int fs_lock_renew(struct fs_call *c)
     return rc;
 }
 
+static bool has_space_for_result(const struct fs_call *c)
+{
+    const size_t len = c->reply->entries.len + RESULT_MAX;
+
+    return len <= c->req->count && len <= FS_REPLY_MAX / 2;
+}
+
 int fs_lock_list(struct fs_call *c)
 {
-    enum { RESULT_MAX = FS_LOCK_SIZE + 2 * FS_LOCK_TEXT_KEPT };
-    const size_t size = c->req->count < FS_REPLY_MAX / 2 ? c->req->count : FS_REPLY_MAX / 2;
     struct lock_range range = {.last = c->req->offset};
     uint64_t holder = c->req->cookie;
     bool has_more = false;
     int rc = rows_are_current(c->fs, &has_more);
 
-    while (rc == 0 && has_more && c->reply->entries.len + RESULT_MAX <= size) {
+    while (rc == 0 && has_more && has_space_for_result(c)) {
         rc = lock_range_next(&c->fs->locks, &holder, &range);
         has_more = holder != 0;
         if (has_more)
             rc = result_add(c, holder, range);
+    }
+    c->reply->end = !has_more;
+    return rc;
+}
+
+int fs_lock_clients(struct fs_call *c)
+{
+    uint64_t client = c->req->cookie, holder = 0;
+    bool has_more = false;
+    int rc = rows_are_current(c->fs, &has_more);
+
+    while (rc == 0 && has_more && has_space_for_result(c)) {
+        rc = lock_client_next_unleased(&c->fs->locks, &client, &holder);
+        has_more = client != 0;
+        if (has_more)
+            rc = result_add(c, holder, whole_file);
     }
     c->reply->end = !has_more;
     return rc;

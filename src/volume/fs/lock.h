@@ -19,12 +19,18 @@
  *   FS_LOCK_RENEW   client or 0; text: more clients, as little-endian u64. files_total: how many
  *                   holders `client` has here.
  *   FS_LOCK_REVOKE * client, boot: deletes its holders of all other boots, or with boot 0 all of
- *                   them. files_total: how many ranges went.
+ *                   them. With `plus`, from level 5, later boots are spared. files_total: how many
+ *                   ranges went.
  *   FS_LOCK_LIST    cookie and offset: holder and `last` of the previous result, or 0; count: bytes
  *                   at most. Results: locks; `end`.
  *   FS_LOCK_CLOSE   file, client, open: deletes the holders of that open, up to its seqid. Level 4.
  *   FS_LOCK_BREAK * cookie: revokes this holder, if it exists. files_total: how many ranges went.
  *                   Level 4.
+ *   FS_LOCK_CLIENTS cookie: the client of the previous result, or 0; count: bytes at most. Results:
+ *                   for each client without a lease, a holder of its latest boot; `end`. Level 5.
+ *   FS_LOCK_OBSERVE client, boot: what the statd at the client's address shows; plus: the client has
+ *                   locked under that boot, which is stored as confirmed. Revokes the holders of an
+ *                   earlier confirmed boot. files_total: as FS_LOCK_RENEW. Level 5.
  *
  * FS_WRITE_CHECK, FS_READ_CHECK and FS_SETATTR may name a client and a holder, too. Any request that
  * names a client renews its lease.

@@ -45,6 +45,11 @@ const char lock_schema[] =
     " UPDATE lock_client SET ranges = ranges - 1"
     "  WHERE client = (SELECT client FROM lock_holder WHERE holder = old.holder); END;";
 
+const char lock_statd_schema[] = "CREATE TABLE lock_statd (number INTEGER PRIMARY KEY,"
+                                 " client INTEGER NOT NULL UNIQUE, boot INTEGER NOT NULL);";
+
+enum { STATD_ROWS_KEPT = 4096 }; /* older rows are kept only for clients that have locks */
+
 static const char *const queries[LOCK_QUERY_COUNT] = {
     [LOCK_TOTAL_GET] = "SELECT holders, ranges, lineage FROM lock_total",
     [LOCK_TOTAL_SET] = "UPDATE lock_total SET lineage = ?1",
@@ -54,6 +59,13 @@ static const char *const queries[LOCK_QUERY_COUNT] = {
                          " name = iif(length(?3) > 0, ?3, name)"),
     [LOCK_CLIENT_NEXT_LEASED] =
         "SELECT client FROM lock_client WHERE client > ?1 AND leased ORDER BY client",
+    [LOCK_CLIENT_NEXT_UNLEASED] = ("SELECT client, (SELECT holder FROM lock_holder"
+                                   " WHERE client = c.client ORDER BY boot DESC) FROM lock_client c"
+                                   " WHERE client > ?1 AND NOT leased ORDER BY client"),
+    [LOCK_STATD_GET] = "SELECT boot FROM lock_statd WHERE client = ?1",
+    [LOCK_STATD_SET] = "REPLACE INTO lock_statd (client, boot) VALUES (?1, ?2)",
+    [LOCK_STATD_PRUNE] = ("DELETE FROM lock_statd WHERE number <= last_insert_rowid() - ?1"
+                          " AND client NOT IN (SELECT client FROM lock_client)"),
     [LOCK_HOLDER_GET] = ("SELECT file, client, boot, pid, offer, sequence, leased, owner, name,"
                          " address FROM lock_holder JOIN lock_client USING (client)"
                          " WHERE holder = ?1"),
@@ -111,7 +123,7 @@ static int first_row(sqlite3_stmt *st, int count, uint64_t *out)
 
 int lock_rows_open(struct lock_rows *t, sqlite3 *db)
 {
-    return queries_prepare(db, queries, LOCK_QUERY_COUNT, t->queries);
+    return queries_prepare(db, queries, LOCK_STATD_GET, t->queries);
 }
 
 void lock_rows_close(struct lock_rows *t)
@@ -152,6 +164,45 @@ int lock_client_next_leased(struct lock_rows *t, uint64_t *client)
     const uint64_t after = *client != 0 ? *client : biased(0);
 
     return first_row(BIND(t, LOCK_CLIENT_NEXT_LEASED, after), 1, client);
+}
+
+int lock_client_next_unleased(struct lock_rows *t, uint64_t *client, uint64_t *holder)
+{
+    const uint64_t after = *client != 0 ? *client : biased(0);
+    uint64_t row[2];
+    const int rc = first_row(BIND(t, LOCK_CLIENT_NEXT_UNLEASED, after), 2, row);
+
+    *client = row[0];
+    *holder = row[1];
+    return rc;
+}
+
+static int statd_prepare(struct lock_rows *t)
+{
+    sqlite3 *db = sqlite3_db_handle(t->queries[LOCK_TOTAL_GET]);
+    int rc = 0;
+
+    for (int i = LOCK_STATD_GET; i < LOCK_QUERY_COUNT && rc == 0; i++) {
+        if (t->queries[i] == NULL)
+            rc = queries_prepare(db, &queries[i], 1, &t->queries[i]);
+    }
+    return rc;
+}
+
+int lock_statd_get(struct lock_rows *t, uint64_t client, uint64_t *boot)
+{
+    const int rc = statd_prepare(t);
+
+    return rc != 0 ? rc : first_row(BIND(t, LOCK_STATD_GET, client), 1, boot);
+}
+
+int lock_statd_set(struct lock_rows *t, uint64_t client, uint64_t boot)
+{
+    int rc = statd_prepare(t);
+
+    if (rc == 0)
+        rc = query_run(BIND(t, LOCK_STATD_SET, client, boot));
+    return rc != 0 ? rc : query_run(BIND(t, LOCK_STATD_PRUNE, STATD_ROWS_KEPT));
 }
 
 /* ---- Holders ---- */

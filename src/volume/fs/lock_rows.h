@@ -12,6 +12,7 @@ enum lock_query {
     LOCK_CLIENT_GET,
     LOCK_CLIENT_SET,
     LOCK_CLIENT_NEXT_LEASED,
+    LOCK_CLIENT_NEXT_UNLEASED,
     LOCK_HOLDER_GET,
     LOCK_HOLDER_ADD,
     LOCK_HOLDER_TOUCH,
@@ -29,6 +30,9 @@ enum lock_query {
     LOCK_FENCE_GET,
     LOCK_FENCE_ADD,
     LOCK_FENCE_DROP,
+    LOCK_STATD_GET, /* these are prepared when first used, because lower levels lack their table */
+    LOCK_STATD_SET,
+    LOCK_STATD_PRUNE,
     LOCK_QUERY_COUNT
 };
 
@@ -48,7 +52,7 @@ struct lock_counts {
     uint64_t holders, ranges;
 };
 
-extern const char lock_schema[];
+extern const char lock_schema[], lock_statd_schema[];
 
 int lock_rows_open(struct lock_rows *t, sqlite3 *db);
 void lock_rows_close(struct lock_rows *t);
@@ -59,6 +63,12 @@ int lock_rows_reset(struct lock_rows *t, uint64_t lineage);
 
 int lock_client_get(struct lock_rows *t, uint64_t client, struct lock_counts *out);
 int lock_client_next_leased(struct lock_rows *t, uint64_t *client); /* from 0 to 0 */
+/* The same for the other clients. *holder is one of the client's latest boot. */
+int lock_client_next_unleased(struct lock_rows *t, uint64_t *client, uint64_t *holder);
+
+/* The boot that the client's statd has confirmed, or 0. It outlasts the client's locks, so that it covers the next. */
+int lock_statd_get(struct lock_rows *t, uint64_t client, uint64_t *boot);
+int lock_statd_set(struct lock_rows *t, uint64_t client, uint64_t boot);
 
 /* Everything but the range; its slices last until the next call. FS_REVOKED: there is none. */
 int lock_holder_get(struct lock_rows *t, uint64_t holder, struct fs_lock *out);

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "meta/level.h"
 #include "volume/schema.h"
 
 static const char schema[] =
@@ -39,6 +40,9 @@ static const struct schema_step steps[] = {
      " hole_from INTEGER NOT NULL, PRIMARY KEY (file, hole_end)) WITHOUT ROWID;"},
     {"inline", "file", "CREATE TABLE inline (file INTEGER PRIMARY KEY, bytes BLOB NOT NULL);"},
 };
+
+/* Applied only at feature level 5, so that a volume of level 4 opens without space for a commit. */
+static const struct schema_step statd_step = {"lock_statd", "boot", lock_statd_schema};
 
 #define ATTR_COLUMNS "type, mode, links, uid, gid, size, atime, mtime, ctime, holes, major, minor"
 #define NODE_COLUMNS ATTR_COLUMNS ", parent, cuts, trim_from, trim_end, verifier"
@@ -445,7 +449,11 @@ int fs_open(sqlite3 *db, struct fs **out)
 
 int fs_upgrade(struct fs *fs, uint32_t cluster_level)
 {
-    return schema_upgrade(fs->db, cluster_level, &fs->level);
+    const bool gains_statd =
+        fs->level < META_LEVEL_MONITORS && cluster_level >= META_LEVEL_MONITORS;
+    const int rc = gains_statd ? schema_open(fs->db, &statd_step, 1, &fs->level) : 0;
+
+    return rc != 0 ? rc : schema_upgrade(fs->db, cluster_level, &fs->level);
 }
 
 void fs_close(struct fs *fs)

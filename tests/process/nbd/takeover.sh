@@ -9,7 +9,7 @@ need jq
 
 demo_start --size 512M
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
-cli pool create single --replicas 1 --yes >/dev/null
+cli pool create single --replicas 1 >/dev/null
 until_true 30 is_whole 0 || fail "the pool is not ready"
 cli image create disk 8M --pool single >/dev/null
 /usr/bin/python3 -B "$(dirname "$0")/takeover.py" "$dir/demo"

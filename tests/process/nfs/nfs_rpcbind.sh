@@ -188,6 +188,16 @@ crash statd
 statd_start 7
 until_true 40 was_polled 3 || fail "the client's statd is not polled after its reboot"
 until_true 40 holders_are behind-nat || fail "wrong locks after a reboot"
+
+# The client reboots while the gateway that granted its lock is down. Only the volume knows of either.
+python3 -B "$(dirname "$0")/locks.py" hold $host rebooting 7
+until_true 40 was_polled $(($(grep -c 'Received SM_STAT' "$dir/statd.log") + 4)) || fail "the new lock is not polled"
+crash a
+crash statd
+statd_start 9
+until_true 60 has_statd || fail "statd does not start again"
+start a 0.0.0.0:2049
+until_true 40 holders_are behind-nat || fail "wrong locks after a reboot that the gateway has not seen"
 stop a
 has_statd || fail "the node removed the entry of statd"
 

@@ -2418,12 +2418,85 @@ static void a_frozen_gateway_grants_a_lock_that_still_stands(void **state)
     assert_true(is_called_after_a_freeze(false));
 }
 
+/* ---- Reboot notices ---- */
+
+static uint32_t cluster_level;
+
+static uint32_t level_of_cluster(struct nfs_backend *b)
+{
+    (void)b;
+    return cluster_level;
+}
+
+static bool next_of_two(struct nfs_backend *b, uint64_t *volume, char name[META_NAME_MAX])
+{
+    const uint64_t second = ((struct rig *)b)->second_volume;
+
+    if (*volume == second)
+        return false;
+    if (!rig_next(b, volume, name))
+        *volume = second;
+    return true;
+}
+
+static void say_reboot(struct peer *p, uint32_t boot)
+{
+    arg_text(p->rig, "host");
+    arg_words(p->rig, 1, boot);
+    say_call_to(p, ONC_NSM, 1, NSM_NOTIFY);
+}
+
+/* Answers the latest request, which is a revocation in this volume. */
+static void finish_revocation(struct rig *r, uint64_t volume, uint64_t boot, int result)
+{
+    assert_true(r->held_count > 0);
+    struct nfs_meta *m = r->held[--r->held_count].meta;
+
+    assert_true(m->volume == volume && m->request.op == FS_LOCK_REVOKE);
+    assert_int_equal(m->request.lock.boot, boot);
+    m->result = result;
+    m->reply.status = 0;
+    m->done(m);
+    run(r, 2000);
+}
+
+/* Below level 5, a late attempt would revoke the locks of later boots too. */
+static void a_stalled_volume_neither_delays_nor_misses_a_reboot_notice(void **state)
+{
+    (void)state;
+    for (cluster_level = META_LEVEL_MONITORS - 1; cluster_level <= META_LEVEL_MONITORS;
+         cluster_level++) {
+        struct rig rig, *r = &rig;
+        rig_init(r, 1);
+        r->backend.next = next_of_two;
+        r->backend.level = level_of_cluster;
+        r->second_volume = NFS_MEMORY_VOLUME + 1;
+        r->holds = true;
+        for (uint32_t i = 0; i < 2; i++) {
+            struct peer *p = peer_connect(r, i);
+            say_reboot(p, 5 + 2 * i);
+            run(r, i == 0 ? 700 : 200);
+            assert_int_equal(r->held_count, 2);
+            finish_revocation(r, r->second_volume, 5 + 2 * i, 0);
+            assert_true(p->is_closed && p->heard_end == 0);
+        }
+        finish_revocation(r, NFS_MEMORY_VOLUME, 5, -ETIMEDOUT);
+        if (cluster_level == META_LEVEL_MONITORS) {
+            assert_true(r->held_count == 1 && r->held[0].meta->request.plus);
+            finish_revocation(r, NFS_MEMORY_VOLUME, 7, 0);
+        }
+        assert_int_equal(r->held_count, 0);
+        rig_deinit(r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refusals_of_rpc_say_exactly_why),
         cmocka_unit_test(a_frozen_gateway_does_not_grant_a_cancelled_lock),
         cmocka_unit_test(a_frozen_gateway_grants_a_lock_that_still_stands),
+        cmocka_unit_test(a_stalled_volume_neither_delays_nor_misses_a_reboot_notice),
         cmocka_unit_test(what_is_no_call_ends_the_connection),
         cmocka_unit_test(fragments_of_any_size_are_the_same_call),
         cmocka_unit_test(handles_and_ids_of_clients_are_the_same_in_every_version),

@@ -1008,6 +1008,21 @@ static void buckets_get_no_new_column_below_level_4(void **state)
     world_deinit(&w);
 }
 
+static void file_systems_get_no_new_table_below_level_5(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    assert_int_equal(db_upgrade(w.db, META_LEVEL_MONITORS - 1), 0);
+    world_sql(&w, "CREATE TABLE lock_statd (taken); DROP TABLE lock_statd");
+    world_open(&w, false);
+    assert_int_equal(db_upgrade(w.db, META_LEVEL_MONITORS), 0);
+    world_sql(&w, "SELECT boot FROM lock_statd");
+    world_deinit(&w);
+}
+
 /* A volume without room is given up and opened again and again. */
 static void garbage_gets_old_while_one_owner_opens_the_volume_anew(void **state)
 {
@@ -1258,6 +1273,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_is_set_forward_makes_nothing_old),
         cmocka_unit_test(garbage_gets_old_while_one_owner_opens_the_volume_anew),
         cmocka_unit_test(buckets_get_no_new_column_below_level_4),
+        cmocka_unit_test(file_systems_get_no_new_table_below_level_5),
         cmocka_unit_test(a_clock_that_is_set_forward_forgets_no_replies),
         cmocka_unit_test(what_an_owner_with_a_clock_ahead_removed_is_freed),
     };

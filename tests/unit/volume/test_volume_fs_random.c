@@ -519,6 +519,8 @@ static int expect(struct model *m, const struct fs_request *r)
     case FS_LOCK_LIST:
     case FS_LOCK_CLOSE:
     case FS_LOCK_BREAK:
+    case FS_LOCK_CLIENTS:
+    case FS_LOCK_OBSERVE:
         break;
     }
     return do_file(m, r);

@@ -267,6 +267,84 @@ static void there_are_no_locks_before_every_node_knows_them(void **state)
     world_free(w);
 }
 
+/* ---- Reboots of NFSv3 clients ---- */
+
+static void lock_in_boot(struct world *w, uint64_t file, uint64_t client, uint64_t boot)
+{
+    const struct fs_lock l = {.client = client, .boot = boot, .address = {(uint8_t)client}};
+
+    assert_int_equal(ask(w, FS_LOCK, file, l), 0);
+}
+
+static int tell_boot(struct world *w, enum fs_op op, uint64_t client, uint64_t boot, bool plus)
+{
+    const struct fs_request request = {
+        .op = op, .plus = plus, .lock = {.client = client, .boot = boot}};
+
+    question_start(w, &question, &request, false);
+    return answer(w);
+}
+
+static uint64_t holders_after_poll(struct world *w, uint64_t client, uint64_t boot, bool confirms)
+{
+    assert_int_equal(tell_boot(w, FS_LOCK_OBSERVE, client, boot, confirms), 0);
+    return question.reply.files_total;
+}
+
+static void a_confirmed_boot_outlasts_the_owner_and_the_locks(void **state)
+{
+    enum { DIRECT = 1, BEHIND_NAT };
+    uint64_t file;
+    struct world *w = world_at(META_LEVEL_MONITORS - 1, 1, &file);
+
+    (void)state;
+    assert_int_equal(tell_boot(w, FS_LOCK_OBSERVE, DIRECT, 5, true), -ENOLCK);
+    w->level = META_LEVEL_MONITORS;
+    tell_all(w);
+    assert_int_equal(holders_after_poll(w, DIRECT, 5, true), 0);
+    lock_in_boot(w, file, DIRECT, 5);
+    lock_in_boot(w, file, BEHIND_NAT, 3);
+    assert_int_equal(holders_after_poll(w, BEHIND_NAT, 5, false), 1);
+    kill_owner(w);
+    assert_int_equal(holders_after_poll(w, DIRECT, 3, false), 1);
+    assert_int_equal(holders_after_poll(w, BEHIND_NAT, 7, false), 1);
+    assert_int_equal(holders_after_poll(w, DIRECT, 7, false), 0);
+    lock_in_boot(w, file, DIRECT, 9);
+    assert_int_equal(holders_after_poll(w, DIRECT, 7, false), 1);
+    assert_int_equal(tell_boot(w, FS_LOCK_REVOKE, DIRECT, 7, true), 0);
+    assert_int_equal(question.reply.files_total, 0);
+    world_free(w);
+}
+
+static void each_client_without_a_lease_is_listed_once(void **state)
+{
+    const uint64_t clients[] = {UINT64_MAX, 1, 2}; /* in SQLite's signed order */
+    uint64_t file;
+    struct world *w = world_at(META_LEVEL_MONITORS, 1, &file);
+    struct fs_request list = {.op = FS_LOCK_CLIENTS, .count = 250}; /* for one result */
+
+    (void)state;
+    const uint64_t second = on_name(w, FS_CREATE, "second");
+    assert_int_equal(ask(w, FS_LOCK, file, (struct fs_lock){.client = 9, .has_lease = true}), 0);
+    for (size_t i = 0; i < COUNT_OF(clients); i++) {
+        lock_in_boot(w, file, clients[i], 3 + i);
+        lock_in_boot(w, second, clients[i], 3 + i);
+    }
+    for (size_t i = 0; i < COUNT_OF(clients); i++) {
+        question_start(w, &question, &list, false);
+        assert_int_equal(answer(w), 0);
+        assert_false(question.reply.end);
+        assert_int_equal(result.client, clients[i]);
+        assert_int_equal(result.boot, 3 + i);
+        assert_int_equal(result.address[0], (uint8_t)clients[i]);
+        list.cookie = result.client;
+    }
+    question_start(w, &question, &list, false);
+    assert_int_equal(answer(w), 0);
+    assert_true(question.reply.end && question.reply.entries.len == 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +353,8 @@ int main(void)
         cmocka_unit_test(leases_run_from_the_takeover_though_nobody_asks),
         cmocka_unit_test(a_revoked_lock_goes_on_only_when_its_writes_are_fenced),
         cmocka_unit_test(there_are_no_locks_before_every_node_knows_them),
+        cmocka_unit_test(a_confirmed_boot_outlasts_the_owner_and_the_locks),
+        cmocka_unit_test(each_client_without_a_lease_is_listed_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -26,8 +26,9 @@ void nlm_callback_init(struct nlm_callback *c, struct loop *loop, struct task *t
                        const struct loop_addr *client)
 {
     *c = (struct nlm_callback){
-        .loop = loop, .task = task, .program = program, .from = *from, .to = *client};
-    c->from.port = 0;
+        .loop = loop, .task = task, .program = program, .has_from = from != NULL, .to = *client};
+    if (from != NULL)
+        memcpy(c->from.ip, from->ip, sizeof(from->ip));
     c->xid = (uint32_t)loop_random_u64(loop);
     loop_op_init(&c->op, callback_on_op);
     loop_timer_init(&c->deadline, callback_on_deadline);
@@ -47,7 +48,7 @@ void nlm_callback_open(struct nlm_callback *c)
     if (!c->has_port)
         c->to.port = PORTMAPPER_PORT;
     c->state = NLM_CALLBACK_CONNECTING;
-    loop_connect_from(c->loop, &c->op, &c->from, &c->to);
+    loop_connect_from(c->loop, &c->op, c->has_from ? &c->from : NULL, &c->to);
 }
 
 static void callback_transmit(struct nlm_callback *c, size_t len, bool wants_reply)

@@ -1,6 +1,6 @@
 /*
  * One call to the lock manager or statd of a client, over TCP. It comes from the address that the client
- * mounted, because Linux ignores any other.
+ * mounted, because Linux's lock manager ignores any other. For a statd, `from` may be NULL.
  *
  * The owner's task is woken whenever something has happened, and calls nlm_callback_poll().
  */
@@ -29,7 +29,7 @@ struct nlm_callback {
     struct loop *loop;
     struct task *task;
     enum nlm_callback_state state;
-    bool has_port, wants_reply, is_op_done;
+    bool has_from, has_port, wants_reply, is_op_done;
     uint32_t program, xid;
     struct loop_conn *conn;
     struct loop_op op;

@@ -5,6 +5,8 @@
  *   PAUSING --> CONNECTING --> PROBING --> ASKING --it has no locks left--> gone
  *      ^                                     |
  *      +-------------------------------------+
+ *
+ * A *probe* is a monitor that makes one round, for a client that the sweep has found in a volume's rows (sweep.c).
  */
 
 #include <errno.h>
@@ -13,10 +15,12 @@
 #include "gw/nfs/nlm/callback.h"
 #include "gw/nfs/nlm/nlm.h"
 #include "gw/nfs/rpcbind.h"
+#include "meta/level.h"
 
 enum {
     MONITORS_MAX = 1024,
     HOST_MONITORS_MAX = 64,
+    PROBES_MAX = 256,
     MONITOR_PAUSE_S = 5,
     MONITOR_KEPT_S = 60, /* after a LOCK; a blocked client repeats it sooner */
     MONITOR_MEMORY = 1024,
@@ -33,11 +37,16 @@ struct monitor {
     struct loop_addr local, address;
     uint64_t host, client, boot, kept_until_ns;
     bool is_confirmed; /* the statd has shown `boot`, so it is not that of a NAT router */
-    bool is_asking;
+    bool is_asking, is_probe;
     struct nfs_meta meta;
     struct nlm_callback callback;
     uint8_t memory[MONITOR_MEMORY];
 };
+
+bool nlm_volumes_can_monitor(const struct nfs_server *s)
+{
+    return s->backend->level != NULL && s->backend->level(s->backend) >= META_LEVEL_MONITORS;
+}
 
 static void monitor_on_pause(struct loop_timer *timer)
 {
@@ -54,16 +63,32 @@ static void monitor_on_reply(struct nfs_meta *meta)
     loop_wake(m->server->loop, &m->task);
 }
 
-/* Revokes the locks of a rebooted client, and counts those of any other. `boot` 0: unknown. */
+static void monitor_free(struct monitor *m)
+{
+    if (m->is_probe)
+        m->server->lock_probes_count--;
+    else
+        atomic_fetch_sub(&m->server->loops->lock_monitors_count, 1);
+    list_remove(&m->link);
+    free(m);
+}
+
+/* Revokes the locks of a rebooted client. Of any other, it tells the volume what the statd shows, and counts the
+ * locks. `boot` 0: unknown. */
 static void monitor_ask(struct monitor *m, uint64_t boot)
 {
     const bool has_rebooted = m->is_confirmed && boot > m->boot;
+    enum fs_op op =
+        boot != 0 && nlm_volumes_can_monitor(m->server) ? FS_LOCK_OBSERVE : FS_LOCK_RENEW;
 
+    if (has_rebooted)
+        op = FS_LOCK_REVOKE;
     m->is_confirmed |= boot == m->boot;
     m->state = MONITOR_ASKING;
     m->is_asking = true;
     m->meta.repeats = has_rebooted;
-    m->meta.request = (struct fs_request){.op = has_rebooted ? FS_LOCK_REVOKE : FS_LOCK_RENEW,
+    m->meta.request = (struct fs_request){.op = op,
+                                          .plus = has_rebooted || boot == m->boot,
                                           .lock = {.client = m->client, .boot = boot}};
     if (has_rebooted)
         nlm_waiters_cancel_rebooted(m->server, m->client, boot);
@@ -79,7 +104,8 @@ static void monitor_step_pausing(struct monitor *m)
         return;
     }
     m->state = MONITOR_CONNECTING;
-    nlm_callback_init(&m->callback, m->server->loop, &m->task, ONC_NSM, &m->local, &m->address);
+    nlm_callback_init(&m->callback, m->server->loop, &m->task, ONC_NSM,
+                      m->is_probe ? NULL : &m->local, &m->address);
     nlm_callback_open(&m->callback);
 }
 
@@ -102,6 +128,8 @@ static void monitor_step_calling(struct monitor *m)
 
 static bool monitor_is_done(const struct monitor *m)
 {
+    if (m->is_probe)
+        return true;
     if (m->meta.result != 0 || m->meta.reply.status != 0)
         return m->meta.result == -ENOENT;
     return m->meta.request.op == FS_LOCK_REVOKE ||
@@ -120,53 +148,71 @@ static void monitor_step(struct task *task)
     } else if (m->state != MONITOR_ASKING) {
         monitor_step_calling(m);
     } else if (monitor_is_done(m)) {
-        list_remove(&m->link);
-        atomic_fetch_sub(&m->server->loops->lock_monitors_count, 1);
-        free(m);
+        monitor_free(m);
     } else {
         m->state = MONITOR_PAUSING;
         loop_timer_start(l, &m->pause, loop_now(l) + MONITOR_PAUSE_S * NS_PER_S);
     }
 }
 
-static struct monitor *monitor_new(const struct nfs_call *call)
+static struct monitor *monitor_new(struct nfs_server *s, uint64_t volume,
+                                   const struct fs_lock *lock)
 {
-    const struct nfs_conn *c = call->conn;
     struct monitor *m = mem_zalloc(sizeof(*m));
 
-    m->server = c->server;
-    m->address = c->address;
-    m->host = c->host_id;
-    m->client = call->meta.request.lock.client;
-    m->boot = call->meta.request.lock.boot;
-    m->meta = (struct nfs_meta){.volume = call->volume,
+    m->server = s;
+    memcpy(m->address.ip, lock->address, sizeof(m->address.ip));
+    m->client = lock->client;
+    m->boot = lock->boot;
+    m->meta = (struct nfs_meta){.volume = volume,
                                 .memory = m->memory,
                                 .memory_size = sizeof(m->memory),
                                 .done = monitor_on_reply};
     task_init(&m->task, monitor_step);
     loop_timer_init(&m->pause, monitor_on_pause);
     list_init(&m->link);
-    list_push(&c->server->lock_monitors, &m->link);
-    loop_wake(c->server->loop, &m->task);
+    list_push(&s->lock_monitors, &m->link);
+    loop_wake(s->loop, &m->task);
     return m;
+}
+
+static bool monitor_is_for(const struct monitor *m, uint64_t volume, const struct fs_lock *lock)
+{
+    return m->client == lock->client && m->boot == lock->boot && m->meta.volume == volume;
 }
 
 /* NULL: there are too many. */
 static struct monitor *monitor_get(const struct nfs_call *call)
 {
     const struct fs_lock *lock = &call->meta.request.lock;
-    _Atomic uint32_t *all = &call->conn->server->loops->lock_monitors_count;
+    struct nfs_server *s = call->conn->server;
     uint32_t of_host = 0;
 
-    list_for_each (pos, &call->conn->server->lock_monitors) {
+    list_for_each (pos, &s->lock_monitors) {
         struct monitor *m = container_of(pos, struct monitor, link);
-        if (m->client == lock->client && m->boot == lock->boot && m->meta.volume == call->volume)
+        if (!m->is_probe && monitor_is_for(m, call->volume, lock))
             return m;
         of_host += m->host == call->conn->host_id;
     }
-    if (of_host >= HOST_MONITORS_MAX || !nfs_loops_count_up(all, MONITORS_MAX))
+    if (of_host >= HOST_MONITORS_MAX ||
+        !nfs_loops_count_up(&s->loops->lock_monitors_count, MONITORS_MAX))
         return NULL;
-    return monitor_new(call);
+    struct monitor *m = monitor_new(s, call->volume, lock);
+    m->host = call->conn->host_id;
+    return m;
+}
+
+bool nlm_monitor_probe(struct nfs_server *s, uint64_t volume, const struct fs_lock *holder)
+{
+    list_for_each (pos, &s->lock_monitors) {
+        if (monitor_is_for(container_of(pos, struct monitor, link), volume, holder))
+            return true;
+    }
+    if (s->lock_probes_count == PROBES_MAX)
+        return false;
+    s->lock_probes_count++;
+    monitor_new(s, volume, holder)->is_probe = true;
+    return true;
 }
 
 void nlm_monitor_add(const struct nfs_call *call)

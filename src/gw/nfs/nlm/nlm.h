@@ -29,10 +29,18 @@ void nlm_waiters_free(struct nfs_server *s); /* its loop is dead */
 /* monitor.c */
 void nlm_monitor_add(const struct nfs_call *call); /* its client has got a lock, or waits for one */
 void nlm_monitors_free(struct nfs_server *s);      /* its loop is dead */
+/* Polls the holder's client once. False: too many are being polled; ask again. */
+bool nlm_monitor_probe(struct nfs_server *s, uint64_t volume, const struct fs_lock *holder);
+bool nlm_volumes_can_monitor(const struct nfs_server *s); /* by the cluster's feature level */
+
+/* sweep.c */
+void nlm_sweep_tick(struct nfs_server *s); /* of the server that has `rpcbind` */
+void nlm_sweep_free(struct nfs_server *s); /* its loop is dead */
 
 /* nsm.c */
 void nsm_call_run(struct nfs_call *call);
-void nsm_call_take_result(struct nfs_call *call);
+void nsm_call_continue(struct nfs_call *call);   /* with the next volume */
+void nsm_revocations_free(struct nfs_server *s); /* its loop is dead */
 
 /* udp.c */
 int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at,
