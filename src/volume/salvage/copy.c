@@ -47,7 +47,8 @@ struct copy {
     bool is_damaged;
 
     /* Of the current walk. */
-    bool is_orphan;
+    bool is_orphan, has_rowid_last;
+    int64_t rowid_last;
     struct value last[KEY_COLUMNS];
     uint8_t last_bytes[KEY_COLUMNS][KEY_BYTES_MAX];
     uint8_t payload[RECORD_BYTES_MAX];
@@ -159,6 +160,15 @@ static bool page_fits(struct copy *c, const struct tree *t, const struct page *p
            salvage_tree_fits(t, &r);
 }
 
+/* SQLite would not find a row that is out of order. An interior cell may repeat the rowid before it. */
+static void rowid_check(struct copy *c, int64_t rowid, bool is_leaf)
+{
+    if (c->has_rowid_last && (is_leaf ? rowid <= c->rowid_last : rowid < c->rowid_last))
+        c->is_damaged = true;
+    c->has_rowid_last = true;
+    c->rowid_last = rowid;
+}
+
 static void walk(struct copy *c, struct tree *t, uint32_t number, uint32_t depth)
 {
     uint8_t bytes[PAGE_BYTES];
@@ -175,6 +185,8 @@ static void walk(struct copy *c, struct tree *t, uint32_t number, uint32_t depth
         const struct cell cell = salvage_page_cell(&p, i);
         if (!p.is_leaf)
             walk(c, t, cell.child, depth + 1);
+        if (p.has_rowids)
+            rowid_check(c, cell.rowid, p.is_leaf);
         if (page_has_records(&p))
             cell_copy(c, t, &cell);
     }
@@ -186,6 +198,7 @@ static void walk_from(struct copy *c, struct tree *t, uint32_t number, bool is_o
 {
     memset(c->last, 0, sizeof(c->last));
     c->is_orphan = is_orphan;
+    c->has_rowid_last = false;
     walk(c, t, number, 0);
     if (is_orphan)
         gap_add(c, t);
