@@ -46,12 +46,9 @@ enum loop_kind {
 /*
  * Create a loop of this process; it runs on the thread that calls loop_run(). Returns -errno; if
  * the system refuses io_uring, that is -EPERM, -ENOSYS or the like. `entries`: how many file ops
- * may be in the kernel at once (over libuv, at most a quarter of its thread pool for a file).
+ * may be in the kernel at once (over libuv, by default at most 16 for a file).
  */
 int loop_create(struct loop **out, enum loop_kind kind, uint32_t entries);
-
-/* For a library, before its first loop: else a loop over libuv sets UV_THREADPOOL_SIZE. */
-void loop_keep_environment(void);
 
 /* "auto", "uring", "uv". */
 bool loop_kind_parse(const char *s, enum loop_kind *out);

@@ -35,6 +35,7 @@ static void on_wake(uv_poll_t *poll, int status, int events)
 
     check(status == 0 && events == UV_READABLE);
     poll_clear(l->os.wake_fd);
+    luv_works_reap(l);
 }
 
 static void on_timer(uv_poll_t *poll, int status, int events)
@@ -92,6 +93,7 @@ static void luv_halt(struct loop *base)
 
     os_inbox_halt(&l->os);
     luv_works_drain(l);
+    threads_deinit(&l->threads);
     list_for_each (pos, &l->os.listeners)
         luv_watch_close(&container_of(pos, struct os_listener, link)->watch);
     list_for_each (pos, &l->os.conns)
@@ -184,7 +186,6 @@ int loop_uv_create(struct loop **out, uint32_t entries)
     struct luv_loop *l = mem_zalloc(sizeof(*l));
     *out = NULL;
     list_init(&l->watches);
-    luv_pool_configure();
     int err = os_loop_init(&l->os, &luv_backend);
     if (err == 0 && (err = uv_start(l)) != 0) {
         loop_base_kill(&l->os.base);

@@ -1,111 +1,98 @@
 #include "io/uv_internal.h"
 
-#include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/pool.h"
 #include "base/text.h"
 
 /*
- * A thread of the pool does one whole op by blocking calls.
+ * A thread does one whole op by blocking calls.
  *
- * The pool belongs to the process: all loops share its threads. A disk that hangs blocks as many
- * threads as it has ops in the pool. So a file may use at most 1/POOL_SHARE of the threads. Its loop
- * may use a quarter more: a log device does not wait behind the queue of its rotating disk.
+ * Each loop has threads of its own, so a disk that hangs blocks no other loop. A file may use
+ * FILE_THREADS of them, and its loop a quarter more: a log device does not wait behind the queue of
+ * its rotating disk.
  */
-enum { POOL_THREADS = 64, POOL_SHARE = 4 };
-enum { POOL_THREADS_LIBUV = 4, POOL_THREADS_MAX = 1024 }; /* libuv's own default and limit */
+enum { FILE_THREADS = 16 };
+enum { POOL_SIZE_MAX = 1024, POOL_SIZE_PER_FILE_THREAD = 4 };
 
-static pthread_once_t pool_once = PTHREAD_ONCE_INIT;
-static uint32_t pool_threads;
-
-/* Keeps a number that was set from outside: libuv reads the same variable. */
-static void pool_configure(void)
+/* UV_THREADPOOL_SIZE is a documented setting: a file gets a quarter of it. */
+static uint32_t file_threads(void)
 {
     const char *given = getenv("UV_THREADPOOL_SIZE");
-    char text[16];
-    uint64_t count;
+    uint64_t size;
 
-    if (given != NULL && str_to_u64(given, &count) && count >= 1 && count <= POOL_THREADS_MAX) {
-        pool_threads = (uint32_t)count;
-        return;
-    }
-    snprintf(text, sizeof(text), "%d", POOL_THREADS);
-    check(setenv("UV_THREADPOOL_SIZE", text, 1) == 0);
-    pool_threads = POOL_THREADS;
+    if (given == NULL || !str_to_u64(given, &size) || size < 1 || size > POOL_SIZE_MAX)
+        return FILE_THREADS;
+    return size < POOL_SIZE_PER_FILE_THREAD ? 1 : (uint32_t)size / POOL_SIZE_PER_FILE_THREAD;
 }
 
-static void pool_leave_as_it_is(void)
+static int64_t op_run(struct loop_op *op)
 {
-    pool_threads = POOL_THREADS_LIBUV;
+    struct luv_state *s = luv_state(op);
+
+    if (s->kind == LUV_FLUSH)
+        return os_flush_now(&s->file->base);
+    if (s->kind == LUV_DISCARD)
+        return os_file_discard(s->file, s->offset, s->discard_len);
+    if (s->kind == LUV_READ)
+        return os_file_read(s->file, &s->v, s->offset);
+    return os_file_write(s->file, &s->v, s->offset, s->kind == LUV_WRITE_DURABLE);
 }
 
-void luv_pool_configure(void)
+/* On a thread of the pool. The loop takes all results at once, so only the first one wakes it. */
+static void work_run(struct threads_job *job)
 {
-    check(pthread_once(&pool_once, pool_configure) == 0);
-}
+    struct luv_work *w = container_of(job, struct luv_work, job);
+    struct luv_loop *l = w->loop;
+    const uint64_t one = 1;
 
-void loop_keep_environment(void)
-{
-    check(pthread_once(&pool_once, pool_leave_as_it_is) == 0);
+    w->result = op_run(w->op);
+    struct luv_work *others = atomic_load(&l->works_done);
+    do
+        w->next_done = others;
+    while (!atomic_compare_exchange_weak(&l->works_done, &others, w));
+    if (others == NULL)
+        check(write(l->os.wake_fd, &one, sizeof(one)) == sizeof(one));
 }
 
 void luv_works_init(struct luv_loop *l, uint32_t entries)
 {
-    uint32_t share = pool_threads / POOL_SHARE > 0 ? pool_threads / POOL_SHARE : 1;
-    uint32_t most = share + (share + 3) / 4;
-    uint32_t count = entries < most ? entries : most;
+    const uint32_t share = file_threads(), most = share + (share + 3) / 4;
+    const uint32_t count = entries < most ? entries : most;
 
     l->file_share = share;
+    threads_init(&l->threads, count, "file-io");
     list_init(&l->works_free);
-    list_init(&l->works_given);
     l->works = mem_zalloc(count * sizeof(*l->works));
     for (uint32_t i = 0; i < count; i++) {
+        l->works[i] = (struct luv_work){.job.run = work_run, .loop = l};
         list_init(&l->works[i].link);
         list_push(&l->works_free, &l->works[i].link);
     }
 }
 
-/* On a thread of the pool. */
-static void work_run(uv_work_t *req)
+void luv_works_reap(struct luv_loop *l)
 {
-    struct luv_work *w = (struct luv_work *)req;
-    struct luv_state *s = luv_state(w->op);
+    struct luv_work *oldest = NULL;
 
-    if (s->kind == LUV_FLUSH)
-        w->result = os_flush_now(&s->file->base);
-    else if (s->kind == LUV_DISCARD)
-        w->result = os_file_discard(s->file, s->offset, s->discard_len);
-    else if (s->kind == LUV_READ)
-        w->result = os_file_read(s->file, &s->v, s->offset);
-    else
-        w->result = os_file_write(s->file, &s->v, s->offset, s->kind == LUV_WRITE_DURABLE);
-}
-
-static void work_done(uv_work_t *req, int status)
-{
-    struct luv_work *w = (struct luv_work *)req;
-    struct luv_loop *l = container_of(req->loop, struct luv_loop, uv);
-    struct os_file *f = luv_state(w->op)->file;
-
-    check(status == 0 || status == UV_ECANCELED);
-    f->works_busy--;
-    if (status == 0) {
-        f->ops_count--;
-        os_finish(&l->os, w->op, w->result);
-    } else {
-        list_push_front(&f->waiting, &w->op->link); /* it had not begun */
+    for (struct luv_work *w = atomic_exchange(&l->works_done, NULL), *next; w != NULL; w = next) {
+        next = w->next_done;
+        w->next_done = oldest;
+        oldest = w;
     }
-    l->works_busy--;
-    list_remove(&w->link);
-    list_push(&l->works_free, &w->link);
+    for (struct luv_work *w = oldest; w != NULL; w = w->next_done) {
+        struct os_file *f = luv_state(w->op)->file;
+        f->works_busy--;
+        f->ops_count--;
+        l->works_busy--;
+        os_finish(&l->os, w->op, w->result);
+        list_push(&l->works_free, &w->link);
+    }
 }
 
 void luv_works_drain(struct luv_loop *l)
 {
-    list_for_each (pos, &l->works_given)
-        uv_cancel((uv_req_t *)&container_of(pos, struct luv_work, link)->req);
     while (l->works_busy > 0)
         uv_run(&l->uv, UV_RUN_ONCE);
 }
@@ -133,8 +120,8 @@ void luv_works_submit(struct luv_loop *l)
         w->op = container_of(list_pop(&f->waiting), struct loop_op, link);
         f->works_busy++;
         l->works_busy++;
-        list_push_front(&l->works_given, &w->link);
-        check(uv_queue_work(&l->uv, &w->req, work_run, work_done) == 0);
+        if (threads_submit(&l->threads, &w->job) < 0)
+            work_run(&w->job); /* blocking the loop is better than failing a healthy disk */
     }
 }
 

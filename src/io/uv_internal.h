@@ -2,7 +2,7 @@
  * The structs of the libuv back end, shared by its parts (the prefix is luv_, since uv_ is
  * libuv's):
  *   loop_uv.c  the turn of the loop, and its life
- *   uv_file.c  operations on files, in libuv's thread pool
+ *   uv_file.c  operations on files, in the loop's thread pool
  *   uv_net.c   operations on listeners and connections, by readiness
  * os.h has what it shares with the io_uring back end.
  *
@@ -24,11 +24,14 @@
 #include <uv.h>
 
 #include "io/os.h"
+#include "io/threads.h"
 
 /* One op in the thread pool. */
 struct luv_work {
-    uv_work_t req; /* first: libuv's callbacks find the rest */
-    struct list link;
+    struct threads_job job;
+    struct list link;           /* in works_free */
+    struct luv_work *next_done; /* in works_done */
+    struct luv_loop *loop;
     struct loop_op *op;
     int64_t result;
 };
@@ -43,8 +46,8 @@ struct luv_loop {
 
     struct luv_work *works;
     struct list works_free;
-    /* To the pool, the newest first: taken back, they wait in their order. */
-    struct list works_given;
+    _Atomic(struct luv_work *) works_done; /* pushed by the threads; the newest first */
+    struct threads threads;
     uint32_t works_busy;
     uint32_t file_share; /* of the works */
     struct list watches; /* on descriptors of the caller */
@@ -109,18 +112,15 @@ static inline struct luv_state *luv_state(struct loop_op *op)
     return (struct luv_state *)op->priv;
 }
 
-/* Call it before the first loop of the process: sets the number of threads in the pool. */
-void luv_pool_configure(void);
-
 void luv_works_init(struct luv_loop *l, uint32_t entries);
 
-/* Hands waiting ops to the pool, as far as this loop's share of it allows. */
+/* Hands waiting ops to the pool, as far as each file's share of it allows. */
 void luv_works_submit(struct luv_loop *l);
 
-/*
- * Wait until no thread of the pool works for this loop. Ops that have not begun are taken back, so
- * this waits only for the loop's own disks. Results are kept for the next run.
- */
+/* Finishes the ops that the pool has done. Call it after reading os.wake_fd. */
+void luv_works_reap(struct luv_loop *l);
+
+/* Waits for the ops that are in the pool. Their results are kept for the next run. */
 void luv_works_drain(struct luv_loop *l);
 
 /* Let libuv forget the socket; its descriptor may be closed at once. */

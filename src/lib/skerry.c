@@ -227,7 +227,6 @@ static int start_thread(struct skerry *s)
     sigset_t all, before;
     pthread_t maker;
 
-    loop_keep_environment();
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     int error = -pthread_create(&maker, NULL, start_main, &t);

@@ -4,9 +4,10 @@
 
 #include "io/uv_internal.h"
 
-#include <semaphore.h>
+#include <dirent.h>
+#include <sys/syscall.h>
 
-enum { POOL_THREADS = 12, POOL_SHARE = 3, POOL_OPS = 500 };
+enum { POOL_SHARE = 3, POOL_OPS = 500 };
 
 static struct loop_file *pool_file(struct loop *l)
 {
@@ -103,154 +104,146 @@ static void what_nobody_waits_for_is_not_polled(void **state)
     loop_destroy(l);
 }
 
-/* ---- Disks that hang: the pool's threads are held by others ---- */
+/* ---- Disks that hang ---- */
 
-struct hung {
-    uv_loop_t uv;
-    uv_work_t works[POOL_THREADS];
-    uint32_t count;
-    sem_t begun, go_on;
-};
+enum { DISKS = 64, HUNG_OPS = 2 * POOL_SHARE };
 
-static void hung_work(uv_work_t *req)
+static atomic_bool disks_hang;
+static atomic_int flushes_hung;
+
+/* Replaces the C library's. */
+int fdatasync(int fildes)
 {
-    struct hung *h = req->data;
-
-    sem_post(&h->begun);
-    while (sem_wait(&h->go_on) != 0)
-        ;
-}
-
-static void hung_done(uv_work_t *req, int status)
-{
-    (void)req;
-    assert_int_equal(status, 0);
-}
-
-static void hung_start(struct hung *h, uint32_t threads)
-{
-    h->count = threads;
-    sem_init(&h->begun, 0, 0);
-    sem_init(&h->go_on, 0, 0);
-    assert_int_equal(uv_loop_init(&h->uv), 0);
-    for (uint32_t i = 0; i < threads; i++) {
-        h->works[i].data = h;
-        assert_int_equal(uv_queue_work(&h->uv, &h->works[i], hung_work, hung_done), 0);
+    if (disks_hang) {
+        flushes_hung++;
+        while (disks_hang)
+            usleep(20000);
     }
-    for (uint32_t i = 0; i < threads; i++)
-        assert_int_equal(sem_wait(&h->begun), 0);
+    return (int)syscall(SYS_fdatasync, fildes);
 }
 
-static void hung_end(struct hung *h)
+static int threads_count(void)
 {
-    for (uint32_t i = 0; i < h->count; i++)
-        sem_post(&h->go_on);
-    uv_run(&h->uv, UV_RUN_DEFAULT);
-    assert_int_equal(uv_loop_close(&h->uv), 0);
+    DIR *tasks = opendir("/proc/self/task");
+    int count = 0;
+
+    assert_non_null(tasks);
+    for (const struct dirent *e; (e = readdir(tasks)) != NULL;)
+        count += e->d_name[0] != '.';
+    closedir(tasks);
+    return count;
 }
 
-static void three_hung_disks_leave_room_for_a_fourth_loop(void **state)
-{
-    struct hung h = {0};
-    struct loop *l;
-    struct flagged read = {0};
-    char buf[8];
-
-    (void)state;
-    hung_start(&h, 3 * POOL_SHARE);
-    assert_int_equal(loop_create(&l, LOOP_UV, 256), 0);
-    loop_op_init(&read.op, on_done_stop);
-    loop_read(l, &read.op, pool_file(l), buf, sizeof(buf), 0);
-    loop_run(l);
-    assert_int_equal(read.count, 1);
-    loop_destroy(l);
-    hung_end(&h);
-}
-
-enum { HELD_UP = 8 };
-
-struct held_up {
-    struct loop_op op; /* first: done() finds the rest */
+struct disk {
     struct loop *loop;
-    uint32_t number, *next;
+    struct flagged flushes[HUNG_OPS];
 };
 
-static void on_held_up(struct loop_op *op)
+/* Returns once each disk's share of threads hangs. */
+static struct disk *disks_start_hanging(int count)
 {
-    struct held_up *o = (struct held_up *)op;
+    struct disk *disks = calloc((size_t)count, sizeof(*disks));
 
-    assert_int_equal(op->result, 1);
-    assert_int_equal(o->number, *o->next);
-    if (++*o->next == HELD_UP)
-        loop_stop(o->loop);
+    flushes_hung = 0;
+    disks_hang = true;
+    for (struct disk *d = disks; d < disks + count; d++) {
+        assert_int_equal(loop_create(&d->loop, LOOP_UV, 256), 0);
+        struct loop_file *f = pool_file(d->loop);
+        os_file(f)->is_memory = false; /* or the loop itself would flush it on tmpfs */
+        for (uint32_t i = 0; i < HUNG_OPS; i++) {
+            loop_op_init(&d->flushes[i].op, on_done_stop);
+            loop_flush(d->loop, &d->flushes[i].op, f);
+        }
+    }
+    for (int ms = 0; ms < 20000 && flushes_hung < count * POOL_SHARE; ms++)
+        usleep(1000);
+    disks_hang = flushes_hung == count * POOL_SHARE;
+    assert_int_equal(flushes_hung, count * POOL_SHARE);
+    return disks;
 }
 
-/* And what was held up is done in order when it goes on: with one thread it shows. */
-static void a_loop_stops_and_ends_while_the_disks_of_others_hang(void **state)
+static void disks_recover(struct disk *disks, int count)
 {
-    struct hung h = {0};
+    disks_hang = false;
+    for (struct disk *d = disks; d < disks + count; d++) {
+        for (uint32_t i = 0; i < HUNG_OPS; i++) {
+            while (d->flushes[i].count == 0)
+                loop_run(d->loop);
+            assert_int_equal(d->flushes[i].op.result, 0);
+        }
+    }
+}
+
+static void disks_end(struct disk *disks, int count)
+{
+    for (int i = 0; i < count; i++)
+        loop_destroy(disks[i].loop);
+    free(disks);
+}
+
+static void a_loop_writes_and_ends_while_the_disks_of_all_others_hang(void **state)
+{
+    struct disk *disks = disks_start_hanging(DISKS);
+    struct flagged write = {0};
     struct loop *l;
-    struct ending stop;
-    struct held_up writes[HELD_UP];
-    uint32_t next = 0;
 
     (void)state;
-    hung_start(&h, POOL_THREADS);
     assert_int_equal(loop_create(&l, LOOP_UV, 256), 0);
-    struct loop_file *f = pool_file(l);
-    for (uint32_t i = 0; i < HELD_UP; i++) {
-        writes[i] = (struct held_up){.loop = l, .number = i, .next = &next};
-        loop_op_init(&writes[i].op, on_held_up);
-        loop_write(l, &writes[i].op, f, "x", 1, i);
-    }
-    stop.loop = l;
-    loop_timer_init(&stop.timer, on_ending);
-    for (uint32_t i = 0; i < 3; i++) {
-        loop_timer_start(l, &stop.timer, loop_now(l) + NS_PER_MS);
-        loop_run(l);
-        assert_int_equal(next, 0);
-    }
-    sem_post(&h.go_on);
-    h.count--;
+    loop_op_init(&write.op, on_done_stop);
+    loop_write(l, &write.op, pool_file(l), "x", 1, 0);
     loop_run(l);
-    assert_int_equal(next, HELD_UP);
-
-    hung_end(&h);
-    hung_start(&h, POOL_THREADS);
-    loop_write(l, &writes[0].op, f, "x", 1, 0);
-    loop_halt(l);
-    assert_int_equal(next, HELD_UP);
+    assert_int_equal(write.op.result, 1);
     loop_destroy(l);
-    hung_end(&h);
+    disks_recover(disks, DISKS);
+    disks_end(disks, DISKS);
+}
+
+static void assert_threads_fall_to(int count)
+{
+    for (int ms = 0; ms < 10 * THREADS_IDLE_MS && threads_count() > count; ms += 10)
+        usleep(10000);
+    assert_in_range(threads_count(), 1, count);
+}
+
+static void an_idle_disk_keeps_one_thread_and_a_loop_without_files_none(void **state)
+{
+    const int before = threads_count();
+    struct loop *client;
+
+    (void)state;
+    assert_int_equal(loop_create(&client, LOOP_UV, 256), 0);
+    rest(client);
+    assert_threads_fall_to(before);
+    struct disk *disks = disks_start_hanging(DISKS);
+    disks_recover(disks, DISKS);
+    assert_threads_fall_to(before + DISKS);
+    disks_end(disks, DISKS);
+    assert_threads_fall_to(before);
+    loop_destroy(client);
+}
+
+static void on_log_written(struct loop_op *op)
+{
+    uint32_t *hung = container_of(op, struct pool_op, op)->left;
+
+    *hung = luv_loop(container_of(op, struct pool_op, op)->loop)->works_busy;
+    disks_hang = false;
 }
 
 /* A log device beside its rotating disk. */
 static void a_file_does_not_wait_behind_the_queue_of_another(void **state)
 {
-    struct hung h = {0};
-    struct loop *l;
-    struct flagged slow[HELD_UP] = {0}, fast = {0};
-    uint32_t ended = 0;
+    struct disk *disk = disks_start_hanging(1);
+    uint32_t hung = 0;
+    struct pool_op write = {.loop = disk->loop, .left = &hung};
 
     (void)state;
-    hung_start(&h, POOL_THREADS);
-    assert_int_equal(loop_create(&l, LOOP_UV, 256), 0);
-    struct loop_file *disk = pool_file(l), *log = pool_file(l);
-    for (uint32_t i = 0; i < HELD_UP; i++) {
-        loop_op_init(&slow[i].op, on_done_stop);
-        loop_write(l, &slow[i].op, disk, "x", 1, i);
-    }
-    loop_op_init(&fast.op, on_done_stop);
-    loop_write(l, &fast.op, log, "x", 1, 0);
-    assert_int_equal(luv_loop(l)->works_busy, POOL_SHARE + 1);
-    hung_end(&h);
-    while (ended < HELD_UP + 1) {
-        loop_run(l);
-        ended = (uint32_t)fast.count;
-        for (uint32_t i = 0; i < HELD_UP; i++)
-            ended += (uint32_t)slow[i].count;
-    }
-    loop_destroy(l);
+    loop_op_init(&write.op, on_log_written);
+    loop_write(disk->loop, &write.op, pool_file(disk->loop), "x", 1, 0);
+    loop_run(disk->loop);
+    assert_int_equal(hung, POOL_SHARE);
+    disks_recover(disk, 1);
+    disks_end(disk, 1);
 }
 
 int main(void)
@@ -258,12 +251,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_nobody_waits_for_is_not_polled),
         cmocka_unit_test(a_loop_takes_its_share_of_the_pool_and_no_more),
-        cmocka_unit_test(three_hung_disks_leave_room_for_a_fourth_loop),
-        cmocka_unit_test(a_loop_stops_and_ends_while_the_disks_of_others_hang),
+        cmocka_unit_test(a_loop_writes_and_ends_while_the_disks_of_all_others_hang),
+        cmocka_unit_test(an_idle_disk_keeps_one_thread_and_a_loop_without_files_none),
         cmocka_unit_test(a_file_does_not_wait_behind_the_queue_of_another),
     };
 
-    setenv("UV_THREADPOOL_SIZE", "12", 1); /* POOL_THREADS */
+    setenv("UV_THREADPOOL_SIZE", "12", 1); /* 4 * POOL_SHARE */
     int failed = real_run(LOOP_UV, 0);
     return failed + cmocka_run_group_tests_name("pool", tests, NULL, NULL);
 }
