@@ -117,7 +117,10 @@ static inline void verbs_pair_address(struct verbs_pair *p, struct verbs_address
     p->ops->pair_address(p, out);
 }
 
-/* Messages may be sent from now on. That the other side is reached is only known once it has answered one. */
+/*
+ * It never blocks. -EINPROGRESS: call it again when the task is woken; the pair may be closed meanwhile.
+ * 0: work may be posted from now on. That the other side is reached is only known once it has answered a message.
+ */
 static inline int verbs_pair_connect(struct verbs_pair *p, const struct verbs_address *peer)
 {
     return p->ops->pair_connect(p, peer);
@@ -128,7 +131,6 @@ static inline void verbs_pair_close(struct verbs_pair *p)
     p->ops->pair_close(p);
 }
 
-/* Before and after the pair is connected. */
 static inline int verbs_receive(struct verbs_pair *p, uint64_t tag, struct iovec to, uint32_t key)
 {
     return p->ops->receive(p, tag, to, key);

@@ -24,10 +24,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "io/threads.h"
 
 enum {
     GIDS_MAX = 256,
@@ -37,6 +40,8 @@ enum {
     RETRIES = 7,
     RNR_TIMER = 12,
     HOPS = 64,
+    CONNECTS_MAX = 64, /* at once, per device */
+    CONNECT_NOT_STARTED = 1,
     RESULTS_MAX = VERBS_RECEIVES_MAX + VERBS_SENDS_MAX,
 };
 
@@ -76,6 +81,7 @@ struct device {
     struct ibv_context *context;
     struct ibv_pd *pd;
     struct loop_addr near; /* the node's address, or zeros */
+    struct threads connects;
 };
 
 struct port {
@@ -89,6 +95,22 @@ struct verbs_memory {
     size_t len;
 };
 
+/*
+ * The move to RTR blocks until the kernel has resolved the peer's address, or for a second. So a thread makes it.
+ * `result` changes once: the thread sets it, or else the pair's owner, to -ECANCELED. In that case the thread
+ * destroys the queue pair, with its CQ and channel.
+ */
+struct connect {
+    struct threads_job job;
+    struct ibv_qp *qp;
+    struct ibv_cq *cq;
+    struct ibv_comp_channel *channel;
+    struct ibv_qp_attr rtr, rts;
+    atomic_int result;  /* at first -EINPROGRESS */
+    atomic_int holders; /* the pair and the thread */
+    int done_fd;        /* an eventfd */
+};
+
 struct pair {
     struct verbs_pair base;
     struct os_end end; /* for a loop that ends before the pair is closed */
@@ -97,7 +119,9 @@ struct pair {
     struct task *task;
     struct ibv_comp_channel *channel;
     struct ibv_cq *cq;
-    struct ibv_qp *qp; /* NULL: closed */
+    struct ibv_qp *qp;       /* NULL: closed */
+    struct connect *connect; /* until the loop has its result */
+    int connect_result;      /* at first CONNECT_NOT_STARTED */
     uint32_t sequence;
     uint32_t sends;
     bool is_armed; /* the channel will become readable */
@@ -201,6 +225,7 @@ static void device_close(struct verbs *v)
 {
     struct device *d = container_of(v, struct device, base);
 
+    threads_deinit(&d->connects);
     if (d->pd != NULL)
         lib.dealloc_pd(d->pd);
     if (d->context != NULL)
@@ -241,6 +266,50 @@ static void device_memory_remove(struct verbs *v, struct verbs_key *key)
     *key = (struct verbs_key){0};
 }
 
+/* ---- Connecting, on a thread ---- */
+
+static void connect_release(struct connect *c)
+{
+    if (atomic_fetch_sub(&c->holders, 1) > 1)
+        return;
+    close(c->done_fd);
+    free(c);
+}
+
+/* False: the other side has set the result first. */
+static bool connect_settle(struct connect *c, int result)
+{
+    int expected = -EINPROGRESS;
+
+    return atomic_compare_exchange_strong(&c->result, &expected, result);
+}
+
+static int connect_modify(struct connect *c)
+{
+    int error = lib.modify_qp(c->qp, &c->rtr,
+                              IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN |
+                                  IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
+    if (error == 0)
+        error = lib.modify_qp(c->qp, &c->rts,
+                              IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY |
+                                  IBV_QP_SQ_PSN | IBV_QP_MAX_QP_RD_ATOMIC);
+    return error == EINPROGRESS ? -EIO : -error;
+}
+
+static void connect_run(struct threads_job *job)
+{
+    struct connect *c = container_of(job, struct connect, job);
+
+    if (atomic_load(&c->result) == -EINPROGRESS && connect_settle(c, connect_modify(c))) {
+        check(eventfd_write(c->done_fd, 1) == 0);
+    } else {
+        lib.destroy_qp(c->qp);
+        lib.destroy_cq(c->cq);
+        lib.destroy_comp_channel(c->channel);
+    }
+    connect_release(c);
+}
+
 /* ---- Pairs ---- */
 
 static struct pair *pair_of(struct verbs_pair *p)
@@ -253,6 +322,11 @@ static void pair_end(struct os_end *end)
 {
     struct pair *p = container_of(end, struct pair, end);
 
+    if (p->connect != NULL && connect_settle(p->connect, -ECANCELED)) {
+        p->qp = NULL;
+        p->cq = NULL;
+        p->channel = NULL;
+    }
     if (p->qp != NULL)
         lib.destroy_qp(p->qp);
     if (p->cq != NULL)
@@ -265,6 +339,8 @@ static void pair_free(struct os_end *end)
 {
     struct pair *p = container_of(end, struct pair, end);
 
+    if (p->connect != NULL)
+        connect_release(p->connect);
     if (p->channel != NULL)
         lib.destroy_comp_channel(p->channel);
     list_remove(&p->end.link);
@@ -282,7 +358,13 @@ static void pair_on_event(struct loop_op *op)
         pair_free(&p->end);
         return;
     }
-    if (lib.get_cq_event(p->channel, &cq, &arg) == 0) {
+    if (p->connect != NULL) {
+        p->connect_result = atomic_load(&p->connect->result);
+        if (p->connect_result != -EINPROGRESS) {
+            connect_release(p->connect);
+            p->connect = NULL;
+        }
+    } else if (lib.get_cq_event(p->channel, &cq, &arg) == 0) {
         lib.ack_cq_events(cq, 1);
         p->is_armed = false;
     }
@@ -345,6 +427,7 @@ static int device_pair_open(struct verbs *v, struct loop *l, struct task *task,
     p->base = (struct verbs_pair){.ops = v->ops, .loop = l};
     p->device = container_of(v, struct device, base);
     p->task = task;
+    p->connect_result = CONNECT_NOT_STARTED;
     p->end = (struct os_end){.end = pair_end, .free = pair_free};
     loop_op_init(&p->watch, pair_on_event);
     list_init(&p->end.link);
@@ -375,12 +458,10 @@ static void device_pair_address(struct verbs_pair *base, struct verbs_address *o
     memcpy(out->gid, p->port.gid.gid.raw, sizeof(out->gid));
 }
 
-/* This asks the kernel for the way to the peer, which it knows: there is a TCP connection. */
-static int device_pair_connect(struct verbs_pair *base, const struct verbs_address *peer)
+static void connect_set_attributes(struct connect *c, const struct pair *p,
+                                   const struct verbs_address *peer)
 {
-    struct pair *p = pair_of(base);
-    const struct device *d = p->device;
-    struct ibv_qp_attr attr = {
+    c->rtr = (struct ibv_qp_attr){
         .qp_state = IBV_QPS_RTR,
         .path_mtu = p->port.mtu,
         .dest_qp_num = peer->number,
@@ -391,18 +472,12 @@ static int device_pair_connect(struct verbs_pair *base, const struct verbs_addre
                     .port_num = (uint8_t)p->port.gid.port_num,
                     .grh = {.sgid_index = (uint8_t)p->port.gid.gid_index,
                             .hop_limit = HOPS,
-                            .traffic_class = d->base.traffic_class}},
+                            .traffic_class = p->device->base.traffic_class}},
     };
-
-    while (attr.path_mtu > IBV_MTU_256 && mtu_bytes(attr.path_mtu) > peer->mtu)
-        attr.path_mtu--;
-    memcpy(attr.ah_attr.grh.dgid.raw, peer->gid, sizeof(peer->gid));
-    int error = lib.modify_qp(p->qp, &attr,
-                              IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN |
-                                  IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
-    if (error != 0)
-        return -error;
-    attr = (struct ibv_qp_attr){
+    while (c->rtr.path_mtu > IBV_MTU_256 && mtu_bytes(c->rtr.path_mtu) > peer->mtu)
+        c->rtr.path_mtu--;
+    memcpy(c->rtr.ah_attr.grh.dgid.raw, peer->gid, sizeof(peer->gid));
+    c->rts = (struct ibv_qp_attr){
         .qp_state = IBV_QPS_RTS,
         .timeout = TIMEOUT,
         .retry_cnt = RETRIES,
@@ -410,9 +485,47 @@ static int device_pair_connect(struct verbs_pair *base, const struct verbs_addre
         .sq_psn = p->sequence,
         .max_rd_atomic = READS_MAX,
     };
-    return -lib.modify_qp(p->qp, &attr,
-                          IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY |
-                              IBV_QP_SQ_PSN | IBV_QP_MAX_QP_RD_ATOMIC);
+}
+
+/* -EINPROGRESS, or why it cannot start. */
+static int connect_start(struct pair *p, const struct verbs_address *peer)
+{
+    const int done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+    if (done_fd < 0)
+        return -errno;
+    struct connect *c = mem_zalloc(sizeof(*c));
+    *c = (struct connect){.job.run = connect_run,
+                          .qp = p->qp,
+                          .cq = p->cq,
+                          .channel = p->channel,
+                          .result = -EINPROGRESS,
+                          .holders = 2,
+                          .done_fd = done_fd};
+    connect_set_attributes(c, p, peer);
+    const int error = threads_submit(&p->device->connects, &c->job);
+    if (error != 0) {
+        close(done_fd);
+        free(c);
+        return error;
+    }
+    p->connect = c;
+    return -EINPROGRESS;
+}
+
+static int device_pair_connect(struct verbs_pair *base, const struct verbs_address *peer)
+{
+    struct pair *p = pair_of(base);
+
+    if (base->loop->dead)
+        return -EPIPE;
+    if (p->connect_result == CONNECT_NOT_STARTED)
+        p->connect_result = connect_start(p, peer);
+    if (p->connect != NULL && !p->is_watched) {
+        p->is_watched = true;
+        loop_watch(base->loop, &p->watch, p->connect->done_fd);
+    }
+    return p->connect_result;
 }
 
 /* ---- Work ---- */
@@ -427,6 +540,7 @@ static int device_receive(struct verbs_pair *p, uint64_t tag, struct iovec to, u
     struct ibv_sge sge = sge_of(to, key);
     struct ibv_recv_wr work = {.wr_id = tag, .sg_list = &sge, .num_sge = 1}, *bad;
 
+    check(pair_of(p)->connect_result == 0);
     return p->loop->dead ? -EPIPE : -ibv_post_recv(pair_of(p)->qp, &work, &bad);
 }
 
@@ -532,6 +646,7 @@ static struct device *device_try(struct ibv_device *found, const char *name,
         return NULL;
     struct device *d = mem_zalloc(sizeof(*d));
     d->base.ops = &device_ops;
+    threads_init(&d->connects, CONNECTS_MAX, "rdma-connect");
     str_copy(d->base.name, sizeof(d->base.name), found->name);
     if (near != NULL)
         d->near = *near;

@@ -1,6 +1,6 @@
 /*
- *     client:  ANSWER --yes--> PROOF --the client's secret--> DECIDING --sent--> OPEN
- *     server:  ANSWER --yes--> PROOF --the server's secret--> DECISION --yes---> OPEN
+ *     client:  ANSWER --yes--> CONNECT --> PROOF --the client's secret--> DECIDING --sent--> OPEN
+ *     server:  ANSWER --yes--> CONNECT --> PROOF --the server's secret--> DECISION --yes---> OPEN
  *     both:    any --no, or too late--> PLAIN
  *
  * `under` is the connection as it was. While the two agree, the owner's ops wait. In PLAIN, they are handed on, and
@@ -23,6 +23,7 @@ enum { VERSION_FULL_PROOF = 3 };
 /* A state is named after what it awaits. */
 enum rdma_state {
     RDMA_ANSWER,   /* the other side's offer */
+    RDMA_CONNECT,  /* the device, which resolves the peer's address */
     RDMA_PROOF,    /* the secret, over the pair */
     RDMA_DECIDING, /* client: that its decision has left */
     RDMA_DECISION, /* server: the client's */
@@ -32,7 +33,8 @@ enum rdma_state {
 };
 
 static const uint32_t rdma_moves[RDMA_STATES] = {
-    [RDMA_ANSWER] = TO(RDMA_PROOF) | TO(RDMA_DECIDING) | TO(RDMA_DECISION) | TO(RDMA_PLAIN),
+    [RDMA_ANSWER] = TO(RDMA_CONNECT) | TO(RDMA_DECISION) | TO(RDMA_PLAIN),
+    [RDMA_CONNECT] = TO(RDMA_PROOF) | TO(RDMA_DECIDING) | TO(RDMA_DECISION),
     [RDMA_PROOF] = TO(RDMA_DECIDING) | TO(RDMA_DECISION) | TO(RDMA_OPEN) | TO(RDMA_PLAIN),
     [RDMA_DECIDING] = TO(RDMA_OPEN) | TO(RDMA_PLAIN),
     [RDMA_DECISION] = TO(RDMA_OPEN) | TO(RDMA_PLAIN),
@@ -255,17 +257,33 @@ static void proof_say(struct rdma_conn *c)
     rdma_pipe_send(&c->pipe, &c->said, c->said_iov, 2);
 }
 
-/* The other side knows where we are: try to reach it. */
-static bool pair_try(struct rdma_conn *c)
+static void deadline_start(struct rdma_conn *c)
 {
-    if (verbs_pair_connect(c->pipe.pair, &c->peer.address) != 0)
-        return false;
-    rdma_pipe_receive(&c->pipe, &c->heard, c->proof, c->proof_len);
-    if (!c->is_server) {
-        proof_say(c);
-        loop_timer_start(c->home->loop, &c->timer, loop_now(c->home->loop) + RDMA_TRY_NS);
+    c->is_late = false;
+    loop_timer_start(c->home->loop, &c->timer, loop_now(c->home->loop) + RDMA_TRY_NS);
+}
+
+static void go_connect(struct rdma_conn *c)
+{
+    deadline_start(c);
+    rdma_move(c, RDMA_CONNECT);
+}
+
+/* -EINPROGRESS while the device connects the pair. After 0, the secret is awaited. */
+static int pair_connect(struct rdma_conn *c)
+{
+    const int error = rdma_pipe_connect(&c->pipe, &c->peer.address);
+
+    check(c->state == RDMA_CONNECT && !c->rx_busy && !c->tx_busy);
+    if (error == -EINPROGRESS && !c->is_late)
+        return error;
+    loop_timer_stop(c->home->loop, &c->timer);
+    if (error == 0) {
+        rdma_pipe_receive(&c->pipe, &c->heard, c->proof, c->proof_len);
+        return 0;
     }
-    return true;
+    say_plain(c, "the device has no route to it");
+    return -EHOSTUNREACH;
 }
 
 /* True: the secret has come over the pair, whole and right. */
@@ -314,10 +332,17 @@ static void step_client(struct rdma_conn *c)
                 say_plain(c, "the peer declined (see its log)");
             avoid(c);
             go_plain(c);
-        } else if (pair_try(c)) {
-            rdma_move(c, RDMA_PROOF);
         } else {
-            say_plain(c, "the device has no route to it");
+            go_connect(c);
+        }
+    }
+    if (c->state == RDMA_CONNECT) {
+        const int error = pair_connect(c);
+        if (error == 0) {
+            proof_say(c);
+            deadline_start(c);
+            rdma_move(c, RDMA_PROOF);
+        } else if (error != -EINPROGRESS) {
             client_decide(c, false);
         }
     }
@@ -339,13 +364,25 @@ static void step_client(struct rdma_conn *c)
     }
 }
 
+static void server_answer(struct rdma_conn *c, bool is_yes)
+{
+    under_say(c, is_yes);
+    rdma_move(c, is_yes ? RDMA_PROOF : RDMA_DECISION);
+}
+
 /* The server follows: whatever it finds out about the pair, the client finds out too. */
 static void step_server(struct rdma_conn *c)
 {
     if (c->state == RDMA_ANSWER && !c->tx_busy && !c->is_welcome && under_heard(c)) {
-        bool is_yes = c->peer.is_yes && pair_open(c) && pair_try(c);
-        under_say(c, is_yes);
-        rdma_move(c, is_yes ? RDMA_PROOF : RDMA_DECISION);
+        if (c->peer.is_yes && pair_open(c))
+            go_connect(c);
+        else
+            server_answer(c, false);
+    }
+    if (c->state == RDMA_CONNECT) {
+        const int error = pair_connect(c);
+        if (error != -EINPROGRESS)
+            server_answer(c, error == 0);
     }
     if (c->state == RDMA_PROOF) {
         rdma_pipe_step(&c->pipe);

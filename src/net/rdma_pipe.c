@@ -306,13 +306,20 @@ int rdma_pipe_open(struct rdma_pipe *p, struct rdma_memory *memory, struct rdma_
     int error = verbs_memory_add(memory->device, p->buffers, BUFFERS, VERBS_SLOTS, &p->key);
     if (error == 0)
         error = verbs_pair_open(memory->device, loop, task, &p->pair);
-    for (uint32_t i = 0; i < RDMA_SLOTS && error == 0; i++)
-        slot_post(p, i);
-    if (error == 0 && p->is_broken)
-        error = -ENODEV;
     if (error != 0)
         rdma_pipe_close(p);
     return error;
+}
+
+int rdma_pipe_connect(struct rdma_pipe *p, const struct verbs_address *peer)
+{
+    const int error = verbs_pair_connect(p->pair, peer);
+
+    if (error != 0)
+        return error;
+    for (uint32_t i = 0; i < RDMA_SLOTS; i++)
+        slot_post(p, i);
+    return p->is_broken ? -ENODEV : 0;
 }
 
 void rdma_pipe_close(struct rdma_pipe *p)

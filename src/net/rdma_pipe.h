@@ -65,6 +65,8 @@ struct rdma_pipe {
 /* `task` is woken for rdma_pipe_step(). -errno: nothing is open. */
 int rdma_pipe_open(struct rdma_pipe *p, struct rdma_memory *memory, struct rdma_figures *figures,
                    struct loop *loop, struct task *task);
+/* As verbs_pair_connect(). Once it has returned 0, the pipe may be stepped, and the peer may send. */
+int rdma_pipe_connect(struct rdma_pipe *p, const struct verbs_address *peer);
 /* Harmless when it is not open; its ops stay with the owner. */
 void rdma_pipe_close(struct rdma_pipe *p);
 

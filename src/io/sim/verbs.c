@@ -33,6 +33,7 @@ struct sim_verbs {
     struct list regions;
     uint64_t locked, locked_max;
     uint64_t bytes_read, bytes_received;
+    uint64_t connect_ns;
     bool has_failed, is_down;
 };
 
@@ -48,6 +49,8 @@ struct sim_pair {
     struct task *task;
     uint32_t number, peer;
     bool is_broken;
+    bool is_connecting;
+    struct sim_event connected;
     uint64_t posted, arrived; /* jobs */
     struct sim_receive receives[VERBS_RECEIVES_MAX];
     uint32_t receives_first, receives_count;
@@ -312,16 +315,37 @@ static void fabric_pair_address(struct verbs_pair *p, struct verbs_address *out)
     *out = (struct verbs_address){.number = pair_of(p)->number, .mtu = 1024};
 }
 
-static int fabric_pair_connect(struct verbs_pair *p, const struct verbs_address *peer)
+static void pair_on_connected(struct sim_event *e)
 {
-    pair_of(p)->peer = peer->number;
-    return pair_of(p)->device->has_failed ? -ENODEV : 0;
+    struct sim_pair *p = container_of(e, struct sim_pair, connected);
+
+    p->is_connecting = false;
+    if (!sim_loop_is_dead(p->base.loop))
+        loop_wake(p->base.loop, p->task);
+}
+
+static int fabric_pair_connect(struct verbs_pair *base, const struct verbs_address *peer)
+{
+    struct sim_pair *p = pair_of(base);
+    struct sim *s = p->device->fabric->sim;
+
+    if (p->connected.fire == NULL && p->device->connect_ns > 0) {
+        p->is_connecting = true;
+        p->connected.fire = pair_on_connected;
+        sim_at(s, &p->connected, s->now + p->device->connect_ns);
+    }
+    if (p->is_connecting)
+        return -EINPROGRESS;
+    p->peer = peer->number;
+    return p->device->has_failed ? -ENODEV : 0;
 }
 
 static void fabric_pair_close(struct verbs_pair *base)
 {
     struct sim_pair *p = pair_of(base);
 
+    if (p->is_connecting)
+        heap_remove(&p->device->fabric->sim->events, &p->connected.node);
     list_remove(&p->link);
     free(p);
 }
@@ -331,7 +355,7 @@ static int fabric_receive(struct verbs_pair *base, uint64_t tag, struct iovec to
     struct sim_pair *p = pair_of(base);
 
     check(is_registered(p->device, key, (uintptr_t)to.iov_base, to.iov_len));
-    check(p->receives_count < VERBS_RECEIVES_MAX);
+    check(!p->is_connecting && p->receives_count < VERBS_RECEIVES_MAX);
     p->receives[(p->receives_first + p->receives_count++) % VERBS_RECEIVES_MAX] =
         (struct sim_receive){tag, to};
     return p->is_broken ? -EPIPE : 0;
@@ -451,6 +475,11 @@ void sim_verbs_limit(struct verbs *v, uint64_t locked_bytes_max)
 void sim_verbs_set_link(struct verbs *v, bool is_up)
 {
     device_of(v)->is_down = !is_up;
+}
+
+void sim_verbs_delay_connects(struct verbs *v, uint64_t ns)
+{
+    device_of(v)->connect_ns = ns;
 }
 
 void sim_verbs_fail(struct verbs *v)

@@ -27,6 +27,7 @@ void sim_fabric_narrow(struct sim_fabric *f, uint32_t len);
 struct verbs *sim_verbs_create(struct sim_fabric *f, struct sim_host *h);
 void sim_verbs_limit(struct verbs *v, uint64_t locked_bytes_max);
 void sim_verbs_set_link(struct verbs *v, bool is_up);
+void sim_verbs_delay_connects(struct verbs *v, uint64_t ns);
 void sim_verbs_fail(struct verbs *v); /* all that it has breaks, and nothing new is made */
 uint64_t sim_verbs_bytes_read(const struct verbs *v);     /* into its process, by verbs_read() */
 uint64_t sim_verbs_bytes_received(const struct verbs *v); /* in messages */

@@ -291,6 +291,30 @@ static void a_path_that_does_not_work_is_left_for_a_minute(void **state)
     world_close(w);
 }
 
+static void a_slow_connect_is_awaited(void **state)
+{
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    sim_verbs_delay_connects(w->server.device, RDMA_TRY_NS * 9 / 10);
+    sim_verbs_delay_connects(w->client.device, RDMA_TRY_NS * 9 / 10);
+    assert_transport(w, true);
+    world_close(w);
+}
+
+static void a_connect_that_hangs_on_either_side_is_given_up_for_tcp(void **state)
+{
+    (void)state;
+    for (int side = 0; side < 2; side++) {
+        struct world *w = world_open(true, true);
+        const uint64_t began_ns = sim_now(w->sim);
+        sim_verbs_delay_connects(side == 0 ? w->server.device : w->client.device, 60 * NS_PER_S);
+        assert_transport(w, false);
+        assert_true(sim_now(w->sim) - began_ns < 2 * RDMA_TRY_NS);
+        world_close(w);
+    }
+}
+
 /* When the head of a request has come, and its data are still to be fetched. */
 static void end_server_connection(struct loop_timer *t)
 {
@@ -490,7 +514,7 @@ static void ends_connect(struct world *w, struct end ends[2])
     for (uint32_t i = 0; i < 2; i++) {
         struct verbs_address address;
         verbs_pair_address(ends[i].pipe.pair, &address);
-        assert_int_equal(verbs_pair_connect(ends[1 - i].pipe.pair, &address), 0);
+        assert_int_equal(rdma_pipe_connect(&ends[1 - i].pipe, &address), 0);
     }
 }
 
@@ -658,6 +682,8 @@ int main(void)
         cmocka_unit_test(what_may_not_be_locked_is_copied),
         cmocka_unit_test(a_device_that_fails_is_replaced_by_tcp),
         cmocka_unit_test(a_path_that_does_not_work_is_left_for_a_minute),
+        cmocka_unit_test(a_slow_connect_is_awaited),
+        cmocka_unit_test(a_connect_that_hangs_on_either_side_is_given_up_for_tcp),
         cmocka_unit_test(a_path_over_which_nothing_is_fetched_is_left_too),
         cmocka_unit_test(a_path_that_loses_answers_of_a_page_is_left_too),
         cmocka_unit_test(a_path_that_drops_large_packets_fails_no_call),
