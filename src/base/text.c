@@ -158,6 +158,7 @@ bool str_to_ns(const char *s, uint64_t *out)
         {" h hr hour hours ", 3600000000000},
         {" d day days ", 86400000000000},
         {" w week weeks ", 604800000000000},
+        {" y yr year years ", 31536000000000000},
     };
     char name[16] = " ";
     struct amount a;
@@ -175,6 +176,13 @@ bool str_to_ns(const char *s, uint64_t *out)
             return amount_in(&a, units[i].ns, out);
     }
     return false;
+}
+
+bool str_may_mean_months(const char *s)
+{
+    struct amount a;
+
+    return amount_parse(s, &a) && strcmp(a.unit, "M") == 0;
 }
 
 void size_to_str(uint64_t bytes, char *dst, size_t dst_size)

@@ -24,8 +24,12 @@ bool str_to_mode(const char *s, uint32_t *out);
  * DESIGN.md section 17. */
 bool str_to_size(const char *s, uint64_t *out);
 
-/* A time with its unit: "800ms", "2.5 s", "90 min", "14 days". */
+/* A time with its unit: "800ms", "2.5 s", "90 min", "14 days", "1y" (365 days). Case does not matter. */
 bool str_to_ns(const char *s, uint64_t *out);
+
+/* Is its unit M? That is minutes, but other programs take it for months. The warning's argument is the text. */
+bool str_may_mean_months(const char *s);
+#define NOT_MONTHS_WARNING "%.40s means minutes, not months: write a month as 30d"
 
 /* "8.00 GiB", "512 B". */
 void size_to_str(uint64_t bytes, char *dst, size_t dst_size);

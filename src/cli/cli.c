@@ -135,6 +135,8 @@ static int cli_set_option(struct cli *c, const struct cli_option *o, const char 
 {
     if (cli_value(c, o->name) != NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "%s is given twice", o->name);
+    if (o->value != NULL && (strcmp(o->value, "TIME") == 0 || strcmp(o->value, "WHEN") == 0))
+        cli_warn_of_months(value);
     c->given[c->given_count].name = o->name;
     c->given[c->given_count].value = value;
     c->given_count++;
@@ -357,6 +359,12 @@ int cli_parse_size(const char *text, const char *what, uint64_t *out, struct pro
     problem_action(
         p, "use a number of bytes, or a number with K, M, G, T or P (powers of 1024), such as 10G");
     return -1;
+}
+
+void cli_warn_of_months(const char *duration)
+{
+    if (str_may_mean_months(duration))
+        fprintf(stderr, "warning: " NOT_MONTHS_WARNING "\n", duration);
 }
 
 int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t max, uint64_t *out,

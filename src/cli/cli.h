@@ -79,6 +79,9 @@ int cli_parse_size(const char *text, const char *what, uint64_t *out, struct pro
 int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t max, uint64_t *out,
                     struct problem *p);
 
+/* For a duration that is an argument. The parser does it for options that take a TIME or WHEN. */
+void cli_warn_of_months(const char *duration);
+
 /* "did you mean …? Otherwise, ", or "" if nothing is near (guess.c). */
 enum { CLI_GUESS_MAX = 120 };
 void cli_guess_command(const char *const *words, int count, char dst[CLI_GUESS_MAX]);

@@ -12,10 +12,12 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/key_text.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/interrupt.h"
 #include "host/login.h"
+#include "io/whole_file.h"
 #include "meta/level.h"
 #include "meta/ref.h"
 
@@ -79,18 +81,38 @@ static bool api_is_url(const char *admin_path)
     return strstr(admin_path, "://") != NULL;
 }
 
+/* A user's token anywhere in the text, or NULL. It changes the text. */
+static char *api_find_token(char *text, size_t len)
+{
+    enum { DIGITS = 64 };
+    static const char prefix[] = "skerry_";
+
+    key_text_strip(text, len);
+    for (char *at = text; (at = strstr(at, prefix)) != NULL; at++) {
+        if (strspn(at + strlen(prefix), "0123456789abcdef") >= DIGITS) {
+            at[strlen(prefix) + DIGITS] = '\0';
+            return at;
+        }
+    }
+    return NULL;
+}
+
+/* Any other first word is sent too, since only the node can say that it is wrong. */
 static int api_read_token(const char *path, struct problem *p)
 {
-    char text[200] = "";
-    FILE *file = fopen(path, "re");
+    enum { FILE_MAX = 64 << 10 };
+    char token[200] = "", *text;
+    size_t len;
+    const int error = -whole_file_read(path, FILE_MAX, &text, &len);
 
-    if (file != NULL && fgets(text, sizeof(text), file) == NULL)
-        text[0] = '\0';
-    int error = file != NULL ? 0 : errno;
-    if (file != NULL)
-        fclose(file);
-    char *token = str_skip_mark(text);
-    token[strcspn(token, " \t\r\n")] = '\0';
+    if (error == 0) {
+        const char *first = str_skip_mark(text);
+        snprintf(token, sizeof(token), "%.*s", (int)strcspn(first, " \t\r\n"), first);
+        const char *found = api_find_token(text, len);
+        if (found != NULL)
+            str_copy(token, sizeof(token), found);
+        free(text);
+    }
     if (token[0] == '\0') {
         problem_set(p, PROBLEM_USAGE, "bad_token_file", "there is no token in %.200s", path);
         if (error != 0)

@@ -1,5 +1,6 @@
 #include "host/kek_source.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <gnutls/crypto.h>
@@ -14,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/key_text.h"
 #include "base/text.h"
 #include "host/nodedir.h"
 #include "io/disks.h"
@@ -40,8 +42,20 @@ static int material_read(struct material *m, int fd)
     return 0;
 }
 
-/* A byte order mark and white space do not count, so a key survives editors and `echo`. */
-static bool material_digest(struct material *m, uint8_t out[KEK_SIZE], struct problem *p)
+static bool is_printable(const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++) {
+        if (!isgraph((unsigned char)text[i]))
+            return false;
+    }
+    return true;
+}
+
+/*
+ * A key survives editors and `echo`: a UTF-8 byte order mark and ASCII white space never count. If the key is text,
+ * no other filler (base/key_text.h) does either. Release 0.4 counted that, so its digest is kept for unwrapping.
+ */
+static bool material_digest(struct material *m, struct kek *out, struct problem *p)
 {
     size_t len = 0;
 
@@ -54,7 +68,13 @@ static bool material_digest(struct material *m, uint8_t out[KEK_SIZE], struct pr
                     m->len > MATERIAL_MAX ? "long" : "short", MATERIAL_MIN, MATERIAL_MAX);
         return false;
     }
-    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, m->bytes, len, out) == 0);
+    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, m->bytes, len, out->bytes) == 0);
+    const size_t text_len = key_text_strip(m->bytes, len);
+    if (text_len < len && text_len >= MATERIAL_MIN && is_printable(m->bytes, text_len)) {
+        out->has_former = true;
+        memcpy(out->former, out->bytes, KEK_SIZE);
+        check(gnutls_hash_fast(GNUTLS_DIG_SHA256, m->bytes, text_len, out->bytes) == 0);
+    }
     return true;
 }
 
@@ -201,6 +221,7 @@ int kek_source_find(const struct kek_source *s, const char *name, struct kek *ou
         problem_action(p, "put the key into %.200s, and give only the file's name", s->dir);
         return -1;
     }
+    out->has_former = false;
     str_copy(out->name, sizeof(out->name), name);
     problem_set(&missing, PROBLEM_FAILED, "disk_key_missing", "the key %s is not available", name);
     if (kek_is_master(name)) {
@@ -208,8 +229,7 @@ int kek_source_find(const struct kek_source *s, const char *name, struct kek *ou
         problem_why(&missing, "the cluster's state on this host does not have it");
         problem_action(&missing, "see skerry status, and try again when this node has caught up");
     } else {
-        is_found =
-            material_fetch(s, name, &m, &missing) && material_digest(&m, out->bytes, &missing);
+        is_found = material_fetch(s, name, &m, &missing) && material_digest(&m, out, &missing);
         explicit_bzero(&m, sizeof(m));
         problem_action(&missing, "provide it as %.200s/%s, or through [disk] key_command", s->dir,
                        name);

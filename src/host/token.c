@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/key_text.h"
 
 /* The last but one is the version. */
 #define TOKEN_PREFIX "skerry1."
@@ -95,12 +96,6 @@ void token_make(const struct identity *id, char *dst, size_t dst_size)
     base64url_encode(bytes, len + 4, dst + sizeof(TOKEN_PREFIX) - 1);
 }
 
-/* Never part of a token: white space, and the zero bytes of UTF-16. */
-static bool token_is_space(char c)
-{
-    return c == '\0' || c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 static bool token_fits_prefix(char c, size_t at)
 {
     return c == TOKEN_PREFIX[at] || (at == TOKEN_VERSION_AT && (c == '2' || c == '3'));
@@ -112,8 +107,11 @@ bool token_find(const void *data, size_t len, char dst[TOKEN_TEXT_MAX])
     size_t prefix = sizeof(TOKEN_PREFIX) - 1, found = 0;
 
     for (size_t i = 0; i < len; i++) {
-        if (token_is_space(src[i]))
+        const size_t filler_len = key_text_filler(src + i, len - i);
+        if (filler_len > 0) {
+            i += filler_len - 1;
             continue;
+        }
         if (found >= prefix && strchr(token_digits, src[i]) == NULL)
             break;
         if (found < prefix && !token_fits_prefix(src[i], found))

@@ -614,6 +614,9 @@ static bool conf_take(struct node_conf *conf, struct conf_file *f, const struct 
     conf->log_given |= what == CONF_LOG;
     conf->scrub_period_given |= what == CONF_SCRUB_PERIOD;
     conf_note_mistake(conf, f, i, what);
+    if (what == CONF_SCRUB_PERIOD && str_may_mean_months(i->value))
+        snprintf(conf->warning, sizeof(conf->warning), "%.100s line %u: " NOT_MONTHS_WARNING,
+                 f->path, i->line, i->value);
     if (what != CONF_DIR || f->values[what] == NULL) { /* the first `dir` wins */
         f->values[what] = i->value;
         f->lines[what] = i->line;
@@ -850,6 +853,8 @@ int node_conf_check(const char *path, FILE *values, struct node_conf *out, struc
     conf_init(out);
     if (conf_read_file(path, true, values, out, p) < 0)
         return -1;
+    if (out->warning[0] != '\0')
+        fprintf(stderr, "warning: %s\n", out->warning);
     if (out->mistake[0] != '\0') {
         problem_set(p, PROBLEM_USAGE, "bad_config", "%s", out->mistake);
         problem_action(p, "correct the file; man skerry.conf has an example");

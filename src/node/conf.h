@@ -81,6 +81,7 @@ struct node_conf {
     /* The first line that is valid but cannot be what its author meant; empty: none. It fails a check. A start only
      * warns, because released versions accept such files. */
     char mistake[PROBLEM_TEXT_MAX];
+    char warning[PROBLEM_TEXT_MAX]; /* likewise, but the check passes */
 };
 
 /* Is this file right? If it can be parsed, its effective values are printed to `values`, which may be NULL. */

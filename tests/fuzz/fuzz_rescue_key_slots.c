@@ -5,7 +5,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct disk_key key = {{1}};
-static const struct kek kek = {"cluster", {2}};
+static const struct kek kek = {.name = "cluster", .bytes = {2}};
 static const struct master_key master = {true, {2}};
 static struct rescue_key recovery;
 static struct key_slots valid;

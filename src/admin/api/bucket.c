@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "admin/json.h"
+#include "base/text.h"
 #include "gw/s3/protocol/grants.h"
 #include "gw/s3/protocol/tags.h"
 #include "meta/level.h"
@@ -95,22 +96,34 @@ static const char *read_versioning(json_t *given, struct value *out)
                                                           : "it can be enabled or suspended";
 }
 
+/* S3 keeps a period in days or in years, and counts years by the calendar. */
+static void read_period(struct slice period, struct bucket_lock *lock)
+{
+    const uint64_t day_ns = 86400 * NS_PER_S, year_ns = 365 * day_ns;
+    char text[40] = "";
+    uint64_t ns;
+
+    if (period.len == 0 || period.len >= sizeof(text) ||
+        !str_to_ns(memcpy(text, period.base, period.len), &ns))
+        return;
+    const bool is_in_years = (text[strspn(text, "0123456789. ")] | 0x20) == 'y';
+    if (is_in_years && ns % year_ns == 0 && ns / year_ns <= BUCKET_LOCK_YEARS_MAX)
+        lock->years = (uint8_t)(ns / year_ns);
+    else if (ns % day_ns == 0 && ns / day_ns <= BUCKET_LOCK_DAYS_MAX)
+        lock->days = (uint16_t)(ns / day_ns);
+}
+
 static const char *read_lock(json_t *given, struct value *out)
 {
     struct slice period = document_text(given);
     const struct slice mode = s3_slice_cut(&period, ':');
-    const int unit = period.len > 0 ? ((const char *)period.base)[--period.len] : 0;
     struct bucket_lock lock = {0};
-    uint64_t count = 0;
 
     while (lock.mode < COUNT_OF(modes) && !s3_slice_is(mode, modes[lock.mode]))
         lock.mode++;
-    if (s3_slice_to_u64(period, &count) && unit == 'd' && count <= BUCKET_LOCK_DAYS_MAX)
-        lock.days = (uint16_t)count;
-    else if (unit == 'y' && count <= BUCKET_LOCK_YEARS_MAX)
-        lock.years = (uint8_t)count;
+    read_period(period, &lock);
     if (lock.mode == COUNT_OF(modes) ||
-        (lock.mode == BUCKET_UNRETAINED ? unit != 0 : lock.days + lock.years == 0))
+        (lock.mode == BUCKET_UNRETAINED ? period.len > 0 : lock.days + lock.years == 0))
         return "it can be on, or a default retention of up to 100 years such as governance:30d or "
                "compliance:7y; it cannot be turned off";
     out->len = bucket_lock_put(lock, out->bytes).len;
@@ -130,11 +143,9 @@ static const char *read_policy(json_t *given, struct value *out)
 static const char *read_lifecycle(json_t *given, struct value *out)
 {
     const struct slice packed = document_pack(given, out->bytes, sizeof(out->bytes));
-    const char *why;
 
     out->len = packed.len;
-    lifecycle_free(lifecycle_parse(packed, &why));
-    return why;
+    return lifecycle_fault(packed);
 }
 
 static const char *read_encryption(json_t *given, struct value *out)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/json.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "gw/s3/s3.h"
 #include "meta/level.h"
@@ -149,12 +150,12 @@ static bool take_expiry(const struct admin_op *op, struct map_s3_key *k, struct 
         return true;
     if (str_to_ns(text, &lifetime_ns))
         k->expires_ms = now + lifetime_ns / NS_PER_MS;
-    else if (document_date(text_slice(text), &date_ms) && date_ms > 0)
+    else if (date_parse(text_slice(text), &date_ms) && date_ms > 0)
         k->expires_ms = (uint64_t)date_ms;
     if (k->expires_ms > now)
         return true;
-    problem_set(p, PROBLEM_USAGE, "invalid_time",
-                "the expiry \"%.40s\" is not a time in the future", text);
+    problem_set(p, PROBLEM_USAGE, "invalid_time", "the expiry \"%.100s\" is %s", text,
+                k->expires_ms != 0 ? "not a time in the future" : "not a lifetime or a valid date");
     problem_action(
         p,
         "use a lifetime such as 90d, a date such as 2035-01-31 or 2035-01-31T12:00:00Z, or never");

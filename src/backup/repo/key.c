@@ -1,7 +1,11 @@
-/* A key file has one setting: `skerry-backup-key = HEX`, where HEX is the key and its CRC-32C. */
+/*
+ * A key file has one setting: `skerry-backup-key = HEX`, where HEX is the key and its CRC-32C. Copies come back
+ * from password managers and mail in any shape, so without such a line, the checksum finds the key in the text.
+ */
 
 #include "backup/repo/key.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <gnutls/crypto.h>
@@ -14,13 +18,15 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/ini.h"
+#include "base/pool.h"
 #include "base/text.h"
 #include "host/nodedir.h"
 #include "io/whole_file.h"
 
-enum { CHECKED_SIZE = BACKUP_KEY_SIZE + 4, FILE_MAX = 4096 };
+enum { CHECKED_SIZE = BACKUP_KEY_SIZE + 4, DIGITS = 2 * CHECKED_SIZE, FILE_MAX = 64 << 10 };
 
 static const char setting[] = "skerry-backup-key";
+static const char wrong_digit[] = "its checksum does not match: a digit is wrong";
 
 void backup_key_generate(struct backup_key *out)
 {
@@ -79,23 +85,23 @@ static int unusable(const char *path, const char *why, struct problem *p)
     return -1;
 }
 
-static int decode(const char *hex, const char *path, struct backup_key *out, struct problem *p)
+/* `hex` has at least DIGITS hexadecimal digits. False: their checksum does not match. */
+static bool decode(const char *hex, struct backup_key *out)
 {
     uint8_t checked[CHECKED_SIZE];
-    int result = 0;
+    char digits[DIGITS + 1] = "";
 
-    if (!hex_decode(hex, checked, sizeof(checked)))
-        result = unusable(path, "the key must have 72 hexadecimal digits", p);
-    else if (get_u32(checked + BACKUP_KEY_SIZE) != crc32c(0, checked, BACKUP_KEY_SIZE))
-        result = unusable(path, "its checksum does not match: a digit is wrong", p);
-    else
+    const bool is_key = hex_decode(memcpy(digits, hex, DIGITS), checked, sizeof(checked)) &&
+                        get_u32(checked + BACKUP_KEY_SIZE) == crc32c(0, checked, BACKUP_KEY_SIZE);
+    if (is_key)
         memcpy(out->bytes, checked, BACKUP_KEY_SIZE);
     explicit_bzero(checked, sizeof(checked));
-    return result;
+    explicit_bzero(digits, sizeof(digits));
+    return is_key;
 }
 
-int backup_key_parse(char *text, size_t len, const char *path, struct backup_key *out,
-                     struct problem *p)
+/* The value of the setting, if the text has it once and whole. It wins over older keys in comments. */
+static const char *find_setting(char *text, size_t len)
 {
     const char *hex = NULL;
     struct ini ini;
@@ -105,14 +111,49 @@ int backup_key_parse(char *text, size_t len, const char *path, struct backup_key
         if (strcmp(ini.key, setting) != 0)
             continue;
         if (hex != NULL)
-            return unusable(path, "it has more than one key", p);
+            return NULL;
         hex = ini.value;
     }
-    if (ini.why != NULL && ini.line == 0)
-        return unusable(path, ini.why, p);
-    if (hex == NULL)
-        return unusable(path, "it does not begin with a line `skerry-backup-key = …`", p);
-    return decode(hex, path, out, p);
+    return hex != NULL && strlen(hex) == DIGITS ? hex : NULL;
+}
+
+/* Only letters and digits count, so the key may be wrapped, quoted or grouped. Returns NULL, or what is wrong. */
+static const char *search(char *text, size_t len, struct backup_key *out)
+{
+    const char *why = "it has no key, which is 72 hexadecimal digits";
+    struct backup_key found;
+    size_t kept = 0, digits = 0;
+    bool has_several = false;
+
+    for (size_t i = 0; i < len; i++) {
+        if (!isalnum((unsigned char)text[i]))
+            continue;
+        digits = isxdigit((unsigned char)text[i]) ? digits + 1 : 0;
+        text[kept++] = text[i];
+        if (digits < DIGITS)
+            continue;
+        if (decode(text + kept - DIGITS, &found)) {
+            has_several |= why == NULL && memcmp(&found, out, sizeof(found)) != 0;
+            *out = found;
+            why = NULL;
+        } else if (why != NULL) {
+            why = wrong_digit;
+        }
+    }
+    explicit_bzero(&found, sizeof(found));
+    return has_several ? "it has more than one key" : why;
+}
+
+int backup_key_parse(char *text, size_t len, const char *path, struct backup_key *out,
+                     struct problem *p)
+{
+    char *copy = memcpy(mem_zalloc(len + 1), text, len);
+    const char *hex = find_setting(copy, len);
+    const char *why = hex == NULL ? search(text, len, out) : decode(hex, out) ? NULL : wrong_digit;
+
+    explicit_bzero(copy, len);
+    free(copy);
+    return why != NULL ? unusable(path, why, p) : 0;
 }
 
 int backup_key_read(const char *path, struct backup_key *out, struct problem *p)

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/date.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "gw/s3/protocol/xml.h"
@@ -109,7 +110,7 @@ static bool is_locked_until(struct endpoint *e, const char *name, const char *ve
     if (endpoint_send(e, &r, &ignored) == 0)
         tree = s3_xml_tree((struct slice){r.reply, r.reply_len}, "Retention ObjectLockRetention");
     const bool is_locked =
-        document_date(document_member(tree, "RetainUntilDate"), &ms) && ms / 1000 >= until_s;
+        date_parse(document_member(tree, "RetainUntilDate"), &ms) && ms / 1000 >= until_s;
     json_decref(tree);
     free(r.reply);
     return is_locked;

@@ -3,6 +3,7 @@
 #include "backup/target/request.h"
 
 #include "base/check.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "gw/s3/protocol/xml.h"
 
@@ -97,7 +98,7 @@ static int report_entry(const struct endpoint *e, const json_t *entry,
     int64_t written_ms;
 
     if (!str_to_u64(text_of(entry, "Size"), &object.size) ||
-        !document_date(document_member(entry, "LastModified"), &written_ms) ||
+        !date_parse(document_member(entry, "LastModified"), &written_ms) ||
         strlen(object.version) >= BACKUP_VERSION_SIZE)
         return malformed(e, p);
     if (strncmp(key, e->prefix, strlen(e->prefix)) != 0)

@@ -11,6 +11,7 @@
 #include "backup/cluster/work.h"
 #include "backup/repo/key.h"
 #include "backup/target/target.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "cli/request.h"
 #include "host/interrupt.h"
@@ -358,7 +359,7 @@ int cli_backup_restore(struct cli *c, struct problem *p)
     const char *at = cli_value(c, "--at");
     int64_t at_ms = 0;
 
-    if (at != NULL && (!document_date(text_slice(at), &at_ms) || at_ms < 0)) {
+    if (at != NULL && (!date_parse(text_slice(at), &at_ms) || at_ms < 0)) {
         problem_set(p, PROBLEM_USAGE, "invalid_time", "--at: \"%.100s\" is not a time", at);
         problem_action(p, "write it as 2030-01-31T12:00:00Z, or with an offset such as +02:00");
         return -1;

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "backup/repo/read.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "host/interrupt.h"
 #include "host/path.h"
@@ -96,7 +97,7 @@ static int parse_time(const char *text, int64_t *time_ms, struct problem *p)
     *time_ms = INT64_MAX;
     if (text == NULL)
         return 0;
-    if (document_date(text_slice(text), time_ms)) {
+    if (date_parse(text_slice(text), time_ms)) {
         *time_ms += strchr(text, '.') == NULL ? 999 : 0;
         return 0;
     }

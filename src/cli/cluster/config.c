@@ -182,8 +182,11 @@ static int show_change(struct cli *c, struct problem *p)
 
 int cli_config_set(struct cli *c, struct problem *p)
 {
+    const struct setting *s = setting_find(c->args[0]);
     json_t *reply;
 
+    if (s != NULL && s->kind == SETTING_TIME)
+        cli_warn_of_months(c->args[1]);
     if (ask(c, "PATCH", json_pack("{s:s}", "value", c->args[1]), &reply, p) < 0)
         return -1;
     json_decref(reply);

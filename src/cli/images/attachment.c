@@ -9,6 +9,7 @@
 
 #include "admin/route.h"
 #include "base/check.h"
+#include "base/key_text.h"
 #include "base/text.h"
 #include "cli/request.h"
 #include "gw/nvme/secret.h"
@@ -67,13 +68,17 @@ static bool names_snapshot(const struct cli *c)
     return strchr(c->args[0], '@') != NULL;
 }
 
-static const char *trim(char *text)
+/* Cuts "DHHC-1:HASH:BASE64:" out of the text. If it is not there, the parser says what is wrong. */
+static const char *find_secret(char *text, size_t len)
 {
-    static const char spaces[] = " \t\r\n";
+    key_text_strip(text, len);
+    char *start = strstr(text, "DHHC-"), *end = start;
 
-    for (size_t len = strlen(text); len > 0 && strchr(spaces, text[len - 1]) != NULL; len--)
-        text[len - 1] = '\0';
-    return text + strspn(text, spaces);
+    for (int colons = 0; colons < 3 && end != NULL; colons++)
+        end = strchr(end + 1, ':');
+    if (end != NULL && strstr(end, "DHHC-") == NULL) /* of two, either could be meant */
+        end[1] = '\0';
+    return start != NULL ? start : text;
 }
 
 static int add_secret(const struct cli *c, const char *flag, const char *key, json_t *body,
@@ -93,9 +98,8 @@ static int add_secret(const struct cli *c, const char *flag, const char *key, js
     if (error < 0)
         return problem_set(p, PROBLEM_USAGE, "usage", "cannot read %.200s: %s", path,
                            strerror(-error));
-    const bool is_text = strlen(content) == len;
-    const char *text = trim(str_skip_mark(content));
-    const char *wrong = is_text ? dhchap_secret_parse(text, &secret) : "it is binary, or UTF-16";
+    const char *text = find_secret(content, len);
+    const char *wrong = dhchap_secret_parse(text, &secret);
     if (wrong == NULL)
         json_object_set_new(body, key, json_string(text));
     free(content);

@@ -2,6 +2,7 @@
 
 #include "cli/volumes/key_file.h"
 
+#include "base/date.h"
 #include "base/ini.h"
 #include "base/text.h"
 #include "volume/bucket/document.h"
@@ -194,8 +195,7 @@ static const char *take_key(const struct search *s, struct key_file *out)
         return "the key or its user is disabled";
     if (member_text(s->key, TOKEN_NAMES)[0] != '\0')
         return "it has a session token, and temporary keys are not supported";
-    if (expiry != NULL && !json_is_null(expiry) &&
-        !document_date(document_text(expiry), &expires_ms))
+    if (expiry != NULL && !json_is_null(expiry) && !date_parse(document_text(expiry), &expires_ms))
         return "its expiration is not a date";
     const bool has_policy =
         json_is_object(policy) && !json_is_null(json_object_get(policy, "Statement"));

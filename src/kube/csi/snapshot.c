@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/date.h"
 #include "host/api.h"
 #include "kube/csi/methods.h"
 #include "kube/csi/names.h"
@@ -12,7 +13,8 @@ static Csi__SnapshotEntry *entry_of(struct csi_call *c, const json_t *row)
 {
     Csi__SnapshotEntry *e = csi_new(c, &csi__snapshot_entry__descriptor);
     Csi__Snapshot *s = csi_new(c, &csi__snapshot__descriptor);
-    struct tm made = {0};
+    const char *made = api_text_of(row, "made");
+    int64_t made_ms;
 
     e->snapshot = s;
     s->snapshot_id = csi_snapshot_id(c, row);
@@ -20,8 +22,8 @@ static Csi__SnapshotEntry *entry_of(struct csi_call *c, const json_t *row)
     s->size_bytes = json_integer_value(json_object_get(row, "size_bytes"));
     s->ready_to_use = true;
     s->creation_time = csi_new(c, &csi__timestamp__descriptor);
-    if (strptime(api_text_of(row, "made"), "%Y-%m-%dT%H:%M:%SZ", &made) != NULL)
-        s->creation_time->seconds = timegm(&made);
+    if (date_parse((struct slice){made, strlen(made)}, &made_ms))
+        s->creation_time->seconds = made_ms / 1000;
     return e;
 }
 

@@ -30,13 +30,14 @@ static void digest_of(const struct disk_key *key, uint8_t out[32])
                            out) == 0);
 }
 
-static gnutls_aead_cipher_hd_t cipher_of(const struct kek *kek, const uint8_t salt[KEY_SALT_SIZE])
+static gnutls_aead_cipher_hd_t cipher_of(const uint8_t kek[KEK_SIZE],
+                                         const uint8_t salt[KEY_SALT_SIZE])
 {
     gnutls_aead_cipher_hd_t cipher = NULL;
     uint8_t key[32];
     const gnutls_datum_t datum = {key, sizeof(key)};
 
-    check(gnutls_hmac_fast(GNUTLS_MAC_SHA256, kek->bytes, KEK_SIZE, salt, KEY_SALT_SIZE, key) == 0);
+    check(gnutls_hmac_fast(GNUTLS_MAC_SHA256, kek, KEK_SIZE, salt, KEY_SALT_SIZE, key) == 0);
     check(gnutls_aead_cipher_init(&cipher, GNUTLS_CIPHER_AES_256_GCM, &datum) == 0);
     explicit_bzero(key, sizeof(key));
     return cipher;
@@ -45,7 +46,7 @@ static gnutls_aead_cipher_hd_t cipher_of(const struct kek *kek, const uint8_t sa
 void key_slots_wrap(struct key_slots *out, const struct disk_key *key, const struct kek *kek,
                     const uint8_t salt[KEY_SALT_SIZE])
 {
-    gnutls_aead_cipher_hd_t cipher = cipher_of(kek, salt);
+    gnutls_aead_cipher_hd_t cipher = cipher_of(kek->bytes, salt);
     size_t len = sizeof(out->wrapped);
 
     check(kek_name_is_valid(kek->name));
@@ -58,7 +59,7 @@ void key_slots_wrap(struct key_slots *out, const struct disk_key *key, const str
     gnutls_aead_cipher_deinit(cipher);
 }
 
-bool key_slots_unwrap(const struct key_slots *s, const struct kek *kek, struct disk_key *out)
+static bool unwrap(const struct key_slots *s, const uint8_t kek[KEK_SIZE], struct disk_key *out)
 {
     gnutls_aead_cipher_hd_t cipher = cipher_of(kek, s->salt);
     size_t len = DISK_KEY_SIZE;
@@ -68,6 +69,11 @@ bool key_slots_unwrap(const struct key_slots *s, const struct kek *kek, struct d
 
     gnutls_aead_cipher_deinit(cipher);
     return result == 0;
+}
+
+bool key_slots_unwrap(const struct key_slots *s, const struct kek *kek, struct disk_key *out)
+{
+    return unwrap(s, kek->bytes, out) || (kek->has_former && unwrap(s, kek->former, out));
 }
 
 /* XTS forbids two equal halves, which also rules out a key that was never filled in. */

@@ -28,6 +28,8 @@ struct disk_key {
 struct kek {
     char name[KEK_NAME_MAX];
     uint8_t bytes[KEK_SIZE];
+    bool has_former; /* release 0.4 derived other bytes from the same file; they unwrap too */
+    uint8_t former[KEK_SIZE];
 };
 
 /* All zeros: the disk is not encrypted. */

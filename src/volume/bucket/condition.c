@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/date.h"
 #include "base/text.h"
 #include "volume/bucket/bucket.h"
 #include "volume/bucket/condition_key.h"
@@ -145,7 +146,7 @@ static bool number_parse(enum type type, struct slice text, double *out)
     double unit = 1;
     int64_t ms;
 
-    if (type == DATE && document_date(text, &ms) && ms >= 0) {
+    if (type == DATE && date_parse_stored(text, &ms) && ms >= 0) {
         whole = (uint64_t)ms / 1000;
         *out = (double)whole;
         return true;
@@ -293,6 +294,29 @@ bool condition_tests_existence(json_t *condition)
         {
             if (strcasecmp(key, CONDITION_OBJECT_EXISTS) == 0)
                 return true;
+        }
+    }
+    return false;
+}
+
+bool condition_has_impossible_date(json_t *condition)
+{
+    const char *name, *key;
+    json_t *block, *values, *item;
+    int64_t ms;
+
+    json_object_foreach(condition, name, block)
+    {
+        const struct comparison *how = test_parse(name).how;
+        if (how == NULL || how->type != DATE)
+            continue;
+        json_object_foreach(block, key, values)
+        {
+            for (size_t i = 0; (item = document_item(values, i)) != NULL; i++) {
+                if (date_parse_stored(document_text(item), &ms) &&
+                    !date_parse(document_text(item), &ms))
+                    return true;
+            }
         }
     }
     return false;

@@ -1,7 +1,6 @@
 #include "volume/bucket/document.h"
 
 #include <ctype.h>
-#include <time.h>
 
 json_t *document_parse(struct slice text)
 {
@@ -52,28 +51,6 @@ json_t *document_item(json_t *list, size_t index)
     if (json_is_array(list))
         return json_array_get(list, index);
     return index == 0 ? list : NULL;
-}
-
-bool document_date(struct slice text, int64_t *ms)
-{
-    struct tm tm = {0}, zone = {0};
-    int64_t fraction_ms = 0;
-    char date[48] = "";
-
-    if (text.len == 0 || text.len >= sizeof(date))
-        return false;
-    memcpy(date, text.base, text.len);
-    const char *rest = strptime(date, "%Y-%m-%d", &tm);
-    if (rest != NULL && *rest != '\0')
-        rest = strptime(rest, "T%H:%M:%S", &tm);
-    if (rest != NULL && *rest == '.') {
-        for (int64_t unit = 100; isdigit((unsigned char)*++rest); unit /= 10)
-            fraction_ms += (*rest - '0') * unit;
-    }
-    if (rest != NULL && *rest != '\0')
-        rest = strptime(rest, "%z", &zone);
-    *ms = ((int64_t)timegm(&tm) - zone.tm_gmtoff) * 1000 + fraction_ms;
-    return rest == date + text.len;
 }
 
 bool wildcard_matches(struct slice pattern, struct slice text, bool ignores_case)

@@ -28,9 +28,6 @@ bool document_says(const json_t *object, const char *name, const char *text);
 /* A single value counts as a list of one. NULL: past its end. */
 json_t *document_item(json_t *list, size_t index);
 
-/* ISO 8601, such as 2030-01-01 or 2030-01-01T12:00:00.5+02:00, in ms since 1970. */
-bool document_date(struct slice text, int64_t *ms);
-
 /* `*` stands for any bytes, `?` for one. */
 bool wildcard_matches(struct slice pattern, struct slice text, bool ignores_case);
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/date.h"
 #include "base/pool.h"
 #include "volume/bucket/bucket.h"
 
@@ -99,7 +100,7 @@ static const char *expiration_fault(json_t *e)
         return lifecycle_malformed;
     if ((get(e, "Days") != NULL) + (get(e, "Date") != NULL) + json_is_true(marker) > 1)
         return "Expiration takes only one of Days, Date and ExpiredObjectDeleteMarker.";
-    if (get(e, "Date") != NULL && (!document_date(document_member(e, "Date"), &ms) || ms <= 0 ||
+    if (get(e, "Date") != NULL && (!date_parse_stored(document_member(e, "Date"), &ms) || ms <= 0 ||
                                    ms % (LIFECYCLE_DAY_S * INT64_C(1000)) != 0))
         return "Date must be at midnight UTC, such as 2030-01-01T00:00:00Z.";
     return is_absent_or_within(e, "Days", 1, DAYS_MAX) ? NULL : "Days must be 1 to 1,000,000.";
@@ -190,7 +191,7 @@ static struct rule rule_read(json_t *rule)
         .expires_markers = json_is_true(get(current, "ExpiredObjectDeleteMarker")),
     };
 
-    (void)document_date(document_member(current, "Date"), &r.date_ms);
+    (void)date_parse_stored(document_member(current, "Date"), &r.date_ms);
     while (tag_at(filter, r.tags_count) != NULL)
         r.tags_count++;
     if (r.tags_count > 0)
@@ -218,6 +219,23 @@ struct lifecycle *lifecycle_parse(struct slice stored, const char **why)
     }
     json_decref(root);
     return l;
+}
+
+const char *lifecycle_fault(struct slice packed)
+{
+    json_t *root = packed.len <= BUCKET_PACKED_MAX ? document_unpack(packed) : NULL;
+    json_t *rules = get(root, "Rules");
+    const char *why = rules_fault(root);
+    int64_t ms;
+
+    for (size_t i = 0; why == NULL && i < json_array_size(rules); i++) {
+        const struct slice date =
+            document_member(get(json_array_get(rules, i), "Expiration"), "Date");
+        if (date.len > 0 && !date_parse(date, &ms))
+            why = "Date names a day that does not exist.";
+    }
+    json_decref(root);
+    return why;
 }
 
 void lifecycle_free(struct lifecycle *l)

@@ -16,6 +16,9 @@ struct lifecycle; /* the enabled rules, in a form that is quick to apply */
 struct lifecycle *lifecycle_parse(struct slice stored, const char **why);
 void lifecycle_free(struct lifecycle *l);
 
+/* Why new rules are refused, or NULL. It is stricter than lifecycle_parse(), which must read old ones. */
+const char *lifecycle_fault(struct slice packed);
+
 /* Two values of *why for which S3 has error codes of their own. */
 extern const char lifecycle_malformed[], lifecycle_no_transitions[];
 

@@ -417,6 +417,8 @@ const char *policy_mistake_at(json_t *policy, size_t index, struct slice bucket)
         if (!pattern_fits(document_text(item), reach, json_object_get(s, "Condition")))
             return "A condition has a key that one of its statement's actions never has.";
     }
+    if (condition_has_impossible_date(json_object_get(s, "Condition")))
+        return "A condition names a day that does not exist.";
     return NULL;
 }
 

@@ -42,6 +42,7 @@ bool condition_holds(json_t *condition, const struct permit_question *q, bool if
 bool condition_limits_callers(json_t *condition);
 bool condition_is_extended(json_t *condition);
 bool condition_tests_existence(json_t *condition);
+bool condition_has_impossible_date(json_t *condition);
 /* Can such a request have all of its keys? */
 bool condition_fits(json_t *condition, enum bucket_action action, bool names_version);
 

@@ -87,7 +87,7 @@ class Test(unittest.TestCase):
         command, file = f"image attach bad {HOST} --from 127.0.0.1 --dhchap-secret-file", DIR / "bad"
         self.assertIn("No such file", demo.cli(f"{command} {file}", fails=True))
         self.assertIn("takes a file", demo.cli(f"{command} {OURS}", fails=True))
-        for content, why in (b"", "must begin"), (OURS.encode("utf-16"), "UTF-16"), (OURS[:-1].encode(), "colon"):
+        for content, why in (b"", "must begin"), (OURS[:-1].encode(), "colon"):
             file.write_bytes(content)
             self.assertIn(why, demo.cli(f"{command} {file}", fails=True))
         for fields, why in (({"dhchap_secret": ""}, "not valid"), ({"dhchap_ctrl_secret": THEIRS}, "needs a host secret"),

@@ -251,12 +251,60 @@ static void a_key_file_is_private_never_replaced_and_checked(void **state)
     assert_non_null(strstr(problem.why, "checksum"));
 }
 
+#define ZEROS    "00000000000000000000000000000000"
+#define ZERO_KEY ZEROS ZEROS "aa36918a"
+#define ONES_KEY "ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff43aba862"
+
+/* Returns the key's first byte, or -1. */
+static int parse_key(const char *given, size_t stride)
+{
+    char text[1024] = "";
+    struct backup_key key;
+    struct problem problem;
+
+    for (size_t i = 0; given[i] != '\0'; i++)
+        text[i * stride] = given[i];
+    if (backup_key_parse(text, strlen(given) * stride, "key", &key, &problem) == 0)
+        return key.bytes[0];
+    assert_string_equal(problem.code, "bad_key_file");
+    return -1;
+}
+
+static void a_key_is_found_in_any_shape_but_never_guessed(void **state)
+{
+    static const struct {
+        const char *text;
+        int first_byte;
+    } cases[] = {
+        {"# Keep a copy. skerry-backup-key = " ZERO_KEY " # a recovery key", 0},
+        {"skerry-backup-key =\r\n> " ZEROS "\r\n> " ZEROS "\r\n> AA36918A\r\n", 0},
+        {ONES_KEY, 0xff},
+        {"{\"code\": \"" ONES_KEY "\", \"added\": \"" ONES_KEY "\"}", 0xff},
+        {ZEROS "\xc2\xa0" ZEROS "-aa36918a", 0},
+        {ZERO_KEY "\n" ONES_KEY, -1},
+        {"skerry-backup-key = " ZERO_KEY "\nskerry-backup-key = " ONES_KEY, -1},
+        {ZEROS ZEROS, -1},
+        {ZEROS ZEROS "aa36918b", -1},
+        {"", -1},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        assert_int_equal(parse_key(cases[i].text, 1), cases[i].first_byte);
+        assert_int_equal(parse_key(cases[i].text, 2), cases[i].first_byte); /* UTF-16 */
+    }
+    assert_int_equal(parse_key("# was " ZERO_KEY "\nskerry-backup-key = " ONES_KEY, 1), 0xff);
+    assert_int_equal(
+        parse_key("# was " ONES_KEY "\nskerry-backup-key = " ZEROS ZEROS "aa36918b", 1), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_directory_holds_a_repository_and_keeps_foreign_files),
         cmocka_unit_test(a_put_that_fails_leaves_nothing),
         cmocka_unit_test(both_directions_count_against_the_rate),
+        cmocka_unit_test(a_key_is_found_in_any_shape_but_never_guessed),
         cmocka_unit_test(urls_and_endpoints_are_checked),
         cmocka_unit_test(credentials_are_read_as_people_save_them),
         cmocka_unit_test(a_key_file_is_private_never_replaced_and_checked),

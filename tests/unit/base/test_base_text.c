@@ -84,7 +84,8 @@ static void times_have_a_unit(void **state)
     } cases[] = {
         {"50us", 50000},           {"800 ms", 800000000},     {"2.5s", 2500000000},
         {"90 min", 5400000000000}, {"1 Hour", 3600000000000}, {"14 days", 1209600000000000},
-        {"2w", 1209600000000000},
+        {"2w", 1209600000000000},  {"1y", 31536000000000000}, {"2 Years", 63072000000000000},
+        {"1M", 60000000000},
     };
     static const char *const bad[] = {"",        "14",  "s",    "14 days ago",      "1 m s",
                                       "1 month", "-1s", "1,5s", "99999999999 weeks"};
@@ -97,6 +98,9 @@ static void times_have_a_unit(void **state)
     }
     for (uint32_t i = 0; i < COUNT_OF(bad); i++)
         assert_false(str_to_ns(bad[i], &ns));
+    assert_true(str_may_mean_months("6M") && str_may_mean_months("1.5 M"));
+    assert_false(str_may_mean_months("6m") || str_may_mean_months("6MIN") ||
+                 str_may_mean_months("M"));
 }
 
 static void sizes_are_shown_in_the_unit_that_keeps_them_short(void **state)

@@ -75,7 +75,7 @@ const expiryField = placeholder => /** @type {const} */ ({
   label: 'Expires',
   flag: '--expires',
   placeholder,
-  hint: 'A lifetime such as 90d, a date such as 2035-01-31, or never.',
+  hint: 'A lifetime such as 90d or 1y (m and M are minutes), a date such as 2035-01-31, or never.',
 });
 
 export const createKey = () => defineAction({

@@ -70,9 +70,11 @@ export function exactSize(bytes) {
 }
 
 /** @type {Record<string, number>} */
-const TIME_UNITS = { d: 86400, h: 3600, m: 60, s: 1 };
+const TIME_UNITS = { y: 365 * 86400, w: 7 * 86400, d: 86400, h: 3600, m: 60, s: 1 };
 
-export const TIME_PATTERN = String.raw`\s*(0*[1-9]\d*) ?(s|sec|seconds?|m|min|minutes?|h|hours?|d|days?)\s*`;
+// The units of the command line from seconds up, in lower case only: 1M could be meant as a month.
+export const TIME_PATTERN =
+  String.raw`\s*(?=[\d.]*[1-9])(\d+(?:\.\d+)?) *(s|sec|seconds?|m|min|minutes?|h|hr|hours?|d|days?|w|weeks?|y|yr|years?)\s*`;
 
 /**
  * In seconds.
@@ -80,7 +82,7 @@ export const TIME_PATTERN = String.raw`\s*(0*[1-9]\d*) ?(s|sec|seconds?|m|min|mi
  */
 export function parseTime(text) {
   const [, digits, unit = ''] = text.match(`^${TIME_PATTERN}$`) ?? [];
-  return Number(digits) * TIME_UNITS[unit[0]];
+  return Math.round(Number(digits) * TIME_UNITS[unit[0]]);
 }
 
 /**
@@ -89,7 +91,7 @@ export function parseTime(text) {
  */
 export function exactTime(seconds) {
   if (!seconds) return '';
-  const unit = Object.keys(TIME_UNITS).find(name => seconds % TIME_UNITS[name] === 0) ?? 's';
+  const unit = ['d', 'h', 'm'].find(name => seconds % TIME_UNITS[name] === 0) ?? 's';
   return `${seconds / TIME_UNITS[unit]}${unit}`;
 }
 

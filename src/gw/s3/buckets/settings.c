@@ -102,14 +102,13 @@ static enum s3_step read_lifecycle(struct s3_request *r, json_t *tree)
 {
     json_t *rules = json_object_get(tree, "Rules");
     uint8_t bytes[BUCKET_PACKED_MAX];
-    const char *why;
 
     for (size_t i = 0; i < json_array_size(rules); i++) {
         if (document_member(json_array_get(rules, i), "ID").len == 0)
             json_object_set_new(json_array_get(rules, i), "ID", json_sprintf("%s-%zu", r->id, i));
     }
     const struct slice packed = document_pack(tree, bytes, sizeof(bytes));
-    lifecycle_free(lifecycle_parse(packed, &why));
+    const char *why = lifecycle_fault(packed);
     if (why == NULL)
         return document_is_compressed(packed) && !r->key.knows_rules ? s3_refuse_below_level(r)
                                                                      : store(r, packed);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/date.h"
 #include "gw/s3/internal.h"
 #include "gw/s3/protocol/tags.h"
 
@@ -64,7 +65,7 @@ static bool read_retention(struct slice mode, struct slice until, struct bucket_
 {
     if (mode.len == 0)
         return until.len == 0;
-    return s3_retention_parse(mode, &attrs->retention) && document_date(until, &attrs->until_ms) &&
+    return s3_retention_parse(mode, &attrs->retention) && date_parse(until, &attrs->until_ms) &&
            attrs->until_ms < INT64_MAX / (int64_t)NS_PER_MS;
 }
 

@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/date.h"
 #include "gw/s3/protocol/http.h"
 
 /* The program never leaves the locale "C", in which strptime() and strftime() speak HTTP. */
@@ -14,7 +15,7 @@ static bool date_parse_as(const char *text, const char *format, int64_t *seconds
     struct tm tm = {0};
     const char *end = strptime(text, format, &tm);
 
-    if (end == NULL || *end != '\0')
+    if (end == NULL || *end != '\0' || !date_day_exists(&tm))
         return false;
     *seconds = timegm(&tm);
     return *seconds >= FIRST && *seconds <= LAST;

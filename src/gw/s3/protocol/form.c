@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/date.h"
 #include "volume/bucket/document.h"
 
 static bool is_named(struct slice name, const char *pattern)
@@ -229,7 +230,7 @@ static enum s3_error judge(struct verdict *v, json_t *policy, int64_t now_s)
     int64_t expires_ms;
 
     if (!document_has_only(policy, "expiration conditions") || json_array_size(conditions) == 0 ||
-        !document_date(document_member(policy, "expiration"), &expires_ms))
+        !date_parse(document_member(policy, "expiration"), &expires_ms))
         return S3_INVALID_POLICY_DOCUMENT;
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         if (!apply_condition(v, json_array_get(conditions, i)))
