@@ -444,8 +444,10 @@ static bool admin_validate(struct admin_op *op)
 
 static void admin_route_start(struct admin_op *op)
 {
-    if (scope_admit(op) && admin_validate(op) && subject_pin(op))
-        op->route->start(op);
+    if (!scope_admit(op) || !admin_validate(op) || !subject_pin(op))
+        return;
+    admin_audit_resolve(op);
+    op->route->start(op);
 }
 
 static void admin_finish(struct admin_op *op)

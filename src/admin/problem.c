@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/redact.h"
 #include "meta/level.h"
 
 static const struct {
@@ -23,6 +24,7 @@ static const struct {
 static void problem_write(char *dst, const char *fmt, va_list args)
 {
     vsnprintf(dst, PROBLEM_TEXT_MAX, fmt, args);
+    redact(dst); /* errors quote their input, and end up in logs and tickets */
 }
 
 int problem_set(struct problem *p, enum problem_kind kind, const char *code, const char *fmt, ...)

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/redact.h"
 
 /* The longest values, once escaped. Each has its own limit, so none can push another off the line. */
 enum { WORD_MAX = 64, PHRASE_MAX = 240, TARGET_MAX = 1200, DETAIL_MAX = 1400, KEYS_MAX = 256 };
@@ -53,8 +54,13 @@ static void put(struct line *line, const char *text)
 /* Percent-encoding leaves no quote in a value, so every reader agrees on where it ends. */
 static void put_text(struct line *line, const char *key, const char *value, size_t max)
 {
+    char redacted[AUDIT_LINE_MAX];
+
     if (value == NULL || value[0] == '\0')
         return;
+    snprintf(redacted, sizeof(redacted), "%s", value);
+    redact(redacted);
+    value = redacted;
     put(line, " ");
     put(line, key);
     put(line, "=\"");

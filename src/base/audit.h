@@ -7,8 +7,8 @@
  *                                      .target = image,
  *                                      .result = "not_attached"});
  *
- * Any text may be NULL or come from a stranger: it is quoted, escaped and truncated here. It must
- * hold no secret. The log level does not apply.
+ * Any text may be NULL or come from a stranger: it is redacted (base/redact.h), quoted, escaped and
+ * truncated here. A caller leaves out the secrets that it knows of. The log level does not apply.
  *
  * Only refusals are rate-limited, per source, so that one client's flood does not hide another's.
  *

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/redact.h"
 #include "base/text.h"
 
 enum { LINE_SIZE = 1024, TEXT_SIZE = 768, LINES_PER_SECOND_MAX = 50 };
@@ -190,6 +191,7 @@ void log_line(struct log_site *site, enum log_level level, const char *sub, cons
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
+    redact(text);
 
     line_put(&line, log_priority(level));
     for (char *at = text; (at = strstr(at, "sub=")) != NULL;)

@@ -31,6 +31,11 @@ enum {
 
 #define SEAL_MARK '$'
 
+static inline size_t seal_text_len(size_t plain_len)
+{
+    return 1 + SEAL_ID + (SEAL_NONCE + plain_len + SEAL_TAG + 2) / 3 * 4;
+}
+
 /* Is it one, by its looks? */
 bool seal_is_text(const char *text);
 

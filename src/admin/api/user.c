@@ -223,10 +223,31 @@ static void admin_user_created(struct admin_op *op)
     admin_answer(op, 201, object);
 }
 
+/* Whoever finds a leaked token may not know its user. From here on, the request names that user. */
+static void resolve_token(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    char hash[USER_HASH_TEXT];
+    struct user u;
+
+    user_hash(op->name, hash);
+    for (const struct map_setting *t = m->settings; t < m->settings + m->settings_count; t++) {
+        if (user_of_setting(t, &u) && strcmp(u.hash, hash) == 0) {
+            str_copy(op->name, sizeof(op->name), u.name);
+            return;
+        }
+    }
+}
+
 static void admin_user_delete(struct admin_op *op)
 {
-    struct user_new *u = admin_memory(op, sizeof(*u));
+    const bool may_be_token = strlen(op->name) >= USER_NAME_MAX;
 
+    if (may_be_token && admin_look_first(op))
+        return;
+    if (may_be_token)
+        resolve_token(op);
+    struct user_new *u = admin_memory(op, sizeof(*u));
     snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%.100s", op->name);
     op->u.call.command =
         (struct meta_command){.kind = META_SETTING_SET, .name = u->setting, .value = ""};

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/pool.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/level.h"
@@ -302,6 +303,9 @@ static const char *name_of_change(const struct admin_op *op, const json_t *answe
 {
     static const char *const keys[] = {"name", "user", "volume", "snapshot"};
 
+    if (strncmp(op->name, REF_PREFIX, strlen(REF_PREFIX)) == 0 &&
+        op->origin.subject.name[0] != '\0')
+        return op->origin.subject.name;
     for (size_t i = 0; i < COUNT_OF(keys) && op->name[0] == '\0'; i++) {
         const char *name = json_string_value(json_object_get(answer, keys[i]));
         const char *given = body_text(op->body, keys[i]);
@@ -378,6 +382,7 @@ static void say_body(const struct admin_op *op, char *dst, size_t size)
     {
         char said[META_NAME_MAX];
         say_key(key, value, said, sizeof(said));
+        redact(said);
         if (len < size)
             len += (size_t)snprintf(dst + len, size - len, "%s %s", len == 0 ? ":" : ",", said);
     }
@@ -424,7 +429,10 @@ void events_note_change(struct events *e, const struct admin_op *op, const json_
 
     if (r->method == ROUTE_GET)
         return;
-    const char *name = (r->event_flags & EVENT_NO_NAME) == 0 ? name_of_change(op, answer) : "";
+    char name[HTTP_PATH_MAX];
+    snprintf(name, sizeof(name), "%s",
+             (r->event_flags & EVENT_NO_NAME) == 0 ? name_of_change(op, answer) : "");
+    redact(name); /* before it is cut short */
     struct note n = note_of((r->event_flags & EVENT_EVERYDAY) != 0 ? META_EVENT_EVERYDAY : "change",
                             "%s%s%.50s", r->event, name[0] != '\0' ? " " : "", name);
     const size_t len = strlen(n.text);
@@ -432,6 +440,7 @@ void events_note_change(struct events *e, const struct admin_op *op, const json_
         say_body(op, n.text + len, sizeof(n.text) - len);
     else
         say_more(op, answer, n.text + len, sizeof(n.text) - len);
+    redact(n.text);
     snprintf(n.by, sizeof(n.by), "%.40s%s%.70s", user, user[0] != '\0' ? " at " : "",
              e->admin->config.node_name);
     if (e->admin->map != NULL && e->admin->map->level >= META_LEVEL_SETTINGS)

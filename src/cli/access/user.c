@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "cli/cli.h"
 #include "cli/request.h"
+#include "host/token.h"
 
 int cli_user_create(struct cli *c, struct problem *p)
 {
@@ -43,12 +44,19 @@ int cli_user_list(struct cli *c, struct problem *p)
 
 int cli_user_delete(struct cli *c, struct problem *p)
 {
+    char found[TOKEN_TEXT_MAX];
+    struct identity id;
     json_t *reply;
 
+    if (token_find(c->args[0], strlen(c->args[0]), found) && token_parse(found, &id)) {
+        problem_set(p, PROBLEM_NOT_FOUND, "user_not_found", "this is a join token, not a user's");
+        problem_action(p, "revoke it with skerry token revoke");
+        return -1;
+    }
     if (cli_request(c, "DELETE users/{name}", c->args[0], NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        printf("The token of %s is not valid any more.\n", c->args[0]);
+        printf("The token of %s is not valid any more.\n", cli_text_of(reply, "name"));
     json_decref(reply);
     return 0;
 }

@@ -3,7 +3,8 @@
  * cluster. Whoever does not answer is left out, and README.txt says so.
  *
  * Nothing secret comes in, because nothing is asked for that has it: of the replicated state only
- * some tables are taken, and of the node directory only the node file.
+ * some tables are taken, and of the node directory only the node file. Secrets that people have put
+ * there, or that an earlier release has logged, are masked.
  */
 
 #include <errno.h>
@@ -21,6 +22,7 @@
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "cli/cli.h"
 #include "cli/monitor/tar.h"
@@ -63,8 +65,9 @@ static void miss(struct bundle *b, const char *name, const char *why)
     json_array_append_new(b->missing, json_string(name));
 }
 
-static void add(struct bundle *b, const char *name, const char *what, const char *text)
+static void add(struct bundle *b, const char *name, const char *what, char *text)
 {
+    redact(text);
     size_t len = strlen(text), cut = len > PART_MAX ? PART_MAX : len;
 
     if (b->bytes + cut > BUNDLE_MAX) {
