@@ -1,6 +1,7 @@
 #include "cli/cli.h"
 
 #include "cli/access/recovery_key.h"
+#include "cli/access/token_cmd.h"
 #include "cli/cluster/encryption.h"
 #include "cli/cluster/stop.h"
 #include "cli/offline/recover_disks.h"
@@ -613,8 +614,14 @@ const struct cli_command cli_commands[] = {
     {"token", "create", "", 0, 0, token_create_options, "create a single-use join token",
      "Works offline. To pass it on unseen: `skerry token create | ssh HOST skerry join -`.",
      cli_token_create},
-    {"token", "revoke", "TOKEN", 1, 1, NULL, "revoke a join token",
-     "Applies to unused tokens from `token create`.", cli_token_revoke},
+    {"token", "list", "", 0, 0, NULL, "list unused join tokens",
+     "A token that was created while its node was down or had no quorum appears once that is over. "
+     "Tokens that `ca rotate` or `host rekey` has ended stay listed until they expire.",
+     cli_token_list},
+    {"token", "revoke", "ID|TOKEN|-", 1, 1, NULL, "revoke a join token",
+     "Applies to unused tokens from `token create`. The ID is in `token list` and the audit log. "
+     "With `-`, it reads the token or ID from standard input.",
+     cli_token_revoke},
     {"token", "show", "", 0, 0, NULL, "print the permanent join token",
      "It admits any number of nodes, until this node is removed or rekeyed, or the CA is rotated. "
      "Prefer `token create` "
@@ -652,8 +659,8 @@ const struct cli_command cli_commands[] = {
      "`[http] api` on. Root on a node needs no token.",
      cli_user_create},
     {"user", "list", "", 0, 0, NULL, "list admin API users", NULL, cli_user_list},
-    {"user", "delete", "NAME", 1, 1, NULL, "delete a user and revoke their token", NULL,
-     cli_user_delete},
+    {"user", "delete", "NAME", 1, 1, NULL, "delete a user and revoke their token",
+     "The token itself may be given instead of the name.", cli_user_delete},
     {"ca", "show", "", 0, 0, NULL, "print the cluster's CA certificate",
      "It is public, and the same on all nodes. For HTTPS clients: `skerry ca show > skerry.pem`, "
      "then for example `aws --ca-bundle skerry.pem`.",

@@ -5,6 +5,7 @@
 
 #include "host/audit_spool.h"
 #include "host/setup.h"
+#include "host/token_spool.h"
 #include "net/authority.h"
 #include "net/token.h"
 #include "host/keyring.h"
@@ -44,12 +45,19 @@ int credentials_ca(const char *dir, char dst[CREDENTIALS_CA_MAX], struct problem
 }
 
 /* By the name under which its join will be logged. */
-static void audit_token(const char *dir, uint64_t token, bool is_client)
+static void audit_token(const char *dir, const struct grant_terms *terms)
 {
     char name[sizeof("token:") + NET_TOKEN_NAME] = "token:";
+    struct audit_detail detail = {.len = 0};
 
-    net_token_name(token, name + strlen(name));
-    audit_spool_add(dir, AUDIT_SECRET, is_client ? "token create --client" : "token create", name);
+    net_token_name(terms->token, name + strlen(name));
+    audit_detail_add(&detail, "until_ms=%u000", net_token_until(terms->token));
+    if (terms->is_client)
+        audit_detail_add(&detail, "pool=%s prefix=%s read_only=%s", terms->pool, terms->prefix,
+                         terms->read_only ? "true" : "false");
+    audit_spool_add_detailed(dir, AUDIT_SECRET,
+                             terms->is_client ? "token create --client" : "token create", name,
+                             detail.text);
 }
 
 /* With the addresses that the node knows now. `nodes` NULL: the token has no keys. */
@@ -100,7 +108,9 @@ int credentials_join_token(const char *dir, const struct identity *id, time_t ex
     else
         memcpy(token.secret, id->secret, sizeof(token.secret));
     token_make(&token, dst, TOKEN_TEXT_MAX);
-    if (expires != 0)
-        audit_token(dir, token.token, client != NULL);
+    if (expires != 0) {
+        audit_token(dir, &terms);
+        token_spool_add(dir, &terms);
+    }
     return 0;
 }

@@ -23,6 +23,7 @@
 #include "net/tls.h"
 #include "node/contacts.h"
 #include "node/internal.h"
+#include "node/token_records.h"
 #include "node/watchdog.h"
 
 enum {
@@ -156,6 +157,8 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
     n->is_io_flusher = io_flusher_enable();
     if (n->conf.mistake[0] != '\0')
         log_warn("node", "%s", n->conf.mistake);
+    if (n->conf.warning[0] != '\0')
+        log_warn("node", "%s", n->conf.warning);
     if (n->conf.tls == CONF_TLS_OFF)
         setup_warn_open("the node", &n->conf.listen);
     if (!n->conf.nbd_off && n->conf.nbd_tls != NBD_TLS_REQUIRED)
@@ -272,6 +275,7 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
         node_host_keys_reload(n);
         node_measure_dir(n);
         node_check_kernel_clients(n);
+        node_store_token_records(n);
         audit_spool_drain(n->conf.dir);
         audit_tick();
         allocator_trim_if_requested();

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "cli/access/token_cmd.h"
 #include "cli/cluster/setup_mount.h"
 #include "cli/cluster/setup_service.h"
 #include "host/audit_spool.h"
@@ -101,19 +102,6 @@ int cli_init(struct cli *c, struct problem *p)
     return service_start(c, p);
 }
 
-/* A saved token has nothing but white space around it; a longer file is something else. */
-enum { SETUP_TOKEN_FILE_MAX = 4096 };
-
-/* Reads everything; but on a terminal only one line, since nobody knows there that Ctrl-D ends the
- * input. */
-static size_t setup_read_text(FILE *file, char *dst, size_t dst_size)
-{
-    if (!isatty(fileno(file)))
-        return fread(dst, 1, dst_size, file);
-    fprintf(stderr, "token: ");
-    return fgets(dst, (int)dst_size, file) != NULL ? strlen(dst) : 0;
-}
-
 static void setup_warn_readable(FILE *file, const char *path)
 {
     struct stat st;
@@ -126,10 +114,10 @@ static void setup_warn_readable(FILE *file, const char *path)
 static int setup_read_token(const char *path, char token[TOKEN_TEXT_MAX], struct problem *p)
 {
     const char *name = path != NULL ? path : "standard input";
-    char text[SETUP_TOKEN_FILE_MAX];
+    char text[CLI_TOKEN_FILE_MAX];
     FILE *file = path != NULL ? fopen(path, "re") : stdin;
     errno = file != NULL ? 0 : errno;
-    size_t len = file != NULL ? setup_read_text(file, text, sizeof(text)) : 0;
+    size_t len = file != NULL ? cli_read_token_text(file, text, sizeof(text)) : 0;
     int error = file == NULL || ferror(file) ? errno : 0;
     if (file != NULL && path != NULL) {
         setup_warn_readable(file, path);

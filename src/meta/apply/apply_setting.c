@@ -31,9 +31,11 @@ static bool has_room(struct meta_state *s, const struct meta_command *c, struct 
     char kind[META_NAME_MAX];
 
     snprintf(kind, sizeof(kind), "%.*s", (int)strcspn(c->name, "./") + 1, c->name);
-    const uint32_t most = is_rule(kind)                 ? META_RULES_MAX
-                          : strcmp(kind, "token/") == 0 ? META_TOKENS_MAX
-                                                        : META_SETTINGS_MAX;
+    const bool is_token =
+        strcmp(kind, "token/") == 0 || strcmp(kind, META_TOKEN_RECORD_PREFIX) == 0;
+    const uint32_t most = is_rule(kind) ? META_RULES_MAX
+                          : is_token    ? META_TOKENS_MAX
+                                        : META_SETTINGS_MAX;
     if (state_settings_like(s, kind, c->time_ms) < most)
         return true;
     if (is_rule(kind))

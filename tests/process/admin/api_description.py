@@ -88,6 +88,9 @@ DELETIONS = [
     ("DELETE", "buckets/bucket"),
     ("DELETE", "volumes/s3"),
     ("DELETE", "users/u"),
+    ("POST", "tokens", {"id": "00ffffffff000001", "client": True, "prefix": "vms/"}),
+    ("POST", "tokens", {"id": "00ffffffff000002"}),
+    ("DELETE", "tokens/00ffffffff000002"),
     ("DELETE", "settings/trash.keep"),
     ("DELETE", "pools/p"),
     ("POST", "disks", {"path": f"{DIR}/disk2", "size_bytes": 256 << 20, "sparse": True, "encrypt": True}),
@@ -103,7 +106,7 @@ DELETIONS = [
 ]
 # These succeed only with another host, or after a failure.
 NOT_RUN = {("DELETE", "nodes/{name}"), ("DELETE", "osds/{name}"), ("POST", "osds/{name}/lost"),
-           ("POST", "pools/{name}/accept-loss"), ("DELETE", "tokens/{name}"),
+           ("POST", "pools/{name}/accept-loss"),
            ("POST", "backup-targets/{name}/follow"), ("POST", "backup-targets/{name}/promote")}
 
 api = Api(f"{DIR}/n.sock")

@@ -12,6 +12,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tarfile
 import time
 import urllib.parse
 
@@ -303,6 +304,106 @@ def lines():
     assert "sub=audit" not in json.dumps(Api(NODES[0]["admin"])("GET", "log"))
 
 
+# ---- input ----
+
+def run(*words):
+    return subprocess.run([SKERRY, "--dir", NODES[0]["dir"], *words], capture_output=True, text=True, timeout=60)
+
+
+def check_misplaced_secrets():
+    cli(f"recovery-key create {DIR}/key")
+    token, join_token, nvme = user("leaky"), cli("token create")["token"], nvme_dhchap.new_secret()
+    recovery_key = pathlib.Path(DIR, "key").read_text().split(" = ")[1].split()[0]
+    s3_secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
+    typed = [token, join_token, nvme, recovery_key, s3_secret, "https://ann:hunter2-hunter2@s3.example/b"]
+    cores = [token[7:23], join_token[40:56], nvme[12:28], recovery_key[:16], s3_secret[:12], "hunter2"]
+    cli("image create described 1M")
+    for secret, core in zip(typed, cores):
+        for text in secret, urllib.parse.quote(secret, safe=""):
+            for words in (["image", "delete", text, "--yes"], ["pool", "set", text, "--replicas", "2"],
+                          ["bucket", "delete", text], ["config", "set", "trash.keep", text], ["host", "remove", text]):
+                assert core not in run(*words).stderr, words
+            run("image", "set", "described", "--description", text[:120])
+            run("image", "create", text, "1M")
+            s3(None, "GET", "/" + urllib.parse.quote(text, safe=""), status=403)
+    formless = ["an-imported-secret", os.urandom(32).hex()]
+    Api(NODES[0]["admin"])("POST", "s3-keys", {"user": "moved", "id": "gallery", "secret": formless[0]})
+    for secret in formless:
+        cli(f"user delete {secret}", fails=True)
+
+    pathlib.Path(NODES[0]["dir"], "node.conf").write_text(f"# {token}\n")
+    cli(f"support-bundle {DIR}/bundle.tar")
+    with tarfile.open(f"{DIR}/bundle.tar") as bundle:
+        assert "here-own-node.conf" in " ".join(bundle.getnames())
+    assert not [core for core in cores if core.encode() in pathlib.Path(DIR, "bundle.tar").read_bytes()]
+
+    assert cli(f"user delete {token}")["name"] == "leaky"
+    assert "leaky" not in [row["name"] for row in cli("user list")]
+    log.one(type="change", action="deleteUser", target="leaky", result="ok")
+    assert_hidden(*cores, *formless)
+
+
+def check_resolved_names():
+    ref = cli("image create payroll 1M")["ref"]
+    snapshot = cli(f"snapshot create {ref}@s") and cli("snapshot show payroll@s")["ref"]
+    log.one(type="change", action="createSnapshots", detail="images=payroll")
+    cli(f"snapshot delete {snapshot} --yes")
+    log.one(type="change", action="deleteSnapshot", target="payroll@s", detail=f"target_ref={snapshot}")
+    Api(NODES[0]["admin"])("DELETE", f"images/{ref}")
+    cli("trash purge --all --yes")
+    for action in "deleteImage", "purgeImage":
+        log.one(type="change", action=action, target="payroll", detail=f"target_ref={ref}")
+        log.wait(type="commit", action=action, target="payroll")
+    volume = cli("volume create home")["ref"]
+    cli(f"export add {volume} 10.0.0.0/24")
+    cli(f"export remove {volume} 10.0.0.0/24")
+    log.one(type="change", action="removeExport", target="home", detail="network=10.0.0.0/24")
+    cli("osd set 1 --tag rack-a")
+    log.one(type="change", target="osd.1", detail="tags=rack-a")
+    token = cli("token create --client --prefix vms/")
+    log.wait(type="secret", target=f"token:{token['id']}", detail="prefix=vms/")
+
+
+def check_times_and_keys():
+    for words in ["config", "set", "trash.keep"], ["s3", "key", "create", "ann", "--expires"], ["token", "create", "--for"]:
+        capital, small = run(*words, "6M"), run(*words, "6m")
+        assert capital.returncode == small.returncode == run(*words, "1y").returncode == 0, words
+        assert "warning" in capital.stderr and "warning" not in small.stderr, words
+    assert run("config", "set", "trash.keep", "6M") and cli("config get trash.keep")["value"] == "6m"
+    pathlib.Path(DIR, "months.conf").write_text("[disk]\nscrub_period = 6M\n")
+    checked = run("node", "--check", f"{DIR}/months.conf")
+    assert checked.returncode == 0 and "warning" in checked.stderr, checked
+
+    assert "invalid_time" in cli("s3 key create ann --expires 2035-02-30", fails=True)
+    cli("bucket create dated")
+    for day, fails in ("02-30", True), ("02-28", False):
+        rules = {"Rules": [{"ID": "a", "Status": "Enabled", "Prefix": "", "Expiration": {"Date": f"2035-{day}T00:00:00Z"}}]}
+        policy = {"Version": "2012-10-17", "Statement": {
+            "Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::dated/*",
+            "Condition": {"DateGreaterThan": {"aws:CurrentTime": f"2035-{day}"}}}}
+        for flag, document in ("--lifecycle", rules), ("--policy", policy):
+            cli(f"bucket set dated {flag} {json.dumps(document, separators=(',', ':'))}", fails=fails)
+    for given, shown in ("2w", "14d"), ("365d", "365d"), ("7years", "7y"):
+        cli(f"bucket set dated --versioning enabled --object-lock governance:{given}")
+        assert cli("bucket show dated")["object_lock"] == f"governance:{shown}"
+    cli("bucket set dated --object-lock governance:36h", fails=True)
+
+    pathlib.Path(DIR, "pasted").write_text(pathlib.Path(DIR, "key").read_text().replace("\n", " "), "utf-16")
+    cli(f"recovery-key verify {DIR}/pasted")
+    pathlib.Path(DIR, "secret").write_text(f"vm host:\r\n{nvme_dhchap.new_secret()}\r\n", "utf-16")
+    cli(f"image attach described {nvme_host.HOST} --from 127.0.0.1 --dhchap-secret-file {DIR}/secret")
+    enable_api(NODES[:1])
+    pathlib.Path(DIR, "token").write_text(json.dumps(cli("user create pasted --role viewer"), indent=1), "utf-16")
+    address = urllib.parse.urlparse(NODES[0]["metrics"]).netloc
+    until(lambda: cli(f"image list --connect http://{address} --token-file {DIR}/token"))
+
+
+def misplaced_input():
+    check_misplaced_secrets()
+    check_resolved_names()
+    check_times_and_keys()
+
+
 # ---- kills ----
 
 def kills():
@@ -401,4 +502,4 @@ def upgrade():
         log.wait(type="commit", node=node["name"], user=UID, target="audit.s3_objects", detail="value=on")
 
 
-{"lines": lines, "kills": kills, "stall": stall, "upgrade": upgrade}[SCENARIO]()
+{"lines": lines, "input": misplaced_input, "kills": kills, "stall": stall, "upgrade": upgrade}[SCENARIO]()

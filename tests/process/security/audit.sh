@@ -1,9 +1,10 @@
 #!/bin/bash
 # The audit log of a running cluster.
 #
-#   tests/process/security/audit.sh BUILD_DIR lines|kills|stall|upgrade
+#   tests/process/security/audit.sh BUILD_DIR lines|input|kills|stall|upgrade
 #
 #   lines     each interface logs who did what, at any log level; no secrets, no forged lines, limited refusals
+#   input     misplaced secrets are masked, refs are resolved, and durations, dates and keys are read one way
 #   kills     of 2,000 changes with leader kills, every acknowledged one is logged with its actor
 #   stall     a node serves on while nobody reads its log, and loses no line
 #   upgrade   upgraded nodes log their requests beside nodes of release 0.3, and all log commits afterwards

@@ -38,6 +38,30 @@ refuses "$token" 'used or revoked' revoked
 refused 2 'cannot be revoked' "$skerry" --admin "$dir/n1.sock" token revoke "$("$skerry" token show --dir "$dir/n1")"
 refused 2 'not a time' "$skerry" token create --dir "$dir/n1" --for 3s
 
+listed() { cli token list -o json | jq -r '.[].id' | sort | xargs; }
+is_listed() { [ "$(listed)" = "$1" ]; }
+until_true 20 cli token list || fail "token list"
+is_listed "" || fail "a used or revoked token is listed"
+client=$(create --client --prefix vms/ --read-only -o json)
+cli token list -o json | jq -e --argjson t "$client" '. == [{id: $t.id, role: "client", pool: null, prefix: "vms/", read_only: true,
+    created_on: "one", until: $t.until}]' >/dev/null || fail "a new token is not listed at once, with its scope"
+cli token revoke "token:$(jq -r .id <<<"$client")" -o json | jq -e .was_known >/dev/null || fail "token revoke token:ID"
+token=$(create -o json)
+cli token revoke "$(jq -r .id <<<"$token")" >/dev/null || fail "token revoke ID"
+refuses "$token" 'used or revoked' 'revoked-by-id'
+token=$(create)
+fold -w 60 <<<"$token" | cli token revoke - >/dev/null || fail "token revoke -"
+refuses "$token" 'used or revoked' 'revoked-from-stdin'
+cli token revoke 00ffffffff000001 -o json 2>/dev/null | jq -e '.was_known == false' >/dev/null || fail "a mistyped ID passes for a known one"
+is_listed "" || fail "a revoked token is listed"
+
+kill "${pids[-1]}"
+wait "${pids[-1]}" || true
+offline=$(create -o json | jq -r .id)
+"$skerry" node --dir "$dir/n1" --admin "$dir/n1.sock" --nbd off --nfs off --s3 off --http off >>"$dir/n1.log" 2>&1 &
+pids+=($!)
+until_true 30 is_listed "$offline" || fail "a token from while the node was down is not listed"
+
 # Tokens as release 0.3 made them from the shared secret.
 make() { # SECONDS SECRET
     python3 - "$dir/n1/identity" "$1" "$2" "$port" <<'PY'

@@ -55,7 +55,7 @@ refused 2 'different clusters' "$skerry" --dir "$dir/other" --admin "$dir/n.sock
 [ "$(wc -l <"$dir/routes")" -ge 50 ] || fail "only $(wc -l <"$dir/routes") routes are described"
 # Who only looks changes nothing, and what lets others in, or loses data, is for admins.
 grep -Ev ' GET ' "$dir/routes" | grep -E '^(metrics|viewer)' && fail "a viewer may change something"
-grep -E ' (users|tokens/none|disks|authority|meta|osds/none/lost)$' "$dir/routes" | grep -Ev '^admin|^viewer GET (disks|authority)$' &&
+grep -E ' (users|tokens|tokens/none|disks|authority|meta|osds/none/lost)$' "$dir/routes" | grep -Ev '^admin|^viewer GET (disks|authority)$' &&
     fail "what is for admins is for others"
 [ "$(awk '$1 == "metrics" { print $3 }' "$dir/routes" | sort | xargs)" = "openapi.json session status" ] ||
     fail "monitoring may see more than the status and its own user"

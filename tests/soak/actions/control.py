@@ -31,10 +31,12 @@ def await_rotation(soak):
     soak.advice.pursue("the CA rotation ends", lambda: soak.admin.get("authority")["state"] == "settled")
 
 
-@cluster_action("POST authority", "DELETE tokens/{name}")
+@cluster_action("POST authority", "POST tokens", "DELETE tokens/{name}")
 def revoke_token_and_rotate_ca(soak, dice):
-    soak.admin.cli(f"token revoke {soak.admin.cli('token create')['token']}")
-    soak.admin.routes_used().add("DELETE tokens/{name}")  # only the command can find a token's number
+    token = soak.admin.cli("token create")["id"]
+    soak.admin.routes_used().add("POST tokens")  # the command has sent it
+    soak.admin("DELETE", f"tokens/{token}")
+    assert token not in [row["id"] for row in soak.admin.get("tokens")], "a revoked token is listed"
     with soak.nodes.handover():  # every connection is renewed, and a handshake that times out counts as a broken link
         soak.admin("POST", "authority", {})
         await_rotation(soak)

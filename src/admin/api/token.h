@@ -1,0 +1,25 @@
+/*
+ * Records of join tokens, for `skerry token list`. A record has no secret, and no say in whether a token works.
+ *
+ * It is the setting `issued/ID`, until the token expires: "NODE RIGHTS POOL:PREFIX". NODE is the issuer's
+ * number. RIGHTS is `node`, `client` or `reader`, a read-only client host.
+ */
+
+#ifndef ADMIN_API_TOKEN_H
+#define ADMIN_API_TOKEN_H
+
+#include <jansson.h>
+
+#include "admin/problem.h"
+#include "meta/command.h"
+
+struct token_record {
+    char name[META_NAME_MAX], value[META_NAME_MAX];
+};
+
+/* From the body of POST tokens, which need not have been validated. The command points into `record`,
+ * and needs META_LEVEL_TOKEN_LIST. 0, or -1 with the problem. */
+int token_record_command(const json_t *body, uint32_t node, struct token_record *record,
+                         struct meta_command *out, struct problem *p);
+
+#endif /* ADMIN_API_TOKEN_H */
