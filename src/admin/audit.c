@@ -49,7 +49,7 @@ struct meta_origin admin_origin(struct admin_op *op)
     o->peer = op->req->peer;
     str_copy(o->by, sizeof(o->by), op->req->by);
     snprintf(o->target, sizeof(o->target), "%.*s", META_ORIGIN_TEXT_MAX - 1,
-             target_of(op, op->body));
+             op->missing == NULL ? target_of(op, op->body) : "");
     redact(o->target); /* it is stored in the Raft log */
     return (struct meta_origin){.actor = actor_of(op->req->is_remote, &o->peer, o->by),
                                 .action = op->route->id,

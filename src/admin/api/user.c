@@ -239,22 +239,28 @@ static void resolve_token(struct admin_op *op)
     }
 }
 
+/*
+ * Deleting nothing would be a commit too, and the unknown name, which may be a secret, would reach the Raft log and
+ * the audit log. So a name that no user can have is submitted: it still finds the result of a repeated request.
+ */
 static void admin_user_delete(struct admin_op *op)
 {
-    const bool may_be_token = strlen(op->name) >= USER_NAME_MAX;
+    struct problem p;
 
-    if (may_be_token && admin_look_first(op))
+    if (admin_look_first(op))
         return;
-    if (may_be_token)
-        resolve_token(op);
+    resolve_token(op);
     struct user_new *u = admin_memory(op, sizeof(*u));
     snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%.100s", op->name);
-    op->u.call.command =
-        (struct meta_command){.kind = META_SETTING_SET, .name = u->setting, .value = ""};
-    if (strlen(op->name) < USER_NAME_MAX && name_is_valid(op->name))
+    const bool exists = map_setting(op->admin->map, u->setting) != NULL;
+    op->u.call.command = (struct meta_command){
+        .kind = META_SETTING_SET, .name = exists ? u->setting : USER_PREFIX "-", .value = ""};
+    if (exists) {
         admin_submit(op);
-    else
-        admin_answer_not_found(op, "user");
+        return;
+    }
+    admin_say_not_found(op, "user", &p);
+    admin_submit_missing(op, &p);
 }
 
 static void admin_user_deleted(struct admin_op *op)

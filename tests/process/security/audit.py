@@ -347,7 +347,7 @@ def check_resolved_names():
     ref = cli("image create payroll 1M")["ref"]
     snapshot = cli(f"snapshot create {ref}@s") and cli("snapshot show payroll@s")["ref"]
     log.one(type="change", action="createSnapshots", detail="images=payroll")
-    cli(f"snapshot delete {snapshot} --yes")
+    cli(f"snapshot delete {snapshot}")
     log.one(type="change", action="deleteSnapshot", target="payroll@s", detail=f"target_ref={snapshot}")
     Api(NODES[0]["admin"])("DELETE", f"images/{ref}")
     cli("trash purge --all --yes")
@@ -375,7 +375,7 @@ def check_times_and_keys():
     assert checked.returncode == 0 and "warning" in checked.stderr, checked
 
     assert "invalid_time" in cli("s3 key create ann --expires 2035-02-30", fails=True)
-    cli("bucket create dated")
+    cli("bucket create dated --user ann")
     for day, fails in ("02-30", True), ("02-28", False):
         rules = {"Rules": [{"ID": "a", "Status": "Enabled", "Prefix": "", "Expiration": {"Date": f"2035-{day}T00:00:00Z"}}]}
         policy = {"Version": "2012-10-17", "Statement": {

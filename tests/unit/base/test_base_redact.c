@@ -78,8 +78,8 @@ static void percent_encoding_hides_no_secret(void **state)
 static void names_paths_and_hashes_stay(void **state)
 {
     static const char *const texts[] = {
-        "restic/data/9f/" HEX64,
-        HEX64 HEX64,
+        ("restic/data/9f/" HEX64),
+        (HEX64 HEX64),
         "da39a3ee5e6b4b0d3255bfef95601890afd80709",
         "pvc-0b9a7a52-6f3c-4c1e-9d52-7a1f0c9e8b11",
         "skerry_osd_used_bytes",

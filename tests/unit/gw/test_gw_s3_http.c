@@ -273,6 +273,7 @@ static void dates_have_three_forms(void **state)
     s3_date_http(784111777, text);
     assert_string_equal(text, same[0]);
     assert_false(s3_date_parse(str("tomorrow"), &seconds));
+    assert_false(s3_date_parse(str("Fri, 30 Feb 2035 00:00:00 GMT"), &seconds));
     /* What is read can be written, also behind a leap second. */
     assert_true(s3_date_parse(str("Fri, 31 Dec 9999 23:59:59 GMT"), &seconds));
     s3_date_http(seconds, text);
