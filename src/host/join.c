@@ -21,7 +21,9 @@ enum {
     JOIN_TOTAL_MS = 15000,
     JOIN_ATTEMPT_MS = 4000,
     JOIN_ELECTION_MS = 3000,
-    JOIN_PAUSE_MS = 100
+    JOIN_PAUSE_MS = 100,
+    JOIN_CLASH_MS = 6000,
+    JOIN_CLASH_PAUSE_MS = 1000
 };
 
 struct join {
@@ -34,6 +36,7 @@ struct join {
     struct rpc_call call;
     uint64_t end_ns;
     uint64_t no_leader_ns; /* when a contact first said that it knows no leader; 0: none has */
+    uint64_t clash_ns;     /* when a contact first said that the address is taken; 0: none has */
     uint32_t contact;      /* whose turn it is */
     uint32_t attempts;
     bool under_way;
@@ -113,6 +116,19 @@ static bool join_has_no_leader(const struct join *j)
            loop_now(j->loop) - j->no_leader_ns >= JOIN_ELECTION_MS * NS_PER_MS;
 }
 
+/* A node that has just died counts as running for some seconds, and its successor may already be joining. */
+static bool join_awaits_address(struct join *j)
+{
+    const uint64_t now = loop_now(j->loop);
+
+    if (j->answer.code != -EADDRINUSE)
+        return false;
+    if (j->clash_ns == 0)
+        j->clash_ns = now;
+    return now - j->clash_ns < JOIN_CLASH_MS * NS_PER_MS &&
+           now + JOIN_ATTEMPT_MS * NS_PER_MS < j->end_ns;
+}
+
 static void join_step(struct task *task)
 {
     struct join *j = container_of(task, struct join, task);
@@ -130,7 +146,10 @@ static void join_step(struct task *task)
         j->attempts++;
         if (c->answered && c->status == -EAGAIN && j->no_leader_ns == 0)
             j->no_leader_ns = loop_now(j->loop);
-        if (understood || j->refused || join_has_no_leader(j) || loop_now(j->loop) >= j->end_ns) {
+        const bool awaits_address = understood && join_awaits_address(j);
+        const uint64_t pause_ms = awaits_address ? JOIN_CLASH_PAUSE_MS : JOIN_PAUSE_MS;
+        if ((understood && !awaits_address) || j->refused || join_has_no_leader(j) ||
+            loop_now(j->loop) >= j->end_ns) {
             if (!understood)
                 j->answer.code = -EAGAIN;
             loop_stop(j->loop);
@@ -138,7 +157,7 @@ static void join_step(struct task *task)
         }
         c->done = NULL;
         j->contact = (j->contact + 1) % j->id->contacts_count;
-        loop_timer_start(j->loop, &j->pause, loop_now(j->loop) + JOIN_PAUSE_MS * NS_PER_MS);
+        loop_timer_start(j->loop, &j->pause, loop_now(j->loop) + pause_ms * NS_PER_MS);
         return;
     }
     join_ask(j);
