@@ -129,15 +129,14 @@ static bool node_is_drained(const struct cli *c, const char *name)
 bool cli_warn_if_drained(const struct cli *c, const json_t *osd)
 {
     const char *node = cli_text_of(osd, "node");
-    const bool is_drained = node_is_drained(c, node);
 
+    if (!node_is_drained(c, node))
+        return false;
     fflush(stdout);
-    if (is_drained)
-        fprintf(
-            stderr,
+    fprintf(stderr,
             "warning: node %s is drained, so %s gets no data until: skerry node drain %s --undo\n",
             node, cli_text_of(osd, "name"), node);
-    return is_drained;
+    return true;
 }
 
 int cli_add_disk(struct cli *c, const char *name, const char *key_name, json_t **reply,
