@@ -220,6 +220,7 @@ static int gateway_nfs_on_loop(void *arg)
                                     .backend = &g->nfs_backend.base,
                                     .net = g->client.net,
                                     .listen = n->conf.nfs,
+                                    .node = n->identity.node,
                                     .no_port = g != &n->gateways[0],
                                     .sharers = n->gateways_count,
                                     .is_local = n->conf.nfs_hairpin ? address_is_local : NULL};

@@ -241,6 +241,7 @@ struct nfs_server {
     struct nfs_loops *loops; /* the front owns it */
     struct nfs_backend *backend;
     bool (*is_local)(const struct loop_addr *client); /* as in nfs_server_config */
+    uint32_t node;                                    /* likewise */
     struct nfs4 *v4;
     gnutls_hmac_hd_t key;
     uint8_t handles[NFS_HANDLES_CACHED][NFS_HANDLE_SIZE]; /* signed lately; file 0: none */

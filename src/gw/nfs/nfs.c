@@ -84,6 +84,7 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     s->loop = config->loop;
     s->backend = config->backend;
     s->is_local = config->is_local;
+    s->node = config->node;
     s->idle_ns = NFS_IDLE_MS * NS_PER_MS;
     gw_server_init(&s->base, s->loop, &protocol, conns_max);
     int error = gw_server_listen(&s->base, config->no_port ? NULL : &config->listen, NULL, bound);

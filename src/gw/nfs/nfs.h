@@ -96,6 +96,7 @@ struct nfs_server_config {
     struct nfs_backend *backend;
     struct net *net;          /* through which its data goes; may be NULL */
     struct loop_addr listen;  /* port 0: any free one */
+    uint32_t node;            /* its ID in the cluster */
     uint8_t secret[32];       /* the cluster's: handles are signed with it */
     uint32_t connections_max; /* 0: 4096 */
     uint64_t memory_max;      /* bytes of buffers; 0: 64 MiB. With sharers, it takes 5/8 of that */

@@ -401,8 +401,8 @@ int fs_lock_revoke(struct fs_call *c)
     return rc;
 }
 
-/* Behind NAT, the statd at a client's address is the router's. So a higher number means a reboot only if that statd
- * has once shown the client's own. */
+/* The statd at a client's address may be a NAT router's, and a private address may be another host for each node. So
+ * a higher number means a reboot only if the same node has once seen the client's own there. */
 int fs_lock_observe(struct fs_call *c)
 {
     const struct fs_lock *l = &c->req->lock;
@@ -413,11 +413,11 @@ int fs_lock_observe(struct fs_call *c)
         return -ENOLCK;
     if (l->client == 0 || l->boot == 0)
         return -EINVAL;
-    int rc = lock_statd_get(&c->fs->locks, l->client, &confirmed);
+    int rc = lock_statd_get(&c->fs->locks, l->client, c->req->cookie, &confirmed);
     if (rc == 0 && confirmed != 0 && confirmed < l->boot)
         rc = lock_holders_revoke(&c->fs->locks, l->client, confirmed, confirmed);
     if (rc == 0 && c->req->plus && confirmed != l->boot)
-        rc = lock_statd_set(&c->fs->locks, l->client, l->boot);
+        rc = lock_statd_set(&c->fs->locks, l->client, c->req->cookie, l->boot);
     if (rc == 0)
         rc = client_counts(c, &counts);
     c->reply->files_total = counts.holders;

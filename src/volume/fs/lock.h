@@ -28,9 +28,10 @@
  *                   Level 4.
  *   FS_LOCK_CLIENTS cookie: the client of the previous result, or 0; count: bytes at most. Results:
  *                   for each client without a lease, a holder of its latest boot; `end`. Level 5.
- *   FS_LOCK_OBSERVE client, boot: what the statd at the client's address shows; plus: the client has
- *                   locked under that boot, which is stored as confirmed. Revokes the holders of an
- *                   earlier confirmed boot. files_total: as FS_LOCK_RENEW. Level 5.
+ *   FS_LOCK_OBSERVE client, boot: what the statd at the client's address shows; cookie: the node that
+ *                   asked it; plus: the client has locked under that boot, which is stored as
+ *                   confirmed. Revokes the holders of an earlier boot that this node had confirmed.
+ *                   files_total: as FS_LOCK_RENEW. Level 5.
  *
  * FS_WRITE_CHECK, FS_READ_CHECK and FS_SETATTR may name a client and a holder, too. Any request that
  * names a client renews its lease.

@@ -46,7 +46,8 @@ const char lock_schema[] =
     "  WHERE client = (SELECT client FROM lock_holder WHERE holder = old.holder); END;";
 
 const char lock_statd_schema[] = "CREATE TABLE lock_statd (number INTEGER PRIMARY KEY,"
-                                 " client INTEGER NOT NULL UNIQUE, boot INTEGER NOT NULL);";
+                                 " client INTEGER NOT NULL, node INTEGER NOT NULL,"
+                                 " boot INTEGER NOT NULL, UNIQUE (client, node));";
 
 enum { STATD_ROWS_KEPT = 4096 }; /* older rows are kept only for clients that have locks */
 
@@ -62,8 +63,8 @@ static const char *const queries[LOCK_QUERY_COUNT] = {
     [LOCK_CLIENT_NEXT_UNLEASED] = ("SELECT client, (SELECT holder FROM lock_holder"
                                    " WHERE client = c.client ORDER BY boot DESC) FROM lock_client c"
                                    " WHERE client > ?1 AND NOT leased ORDER BY client"),
-    [LOCK_STATD_GET] = "SELECT boot FROM lock_statd WHERE client = ?1",
-    [LOCK_STATD_SET] = "REPLACE INTO lock_statd (client, boot) VALUES (?1, ?2)",
+    [LOCK_STATD_GET] = "SELECT boot FROM lock_statd WHERE client = ?1 AND node = ?2",
+    [LOCK_STATD_SET] = "REPLACE INTO lock_statd (client, node, boot) VALUES (?1, ?2, ?3)",
     [LOCK_STATD_PRUNE] = ("DELETE FROM lock_statd WHERE number <= last_insert_rowid() - ?1"
                           " AND client NOT IN (SELECT client FROM lock_client)"),
     [LOCK_HOLDER_GET] = ("SELECT file, client, boot, pid, offer, sequence, leased, owner, name,"
@@ -189,19 +190,19 @@ static int statd_prepare(struct lock_rows *t)
     return rc;
 }
 
-int lock_statd_get(struct lock_rows *t, uint64_t client, uint64_t *boot)
+int lock_statd_get(struct lock_rows *t, uint64_t client, uint64_t node, uint64_t *boot)
 {
     const int rc = statd_prepare(t);
 
-    return rc != 0 ? rc : first_row(BIND(t, LOCK_STATD_GET, client), 1, boot);
+    return rc != 0 ? rc : first_row(BIND(t, LOCK_STATD_GET, client, node), 1, boot);
 }
 
-int lock_statd_set(struct lock_rows *t, uint64_t client, uint64_t boot)
+int lock_statd_set(struct lock_rows *t, uint64_t client, uint64_t node, uint64_t boot)
 {
     int rc = statd_prepare(t);
 
     if (rc == 0)
-        rc = query_run(BIND(t, LOCK_STATD_SET, client, boot));
+        rc = query_run(BIND(t, LOCK_STATD_SET, client, node, boot));
     return rc != 0 ? rc : query_run(BIND(t, LOCK_STATD_PRUNE, STATD_ROWS_KEPT));
 }
 

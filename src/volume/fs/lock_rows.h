@@ -66,9 +66,10 @@ int lock_client_next_leased(struct lock_rows *t, uint64_t *client); /* from 0 to
 /* The same for the other clients. *holder is one of the client's latest boot. */
 int lock_client_next_unleased(struct lock_rows *t, uint64_t *client, uint64_t *holder);
 
-/* The boot that the client's statd has confirmed, or 0. It outlasts the client's locks, so that it covers the next. */
-int lock_statd_get(struct lock_rows *t, uint64_t client, uint64_t *boot);
-int lock_statd_set(struct lock_rows *t, uint64_t client, uint64_t boot);
+/* The boot that the client's statd has confirmed to this node, or 0. It outlasts the client's locks, so that it
+ * covers the next. */
+int lock_statd_get(struct lock_rows *t, uint64_t client, uint64_t node, uint64_t *boot);
+int lock_statd_set(struct lock_rows *t, uint64_t client, uint64_t node, uint64_t boot);
 
 /* Everything but the range; its slices last until the next call. FS_REVOKED: there is none. */
 int lock_holder_get(struct lock_rows *t, uint64_t holder, struct fs_lock *out);

@@ -316,6 +316,24 @@ static void a_confirmed_boot_outlasts_the_owner_and_the_locks(void **state)
     world_free(w);
 }
 
+/* Such as an address on a bridge that each host has for its own guests. */
+static void a_higher_boot_counts_only_at_a_node_that_has_confirmed_the_last(void **state)
+{
+    uint64_t file;
+    struct world *w = world_at(META_LEVEL_MONITORS, 1, &file);
+    const struct fs_request elsewhere = {
+        .op = FS_LOCK_OBSERVE, .cookie = 2, .lock = {.client = 1, .boot = 7}};
+
+    (void)state;
+    lock_in_boot(w, file, 1, 5);
+    assert_int_equal(holders_after_poll(w, 1, 5, true), 1);
+    question_start(w, &question, &elsewhere, false);
+    assert_int_equal(answer(w), 0);
+    assert_int_equal(question.reply.files_total, 1);
+    assert_int_equal(holders_after_poll(w, 1, 7, false), 0);
+    world_free(w);
+}
+
 static void each_client_without_a_lease_is_listed_once(void **state)
 {
     const uint64_t clients[] = {UINT64_MAX, 1, 2}; /* in SQLite's signed order */
@@ -354,6 +372,7 @@ int main(void)
         cmocka_unit_test(a_revoked_lock_goes_on_only_when_its_writes_are_fenced),
         cmocka_unit_test(there_are_no_locks_before_every_node_knows_them),
         cmocka_unit_test(a_confirmed_boot_outlasts_the_owner_and_the_locks),
+        cmocka_unit_test(a_higher_boot_counts_only_at_a_node_that_has_confirmed_the_last),
         cmocka_unit_test(each_client_without_a_lease_is_listed_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -78,17 +78,20 @@ static void monitor_free(struct monitor *m)
 static void monitor_ask(struct monitor *m, uint64_t boot)
 {
     const bool has_rebooted = m->is_confirmed && boot > m->boot;
+    /* Another node's loopback client is not this host, even if both statds have the same number. */
+    const bool confirms = boot == m->boot && !(m->is_probe && loop_addr_is_loopback(&m->address));
     enum fs_op op =
         boot != 0 && nlm_volumes_can_monitor(m->server) ? FS_LOCK_OBSERVE : FS_LOCK_RENEW;
 
     if (has_rebooted)
         op = FS_LOCK_REVOKE;
-    m->is_confirmed |= boot == m->boot;
+    m->is_confirmed |= confirms;
     m->state = MONITOR_ASKING;
     m->is_asking = true;
     m->meta.repeats = has_rebooted;
     m->meta.request = (struct fs_request){.op = op,
-                                          .plus = has_rebooted || boot == m->boot,
+                                          .plus = has_rebooted || confirms,
+                                          .cookie = m->server->node,
                                           .lock = {.client = m->client, .boot = boot}};
     if (has_rebooted)
         nlm_waiters_cancel_rebooted(m->server, m->client, boot);
