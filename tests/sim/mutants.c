@@ -525,7 +525,7 @@ static const struct mutant_case cases[] = {
         "what is prepared hides that a shard lacks the version below",
         TEST(test_osd_shards, what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below)),
     CASE("no_name_of_primary", "E17", "a client takes a shard's rows at any version",
-         .set = {"coded=1"}, .seed = 28),
+         .set = {"coded=1"}, .seed = 1),
     CASE("shard_written_in_place", "E3", "the slots of the version before are free at once",
          STORE(PREPARE_FREES), .set = {"coded=1"}, .seed = 1),
     CASE("record_outlives_its_write", "E9", "a write that went back counts as done",
