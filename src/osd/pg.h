@@ -468,6 +468,7 @@ struct osd_pg {
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;
     struct osd_missed_wish missed_wish;
+    uint64_t unmissed_revision; /* by this map, the PG has no missed objects (proof.c) */
     struct osd_unknown unknown;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     /* When, in a pause of recovery, S was first found to lack a block since then. */

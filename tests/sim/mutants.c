@@ -561,6 +561,8 @@ static const struct mutant_case cases[] = {
          .set = {"coded=1", "shutdown=3"}, .seed = 5),
     CASE("no_wait_for_missed", "E20", "a missed object is lost although its disk may return",
          .set = {"coded=1", "shutdown=2"}, .seed = 1),
+    CASE("no_proof_before_write", "E20", "a write to a part of a missed object destroys the rest",
+         .set = {"coded=1", "shutdown=2"}, .seed = 1),
     CASE("no_repair_of_missed", "E20", "stand-ins stay until somebody reads them",
          TEST(test_osd_shards, a_returner_repairs_its_stand_ins_when_k_others_are_up)),
     CASE("no_commits_await_missed", "E20", "a joiner commits a leftover over a missed object",

@@ -151,6 +151,7 @@ struct osd_stripe {
     uint64_t changes_in;     /* the layer whose parity gets a change; 0: it is made anew */
     struct osd_stripe *anew; /* … whole parity, for shards that could not add it */
     uint32_t anew_tries;
+    uint64_t proven_in; /* the only layer that the write may go to (proof.c); 0: any */
     /* The positions that the owner needs of one row; NULL: all that it wants. */
     uint32_t (*needs)(const struct osd_stripe *s, uint32_t row);
     struct osd_stripe *whole; /* whose row this is, if that is gathered row by row */
@@ -193,8 +194,19 @@ static inline uint32_t *osd_stripe_crc(struct osd_stripe *s, uint32_t position, 
 /* Does for c->sr what the store would, with the shard that c->shard names. -errno: it has not begun. */
 int osd_rebuild_start(struct osd_copy *c);
 
+/* ---- proof.c ---- */
+
+/* If the PG has missed objects, reads what the write keeps of its object. -errno: not now. */
+int osd_proof_start(struct osd_write *w);
+
 /* ---- stripe.c: blocks of clients as rows ---- */
 
+/* As osd_stripe_get(), within the clients' share of the memory. */
+struct osd_stripe *osd_stripe_get_for_client(struct osd_pg *pg, uint64_t object,
+                                             struct code_rows rows);
+/* The data positions of which a write leaves something in these rows. */
+uint32_t osd_stripe_leaves(const struct wire_osd_io *io, const struct code *code,
+                           struct code_rows rows);
 /* The rows that a write lies in: of all, and of each data position. */
 struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_io *io,
                                  struct code_rows of[CODE_SHARDS_MAX]);
@@ -208,6 +220,7 @@ struct osd_cost osd_stripe_cost(const struct osd_pg *pg, const struct store_id *
 uint32_t osd_stripe_growth(struct osd_write *w);
 /* The write has its turn. Fetches what it leaves of its rows, and then wakes it. -errno: not now. */
 int osd_stripe_open(struct osd_write *w);
+void osd_stripe_note_gathered(struct osd_write *w, int result); /* one of w->merges_left */
 /* A snapshot has come between: what was fetched is not enough for rows in a new layer. */
 bool osd_stripe_is_outdated(const struct osd_write *w);
 /* That is there: what becomes of the rows? Sets `zero` and `deletes`, of whole rows. */

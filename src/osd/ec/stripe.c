@@ -19,8 +19,8 @@
 
 /* Writes that wait for a member keep their rows. So stalled PGs share half of the memory (account.c), and clients leave
  * some to the activations and recoveries that end such a wait. */
-static struct osd_stripe *stripe_for_client(struct osd_pg *pg, uint64_t object,
-                                            struct code_rows rows)
+struct osd_stripe *osd_stripe_get_for_client(struct osd_pg *pg, uint64_t object,
+                                             struct code_rows rows)
 {
     struct osd_coder *c = pg->osd->coder;
 
@@ -71,7 +71,7 @@ bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
     struct code_rows of[CODE_SHARDS_MAX];
     const struct code_rows rows =
         code_rows_of(&pg->code, r->offset / STORE_BLOCK, r->len / STORE_BLOCK, of);
-    struct osd_stripe *s = stripe_for_client(pg, r->id.object, rows);
+    struct osd_stripe *s = osd_stripe_get_for_client(pg, r->id.object, rows);
     uint32_t wanted = 0;
 
     if (s == NULL)
@@ -98,9 +98,8 @@ static bool io_replaces(const struct wire_osd_io *io, const struct code *code, u
            (block * STORE_BLOCK >= io->offset && (block + 1) * STORE_BLOCK <= io->offset + io->len);
 }
 
-/* Data positions of which it leaves something, in its rows. */
-static uint32_t io_leaves(const struct wire_osd_io *io, const struct code *code,
-                          struct code_rows rows)
+uint32_t osd_stripe_leaves(const struct wire_osd_io *io, const struct code *code,
+                           struct code_rows rows)
 {
     uint32_t positions = 0;
 
@@ -132,7 +131,7 @@ bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
 {
     struct code_rows of[CODE_SHARDS_MAX];
 
-    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0 ||
+    return osd_stripe_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0 ||
            io_spans_object(pg->osd, id, io);
 }
 
@@ -179,7 +178,16 @@ static uint32_t write_needs(const struct osd_stripe *s, uint32_t row)
 {
     const struct osd_write *w = s->owner;
 
-    return io_leaves(&w->io, &s->code, (struct code_rows){row, 1});
+    return osd_stripe_leaves(&w->io, &s->code, (struct code_rows){row, 1});
+}
+
+void osd_stripe_note_gathered(struct osd_write *w, int result)
+{
+    if (w->merge_result == 0)
+        w->merge_result = result;
+    w->merge_bad = w->id.image;
+    w->merges_left--;
+    loop_wake(w->osd->loop, &w->task);
 }
 
 static void write_on_gathered(struct osd_stripe *s)
@@ -191,13 +199,10 @@ static void write_on_gathered(struct osd_stripe *s)
         s->is_measured = false;
         s->changes_in = 0;
         s->needs = write_needs;
-        osd_stripe_gather(s, w->id.image, io_leaves(&w->io, &s->code, s->view.rows), 0);
+        osd_stripe_gather(s, w->id.image, osd_stripe_leaves(&w->io, &s->code, s->view.rows), 0);
         return;
     }
-    w->merge_result = s->result;
-    w->merge_bad = w->id.image;
-    w->merges_left = 0;
-    loop_wake(w->osd->loop, &w->task);
+    osd_stripe_note_gathered(w, s->result);
 }
 
 int osd_stripe_open(struct osd_write *w)
@@ -213,7 +218,7 @@ int osd_stripe_open(struct osd_write *w)
         osd_compare_suspect(w->pg, &w->id);
         return -EAGAIN;
     }
-    struct osd_stripe *s = w->stripe = stripe_for_client(w->pg, w->id.object, rows);
+    struct osd_stripe *s = w->stripe = osd_stripe_get_for_client(w->pg, w->id.object, rows);
     if (s == NULL)
         return -EBUSY;
     if (!osd_view_see_own(s->pg->osd, &s->view, &w->id, store_layer_number(w->id.image) != 0))
@@ -222,7 +227,7 @@ int osd_stripe_open(struct osd_write *w)
         s->legs[p].rows = p < code->k ? of[p] : rows;
     s->done = write_on_gathered;
     s->owner = w;
-    s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
+    s->wanted = w->deletes ? 0 : osd_stripe_leaves(&w->io, code, rows);
     s->is_measured = w->space.is_exact && !w->zero;
     if (s->is_measured)
         s->wanted = code_data_positions(code);
@@ -232,14 +237,18 @@ int osd_stripe_open(struct osd_write *w)
         s->changes_in = w->id.image;
     }
     s->needs = old_parts == 0 && !s->is_measured ? write_needs : NULL;
-    w->merges_left = s->wanted != 0;
-    if (s->wanted != 0)
-        osd_stripe_gather(s, w->id.image, s->wanted, 0);
+    const int refusal = osd_proof_start(w);
+    if (refusal != 0 || s->wanted == 0)
+        return refusal;
+    w->merges_left++;
+    osd_stripe_gather(s, w->id.image, s->wanted, 0);
     return 0;
 }
 
 bool osd_stripe_is_outdated(const struct osd_write *w)
 {
+    if (w->stripe->proven_in != 0 && w->stripe->proven_in != w->id.image)
+        return true;
     if (w->stripe->changes_in != 0)
         return w->stripe->changes_in != w->id.image;
     return osd_shard_is_misplaced(w->pg, &w->id); /* in the layer that it goes to now */
@@ -266,7 +275,7 @@ struct osd_cost osd_stripe_cost(const struct osd_pg *pg, const struct store_id *
         const bool is_new = !exists || !osd_has_block(own.present, row.first);
         if (is_new)
             cost.log = OSD_ALLOCATES;
-        if (io_leaves(io, &pg->code, row) == 0)
+        if (osd_stripe_leaves(io, &pg->code, row) == 0)
             continue;
         if (is_new && rows_are_below(pg->osd, id, row))
             return all; /* the rest of the row is copied up */

@@ -44,11 +44,19 @@ io 0 quiet "write -P 3 0 1M" || fail "the pool takes no writes"
 until_true 90 check_of OBJECTS_MISSING || fail "the missed object is not reported"
 io 0 neighbour "read -P 1 0 4M" || fail "another image of the pool is not served"
 io 0 busy "read -P 1 1M 3M" || fail "the image's other objects are not served"
+for offset in $(seq 1024 256 3840); do
+    io 0 busy "write -P 1 ${offset}k 32k" || fail "the image's other objects take no writes"
+done
 check_of OBJECTS_MISSING | jq -e '.message | startswith("1 object ") and endswith(" busy")' >/dev/null ||
     fail "the report does not name that image alone"
 status=0
 io 0 busy "read 0 256k" 3 || status=$?
 [ $status = 124 ] || fail "a read of the missed object does not wait: $status"
+for change in "write -P 2 32k 32k" "write -z -u 64k 32k"; do # whole rows, which need no old data
+    status=0
+    io 0 busy "$change" 3 || status=$?
+    [ $status = 124 ] || fail "a change to a part of the missed object does not wait: $change: $status"
+done
 [ "$(refusal osd remove "$dead" --lost)" = needs_yes ] || fail "the disk is removed without a warning"
 [ "$(refusal pool accept-loss busy)" = needs_yes ] || fail "the loss is accepted without a warning"
 [ "$(refusal pool accept-loss quiet)" = not_possible ] || fail "a pool that has lost nothing has a loss to accept"
@@ -61,7 +69,9 @@ if [ "$ending" = returns ]; then
     until_true 60 is_whole 0 || fail "the pools do not become whole"
     node_kill 1 # so the repaired shard is needed
     io 0 busy "read -P 2 0 4k" || fail "the write is lost"
-    io 0 busy "read -P 1 4k 1020k" || fail "the rest of its object is lost"
+    for rest in "4k 28k" "96k 928k"; do # the changes in between got no answer
+        io 0 busy "read -P 1 $rest" || fail "the rest of its object is lost"
+    done
     io 0 quiet "read -P 3 0 1M" || fail "the disk that returned has not caught up"
     node_restart 1
 else

@@ -19,6 +19,7 @@ enum {
 
 struct shutdown {
     struct scene scene;
+    struct scene tails; /* the last block of each probe's object, which is in another row */
     enum load load;
     uint32_t nodes_count, nodes[CLUSTER_NODES]; /* indexes, in the order of stopping */
     uint8_t values[SCENE_PROBES];               /* as last acknowledged */
@@ -168,12 +169,32 @@ static void reads_check(struct shutdown *d, uint32_t may_wait, uint32_t may_fail
     }
 }
 
-static void reads_await(struct shutdown *d)
+static void probes_await(struct scene *s)
+{
+    uint32_t ms = 0;
+
+    for (uint32_t i = 0; i < SCENE_PROBES; i++) {
+        for (; !s->probes[i].is_done && ms < LIMIT_S * 1000; ms += SCENE_STEP_MS)
+            scene_step(s->run);
+    }
+}
+
+/* ---- Writing beside the probes ---- */
+
+/* Each goes to a new row, so it needs none of its object's data. */
+static void tails_start(struct shutdown *d, uint32_t node)
+{
+    for (uint32_t i = 0; i < SCENE_PROBES; i++)
+        scene_probe_start(&d->tails, i, node, CLIENT_WRITE, LATE);
+}
+
+static void tails_check(struct shutdown *d, uint32_t may_wait)
 {
     for (uint32_t i = 0; i < SCENE_PROBES; i++) {
-        for (uint32_t ms = 0; !d->scene.probes[i].is_done && ms < LIMIT_S * 1000;
-             ms += SCENE_STEP_MS)
-            scene_step(d->scene.run);
+        const struct scene_probe *p = &d->tails.probes[i];
+        if (p->is_done ? p->op.result != 0 : (may_wait >> i & 1) == 0)
+            run_fail(d->scene.run, "after a shutdown, a write beside probe %u %s", i,
+                     p->is_done ? "fails" : "hangs");
     }
 }
 
@@ -190,12 +211,17 @@ static void end_with_return(struct shutdown *d, uint32_t away)
     const bool is_in_doubt = doubt_next(cluster_newest_map(&r->cluster), &(uint32_t){0}) != NULL;
     if (is_in_doubt && (d->load != LOAD_IN_FLIGHT || r->coded.k == 0) && r->files == NULL)
         run_fail(r, "a PG is in doubt after a shutdown, though no write was in flight");
+    const uint32_t missed = r->coded.k != 0 ? d->written | d->in_flight : 0;
     reads_start(d, node);
+    tails_start(d, node);
     pause_ms(s, AWAY_S * UINT64_C(1000));
-    reads_check(d, is_in_doubt ? UINT32_MAX : r->coded.k != 0 ? d->written | d->in_flight : 0, 0);
+    reads_check(d, is_in_doubt ? UINT32_MAX : missed, 0);
+    tails_check(d, is_in_doubt ? UINT32_MAX : missed);
     r->restart_ns[away] = 1;
-    reads_await(d);
+    probes_await(s);
     reads_check(d, 0, 0);
+    probes_await(&d->tails);
+    tails_check(d, 0);
 }
 
 static void operator_accepts(struct shutdown *d, uint32_t node)
@@ -248,7 +274,7 @@ static void end_with_replacement(struct shutdown *d, uint32_t place)
     if (!scene_await(s, scene_is_whole, "a whole cluster after a shutdown with a dead disk"))
         return;
     reads_start(d, node);
-    reads_await(d);
+    probes_await(s);
     reads_check(d, 0, r->exceeded ? d->written | d->in_flight : 0);
 }
 
@@ -321,6 +347,7 @@ bool shutdowns_run(struct run *r)
 
     d = (struct shutdown){.nodes_count = 0};
     scene_init(s, r, 0x73687574646f776eull, OFFSET);
+    scene_init(&d.tails, r, 0, OFFSET + CLUSTER_OBJECT - STORE_BLOCK);
     s->limit_s = LIMIT_S;
     const bool is_drawn = prng_chance(&s->prng, r->coded.k != 0 ? 6 : 1, 8) && scene_is_ordinary(r);
     const uint64_t kind =
