@@ -236,19 +236,26 @@ int cluster_fail_unreachable(const struct cluster_way *c, struct problem *p)
                       "needs the files host-key and node-keys");
     if (host_is_client(c->id.node))
         problem_action(p, "check that the nodes are running and reachable. If their addresses have "
-                          "changed, run skerry token create --client on a node, and enter that "
-                          "token here: skerry join --refresh -");
+                          "changed, run skerry token create --client --read-only --for 5min on a "
+                          "node, and enter that token here: skerry join --refresh -");
     else
         problem_action(p, "start the nodes, or name another node directory with --dir DIR");
     return -1;
 }
 
-void cluster_advise_rejoin(const char *dir, struct problem *p)
+void cluster_advise_rejoin(const char *dir, const struct identity *id, struct problem *p)
 {
-    char word[PROBLEM_WORD_MAX];
+    char buf[PROBLEM_WORD_MAX];
+    const char *word = shell_word(dir, buf, sizeof(buf));
 
-    problem_action(p, "to use this host again, delete %s, and run skerry join with a new token",
-                   shell_word(dir, word, sizeof(word)));
+    if (host_is_client(id->node))
+        problem_action(p, "to use this host again, delete %s, and run skerry join with a new token",
+                       word);
+    else
+        problem_action(p,
+                       "to use this host again, move %s aside, and run skerry join with a new "
+                       "token. Keep that directory: it may hold the only copy of some data",
+                       word);
 }
 
 int cluster_check_member(const struct cluster_way *c, struct problem *p)
@@ -261,7 +268,7 @@ int cluster_check_member(const struct cluster_way *c, struct problem *p)
         return 0;
     problem_set(p, PROBLEM_NOT_PERMITTED, "host_removed", "%.128s was removed from the cluster",
                 c->id.name);
-    cluster_advise_rejoin(c->dir, p);
+    cluster_advise_rejoin(c->dir, &c->id, p);
     return -1;
 }
 

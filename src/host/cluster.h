@@ -42,7 +42,7 @@ void cluster_learn_nodes(struct cluster_way *c, struct host_list *nodes,
 int cluster_fail_unreachable(const struct cluster_way *c, struct problem *p);
 
 /* Sets the action for a host that was removed. */
-void cluster_advise_rejoin(const char *dir, struct problem *p);
+void cluster_advise_rejoin(const char *dir, const struct identity *id, struct problem *p);
 
 /* -1 with the problem, once a node has said that this host was removed. */
 int cluster_check_member(const struct cluster_way *c, struct problem *p);

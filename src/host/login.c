@@ -136,7 +136,7 @@ static int say_why_not(const struct search *s, const struct cluster_way *way, st
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed", "the cluster refuses this host's key");
         if (s->is_removed) {
             problem_why(p, "%.128s was removed from the cluster", way->id.name);
-            cluster_advise_rejoin(way->dir, p);
+            cluster_advise_rejoin(way->dir, &way->id, p);
         } else {
             problem_action(p, "check skerry host list on a node; a removed host has to join again");
         }

@@ -217,7 +217,7 @@ static int dir_refuse_taken(const char *dir, struct problem *p)
         problem_set(p, PROBLEM_EXISTS, "node_exists", "%.200s already holds a node", dir);
         problem_action(p,
                        "start that node (skerry node --dir %s), or choose another --dir; if it "
-                       "was removed from its cluster, delete the directory",
+                       "was removed from its cluster, move the directory aside and keep it",
                        word);
     }
     problem_why(p, "init and join create a node directory, and never replace one");

@@ -173,7 +173,7 @@ static int join_dir(const struct cli *c, const char *token, struct identity *id,
         nodedir_read_identity(cli_dir(c), id, &refusal) == 0 && host_is_client(id->node) &&
         login_fails(c, "not_allowed", &refusal)) {
         problem_why(p, "%s", refusal.why[0] != '\0' ? refusal.why : refusal.message);
-        cluster_advise_rejoin(cli_dir(c), p);
+        cluster_advise_rejoin(cli_dir(c), id, p);
     }
     return -1;
 }
