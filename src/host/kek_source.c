@@ -53,7 +53,7 @@ static bool is_printable(const char *text, size_t len)
 
 /*
  * A key survives editors and `echo`: a UTF-8 byte order mark and ASCII white space never count. If the key is text,
- * no other filler (base/key_text.h) does either. Release 0.4 counted that, so its digest is kept for unwrapping.
+ * no other filler (base/key_text.h) does either. Release 0.4 counted that, so its digest is kept too.
  */
 static bool material_digest(struct material *m, struct kek *out, struct problem *p)
 {
@@ -266,6 +266,15 @@ int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struc
     problem_why(p, "a disk wrapped with it would never open again");
     problem_action(p, "make [disk] key_command print only the key, without a time or request ID");
     return -1;
+}
+
+void kek_prefer_former(struct kek *kek)
+{
+    for (size_t i = 0; kek->has_former && i < KEK_SIZE; i++) {
+        const uint8_t byte = kek->bytes[i];
+        kek->bytes[i] = kek->former[i];
+        kek->former[i] = byte;
+    }
 }
 
 int kek_source_unlock(const struct kek_source *s, const char *path, const struct key_slots *slots,

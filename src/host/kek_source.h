@@ -29,6 +29,9 @@ int kek_source_find(const struct kek_source *s, const char *name, struct kek *ou
 int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struct kek *out,
                              struct problem *p);
 
+/* Makes a wrap with this key one that release 0.4 can open. The key unwraps the same disks as before. */
+void kek_prefer_former(struct kek *kek);
+
 /* Succeeds at once if the disk is not encrypted. `path` is for the message. */
 int kek_source_unlock(const struct kek_source *s, const char *path, const struct key_slots *slots,
                       struct disk_key *out, struct problem *p);

@@ -133,20 +133,44 @@ static int may_be_replaced(const json_t *old, struct problem *p)
     return -1;
 }
 
+static int find_encrypted_osd(struct cli *c, bool *is_found, struct problem *p)
+{
+    char others[META_NAME_MAX];
+    json_t *osds;
+
+    if (cli_api(c, "GET", "osds", NULL, &osds, p) < 0)
+        return -1;
+    *is_found = false;
+    for (size_t i = 0; i < json_array_size(osds) && !*is_found; i++) {
+        const json_t *osd = json_array_get(osds, i);
+        *is_found = json_is_string(json_object_get(osd, "key_name")) || split_tags(osd, others);
+    }
+    json_decref(osds);
+    return 0;
+}
+
 /* The key that protects the new disk as well as the old one; NULL: the options or the defaults decide. */
 static int inherit_key(struct cli *c, const json_t *old, const char **key_name, struct problem *p)
 {
+    const json_t *encrypted = json_object_get(old, "encrypted");
     char others[META_NAME_MAX];
 
     *key_name = NULL;
     if (cli_value(c, "--key-name") != NULL || cli_value(c, "--no-encrypt") != NULL)
         return 0;
     *key_name = json_string_value(json_object_get(old, "key_name"));
-    if (*key_name != NULL || json_is_false(json_object_get(old, "encrypted")) ||
-        !split_tags(old, others))
+    if (*key_name != NULL || json_is_false(encrypted))
         return 0;
-    problem_set(p, PROBLEM_SAFETY, "disk_key_unknown", "%s is encrypted, but its key is not known",
-                cli_text_of(old, "name"));
+    const bool has_tag = split_tags(old, others);
+    bool needs_choice = has_tag;
+    /* In release 0.4, setting other tags removed this one. */
+    if (!has_tag && json_is_null(encrypted) && cli_value(c, "--encrypt") == NULL &&
+        find_encrypted_osd(c, &needs_choice, p) < 0)
+        return -1;
+    if (!needs_choice)
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "disk_key_unknown", "%s %s encrypted, but its key is not known",
+                cli_text_of(old, "name"), has_tag ? "is" : "may be");
     problem_why(p,
                 "the cluster has no record of that disk, which needs all nodes upgraded past 0.4 "
                 "while the disk is there");

@@ -29,7 +29,23 @@ osds_are 'map(select(.node == "n1") | [.encrypted, .path != null]) == [[true, tr
 osds_are 'map(select(.node == "n2").encrypted) == [null]' || fail "a disk without a record is taken for plain"
 { on 0 osd ok-to-stop osd.3 || true; } | is 'has("ok")' || fail "ok-to-stop fails in a mixed cluster"
 refused 6 disk_key_unknown "$skerry" --dir "$(of 0 dir)" -o json osd replace "$theirs" "$dir/new" --size 96M
+skerry=$old on 1 osd set "$theirs" --tag z >/dev/null
+until_true 10 osds_are 'map(select(.node == "n2").tags) == ["z"]' || fail "the disk still has its tag"
+refused 6 disk_key_unknown "$skerry" --dir "$(of 0 dir)" -o json osd replace "$theirs" "$dir/new" --size 96M
+
+echo "a disk that was rewrapped with a UTF-16 key opens after a rollback"
+mkdir "$dir/keys"
+new_key "$dir/ascii"
+iconv -t UTF-16 "$dir/ascii" >"$dir/keys/rack1"
+printf '[disk]\nkey_dir = %s\n' "$dir/keys" >>"$(of 0 dir)/node.conf"
+upgrade 0
+on 0 osd rewrap "$mine" rack1 >/dev/null
+node_kill 0
+node_restart 0 "$old"
+skerry=$old until_true 30 osds_are "any(.name == \"$mine\" and .state == \"up\" and .key_name == \"rack1\")" ||
+    fail "release 0.4 cannot open the disk"
+upgrade 0
 
 upgrade 1
-until_true 60 osds_are 'all(.path) and (map(.tags) | sort) == ["encrypted", "encrypted,y", "x"]' || fail "$(on 0 osd list)"
-osds_are 'map(.key_name) == ["cluster", "cluster", null]' || fail "$(on 0 osd list)"
+until_true 60 osds_are 'all(.path) and (map(.tags) | sort) == ["encrypted,y", "encrypted,z", "x"]' || fail "$(on 0 osd list)"
+osds_are '(map(.key_name) | sort) == [null, "cluster", "rack1"]' || fail "$(on 0 osd list)"
