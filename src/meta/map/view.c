@@ -102,6 +102,8 @@ void view_filter(const struct view *v, const struct map *m, struct meta_row *row
         return;
     if (row->table == META_TABLE_IMAGE)
         row->image.read_only |= v->is_read_only; /* so every front end offers it read-only */
+    else if (row->table == META_TABLE_OSD)
+        memset(&row->osd.disk, 0, sizeof(row->osd.disk));
     else if (row->table == META_TABLE_SETTING)
         redact_setting(&row->setting);
     else if (row->table == META_TABLE_ATTACHMENT)

@@ -459,9 +459,25 @@ static void a_removed_node_submits_nothing_through_a_node_that_lags(void **state
            .host_join = {.name = "n3", .key = {8}, .issuer = {1}, .join_id = {8}});
 }
 
+static void a_client_host_sees_no_disk_record(void **state)
+{
+    static struct meta_row row = {.table = META_TABLE_OSD, .key = 1, .present = true};
+    static const struct map_disk none;
+    static const struct view view;
+    static const struct map map;
+
+    (void)state;
+    row.osd =
+        (struct map_osd){.id = 1, .up = true, .disk = {"/dev/sdb", "model", "serial", "rack1"}};
+    view_filter(&view, &map, &row);
+    assert_true(row.present && row.osd.up);
+    assert_memory_equal(&row.osd.disk, &none, sizeof(none));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_client_host_sees_no_disk_record),
         TEST(the_watch_sends_no_secret_and_no_foreign_name),
         TEST(the_view_has_no_secret_of_an_nvme_host),
         TEST(rows_enter_and_leave_the_view_with_their_image),
