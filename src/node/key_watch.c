@@ -14,6 +14,7 @@ enum {
     FILE_PERIOD_S = 10,
     COMMAND_PERIOD_S = 300, /* a key server may log or charge for each request */
     COMMAND_RETRY_S = 30,
+    COMMAND_TRUST_S = 30, /* for this long, a round in which all keys worked answers requests */
     REQUEST_MS = 4000,
     REQUEST_TRAVEL_MS = 500,
     POLL_MS = 10,
@@ -115,6 +116,7 @@ static void round_end_if_over(struct node *n)
 {
     struct key_watch *w = &n->key_watch;
     struct key_round *r = &w->round;
+    const uint64_t now = loop_now(n->control.loop);
     uint64_t period_s = COMMAND_PERIOD_S;
 
     if (!is_trying(w) || !atomic_load(&r->has_ended))
@@ -128,7 +130,9 @@ static void round_end_if_over(struct node *n)
     if (n->conf.key_command[0] == '\0')
         period_s = FILE_PERIOD_S;
     explicit_bzero(&r->source, sizeof(r->source));
-    w->due_ns = loop_now(n->control.loop) + period_s * NS_PER_S;
+    w->due_ns = now + period_s * NS_PER_S;
+    w->trusted_until_ns =
+        r->count > 0 && period_s == COMMAND_PERIOD_S ? now + COMMAND_TRUST_S * NS_PER_S : 0;
     w->rounds_ended++;
 }
 
@@ -140,10 +144,12 @@ static void request_add(struct node *n, struct admin_key_trial *trial, struct rp
     struct key_request *q = mem_zalloc(sizeof(*q));
 
     round_end_if_over(n);
-    if (!is_trying(w))
+    const uint64_t now = loop_now(n->control.loop);
+    const bool needs_round = is_trying(w) || now >= w->trusted_until_ns;
+    if (needs_round && !is_trying(w))
         w->due_ns = 0;
-    *q = (struct key_request){.round = w->rounds_ended + 1,
-                              .deadline_ns = loop_now(n->control.loop) + REQUEST_MS * NS_PER_MS,
+    *q = (struct key_request){.round = w->rounds_ended + needs_round,
+                              .deadline_ns = now + REQUEST_MS * NS_PER_MS,
                               .trial = trial,
                               .rpc = rpc};
     list_init(&q->link);

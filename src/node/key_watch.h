@@ -7,7 +7,7 @@
  * A round fetches each key once, on a thread of its own, since a key command or a mount may hang. That thread
  * touches only `round`, and the control loop polls for its end. So a node can stop without waiting for it.
  * A request is answered when the current or the next round has ended, and the cluster has recorded its
- * outcome (disk_record.h).
+ * outcome (disk_record.h). With a key command, a round that has just succeeded answers it instead.
  */
 
 #ifndef NODE_KEY_WATCH_H
@@ -39,6 +39,7 @@ struct key_watch {
     struct list requests;
     uint64_t rounds_begun, rounds_ended; /* TRYING while they differ */
     uint64_t due_ns;
+    uint64_t trusted_until_ns; /* until then, requests start no round */
     struct key_round round;
 };
 

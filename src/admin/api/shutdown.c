@@ -13,6 +13,7 @@ struct shutdown {
     char by[META_NAME_MAX];
     uint32_t pgs_degraded;
     bool is_ordered;
+    char warning[STOP_WARNING_MAX];
 };
 
 /* NULL unless something will start the nodes again at once. */
@@ -38,11 +39,12 @@ static uint32_t count_degraded(const struct map *m)
 
 static void ask_for_confirmation(struct admin_op *op)
 {
-    const char *warning = restart_warning();
+    char buf[STOP_WARNING_MAX];
+    const char *warning = admin_stop_keys_warning(op, restart_warning(), buf);
     struct problem p;
 
     problem_set(&p, PROBLEM_SAFETY, "needs_yes", "this stops every node of the cluster%s%s",
-                warning != NULL ? ". " : "", warning != NULL ? warning : "");
+                warning != NULL ? "; " : "", warning != NULL ? warning : "");
     problem_why(&p, "all clients wait until the nodes are started again");
     problem_action(&p, "stop the clients first, then add --yes");
     admin_answer_problem(op, &p);
@@ -61,6 +63,7 @@ static void submit_order(struct admin_op *op)
         .kind = META_CLUSTER_STOP,
         .cluster_stop = {a->config.node, self != NULL ? self->incarnation : 0, s->by}};
     s->pgs_degraded = count_degraded(a->map);
+    admin_stop_keys_warning(op, restart_warning(), s->warning);
     op->outlasts_stop = true;
     op->is_unchanged = true; /* the command records the event, while there still is a quorum */
     admin_submit(op);
@@ -146,7 +149,8 @@ void shutdown_answer(struct admin *a, const struct shutdown_node *others, uint32
     }
     admin_answer(op, 200,
                  json_pack("{s:b, s:o, s:I, s:s?}", "ok", ok, "nodes", nodes, "pgs_degraded",
-                           (json_int_t)s->pgs_degraded, "warning", restart_warning()));
+                           (json_int_t)s->pgs_degraded, "warning",
+                           s->warning[0] != '\0' ? s->warning : NULL));
 }
 
 /* ---- Routes ---- */

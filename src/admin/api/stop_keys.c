@@ -99,38 +99,65 @@ bool admin_stop_keys_are_tried(struct admin_op *op, const char *names)
     return !op->busy;
 }
 
-/* Returns true, with the problem, if a key failed or did not arrive, unless that is muted. */
-static bool find_problem(const struct admin_op *op, struct problem *p)
+enum key_trouble { KEY_FAILED, KEY_IS_LATE };
+
+/* Lists the disks that would stop, and whose external key has that trouble. Returns their number. */
+static uint32_t list_troubled(const struct admin_op *op, enum key_trouble trouble,
+                              char list[STATUS_LIST_MAX])
 {
     const struct map *m = op->admin->map;
-    char lost[STATUS_LIST_MAX] = "", untried[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
+    char text[STATUS_TEXT_MAX];
     uint32_t count = 0;
 
+    list[0] = '\0';
     if (op->stop_keys == NULL)
-        return false;
+        return 0;
     bool *is_encrypted = find_encrypted_osds(m, op->stop_keys->names);
     for (uint32_t i = 0; i < m->osds_count; i++) {
         const struct map_osd *o = &m->osds[i];
         if (!is_encrypted[i] || strcmp(o->disk.key_name, DISK_MASTER_NAME) == 0)
             continue;
         const struct admin_key_trial *t = trial_of(op->stop_keys, o->node);
-        if (!o->disk.key_fails && (t == NULL || t->is_recorded))
+        const bool is_late = !o->disk.key_fails && t != NULL && !t->is_recorded;
+        if (trouble == KEY_FAILED ? !o->disk.key_fails : !is_late)
             continue;
         snprintf(text, sizeof(text), "osd.%u (key %s)", o->id, o->disk.key_name);
-        status_list(o->disk.key_fails ? lost : untried, text);
+        status_list(list, text);
         count++;
     }
     free(is_encrypted);
+    return count;
+}
+
+/* Returns true, with the problem, if a key failed, unless that is muted. */
+static bool find_problem(const struct admin_op *op, struct problem *p)
+{
+    const struct admin *a = op->admin;
+    char lost[STATUS_LIST_MAX];
+    const uint32_t count = list_troubled(op, KEY_FAILED, lost);
+
     if (count == 0 ||
-        status_muted_until(m, "DISK_KEY_LOST", count, loop_wall_ms(op->admin->config.loop)) != 0)
+        status_muted_until(a->map, "DISK_KEY_LOST", count, loop_wall_ms(a->config.loop)) != 0)
         return false;
-    problem_set(p, PROBLEM_SAFETY, "disk_key_lost", "%s: %s",
-                lost[0] != '\0' ? "disks would not open again, as their key is missing or wrong"
-                                : "disks may not open again, as their key did not arrive in time",
-                lost[0] != '\0' ? lost : untried);
+    problem_set(p, PROBLEM_SAFETY, "disk_key_lost",
+                "disks would not open again, as their key is missing or wrong: %s", lost);
     problem_action(p, "restore the key, or run skerry osd rewrap on that node; to stop anyway, run "
                       "skerry health mute DISK_KEY_LOST");
     return true;
+}
+
+const char *admin_stop_keys_warning(const struct admin_op *op, const char *other,
+                                    char dst[STOP_WARNING_MAX])
+{
+    char late[STATUS_LIST_MAX];
+
+    str_copy(dst, STOP_WARNING_MAX, other != NULL ? other : "");
+    const size_t len = strlen(dst);
+    if (list_troubled(op, KEY_IS_LATE, late) > 0)
+        snprintf(dst + len, STOP_WARNING_MAX - len,
+                 "%sdisks may not open again, as their key did not arrive in time: %s",
+                 len > 0 ? "; " : "", late);
+    return dst[0] != '\0' ? dst : NULL;
 }
 
 bool admin_stop_keys_refuse(struct admin_op *op)
@@ -153,8 +180,12 @@ void admin_stop_try_keys(struct admin_op *op)
 
 json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict)
 {
+    char buf[STOP_WARNING_MAX];
     struct problem p;
 
+    if (admin_stop_keys_warning(op, json_string_value(json_object_get(verdict, "warning")), buf) !=
+        NULL)
+        json_object_set_new(verdict, "warning", problem_text(buf));
     if (!find_problem(op, &p))
         return verdict;
     if (json_is_true(json_object_get(verdict, "cluster_ok")))

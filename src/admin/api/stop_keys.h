@@ -9,13 +9,19 @@
  * Returns false while they do, and start() runs again. The op must then catch up, to see the outcomes. */
 bool admin_stop_keys_are_tried(struct admin_op *op, const char *names);
 
-/* If a disk with data would stay locked, or may, answers the request and returns true. */
+/* If a disk with data would stay locked, answers the request and returns true. */
 bool admin_stop_keys_refuse(struct admin_op *op);
+
+/* Writes `other`, which may be NULL, and a warning of keys that did not arrive in time. Returns NULL if there
+ * is neither. */
+enum { STOP_WARNING_MAX = 2 * STATUS_TEXT_MAX };
+const char *admin_stop_keys_warning(const struct admin_op *op, const char *other,
+                                    char dst[STOP_WARNING_MAX]);
 
 /* The start() of ok-to-stop. */
 void admin_stop_try_keys(struct admin_op *op);
 
-/* Turns its verdict into "no" in the same case. Returns the verdict. */
+/* Turns its verdict into "no" if a disk would stay locked, and adds that warning. Returns the verdict. */
 json_t *admin_stop_judge_keys(const struct admin_op *op, json_t *verdict);
 
 #endif /* ADMIN_API_STOP_KEYS_H */

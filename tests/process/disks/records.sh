@@ -57,6 +57,7 @@ case_keys() {
     mv "$dir/keys/rack1" "$dir/vault"
     cat >"$dir/fetch" <<SCRIPT
 #!/bin/sh
+echo >>"$dir/calls"
 while [ -e "$dir/hangs" ]; do sleep 0.2; done
 exec cat "$dir/vault/\$1"
 SCRIPT
@@ -65,8 +66,17 @@ SCRIPT
     node_kill 1
     node_restart 1
     await_whole 1 "with the key command"
+    calls=$(wc -l <"$dir/calls")
+    for _ in 1 2 3; do
+        on 0 osd ok-to-stop n2 | is '.ok and .warning == null' || fail "the command's key does not count"
+    done
+    [ "$(wc -l <"$dir/calls")" -le $((calls + 1)) ] || fail "a trial that has just succeeded is repeated"
+    sleep 30 # until it no longer counts
     touch "$dir/hangs"
-    refused 1 '"ok": false' "${first[@]}" -o json osd ok-to-stop n2
+    refused 6 needs_yes "${first[@]}" -o json cluster stop &
+    on 0 osd ok-to-stop n2 | is ".ok and (.warning | contains(\"$osd\"))" || fail "a slow key is not just a warning"
+    wait $! || fail "a slow key prevents cluster stop"
+    grep -qF "$osd" "$dir/refused.out" || fail "cluster stop does not warn of the slow key"
     timeout 3 "$skerry" --dir "$(of 1 dir)" image create meanwhile 1M >/dev/null || fail "the node waits for the command"
     pid=$(node_pid "$(of 1 dir)")
     kill "$pid"
