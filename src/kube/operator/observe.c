@@ -331,8 +331,9 @@ static void ask_permissions(struct controller *c, struct cluster_view *v)
         if (!h->is_selected || h->is_cordoned || h->has_old_image || h->pod_is_outdated) {
             const json_t *reply = ask(c, &v->hosts[i], unready, "stop");
             h->ok_to_stop = kobj_flag(reply, "ok");
-            h->is_last_path = kobj_flag(reply, "cluster_ok") &&
-                              json_array_size(json_object_get(reply, "nvme_hosts")) > 0;
+            h->may_strand_nvme =
+                reply == NULL || json_array_size(json_object_get(reply, "nvme_hosts")) > 0;
+            h->is_last_path = h->may_strand_nvme && kobj_flag(reply, "cluster_ok");
         }
         if (!h->is_selected)
             h->ok_to_drain = kobj_flag(ask(c, &v->hosts[i], "", "drain"), "ok");

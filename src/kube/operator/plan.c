@@ -164,7 +164,8 @@ static enum host_action plan_exclusive(const struct plan_cluster *c, const struc
     if (!h->is_selected && h->is_member && s->has_selected) {
         if (!s->is_draining && h->ok_to_drain)
             return HOST_MARK_DRAINING;
-        if (h->is_draining && !h->has_osds && !h->is_leader && !h->is_last_path && may_stop(c, h))
+        if (h->is_draining && !h->has_osds && !h->is_leader && !h->may_strand_nvme &&
+            may_stop(c, h))
             return HOST_REMOVE_NODE;
     }
     /* On a cordoned host, the new pod would not be scheduled. */

@@ -45,8 +45,9 @@ struct plan_host {
     bool is_member, is_up, is_leader, is_leaving;
     bool has_osds, has_data;
     bool ok_to_drain;
-    bool ok_to_stop;   /* together with every member whose pod is not ready */
-    bool is_last_path; /* of an NVMe host, and nothing else keeps it from stopping */
+    bool ok_to_stop;      /* together with every member whose pod is not ready */
+    bool may_strand_nvme; /* it is an NVMe host's last path, or Skerry did not say */
+    bool is_last_path;    /* of an NVMe host, and nothing else keeps it from stopping */
 };
 
 struct plan_cluster {

@@ -74,7 +74,7 @@ static void a_last_nvme_path_delays_a_restart_and_prevents_a_removal(void **stat
     (void)state;
     three_hosts(true);
     hosts[0].ok_to_stop = false;
-    hosts[0].is_last_path = hosts[0].pod_is_outdated = true;
+    hosts[0].may_strand_nvme = hosts[0].is_last_path = hosts[0].pod_is_outdated = true;
     assert_plan(WAIT, WAIT, WAIT);
     hosts[2].last_path_s = 300;
     assert_plan(WAIT, WAIT, WAIT);
@@ -86,6 +86,18 @@ static void a_last_nvme_path_delays_a_restart_and_prevents_a_removal(void **stat
     hosts[0].is_cordoned = true;
     hosts[1].pod_is_outdated = false;
     assert_plan(ALLOW_EVICTION, WAIT, WAIT);
+}
+
+static void allowed_downtime_does_not_strand_an_nvme_host(void **state)
+{
+    (void)state;
+    three_hosts(true);
+    cluster.allows_downtime = true;
+    hosts[0].is_selected = hosts[0].ok_to_stop = false;
+    hosts[0].is_draining = hosts[0].is_leaving = true;
+    assert_plan(REMOVE_NODE, WAIT, WAIT);
+    hosts[0].may_strand_nvme = true;
+    assert_plan(WAIT, WAIT, WAIT);
 }
 
 static void a_drain_by_hand_is_not_undone(void **state)
@@ -428,6 +440,7 @@ int main(void)
         cmocka_unit_test(founding_waits_for_every_host_and_adopts_what_it_finds),
         cmocka_unit_test(an_empty_selection_drains_nothing),
         cmocka_unit_test(a_last_nvme_path_delays_a_restart_and_prevents_a_removal),
+        cmocka_unit_test(allowed_downtime_does_not_strand_an_nvme_host),
         cmocka_unit_test(a_drain_by_hand_is_not_undone),
         cmocka_unit_test(a_broken_image_stays_on_one_host_and_can_be_rolled_back),
         cmocka_unit_test(the_last_node_is_held),
