@@ -261,8 +261,7 @@ class Forms(ConsoleTest):
         self.drain_and_remove(added)
         self.assertEqual(names("osd"), before)
 
-    def test_a_node_is_added_drained_and_removed(self):
-        name, before = self.tag, names("osd")
+    def add_node(self, name):
         self.go("nodes")
         self.click("Add node")
         command = self.line("On an existing node")
@@ -273,8 +272,31 @@ class Forms(ConsoleTest):
         self.start(f"skerry node --dir {DIR}/{name} --admin {DIR}/{name}/admin.sock --nbd off --nfs off --s3 off --http off")
         await_node(name)
         skerry(f"--admin {DIR}/{name}/admin.sock disk add {DIR}/{name}/disk --size 256M")
+
+    def test_a_node_is_added_drained_and_removed(self):
+        name, before = self.tag, names("osd")
+        self.add_node(name)
         self.drain_and_remove(name)
         self.assertEqual((names("node"), names("osd")), (list(NODES), before))
+
+    def test_a_node_in_use_is_removed_only_by_force(self):
+        name = f"{self.tag}-used"
+        self.add_node(name)
+        before = names("osd")
+        skerry(f"image create {name} 1M")
+        self.start(f"skerry --dir {DIR}/{name} map {name} --foreground --socket {DIR}/{name}.sock")
+        self.click("Drain", row(name))
+        self.see(f"mapping {name}", DIALOG)
+        self.complete()
+        self.click("Remove", row(name))
+        self.see(f"mapping {name}", DIALOG)
+        self.fill(confirm=name)
+        self.submit()
+        self.see("tick Force", DIALOG)
+        self.assertEqual(names("osd"), before)
+        self.fill(force=True)
+        self.complete()
+        self.assertNotIn(name, names("node"))
 
 
 class Commands(Forms):

@@ -82,14 +82,15 @@ class ConsoleTest(unittest.TestCase):
     def go(self, place):
         self.driver.execute_script("location.hash = arguments[0]", f"#/{place}")
 
-    def amend_replies(self, route, **fields):
-        """Overrides fields of the node's replies, for states that the demo cannot be held in."""
+    def amend_replies(self, route, where=None, **fields):
+        """Overrides fields of the node's replies, for states that the demo cannot be held in. In a list, `where` names the row."""
         self.driver.execute_script("""
-            const [route, fields] = arguments, fetch = window.fetch;
+            const [route, where, fields] = arguments, fetch = window.fetch;
+            const amend = body => where ? body.map(row => row.name === where ? {...row, ...fields} : row) : {...body, ...fields};
             window.fetch = async (...request) => {
               const reply = await fetch(...request);
-              return new URL(reply.url).pathname.endsWith(route) ? Response.json({...await reply.json(), ...fields}) : reply;
-            };""", f"/{route}", fields)
+              return new URL(reply.url).pathname.endsWith(route) ? Response.json(amend(await reply.json())) : reply;
+            };""", f"/{route}", where, fields)
 
     def texts(self, xpath):
         return self.driver.execute_script("""

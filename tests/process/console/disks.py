@@ -2,7 +2,7 @@
 
 import os
 
-from browser import DIALOG, ConsoleTest, row
+from browser import DIALOG, SUBMIT, ConsoleTest, row
 from cluster import DIR, NODES, names, restart, run, send_signal, skerry, until
 
 
@@ -50,3 +50,18 @@ class Disks(ConsoleTest):
         (new,) = set(names("osd")) - set(before)
         self.assertEqual([osd(new)[key] for key in ("node", "key_name", "tags")], ["n2", "cluster", "encrypted,shelf"])
         self.find(row(old) + "//button[.='Remove']")
+
+    def test_a_disk_without_a_record_is_not_replaced_until_its_encryption_is_chosen(self):
+        old = skerry(f"disk add {DIR}/unrecorded --size 256M --encrypt")["name"]
+        skerry(f"disk add {DIR}/other --size 256M --encrypt")
+        self.amend_replies("osds", where=old, up=False, encrypted=None, key_name=None, tags="", pgs_last_copy=0)
+        self.go("nodes")
+        self.click("Replace", row(old))
+        self.fill(path=f"{DIR}/plain", size_bytes="256M")
+        self.assertFalse(self.find(SUBMIT).is_enabled())
+        self.fill(encrypt=True)
+        self.assertIn("--no-encrypt", self.line("Equivalent command"))
+        skerry("config set disk.encrypt on")
+        self.submit()
+        self.see_no(DIALOG)
+        self.assertEqual([one["encrypted"] for one in skerry("osd list") if one["path"] == f"{DIR}/plain"], [False])

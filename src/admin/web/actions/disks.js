@@ -60,6 +60,12 @@ const ENCRYPTION_FIELDS = [
   KEY_FIELD,
 ];
 
+/** @type {Field<'encrypt' | 'key_name'>[]} */
+const UNKNOWN_KEY_FIELDS = [
+  { ...KEY_FIELD, placeholder: '', hint: 'The old disk may be encrypted, with an unknown key. Enter a key, or tick the box below.' },
+  { key: 'encrypt', label: 'Do not encrypt', flag: '--no-encrypt', type: 'checkbox', isNegated: true },
+];
+
 /** @param {string} node */
 export const addDisk = node => defineAction({
   label: 'Add disk',
@@ -80,9 +86,17 @@ async function takePlace(old, added) {
   await request('PATCH osds/{name}', { name: old.name }, { body: { share_percent: 0 } });
 }
 
+/**
+ * A disk without a record may have lost its tag, so the other disks count too.
+ * @param {api.Osd} osd
+ */
+const hasUnknownKey = osd => !osd.key_name && (osd.encrypted ??
+  [osd, ...read('GET osds') ?? []].some(other => other.key_name || other.tags.split(',').includes(ENCRYPTED_TAG)));
+
 /** @param {api.Osd} osd */
 export function replaceDisk(osd) {
-  const isEncrypted = osd.encrypted ?? osd.tags.split(',').includes(ENCRYPTED_TAG);
+  const needsChoice = hasUnknownKey(osd);
+  const keyFields = osd.key_name ? [{ ...KEY_FIELD, placeholder: osd.key_name }] : ENCRYPTION_FIELDS;
   const canBeRebuilt = osd.pgs_last_copy + osd.pgs_last_shard === 0;
   const drive = [osd.path, osd.model, osd.serial && `serial number ${osd.serial}`].filter(Boolean).join(', ');
   return defineAction({
@@ -91,11 +105,8 @@ export function replaceDisk(osd) {
     route: 'POST disks',
     command: ['osd', 'replace', osd.name],
     body: osd.key_name ? { key_name: osd.key_name } : {},
-    fields: [
-      ...DEVICE_FIELDS,
-      ...isEncrypted ? [{ ...KEY_FIELD, placeholder: osd.key_name ?? '', isRequired: !osd.key_name }] : ENCRYPTION_FIELDS,
-    ],
-    isReady: () => canBeRebuilt,
+    fields: [...DEVICE_FIELDS, ...needsChoice ? UNKNOWN_KEY_FIELDS : keyFields],
+    isReady: ({ key_name, encrypt }) => canBeRebuilt && (!needsChoice || Boolean(key_name) !== Boolean(encrypt)),
     note: () => canBeRebuilt
       ? [
         drive && h('p', {}, `The old disk: ${drive}.`),

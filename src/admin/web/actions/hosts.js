@@ -32,6 +32,7 @@ export const removeHost = ({ name }) => defineAction({
   label: 'Remove',
   title: `Remove ${name}`,
   route: 'DELETE hosts/{name}',
+  dependents: 'GET hosts/{name}/dependents',
   name,
   command: ['host', 'remove', name],
   loss: () => 'Its key will be revoked, its mappings will stop, and its images will be detached.',

@@ -83,6 +83,7 @@ export const deleteImage = ({ name, size_bytes }) => defineAction({
   label: 'Delete',
   title: `Delete ${name}`,
   route: 'DELETE images/{name}',
+  dependents: 'GET images/{name}/dependents',
   name,
   command: ['image', 'delete', name, '--yes'],
   loss: () => `This ${size(size_bytes)} image and its snapshots will be deleted, and its clients disconnected. ${trashOutlook()}`,

@@ -52,6 +52,7 @@ export const deletePool = ({ name }) => defineAction({
   label: 'Delete',
   title: `Delete ${name}`,
   route: 'DELETE pools/{name}',
+  dependents: 'GET pools/{name}/dependents',
   name,
   command: ['pool', 'delete', name],
   loss: () => 'Its settings will be lost. Only a pool without images and volumes can be deleted.',

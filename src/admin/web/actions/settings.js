@@ -3,7 +3,10 @@
 import { defineAction } from '../core/action.js';
 import { h } from '../core/dom.js';
 import { SLOW_MS, read } from '../core/live.js';
+import { dependentsView } from '../ui/dependents.js';
 import { notice, prose } from '../ui/widgets.js';
+
+/** @import { Leaf } from '../core/dom.js' */
 
 /** @param {api.NodeSetting} node */
 const exception = ({ node, state, value }) => ({
@@ -22,6 +25,15 @@ function exceptions(name) {
   return text && notice('warn', text);
 }
 
+/**
+ * Any change to a port that is open closes it.
+ * @type {(name: string, value: string) => Leaf}
+ */
+function usersOfPort(name, value) {
+  const protocol = name.match(/^(console|nbd|nvme|nfs|s3)\.port$/)?.[1];
+  return protocol && value !== 'off' && dependentsView('GET protocols/{name}/dependents', protocol);
+}
+
 /** @param {string} name */
 const lossOf = name => name === 'console.port'
   ? 'This page will stop working, and client hosts will lose the API on this port. To get back in, run skerry console on a node.'
@@ -35,18 +47,18 @@ export const editSetting = ({ name, value, help, takes }) => defineAction({
   name,
   command: ['config', 'set', name],
   isEdit: true,
-  note: () => [h('p', {}, prose(help)), exceptions(name)],
+  note: () => [h('p', {}, prose(help)), exceptions(name), usersOfPort(name, value)],
   fields: [{ key: 'value', label: 'Value', value, hint: `Allowed: ${takes}.` }],
   loss: () => lossOf(name),
 });
 
 /** @param {api.Setting} setting */
-export const resetSetting = ({ name, default: usual }) => defineAction({
+export const resetSetting = ({ name, value, default: usual }) => defineAction({
   label: 'Reset',
   title: `Reset ${name}`,
   route: 'DELETE settings/{name}',
   name,
   command: ['config', 'unset', name],
-  note: () => [h('p', {}, `Its default is ${usual}.`), exceptions(name)],
+  note: () => [h('p', {}, `Its default is ${usual}.`), exceptions(name), usersOfPort(name, value)],
   loss: () => lossOf(name),
 });

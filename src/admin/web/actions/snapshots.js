@@ -44,6 +44,7 @@ export const deleteSnapshot = ({ name, snapshot, made }) => defineAction({
   label: 'Delete',
   title: `Delete ${name}`,
   route: 'DELETE snapshots/{name}',
+  dependents: 'GET snapshots/{name}/dependents',
   name,
   command: ['snapshot', 'delete', name],
   loss: () => `The state as of ${date(made)} will be lost permanently. Current data and other snapshots are not affected.`,

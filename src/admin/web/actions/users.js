@@ -27,6 +27,7 @@ export const deleteUser = ({ name }) => defineAction({
   label: 'Delete',
   title: `Delete user ${name}`,
   route: 'DELETE users/{name}',
+  dependents: 'GET users/{name}/dependents',
   name,
   command: ['user', 'delete', name],
   loss: () => name === session.user?.name

@@ -2,8 +2,9 @@
 
 import { parseSize, parseTime, shell } from './format.js';
 
-/** @import { Route } from './api.js' */
+/** @import { Params, Route } from './api.js' */
 /** @import { Child } from './dom.js' */
+/** @import { DependentsRoute } from '../ui/dependents.js' */
 
 /** @typedef {Record<string, string>} Values What the user has entered, by key. A ticked box is `on`. */
 
@@ -18,6 +19,7 @@ import { parseSize, parseTime, shell } from './format.js';
  * @property {string} [value] The initial value.
  * @property {boolean} [isRequired] Although it has a flag.
  * @property {boolean} [isNullable] Clearing it sends null instead of 0.
+ * @property {boolean} [isNegated] Ticking this checkbox sends false.
  * @property {[ticked: string, cleared: string]} [words] For a checkbox whose flag takes a value.
  * @property {string} [placeholder]
  * @property {string} [hint]
@@ -34,13 +36,15 @@ import { parseSize, parseTime, shell } from './format.js';
  * @property {string} [name] The name in the route's path.
  * @property {Field<keyof api.Routes[R]['body'] & string>[]} [fields]
  * @property {Partial<api.Routes[R]['body']>} [body] What is sent besides the fields.
+ * @property {Field[]} [queryFields] Like `fields`, but sent in the query.
  * @property {string[] | ((values: Values) => string[])} command The words before the fields; a function returns all words.
  * @property {boolean} [isEdit] Send only the fields that were changed, including those that were cleared.
  * @property {() => Child} [note]
- * @property {() => boolean} [isReady]
+ * @property {DependentsRoute} [dependents] Lists who depends on `name`.
+ * @property {(values: Values) => boolean} [isReady]
  * @property {(values: Values) => string} [loss] What will be lost. If anything, the user has to type the name.
  * @property {string} [confirm] That name, if it is not `name`.
- * @property {() => Promise<void>} [prepare] Requests that must succeed first.
+ * @property {(values: Values) => Promise<void>} [prepare] Requests that must succeed first.
  * @property {(reply: api.Routes[R]['reply']) => Promise<void>} [finish] Requests that complete it.
  * @property {(reply: api.Routes[R]['reply']) => Child | void} [done] If it returns a view, the dialog stays open to show it.
  */
@@ -61,9 +65,9 @@ const fieldsToSend = ({ fields = [], isEdit }, values) =>
   fields.filter(field => !field.flag || values[field.key] !== (isEdit ? field.value ?? '' : ''));
 
 /** @type {(field: Field, text: string) => string | string[] | number | boolean | null} */
-function jsonOf({ type, isNullable }, text) {
+function jsonOf({ type, isNullable, isNegated }, text) {
   if (isNullable && !text) return null;
-  if (type === 'checkbox') return text !== '';
+  if (type === 'checkbox') return isNegated ? text === '' : text !== '';
   if (type === 'list') return [text];
   if (type === 'size') return parseSize(text || '0');
   if (type === 'time') return parseTime(text);
@@ -95,8 +99,18 @@ export function bodyOf(action, values) {
   return `{${[...members].map(([key, value]) => `"${key}":${value}`).join()}}`;
 }
 
+/** @type {(action: Action, values: Values) => Field[]} */
+const queryToSend = ({ queryFields = [] }, values) => queryFields.filter(field => values[field.key]);
+
+/** @type {(action: Action, values: Values) => Params} */
+export const paramsOf = (action, values) => ({
+  ...Object.fromEntries(queryToSend(action, values).map(field => [field.key, String(jsonOf(field, values[field.key]))])),
+  name: action.name ?? '',
+});
+
 /** @type {(action: Action, values: Values) => string} */
 export function commandOf(action, values) {
   if (typeof action.command === 'function') return shell('skerry', ...action.command(values));
-  return shell('skerry', ...action.command, ...fieldsToSend(action, values).flatMap(field => wordsOf(field, values[field.key])));
+  const fields = [...fieldsToSend(action, values), ...queryToSend(action, values)];
+  return shell('skerry', ...action.command, ...fields.flatMap(field => wordsOf(field, values[field.key])));
 }

@@ -1,10 +1,11 @@
 // Shows an action as a form, and sends its request.
 
-import { bodyOf, commandOf } from '../core/action.js';
+import { bodyOf, commandOf, paramsOf } from '../core/action.js';
 import { ApiError, may, request } from '../core/api.js';
 import { h, redraw } from '../core/dom.js';
 import { SIZE_PATTERN, TIME_PATTERN } from '../core/format.js';
 import { pause, refresh } from '../core/live.js';
+import { dependentsView } from './dependents.js';
 import { closeDialog, isShowing, openDialog, openMessage, scrollDialogToEnd } from './dialog.js';
 import { button, copyLine, notice, notify, problemNotice } from './widgets.js';
 
@@ -78,7 +79,8 @@ class Form {
     this.action = action;
     this.title = action.title ?? action.label;
     this.nameToType = action.confirm ?? action.name;
-    this.values = Object.fromEntries((action.fields ?? []).map(field => [field.key, field.value ?? '']));
+    this.fields = [...action.fields ?? [], ...action.queryFields ?? []];
+    this.values = Object.fromEntries(this.fields.map(field => [field.key, field.value ?? '']));
   }
 
   get loss() {
@@ -88,7 +90,7 @@ class Form {
   get canSend() {
     const isUnchanged = this.action.isEdit && this.action.fields?.every(({ key, value }) => this.values[key] === (value ?? ''));
     const isConfirmed = !this.loss || this.typedName === this.nameToType;
-    return (this.action.isReady?.() ?? true) && isConfirmed && !isUnchanged && !this.isSending;
+    return (this.action.isReady?.(this.values) ?? true) && isConfirmed && !isUnchanged && !this.isSending;
   }
 
   /** @param {Partial<Form>} change */
@@ -102,8 +104,8 @@ class Form {
     this.update({ isSending: true, problem: null });
     if (this.loss) pause();
     try {
-      await action.prepare?.();
-      const reply = await request(action.route, { name: action.name ?? '' }, { body: bodyOf(action, this.values), key: this.key });
+      await action.prepare?.(this.values);
+      const reply = await request(action.route, paramsOf(action, this.values), { body: bodyOf(action, this.values), key: this.key });
       await action.finish?.(reply);
       if (isShowing(this.view)) closeDialog();
       const result = action.done?.(reply);
@@ -128,7 +130,8 @@ class Form {
   /** @type {() => Tree} */
   view = () => h('form.stack', { onsubmit: this.onSubmit, autocomplete: 'off', spellcheck: 'false' },
     this.action.note && h('div.stack.muted', {}, this.action.note()),
-    this.action.fields?.map(field =>
+    this.action.dependents && dependentsView(this.action.dependents, this.action.name ?? ''),
+    this.fields.map(field =>
       fieldView(field, text => this.update({ values: { ...this.values, [field.key]: text }, problem: null, key: randomKey() }))),
     this.loss && notice('warn', this.loss),
     this.loss && fieldView(
