@@ -127,7 +127,7 @@ static bool depends_on(const struct search *s, const struct candidate *c)
     case DEPENDENTS_OF_PROTOCOL:
         return is_client(c) && strcmp(kind_names[c->kind], t->name) == 0;
     case DEPENDENTS_OF_CONSOLE:
-        return c->kind == KIND_HOST && !s->has_other_api;
+        return c->kind == KIND_API || (c->kind == KIND_HOST && !s->has_other_api);
     case DEPENDENTS_OF_HOST:
         return c->host == t->id;
     case DEPENDENTS_OF_POOL:
@@ -316,10 +316,9 @@ static void offer_answers(const struct search *s)
 }
 
 /* Whether the subject may have dependents that only this list of the nodes' answers shows. */
-static bool needs_list(const struct search *s, enum list_index list)
+static bool needs_list(const struct map *m, const struct dependents_subject *t,
+                       enum list_index list)
 {
-    const struct dependents_subject *t = s->subject;
-
     switch (t->of) {
     case DEPENDENTS_OF_CLUSTER:
     case DEPENDENTS_OF_NODES:
@@ -328,13 +327,12 @@ static bool needs_list(const struct search *s, enum list_index list)
         return list == (is_same(t->name, "nfs")  ? LIST_MOUNTS
                         : is_same(t->name, "s3") ? LIST_S3
                                                  : LIST_CLIENTS);
-    case DEPENDENTS_OF_CONSOLE:
     case DEPENDENTS_OF_HOST:
         return false;
     case DEPENDENTS_OF_POOL:
     case DEPENDENTS_OF_IMAGE:
     case DEPENDENTS_OF_SNAPSHOT:
-        return list == LIST_CLIENTS && s->map->level < META_LEVEL_SESSIONS;
+        return list == LIST_CLIENTS && m->level < META_LEVEL_SESSIONS;
     case DEPENDENTS_OF_VOLUME:
         return list == LIST_MOUNTS || list == LIST_S3;
     case DEPENDENTS_OF_EXPORT:
@@ -342,10 +340,20 @@ static bool needs_list(const struct search *s, enum list_index list)
     case DEPENDENTS_OF_BUCKET:
     case DEPENDENTS_OF_S3_KEY:
         return list == LIST_S3;
+    case DEPENDENTS_OF_CONSOLE:
     case DEPENDENTS_OF_USER:
         return list == LIST_CALLERS;
     }
     never("an unknown subject");
+}
+
+bool dependents_need_survey(const struct map *m, const struct dependents_subject *s)
+{
+    for (enum list_index list = 0; list < LISTS; list++) {
+        if (needs_list(m, s, list))
+            return true;
+    }
+    return false;
 }
 
 static json_t *list_unanswered(const struct search *s)
@@ -356,7 +364,8 @@ static json_t *list_unanswered(const struct search *s)
         const bool is_concerned = s->subject->of != DEPENDENTS_OF_NODES || s->subject->nodes[i];
         bool lacks_list = false;
         for (enum list_index list = 0; list < LISTS; list++)
-            lacks_list |= needs_list(s, list) && !is_complete(s->answers[i], lists[list].key);
+            lacks_list |= needs_list(s->map, s->subject, list) &&
+                          !is_complete(s->answers[i], lists[list].key);
         if (lacks_list && is_concerned && s->map->nodes[i].incarnation > 0)
             json_array_append_new(names, json_string(s->map->nodes[i].name));
     }
@@ -550,13 +559,16 @@ void dependents_format(const json_t *rows, char dst[DEPENDENTS_TEXT])
         snprintf(dst + len, DEPENDENTS_TEXT - len, " and %zu more", json_array_size(rows) - named);
 }
 
-bool dependents_prevent_removal(const json_t *report, const char *node, struct problem *p)
+bool dependents_prevent_removal(const json_t *report, const char *node, bool must_answer,
+                                struct problem *p)
 {
     json_t *running = dependents_select(report, NULL), *nvme = dependents_select(report, "nvme");
-    const bool is_prevented = json_array_size(running) > 0;
+    const bool is_used = json_array_size(running) > 0;
+    const bool is_silent =
+        must_answer && json_array_size(json_object_get(report, "unanswered")) > 0;
     char names[DEPENDENTS_TEXT];
 
-    if (is_prevented) {
+    if (is_used) {
         dependents_format(running, names);
         problem_set(p, PROBLEM_SAFETY, json_array_size(nvme) > 0 ? "last_nvme_path" : "in_use",
                     "node %.100s is still in use", node);
@@ -565,8 +577,13 @@ bool dependents_prevent_removal(const json_t *report, const char *node, struct p
         problem_action(
             p, "move them to other nodes (skerry osd ok-to-stop %.100s lists them), or add --force",
             node);
+    } else if (is_silent) {
+        problem_set(p, PROBLEM_SAFETY, "in_use", "node %.100s may still be in use", node);
+        problem_reason(p, REASON_HAS_CLIENTS);
+        problem_why(p, "it is up, but has not listed its clients");
+        problem_action(p, "try again in a few seconds, or add --force");
     }
     json_decref(running);
     json_decref(nvme);
-    return is_prevented;
+    return is_used || is_silent;
 }

@@ -48,6 +48,9 @@ struct dependents_input {
     void *arg;
 };
 
+/* False if the map alone knows all dependents of the subject. */
+bool dependents_need_survey(const struct map *m, const struct dependents_subject *s);
+
 json_t *dependents_find(const struct dependents_input *in, const struct dependents_subject *s);
 
 /* ---- Reading a result. `report` may be NULL, and may have further keys. ---- */
@@ -59,7 +62,9 @@ json_t *dependents_select(const json_t *report, const char *kind);
 enum { DEPENDENTS_TEXT = 280 };
 void dependents_format(const json_t *rows, char dst[DEPENDENTS_TEXT]);
 
-/* True, with the problem, if removing the node would cut off a running client. */
-bool dependents_prevent_removal(const json_t *report, const char *node, struct problem *p);
+/* True, with the problem, if removing the node would cut off a running client, or if the node
+ * `must_answer` and has not. It must if it is up, from META_LEVEL_DEPENDENTS. */
+bool dependents_prevent_removal(const json_t *report, const char *node, bool must_answer,
+                                struct problem *p);
 
 #endif /* ADMIN_DEPENDENTS_H */

@@ -146,8 +146,8 @@ static const struct removal {
     {"config", "set", "GET protocols/{name}/dependents", of_closed_port, PORT_CLOSED},
     {"config", "unset", "GET protocols/{name}/dependents", of_closed_port, PORT_CLOSED},
     {"console", "off", "GET protocols/{name}/dependents", of_console,
-     "These client hosts can still map images, but cannot list, create or change them until "
-     "skerry console on:"},
+     "These used the admin API, whose console port is closed until skerry console on. Client "
+     "hosts can still map images:"},
     {"export", "remove", "GET exports/{name}/dependents", of_export, CUT_OFF},
     {"host", "remove", "GET hosts/{name}/dependents", of_argument, CUT_OFF},
     {"image", "delete", "GET images/{name}/dependents", of_argument, CUT_OFF},

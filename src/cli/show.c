@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "cli/cluster/encryption.h"
+#include "cli/nodes.h"
 #include "cli/request.h"
 #include "host/log_device.h"
 #include "host/path.h"
@@ -109,28 +110,11 @@ static bool there_is_a_pool(const struct cli *c)
     return pool;
 }
 
-static bool node_is_drained(const struct cli *c, const char *name)
-{
-    struct problem ignored;
-    json_t *nodes;
-    bool is_drained = false;
-
-    if (cli_api(c, "GET", "nodes", NULL, &nodes, &ignored) < 0)
-        return false;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        if (strcmp(cli_text_of(node, "name"), name) == 0)
-            is_drained = json_is_true(json_object_get(node, "leaving"));
-    }
-    json_decref(nodes);
-    return is_drained;
-}
-
 bool cli_warn_if_drained(const struct cli *c, const json_t *osd)
 {
     const char *node = cli_text_of(osd, "node");
 
-    if (!node_is_drained(c, node))
+    if (!cli_node_is(c, node, "leaving", true))
         return false;
     fflush(stdout);
     fprintf(stderr,

@@ -166,7 +166,8 @@ static void answer_for_collection(struct admin_op *op)
     const bool can_ask = op->state == ADMIN_SAY || meta_hears_leader(op->admin->config.meta);
     if (c->find != NULL && subject.id == 0)
         admin_answer_not_found(op, c->noun);
-    else if (!can_ask || admin_has_surveyed_clients(op, c->of))
+    else if (!can_ask || !dependents_need_survey(op->admin->map, &subject) ||
+             admin_has_surveyed_clients(op, c->of))
         admin_answer(op, 200, admin_dependents(op, &subject));
 }
 

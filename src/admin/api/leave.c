@@ -16,6 +16,7 @@
 #include "base/plural.h"
 #include "base/pool.h"
 #include "admin/api/host.h"
+#include "meta/level.h"
 
 /* ---- Names ---- */
 
@@ -439,14 +440,16 @@ static void say_vote_is_needed(const char *node, bool is_up, struct problem *p)
     }
 }
 
-static bool has_clients(const struct admin_op *op, const struct map_node *n, struct problem *p)
+static bool has_clients(const struct admin_op *op, const struct map_node *n, bool is_up,
+                        struct problem *p)
 {
     const struct map *m = op->admin->map;
     bool *nodes = mem_zalloc(m->nodes_count * sizeof(*nodes));
 
     nodes[n - m->nodes] = true;
     json_t *report = dependents_of_nodes(op, nodes);
-    const bool is_prevented = dependents_prevent_removal(report, n->name, p);
+    const bool is_prevented =
+        dependents_prevent_removal(report, n->name, is_up && m->level >= META_LEVEL_DEPENDENTS, p);
     json_decref(report);
     free(nodes);
     return is_prevented;
@@ -475,7 +478,7 @@ static void admin_node_remove(struct admin_op *op)
         admin_answer_problem(op, &p);
         return;
     }
-    if (n != NULL && !body_flag(op->query.values, "force") && has_clients(op, n, &p)) {
+    if (n != NULL && !body_flag(op->query.values, "force") && has_clients(op, n, is_up, &p)) {
         admin_answer_problem(op, &p);
         return;
     }

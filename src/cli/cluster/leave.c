@@ -13,8 +13,10 @@
 #include "base/text.h"
 #include "cli/cluster/replace.h"
 #include "cli/dependents.h"
+#include "cli/nodes.h"
 #include "cli/request.h"
 #include "cli/access/host.h"
+#include "meta/level.h"
 
 enum {
     LEAVE_PATH_MAX = 600,
@@ -490,20 +492,7 @@ int cli_node_rename(struct cli *c, struct problem *p)
 
 static bool node_is_down(struct cli *c)
 {
-    struct problem ignored;
-    json_t *nodes, *node;
-    bool is_down = false;
-    size_t index;
-
-    if (cli_api(c, "GET", "nodes", NULL, &nodes, &ignored) < 0)
-        return false;
-    json_array_foreach(nodes, index, node)
-    {
-        if (strcmp(cli_text_of(node, "name"), c->args[0]) == 0)
-            is_down = !json_is_true(json_object_get(node, "up"));
-    }
-    json_decref(nodes);
-    return is_down;
+    return cli_node_is(c, c->args[0], "up", false);
 }
 
 /* --lost says that the host of a node that is down is gone, and so are its programs. */
@@ -520,14 +509,17 @@ static int check_clients(struct cli *c, json_t **report, struct problem *p)
 {
     const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
     struct problem refusal;
+    const bool nodes_answer = api_needs_level(&c->target, META_LEVEL_DEPENDENTS, &refusal) == 0;
 
     for (unsigned seconds = 0;; seconds += LEAVE_POLL_S) {
         *report = cli_dependents_of(c, "GET nodes/{name}/dependents", c->args[0]);
-        if (!dependents_prevent_removal(*report, c->args[0], &refusal) || ignores_clients(c))
+        const bool is_down = node_is_down(c);
+        if (!dependents_prevent_removal(*report, c->args[0], nodes_answer && !is_down, &refusal) ||
+            ignores_clients(c))
             return 0;
         const bool is_silent = json_array_size(json_object_get(*report, "unanswered")) > 0;
         json_decref(*report);
-        if (!is_silent || seconds >= (node_is_down(c) ? LEAVE_EXPIRY_S : LEAVE_DEAD_S)) {
+        if (!is_silent || seconds >= (is_down ? LEAVE_EXPIRY_S : LEAVE_DEAD_S)) {
             *p = refusal;
             return -1;
         }

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "cli/cli.h"
+#include "cli/nodes.h"
 
 static const struct cli_column usual_columns[] = {
     {"OSD", "name", CLI_TEXT},
@@ -86,17 +87,11 @@ static void print_notes(const json_t *osd)
 /* SHARE% is an OSD's own setting, which the drain of its node overrides. */
 static void print_drained_nodes(const struct cli *c)
 {
-    struct problem ignored;
-    json_t *nodes;
+    json_t *names = cli_nodes_where(c, "leaving", true);
 
-    if (cli_api(c, "GET", "nodes", NULL, &nodes, &ignored) < 0)
-        return;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        if (json_is_true(json_object_get(node, "leaving")))
-            printf("Node %s is drained, so its OSDs get no data.\n", cli_text_of(node, "name"));
-    }
-    json_decref(nodes);
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at))
+        printf("Node %s is drained, so its OSDs get no data.\n", json_object_iter_key(at));
+    json_decref(names);
 }
 
 int cli_osd_list(struct cli *c, struct problem *p)

@@ -152,12 +152,15 @@ on_client_host = start_mapping("pve", "vm9")
 assert named(cli("host remove pve")) == [("mapping", "pve", "vm9")]
 
 print("a closed port and a stopped cluster", flush=True)
-assert named(cli("config set console.port off")) == [("host", "renter", None)]
+closed = named(cli("config set console.port off"))
+assert ("api", "127.0.0.1", "robot") in closed and [row for row in closed if row[0] != "api"] == [("host", "renter", None)], closed
 assert "mapping n4 (vm4)" in cli("cluster stop", code=6)["error"]["why"]
 
 print("--force removes a node that is in use", flush=True)
 assert MAPPING in named(cli("node remove n4 --force"))
 mapping.wait(30)
+error = cli("join -", on="n4", code=4, stdin=run("token create").stdout)["error"]
+assert error["code"] == "node_exists" and "delete" not in error["action"], error
 
 print("the sessions of a dead host do not block its removal", flush=True)
 cli("image create other 4M")

@@ -101,7 +101,7 @@ static void expect(json_t *report, const char *running, size_t unanswered)
     dependents_format(rows, text);
     assert_string_equal(text, running);
     assert_int_equal(json_array_size(json_object_get(report, "unanswered")), unanswered);
-    assert_int_equal(dependents_prevent_removal(report, "two", &p), running[0] != '\0');
+    assert_int_equal(dependents_prevent_removal(report, "two", false, &p), running[0] != '\0');
     json_decref(rows);
     json_decref(report);
 }
@@ -146,6 +146,34 @@ static void sessions_that_never_expire_do_not_keep_a_dead_node(void **state)
     w.two_is_up = false;
     w.map.config.is_set = 1ULL << SETTING_SESSION_TIMEOUT;
     expect(of_two(NULL), "", 1);
+}
+
+static void a_node_that_must_answer_is_not_removed_until_it_has(void **state)
+{
+    struct problem p;
+
+    (void)state;
+    w.map.sessions_count = 0;
+    json_t *silent = of_two(NULL), *idle = of_two(parse("[{\"node\":\"two\"," NO_LISTS "}]"));
+    assert_true(dependents_prevent_removal(silent, "two", true, &p));
+    assert_string_equal(p.code, "in_use");
+    assert_false(dependents_prevent_removal(silent, "two", false, &p));
+    assert_false(dependents_prevent_removal(idle, "two", true, &p));
+    json_decref(silent);
+    json_decref(idle);
+}
+
+static void sessions_make_a_survey_for_an_image_unnecessary(void **state)
+{
+    const struct dependents_subject image = {DEPENDENTS_OF_IMAGE, .id = 1};
+
+    (void)state;
+    assert_false(dependents_need_survey(&w.map, &image));
+    expect(find(image, NULL), "mapping two (vm), nbd 10.0.0.5 (vm)", 0);
+    assert_true(
+        dependents_need_survey(&w.map, &(struct dependents_subject){.of = DEPENDENTS_OF_USER}));
+    w.map.level = META_LEVEL_SESSIONS - 1;
+    assert_true(dependents_need_survey(&w.map, &image));
 }
 
 static void a_protocol_has_only_its_own_clients(void **state)
@@ -209,6 +237,8 @@ int main(void)
         cmocka_unit_test_setup(sessions_stand_in_for_a_silent_or_partial_node, set_up),
         cmocka_unit_test_setup(a_mapping_outlives_its_node_until_its_session_expires, set_up),
         cmocka_unit_test_setup(sessions_that_never_expire_do_not_keep_a_dead_node, set_up),
+        cmocka_unit_test_setup(a_node_that_must_answer_is_not_removed_until_it_has, set_up),
+        cmocka_unit_test_setup(sessions_make_a_survey_for_an_image_unnecessary, set_up),
         cmocka_unit_test_setup(a_protocol_has_only_its_own_clients, set_up),
         cmocka_unit_test_setup(a_list_of_the_maximum_length_is_incomplete, set_up),
         cmocka_unit_test_setup(malformed_answers_add_nothing, set_up),
