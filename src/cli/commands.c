@@ -616,7 +616,8 @@ const struct cli_command cli_commands[] = {
      cli_token_create},
     {"token", "list", "", 0, 0, NULL, "list unused join tokens",
      "A token that was created while its node was down or had no quorum appears once that is over. "
-     "Tokens that `ca rotate` or `host rekey` has ended stay listed until they expire.",
+     "Tokens that `ca rotate` or `host rekey` has ended stay listed until they expire. "
+     "Tokens that release 0.4 or earlier created are not listed.",
      cli_token_list},
     {"token", "revoke", "ID|TOKEN|-", 1, 1, NULL, "revoke a join token",
      "Applies to unused tokens from `token create`. The ID is in `token list` and the audit log. "
@@ -681,9 +682,9 @@ const struct cli_command cli_commands[] = {
     {"cluster", "stop", "", 0, 0, ROUTE_OPTIONS("POST shutdown"),
      "stop all nodes in order, as before a power cut",
      "No placement group loses a replica or shard, and the cluster resumes by itself when the "
-     "nodes "
-     "start again. Without --yes, it only names the clients that are still connected. Exits 8 "
-     "unless every node is known to have stopped. The stop continues if you interrupt the command.",
+     "nodes start again. Without --yes, it only names the clients that are still connected. Exits "
+     "8 unless every node is known to have stopped. The stop continues if you interrupt the "
+     "command.",
      cli_cluster_stop},
     {"node", "list", "", 0, 0, NULL, "list nodes", NULL, cli_node_list},
     {"node", "drain", "NODE", 1, 1, node_drain_options, "move all data and volumes off a node",
@@ -730,9 +731,8 @@ const struct cli_command cli_commands[] = {
      cli_osd_rewrap},
     {"osd", "replace", "OSD PATH", 2, 2, disk_add_options, "replace a failed or retiring disk",
      "Run it on the node with the new disk. Adds the disk with the old OSD's class, tags and key "
-     "(unless you pass --key-name or --no-encrypt), waits "
-     "for recovery, then removes the old OSD. Recovery continues if you interrupt it: rerun the "
-     "command, or remove the old OSD later.",
+     "(unless you pass --key-name or --no-encrypt), waits for recovery, then removes the old OSD. "
+     "Recovery continues if you interrupt it: rerun the command, or remove the old OSD later.",
      cli_osd_replace},
     {"osd", "remove", "OSD", 1, 1, lost_options, "remove an OSD from the cluster",
      "Drain it first, or pass --lost if it is permanently dead. The disk is not wiped.",
@@ -759,11 +759,9 @@ const struct cli_command cli_commands[] = {
     {"pool", "accept-loss", "NAME", 1, 1, ROUTE_OPTIONS("POST pools/{name}/accept-loss"),
      "give up the data that only a pool's missing disks have",
      "For PG_IN_DOUBT, when those disks cannot be brought back. Writes that only they hold are "
-     "lost, "
-     "even if they return later. It applies only to the groups that are in doubt now. If there are "
-     "none, it gives up the objects of OBJECTS_MISSING, or else those of INDEX_LOST. Without "
-     "--yes, "
-     "it only says what would be lost.",
+     "lost, even if they return later. It applies only to the groups that are in doubt now. If "
+     "there are none, it gives up the objects of OBJECTS_MISSING, or else those of INDEX_LOST. "
+     "Without --yes, it only says what would be lost.",
      cli_pool_accept_loss},
     {"pool", "list", "", 0, 0, NULL, "list pools", NULL, cli_pool_list},
     {"pool", "show", "NAME", 1, 1, NULL, "show a pool's settings and fault tolerance", NULL,
@@ -1124,8 +1122,8 @@ const struct cli_command cli_commands[] = {
      "to merge them.",
      cli_store_scan},
     {"version", NULL, "", 0, 0, NULL, "print the version",
-     "A program that was built from a git checkout also names its commit, and says if the tree was "
-     "modified.",
+     "A program that was built from a git checkout also names its commit, and says if the "
+     "tree was modified.",
      cli_version},
     {"help", NULL, "[COMMAND [VERB]]", 0, 3, help_options, "list commands by task, or explain one",
      NULL, cli_help},

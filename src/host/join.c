@@ -202,8 +202,7 @@ static int join_failed(const struct join *j, struct problem *p)
         problem_set(p, PROBLEM_UNREACHABLE, "no_quorum",
                     "the cluster has no leader at the moment, so no node can join");
         problem_why(p, "its nodes answer, but a majority of its voters is not running");
-        problem_action(p,
-                       "check skerry status there, start what is down, and run this command again");
+        problem_action(p, "follow the advice of skerry status there, and run this command again");
     } else {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable",
                     "no node of the cluster answered in time (the first is %s)", addr);

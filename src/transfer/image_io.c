@@ -364,7 +364,7 @@ static int command_problem(int code, const char *message, struct problem *p)
         problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "the cluster did not answer within %d s",
                     COMMAND_MS / 1000);
         problem_why(p, "a majority of the voters, or disks that hold the image, may be down");
-        problem_action(p, "see skerry status, start what is down, and run the command again");
+        problem_action(p, "follow the advice of skerry status, and run the command again");
         return -1;
     }
     return problem_set(p, problem_of_errno(code), "refused", "%s",

@@ -138,11 +138,23 @@ static bool pool_keeps(const struct map *m, const struct map_pool *pool, const b
     return false;
 }
 
-static void say_places(const struct map_pool *pool, const struct places *p, struct drain_block *out)
+static bool has_disk_down(const struct map *m, const struct map_pool *pool)
+{
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+        if (!o->up && map_pool_takes(pool, o))
+            return true;
+    }
+    return false;
+}
+
+static void say_places(const struct map *m, const struct map_pool *pool, const struct places *p,
+                       struct drain_block *out)
 {
     const char *what = pool->domain == MAP_DOMAIN_OSD    ? "disk"
                        : pool->domain == MAP_DOMAIN_HOST ? "host"
                                                          : "failure domain";
+    const char *or_repair =
+        has_disk_down(m, pool) ? ", or bring back the disks that are down (see skerry status)" : "";
 
     snprintf(out->why, sizeof(out->why),
              "pool %.80s keeps %u %s on different %ss, and %s%u %s%s would be left%s", pool->name,
@@ -155,12 +167,12 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
     if (pool->replicas == 1)
         snprintf(out->why, sizeof(out->why), "pool %.80s has no other eligible disk", pool->name);
     if (p->left == p->before && p->left > 0)
-        snprintf(out->action, sizeof(out->action),
-                 "start what is down, or add a disk on another %s", what);
+        snprintf(out->action, sizeof(out->action), "add a disk on another %s%s", what, or_repair);
     else if (p->before < pool->replicas && p->left > 0 && pool->domain != MAP_DOMAIN_OSD)
         snprintf(out->action, sizeof(out->action),
-                 "add a disk on the same %s first, or start or add disks on %u more %s%s", what,
-                 pool->replicas - p->left, what, plural(pool->replicas - p->left, "", "s"));
+                 "add a disk on the same %s first, or add disks on %u more %s%s%s", what,
+                 pool->replicas - p->left, what, plural(pool->replicas - p->left, "", "s"),
+                 or_repair);
     else if (pool->data_shards != 0)
         snprintf(out->action, sizeof(out->action), "add a disk on another %s first", what);
     else if (p->left > 0)
@@ -229,7 +241,7 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
         if (out->lacks_room)
             say_room(m, pool, &p, out);
         else
-            say_places(pool, &p, out);
+            say_places(m, pool, &p, out);
     }
     free(is_stuck);
     return told != NO_OBSTACLE;

@@ -50,13 +50,14 @@ done
 refused 2 invalid_body "${admin[@]}" host set pve --address 127.0.0.9 --access read -o json
 "${admin[@]}" host set pve --address 127.0.0.9 >/dev/null
 until_true 10 can_write || fail "the rule does not admit the new address"
+until_true 10 grep -qE 'sub=audit.*address(=|%3D)127\.0\.0\.9' "$dir"/demo/*.log || fail "the audit log lacks the address"
 
 echo "a client host that knows only old addresses names them, and the cure"
 cp -a "$dir/pve" "$dir/stale"
 gone=127.0.0.1:$(free_port)
 sed -i -E "s/127\.0\.0\.1:[0-9]+/$gone/g" "$dir/stale/identity" "$dir/stale/peers"
 refused 7 "$gone" "$skerry" --dir "$dir/stale" image list
-grep -q "join --refresh" "$dir/refused.out" || fail "the cure is not named"
+grep -q -- "--read-only --for .*join --refresh" "$dir/refused.out" || fail "the cure is not named"
 "$skerry" --dir "$dir/stale" join --refresh "$(token --client)" >/dev/null
 "$skerry" --dir "$dir/stale" image list >/dev/null || fail "the refresh does not help"
 
