@@ -170,6 +170,5 @@ clients.append(open_nbd(f"{NODES['n5']['nbd']}/other"))
 cli("node drain n5")
 mapping.kill()
 os.kill(NODES["n5"]["pid"], signal.SIGKILL)
-until(lambda: not next(node["up"] for node in cli("node list") if node["name"] == "n5"))
-removed = cli("node remove n5")
+removed = cli("node remove n5")  # It still counts as up.
 assert removed["unanswered"] == ["n5"] and not any(row["running"] for row in removed["dependents"]), removed
