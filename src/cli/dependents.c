@@ -8,8 +8,9 @@
 #include "base/check.h"
 #include "cli/request.h"
 
-#define CUT_OFF     "These depended on it, and are cut off:"
-#define PORT_CLOSED "These used it. Those that came through the closed port are cut off:"
+#define CUT_OFF        "These depended on it, and are cut off:"
+#define MAY_BE_CUT_OFF "These were running, and stop if they have lost their access:"
+#define PORT_CLOSED    "These used it. Those that came through the closed port are cut off:"
 
 /* ---- Reports ---- */
 
@@ -82,7 +83,7 @@ static json_t *of_each_argument(const struct cli *c, const char *route)
     return all;
 }
 
-/* A fence leaves attachments as they are. */
+/* For commands that leave the other rights as they are. */
 static json_t *running_on_argument(const struct cli *c, const char *route)
 {
     json_t *report = of_argument(c, route);
@@ -150,7 +151,11 @@ static const struct removal {
      "hosts can still map images:"},
     {"export", "remove", "GET exports/{name}/dependents", of_export, CUT_OFF},
     {"host", "remove", "GET hosts/{name}/dependents", of_argument, CUT_OFF},
+    {"host", "set", "GET hosts/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
+    {"image", "close", "GET images/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
     {"image", "delete", "GET images/{name}/dependents", of_argument, CUT_OFF},
+    {"image", "deny", "GET images/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
+    {"image", "detach", "GET images/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
     {"image", "fence", "GET images/{name}/dependents", running_on_argument, "These had it open:"},
     {"pool", "delete", "GET pools/{name}/dependents", of_argument,
      "These are limited to that pool, so they can no longer use any image:"},

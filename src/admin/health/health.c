@@ -344,7 +344,7 @@ const struct health_code health_codes[] = {
      "Erasure-coded placement groups have no redundancy left. One more bad disk or block loses "
      "data.",
      "As many disks or nodes are down or rebuilding as the pool has parity shards.",
-     "Start what is down, or replace it. Stop nothing else meanwhile."},
+     "Bring back or replace the disks that are down. Stop nothing else meanwhile."},
     {"PG_DEGRADED", STATUS_WARN,
      "Placement groups are missing or rebuilding a replica. I/O continues, but another failure may "
      "block it.",

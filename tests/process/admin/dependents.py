@@ -132,6 +132,7 @@ limited = cli("s3 key create ann --bucket photos")
 assert named(cli("bucket delete photos")) == [S3_CLIENT, ("s3-key", limited["id"], "photos")]
 assert named(cli(f"s3 key delete {limited['id']}")) == []
 assert named(cli(f"s3 key delete {key['id']}")) == [S3_CLIENT]
+assert named(cli("image deny disk 192.0.2.0/24")) == [NBD]
 assert named(cli("image delete disk --yes")) == [NBD]
 token = cli("user create robot --role viewer")["token"]
 get(cli("console on")["url"].removeprefix("http://"), "/api/v1/status", {"Authorization": f"Bearer {token}"})
@@ -149,6 +150,7 @@ cli("console on")
 assert cli("user list") == users
 until(lambda: subprocess.run([SKERRY, "--dir", directory("pve"), "image", "list"], capture_output=True).returncode == 0)
 on_client_host = start_mapping("pve", "vm9")
+assert named(cli("host set pve --access write")) == [("mapping", "pve", "vm9")]
 assert named(cli("host remove pve")) == [("mapping", "pve", "vm9")]
 
 print("a closed port and a stopped cluster", flush=True)
