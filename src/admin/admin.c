@@ -94,7 +94,7 @@ static bool admin_look_again(struct admin_op *op)
 
 bool admin_look_first(struct admin_op *op)
 {
-    op->must_look = !op->has_looked;
+    op->must_look = !op->has_looked && op->state == ADMIN_START;
     return admin_look_again(op);
 }
 
@@ -140,7 +140,7 @@ void admin_say_not_found(const struct admin_op *op, const char *noun, struct pro
 {
     char code[PROBLEM_CODE_MAX];
     admin_code_not_found(code, noun);
-    problem_set(p, PROBLEM_NOT_FOUND, code, "there is no %s \"%s\"", noun, op->name);
+    problem_set(p, PROBLEM_NOT_FOUND, code, "there is no %s \"%.300s\"", noun, op->name);
     admin_suggest(op->admin->map, noun, op->name, p);
 }
 

@@ -462,7 +462,7 @@ static void admin_node_remove(struct admin_op *op)
     struct problem p;
     const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
 
-    if (!admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
+    if (n != NULL && !admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
         return;
     memset(&op->u, 0, sizeof(op->u));
     op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;

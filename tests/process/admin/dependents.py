@@ -91,7 +91,8 @@ def remove_is_refused(node):
     return (error["code"], error["reason"]) == ("in_use", "has_clients")
 
 
-print("a node that is not drained", flush=True)
+print("a node that is unknown, or not drained", flush=True)
+assert cli("node remove n9", code=3)["error"]["code"] == "node_not_found"
 assert "node drain n1" in cli("node remove n1", on="n2", code=6)["error"]["action"]
 assert "osd drain osd.1" in cli("osd remove osd.1", code=6)["error"]["action"]
 
