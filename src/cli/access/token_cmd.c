@@ -52,6 +52,19 @@ static int take_terms(const struct cli *c, struct grant_terms *out, struct probl
     return admin_check_host_scope(pool, prefix, p);
 }
 
+static void warn_of_missing_pool(const char *admin, const char *pool)
+{
+    char path[4 * META_NAME_MAX];
+    struct problem p;
+    json_t *reply;
+
+    api_path(path, sizeof(path), "pools", pool);
+    if (api_call(admin, "GET", path, NULL, RECORD_S, &reply, &p) == 0)
+        json_decref(reply);
+    else if (strcmp(p.code, "pool_not_found") == 0)
+        fprintf(stderr, "warning: there is no pool %s: create it before the host joins\n", pool);
+}
+
 /* So that `token list` shows it at once. If this fails, the node takes the record from its spool later. */
 static void record_token(const struct cli *c, const struct grant_terms *terms)
 {
@@ -60,10 +73,13 @@ static void record_token(const struct cli *c, const struct grant_terms *terms)
     struct problem ignored;
     json_t *reply;
 
-    if (target_admin_path(&issuer, admin, sizeof(admin), &ignored) == 0 &&
-        api_call(admin, "POST", "tokens", token_spool_record(terms), RECORD_S, &reply, &ignored) ==
+    if (target_admin_path(&issuer, admin, sizeof(admin), &ignored) < 0 ||
+        api_call(admin, "POST", "tokens", token_spool_record(terms), RECORD_S, &reply, &ignored) <
             0)
-        json_decref(reply);
+        return;
+    json_decref(reply);
+    if (terms->pool[0] != '\0')
+        warn_of_missing_pool(admin, terms->pool);
 }
 
 int cli_token_create(struct cli *c, struct problem *p)
@@ -162,14 +178,15 @@ int cli_token_revoke(struct cli *c, struct problem *p)
     snprintf(path, sizeof(path), "tokens/%s", name);
     if (cli_api(c, "DELETE", path, NULL, &reply, p) < 0)
         return -1;
-    if (!cli_print_json(c, reply))
+    const bool is_unknown = is_by_id && json_is_false(json_object_get(reply, "was_known"));
+    if (!cli_print_json(c, reply) && !is_unknown)
         printf("Nobody can join with this token any more.\n");
     if (json_is_true(json_object_get(reply, "was_used")))
         fprintf(stderr, "warning: a host has joined with it already: remove a stranger that "
                         "`skerry host list` shows, and if it is a node, run `skerry ca rotate`\n");
-    if (is_by_id && json_is_false(json_object_get(reply, "was_known")))
-        fprintf(stderr, "warning: the cluster has no record of this ID: if you mistyped it, the "
-                        "token that you meant still works\n");
+    if (is_unknown)
+        fprintf(stderr, "warning: this ID is now refused, but the cluster has no record of it: if "
+                        "you mistyped it, the token that you meant still works\n");
     json_decref(reply);
     return 0;
 }

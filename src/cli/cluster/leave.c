@@ -10,6 +10,7 @@
 #include "admin/dependents.h"
 #include "base/check.h"
 #include "base/plural.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "cli/cluster/replace.h"
 #include "cli/dependents.h"
@@ -452,6 +453,7 @@ static int begin_node_drain(struct cli *c, struct problem *p)
 
     if (result < 0 && p->kind == PROBLEM_NOT_FOUND) {
         snprintf(p->message, sizeof(p->message), "there is no node \"%.64s\"", c->args[0]);
+        redact(p->message);
         problem_action(p, "see skerry node list");
     }
     return result;

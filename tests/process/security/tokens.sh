@@ -54,6 +54,9 @@ fold -w 60 <<<"$token" | cli token revoke - >/dev/null || fail "token revoke -"
 refuses "$token" 'used or revoked' 'revoked-from-stdin'
 cli token revoke 00ffffffff000001 -o json 2>/dev/null | jq -e '.was_known == false' >/dev/null || fail "a mistyped ID passes for a known one"
 is_listed "" || fail "a revoked token is listed"
+token=$(create --client --pool nosuch 2>"$dir/warning")
+grep -q 'warning: .*nosuch' "$dir/warning" || fail "a token for a missing pool gets no warning"
+cli token revoke "$token" >/dev/null || fail "token revoke TOKEN"
 
 kill "${pids[-1]}"
 wait "${pids[-1]}" || true
