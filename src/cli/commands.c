@@ -364,7 +364,8 @@ static const struct cli_option unmap_options[] = {
 };
 
 static const struct cli_option map_options[] = {
-    {"--attach", NULL, "attach the image to this host first; safe to repeat"},
+    {"--attach", NULL,
+     "attach the image to this host first; safe to repeat; not with --foreground"},
     {"--shared", NULL, "with --attach: join other read-write hosts, for a live migration"},
     {"--exclusive", NULL, "with --attach: detach and fence all other hosts"},
     {"--read-only", NULL, "map read-only"},
