@@ -11,19 +11,24 @@ static const char record_prefix[] = "missed.", acceptance_prefix[] = "missed-acc
 
 /* ---- Records ---- */
 
-/* The value has hexadecimal numbers: epoch, version, acceptance, objects, images. "+" stands for more images. */
+enum { FIXED_NUMBERS = 7 };
+
+/* The value has hexadecimal numbers: epoch, version, acceptance, objects, the hold's three, and as many images
+ * as fit. "+" stands for more images. */
 struct missed_setting missed_record_encode(const struct missed_record *r)
 {
     struct missed_setting s;
+    uint32_t i = 0;
 
-    static_assert(2 * 9 + 2 * 17 + MISSED_IMAGES_MAX * 9 + 2 <= META_NAME_MAX, "the value fits");
+    static_assert(4 * 9 + 3 * 17 + sizeof(" ffffffff +") <= META_NAME_MAX, "an image fits");
     snprintf(s.name, sizeof(s.name), "%s%u.%x.%u", record_prefix, (uint32_t)(r->pg >> 32),
              (uint32_t)r->pg, r->osd);
-    size_t len = (size_t)snprintf(s.value, sizeof(s.value), "%x %" PRIx64 " %" PRIx64 " %x",
-                                  r->epoch, r->above, r->acceptance, r->objects);
-    for (uint32_t i = 0; i < r->images_count; i++)
+    size_t len = (size_t)snprintf(
+        s.value, sizeof(s.value), "%x %" PRIx64 " %" PRIx64 " %x %" PRIx64 " %x %x", r->epoch,
+        r->above, r->acceptance, r->objects, r->hold.above, r->hold.epoch, r->hold.witnesses);
+    for (; i < r->images_count && len + sizeof(" ffffffff +") <= sizeof(s.value); i++)
         len += (size_t)snprintf(s.value + len, sizeof(s.value) - len, " %x", r->images[i]);
-    if (r->has_more_images)
+    if (r->has_more_images || i < r->images_count)
         snprintf(s.value + len, sizeof(s.value) - len, " +");
     return s;
 }
@@ -31,7 +36,7 @@ struct missed_setting missed_record_encode(const struct missed_record *r)
 bool missed_record_decode(const struct map_setting *setting, struct missed_record *out)
 {
     const uint64_t pg = doubt_setting_pg(setting, record_prefix);
-    uint64_t numbers[4 + MISSED_IMAGES_MAX];
+    uint64_t numbers[FIXED_NUMBERS + MISSED_IMAGES_MAX];
     const char *at = setting->value;
     uint32_t count = 0;
 
@@ -42,7 +47,7 @@ bool missed_record_decode(const struct map_setting *setting, struct missed_recor
         if (end == at)
             break;
     }
-    if (count < 4)
+    if (count < FIXED_NUMBERS)
         return false;
     *out = (struct missed_record){
         .pg = pg,
@@ -51,9 +56,10 @@ bool missed_record_decode(const struct map_setting *setting, struct missed_recor
         .above = numbers[1],
         .acceptance = numbers[2],
         .objects = (uint32_t)numbers[3],
+        .hold = {numbers[4], (uint32_t)numbers[5], (uint32_t)numbers[6]},
         .has_more_images = strchr(at, '+') != NULL,
     };
-    for (uint32_t i = 4; i < count; i++)
+    for (uint32_t i = FIXED_NUMBERS; i < count; i++)
         out->images[out->images_count++] = (uint32_t)numbers[i];
     return true;
 }
@@ -108,7 +114,7 @@ bool missed_is_open(const struct map *m, const struct missed_record *r)
 
     if (pg == NULL || map_pg_position(pg, r->osd) == pg->holders_count)
         return false;
-    return (!pg->active || map_pg_has(pg, r->osd)) &&
+    return (!pg->active || map_pg_has(pg, r->osd) || r->hold.witnesses != 0) &&
            !missed_is_accepted(r, missed_acceptance(m, (uint32_t)(r->pg >> 32)));
 }
 

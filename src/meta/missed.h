@@ -8,6 +8,8 @@
  * A record quotes "missed-accepted.POOL", which each acceptance changes, so no acceptance covers objects
  * that are counted later.
  *
+ * A record may also hold versions that were in flight (E19, osd/recovery/held.c).
+ *
  * Pure. Threading: any.
  */
 
@@ -18,6 +20,18 @@
 
 enum { MISSED_IMAGES_MAX = 8 };
 
+/* No OSD commits a version between `above` and the beginning of `epoch`, unless it is a deletion. */
+struct missed_hold {
+    uint64_t above;
+    uint32_t epoch;
+    uint32_t witnesses; /* the positions of S at that time, a bit for each; 0: nothing is held */
+};
+
+static inline bool missed_hold_covers(const struct missed_hold *h, uint64_t version)
+{
+    return h->witnesses != 0 && version > h->above && version >> 32 < h->epoch;
+}
+
 struct missed_record {
     uint64_t pg;
     uint32_t osd;
@@ -25,6 +39,7 @@ struct missed_record {
     uint64_t above;      /* every stand-in has a higher version */
     uint64_t acceptance; /* the pool's, when the objects were counted */
     uint32_t objects;    /* 0: they are not counted yet */
+    struct missed_hold hold;
     uint32_t images_count;
     uint32_t images[MISSED_IMAGES_MAX];
     bool has_more_images;
@@ -53,7 +68,7 @@ static inline bool missed_is_accepted(const struct missed_record *r, uint64_t ac
     return r->objects > 0 && r->acceptance != acceptance;
 }
 
-/* The PG depends on the OSD's shard, and the loss is not accepted. */
+/* The PG depends on the OSD's shard, or the record holds versions, and the loss is not accepted. */
 bool missed_is_open(const struct map *m, const struct missed_record *r);
 
 /* Of an EC PG's positions, a bit for each: their holders have left S, and are up. */

@@ -385,6 +385,8 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
 
     if (result == 0)
         result = admit_client(pg, req, io);
+    if (result == 0 && osd_admit_is_held(pg, io)) /* also a retry, whose record may yet go */
+        result = -EAGAIN;
     if (result == 0 && MUTANT(epoch_before_dedup))
         result = osd_fence_check(pg->osd, io);
     if (result == 0)

@@ -481,7 +481,7 @@ uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
 
     *more = false;
     if (!cursor->started) /* all that is prepared is listed */
-        pg->prepareds.first = pg->prepareds.end = 0;
+        pg->prepareds.first = pg->prepareds.end = pg->held.end = 0;
     for (;;) {
         struct store_cursor before = *cursor;
         struct store_object object;

@@ -15,9 +15,9 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "base/state.h"
-#include "meta/doubt.h"
 #include "meta/map/map_coverage.h"
 #include "meta/map/needs.h"
+#include "meta/missed.h"
 #include "net/wire_osd.h"
 #include "osd/ec/code.h"
 #include "osd/gate.h"
@@ -348,6 +348,7 @@ struct osd_unknown {
 struct osd_missed_wish {
     uint32_t osd, epoch;
     uint64_t above;
+    struct missed_hold hold;
 };
 
 struct osd_lease { /* got from others (R7) */
@@ -415,6 +416,8 @@ struct osd_pg {
     uint64_t push_last;  /* number of the last push applied, in this incarnation */
     uint64_t round;      /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
+    struct osd_prepareds held;      /* … that were due, but held (E19) … */
+    uint64_t held_revision;         /* … by this map */
     struct loop_timer walk;         /* osd_pg_walk_on() */
     uint32_t stripe_pages;          /* that it has of the coder's */
     uint32_t rebuild_pages;         /* of these */
@@ -468,7 +471,8 @@ struct osd_pg {
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;
     struct osd_missed_wish missed_wish;
-    uint64_t unmissed_revision; /* by this map, the PG has no missed objects (proof.c) */
+    uint32_t agreed;  /* the positions whose shards the activation has settled, so far */
+    bool has_refuted; /* since the activation began, a joiner was left without a held version */
     struct osd_unknown unknown;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     /* When, in a pause of recovery, S was first found to lack a block since then. */
@@ -969,6 +973,12 @@ int osd_admit_parked_object(struct osd_pg *pg, const struct wire_osd_io *io);
 static inline int osd_admit_object(struct osd_pg *pg, const struct wire_osd_io *io)
 {
     return pg->osd->resumed != NULL ? osd_admit_parked_object(pg, io) : 0;
+}
+/* The object has a held version in this layer or one below, so its contents are undecided (E19). */
+bool osd_held_blocks(const struct osd *o, const struct store_id *top);
+static inline bool osd_admit_is_held(const struct osd_pg *pg, const struct wire_osd_io *io)
+{
+    return pg->code.k != 0 && osd_held_blocks(pg->osd, &(struct store_id){io->head, io->object});
 }
 /* 1: it came before, or has nothing to do, and this took care of its answer. */
 int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io,

@@ -81,7 +81,8 @@
  *      0  u64 number: pushes of a PG only count up
  *      8  u32 how (WIRE_PUSH_*)
  *     12  u32 0; from level 2, 1: the state has no blocks, and is only for who has its version
- *     16  u64 digest of what it replaces, to mend only
+ *     16  u64 digest of what it replaces, to mend only. To prepare: u32 first row, u32 rows; the state
+ *         has these rows, or none if they become holes
  *     24  an object state. Data: its blocks.
  *   Answer: a load report, if it has succeeded.
  *
@@ -220,7 +221,11 @@ static inline size_t wire_list_item_size(const uint8_t *item)
     return WIRE_LIST_ITEM + ((item[24] & WIRE_ITEM_PREPARED) != 0 ? WIRE_LIST_PREPARED : 0);
 }
 
-/* MEND: onto exactly what has this digest, by a member of S. */
-enum { WIRE_PUSH_ACTIVATION = 1, WIRE_PUSH_RECOVERY = 2, WIRE_PUSH_MEND = 3 };
+enum {
+    WIRE_PUSH_ACTIVATION = 1,
+    WIRE_PUSH_RECOVERY = 2,
+    WIRE_PUSH_MEND = 3,    /* onto exactly what has this digest, by a member of S */
+    WIRE_PUSH_PREPARE = 4, /* from level 5: a held version, onto what the last push has brought */
+};
 
 #endif /* OSD_WIRE_H */

@@ -29,8 +29,7 @@ const struct health_code health_codes[] = {
      "Some placement groups serve no I/O, because a down disk may hold acknowledged writes that "
      "the others lack. They wait for that disk or for your decision.",
      "A power cut tore a write, and too few disks are left to show that it was never acknowledged. "
-     "Or a disk has lost writes: it corrupted them, or was restored from an old image. Or a write "
-     "to an erasure-coded pool was in flight when a disk failed, while another was away.",
+     "Or a disk has lost writes: it corrupted them, or was restored from an old image.",
      "Bring back the listed disks, and nothing is lost. If you cannot, run `skerry pool "
      "accept-loss POOL --yes`, then check the file systems and databases in that pool."},
     {"OBJECTS_MISSING", STATUS_ERROR,
@@ -38,7 +37,7 @@ const struct health_code health_codes[] = {
      "requests for them wait. All other objects are served. The message names their images and "
      "volumes, and the nodes' logs have a line \"an object is missing\" for each.",
      "They were written while one disk was away, and another disk went down before the first had "
-     "caught up.",
+     "caught up. A write that was in flight at that moment counts too.",
      "Bring back the disk that the advice names, and the objects are repaired. If it is dead, "
      "`skerry pool accept-loss POOL --yes` gives up only these objects: reading them then fails "
      "until they are overwritten, as for DATA_UNREADABLE."},

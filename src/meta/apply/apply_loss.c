@@ -49,10 +49,10 @@ bool apply_has_missed_objects(struct meta_state *s, const struct map_pg *g)
     struct missed_setting named = missed_acceptance_make((uint32_t)(g->id >> 32), 0);
     const uint64_t acceptance =
         missed_acceptance_of(state_setting_by_name(s, named.name, &t) ? &t : NULL);
-    for (uint8_t i = 0; i < g->set_count; i++) {
-        named = missed_record_encode(&(struct missed_record){.pg = g->id, .osd = g->set[i]});
+    for (uint8_t i = 0; i < g->holders_count; i++) {
+        named = missed_record_encode(&(struct missed_record){.pg = g->id, .osd = g->holders[i]});
         if (state_setting_by_name(s, named.name, &t) && missed_record_decode(&t, &r) &&
-            !missed_is_accepted(&r, acceptance))
+            (map_pg_has(g, r.osd) || r.hold.witnesses != 0) && !missed_is_accepted(&r, acceptance))
             return true;
     }
     return false;

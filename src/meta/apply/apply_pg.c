@@ -481,7 +481,7 @@ static bool pg_forget_stale(struct map_pg *g, const struct meta_pg_change *c)
     return g->stale_count < before;
 }
 
-/* An EC PG keeps k members, unless an operator gives up one that is down: returners take its place (E19). */
+/* An EC PG keeps k members, unless an operator gives up one that is down: returners take its place (E18). */
 static bool can_do_without(struct meta_state *s, const struct map_pg *g, uint32_t osd)
 {
     return g->set_count > data_shards_of(s, g) ||

@@ -1,5 +1,6 @@
 #include "osd/ec/shards.h"
 
+#include "meta/level.h"
 #include "osd/recovery/recovery.h"
 
 /*
@@ -9,12 +10,12 @@
  *
  * What a start finds prepared may have gone back on the others meanwhile, though it is below W. So it
  * is remembered only when it is listed for an activation or a recovery, which decides it.
+ *
+ * A version that is held (E19) is put aside, and looked at again with each map.
  */
 
-void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t version, uint64_t due)
+static void prepareds_push(struct osd_prepareds *q, struct osd_prepared item)
 {
-    struct osd_prepareds *q = &pg->prepareds;
-
     if (q->end == q->capacity && q->first > q->capacity / 2) {
         memmove(q->items, q->items + q->first, (q->end - q->first) * sizeof(*q->items));
         q->end -= q->first;
@@ -23,7 +24,12 @@ void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t vers
         q->capacity = q->capacity == 0 ? 16 : 2 * q->capacity;
         q->items = mem_realloc(q->items, q->capacity * sizeof(*q->items));
     }
-    q->items[q->end++] = (struct osd_prepared){*id, version, due};
+    q->items[q->end++] = item;
+}
+
+void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t version, uint64_t due)
+{
+    prepareds_push(&pg->prepareds, (struct osd_prepared){*id, version, due});
     osd_ours_note(pg);
 }
 
@@ -50,6 +56,11 @@ static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
     if (!store_lookup_prepared(o->store, &p->id, &own) || own.prepared != p->version ||
         own.pg != pg->id)
         return true;
+    if (!own.deleted && osd_missed_witnesses(o, pg->id, p->version) != 0 && RULE(hold_of_commits)) {
+        prepareds_push(&pg->held, *p);
+        pg->held_revision = o->map->revision;
+        return true;
+    }
     struct store_write *w = pool_get(&o->coder->commits);
     if (w == NULL)
         return false;
@@ -67,13 +78,21 @@ static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
 
 /*
  * E20. A joiner may have prepared a version that the PG went on without, and the one below it may be
- * that of a missed object. While our view still counts us in S, it is too old to show their record.
+ * that of a missed object. A view without the ACTIVATE may be too old to show their record, or a hold.
  */
 static bool commits_wait_for_missed(const struct osd_pg *pg)
 {
-    if (!osd_pg_in_set(pg, pg->osd->config.id))
-        return osd_missed_is_open(pg) && RULE(commits_await_missed);
-    return !pg->view.active && pg->joins >= pg->view.epoch;
+    if (!pg->view.active && pg->osd->map->level >= META_LEVEL_RETURNS)
+        return true;
+    return !osd_pg_in_set(pg, pg->osd->config.id) && osd_missed_is_open(pg) &&
+           RULE(commits_await_missed);
+}
+
+static void commits_take_held(struct osd_pg *pg)
+{
+    for (size_t i = 0; i < pg->held.end; i++)
+        prepareds_push(&pg->prepareds, pg->held.items[i]);
+    pg->held.end = 0;
 }
 
 void osd_commits_step(struct osd_pg *pg)
@@ -81,6 +100,8 @@ void osd_commits_step(struct osd_pg *pg)
     struct osd_prepareds *q = &pg->prepareds;
     const struct osd *o = pg->osd;
 
+    if (pg->held.end != 0 && pg->held_revision != o->map->revision)
+        commits_take_held(pg);
     if (q->first == q->end || !o->registered || o->failed || o->stopping || o->unsorted > 0)
         return;
     const uint64_t stable = osd_pg_acting(pg) ? osd_pg_stable(pg) : pg->stable;

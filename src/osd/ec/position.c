@@ -12,6 +12,15 @@ uint32_t osd_position_of(const struct osd_pg *pg, uint32_t osd)
     return osd_pg_in_set(pg, osd) ? map_pg_position(&pg->view, osd) : osd_recovery_position(pg);
 }
 
+uint32_t osd_positions_of_set(const struct osd_pg *pg)
+{
+    uint32_t positions = 0;
+
+    for (uint32_t i = 0; i < pg->view.set_count; i++)
+        positions |= 1u << map_pg_position(&pg->view, pg->view.set[i]);
+    return positions;
+}
+
 /* The higher, the better. 0: this position is not to be had. */
 static uint32_t position_rank(const struct osd_pg *pg, uint32_t holder)
 {

@@ -77,6 +77,10 @@ static void rebuild_on_gathered(struct osd_stripe *s)
     }
     if (result == -EBADMSG && c->returns && (result = osd_returns_admit_stand_in(c)) == 0) {
         MARK(returner_gets_a_stand_in);
+        if (c->held.version != 0) {
+            rebuild_end(c, 0);
+            return;
+        }
         rebuild_stand_in(c, rows.first);
     }
     if (result == -EBADMSG && gives_up && ++c->row_tries < OSD_STUCK_TRIES) {
@@ -109,7 +113,7 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
     s->ignores_absent = osd_peering_is_short(c->pg);
     s->done = rebuild_on_gathered;
     s->owner = c;
-    osd_stripe_gather(s, c->st.id.image, position, c->mend ? position : 0);
+    osd_stripe_gather(s, c->st.id.image, position, c->mend ? position : osd_returns_avoided(c));
     return 0;
 }
 

@@ -120,6 +120,7 @@ void osd_commits_step(struct osd_pg *pg);
 uint32_t osd_position_of(const struct osd_pg *pg, uint32_t osd);
 /* The one that this OSD would get, but for those of `taken`; code.n: there is none. */
 uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken);
+uint32_t osd_positions_of_set(const struct osd_pg *pg); /* a bit for each member's */
 /* Who can be asked for it now; 0: nobody. */
 uint32_t osd_position_source(const struct osd_pg *pg, uint32_t position);
 
@@ -196,7 +197,7 @@ int osd_rebuild_start(struct osd_copy *c);
 
 /* ---- proof.c ---- */
 
-/* If the PG has missed objects, reads what the write keeps of its object. -errno: not now. */
+/* If the PG has missed objects, reads the object from every member. -errno: not now. */
 int osd_proof_start(struct osd_write *w);
 
 /* ---- stripe.c: blocks of clients as rows ---- */
@@ -204,9 +205,6 @@ int osd_proof_start(struct osd_write *w);
 /* As osd_stripe_get(), within the clients' share of the memory. */
 struct osd_stripe *osd_stripe_get_for_client(struct osd_pg *pg, uint64_t object,
                                              struct code_rows rows);
-/* The data positions of which a write leaves something in these rows. */
-uint32_t osd_stripe_leaves(const struct wire_osd_io *io, const struct code *code,
-                           struct code_rows rows);
 /* The rows that a write lies in: of all, and of each data position. */
 struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_io *io,
                                  struct code_rows of[CODE_SHARDS_MAX]);

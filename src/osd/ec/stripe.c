@@ -76,7 +76,8 @@ bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
 
     if (s == NULL)
         return false;
-    if (!osd_view_see_own(s->pg->osd, &s->view, &r->id, r->below != NULL)) {
+    if (osd_held_blocks(pg->osd, &r->id) ||
+        !osd_view_see_own(pg->osd, &s->view, &r->id, r->below != NULL)) {
         osd_stripe_put(s);
         return false;
     }
@@ -98,8 +99,9 @@ static bool io_replaces(const struct wire_osd_io *io, const struct code *code, u
            (block * STORE_BLOCK >= io->offset && (block + 1) * STORE_BLOCK <= io->offset + io->len);
 }
 
-uint32_t osd_stripe_leaves(const struct wire_osd_io *io, const struct code *code,
-                           struct code_rows rows)
+/* Data positions of which it leaves something, in its rows. */
+static uint32_t io_leaves(const struct wire_osd_io *io, const struct code *code,
+                          struct code_rows rows)
 {
     uint32_t positions = 0;
 
@@ -131,7 +133,7 @@ bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
 {
     struct code_rows of[CODE_SHARDS_MAX];
 
-    return osd_stripe_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0 ||
+    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0 ||
            io_spans_object(pg->osd, id, io);
 }
 
@@ -178,7 +180,7 @@ static uint32_t write_needs(const struct osd_stripe *s, uint32_t row)
 {
     const struct osd_write *w = s->owner;
 
-    return osd_stripe_leaves(&w->io, &s->code, (struct code_rows){row, 1});
+    return io_leaves(&w->io, &s->code, (struct code_rows){row, 1});
 }
 
 void osd_stripe_note_gathered(struct osd_write *w, int result)
@@ -199,7 +201,7 @@ static void write_on_gathered(struct osd_stripe *s)
         s->is_measured = false;
         s->changes_in = 0;
         s->needs = write_needs;
-        osd_stripe_gather(s, w->id.image, osd_stripe_leaves(&w->io, &s->code, s->view.rows), 0);
+        osd_stripe_gather(s, w->id.image, io_leaves(&w->io, &s->code, s->view.rows), 0);
         return;
     }
     osd_stripe_note_gathered(w, s->result);
@@ -211,7 +213,7 @@ int osd_stripe_open(struct osd_write *w)
     struct code_rows of[CODE_SHARDS_MAX];
     const struct code_rows rows = osd_stripe_rows(w->pg, &w->io, of);
 
-    if (osd_pg_writes_await_shard(w->pg))
+    if (osd_pg_writes_await_shard(w->pg) || osd_held_blocks(w->osd, &w->id))
         return -EAGAIN;
     w->deletes = w->zero && !w->covers && io_spans_object(w->osd, &w->id, &w->io);
     if (!w->deletes && osd_shard_is_misplaced(w->pg, &w->id)) {
@@ -227,7 +229,7 @@ int osd_stripe_open(struct osd_write *w)
         s->legs[p].rows = p < code->k ? of[p] : rows;
     s->done = write_on_gathered;
     s->owner = w;
-    s->wanted = w->deletes ? 0 : osd_stripe_leaves(&w->io, code, rows);
+    s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
     s->is_measured = w->space.is_exact && !w->zero;
     if (s->is_measured)
         s->wanted = code_data_positions(code);
@@ -275,7 +277,7 @@ struct osd_cost osd_stripe_cost(const struct osd_pg *pg, const struct store_id *
         const bool is_new = !exists || !osd_has_block(own.present, row.first);
         if (is_new)
             cost.log = OSD_ALLOCATES;
-        if (osd_stripe_leaves(io, &pg->code, row) == 0)
+        if (io_leaves(io, &pg->code, row) == 0)
             continue;
         if (is_new && rows_are_below(pg->osd, id, row))
             return all; /* the rest of the row is copied up */

@@ -71,14 +71,14 @@ struct osd_flattener {
 
 /* ---- What is missing ---- */
 
-/* Blocks that show through from below. False: writes of it wait for room, and nobody can tell. */
+/* Blocks that show through from below. False: writes of it wait for room or are held, and nobody can tell. */
 static bool find_missing(struct osd *o, const struct store_id *to, uint64_t *missing)
 {
     struct store_object own, below;
     bool is_there = osd_look(o, to, &own);
 
     memset(missing, 0, STORE_BLOCKS_MAX / 8);
-    if (is_there && own.waits)
+    if ((is_there && own.waits) || osd_held_blocks(o, to))
         return false;
     for (struct store_id id = *to; (id.image = osd_layer_below(o, id.image)) != 0;) {
         if (!osd_look(o, &id, &below))

@@ -22,7 +22,8 @@
  * If a repair cannot fetch, READING follows; and if that fails, or a recovery's, SALVAGING may (salvage.c).
  *
  * In a coded PG nobody has what is to be copied: READING makes the shard from the others (rebuild.c). If
- * our own index is not to be trusted, FETCHING comes before that, for the state alone.
+ * our own index is not to be trusted, FETCHING comes before that, for the state alone. A held version
+ * takes a second push (held.c).
  *
  * Pushes are numbered (epoch, counter). A member applies each once, and none after a later one. So
  * a push of an abandoned round cannot arrive after one of the next round (R8).
@@ -40,7 +41,7 @@ static const uint32_t copy_moves[] = {
     [OSD_COPY_SALVAGING] =
         TO(OSD_COPY_ANSWERING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_REPLACING] = TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
-    [OSD_COPY_PUSHING] = TO(OSD_COPY_DONE),
+    [OSD_COPY_PUSHING] = TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_ANSWERING] = 0,
     [OSD_COPY_DONE] = 0,
 };
@@ -527,6 +528,16 @@ static void copy_begin_replace(struct osd_copy *c)
     store_write_start(o->store, &c->sw);
 }
 
+static void copy_begin_prepare(struct osd_copy *c)
+{
+    copy_move(c, OSD_COPY_REPLACING);
+    c->waits = 1;
+    c->sw.done = copy_on_store;
+    osd_held_push_describe(c);
+    c->pg->store_busy++;
+    store_write_start(c->osd->store, &c->sw);
+}
+
 static void copy_on_leg(struct rpc_call *call)
 {
     struct osd_copy_leg *leg = container_of(call, struct osd_copy_leg, call);
@@ -672,6 +683,18 @@ static void copy_step_reading(struct osd_copy *c)
         copy_have_blocks(c, copy_take_read(c));
 }
 
+static void copy_step_pushing(struct osd_copy *c)
+{
+    const int result = copy_push_result(c);
+
+    if (result != 0 || c->held.version == 0) {
+        copy_finish(c, result);
+        return;
+    }
+    osd_held_copy_prepared(c);
+    copy_begin_push(c);
+}
+
 static void copy_step_phase(struct osd_copy *c)
 {
     switch (c->state) {
@@ -692,7 +715,7 @@ static void copy_step_phase(struct osd_copy *c)
             copy_finish(c, c->result);
         return;
     case OSD_COPY_PUSHING:
-        copy_finish(c, copy_push_result(c));
+        copy_step_pushing(c);
         return;
     case OSD_COPY_ANSWERING:
     case OSD_COPY_DONE:
@@ -877,11 +900,14 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
         return -EINVAL;
     uint64_t number = get_u64(p);
     c->how = get_u32(p + 8);
-    if (c->how < WIRE_PUSH_ACTIVATION || c->how > WIRE_PUSH_MEND)
+    if (c->how < WIRE_PUSH_ACTIVATION || c->how > WIRE_PUSH_PREPARE)
         return -EINVAL;
     if (!state_decode(&c->st, p + WIRE_PUSH_HEAD, req->body.len - WIRE_PUSH_HEAD) ||
         req->data_len != c->st.blocks * STORE_BLOCK || c->st.shard > pg->code.n ||
         (pg->code.k != 0 && c->st.shard == 0 && c->st.blocks > 0))
+        return -EINVAL;
+    c->expect = get_u64(p + 16);
+    if (c->how == WIRE_PUSH_PREPARE && !osd_held_push_is_valid(c))
         return -EINVAL;
     if (!state_verify(&c->st, req->data))
         return -EBADMSG;
@@ -890,7 +916,7 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
     c->is_of_records = get_u32(p + 12) != 0;
     if (c->how == WIRE_PUSH_RECOVERY && pg->osd->copies[OSD_COPY_PUSH] > OSD_COPIES_PUSHED)
         return -EBUSY;
-    if (c->how == WIRE_PUSH_MEND && !push_meets_what_it_expects(pg, c, get_u64(p + 16)))
+    if (c->how == WIRE_PUSH_MEND && !push_meets_what_it_expects(pg, c, c->expect))
         return -EAGAIN;
     if (number <= pg->push_last && RULE(push_numbers)) {
         MARK(push_behind_a_later_one_is_refused);
@@ -924,5 +950,8 @@ void osd_push_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     if (c->how == WIRE_PUSH_RECOVERY)
         osd_pg_joins(pg, req->epoch);
     c->data = req->data;
-    copy_begin_replace(c);
+    if (c->how == WIRE_PUSH_PREPARE)
+        copy_begin_prepare(c);
+    else
+        copy_begin_replace(c);
 }

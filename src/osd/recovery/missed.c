@@ -9,6 +9,8 @@
  *   the loss is accepted    their images are reported as unreadable, and the record is deleted
  *   none is left            the record is deleted, once its activation can send no more
  *
+ * The PG's primary takes the hold out of a record when k witnesses are in S, and agree (held.c).
+ *
  * Each change names the value that it replaces, so a late one cannot undo a later candidate's.
  */
 
@@ -19,6 +21,7 @@
 
 #include "base/text.h"
 #include "meta/missed.h"
+#include "osd/ec/shards.h"
 #include "osd/scrub/scrub.h"
 
 enum {
@@ -29,14 +32,22 @@ enum {
     COMMAND_TIMEOUT_S = 3,
 };
 
+/* The open records of one map. Requests ask for them, so they are decoded only once. */
+struct open_records {
+    uint64_t revision;
+    struct missed_record *items;
+    uint32_t count;
+    bool has_holds;
+};
+
 struct osd_missed {
+    struct open_records open;
     uint32_t setting_id;       /* of the last record that this round has looked at */
     uint64_t round_ns;         /* when the round began; 0: none is under way */
     uint64_t round_next_ns;    /* when the next one may */
     uint64_t next_ns;          /* nothing is done before then … */
     uint64_t revision;         /* … or with an older map than this */
     uint64_t idle_revision;    /* this map has no record to look after */
-    uint64_t empty_revision;   /* … and this one has none at all */
     bool has_wishes;           /* some candidate of ours may wait for a record */
     bool has_queued;           /* repairs, in this round */
     struct missed_setting set; /* the command in flight */
@@ -61,41 +72,89 @@ static const struct map_setting *record_find(const struct osd_pg *pg, uint32_t o
     return setting != NULL && missed_record_decode(setting, out) ? setting : NULL;
 }
 
+static void open_records_load(struct open_records *open, const struct map *m)
+{
+    struct missed_record r;
+
+    *open = (struct open_records){.revision = m->revision, .items = open->items};
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (!missed_record_decode(&m->settings[i], &r) || !missed_is_open(m, &r))
+            continue;
+        if (open->count == 0)
+            open->items = mem_realloc(open->items, (m->settings_count - i) * sizeof(r));
+        open->items[open->count++] = r;
+        open->has_holds = open->has_holds || r.hold.witnesses != 0;
+    }
+}
+
+static const struct open_records *open_records(const struct osd *o)
+{
+    if (o->missed->open.revision != o->map->revision)
+        open_records_load(&o->missed->open, o->map);
+    return &o->missed->open;
+}
+
 bool osd_missed_is_open(const struct osd_pg *pg)
 {
-    const struct map *m = pg->osd->map;
-    struct osd_missed *missed = pg->osd->missed;
-    struct missed_record r;
-    bool has_records = false;
+    const struct open_records *open = open_records(pg->osd);
 
-    if (pg->code.k == 0 || missed->empty_revision == m->revision)
-        return false;
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (!missed_record_decode(&m->settings[i], &r))
-            continue;
-        if (r.pg == pg->id && missed_is_open(m, &r))
+    for (uint32_t i = 0; i < open->count; i++) {
+        if (open->items[i].pg == pg->id)
             return true;
-        has_records = true;
     }
-    if (!has_records)
-        missed->empty_revision = m->revision;
     return false;
 }
 
-bool osd_missed_awaits_return(const struct osd_pg *pg)
+bool osd_missed_has_holds(const struct osd *o)
 {
-    return missed_awaited(pg->osd->map, &pg->view) != 0 && osd_missed_is_open(pg) &&
-           RULE(wait_for_missed);
+    return open_records(o)->has_holds;
 }
 
-bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above)
+uint32_t osd_missed_witnesses(const struct osd *o, uint64_t pg, uint64_t version)
+{
+    const struct open_records *open = open_records(o);
+
+    for (uint32_t i = 0; open->has_holds && i < open->count; i++) {
+        if (open->items[i].pg == pg && missed_hold_covers(&open->items[i].hold, version))
+            return open->items[i].hold.witnesses;
+    }
+    return 0;
+}
+
+uint64_t osd_missed_held_above(const struct osd_pg *pg)
+{
+    const struct open_records *open = open_records(pg->osd);
+    uint64_t above = UINT64_MAX;
+
+    for (uint32_t i = 0; open->has_holds && i < open->count; i++) {
+        const struct missed_record *r = &open->items[i];
+        if (r->pg == pg->id && r->hold.witnesses != 0 && r->hold.above < above)
+            above = r->hold.above;
+    }
+    return above;
+}
+
+/* A witness that is up still has to join before a held version is decided. */
+bool osd_missed_awaits_return(const struct osd_pg *pg)
+{
+    return osd_missed_is_open(pg) && RULE(wait_for_missed) &&
+           (missed_awaited(pg->osd->map, &pg->view) != 0 ||
+            osd_missed_held_above(pg) != UINT64_MAX);
+}
+
+bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above, struct missed_hold hold)
 {
     struct missed_record r;
+    const bool is_open = record_find(pg, osd, &r) != NULL && missed_is_open(pg->osd->map, &r);
 
-    if (record_find(pg, osd, &r) != NULL && r.epoch == pg->view.epoch && r.above <= above &&
-        missed_is_open(pg->osd->map, &r))
+    if (is_open && r.epoch == pg->view.epoch && r.above <= above &&
+        (hold.witnesses == 0 || (r.hold.epoch == hold.epoch && r.hold.above <= hold.above)))
         return true;
-    pg->missed_wish = (struct osd_missed_wish){osd, pg->view.epoch, above};
+    /* A record has one hold. That of an earlier activation has other witnesses, and must end first. */
+    if (is_open && hold.witnesses != 0 && r.hold.witnesses != 0 &&
+        r.hold.epoch <= pg->view.activated)
+        return false;
+    pg->missed_wish = (struct osd_missed_wish){osd, pg->view.epoch, above, hold};
     pg->osd->missed->has_wishes = true;
     loop_wake(pg->osd->loop, &pg->osd->task);
     return false;
@@ -142,14 +201,22 @@ static void wish_send(struct osd_pg *pg)
     struct osd *o = pg->osd;
     struct missed_record r = {.pg = pg->id, .osd = wish->osd, .above = wish->above};
     const struct map_setting *old = record_find(pg, wish->osd, &r);
+    struct missed_hold hold = wish->hold;
 
+    if (r.hold.witnesses != 0 && missed_is_open(o->map, &r)) {
+        if (hold.witnesses == 0)
+            hold = r.hold;
+        else if (r.hold.above < hold.above)
+            hold.above = r.hold.above;
+    }
     str_copy(o->missed->was, sizeof(o->missed->was), old != NULL ? old->value : "");
     o->missed->is_walking = false; /* it has lost its `was`, and is repeated in the next round */
     command_send(o,
                  &(struct missed_record){.pg = pg->id,
                                          .osd = wish->osd,
                                          .epoch = wish->epoch,
-                                         .above = r.above < wish->above ? r.above : wish->above},
+                                         .above = r.above < wish->above ? r.above : wish->above,
+                                         .hold = hold},
                  false);
 }
 
@@ -216,8 +283,9 @@ static void walk_meet(struct osd_pg *pg, const struct store_object *object)
 {
     struct osd *o = pg->osd;
     struct osd_missed *m = o->missed;
+    const bool is_held = !object->deleted && missed_hold_covers(&m->found.hold, object->prepared);
 
-    if (osd_image_is_gone(o, object->id.image) || !has_stand_in(o, object))
+    if (osd_image_is_gone(o, object->id.image) || !(is_held || has_stand_in(o, object)))
         return;
     const uint32_t image = image_of_layer(o->map, object->id.image);
     m->found.objects++;
@@ -225,20 +293,29 @@ static void walk_meet(struct osd_pg *pg, const struct store_object *object)
         m->untold = object->id;
     if (m->logs)
         log_object(pg, &object->id, image);
-    if (can_repair(pg)) {
+    if (!is_held && can_repair(pg)) {
         MARK(missed_object_is_repaired);
         m->has_queued = true;
         osd_repair_note(o, &object->id, pg->id);
     }
 }
 
-static void walk_end(struct osd *o)
+/* While an activation rolls a held version back, we may be the only member that has done so. */
+static bool hold_is_needless(const struct osd_pg *pg, const struct missed_record *r)
 {
+    return r->hold.witnesses == 0 ||
+           (pg->view.active && pg->promised <= pg->view.epoch && osd_pg_in_set(pg, r->osd));
+}
+
+static void walk_end(struct osd_pg *pg)
+{
+    struct osd *o = pg->osd;
     struct osd_missed *m = o->missed;
     const struct missed_setting found = missed_record_encode(&m->found);
 
     m->is_walking = false;
-    if (m->is_accepted || (m->found.objects == 0 && m->is_activated))
+    if (m->is_accepted ||
+        (m->found.objects == 0 && m->is_activated && hold_is_needless(pg, &m->found)))
         command_send(o, &m->found, true);
     else if (strcmp(found.value, m->was) != 0)
         command_send(o, &m->found, false);
@@ -262,7 +339,7 @@ static void walk_step(struct osd *o)
         if (store_list(o->store, pg->id, m->found.above, &m->cursor, &object, 1) == 1) {
             walk_meet(pg, &object);
         } else if (m->cursor.ended) {
-            walk_end(o);
+            walk_end(pg);
             return;
         } else if (m->cursor.is_waiting) {
             return;
@@ -284,7 +361,8 @@ static void walk_begin(struct osd *o, const struct missed_record *r, const struc
                                       .osd = r->osd,
                                       .epoch = m->is_activated ? 0 : r->epoch,
                                       .above = r->above,
-                                      .acceptance = acceptance};
+                                      .acceptance = acceptance,
+                                      .hold = r->hold};
     m->cursor = (struct store_cursor){.pg = r->pg, .wake = &o->task};
     m->untold.image = 0;
     osd_walk_on(o);
@@ -298,7 +376,33 @@ static bool record_is_void(const struct missed_record *r, const struct map_pg *p
     return pg == NULL || map_pg_position(pg, r->osd) == pg->holders_count;
 }
 
-/* Begins with the next record that is ours, or that we are to delete. False: there is none. */
+/*
+ * With k witnesses, the held versions are decided as any others are (E9). An activation that needs a joiner
+ * cannot end before the hold does, but must not overlook a member that has joined without such a version.
+ */
+static bool hold_can_end(const struct missed_hold *h, const struct osd_pg *pg)
+{
+    if (h->witnesses == 0 || pg == NULL || !pg->mine || !osd_held_has_k_witnesses(pg, h->witnesses))
+        return false;
+    if (pg->view.active)
+        return osd_pg_acting(pg);
+    const uint32_t absent = h->witnesses & osd_positions_of_set(pg) & ~pg->agreed;
+    return pg->peering != NULL && !pg->has_refuted &&
+           (absent == 0 || h->epoch > pg->view.activated);
+}
+
+static void hold_end(struct osd_pg *pg, struct missed_record *r)
+{
+    if (pg->has_refuted && RULE(activation_for_refuted)) {
+        osd_pg_rotate(pg);
+        return;
+    }
+    MARK(hold_ends);
+    r->hold = (struct missed_hold){.witnesses = 0};
+    command_send(pg->osd, r, false);
+}
+
+/* Begins with the next record that is ours, or that we are to change as primary. False: there is none. */
 static bool round_step(struct osd *o)
 {
     struct osd_missed *m = o->missed;
@@ -310,12 +414,17 @@ static bool round_step(struct osd *o)
             continue;
         const struct map_pg *pg = map_pg(o->map, r.pg);
         const bool is_void = record_is_void(&r, pg);
-        if (is_void ? pg != NULL && pg->primary != o->config.id : r.osd != o->config.id)
+        struct osd_pg *own = osd_pg_find(o, r.pg);
+        const bool ends_hold = !is_void && hold_can_end(&r.hold, own);
+        if (is_void ? pg != NULL && pg->primary != o->config.id
+                    : r.osd != o->config.id && !ends_hold)
             continue;
         m->setting_id = setting->id;
         str_copy(m->was, sizeof(m->was), setting->value);
         if (is_void)
             command_send(o, &r, true);
+        else if (ends_hold)
+            hold_end(own, &r);
         else
             walk_begin(o, &r, pg);
         return true;
@@ -329,7 +438,7 @@ static void round_end(struct osd *o, uint64_t now)
     struct osd_missed *m = o->missed;
     const uint64_t pause_ns = m->has_queued ? 0 : PAUSE_PER_WALK * (now - m->round_ns);
 
-    m->idle_revision = m->setting_id == 0 ? o->map->revision : 0;
+    m->idle_revision = m->setting_id == 0 && !osd_missed_has_holds(o) ? o->map->revision : 0;
     m->round_next_ns = now + PAUSE_S * NS_PER_S +
                        (pause_ns < PAUSE_S_MAX * NS_PER_S ? pause_ns : PAUSE_S_MAX * NS_PER_S);
     m->setting_id = 0;
@@ -362,5 +471,7 @@ void osd_missed_open(struct osd *o)
 
 void osd_missed_close(struct osd *o)
 {
+    if (o->missed != NULL)
+        free(o->missed->open.items);
     free(o->missed);
 }

@@ -129,6 +129,8 @@ struct osd_peering {
     uint64_t late_ns;    /* since when each round has waited for our map; 0: the last one has not */
     uint64_t stable;     /* the highest W of the participants */
     uint64_t below;      /* lists begin above this, if it is lower than a member's W */
+    uint64_t
+        held_above; /* versions above this may be held, and so in flight though below W (E19) */
     uint32_t peers_count;
     struct peer peers[META_MEMBERS_MAX];
     struct hash objects;
@@ -247,6 +249,12 @@ static struct slice peer_list(const struct peer *peer)
     return (struct slice){peer->list, peer->list_len};
 }
 
+static bool peering_holds(const struct osd_peering *p, const struct osd_seen *seen)
+{
+    return seen->version > p->held_above && seen->version != seen->committed && !seen->is_deleted &&
+           osd_missed_witnesses(p->pg->osd, p->pg->id, seen->version) != 0;
+}
+
 /* How far it has come. */
 static void peer_read_list(struct peer *peer)
 {
@@ -257,14 +265,16 @@ static void peer_read_list(struct peer *peer)
 
     while (osd_listed_next(peer_list(peer), &at, &l)) {
         const bool is_grave = l.is_deleted && l.version <= p->stable && l.version < graves;
+        bool is_held = false;
         if (p->pg->code.k != 0 && !is_grave) {
             const struct osd_seen seen = shard_seen(&l);
+            is_held = peering_holds(p, &seen);
             if (seen.committed <= p->stable && !seen.was_deleted && RULE(there_below_prepared))
                 peer_note_there(peer, seen.committed, l.id.image);
         }
         if (l.version > peer->newest)
             peer->newest = l.version;
-        if (l.version <= p->stable && !is_grave)
+        if (l.version <= p->stable && !is_grave && !is_held)
             peer_note_there(peer, l.version, l.id.image);
     }
 }
@@ -317,6 +327,25 @@ static bool object_lacks(const struct peer_object *object, uint64_t stable, uint
     return object->dedups[index] < object->union_count;
 }
 
+static uint32_t peering_positions(const struct osd_peering *p)
+{
+    uint32_t positions = 0;
+
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++)
+        positions |= (uint32_t)peer->chosen << peer_position(peer);
+    return positions;
+}
+
+/* The positions of the participants that may have objects which they do not list. */
+static uint32_t peering_unsure(const struct osd_peering *p)
+{
+    uint32_t unsure = 0;
+
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++)
+        unsure |= (uint32_t)peer->has_unknown << peer_position(peer);
+    return unsure;
+}
+
 static enum osd_verdict peering_judge(struct osd_peering *p, struct peer_object *object)
 {
     struct osd_case *c = object->shards;
@@ -325,9 +354,13 @@ static enum osd_verdict peering_judge(struct osd_peering *p, struct peer_object 
         return OSD_SETTLED;
     c->id = object->by_id.id;
     c->behind = p->behind;
-    for (uint32_t i = 0; i < p->peers_count; i++)
-        c->parts |= (uint32_t)p->peers[i].chosen << peer_position(&p->peers[i]);
+    c->parts = peering_positions(p);
     const enum osd_verdict verdict = osd_settle_judge(&p->pg->code, c, p->stable);
+    if (c->newest.version <= p->stable && peering_holds(p, &c->newest) &&
+        (c->lacking & ~peering_unsure(p)) != 0) {
+        MARK(held_version_goes_back);
+        return OSD_GOES_BACK;
+    }
     for (uint32_t i = 0; i < object->union_count; i++) {
         if (object->all[i].version == c->newest.version)
             c->request = object->all[i];
@@ -451,7 +484,8 @@ static void peering_build(struct osd_peering *p)
     osd_agreement_init(&agreement, longest);
     for (uint32_t i = 0; i < p->peers_count; i++) {
         if (p->peers[i].chosen)
-            osd_agreement_add(&agreement, peer_list(&p->peers[i]), p->stable);
+            osd_agreement_add(&agreement, peer_list(&p->peers[i]),
+                              p->stable < p->held_above ? p->stable : p->held_above);
     }
     peering_enter_lists(p, &agreement);
     osd_agreement_deinit(&agreement);
@@ -1320,12 +1354,10 @@ static bool peering_grants_grace(struct osd_peering *p, uint64_t now)
 /* E10: a version would be rolled back although it may have been acknowledged. */
 static bool peering_waits_for_shards(struct osd_peering *p, uint64_t now)
 {
-    uint32_t unsure = 0;
+    const uint32_t unsure = peering_unsure(p);
 
     if (!RULE(wait_for_shards))
         return false;
-    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++)
-        unsure |= (uint32_t)peer->has_unknown << peer_position(peer);
     list_for_each (pos, &p->todo) {
         const struct peer_object *object = container_of(pos, struct peer_object, link);
         if (object->verdict != OSD_GOES_BACK)
@@ -1651,11 +1683,7 @@ static void peering_step_joining(struct osd_peering *p)
             peering_admit_lapse(p);
         else if (result == -EUCLEAN)
             peering_suspect_lapse(p);
-        else if (result == -ENOTRECOVERABLE)
-            peering_await_absent(p, loop_now(p->pg->osd->loop));
-        else if (result == -EINPROGRESS)
-            p->awaited = 0;
-        else if (result < 0)
+        else if (result < 0 && result != -EINPROGRESS)
             peering_fail_joiner(p, joiner, result);
         if (result < 0)
             peering_restart(p);
@@ -1759,8 +1787,8 @@ void osd_peering_step(struct osd_pg *pg)
         if ((p->copies > 0 && RULE(wait_for_copies)) || !list_empty(&p->todo))
             return;
         p->failed_rounds = 0;
-        if (!osd_peering_is_short(pg)) /* else the doubt may be about a returner (E19) */
-            p->awaited = 0;
+        pg->agreed = peering_positions(p);
+        p->awaited = 0;
         peering_move(p, PEERING_JOINING);
         osd_pg_wake(pg);
         return;
@@ -1803,7 +1831,9 @@ void osd_peering_start(struct osd_pg *pg)
     pg->lapsed_shards.count = 0;
     p->pg = pg;
     p->epoch = pg->view.epoch;
-    p->below = UINT64_MAX;
+    p->below = p->held_above = osd_missed_held_above(pg);
+    pg->agreed = 0;
+    pg->has_refuted = false;
     p->round = pg->code.k != 0 ? osd_pg_push_number(pg) : 0;
     list_init(&p->link);
     list_init(&p->todo);

@@ -757,8 +757,7 @@ static void recovery_copy_failed(struct osd_recovery *r, struct recovery_object 
 {
     const bool is_unreadable = osd_is_unreadable(c->result);
 
-    if (c->result == -ENOTRECOVERABLE || (c->result == -EINPROGRESS && r->refusal == 0))
-        r->refusal = c->result;
+    r->awaits_stand_in = r->awaits_stand_in || c->result == -EINPROGRESS;
     recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
     if (is_unreadable ? window_retries_read(r, object) : window_tolerates(r, c->result)) {
         list_remove(&object->link);
@@ -767,6 +766,20 @@ static void recovery_copy_failed(struct osd_recovery *r, struct recovery_object 
         recovery_fail_data(r, c->result);
         r->failed = r->failed || c->st.blocks == 0;
     }
+}
+
+static bool recovery_refutes(const struct osd_recovery *r, const struct recovery_object *object)
+{
+    return osd_held_is_refuted(r->pg, &object->by_id.id, r->member, object->theirs, r->above);
+}
+
+/* E19: the joiner keeps the version below the held one, and an activation takes the others back to that. */
+static void recovery_spare(struct osd_recovery *r, struct recovery_object *object)
+{
+    MARK(witness_lacks_a_held_version);
+    r->pg->has_refuted = true;
+    recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+    recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
 }
 
 static void recovery_on_copy(struct osd_copy *c)
@@ -788,6 +801,9 @@ static void recovery_on_copy(struct osd_copy *c)
         r->bytes_left -= object->bytes < r->bytes_left ? object->bytes : r->bytes_left;
     } else if (c->result == -EBUSY) {
         recovery_copy_again(r, object);
+    } else if (c->result == -EBADMSG && recovery_refutes(r, object)) {
+        recovery_spare(r, object);
+        c->result = 0;
     } else {
         recovery_copy_failed(r, object, c);
     }
@@ -982,7 +998,8 @@ static void recovery_copy_some(struct osd_recovery *r)
         c->locked = true;
         c->gives_up = osd_stuck_is_due(r->pg);
         c->salvages = c->gives_up && osd_salvage_is_known(r->pg);
-        c->returns = osd_peering_is_short(r->pg) && r->pg->view.holders[r->position] == r->member;
+        c->returns = osd_peering_is_short(r->pg) && r->pg->view.holders[r->position] == r->member &&
+                     !recovery_refutes(r, object);
         c->done = recovery_on_copy;
         c->owner = r;
         osd_copy_target(c, r->member);
@@ -1220,7 +1237,7 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
         recovery_start(pg, member, position, true);
     struct osd_recovery *r = pg->recovery;
     if (r->failed || osd_incarnation_of(pg->osd, member) != r->incarnation) {
-        const int error = r->refusal != 0 ? r->refusal : r->lacks_space ? -ENOSPC : -EAGAIN;
+        const int error = r->awaits_stand_in ? -EINPROGRESS : r->lacks_space ? -ENOSPC : -EAGAIN;
         osd_recovery_stop(pg);
         return error;
     }

@@ -47,6 +47,14 @@ struct osd_salvage {
     bool is_spared;  /* somebody may have it, in another version */
 };
 
+/* The prepared version that follows in a second push (held.c). */
+struct osd_copy_held {
+    uint64_t version;      /* 0: none does */
+    uint32_t first, count; /* the rows that it changes in our shard */
+    bool makes_holes;
+    struct store_dedup request; /* client 0: none */
+};
+
 struct osd_copy {
     struct osd *osd;
     struct osd_pg *pg;
@@ -79,6 +87,7 @@ struct osd_copy {
     uint64_t begun_ns; /* … and since when */
     uint32_t only;     /* a fetch that is answered: 1 + the block that is asked for; 0: all */
     struct osd_salvage salvage;
+    struct osd_copy_held held;
     int result;
     uint32_t waits;
     uint32_t legs_count;
@@ -193,21 +202,42 @@ void osd_stuck_give_up(struct osd_pg *pg, const struct store_id *id); /* … and
 struct osd_group osd_returners(const struct osd_pg *pg);
 /* The positions whose holders are outside S, and may be asked if the members are too few. */
 uint32_t osd_returns_sources(const struct osd_pg *pg);
-/* A row of this copy cannot be computed. 0: the returner gets a stand-in for it; -EINPROGRESS: not yet;
- * -ENOTRECOVERABLE: the PG is in doubt; -EAGAIN: the round is over. */
-int osd_returns_admit_stand_in(const struct osd_copy *c);
+/* The positions that must not be asked for this copy's rows (E19). */
+uint32_t osd_returns_avoided(const struct osd_copy *c);
+/* A row of this copy cannot be computed. 0: the returner gets a stand-in for it, or with c->held the copy is
+ * complete; -EINPROGRESS: not yet; -EAGAIN: the round is over. */
+int osd_returns_admit_stand_in(struct osd_copy *c);
+
+/* ---- held.c ---- */
+
+/* The witnesses of this object's held version, a bit for each position; 0: it has none. */
+uint32_t osd_held_witnesses(const struct osd *o, const struct store_id *id);
+/* So many are in S, or before an ACTIVATE among the participants. */
+bool osd_held_has_k_witnesses(const struct osd_pg *pg, uint32_t witnesses);
+/* `osd` is a witness, and has the version below the held one. `listed` is from its list above `above`. */
+bool osd_held_is_refuted(const struct osd_pg *pg, const struct store_id *id, uint32_t osd,
+                         uint64_t listed, uint64_t above);
+/* The copy's state becomes stand-ins for the committed version, and after its push for the prepared one. */
+void osd_held_copy_below(struct osd_copy *c, const struct store_object *below);
+void osd_held_copy_prepared(struct osd_copy *c);
+bool osd_held_push_is_valid(const struct osd_copy *c);
+void osd_held_push_describe(struct osd_copy *c); /* in c->sw, whose done() is set */
 
 /* ---- missed.c ---- */
 
 void osd_missed_open(struct osd *o);
 void osd_missed_close(struct osd *o);
 void osd_missed_step(struct osd *o, uint64_t now);
-/* True: the state records that `osd` may have stand-ins above this version. False: that was asked for. */
-bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above);
+/* True: the state records that `osd` may have stand-ins above this version, and has this hold, if it has
+ * witnesses. False: that was asked for. */
+bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above, struct missed_hold hold);
+bool osd_missed_has_holds(const struct osd *o); /* in any PG */
+/* Of the hold that covers this version, if it is only prepared; 0: none does. */
+uint32_t osd_missed_witnesses(const struct osd *o, uint64_t pg, uint64_t version);
+uint64_t osd_missed_held_above(const struct osd_pg *pg); /* UINT64_MAX: nothing is held */
 /* The PG has missed objects, whose loss is not accepted, … */
 bool osd_missed_is_open(const struct osd_pg *pg);
-bool osd_missed_awaits_return(
-    const struct osd_pg *pg); /* … and a holder that is down may have them */
+bool osd_missed_awaits_return(const struct osd_pg *pg); /* … and a holder outside S may have them */
 
 /* ---- doubt.c, rejoin.c ---- */
 

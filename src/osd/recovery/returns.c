@@ -6,7 +6,7 @@
  * and recovery finds what each has missed. Shard reads name a version, so a returner is also a safe source.
  *
  * An object that fewer than k shards hold cannot be computed for a returner, which gets stand-ins for it.
- * missed.c looks after those.
+ * missed.c looks after those, and held.c after the versions that were in flight.
  */
 
 #include "osd/recovery/recovery.h"
@@ -15,6 +15,7 @@
 
 #include "meta/level.h"
 #include "meta/missed.h"
+#include "osd/ec/shards.h"
 
 enum {
     RETURN_S = 10, /* absent members are awaited so long: two members notice a disk that reverted */
@@ -53,31 +54,52 @@ uint32_t osd_returns_sources(const struct osd_pg *pg)
     return positions != 0 && (osd_peering_is_short(pg) || osd_missed_is_open(pg)) ? positions : 0;
 }
 
-/*
- * E19. The version may have been acknowledged, so it cannot be rolled back. Or an absent member lacks it:
- * then ACTIVATE would commit it over the only version that k shards still have.
- */
-static bool version_is_in_doubt(const struct osd_pg *pg, const struct store_id *id)
+/* The hold that this object needs, if its newest version may be missing on an absent member (E19). */
+static struct missed_hold hold_for(const struct osd_pg *pg, const struct store_id *id)
 {
+    const uint64_t stable = osd_peering_stable(pg);
     struct store_object own;
 
-    return doubt_members_down(pg->osd->map, &pg->view) != 0 &&
-           store_lookup_prepared(pg->osd->store, id, &own) &&
-           own.prepared > osd_peering_stable(pg) && RULE(doubt_of_return);
+    if (doubt_members_down(pg->osd->map, &pg->view) == 0 ||
+        !store_lookup_prepared(pg->osd->store, id, &own) || own.prepared <= stable ||
+        !RULE(doubt_of_return))
+        return (struct missed_hold){.witnesses = 0};
+    return (struct missed_hold){stable, pg->view.epoch, osd_positions_of_set(pg)};
 }
 
-int osd_returns_admit_stand_in(const struct osd_copy *c)
+/*
+ * A joiner would commit what it is sent, and the version could then not be rolled back. So it gets such a
+ * version only from its own disk, where it is committed already, which shows that it was on all of S.
+ */
+uint32_t osd_returns_avoided(const struct osd_copy *c)
+{
+    const struct osd_pg *pg = c->pg;
+    const uint32_t position = c->shard - 1u, all = (1u << pg->code.n) - 1;
+    const bool is_in_doubt = osd_held_witnesses(pg->osd, &c->st.id) != 0 ||
+                             (osd_peering_is_short(pg) && hold_for(pg, &c->st.id).witnesses != 0);
+
+    if (!is_in_doubt || c->legs_count == 0)
+        return 0;
+    return pg->view.holders[position] == c->legs[0].osd ? all & ~(1u << position) : all;
+}
+
+int osd_returns_admit_stand_in(struct osd_copy *c)
 {
     struct osd_pg *pg = c->pg;
+    struct store_object below;
 
     if (c->refused || !osd_peering_is_short(pg) || osd_peering_is_overtaken(pg))
         return -EAGAIN;
-    if (version_is_in_doubt(pg, &c->st.id)) {
-        MARK(returner_lacks_a_write_in_flight);
-        return -ENOTRECOVERABLE;
-    }
     if (!members_are_down_for(pg, STAND_IN_S))
         return -EINPROGRESS;
-    const uint64_t above = c->st.dedup_above < c->st.version ? c->st.dedup_above : 0;
-    return osd_missed_record(pg, c->legs[0].osd, above) ? 0 : -EINPROGRESS;
+    const struct missed_hold hold = hold_for(pg, &c->st.id);
+    const bool is_held = (hold.witnesses != 0 || osd_held_witnesses(pg->osd, &c->st.id) != 0) &&
+                         store_lookup_committed(pg->osd->store, &c->st.id, &below);
+    const uint64_t lowest = is_held && below.version != 0 ? below.version : c->st.version;
+    const uint64_t above = c->st.dedup_above < lowest ? c->st.dedup_above : 0;
+    if (!osd_missed_record(pg, c->legs[0].osd, above, hold))
+        return -EINPROGRESS;
+    if (is_held)
+        osd_held_copy_below(c, &below);
+    return 0;
 }

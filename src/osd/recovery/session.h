@@ -62,10 +62,10 @@ struct osd_recovery {
     struct osd_pg *pg;
     struct list link; /* in osd.recoveries, or .recoveries_leaving */
     bool given_up, in_flight, failed;
-    bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
-    int lapse;       /* not 0: we may have lost something that another one of S has */
-    int refusal;     /* of a stand-in for a returner, which is why it failed; 0: there was none */
-    bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
+    bool has_copied;      /* so the lists are compared, and even a member of 0.1 keeps I6 */
+    int lapse;            /* not 0: we may have lost something that another one of S has */
+    bool awaits_stand_in; /* it has failed, as a returner may not get one yet */
+    bool activating;      /* R6e: before the PG is active, for peering.c; there is no GROW */
     enum recovery_state state;
     uint32_t member, incarnation;
     uint32_t position; /* that it gets, of a coded PG */

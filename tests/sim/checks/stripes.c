@@ -1,6 +1,7 @@
 #include "tests/sim/checks/stripes.h"
 
 #include "client/internal.h"
+#include "osd/recovery/recovery.h"
 #include "tests/sim/cluster/disks.h"
 
 /* ---- Versions ---- */
@@ -91,6 +92,14 @@ static const char *judge_records(const struct run *r, const struct osd_pg *pg,
 
 /* ---- Shards ---- */
 
+/* It joins without a held version, which the next activation rolls back (E19). */
+static bool is_witness(const struct osd_pg *pg, const struct osd *member, const struct store_id *id)
+{
+    const uint32_t position = map_pg_position(&pg->view, member->config.id);
+
+    return pg->has_refuted && (osd_held_witnesses(pg->osd, id) >> position & 1) != 0;
+}
+
 /* What is wrong with a member's shard, or NULL. */
 static const char *judge_shard(struct run *r, const struct osd_pg *pg, const struct osd *member,
                                const struct store_object *own)
@@ -106,6 +115,8 @@ static const char *judge_shard(struct run *r, const struct osd_pg *pg, const str
         return theirs.version == w->previous || theirs.version == (w->deletes ? 0 : w->version)
                    ? NULL
                    : "neither the version in flight nor the one before";
+    if (theirs.version < own->version && is_witness(pg, member, &own->id))
+        return NULL;
     if (theirs.version != own->version)
         return "another version";
     if (own->version == 0 || own->waits || theirs.waits) /* then only the version is new */
@@ -154,7 +165,8 @@ void stripes_check(struct run *r, const struct osd_pg *pg, const struct cluster_
                  (unsigned long long)own.version, (unsigned long long)highest_commit(r, id));
         return;
     }
-    if (write_in_flight(pg, id) != NULL)
+    if (write_in_flight(pg, id) != NULL ||
+        (pg->has_refuted && osd_held_witnesses(pg->osd, id) != 0))
         return;
     for (uint32_t row = 0; row < CODE_ROWS_MAX; row++) {
         if (osd_has_block(own.present, row) && !row_fits(&pg->code, holders, id, row))

@@ -11,6 +11,7 @@ void scene_init(struct scene *s, struct run *r, uint64_t salt, uint64_t offset)
     memset(s, 0, sizeof(*s));
     s->run = r;
     s->offset = offset;
+    s->zero_len = CLUSTER_OBJECT;
     s->limit_s = SCENE_LIMIT_S;
     prng_init(&s->prng, mix64(r->result->seed ^ salt));
 }
@@ -99,7 +100,7 @@ void scene_probe_start(struct scene *s, uint32_t index, uint32_t node, enum clie
 
     *p = (struct scene_probe){.op = {.kind = kind,
                                      .offset = s->offset + (uint64_t)index * CLUSTER_OBJECT,
-                                     .len = kind == CLIENT_ZERO ? CLUSTER_OBJECT : STORE_BLOCK,
+                                     .len = kind == CLIENT_ZERO ? s->zero_len : STORE_BLOCK,
                                      .buf = kind == CLIENT_ZERO ? NULL : s->blocks[index],
                                      .done = probe_on_done}};
     memset(s->blocks[index], value, STORE_BLOCK);

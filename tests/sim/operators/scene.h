@@ -17,9 +17,10 @@ struct scene_probe {
 struct scene {
     _Alignas(STORE_BLOCK) uint8_t blocks[SCENE_PROBES][STORE_BLOCK];
     struct run *run;
-    struct prng prng; /* its own, so that the rest of a seed stays as it is */
-    uint64_t offset;  /* of the first probe in the workers' image, beyond their registers */
-    uint32_t limit_s; /* of each wait */
+    struct prng prng;  /* its own, so that the rest of a seed stays as it is */
+    uint64_t offset;   /* of the first probe in the workers' image, beyond their registers */
+    uint32_t zero_len; /* of a probe of zeros */
+    uint32_t limit_s;  /* of each wait */
     struct scene_probe probes[SCENE_PROBES];
 };
 
@@ -34,7 +35,7 @@ bool scene_is_whole(struct run *r);
 bool scene_is_active(struct run *r);
 uint32_t scene_node_of(struct run *r, uint32_t osd); /* its index */
 
-/* A write fills the block with `value`. Zeros cover the whole object, and so delete it. */
+/* A write fills the block with `value`. By default, zeros cover the whole object, and so delete it. */
 void scene_probe_start(struct scene *s, uint32_t index, uint32_t node, enum client_op_kind kind,
                        uint8_t value);
 /* Returns at the moment of the answer. False: the seed has failed, as it does if the probe has. */

@@ -23,8 +23,9 @@ struct shutdown {
     enum load load;
     uint32_t nodes_count, nodes[CLUSTER_NODES]; /* indexes, in the order of stopping */
     uint8_t values[SCENE_PROBES];               /* as last acknowledged */
-    uint32_t written;   /* probes that a stopped node has missed, a bit for each */
-    uint32_t in_flight; /* … whose write of LATE got no answer */
+    uint32_t written;         /* probes that a stopped node has missed, a bit for each */
+    uint32_t in_flight;       /* … whose write of LATE got no answer */
+    uint32_t tails_in_flight; /* … whose object had another change that got none */
 };
 
 static void pause_ms(struct scene *s, uint64_t ms)
@@ -35,24 +36,12 @@ static void pause_ms(struct scene *s, uint64_t ms)
 
 /* ---- What the cluster reports ---- */
 
-static bool is_in_doubt(const struct map *map, const struct map_pg *pg)
-{
-    const struct map_pg *other;
-
-    for (uint32_t cursor = 0; (other = doubt_next(map, &cursor)) != NULL;) {
-        if (other == pg)
-            return true;
-    }
-    return false;
-}
-
-static bool is_active_or_in_doubt(struct run *r)
+static bool goes_on(struct run *r)
 {
     const struct map *map = cluster_newest_map(&r->cluster);
 
     for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++) {
-        const struct map_pg *pg = &map->pgs[i];
-        if (!(pg->active && doubt_members_down(map, pg) == 0) && !is_in_doubt(map, pg))
+        if (!map->pgs[i].active || doubt_members_down(map, &map->pgs[i]) != 0)
             return false;
     }
     return map != NULL;
@@ -104,13 +93,22 @@ static void write_between(struct shutdown *d)
         pause_ms(s, SETTLE_S * UINT64_C(1000));
 }
 
+/* They overwrite rows, add some, and make holes of some. Every fourth object is left alone. */
 static void start_late_writes(struct shutdown *d, uint32_t node)
 {
-    for (uint32_t i = 0; i < SCENE_PROBES; i += 2) {
+    for (uint32_t i = 0; i < SCENE_PROBES; i += 4) {
         scene_probe_start(&d->scene, i, node, CLIENT_WRITE, LATE);
+        scene_probe_start(&d->tails, i + 1, node, CLIENT_WRITE, LATE);
+        scene_probe_start(&d->tails, i + 2, node, CLIENT_ZERO, 0);
         d->in_flight |= 1u << i;
+        d->tails_in_flight |= 3u << (i + 1);
     }
     pause_ms(&d->scene, 200);
+}
+
+static uint32_t may_be_missed(const struct shutdown *d)
+{
+    return d->scene.run->coded.k != 0 ? d->written | d->in_flight | d->tails_in_flight : 0;
 }
 
 static void shut_down(struct shutdown *d)
@@ -181,7 +179,7 @@ static void probes_await(struct scene *s)
 
 /* ---- Writing beside the probes ---- */
 
-/* Each goes to a new row, so it needs none of its object's data. */
+/* Most go to a new row, so they need none of their object's data. */
 static void tails_start(struct shutdown *d, uint32_t node)
 {
     for (uint32_t i = 0; i < SCENE_PROBES; i++)
@@ -200,24 +198,38 @@ static void tails_check(struct shutdown *d, uint32_t may_wait)
 
 /* ---- Endings ---- */
 
+/* What waits for the absent node must outlast this, and so must a repair or rollback that has begun. */
+static void restart_another(struct shutdown *d, uint32_t reader, uint64_t within_ms)
+{
+    struct scene *s = &d->scene;
+    const uint32_t node = d->nodes[prng_below(&s->prng, d->nodes_count)];
+
+    pause_ms(s, prng_below(&s->prng, within_ms));
+    if (d->load != LOAD_IN_FLIGHT || node == reader || !s->run->cluster.nodes[node].running)
+        return;
+    stop_node(d, node);
+    if (!scene_has_failed(s))
+        s->run->restart_ns[node] = 1;
+}
+
 static void end_with_return(struct shutdown *d, uint32_t away)
 {
     struct scene *s = &d->scene;
     struct run *r = s->run;
     const uint32_t node = power_on(d, away);
 
-    if (!scene_await(s, is_active_or_in_doubt, "the PGs to go on after a shutdown"))
+    if (!scene_await(s, goes_on, "the PGs to go on after a shutdown"))
         return;
-    const bool is_in_doubt = doubt_next(cluster_newest_map(&r->cluster), &(uint32_t){0}) != NULL;
-    if (is_in_doubt && (d->load != LOAD_IN_FLIGHT || r->coded.k == 0) && r->files == NULL)
-        run_fail(r, "a PG is in doubt after a shutdown, though no write was in flight");
-    const uint32_t missed = r->coded.k != 0 ? d->written | d->in_flight : 0;
+    const uint32_t missed = may_be_missed(d);
     reads_start(d, node);
     tails_start(d, node);
     pause_ms(s, AWAY_S * UINT64_C(1000));
-    reads_check(d, is_in_doubt ? UINT32_MAX : missed, 0);
-    tails_check(d, is_in_doubt ? UINT32_MAX : missed);
+    reads_check(d, missed, 0);
+    tails_check(d, missed);
+    restart_another(d, node, 1000);
+    pause_ms(s, 5000);
     r->restart_ns[away] = 1;
+    restart_another(d, node, 3000);
     probes_await(s);
     reads_check(d, 0, 0);
     probes_await(&d->tails);
@@ -228,19 +240,14 @@ static void operator_accepts(struct shutdown *d, uint32_t node)
 {
     struct run *r = d->scene.run;
     const struct map *map = cluster_newest_map(&r->cluster);
-    const struct map_pg *pg = doubt_next(map, &(uint32_t){0});
     const struct missed_summary missed = missed_summarize(map, 0);
     struct meta_result result;
 
-    if (pg == NULL && missed.pool == NULL)
+    if (missed.pool == NULL)
         return;
     if ((d->load == LOAD_IDLE && r->files == NULL) || r->coded.k == 0)
         run_fail(r, "a loss is reported after a shutdown, though no shard has missed a write");
     r->exceeded = true;
-    if (pg != NULL) {
-        scene_accept_doubt(r, map, pg);
-        return;
-    }
     const struct missed_setting accepts = missed_acceptance_make(missed.pool->id, map->revision);
     run_note(r, "the operator gives up missed objects", missed.objects, 0);
     MARK(operator_gives_up_missed_objects);
@@ -275,7 +282,7 @@ static void end_with_replacement(struct shutdown *d, uint32_t place)
         return;
     reads_start(d, node);
     probes_await(s);
-    reads_check(d, 0, r->exceeded ? d->written | d->in_flight : 0);
+    reads_check(d, 0, r->exceeded ? may_be_missed(d) : 0);
 }
 
 /* ---- The draw ---- */
@@ -348,6 +355,7 @@ bool shutdowns_run(struct run *r)
     d = (struct shutdown){.nodes_count = 0};
     scene_init(s, r, 0x73687574646f776eull, OFFSET);
     scene_init(&d.tails, r, 0, OFFSET + CLUSTER_OBJECT - STORE_BLOCK);
+    d.tails.zero_len = STORE_BLOCK;
     s->limit_s = LIMIT_S;
     const bool is_drawn = prng_chance(&s->prng, r->coded.k != 0 ? 6 : 1, 8) && scene_is_ordinary(r);
     const uint64_t kind =
@@ -362,6 +370,10 @@ bool shutdowns_run(struct run *r)
     draw_order(&d);
     for (uint32_t i = 0; i < SCENE_PROBES && !scene_has_failed(s); i++)
         probe_change(&d, i, d.nodes[0], OLD);
+    for (uint32_t i = 2; i < SCENE_PROBES && !scene_has_failed(s); i += 4) {
+        scene_probe_start(&d.tails, i, d.nodes[0], CLIENT_WRITE, OLD);
+        scene_probe_wait(&d.tails, i);
+    }
     shut_down(&d);
     if (scene_has_failed(s))
         return true;

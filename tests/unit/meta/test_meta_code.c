@@ -212,7 +212,8 @@ static void a_record_of_missed_objects_fits_a_setting(void **unused)
                                  .epoch = UINT32_MAX,
                                  .above = UINT64_MAX,
                                  .acceptance = UINT64_MAX,
-                                 .objects = UINT32_MAX},
+                                 .objects = UINT32_MAX,
+                                 .hold = {UINT64_MAX, UINT32_MAX, UINT32_MAX}},
                          read;
     struct map_setting setting;
     (void)unused;
@@ -223,7 +224,8 @@ static void a_record_of_missed_objects_fits_a_setting(void **unused)
     memcpy(setting.name, written.name, sizeof(setting.name));
     memcpy(setting.value, written.value, sizeof(setting.value));
     assert_true(missed_record_decode(&setting, &read));
-    assert_true(read.has_more_images && read.images_count == MISSED_IMAGES_MAX);
+    assert_true(read.has_more_images && read.images_count > 0);
+    assert_memory_equal(&read.hold, &most.hold, sizeof(most.hold));
     const struct missed_setting again = missed_record_encode(&read);
     assert_string_equal(again.name, written.name);
     assert_string_equal(again.value, written.value);

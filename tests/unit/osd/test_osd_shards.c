@@ -1138,17 +1138,41 @@ static void leave_set(void)
     world_publish();
 }
 
-static void record_missed_objects(uint32_t osd)
+static void record_with_hold(uint32_t osd, struct missed_hold hold)
 {
     static struct map_setting setting = {.id = 1};
     const struct missed_setting record = missed_record_encode(&(struct missed_record){
-        .pg = PG_ID, .osd = osd, .objects = 1, .images_count = 1, .images = {IMAGE}});
+        .pg = PG_ID, .osd = osd, .objects = 1, .images_count = 1, .images = {IMAGE}, .hold = hold});
 
     memcpy(setting.name, record.name, sizeof(setting.name));
     memcpy(setting.value, record.value, sizeof(setting.value));
     world->map.settings = &setting;
     world->map.settings_count = 1;
     world_publish();
+}
+
+static void record_missed_objects(uint32_t osd)
+{
+    record_with_hold(osd, (struct missed_hold){.witnesses = 0});
+}
+
+/* The write may yet be rolled back, and its record with it. */
+static void requests_for_a_held_object_wait(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    world->version = world->prepared = osd_version(4, 9);
+    world->committed = osd_version(4, 8);
+    world->dedup_client = CLIENT;
+    world->dedup_seq = 1;
+    record_with_hold(2, (struct missed_hold){osd_version(4, 8), 5, .witnesses = 1 << 0 | 1 << 3});
+    assert_int_equal(client_write(1)->status, -EAGAIN);
+    assert_int_equal(client_write(2)->status, -EAGAIN);
+    record_missed_objects(2);
+    const struct request *retry = client_write(1);
+    assert_true(retry->answered);
+    assert_int_equal(retry->status, 0);
 }
 
 static void a_returner_gives_the_version_below_a_write_that_went_back(void **state)
@@ -1283,6 +1307,7 @@ int main(void)
         CODED_TEST(what_waited_for_room_while_its_image_went_is_purged),
         CODED_TEST(a_move_within_a_host_fills_a_gap_only_if_writes_need_that),
         CODED_TEST(a_returner_gives_the_version_below_a_write_that_went_back),
+        CODED_TEST(requests_for_a_held_object_wait),
         CODED_TEST(a_joiner_commits_nothing_while_objects_are_missing),
         CODED_TEST(a_returner_repairs_its_stand_ins_when_k_others_are_up),
         CODED_TEST(a_shard_that_left_makes_up_for_a_member_that_stays_down),
