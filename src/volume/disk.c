@@ -14,8 +14,9 @@ static void disk_on_op(struct client_op *op)
         frozen_restore(d->frozen, op->buf, op->offset, op->len);
         op->result = d->frozen->error;
     }
+    /* A refusal may be as old as its write, which can have waited long for a PG since. */
     if (op->result == -ENOSPC && op->kind == CLIENT_WRITE)
-        d->full_ns = loop_now(d->loop);
+        d->full_ns = op->started_ns;
     if (op->result < 0 && d->result == 0)
         d->result = op->result;
     if (--d->left == 0)
