@@ -50,8 +50,8 @@ int http_guests_open(const struct http_guests_config *config,
 void http_guests_limit(struct http_guests *g, uint32_t places);
 /* Ends all connections of a listening socket that is about to be closed, also those that have yet to enter. */
 void http_guests_shut_out(struct http_guests *g, int listener);
-void http_guests_let_in(struct http_guests *g,
-                        int listener);         /* a new one, perhaps at that address */
+/* Admits those of a new listening socket, which may have the same address. */
+void http_guests_let_in(struct http_guests *g, int listener);
 void http_guests_close(struct http_guests *g); /* all have left */
 
 /* When libmicrohttpd says that the connection has begun, and that it ends. */

@@ -86,8 +86,8 @@ struct missed_summary {
     uint64_t objects;
     uint32_t awaited; /* an OSD that is down, and may have some; 0: none */
     bool is_lost;     /* some PG has too few holders left to restore them */
-    char names
-        [MISSED_NAMES_MAX]; /* of their images and volumes; it ends in "..." if there are more */
+    /* Of their images and volumes; it ends in "..." if there are more. */
+    char names[MISSED_NAMES_MAX];
 };
 
 /* Pool 0: of the first pool that has any. */

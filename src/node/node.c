@@ -463,8 +463,8 @@ int node_main(const struct node_options *c, struct problem *p)
     int result = node_run(n, c, &set, p);
     watchdog_expect_exit(result < 0 ? problem_exit_code(p->kind) : 0,
                          n->cluster_stop.is_accepted ? CLUSTER_STOP_EXTRA_S : 0);
-    if (!n->cluster_stop
-             .is_accepted) /* else a host that shuts down meanwhile sends the first signal */
+    /* After `cluster stop`, a host that shuts down meanwhile sends the first signal. */
+    if (!n->cluster_stop.is_accepted)
         node_arm_end(&set);
     if (n->control.running)
         node_stop_serving(n);

@@ -345,8 +345,8 @@ void s3_sleep(struct s3_request *r);
 /* workers.c */
 int s3_workers_open(struct s3_server *s); /* -errno */
 void s3_workers_close(struct s3_server *s);
-int s3_acceptor_start(struct s3_acceptor *a,
-                      struct s3_server *s); /* -errno; `fd` stays the caller's */
+/* Returns 0 or -errno. The acceptor's `fd` stays the caller's. */
+int s3_acceptor_start(struct s3_acceptor *a, struct s3_server *s);
 void s3_acceptor_stop(struct s3_acceptor *a);
 void s3_worker_conn_gone(struct s3_worker *w);
 struct s3_carrier *s3_carrier_for(const struct s3_worker *w, const char *method, const char *uri);

@@ -142,6 +142,7 @@ void osd_held_push_describe(struct osd_copy *c)
 {
     const struct osd_state *st = &c->st;
     const uint32_t count = (uint32_t)(c->expect >> 32);
+    const bool has_dedup = st->dedups_count > 0;
 
     c->sw = (struct store_write){
         .kind = STORE_PREPARE,
@@ -152,11 +153,11 @@ void osd_held_push_describe(struct osd_copy *c)
         .len = count * STORE_BLOCK,
         .data = st->blocks > 0 ? c->data : NULL,
         .crcs = st->blocks > 0 ? st->crcs : NULL,
-        .zero = st->blocks<count, .covers = st->blocks == count, .shard = st->shard,
-                           .client = st->dedups_count> 0
-                    ? st->dedups[0].client
-                    : 0,
-        .seq = st->dedups_count > 0 ? st->dedups[0].seq : 0,
+        .zero = st->blocks < count,
+        .covers = st->blocks == count,
+        .shard = st->shard,
+        .client = has_dedup ? st->dedups[0].client : 0,
+        .seq = has_dedup ? st->dedups[0].seq : 0,
         .done = c->sw.done,
     };
     osd_commit_note(c->pg, &st->id, st->version, osd_commit_due_at_activation(c->req->epoch));

@@ -129,8 +129,7 @@ struct osd_peering {
     uint64_t late_ns;    /* since when each round has waited for our map; 0: the last one has not */
     uint64_t stable;     /* the highest W of the participants */
     uint64_t below;      /* lists begin above this, if it is lower than a member's W */
-    uint64_t
-        held_above; /* versions above this may be held, and so in flight though below W (E19) */
+    uint64_t held_above; /* versions above it may be held: in flight, though below W (E19) */
     uint32_t peers_count;
     struct peer peers[META_MEMBERS_MAX];
     struct hash objects;
