@@ -160,9 +160,9 @@ static void new_obstacles_are_sent_only_from_level_5(void **state)
     (void)state;
     assert_false(obstacle_is_known_at((struct obstacle){1, OBSTACLE_MOVE_NO_SPACE}, 3));
     assert_true(obstacle_is_known_at((struct obstacle){1, OBSTACLE_MOVE_NO_SPACE}, 4));
-    for (uint8_t cause = OBSTACLE_LAYER_STUCK; cause <= OBSTACLE_CLEANING_FAILS; cause++) {
-        assert_false(obstacle_is_known_at((struct obstacle){1, cause}, 4));
-        assert_true(obstacle_is_known_at((struct obstacle){1, cause}, 5));
+    for (int cause = OBSTACLE_LAYER_STUCK; cause <= OBSTACLE_CLEANING_FAILS; cause++) {
+        assert_false(obstacle_is_known_at((struct obstacle){1, (uint8_t)cause}, 4));
+        assert_true(obstacle_is_known_at((struct obstacle){1, (uint8_t)cause}, 5));
     }
 }
 
