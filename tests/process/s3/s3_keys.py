@@ -175,7 +175,7 @@ def urls_and_forms_expire_with_their_key(b, at):
     assert b"It expires at 2099-01-31T00:00:00Z" in subprocess.check_output(
         [os.environ["SKERRY"], "--admin", DEMO["nodes"][0]["admin"], "s3", "key", "create", OWNER, "--expires", "2099-01-31"])
     for text in "2001-01-01", "0s", "soon":
-        cli("s3", "key", "set", key["id"], "--expires", text, fails="future")
+        cli("s3", "key", "set", key["id"], "--expires", text, fails="invalid_time")
     assert cli("s3", "key", "set", key["id"], "--expires", "never")["preset"] == "objects-only"
     eventually(lambda: fetch(urls[0]) == "OK")
 
