@@ -111,8 +111,10 @@ def an_image_in_use_is_spared_and_its_users_are_named():
     cli("image create busy 1M")
     reader = connect("busy")
     address = cli("client list busy")[0]["client"]
-    for options in "", "--yes --if-unused":
-        assert address in cli(f"image delete busy {options}", 6)["error"]["why"]
+    [dependent] = api("GET", "images/busy/dependents")["dependents"]
+    assert (dependent["kind"], dependent["running"]) == ("nbd", True)
+    assert f"nbd {dependent['name']} (busy)" in cli("image delete busy", 6)["error"]["why"]
+    assert address in cli("image delete busy --yes --if-unused", 6)["error"]["why"]
     assert cli("image delete busy --yes --if-unused", 6)["error"]["reason"] == "has_clients"
     reader.shutdown()
     wait_for(lambda: cli("client list busy"), [])
