@@ -133,6 +133,7 @@ limited = cli("s3 key create ann --bucket photos")
 assert named(cli("bucket delete photos")) == [S3_CLIENT, ("s3-key", limited["id"], "photos")]
 assert named(cli(f"s3 key delete {limited['id']}")) == []
 assert named(cli(f"s3 key delete {key['id']}")) == [S3_CLIENT]
+run("image allow disk all")
 assert named(cli("image deny disk 192.0.2.0/24")) == [NBD]
 assert named(cli("image delete disk --yes")) == [NBD]
 token = cli("user create robot --role viewer")["token"]
