@@ -89,13 +89,13 @@ skerry_library(client skerry_meta)
 skerry_library(volume skerry_client PkgConfig::SQLITE)
 skerry_library(gw skerry_volume skerry_client PkgConfig::MHD PkgConfig::JANSSON PkgConfig::EXPAT PkgConfig::NETTLE)
 skerry_library(admin skerry_gw)
-skerry_library(host skerry_admin skerry_osd PkgConfig::CURL)
-skerry_library(transfer skerry_host)
+skerry_library(host skerry_client skerry_store PkgConfig::CURL)
+skerry_library(transfer skerry_host skerry_admin)
 skerry_library(attach skerry_transfer PkgConfig::NL)
 skerry_library(backup skerry_transfer PkgConfig::ZSTD)
-skerry_library(rescue skerry_backup)
-skerry_library(node skerry_attach skerry_rescue)
-skerry_library(lib skerry_node)
+skerry_library(rescue skerry_host skerry_admin skerry_osd)
+skerry_library(node skerry_attach skerry_backup skerry_rescue)
+skerry_library(lib skerry_host)
 skerry_library(kube skerry_attach csi_messages PkgConfig::NGHTTP2)
 skerry_library(cli skerry_node skerry_kube)
 
@@ -132,16 +132,12 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT SKERRY_SANITIZE AND NOT CMAKE_BUIL
   add_link_options(-fno-lto)
 endif()
 
-# libskerry.so, for other programs: `ninja libskerry`, or what installs it. What it needs of the folders is compiled once
-# more for it, with -fPIC. If a symbol is missing, another file is needed.
-file(GLOB shared_sources CONFIGURE_DEPENDS src/base/*.c src/io/*.c src/net/*.c src/client/*.c src/meta/map/map*.c)
-list(FILTER shared_sources EXCLUDE REGEX "src/io/disks.c")
-list(TRANSFORM shared_sources REPLACE "^${CMAKE_SOURCE_DIR}/" "")
-foreach(name args calls command copy map/feeds map/follow map/rows pack property reason remote reports settings state/tables)
-  list(APPEND shared_sources src/meta/${name}.c)
+# libskerry.so, for other programs: `ninja libskerry`, or what installs it. The folders that it builds on are compiled once
+# more, with -fPIC, into an archive. The linker takes only the files that libskerry calls.
+foreach(folder base io net meta client host)
+  get_target_property(sources skerry_${folder} SOURCES)
+  list(APPEND shared_sources ${sources})
 endforeach()
-list(APPEND shared_sources src/admin/problem.c src/host/cluster.c src/host/keyring.c src/host/nodedir.c
-     src/node/thread.c)
 add_library(skerry_shared STATIC EXCLUDE_FROM_ALL ${shared_sources})
 file(GLOB lib_sources CONFIGURE_DEPENDS src/lib/*.c)
 add_library(libskerry SHARED EXCLUDE_FROM_ALL ${lib_sources})

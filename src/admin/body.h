@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "admin/field.h"
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 /* A new reference to the object; NULL: the problem says what is wrong. `text` may be NULL. */
 json_t *body_parse(const char *text, size_t len, struct problem *p);

@@ -14,7 +14,7 @@
 #define ADMIN_DEPENDENTS_H
 
 #include "admin/health/path_watch.h"
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 enum dependents_of {
     DEPENDENTS_OF_CLUSTER,

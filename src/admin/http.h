@@ -18,7 +18,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "admin/scope.h"
 #include "io/loop.h"
 

@@ -3,7 +3,7 @@
 #ifndef ADMIN_IN_USE_H
 #define ADMIN_IN_USE_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/map/map_session.h"
 
 /* `clients` is the answer to GET possible-clients. The state checks the sessions again when it acts. */

@@ -4,7 +4,7 @@
 #define ADMIN_QUERY_H
 
 #include "admin/field.h"
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/map/map.h"
 
 enum { QUERY_LIMIT_MAX = 10000 };

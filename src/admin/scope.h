@@ -10,7 +10,7 @@
 #ifndef ADMIN_SCOPE_H
 #define ADMIN_SCOPE_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/map/map_scope.h"
 
 enum scope_rule {

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "io/disks.h"
 
 struct nl_sock;

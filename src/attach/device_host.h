@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 /* The mark by which 59-skerry.rules keeps udev from probing the device. 0 or -errno. */
 int device_set_unprobed(uint32_t index, bool is_unprobed);

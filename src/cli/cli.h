@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "host/api.h"
 
 enum { CLI_ARGS_MAX = 64, CLI_NAMES_MAX = 16, CLI_OPTIONS_MAX = 32 };

@@ -3,7 +3,7 @@
 #ifndef HOST_ADDRESS_H
 #define HOST_ADDRESS_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "io/loop.h"
 
 enum { ADDRESS_PORT = 7400 };

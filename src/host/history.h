@@ -12,7 +12,7 @@
 #ifndef HOST_HISTORY_H
 #define HOST_HISTORY_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "net/history.h"
 
 enum history_state { HISTORY_CURRENT, HISTORY_RECOVERING, HISTORY_ADOPTING };

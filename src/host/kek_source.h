@@ -8,7 +8,7 @@
 #ifndef HOST_KEK_SOURCE_H
 #define HOST_KEK_SOURCE_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/disk_key.h"
 #include "store/crypt/key_slots.h"
 

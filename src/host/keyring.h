@@ -10,7 +10,7 @@
 #ifndef HOST_KEYRING_H
 #define HOST_KEYRING_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "net/host_key.h"
 #include "net/host_list.h"
 

@@ -3,7 +3,7 @@
 #ifndef HOST_LOG_DEVICE_H
 #define HOST_LOG_DEVICE_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "store/store.h"
 
 struct log_device {

@@ -12,7 +12,7 @@
 #ifndef HOST_LOGIN_H
 #define HOST_LOGIN_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "host/login_reply.h"
 
 /* `dir` is a client host's. Blocks for up to 10 s. -1 with the problem. */

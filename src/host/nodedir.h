@@ -31,7 +31,7 @@
 
 #include <sys/types.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "io/loop.h"
 #include "meta/map/map.h"
 #include "net/keys.h"

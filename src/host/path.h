@@ -3,7 +3,7 @@
 #ifndef HOST_PATH_H
 #define HOST_PATH_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "io/disks.h"
 
 int path_make_absolute(const char *path, char *dst, size_t dst_size, struct problem *p);

@@ -14,7 +14,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 /* The strings belong to the caller. A value takes precedence over its file. */
 struct rest_client {

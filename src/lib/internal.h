@@ -15,7 +15,7 @@
 #include "client/session.h"
 #include "host/cluster.h"
 #include "lib/skerry.h"
-#include "node/thread.h"
+#include "host/thread.h"
 
 struct skerry {
     struct node_thread thread;

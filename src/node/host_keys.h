@@ -3,7 +3,7 @@
 #ifndef NODE_HOST_KEYS_H
 #define NODE_HOST_KEYS_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/meta.h"
 #include "net/host_list.h"
 

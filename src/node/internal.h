@@ -54,7 +54,7 @@
 #include "node/key_watch.h"
 #include "node/listen.h"
 #include "node/state_copy.h"
-#include "node/thread.h"
+#include "host/thread.h"
 #include "osd/osd.h"
 #include "store/store.h"
 #include "volume/owner.h"

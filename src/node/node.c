@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "host/audit_spool.h"
-#include "host/coding.h"
+#include "node/coding.h"
 #include "host/io_flusher.h"
 #include "host/service.h"
 #include "host/setup.h"

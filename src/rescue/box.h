@@ -14,7 +14,7 @@
 #ifndef RESCUE_BOX_H
 #define RESCUE_BOX_H
 
-#include "backup/repo/key.h"
+#include "host/backup_key.h"
 #include "base/bytes.h"
 #include "meta/recovery_key.h"
 #include "net/keys.h"

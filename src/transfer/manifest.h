@@ -24,7 +24,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 enum { MANIFEST_TEXT_MAX = 4096 };
 

@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 struct unready {
     const char *path; /* that it will have */

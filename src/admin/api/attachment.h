@@ -3,7 +3,7 @@
 #ifndef ADMIN_API_ATTACHMENT_H
 #define ADMIN_API_ATTACHMENT_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/command.h"
 
 /* True: this attach would close the image while a client may still be writing to it. */

@@ -3,7 +3,7 @@
 #ifndef ADMIN_API_ATTACHMENT_SECRETS_H
 #define ADMIN_API_ATTACHMENT_SECRETS_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/command.h"
 
 struct admin_op;

@@ -3,7 +3,7 @@
 #ifndef ADMIN_API_HOST_H
 #define ADMIN_API_HOST_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/map/map.h"
 
 /* All nodes if `with_nodes`, also those without a key; then the client hosts. */

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/map/map.h"
 
 /* There is none of this name. Returns -1. */

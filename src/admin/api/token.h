@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/command.h"
 
 struct token_record {

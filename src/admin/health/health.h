@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 enum status_severity { STATUS_OK, STATUS_WARN, STATUS_ERROR };
 

@@ -18,7 +18,7 @@
 #ifndef BACKUP_REPO_REPO_H
 #define BACKUP_REPO_REPO_H
 
-#include "backup/repo/key.h"
+#include "host/backup_key.h"
 #include "backup/target/target.h"
 
 enum {

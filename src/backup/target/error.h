@@ -3,7 +3,7 @@
 #ifndef BACKUP_TARGET_ERROR_H
 #define BACKUP_TARGET_ERROR_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 enum backup_error {
     BACKUP_WRONG_KEY,     /* backup_wrong_key */

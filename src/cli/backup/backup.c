@@ -9,7 +9,7 @@
 
 #include "admin/body.h"
 #include "backup/cluster/work.h"
-#include "backup/repo/key.h"
+#include "host/backup_key.h"
 #include "backup/target/target.h"
 #include "base/date.h"
 #include "base/text.h"

@@ -3,7 +3,7 @@
 #ifndef CLI_OFFLINE_OFFLINE_H
 #define CLI_OFFLINE_OFFLINE_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "meta/map/map.h"
 #include "raft/core.h"
 

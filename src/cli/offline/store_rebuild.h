@@ -3,7 +3,7 @@
 #ifndef CLI_OFFLINE_STORE_REBUILD_H
 #define CLI_OFFLINE_STORE_REBUILD_H
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "store/store.h"
 
 struct store_rebuild {

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 /* NULL stands for an option that was not given. */
 struct csi_config {

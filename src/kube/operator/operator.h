@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 struct operator_options {
     const char *driver_name, *prefix;            /* of the CSI driver, and of its volumes' names */

@@ -13,7 +13,7 @@
 
 #include "base/text.h"
 #include "admin/api/drain.h"
-#include "admin/problem.h"
+#include "meta/problem.h"
 #include "admin/health/status.h"
 #include "meta/level.h"
 

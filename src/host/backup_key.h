@@ -1,11 +1,11 @@
 /* A repository's key, and the file in which people keep it. Repositories may share a key. */
 
-#ifndef BACKUP_REPO_KEY_H
-#define BACKUP_REPO_KEY_H
+#ifndef HOST_BACKUP_KEY_H
+#define HOST_BACKUP_KEY_H
 
 #include <stdint.h>
 
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 enum { BACKUP_KEY_SIZE = 32 };
 
@@ -25,4 +25,4 @@ int backup_key_read(const char *path, struct backup_key *out, struct problem *p)
 int backup_key_parse(char *text, size_t len, const char *path, struct backup_key *out,
                      struct problem *p);
 
-#endif /* BACKUP_REPO_KEY_H */
+#endif /* HOST_BACKUP_KEY_H */

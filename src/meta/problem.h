@@ -4,8 +4,8 @@
  * API cannot disagree (DESIGN.md section 17).
  */
 
-#ifndef ADMIN_PROBLEM_H
-#define ADMIN_PROBLEM_H
+#ifndef META_PROBLEM_H
+#define META_PROBLEM_H
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -74,4 +74,4 @@ json_t *problem_to_json(const struct problem *p);
 json_t *problem_text(const char *text);
 void problem_of_json(struct problem *p, enum problem_kind kind, const json_t *object);
 
-#endif /* ADMIN_PROBLEM_H */
+#endif /* META_PROBLEM_H */

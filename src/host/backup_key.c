@@ -3,7 +3,7 @@
  * from password managers and mail in any shape, so without such a line, the checksum finds the key in the text.
  */
 
-#include "backup/repo/key.h"
+#include "host/backup_key.h"
 
 #include <ctype.h>
 #include <errno.h>

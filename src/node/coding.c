@@ -1,4 +1,4 @@
-#include "host/coding.h"
+#include "node/coding.h"
 
 #include "osd/ec/code.h"
 

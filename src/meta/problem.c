@@ -1,4 +1,4 @@
-#include "admin/problem.h"
+#include "meta/problem.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "node/thread.h"
+#include "host/thread.h"
 
 #include <errno.h>
 #include <time.h>

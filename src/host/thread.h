@@ -1,8 +1,8 @@
 /* A loop and the thread that runs it. The plain threads of a node (main and the worker) use this to
  * have something done on a loop, and to wait for it. */
 
-#ifndef NODE_THREAD_H
-#define NODE_THREAD_H
+#ifndef HOST_THREAD_H
+#define HOST_THREAD_H
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -30,4 +30,4 @@ void node_thread_destroy(struct node_thread *t);
 /* Wait for sem_post() at most `ms`. False: it did not come. */
 bool node_sem_wait(sem_t *sem, uint32_t ms);
 
-#endif /* NODE_THREAD_H */
+#endif /* HOST_THREAD_H */
