@@ -14,7 +14,7 @@
 
 #include "meta/pack.h"
 #include "rescue/box.h"
-#include "store/inspect.h"
+#include "store/inspect/inspect.h"
 
 #define SCAN_MAGIC "skerry scan "
 

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/crc_pair.h"
-#include "store/logdev.h"
+#include "store/logdev/logdev.h"
 
 #define SUPER_MAGIC 0x5453595252454b53ull /* "SKERRYST" */
 #define BLOCK_MAGIC 0x42524b53u           /* "SKRB" */

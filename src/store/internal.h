@@ -21,17 +21,17 @@
 
 #include "base/heap.h"
 #include "base/pool.h"
-#include "store/slab.h"
+#include "store/index/slab.h"
 #include "store/claim.h"
 #include "store/format.h"
-#include "store/logdev.h"
-#include "store/map.h"
+#include "store/logdev/logdev.h"
+#include "store/index/map.h"
 #include "store/paged/budget.h"
 #include "store/paged/changes.h"
 #include "store/paged/checkpoint.h"
 #include "store/paged/note.h"
-#include "store/parity.h"
-#include "store/sums.h"
+#include "store/log/parity.h"
+#include "store/scrub/sums.h"
 
 enum {
     STORE_TRANSFERS_MAX = 2048,     /* data operations on the device; beyond, they wait in order */

@@ -3,7 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/crc_pair.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 
 /*
  *     start --> BLOCKED (data of an overlapping write is on its way) --> READING --> done

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/stable.h"
 #include "store/paged/geometry.h"
 #include "store/paged/pages.h"
 #include "store/paged/space.h"
-#include "store/scan.h"
+#include "store/log/scan.h"
 
 /* Opening and closing a store, and the one step that takes all decisions. */
 

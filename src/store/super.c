@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "store/crypt/xts.h"
-#include "store/scan.h"
+#include "store/log/scan.h"
 
 enum {
     RING_SLOT_BYTES = 32, /* what a slot may cost in the ring, with its part of an object */

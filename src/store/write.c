@@ -3,7 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/state.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/pages.h"
 
 /* Takes a write from its submission to its answer; internal.h has the picture. */

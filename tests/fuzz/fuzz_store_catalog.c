@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -14,8 +14,8 @@
 #include "base/crc32c.h"
 #include "io/sim/sim.h"
 #include "store/internal.h"
-#include "store/inspect.h"
-#include "store/placement.h"
+#include "store/inspect/inspect.h"
+#include "store/index/placement.h"
 
 enum {
     SIZE = 64 << 20,

@@ -10,7 +10,7 @@
 #include "base/crc.h"
 #include "base/crc32c.h"
 #include "io/sim/sim.h"
-#include "store/logdev.h"
+#include "store/logdev/logdev.h"
 
 enum { BLOCKS = LOGDEV_CHECKPOINTS + LOGDEV_SIZE_MIN, DISK_BLOCKS = 200, TAKEN = 72 };
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "store/replay.h"
+#include "store/log/replay.h"
 #include "store/paged/space.h"
 
 enum {

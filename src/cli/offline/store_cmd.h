@@ -5,7 +5,7 @@
 
 #include "cli/cli.h"
 #include "io/loop.h"
-#include "store/inspect.h"
+#include "store/inspect/inspect.h"
 
 /* A store that is being looked at. */
 struct store_cmd {

@@ -8,7 +8,7 @@
 #include "osd/recovery/recovery.h"
 
 /*
- * Scrub of the copies against each other. Each OSD reads its own blocks (store/scrub.c): that finds
+ * Scrub of the copies against each other. Each OSD reads its own blocks (store/scrub/scrub.c): that finds
  * what a device changed, not what it never wrote, nor a log whose end was lost without a trace.
  * Then a copy is sound, and old. So every member of S goes through its objects once a period and
  * tells another what it has: the primary tells all members, a member tells the primary. Only

@@ -1,7 +1,7 @@
 #include "store/paged/budget.h"
 
 #include "io/allocator.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/mutants.h"
 
 enum {

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/entry.h"
 #include "store/paged/mutants.h"
 

@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/mutants.h"
-#include "store/replay.h"
+#include "store/log/replay.h"
 
 struct encoded_row {
     struct tree_key key;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/key.h"
 #include "store/paged/mutants.h"
 

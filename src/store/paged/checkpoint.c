@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/state.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/key.h"
 #include "store/paged/mutants.h"
 #include "store/paged/pages.h"

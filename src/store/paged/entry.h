@@ -12,7 +12,7 @@
 #ifndef STORE_PAGED_ENTRY_H
 #define STORE_PAGED_ENTRY_H
 
-#include "store/map.h"
+#include "store/index/map.h"
 #include "store/tree/page.h"
 
 enum {

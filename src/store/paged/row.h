@@ -14,7 +14,7 @@
 #ifndef STORE_PAGED_ROW_H
 #define STORE_PAGED_ROW_H
 
-#include "store/sums.h"
+#include "store/scrub/sums.h"
 #include "store/tree/page.h"
 
 enum {

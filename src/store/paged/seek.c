@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/entry.h"
 
 enum {

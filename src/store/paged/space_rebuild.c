@@ -1,6 +1,6 @@
 #include <errno.h>
 
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/entry.h"
 #include "store/paged/key.h"
 #include "store/paged/space_internal.h"

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/pages.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/mutants.h"
 #include "store/paged/note.h"
 

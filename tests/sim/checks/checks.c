@@ -11,7 +11,7 @@
 #include "client/internal.h"
 #include "meta/internal.h"
 #include "osd/ec/shards.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "tests/sim/cluster/view.h"
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/checks/stripes.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "osd/pg.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/entry.h"
 #include "store/paged/pages.h"
 

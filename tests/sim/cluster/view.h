@@ -8,7 +8,7 @@
 #ifndef TESTS_SIM_VIEW_H
 #define TESTS_SIM_VIEW_H
 
-#include "store/map.h"
+#include "store/index/map.h"
 #include "tests/sim/cluster/cluster.h"
 
 void views_reset(void); /* for a new cluster */

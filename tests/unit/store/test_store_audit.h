@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "store/paged/key.h"
 #include "store/paged/pages.h"
 

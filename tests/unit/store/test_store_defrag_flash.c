@@ -2,7 +2,7 @@
 
 #include "test_store_world.h"
 
-#include "store/defrag_queue.h"
+#include "store/defrag/defrag_queue.h"
 
 enum { WIDE = 32, DEPTH = 32, SHARE = 10, WEAR = 5, MINUTE_S = 60, DAY_S = 24 * 3600 };
 

@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "store/format.h"
-#include "store/scan.h"
+#include "store/log/scan.h"
 
 /* ---- Superblock ---- */
 

@@ -1,10 +1,10 @@
 /* What the index is made of: maps of blocks, slabs of items, listings; and what an object costs. */
 
-#include "store/pgs.h"
+#include "store/index/pgs.h"
 #include "test_store_world.h"
 
-#include "store/map.h"
-#include "store/slab.h"
+#include "store/index/map.h"
+#include "store/index/slab.h"
 
 /* ---- Maps ---- */
 

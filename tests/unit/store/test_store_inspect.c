@@ -4,8 +4,8 @@
  */
 
 #include "test_store_world.h"
-#include "store/inspect.h"
-#include "store/lookup.h"
+#include "store/inspect/inspect.h"
+#include "store/index/lookup.h"
 #include "store/paged/mutants.h"
 
 enum { FOUND_MAX = 200 };

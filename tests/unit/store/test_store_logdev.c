@@ -1,4 +1,4 @@
-/* A store with a log device (src/store/logdev.h). */
+/* A store with a log device (src/store/logdev/logdev.h). */
 
 #include "test_store_lives.h"
 

@@ -4,7 +4,7 @@
 #define TEST_STORE_MODEL_H
 
 #include "base/place.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "test_store_world.h"
 
 enum {

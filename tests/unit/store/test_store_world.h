@@ -16,7 +16,7 @@
 #include "base/crc32c.h"
 #include "base/place.h"
 #include "io/sim/sim.h"
-#include "store/lookup.h"
+#include "store/index/lookup.h"
 #include "test_store_audit.h"
 
 #define WORLD_PATH   "osd"

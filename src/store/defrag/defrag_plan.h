@@ -1,0 +1,43 @@
+/*
+ * What defragmentation moves, and where to. None of this is stored.
+ *
+ * On an HDD, a *pass* goes through all objects, and wants two kinds:
+ *
+ *   - those that lie in many groups of slots, since each group costs their readers a seek;
+ *   - while less than half of the free space is in empty groups: those that lie among holes in the *window*. That is
+ *     the part of the disk with the most holes, a sixteenth at most. Its groups become empty so, and take what the next pass moves.
+ *
+ * Objects go to the emptiest group outside the window, one behind the other.
+ *
+ * On flash, distance costs nothing, but each *break* costs a transfer: a block that does not lie right behind the
+ * one before. An object goes where a large write would go, if that removes most of its breaks. Free space is not
+ * joined, since only a walk of the whole index finds the owners of a group's slots.
+ */
+
+#ifndef STORE_DEFRAG_DEFRAG_PLAN_H
+#define STORE_DEFRAG_DEFRAG_PLAN_H
+
+#include "store/internal.h"
+
+struct defrag_plan {
+    uint64_t window, window_end; /* groups; equal: there is none */
+    uint64_t empty_groups;       /* when the pass began */
+    uint64_t next, end;          /* slots that are left of the group that is being filled */
+};
+
+/* ---- HDDs ---- */
+
+void defrag_plan_pass(struct defrag_plan *p, const struct slots *sl);
+bool defrag_plan_wants(const struct defrag_plan *p, const struct slots *sl, const struct object *o);
+/* Takes a new slot for each real one of `l`. False: no group has room, and nothing has changed. */
+bool defrag_plan_place(struct defrag_plan *p, struct slots *sl, struct layout *l);
+
+/* ---- Flash ---- */
+
+/* Whether it is worth a move for a client that reads these blocks. With `is_frugal`, only the worst objects are. */
+bool defrag_plan_is_scattered(const struct object *o, uint32_t first, uint32_t count,
+                              bool is_frugal);
+/* As defrag_plan_place(). False: long runs are too scarce. */
+bool defrag_plan_rejoin(struct slots *sl, struct layout *l);
+
+#endif /* STORE_DEFRAG_DEFRAG_PLAN_H */
