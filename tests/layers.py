@@ -39,7 +39,8 @@ BELOW = {
     "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
-ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "backup/", "cli/")  # their subfolders may include each other
+# Their subfolders may include each other.
+ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "backup/", "node/", "cli/")
 FUNCTION_LINES_MAX = 70
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')

@@ -2,7 +2,7 @@
  * Who depends on a thing that is about to be removed, drained, stopped or turned off. Pure.
  *
  * The map has the sessions, attachments, exports and scopes. Only the nodes know their connections, so
- * they are surveyed (node/dependents.c). The result is sorted, and the same on every node:
+ * they are surveyed (node/queries/dependents.c). The result is sorted, and the same on every node:
  *
  *   {"dependents": [{"kind", "name", "uses", "node", "running"}...], "unanswered": [node's name...]}
  *

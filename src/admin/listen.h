@@ -1,4 +1,4 @@
-/* The protocols that a cluster setting opens on each node's own address (node/listen.h). */
+/* The protocols that a cluster setting opens on each node's own address (node/clients/listen.h). */
 
 #ifndef ADMIN_LISTEN_H
 #define ADMIN_LISTEN_H

@@ -256,7 +256,7 @@ static void answer_join(struct served *s, const struct meta_result *r)
     const struct map *map = meta_map(m);
     struct meta_join_answer a = {.code = r->code};
     uint8_t body[META_JOIN_ANSWER_MAX];
-    /* There is a next secret since he asked: it is not for him (node/rotate.c). */
+    /* There is a next secret since he asked: it is not for him (node/security/rotate.c). */
     bool is_replaced = m->keys.step != KEYS_WANTED;
     bool later = a.code == -EAGAIN || a.code == -ETIMEDOUT || map == NULL || is_replaced;
 

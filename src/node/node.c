@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "host/audit_spool.h"
-#include "node/coding.h"
+#include "node/disks/coding.h"
 #include "host/io_flusher.h"
 #include "host/service.h"
 #include "host/setup.h"
@@ -21,10 +21,10 @@
 #include "io/log_backlog.h"
 #include "io/log_stderr.h"
 #include "net/tls.h"
-#include "node/contacts.h"
+#include "node/config/contacts.h"
 #include "node/internal.h"
-#include "node/token_records.h"
-#include "node/watchdog.h"
+#include "node/security/token_records.h"
+#include "node/monitor/watchdog.h"
 
 enum {
     NODE_PEERS_S = 5, /* how often it is looked who is there */

@@ -2,7 +2,7 @@
  * Space that keeps Raft going on a full file system.
  *
  * DIR/reserve/0 to 7 are spare files: allocated, never written, each of the size of a log segment.
- * The node provides them (node/dir_space.c); any may be missing. A spare is renamed into place.
+ * The node provides them (node/monitor/dir_space.c); any may be missing. A spare is renamed into place.
  * Deleting it would not do: whoever has filled the file system would take the space, and on ext4 it
  * would first go to the blocks that are reserved for root.
  */

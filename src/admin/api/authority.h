@@ -1,6 +1,6 @@
 /*
  * How far the cluster is with replacing its certificates (net/keys.h): a setting of the state, "STEP FINGERPRINT
- * SECONDS". Somebody asks for it here; the leader goes on (node/rotate.c).
+ * SECONDS". Somebody asks for it here; the leader goes on (node/security/rotate.c).
  */
 
 #ifndef ADMIN_API_AUTHORITY_H

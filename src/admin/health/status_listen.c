@@ -1,4 +1,4 @@
-/* Ports that a setting asks for, and that a node cannot open (node/listen.h). */
+/* Ports that a setting asks for, and that a node cannot open (node/clients/listen.h). */
 
 #include <errno.h>
 #include <stdio.h>

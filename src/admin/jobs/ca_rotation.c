@@ -1,4 +1,4 @@
-/* `ca rotate`. The leader drives it (node/rotate.c), and each step needs every node. */
+/* `ca rotate`. The leader drives it (node/security/rotate.c), and each step needs every node. */
 
 #include "admin/jobs/job.h"
 

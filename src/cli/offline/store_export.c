@@ -15,7 +15,7 @@
 
 #include "base/pool.h"
 #include "cli/offline/offline.h"
-#include "node/coding.h"
+#include "node/disks/coding.h"
 #include "osd/ec/code.h"
 #include "transfer/partial_file.h"
 #include "base/plural.h"

@@ -3,7 +3,7 @@
 #include "cli/access/recovery_key.h"
 #include "cli/offline/offline.h"
 #include "host/kek_source.h"
-#include "node/conf.h"
+#include "node/config/conf.h"
 #include "rescue/escrow.h"
 
 static bool is_encrypted_disk(struct loop *loop, const char *path, struct store_format *out)

@@ -46,7 +46,7 @@ struct map_node {
 
 enum { MAP_DISK_PATH_MAX = 192, MAP_DISK_LABEL_MAX = 48, MAP_DISK_KEY_MAX = 64 };
 
-/* What an OSD's node last saw of its disk (node/disk_record.h). The texts are printable ASCII. */
+/* What an OSD's node last saw of its disk (node/disks/disk_record.h). The texts are printable ASCII. */
 struct map_disk {
     char path[MAP_DISK_PATH_MAX];    /* empty: there is no record yet */
     char model[MAP_DISK_LABEL_MAX];  /* empty: the drive does not say */

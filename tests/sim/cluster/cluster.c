@@ -153,7 +153,7 @@ static void fail_on_done(struct meta_call *call)
     (void)call;
 }
 
-/* As src/node/osd.c does. */
+/* As src/node/disks/osd.c does. */
 static void node_disk_lost(struct cluster_osd *o, int error)
 {
     struct meta *meta = o->node->meta;

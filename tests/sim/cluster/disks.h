@@ -61,7 +61,7 @@ bool disk_put_back(struct cluster_osd *o);
 void disk_blank(struct cluster_osd *o);
 void disk_roll_back(struct cluster_osd *o, const struct sim_image *image);
 
-/* An OSD that has lost its disk lets go of it, while its node lives on, as by src/node/find.c.
+/* An OSD that has lost its disk lets go of it, while its node lives on, as by src/node/disks/find.c.
  * False: something still uses it. */
 bool disk_let_go(struct cluster_osd *o);
 /* The node is down: it will start without this OSD, and get a new one in its place. */

@@ -13,7 +13,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "node/conf.h"
+#include "node/config/conf.h"
 
 struct place {
     char dir[64], file[96];

@@ -1,0 +1,43 @@
+/* The keys of a node's encrypted disks (store/crypt/README.md): making, unlocking and rewrapping them. */
+
+#ifndef NODE_DISKS_DISK_KEY_H
+#define NODE_DISKS_DISK_KEY_H
+
+#include "admin/admin.h"
+#include "host/kek_source.h"
+#include "meta/recovery_key.h"
+#include "store/store.h"
+
+struct node;
+struct node_osd;
+
+/* Belongs to the OSD's loop. Only `master` is set before, on the control loop. */
+struct osd_keys {
+    struct master_key master;
+    struct disk_key key;
+    struct key_slots slots; /* that the superblocks have, or are about to get */
+};
+
+/* ---- On the worker, with a current map ---- */
+
+/* For a new disk. The slots stay unused unless the request or a default asks for encryption. */
+int node_disk_key_create(struct node *n, const struct admin_disk *d, struct disk_key *key,
+                         struct key_slots *slots, struct problem *p);
+/* For a disk that returns: can this node open it, and is it what the request asks for? */
+int node_disk_key_check(struct node *n, const struct admin_disk *d, const struct store_format *f,
+                        struct problem *p);
+
+/* ---- On the control loop ---- */
+
+void node_disk_master(struct node *n, struct master_key *out);
+/* admin's disk_rewrap: hands it to the worker. */
+void node_disk_rewrap(void *node, struct admin_disk *d);
+
+/* ---- On the OSD's loop ---- */
+
+/* Before its store opens. Blocks. */
+int node_osd_unlock(struct node_osd *o, const struct key_slots *slots, struct problem *p);
+/* Lets this recovery key open the disk, if the cluster wrapped it. -EINPROGRESS: call again. */
+int node_osd_escrow(struct node_osd *o, const uint8_t public_key[RECOVERY_KEY_SIZE]);
+
+#endif /* NODE_DISKS_DISK_KEY_H */
