@@ -1,5 +1,8 @@
-/* What a change is about, by the name that people will search the audit log for. A route's scope rule says
- * what kind of thing that is. */
+/*
+ * Finds the name of the image, snapshot or other thing that a request changes, so that the audit
+ * log can be searched for that name. The route's scope rule (scope.h) says which kind of thing it
+ * is.
+ */
 
 #include <stdio.h>
 

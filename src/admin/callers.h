@@ -1,4 +1,7 @@
-/* Which addresses have used which users' tokens at this node lately, for admin/dependents.h. Pure. */
+/*
+ * A table of the addresses that have recently used each API user's token at this node. It tells
+ * admin/dependents.h which clients depend on the admin API. Pure.
+ */
 
 #ifndef ADMIN_CALLERS_H
 #define ADMIN_CALLERS_H

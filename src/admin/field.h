@@ -1,4 +1,7 @@
-/* A key of a request's body or query: what it accepts, what it means, and its command-line flag. */
+/*
+ * Describes a key of a request's body or query: its valid values, its meaning, and its command-line
+ * flag.
+ */
 
 #ifndef ADMIN_FIELD_H
 #define ADMIN_FIELD_H

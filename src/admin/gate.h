@@ -1,12 +1,15 @@
 /*
- * Who may do what over HTTPS: a request shows a token (`Authorization: Bearer`), which makes it a user's
- * (admin/api/user.h). Requests on the unix socket were let in by the kernel, and may do everything.
+ * Authenticates requests to the admin API. Over HTTPS, a request carries a token (`Authorization:
+ * Bearer`), which identifies a user and so a role (admin/api/user.h). Requests on the Unix socket
+ * were admitted by the kernel, and may do everything.
  *
- * A client host gets a token from each node that it asks (host/login.h). It is a MAC of the host's ID and key, under
- * a secret of this process. It has the host's current scope, and ends with the host, its key, or the process.
+ * A client host gets a token from each node that it logs in to (host/login.h). The token is a MAC
+ * of the host's ID and key, under a secret of this process. It has the host's current scope, and is
+ * valid until the host is removed, its key changes, or the process exits.
  *
- * After 10 wrong tokens from an address within a minute, its wrong ones get another answer for the rest of it. Right
- * ones are taken all the time: users may share an address, and a token is far too long to be guessed.
+ * After 10 invalid tokens from an address within a minute, further invalid ones from there get HTTP
+ * 429 instead of 401 for the rest of that minute. Valid tokens are always accepted: users may share
+ * an address, and a token is far too long to be guessed.
  */
 
 #ifndef ADMIN_GATE_H

@@ -1,4 +1,7 @@
-/* Whether anybody uses an image, or may: before it is deleted, or moved to another pool. Pure. */
+/*
+ * Checks whether an image is, or may be, in use before it is deleted or moved to another pool. Also
+ * warns of write-back data that a snapshot or export may lack, or that a fence may discard. Pure.
+ */
 
 #ifndef ADMIN_IN_USE_H
 #define ADMIN_IN_USE_H

@@ -1,9 +1,11 @@
 /*
- * The Idempotency-Key of a request: a name from its sender, who can then send it again.
+ * Handles a request's Idempotency-Key, which the sender chooses so that it can safely resend the
+ * request.
  *
- * The result of a change is kept under its key, by the state or by the owner of a volume, and comes back
- * when the key does. That must not be the answer to something else. So before a change begins, the
- * cluster notes what it asks for, and the note under a key is that of the first request that had it.
+ * The result of a change is stored under its key, in the cluster's state or by the node that owns
+ * the volume, and is returned when the key is seen again. A different request must never get that
+ * result. So before a change begins, the cluster records a hash of the request under the key: its
+ * *note*. Only the first note under a key is kept, and a request that does not match it is refused.
  */
 
 #include "admin/internal.h"

@@ -1,4 +1,7 @@
-/* The protocols that a cluster setting opens on each node's own address (node/clients/listen.h). */
+/*
+ * The table of client protocols (NBD, NVMe/TCP, NFS and S3), for each of which a cluster setting
+ * opens a port on every node's own address (node/clients/listen.h).
+ */
 
 #ifndef ADMIN_LISTEN_H
 #define ADMIN_LISTEN_H

@@ -1,4 +1,7 @@
-/* Names as the API shows them, and which name somebody has probably mistyped. */
+/*
+ * Writes the advice for a name that does not exist, suggesting the existing name that was probably
+ * meant.
+ */
 
 #include "admin/internal.h"
 #include "base/nearest.h"

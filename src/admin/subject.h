@@ -1,10 +1,12 @@
 /*
- * The image, snapshot or volume that a request is about. Names can be reused while a change waits:
+ * Resolves the name of the image, snapshot or volume that a request is about to its reference:
+ * "id:N", which is never reused (meta/ref.h). A name, however, can be reused while a change waits:
  *
- * 1. When it arrives, the node notes what each name means in the map that it has.
- * 2. It catches up. If a name now means something else, nobody can tell which the sender meant: the
- *    node may have been cut off, or only behind the one that the sender used last. A route that
- *    destroys data is then refused, and others only after a long wait.
+ * 1. When the request arrives, the node notes what each name refers to in the map that it has.
+ * 2. The node catches up with the leader. If a name now refers to something else, nobody can tell
+ *    which the sender meant: the node may have been cut off, or only behind the node that the
+ *    sender used last. A route that destroys data is then refused. Other routes are refused only
+ *    if the wait was long.
  * 3. From then on only the reference is used, also in the Raft command.
  */
 

@@ -1,4 +1,4 @@
-/* Which address of this machine the other nodes can use. */
+/* Chooses and checks the network address at which other nodes can reach this machine. */
 
 #ifndef HOST_ADDRESS_H
 #define HOST_ADDRESS_H

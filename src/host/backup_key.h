@@ -1,4 +1,7 @@
-/* A repository's key, and the file in which people keep it. Repositories may share a key. */
+/*
+ * The encryption key of a backup repository, and the file in which users keep it. Repositories may
+ * share a key.
+ */
 
 #ifndef HOST_BACKUP_KEY_H
 #define HOST_BACKUP_KEY_H

@@ -1,5 +1,7 @@
-/* A tool's own way to the cluster: a client in its own process, which goes on through whichever
- * nodes live. */
+/*
+ * A tool's direct connection to the cluster. The tool runs a client in its own process, which keeps
+ * working through whichever nodes are up.
+ */
 
 #ifndef HOST_CLUSTER_H
 #define HOST_CLUSTER_H

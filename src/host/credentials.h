@@ -1,4 +1,7 @@
-/* What a node directory lets its owner hand out. No node needs to run. Both return 0, or -1 with the problem. */
+/*
+ * Creates CA certificates and join tokens from the secrets in a node directory. No node needs to
+ * run. Both functions return 0, or -1 with the problem.
+ */
 
 #ifndef HOST_CREDENTIALS_H
 #define HOST_CREDENTIALS_H

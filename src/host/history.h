@@ -1,12 +1,17 @@
 /*
- * The file `history` of a node directory says which history (net/history.h) its Raft log belongs to.
- * It is one line: 16 hex digits, a space and a state. Without the file, it is HISTORY_FIRST.
+ * Reads and writes the file `history` of a node directory, which says which history its Raft log
+ * belongs to. A history is one line of the cluster's state, and each `skerry recover` begins a new
+ * one (net/history.h).
  *
- * The file and the log cannot change atomically, so the state first announces the change:
+ * The file is one line: 16 hex digits, a space and a state. Without the file, the history is
+ * HISTORY_FIRST. The file and the log cannot change atomically, so the state first announces the
+ * change:
  *
  *   current      the log is of this history
- *   recovering   `skerry recover` is rewriting the log; the node does not start until it has succeeded
- *   adopting     the log is of an older history; the next start sets it aside, and begins an empty one
+ *   recovering   `skerry recover` is rewriting the log; the node does not start until that has
+ *                succeeded
+ *   adopting     the log is of an older history; the next start sets it aside, and begins an
+ *                empty one
  */
 
 #ifndef HOST_HISTORY_H

@@ -1,6 +1,4 @@
-/*
- * SIGINT and SIGTERM, for commands that have something to finish before they end.
- */
+/* Catches SIGINT and SIGTERM, for commands that have something to finish before they exit. */
 
 #ifndef HOST_INTERRUPT_H
 #define HOST_INTERRUPT_H

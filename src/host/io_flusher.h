@@ -1,6 +1,10 @@
 /*
- * When a host's kernel is a client of the cluster, it frees memory by writing to the node. If the node's
- * own allocations wait for that writeback, both hang. An I/O flusher's do not (PR_SET_IO_FLUSHER).
+ * Marks the node's process as an I/O flusher (PR_SET_IO_FLUSHER), and checks whether this host
+ * needs that.
+ *
+ * When a host's kernel is a client of the cluster, it frees memory by writing dirty pages to the
+ * node. If the node's own allocations wait for that writeback, both hang. The allocations of an I/O
+ * flusher do not wait for it.
  */
 
 #ifndef HOST_IO_FLUSHER_H

@@ -1,8 +1,10 @@
 /*
- * Finds the key that wraps a disk's key, by its name. All of it blocks.
+ * Fetches a key-encryption key (KEK), which wraps an encrypted disk's own key, by its name. The KEK
+ * is the cluster's master key, or comes from a file or a command. The calls block.
  *
- * Names come from API requests and from superblocks. The directory and the program come only from the host's
- * own configuration, so neither a token nor a disk can choose what is run, or read a file elsewhere.
+ * Names come from API requests and from superblocks. The directory and the command come only from
+ * the host's own configuration, so neither an API token nor a disk can choose what is run, or read
+ * a file elsewhere.
  */
 
 #ifndef HOST_KEK_SOURCE_H

@@ -1,10 +1,11 @@
 /*
- * The files by which a host proves itself, and recognizes nodes:
+ * Reads and writes the files with which a host authenticates itself and the nodes:
  *
- *   host-key    its seed in hex (net/host_key.h)
- *   node-keys   net/host_list.h
+ *   host-key    the seed of the host's own key, in hex (net/host_key.h)
+ *   node-keys   the list of the nodes' keys (net/host_list.h)
  *
- * Directories of release 0.3 and earlier have neither. All functions return 0, or -1 with the problem.
+ * Directories of release 0.3 and earlier have neither. All functions return 0, or -1 with the
+ * problem.
  */
 
 #ifndef HOST_KEYRING_H

@@ -1,4 +1,7 @@
-/* The log device of a disk, as its operator names it: a partition, a file, or a folder that gets a file. */
+/*
+ * Checks, opens and formats the log device of a disk. The operator names a partition, a file, or a
+ * directory in which a file is then created.
+ */
 
 #ifndef HOST_LOG_DEVICE_H
 #define HOST_LOG_DEVICE_H

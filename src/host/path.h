@@ -1,4 +1,4 @@
-/* Paths that users give, and what is stored at them. */
+/* Makes a user's path absolute, and finds out what the device or file at a path already holds. */
 
 #ifndef HOST_PATH_H
 #define HOST_PATH_H

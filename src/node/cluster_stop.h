@@ -1,4 +1,7 @@
-/* This node's part in an orderly stop of the whole cluster (meta/stop.h). */
+/*
+ * This node's part in an orderly shutdown of the whole cluster (meta/stop.h): it accepts the order,
+ * and waits for the other nodes between the phases of its own shutdown.
+ */
 
 #ifndef NODE_CLUSTER_STOP_H
 #define NODE_CLUSTER_STOP_H

@@ -1,12 +1,14 @@
 /*
- * How a node follows `skerry recover` into a new history (net/history.h).
+ * Moves a node into a new history: the new line of the cluster's state that `skerry recover` begins
+ * (net/history.h).
  *
- * Its log and all that it has in memory belong to the old history, so it restarts with an empty log.
- * That breaks no promise, since it has never voted or acknowledged an entry in the new history.
+ * The node's Raft log and all that it has in memory belong to the old history, so it restarts with
+ * an empty log. That is safe for Raft, since the node has never voted or acknowledged an entry in
+ * the new history.
  *
- * Only a node that has had no leader since it started does this; health reports the others. A node that
- * has a leader while it sees the newer history declines that for good, so that a mistaken `recover`
- * cannot take over a working cluster at its next restart.
+ * Only a node that has had no leader since it started does this; a health check reports the others.
+ * A node that has a leader while it sees the newer history declines that history permanently, so
+ * that a mistaken `recover` cannot take over a working cluster at its next restart.
  */
 
 #ifndef NODE_HISTORY_H

@@ -1,13 +1,14 @@
+/*
+ * Makes a starting node wait for the ports of its killed predecessor. These ports outlive the lock
+ * on the node directory: the kernel tears down an io_uring in the background, and only then closes
+ * its listening sockets. This file only waits, and reports no error for a port that stays in use.
+ */
+
 #include "node/internal.h"
 
 #include <errno.h>
 #include <time.h>
 #include <unistd.h>
-
-/*
- * The ports of a node that was killed outlive its lock: the kernel ends an io_uring in the background, and
- * what that listens on only then. So the next start waits for them. Whether they are free is not decided here.
- */
 
 enum { WAIT_MS = 3000, TRY_MS = 20 };
 

@@ -1,3 +1,8 @@
+/*
+ * Opens the RDMA device that the node's configuration names. If that fails, the node logs why, and
+ * uses TCP.
+ */
+
 #include <errno.h>
 #include <string.h>
 #include <strings.h>

@@ -1,3 +1,9 @@
+/*
+ * Starts, reaps and stops the worker process of a background job (jobs.c chooses the job). The
+ * process runs a command of this program, and gets SIGTERM if the node dies. A *rest* is the
+ * back-off before a job's next run, which doubles each time up to a limit.
+ */
+
 #include "node/internal.h"
 
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* The worker: a thread for what blocks for long, one job after the other. */
+/*
+ * The node's worker thread, which runs tasks that may block for long, such as adding a disk, one at
+ * a time.
+ */
 
 #include "node/internal.h"
 

@@ -1,6 +1,11 @@
 /*
- * The operator accepts one kind of loss in a pool, the first of these that it has: placement groups in doubt
- * (meta/doubt.h), missed objects (meta/missed.h), or a lost part of an index (meta/index_loss.h).
+ * The route by which an operator accepts a loss of data in a pool. A request accepts only one kind
+ * of loss, the first of these that the pool has:
+ *
+ *   1. placement groups in doubt, whose members that are up may lack an acknowledged write
+ *      (meta/doubt.h);
+ *   2. missed objects, which have too few shards to be computed (meta/missed.h);
+ *   3. a part of the index that is lost on every member of a placement group (meta/index_loss.h).
  */
 
 #include "admin/internal.h"

@@ -1,4 +1,7 @@
-/* What all nodes do just now: their clients' traffic, and what operations wait for. */
+/*
+ * Routes that query all nodes for their current activity: endpoints, traffic counters, clients,
+ * slow operations, recent log lines and metrics. node/queries/activity.c collects the replies.
+ */
 
 #include "admin/internal.h"
 

@@ -1,4 +1,4 @@
-/* Which clients may open an image over NBD. */
+/* The route that sets an image's access rules, which say which clients may open it over NBD. */
 
 #include "admin/internal.h"
 

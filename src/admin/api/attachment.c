@@ -1,9 +1,13 @@
-/* 
- * Attaching images to hosts, and closing them to all others (meta/apply/apply_attachment.c).
+/*
+ * Routes that attach images to hosts, and close images: a closed image can be used only by the
+ * hosts that it is attached to (meta/apply/apply_attachment.c). A request passes through these
+ * states:
  *
- *   START --> SAY (who would be cut off?) --> COMMAND --> FENCE (drain old epochs) --> answered
+ *   START --> SAY --> COMMAND --> FENCE --> answered
  *
- * SAY is only for the attach that closes an image, FENCE only for requests that lock a host out.
+ * SAY asks all nodes for their clients, to learn which would be cut off. Only the attach that
+ * closes an image needs it. FENCE drains the I/O of earlier image epochs. Only requests that lock a
+ * host out need it.
  */
 
 #include "admin/api/attachment.h"

@@ -1,4 +1,7 @@
-/* What the admin API shares with `skerry map --attach`, which works without it. */
+/*
+ * A check and error messages for attaching an image to a host. The admin API shares them with
+ * `skerry map --attach`, which works without the API.
+ */
 
 #ifndef ADMIN_API_ATTACHMENT_H
 #define ADMIN_API_ATTACHMENT_H

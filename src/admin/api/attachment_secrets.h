@@ -1,4 +1,7 @@
-/* The DH-HMAC-CHAP secrets in a request to attach an NVMe host. They are sealed at once, and never shown. */
+/*
+ * Reads the DH-HMAC-CHAP secrets from a request to attach an NVMe host. They are sealed (encrypted,
+ * see net/seal.h) at once, and never shown.
+ */
 
 #ifndef ADMIN_API_ATTACHMENT_SECRETS_H
 #define ADMIN_API_ATTACHMENT_SECRETS_H

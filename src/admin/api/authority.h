@@ -1,6 +1,7 @@
 /*
- * How far the cluster is with replacing its certificates (net/keys.h): a setting of the state, "STEP FINGERPRINT
- * SECONDS". Somebody asks for it here; the leader goes on (node/security/rotate.c).
+ * The progress of a CA rotation, which replaces the cluster's certificates (net/keys.h). It is
+ * stored in the cluster's state as the setting `authority`: "STEP FINGERPRINT SECONDS". The routes
+ * in authority.c request a rotation, and the leader carries it out (node/security/rotate.c).
  */
 
 #ifndef ADMIN_API_AUTHORITY_H

@@ -1,4 +1,7 @@
-/* What the routes of backups (backup_target.c, backup_job.c) share with each other and with workers. */
+/*
+ * Helpers and limits that the backup routes (backup_target.c, backup_job.c) share with each other,
+ * and with the worker processes that run backup jobs.
+ */
 
 #ifndef ADMIN_API_BACKUP_H
 #define ADMIN_API_BACKUP_H

@@ -1,4 +1,7 @@
-/* Ordering, showing and cancelling the jobs of backup targets. A request's body becomes its job's spec. */
+/*
+ * Routes that create, show and cancel the jobs of a backup target, such as a backup, a verification
+ * or a restore. The request's body is stored as the job's specification.
+ */
 
 #include "admin/api/backup.h"
 

@@ -1,4 +1,7 @@
-/* Backup targets and their restore points. Only the leader's workers ever contact a target. */
+/*
+ * Routes that add, show, change and remove backup targets (directories or S3 buckets), and list
+ * their restore points. These routes never contact a target: only the leader's worker processes do.
+ */
 
 #include "admin/api/backup.h"
 

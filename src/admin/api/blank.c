@@ -1,4 +1,7 @@
-/* Is an image free of data, so that it may be formatted? The answer is certain, or an error. */
+/*
+ * The route that checks whether an image holds no data, so that it is safe to format. It returns
+ * either a certain result or an error.
+ */
 
 #include "admin/internal.h"
 

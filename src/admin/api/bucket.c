@@ -1,4 +1,4 @@
-/* The settings of one bucket, shown and changed by the administrator. */
+/* Routes by which an administrator shows and changes the settings of one S3 bucket. */
 
 #include "admin/internal.h"
 

@@ -1,4 +1,4 @@
-/* The cluster as a whole: its status, its nodes and OSDs, and the replicated state. */
+/* Routes that show the whole cluster: its status, its nodes and OSDs, and the replicated state. */
 
 #include "admin/internal.h"
 

@@ -1,8 +1,9 @@
 /*
- * Creating and cloning images, with their labels and access, in one command.
+ * Routes that create and clone images. One Raft command creates the image together with its labels
+ * and access rules.
  *
- * With exist_ok, a request that finds its name taken starts again with a current map, and is answered
- * with what has that name if it is what the request would have made.
+ * With exist_ok, a request that finds its name taken starts again with a current map. It returns
+ * the existing image if that matches the one that the request would have created.
  */
 
 #include "admin/internal.h"

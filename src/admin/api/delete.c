@@ -1,6 +1,9 @@
 /*
- * Deleting images and volumes with options, and the hidden parents that may remain. The options have a
- * route of their own, because a node of an earlier release would ignore them on the plain one.
+ * Routes that delete images and volumes with options, and list hidden parents. A hidden parent is a
+ * deleted image or volume whose data is still needed by clones or by kept snapshots.
+ *
+ * The options have a route of their own, because a node of an earlier release would ignore them on
+ * the plain DELETE route.
  */
 
 #include "admin/internal.h"

@@ -1,4 +1,7 @@
-/* GET …/dependents: who would be cut off if something were removed, stopped or turned off. */
+/*
+ * The routes GET …/dependents. They list the clients that would be cut off if something, such as a
+ * node, an image or a protocol, were removed, stopped or turned off.
+ */
 
 #include "admin/api/dependents.h"
 

@@ -1,4 +1,7 @@
-/* For handlers that ask who depends on something (admin/dependents.h). */
+/*
+ * Lets route handlers find the clients that depend on a node, image or the like
+ * (admin/dependents.h).
+ */
 
 #ifndef ADMIN_API_DEPENDENTS_H
 #define ADMIN_API_DEPENDENTS_H

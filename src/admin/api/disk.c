@@ -1,4 +1,7 @@
-/* Requests about the disks of the machine that the node runs on. */
+/*
+ * Routes that list, add and grow the disks of this node's machine, and rewrap their encryption
+ * keys.
+ */
 
 #include "admin/internal.h"
 

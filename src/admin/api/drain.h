@@ -1,6 +1,7 @@
 /*
- * Where does the data go if disks are emptied? Copies stay where they are while no other place takes them: too few
- * failure domains have a disk that the pool takes, or the others have no room. Pure.
+ * Checks whether the data of disks that are to be drained has somewhere to go. Replicas stay where
+ * they are if too few failure domains have a disk that the pool may use, or if the other disks lack
+ * space. Pure.
  */
 
 #ifndef ADMIN_API_DRAIN_H

@@ -1,4 +1,4 @@
-/* Fields that the routes of several files share. */
+/* Descriptions of request fields (admin/field.h) that the routes of several files share. */
 
 #ifndef ADMIN_API_FIELDS_H
 #define ADMIN_API_FIELDS_H

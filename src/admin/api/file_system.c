@@ -1,4 +1,7 @@
-/* Requests that the owner of a file system answers: its root directory, and its locks. */
+/*
+ * Routes that change the root directory of a file system, and list and break its file locks. They
+ * are forwarded to the volume's owner, the node that runs its metadata database.
+ */
 
 #include "admin/internal.h"
 

@@ -1,5 +1,9 @@
-/* Clones that are cut loose from the images that they began with (meta/apply/apply_flatten.c). In paths a
- * volume is volume:NAME, as where snapshots are taken. */
+/*
+ * Routes that start and cancel the flattening of a clone, which makes it independent of its source
+ * (meta/apply/apply_flatten.c). In their paths a volume is volume:NAME, as in the snapshot routes.
+ *
+ * This file also finds the snapshot or image that the API shows as a clone's source.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

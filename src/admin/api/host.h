@@ -1,4 +1,7 @@
-/* Hosts and their keys in the admin API. */
+/*
+ * The admin API's handling of hosts and their keys. A host is a node, or a client host: a machine
+ * that uses the cluster with its own key, but runs no node.
+ */
 
 #ifndef ADMIN_API_HOST_H
 #define ADMIN_API_HOST_H

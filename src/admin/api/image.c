@@ -1,4 +1,4 @@
-/* Images: block devices. */
+/* Routes that show, change, lock, unlock and fence an image (a virtual block device). */
 
 #include "admin/internal.h"
 

@@ -1,4 +1,7 @@
-/* What to do when a command about an image is refused for the state that the image is in. */
+/*
+ * Chooses the advice in the error for a command that was refused because of an image's state: for
+ * example, the image is protected or locked, or has snapshots or clones.
+ */
 
 #include "admin/internal.h"
 

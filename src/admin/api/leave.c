@@ -1,6 +1,7 @@
 /*
- * Routes that give OSDs less data, and take OSDs and nodes out of the cluster; and the question that
- * comes before: what would stop if they did?
+ * Routes that reduce an OSD's share of the data, and drain and remove OSDs and nodes. The checks to
+ * run beforehand are here too: ok-to-stop reports what would become unavailable without them, and
+ * ok-to-drain whether their data has somewhere to go.
  */
 
 #include "admin/internal.h"

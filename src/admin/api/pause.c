@@ -1,4 +1,4 @@
-/* Work in the background that an operator holds up for a while, in the whole cluster. */
+/* Routes that pause and resume a kind of background job in the whole cluster. */
 
 #include <stdio.h>
 #include <stdlib.h>

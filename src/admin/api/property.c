@@ -1,4 +1,7 @@
-/* The properties of images and volumes (meta/property.h), from a request's body to a command. */
+/*
+ * Turns the properties of an image or volume (meta/property.h) in a request's body into a Raft
+ * command.
+ */
 
 #include "admin/internal.h"
 

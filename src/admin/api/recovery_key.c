@@ -1,4 +1,8 @@
-/* The recovery key (rescue/README.md). The cluster gets only its public half, and shows only a fingerprint. */
+/*
+ * Routes that set and show the recovery key, which opens the encrypted copies of the cluster's
+ * state on the disks (rescue/README.md). The cluster gets only the public key, and shows only a
+ * fingerprint.
+ */
 
 #include "meta/recovery_key.h"
 

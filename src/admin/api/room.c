@@ -1,4 +1,6 @@
-/* How much room there is: what a node says of the disks of all others, and of the pools. */
+/*
+ * Formats the capacity and free space of pools, and of the disks of all nodes, for the admin API.
+ */
 
 #include "admin/api/room.h"
 

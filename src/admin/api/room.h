@@ -1,6 +1,6 @@
 /*
- * How much room there is, in the admin API. All of it is computed from one table (volume/room.h),
- * by which the OSDs, `df` and S3 go too. What is not known is null. Pure.
+ * Capacity and free space, as the admin API reports them. All figures are computed from one table
+ * (volume/room.h), which the OSDs, `df` and S3 use too. An unknown figure is null. Pure.
  */
 
 #ifndef ADMIN_API_ROOM_H

@@ -1,4 +1,4 @@
-/* The access keys of S3's users. */
+/* Routes that create, import, show, change and delete the access keys of S3 users. */
 
 #include "admin/internal.h"
 

@@ -1,4 +1,7 @@
-/* The cluster's settings: what they are, and what each node makes of them. */
+/*
+ * Routes that list, change and reset the cluster's settings, and show the value that each node
+ * uses.
+ */
 
 #include "admin/api/settings.h"
 

@@ -1,4 +1,4 @@
-/* How the cluster's settings (meta/settings.h) look to operators. Pure. */
+/* Formats the cluster's settings (meta/settings.h) as JSON, and reports unknown names. Pure. */
 
 #ifndef ADMIN_API_SETTINGS_H
 #define ADMIN_API_SETTINGS_H

@@ -1,5 +1,7 @@
-/* Snapshots of images and volumes, and what begins with one. In paths they are IMAGE@SNAPSHOT, and
- * volume:VOLUME@SNAPSHOT. */
+/*
+ * Routes that take, show, delete and roll back to snapshots of images and volumes. In paths a
+ * snapshot is IMAGE@SNAPSHOT, or volume:VOLUME@SNAPSHOT.
+ */
 
 #include "admin/internal.h"
 

@@ -1,4 +1,7 @@
-/* Before nodes stop: would their encrypted disks open again? */
+/*
+ * Checks, before nodes are stopped, that their encrypted disks could be unlocked after a restart.
+ * Each of these nodes is asked to fetch its disks' keys and try them.
+ */
 
 #ifndef ADMIN_API_STOP_KEYS_H
 #define ADMIN_API_STOP_KEYS_H

@@ -1,5 +1,8 @@
-/* Tokens for one join are made without asking the cluster. It learns of them afterwards (token.h), and keeps
- * which ones are used or revoked. */
+/*
+ * Routes that record, list and revoke single-use join tokens. A token is created without contacting
+ * the cluster. The cluster gets its record afterwards (token.h), and remembers which tokens are
+ * used or revoked.
+ */
 
 #include "admin/api/token.h"
 

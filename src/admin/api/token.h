@@ -1,8 +1,9 @@
 /*
- * Records of join tokens, for `skerry token list`. A record has no secret, and no say in whether a token works.
+ * Records of join tokens, for `skerry token list`. A record holds no secret, and does not affect
+ * whether its token works.
  *
- * It is the setting `issued/ID`, until the token expires: "NODE RIGHTS POOL:PREFIX". NODE is the issuer's
- * number. RIGHTS is `node`, `client` or `reader`, a read-only client host.
+ * Until the token expires, its record is the setting `issued/ID`: "NODE RIGHTS POOL:PREFIX". NODE
+ * is the issuer's number. RIGHTS is `node`, `client` or `reader`, a read-only client host.
  */
 
 #ifndef ADMIN_API_TOKEN_H

@@ -1,4 +1,8 @@
-/* Deleted images that can be had back. In paths: the name that one had, or its number, also as id:NUMBER. */
+/*
+ * Routes that delete images, and list, restore and purge the trash, which holds the deleted images
+ * that can still be restored. A path names such an image by its former name, or by its number,
+ * which may also be written as id:NUMBER.
+ */
 
 #include "admin/internal.h"
 

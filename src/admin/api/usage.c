@@ -1,9 +1,12 @@
 /*
- * How much room images and snapshots take, by the layers behind them (osd/layers/layers.c). The OSDs count
- * the blocks of each layer. A layer counts for every image that reads through it or has a snapshot
- * that does; if there is only one such image, the layer is its own, and goes with it.
+ * Computes the space that images and snapshots use, from their layers. A layer is the data written
+ * to an image between two snapshots (osd/layers/layers.c), and the OSDs count the blocks of each.
  *
- * Of a snapshot, its own is what was written between the one before it and itself.
+ * A layer counts towards used_bytes of every image that reads through it, or has a snapshot that
+ * does. If there is only one such image, the layer also counts towards its own_bytes: the space
+ * that is freed with the image.
+ *
+ * A snapshot's own_bytes is the data written between the previous snapshot and this one.
  */
 
 #include "admin/internal.h"

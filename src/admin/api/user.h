@@ -1,10 +1,11 @@
 /*
- * Users of the admin API over HTTPS. Each has a role, and a token that only he has: the state keeps its hash.
- * On the unix socket nobody needs one.
+ * Users of the admin API over HTTPS. Each has a role and a secret token, of which the cluster's
+ * state keeps only the hash. Requests on the Unix socket need no token.
  *
- * A user is a setting of the cluster (map.h) named `user/NAME`: "ROLE HASH", until the token ends.
- * With a scope it is "R HASH POOL:PREFIX", where R is the role's first letter. Release 0.2 knows no such role, so it
- * refuses the token instead of ignoring its scope.
+ * Until the token expires, a user is a setting of the cluster (map.h) named `user/NAME`: "ROLE
+ * HASH". For a user that is limited to a pool or a name prefix, it is "R HASH POOL:PREFIX", where R
+ * is the role's first letter. Release 0.2 knows no such role, so it refuses the token instead of
+ * ignoring its scope.
  */
 
 #ifndef ADMIN_API_USER_H

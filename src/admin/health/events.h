@@ -1,9 +1,11 @@
 /*
- * What happened lately: the leader notes what comes and goes, and each node who has asked it for a
- * change. Events are replicated (meta/apply/apply_setting.c), so any node shows them, whoever leads.
+ * Records the cluster's recent events. The leader records problems as they begin and end, and each
+ * node records the changes that were requested through it, and by whom. Events are replicated
+ * (meta/apply/apply_setting.c), so any node can show them, whichever node leads.
  *
- * Disks and nodes that are down, and other problems, last until they are gone. What lasts is looked
- * up among the events themselves: a new leader goes on where the last one was.
+ * The event for a problem, such as a disk or node that is down, stays open until the problem is
+ * gone. The leader finds the open ones among the replicated events, so a new leader continues where
+ * the last one stopped.
  *
  * Threading: the control loop.
  */

@@ -1,6 +1,7 @@
 /*
- * What the codes of `skerry status` mean. `skerry health explain`, the man page and
- * docs/reference/health.md are made of this table. Pure.
+ * The table of the health codes that `skerry status` reports, each with its meaning, causes and
+ * remedy. `skerry health explain`, the man page and docs/reference/health.md are generated from it.
+ * Pure.
  */
 
 #ifndef ADMIN_HEALTH_HEALTH_H

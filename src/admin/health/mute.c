@@ -1,4 +1,4 @@
-/* Checks that somebody knows about are muted for a while, in the whole cluster. */
+/* Routes that mute a health check in the whole cluster for a limited time, and unmute it. */
 
 #include <stdio.h>
 

@@ -1,6 +1,9 @@
 /*
- * Nodes and clients of another history (net/history.h) that this node has met lately. They keep
- * trying to connect, so one that is no longer seen has stopped. Pure; all zero is empty.
+ * A list of the rivals that this node has met recently. A rival is a node or client of another
+ * history: another line of the cluster's state, as each `skerry recover` begins one
+ * (net/history.h). Rivals keep trying to connect, so one that is no longer seen has stopped.
+ *
+ * Pure. A zeroed list is empty.
  */
 
 #ifndef ADMIN_HEALTH_RIVALS_H

@@ -1,4 +1,7 @@
-/* Are backups made, intact and followed? By the map alone, so that any node can say it. */
+/*
+ * Health checks for backups: late backups or verifications, damaged restore points, a standby
+ * cluster that lags, and demoted images. They use only the cluster map, so any node can run them.
+ */
 
 #include <stdio.h>
 

@@ -1,6 +1,7 @@
 /*
- * Which checks only follow from a node being down, or from a locked disk, so that they can be shown as one problem.
- * A check that has any other cause, or needs its own remedy, stays a problem of its own. So does every error.
+ * Finds the health checks that are only consequences of a node being down, or of a locked disk, so
+ * that they can be shown as one problem. A check that has any other cause, or needs its own remedy,
+ * stays a problem of its own. So does every error.
  */
 
 #include <errno.h>

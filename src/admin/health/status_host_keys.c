@@ -1,4 +1,7 @@
-/* Checks of whether host keys protect the cluster. */
+/*
+ * Health checks for gaps in the protection by host keys: the shared secret still admits any host,
+ * or a node has TLS turned off.
+ */
 
 #include <stdio.h>
 

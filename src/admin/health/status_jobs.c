@@ -1,4 +1,7 @@
-/* Checks of background jobs (admin/jobs/): paused, held up, stalled, or falling behind. */
+/*
+ * Health checks for background jobs (admin/jobs/) that are paused, held up, stalled, or falling
+ * behind.
+ */
 
 #include <stdio.h>
 

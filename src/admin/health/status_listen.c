@@ -1,4 +1,7 @@
-/* Ports that a setting asks for, and that a node cannot open (node/clients/listen.h). */
+/*
+ * The health check for client ports that a setting asks for, but that a node cannot open
+ * (node/clients/listen.h).
+ */
 
 #include <errno.h>
 #include <stdio.h>

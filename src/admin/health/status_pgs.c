@@ -91,7 +91,8 @@ enum status_pg status_of_pg(const struct map *m, const struct map_pool *pool,
     return c.missing > 0 ? STATUS_PG_MISPLACED : STATUS_PG_WHOLE;
 }
 
-/* E12, of one more coded PG. */
+/* Adds an erasure-coded PG with `up` shards up to the report's smallest margins above k, which reads
+ * need, and above min_size, which writes need (E12: min_size is between k and k+m). */
 static void status_count_shards(const struct map_pool *pool, uint32_t up, struct status_report *r)
 {
     const int above_k = (int)up - (int)pool->data_shards, above_min = (int)up - (int)pool->min_size;

@@ -1,4 +1,7 @@
-/* What `skerry status` says of single pools. */
+/*
+ * Health checks for individual pools: too few eligible disks, quotas, stuck drains, placement
+ * groups that may lack acknowledged writes, and lost parts of an index.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* Are scheduled snapshots taken? By the map alone, so that any node can say it. */
+/*
+ * The health check for scheduled snapshots that are overdue. It uses only the cluster map, so any
+ * node can run it.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

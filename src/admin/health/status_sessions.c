@@ -1,4 +1,8 @@
-/* What the records of sessions show about images at risk. By the map alone, so that any node can say it. */
+/*
+ * Health checks for images at risk: write-back data is stranded on a host, or several hosts have
+ * mapped an image read-write. They use only the cluster map's records of sessions (a session is one
+ * use of an image), so any node can run them.
+ */
 
 #include <stdio.h>
 

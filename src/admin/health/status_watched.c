@@ -1,5 +1,7 @@
-/* Checks of what a node watches over time: links, node directories and volumes (probes.h), jobs
- * (status_jobs.c), and NVMe paths (path_watch.h). */
+/*
+ * Health checks based on what a node monitors over time: network links, node directories, host
+ * setup, disk indexes and volumes (probes.h), jobs (status_jobs.c), and NVMe paths (path_watch.h).
+ */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,8 @@
-/* Logs each image that was taken from an expired program, which may never be able to report it. */
+/*
+ * Compares two cluster maps, and logs each image that was taken over from an expired program: a
+ * client that has stopped contacting the cluster. That program may never be able to report the loss
+ * itself.
+ */
 
 #ifndef ADMIN_HEALTH_TAKEOVER_H
 #define ADMIN_HEALTH_TAKEOVER_H

@@ -1,5 +1,8 @@
-/* The jobs of backup targets (meta/map/map_backup.h). Each kind has one worker, so that a long backup
- * holds up neither a restore nor a standby, and only one thing at a time writes to repositories. */
+/*
+ * Lists the jobs of backup targets (meta/map/map_backup.h) as background jobs. Each kind of job has
+ * one worker process, so that a long backup holds up neither a restore nor a standby, and only one
+ * process at a time writes to repositories.
+ */
 
 #include "admin/jobs/job.h"
 

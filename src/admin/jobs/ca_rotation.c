@@ -1,4 +1,7 @@
-/* `ca rotate`. The leader drives it (node/security/rotate.c), and each step needs every node. */
+/*
+ * Lists a running `skerry ca rotate` as a background job. The leader drives the rotation
+ * (node/security/rotate.c), and each step needs every node.
+ */
 
 #include "admin/jobs/job.h"
 

@@ -1,4 +1,7 @@
-/* Pool conversions (transfer/pool_convert.c), run by a worker or by the operator's own command. */
+/*
+ * Lists pool conversions (transfer/pool_convert.c) as background jobs. A conversion is run by the
+ * leader's worker process, or by the operator's own command.
+ */
 
 #include "admin/jobs/job.h"
 

@@ -1,4 +1,4 @@
-/* `image copy --background` (transfer/image_copy_job.c). */
+/* Lists each `skerry image copy --background` (transfer/image_copy_job.c) as a background job. */
 
 #include "admin/jobs/job.h"
 

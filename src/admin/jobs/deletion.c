@@ -1,4 +1,7 @@
-/* The space of deleted images, which each OSD frees by itself. */
+/*
+ * Lists the freeing of deleted images' space as one background job. Each OSD frees its part by
+ * itself.
+ */
 
 #include "admin/jobs/job.h"
 

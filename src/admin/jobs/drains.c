@@ -1,4 +1,4 @@
-/* Disks and nodes that are drained. Recovery moves their data. */
+/* Lists each disk and node that is being drained as a background job. Recovery moves their data. */
 
 #include "admin/jobs/job.h"
 

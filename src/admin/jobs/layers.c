@@ -1,7 +1,10 @@
 /*
- * Flattens, and the merges that follow a snapshot's deletion. Each OSD works on one layer of either
- * kind at a time (osd/layers/), so they all share one figure of progress, unless they have an obstacle.
- * An OSD reports a layer whose own turns achieve nothing as such an obstacle.
+ * Lists two kinds of background job: flattening a clone, and merging layers after a snapshot's
+ * deletion. A layer is the data written to an image between two snapshots.
+ *
+ * Each OSD works on one layer at a time, for either kind of job (osd/layers/). So all these jobs
+ * share one figure of progress, except for those that have an obstacle. An OSD reports an obstacle
+ * for a layer if its attempts at that layer make no progress.
  */
 
 #include "admin/jobs/job.h"

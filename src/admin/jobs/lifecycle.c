@@ -1,6 +1,9 @@
-/* S3 lifecycle passes (volume/bucket/expire.c). Only a bucket's owner knows them, so they are in a
- * view only while `skerry jobs` asks the owners. An owner that cannot run them reports an obstacle, which
- * every node sees as a job of the whole volume. */
+/*
+ * Lists the passes that apply S3 lifecycle rules (volume/bucket/expire.c) as background jobs. Only
+ * the owner of a bucket's volume, the node that runs its database, knows of them. So they are
+ * listed only when `skerry jobs` queries the owners. An owner that cannot run its passes reports an
+ * obstacle, which every node lists as a job of the whole volume.
+ */
 
 #include "admin/jobs/job.h"
 

@@ -1,4 +1,7 @@
-/* Pools whose min_size is about to rise, or whose PGs are being split. */
+/*
+ * Lists changes of pools as background jobs: a min_size that is about to rise, or PGs that are
+ * being split.
+ */
 
 #include "admin/jobs/job.h"
 

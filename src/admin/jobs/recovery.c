@@ -1,4 +1,4 @@
-/* Recovery and rebalancing, as one job. OSDs do the work (osd/recovery/). */
+/* Lists recovery and rebalancing as one background job. The OSDs do the work (osd/recovery/). */
 
 #include "admin/jobs/job.h"
 

@@ -1,4 +1,4 @@
-/* Scheduled snapshots that are due (volume/schedule.h). */
+/* Lists each scheduled snapshot that is due (volume/schedule.h) as a background job. */
 
 #include "admin/jobs/job.h"
 

@@ -1,4 +1,4 @@
-/* The scrubs of all OSDs, as one job. */
+/* Lists the running scrubs of all OSDs as one background job. */
 
 #include "admin/jobs/job.h"
 

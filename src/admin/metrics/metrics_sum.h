@@ -1,6 +1,6 @@
 /*
- * Loops that share their work each have a row of its metrics (base/metric.h). Those of a table whose rows have no labels
- * become one here. Pure.
+ * Sums metrics across event loops. Loops that share a task each report a row of the same table of
+ * metrics (base/metric.h). If the table's rows have no labels, they are merged into one. Pure.
  */
 
 #ifndef ADMIN_METRICS_METRICS_SUM_H

@@ -1,6 +1,7 @@
 /*
- * The metrics of all loops of a node, as one text for Prometheus. Each loop hands out copies. One that is silent is
- * left out and counted, so it hides nothing but itself.
+ * Collects the metrics of all event loops of a node into one text for Prometheus. Each loop replies
+ * with a copy of its figures. A loop that does not reply is left out and counted, so only its own
+ * metrics are missing.
  */
 
 #ifndef ADMIN_METRICS_METRICS_SURVEY_H

@@ -1,5 +1,8 @@
-/* What the cluster's settings mean to a node. OSDs look at them themselves (osd/settings.c); what
- * the node's own file, options or environment say goes first. */
+/*
+ * Applies the cluster's settings to this node's control loop and gateways whenever the map changes,
+ * and reports the values in use. OSDs read the settings themselves (osd/settings.c). The node's own
+ * file, options and environment take precedence over the cluster's settings.
+ */
 
 #include "base/log.h"
 #include "node/internal.h"

@@ -1,6 +1,7 @@
 /*
- * Data that no disk gives back, or of which disks disagree: the cluster is told, so that `skerry status` shows it on every node.
- * While a report of an OSD is on its way, no other is taken from it.
+ * Reports damaged data to the cluster, so that `skerry status` shows it on every node: data that no
+ * disk can read, or on which disks disagree. Each OSD has at most one report in flight, and further
+ * ones are refused meanwhile.
  */
 
 #include "node/internal.h"

@@ -1,24 +1,24 @@
 /*
- * Finds the disks of this node's OSDs. A disk is what is on it, never its name: devices get other
- * names when the machine starts, appear late, or go away for a while. A link in the node directory
- * only says where a disk was last.
+ * Finds the disks of this node's OSDs. A disk is identified by its superblock, never by its name:
+ * devices get other names when the machine starts, appear late, or go away for a while. A link in
+ * the node directory only says where a disk was last seen.
  *
- * A thread looks every two seconds. While all OSDs are served, that is one question to the control
- * loop, and whether their devices are there. Otherwise:
+ * A thread checks every two seconds. While all OSDs are running, that takes one call to the control
+ * loop, and a test that their devices are still present. Otherwise:
  *
- *   - an OSD whose device is gone fails, also if nobody writes to it;
- *   - an OSD that has failed lets go of its disk, so that nobody holds it;
- *   - what has left the cluster, or went to another node, is forgotten with its link;
- *   - an OSD is missed if it is this node's by the cluster's state, its device has not failed for
- *     good, and it is not served;
- *   - the superblocks of all devices that are new or changed are read, and those of what the links
- *     name, which may be files;
- *   - what carries the uuid of an OSD that is missed is opened, whatever its name is, unless the
- *     OSD has served with a newer state of it. Each start counts a disk up, so in the end the cluster
- *     would take it for the newest (S12).
+ *   - an OSD whose device is gone fails, even if nobody writes to it;
+ *   - an OSD that has failed closes its disk, so that the device is free;
+ *   - an OSD that has left the cluster, or moved to another node, is forgotten with its link;
+ *   - an OSD is *missed* if the cluster's state assigns it to this node, its device has not failed
+ *     permanently, and it is not running;
+ *   - the thread reads the superblocks of all new or changed devices, and of the links' targets,
+ *     which may be files;
+ *   - a disk with the UUID of a missed OSD is opened, whatever its name, unless it is an older copy
+ *     of the disk that the OSD last ran with. Each start increments a disk's boot number, so the
+ *     cluster would eventually take that copy for the newest (S12).
  *
- * An OSD that fails again soon is left alone for twice as long each time, and one whose log is
- * damaged for good.
+ * If an OSD fails again soon, the wait before it is reopened doubles each time. An OSD whose log is
+ * damaged is never reopened.
  */
 
 #include "node/internal.h"

@@ -1,4 +1,8 @@
-/* What the cluster and this node know of a disk that says that it is an OSD. */
+/*
+ * Looks up what the cluster and this node know about the OSD that a disk's superblock names: for
+ * example, whether that OSD is running, has failed or was removed, and whether the disk is an old
+ * copy.
+ */
 
 #include "node/internal.h"
 

@@ -1,6 +1,7 @@
 /*
- * Lists the block devices of the machine for somebody who looks for a disk to add, and the files
- * that are disks already. Whatever is said to be free, node_disk_add() takes without being forced.
+ * Lists the machine's block devices, for an operator who looks for a disk to add, and the files
+ * that already serve as disks. node_disk_add() accepts any device that is listed as free, without
+ * being forced.
  */
 
 #include "node/internal.h"

@@ -1,11 +1,12 @@
 /*
- * Maps reach this node's OSDs through here. Once the cluster has a recovery key, an OSD gets a map only when its
- * disk has a sealed copy of it (rescue/README.md).
+ * Relays cluster maps to this node's OSDs. Once the cluster has a recovery key, an OSD gets a map
+ * only after a sealed (encrypted) copy of that map is on its disk (rescue/README.md).
  *
  *   a map --> sealed, on a thread --> written, on each OSD's loop --> relayed to that OSD
  *
  * Each stage takes the newest map when it is free, so a slow disk holds up only its own OSD.
- * Everything here is the control loop's.
+ *
+ * Threading: the control loop.
  */
 
 #ifndef NODE_DISKS_STATE_COPY_H

@@ -1,4 +1,9 @@
-/* Space in the node directory: how much is free, and the reserve for Raft (raft/reserve.h). On main. */
+/*
+ * Measures the free space in the node directory, checks that it is enough to start, and refills the
+ * reserve of spare files that keeps Raft going on a full file system (raft/reserve.h).
+ *
+ * Threading: the main thread.
+ */
 
 #include "node/internal.h"
 

@@ -1,4 +1,9 @@
-/* Runs the probes and the watches once a second, for `skerry status`. On the control loop. */
+/*
+ * Drives the node's health monitoring once a second, for `skerry status`: it probes the other
+ * nodes, and watches background jobs and the paths of NVMe hosts.
+ *
+ * Threading: the control loop.
+ */
 
 #ifndef NODE_MONITOR_HEALTH_H
 #define NODE_MONITOR_HEALTH_H

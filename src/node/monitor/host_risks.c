@@ -1,4 +1,7 @@
-/* Dangers in the setup of this host, which the node reports to health because it cannot remove them. */
+/*
+ * Detects dangers in this host's setup, such as a log device in RAM, or TLS turned off. The node
+ * cannot remove them, so it reports them to the health checks.
+ */
 
 #include "node/internal.h"
 

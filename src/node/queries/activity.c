@@ -1,6 +1,7 @@
 /*
- * What all nodes know of what they do just now: each asks its own loops, and the node that wants to
- * know asks the others. Whoever does not answer within a second is left out.
+ * Collects the current activity of all nodes for the admin API: traffic, clients, slow operations
+ * and the like (enum admin_say_what). The node that got the request queries the others, and each
+ * node queries its own event loops. A node or loop that does not reply within a second is left out.
  */
 
 #include "node/internal.h"

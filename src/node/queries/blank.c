@@ -1,6 +1,7 @@
 /*
- * Does an image hold any data? Asked on the control loop, and answered by the gateway's client from
- * the extents that the primaries report. That is as sure as reading the whole image.
+ * Checks for the admin API whether an image holds any data. The request comes from the control
+ * loop, and the first gateway's cluster client answers it from the extents that the primary OSDs
+ * report. That is as reliable as reading the whole image.
  *
  *   LOOK (for a current map) --> EXTENTS (of each range, until one has data) --> answered
  *

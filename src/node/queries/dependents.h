@@ -1,6 +1,6 @@
 /*
- * A node's answer to ADMIN_SAY_DEPENDENTS, which admin/dependents.c reads. It has the "clients" of
- * ADMIN_SAY_CLIENTS, and:
+ * Builds this node's reply to the query ADMIN_SAY_DEPENDENTS, from which admin/dependents.c finds
+ * the clients that depend on something. The reply has the "clients" of ADMIN_SAY_CLIENTS, and:
  *
  *   "mappings": [{image}]                that run on its host, even if nothing is connected to them
  *   "mounts":   [{client, volume}]       an address and a volume's ID, or 0 if that is not known

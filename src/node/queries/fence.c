@@ -1,4 +1,8 @@
-/* The end of an image epoch, asked for on the control loop and made certain by a gateway's client. */
+/*
+ * Fences an image for the admin API: ends an image epoch, so that every OSD refuses that epoch's
+ * requests. The request comes from the control loop, and the first gateway's cluster client carries
+ * it out.
+ */
 
 #include "node/internal.h"
 

@@ -1,4 +1,7 @@
-/* What the loops of this node know of themselves, for the admin API. */
+/*
+ * Queries the event loops of this node for the admin API: each OSD's loop for its status, and the
+ * first volume loop for the free space of all the cluster's disks.
+ */
 
 #include "node/internal.h"
 

@@ -1,4 +1,7 @@
-/* Snapshots, asked for on the control loop and taken by the gateway's client. */
+/*
+ * Takes snapshots for the admin API. The request comes from the control loop, and the first
+ * gateway's cluster client carries it out.
+ */
 
 #include "node/internal.h"
 

@@ -1,4 +1,8 @@
-/* How much room layers take: asked for on the control loop, and by the gateway's client. */
+/*
+ * Asks the OSDs, for the admin API, how many blocks each layer uses. A layer is the data written to
+ * an image between two snapshots. The request comes from the control loop, and the first gateway's
+ * cluster client carries it out.
+ */
 
 #include "node/internal.h"
 

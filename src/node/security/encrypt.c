@@ -1,4 +1,6 @@
-/* What this node needs to encrypt: TLS with the other nodes, and the certificate for HTTPS clients. */
+/*
+ * Sets up this node's encryption: TLS with the other nodes, and the certificate for HTTPS clients.
+ */
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* This node's key, and the list of keys that it accepts: from its directory at first, then from the map. */
+/*
+ * Loads this node's host key, and maintains the list of other hosts' keys that it accepts. The list
+ * comes from the node directory at first, and then from the cluster map.
+ */
 
 #ifndef NODE_SECURITY_HOST_KEYS_H
 #define NODE_SECURITY_HOST_KEYS_H

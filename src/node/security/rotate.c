@@ -1,12 +1,19 @@
 /*
- * The cluster's certificates are replaced, by those of another secret (net/keys.h has the steps).
+ * Carries out a CA rotation, which replaces the cluster's certificates with those of a new secret
+ * (net/keys.h has the steps).
  *
- * The setting `authority` says "STEP FINGERPRINT SECONDS". Main looks every few seconds whether this node has
- * something to do for it: it stores its keys, then uses them, then says so when the leader asks. The leader
- * makes the secret, tells it to each node of the state (by a call to the node's address, never by the state), and
- * begins the next step when all have answered that they are done. So a node that is down is waited for, also one
- * that has joined and never started. Nobody joins meanwhile: he might have only the old secret, and get the next.
- * Until a node may show the next secret, the rotation can be cancelled: then all forget that secret.
+ * The setting `authority` holds the progress: "STEP FINGERPRINT SECONDS". Every few seconds, the
+ * main thread checks whether this node has something to do for the current step. The node first
+ * stores its keys, then uses them, and only then confirms the step when the leader asks.
+ *
+ * The leader generates the secret, and sends it to each node in the cluster's state: by a call to
+ * the node's address, never through that state. It begins the next step when all nodes have
+ * confirmed the current one. So it waits for a node that is down, even one that has joined and
+ * never started.
+ *
+ * No node can join meanwhile: it might have only the old secret, and would get the new one. The
+ * rotation can be cancelled until nodes may present certificates of the new secret. All nodes then
+ * forget that secret.
  */
 
 #include "node/internal.h"

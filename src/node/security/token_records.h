@@ -1,3 +1,5 @@
+/* Passes the records of join tokens that were created offline on to the cluster. */
+
 #ifndef NODE_SECURITY_TOKEN_RECORDS_H
 #define NODE_SECURITY_TOKEN_RECORDS_H
 
