@@ -1,4 +1,4 @@
-/* Completion for bash, from the table of commands. */
+/* Prints the bash completion script, which is generated from the table of commands. */
 
 #include <stdio.h>
 #include <string.h>

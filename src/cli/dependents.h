@@ -1,6 +1,7 @@
 /*
- * Naming who depends on what a command removes, stops or turns off (admin/dependents.h). Most such commands
- * need only a row in the table of dependents.c.
+ * Lists the *dependents* of something that a command removes, stops or turns off: the clients that
+ * use it or have a right to (admin/dependents.h). Most such commands need only a row in the table
+ * of dependents.c.
  */
 
 #ifndef CLI_DEPENDENTS_H

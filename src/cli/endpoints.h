@@ -1,4 +1,7 @@
-/* Addresses for the hints that commands print: only those on which a node listens. */
+/*
+ * Chooses the gateway addresses for the hints that commands print, such as how to connect to an
+ * image. A hint names only an address on which a node listens.
+ */
 
 #ifndef CLI_ENDPOINTS_H
 #define CLI_ENDPOINTS_H

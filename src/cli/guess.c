@@ -1,4 +1,4 @@
-/* Which command or option was probably meant. */
+/* Suggests the command or option that the user probably meant, when the one given is unknown. */
 
 #include <stdio.h>
 #include <string.h>

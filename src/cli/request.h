@@ -1,6 +1,7 @@
 /*
- * Requests that follow from a route's description (admin/route.h). `route` is like
- * "POST images/{name}/lock", and `name` is what goes into its path, or NULL.
+ * Builds admin API requests from a command's flags, as the route's description specifies
+ * (admin/route.h), and sends them. `route` is like "POST images/{name}/lock", and `name` is the
+ * value for {name} in its path, or NULL.
  */
 
 #ifndef CLI_REQUEST_H

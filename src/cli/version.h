@@ -1,4 +1,4 @@
-/* Which program this is: its release number, and the git commit that it was built from. */
+/* The program's version: its release number, and the git commit that it was built from. */
 
 #ifndef CLI_VERSION_H
 #define CLI_VERSION_H

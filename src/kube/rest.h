@@ -1,9 +1,10 @@
 /*
- * JSON over HTTPS, for Skerry's admin API and the Kubernetes API.
+ * A client for JSON over HTTPS, for Skerry's admin API and the Kubernetes API.
  *
  * A call tries each endpoint at most once, starting with the one that answered last. It moves on if
  * there is no answer, or a 503. All attempts carry the same Idempotency-Key, so Skerry applies a
- * change once. Files are read for each call, because Kubernetes replaces them in a running pod.
+ * change once. The endpoints, token and CA files are read for each call, because Kubernetes
+ * replaces them in a running pod.
  *
  * Threading: calls block. Any number of threads may share a client.
  */

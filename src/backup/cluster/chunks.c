@@ -1,4 +1,7 @@
-/* An image or a volume as a sorted stream of whole chunks. */
+/*
+ * Reads an image or a volume from the cluster, and passes its data to callbacks as whole chunks, in
+ * ascending order of their keys. A chunk is the unit that a backup repository stores (repo/repo.h).
+ */
 
 #include "backup/cluster/worker.h"
 

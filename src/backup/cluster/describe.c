@@ -1,4 +1,7 @@
-/* From the map to the JSON of a restore point. plan.c and configure.c read it back. */
+/*
+ * Builds the JSON that a restore point stores besides data, from the cluster map: the properties of
+ * each image and volume, and the cluster's configuration. plan.c and publish.c read it back.
+ */
 
 #include "backup/cluster/worker.h"
 

@@ -1,4 +1,7 @@
-/* Filling a hidden copy from a repository. meta/apply/apply_restore.c has the rules. */
+/*
+ * Downloads an object of a restore point into its *copy*: a hidden image, which becomes visible
+ * only when it is complete (publish.c). meta/apply/apply_restore.c has the rules for copies.
+ */
 
 #include "backup/cluster/plan.h"
 

@@ -1,4 +1,7 @@
-/* Into which pools a plan's items go, and whether they fit. */
+/*
+ * Chooses a pool for each image and volume that is to be restored (the items of a plan, plan.h),
+ * and checks that the pools have enough space and that the names are free.
+ */
 
 #include "backup/cluster/plan.h"
 

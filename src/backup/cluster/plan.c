@@ -13,7 +13,10 @@
 #include "meta/property.h"
 #include "meta/state/state.h"
 
-/* By its number, so that a standby's copy follows a rename; by its name if it has none. */
+/*
+ * An item's key derives from its object's number, so that a standby's copy follows a rename. If the
+ * object has no number, the key derives from its name.
+ */
 static void make_key(struct plan_item *item)
 {
     char numbered[32];

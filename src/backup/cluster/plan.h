@@ -1,7 +1,10 @@
 /*
- * What a restore or a standby is to bring into the cluster. A plan is made from a *manifest*: a
- * restore point without its data, as JSON. That is foreign input, so everything is checked here,
- * before any data moves.
+ * A *plan* lists the images, volumes and configuration that a restore or a standby is to bring into
+ * the cluster. Each image or volume is an *item*, and is downloaded into a hidden image, its
+ * *copy*.
+ *
+ * A plan is made from a *manifest*: a restore point without its data, as JSON. The manifest is
+ * foreign input, so all of it is checked here, before any data moves.
  *
  *     {"point": N, "time_ms": N, "config": {...},
  *      "objects": {NAME: {"number": N, "size": N, "index": HEX, "info": {...}}}}

@@ -1,7 +1,10 @@
 /*
- * Turning complete copies into images, volumes and buckets, and installing the configuration. What
- * protects data (access rules, the retention guard) is there before anybody can see it; what gives
- * access (exports, keys, users) comes afterwards.
+ * The last step of a restore or of a standby's promotion: turns the hidden images that hold the
+ * restored data (*copies*) into visible images, volumes and buckets, and installs the
+ * configuration.
+ *
+ * Protections (access rules, the retention guard) are in place before the data becomes visible.
+ * Means of access (exports, keys, users) are installed afterwards.
  */
 
 #include "backup/cluster/plan.h"

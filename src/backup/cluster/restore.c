@@ -1,4 +1,8 @@
-/* A restore: choose a point, fill copies, publish them. A later worker goes on with the same point. */
+/*
+ * The restore job: chooses a restore point, downloads its objects into hidden images (fill.c), and
+ * makes those visible (publish.c). If the worker process is interrupted, the next one continues
+ * with the same point.
+ */
 
 #include "backup/cluster/plan.h"
 

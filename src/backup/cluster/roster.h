@@ -1,9 +1,11 @@
 /*
- * Which objects a new point carries over from the last one, and under which names.
+ * Decides which objects (backed-up images and volumes) a new restore point carries over from the
+ * last one, and under which names.
  *
- * An object follows its image by the ref in its description. A run keeps to the names as they were
- * when it began. Each point lists the refs that the schedule has selected. One that still exists, but
- * is no longer selected, is a *stray*: it is kept and reported until the schedule is set again.
+ * An object is matched to its image by the ref in its description: an ID that survives renames
+ * (meta/ref.h). A backup run uses the names as they were when it began. Each point lists the refs
+ * that the schedule has selected. An image that was listed and still exists, but is no longer
+ * selected, is a *stray*: its object is kept and reported until the schedule is set again.
  */
 
 #ifndef BACKUP_CLUSTER_ROSTER_H

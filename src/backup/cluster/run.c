@@ -1,10 +1,13 @@
 /*
- * Making a restore point:
+ * The backup job. Each *run* of it makes one restore point, from groups of images and volumes that
+ * are snapshotted together:
  *
- *     a run number --> for each group: snapshot, upload --> commit --> prune --> drop old snapshots
+ *     get a run number --> for each group: snapshot, upload --> commit --> prune
+ *                      --> drop old snapshots
  *
- * The repository alone says which snapshots are bases. So whatever an earlier worker has left, and
- * whether or not its commit went through, this one starts from what is really there.
+ * Only the repository records which snapshots are the bases of the next incremental upload. So a
+ * run starts from what is really stored, whatever an earlier worker process has left, and whether
+ * or not that worker's commit succeeded.
  */
 
 #include "backup/cluster/worker.h"

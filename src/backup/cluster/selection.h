@@ -1,4 +1,7 @@
-/* Which images and volumes a job's spec names, in groups that are taken at one moment. Pure. */
+/*
+ * Finds the images and volumes that a backup job's spec (its JSON options) selects, and sorts them
+ * into groups. A group's members are snapshotted at the same point in time. Pure: it does no I/O.
+ */
 
 #ifndef BACKUP_CLUSTER_SELECTION_H
 #define BACKUP_CLUSTER_SELECTION_H

@@ -1,9 +1,12 @@
 /*
- * A standby is a restore that keeps following. One more copy holds the manifest of its last complete
- * point, and is settled together with the others. So a promotion needs neither source nor repository.
+ * The jobs of a standby cluster: following another cluster's backups, and promotion.
  *
- * In a failback, the cluster's own images and volumes become the copies. Their description is stored
- * first, as point 0, so that a promotion at any moment gives them back.
+ * A standby restores each new restore point into hidden images (*copies*). An extra copy holds the
+ * manifest (plan.h) of the last complete point, and one command snapshots it together with the
+ * others (*settles* them). So a promotion needs neither the source cluster nor the repository.
+ *
+ * In a failback, the cluster's own images and volumes become the copies. Their description is
+ * stored first, as point 0, so that a promotion at any time gives them back.
  */
 
 #include "backup/cluster/plan.h"

@@ -3,7 +3,10 @@
 #include "backup/repo/writer.h"
 #include "base/text.h"
 
-/* Each checkpoint leaves a pack of index pages, which costs the next run a request. So they become rare. */
+/*
+ * Each checkpoint leaves a pack of index pages, which costs the next run a request. So the interval
+ * between checkpoints grows.
+ */
 enum { CHECKPOINT_MS_FIRST = 5000, CHECKPOINT_GROWTH = 4, CHECKPOINT_MS_MAX = 120000 };
 
 /* One pass through a snapshot. */

@@ -1,4 +1,8 @@
-/* Brings one object of a run up to a snapshot, by the cheapest way that is still open. */
+/*
+ * Uploads a snapshot of one image or volume during a backup run. An interrupted upload is finished
+ * first. If an earlier snapshot that was uploaded still exists, only the changes since then are
+ * read, unless damage in the repository calls for a full pass.
+ */
 
 #ifndef BACKUP_CLUSTER_UPLOAD_H
 #define BACKUP_CLUSTER_UPLOAD_H

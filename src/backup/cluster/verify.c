@@ -1,4 +1,8 @@
-/* Verifying a repository. In its own, a cluster records the damage, so that the next run repairs it. */
+/*
+ * The job of `skerry backup verify`: checks a repository for damage and, with --source, compares
+ * its objects with their snapshots. The cluster that writes the repository also records the damage
+ * there, so that the next backup repairs it.
+ */
 
 #include "backup/cluster/worker.h"
 

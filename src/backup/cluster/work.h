@@ -1,4 +1,7 @@
-/* A cluster's backups, for the command line. Both run on a node, and block. */
+/*
+ * The two entry points through which the command line runs backup jobs and inspects restore points.
+ * Both run on a node, and block.
+ */
 
 #ifndef BACKUP_CLUSTER_WORK_H
 #define BACKUP_CLUSTER_WORK_H

@@ -1,6 +1,10 @@
 /*
- * What the files of this folder share: one attempt at one job. Functions block, and return 0, or -1
- * with the problem. Each may take a newer map, so nothing that points into a map outlives a call.
+ * A *worker* is a process that makes one attempt at one backup job, such as a backup, a
+ * verification or a restore. This header has its state, and the functions that this folder's files
+ * share.
+ *
+ * The functions block, and return 0, or -1 with `p` set. Each may switch to a newer cluster map, so
+ * a pointer into the map is not valid after a call.
  */
 
 #ifndef BACKUP_CLUSTER_WORKER_H

@@ -1,4 +1,7 @@
-/* A level collects a page and a half before it writes one, so that what is left over is never tiny. */
+/*
+ * The index builder (builder.h). Each level of the tree collects entries for a page and a half
+ * before it writes a page, so that the level's last page is never tiny.
+ */
 
 #include "backup/repo/builder.h"
 

@@ -1,6 +1,7 @@
 /*
- * Builds an index from left to right, out of chunks and of whole subtrees of an older index. It holds the
- * unfinished page of each level, and nothing else.
+ * Builds an object's index, a B+ tree of its chunks (page.h), in ascending order of keys: out of
+ * single chunks, and of whole subtrees of an older index. The builder holds only the unfinished
+ * page of each level.
  */
 
 #ifndef BACKUP_REPO_BUILDER_H

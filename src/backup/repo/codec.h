@@ -1,6 +1,7 @@
 /*
- * Keys, content hashes and blobs (docs/reference/backup-format.md). A blob is one zstd frame under
- * AES-256-GCM, with the key of its file and its offset as the nonce.
+ * A repository's cryptography and compression: keys, content hashes and blobs
+ * (docs/reference/backup-format.md). A *blob* is one zstd frame, encrypted with AES-256-GCM under
+ * its file's key. Its offset in that file is the nonce.
  *
  * A codec belongs to one thread at a time.
  */

@@ -1,6 +1,7 @@
 /*
- * A position in an index: the path from the root to an entry of any level. Its user decides for each
- * subtree whether to skip it or to enter it, so what is not needed is never downloaded.
+ * A cursor is a position in an object's index, a B+ tree (page.h): the path from the root to an
+ * entry of any level. The caller decides for each subtree whether to skip it or to enter it, so
+ * pages that are not needed are never downloaded.
  */
 
 #ifndef BACKUP_REPO_CURSOR_H

@@ -1,6 +1,8 @@
 /*
- * Takes changes in the order of their keys, downloads their chunks in batches, and hands them to a sink.
- * One batch is downloaded while the one before is delivered.
+ * The download pipeline of a read from a repository. It takes changes (chunks and ranges of zeros)
+ * in the order of their keys, downloads the chunks in batches, and passes the changes to the
+ * reader's callback, the *sink* (read.h). One batch is downloaded while the previous one is
+ * delivered.
  */
 
 #ifndef BACKUP_REPO_DELIVERY_H

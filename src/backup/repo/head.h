@@ -1,6 +1,7 @@
 /*
- * A head is the whole state of a repository, as a point or a checkpoint stores it
- * (docs/reference/backup-format.md).
+ * A *head* is the whole state of a repository: its objects, its retained restore points and its
+ * table of packs (data files). Each restore point, and each checkpoint of an unfinished backup run,
+ * is stored as a head (docs/reference/backup-format.md).
  */
 
 #ifndef BACKUP_REPO_HEAD_H

@@ -1,4 +1,8 @@
-/* Heads on the target: a magic, the serial number for the file's key, and one blob. */
+/*
+ * Stores and loads heads (the repository's state, head.h) as files on the backup target, and finds
+ * the newest readable one. A file consists of a magic number, the serial number from which its key
+ * is derived, and one encrypted blob.
+ */
 
 #include "backup/repo/head.h"
 

@@ -1,4 +1,4 @@
-/* An open repository, as the files of this folder see it. */
+/* The state of an open backup repository. Private to this folder: others use repo.h. */
 
 #ifndef BACKUP_REPO_INTERNAL_H
 #define BACKUP_REPO_INTERNAL_H

@@ -1,6 +1,9 @@
 /*
- * Object lock. A point shares packs with points whose locks end earlier, so these are extended before it
- * is written. They get a quarter more time than it needs, or every run would have to extend every pack.
+ * Extends the S3 Object Lock retention of a repository's packs (data files) and of its marker file.
+ *
+ * A new restore point shares packs with older points, whose locks end earlier. So the locks of
+ * those packs are extended before the point is written. They get a quarter more time than the point
+ * needs, or every backup run would have to extend every pack.
  */
 
 #include "backup/repo/run_internal.h"

@@ -1,4 +1,7 @@
-/* The names of a repository's files. A name is ours only if printing what it says gives it back. */
+/*
+ * Formats and parses the names of a repository's files. A name belongs to the repository only if
+ * formatting the numbers parsed from it gives the same name again.
+ */
 
 #include "backup/repo/storage.h"
 

@@ -1,6 +1,7 @@
 /*
- * Fills packs with blobs, and uploads each while the next is filled. Chunks and index pages go into
- * separate packs, so that reading an index downloads no data.
+ * Collects blobs (compressed, encrypted chunks and index pages) into *packs*, the repository's data
+ * files, and uploads each pack while the next is filled. Chunks and index pages go into separate
+ * packs, so that reading an index downloads no data.
  */
 
 #ifndef BACKUP_REPO_PACKER_H

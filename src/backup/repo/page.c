@@ -3,7 +3,10 @@
 #include "base/check.h"
 #include "base/pool.h"
 
-/* A window also holds the whole of the last page that begins in it. */
+/*
+ * Index pages are downloaded and cached in *windows*, which are ranges of a pack. A window also
+ * holds the whole of the last page that begins in it.
+ */
 enum { WINDOW_STEP = 512 << 10, WINDOW_SIZE = WINDOW_STEP + BLOB_MAX };
 
 static_assert(BACKUP_ROOT_SIZE == 1 + PAGE_ENTRY_SIZE, "a root is a page with one entry");

@@ -1,4 +1,7 @@
-/* The pages of an index, a copy-on-write B+ tree (docs/reference/backup-format.md). */
+/*
+ * Encodes, decodes and loads the pages of an index: the copy-on-write B+ tree that says where each
+ * chunk of a backed-up object is stored (docs/reference/backup-format.md).
+ */
 
 #ifndef BACKUP_REPO_PAGE_H
 #define BACKUP_REPO_PAGE_H

@@ -1,8 +1,9 @@
 /*
- * Restore points. Each is complete, and is known by the number of the run that made it.
+ * Lists and loads a repository's restore points. Each point is complete in itself, and is
+ * identified by the number of the backup run that made it.
  *
  * The JSON values are the caller's own: the repository stores them, encrypted, and gives them back.
- * Those that it returns are never NULL, and last as long as what holds them.
+ * Those that it returns are never NULL, and last as long as the struct that holds them.
  */
 
 #ifndef BACKUP_REPO_POINT_H

@@ -1,6 +1,7 @@
 /*
- * Deletes the files that the run's last head does not need. Only that head decides, so a listing that
- * lacks something leaves garbage and no more. Files of higher runs, and foreign files, are never touched.
+ * Pruning deletes the repository's files that are not needed by the last head (head.h) that this
+ * backup run has written. Only that head decides, so an incomplete listing of the target can only
+ * leave garbage behind. Files of runs with higher numbers, and foreign files, are never touched.
  */
 
 #include "backup/repo/run_internal.h"

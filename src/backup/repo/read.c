@@ -1,4 +1,7 @@
-/* What differs between an index and its base, which is another index or local data. */
+/*
+ * Finds the chunks that differ between an object's index and a *base*, which is another index or
+ * local data, and has them downloaded and delivered (delivery.h).
+ */
 
 #include "backup/repo/read.h"
 

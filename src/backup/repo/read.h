@@ -1,7 +1,8 @@
 /*
- * Getting an object's data out: all of it, a range, or what differs from another index or from local
- * data. Chunks are downloaded in batches, with one request for neighbours in a pack, while the batch
- * before is delivered. Each is authenticated and compared with its hash first.
+ * Reads an object's data from a repository: all of it, a range, or the chunks that differ from
+ * another index or from local data. Chunks are downloaded in batches, with one request for
+ * neighbours in a pack (a data file), while the previous batch is delivered. Each chunk is
+ * authenticated and compared with its hash before it is delivered.
  */
 
 #ifndef BACKUP_REPO_READ_H

@@ -1,4 +1,7 @@
-/* Creating and opening a repository: its marker (docs/reference/backup-format.md). */
+/*
+ * Creates and opens a repository, by writing or checking its *marker*: the file that holds its
+ * format, its ID and the ID of the cluster that may write to it (docs/reference/backup-format.md).
+ */
 
 #include "backup/repo/internal.h"
 

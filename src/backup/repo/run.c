@@ -1,4 +1,11 @@
-/* The order of a run's writes and listings is what makes pruning safe: README.md, K1 to K3. */
+/*
+ * Begins, checkpoints and commits a backup run (run.h). The order of its writes and listings makes
+ * pruning safe (../README.md):
+ *
+ * K1. No file is overwritten, and a head (head.h) is written after all that it refers to.
+ * K2. A run writes its claim, an empty file, then lists `runs/`, and starts from the highest head.
+ * K3. A run writes its head, then lists `runs/`, and may prune only if no file there is higher.
+ */
 
 #include "backup/repo/run_internal.h"
 

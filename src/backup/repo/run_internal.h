@@ -1,4 +1,4 @@
-/* A run, as its writer, its packer, pruning and verification see it. */
+/* The state of a backup run (run.h), shared by the writer, the packer, pruning and verification. */
 
 #ifndef BACKUP_REPO_RUN_INTERNAL_H
 #define BACKUP_REPO_RUN_INTERNAL_H

@@ -1,8 +1,9 @@
 /*
- * A repository's files: their names, and the calls that reach them.
+ * The names of a repository's files, and the calls that read, write and list them on the backup
+ * target (a directory or an S3 bucket).
  *
- * Calls run on another thread, one at a time, while the caller compresses the next pack,
- * delivers the last batch, or waits in its `await`.
+ * Calls run on another thread, one at a time, while the caller compresses the next pack, delivers
+ * the last batch of chunks, or waits in its `await` callback (repo.h).
  */
 
 #ifndef BACKUP_REPO_STORAGE_H

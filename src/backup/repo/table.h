@@ -1,6 +1,7 @@
 /*
- * The table of packs, which every head carries. It says how much of each pack is in use and by which
- * points, so pruning, locking and verifying never walk an index.
+ * The table of a repository's packs (data files), which is stored in every head (head.h). It says
+ * how much of each pack is in use and by which restore points, so pruning, locking and verifying
+ * never walk an index.
  */
 
 #ifndef BACKUP_REPO_TABLE_H

@@ -1,6 +1,7 @@
 /*
- * Every blob was decoded before its pack was uploaded, and the table has the hash of each whole pack. So
- * a pack with that hash is intact, and no index has to be walked.
+ * Verifies a repository's restore points and packs (data files). Every blob was decoded before its
+ * pack was uploaded, and the table of packs has the hash of each whole pack. So a pack with that
+ * hash is intact, and no index has to be walked.
  */
 
 #include "backup/repo/verify.h"

@@ -1,6 +1,7 @@
 /*
- * Downloads packs and points, and compares them with what was written. To compare a point with its
- * source, use a comparison with `skips_data` (read.h).
+ * Finds damage in a repository: downloads its packs (data files) and restore points, and compares
+ * them with what was written. To compare a point with its source, use a comparison with
+ * `skips_data` (read.h).
  */
 
 #ifndef BACKUP_REPO_VERIFY_H

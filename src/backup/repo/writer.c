@@ -1,11 +1,14 @@
 /*
- * The merge. A cursor walks the old index while a builder makes the new one. A subtree without changes
- * is passed to the builder as one entry, unread. A page that was entered is *opened* only at its first
- * change: then its bytes are released, and its entries go to the builder one by one. A page that is left
- * unopened is shared after all, so a full pass over unchanged data writes nothing.
+ * Merges an object's changed chunks into its index, a copy-on-write B+ tree.
  *
- * Each blob that leaves the index is subtracted from its pack's `work`. What lies under a lost page cannot
- * be, so a full pass that has met damage counts the new index from scratch.
+ * A cursor walks the old index while a builder makes the new one. A subtree without changes is
+ * passed to the builder as one entry, unread. A page that was entered is *opened* only at its first
+ * change: then its bytes are released, and its entries go to the builder one by one. A page that is
+ * left unopened is shared by both indexes, so a full pass over unchanged data writes nothing.
+ *
+ * Each blob (a stored chunk or page) that leaves the index is subtracted from `work`, the count of
+ * its pack's bytes in use (table.h). The blobs under a lost page cannot be subtracted, so a full
+ * pass that has met damage counts the new index from scratch.
  */
 
 #include "backup/repo/writer.h"

@@ -1,4 +1,7 @@
-/* The failures of targets and repositories that callers tell apart. Each is a problem's code. */
+/*
+ * The errors of backup targets and repositories that callers tell apart. Each is stored as the
+ * `code` of a struct problem.
+ */
 
 #ifndef BACKUP_TARGET_ERROR_H
 #define BACKUP_TARGET_ERROR_H

@@ -1,4 +1,7 @@
-/* What the kinds of targets share. */
+/*
+ * The constructors of the two kinds of backup target (a directory and an S3 bucket), and their
+ * shared helpers for cancellation, rate limits and listings.
+ */
 
 #ifndef BACKUP_TARGET_INTERNAL_H
 #define BACKUP_TARGET_INTERNAL_H

@@ -1,4 +1,6 @@
-/* What an S3 endpoint replies: errors and listings. Fuzzed by tests/fuzz/fuzz_backup_reply.c. */
+/*
+ * Parses an S3 endpoint's replies: errors and listings. Fuzzed by tests/fuzz/fuzz_backup_reply.c.
+ */
 
 #include "backup/target/request.h"
 

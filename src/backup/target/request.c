@@ -1,6 +1,9 @@
 /*
- * The S3 gateway's own code signs the requests, because libcurl's signatures are wrong in some of its
- * versions. No proxy, netrc file or redirect is followed: a request goes to the endpoint and nowhere else.
+ * Sends a backup target's S3 requests with libcurl.
+ *
+ * The S3 gateway's own code signs the requests, because libcurl's signatures are wrong in some of
+ * its versions. No proxy, netrc file or redirect is followed: a request goes to the endpoint and
+ * nowhere else.
  */
 
 #include "backup/target/request.h"

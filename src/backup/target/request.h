@@ -1,4 +1,6 @@
-/* Signed requests to an S3 endpoint, with retries. endpoint.c makes a target of them. */
+/*
+ * Signed requests to an S3 endpoint, with retries. endpoint.c builds the S3 backup target on them.
+ */
 
 #ifndef BACKUP_TARGET_REQUEST_H
 #define BACKUP_TARGET_REQUEST_H

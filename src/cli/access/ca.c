@@ -1,4 +1,7 @@
-/* ca show, rotate: the cluster's authority, and its certificates. */
+/*
+ * `skerry ca show` and `ca rotate`: print the certificate of the cluster's certificate authority
+ * (CA), and replace the CA and the nodes' certificates.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

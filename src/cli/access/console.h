@@ -1,4 +1,4 @@
-/* Turning the console on and signing in to it, for `skerry console` and `skerry demo`. */
+/* Turns the web console on and creates a sign-in link, for `skerry console` and `skerry demo`. */
 
 #ifndef CLI_CONSOLE_H
 #define CLI_CONSOLE_H

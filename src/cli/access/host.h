@@ -1,4 +1,7 @@
-/* The commands `skerry host`, and what others print about hosts. */
+/*
+ * `skerry host list`, `remove`, `rekey` and `enforce`, which manage the hosts whose keys the
+ * cluster admits, and the output about hosts that other commands share.
+ */
 
 #ifndef CLI_ACCESS_HOST_H
 #define CLI_ACCESS_HOST_H

@@ -8,7 +8,7 @@
 #include "cli/request.h"
 #include "rescue/box.h"
 
-/* The file is that of a backup key, so that one key can serve both. */
+/* A recovery key's file has the format of a backup key's, so that one key can serve as both. */
 int cli_read_recovery_key(const char *path, struct rescue_key *out, struct problem *p)
 {
     struct backup_key file;

@@ -1,4 +1,7 @@
-/* `skerry recovery-key`: the key that opens the copies of the state on the data disks. */
+/*
+ * `skerry recovery-key create`, `set` and `verify`. The recovery key decrypts the copies of the
+ * cluster's state that the data disks keep for `skerry recover`.
+ */
 
 #ifndef CLI_ACCESS_RECOVERY_KEY_H
 #define CLI_ACCESS_RECOVERY_KEY_H

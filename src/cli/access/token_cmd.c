@@ -1,4 +1,7 @@
-/* token create, list, revoke: tokens for one join (net/token.h). */
+/*
+ * `skerry token create`, `list` and `revoke`: manage the single-use tokens with which a host joins
+ * the cluster (net/token.h).
+ */
 
 #include "cli/access/token_cmd.h"
 

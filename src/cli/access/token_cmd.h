@@ -1,3 +1,5 @@
+/* Reads a join token from a file or a terminal, and declares `skerry token list`. */
+
 #ifndef CLI_ACCESS_TOKEN_CMD_H
 #define CLI_ACCESS_TOKEN_CMD_H
 

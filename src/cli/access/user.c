@@ -1,4 +1,4 @@
-/* user create, list, delete: who may use the admin API over HTTPS. */
+/* `skerry user create`, `list` and `delete`: manage the users of the admin API over HTTPS. */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,7 @@
-/* backup and standby. The leader does the work: these commands order a job, and wait for it. */
+/*
+ * The commands `skerry backup` and `skerry standby`. The cluster's leader does the work: these
+ * commands submit a job through the admin API, and poll it until it ends.
+ */
 
 #include "cli/cli.h"
 

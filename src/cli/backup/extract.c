@@ -1,4 +1,7 @@
-/* backup extract: an image from a repository to a file, with nothing but the URL and the key. */
+/*
+ * `skerry backup extract`: writes an image from a backup repository to a file. It needs no cluster,
+ * only the repository's URL and key.
+ */
 
 #include "cli/cli.h"
 

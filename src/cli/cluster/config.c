@@ -1,4 +1,7 @@
-/* `skerry config`: settings of the whole cluster, and which nodes do not follow them. */
+/*
+ * `skerry config`: shows and changes the settings of the whole cluster, and reports the nodes that
+ * override a setting or have not applied it.
+ */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Commands for encrypted disks. */
+/* `skerry osd rewrap`, and the parts of other commands that deal with disk encryption. */
 
 #ifndef CLI_CLUSTER_ENCRYPTION_H
 #define CLI_CLUSTER_ENCRYPTION_H

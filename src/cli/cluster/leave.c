@@ -1,4 +1,10 @@
-/* Commands about OSDs and nodes that get less data, stop for a while, or leave the cluster. */
+/*
+ * Commands that change how much data an OSD or a node holds, check whether it may stop, or remove
+ * it from the cluster:
+ *
+ *     skerry osd out, in, reweight, grow, set, drain, remove, ok-to-stop
+ *     skerry node drain, rename, remove
+ */
 
 #include "cli/cli.h"
 

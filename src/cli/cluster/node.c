@@ -1,4 +1,4 @@
-/* skerry node: hands its options to node/. */
+/* `skerry node`: runs a storage node, by passing the command's options to node_main(). */
 
 #include "cli/cli.h"
 

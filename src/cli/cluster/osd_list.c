@@ -1,4 +1,4 @@
-/* `osd list`: the OSDs, the drives behind them, and their keys. */
+/* `skerry osd list`: prints the OSDs, with their drives and the names of their encryption keys. */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Commands that make, change and delete pools. */
+/* `skerry pool create`, `set` and `accept-loss`, and the text that explains a pool's redundancy. */
 
 #include <stdio.h>
 #include <string.h>

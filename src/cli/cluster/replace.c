@@ -1,4 +1,7 @@
-/* `osd replace`: adds a disk with the properties of an old OSD, and retires that OSD. */
+/*
+ * `skerry osd replace`: adds a disk with the properties of an old OSD, then drains and removes that
+ * OSD.
+ */
 
 #include "cli/cluster/replace.h"
 

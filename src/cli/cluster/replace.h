@@ -1,4 +1,7 @@
-/* What `osd replace` shares with the other commands that remove OSDs (leave.c). */
+/*
+ * The last step of `skerry osd replace`, which leave.c implements beside the other commands that
+ * remove OSDs.
+ */
 
 #ifndef CLI_CLUSTER_REPLACE_H
 #define CLI_CLUSTER_REPLACE_H

@@ -1,6 +1,7 @@
 /*
- * The service starts before remote file systems, because they may use the node. If its node directory
- * is on one of them, systemd finds an ordering cycle at boot, and drops one of the two.
+ * Warns if a node directory is on a network mount. Skerry's systemd service starts before remote
+ * file systems, because they may use the node. If the node directory is on one of them, systemd
+ * finds an ordering cycle at boot, and drops either the service or the mount.
  */
 
 #ifndef CLI_CLUSTER_SETUP_MOUNT_H

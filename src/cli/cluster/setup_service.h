@@ -1,4 +1,7 @@
-/* `--service` and `--disk` of init and join: one command starts the node as a service and adds its disk. */
+/*
+ * The options `--service` and `--disk` of `skerry init` and `skerry join`, with which the same
+ * command also starts the node as a systemd service and adds its disk.
+ */
 
 #ifndef CLI_SETUP_SERVICE_H
 #define CLI_SETUP_SERVICE_H

@@ -1,4 +1,7 @@
-/* image attach, detach, attachments, close and open. */
+/*
+ * `skerry image attach`, `detach`, `attachments`, `close` and `open`. An *attachment* gives one
+ * host access to an image, and a *closed* image admits only its attached hosts.
+ */
 
 #include "cli/cli.h"
 #include "cli/endpoints.h"

@@ -1,4 +1,7 @@
-/* Who has which image open, and who may. */
+/*
+ * `skerry client list` shows which clients have which images open. `skerry image allow` and
+ * `image deny` set the rules for which clients may open an image.
+ */
 
 #include <stdio.h>
 #include <string.h>

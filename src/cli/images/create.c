@@ -1,4 +1,7 @@
-/* Creating and cloning, with labels and access in the same request. */
+/*
+ * `skerry image create`, `image clone` and `volume clone`. Labels and access rules are set by the
+ * same request that creates the image or volume.
+ */
 
 #include "cli/cli.h"
 #include "cli/endpoints.h"

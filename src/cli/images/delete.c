@@ -1,4 +1,4 @@
-/* Deleting images and volumes, and asking for confirmation first. */
+/* `skerry image delete` and `volume delete`. Without --yes, they only say what would happen. */
 
 #include "cli/cli.h"
 

@@ -1,4 +1,7 @@
-/* One image: what is said of it, and changing that. */
+/*
+ * Commands that show and change one image's properties: `skerry image show`, `set`, `lock` and
+ * `unlock`, and `skerry snapshot schedule`.
+ */
 
 #include "cli/cli.h"
 #include "cli/endpoints.h"

@@ -1,4 +1,4 @@
-/* Lists of images, snapshots and volumes, with their filters and pages. */
+/* `skerry image list`, `snapshot list` and `volume list`, with their filters and paging. */
 
 #include "cli/cli.h"
 

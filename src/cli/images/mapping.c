@@ -1,4 +1,7 @@
-/* map, vhost, unmap, maps, mount and unmount: the options and output of attach/. */
+/*
+ * `skerry map`, `vhost`, `unmap`, `maps`, `mount` and `unmount`, which make images available on
+ * this host. This file has their options and output; src/attach/ does the work.
+ */
 
 #include "cli/cli.h"
 

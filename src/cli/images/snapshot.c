@@ -1,4 +1,7 @@
-/* Snapshots of images, and images that begin with one. */
+/*
+ * `skerry snapshot create`, `show`, `delete` and `rollback`, and `skerry image flatten`, `resize`
+ * and `rename`.
+ */
 
 #include "cli/cli.h"
 #include "cli/endpoints.h"

@@ -1,4 +1,7 @@
-/* image export, import and copy, and pool convert: the options and output of transfer/. */
+/*
+ * `skerry image export`, `import` and `copy`, `pool convert`, and the internal `jobs run`. This
+ * file has their options and output; src/transfer/ moves the data.
+ */
 
 #include "cli/cli.h"
 

@@ -1,4 +1,7 @@
-/* Deleted images that can be had back. */
+/*
+ * `skerry trash list`, `restore` and `purge`. The trash keeps deleted images for a time, so that
+ * they can be restored.
+ */
 
 #include "cli/cli.h"
 

@@ -1,4 +1,6 @@
-/* `skerry csi controller` and `skerry csi node`. */
+/*
+ * `skerry csi controller` and `skerry csi node`: run the Kubernetes volume driver (src/kube/csi/).
+ */
 
 #include <string.h>
 

@@ -1,4 +1,7 @@
-/* skerry operator: hands its options to kube/operator/. */
+/*
+ * `skerry operator` and `operator agent`: run the Kubernetes operator, or its agent in a storage
+ * pod (src/kube/operator/).
+ */
 
 #include "cli/cli.h"
 

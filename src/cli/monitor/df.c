@@ -1,4 +1,4 @@
-/* `skerry df`: what is stored where, and what is left. */
+/* `skerry df`: prints the used and free space of each pool, and of all disks together. */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* `skerry events`: what happened lately. */
+/* `skerry events`: prints the cluster's most recent events. */
 
 #include <stdio.h>
 

@@ -1,4 +1,7 @@
-/* `skerry health`: what is wrong, what the codes mean, and which of them are muted. */
+/*
+ * `skerry health`: prints the failing health checks, explains their codes, and mutes or unmutes
+ * them.
+ */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* `skerry jobs`: what the cluster is at in the background. */
+/* `skerry jobs`: lists, pauses, resumes and cancels the cluster's background jobs. */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,7 @@
-/* `skerry status`: what is wrong and what to do about it, then how the cluster is; or one line for
- * cron. */
+/*
+ * `skerry status`: prints the failing health checks with advice, then a summary of the cluster.
+ * --watch repeats that, and --check prints a single line, for cron.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

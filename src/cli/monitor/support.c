@@ -1,10 +1,11 @@
 /*
- * `skerry support-bundle`: what somebody needs who is to find a fault and cannot look at the
- * cluster. Whoever does not answer is left out, and README.txt says so.
+ * `skerry support-bundle`: writes a tar archive of status, settings and logs, for somebody who must
+ * diagnose a fault without access to the cluster. A node that does not answer is left out, and the
+ * archive's README.txt says so.
  *
- * Nothing secret comes in, because nothing is asked for that has it: of the replicated state only
- * some tables are taken, and of the node directory only the node file. Secrets that people have put
- * there, or that an earlier release has logged, are masked.
+ * The bundle holds no secrets, because no source of secrets is read: it takes only some tables of
+ * the replicated state, and only the node file (node.conf) of the node directory. Secrets that
+ * people have put there, or that an earlier release has logged, are masked.
  */
 
 #include <errno.h>

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-/* All of them texts; numbers are octal. */
+/* A ustar header. All its fields are text, and numbers are octal. */
 struct tar_header {
     char name[TAR_NAME_MAX];
     char mode[8], uid[8], gid[8], size[12], mtime[12];

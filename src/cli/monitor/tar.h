@@ -1,4 +1,4 @@
-/* An archive that every tar reads: POSIX ustar, plain files only. */
+/* Writes a tar archive that every tar program can read: POSIX ustar, with regular files only. */
 
 #ifndef CLI_TAR_H
 #define CLI_TAR_H

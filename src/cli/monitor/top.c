@@ -1,4 +1,7 @@
-/* `skerry top` and `skerry debug ops`: what clients do just now, and what they wait for. */
+/*
+ * `skerry top` prints the current I/O rates of the busiest clients, images and disks.
+ * `skerry debug ops` prints running and recent slow operations, and what each waits for.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

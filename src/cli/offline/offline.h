@@ -1,4 +1,7 @@
-/* The cluster's state as a node directory has it, while no node runs. */
+/*
+ * Reads or recovers the cluster's replicated state from the Raft log in a node directory, while its
+ * node is not running.
+ */
 
 #ifndef CLI_OFFLINE_OFFLINE_H
 #define CLI_OFFLINE_OFFLINE_H

@@ -1,4 +1,7 @@
-/* skerry recover: one node goes on alone when a majority of the voters is lost for good. */
+/*
+ * `skerry recover`: makes one surviving node the only Raft voter, when a majority of the voters is
+ * permanently lost. recover_disks.c handles a recovery from the data disks alone.
+ */
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,4 +1,8 @@
-/* `skerry store scan`, and `skerry recover` from the data disks alone (rescue/README.md). */
+/*
+ * The form of `skerry recover` that rebuilds the cluster's state from the data disks alone, and
+ * `skerry store scan`, which describes a host's disks in a file for such a recovery on another host
+ * (rescue/README.md).
+ */
 
 #ifndef CLI_OFFLINE_RECOVER_DISKS_H
 #define CLI_OFFLINE_RECOVER_DISKS_H

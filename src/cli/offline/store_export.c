@@ -1,8 +1,11 @@
 /*
- * store export: an image, read from the disks of a cluster of which no node runs. What counts of an
- * object is the newest copy on a disk that was in sync with its placement group, as a node directory
- * says; where none of those is given, the newest copy there is. Of shards it is the newest version that
- * k of them have, as an activation would decide.
+ * `skerry store export`: writes an image to a file, directly from the disks of a cluster in which
+ * no node is running.
+ *
+ * For each object, it reads the newest replica on a disk that was in sync with its placement group,
+ * according to the state in a node directory. If no such disk is given, it reads the newest replica
+ * on any disk. For an erasure-coded object with k data shards, it reads the newest version that k
+ * shards have, as peering would decide.
  */
 
 #include "cli/offline/store_cmd.h"
@@ -69,7 +72,7 @@ static bool is_damaged(const struct store_cmd *disk)
     return disk->report.verdict >= INSPECT_LOSES;
 }
 
-/* A member that has a row may have lost something (R8). */
+/* A member of the PG that has a stale row may have lost an acknowledged write (R8). */
 static bool is_in_sync(const struct map_pg *pg, const struct store_cmd *disk)
 {
     const uint32_t osd = disk->report.super.osd;

@@ -9,7 +9,7 @@
 #include "host/log_device.h"
 #include "host/setup.h"
 
-/* A large disk takes its fixed costs besides. */
+/* The store's memory budget during a rebuild. A large disk needs its fixed costs besides. */
 enum { REBUILD_MEMORY = 256 << 20 };
 
 static int rebuild_refuse(const char *path, const char *why, struct problem *p)

@@ -1,4 +1,7 @@
-/* Starts a disk that no node serves, so that it recounts its space and rewrites its index. */
+/*
+ * The work of `skerry store rebuild`: opens the store on a disk that no node serves, so that the
+ * store recounts its space and rewrites its index.
+ */
 
 #ifndef CLI_OFFLINE_STORE_REBUILD_H
 #define CLI_OFFLINE_STORE_REBUILD_H

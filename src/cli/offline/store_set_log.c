@@ -1,4 +1,6 @@
-/* store set-log: gives a disk that no node serves another log device, or none. */
+/*
+ * `skerry store set-log`: adds, replaces or removes the log device of a disk that no node serves.
+ */
 
 #include "cli/cli.h"
 

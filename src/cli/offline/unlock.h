@@ -1,4 +1,4 @@
-/* The key of an encrypted disk, for the tools that work while no node serves it. */
+/* Obtains the key of an encrypted disk, for the tools that work while no node serves the disk. */
 
 #ifndef CLI_OFFLINE_UNLOCK_H
 #define CLI_OFFLINE_UNLOCK_H

@@ -1,4 +1,7 @@
-/* skerry bucket show, bucket set, s3 master-key. */
+/*
+ * `skerry bucket show` and `bucket set` print and change an S3 bucket's properties.
+ * `skerry s3 master-key` prints the cluster's S3 master key.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

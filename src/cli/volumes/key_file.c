@@ -1,4 +1,7 @@
-/* Every format becomes JSON, in which an object with a secret is a key. */
+/*
+ * Parses files that hold S3 keys (key_file.h). Each format is first converted to JSON. In that,
+ * every object that has a secret counts as a key.
+ */
 
 #include "cli/volumes/key_file.h"
 

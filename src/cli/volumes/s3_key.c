@@ -1,4 +1,7 @@
-/* Importing an S3 key, and showing what one may do. */
+/*
+ * `skerry s3 key import` reads an S3 access key from a file, and `s3 key show` prints a key's
+ * rights.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "transfer/volume_salvage.h"
 
-/* The report may have millions of lines, so it is printed as it comes, also as JSON. */
+/* The report may have millions of lines, so each loss is printed as it arrives, in JSON too. */
 struct report {
     struct cli *cli;
     bool is_dry;

@@ -1,4 +1,7 @@
-/* `skerry volume salvage`: its options, and its report as text or JSON. */
+/*
+ * `skerry volume salvage`, which saves what is readable of a damaged volume: the command's options,
+ * and its report of losses as text or JSON.
+ */
 
 #ifndef CLI_VOLUMES_SALVAGE_H
 #define CLI_VOLUMES_SALVAGE_H

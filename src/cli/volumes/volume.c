@@ -1,4 +1,7 @@
-/* Creating and changing volumes, and their locks. */
+/*
+ * `skerry volume create`, `set` and `rename`, and `volume locks`, which lists and breaks the file
+ * locks of NFS clients.
+ */
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,7 @@
-/* Granting a worker access to a volume, and revoking it. Neither needs the worker to be alive. */
+/*
+ * ControllerPublishVolume and ControllerUnpublishVolume: grant a worker (a Kubernetes node) access
+ * to a volume, and revoke it. Neither call needs the worker to be alive.
+ */
 
 #include <string.h>
 

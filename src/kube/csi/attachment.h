@@ -1,10 +1,11 @@
 /*
- * The images that this worker is connected to. The kernel carries their I/O and fails over by itself.
- * Each has a record in the state directory, so that it can be disconnected without the cluster:
+ * Manages the NVMe/TCP connections of this worker (a Kubernetes node) to images. The kernel carries
+ * their I/O and fails over by itself. Each connected image has a record in the state directory, so
+ * that it can be disconnected without the cluster:
  *
  *   {"volume": ID, "nqn": NQN, "read_only": BOOL, "formatting": BOOL}
  *
- * A record is written before the first path is connected, and removed after the last is gone.
+ * A record is written before the first NVMe path is connected, and removed after the last is gone.
  */
 
 #ifndef KUBE_CSI_ATTACHMENT_H

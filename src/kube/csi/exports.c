@@ -4,7 +4,7 @@
 
 #include "host/api.h"
 
-/* An export, as one worker sees it. */
+/* An NFS export, as it concerns one worker. */
 struct export_view {
     const json_t *row;
     const char *network;

@@ -1,7 +1,10 @@
 /*
- * Workers' access to shared volumes. An export admits an address, and its holders name the workers that
- * were published there. It has several when an address passes to another worker before Kubernetes has
- * moved or detached the first, and it is removed with the last.
+ * Grants and revokes the access of workers (Kubernetes nodes) to shared volumes, through NFS
+ * exports.
+ *
+ * An export admits an address, and its *holders* are the names of the workers to which the volume
+ * was published at that address. An export has several holders when an address passes to another
+ * worker before Kubernetes has moved or detached the first. It is removed with its last holder.
  *
  * An export without holders belongs to whichever worker has its address. It was made below feature
  * level 4, by hand, or by an interrupted call.

@@ -1,4 +1,6 @@
-/* ext4 and XFS on a connected image. */
+/*
+ * Formats, mounts and grows an ext4 or XFS file system on an image that is connected over NVMe/TCP.
+ */
 
 #ifndef KUBE_CSI_FILE_SYSTEM_H
 #define KUBE_CSI_FILE_SYSTEM_H

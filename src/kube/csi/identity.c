@@ -1,4 +1,7 @@
-/* What the driver says about itself, to the sidecars and to the kubelet's plugin watcher. */
+/*
+ * The calls with which the CSI sidecars and the kubelet's plugin watcher learn the driver's name
+ * and capabilities, probe the driver, and register it.
+ */
 
 #include "base/check.h"
 #include "base/log.h"

@@ -1,4 +1,7 @@
-/* The kernel's NVMe/TCP initiator, through sysfs and /dev/nvme-fabrics. */
+/*
+ * Controls the kernel's NVMe/TCP initiator, through sysfs and /dev/nvme-fabrics: lists, connects
+ * and disconnects the paths to images.
+ */
 
 #ifndef KUBE_CSI_INITIATOR_H
 #define KUBE_CSI_INITIATOR_H

@@ -1,4 +1,7 @@
-/* The controller's read-only calls: which volumes exist, their workers and condition, and free capacity. */
+/*
+ * The CSI controller's read-only calls. They report volumes, the workers (Kubernetes nodes) that
+ * each is published to, each volume's condition, and free capacity.
+ */
 
 #include <string.h>
 

@@ -1,4 +1,7 @@
-/* The calls that the driver serves, and what is checked before their handlers run. */
+/*
+ * The gRPC methods that the CSI driver serves, and the decoding and validation of a request before
+ * its handler runs.
+ */
 
 #ifndef KUBE_CSI_METHODS_H
 #define KUBE_CSI_METHODS_H

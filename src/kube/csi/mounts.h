@@ -1,4 +1,7 @@
-/* The worker's mount table. Reading it never touches a mounted file system, which might hang. */
+/*
+ * Reads this host's mount table, and mounts and unmounts volumes. Reading the table never touches a
+ * mounted file system, which might hang.
+ */
 
 #ifndef KUBE_CSI_MOUNTS_H
 #define KUBE_CSI_MOUNTS_H

@@ -1,13 +1,14 @@
 /*
- * CSI's identifiers, which Kubernetes stores for as long as a volume lives.
+ * Formats and parses CSI's identifiers, which Kubernetes stores for as long as a volume lives. A
+ * *worker* is a Kubernetes node.
  *
- *   volume     IMAGE, or volume:VOLUME for a shared one
+ *   volume     IMAGE, or volume:VOLUME for a shared (NFS) one
  *   snapshot   a volume's id, @, and the snapshot's name
  *   worker     NAME@ADDRESS
  *   host NQN   nqn.2026-01.io.skerry:csi:NAME
  *
- * They are names rather than refs, because a ref means something else in another cluster. An id that
- * cannot be parsed is NOT_FOUND.
+ * They hold names rather than refs (Skerry's own IDs, meta/ref.h), because a ref means something
+ * else in another cluster. An id that cannot be parsed is NOT_FOUND.
  */
 
 #ifndef KUBE_CSI_NAMES_H

@@ -1,6 +1,9 @@
 /*
- * The kubelet's calls. A file system is mounted once, at the staging path, and bound from there into
- * each pod. For a raw volume, the device's file is bound. A shared volume has no record and no device.
+ * The CSI node service: the kubelet's calls to stage, publish, expand and measure volumes.
+ *
+ * A file system is mounted once, at the staging path, and bind-mounted from there into each pod.
+ * For a raw block volume, the device file is bind-mounted. A shared (NFS) volume has no device, and
+ * no attachment record (attachment.h).
  */
 
 #include <errno.h>

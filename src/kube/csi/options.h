@@ -1,4 +1,7 @@
-/* What a claim asks for: access modes, sizes, and the parameters of its class. Pure. */
+/*
+ * Parses and checks what a PersistentVolumeClaim asks for: access modes, sizes, and the parameters
+ * of its class. Pure: it does no I/O.
+ */
 
 #ifndef KUBE_CSI_OPTIONS_H
 #define KUBE_CSI_OPTIONS_H

@@ -1,4 +1,4 @@
-/* Running mkfs, mount and their like. */
+/* Runs an external program, such as mkfs or mount, for a CSI call. */
 
 #ifndef KUBE_CSI_PROGRAM_H
 #define KUBE_CSI_PROGRAM_H

@@ -1,4 +1,4 @@
-/* Creating, cloning, changing and deleting volumes. */
+/* The CSI controller's calls that create, clone, expand, modify and delete volumes. */
 
 #include <string.h>
 

@@ -1,11 +1,12 @@
 /*
- * One thread owns all connections and never blocks, so every call is answered by its deadline, whatever
- * its handler hangs on.
+ * The CSI driver's gRPC server. One thread owns all connections and never blocks, so every call is
+ * answered by its deadline, even if its handler hangs. Calls with the same *subject*, such as a
+ * volume, run one at a time:
  *
  *   WAITING (for earlier calls with its subject) --> RUNNING (in its own thread) --> DONE
  *
- * A call that is overdue while RUNNING is answered but keeps its turn: mkfs is not interrupted, and no
- * retry overtakes it.
+ * A call that passes its deadline while RUNNING is answered, but later calls with its subject still
+ * wait for it: mkfs is not interrupted, and no retry overtakes it.
  */
 
 #include "kube/csi/server.h"

@@ -1,4 +1,7 @@
-/* The driver's socket, and the threads, turns and deadlines of its calls. */
+/*
+ * The CSI driver's server: listens on its socket, runs each call in a thread, serializes the calls
+ * about one volume, and enforces their deadlines.
+ */
 
 #ifndef KUBE_CSI_SERVER_H
 #define KUBE_CSI_SERVER_H

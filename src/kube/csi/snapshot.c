@@ -1,4 +1,7 @@
-/* Snapshots, which outlive their volumes. */
+/*
+ * The CSI controller's calls that create, delete and list snapshots. A snapshot outlives its
+ * volume.
+ */
 
 #include <string.h>
 #include <time.h>

@@ -1,8 +1,10 @@
 /*
- * The agent in each storage pod does everything that needs the node directory or the admin socket.
+ * The operator's agent runs in each storage pod, and does everything that needs the node directory
+ * or the admin socket.
  *
- * As the init container it founds or joins the cluster, and ends once the node may start. Beside the
- * node it adds devices and keeps the contacts current. Beside the leader it also issues credentials.
+ * As the init container, it creates or joins the cluster, and exits once the node may start. As the
+ * node's sidecar, it adds devices and keeps the other hosts' addresses (`contacts`) current in the
+ * node's configuration. The leader's sidecar also issues credentials.
  */
 
 #include "kube/operator/internal.h"

@@ -1,6 +1,7 @@
 /*
- * SkerryBucket: a bucket, and a Secret with a key for that bucket only. Its S3 user is named after the
- * resource, so only a resource of the same namespace and name gets a retained bucket back.
+ * Reconciles SkerryBucket resources. Each gets a bucket, and a Secret with a key for that bucket
+ * only. The bucket's S3 user is named after the resource, so only a resource of the same namespace
+ * and name gets a retained bucket back.
  */
 
 #include "kube/operator/internal.h"

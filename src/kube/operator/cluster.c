@@ -1,4 +1,7 @@
-/* Carries out the plan for a SkerryCluster. */
+/*
+ * Reconciles the SkerryCluster resource: carries out the action that plan.c chooses for each host,
+ * and maintains the disruption budgets, and the API tokens for the CSI driver and for metrics.
+ */
 
 #include "kube/operator/internal.h"
 

@@ -1,4 +1,7 @@
-/* The status of a SkerryCluster: what works, and what the operator is waiting for. */
+/*
+ * Writes the status of the SkerryCluster resource: the cluster's conditions, each host's state, and
+ * what the operator is waiting for.
+ */
 
 #include "kube/operator/internal.h"
 

@@ -1,4 +1,7 @@
-/* API tokens in Secrets. Skerry shows a token only once, so one that is missing or rejected is replaced. */
+/*
+ * Keeps a working token for Skerry's admin API in a Kubernetes Secret. Skerry shows a token only
+ * once, so one that is missing or rejected is replaced.
+ */
 
 #include "kube/operator/internal.h"
 

@@ -1,6 +1,7 @@
 /*
- * The agent finds the selected devices and offers them to its node, never with `force`. The node
- * decides whether a device is blank, while it holds the device's lock.
+ * The part of the storage pod's agent that finds the devices selected for its host, and asks the
+ * local node to add them as disks, never with `force`. The node decides whether a device is blank,
+ * while it holds the device's lock.
  */
 
 #include "kube/operator/internal.h"

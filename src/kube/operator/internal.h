@@ -1,4 +1,7 @@
-/* What the parts of the operator and its agent share. Functions that can fail leave the problem in the pass. */
+/*
+ * The names, types and functions that the files of the operator and its agent share. A function
+ * that fails leaves its error in `problem` of the current struct pass (pass.h).
+ */
 
 #ifndef KUBE_OPERATOR_INTERNAL_H
 #define KUBE_OPERATOR_INTERNAL_H

@@ -1,4 +1,4 @@
-/* Reading and building Kubernetes objects. What is missing reads as NULL, "", 0 or false. */
+/* Reads and builds Kubernetes objects as JSON. A missing field reads as NULL, "", 0 or false. */
 
 #ifndef KUBE_OPERATOR_KOBJ_H
 #define KUBE_OPERATOR_KOBJ_H

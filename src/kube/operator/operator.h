@@ -1,4 +1,7 @@
-/* `skerry operator`, and the agent that it runs in each storage pod. Both are single-threaded. */
+/*
+ * The entry points of the Kubernetes operator (`skerry operator`), and of the agent that it runs in
+ * each storage pod. Both are single-threaded.
+ */
 
 #ifndef KUBE_OPERATOR_OPERATOR_H
 #define KUBE_OPERATOR_OPERATOR_H

@@ -1,8 +1,9 @@
 /*
- * One pass of a control loop, the operator's or an agent's: its requests and its memory.
+ * A *pass* is one iteration of the operator's or an agent's control loop. These functions send its
+ * requests to Kubernetes and Skerry, and manage its memory.
  *
- * Every reply and string that these functions return belongs to the pass, and is valid until
- * pass_end(). Requests take the reference to their body, and return NULL with `problem` set if they fail.
+ * Every reply and string that they return belongs to the pass, and is valid until pass_end().
+ * Requests take the reference to their body, and return NULL with `problem` set if they fail.
  */
 
 #ifndef KUBE_OPERATOR_PASS_H

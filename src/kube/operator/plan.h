@@ -1,6 +1,7 @@
 /*
- * The operator's decisions: pure functions from what it observes to what it does next. They remember
- * nothing, and each action is valid by itself, so a pass can end anywhere. README.md has the rules.
+ * The operator's decisions: pure functions from the observed state to the next actions. They
+ * remember nothing, and each action is valid by itself, so a pass (one iteration of the control
+ * loop) can end anywhere. README.md has the rules.
  */
 
 #ifndef KUBE_OPERATOR_PLAN_H

@@ -1,4 +1,7 @@
-/* The storage pod of one host. Any change to it restarts all nodes, one at a time. */
+/*
+ * Builds the manifest of the storage pod, which runs Skerry's node on one host. Any change to the
+ * manifest restarts all nodes, one at a time.
+ */
 
 #include "kube/operator/internal.h"
 

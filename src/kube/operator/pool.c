@@ -1,4 +1,4 @@
-/* SkerryPool: a pool, and its StorageClass. */
+/* Reconciles SkerryPool resources. Each gets a pool and, if enabled, a StorageClass. */
 
 #include "kube/operator/internal.h"
 

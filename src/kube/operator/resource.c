@@ -1,4 +1,4 @@
-/* Events, conditions, status and finalizers of our custom resources. */
+/* Writes the events, conditions, status and finalizers of Skerry's custom resources. */
 
 #include "kube/operator/internal.h"
 

@@ -1,4 +1,7 @@
-/* The chart's pre-delete hook: without storage or the node plugin, no volume can be unmounted. */
+/*
+ * The Helm chart's pre-delete hook. It refuses to uninstall while a Skerry volume is attached,
+ * because no volume can be unmounted without the storage pods or the CSI node plugin.
+ */
 
 #include "kube/operator/internal.h"
 

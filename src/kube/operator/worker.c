@@ -1,4 +1,7 @@
-/* What a Kubernetes Node says about a drain of its host. */
+/*
+ * Reads from a Kubernetes Node object what matters when its host is drained: whether the host still
+ * uses Skerry's volumes, and whether it has a taint that the storage pod does not tolerate.
+ */
 
 #include "kube/operator/internal.h"
 
