@@ -1,4 +1,7 @@
-/* What the block gateways, NBD and NVMe/TCP, have in common: their buffers, and what they report. */
+/*
+ * Code that the NBD and NVMe/TCP gateways share: their buffer sizes, the choice of an image's event
+ * loop, and the structs in which they report traffic and clients.
+ */
 
 #ifndef GW_BLOCK_H
 #define GW_BLOCK_H

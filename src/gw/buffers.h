@@ -1,13 +1,15 @@
 /*
- * The memory of a gateway's requests: buffers of two sizes, for all its connections together.
+ * A gateway's request buffers: pools of two sizes, which all its connections share.
  *
- * Each buffer is charged to an image or volume (base/ledger.h), and whoever is over its share queues. A connection
- * has at most a quarter of the large ones. Once half of the buffers are taken, it must also show progress: its first
- * buffer is free, and each that it returns earns it two. So one that is stuck, on its client or on a disk, stops growing.
+ * Each buffer is charged to an image or volume (base/ledger.h). Connections queue while their image
+ * or volume is over its share. One connection holds at most a quarter of the large buffers. Once
+ * half of the buffers are taken, a connection must also show progress: its first buffer needs no
+ * credit, and each buffer that it returns earns credit for two. So a connection that is stuck on
+ * its client or on a disk stops growing.
  *
- * A connection that waits for its own buffers does not queue. Servers wake it now and then, in case the shortage
- * is over. Nothing locks up as long as no request that has a buffer waits for another one: that is for each protocol
- * to see to.
+ * A connection that waits for its own buffers does not queue. Its server wakes it periodically, in
+ * case the shortage is over. To avoid deadlock, each protocol must ensure that a request that holds
+ * a buffer never waits for another.
  *
  * Threading: one loop. Memory: all of it is reserved by gw_buffers_init().
  */

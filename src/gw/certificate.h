@@ -1,9 +1,11 @@
 /*
- * The certificate that this process shows to HTTPS and NBD clients: an operator's, which is read again when its
- * files change, or one of the cluster's authority, which is written again long before it ends. Either takes
- * effect without a restart, for connections made from then on.
+ * The TLS server certificate that this process presents to HTTPS and NBD clients. Either the
+ * operator supplies it, and it is reloaded when its files change; or the cluster's CA issues it,
+ * and it is renewed long before it expires. A new certificate applies to new connections, without a
+ * restart.
  *
- * One for all servers of the process: libmicrohttpd asks for it without saying which server asks.
+ * All servers of the process share one certificate, because libmicrohttpd's callback does not say
+ * which server is asking.
  */
 
 #ifndef GW_CERTIFICATE_H

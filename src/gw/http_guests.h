@@ -1,14 +1,15 @@
 /*
- * Who stays connected to an HTTP server when there are more clients than places.
+ * Deadlines and eviction for the connections of an HTTP server. A *guest* is a connection, and a
+ * *place* is one of the server's connection slots (gw/places.h).
  *
- * libmicrohttpd ends a connection only after a silence. A client that sends a byte now and then
- * stays for ever, and once all places are taken nobody is let in. Here a connection is at any time
- * its client's turn (to send a request, or to take an answer) or the server's. While it is the
- * client's, it has a deadline, and is what makes room: a connection too many ends the one that was
- * waited for the longest, one too many of an address ends one of the same address. What the server
- * works on is never ended.
+ * libmicrohttpd closes only silent connections. Clients that send a byte now and then could stay
+ * for ever, fill all slots, and lock others out. So we track whose *turn* it is on each connection:
+ * the client's, to send a request or read a response, or the server's. During the client's turn,
+ * the connection has a deadline and can be evicted. Over the total limit, we evict the connection
+ * that has kept the server waiting longest; over an address's limit, one from that address. A
+ * connection is never closed during the server's turn.
  *
- * Threading: any thread. Each server has one more, which looks after the deadlines.
+ * Threading: any thread may call. Each server has an extra thread that enforces the deadlines.
  */
 
 #ifndef GW_HTTP_GUESTS_H

@@ -1,4 +1,4 @@
-/* The listening socket of a server that libmicrohttpd runs. */
+/* Opens the listening TCP socket for an HTTP server that libmicrohttpd runs. */
 
 #ifndef GW_HTTP_LISTEN_H
 #define GW_HTTP_LISTEN_H

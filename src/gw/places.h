@@ -1,12 +1,13 @@
 /*
- * Who has a place at a server that has more clients than places.
+ * Tracks a server's connection slots, called *places*, and finds the connection to evict when they
+ * run out.
  *
- * Each connection has one, and is at times `idle`: it keeps the server waiting, and is what makes
- * room. One too many ends the connection that has been idle for the longest time; one too many of
- * an address ends one of that address. What "idle" means, and when it is too early to end somebody,
- * is the server's to say.
+ * Each connection has a place. It is `idle` while it keeps the server waiting, and only then can it
+ * be evicted. Over the total limit, the victim is the connection that has been idle longest; over
+ * an address's limit, one from that address. The server defines what "idle" means, and when it is
+ * too early to evict.
  *
- * Pure: no clock, no socket. Threading: the owner's; http_guests.c has a lock.
+ * Pure: no clock, no socket. Threading: the caller serializes access; http_guests.c uses a lock.
  */
 
 #ifndef GW_PLACES_H

@@ -1,12 +1,13 @@
 /*
- * What the servers of all gateways do alike: they listen, let in whoever comes while there is a
- * place, and end when everybody has gone.
+ * The listening side of a gateway's server: it accepts connections while there is a free slot (a
+ * *place*), and completes its shutdown when all connections have gone.
  *
- * The connections themselves are the protocol's. It hears of each new socket, says when a
- * connection has gone, and is asked to make room when all places are taken.
+ * The protocol owns the connections (struct gw_protocol). It receives each new socket, reports when
+ * a connection has gone, and is asked to evict one ("make room") when all slots are taken.
  *
- * Besides its fixed listeners, a server has a *port* that can be opened and closed while it runs. Each
- * such opening has a number, which the protocol keeps with its connections to end them afterwards.
+ * Besides its fixed listeners, a server has a *port* that can be opened and closed while it runs.
+ * Each such *opening* has a number. The protocol stores that number in each connection, so that it
+ * can end the connection once the port is closed.
  *
  * Threading: one loop.
  */

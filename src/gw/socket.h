@@ -1,14 +1,15 @@
 /*
- * A client's socket: one receive and one send at a time, and what was received and is not used yet.
+ * A gateway's buffered socket to a client. At most one receive and one send are in flight, and
+ * received bytes stay in the buffer `rx` until they are consumed.
  *
- * Completions only record and wake the connection's task. That asks what has ended:
+ * Completions only record their result and wake the connection's task, which then polls:
  *
  *     if (gw_socket_has_received(s) && s->receive.result <= 0)
  *         the connection is lost, or the client has ended it
  *
- * Bytes are received into `rx`, several small requests at a time. What is not in rx yet of something
- * large can be received straight into the buffer that it is for; the data of small requests is
- * copied there, which costs less than a call to the kernel of its own for each.
+ * One receive into `rx` can bring several small requests. The rest of a large payload can be
+ * received straight into its destination. Small payloads are copied there from `rx`, which costs
+ * less than a system call for each.
  */
 
 #ifndef GW_SOCKET_H

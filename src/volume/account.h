@@ -1,4 +1,7 @@
-/* The account to which gateways and owners charge a volume's requests. */
+/*
+ * Finds a volume's account in a ledger of shared resources (base/ledger.h). Gateways, and the node
+ * that serves the volume, charge its requests to that account.
+ */
 
 #ifndef VOLUME_ACCOUNT_H
 #define VOLUME_ACCOUNT_H

@@ -1,6 +1,7 @@
 /*
- * Decides how a request to the owner of files relates to the WRITEs that are under way (writes.h):
- * may it be done now, and what does its answer mean for them?
+ * Orders file system requests against the WRITEs in flight (writes.h), on the node that runs the
+ * volume's database. Before a request executes, admit_request() decides whether it must wait for a
+ * conflicting WRITE. Afterwards, admit_answer() updates the state of the WRITEs from its result.
  */
 
 #ifndef VOLUME_ADMIT_H

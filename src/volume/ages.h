@@ -1,12 +1,13 @@
 /*
- * How old rows are. Times that users see (mtime) come from the wall clock, which may be set at any
- * moment. Ages are differences of stamps. An owner's stamps begin with the wall clock at the moment
- * when it opens the volume, and continue with the monotonic clock.
+ * Measures the age of rows in a volume's database. Times that users see (mtime) come from the wall
+ * clock, which may be set at any time. Ages are instead differences of *stamps*. The stamps of an
+ * owner (the node that runs the database) start from the wall clock when it opens the volume, and
+ * then follow the monotonic clock.
  *
- * Stamps of earlier owners cannot be compared with these. A row from before the opening counts as
- * exactly as old as the opening, so it may be older, but never younger. One exception: if the clock
- * of an earlier owner was ahead by less than the age asked for, its stamp counts as this owner's,
- * and its row as younger than it is.
+ * Stamps of different owners cannot be compared. A row that was written before the volume was
+ * opened counts as written at the opening, so its real age may be higher, but never lower. There is
+ * one exception: if an earlier owner's clock was ahead by less than the age in question, its stamp
+ * is taken for this owner's, and the row counts as younger than it is.
  */
 
 #ifndef VOLUME_AGES_H

@@ -1,7 +1,10 @@
-/* How a node divides the memory for its volumes' database pages. Half of it is shared by all volumes
- * that it owns, and the other half by those in use, so many idle volumes do not starve a busy one.
+/*
+ * Divides a node's database page cache among the volumes that it serves. Half of the memory is
+ * shared by all these volumes, and the other half by those in use, so many idle volumes do not
+ * starve a busy one.
  *
- * Threading: the budget is used from all loops, a share from its volume's. */
+ * Threading: all loops use the budget, but only a volume's own loop uses its share.
+ */
 
 #ifndef VOLUME_CACHE_H
 #define VOLUME_CACHE_H

@@ -5,14 +5,17 @@
 #include "meta/level.h"
 
 /*
- *   the end is set --> nothing older is under way (R11) --> zeros behind the end --> done, in the state
+ * The steps of a job that zeroes the tail of a shrunk image:
  *
- * Clients may go on writing before the end. If one of them takes the pen, our zeros are refused, and
- * go on in its epoch: what was cut needs no other fence.
+ *   the new size is set --> older writes have ended (DESIGN.md, R11) --> the tail is zeroed
+ *   --> the cluster state records that
  *
- * The shrink itself has ended the epoch. This job runs after the command has returned, so it must not
- * end another one: that would cut off clients that have connected since. Late zeros from a node that
- * had the job before are refused by the OSDs (WIRE_OSD_TAIL).
+ * Clients may keep writing below the new size. If one of them takes the image's write lease, our
+ * zeros are refused, and we continue in that client's epoch: the tail needs no further fence.
+ *
+ * The shrink itself has ended the image's epoch. This job runs after the command has returned, so
+ * it must not end another epoch: that would cut off clients that have connected since. The OSDs
+ * refuse late zeros from a node that had the job before (WIRE_OSD_TAIL).
  */
 
 enum {

@@ -1,10 +1,11 @@
 /*
- * What images have lost is deleted. `image resize --shrink` sets their end, and then the node that leads
- * the first PG of their pool makes zeros of what is behind it. Until that is done the image does not
- * grow, and gets no snapshots. So nobody ever reads what was there. It begins again after a failure.
+ * Frees the tail of a shrunk image; the code calls that a *cut*. `image resize --shrink` sets the
+ * new size. Then the node with the primary of the pool's first PG zeroes the data beyond that size,
+ * and retries after a failure. Until it has finished, the image cannot grow or get snapshots, so
+ * the old data is never read.
  *
- * Some images are cut at a time, and others get their turn when one does not go on. One of a pool that
- * does not serve all of its PGs is not begun: its zeros would wait.
+ * Up to CUT_JOBS images are zeroed at a time, and the others get their turn when a job stops. No
+ * job starts in a pool that does not serve all of its PGs, because its zeros would have to wait.
  *
  * Threading: the loop of the volumes.
  */

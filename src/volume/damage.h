@@ -1,8 +1,10 @@
 /*
- * What the cluster knows about a damaged volume: two settings that expire, from feature level 4.
+ * Records in the cluster state that a volume's database is damaged or being salvaged. Both marks
+ * are settings that expire, from feature level 4.
  *
- * The owner sets the first when it meets damage, for `skerry status`. A salvage, or a check that
- * finds nothing, removes it. A running salvage renews the second, and no owner takes over meanwhile.
+ * The node that runs the database sets DAMAGE_FOUND when it meets damage, for `skerry status`. A
+ * salvage, or a check that finds nothing, removes that mark. A running salvage renews
+ * DAMAGE_SALVAGING, and no node takes the volume over meanwhile.
  */
 
 #ifndef VOLUME_DAMAGE_H

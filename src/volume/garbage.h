@@ -1,6 +1,7 @@
 /*
- * How much space each pool gets back without anybody's help: removed or truncated files, and deleted or replaced
- * S3 objects. To the OSDs these are still data, so the owners of all volumes are asked.
+ * Surveys each pool's *garbage*: the data of removed or truncated files and of deleted or replaced
+ * S3 objects, which will be freed automatically. The OSDs cannot tell garbage from live data, so
+ * the survey queries the owner of every volume (the node that runs its database).
  *
  * The figures err on the high side: holes count, and an abandoned upload counts as complete.
  *

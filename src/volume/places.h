@@ -1,7 +1,7 @@
 /*
- * Which of a node's loops has a volume. A volume that the node gets goes to the loop that has the
- * fewest. It keeps that place as long as it exists, also while another node owns it. So no two
- * loops ever have the same volume, not even while one is still giving it up.
+ * Assigns volumes to a node's event loops. A volume that the node gets goes to the loop with the
+ * fewest volumes. It keeps that loop, its *place*, as long as it exists, even while another node
+ * owns it. So two loops never have the same volume, not even while one is still releasing it.
  *
  * Threading: the first loop decides; the others get copies.
  */

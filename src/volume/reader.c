@@ -7,9 +7,11 @@
 #include "volume/disk.h"
 
 /*
- *   OPENING --> IDLE <--> READING        After an error, its requests are refused and it is freed.
+ * The states of a reader, which is one read-only database:
+ *
+ *   OPENING --> IDLE <--> READING     After an error, its requests are refused and it is freed.
  *      |
- *      +--> CHECKING <--> PAUSED         Its job waits in the middle of a query.
+ *      +--> CHECKING <--> PAUSED      A paused check waits in the middle of a query.
  */
 enum reader_state { READER_OPENING, READER_IDLE, READER_READING, READER_CHECKING, READER_PAUSED };
 

@@ -1,11 +1,14 @@
 /*
- * Frees the dead extents of a volume: removed files, S3 contents and truncated tails (README.md, Q1 to Q4).
+ * Frees a volume's *dead extents*: the data of removed files, unused S3 contents and truncated
+ * tails (README.md, Q1 to Q4).
  *
- * The tables are the queue. This is the part of it that is being worked on, and forgetting it in a new
- * epoch only repeats work. A round is collect(), record() in a transaction, scan() and start(). None of
- * them waits for the data's disks, unless it says so.
+ * The queue of dead extents is in the database. struct reclaim holds only those that are being
+ * freed, so losing it in a new epoch merely repeats work. A round is collect(), record() in a
+ * transaction, scan() and start(). None of them waits for the data's disks, unless its comment says
+ * so.
  *
- * Functions return 0, an error of SQLite (> 0), or an -errno after which the volume must be given up.
+ * Functions return 0, an error of SQLite (> 0), or an -errno after which the volume must be given
+ * up.
  *
  * Threading: the volume's worker.
  */

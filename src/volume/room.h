@@ -1,15 +1,16 @@
 /*
- * How much room the disks have left. All who say so go by this: `df`, `skerry status`, the admin
- * API, the metrics, and S3 when it refuses an upload that would not fit. So do the OSDs, which end
- * a write with "no space left on device" when they have nothing left by the same figures.
+ * The free space ("room") of OSDs and pools. `df`, `skerry status`, the admin API, the metrics and
+ * S3's refusal of an upload that would not fit all use these figures. The OSDs go by the same
+ * figures when they fail a write with "no space left on device".
  *
- * A node has one of these, on the first loop of its volumes. It asks each OSD once a second, one after
- * the other. Who is on another loop gets a copy of the table, and computes the rest itself.
+ * A node has one struct room, on the first loop of its volumes. In a *round*, once a second, it
+ * polls the OSDs one after the other. Other loops get a copy of the resulting table, and compute
+ * the rest themselves.
  *
- * With the question it tells them which pools have reached their quota, as of the round before. So a
- * quota costs no write anything, and is exceeded by what is written in two rounds at most.
+ * Each poll also tells the OSD which pools had reached their quota in the previous round. So a
+ * quota adds no cost to a write, and is exceeded by at most the writes of two rounds.
  *
- * Threading: one loop; tables belong to whoever has them.
+ * Threading: one loop. A copy of the table belongs to the loop that holds it.
  */
 
 #ifndef VOLUME_ROOM_H

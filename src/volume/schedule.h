@@ -1,8 +1,8 @@
 /*
- * Snapshots that are taken by themselves: every so often, of images and volumes for which somebody has set that.
- * The node that leads the first PG of the image's pool takes them, and deletes those that are more than
- * are to be kept. They are named by their time, so if two nodes think that it is their turn, there
- * is still one. Snapshots that people have made are never deleted here.
+ * Takes periodic snapshots of the images and volumes that have a snapshot schedule. The node with
+ * the primary of the pool's first PG takes them, and deletes the oldest beyond the number to keep.
+ * A snapshot is named after its period, so only one is created even if two nodes both take it for
+ * their job. Manual snapshots are never deleted here.
  *
  * Threading: the loop of the volumes.
  */

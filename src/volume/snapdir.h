@@ -1,11 +1,15 @@
-/* The folder `.snapshot` in the root of a file system. LOOKUP finds it, and listings hide it. It has a
- * read-only folder for each snapshot of the volume.
+/*
+ * The directory `.snapshot` in the root of a file system. LOOKUP finds it, but listings hide it. It
+ * has a read-only subdirectory for each snapshot of the volume.
  *
- * Gateways know nothing of it. A file of a snapshot has its old number, with a tag for the snapshot in
- * the 28 bits above; so it has a handle and an inode number of its own. This file decides where a
- * request goes, and translates numbers on the way there and back.
+ * Gateways need no knowledge of it. A file in a snapshot keeps its file number, with a *tag* for
+ * the snapshot in the 28 bits above, so it has its own handle and inode number. These functions
+ * route a request to the live database or a snapshot's, and translate the file numbers in the
+ * request and its reply.
  *
- * Buckets have no such folder. An access key names the snapshot, and its contents get the same tag. */
+ * Buckets have no such directory. Instead, an access key names the snapshot, and the numbers of its
+ * contents (the files that hold object data) get the same tag.
+ */
 
 #ifndef VOLUME_SNAPDIR_H
 #define VOLUME_SNAPDIR_H

@@ -9,8 +9,10 @@
 #include "base/pool.h"
 
 /*
- *   advance --> WRITING --the block is durable--> WRITTEN --record--> gone
- *                  +------it never will be------> FAILED --a request is told, or none comes--> gone
+ * The states of one file's spill:
+ *
+ *   advance --> WRITING --the block is durable--> WRITTEN --record--> freed
+ *                  +------the write has failed--> FAILED --reported to a request, or stale--> freed
  */
 
 enum { HELD_MAX = 4096 }; /* each has a block in memory; further files wait for a turn */

@@ -1,10 +1,13 @@
 /*
- * Moves inline files to their first block, without making the volume wait for that block's PG (README.md, F20).
+ * *Spills* an inline file, whose data is a database row: writes the data to the file's first block,
+ * and then deletes the row. The volume does not wait for that block's PG (README.md, F20).
  *
- * A spill *holds* its file from the start of the write until the write has failed, or the row's deletion was
- * committed. The tables neither change nor free a held file, so the write can land on nothing newer.
+ * A spill *holds* its file from the start of the write until the write has failed, or the row's
+ * deletion was committed. The tables neither change nor free a held file, so the write can land on
+ * nothing newer.
  *
- * Functions return 0, an error of SQLite (> 0), or an -errno after which the volume must be given up.
+ * Functions return 0, an error of SQLite (> 0), or an -errno after which the volume must be given
+ * up.
  *
  * Threading: the volume's worker.
  */

@@ -1,10 +1,10 @@
 /*
- * Tickets tell which of two changes began first, whoever brings them and however late (README.md,
- * B6).
+ * A *ticket* is a number that an S3 change gets when it begins. Tickets show which of two changes
+ * began first, through whichever gateways and however late they arrive (README.md, B6).
  *
- * The owner of a volume gives them out from memory, each higher than the last. The upper 24 bits
- * hold the image epoch of that owner, the 39 bits below a number. So a ticket is never negative,
- * and those of the next owner are higher. 0 is no ticket.
+ * A volume's owner (the node that runs its database) issues them from memory, in increasing order.
+ * Below the sign bit, 24 bits hold that owner's image epoch, and the lower 39 bits a counter. So a
+ * ticket is never negative, and the next owner's tickets are higher. 0 means no ticket.
  */
 
 #ifndef VOLUME_TICKET_H

@@ -1,8 +1,11 @@
 /*
- * Images in the trash give way when their room is needed. While a pool has had less than a fifth of
- * its room left for some minutes, the node that leads its first PG purges what was deleted first, and
- * says so among the events. Before that, a wrong quota can be set right. What has no data stays.
- * Garbage of volumes goes first. If some remains, because it is held or keeps coming, it counts as free.
+ * Purges deleted images from the trash early when their pool needs space. Once less than a fifth of
+ * a pool has been free for TRASH_WANT_MS, the node with the primary of its first PG purges images,
+ * in the order of their deletion, and logs an event for each. The delay leaves time to correct a
+ * wrong quota. Images without data stay.
+ *
+ * The garbage of volumes (deleted data that is not freed yet) goes first. If some remains, because
+ * it is held or more keeps coming, it counts as free space.
  *
  * Threading: the loop of the volumes.
  */

@@ -8,10 +8,12 @@
 #include "io/loop.h"
 
 /*
- * WRITEs are found by (file, MiB in which they begin). None is longer than a MiB, so one that
- * overlaps a range begins in a MiB of the range or in the one before. Cuts are found by their file.
+ * WRITEs are indexed by their file and the MiB in which they begin. None is longer than a MiB, so a
+ * WRITE that overlaps a range begins in a MiB of that range or in the one before. Truncations
+ * ("cuts") are indexed by their file.
  *
- * Done ones are kept in blocks, in the order in which they ended; the oldest are dropped first.
+ * Finished WRITEs are kept in blocks, in the order in which they ended. The oldest are dropped
+ * first.
  */
 
 enum { BLOCK_COUNT = 1000 };

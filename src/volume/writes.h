@@ -1,19 +1,17 @@
 /*
- * The WRITEs to a volume's files, as the owner of the volume sees them. Their bytes go from
- * gateways straight to the OSDs, not through the owner. The owner is asked before, and told when
- * they have ended.
+ * Tracks the WRITEs to a volume's files at its *owner*, the node that runs its database. Gateways
+ * write the data straight to the OSDs, but ask the owner for permission first, and report the end.
  *
- * A WRITE is *open* from the question to its end. Meanwhile, nobody else may write to its bytes or
- * cut them off: the gateway is told what is in the way, and asks again. Everybody gets a turn,
- * since later requests also wait for those that wait. If a WRITE does not end, the owner ends the
- * image epoch under which everything open was allowed.
+ * A WRITE is *open* from its request for permission until its report. Meanwhile, no other request
+ * may write or truncate its range: the gateway is told what blocks it, and asks again. Later
+ * requests also wait behind waiting ones, so none starves. If a WRITE does not end, the owner ends
+ * the image epoch in which all open WRITEs were allowed, which fences them.
  *
- * A WRITE that was *done* is remembered for two minutes. A client that loses its connection sends
- * its calls again elsewhere, and the first copy may reach a gateway after the second one was
- * answered.
+ * A WRITE that is *done* is remembered for two minutes, to detect late duplicates. A client that
+ * loses its connection resends its calls elsewhere, and the original may reach a gateway after the
+ * retry was acknowledged.
  *
- * Everything is in memory, a few bytes for each WRITE; plain functions, with the time as a
- * parameter.
+ * All state is in memory, a few bytes for each WRITE. The functions take the time as a parameter.
  */
 
 #ifndef VOLUME_WRITES_H

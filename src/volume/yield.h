@@ -1,7 +1,8 @@
 /*
- * The snapshots of backups give way when their pool runs out of space (meta/space.h). They hold on to
- * overwritten data for as long as a target is unreachable, and without them a backup only reads more.
- * The node that leads the pool's first PG drops them, and says so among the events.
+ * Deletes the snapshots that backups keep when their pool runs out of space (meta/space.h). These
+ * snapshots retain overwritten data for as long as a backup target is unreachable, and without them
+ * the next backup only has to read more. The node with the primary of the pool's first PG deletes
+ * them, and logs an event.
  *
  * Threading: the loop of the volumes.
  */

@@ -1,9 +1,11 @@
 /*
- * Zeroes ranges of a volume's files in the background: the loop's half of reclaim.h. A volume's second
- * zeroer writes bytes instead, for spill.h.
+ * Zeroes ranges of a volume's files in the background. The volume's worker thread chooses the
+ * ranges (reclaim.h), and a zeroer runs the I/O on the event loop. Each volume has a second zeroer,
+ * which writes the data of inline files to their first block instead (spill.h).
  *
- * An operation that was sent cannot be cancelled, and waits for as long as its PG is down. So each has
- * its own memory and handle, and may outlive the database, the epoch and the ownership.
+ * An operation that was sent cannot be cancelled, and waits for as long as its PG is down. So each
+ * has its own memory and image handle, and may outlive the open database, the image epoch and this
+ * node's ownership of the volume.
  *
  * Threading: the volume's loop.
  */

@@ -1,16 +1,17 @@
 /*
- * NBD's requests and replies as bytes, and which requests are refused at once. Pure, as proto.h is.
+ * Encoding of NBD requests and replies, and the checks that refuse a request at once. Pure.
  *
  *   client  u32 0x25609513  u16 flags  u16 type  u64 cookie  u64 offset  u32 len  [data of a WRITE]
  *
- * A simple reply, and a chunk of a structured one, which a client has to ask for before:
+ * A simple reply, and a chunk of a structured reply, which the client must have negotiated:
  *
  *   server  u32 0x67446698  u32 error  u64 cookie  [data of a READ that succeeded]
  *   server  u32 0x668e33ef  u16 flags  u16 type  u64 cookie  u32 len  payload
  *
  * The last chunk of a reply has flag 1. With structured replies, a READ is answered by chunks: data
- * (u64 offset, the bytes), holes (u64 offset, u32 len), or an error (u32 error, u16 len, a text). All
- * errors are told so. What else succeeds has a simple reply.
+ * (u64 offset, the bytes), holes (u64 offset, u32 len), or an error (u32 error, u16 len, a text).
+ * Every command then reports its errors in such a chunk. Successful commands other than READ and
+ * BLOCK_STATUS get a simple reply.
  */
 
 #ifndef GW_NBD_COMMAND_H

@@ -6,13 +6,14 @@
 #include "gw/nbd/internal.h"
 
 /*
- * What the connections of an export have to do with each other. A client that has lost one sends
- * again, by another one, what was not answered, and when that is answered it writes newer data to
- * the same place. What it had sent before must not come last, wherever it still is:
+ * Orders writes between the NBD connections of one export. A client that loses a connection resends
+ * its unacknowledged writes on a new one, and then writes newer data to the same range. The
+ * original write must not land last, wherever it still is:
  *
- *   at another gateway        the first write of a connection takes the image's pen (client.h)
- *   in the socket, unread     a connection that is over is closed, also when it is not read
- *   with the backend          a write waits for those of other connections to the same bytes
+ *   at another gateway      a connection's first write takes the image's write lease, which
+ *                           fences the previous writer (the *pen*, see client/client.h)
+ *   unread in a socket      a connection that has ended is closed, even while we do not read it
+ *   at the backend          a write waits for overlapping writes of other connections
  */
 
 enum {

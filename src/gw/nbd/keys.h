@@ -1,6 +1,7 @@
 /*
- * The file of keys that NBD clients show: a line "NAME:KEY" for each, the key in hexadecimal, as psktool writes it.
- * Blanks, empty lines, comments that begin with #, a byte order mark and the line ends of any system are ignored.
+ * Parses the file of TLS pre-shared keys for NBD clients. Each line is "NAME:KEY", with the key in
+ * hexadecimal, as psktool writes it. Blanks, empty lines, comments that begin with #, a byte order
+ * mark and the line ends of any system are ignored.
  */
 
 #ifndef GW_NBD_KEYS_H

@@ -1,17 +1,21 @@
 #include "gw/nbd/internal.h"
 
 /*
- * A node with several processors has several servers, each with a loop and a client of its own. The first one listens:
- * the front. All connections of an image go to the server that its number falls to, so that one client writes to it.
+ * Moves an NBD connection to the event loop that serves its image.
  *
- *     the front accepts, negotiates --GO--> the image's server goes on --over--> the front frees the memory and the place
+ * A node with several processors runs several servers, each with its own loop and cluster client.
+ * The first server, the *front*, listens. The image's id chooses the server for all its
+ * connections, so that only one cluster client writes to the image:
  *
- * Memory and place of a connection are the front's for as long as it lives. So the limits on connections hold for the
- * node, and each place is only touched on the front's loop. Everything else belongs to the server that has the
- * connection. It is given away by a message, when nothing of it is under way.
+ *   the front accepts and negotiates --GO--> the image's server serves --closed--> the front frees
  *
- * A map that is late may send a connection to another server than its image's. The image's epoch is asked for once more
- * there, so it is noticed, and the connection moves on.
+ * The front owns a connection's memory and its *place* (its slot under the connection limits) for
+ * the connection's whole life. So the limits apply to the whole node, and only the front's loop
+ * touches a place. All other state belongs to the server that has the connection. A message hands
+ * the connection over, at a time when it has no operation in flight.
+ *
+ * A stale map may send a connection to the wrong server. That server queries the image's epoch
+ * again, notices the mistake, and passes the connection on.
  */
 
 /* ---- To the server of its image ---- */

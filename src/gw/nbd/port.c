@@ -1,4 +1,7 @@
-/* The port that is opened and closed while the server runs (gw/server.h). */
+/*
+ * Opens and closes the NBD server's TCP port at run time (gw/server.h), and ends the connections
+ * that came through a port that is now closed.
+ */
 
 #include "gw/nbd/internal.h"
 

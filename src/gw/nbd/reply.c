@@ -1,11 +1,12 @@
 #include "gw/nbd/internal.h"
 
 /*
- * Replies leave in the order in which their requests were answered, and as many at once as the
- * socket takes. A reply whose data is not there yet holds up those behind it.
+ * Sends the replies of an NBD connection, in the order in which their requests were answered, and
+ * batched into one send where possible. A reply whose data has not arrived yet blocks later
+ * replies.
  *
- * In a structured reply, each piece of a READ is a chunk. What goes wrong after the first ones have
- * left is the last chunk.
+ * In a structured reply, each piece (one buffer) of a READ is a chunk. An error that occurs after
+ * the first chunks were sent is reported in the last chunk.
  */
 
 /* Data are seldom zero where they begin. So this costs little, and saves sending what is not there. */

@@ -1,7 +1,10 @@
 /*
- * A client that reconnects by name gets whichever image has that name by then. NBD cannot tell it
- * from a new client, so this only warns. The front has a cache of which image each host last got
- * under each name: a slot holds a hash of the two, and the image's id. All servers use it.
+ * Warns when an export name refers to another image than when the same host last opened it.
+ *
+ * A client that reconnects by name gets whichever image has that name by then. NBD cannot tell such
+ * a client from a new one, so we only warn. All of the node's servers share one cache, which the
+ * listening server (the *front*) owns. A slot holds a hash of the host and the name, and the id of
+ * the image that the host last got.
  */
 
 #include <string.h>

@@ -2,12 +2,13 @@
 #include "gw/nbd/internal.h"
 
 /*
- * BLOCK_STATUS: which parts of a range hold data, and which have changed. The backend knows it of
- * all blocks of a range at once. That fills the first part of a large buffer, and the answer the
- * rest. What does not fit, the client asks for next.
+ * NBD's BLOCK_STATUS command, which reports the parts of a range that hold data or have changed.
+ * One backend operation returns the status of all blocks of a range. Its result fills the first
+ * part of a large buffer, and the reply is built in the rest. If the range does not fit, the reply
+ * covers only its start, and the client asks for the remainder.
  *
- * QEMU asks for one extent at a time, up to the end of the image. How much of this is worth looking
- * at shows what came of it before: twice the last extent.
+ * QEMU asks for one extent at a time, with a range up to the end of the image. For such requests,
+ * we examine twice the length of the previous extent, but at least LEN_MIN.
  */
 
 enum {

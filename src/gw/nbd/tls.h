@@ -1,6 +1,6 @@
 /*
- * What NBD clients are shown, and have to show, if they encrypt (STARTTLS): as QEMU and libnbd know it,
- * either a certificate of this server, or a key that both sides have.
+ * TLS credentials for NBD's STARTTLS. As in QEMU and libnbd, a session uses either the server's
+ * certificate or a pre-shared key.
  */
 
 #ifndef GW_NBD_TLS_H

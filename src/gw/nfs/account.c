@@ -1,7 +1,11 @@
 /*
- * Admission of calls (F7). A connection has an account for each volume that it uses. A call that is over
- * its account's limits waits in the socket, and so do all calls behind it. If those may be for other volumes,
- * it waits only briefly. After that, the account's calls are turned away until one fits again.
+ * Admission control for NFS calls, so that a stalled volume cannot block a connection (README.md,
+ * F7).
+ *
+ * A connection has an *account* for each volume that it uses, which counts that volume's calls and
+ * buffers. A call that exceeds its account's limits waits in the socket, and so do all calls behind
+ * it. If those may be for other volumes, the call waits only briefly. After that, the account's
+ * calls are *turned away* (refused with JUKEBOX, or dropped) until one fits again.
  */
 
 #include <stdlib.h>

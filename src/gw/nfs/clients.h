@@ -1,4 +1,7 @@
-/* Which clients use which volumes. NFS does not say who has mounted what, so connections stand for mounts. */
+/*
+ * Tracks which NFS clients use which volumes. NFS does not tell a server what is mounted, so each
+ * volume that a connection has used counts as a mount.
+ */
 
 #ifndef GW_NFS_CLIENTS_H
 #define GW_NFS_CLIENTS_H

@@ -1,4 +1,7 @@
-/* A cache of users' groups, for exports that do not rely on the 16 that a client can send. */
+/*
+ * A cache of users' supplementary groups, for exports that look them up on the server instead of
+ * relying on the at most 16 groups that an NFS call carries.
+ */
 
 #ifndef GW_NFS_GROUPS_H
 #define GW_NFS_GROUPS_H

@@ -1,8 +1,10 @@
 /*
- * A gateway on several loops (README.md, F8). Each loop has a server with its own buffers and cluster client. The first,
- * the *front*, listens, and gives each connection to the server of its client's address:
+ * Spreads NFS connections over several event loops, and evicts an idle connection when all slots
+ * are taken. Each loop has a server with its own buffers and cluster client. The first server, the
+ * *front*, listens. It hands each connection to the server of its client's address, which never
+ * changes (README.md, F8):
  *
- *     the front accepts --> the host's server serves it --closed--> the front frees its memory and its place
+ *   the front accepts --> the host's server serves --closed--> the front frees its memory and slot
  */
 
 #include "base/crc32c.h"

@@ -1,4 +1,7 @@
-/* The port that is opened and closed while the server runs (gw/server.h), with NFS's side protocols. */
+/*
+ * Opens and closes the NFS server's TCP port at run time (gw/server.h), together with locks over
+ * UDP, and the portmapper or the registration with the host's rpcbind.
+ */
 
 #include <errno.h>
 

@@ -1,6 +1,7 @@
 /*
- * The portmapper (RFC 1833, versions 2 to 4): where NFS and MOUNT listen. Clients ask it on port
- * 111 if their user names no port. It only says what this process serves, and registers nobody.
+ * A minimal portmapper (RFC 1833, versions 2 to 4), which tells clients where NFS and MOUNT listen.
+ * Clients query it on port 111 unless their user names a port. It lists only this process's
+ * services, and accepts no registrations.
  *
  * Pure, so that any thread may call it.
  */

@@ -1,7 +1,8 @@
 /*
- * A look is: read rpcbind's list, judge what is in the place of each of our entries, change what has
- * to be changed. Nothing that an earlier look has found is relied on, so it does not matter who was
- * killed or restarted in between.
+ * Keeps our services registered with the host's rpcbind. Each periodic pass, called a *look*, reads
+ * rpcbind's list, finds out who holds each of our entries, and makes the necessary changes. A pass
+ * does not rely on the findings of earlier ones, so any process may be killed or restarted between
+ * two passes.
  */
 
 #include "gw/nfs/rpcbind.h"

@@ -8,27 +8,31 @@
 #include "volume/writes.h"
 
 /*
- * A WRITE with data. The owner of the volume is asked, the bytes are written past it, and it is
- * told: the size follows them. The bytes of an inline file go with that report instead.
+ * Executes an NFS WRITE. The gateway asks the volume's *owner* (the node that runs its database)
+ * for permission, writes the data straight to the OSDs, and reports to the owner, which then
+ * updates the file's size. The data of an inline file, which is stored in the database, travels
+ * with the report instead.
  *
- *   WAITING --nobody here writes there--> ASKING --allowed--> MOVING --> REPORTING --> ANSWERED
- *                                         ^                    |            |
- *                                         +--its epoch is over, or the file was cut meanwhile
+ *   WAITING --no overlapping WRITE here--> ASKING --allowed--> MOVING --> REPORTING --> ANSWERED
+ *                                          ^                    |            |
+ *                                          +--its epoch has ended, or the file was truncated
  *
- * No late copy wins. A client that has lost its connection sends its WRITEs again, here or
- * elsewhere, and when they are answered it writes newer data to the same place. What it sent first
- * may still be anywhere on its way:
+ * A late duplicate must never overwrite newer data. A client that has lost its connection resends
+ * its WRITEs, here or through another gateway, and once they are acknowledged it writes newer data
+ * to the same range. The original may still be in one of two states:
  *
- *   - Allowed, and not over: then the owner lets nobody else write there, and ends the epoch under
- *     which it was allowed if it takes too long. So bytes go under that epoch and no other, and the
- *     owner hears of the end of each WRITE, also when its client has gone.
- *   - Not allowed yet: the owner knows whether a copy was done, and when the connection began by
- *     which that came. If ours is older, the client has left it, or nobody knows: it ends without
- *     an answer, and a client that is still there sends the WRITE again by a new one.
- *     In version 4.1, a copy of a WRITE that has ended is never written (v4/README.md, X3).
+ *   - Allowed, and not ended. The owner permits no overlapping WRITE, and if the original takes
+ *     too long, ends the image epoch in which it was allowed. So data is written only under that
+ *     epoch, and the end of each WRITE is reported even if its client has gone.
+ *   - Not allowed yet. The owner knows whether a duplicate was executed, and when the connection
+ *     that carried it began. If our connection is older (the client has left it), or if that is
+ *     unknown, we close it without a reply. A client that is still there resends the WRITE on a
+ *     new connection. In version 4.1, a duplicate of a WRITE that has ended is never written
+ *     (v4/README.md, X3).
  *
- * The owner remembers copies for two minutes. What has been here or in the socket for so long that
- * they may be over ends the connection too (NFS_LATE_MS, NFS_STILL_MS).
+ * The owner remembers WRITEs for two minutes. If a call has waited here or in the socket for so
+ * long that its duplicate may be forgotten, we also close the connection (NFS_LATE_MS,
+ * NFS_STILL_MS).
  */
 
 /* ---- Those to the same bytes, one after the other, as they came ---- */

@@ -1,4 +1,8 @@
-/* A controller follows its path (client/path.h) and the map, tells the host of changes, and admits I/O. */
+/*
+ * An NVMe controller, which is one path from a host to an image. It follows changes of the cluster
+ * map and of its path's state (client/path.h), reports them to the host as asynchronous events, and
+ * decides when an I/O command may start.
+ */
 
 #include <errno.h>
 

@@ -1,5 +1,8 @@
 /*
- * Every message begins with u8 type, u8 id, two reserved bytes and u16 transaction. Then, by offset:
+ * The messages and computations of a DH-HMAC-CHAP exchange (dhchap.h).
+ *
+ * Every message begins with u8 type, u8 id, two reserved bytes and u16 transaction. Then, by
+ * offset:
  *
  *     Negotiate   6 secure channel   7 count   8 descriptors of 64 bytes each:
  *                     0 protocol   2 number of hashes   3 number of groups   4 hashes   34 groups

@@ -1,8 +1,11 @@
 /*
- * When a persistent discovery controller tells its host to read the discovery log again.
+ * Notifies the host of a persistent NVMe discovery controller when its discovery log may have
+ * changed.
  *
- * Building every host's log for every map would cost hosts x attachments. Instead, one pass over the map
- * digests the portals, and the attachments by a hash of their host. A needless event is harmless.
+ * Building every host's log for every cluster map would cost hosts x attachments. Instead, one pass
+ * over the map computes a digest of the portals (the nodes' NVMe addresses), and digests of the
+ * attachments, grouped by a hash of their host. A changed digest causes an event, and a needless
+ * event is harmless.
  */
 
 #include "base/crc32c.h"

@@ -1,4 +1,7 @@
-/* The Identify data structures. Each offset is followed by the field's name in the specification. */
+/*
+ * Builds the data structures that NVMe's Identify command returns. The comment after each offset
+ * gives the field's name in the specification.
+ */
 
 #include <stdio.h>
 

@@ -1,4 +1,7 @@
-/* What the files of the NVMe/TCP target share. README.md says what each of them decides. */
+/*
+ * Types and functions that the sources of the NVMe/TCP target share: requests, queues, controllers
+ * and the server. README.md describes each source.
+ */
 
 #ifndef GW_NVME_INTERNAL_H
 #define GW_NVME_INTERNAL_H

@@ -1,6 +1,7 @@
 /*
- * I/O commands. A command is cut into pieces of one buffer each, in the order of the stream. A piece never
- * waits for a later one, and an R2T reserves nothing, so a shortage of buffers cannot deadlock.
+ * Executes NVMe I/O commands. A command is split into *pieces* of one buffer each, in the order of
+ * the TCP stream. A piece never waits for a later one, and an R2T (ready to transfer) reserves no
+ * buffer, so a shortage of buffers cannot deadlock.
  */
 
 #include <errno.h>

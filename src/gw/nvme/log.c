@@ -1,4 +1,7 @@
-/* Log pages. Each offset is followed by the field's name in the specification. */
+/*
+ * Builds the pages that NVMe's Get Log Page command returns. The comment after each offset gives
+ * the field's name in the specification.
+ */
 
 #include "base/prng.h"
 #include "gw/nvme/internal.h"

@@ -1,4 +1,4 @@
-/* What the target reports: metrics, `skerry client list` and `skerry top`. */
+/* The NVMe/TCP target's statistics, for metrics, `skerry client list` and `skerry top`. */
 
 #include <stdio.h>
 

@@ -1,4 +1,8 @@
-/* A queue is one TCP connection and one task. Completions only record; queue_step() decides. */
+/*
+ * The state machine of an NVMe queue, which is one TCP connection run by one task. It receives
+ * PDUs, validates them, and dispatches their commands. I/O completions only record their result and
+ * wake the task; queue_step() makes all decisions.
+ */
 
 #include <stdlib.h>
 

@@ -1,4 +1,8 @@
-/* Everything that is ready leaves in one send. Headers are built in `tx`; data is sent from where it was read. */
+/*
+ * Sends an NVMe queue's responses, read data and R2Ts. The PDUs that are ready are batched into one
+ * send. Headers are built in the queue's `tx` buffer, and data is sent from the buffer into which
+ * it was read.
+ */
 
 #include <stdlib.h>
 

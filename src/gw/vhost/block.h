@@ -1,6 +1,6 @@
 /*
- * A disk as a guest sees it (VIRTIO 1.x, section 5.2): what it is told of it, and what it asks. Pure, and
- * fuzzed.
+ * The virtio-blk device (VIRTIO 1.x, section 5.2): the features and configuration that a guest
+ * sees, and the parsing of its requests. Pure, and fuzzed.
  */
 
 #ifndef GW_VHOST_BLOCK_H

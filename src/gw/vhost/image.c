@@ -5,9 +5,10 @@
 #include "gw/vhost/internal.h"
 
 /*
- * An image is opened for each virtual machine that connects, in the newest epoch, and the first change
- * takes its pen (R15). So whatever an earlier process, host or machine had under way is over when the
- * requests of this one are done again.
+ * Opens the image for each virtual machine that connects, in the image's newest epoch. The
+ * machine's first write takes the image's write lease, which fences earlier writers (DESIGN.md,
+ * R15). So the writes that an earlier process, host or machine had in flight have ended before this
+ * machine's requests are replayed.
  */
 
 void vhost_image_open(struct vhost_session *s)

@@ -1,16 +1,17 @@
 /*
- * Which requests of a queue are under way, written where it outlives us: in memory that the program
- * around the guest keeps, and gives to whoever serves the guest after us. So a request is neither lost
- * nor answered twice, wherever this process was killed.
+ * Records which requests of a virtqueue are in flight, in shared memory that outlives this process.
+ * The hypervisor keeps that memory, and passes it to the next server of the guest. So no request is
+ * lost or completed twice, at whatever point this process is killed.
  *
- * The format and the order of its changes are of QEMU's specification ("Inflight I/O tracking"), for
- * split queues. Each change is one store, and they are made in the order in which they are written here.
+ * The format and the order of updates follow QEMU's specification ("Inflight I/O tracking") for
+ * split queues. Each update is one store, and the stores take effect in program order.
  *
- *   0 u64 the image       8 u16 version, 1 (0: nobody has used it)   10 u16 size of the queue
- *  12 u16 head of the last batch of used requests                    14 u16 used index
- *  16 for each descriptor: u8 is under way, 5 unused, u16 next of its batch, u64 counter
+ *   0 u64 the image       8 u16 version, 1 (0: never used)            10 u16 size of the queue
+ *  12 u16 head of the last batch of used requests                     14 u16 used index
+ *  16 for each descriptor: u8 is in flight, 5 unused, u16 next of its batch, u64 counter
  *
- * The first field, there for features of which none exist, is the identity of the image that the guest has; 0: none yet.
+ * The specification reserves the first field for features, but defines none. We store the identity
+ * of the guest's image there, or 0 if it has none yet.
  *
  * Pure, and fuzzed: the memory may hold anything.
  */

@@ -1,4 +1,7 @@
-/* What the files of the vhost-user gateway share. README.md says what each of them decides. */
+/*
+ * Types and functions that the sources of the vhost-user gateway share: guest memory tables,
+ * requests, queues, sessions and the server. README.md describes each source.
+ */
 
 #ifndef GW_VHOST_INTERNAL_H
 #define GW_VHOST_INTERNAL_H

@@ -1,6 +1,7 @@
 /*
- * Where the guest's memory is in ours. Whatever address a guest names, what comes out lies within what
- * was shared with us, or is nothing. Pure, and fuzzed.
+ * Translates addresses in a guest's memory to pointers in this process. For any address that a
+ * guest supplies, the result lies within the memory that was shared with us, or is NULL. Pure, and
+ * fuzzed.
  */
 
 #ifndef GW_VHOST_MEMORY_H

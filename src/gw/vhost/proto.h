@@ -1,6 +1,6 @@
 /*
- * The messages of vhost-user, as QEMU's specification has them (docs/interop/vhost-user.rst): a head of
- * three numbers, then the payload. Numbers are the machine's own. Pure, and fuzzed.
+ * The messages of vhost-user, as QEMU specifies them (docs/interop/vhost-user.rst): a header of
+ * three integers, then the payload. Integers are in the host's byte order. Pure, and fuzzed.
  */
 
 #ifndef GW_VHOST_PROTO_H

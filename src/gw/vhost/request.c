@@ -7,14 +7,15 @@
 #include "gw/vhost/internal.h"
 
 /*
- * From a request of the guest to operations of the client library, and back.
+ * Executes a guest's virtio-blk requests. Each request is split into *pieces*, which are single
+ * operations of the client library, and is completed when they have all ended.
  *
- * The library sends data together with its checksum, so data that is written must not change meanwhile. A
- * guest cannot promise that: kernels write pages while programs go on changing them. So what is written is
- * copied first. What is read goes straight to the guest, if its memory is in one piece there.
+ * The library sends data with its checksum, so the data must not change during a write. A guest
+ * cannot promise that, because kernels write pages back while programs modify them. So write data
+ * is copied first. Read data goes straight into guest memory if that is contiguous.
  *
- * No piece waits for another one: each ends when the cluster answers, and gives its buffer back. So
- * requests that wait for buffers get some.
+ * No piece waits for another: each ends when the cluster replies, and then releases its buffer. So
+ * requests that wait for buffers cannot deadlock.
  */
 
 /* ---- Data and where it is ---- */

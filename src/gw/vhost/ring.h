@@ -1,9 +1,10 @@
 /*
- * A queue between the guest and us: a split ring of VIRTIO 1.x, in the guest's memory.
+ * A virtqueue, which carries a guest's requests and our completions: a split ring of VIRTIO 1.x, in
+ * the guest's memory.
  *
- * The guest is not trusted, and may change its memory at any time. So each number is read once, into
- * memory of our own, and checked there. A chain of descriptors ends, whatever it says: none is longer
- * than the table that it is in.
+ * The guest is not trusted, and may change its memory at any time. So each value is read once, into
+ * our own memory, and validated there. A descriptor chain cannot loop, because it may not be longer
+ * than its descriptor table.
  *
  * Pure, and fuzzed.
  */

@@ -7,14 +7,15 @@
 #include "gw/vhost/internal.h"
 
 /*
- * A virtual machine that is connected: its messages, and when its queues are served.
+ * A *session* is the connection of one virtual machine. This file handles its vhost-user messages,
+ * and decides when its virtqueues are served.
  *
- *   OPENING --the image is open--> SERVING --it leaves, or breaks the rules--> ENDING --all is back--> gone
- *      |                                                                         ^
- *      +--the image cannot be opened---------------------------------------------+
+ *   OPENING --image is open--> SERVING --disconnect or protocol error--> ENDING --drained--> freed
+ *      |                                                                   ^
+ *      +--the image cannot be opened---------------------------------------+
  *
- * Messages are handled in order, one at a time. GET_VRING_BASE ends the use of a queue, and is answered
- * when the queue's requests are: those behind it wait.
+ * Messages are handled in order, one at a time. GET_VRING_BASE stops a queue, and gets its reply
+ * once the queue's requests have completed. Later messages wait until then.
  */
 
 enum {

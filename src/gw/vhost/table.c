@@ -1,3 +1,9 @@
+/*
+ * Reference-counted tables of the guest memory regions that this process has mapped. A table in use
+ * never changes, and several tables can share a region. So a request keeps the mappings that it
+ * started with, even if the guest's memory layout changes.
+ */
+
 #include <errno.h>
 #include <stdlib.h>
 

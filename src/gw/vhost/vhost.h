@@ -1,10 +1,10 @@
 /*
- * The vhost-user gateway: an image as a disk of a virtual machine on this host. The machine's requests
- * are read from its own memory, and what it reads is put there.
+ * The vhost-user gateway, which serves an image as the disk of a virtual machine on this host. It
+ * takes requests from the guest's shared memory, and puts read data there.
  *
- * Promise: that of the NBD gateway. A request that is answered without an error is executed, and durable on
- * all in-sync replicas. The cluster's troubles make it wait. If this process ends, the next one does what
- * was under way.
+ * Promise: as with the NBD gateway, a request that completes without an error has been executed,
+ * and is durable on all in-sync replicas. Faults in the cluster make requests wait. If this process
+ * ends, the next one replays the requests that were in flight.
  *
  * Threading: one loop. One virtual machine at a time.
  */

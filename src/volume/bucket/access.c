@@ -1,5 +1,8 @@
-/* Gathers the facts for permit(), and changes ACLs. Each request is judged in the transaction that
- * answers it, so an object that takes the place of a public one is never read by mistake. */
+/*
+ * Authorizes bucket requests by gathering the inputs of permit() (permit.h), and changes ACLs. Each
+ * request is authorized in the transaction that answers it, so an object that replaces a public one
+ * is never exposed by mistake.
+ */
 
 #include "volume/bucket/internal.h"
 

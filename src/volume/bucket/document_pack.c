@@ -1,4 +1,7 @@
-/* Long documents are stored compressed. */
+/*
+ * Converts a bucket's JSON documents to and from their stored form (document.h). Long documents are
+ * compressed with gzip.
+ */
 
 #include "volume/bucket/document.h"
 

@@ -1,4 +1,9 @@
-/* What keeps the dead data of buckets from being freed: pins, or the timer (../README.md, Q5 to Q8). */
+/*
+ * Keeps the data of deleted or replaced S3 objects from being freed while downloads may read it
+ * (../README.md, Q5 to Q8). A download *pins* its object's *body*, the list of its data segments
+ * (pins.h). Downloads that began below feature level 4 have no pins, and rely on a timer that
+ * delays freeing by BUCKET_GARBAGE_S.
+ */
 
 #include "volume/bucket/internal.h"
 

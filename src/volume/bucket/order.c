@@ -1,13 +1,16 @@
 /*
- * Changes that come late: their client has given them up, has made them again through another
- * gateway, and then newer ones, and only now the first ones arrive (README.md, B6 to B9).
+ * Keeps a late S3 change from undoing a newer one (../README.md, B6 to B9). A change is late if it
+ * arrives after its client has given up on it, retried it through another gateway, and made newer
+ * changes. So each change carries a *ticket*, a number that orders changes by when they began
+ * (volume/ticket.h).
  *
- * Objects and parts keep the ticket of the change that created them; it is below 0 if the change
- * depended on what was there before, or if the ticket is not its own.
- * Removed keys have no row. Instead, keys share slots in memory,
- * and each slot has the highest ticket that removed one of its keys. The database has the highest
- * of all, for the slots of the next owner. So a slot may say "perhaps" although nothing was
- * removed, but never the opposite.
+ * Objects and parts store the ticket of the change that created them. It is negated if the change
+ * depended on the previous state, or if the stored ticket is not the change's own.
+ *
+ * A deleted key has no row. Instead, keys are hashed to slots in memory, and each slot holds the
+ * highest ticket that deleted one of its keys. The database stores the highest of all, with which
+ * the volume's next owner fills its slots. So a slot may suggest a deletion that never happened,
+ * but never misses one.
  */
 
 #include "volume/bucket/internal.h"

@@ -1,9 +1,10 @@
 /*
- * Whether an upload would overwrite something, for keys that may only add objects. It is asked at each
- * step, so that a refusal comes early, and last in the transaction that creates the object.
+ * Detects whether an upload would overwrite an object, for access keys whose policy only allows
+ * adding objects. The check runs at each step of the upload, so that a refusal comes early, and
+ * finally in the transaction that creates the object.
  *
- * A delete marker counts as an object. Writing over it would replace a null version if versioning is
- * suspended, and would bring older versions closer to their expiry.
+ * A delete marker counts as an object. Writing over it would replace a null version if versioning
+ * is suspended, and would bring older versions closer to their expiry.
  */
 
 #include "volume/bucket/internal.h"

@@ -1,6 +1,7 @@
 /*
- * The bodies that downloads may be reading (../README.md, Q5). Each stays pinned for at least
- * BUCKET_PIN_S, and time in which the volume is stalled does not count.
+ * The in-memory set of *pinned* bodies. A body is an S3 object's list of data segments. A download
+ * pins it, so that the data is not freed even if the object is deleted (../README.md, Q5). A pin
+ * lasts at least BUCKET_PIN_S, not counting time in which the volume is stalled.
  */
 
 #ifndef VOLUME_BUCKET_PINS_H

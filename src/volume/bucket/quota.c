@@ -1,6 +1,7 @@
 /*
- * Quotas. The parts of unfinished uploads count as bytes. Their sum is kept in `unfinished` from the
- * moment that a bucket gets a quota, since programs that do not know quotas would not update it.
+ * Enforces a bucket's quotas on bytes and objects. The parts of unfinished uploads count as bytes.
+ * Their sum is kept in the table `unfinished`, but only once the bucket has a quota, since releases
+ * without quotas would not update it.
  */
 
 #include "volume/bucket/internal.h"

@@ -1,6 +1,7 @@
 /*
- * Consistent buckets from the rows that are left. An object is kept only with all of its data. Data
- * that nothing refers to becomes objects of a new bucket, which belongs to a new user.
+ * Rebuilds consistent buckets from the rows that a salvage has recovered from a damaged database
+ * (../salvage/README.md). An object is kept only with all of its data. Unreferenced data becomes
+ * objects in a new bucket, which belongs to a new user.
  */
 
 #include "volume/repair.h"

@@ -1,7 +1,8 @@
 /*
- * The settings of buckets. A missing row looks like a setting that was never made, and a lost policy
- * may have denied something. So a bucket that may have lost one is closed to all but its owner, who
- * could remove any policy anyway.
+ * Repairs the settings of buckets during the salvage of a damaged database (../salvage/README.md).
+ * A lost row looks like a setting that was never made, and a lost policy may have denied access. So
+ * a bucket that may have lost a setting is closed to all users but its owner, who could remove any
+ * policy anyway.
  */
 
 #include "volume/repair.h"

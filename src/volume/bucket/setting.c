@@ -1,5 +1,8 @@
-/* The settings of a bucket. One that was taken away leaves an empty row, so that a change
- * that comes late finds the ticket of the newer one. */
+/*
+ * Reads, validates and stores the settings of a bucket, and caches parsed policies and lifecycle
+ * rules. A deleted setting leaves an empty row with its *ticket*, the number that orders changes
+ * (order.c), so that an older change that arrives late cannot undo the deletion.
+ */
 
 #include "volume/bucket/internal.h"
 

@@ -1,6 +1,10 @@
 /*
- * Contents that only dead, unpinned bodies use. Cleaning would queue them as garbage, but that takes a
- * commit, for which there may be no space until they are freed (../README.md, Q8).
+ * Finds S3 data that can be freed without a commit, for when the pool is full (../README.md, Q8).
+ *
+ * A *content* is the data that one upload or part wrote, and a *body* is an object's list of ranges
+ * in contents. A content is *stranded* if only deleted bodies use it, and no download has pinned
+ * them. Normal cleanup would queue it as garbage, but that takes a commit, for which there may be
+ * no space until the content is freed.
  */
 
 #ifndef VOLUME_BUCKET_STRANDED_H

@@ -1,9 +1,9 @@
 /*
- * The ranges of sparse files that were never written, in whole blocks. They only decide what a file
- * counts as using; reads do not look at them.
+ * Tracks the holes of sparse files: ranges of whole blocks that were never written. Holes only
+ * affect the space that a file is charged for; reads ignore them.
  *
- * A hole that is tiny for its file's size is not recorded, which bounds the rows of a file. So a file
- * may count as using more than its acknowledged writes take, but never less.
+ * A hole that is tiny for its file's size is not recorded, which bounds the rows of a file. So a
+ * file may be charged for more space than its acknowledged writes take, but never less.
  */
 
 #include "volume/fs/internal.h"

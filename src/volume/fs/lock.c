@@ -1,6 +1,7 @@
 /*
- * Who gets a lock, and who loses one. Unlike other requests, a refused FS_LOCK may have changed rows:
- * it first revokes what is dead, which is right whatever becomes of the request.
+ * Executes the byte-range lock requests of lock.h: it grants, tests, releases, revokes and lists
+ * locks. Unlike other requests, a refused FS_LOCK may have changed rows: it first revokes dead
+ * locks, such as those whose lease has expired, which is correct whatever its own result is.
  */
 
 #include "volume/fs/lock.h"

@@ -1,4 +1,7 @@
-/* The rows behind lock.h. Results are as in internal.h. */
+/*
+ * The tables and queries that store the byte-range locks of lock.h. Functions return 0, a refusal
+ * (< 0), or an error of SQLite (> 0).
+ */
 
 #ifndef VOLUME_FS_LOCK_ROWS_H
 #define VOLUME_FS_LOCK_ROWS_H

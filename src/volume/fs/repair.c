@@ -1,4 +1,8 @@
-/* A consistent file system from the rows that are left. What is made up is accessible only to root. */
+/*
+ * Rebuilds a consistent file system from the rows that a salvage has recovered from a damaged
+ * database (../salvage/README.md). Files and directories that it has to recreate are accessible
+ * only to root.
+ */
 
 #include "volume/repair.h"
 

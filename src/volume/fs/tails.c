@@ -1,8 +1,10 @@
 /*
- * How far the range behind a file's end is known to hold no bytes of earlier epochs (README.md, F17).
+ * Tracks, in memory, how far each file's *tail* (the range beyond its end) is known to hold no data
+ * of earlier image epochs. A write that was never reported may have left such data, which must be
+ * zeroed before the file grows over it (../README.md, F17).
  *
- * This describes the disks, not the database, so it stays true when a transaction is rolled back.
- * Forgetting it is always safe.
+ * This state describes the disks, not the database, so it stays true when a transaction is rolled
+ * back. Forgetting it is always safe.
  */
 
 #include "volume/fs/internal.h"

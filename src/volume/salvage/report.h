@@ -1,6 +1,7 @@
 /*
- * The list of losses. It is a table of the new database, so a run that is killed while it installs
- * that, or before it has printed anything, loses no report.
+ * The report of a salvage, which lists what was lost. It is stored as a table in the rebuilt
+ * database. So it survives if the salvage is killed while installing that database, or before
+ * printing anything.
  */
 
 #ifndef VOLUME_SALVAGE_REPORT_H

@@ -1,4 +1,4 @@
-/* The pages of a damaged database: its file, overlaid with what counts of its WAL. */
+/* Reads the pages of a damaged database: its file, overlaid with the usable frames of its WAL. */
 
 #ifndef VOLUME_SALVAGE_SOURCE_H
 #define VOLUME_SALVAGE_SOURCE_H

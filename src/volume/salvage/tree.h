@@ -1,6 +1,7 @@
 /*
- * The B-trees that a volume has, as the scratch database describes them, and what becomes of their
- * records. Functions return 0 or an error of SQLite.
+ * Describes the B-trees (tables and indexes) of a volume's database, from the schema of the
+ * *scratch* database in which a salvage rebuilds it. Checks whether a recovered record fits a tree,
+ * and inserts it into the scratch database. Functions return 0 or an error of SQLite.
  */
 
 #ifndef VOLUME_SALVAGE_TREE_H

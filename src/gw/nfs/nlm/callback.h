@@ -1,8 +1,9 @@
 /*
- * One call to the lock manager or statd of a client, over TCP. It comes from the address that the client
- * mounted, because Linux's lock manager ignores any other. For a statd, `from` may be NULL.
+ * One RPC call over TCP to an NFS client's lock manager (NLM) or status monitor (statd). Its source
+ * address is the one that the client mounted, because Linux's lock manager ignores any other. For a
+ * statd, `from` may be NULL.
  *
- * The owner's task is woken whenever something has happened, and calls nlm_callback_poll().
+ * The caller's task is woken after each event, and then calls nlm_callback_poll().
  */
 
 #ifndef GW_NFS_NLM_CALLBACK_H

@@ -1,4 +1,7 @@
-/* The bytes of NLM version 4 (RFC 1813, appendix II) and of NSM. Pure; slices point into the call. */
+/*
+ * XDR encoding of the NFSv3 lock protocol, NLM version 4 (RFC 1813, appendix II), and of its status
+ * monitor protocol, NSM. Pure; slices point into the call.
+ */
 
 #ifndef GW_NFS_NLM_CODEC_H
 #define GW_NFS_NLM_CODEC_H

@@ -1,12 +1,16 @@
 /*
- * Where the host's own statd gets the reboot notices, a gateway polls the statd of each client that has
- * locked through it. There is one monitor for each boot of a client in a volume:
+ * Detects reboots of NFSv3 clients by polling, and revokes their locks. This is needed where the
+ * host runs its own statd (status monitor), which gets the reboot notices instead of us.
+ *
+ * A *monitor* polls the statd of a client that has locked through this gateway. There is one for
+ * each volume, client and *boot* (the client's NSM state number):
  *
  *   PAUSING --> CONNECTING --> PROBING --> ASKING --it has no locks left--> gone
  *      ^                                     |
  *      +-------------------------------------+
  *
- * A *probe* is a monitor that makes one round, for a client that the sweep has found in a volume's rows (sweep.c).
+ * A *probe* is a monitor that polls only once, for a client that sweep.c has found in a volume's
+ * lock table.
  */
 
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* A call of NLM becomes one request to the lock table of its volume. */
+/*
+ * Serves calls of NLM, the lock protocol of NFSv3. Each call becomes one request to the lock table
+ * of its volume.
+ */
 
 #include "gw/nfs/nlm/nlm.h"
 

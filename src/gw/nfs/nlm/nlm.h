@@ -1,4 +1,7 @@
-/* Locks for NFS version 3: NLM and NSM on the port of NFS, over TCP and UDP. README.md has the rules. */
+/*
+ * Locks for NFS version 3: the lock protocol (NLM) and the status monitor protocol (NSM), served on
+ * the NFS port over TCP and UDP. README.md has the rules.
+ */
 
 #ifndef GW_NFS_NLM_NLM_H
 #define GW_NFS_NLM_NLM_H

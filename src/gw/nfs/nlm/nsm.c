@@ -1,11 +1,13 @@
 /*
- * A client says that it has rebooted: its earlier locks are revoked in every volume exported to it.
+ * Handles an NFSv3 client's reboot notice (NSM): the locks of its earlier boots are revoked in
+ * every volume that is exported to it.
  *
- * The client repeats its call until it is answered. So it is answered only once the work is durable,
- * and a gateway that dies meanwhile loses nothing.
+ * The client repeats its notice until it gets a reply. So we reply only once the work is durable,
+ * and nothing is lost if the gateway dies meanwhile.
  *
- * The call starts one *revocation* after the other, and waits a moment for each. That of a stalled volume goes on
- * alone until the volume is back, since the client gives up after some minutes.
+ * A *revocation* removes one client's locks from one volume. The notice starts them one after the
+ * other, and waits briefly for each. The revocation for a stalled volume continues in the
+ * background until the volume is back, since the client gives up after some minutes.
  */
 
 #include <errno.h>

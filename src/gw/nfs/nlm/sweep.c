@@ -1,9 +1,11 @@
 /*
- * Monitors live in a gateway's memory, but locks outlive their gateway. So a gateway beside the host's own statd also
- * sweeps all volumes for NFSv3 clients that have locks, and probes each once a round (monitor.c).
+ * Scans all volumes periodically for NFSv3 clients that hold locks, and checks each client for a
+ * reboot once a round (monitor.c). It runs only where the host's own statd gets the reboot notices.
+ * The gateway that granted a lock also polls its client, but remembers that only in memory, and
+ * locks outlive their gateway.
  *
- * Each tick starts the scans of a few volumes, which bounds the load. Scans are independent, so a stalled volume
- * delays no other.
+ * Each tick starts the scans of a few volumes, which bounds the load. Scans are independent, so a
+ * stalled volume delays no other.
  */
 
 #include <stdlib.h>

@@ -1,10 +1,12 @@
 /*
- * NLM and NSM over UDP. Each datagram is an *exchange*: a connection without a socket that carries one
- * call. Whatever would make a connection wait or end drops the datagram, and its client sends it again.
+ * Serves the NFSv3 lock and status protocols (NLM and NSM) over UDP. Each datagram runs as an
+ * *exchange*: a connection without a socket that carries one call. Where a real connection would
+ * wait or close, the datagram is dropped, and the client retransmits it.
  *
  *   free --a datagram--> posted to the loop --> running --answered or dropped--> free
  *
- * A free exchange belongs to the thread of the datagrams, any other to the loop that serves its host.
+ * A free exchange belongs to the thread that receives datagrams. Any other belongs to the loop that
+ * serves its client's host.
  */
 
 #include <stdatomic.h>

@@ -1,12 +1,14 @@
 /*
- * Clients that wait to be called back. For a blocked lock:
+ * Blocked NFSv3 lock requests. A *waiter* stands for a client that expects a callback. It polls the
+ * volume's lock table until the lock is free, connects to the client, takes the lock as an *offer*,
+ * and calls NLM_GRANTED. If the client refuses that call, the offer is withdrawn:
  *
  *   PAUSING --> TESTING --free--> CONNECTING --> OFFERING --taken--> CALLING --refused--> WITHDRAWING
  *      ^           |                                |
  *      +-----------+-------------locked-------------+
  *
- * For the result of a _MSG procedure: CONNECTING --> CALLING. A waiter may end in any state: its client
- * asks again after a while.
+ * A waiter also delivers the result of an asynchronous (_MSG) procedure, in the states CONNECTING
+ * and CALLING. It may end in any state, because the client repeats its request after a while.
  */
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* The arguments of operations, from XDR to struct nfs4_op. */
+/* Decodes the arguments of NFSv4.1 operations from XDR into struct nfs4_op. */
 
 #include "gw/nfs/v4/proto.h"
 

@@ -1,4 +1,7 @@
-/* Attributes: which we have, and their bytes. Owners and groups are decimal numbers (RFC 8881, 5.9). */
+/*
+ * NFSv4.1 file attributes: the supported set, and its XDR encoding and decoding. Owners and groups
+ * are decimal numbers (RFC 8881, 5.9).
+ */
 
 #include <stdio.h>
 

@@ -1,8 +1,10 @@
 /*
- * A COMPOUND, from its record to its reply. Its operations run one after the other, until one fails.
+ * Executes an NFSv4.1 COMPOUND, from its RPC record to its reply. Its operations run in order until
+ * one fails.
  *
- * Arguments and results are in the compound. call.buf holds only file data or a listing, at the same
- * place as for version 3, so the data of a usual READ or WRITE is never copied.
+ * Arguments and results are kept in struct nfs4_compound. call.buf holds only file data or a
+ * listing, at the same offset as for version 3, so the data of a usual READ or WRITE is never
+ * copied.
  */
 
 #include "base/crc32c.h"

@@ -1,4 +1,4 @@
-/* The operations on a file's attributes and data. */
+/* The NFSv4.1 operations on a file's attributes and data. */
 
 #include <errno.h>
 

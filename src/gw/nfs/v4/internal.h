@@ -1,4 +1,7 @@
-/* What the files of NFS version 4.1 share. README.md says what each of them decides. */
+/*
+ * Types and functions that the sources of NFSv4.1 share: the cache of clients, sessions and opens,
+ * the state of a running COMPOUND, and the operations. README.md describes each source.
+ */
 
 #ifndef GW_NFS_V4_INTERNAL_H
 #define GW_NFS_V4_INTERNAL_H

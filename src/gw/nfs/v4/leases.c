@@ -1,7 +1,11 @@
 /*
- * A client renews its lease at a gateway, but its locks are with the owners of volumes, and a gateway
- * that has adopted it cannot know which. So a *round* tells every volume which of the clients that it
- * is exported to have been heard since the last round (X5).
+ * Forwards the lease renewals of NFSv4.1 clients to the volumes.
+ *
+ * A client renews its lease at a gateway, but its locks are kept by the volumes' owners (the nodes
+ * that run their databases). A gateway that has taken the client over from another cannot know
+ * which volumes have its locks. So a periodic *round* tells every volume which clients were active
+ * since the last round, among those that the volume is exported to. A client that reaches any
+ * gateway thus keeps its locks (README.md, X5).
  */
 
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /*
- * Byte-range locks, on the volume's lock table (volume/fs/lock.h). A lock stateid is the volume and
- * the number of a holder. Only the volume's owner knows whether it is still good.
+ * The NFSv4.1 operations on byte-range locks, which use the volume's lock table (volume/fs/lock.h).
+ * A lock stateid names the volume and a *holder*: one lock owner's state on one file. Only the node
+ * that runs the volume's database knows whether the stateid is still valid.
  */
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* The operations on file handles, names and directories. */
+/* The NFSv4.1 operations on file handles, names and directories. */
 
 #include "gw/nfs/v4/internal.h"
 

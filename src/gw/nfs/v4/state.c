@@ -1,7 +1,8 @@
 /*
- * The cache of clients, sessions and opens. Any entry may be forgotten at any time (X1).
+ * A gateway's cache of NFSv4.1 clients, sessions and opens. Any entry may be evicted at any time
+ * (README.md, X1).
  *
- * A session ID proves itself, as a file handle does:
+ * A session ID is signed like a file handle, so any gateway can verify it without a cache entry:
  *
  *    0  u64 client    little-endian
  *    8  u8[3] nonce

@@ -7,9 +7,14 @@
 #include "volume/ticket.h"
 
 /*
- * Just before a change goes to the owner of the buckets (README.md, S6 and S7): is there still a
- * client who wants it, has he still got his key, and when did he ask for it? The ticket that says
- * so is drawn when the request comes in, and is here before it is needed.
+ * The last checks before an S3 change is sent to the owner, the node that runs the bucket's
+ * database (../README.md, S6 and S7): the client must still be connected, and its access key still
+ * valid.
+ *
+ * The change also carries a *ticket*, an increasing number from the owner that orders changes by
+ * when they began. The ticket is fetched ("drawn") when the request arrives, so it is ready before
+ * it is needed. If the owner cannot order the change, we retry with a new ticket, but only while
+ * the client is known to be waiting.
  */
 
 /* A client of whom nothing was heard for so long may have gone on at another gateway. */

@@ -1,7 +1,10 @@
 /*
- * Which volume is asked about a bucket. On a loop. What the loops remember is only a hint: a volume
- * that forwards the name says where to, and one that has never heard of it sends us to the catalog.
- * Without a hint, the catalog is probed, and while that is silent, each shard in turn.
+ * Finds the volume that holds a bucket. Buckets may be spread over several volumes, the *shards*.
+ * The first one is the *catalog*, where a search begins. Runs on an event loop.
+ *
+ * The loops share a cache of bucket locations, which are only hints: a volume that forwards the
+ * name replies with the next volume, and one that does not know the name sends us to the catalog.
+ * Without a hint, we probe the catalog, and while that does not reply, each shard in turn.
  */
 
 #include <stdlib.h>

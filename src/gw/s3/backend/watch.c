@@ -1,6 +1,7 @@
 /*
- * Notices clients that leave while their requests wait (S9): libmicrohttpd does not watch a suspended
- * connection. What such a request waits for is cancelled, and it then ends as after any other error. On the loop.
+ * Detects S3 clients that disconnect while their requests wait, because libmicrohttpd does not
+ * watch a suspended connection (../README.md, S9). The pending operations of such a request are
+ * cancelled, and it then ends as after any other error. Runs on the event loop.
  */
 
 #include "gw/s3/internal.h"

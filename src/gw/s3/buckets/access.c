@@ -2,8 +2,10 @@
 #include "volume/bucket/policy.h"
 
 /*
- * How the owner of a bucket rules out that anything in it is public: by a "public access block", or
- * by an "object ownership" with which ACLs do not count. Both are bits of the bucket, as its ACL is.
+ * The S3 operations on a bucket's public access block and object ownership, and
+ * GetBucketPolicyStatus. The owner of a bucket rules out public access with the block, or with an
+ * object ownership that disables ACLs. Both settings are stored in the bucket's access bits, as a
+ * simple ACL is.
  */
 
 enum { NEW, ASKED };

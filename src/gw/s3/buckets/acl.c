@@ -1,7 +1,10 @@
 #include "gw/s3/protocol/grants.h"
 #include "gw/s3/internal.h"
 
-/* The ACL that a request brings, and the operations on ACLs. */
+/*
+ * Takes an ACL from an S3 request's headers or body, and implements the operations that get and put
+ * the ACL of a bucket or object.
+ */
 
 enum { NEW, ASKED };
 

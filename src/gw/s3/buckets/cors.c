@@ -5,13 +5,16 @@
 #include "gw/s3/internal.h"
 
 /*
- * Pages of other origins. A browser lets a page see an answer only if its headers allow it, and asks
- * with OPTIONS before it sends what a form could not. Whether they do is for the bucket's rules to say.
- * So the owner of the buckets is asked for them, if a request has the header Origin, as all of these
- * have: after the gate has judged it, so that a refusal can be seen too, and before anything is
- * answered.
+ * Cross-origin resource sharing (CORS) for S3: preflight requests, response headers, and the
+ * operations on a bucket's CORS rules.
  *
- * This protects users of browsers, not buckets: who may do what is decided without it.
+ * A browser shows a response to a page of another origin only if its headers allow that. Before any
+ * request that a form could not send, it also asks with OPTIONS (a preflight). The bucket's rules
+ * decide both cases. All such requests have the header Origin, so for these we fetch the rules from
+ * the bucket's volume. That happens after authentication, so that the page can see a refusal too,
+ * and before any response.
+ *
+ * CORS protects the users of browsers, not buckets: access control does not depend on it.
  */
 
 struct s3_cors {

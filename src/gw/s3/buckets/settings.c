@@ -1,5 +1,7 @@
-/* A bucket's versioning, object lock, policy, lifecycle, encryption and tags: from S3's documents to
- * what the owner stores, and back. */
+/*
+ * The S3 operations on a bucket's versioning, object lock, policy, lifecycle, encryption and tags.
+ * They convert between S3's documents and the form that the bucket's volume stores.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* What an object has besides bytes and headers: version, storage class, tags, retention, legal hold. */
+/*
+ * The attributes of an S3 object other than its data and headers: version, storage class, tags,
+ * retention and legal hold.
+ */
 
 #include <stdio.h>
 

@@ -1,4 +1,7 @@
-/* Which key a request encrypts or decrypts with: the headers of SSE-S3 and SSE-C. */
+/*
+ * Chooses the key with which an S3 request encrypts or decrypts an object, from the headers of
+ * server-side encryption (SSE-S3 and SSE-C).
+ */
 
 #include "gw/s3/internal.h"
 

@@ -1,7 +1,7 @@
 /*
- * PostObject: an upload by HTML form. Its signature is in its body, so it passes the gate as an
- * anonymous request, and is authenticated here before a byte of its file is taken. From then on its
- * fields are its headers, and it is a PUT of unknown size.
+ * PostObject: an S3 upload from an HTML form. Its signature is in its body, so the request passes
+ * the usual authentication as anonymous, and is authenticated here before any byte of its file is
+ * accepted. From then on, its form fields act as headers, and it runs like a PUT of unknown size.
  *
  *   FIELDS -> KEY -> CONTENT -> FILE
  */

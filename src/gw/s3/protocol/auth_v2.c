@@ -1,13 +1,15 @@
 /*
- * Signature Version 2, which old clients use, and many SDKs for presigned URLs unless told otherwise
- * (S3 User Guide, "Signing and authenticating REST requests (AWS signature version 2)"). Signed is:
+ * Verifies AWS Signature Version 2, which old clients use, and many SDKs by default for presigned
+ * URLs (S3 User Guide, "Signing and authenticating REST requests (AWS signature version 2)"). The
+ * string to sign is:
  *
  *   METHOD LF  Content-MD5 LF  Content-Type LF  Expires or Date LF
- *   name:value LF, for each x-amz-... header  path, as it was sent  parameters that count
+ *   name:value LF, for each x-amz-... header  path, as it was sent  signed parameters
  *
- * Some put x-amz-... headers into the URL, too. All other parameters are not signed: whoever has
- * the URL may change them. So those that make another request of it are always among the signed.
- * And none of the signed may have a line feed, or one line could be taken for another.
+ * Some clients also put x-amz-... headers into the URL. Any other query parameter is unsigned, so
+ * anybody who has the URL can change it. Therefore the signed parameters always include those that
+ * would make it a different request. No signed parameter may contain a line feed, or one line of
+ * the string could be mistaken for another.
  */
 
 #include <gnutls/crypto.h>

@@ -1,10 +1,11 @@
 /*
- * Server-side encryption. Pure, except that new keys are random.
+ * Server-side encryption of S3 objects. Pure, except that new keys are random.
  *
- * An object has a random key of its own. Its bytes are AES-256-CTR, whose counter block is a nonce
- * (u64) and the number of the 16-byte block in its content (u64), both big-endian. Every content has
- * a random nonce, so the parts of an upload share no key stream; bytes in a row have nonce 0. Sizes
- * and offsets stay as they are. Damage is detected by the OSDs' checksums.
+ * Each object has its own random key. Its data is stored in *contents*, each written by one upload
+ * or part, and is encrypted with AES-256-CTR. The counter block is a nonce (u64) and the index of
+ * the 16-byte block in its content (u64), both big-endian. Every content has a random nonce, so the
+ * parts of an upload share no key stream; data that is stored inline in a database row has nonce 0.
+ * Encryption changes no size or offset. The OSDs' checksums detect damage.
  *
  * Stored with the object: u8 mode, then its key, wrapped (RFC 3394) with the cluster's master key
  * or the customer's key.

@@ -1,5 +1,8 @@
-/* ACLs as requests give them and answers show them. They are stored as volume/bucket/permit.h says.
- * Pure; fuzzed by tests/fuzz/fuzz_gw_s3_document.c. */
+/*
+ * Parses S3 ACLs from a request's headers or XML, and writes them into responses.
+ * volume/bucket/permit.h defines their stored form. Pure; fuzzed by
+ * tests/fuzz/fuzz_gw_s3_document.c.
+ */
 
 #ifndef GW_S3_GRANTS_H
 #define GW_S3_GRANTS_H

@@ -1,4 +1,7 @@
-/* Buckets that are named by the host of a request. */
+/*
+ * Virtual-hosted-style S3 addressing: finds the bucket's name in a Host header of the form
+ * BUCKET.DOMAIN, and validates the list of domains.
+ */
 
 #include <ctype.h>
 #include <strings.h>

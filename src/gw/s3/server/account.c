@@ -1,4 +1,8 @@
-/* Charges what a request holds to the volume that it works on (S9). Any thread may, hence the lock. */
+/*
+ * Charges an S3 request's resources, such as its slot and buffers, to the volume that it works on,
+ * so that a stalled volume holds only its share (../README.md, S9). Any thread may call, so a lock
+ * protects the accounts.
+ */
 
 #include "gw/s3/internal.h"
 

@@ -3,9 +3,9 @@
 #include "gw/s3/internal.h"
 
 /*
- * What a request asks for beside its operation, and what becomes of it. Nothing that limits what may
- * happen, or promises something about the object, is passed over: it is obeyed, it asks for what is
- * the case anyway, or the request is refused.
+ * Checks the optional headers and query parameters of an S3 request. One that restricts the
+ * operation, or promises something about the object, is never silently ignored: we obey it, it asks
+ * for what is true anyway, or we refuse the request.
  */
 
 enum rule {

@@ -1,6 +1,7 @@
 /*
- * The open connections that have had a request admitted, with its key and bucket. A connection takes the
- * lock only when one of the two changes. Any thread may make these calls.
+ * The list of S3 clients: each open connection that has had a request admitted, with the request's
+ * access key and bucket. A connection takes the list's lock only when its key or bucket changes.
+ * Any thread may call these functions.
  */
 
 #ifndef GW_S3_SERVER_CLIENTS_H

@@ -1,4 +1,8 @@
-/* What the owner of the buckets is told about a request, so that it can decide on access. */
+/*
+ * Builds the *context* of an S3 request: its values for the condition keys of policies, such as
+ * aws:SourceIp. The context is sent to the node that runs the bucket's database, which decides on
+ * access.
+ */
 
 #include <arpa/inet.h>
 #include <gnutls/gnutls.h>

@@ -10,9 +10,10 @@
 #include "gw/s3/internal.h"
 
 /*
- * Connections that were answered before their client had sent all of its body. If they were closed
- * at once, the kernel would answer what still comes with a reset, and the client might never read
- * why it was refused. So a thread reads on for a while, and keeps nothing.
+ * Lingering close for S3 connections that got their response before the client had sent its whole
+ * body. If we closed such a connection at once, the kernel would answer further data with a reset,
+ * and the client might never read why it was refused. So a thread reads and discards the data for a
+ * while.
  */
 
 enum {

@@ -1,8 +1,10 @@
 /*
- * Which worker gets a connection, and which loop a request (../README.md, S10).
+ * Accepts S3 connections, assigns each to a *worker* (an HTTP thread), and assigns each request to
+ * an event loop (../README.md, S10).
  *
- * Each worker is a daemon of libmicrohttpd without a listener, and a thread of ours accepts for all. In the library's own
- * thread pool, whoever wakes first takes a whole burst of connections, and keeps them for life.
+ * Each worker is a libmicrohttpd daemon without a listener, and our own thread accepts for all of
+ * them. In the library's thread pool, the thread that wakes first would take a whole burst of
+ * connections, and keep them until they close.
  */
 
 #include <netinet/in.h>
