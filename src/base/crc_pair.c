@@ -1,7 +1,10 @@
 /*
- * CRC-32C has its own instruction, and CRC-64 is computed by carry-less multiplication (crc.c). They
- * use different units of the CPU, so one loop does both in the time of either. ISA-L has no such
- * function, and multiplies 256 bits at once only with AVX-512. There, we leave both to it.
+ * Computes the CRC-32C and the CRC-64 of a 4 KiB block in one pass.
+ *
+ * CRC-32C has its own instruction, and CRC-64 is computed by carry-less multiplication (crc.c).
+ * They use different units of the CPU, so one loop does both in the time of either. ISA-L has no
+ * such function, and multiplies 256 bits at once only with AVX-512. On a CPU with AVX-512, both
+ * checksums are left to ISA-L.
  */
 
 #include "base/crc_pair.h"

@@ -1,4 +1,7 @@
-/* Both checksums of a stored block, in one pass where the CPU allows. */
+/*
+ * Computes both checksums of a stored block, CRC-32C and CRC-64/Jones, in one pass where the CPU
+ * allows.
+ */
 
 #ifndef BASE_CRC_PAIR_H
 #define BASE_CRC_PAIR_H

@@ -1,13 +1,13 @@
 /*
- * Settings as people type them: sections, and `key = value` in lines of any length.
+ * The parser of INI configuration files: sections, and `key = value` in lines of any length.
  *
  *     # a comment
  *     [section]
  *     key = value           ; a comment behind white space
  *     key = "a value with a # in it"
  *
- * Sections and keys may be written in any case. Lines may be indented, and end as they do on any
- * system. `key: value` is the same.
+ * Sections and keys may be written in any case. Lines may be indented, and may have the line ending
+ * of any system. `key: value` means the same as `key = value`.
  */
 
 #ifndef BASE_INI_H

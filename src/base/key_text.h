@@ -1,7 +1,7 @@
 /*
- * Keys and tokens as people keep them. Editors, mail and password managers wrap them, pad them, and save
- * them as UTF-16. No key contains the *filler* that this adds: white space (also Unicode's), byte order
- * marks, and zero bytes.
+ * Cleans up keys and tokens that users have pasted or saved. Editors, mail and password managers
+ * wrap them, pad them, and save them as UTF-16. The characters that this adds are *filler*: white
+ * space (also Unicode's), byte order marks, and zero bytes. No key contains filler.
  */
 
 #ifndef BASE_KEY_TEXT_H

@@ -1,4 +1,4 @@
-/* How layers are numbered, for the store and for those who ask about them. */
+/* Packs and unpacks the IDs of image layers, for the store and its callers. */
 
 #ifndef BASE_LAYER_H
 #define BASE_LAYER_H

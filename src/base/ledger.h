@@ -1,15 +1,18 @@
 /*
- * Who holds how much of one bounded resource, and who waits for it.
+ * A ledger shares one bounded resource among accounts. It tracks how much each account holds, and
+ * queues the requests that wait for more.
  *
- * Each image or volume has an account, below that of its storage pool. The rule of base/share.h is
- * applied to the sum of the two, so a lone account gets two thirds, and a thousand accounts of a dead
- * pool hardly more. So that a few stuck neighbours cannot shut an account out, a small one is judged by
- * their number instead. With n of them it gets about 1/n^2 as much, which adds up to little.
+ * Each image or volume has an account, which is a member of its storage pool's account. The limit
+ * of base/share.h is applied to the sum of the two. So a lone account gets two thirds of the
+ * resource, and a thousand accounts of a dead pool together get hardly more. A few stuck accounts
+ * must not starve the other accounts in their pool. So an account that holds little is limited
+ * instead by n, the number of the pool's accounts that hold anything. It gets about 1/n^2 as much,
+ * which adds up to little.
  *
  * Waiters are served in order of arrival within an account. Accounts take turns, as do pools.
  *
- * Threading: one at a time. Memory: an account is allocated at its first use. One that is neither
- * charged, awaited nor pinned may be freed by the next ledger_account().
+ * Threading: one thread at a time. Memory: an account is allocated at its first use. An account
+ * that holds nothing, has no waiter and is not pinned may be freed by the next ledger_account().
  */
 
 #ifndef BASE_LEDGER_H

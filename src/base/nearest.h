@@ -1,4 +1,7 @@
-/* "Did you mean": which of some words somebody has probably mistyped. Pure; nothing allocates. */
+/*
+ * Suggestions for "did you mean": finds the known word that is nearest to a mistyped one, by edit
+ * distance. Pure; nothing allocates.
+ */
 
 #ifndef BASE_NEAREST_H
 #define BASE_NEAREST_H

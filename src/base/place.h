@@ -1,4 +1,9 @@
-/* Which PG an object belongs to: for the cluster's map, and for the store, whose keys follow from it. */
+/*
+ * Maps an object to its placement group (PG). The object's *place* is a number computed from its
+ * image and its object number, and the PG follows from the place modulo the pool's *turn*: the
+ * number of PGs that the pool has once its current doubling is complete. The cluster map uses this
+ * mapping, and so does the store, whose index keys are derived from the place.
+ */
 
 #ifndef BASE_PLACE_H
 #define BASE_PLACE_H

@@ -1,4 +1,4 @@
-/* Words that agree with a number, for messages. */
+/* Chooses the singular or plural of a word to match a count, for messages. */
 
 #ifndef BASE_PLURAL_H
 #define BASE_PLURAL_H

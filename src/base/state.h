@@ -1,6 +1,6 @@
 /*
- * Tables of the moves between the states of an operation. A move that its table does not have is a
- * bug:
+ * Transition tables for state machines. For each state, a table lists the states that may follow
+ * it. Any other transition is a bug:
  *
  *     static const uint32_t slot_moves[] = {
  *         [SLOT_FREE] = TO(SLOT_SHAKING),

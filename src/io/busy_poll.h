@@ -1,13 +1,14 @@
 /*
- * When a loop that has nothing to do looks for events instead of sleeping (loop_busy_poll()). Pure.
+ * Decides when an idle event loop polls for events instead of sleeping (loop_busy_poll()). Pure.
  *
- * It does so if it expects a short wait. The last wait alone is a bad guide: under a light load, a long one for a
- * request and a short one for its answer take turns. So the loop remembers what has followed each pattern of four waits.
+ * The loop polls if it expects a short wait. The last wait alone predicts that badly: under a light
+ * load, a long wait for a request alternates with a short one for its reply. So the loop remembers
+ * which kind of wait has followed each pattern of four waits.
  *
- * And it does so only while processors are idle. Between two looks
- * it yields. If another thread then keeps the processor for long, looking has cost what it was to save:
- * a sleeper that is woken runs at once, but one that has yielded waits for the end of the other's time
- * slice. So the loop sleeps for a hundred times as long as it has lost, before it tries again.
+ * The loop also polls only while CPUs are idle, and yields between two polls. If another thread
+ * then keeps the CPU for long, polling has added the latency that it was meant to save: a sleeping
+ * thread runs as soon as it is woken, but one that has yielded waits for the end of the other's
+ * time slice. So the loop then stops polling for a hundred times as long as it has lost.
  */
 
 #ifndef IO_BUSY_POLL_H

@@ -1,4 +1,8 @@
-/* libuv has uv_get_constrained_memory(), but in Debian 12 it knows only version 1, and no parent groups. */
+/*
+ * Reads the memory limit of this process from the cgroup file system. libuv has
+ * uv_get_constrained_memory(), but in Debian 12 that knows only cgroup v1, and ignores parent
+ * groups.
+ */
 
 #include "io/cgroup.h"
 

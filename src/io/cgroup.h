@@ -1,4 +1,7 @@
-/* The limits of this process's container or service. It blocks, and is not simulated. */
+/*
+ * Reads the memory limit of this process's container or service (its cgroup). The call blocks, and
+ * is not simulated.
+ */
 
 #ifndef IO_CGROUP_H
 #define IO_CGROUP_H

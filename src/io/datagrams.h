@@ -1,6 +1,7 @@
 /*
- * Answers datagrams: a thread of its own receives one, calls answer(), and sends what that gives
- * back from the address that was asked. An answer that takes time is sent later.
+ * A UDP server on a thread of its own. The thread receives a datagram, calls answer(), and sends
+ * the reply from the local address at which the request arrived. A reply that takes time is sent
+ * later, with datagrams_send().
  */
 
 #ifndef IO_DATAGRAMS_H

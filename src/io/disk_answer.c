@@ -12,9 +12,11 @@
 #include "base/pool.h"
 
 /*
- * A read of a device that hangs cannot be ended. So a thread of its own makes it, and is left alone
- * with it. As long as it has no answer, whoever asks about that device shares the question: there is
- * never more than one such thread for each device.
+ * disk_answers(): tests whether a device or file completes a read within a timeout.
+ *
+ * A read of a hung device cannot be cancelled, so a detached thread makes it, and may stay blocked.
+ * Such a probe is a `struct question`. Until its read returns, all callers that ask about the same
+ * path wait for that probe, so there is never more than one such thread for each device.
  */
 
 enum { BLOCK = 4096 };

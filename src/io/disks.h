@@ -1,5 +1,8 @@
-/* The disks of this machine, beyond what a loop needs of them. All of this blocks, and none of it
- * is simulated. */
+/*
+ * Lists and examines this machine's block devices: their identity, their class, whether they are in
+ * use, and which foreign data they hold. It also wipes a disk before it is formatted. Ordinary disk
+ * I/O is in io/loop.h. All of these calls block, and none is simulated.
+ */
 
 #ifndef IO_DISKS_H
 #define IO_DISKS_H

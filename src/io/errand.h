@@ -1,9 +1,10 @@
 /*
- * Asks another service of this host now and then: a thread of its own calls run(), which may wait
- * for that service, one connection at a time. So a service that hangs holds up no loop.
+ * An errand is a periodic call to another service of this host. A thread of its own calls run(),
+ * which may block on that service, over one connection at a time. So a service that hangs blocks no
+ * event loop.
  *
- * Promise: all waits of one run together end after ERRAND_RUN_MS, with -ETIMEDOUT. Errors are
- * -errno.
+ * All waits of one run share a deadline of ERRAND_RUN_MS, after which they fail with -ETIMEDOUT.
+ * Errors are -errno.
  */
 
 #ifndef IO_ERRAND_H

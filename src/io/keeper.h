@@ -1,6 +1,7 @@
 /*
- * Memory that has a name, and may outlive the process: the next one that asks for the name finds what
- * was in it. It never outlives the machine's kernel. One process has it at a time.
+ * Named shared memory that may outlive the process: the next process that opens the name finds the
+ * contents. It never survives a reboot, and one process has it open at a time. A `struct keeper`
+ * provides such regions, and a `struct kept` is one open region.
  *
  * Threading: any thread, one at a time for each struct kept.
  */

@@ -1,4 +1,4 @@
-/* What the kernel's routing table says. Nothing is sent, and nothing blocks. */
+/* Looks up a route's MTU in the kernel's routing table. Nothing is sent, and nothing blocks. */
 
 #ifndef IO_ROUTE_H
 #define IO_ROUTE_H

@@ -1,7 +1,7 @@
 /*
- * What another process of this machine shares with us: descriptors that come with messages, memory,
- * and bells (eventfds). The other side is not trusted: none of it can make these functions wait, and
- * memory that is cut short does not end this process.
+ * Communication with another process of this machine: messages that carry file descriptors, shared
+ * memory, and *bells*, which are eventfds for wake-ups. The other process is not trusted. It cannot
+ * make these functions block, and truncating the shared memory does not crash this process.
  *
  * Threading: any thread, one at a time for each struct. Errors are -errno.
  */

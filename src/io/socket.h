@@ -1,4 +1,7 @@
-/* What the kernel knows of a TCP connection, or can do for it. Simulated connections have none of this. */
+/*
+ * Kernel features of a TCP connection: telling whether its peer is on this host, and kernel TLS.
+ * Simulated connections have neither.
+ */
 
 #ifndef IO_SOCKET_H
 #define IO_SOCKET_H

@@ -1,10 +1,12 @@
 /*
- * One loop asks others of its process what they know, and goes on without those that do not answer in time.
+ * A survey is a query with a timeout from one event loop to other loops of its process. The caller
+ * continues without the loops that do not reply in time.
  *
- * A message cannot be taken back, so a survey lives until its last one has come home. A loop that owes
- * a late answer is not asked again: however long it hangs, it holds only the surveys of its first moments.
+ * A posted message cannot be recalled, so a survey's memory stays in use until its last message has
+ * returned. A loop whose reply is overdue gets no further questions. So however long that loop
+ * hangs, it holds only the surveys that began before the first one timed out.
  *
- * Threading: the loop that asks, but for a question's answer().
+ * Threading: the loop that asks. Only a question's answer() runs on the loop that is asked.
  */
 
 #ifndef IO_SURVEY_H

@@ -1,16 +1,20 @@
 /*
- * RDMA devices: messages between two processes, and reads of the other one's memory, that no kernel copies.
+ * The interface to RDMA devices: messages between two processes, and reads of the peer's memory,
+ * without copies by the kernel.
  *
- * Two sides each open a *pair* (of queues), tell each other its address by other means, and connect them. Whoever
- * expects a message first says where it may go: a message that finds no room there breaks the pair. What is posted
- * to a pair happens in order; a read of remote memory may end after a message that was posted later.
+ * Each side opens a queue pair, or *pair*. The two exchange the pairs' addresses by other means,
+ * and connect them. A receiver must post a buffer before a message arrives: a message that finds no
+ * space breaks the pair. Work that is posted to a pair is executed in order, but a read of remote
+ * memory may complete after a message that was posted later.
  *
- * Two things fulfil this contract: verbs_device.c by libibverbs, which is loaded if there is one, and sim/verbs.c.
+ * There are two implementations: verbs_device.c uses libibverbs, which it loads if that is
+ * installed, and sim/verbs.c is the simulator's.
  *
  * Threading. A pair belongs to a loop. Memory may be registered on any thread.
  *
- * Memory. Buffers belong to the device until verbs_poll() gives their tag back, or until verbs_pair_close() has
- * returned: then nothing writes to them or reads from them any more. The same holds once the loop is halted.
+ * Memory. Buffers belong to the device until verbs_poll() returns their tag, or until
+ * verbs_pair_close() has returned or the loop is halted. After that, the device neither reads nor
+ * writes them.
  */
 
 #ifndef IO_VERBS_H

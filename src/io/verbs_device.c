@@ -1,13 +1,14 @@
 /*
- * Pairs of a real device, by libibverbs.
+ * Implements io/verbs.h for real RDMA devices, with libibverbs.
  *
- * The library is loaded when a device is first asked for, so a host without it runs the same program. It keeps what it
- * loads: a driver of its own for each kind of device.
+ * The library is loaded when the first device is opened, so a host without it runs the same binary.
+ * It stays loaded, with the driver that it loads for each kind of device.
  *
- * A pair has a queue of completions and a channel that becomes readable when there is one. The loop watches it
- * only while verbs_poll() has found nothing.
+ * Each queue pair has a completion queue, and a channel that becomes readable when that queue has
+ * an entry. The event loop watches the channel only while verbs_poll() has found nothing.
  *
- * RoCE v2 only: there, the address of a port is an IP address of the host, and the kernel finds the way.
+ * Only RoCE v2 is supported. There, a port's address is an IP address of the host, and the kernel
+ * resolves the route.
  */
 
 #include "io/verbs.h"

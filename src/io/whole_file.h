@@ -1,4 +1,7 @@
-/* Small files that people write, read at once. It blocks, and is not simulated. */
+/*
+ * Reads a small file that a user has written into memory, whole. The call blocks, and is not
+ * simulated.
+ */
 
 #ifndef IO_WHOLE_FILE_H
 #define IO_WHOLE_FILE_H

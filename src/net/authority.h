@@ -1,10 +1,11 @@
 /*
- * The cluster's certificate authority. Its key is computed from the cluster's secret, so every node has
- * it: a node writes its own certificates when it starts. None is asked for, stored, renewed or lost, and
- * a cluster that was made before there were certificates has them without a step.
+ * The cluster's certificate authority (CA). Its private key is derived from the cluster's secret,
+ * so every node has that key, and issues its own certificates when it starts. No certificate is
+ * requested, stored, renewed or lost, and a cluster that was created before there were certificates
+ * gets them without any migration.
  *
- * So a certificate says: the cluster's secret was known to whoever wrote it. It does not say which node
- * that was: its key does (net/trust.h).
+ * So a certificate proves only that its issuer knew the cluster's secret. The node is identified by
+ * the key in the certificate (net/trust.h).
  */
 
 #ifndef NET_AUTHORITY_H

@@ -1,5 +1,8 @@
-/* How a net divides its requests and buffers. Each class of callers gets half of the requests and three
- * eighths of the memory; a quarter is for replies. A connection gets half of its class's requests. */
+/*
+ * Divides the request structs and buffer memory of a `struct net`, a loop's RPC endpoint. Each of
+ * the two classes of callers, clients and nodes, gets half of the requests and three eighths of the
+ * memory. The last quarter is for replies. One connection may hold half of its class's requests.
+ */
 
 #ifndef NET_BUDGET_H
 #define NET_BUDGET_H

@@ -7,7 +7,8 @@
  *   …  the first 16 bytes of an HMAC-SHA256 of all that, under the CA's secret
  *   …  the issuer's signature of all that (DER), to the end
  *
- * So it is made offline, and ends when its issuer is removed or the CA is rotated. Whoever has it can use it.
+ * A node can thus make a grant offline. The grant becomes invalid when its issuer is removed or the
+ * CA is rotated. It is a bearer credential: whoever has it can use it.
  */
 
 #ifndef NET_GRANT_H

@@ -1,10 +1,11 @@
 /*
- * A history is one line of the cluster's state. A cluster begins in HISTORY_FIRST, and each
- * `skerry recover` begins another. Revisions, log indexes and IDs mean nothing outside their history,
- * so the handshake keeps processes of different histories apart.
+ * History IDs. A *history* is one unbroken sequence of versions of the cluster's state. A cluster
+ * begins in HISTORY_FIRST, and each `skerry recover` begins another. Revisions, log indexes and IDs
+ * mean nothing outside their history, so the handshake keeps processes of different histories
+ * apart.
  *
- * The upper 32 bits are the generation, which counts recoveries. The lower ones are random, and tell
- * apart two nodes that were both recovered from the same history.
+ * The upper 32 bits of the ID are the generation, which counts recoveries. The lower ones are
+ * random, and tell apart two nodes that were both recovered from the same history.
  */
 
 #ifndef NET_HISTORY_H

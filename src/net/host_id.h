@@ -1,4 +1,7 @@
-/* How hosts and their keys are named. A host is a machine with a key: a node, or a client host. */
+/*
+ * Host IDs, and the fingerprints of host keys. A *host* is a machine with its own key: a node, or a
+ * client host, which maps images but runs no node.
+ */
 
 #ifndef NET_HOST_ID_H
 #define NET_HOST_ID_H

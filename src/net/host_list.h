@@ -1,5 +1,6 @@
 /*
- * A list of accepted keys. It is made from the cluster's map, and the nodes' part is saved as text:
+ * A list of the host keys that the cluster accepts, as pairs of a host ID and a fingerprint. It is
+ * built from the cluster's map, and the entries of nodes are saved as text:
  *
  *   version = 1
  *   revision = N          of the map

@@ -1,4 +1,7 @@
-/* The keys that a process accepts at the moment. One object, part of its struct net_tls, serves all threads. */
+/*
+ * The host keys that this process currently accepts from its peers. One object, which is part of
+ * the process's struct net_tls, serves all threads.
+ */
 
 #ifndef NET_HOSTS_H
 #define NET_HOSTS_H

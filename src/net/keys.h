@@ -1,17 +1,21 @@
 /*
- * The secret from which the cluster's authority computes its key (net/authority.h). It begins as the cluster's
- * secret, and can be replaced while the cluster runs (`skerry ca rotate`), so that a stolen one is worthless.
+ * One node's state in the rotation of the CA secret, from which the cluster's certificate authority
+ * derives its key (net/authority.h). That secret is at first the cluster's secret. It can be
+ * replaced while the cluster runs (`skerry ca rotate`), so that a stolen one becomes worthless.
  *
- * The cluster's state says how far that is, and the fingerprint of the next secret, but never the secret. Each
- * node follows it with these keys:
+ * The cluster's state holds the rotation's step and the fingerprint of the next secret, but never
+ * the secret. Each node follows the steps in its `struct keys`:
  *
- *     WANTED    somebody asked for it; the leader makes a secret
- *     SPREAD    the leader tells it to all nodes. Who has it accepts certificates of both, and shows the old
- *     USE       all accept both: who hears of this shows the next
- *     ONLY      all show the next: who hears of this accepts no other, and makes its connections again
+ *     WANTED    a rotation was requested; the leader generates the next secret
+ *     SPREAD    the leader sends it to all nodes. A node that has it accepts the certificates of
+ *               both secrets, and presents the old one
+ *     USE       all nodes accept both. A node that learns of this step presents the new one
+ *     ONLY      all nodes present the new one. A node that learns of this step accepts no other,
+ *               and reopens its connections
  *
- * A step begins when every node has said that it has done the one before. So whatever each has heard, any two
- * nodes accept each other (tests/unit/net/test_net_keys.c plays all orders).
+ * A step begins when every node has reported that it has completed the previous one. So any two
+ * nodes accept each other, however late either learns of a step (tests/unit/net/test_net_keys.c
+ * tries all orders).
  */
 
 #ifndef NET_KEYS_H

@@ -1,8 +1,9 @@
 /*
- * What a net's connections with a node's control endpoint, in both directions, say about its process.
+ * net_presence(): infers whether a node's process is running from the connections between our
+ * endpoint and that node's control endpoint, in both directions.
  *
  * When a process exits, its kernel closes all its connections: those with unread data by a reset,
- * and the others in order. A firewall leaves some open, or resets them all.
+ * and the others by an orderly shutdown. A firewall leaves some open, or resets them all.
  */
 
 #include <errno.h>

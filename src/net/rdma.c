@@ -1,10 +1,14 @@
 /*
+ * Negotiates RDMA for one connection, and then carries the connection's bytes over a queue pair.
+ * rdma.h describes the protocol. The states are:
+ *
  *     client:  ANSWER --yes--> CONNECT --> PROOF --the client's secret--> DECIDING --sent--> OPEN
  *     server:  ANSWER --yes--> CONNECT --> PROOF --the server's secret--> DECISION --yes---> OPEN
  *     both:    any --no, or too late--> PLAIN
  *
- * `under` is the connection as it was. While the two agree, the owner's ops wait. In PLAIN, they are handed on, and
- * the next call of the owner puts `under` in this stage's place.
+ * `under` is the original TCP or TLS connection, and the *owner* is the code that sends and
+ * receives through this stage. During the negotiation, the owner's operations wait. In PLAIN (no
+ * RDMA) they are passed to `under`, and the owner's next call replaces this stage with `under`.
  */
 
 #include "net/rdma.h"

@@ -1,26 +1,29 @@
 /*
- * The stage that goes over an RDMA device (net/stage.h).
+ * The RDMA transport of a connection. It is a *stage*: a layer between the socket and the frames
+ * (net/stage.h).
  *
- * A connection begins over TCP as every other one, with TLS if that is due. If both hellos have said that they can
- * (HELLO_RDMA), both sides put this stage on top. Then the two agree, over that connection:
+ * A connection begins over TCP like any other, with TLS if that is required. If both sides announce
+ * RDMA in the handshake (HELLO_RDMA), both put this stage on top, and negotiate over that
+ * connection. "Pair" is the RDMA queue pair:
  *
  *     client                                       server
- *       offer: where its pair is, a secret      ->
+ *       offer: its pair's address, a secret     ->
  *                       <-  offer: likewise; or no
  *       the server's secret, over the pair     =>
  *                       <=  the client's secret, over the pair
  *       offer: yes, or no                       ->
  *
- * From version 3 of the protocols on, each secret is padded to a message of the full size, so that a path that drops large
- * packets fails here.
+ * From protocol version 3 on, each secret is padded to a message of the full size, so that a path
+ * that drops large packets fails here.
  *
- * After "yes" all goes over the pair. The TCP connection stays: its end is the end of the peer's process, which no
- * device would tell. After "no", or if any of it fails or takes longer than RDMA_TRY_NS, the connection goes on over
- * TCP as if nothing had been. So a path that does not work costs time once, and then none for RDMA_AVOID_NS. After that, peer.c
+ * After "yes", all traffic goes over the pair. The TCP connection stays open, because its end shows
+ * that the peer's process has exited, which no RDMA device reports. After "no", or if a step fails
+ * or the negotiation takes longer than RDMA_TRY_NS, the connection continues over TCP. So a path
+ * that does not work costs time once, and is then avoided for RDMA_AVOID_NS. After that, peer.c
  * tries again on a second connection.
  *
- * Data over a pair is not encrypted. Each side can read the data pools that the other one has registered, as long as they
- * are connected.
+ * Data over a pair is not encrypted. While the two sides are connected, each can read the data
+ * pools that the other has registered.
  *
  * Threading: one loop.
  */

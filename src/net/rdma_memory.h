@@ -1,10 +1,12 @@
 /*
- * Which memory of a loop an RDMA device may use: the pools in which data lives anyway.
+ * Registers a loop's memory with an RDMA device. Only the buffer pools that hold the data anyway
+ * are registered.
  *
- * A pool is registered chunk by chunk, when data is first sent from there or fetched to there, and stays so. Pools
- * hand out what lies lowest first, so little of them is ever locked. Where a process may lock only a little memory,
- * the rest of a pool is not registered, and its data is copied. After a failed registration, the next one is
- * attempted RDMA_REGISTER_PAUSE_NS later.
+ * A pool is registered chunk by chunk, when data is first sent from a chunk or fetched into it, and
+ * stays registered. Pools hand out their lowest addresses first, so little of them is ever locked.
+ * If the process reaches its limit of locked memory, the rest of a pool is not registered, and its
+ * data is copied. After a failed registration, the next one is attempted RDMA_REGISTER_PAUSE_NS
+ * later.
  *
  * Threading: one loop.
  */

@@ -1,13 +1,16 @@
 /*
- * A stream of bytes in both directions over a pair (io/verbs.h), with the contract of loop_recv() and loop_send().
+ * A bidirectional byte stream over an RDMA queue pair (io/verbs.h), with the contract of
+ * loop_recv() and loop_send().
  *
- * Little is copied into messages. What is long and lies in registered memory (rdma_memory.h) is not: the message says
- * where it lies, and the receiver fetches it to where its owner wants it. So a send ends when all of it has been
- * fetched, and a receiver that does not read holds it up, as a full socket does.
+ * Short data is copied into messages. Long data in registered memory (rdma_memory.h) is not: the
+ * message gives its address, and the receiver fetches it by an RDMA read into its caller's buffer.
+ * So a send completes when all of its data has been fetched, and a receiver that does not read
+ * stalls the send, as a full socket does.
  *
- * Each side has RDMA_SLOTS places for messages, and tells the other one in each message how many were taken. The last
- * free place is for messages that have nothing but such news. Each of them frees at least one place of the other
- * side, so the two never wait for each other.
+ * Flow control is by credits. Each side has RDMA_SLOTS receive buffers, and reports in each message
+ * how many of the peer's messages it has consumed. The last free buffer is reserved for messages
+ * that carry only such a report. Each of those frees at least one buffer for the other side, so the
+ * two sides never deadlock.
  *
  * Threading: one loop.
  */

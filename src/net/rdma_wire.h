@@ -1,19 +1,21 @@
 /*
- * What is said about RDMA, and over it.
+ * The wire formats of the RDMA transport: the offers that negotiate it, and the messages that carry
+ * its byte stream.
  *
- * An *offer* (RDMA_OFFER_SIZE bytes) goes over the connection that has been welcomed, once in each direction, and
- * a last one from the client, which decides (rdma.h):
+ * An *offer* (RDMA_OFFER_SIZE bytes) goes over the TCP connection after the handshake, once in each
+ * direction. A last one from the client has the decision (rdma.h):
  *
  *    0 u32 magic "SKRD"      4 u16 1: yes, 0: no       6 u16 0          8 u8[16] gid
  *   24 u32 pair             28 u32 first packet       32 u32 mtu       36 u8[16] secret
  *   52 u32 0, u32 0         60 u32 crc32c of bytes 0..59
  *
- * A *message* goes over the pair, RDMA_MESSAGE_MAX bytes at most. It has the next bytes of the stream, and after them
- * perhaps a piece: bytes that the receiver fetches from the sender's memory itself.
+ * A *message* goes over the queue pair, and has at most RDMA_MESSAGE_MAX bytes. It carries the next
+ * bytes of the stream, and may name a *piece* that follows them: bytes that the receiver fetches
+ * from the sender's memory by an RDMA read.
  *
- *    0 u32 bytes that follow this header              4 u32 messages that were taken, in all
- *    8 u32 pieces that were fetched, in all          12 u32 length of the piece, 0: none
- *   16 u64 its address                               24 u32 its key       28 u32 0
+ *    0 u32 bytes that follow this header              4 u32 messages consumed so far
+ *    8 u32 pieces fetched so far                     12 u32 length of the piece, 0: none
+ *   16 u64 the piece's address                       24 u32 its key       28 u32 0
  *
  * This code is pure.
  */

@@ -1,8 +1,9 @@
 /*
- * Nodes that were removed from the cluster. Nobody talks with them any more: hellos from them and to them are
- * refused, and connections end. This goes by what a hello claims, which only host keys prove (net/trust.h).
+ * The set of nodes that were removed from the cluster. Handshakes from and to such a node are
+ * refused, and its connections are closed. The check uses the node ID that a peer claims in its
+ * HELLO, which only host keys prove (net/trust.h).
  *
- * One object serves all nets of a process, on any thread. Numbers of nodes are never used again.
+ * One object serves all RPC endpoints of a process, on any thread. Node IDs are never reused.
  */
 
 #ifndef NET_REMOVED_H

@@ -1,12 +1,12 @@
 /*
- * Small secrets of others that lie in the cluster's state: the keys of S3's users. They are encrypted with a
- * key that follows from a secret which is not in the state (net/keys.h). So a copy of the log or of a snapshot
- * does not tell them; a copy of a whole node directory does. When that secret is replaced, the leader seals them
- * anew.
+ * Encrypts (*seals*) small secrets that are stored in the cluster's state, such as the keys of S3
+ * users. The encryption key is derived from the CA secret (net/keys.h), which is not in the state.
+ * So a copy of the Raft log or of a snapshot does not reveal the secrets, but a copy of a whole
+ * node directory does. When the CA secret is rotated, the leader seals them again.
  *
- * A sealed secret is text: SEAL_MARK, 7 digits that say which secret opens it, then in base64 the nonce, the
- * encrypted bytes, and a tag (AES-256-GCM). It is bound to the name of what it belongs to, so it cannot be given
- * to somebody else.
+ * A sealed secret is text: SEAL_MARK, 7 hexadecimal digits that identify the CA secret, and then in
+ * base64 the nonce, the ciphertext and the tag (AES-256-GCM). The tag also covers the name of the
+ * secret's owner, so the text cannot be moved to another owner.
  */
 
 #ifndef NET_SEAL_H

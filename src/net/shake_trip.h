@@ -1,8 +1,11 @@
 /*
- * A TLS handshake costs about a millisecond of CPU, and a node that starts gets thousands. So the acceptor sends each
- * on a *trip* to a helper loop, which takes it as far as it goes without the acceptor's decision.
+ * Runs the server's side of a connection's handshake (a `struct shake`) on a helper loop.
  *
- * Threading: during a trip, the shake and its connection belong to the helper.
+ * A TLS handshake costs about a millisecond of CPU, and a node that starts gets thousands. So the
+ * acceptor sends each on a *trip* to a helper loop, which advances the handshake until it needs the
+ * acceptor's decision.
+ *
+ * Threading: during a trip, the handshake and its connection belong to the helper.
  */
 
 #ifndef NET_SHAKE_TRIP_H

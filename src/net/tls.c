@@ -1,17 +1,21 @@
 /*
- * The stage that encrypts (net/stage.h), and what its connections share.
+ * The TLS stage of a connection (a layer between the socket and the frames: net/stage.h), and
+ * struct net_tls, which holds the credentials that all connections share.
  *
- *     SHAKING --both certificates are good--> LEAVING --all of it is sent--> OPEN
+ *     SHAKING --both certificates are good--> LEAVING --the handshake is all sent--> OPEN
  *        any  --an error, or the end of the stream--> the same, with `error`; the owner is told
  *
- * GnuTLS reads from `in` and writes to `out`. This file moves both: `rx` fills `in`, `tx` empties `out`. The
- * socket is read only while the owner waits for something, so an idle connection has no op in flight, and
- * can be moved to another loop.
+ * The *owner* is the code that sends and receives through the stage. GnuTLS reads from the buffer
+ * `in` and writes to the buffer `out`. The socket operation `rx` fills `in`, and `tx` empties
+ * `out`. The socket is read only while the owner waits for something, so an idle connection has no
+ * operation in flight, and can be moved to another loop.
  *
- * A receive of the owner ends with what is there, a send when all of it has left. A large send is encrypted and
- * sent piece by piece, so `out` is small. Both buffers shrink when they are little used (net/elastic.h).
+ * The owner's receive completes with the bytes that are available, and its send when all bytes have
+ * been sent. A large send is encrypted and sent piece by piece, so `out` is small. Both buffers
+ * shrink when they are little used (net/elastic.h).
  *
- * A session between members is then handed to the kernel, if that has TLS: see tls_offload().
+ * After the handshake, a session between members of the cluster is handed to kernel TLS, if that is
+ * available: see tls_offload().
  */
 
 #include "net/tls.h"

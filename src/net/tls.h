@@ -1,12 +1,14 @@
 /*
- * TLS 1.3 between the hosts of a cluster. Each side shows a certificate for its host key, then the hello follows
- * as without TLS, and net/trust.h judges both. Nodes have theirs signed by the cluster's CA (net/authority.h).
+ * TLS 1.3 between the hosts of a cluster. Each side presents a certificate for its host key.
+ * Skerry's own handshake (the HELLO) then follows as it does without TLS, and net/trust.h checks
+ * the two against each other. The certificates of nodes are signed by the cluster's CA
+ * (net/authority.h).
  *
- * A server takes both kinds of connections, because a cluster may have members that know no TLS. Once
- * net_tls_demand() says that there are none, clients begin with TLS, plain connections to other hosts are
- * made again, and new ones are refused.
+ * A server accepts both TLS and plaintext, because a cluster may have members whose release has no
+ * TLS. Once net_tls_demand() declares that there are none, clients begin with TLS, plaintext
+ * connections to other hosts are reopened, and new ones are refused.
  *
- * One object serves all nets of a process, on any thread.
+ * One object serves all RPC endpoints of a process, on any thread.
  */
 
 #ifndef NET_TLS_H

@@ -1,10 +1,12 @@
 /*
- * Tokens for one join. A token is a number, and a secret that follows from it and the cluster's secret. So a
- * node makes one without asking anybody, and every node knows its secret from the number.
+ * Single-use join tokens. A token is a number, and a secret that is derived from that number and
+ * the cluster's secret. So a node creates a token without asking any other, and every node can
+ * compute a token's secret from its number.
  *
- * Its owner shows it in place of a certificate (a pre-shared key of TLS 1.3), and it is the secret of his hello. So
- * he is as sure of the cluster as it is of him, and he can do nothing but join. What has been used or revoked is
- * kept in the cluster's state until the token's time is over.
+ * The joining node uses the token's secret in place of a certificate, as a pre-shared key of TLS
+ * 1.3, and as the secret of its HELLO. So the joiner and the cluster authenticate each other, and
+ * the joiner can do nothing but join. Used and revoked tokens are kept in the cluster's state until
+ * they expire.
  */
 
 #ifndef NET_TOKEN_H

@@ -1,11 +1,13 @@
 /*
- * Who may take part, given what a peer has proven in TLS and what its hello claims.
+ * Authorizes the peer of a connection: compares the credentials that it has proven in TLS with the
+ * identity that it claims in its HELLO. A *joiner* is a machine that asks to join the cluster.
  *
- *   the peer has                                   it may be
+ *   the peer has                                   it may claim to be
  *   a node's key, and a certificate of the CA      that node, or a program on it
  *   a client host's key                            a client, of control endpoints and OSDs
  *   a grant (net/grant.h)                          a joiner
- *   only the shared secret, or a token from it     anybody, or a joiner; nobody once keys are enforced
+ *   only the shared secret                         anybody, until host keys are enforced
+ *   only a token from it (net/token.h)             a joiner, until host keys are enforced
  *
  * Client hosts and joiners do not know the CA, and recognize nodes by their keys alone.
  */

@@ -1,8 +1,12 @@
 /*
- * The group has lost a majority for good, and one server goes on alone. It is elected by itself,
- * which commits what its log has; then the group without the others is written into the log. Only a
- * change of members does that, so somebody who does not exist comes and goes. From the first of these
- * two the server may lead alone, even if it gets no further: so the caller's entry comes before them.
+ * raft_core_stand_alone(): makes one server the whole Raft group, after a majority of the voters is
+ * permanently lost.
+ *
+ * The server elects itself, which commits every entry in its log. Then the configuration without
+ * the other servers must be written to the log. Only a membership change does that, so a dummy
+ * server (ALONE_GUEST) is added and removed again. Once the first of these two changes is logged,
+ * the server can lead alone, even if this procedure is interrupted. So the caller's entry is
+ * proposed before them.
  */
 
 #include <errno.h>

@@ -4,7 +4,7 @@
 
 enum { PATIENCE_MAX = 4 };
 
-/* ---- G7 ---- */
+/* ---- G7: A candidate whose term is too low is told the current one ---- */
 
 /*
  * The core answers a pre-vote with the term that it was asked for. So a candidate that is two
@@ -19,7 +19,7 @@ void raft_election_tell_term(const struct raft_guard *g, struct raft_request_vot
     v->term = g->raft->current_term;
 }
 
-/* ---- G10 ---- */
+/* ---- G10: A server votes even if it does not yet know that it is a voter ---- */
 
 static struct raft_server *own_row(const struct raft_guard *g)
 {
@@ -51,7 +51,7 @@ void raft_election_recv_vote(struct raft_guard *g, struct raft_message *m)
     own->role = role;
 }
 
-/* ---- G11 ---- */
+/* ---- G11: A sole voter starts a new term whenever it becomes leader ---- */
 
 static unsigned count_voters(const struct raft *r)
 {
@@ -80,7 +80,7 @@ int raft_election_of_only_voter(struct raft_guard *g)
     return 0;
 }
 
-/* ---- G12 ---- */
+/* ---- G12: Slow votes extend the election timeout ---- */
 
 static void vote_took(struct raft_guard *g, raft_time ms)
 {
@@ -123,7 +123,7 @@ void raft_election_end_patience(struct raft_guard *g)
             g->inner, (int)r->election_timeout, 2 * (int)r->election_timeout);
 }
 
-/* ---- G13 ---- */
+/* ---- G13: One vote per term, and a leadership transfer ends when the leader steps down ---- */
 
 /* The core would wait until it hears from its heir, and refuse every proposal if it is elected again. */
 void raft_election_end_hand_over(struct raft *r)
@@ -144,7 +144,7 @@ bool raft_election_would_vote_twice(const struct raft *r, const struct raft_requ
            r->voted_for != v->candidate_id;
 }
 
-/* ---- G14 ---- */
+/* ---- G14: A candidate repeats the pre-vote after a failed election ---- */
 
 /* Before a tick, in which the core would begin the next term without asking anybody. */
 void raft_election_ask_before_next_term(struct raft_guard *g)

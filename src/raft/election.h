@@ -1,4 +1,8 @@
-/* The guard's rules about votes and hand-overs: G7, and G10 to G14 (README.md). Only guard.c calls them. */
+/*
+ * The rules for votes and leadership transfers of the *guard*, the layer that filters libraft's
+ * input and output to correct its defects. They are G7 and G10 to G14 in README.md. Only guard.c
+ * calls these functions.
+ */
 
 #ifndef RAFT_ELECTION_H
 #define RAFT_ELECTION_H

@@ -1,11 +1,13 @@
 /*
- * Taking back an uncommitted change of members, for the guard (G9).
+ * Restores the previous Raft configuration when a new leader overwrites an uncommitted membership
+ * change (rule G9 in README.md). This is part of the guard, which corrects the defects of libraft's
+ * core.
  *
- * If a leader takes such a change back, the core reads the members from an earlier change in its
- * log. It is told which one that must be. And it crashes if that is not there any more: snapshots have replaced it, if
- * more entries than are kept behind them have passed since. So a copy of the members by the last
- * committed change is kept here, and the core is made to find the uncommitted one instead; what it
- * has read is put right behind it.
+ * On such a rollback, the core reads the configuration from an earlier change in its log, and this
+ * code tells it which one. The core crashes if that entry has been compacted, which happens once it
+ * is older than the entries that are kept behind a snapshot. So this code keeps a copy of the last
+ * committed configuration, and points the core at the uncommitted entry instead. Afterwards it
+ * replaces the configuration that the core has read with the copy.
  */
 
 #ifndef RAFT_ROLLBACK_H

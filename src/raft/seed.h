@@ -1,4 +1,4 @@
-/* A new group of one voter that begins with a given state, instead of an empty one. */
+/* Bootstraps a Raft group of one voter from a given state, instead of an empty one. */
 
 #ifndef RAFT_SEED_H
 #define RAFT_SEED_H

@@ -1,5 +1,6 @@
 /*
- * A box: bytes that are compressed and sealed with the public half of the recovery key. Only the key opens it.
+ * Public-key encryption for disaster recovery. A *box* holds bytes that are compressed and then
+ * encrypted (*sealed*) with the public half of the recovery key. Only the private half opens it.
  *
  *    0  u32  magic, "SKBX"              16  16 bytes  the public half's fingerprint (net/keys.h)
  *    4  u32  version, 1                 32  32 bytes  an X25519 public key, new for each box

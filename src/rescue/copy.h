@@ -1,5 +1,7 @@
 /*
- * A copy of the cluster's state is two boxes. The base is seldom replaced, so that a change costs one small write.
+ * Encodes and decodes the encrypted copy of the cluster's state that data disks keep for disaster
+ * recovery. A copy is two boxes (rescue/box.h), a *base* and a *head*. The base is seldom replaced,
+ * so that a change costs one small write.
  *
  *   base   the rows of a map (meta/map/rows.h), without its clients
  *   head   in msgpack: the header of the base's box, the history, the revision, the cluster's secret and its

@@ -1,6 +1,10 @@
 /*
- * The cluster's disk key is in its state, whose copies are on the encrypted disks. So each disk that the
- * cluster wrapped also has that key in its superblocks, in a box without the padding.
+ * Key escrow: lets the recovery key unlock encrypted disks.
+ *
+ * The cluster's master key, which wraps the keys of its disks, is in the cluster's state. But the
+ * recovery copies of that state are on the encrypted disks themselves. So each disk whose key the
+ * cluster has wrapped also has the master key in its superblocks, encrypted for the recovery key: a
+ * box (rescue/box.h) without its padding.
  */
 
 #ifndef RESCUE_ESCROW_H

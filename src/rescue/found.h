@@ -1,4 +1,7 @@
-/* The directory of a recovered cluster's first node. */
+/*
+ * Creates the node directory of the first node of a cluster that is recovered from its data disks:
+ * the node's identity, its keys and the rebuilt cluster state. That step is the *founding*.
+ */
 
 #ifndef RESCUE_FOUND_H
 #define RESCUE_FOUND_H

@@ -1,4 +1,8 @@
-/* From the scans of a cluster's disks: the newest copy of its state, and what may be newer than that. */
+/*
+ * Plans the recovery of a cluster from the scans of its disks (rescue/scan.h). It chooses the
+ * newest readable copy of the cluster's state, and finds the disks and data that may be newer than
+ * that copy.
+ */
 
 #ifndef RESCUE_PLAN_H
 #define RESCUE_PLAN_H

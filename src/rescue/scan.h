@@ -1,12 +1,14 @@
 /*
- * What a recovery needs to know of a disk. A scan file carries that from one host to another:
+ * A *scan* is what the recovery of a cluster needs to know of a data disk: its identity, its copy
+ * of the cluster's state (rescue/copy.h), and the image layers that it stores. A scan file carries
+ * scans from one host to another:
  *
  *   "skerry scan 1\n", an array of disks in msgpack, and the CRC-32C of all that (4 bytes, little-endian)
  *
  *   disk    cluster, UUID, OSD, boots, stamp, head, base, an array of layers
  *   layer   ID, end, PG
  *
- * The copy stays sealed, so the file holds no secret.
+ * The copy of the state stays encrypted, so the file holds no secret.
  */
 
 #ifndef RESCUE_SCAN_H

@@ -1,10 +1,11 @@
 /*
- * S14: one writer for a disk that several hosts can reach, where file locks do not help.
+ * Ensures that only one node writes to a disk that several hosts can reach, where file locks do not
+ * help (rule S14 in README.md).
  *
- * A store writes only under a lease, which it renews by reading its superblock. The lease counts from
- * the start of that read. A node that takes the disk over writes its ID into the superblock
- * (store_claim()), and waits until such a lease has expired. A store that finds another node's claim,
- * a later start or another format fails with -EBUSY.
+ * A store writes only under a lease, which it renews by reading its superblock. The lease counts
+ * from the start of that read. A node that takes the disk over writes its ID, its *claim*, into the
+ * superblock (store_claim()), and waits until such a lease has expired. A store fails with -EBUSY
+ * if it finds another node's claim, or that the disk has since been started or formatted again.
  *
  * Unlike the multi-mount protection of ext4 and ZFS, this needs no heartbeat writes, and a restart
  * never waits. Like them, it cannot recall a write that was held up after the lease was checked.

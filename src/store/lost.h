@@ -1,12 +1,14 @@
 /*
- * What stands in for a block that no disk gave back when its object was copied (osd/scrub/salvage.c, osd/ec/rebuild.c).
+ * The placeholder for a lost block: one that no disk could return when its object was copied
+ * (osd/scrub/salvage.c, osd/ec/rebuild.c).
  *
- * It is stored under a checksum that it does not match, so reading it is an error, as it was before. It names its place
- * and that checksum: by this a receiver tells it from damage on the way, and a start from a write that was torn.
+ * The placeholder is stored with a checksum that it does not match, so reading the block still
+ * fails. It contains the block's identity and that checksum. This lets a receiver tell it from
+ * corruption in transit, and lets startup tell it from a torn write.
  *
  *      0  a text, padded with zeros
  *     32  u64 image, u64 object, u32 block, u32 the checksum
- *     56  u8 1 if it would match that otherwise; zeros follow
+ *     56  u8 1 if the placeholder would otherwise match that checksum; zeros follow
  */
 
 #ifndef STORE_LOST_H

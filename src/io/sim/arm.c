@@ -1,9 +1,10 @@
 #include "io/sim/internal.h"
 
 /*
- * How long a rotating disk takes: 7,200 turns a minute, 189 MB/s, 8.3 ms for the mean seek. Each file stands
- * for the whole platter. Of the 32 oldest operations it takes the one that it gets to first, unless one has
- * waited too long. It has no cache, so a flush or a discard takes no time of its own.
+ * The simulator's timing model of a rotating disk: 7,200 rpm, 189 MB/s, and a mean seek of 8.3 ms.
+ * Each file is spread over the whole platter. Of the 32 oldest operations, the disk serves the one
+ * that its head can reach first, unless the oldest has been passed over too often. The disk has no
+ * cache, so a flush or a discard takes no time of its own.
  */
 
 enum {

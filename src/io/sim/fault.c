@@ -10,8 +10,8 @@
 #include "io/disk_error.h"
 
 /*
- * What goes wrong with the disk of a host, on request: calls that fail or lie, and those that take
- * longer than they should.
+ * Fault injection for the disk of a simulated host. A test can make operations fail, take too long,
+ * or *lie*: report success although a write was dropped or misdirected, or a read gave wrong data.
  */
 
 static const uint64_t latency_ns_max = 3600 * NS_PER_S;

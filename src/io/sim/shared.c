@@ -5,7 +5,9 @@
 #include "base/check.h"
 
 /*
- * What processes of one host share (io/shared.h): descriptors, and memory that a loop looks at.
+ * The simulator's side of communication between the processes of one host (io/shared.h):
+ * connections to unix sockets, *watches*, which wait until a descriptor is readable, and
+ * *lookouts*, which are shared memory that an idle loop polls.
  */
 
 void sim_use_descriptors(struct sim *s, const struct sim_descriptors *d)

@@ -10,8 +10,11 @@
 #include "io/sim/internal.h"
 
 /*
- * What is posted to a pair becomes a job, which crosses the network once (a message) or twice (a read). Jobs of a pair
- * arrive in order. A pair is found by its number, so whoever comes late finds nobody.
+ * Simulated RDMA devices and queue pairs; sim/verbs.h has the fault model.
+ *
+ * Each send or read that is posted to a queue pair becomes a *job*, which crosses the network once
+ * (a message) or twice (a read). The jobs of a pair arrive in order. A job names its pairs by
+ * number, so one that arrives after its pair was closed finds no receiver.
  */
 
 static const uint64_t retries_ns =

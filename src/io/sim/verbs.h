@@ -1,10 +1,11 @@
 /*
  * RDMA between simulated hosts (io/verbs.h), in virtual time and from the world's seed.
  *
- * Fault model: messages and reads take a random time, in order of what was posted. A partition holds them up for a
- * second, then the pair breaks. It breaks, too, if the other side is closed, dead, or has broken. A process may lock
- * only so much memory. A device may lose its link, or fail for good. The simulator aborts where a real device would damage memory: if a
- * buffer is not registered.
+ * Fault model: messages and reads take a random time, and arrive in the order in which they were
+ * posted. A network partition delays them for a second, and then the queue pair breaks. A pair also
+ * breaks if its peer is closed, dead or broken. A process may lock only a limited amount of memory.
+ * A device may lose its link, or fail permanently. If a buffer is not registered, where a real
+ * device would corrupt memory, the simulator aborts.
  */
 
 #ifndef IO_SIM_VERBS_H

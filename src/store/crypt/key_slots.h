@@ -1,5 +1,6 @@
 /*
- * A disk's key, and how its superblocks hold it. Pure. README.md has the layout.
+ * The encryption key of a disk, and the *key slots*: the part of the superblocks that holds this
+ * key in wrapped form. Pure. README.md has the layout.
  *
  * The key is random, and never changes. It is wrapped with a key-encryption key (KEK), which has a name. The
  * store does not know where a KEK comes from.

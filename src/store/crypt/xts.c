@@ -1,6 +1,9 @@
 /*
- * A read is decrypted in the caller's buffers. A write's buffers may be on their way to other replicas, so it is
- * encrypted into bounce buffers. Each kind has its own queue, so that hung writes hold up no read.
+ * The file filter that encrypts a device with AES-256-XTS, block by block.
+ *
+ * A read is decrypted in the caller's buffers. A write's buffers may be on their way to other
+ * replicas, so a write is encrypted into bounce buffers. Reads and writes have separate queues, so
+ * that hung writes hold up no read. The *gate* (io/filter.h) checks that the store may still write.
  *
  *   a write:  waiting --buffers--> ready --gate--> on the device --> done, or ready for its next piece
  */

@@ -7,22 +7,30 @@
 #include "store/index/walk.h"
 
 /*
- * Nothing is overwritten in place, so small writes scatter objects and free space. They are joined again in
- * the time that others leave, one object after the other (defrag_plan.h says which). An HDD walks its index for them:
+ * Background defragmentation of a store.
+ *
+ * Nothing is overwritten in place, so small writes scatter objects and free space. This task moves
+ * objects into contiguous slots (blocks of the disk), one object at a time, in the time that other
+ * I/O leaves. defrag_plan.h chooses the objects and their new slots. On an HDD, the task walks the
+ * whole index to find them:
  *
  *     RESTING --> PLANNING --> LOOKING --> READING --> WRITING --> VERIFYING
  *        ^          |  ^        |   ^                                  |
  *        +-no gain--+  +--end---+   +---------it is logged-------------+
  *
- * Flash wears, so it moves only what clients' reads have queued, and only within its allowance:
+ * Flash wears out, so there the task moves only objects that clients' reads have queued, and only
+ * within a daily allowance of written bytes:
  *
  *     RESTING --a read--> LOOKING --> PINNING --> READING, and on as above
  *        ^                  |
  *        +--nothing queued, or no allowance
  *
- * S13: the index names the new slots only when their data was read back, and only if the object is still what was read. So no
- * read waits for a move, and a write makes it void. From then on it is a copy of the same version, under S1 to S4.
+ * The index points to the new slots only after their data was read back, and only if the object has
+ * not changed since it was read (rule S13 in ../README.md). So no read waits for a move, and a
+ * write cancels the move. A completed move is logged as a full record of the same version, under
+ * the rules for any write (S1 to S4).
  */
+
 enum {
     DEFRAG_REST_S = 3600, /* at least, and so many times what looking through the index takes: */
     DEFRAG_REST_LOOKS = 16,

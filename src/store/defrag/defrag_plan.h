@@ -1,17 +1,20 @@
 /*
- * What defragmentation moves, and where to. None of this is stored.
+ * Chooses which objects defragmentation moves, and their new slots. A *slot* is a 4 KiB block of
+ * the disk, and a *group* is 4,096 consecutive slots. The plan is kept only in memory.
  *
- * On an HDD, a *pass* goes through all objects, and wants two kinds:
+ * On an HDD, a *pass* goes through all objects, and selects two kinds:
  *
- *   - those that lie in many groups of slots, since each group costs their readers a seek;
- *   - while less than half of the free space is in empty groups: those that lie among holes in the *window*. That is
- *     the part of the disk with the most holes, a sixteenth at most. Its groups become empty so, and take what the next pass moves.
+ *   - objects that lie in many groups, since each group costs their readers a seek;
+ *   - while less than half of the free space is in empty groups: objects that lie among holes in
+ *     the *window*. That is the part of the disk with the most holes, a sixteenth at most. This
+ *     empties the window's groups, which then take the objects that the next pass moves.
  *
- * Objects go to the emptiest group outside the window, one behind the other.
+ * Objects go to the emptiest group outside the window, one after the other.
  *
- * On flash, distance costs nothing, but each *break* costs a transfer: a block that does not lie right behind the
- * one before. An object goes where a large write would go, if that removes most of its breaks. Free space is not
- * joined, since only a walk of the whole index finds the owners of a group's slots.
+ * On flash, distance costs nothing, but each *break* costs a transfer. A break is a block that does
+ * not directly follow the object's previous block on the disk. An object goes where a large write
+ * would go, if that removes most of its breaks. Free space is not compacted, since only a walk of
+ * the whole index finds the owners of a group's slots.
  */
 
 #ifndef STORE_DEFRAG_DEFRAG_PLAN_H

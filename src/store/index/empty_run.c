@@ -4,9 +4,14 @@
 #include "store/paged/mutants.h"
 
 /*
- * Which of many evenly spaced objects exist? Resident ones are found by their regions, the others by
- * their markers. The objects' lanes repeat, so a layer takes one seek for each lane, plus one for
- * each object that is found.
+ * store_find_empty_run(): finds out which objects exist in a *run* of evenly spaced object numbers.
+ * Callers use it to find the holes of an image.
+ *
+ * Resident objects (those in the in-memory index) are looked up one by one, except in regions of
+ * the image whose counter shows that they have none (usage.h). The other objects are found by their
+ * *markers*, the keys of the on-disk tree that list a layer's objects by *lane*, a slice of the
+ * pool's placement hash (paged/key.h). The lanes of a run's objects repeat, so a layer takes one
+ * seek for each lane, plus one for each object that is found.
  */
 
 enum {

@@ -5,8 +5,11 @@
 #include "store/paged/mutants.h"
 
 /*
- * A listing merges a PG's resident objects with its range of the tree. Each call seeks both anew from
- * the cursor's position, so objects may move between the two at any time without being missed.
+ * Lists the objects of a placement group (PG) with a cursor.
+ *
+ * A listing merges the PG's resident objects (those in the in-memory index) with the PG's key range
+ * of the on-disk tree. Each call searches both again from the cursor's position, so objects may
+ * move between the two at any time without being missed.
  */
 
 enum { READ_AHEAD = 8 }; /* leaves */

@@ -1,7 +1,10 @@
 /*
- * The side of the store that answers questions: look-ups, listings and counters. An object is
- * *resident* if the index has it, in the ring or frozen. The index hides the tree's entry of a
- * resident object, and of one that was purged since.
+ * The store's internal interface for queries: look-ups, listings and counters.
+ *
+ * An object is *resident* if the in-memory index has it. Either its records are in the log (the
+ * *ring*), or it is *frozen*: a checkpoint is moving it into the on-disk tree. The index *hides*,
+ * or overrides, the tree's entry of a resident object, and of an object that was purged since the
+ * entry was written.
  */
 
 #ifndef STORE_INDEX_LOOKUP_H

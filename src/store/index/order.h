@@ -1,6 +1,7 @@
 /*
- * An ordered set of resident objects, at about six bytes each: a sorted array of chunks. A chunk is
- * itself sorted only when it is read or split, so an insertion rarely touches other objects.
+ * An ordered set of resident objects (those in the in-memory index), at about six bytes each. It is
+ * a sorted array of chunks of object handles. A chunk is itself sorted only when it is read or
+ * split, so an insertion rarely touches other objects.
  */
 
 #ifndef STORE_INDEX_ORDER_H

@@ -1,8 +1,10 @@
 /*
- * Resident objects by PG. A new one first joins an unsorted array, which costs a write next to
- * nothing. It is sorted in when the array gets long, or the PG is listed.
+ * Groups the resident objects (those in the in-memory index) by placement group (PG). A new object
+ * first joins its PG's unsorted array, which costs a write next to nothing. It moves into the PG's
+ * ordered sets (order.h) when the array gets long, or the PG is listed.
  *
- * A PG exists here while it has an object, resident or not, or an unknown range.
+ * A PG exists here while it has an object, resident or not, or an unknown range: keys whose index
+ * page was lost (paged/unknown.h).
  */
 
 #ifndef STORE_INDEX_PGS_H

@@ -1,6 +1,10 @@
 /*
- * Where objects belong: the lanes of each pool (paged/key.h), and how many entries each lane has.
- * An entry's PG is always computed, so a split or its undoing changes only the pool (T15).
+ * Computes an object's placement group (PG) and its keys in the on-disk tree, from the parameters
+ * of its pool. It also counts the tree's entries in each *lane*, a slice of the pool's placement
+ * hash (paged/key.h).
+ *
+ * An entry's PG is always computed, never stored. So splitting a PG, or undoing a split, changes
+ * only the pool's parameters (rule T15 in docs/design/paged-index.md).
  */
 
 #ifndef STORE_INDEX_PLACEMENT_H

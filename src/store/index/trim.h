@@ -1,9 +1,14 @@
 /*
- * Forgetting tombstones (store_trim()). The newest one that may go stays: it says how much this store
- * has seen, in case another still has what was deleted. One of an image that is gone displaces no
- * other, since it does not say what others must have seen.
+ * Removes the tombstones (records of deletions) of a PG up to a given version, the *floor*: see
+ * store_trim().
  *
- * So trimming goes in passes: each drops what is older than the newest that its predecessor met.
+ * The newest tombstone at or below the floor is kept. Its version shows how far this store has
+ * come, in case another replica still has a deleted object. A tombstone of a deleted image never
+ * takes that role from a tombstone of an existing image, since it does not show what other replicas
+ * must have seen.
+ *
+ * So trimming works in passes: each drops the tombstones that are older than the newest one that
+ * the previous pass found.
  */
 
 #ifndef STORE_INDEX_TRIM_H

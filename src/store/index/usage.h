@@ -1,6 +1,9 @@
 /*
- * Counters by image. Each object is either resident or *paged out*: only in the tree. The *stored*
- * counters are those of the tree that is published next, including entries that the index hides (T5).
+ * Counts the objects, tombstones and slots of each image.
+ *
+ * Each object is either *resident*, in the in-memory index, or *paged out*: only in the on-disk
+ * tree. The *stored* counters describe the tree that the next checkpoint publishes. They include
+ * entries that the index overrides with a newer state (rule T5 in docs/design/paged-index.md).
  */
 
 #ifndef STORE_INDEX_USAGE_H

@@ -1,4 +1,7 @@
-/* The objects of an inspected store: those in the log, and the tree's entries that they do not hide. */
+/*
+ * Finds and iterates over the objects of a store that is inspected offline. These are the objects
+ * in the log, and the entries of the on-disk tree that the log does not override.
+ */
 
 #include <errno.h>
 

@@ -1,4 +1,7 @@
-/* The pages of a paged store: the catalog and the space map as a start loads them, then the object tree. */
+/*
+ * Checks the index pages of a paged store that is inspected offline, and reports their damage. It
+ * loads the catalog and the space map as startup does, and then walks the object tree.
+ */
 
 #include <errno.h>
 #include <inttypes.h>

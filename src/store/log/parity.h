@@ -1,9 +1,11 @@
 /*
- * Parity in the ring of a paged store, so that one bad block does not cost the disk.
+ * Parity blocks in the circular log (the *ring*) of a paged store, so that one bad log block does
+ * not lose the whole disk.
  *
- * A parity block is numbered and chained like any other. It holds the XOR of the blocks before it,
- * its *group*. It always ends a batch, so it never cuts a record, and its header repeats that of the
- * block before. It can therefore be rebuilt bit for bit, too, and the chain is checked across it.
+ * A parity block holds the XOR of the blocks before it, its *group*. Like any other block, it has a
+ * number and the CRC of its predecessor (the *chain*). It always ends a batch of log writes, so it
+ * never splits a record, and its header repeats that of the previous block. So a parity block can
+ * be rebuilt bit for bit too, and the chain is checked across it.
  */
 
 #ifndef STORE_LOG_PARITY_H

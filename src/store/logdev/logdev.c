@@ -7,9 +7,12 @@
 #include "store/paged/geometry.h"
 
 /*
- * The log device of a store that serves. Writes are appended as room allows. Beside that go the rounds:
+ * The write path of a log device (logdev.h) while its store is open. Writes are appended to the
+ * ring on the fast device as space allows. Concurrently, *rounds* write the oldest blocks back to
+ * the disk, flush it, and record the ring's new tail in both checkpoint blocks:
  *
- *   NONE --much has come, or some has waited--> WRITING --> FLUSHING --> CHECKPOINT --> OTHER_CHECKPOINT --> NONE
+ *   NONE --the ring fills, or a timer expires--> WRITING --> FLUSHING --> CHECKPOINT
+ *        --> OTHER_CHECKPOINT --> NONE
  *
  * An error of either device fails the store.
  */

@@ -1,39 +1,45 @@
 /*
- * A log device: a fast device in front of a slow one. The store's own log stays on the slow one.
+ * A log device: a write-ahead log on a fast device, in front of a slow disk. The store's own
+ * metadata log stays on the disk.
  *
- * The store sees a device that writes through. Each write is copied into a ring in memory, and is done
- * when that part of the ring is durable on the fast device. Later, in *rounds*, the oldest blocks go from
- * memory to their places on the disk, sorted and joined. Until then, reads find them in memory. So the
- * fast device is only read by a start, and a disk whose log device is empty is a store like any other.
+ * The store sees a write-through device. Each write is copied into a ring buffer in memory, and
+ * completes when that part of the ring is durable on the fast device. Later, in *rounds*, the
+ * oldest blocks are written back from memory to the disk, sorted and merged. Until then, reads find
+ * them in memory. So the fast device is read only at startup, and a disk whose log device is empty
+ * is a store like any other.
  *
- * A disk can be its own log device, with the blocks between its first superblock and the store's ring. A write
- * then takes one transfer in place of two, to a place where the arm already is. Its checkpoints are the
- * first and the last of these blocks, so that a partition table written by mistake takes only one. A copy
- * of such a disk has its log device with it, so J4 and J5 do not find it out.
+ * A disk can be its own log device, using the blocks between its first superblock and the store's
+ * log. A write then takes one transfer instead of two, at the place where the disk's head already
+ * is. The two checkpoints are the first and the last of these blocks, so that a partition table
+ * written by mistake destroys only one. A clone of such a disk includes its log device, so J4 and
+ * J5 do not detect it.
  *
- * A paged store keeps index pages behind the ring, if the fast device is larger (paged/pages.h). Then it
- * needs that device even while the ring is empty.
+ * A paged store keeps index pages after the ring, if the fast device is larger (paged/pages.h). It
+ * then needs that device even while the ring is empty.
  *
- * On the fast device, in blocks: two checkpoints, written in turn, and then the ring. Block number n
- * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
+ * The fast device holds two *checkpoints*, blocks that record the ring's tail and are written in
+ * turn, and then the ring. Block number n lies at position n mod size. The ring holds *entries*: a
+ * header block and its data blocks. No entry wraps around the end. The byte offsets are:
  *
  *   checkpoint   0 "SKERRYLC"   8 nonce   16 count of checkpoints   24 tail   32 chain (4)
  *                36 size (4)    40 boots of the store (4)   44 mark (4)   48 blocks for pages
  *   header       0 "SKERRYLE"   8 nonce   16 its number   24 all before this number was durable
  *                32 chain (4)   36 blocks (4)   40 CRC-32 (IEEE) of the blocks (4)   48 their places on the disk
  *
- * Both end with their crc. `chain` is the crc of the header before. The nonce is in the superblock.
- * The checkpoints are its superblocks, and so the only blocks that are never encrypted.
+ * Both end with their CRC. `chain` is the CRC of the previous header. The nonce is in the store's
+ * superblock. The checkpoints are the log device's superblocks, and so its only blocks that are
+ * never encrypted.
  *
- *   J1 One transfer to the ring is under way at a time. So what was answered is a beginning of it.
- *   J2 The tail passes blocks when the disk has flushed them, and their places are used again when both
- *      checkpoints say so.
- *   J3 A start writes all from the tail on to the disk, up to the first entry that is not whole. If a later
- *      header says that this one was durable, the log device is damaged.
- *   J4 Then it begins a new chain, so that nothing behind that entry ever counts. That has the new boot
- *      number, so that no copy of the disk takes the log device for its own.
- *   J5 Each start gives first the log device and then the superblock a higher mark. So a copy of the log
- *      device from before the last start is refused.
+ *   J1 One write to the ring is in flight at a time. So the acknowledged writes are a prefix of
+ *      the ring.
+ *   J2 The tail passes blocks once the disk has flushed them. Their space is reused once both
+ *      checkpoints have the new tail.
+ *   J3 Startup writes all entries from the tail on to the disk, up to the first incomplete one. If
+ *      a later header says that this entry was durable, the log device is damaged.
+ *   J4 Startup then begins a new chain, so that nothing after that entry is ever replayed. The
+ *      chain has the new boot number, so that no clone of the disk takes the log device for its own.
+ *   J5 Each startup raises the *mark*, a counter, first on the log device and then in the
+ *      superblock. So a copy of the log device from before the last startup is refused.
  */
 
 #ifndef STORE_LOGDEV_LOGDEV_H

@@ -6,7 +6,11 @@
 #include "base/crc.h"
 #include "base/crc32c.h"
 
-/* The log device in memory: which blocks it has, their headers, and the order in which they leave. Pure. */
+/*
+ * The in-memory side of a log device (logdev.h): the table that finds the newest contents of a disk
+ * block, the encoding of entry headers and checkpoints, and the order in which blocks are written
+ * back to the disk. Pure.
+ */
 
 #define CHECKPOINT_MAGIC 0x434c595252454b53ull /* "SKERRYLC" */
 #define ENTRY_MAGIC      0x454c595252454b53ull /* "SKERRYLE" */

@@ -8,7 +8,10 @@
 #include "store/claim.h"
 #include "store/crypt/xts.h"
 
-/* Making a log device, reading it, and emptying it into its disk. */
+/*
+ * Formats, opens and loads a log device (logdev.h), and replays its entries onto the disk. All of
+ * these calls block.
+ */
 
 /* Each block of a part that cannot be read is tried, which may take seconds. */
 enum { READ_BLOCKS = 256, DARK_PARTS_MAX = 2 };

@@ -1,9 +1,11 @@
 /*
- * The memory budget of a paged store: when a checkpoint is due, how fast writes may go meanwhile, and what
- * is left for the caches.
+ * The memory budget of a paged store. It decides when a checkpoint is due, how fast writes may go
+ * while one runs, and how much memory is left for the caches.
  *
- * The changes between two cuts are a *generation*. Memory and the log hold two at most, so each gets half
- * of what the budget allows. Only what is new counts: no write waits for memory that a checkpoint cannot release.
+ * A checkpoint moves the changes before its *cut*, a position in the log, into the on-disk tree.
+ * The changes between two cuts are a *generation*. Memory and the log hold at most two generations,
+ * so each gets half of what the budget allows. Only the memory that a generation has added counts,
+ * so no write waits for memory that a checkpoint cannot release.
  */
 
 #ifndef STORE_PAGED_BUDGET_H

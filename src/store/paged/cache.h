@@ -1,9 +1,13 @@
 /*
- * Pins, and the cache of clean objects and of absence. Its unit is the *family*: all layers of one
- * object. It mirrors the published tree wherever the index does not hide that, so the index and the
- * checkpoint need not know of pins.
+ * The cache of objects that were read from the on-disk tree (*clean* objects), and of the knowledge
+ * that an object does not exist. It also implements *pins*, which keep an object in memory while it
+ * is in use.
  *
- * What a peek or listing finds stays until its caller returns to the loop.
+ * The cache's unit is the *family*: all layers of one object. The cache matches the published tree
+ * wherever the in-memory index does not override that tree, so the index and the checkpoint need
+ * not know of pins.
+ *
+ * An object that a peek or a listing finds stays cached until the caller returns to the loop.
  */
 
 #ifndef STORE_PAGED_CACHE_H

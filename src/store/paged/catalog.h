@@ -1,6 +1,10 @@
 /*
- * Loads and stores placements, counters, unknown ranges and drops. A checkpoint encodes them all at one
- * moment, and writes the rows that differ from the published ones.
+ * Loads and stores the *catalog*, the second B+tree of a paged store. The catalog holds the
+ * placement parameters of pools and images, the usage counters, the key ranges of lost index pages
+ * (*unknown ranges*), and the writes that a startup has dropped. catalog_row.h has the formats.
+ *
+ * A checkpoint encodes all rows at one point in time, and writes those that differ from the
+ * published ones.
  */
 
 #ifndef STORE_PAGED_CATALOG_H

@@ -1,5 +1,7 @@
 /*
- * Rows of the catalog, pure. Sizes are in bytes; keys are big-endian and padded with zeros.
+ * Encodes and decodes the rows of the catalog, the B+tree with a paged store's metadata
+ * (catalog.h). Pure. The first byte of a key is its kind (enum key_kind). Sizes are in bytes; keys
+ * are big-endian and padded with zeros.
  *
  *   key                                            value
  *   5, root (4)                                    pool (4), kind (1: 0 undecided, 1 image, 2 volume)

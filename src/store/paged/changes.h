@@ -1,6 +1,12 @@
 /*
- * What the next object tree will lose and gain: the entries that were taken (T1), and the objects that
- * were frozen (T3).
+ * Collects the changes that the next checkpoint makes to the on-disk object tree. T1 and T3 are
+ * rules in docs/design/paged-index.md.
+ *
+ * The tree loses the entries that were *taken*: before a write changes an object of the tree, the
+ * object's old state, its *base*, is logged in a TAKE record (T1). The tree gains the objects that
+ * were *frozen*: the checkpoint has made them immutable, and removed them from the log, or *ring*
+ * (T3). *Publication* makes the new tree the current one. An object has these states, where a
+ * SHADOW hides the entry of a purged object:
  *
  *                     a write                      its turn: the base is saved
  *     only in the tree -------> CLEAN -------------------------------------------> RING --purged--> SHADOW

@@ -1,12 +1,17 @@
 /*
- * A checkpoint moves objects from the ring into the tree. Writes continue meanwhile.
+ * A checkpoint moves objects from the log (the *ring*) into the on-disk B+tree. Writes continue
+ * meanwhile. It begins at a log block, its *cut*, and *freezes* objects that have not changed since
+ * then: it makes them immutable until the tree has them. It then writes the new pages, and
+ * *publishes* them with a log block that points to them. T1 to T15 are rules in
+ * docs/design/paged-index.md.
  *
  *     IDLE --the queue is empty: cut--> FREEZING --> OBJECTS --> SPACE --> CATALOG --> PAGE --> FLUSHING
  *       ^                                  ^                                                       |
  *       |                        a start finds a cut (T9)                                      publication
  *       +------------------------------------------------------------------------- RELEASING <-----+
  *
- * Any error fails the store. Until the publication is durable, nothing names the new pages.
+ * Any error fails the store. Until the publication is durable, nothing on the disk points to the
+ * new pages.
  */
 
 #ifndef STORE_PAGED_CHECKPOINT_H

@@ -1,8 +1,9 @@
 /*
- * Changes to space rows, in memory. Pure, except for malloc().
+ * A *delta* collects, in memory, the changes to space rows: the pages with the bitmap of used slots
+ * and the sums of their checksums (row.h). Pure, except for malloc().
  *
- * Adding and removing a slot both flip its bit, so the order of changes does not matter. A scattered slot costs two bytes, a run
- * four, and no row more than its bitmap.
+ * Adding and removing a slot both flip its bit, so the order of changes does not matter. A
+ * scattered slot costs two bytes of memory, a run of slots four, and no row more than its bitmap.
  */
 
 #ifndef STORE_PAGED_DELTA_H

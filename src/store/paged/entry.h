@@ -1,5 +1,7 @@
 /*
- * The value of an object's entry in the tree, pure.
+ * Encodes and decodes the value of an object's *entry* in the on-disk tree: the object's version,
+ * and where its blocks are. Pure. The *span* reaches from its first block to its last, and a *run*
+ * is blocks in consecutive slots of the disk. Sizes are in bytes.
  *
  *   version (8), flags (1: 1 tombstone, 2 second checksums), shard (1), first block (1), span - 1 (1)
  *   a bitmap over the span of the blocks that are present, and one of those that begin a run

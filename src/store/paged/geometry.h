@@ -1,8 +1,9 @@
 /*
- * Changing the format, the ring, the size or the key slots of an open store (T14).
+ * Changes the *geometry* of an open store, as its superblocks describe it: the format, the extent
+ * of the log (the *ring*), the size, or the key slots (rule T14 in docs/design/paged-index.md).
  *
- * The superblocks are rewritten one at a time. A crash meanwhile may leave either geometry, so the
- * store does only what is right in both, until the last copy is durable.
+ * The superblocks are rewritten one at a time. A crash meanwhile may leave either geometry, so
+ * until the last copy is durable, the store does only what is correct in both.
  */
 
 #ifndef STORE_PAGED_GEOMETRY_H

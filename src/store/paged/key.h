@@ -1,10 +1,12 @@
 /*
- * Keys of the object tree, pure. Entries are ordered by (pool, lane, root image, object, layer), and
- * markers by (root image, layer, lane, object).
+ * The keys of the on-disk object tree. Pure. Each object has an *entry*, which holds its state, and
+ * a *marker*, an empty item by which the objects of one layer are found. Entries are ordered by
+ * (pool, lane, root image, object, layer), and markers by (root image, layer, lane, object).
  *
- * A PG holds the objects whose place (base/place.h) has some remainder modulo m * 2^j, where m is odd
- * and fixed for a pool. A lane is the place modulo m, followed by its low bits in reverse order. So
- * a PG is a range of lanes, a split halves that range, and no key ever changes (T15).
+ * An object's *place* is its placement hash (base/place.h). A PG holds the objects whose place has
+ * some remainder modulo m * 2^j, where m is odd and fixed for a pool. A *lane* is the place modulo
+ * m, followed by its low bits in reverse order. So a PG is a range of lanes, a split halves that
+ * range, and no key ever changes (rule T15 in docs/design/paged-index.md).
  */
 
 #ifndef STORE_PAGED_KEY_H

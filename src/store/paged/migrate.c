@@ -1,12 +1,14 @@
 /*
- * Turns a store of an earlier release into a paged one, while it serves.
+ * Converts the store of an earlier release, whose whole index is in its log (the *ring*), into a
+ * paged store, which keeps most of it in an on-disk tree. The store serves I/O meanwhile.
  *
  *     raise the version --> checkpoint --> shorten the ring --> done
  *                               ^                 |
  *                               +-----------------+  the ring is still too long
  *
- * The first checkpoint of a full disk may run out of pages (T10). Each shortening gives it more.
- * Nothing of this is stored: after a restart, the superblock shows what remains to be done.
+ * The first checkpoint of a full disk may exhaust the quota of index pages (rule T10 in
+ * docs/design/paged-index.md). Each shortening of the ring adds to that quota. The migration stores
+ * no progress of its own: after a restart, the superblock shows what remains to be done.
  */
 
 #include <stdlib.h>
@@ -59,7 +61,7 @@ bool migration_find_window(struct superblock *sb, uint64_t blocks, uint64_t tail
     return false;
 }
 
-/* As far as T11 allows. */
+/* Shortens the ring as far as it can while the reserve for a checkpoint's copies still fits (T11). */
 static bool migration_shorten_ring(struct store *s)
 {
     struct superblock next = s->super;

@@ -1,4 +1,7 @@
-/* Rules of the paged index that a test can leave out, to show that their absence is noticed. */
+/*
+ * Switches for mutation tests of the paged index. Each breaks one rule, so that a test can show
+ * that the defect is detected. T1 to T15 are the rules in docs/design/paged-index.md.
+ */
 
 #ifndef STORE_PAGED_MUTANTS_H
 #define STORE_PAGED_MUTANTS_H
@@ -9,19 +12,19 @@ enum paged_mutant {
     /* Taking, freezing and publishing */
     PAGED_MUTANT_NO_TAKE,            /* T1: the base is logged as a FULL */
     PAGED_MUTANT_NO_SHADOW,          /* T1: a purge uncovers the entry */
-    PAGED_MUTANT_TAIL_PASSES_TAKE,   /* T2 */
-    PAGED_MUTANT_TAIL_MOVES,         /* T2: during a checkpoint */
+    PAGED_MUTANT_TAIL_PASSES_TAKE,   /* T2: a TAKE does not hold the log's tail */
+    PAGED_MUTANT_TAIL_MOVES,         /* T2: the tail moves during a checkpoint */
     PAGED_MUTANT_FREEZE_WRITTEN,     /* T3: an object with a delta after the cut is frozen */
-    PAGED_MUTANT_FREEZE_DEDUPS,      /* T3 */
+    PAGED_MUTANT_FREEZE_DEDUPS,      /* T3: an object with dedup records is frozen */
     PAGED_MUTANT_FROZEN_CHANGES,     /* T3: the tree gets what was written since */
-    PAGED_MUTANT_TAKEN_ENTRY_STAYS,  /* T4 */
-    PAGED_MUTANT_NO_MARKER,          /* T4 */
-    PAGED_MUTANT_PUBLISH_UNFLUSHED,  /* T6 */
-    PAGED_MUTANT_PAGES_REUSED_EARLY, /* T7 */
+    PAGED_MUTANT_TAKEN_ENTRY_STAYS,  /* T4: the new tree keeps a taken entry */
+    PAGED_MUTANT_NO_MARKER,          /* T4: the tree's markers are not updated */
+    PAGED_MUTANT_PUBLISH_UNFLUSHED,  /* T6: pages are published without a flush */
+    PAGED_MUTANT_PAGES_REUSED_EARLY, /* T7: replaced pages are freed at the publication */
     PAGED_MUTANT_NO_REFREEZE,        /* T9: replay takes the TAKE of a resident object for a copy */
     PAGED_MUTANT_TORN_COPIES_STAY,   /* T9: batches of copies are like any others */
-    PAGED_MUTANT_TREE_EXCEEDS_QUOTA, /* T10 */
-    PAGED_MUTANT_NO_COPY_RESERVE,    /* T11 */
+    PAGED_MUTANT_TREE_EXCEEDS_QUOTA, /* T10: freezing ignores the page quota */
+    PAGED_MUTANT_NO_COPY_RESERVE,    /* T11: the ring keeps no space for a checkpoint's copies */
     PAGED_MUTANT_UNPACED,            /* writes use up their share at the start of a checkpoint */
     /* Changes of geometry (T14) */
     PAGED_MUTANT_GEOMETRY_AT_ONCE, /* no flush between the superblocks */
@@ -30,11 +33,11 @@ enum paged_mutant {
     /* Space */
     PAGED_MUTANT_BASE_KEEPS_SLOTS,    /* T5: the rows do not lose a base */
     PAGED_MUTANT_CATALOG_PAGES_FREE,  /* T5: a start does not mark the pages that are in no row */
-    PAGED_MUTANT_PAGES_BYPASS_LOGDEV, /* T6 */
-    PAGED_MUTANT_LOGDEV_PAGES_UNFLUSHED, /* T6 */
-    PAGED_MUTANT_DATA_TAKES_QUOTA,       /* T10 */
-    PAGED_MUTANT_BAD_ROW_IS_FREE,        /* T13 */
-    PAGED_MUTANT_REBUILD_WITHOUT_BASES,  /* T13 */
+    PAGED_MUTANT_PAGES_BYPASS_LOGDEV, /* T6: pages go straight to the disk */
+    PAGED_MUTANT_LOGDEV_PAGES_UNFLUSHED, /* T6: pages on the log device are not flushed */
+    PAGED_MUTANT_DATA_TAKES_QUOTA,       /* T10: data may use the slots kept for pages */
+    PAGED_MUTANT_BAD_ROW_IS_FREE,        /* T13: an unreadable row's slots count as free */
+    PAGED_MUTANT_REBUILD_WITHOUT_BASES,  /* T13: rebuilt rows omit the logged bases */
     PAGED_MUTANT_SCRUB_UNOWNED,          /* scrub sums up slots that wait to be free */
     /* Look-ups and listings */
     PAGED_MUTANT_STALE_CACHE,       /* a publication leaves cached entries as they were */
@@ -43,7 +46,7 @@ enum paged_mutant {
     PAGED_MUTANT_RUN_IGNORES_TREE,  /* only resident objects end an empty run */
     PAGED_MUTANT_TRIM_NEWEST,       /* the newest tombstone of the tree goes too */
     PAGED_MUTANT_SHARED_LANE,       /* T15: a listing takes all entries of its lanes */
-    PAGED_MUTANT_LOST_IS_ABSENT,    /* T12 */
+    PAGED_MUTANT_LOST_IS_ABSENT,    /* T12: a lost page's objects count as absent */
     PAGED_MUTANT_LOSS_IS_FORGOTTEN, /* T12: the catalog does not store unknown ranges */
     PAGED_MUTANT_RESOLVE_ALL,       /* T12: one PG resolves a range for all */
     PAGED_MUTANT_COUNT

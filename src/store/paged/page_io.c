@@ -4,14 +4,17 @@
 #include "store/paged/space_internal.h"
 
 /*
- * Transfers of pages. Reads start at once. Writes and flushes start in the store's step, which runs only under the lease (S14).
+ * Reads, writes and flushes index pages. Reads start at once. Writes and flushes start in the
+ * store's step, which runs only while the store holds the disk's write lease (store/claim.h).
  *
- * A flush of the disk takes turns with those of the ring. The kernel reports a failed write-back to one flush only, so the other
- * would vouch for what was lost.
+ * A flush of pages on the disk takes turns with the flushes of the log. The kernel reports a failed
+ * write-back to one flush only, so a concurrent one would report lost data as durable.
  *
- * An unreadable page is given up for good (T12, T13), so a read error counts only between two successful *probes* of other blocks.
- * A device that answers no probe fails the store instead, which may serve again when the device is back.
+ * An unreadable page is given up permanently (rules T12 and T13 in docs/design/paged-index.md). So
+ * a read error counts only between two successful *probes*, which are reads of other blocks. If the
+ * device completes no probe, the store fails instead, and may serve again when the device is back.
  */
+
 enum { READ_ATTEMPTS = 2, PROBES = 3 };
 
 enum request_kind { REQUEST_READ, REQUEST_WRITE, REQUEST_FLUSH };

@@ -139,7 +139,7 @@ int pages_found(struct store *s, const struct tree_address *a)
     return 0;
 }
 
-/* ---- T7 ---- */
+/* ---- Freeing replaced pages, once the new checkpoint is known to be durable (T7) ---- */
 
 static void settle_written(struct space_device *d, uint64_t number)
 {

@@ -1,6 +1,9 @@
 /*
- * Where index pages go, and their way to and from the devices. In order of preference, a page gets a slot on the log device behind
- * its ring, in a zone of the disk, or among the data. The quota (T10) guarantees one.
+ * Allocates slots (blocks of a device) for index pages, and reads and writes those pages.
+ *
+ * In order of preference, a page gets a slot on the log device after its ring, in a *zone* (an area
+ * of the disk that is kept for pages), or among the data. Data must leave a quota of slots to
+ * pages, so there is always one (rule T10 in docs/design/paged-index.md).
  */
 
 #ifndef STORE_PAGED_PAGES_H

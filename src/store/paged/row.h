@@ -1,14 +1,18 @@
 /*
- * A space row: which slots of seven groups are used, and the sums of their checksums (sums.h). Data and the pages of the object tree
- * have separate rows (T5). Pure.
+ * The format of a *space row*, one page of the on-disk allocation map. For each of seven groups of
+ * 4,096 slots, it has a bitmap of the used slots and the sums of their checksums (scrub/sums.h).
+ * Data and the pages of the object tree have separate rows. Pure.
  *
- * A row is one page, whose checksums are in its address:
+ * The page's own checksums are in the address that points to it. The layout, in bytes:
  *
  *     0  "SKSR"    4  kind (4)    8  row number (8)    16  reserved
- *    64  for each group: bitmap (512), sum of CRC-32Cs (4), sum of second checksums (4), slots (2), slots without a second checksum (2)
+ *    64  for each group: bitmap (512), sum of CRC-32Cs (4), sum of second checksums (4), slots (2),
+ *        slots without a second checksum (2)
  *
- * The catalog finds it. The key is 3 for data or 4 for pages (1) and the row number (8, big-endian). The value is the page's address, or empty if the
- * row is invalid (T13). A row that the catalog lacks has no slot in use.
+ * The catalog (catalog.h) points to each row. The key is 3 for data or 4 for pages (1), and the row
+ * number (8, big-endian). The value is the page's address, or empty if the row is *invalid*: a
+ * checkpoint could not read it. A row that the catalog lacks has no slot in use. See rules T5 and
+ * T13 in docs/design/paged-index.md.
  */
 
 #ifndef STORE_PAGED_ROW_H

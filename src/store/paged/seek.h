@@ -1,7 +1,8 @@
 /*
- * Searches of the object tree for callers that keep no state in the store, such as a cursor that
- * comes from the wire. A search that misses runs on by itself, and its answer is kept for whoever
- * asks the same again. So a caller makes progress however small the page cache is.
+ * Searches of the on-disk object tree for callers that keep no state in the store, such as a
+ * listing whose cursor comes from the network. A search that misses the page cache continues in the
+ * background, and its result is kept for the next call with the same query. So a caller makes
+ * progress however small the page cache is.
  */
 
 #ifndef STORE_PAGED_SEEK_H

@@ -5,7 +5,11 @@
 
 #include "store/paged/space_internal.h"
 
-/* How a disk is divided among data, turnover and pages, and the accounts of its slots. */
+/*
+ * Sets up and reports a store's space accounting (space.h). It divides a disk's slots among data,
+ * index pages and *turnover*: a reserve that lets a write take new slots before its old ones are
+ * free.
+ */
 
 enum {
     TURNOVER_PARTS = 20, /* one part of the slots is kept for turnover */

@@ -1,8 +1,11 @@
 /*
- * Which slots are in use, across checkpoints and starts (T5, T13).
+ * Tracks which slots (blocks of a device) are in use, across checkpoints and restarts. See rules T5
+ * and T13 in docs/design/paged-index.md.
  *
- * The stored rows (row.h) describe the published tree. Objects that leave or enter it are noted as deltas (delta.h), which the next
- * checkpoint applies. So the slots in use are the rows, plus the deltas, plus the ring's objects, and a start reads no leaf.
+ * The stored allocation map, whose pages are the *space rows* (row.h), describes the published
+ * object tree. Objects that leave or enter that tree are recorded as deltas (delta.h), which the
+ * next checkpoint applies. So the slots in use are the rows, plus the deltas, plus the objects in
+ * the log (the *ring*), and startup reads no leaf of the tree.
  */
 
 #ifndef STORE_PAGED_SPACE_H
@@ -13,8 +16,9 @@
 
 /* For both formats: sets up store.space, store.slots and store.slots_capacity from the superblock, once a log device is loaded. */
 void space_init(struct store *s);
-void space_resize(struct store *s, const struct superblock *old); /* after any change of T14 */
-void space_free(struct store *s);                                 /* also without space_init() */
+/* After any change of the format, size or ring in the superblock (T14). */
+void space_resize(struct store *s, const struct superblock *old);
+void space_free(struct store *s);                  /* also without space_init() */
 uint64_t space_fixed_bytes(const struct store *s); /* memory that follows the disk's size */
 uint64_t space_delta_bytes(const struct store *s); /* memory that checkpoints release */
 void space_status(const struct store *s, struct store_status *out); /* used_bytes too */

@@ -1,4 +1,7 @@
-/* What the files behind space.h and pages.h share. */
+/*
+ * The private state of space accounting and page allocation, shared by the files that implement
+ * space.h and pages.h.
+ */
 
 #ifndef STORE_PAGED_SPACE_INTERNAL_H
 #define STORE_PAGED_SPACE_INTERNAL_H

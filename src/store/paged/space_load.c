@@ -6,10 +6,13 @@
 #include "store/paged/space_internal.h"
 
 /*
- * A start marks the slots in use. It reads the stored rows in disk order, and joins neighbours into one transfer.
+ * Loads the allocation map at startup, and marks the slots in use. It reads the map's pages, the
+ * space rows (row.h), in disk order, and merges adjacent ones into one transfer. The slots of a row
+ * that cannot be read are *in doubt*, and count as used. space_rebuild.c does the rebuilding:
  *
  *     READING --the rows contradict the log, or leave too much in doubt--> REBUILDING
  */
+
 enum {
     LOAD_READS = 32,
     LOAD_READ_ROWS = 16,

@@ -6,12 +6,16 @@
 #include "store/paged/space_internal.h"
 
 /*
- * T13: marks the slots in use by walking the object tree. Entries that a TAKE hides are left out: their leaf may be lost, and the
- * log describes them anyway.
+ * Rebuilds the allocation map at startup by walking the object tree, when the stored space rows
+ * (row.h) cannot be trusted (rule T13 in docs/design/paged-index.md). The walk skips entries that a
+ * TAKE record in the log overrides: their leaf may be lost, and the log describes them anyway.
  *
- * A second bitmap would exceed the memory budget. But no data moves until the next checkpoint is published, so that takes its data rows
- * from the allocator. Their delta removes the pages and the ring's objects, and adds the bases since the cut.
+ * A second bitmap would exceed the memory budget. But no data moves until the next checkpoint is
+ * published, so that checkpoint takes its data rows from the allocator's bitmap. A delta (delta.h)
+ * corrects them. It removes the index pages and the objects in the log, and adds the *bases*, or
+ * old states, that TAKE records have saved since the checkpoint began.
  */
+
 enum { REBUILD_READ_AHEAD = 32 };
 
 void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *wake)

@@ -8,14 +8,19 @@
 #include "store/paged/space_internal.h"
 
 /*
- * T13: recomputes the invalid rows by a walk of the object tree, while writes and checkpoints continue.
+ * Recomputes *invalid* space rows (row.h), the pages of the allocation map that a checkpoint could
+ * not read. It walks the object tree while writes and checkpoints continue (rule T13 in
+ * docs/design/paged-index.md).
  *
  *     WALKING --every data slot is accounted for--> COMPLETE --a checkpoint reaches its rows--> WRITING
  *
- * A *draft* follows the same changes as its row's deltas, and the walk adds the slots that no change has touched. Those have had one
- * owner in every tree since the repair began, so the walk meets them. Nothing is stored before that checkpoint, and the allocator
- * is left alone: slots in doubt become free at the next start.
+ * A *draft* is the new contents of one such row. It receives the same changes as the row's deltas,
+ * and the walk adds the slots that no change has touched. Those slots have had the same owner in
+ * every tree since the repair began, so the walk finds them. Nothing is stored before the
+ * checkpoint that writes the drafts. The allocator is not changed: slots that it counts as used
+ * only because their row was unreadable become free at the next startup.
  */
+
 enum {
     REPAIR_ROWS_MAX = 1024, /* 7 MiB of drafts */
     REPAIR_STEP = 32,       /* pages */

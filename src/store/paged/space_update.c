@@ -5,12 +5,15 @@
 #include "store/paged/space_internal.h"
 
 /*
- * A checkpoint applies the deltas to the stored rows, several at a time:
+ * The step of a checkpoint that updates the on-disk allocation map. It applies the deltas (delta.h)
+ * to the stored space rows (row.h). Several jobs run at a time, each for one row:
  *
  *     IDLE --a stored row--> READING --> WRITING --> IDLE
  *
- * A new row needs no read, and an empty one no write. One that cannot be read becomes invalid (T13).
+ * A new row needs no read, and an empty one no write. A row that cannot be read is marked as
+ * invalid, until space_repair.c recomputes it (rule T13 in docs/design/paged-index.md).
  */
+
 enum {
     UPDATE_JOBS = 32,
     UPDATE_STEP = 256, /* changed rows that one step looks at */

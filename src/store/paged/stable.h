@@ -1,8 +1,11 @@
 /*
- * The stable versions of PGs, which a paged store keeps in its log for the OSD (store_set_stable()).
+ * Keeps the stable version of each PG in the log of a paged store, for the OSD
+ * (store_set_stable()). Every write up to a PG's *stable version* is permanently on all of its
+ * in-sync replicas.
  *
- * They are grouped into numbered sheets. A STABLE record replaces one whole sheet, and its first pair
- * is PG 0 with the sheet's number. A record of another history empties all sheets.
+ * The pairs of PG and version are grouped into numbered *sheets*. A STABLE record replaces one
+ * whole sheet, and its first pair is PG 0 with the sheet's number. A record of another history of
+ * the cluster (net/history.h) empties all sheets.
  */
 
 #ifndef STORE_PAGED_STABLE_H

@@ -1,4 +1,7 @@
-/* Opens a store's two trees on its devices, and loads the published checkpoint at a start. */
+/*
+ * Opens a store's two B+trees, the object tree and the catalog, on its devices. At startup, it
+ * loads their roots and the catalog from the last published checkpoint.
+ */
 
 #ifndef STORE_PAGED_TREES_H
 #define STORE_PAGED_TREES_H

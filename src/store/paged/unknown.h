@@ -1,10 +1,14 @@
 /*
- * Unknown, never absent (T12). A bad page of the object tree is declared *lost*: it counts as empty,
- * and each PG that may have had entries in it gets an unknown range. So do its markers.
+ * Handles the loss of pages of the object tree. The objects that such a page may have described
+ * must count as unknown, never as absent (rule T12 in docs/design/paged-index.md).
  *
- * LOST records take effect in memory before they are durable. That is safe, because they precede
- * the record of any repair in the log. Only the last one of a page names it, so that no start finds
- * the page empty without all its ranges.
+ * A bad page is declared *lost*: it counts as empty, and each PG that may have had entries in it
+ * gets an *unknown range* of keys, until the PG is repaired. The page's markers (key.h) get an
+ * unknown range too.
+ *
+ * The ranges are logged in LOST records, which take effect in memory before they are durable. That
+ * is safe, because they precede the record of any repair in the log. Only the last LOST record of a
+ * page names the page, so that no startup treats the page as empty without having all its ranges.
  */
 
 #ifndef STORE_PAGED_UNKNOWN_H

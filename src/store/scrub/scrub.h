@@ -1,5 +1,7 @@
 /*
- * The two workers of scrub.c, which sets their pace. Each step does a limited amount of work, and starts one read at most.
+ * The two workers of the background scrub. One checks a group of slots against its checksums, and
+ * the other finds the bad blocks in groups that failed. scrub.c sets their pace. Each step does a
+ * limited amount of work, and starts at most one read.
  */
 
 #ifndef STORE_SCRUB_SCRUB_H

@@ -6,9 +6,15 @@
 #include "store/scrub/scrub.h"
 
 /*
- * The *members* of a group are the slots that its sums cover when the check begins (sums.h). Their checksums are kept until the end,
- * since any member may still be struck off. A mismatch costs a walk of the index, so it has to occur twice.
+ * Scrubs one group of 4,096 slots: reads its used slots in disk order, and compares their checksums
+ * with the group's sums (sums.h).
+ *
+ * The *members* of the group are the slots that its sums cover when the check begins. A write may
+ * free any member meanwhile, which removes it from the check. So the members' checksums are kept,
+ * and added up only at the end. A mismatch costs a walk of the index, so it counts only if it
+ * occurs twice.
  */
+
 enum {
     READ_BLOCKS = 256,
     GAP_BLOCKS = 16, /* without an arm, a longer gap ends a read */

@@ -7,11 +7,16 @@
 #include "store/index/walk.h"
 
 /*
- * Nothing maps a slot to its owner. So the search visits every page and object, and reads what they have in the *suspect* groups.
- * Pages come first, since their addresses are known without reading a leaf.
+ * Finds and reports the bad blocks and index pages in *suspect* groups of slots: those that scrub
+ * could not verify by their checksum sums.
+ *
+ * Nothing maps a slot to its owner. So the search visits every page and object, and reads those of
+ * their blocks that lie in a suspect group. Pages come first, since their addresses are known
+ * without reading a leaf.
  *
  *     OBJECT_PAGES --> CATALOG_PAGES --> ROW_PAGES --> CHECKPOINT_PAGE --> OBJECTS --> ENDED
  */
+
 enum {
     LOCATE_STEP = 512, /* pages or objects that one step looks at */
     READ_BLOCKS = 32,

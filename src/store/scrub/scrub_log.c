@@ -4,13 +4,16 @@
 #include "store/internal.h"
 
 /*
- * Only a start reads the log, and it refuses a disk for a bad block that parity cannot rebuild.
- * Unseen, such blocks would gather on all disks until a power failure shows them together. So the log
- * is read once a period, too.
- * While the store runs, its index has all that a bad block held: cleaning writes that anew (clean_past).
+ * Scrubs the store's metadata log: reads and verifies it once in each scrub period.
  *
- * The position is not kept, as a start has just read everything.
+ * Otherwise only startup reads the log, and it refuses a disk for a bad block that parity cannot
+ * rebuild. Undetected, such blocks would accumulate on all disks, until a power failure exposes
+ * them together. While the store runs, its in-memory index has everything that a bad block held. So
+ * scrub sets store.clean_past, and log cleaning writes those records again.
+ *
+ * The scrub's position is not stored, because startup has just read the whole log.
  */
+
 enum {
     LOG_SCRUB_BLOCKS = 32,   /* of one read */
     LOG_SCRUB_READS_MIN = 4, /* in a period: a short log may grow */

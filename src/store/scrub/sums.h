@@ -1,9 +1,10 @@
 /*
- * For each group of slots, a weighted sum of the checksums of its blocks. Scrub compares it with what it reads, so it needs no
- * index to check a group.
+ * For each group of 4,096 slots (blocks of a device), a weighted sum of the checksums of its
+ * blocks. Scrub compares the sum with what it reads, so it needs no index to check a group.
  *
- * The checksums are unseeded, since scrub does not know a block's owner. The weight is odd, so one changed checksum always changes
- * the sum, and depends on the slot, so swapped blocks do too.
+ * The checksums are not seeded with the block's identity, since scrub does not know a block's
+ * owner. The weight is odd, so one changed checksum always changes the sum. It depends on the slot,
+ * so swapped blocks change the sum too.
  */
 
 #ifndef STORE_SCRUB_SUMS_H

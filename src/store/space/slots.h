@@ -1,7 +1,10 @@
 /*
- * The allocator: which blocks of a device are in use. Pure, except for malloc().
+ * The block allocator: a bitmap of the *slots*, the 4 KiB blocks of a device, that are in use.
+ * Slots form *groups* of SLOTS_GROUP, which are ranked by their free space. Pure, except for
+ * malloc().
  *
- * The groups of a *zone* are kept for index pages. To everything but slots_next_in_zone() they look full.
+ * A *zone* is a range of groups that is kept for index pages. To everything but
+ * slots_next_in_zone(), those groups look full.
  */
 
 #ifndef STORE_SPACE_SLOTS_H

@@ -1,9 +1,10 @@
 /*
- * Builds a tree from left to right, out of items and of subtrees that the old tree lends unchanged.
+ * Builds a new B+tree from left to right, out of items and of unchanged subtrees of the old tree.
  *
- * Each level collects up to two pages' worth, so that a long run of items fills its pages and a short
- * one splits evenly. Adjacent siblings that fit into one page are merged (T10), which makes siblings
- * of their children. So a page stays a draft in memory until it has a sibling on each side.
+ * Each level collects up to two pages' worth, so that a long run of items fills its pages and a
+ * short one splits evenly. Adjacent siblings that fit into one page are merged, which bounds the
+ * tree's size and makes siblings of their children. So a page stays in memory, as a *draft*, until
+ * it has a sibling on each side.
  *
  * Calls return 0, -EAGAIN (repeat it when the task runs), or an error that ends the update.
  */

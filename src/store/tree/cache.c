@@ -1,6 +1,7 @@
 /*
- * The page cache, and all I/O of its trees. Only its own task and blocking seeks evict pages, so what
- * a seek returns needs no reference.
+ * The page cache that a store's B+trees share, and all their reads and writes. Pages are evicted
+ * only by the cache's own task and by blocking searches (*seeks*), so a page that a seek returns
+ * needs no reference count.
  *
  * Transfers use a few aligned buffers, and pages are copied: malloc() would waste up to a page on each
  * aligned one, and a pool could not shrink with the budget.

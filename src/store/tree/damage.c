@@ -1,4 +1,7 @@
-/* The damaged pages of a tree, from their discovery until a tree without them is published (T12). */
+/*
+ * Tracks the damaged pages of a B+tree, from their discovery until a tree without them is
+ * published. README.md describes their states, under "Damage".
+ */
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* What the files of the tree share. */
+/* The private structs and functions that the files of the B+tree share. */
 
 #ifndef STORE_TREE_INTERNAL_H
 #define STORE_TREE_INTERNAL_H

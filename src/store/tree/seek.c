@@ -1,6 +1,9 @@
 /*
- * Searches. Each call descends from the root. A seek that has to wait holds its path and notes how far
- * it has come, so every read is progress, however small the cache is.
+ * Searches of the B+tree (*seeks*): for the next item, the newest item, or the next page.
+ *
+ * Each call descends from the root. A seek that has to wait for a read holds the pages on its path
+ * in the cache, and records how far it has come. So every read is progress, however small the cache
+ * is.
  */
 
 #include <errno.h>

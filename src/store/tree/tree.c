@@ -1,4 +1,7 @@
-/* A tree's life, and the publication of its roots. */
+/*
+ * Opens and closes a B+tree, and *publishes* a new root: makes it the one that readers see. It also
+ * lists the pages that an update has replaced, which leave the cache at the publication.
+ */
 
 #include <stdlib.h>
 

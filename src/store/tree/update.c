@@ -1,10 +1,11 @@
 /*
- * An update merges a sorted stream of changes with the published tree. It opens the pages that a change
- * or damage falls into, and passes their items and all other subtrees to the builder.
+ * Updates the copy-on-write B+tree: merges a sorted stream of changes with the published tree, the
+ * one that readers see. The update reads the pages that a change or known damage falls into, and
+ * passes their items and all other subtrees to the builder (builder.h).
  *
  *   RUNNING --the root is built, or an error--> DRAINING --no write is left--> done()
  *
- * Changes wait in a short queue, where each reads and holds the path to its leaf.
+ * Changes wait in a short queue, where each prefetches and holds the pages on the path to its leaf.
  */
 
 #include <errno.h>
