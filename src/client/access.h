@@ -1,10 +1,11 @@
 /*
- * Which clients may open an image, and may they write to it? By their address, or by the key that they
- * have shown (gw/nbd/tls.h). An image without a rule is for everybody. With one, whoever no rule means is
- * refused. The rule of a key goes first, then that of the smallest network.
+ * Access rules: which clients may open an image, and whether they may write to it. A rule names
+ * clients by their network address, or by the TLS key that they presented (gw/nbd/tls.h). An image
+ * without rules is open to everybody. Once it has a rule, a client that matches none is refused. A
+ * rule for the client's key takes precedence, and then the rule for the smallest network.
  *
- * A rule lies in the replicated state as a setting: "allow/IMAGE/WHO", where IMAGE is a number. It goes
- * with its image. Pure.
+ * A rule is stored in the cluster state as the setting "allow/IMAGE/WHO", where IMAGE is the
+ * image's ID, and is deleted with its image. All functions are pure.
  */
 
 #ifndef CLIENT_ACCESS_H

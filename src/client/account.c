@@ -1,13 +1,17 @@
 /*
- * Which image gets the next part of its lane. All handles of an image share an account, with a queue for
- * each kind of operation. Accounts take turns, an operation at a time.
+ * Fair scheduling of one pool's I/O among its images. A *part* is the piece of an operation that
+ * lies in one object, and a *lane* holds the parts of one pool (lane.c). All handles of an image
+ * share an *account*, with a queue for each kind of operation. Accounts are served round-robin, one
+ * operation at a time.
  *
- * A lane has twice the parts that one image may use, and shares them by the rule of base/share.h. An account
- * that is over its share leaves the rotation until it returns a part, so it costs the others no time.
+ * A lane has twice the parts that one image may use, and shares them by the rule of base/share.h.
+ * An account that is over its share leaves the rotation until it returns a part, so it costs the
+ * others no time.
  *
- * A part that waits for a PG that is down, or for a full window, is *stalled*, and no longer counts against
- * the lane. A stalled read or write does not count against its image either, whose other PGs keep their full
- * depth. Other operations have any number of parts, so theirs do.
+ * A part that waits for a PG that is down, or for a full window of sequence numbers, is *stalled*,
+ * and no longer counts against the lane. A stalled read or write does not count against its image
+ * either, whose other PGs keep their full queue depth. Other operations can have any number of
+ * parts, so their stalled parts do count against the image.
  */
 
 #include "client/internal.h"

@@ -9,15 +9,17 @@
 #include "client/journal.h"
 
 /*
- * Write-back (C11 to C14). A write is answered when it is in the journal, and is sent at once, unless an
- * earlier one to the same bytes is still there. Everything else *passes*: it waits for what the journal had
- * of its bytes when it came, and is then done as if there was no cache.
+ * The write-back cache of an image (C11 to C14 in README.md). A write is acknowledged once it is in
+ * the in-memory journal (journal.h). It is sent to the OSDs at once, unless an earlier overlapping
+ * write is still in the journal. Every other operation bypasses the cache (it *passes*): it waits
+ * for the overlapping writes that were in the journal when it arrived, and then runs as if there
+ * were no cache. Only a read that lies within the newest of those writes is served from memory.
  *
- *     WRITING --our epoch or client id has ended--> BROKEN --nobody else has written--> ASKING
- *        ^  ^-------------somebody may have: all is lost--+  ^------not given------------+ |
- *        +-------------------------------the pen is ours again-----------------------------+
+ *     WRITING --our epoch or client ID has ended--> BROKEN --nobody else has written--> ASKING
+ *        ^  ^----somebody may have: the writes are lost---+  ^-------refused--------------+ |
+ *        +-------------------------the write lease is ours again----------------------------+
  *
- * A cache that finds writes of an earlier process begins as BROKEN.
+ * A cache that finds writes of an earlier process in its journal starts as BROKEN.
  */
 
 enum { CACHE_AGAIN_MS = 1000 };

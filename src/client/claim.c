@@ -1,6 +1,8 @@
 /*
- * Images that one host has at a time (meta/apply/apply_lock.c). A hold's sessions share one claim, and the
- * last of them gives it back. Each newcomer has it asked for again, since an operator may have ended it.
+ * The client's side of claims. A *claim* is a host's lock on an image that only one host may use at
+ * a time (meta/apply/apply_lock.c). The sessions of a hold (hold.h) share one claim, which is
+ * released when the last of them ends. The claim is requested again for each new session, since an
+ * operator may have ended it.
  */
 
 #include "client/hold.h"

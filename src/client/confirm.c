@@ -5,9 +5,10 @@
 #include "meta/level.h"
 
 /*
- * C27. Every gateway writes to a volume, so none knows what a replica ought to have. It reads the local
- * one all the same, and asks the primary at the same time for a digest of the object. The data counts
- * if the replica's digest is the same. README.md has the argument.
+ * Reads from a local replica that the primary confirms (C27 in README.md, which has the argument).
+ * A volume has no write lease: every gateway writes to it, so no gateway knows whether a replica is
+ * current. The client reads the local replica anyway, and at the same time asks the primary for a
+ * digest of the object. It accepts the data only if the replica's digest is the same.
  */
 
 /* Below this, the question costs about as much as it saves. */

@@ -7,17 +7,20 @@
 #include "meta/level.h"
 
 /*
- * What is there in a range, and what has changed: all that an OSD knows of it without reading.
+ * Extent queries: which blocks of a range are allocated, and which have changed since a snapshot.
+ * OSDs answer from their index, without reading data.
  *
- * One object after the other is in one PG after the other, and after a *turn* in the first one
- * again. So a part asks about objects that are a turn apart, and is routed, sent and sent again as a read
- * is. An OSD may look at fewer objects than it was asked about: the part then goes on with the rest.
+ * Consecutive objects lie in consecutive PGs, and the pattern repeats after `op->turn` objects. So
+ * each part of the operation asks one PG about objects that are that far apart, and is routed, sent
+ * and retried like a read. An OSD may answer for fewer objects than it was asked about: the part
+ * then continues with the rest.
  *
- * The op's buffer has an entry for each object, as it comes from the OSD: two bitmaps (wire_osd.h).
- * The entries of a PG lie together.
+ * The operation's buffer has an entry for each object, as the OSD sent it: two bitmaps
+ * (net/wire_osd.h). The entries of one PG are adjacent.
  *
- * A PG that has none of its objects sends no entries, but says how far beyond the range that holds. If all
- * do so, the range grows: one op passes over a large hole.
+ * A PG that has none of the requested objects sends no entries, but says how far beyond the range
+ * it is empty too. If all PGs do so, the operation's range is extended, so that one operation skips
+ * a large hole.
  */
 
 struct layout {

@@ -4,19 +4,24 @@
 #include <stdlib.h>
 
 /*
- * How much is under way to one primary, or from it. Deadlines count from when a call is queued. With
- * more in flight than a slow link or disk gets done in that time, each call would be answered too late and
- * sent again, for ever; and primaries would blame their members for what waits in front of them.
+ * Congestion control: a window limits the bytes in flight to and from each primary. It is counted
+ * over *parts*, the pieces of operations that lie in one object each.
  *
- * So the window follows how long answers take: it doubles with each round of quick ones, grows by a
- * part with each round of others, and halves while they are late, down to a few parts.
+ * Deadlines count from when a call is queued. With more in flight than a slow link or disk
+ * completes in that time, every call would time out and be resent, forever. Primaries would also
+ * blame their replicas for the time that requests spend in queues.
  *
- * If nothing comes back at all, the parts in flight may wait for a disk that hangs, which the next ones do not
- * need. So after a while they are written off: they count no longer, and those in line get their turn.
+ * So the window follows the latency of replies. It doubles with each round of quick replies, grows
+ * by one part with each round of other timely ones, and halves while replies are late, down to a
+ * few parts.
  *
- * Parts for a PG that has left one unanswered have a window of their own, which may shrink to one part. So
- * a PG that is stuck holds up no other, and what is slower still gets less. In that line PGs take turns,
- * and in the other one images do.
+ * If no reply arrives at all, the parts in flight may be waiting for a hung disk that the queued
+ * parts do not need. So after a while they are *written off*: they no longer count against the
+ * window, and queued parts are sent.
+ *
+ * Parts for a *silent* PG, one that has left a part unanswered, have a separate window, which may
+ * shrink to one part. So a stuck PG delays no other PG, and one that is merely slow is still
+ * throttled. The queue of that window alternates between PGs, and the usual queue between images.
  */
 
 enum {

@@ -6,9 +6,13 @@
 #include "meta/level.h"
 
 /*
- * Layers that fold (osd/layers/fold.c) are gone from the state when nothing is left of them in any PG. Those
- * that are flattened (osd/layers/flatten.c) are cut off when they lack nothing in any PG. One node asks for
- * that: the one that leads the first PG of the image's pool. If two do, no harm is done.
+ * Completes merges and flattens of snapshot layers: asks the primaries whether they have finished,
+ * and then tells the cluster state.
+ *
+ * A layer that is being merged (`folds`, osd/layers/fold.c) is removed from the state when no PG
+ * has an object of it left. A layer that is being flattened (osd/layers/flatten.c) is detached from
+ * its parent when every PG has copied the inherited data. The node with the primary of the pool's
+ * first PG does the asking. It is harmless if two nodes do.
  */
 
 enum { FOLD_ASK_S = 3, FOLD_ASK_EACH_MS = 100, FOLD_AGAIN_MS = 200 };

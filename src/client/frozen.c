@@ -4,12 +4,16 @@
 #include "base/mutant.h"
 
 /*
- * C16. A conversion freezes an image, and then puts a copy in its place (meta/apply/apply_convert.c). No
- * fence ends the epoch in which it is frozen, so an OSD whose map is late serves it while others write
- * to the copy. Hence a read of a frozen image waits for a look that began after it. If the image is
- * still there then, it was the image at some moment of the read.
+ * Reads of an image that a pool conversion has frozen (C16 in README.md).
  *
- * Nobody but the conversion reads a frozen volume (V5).
+ * A conversion freezes an image, which makes it read-only, and then replaces it with a copy
+ * (meta/apply/apply_convert.c). No fence ends the epoch in which the image is frozen, so an OSD
+ * with an outdated map still serves the image while other clients write to the copy. Hence a read
+ * of a frozen image waits for a *look* that began after the read: a request to the leader that
+ * brings our map up to date. If that map still has the image, it had not been replaced at some
+ * point during the read.
+ *
+ * Volumes need no such wait: only the conversion reads a frozen volume (V5 in apply_convert.c).
  */
 
 enum { FROZEN_LOOK_S = 5 };

@@ -1,7 +1,11 @@
 /*
- * What the sessions of one image, host and front end share: a record and a claim. A hold compares what they
- * want with what the cluster was told, and sends the difference, one command at a time. It outlives them until
- * all is given back, so no session has to wait for a quorum in order to end.
+ * A *hold* is what a client's sessions (session.h) with the same image, host and front end share:
+ * one *record*, which tells the cluster that the image is open, and one *claim*, the host's lock on
+ * an image with `--writers one`.
+ *
+ * A hold compares what its sessions need with what the cluster was told, and sends the difference,
+ * one command at a time. It outlives its sessions until the record and the claim are released, so
+ * no session has to wait for a quorum in order to end.
  */
 
 #ifndef CLIENT_HOLD_H

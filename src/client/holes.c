@@ -9,22 +9,25 @@
 #include "meta/level.h"
 
 /*
- * Zeros over many objects: a new disk is formatted, a file is cut. Most of the objects may hold
- * nothing. So all OSDs that lead something are asked at once which of the next ones do, and zeros
- * are only sent to the others.
+ * Skips holes when a range of many objects is zeroed, as when a new disk is formatted or a file is
+ * truncated. Most of those objects may be *holes*, which have no data. So the client asks all of
+ * the pool's primaries at once which of the next objects are holes, and sends zeros only to the
+ * others.
  *
- * Nothing is missed. Only the primary of an object calls it a hole, as it answers a read, so it
- * knows of every write that was answered before we asked. Of an object that is being written it
- * says nothing, and nothing is known of those whose OSD does not answer, or is not asked: they get
- * zeros, which wait for whoever serves them, as any write does.
+ * No data is missed. Only an object's primary reports it as a hole, under the rules for a read, so
+ * it knows of every write that was acknowledged before the query. It does not report an object that
+ * is being written. Such objects, and those of an OSD that does not reply or is not asked, are
+ * zeroed by ordinary writes, which wait until their PG serves them.
  *
- * Ops take turns, so that one that zeroes much does not hold up one that has nothing to do. A turn
- * ends with what is known, or after TURN_PARTS requests. What is known also counts for ops that had
- * begun before the question: clients cut long ranges, and send some pieces at once.
+ * Operations take turns, so that one with much to zero does not delay one with nothing to do. A
+ * turn ends at the last object that the replies cover, or after TURN_PARTS requests. The replies
+ * are also valid for other operations that began before the query: users split long ranges, and
+ * send several pieces at once.
  *
- * Others send the next piece when the last one is done: 32,768 of them for a terabyte. If the first
- * two follow each other, the question is about as many of the next objects as there may be, and what
- * is known counts for a moment. README.md says why that is true, and when it ends.
+ * Other users send each piece only when the previous one is done: 32,768 pieces for a terabyte. So
+ * if the first two pieces are consecutive, the query covers as many of the next objects as it can,
+ * and its replies are reused for a short time. C10 in README.md says why that is safe, and when the
+ * reuse ends.
  */
 
 enum {

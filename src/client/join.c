@@ -6,12 +6,15 @@
 #include "base/prng.h"
 
 /*
- * A coded object takes one write at a time (E5), and less than a row has to be read first. So small writes that follow each
- * other would be no faster at any depth than one by one. Here those that would wait at the primary wait with us, and go as one
- * request (C18).
+ * Coalesces small sequential writes to an erasure-coded object (C18 in README.md).
  *
- * The first of them carries the others. These keep their names, which no OSD hears of unless the request is taken apart again.
- * The carrier has a spare name for that, as the primary remembers what it has refused.
+ * Such an object takes one write at a time (E5), and a write of less than a stripe must read old
+ * data first. So small sequential writes would be no faster at any queue depth than one by one.
+ * Writes that would wait at the primary wait here instead, and are sent as one request.
+ *
+ * The first of them, the *carrier*, is sent with the data of all. The others keep their sequence
+ * numbers, which no OSD sees unless the request is split up again. For that case the carrier has a
+ * spare sequence number, since the primary remembers the one that it has refused.
  */
 
 enum {

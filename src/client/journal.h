@@ -1,8 +1,9 @@
 /*
- * The writes of a cache (cache.c) as they lie in kept memory. A process may be killed between any two
- * stores: the next one finds each write whole or not at all.
+ * The journal of the write-back cache (cache.c): the layout of cached writes in memory that may
+ * outlive the process (io/keeper.h). A process may be killed between any two stores to that memory,
+ * and the next process finds each write whole or not at all.
  *
- * Writes have numbers, in the order in which they came. Room is given back in that order, too.
+ * Writes are numbered in the order of their arrival. Their space is freed in that order too.
  */
 
 #ifndef CLIENT_JOURNAL_H

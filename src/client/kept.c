@@ -8,8 +8,12 @@
 #include "client/journal.h"
 
 /*
- * How a handle gets at the journal of its image. If another process of this machine has it, the handle does without a
- * cache. But its caller may have been that of a process that has died, so it looks at what becomes of those writes.
+ * Opens an image's write-back journal (journal.h) for a handle, and reports lost writes to flushes.
+ * The journal is in *kept* memory, which may outlive its process (io/keeper.h).
+ *
+ * If another process on this machine has the journal, the handle works without a cache. But the
+ * handle's user may earlier have written through a process that has died. So the handle watches
+ * whether the writes in that journal reach the cluster or are lost.
  */
 
 enum { KEPT_MAX = 256, KEPT_AGAIN_MS = 20 };

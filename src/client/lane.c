@@ -3,12 +3,17 @@
 #include <stdlib.h>
 
 /*
- * A lane for each pool that is used. It stays as long as its pool, or it would number writes from the start again.
+ * Lanes. A *lane* is the client's state for one pool that it uses: its queues, and its windows of
+ * write sequence numbers. A lane lasts as long as its pool, since a new one would number writes
+ * from the start again.
  *
- * OSDs remember the names of writes for each PG. So each PG has a window of its own, and a write that hangs fills no other.
+ * OSDs deduplicate writes by sequence number, separately for each PG. So each PG has its own
+ * window, and a write that hangs fills no other PG's.
  *
- * In a split, objects take their records along, but an OSD's log still lists these under the parent, whose floor applies to them
- * after a restart. So the child shares its parent's window until no write uses that. Then both continue from the same number.
+ * When a PG is split, objects take their dedup records along. But an OSD's log still lists those
+ * records under the parent PG, whose floor (its lowest unacknowledged number) applies to them after
+ * a restart. So the child shares its parent's window until no write uses that window. Then both
+ * continue from the same number.
  */
 
 static struct client_window *lane_add_window(struct client_lane *l)

@@ -8,10 +8,12 @@
 #include "meta/level.h"
 
 /*
- * C17. Who has the pen of an image reads from the copy on its own node, so that nothing crosses the
- * network; and of a coded object from the one shard that has the data, so that nobody else is asked.
- * README.md has the argument. This is a shortcut, tried once: whatever goes wrong, the part
- * is read from the primary. A volume has no pen, so the primary confirms its near reads (confirm.c).
+ * Local ("near") reads, which bypass the primary (C17 in README.md, which has the argument).
+ *
+ * The client that holds an image's write lease (the *pen*) reads from the replica on its own node,
+ * so that no data crosses the network. In an erasure-coded pool, it asks only the shard that has
+ * the data. This is a shortcut, tried once: after any failure, the data is read from the primary. A
+ * volume has no write lease, so the primary confirms its local reads (confirm.c).
  */
 
 enum {

@@ -1,6 +1,6 @@
 /*
- * A client with a net of its own. Every loop that works with images has one: the gateways', that of
- * the volumes, a tool's.
+ * A client together with its own network endpoint (struct net). Every event loop that does image
+ * I/O has one: the loops of the gateways, of the volumes, and of a tool.
  */
 
 #ifndef CLIENT_NET_H

@@ -1,6 +1,7 @@
 /*
- * Notices about an image: settings that expire. So `skerry status` shows them on every node, even if this
- * host's own node is down, and forgets them if this process dies.
+ * Publishes *notices*: that an image has lost cached writes, or that its writes wait for space. A
+ * notice is a setting in the cluster state that expires. So `skerry status` shows it on every node,
+ * even if this host's own node is down, and it disappears if this process dies.
  */
 
 #include "client/internal.h"

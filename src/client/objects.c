@@ -4,7 +4,10 @@
 
 #include "base/crc32c.h"
 
-/* Which objects one PG has of an image. The question is routed, sent and sent again as a read is. */
+/*
+ * Lists the objects of an image that one PG has, a page at a time. The request is routed, sent and
+ * retried like a read.
+ */
 
 static_assert((int)CLIENT_OBJECTS_MAX == (int)WIRE_OBJECTS_MAX, "an answer fits");
 

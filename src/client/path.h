@@ -1,11 +1,12 @@
 /*
- * One of a host's paths to an image (R17). The cluster keeps one of them active at a time.
+ * One of an NVMe host's paths to an image (R17 in docs/design/DESIGN.md). The cluster keeps one of
+ * the host's paths active at a time.
  *
  *     STANDBY --vacant--> CLAIMING --granted--> DRAINING --older writes are over--> ACTIVE
  *        ^----refused--------+                     +-------another was promoted-------+--> LOST
  *
- * Promise: once a path is ACTIVE, no write of the host's earlier paths takes effect. Its handle may then
- * read and take the pen. LOST is final.
+ * Promise: once a path is ACTIVE, no write of the host's earlier paths takes effect. Its handle may
+ * then read, and take the image's write lease. LOST is final.
  *
  * Threading: the client's loop. Memory: the caller's, until client_path_is_closed().
  */

@@ -7,25 +7,31 @@
 #include "base/mutant.h"
 
 /*
- * The pen of an image (R15). A client has one pen for all its handles of the image.
+ * Takes and keeps an image's write lease, which the code calls the *pen* (R15 in
+ * docs/design/DESIGN.md). Only the client that holds the lease may write. Taking it begins a new
+ * image epoch, and fences the writes of earlier epochs. All of a client's handles of the image
+ * share one lease.
  *
- *   LOOKING --the map, and our id, are there--> TAKING --the fence is done--> HELD
- *      ^----------refused, or too late-------------+                           |
- *      +---------the map names another, or somebody has come, and asks---------+
+ *   LOOKING --we have a map and a client ID--> TAKING --the fence is done--> HELD
+ *      ^----------refused, or too late-----------+                            |
+ *      +--------the map names another holder, or a newly arrived user asks----+
  *
- *   LOOKING --the image has many writers--> SHARING --nobody relies on a pen any more--> LOOKING
+ *   LOOKING --the image has many writers--> SHARING --nobody relies on a lease--> LOOKING
  *
- * A handle that asks for the pen waits in `takes` until the pen is held, or until it is refused. It
- * is refused if its epoch ended before we took the pen: then the data it wants to write may be
- * older than what another client has written since. All handles here that write continue in each
- * epoch that we begin, unless they were cancelled: then the fence ends their writes (C26).
+ * A handle that asks for the lease waits in `takes` until the lease is held, or until the handle is
+ * refused. It is refused if its epoch ended before we took the lease: then the data that it wants
+ * to write may be older than what another client has written since. All of our writing handles
+ * continue in each epoch that we begin, unless they were cancelled: then the fence ends their
+ * writes (C26 in README.md).
  *
- * The pen of a closed image is taken for one attachment at a time (R16), and only that host's handles
- * continue. A handle is then outdated only by its own host, so the target of a live migration keeps
- * the handle that it opened while the source was writing.
+ * The lease of a closed image, which only its attached hosts may use, is taken for one attachment
+ * at a time (R16), and only that host's handles continue. A handle is then outdated only by its own
+ * host, so the target of a live migration keeps the handle that it opened while the source was
+ * writing.
  *
- * If the image has many writers, nobody gets the pen. But a moment ago somebody may have had it, and
- * may still believe what OSDs have promised (osd/pen.c). Handles wait until that is over.
+ * If the image has many writers, nobody gets the lease. But a client may have held it until just
+ * now, and may still rely on a primary's promise that the lease will not move (osd/pen.c). Handles
+ * wait until that promise has expired.
  */
 
 enum { PEN_FENCE_MS = 10000, PEN_AGAIN_MS = 5 };

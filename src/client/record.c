@@ -1,4 +1,8 @@
-/* What the cluster is told about the sessions of a hold (C20, C21). */
+/*
+ * Keeps a hold's *record* up to date: the row in the cluster state that says that the hold's
+ * sessions (hold.h) have an image open, whether they write, and whether they may have cached writes
+ * (C20 and C21 in README.md).
+ */
 
 #include "client/hold.h"
 

@@ -1,9 +1,11 @@
 #include "client/internal.h"
 
 /*
- * Journals that an earlier process has left are taken up although nobody opens their images (C15).
+ * Replays the write-back journals that an earlier process has left, even if nobody opens their
+ * images (C15 in README.md).
  *
- * It begins with a look: by a map from before the crash, writes might seem lost that are not.
+ * The client first brings its map up to date: by a map from before the crash, writes might seem
+ * lost that are not.
  */
 
 enum { RESUME_LOOK_S = 5, RESUME_AGAIN_MS = 500 };

@@ -7,14 +7,17 @@
 #include "base/mutant.h"
 
 /*
- * A read of an erasure-coded object from the shards themselves (E17), so that data crosses the
- * network once. All are asked at the same time: each OSD that has some of the range, and the primary.
+ * Reads an erasure-coded object directly from its shards, so that data crosses the network once
+ * (E17 in docs/design/DESIGN.md). A *row* is a stripe of one block on each shard. The client asks
+ * the primary, and each OSD that has some of the range, in parallel.
  *
- * Only the primary's answer binds, as that to any read does (R7). It names the version, and rows of
- * other OSDs count if they have the same name. This is a shortcut, tried once: whatever goes wrong,
- * the part is read through the primary, which waits, computes and mends.
+ * Only the primary's reply is authoritative, as for any read (R7). Each reply has a *name*, a
+ * digest of the layers and versions that it was read from, and the rows of other OSDs are accepted
+ * only if their name equals the primary's. This is a shortcut, tried once: after any failure, the
+ * range is read through the primary, which can wait, reconstruct and repair.
  *
- * If one shard has all of the range, who has the pen needs no word of the primary (C17, near.c).
+ * If one shard has the whole range, the holder of the image's write lease need not ask the primary
+ * (C17, near.c).
  */
 
 enum {

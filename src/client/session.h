@@ -1,14 +1,15 @@
 /*
- * One use of an image by a front end: a connection, a controller, a guest, a program's open, or a tool.
- * README.md has the rules (C19 to C25).
+ * A *session* is one use of an image by a front end: a connection, a controller, a guest, a
+ * program's open, or a tool. README.md has the rules (C19 to C25).
  *
  *     LOOKING --> SETTLING --> RECORDING --> CLAIMING --> OPEN --> DRAINING --> RELEASING --> CLOSED
  *        +-----------+------------+------------+---------------- refused ------------------------^
  *
- * While it is OPEN, the front end asks `throttle` before each request, takes the write lease before its first
- * write, and starts operations on `handle`.
+ * While the session is OPEN, the front end asks `throttle` before each request, takes the write
+ * lease before its first write, and starts operations on `handle`.
  *
- * Threading: the client's loop. Memory: the caller's, until it is CLOSED or the loop is dead. All zero is CLOSED.
+ * Threading: the client's loop. Memory: the caller's, until the session is CLOSED or the loop is
+ * dead. A zeroed session is CLOSED.
  */
 
 #ifndef CLIENT_SESSION_H

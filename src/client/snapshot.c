@@ -7,12 +7,14 @@
 #include "base/text.h"
 
 /*
- * Taking a snapshot (osd/layers/layers.c).
+ * Takes a snapshot, or clones a live image, with two commands to the cluster state (L2 in
+ * docs/design/DESIGN.md; osd/layers/layers.c):
  *
- *   its turn --> begun in the state --> every OSD has ended what was under way --> taken in the state
+ *   wait for our turn --> begin the attempt --> all OSDs drain their writes --> take the snapshot
  *
- * From the first entry on, no write gets a version, so the last one finds them all ended. If anything
- * goes wrong between, the attempt is given up, and its writes go on.
+ * After the first command, primaries give no new write of the image a version. So by the second
+ * command, every write that has a version is complete. If anything fails in between, the attempt is
+ * cancelled, and the writes that waited continue.
  */
 
 enum {

@@ -1,11 +1,13 @@
 /*
  * Operations that wait for space instead of failing with -ENOSPC.
  *
- * A refusal is final for that write's sequence number (C18), so a refused operation has nothing in
- * flight. It is parked, and later starts again from scratch. While refusals continue, one parked
- * operation per tick probes, in turn, so a full pool is not sent the whole backlog over and over.
- * After a tick without a refusal, all of them go.
- * The wait is published as a notice (notice.c).
+ * A refusal is final for that write's sequence number (C18 in README.md), so a refused operation
+ * has nothing in flight. It is parked, and later starts again from scratch. While refusals
+ * continue, the parked operations take turns, and only one is retried per tick, so a full pool is
+ * not sent the whole backlog over and over. After a tick without a refusal, all of them are
+ * retried.
+ *
+ * The wait is published for `skerry status` (notice.c).
  */
 
 #include "client/internal.h"

@@ -1,7 +1,8 @@
 /*
- * An image's rate limits. Each request takes time: a second divided by the requests, or bytes, that a second
- * may have. The next one starts when the time of those before it is over. Unused time is saved up, as far as
- * the limits allow. The users of a throttle take turns.
+ * Enforces an image's rate limits, in requests and bytes per second. Each request is charged a
+ * time: its count divided by the IOPS limit, and its size divided by the bandwidth limit. The next
+ * request starts when the time charged to earlier ones has passed. Unused time is saved up for
+ * bursts, as far as the limits allow. The users of a throttle take turns.
  *
  * Threading: one loop. Without limits, a request costs one test of `is_limited`.
  */

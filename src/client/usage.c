@@ -5,7 +5,10 @@
 
 #include "meta/level.h"
 
-/* Some layers at a time, all OSDs at once. */
+/*
+ * Asks the OSDs how many blocks they store of each of a list of layers, and adds up the replies.
+ * The layers go in batches, each to all OSDs that are up, in parallel.
+ */
 
 struct usage_ask {
     struct client_usage *usage;

@@ -1,4 +1,7 @@
-/* For whom operations wait that are under way. */
+/*
+ * Lists a client's I/O in progress for diagnostics: the age of each request, and the OSD that it
+ * waits for.
+ */
 
 #include "client/internal.h"
 

@@ -1,6 +1,7 @@
 /*
- * The arguments of the typed commands about backups (args.h). Those with `job` and `turn` come from a
- * worker, and are refused with -ECANCELED unless it is the job's newest.
+ * The arguments of the typed commands about backups (args.h). Those with `job` and `turn` come from
+ * a job's worker. `turn` numbers the job's workers, and a command is refused with -ECANCELED unless
+ * it comes from the newest.
  */
 
 #ifndef META_ARGS_BACKUP_H

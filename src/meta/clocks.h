@@ -1,14 +1,15 @@
 /*
- * How far apart the wall clocks of the nodes are. The cluster itself waits by other clocks, but
- * users see these: S3 judges signatures by them, and files get their times from them.
+ * Detects skew between the nodes' wall clocks. The cluster's own timeouts use other clocks, but
+ * users see these: S3 checks signatures against them, and files get their timestamps from them.
  *
- * The leader's answer to a heartbeat tells its time. That was read between the sending and the
- * answer, so a node knows how far it is ahead, give or take half of the time between. Its next
- * heartbeat says so. The leader compares all clocks with the one in the middle, which is right if
- * most of them are, and its answers name those that are more than a second off for certain.
+ * The leader's reply to a heartbeat carries the leader's time, which was read between the request
+ * and the reply. So a node knows how far its own clock is ahead, give or take half the round trip,
+ * and reports that in its next heartbeat. The leader compares all clocks with the median one, which
+ * is right if most clocks are. Its replies name the nodes that are certainly more than a second
+ * off.
  *
- * Threading: the control loop. Memory: 32 bytes a node, for as many as there may be. Pure: it is
- * told of time.
+ * Threading: the control loop. Memory: 32 bytes for each possible node. Pure: the caller passes the
+ * time in.
  */
 
 #ifndef META_CLOCKS_H

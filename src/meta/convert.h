@@ -1,6 +1,7 @@
 /*
- * What the state and `skerry pool convert` agree on. apply_convert.c has the rules of a conversion,
- * and transfer/pool_convert.c moves the data.
+ * Names and constants of a pool conversion, which the state machine and `skerry pool convert`
+ * share. apply/apply_convert.c has the rules of a conversion, and transfer/pool_convert.c moves the
+ * data.
  */
 
 #ifndef META_CONVERT_H

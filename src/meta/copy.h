@@ -1,6 +1,7 @@
 /*
- * A copy of a snapshot that was left to the cluster (`image copy --background`). The setting "copy/NAME" is its
- * *order*: what is to be copied, and how far that has come. transfer/image_copy_job.c has the rules.
+ * The record of a background copy of a snapshot, which the cluster carries out by itself
+ * (`image copy --background`). The setting "copy/NAME" is the job's *order*: what is to be copied,
+ * and how far the copy has come. transfer/image_copy_job.c has the rules.
  */
 
 #ifndef META_COPY_H

@@ -1,4 +1,7 @@
-/* What the state records for encrypted disks (store/crypt/README.md). */
+/*
+ * The names under which the cluster state records disk encryption: its master key's setting, and
+ * the tag of an encrypted OSD (store/crypt/README.md).
+ */
 
 #ifndef META_DISK_KEY_H
 #define META_DISK_KEY_H

@@ -1,8 +1,10 @@
 /*
- * What a client host may ask of a node's control endpoint, and of Raft. Whatever is not listed is refused.
+ * Restricts the requests that a client host, which maps images but runs no node, may send to a
+ * node's control endpoint and to Raft. Whatever is not listed is refused.
  *
- * The node that receives a command refuses the kinds that are for nodes, and stamps the others with the
- * host. Their scope is checked when they are applied (apply/apply_scope.c), so no rename can race it.
+ * The node that receives a command refuses the kinds that only nodes may submit, and stamps the
+ * others with the sending host. Whether their image is in the host's scope is checked when they are
+ * applied (apply/apply_scope.c), so no rename can race with that check.
  */
 
 #ifndef META_HOST_GATE_H

@@ -1,27 +1,27 @@
 /*
- * Feature levels: what a program must know to be a member of the cluster. A level brings kinds of
- * commands, columns of tables and messages; none of them is used before the cluster is at it.
+ * Feature levels: what a program must support to be a member of the cluster. Each level adds kinds
+ * of commands, columns of tables and messages. None of them is used before the cluster has reached
+ * that level.
  *
- * A program tells the highest level it knows as its protocol version, in the handshake of each
- * connection (NET_VERSION). The leader raises the cluster's when every node knows a higher one
- * (duties.c); it never falls. So until the last node has been upgraded, every node can go back to
- * the program that it had.
+ * A program announces the highest level that it supports as its protocol version, in the handshake
+ * of each connection (NET_VERSION). The leader raises the cluster's level when every node supports
+ * a higher one (leader/duties.c), and the level never falls. So until the last node has been
+ * upgraded, every node can go back to its previous program.
  *
  * Levels 1 to 4 (releases 0.1 to 0.4) are frozen: nothing may be added to them.
  *
  *   1   all of release 0.1
- *   2   pens of images (R15); images with many writers; nodes tell which program they run; OSDs say
- *       how much room they have, and where nothing is, and tell trims from zeros; S3 buckets and
- *       objects that everybody may read; OSDs and nodes leave the cluster, pools change; what a
- *       request asked for under its Idempotency-Key; connections between nodes are encrypted; each
- *       start of a node has a number that no copy of its directory has; tokens for one join;
- *       settings of the cluster, and what happened lately; heartbeats compare clocks; secrets of S3
- *       keys are sealed; classes and tags of OSDs, and pools that take only such; quotas;
- *       PGs are split; snapshots and clones of images, and what has changed between them; deleted
- *       images in the trash; images that are read-only or protected, and notes about them;
- *       erasure-coded pools, and pools that are converted; objects of more than 1 MiB;
- *       disks that are their own log devices; reads from a copy that does not lead;
- *       single blocks are fetched, and lost ones copied
+ *   2   write leases of images (R15); images with many writers; nodes report their version; OSDs
+ *       report their free space and their holes, and distinguish trims from zeros; public S3
+ *       buckets and objects; removing OSDs and nodes; changing pools; a record of the request
+ *       behind each Idempotency-Key; encrypted connections between nodes; a number for each start
+ *       of a node that no copy of its directory has; single-use join tokens; cluster settings and
+ *       events; comparing clocks in heartbeats; encrypted secrets of S3 keys; classes and tags of
+ *       OSDs, and pools that select by them; quotas; PG splits; snapshots and clones of images,
+ *       and the changes between them; the trash; read-only and protected images, and notes about
+ *       images; erasure-coded pools, and pool conversion; objects of more than 1 MiB; disks that
+ *       are their own log devices; reads from a replica that is not the primary; fetching single
+ *       blocks, and copying lost ones
  *   3   release 0.3: see the constants below, and docs/reference/formats.md
  *   4   release 0.4: likewise
  *   5   what came after release 0.4: likewise

@@ -1,4 +1,7 @@
-/* Seals hold text, so what is sealed is a random phrase, and the key is its SHA-256. */
+/*
+ * Creates, reads and re-encrypts master keys (master_key.h). net/seal.h encrypts only text, so the
+ * stored secret is a random phrase, and the key is the SHA-256 of that phrase.
+ */
 
 #include "meta/master_key.h"
 

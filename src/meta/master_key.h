@@ -1,6 +1,7 @@
 /*
- * A random key of the cluster, sealed (net/seal.h) in the setting `name`. A CA rotation only reseals it, so
- * whatever it protects stays as it is.
+ * A *master key* is a random key of the cluster, which is stored encrypted (*sealed*, net/seal.h)
+ * in the setting `name`. A CA rotation only re-encrypts the key, so the data that it protects stays
+ * as it is.
  */
 
 #ifndef META_MASTER_KEY_H

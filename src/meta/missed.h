@@ -1,14 +1,17 @@
 /*
- * Missed objects (E20): a shard has returned to a PG that had fewer than k, and the objects that were
- * written without it cannot be computed. Its OSD holds stand-ins for them (store/lost.h). Requests for
- * them wait until a disk with the real shards is back, or an operator accepts the loss.
+ * Records of *missed objects* (E20 in docs/design/DESIGN.md). When an OSD returns to an
+ * erasure-coded PG that had fewer than k shards, its shards of the objects that were written in its
+ * absence cannot be computed. It holds *stand-ins* for them: blocks that fail every read
+ * (store/lost.h). Requests for these objects wait until a disk with the real shards is back, or an
+ * operator accepts the loss.
  *
- * The setting "missed.POOL.NUMBER.OSD" records that. The PG's candidate creates the record before it
- * sends a stand-in. The OSD then counts its stand-ins into it, and deletes it when none is left.
- * A record quotes "missed-accepted.POOL", which each acceptance changes, so no acceptance covers objects
- * that are counted later.
+ * The setting "missed.POOL.NUMBER.OSD" records that. The primary that is activating the PG creates
+ * the record before it sends a stand-in. The OSD then counts its stand-ins into the record, and
+ * deletes the record when none is left. A record quotes "missed-accepted.POOL", which each
+ * acceptance changes, so no acceptance covers objects that are counted later.
  *
- * A record may also hold versions that were in flight (E19, osd/recovery/held.c).
+ * A record may also have a *hold*, which keeps the versions that were in flight from being
+ * committed (E19, osd/recovery/held.c).
  *
  * Pure. Threading: any.
  */

@@ -1,6 +1,7 @@
 /*
- * Background work that an OSD or a volume's owner has tried and cannot do. Nodes pass these on in their health reports,
- * so that any node can say why a job waits. Nothing is decided by them. Pure.
+ * An *obstacle* is the reason why an OSD or a volume's owner cannot do some background work that it
+ * has tried. Nodes pass obstacles on in their health reports, so that any node can say why a job
+ * waits. They are only shown, and decide nothing. Pure.
  */
 
 #ifndef META_OBSTACLES_H

@@ -1,9 +1,9 @@
 /*
- * Which program each node runs, for people. The leader hears it with heartbeats, and tells it with
- * its answers, to those that do not have the newest list. Programs of release 0.1 say nothing: they
- * are known by the level of their connection.
+ * The version of Skerry that each node runs, for display. The leader learns it from heartbeats, and
+ * sends the list in its replies to the nodes that lack the newest one. Release 0.1 reports no
+ * version, and is recognized by the feature level of its connection.
  *
- * Threading: the control loop. Memory: a few bytes a node.
+ * Threading: the control loop. Memory: a few bytes for each node.
  */
 
 #ifndef META_PROGRAMS_H

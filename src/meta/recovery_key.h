@@ -1,4 +1,8 @@
-/* What the state records for recovery from the data disks (rescue/README.md), from feature level 4. */
+/*
+ * The settings for rebuilding the cluster state from the data disks (rescue/README.md): the public
+ * recovery key, and the saved state from which the cluster was last rebuilt. They exist from
+ * feature level 4.
+ */
 
 #ifndef META_RECOVERY_KEY_H
 #define META_RECOVERY_KEY_H

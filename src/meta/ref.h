@@ -1,7 +1,8 @@
-/* 
- * Refs: "id:7" stands wherever the name of an existing image, snapshot or volume does. Numbers are
- * never reused, and no name has a colon. A pool conversion gives an image and its snapshots new
- * rows; their refs keep the numbers that they were created with.
+/*
+ * A *ref*, such as "id:7", names an existing image, snapshot or volume by its number, and is
+ * accepted wherever its name is. Numbers are never reused, and no name has a colon. A pool
+ * conversion gives an image and its snapshots new rows, but their refs keep the numbers that they
+ * were created with.
  */
 
 #ifndef META_REF_H

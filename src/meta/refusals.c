@@ -1,7 +1,8 @@
 /*
- * A refused connection usually means that a node's process has exited, and then nobody waits for its
- * leases (R7). But firewalls and proxies refuse too, so it only counts if the connections that we had
- * with the node agree. A node that stays up and keeps refusing is behind a broken link.
+ * Decides whether a refused connection means that a node's process has exited. Usually it does, and
+ * then nobody waits for the read leases of its OSDs (R7 in docs/design/DESIGN.md). But firewalls
+ * and proxies refuse too, so a refusal only counts if the state of our earlier connections with the
+ * node agrees. A node that stays up and keeps refusing is behind a broken link.
  */
 
 #include "meta/internal.h"

@@ -1,7 +1,7 @@
 /*
- * Hints to the leader that an OSD cannot be reached, from any loop of the process. A hint is taken
- * on the caller's loop and sent on the control loop. When all places are taken, many have been given
- * already, and one more is dropped.
+ * Sends the leader hints that an OSD cannot be reached, from any loop of the process. A hint is
+ * queued on the caller's loop and sent on the control loop. If all REPORTS_MAX slots are in use, a
+ * further hint is dropped, since many are on their way already.
  */
 
 #ifndef META_REPORTS_H

@@ -1,15 +1,15 @@
 /*
- * What the cluster's state holds for S3, besides access keys. Each is a setting.
+ * The settings that the cluster state holds for S3, besides access keys.
  *
- * The master key of SSE-S3 is random, and sealed like the secrets of access keys (net/seal.h). The
- * leader creates it with the first access key. Then the nodes confirm, in the order of their
- * numbers, that they have it. Nothing is encrypted before all have, so whichever node the cluster
- * is recovered from has the key.
+ * The master key of SSE-S3 is random, and stored encrypted like the secrets of access keys
+ * (net/seal.h). The leader creates it with the first access key. Then the nodes confirm, in the
+ * order of their IDs, that they have it. No object is encrypted before all have confirmed, so
+ * whichever node the cluster is recovered from has the key.
  *
- * The guard is a date that no compliance retention exceeds. While the setting exists, the buckets'
- * volume cannot be rolled back or deleted. Gateways only ever raise it, by compare-and-set. The
- * leader removes it once the cluster's time has passed it. From level 4 on, a space and the bucket
- * that raised it last follow the date.
+ * The *guard* is a date that no object's compliance retention exceeds. While that setting exists,
+ * the buckets' volume cannot be rolled back or deleted. Gateways only ever raise the date, by
+ * compare-and-set. The leader removes the setting once the cluster's time has passed the date. From
+ * level 4 on, the date is followed by a space and the bucket that raised it last.
  */
 
 #ifndef META_S3_H

@@ -1,9 +1,10 @@
 /*
- * What an operator can set for the whole cluster while it runs. One table says which settings there
- * are; checks, answers, help and docs/reference/settings.md are made of it.
+ * The settings that an operator can change for the whole cluster while it runs. One table lists
+ * them. Validation, API responses, help and docs/reference/settings.md are all derived from that
+ * table.
  *
- * A setting lies in the replicated state as text, under "config." and its name. A program that does
- * not know one passes over it. Each map has them as numbers: map_config().
+ * A setting is stored in the cluster state as text, under "config." and its name. A program ignores
+ * a setting that it does not know. Each map has the values as numbers: see map_config().
  *
  * Pure. Threading: any.
  */

@@ -4,14 +4,18 @@
 #include "net/budget.h"
 
 /*
- * What client requests hold at a primary is charged to their PG.
+ * Keeps stalled PGs from using up a primary's request slots, request memory and merge buffers. What
+ * a client request holds of these is charged to its PG.
  *
- * While a PG makes progress, only the net limits it, by leaving requests in their sockets. That is cheaper than refusing
- * data that has already arrived, but holds up all PGs alike. So a PG that is *stalled* gets only its share
- * (base/share.h) of two thirds of each resource. The last third is for the others, however many PGs are stalled.
+ * While a PG makes progress, only the network layer limits it, by leaving requests in their
+ * sockets. That is cheaper than refusing data that has already arrived, but holds up all PGs alike.
+ * So a PG that is *stalled*, because a member is down or late or a request is overdue, gets only
+ * its share (base/share.h) of two thirds of each resource. The last third is for the other PGs,
+ * however many are stalled.
  *
- * A write cannot be taken back once it has a version, so a timeout would tell too late. Instead, a member has to keep
- * proving that it is prompt. A wrong guess costs a client one retry.
+ * A write cannot be taken back once it has a version, so a timeout would detect a stall too late.
+ * Instead, a member has to keep proving that it acknowledges promptly. A wrong guess costs a client
+ * one retry.
  */
 
 enum {

@@ -7,21 +7,21 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * Which requests of clients come in. All that can be judged before a request waits for anything is
- * judged here, in this order:
+ * Admission of client requests. Everything that can be checked before a request waits is checked
+ * here, in this order (the rules are in docs/design/DESIGN.md, and I7 in README.md):
  *
  *   the request itself     it is well formed
- *   the PG and the client  this OSD leads the PG in the request's epoch; it knows the client, which
- *                          is not fenced; the image has such a range, and in this PG (I7)
- *   a retry                of what was executed, or is being executed, is not begun again (R10)
- *   the image's epoch      it is not over (R11)
- *   the image              clients may change it. No gateway decides this
- *   the object             it was not lost with a page of our index (T12)
- *   reads                  every member that is needed has granted a lease (R7)
- *   writes                 there is something to do, and room for it (R13)
+ *   the PG and the client  this OSD is the PG's primary in the request's epoch; the client is known
+ *                          and not fenced; the range is within the image, and in this PG (I7)
+ *   a retry                a write that was executed, or is in flight, is not begun again (R10)
+ *   the image's epoch      it has not ended (R11)
+ *   the image              clients may change it. This is not left to gateways
+ *   the object             it was not lost with a page of our index (T12 in paged-index.md)
+ *   reads                  every member that is needed has granted a read lease (R7)
+ *   writes                 the write changes something, and there is space for it (R13)
  *
- * A write that is let in is carried through: it gets a version, and no store may refuse it then. So
- * whatever a store could refuse it for is looked at here.
+ * An admitted write is carried through: it gets a version, and no store may refuse it then. So
+ * every reason for which a store could refuse it is checked here.
  */
 
 /* ---- Reads and writes: inline, for a read costs little more than this ---- */

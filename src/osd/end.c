@@ -3,11 +3,12 @@
 #include "osd/keep.h"
 
 /*
- * The end of an OSD that has failed, while its loop and its net go on, for the next one.
+ * Shuts down an OSD that has failed, while its loop and its network endpoint keep running for the
+ * next OSD.
  *
- * It serves nothing any more, but others still hold parts of its memory: the device, peers that
- * were asked something, the cluster's state. When all of them have let go, its feed of maps is
- * removed, which comes last because what is under way looks at the map.
+ * The OSD serves nothing any more, but others still refer to its memory: I/O on the device, calls
+ * to peers, and commands to the cluster state. When all of those have ended, its feed of maps is
+ * removed. That comes last, because operations in progress read the map.
  */
 
 static void end_on_feed_removed(struct map_feed *f)

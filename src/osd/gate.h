@@ -1,11 +1,12 @@
 /*
- * What a client host may ask of an OSD: I/O on the images in its scope, under its own client IDs.
+ * Restricts the requests that a client host, which maps images but runs no node, may send to an
+ * OSD: only I/O on the images in its scope, under its own client IDs.
  *
- * A request names an image, never a layer, so a clone reads through parents outside the scope. Any other
- * image gets the same answer as one that was deleted.
+ * A request names an image, never a layer, so a clone reads through parents outside the scope. Any
+ * other image gets the same answer as one that was deleted.
  *
- * A *pass* remembers, for one revision of the map, that a host may read an image (client 0) or write it
- * under a client ID. So plain reads and writes cost a few comparisons.
+ * A *pass* remembers, for one revision of the map, that a host may read an image (client 0) or
+ * write it under a client ID. So plain reads and writes cost a few comparisons.
  */
 
 #ifndef OSD_GATE_H

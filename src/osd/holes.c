@@ -6,17 +6,20 @@
 #include "osd/layers/scan.h"
 
 /*
- * Which objects of an image hold nothing? Whoever zeroes terabytes asks this, and then only sends
- * zeros to the others (client/holes.c).
+ * Tells a client which objects of an image are *holes*, which have no data. A client that zeroes
+ * terabytes asks this, and sends zeros only to the other objects (client/holes.c).
  *
- * "Nothing is there" is an answer to a read, and as binding: the primary says it under live leases
- * (R7), and not of an object that somebody uses. For what is in flight may be in our index and on
- * no other member yet, zeros too. An object that is not called a hole may be anything.
+ * Reporting a hole is as binding as the reply to a read. So the primary does it only under live
+ * read leases (R7 in docs/design/DESIGN.md), and never for an object that is in use: a write in
+ * flight, even of zeros, may be in our index and on no other member yet. An object that is not
+ * reported as a hole may hold anything.
  *
- * A store that may miss loads no object for this. Those without a marker in any layer are holes.
+ * A store whose index is not all in memory loads no object for this. It scans *markers*, the index
+ * keys that list objects by layer, and an object without a marker in any layer is a hole.
  *
- * Whoever has the pen of the image may believe the answer for a moment longer, if the pen stays (pen.c).
- * That is not said of an image with a snapshot, since a rollback asks nobody.
+ * The holder of the image's write lease may rely on the reply for a short time longer, if we
+ * promise that the lease stays (pen.c). An image with a snapshot gets no such promise, since a
+ * rollback does not wait for it.
  */
 
 enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */

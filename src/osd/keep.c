@@ -1,8 +1,12 @@
 /*
+ * Writes the disk's copy of the cluster state (keep.h), as a state machine:
+ *
  *   LOOKING --> BASE --> HEAD --> SWEEPING --> IDLE
  *
- * Each state goes through its objects one by one, and waits for an object's pin and then its write. Only a
- * new base needs BASE and SWEEPING. If space runs out, the sweep removes everything, beginning with the head.
+ * It looks at the existing head, writes the base, writes the head, and deletes obsolete objects.
+ * Each state goes through its objects one by one, and waits until an object is pinned in memory
+ * (pin.h) and then for its write. Only a new base needs BASE and SWEEPING. If space runs out, the
+ * sweep removes the whole copy, beginning with the head.
  */
 
 #include "osd/keep.h"

@@ -1,11 +1,14 @@
 /*
- * A disk keeps a sealed copy of the cluster's state (rescue/README.md) among its own objects. They belong
- * to no PG of the cluster, and are never replicated.
+ * Each disk keeps an encrypted copy of the cluster state, from which the cluster can be rebuilt
+ * (rescue/README.md). The copy is a *base*, which has all rows, and a *head*, which has the rows
+ * that differ from the base. Both are stored in objects that belong to no PG of the cluster, and
+ * are never replicated:
  *
  *   object 0              the head, which one write replaces. Its version is stamp << 1 | side
  *   1 + side * 256 + n    MiB number n of the base that the head needs
  *
- * A new base goes to the other side, so a crash leaves the old copy or the new one.
+ * There are two places (*sides*) for a base. A new base goes to the other side, so a crash leaves
+ * the old copy or the new one.
  */
 
 #ifndef OSD_KEEP_H

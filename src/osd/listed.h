@@ -1,9 +1,12 @@
 /*
- * LIST (wire.h): its question, the chunks and items of one member's answer, and where those of all members agree.
+ * Object lists, which the members of a PG exchange in activation (peering) and recovery: encodes
+ * the LIST request (wire.h), decodes the chunks and items of a member's reply, and finds the
+ * objects on which all members' lists agree.
  *
- * If no member has logged W, after a restart of all of them each lists whatever was written since the last activation,
- * which may be millions of objects, and nearly all of it is the same everywhere. So objects are put into groups by
- * their ids, and each member's part of a group is summed up. Only groups whose sums differ need a closer look.
+ * If all members have restarted and none has logged the stable version W, each lists whatever was
+ * written since the last activation. That may be millions of objects, nearly all of them the same
+ * everywhere. So objects are grouped by their IDs, and each member's entries in a group are summed
+ * up. Only groups whose sums differ are compared in detail.
  */
 
 #ifndef OSD_LISTED_H

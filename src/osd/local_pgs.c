@@ -3,8 +3,10 @@
 #include <string.h>
 
 /*
- * An OSD knows all PGs of the cluster, and in a large one has to do with few of them. Only these are looked at with each
- * tick and each map: those whose row names it, or in which something is still under way.
+ * Maintains `osd.ours`, the list of the PGs that concern this OSD: those whose row in the map names
+ * it, and those in which it still has work in progress. An OSD knows all PGs of the cluster, but in
+ * a large cluster takes part in few. So each tick visits only the listed PGs, and each new map only
+ * those and the PGs whose row has changed.
  */
 
 static bool row_names_us(const struct osd_pg *pg)

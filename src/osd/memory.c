@@ -1,4 +1,7 @@
-/* The store's memory budget: how large it is, from when it applies, and whether it suits the load. */
+/*
+ * Sets the store's memory budget, and detects when it is too small for the load. Also starts the
+ * store's migration to the paged index, from which on the budget applies.
+ */
 
 #include "osd/pg.h"
 

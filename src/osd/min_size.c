@@ -1,8 +1,9 @@
 #include "osd/pg.h"
 
 /*
- * Whether some OSDs are enough for a PG to go on with (R5, R6). min_size counts failure domains: while
- * a copy moves between two disks of a host, both are in S, and both are gone with that host.
+ * Decides whether a set of OSDs is enough for a PG to keep serving (R5 and R6 in
+ * docs/design/DESIGN.md). min_size counts failure domains, not OSDs: while a replica moves between
+ * two disks of a host, both are in the in-sync set, and both fail with that host.
  */
 
 static const struct map_pool *pool_of(const struct osd_pg *pg)

@@ -1,6 +1,6 @@
 /*
- * What clients' operations wait for: those under way, and the last that took long. Nothing is
- * measured for it that is not measured anyway.
+ * Reports what client operations wait for at this OSD: those in progress, and the most recent slow
+ * ones. It uses only times that are measured anyway.
  */
 
 #include "osd/pg.h"

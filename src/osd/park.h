@@ -1,12 +1,13 @@
 /*
- * Requests that wait for pages of the index.
+ * Parks requests that have to wait for pages of the store's index.
  *
- * Such a request is parked before anything has judged it, and is dispatched once its objects are
- * resident. To the protocol that is a delay in the network: epoch, fence, lease and dedup records are
- * all checked afterwards, and no activation has to wait for it.
+ * Such a request is parked before any check, and is dispatched once the index entries of its
+ * objects are in memory (*resident*). To the protocol that is a delay in the network: epoch, fence,
+ * lease and dedup records are all checked afterwards, and no activation has to wait for the
+ * request.
  *
- * A query about many objects finds out what it needs as it goes. Its handler suspends it, and runs
- * again from the top, with all its checks.
+ * A query about many objects finds out which ones it needs as it goes. Its handler suspends it, and
+ * later runs again from the top, with all its checks.
  */
 
 #ifndef OSD_PARK_H

@@ -3,16 +3,18 @@
 #include <errno.h>
 
 /*
- * Whoever has the pen of an image (R15) is the only one who changes it. It can make use of that if it
- * knows that the pen stays: holes stay holes (C10), and any complete copy is as good as the primary's
- * (C17).
+ * Promises a client that an image's write lease, which the code calls the *pen*, will not move for
+ * a short time (R15 in docs/design/DESIGN.md). Only the holder of that lease changes the image. So
+ * while the holder knows that it keeps the lease, holes stay holes, and any complete replica is as
+ * good as the primary's (C10 and C17 in client/README.md).
  *
- * The primary of the image's first object promises that for a moment, under live leases. It keeps its
- * word by not confirming the end of an image epoch (fence.c) in which the pen has gone elsewhere. Its
- * successor does not know what it promised, and confirms none for as long after it began.
+ * The primary of the image's first object makes the promise, under live read leases. It keeps the
+ * promise by not confirming an image fence (fence.c) that would give the write lease to another
+ * client. A new primary does not know what its predecessor promised, so it confirms no fence for
+ * just as long after it becomes active.
  *
- * Nobody waits for longer than that. An OSD that is asked to confirm knows that the pen has left, and
- * promises nothing new to who had it.
+ * No fence waits longer than that. An OSD that is asked to confirm one knows that the write lease
+ * has moved, and makes no new promise to the old holder.
  */
 
 static uint64_t promise_end(const struct osd *o)

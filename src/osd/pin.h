@@ -1,10 +1,12 @@
 /*
- * Look-ups that can miss. The store answers a look-up only while its object is resident, so the OSD
- * first pins it. A pin covers all layers of the object. There are three ways to get one:
+ * Pins, which load an object's index entries into memory and keep them there. The store answers a
+ * look-up only while those entries are in memory (the object is *resident*), so the OSD pins the
+ * object first. A pin covers all layers of the object. There are three ways to get one:
  *
- *   a request     is parked until its objects are resident, and then arrives again (park.h)
- *   a use         begins when its object is resident, and keeps it so (object.c)
- *   other work    embeds a struct osd_pin or osd_pins, and is woken
+ *   a request        is parked until its objects are resident, and then arrives again (park.h)
+ *   an object lock   (struct osd_use) begins when its object is resident, and keeps it so
+ *                    (object.c)
+ *   other work       embeds a struct osd_pin or osd_pins, and is woken
  *
  * A damaged index makes an object *unknown*. It must then not be looked up, or taken for absent.
  */

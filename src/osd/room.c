@@ -1,4 +1,7 @@
-/* What the disk has left for new data (R13). */
+/*
+ * Works out how much space this OSD's disk has left for new data, by the tiers of space.h, and
+ * reports its space and usage to primaries and nodes (R13 in docs/design/DESIGN.md).
+ */
 
 #include "osd/pg.h"
 

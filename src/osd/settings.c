@@ -1,4 +1,7 @@
-/* What the cluster's settings mean to an OSD: as numbers, so that no request looks them up. */
+/*
+ * Applies the cluster's settings to an OSD and its store. The OSD caches them as numbers, so that
+ * no request has to look them up.
+ */
 
 #include "osd/pg.h"
 

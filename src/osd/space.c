@@ -1,8 +1,9 @@
 /*
- * Whether a PG has space for a write (R13).
+ * Decides whether all members of a PG have space for a write (R13 in docs/design/DESIGN.md).
  *
- * Usually there is space even if all of the write is new, and nothing is looked up. Otherwise it is
- * judged by what it allocates: on arrival, and again at its turn, since the object may have changed.
+ * Usually there is space even if every block of the write is new, and nothing is looked up.
+ * Otherwise the write is judged by what it really allocates: on arrival, and again just before it
+ * gets its version, since the object may have changed.
  */
 
 #include "osd/space.h"

@@ -1,5 +1,7 @@
 /*
- * Inside the OSD: who gets the last space of a disk (R13). README.md, "Full disks", has the argument.
+ * The OSD's internal interface for nearly full disks (R13 in docs/design/DESIGN.md). A disk keeps a
+ * reserve, which is divided into *tiers*, and an operation's tier says how much of the reserve it
+ * may use. "Full disks" in README.md has the argument.
  */
 
 #ifndef OSD_SPACE_H

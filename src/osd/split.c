@@ -5,18 +5,19 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * A PG was split (R14): some of its objects are in another one from now on. Where each belongs
- * follows from its number (map_pg_of()), so nothing is written. But the store lists objects by PG,
- * and its log may name the PG of long ago: this goes through those in memory, and again after a restart.
+ * Carries out a PG split on this OSD (R14 in docs/design/DESIGN.md): some of the parent PG's
+ * objects belong to a new PG from now on. An object's PG follows from its number (map_pg_of()), so
+ * nothing is written. But the store lists objects by PG, and its log may name a PG from before the
+ * split. So this file reassigns (*sorts*) the objects in memory, and does so again after a restart.
  *
- * Until then neither of the two does anything here, be it for others or for its own activation:
+ * Until then neither PG does anything on this OSD, for other OSDs or for its own activation:
  *
- *   the map tells          both promise their new epochs at once, so whatever comes of the old one
- *                          is refused, whichever of the two is asked first
- *   nothing is on its way  to our device any more of what was begun under the old number
- *   all is in its place    then they are as if they had always been two
+ * 1. When the map shows the split, both PGs promise their new epochs at once. So a message of the
+ *    parent's old epoch is refused, whichever of the two is asked first.
+ * 2. The disk I/O that was begun under the parent drains.
+ * 3. The objects are reassigned. The PGs are then as if they had always been two.
  *
- * What is known of the old PG is true of both: which leases were granted, and what is stable.
+ * What is known of the parent holds for both: the leases that were granted, and the stable version.
  */
 
 enum { SPLIT_LOOKS = 4096 }; /* objects in one turn of the loop */

@@ -1,9 +1,10 @@
 /*
- * A member with a paged store logs W, so that peering after a full stop lists only recent changes.
+ * Logs each PG's stable version W, up to which all members have every write. A member whose store
+ * has a paged index does that, so that peering after a full stop lists only recent changes.
  *
- * Peering takes an object above a remembered W for a write in flight, and spreads it. So a tombstone
- * is trimmed only once the logged W covers it: a disk that is restored from an old image could
- * otherwise revive the object.
+ * Peering takes an object above a remembered W for a write in flight, and copies it to the other
+ * members. So a tombstone is trimmed only once the logged W covers it: a disk that is restored from
+ * an old image could otherwise revive the object.
  */
 
 #include "osd/pg.h"

@@ -1,15 +1,15 @@
 #include "osd/pg.h"
 
 /*
- * Trims of less than a block. Whoever trims something expects nothing of it until it is written
- * again, but wants the room back, and only whole blocks give any. To write zeros into a part of one
- * costs as much as data. So the primary just notes what was trimmed of an object in one go, and
- * when that covers a block, the block is freed.
+ * Combines trims of less than a block until they free a whole one. A client expects nothing of a
+ * trimmed range until it writes there again, but wants the space back, and only whole blocks free
+ * any. Zeroing part of a block costs as much as writing data. So the primary only notes the
+ * contiguous range that was trimmed in an object, and frees a block once that range covers it.
  *
- * Notes are only in memory, and few. They end with a write to these bytes, with the epoch of the PG
- * or when the object goes to another PG (another primary may have written meanwhile), and when
- * another object takes their place. What was noted then stays as it was, and takes room until it is
- * trimmed again.
+ * The notes are few, and only in memory. A note is dropped when its bytes are written, when the
+ * PG's epoch ends or the object moves to another PG (another primary may have written meanwhile),
+ * and when another object takes its slot. The noted bytes then keep their data, and take space
+ * until they are trimmed again.
  */
 
 static struct osd_trim *trim_of(struct osd *o, const struct wire_osd_io *io)

@@ -1,12 +1,15 @@
-/* 
- * Attachments (R16): which hosts may use a closed image.
+/*
+ * Commands that attach an image to hosts, and detach it (R16 in docs/design/DESIGN.md). A *closed*
+ * image may be used only by the hosts that have an attachment to it.
  *
- * The pen is taken under an attachment's number, so each image epoch has writers of one host only.
- * A detach deletes the number for good, and ends the epoch only if that host has the pen. The caller
- * then drains all earlier epochs. docs/design/models/attach.py explores these rules.
+ * The image's write lease (`pen`) is taken under an attachment's number, so each image epoch has
+ * writers of one host only. A detach deletes the number permanently, and ends the epoch only if
+ * that host has the lease. The caller then drains all earlier epochs. docs/design/models/attach.py
+ * explores these rules.
  *
- * An NVMe host is known by its NQN. It can also be attached to a single snapshot. That row is kept with the
- * image's, but it is read-only, leaves the image open, and is untouched by a takeover.
+ * An NVMe host is identified by its NQN. It can also be attached to a single snapshot. That
+ * attachment is kept with the image's, but it is read-only, does not close the image, and is
+ * untouched by a takeover.
  */
 
 #include "meta/state/state_internal.h"

@@ -1,8 +1,11 @@
 /*
- * Commands about backup targets and their jobs (meta/map/map_backup.h).
+ * Commands about backup targets and their jobs (meta/map/map_backup.h). A *worker* carries out a
+ * job, and a *run* is one attempt to write a backup to a target.
  *
- * 1. A job is due until a worker ends it. So if its worker or the leader dies, it is simply run again.
- * 2. Each worker begins a *turn*, and names it in all that it says. An earlier one is not believed.
+ * 1. A job is due until a worker ends it. So if its worker or the leader dies, it is simply run
+ *    again.
+ * 2. Each worker of a job gets a higher number, its *turn*, and sends it with every command.
+ *    Commands from an earlier turn are refused.
  * 3. A run's number is higher than any before. Only the newest run of a target takes snapshots.
  * 4. These snapshots are a cache: anything may drop them, and the next run then reads everything.
  */

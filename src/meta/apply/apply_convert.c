@@ -1,27 +1,32 @@
 /*
- * A pool is converted between copies and a code: its images move to a second pool, one by one, and
- * that takes its name in the end. A tool moves the data (transfer/pool_convert.c). All that it has
- * achieved is noted here, so it may die at any time, or run twice.
+ * Commands that convert a pool between replication and erasure coding. Its images move to a second
+ * pool, one by one, and that pool takes the first one's name in the end. A tool moves the data
+ * (transfer/pool_convert.c). All its progress is recorded here, so it may die at any time, or run
+ * twice.
  *
- * Each image gets a *copy* that nobody else can open. That is filled *moment* by moment: each
- * snapshot in its turn, as what has changed since the one before, and at last the image itself.
+ * Each image gets a *copy* in the second pool, which nobody else can open. The copy is filled one
+ * point in time (`copy_moment`) after the other: each snapshot, as the changes since the one
+ * before, and at last the image itself. AIM selects the next point, COPIED records progress, and
+ * SWITCH replaces the image with its copy:
  *
  *     AIM --> COPIED (so far) ... --> COPIED (all of a snapshot) --> AIM ...
  *     FREEZE --> AIM (no snapshot is left) --> SWITCH
  *
- * V1 A snapshot of a copy has the number of its original as its name, and the same content. All
- *    older snapshots of the image have such a twin, too.
- * V2 The head of a copy is its snapshot `copy_since`, and a part of the way from there to
- *    `copy_moment`. If either of them is no longer what is next, AIM drops that head.
- * V3 AIM begins an epoch of the copy. The tool fences it before it writes, and names its own epoch
- *    in all that it says: an earlier run can neither write nor be believed.
- * V4 FREEZE makes the image read-only in a new epoch, which the tool fences before it reads. SWITCH
- *    is refused unless the image has been so ever since. So the copy has every write that was
- *    answered, and until SWITCH the image itself has.
- * V5 A volume moves while it is in use. Whoever knows an epoch in which it is frozen neither reads nor
- *    writes, and all earlier epochs are fenced. So once the copy is the volume, nobody reads the image.
- *    The leader thaws it if that takes too long (duties.c), and its epochs go on rising.
- *    A frozen block device can be read, but each read asks first whether it has moved (C16).
+ * V1 Each snapshot of a copy is the *twin* of a snapshot of the image: it has the same content, and
+ *    the original's number as its name. All older snapshots of the image have a twin too.
+ * V2 The copy's head (its writable layer) holds the snapshot `copy_since`, plus some of the changes
+ *    from there to `copy_moment`. If that pair is no longer the next step, AIM drops the head.
+ * V3 AIM begins a new epoch of the copy. The tool fences earlier epochs before it writes, and sends
+ *    its own epoch (its *ticket*) with each later command. So an earlier run can neither write nor
+ *    record progress.
+ * V4 FREEZE makes the image read-only in a new epoch, and the tool fences earlier epochs before it
+ *    reads. SWITCH is refused unless the image has been frozen ever since. So the copy has every
+ *    acknowledged write, and until SWITCH the image has too.
+ * V5 A volume moves while it is in use. A client that knows an epoch in which the volume is frozen
+ *    neither reads nor writes, and all earlier epochs are fenced. So once the copy is the volume,
+ *    nobody reads the old image. The leader thaws the volume if the switch takes too long
+ *    (meta/leader/duties.c), and its epochs keep rising. A frozen block device can be read, but
+ *    each read first asks whether it has moved (client/frozen.c).
  */
 
 #include <errno.h>
@@ -69,7 +74,10 @@ static bool pair_find(struct meta_state *s, const struct meta_command *c, struct
     return true;
 }
 
-/* V3. */
+/*
+ * Finds the image and its copy, and refuses a command whose ticket is not of the copy's current
+ * epoch: it comes from an earlier run of the tool (V3).
+ */
 static bool pair_of_ticket(struct meta_state *s, const struct meta_command *c, struct pair *x,
                            struct meta_result *r)
 {
@@ -339,7 +347,10 @@ void apply_convert_freeze(struct meta_state *s, const struct meta_command *c, st
     r->id = x.image.epoch;
 }
 
-/* V4. */
+/*
+ * The copy may replace the image only if the image has been frozen ever since the epoch that the
+ * tool fenced (V4), and no snapshot is left to copy.
+ */
 static bool may_switch(struct meta_state *s, const struct meta_command *c, const struct pair *x,
                        struct meta_result *r)
 {

@@ -1,6 +1,10 @@
 /*
- * The image of a copy that is left to the cluster (meta/copy.h) belongs to its job until it is complete: the state allows
- * what the order needs next, and nothing else. So nothing that was changed from outside gets the name, which is kept free.
+ * Protects the destination of a background image copy from other commands. The job's *order*
+ * (meta/copy.h) says what is to be copied, and how far it has come.
+ *
+ * Until the copy is complete, its image has a temporary name and belongs to the job: the state
+ * allows only the change that the order needs next. The final name is reserved meanwhile. So an
+ * image that was changed from outside never gets that name.
  */
 
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* The records of disks (struct map_disk), and the tag that follows from them. */
+/*
+ * Records each OSD's disk (struct map_disk: its device and its encryption key's name), and keeps
+ * the OSD's tag `encrypted` in line with that record.
+ */
 
 #include "meta/apply/apply_disk.h"
 

@@ -1,7 +1,9 @@
 /*
- * A clone is cut loose from the image that it began with. Its lowest own layer gets what it lacks
- * from the layers below (osd/layers/flatten.c), while clients write to the clone. Then nothing lies below
- * it. All stays in the tree of the same root, which need not be there any more: blocks keep their
+ * Commands that flatten a clone, which makes it independent of the image that it was cloned from.
+ *
+ * OSDs copy the inherited data into the clone's lowest own layer (osd/layers/flatten.c), while
+ * clients write to the clone. Then that layer is detached from its parent. The clone's layers keep
+ * the ID of their *root*, the original image, which need not exist any more. So blocks keep their
  * checksums, and objects their PGs.
  */
 

@@ -1,12 +1,16 @@
 /*
- * Deletion in any order. An image or volume whose data is still needed becomes a *hidden parent*: a
- * row in the trash that cannot be restored and does not expire. So everything that refuses an image
- * in the trash refuses this one too, including clients of earlier releases.
+ * Lets images and volumes be deleted in any order. One whose data is still needed by clones or kept
+ * snapshots becomes a *hidden parent*: a row in the trash that cannot be restored and does not
+ * expire. So everything that refuses an image in the trash refuses this one too, including clients
+ * of earlier releases.
  *
- * 1. It exists exactly as long as it has a kept snapshot, or a layer lies on its first one.
- * 2. Its head is empty, and lies on its newest kept snapshot or on nothing. What only the image itself
- *    could read is freed at once, and its own parent still sees it as a clone.
- * 3. Nothing merges into its first layer: only a root may have that layer as its head.
+ * 1. A hidden parent exists exactly as long as it has a kept snapshot, or its first layer has a
+ *    child.
+ * 2. Its head (its writable layer) is empty, and lies on its newest kept snapshot or on nothing. So
+ *    data that only the image itself could read is freed at once, and its own parent still sees it
+ *    as a clone.
+ * 3. Nothing merges into its first layer: only a root (an image that is not a clone) may have that
+ *    layer as its head.
  */
 
 #include <errno.h>

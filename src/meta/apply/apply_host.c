@@ -1,9 +1,10 @@
 /*
- * Commands about hosts and their keys.
+ * Commands about hosts (nodes and client hosts) and the keys by which they authenticate.
  *
  * 1. A key belongs to one host, and a name to one node or client host.
- * 2. A signed token works only while its issuer's key is a node's.
- * 3. Once keys are enforced, a key gets in only by such a token, or as the successor of a listed key.
+ * 2. A signed join token is valid only while its issuer's key belongs to a node.
+ * 3. Once host keys are enforced, a new key is accepted only with such a token, or as the successor
+ *    of a listed key.
  */
 
 #include <errno.h>

@@ -285,7 +285,10 @@ void apply_image_fence(struct meta_state *s, const struct meta_command *c, struc
     r->id = i.epoch;
 }
 
-/* R15. */
+/*
+ * Gives a client the image's write lease in a new epoch, by compare-and-set on the current one
+ * (R15).
+ */
 void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct state_client client;

@@ -1,12 +1,15 @@
 /*
- * Commands about snapshots, clones, and the layers behind them (osd/layers/layers.c).
+ * Commands about snapshots, clones, and the layers that hold their data (osd/layers/layers.c). A
+ * *layer* has what was written to an image between two snapshots.
  *
  * A snapshot freezes the image's newest layer, its *head*, and puts an empty one on top. A clone is
- * an image whose head lies on a snapshot's layer. So all layers of a root are a tree.
+ * an image whose head lies on a snapshot's layer. So the layers of an original image, the *root*,
+ * and of its clones form a tree.
  *
- * A layer that no snapshot names and no image writes to has no reason of its own to be there. With no
- * layer on top it goes; with one, the two become one (it *folds*: osd/layers/fold.c); with more it stays.
- * apply_layers_tidy() decides this after each change, so snapshots and images may go in any order.
+ * A layer that no snapshot names and no image writes to is needed only by its children. With no
+ * child it is deleted. With one, the two are merged (the child *folds*: osd/layers/fold.c). With
+ * more, it stays. apply_layers_tidy() decides this after each change, so snapshots and images may
+ * be deleted in any order.
  */
 
 #include <errno.h>

@@ -1,10 +1,13 @@
 /*
- * Commands about who gets less data, and who leaves the cluster: OSDs, and nodes without any.
+ * Commands that reweight, drain and remove OSDs, and that drain, rename and remove nodes. A node is
+ * removed only when it has no OSDs. The last command here skips IDs after a majority of the voters
+ * was lost.
  *
- * An OSD leaves when nothing depends on it: no PG is on it, is to be on it, or lacks a copy for
- * which it might have to stand in. One that is lost leaves at any rate. Where another member of S is
- * left, that has every acknowledged write. Where none is, the PG goes on with an older copy or with
- * nothing, and somebody has been told what that costs.
+ * An OSD is removed when nothing depends on it: no PG is on it, is to move to it, or lacks a
+ * replica that this OSD might have to supply. An OSD that is declared lost is removed regardless.
+ * If a PG has another member in its in-sync set S, that member has every acknowledged write. If it
+ * has none, the PG continues with an older replica or empty, and the operator has been told what
+ * that costs.
  */
 
 #include <errno.h>

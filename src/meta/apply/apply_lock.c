@@ -1,16 +1,18 @@
 /*
- * Commands about images that one host has to itself.
+ * Commands that lock an image for one host: the claims on an image with `--writers one`, and an
+ * operator's reservations.
  *
- * A gateway claims such an image for the host that opens it, and gives it back when the last
- * connection of that host is gone. The same host may have it through several gateways, and by
- * programs that need none: the image is free when all their claims are over. What a gateway has
- * claimed ends with its client id, so a gateway that dies leaves nothing behind. Who writes is decided
- * by the pen (R15), not here: a claim only lets the second host hear, before it begins, that there is
- * a first one.
+ * A gateway *claims* such an image for the host that opens it, and releases the claim when that
+ * host's last connection is gone. The same host may have claims through several gateways, and
+ * through programs that need no gateway: the image is free when all these claims have ended. A
+ * gateway's claims end with its client ID, so a gateway that dies leaves nothing behind. The write
+ * lease (R15 in docs/design/DESIGN.md) decides who writes. A claim only tells a second host, before
+ * it begins, that there is a first one.
  *
- * The claim of an expired program lapses, but stays: it counts again if the program returns first (C22).
+ * The claim of a program whose sessions have expired lapses, but stays in the state: it counts
+ * again if the program returns before another host claims the image (C22 in client/README.md).
  *
- * An operator may reserve any image for a host. That outlasts all claims.
+ * An operator may reserve any image for a host. The reservation outlasts all claims.
  */
 
 #include <errno.h>

@@ -1,4 +1,8 @@
-/* What follows when data is lost: unfinished copies are no longer trusted, and old mutes end. */
+/*
+ * Updates the state when data is lost. If a pool has lost data, unfinished copies, restores and
+ * conversions into it are no longer trusted. If cached writes were lost, an earlier mute of that
+ * health warning ends.
+ */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* What a client host reports about an image. It may not write settings or events itself, so the text is made here. */
+/*
+ * The command by which a client host reports on an image, for example that writes were lost or wait
+ * for space. A client host may not write settings or events itself, so their text is composed here.
+ */
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,8 +1,10 @@
 /*
- * The active path of an NVMe host (R17). Only that path gets the pen under the host's attachment.
+ * Commands that choose an NVMe host's active path to an image (R17 in docs/design/DESIGN.md). Only
+ * that path gets the image's write lease (`pen`) under the host's attachment.
  *
- * Vacating a path does not fence it; it only lets a standby take over. So a wrong suspicion costs a host
- * with a single path nothing. docs/design/models/paths.py explores these rules.
+ * Vacating a path does not fence it; it only lets a standby take over. So a host with a single path
+ * loses nothing if that path is wrongly suspected to have failed. docs/design/models/paths.py
+ * explores these rules.
  */
 
 #include "meta/state/state_internal.h"

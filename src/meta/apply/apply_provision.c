@@ -1,6 +1,7 @@
 /*
- * An image or volume is created, or cloned, together with its labels and access rules: nobody sees it
- * without them, whatever happens to the sender. Everything is validated before the first row changes.
+ * The command that creates or clones an image or volume together with its labels and access rules.
+ * Nobody sees the image without them, even if the command's sender dies. Everything is validated
+ * before the first row changes.
  */
 
 #include <errno.h>

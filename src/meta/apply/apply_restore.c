@@ -1,22 +1,28 @@
 /*
- * Commands about the hidden *copies* that a restore or a standby fills, and publishes in the end.
+ * Commands about the *copies* of a restore or a standby cluster: hidden images that a worker fills
+ * from a backup's restore point, and publishes as images or volumes in the end. AIM prepares a copy
+ * for a point, COPIED records progress, and SETTLE records that all copies have that point:
  *
- *     for each object:  AIM --> COPIED (so far) ... --> COPIED (all)
+ *     for each image or volume:  AIM --> COPIED (so far) ... --> COPIED (all)
  *     SETTLE, and for a standby the same again with each newer point
- *     for each object:  PUBLISH
+ *     for each image or volume:  PUBLISH
  *
- * 1. A standby's copy has a snapshot of the last point that was settled. SETTLE renews all of these
- *    in one command, so the copies never stand for two points.
- * 2. A copy's head is that snapshot, plus a part of the way to the point `copy_moment` of its note.
- *    If another point is next, AIM drops the head.
- * 3. AIM begins an epoch, which the worker fences before it writes: an earlier worker's writes are over.
- * 4. With `copy_since` in its note, a copy may hold anything. The worker compares all of it.
- * 5. A published volume has a higher number and a higher epoch than its source ever had. Its database
- *    holds both: the number in its locks, and the epoch in its tickets (volume/ticket.h).
- * 6. An adopted copy has visible snapshots, which only a user deletes. If it is dropped, it becomes a
- *    hidden parent. For that, its note's description says what it was: its kind's digit, and its name.
- * 7. PUBLISH leaves its key in the job. A later worker gives that one its exports or S3 keys, and no
- *    earlier one: those are in use, and may have been changed since.
+ * 1. A standby's copy has a snapshot of the last point that was settled. SETTLE renews all these
+ *    snapshots in one command, so the copies never stand for two different points.
+ * 2. A copy's head (its writable layer) holds that snapshot, plus some of the changes up to the
+ *    point `copy_moment` of its note (struct map_note). If another point is next, AIM drops the
+ *    head.
+ * 3. AIM begins a new image epoch. The worker fences earlier epochs before it writes, so no write
+ *    of an earlier worker can still land.
+ * 4. If its note has `copy_since`, a copy may hold anything, and the worker compares all of it.
+ * 5. A published volume has a higher ID and a higher epoch than its source ever had. Its database
+ *    contains both: the ID in its locks, and the epoch in its tickets (volume/ticket.h).
+ * 6. An *adopted* copy was a visible image or volume until a failback took it over. It has visible
+ *    snapshots, which only a user deletes. If it is dropped, it becomes a hidden parent
+ *    (apply_hidden.c). For that, its note's description says what it was: its kind as a digit, and
+ *    its name.
+ * 7. PUBLISH records the copy's key in the job. A later worker restores the exports or S3 keys of
+ *    that copy only: those of earlier copies are in use, and may have been changed since.
  */
 
 #include <errno.h>
@@ -95,7 +101,10 @@ static bool pool_is_settled(struct meta_state *s, uint32_t id, struct meta_resul
 
 /* ---- Dropping ---- */
 
-/* Rule 6. */
+/*
+ * Deletes a copy. An adopted one keeps its snapshots, as a hidden parent with its former kind and
+ * name (rule 6).
+ */
 static void copy_drop(struct meta_state *s, struct map_image *i, uint64_t time_ms)
 {
     struct map_trashed t;

@@ -1,8 +1,10 @@
 /*
- * The commands that a client host may submit, and on what (meta/host_gate.h). A removed host may submit none.
+ * Checks which commands a client host may submit, and on which images (meta/host_gate.h). A client
+ * host maps images but runs no node, and its *scope* is the images that it may use. A removed host
+ * may submit no command.
  *
- * An image outside the scope gets the same refusal as one that does not exist. A host can always give
- * up its own clients and sessions, even after their image has left the scope.
+ * An image outside the scope gets the same refusal as one that does not exist. A host can always
+ * give up its own clients and sessions, even after their image has left the scope.
  */
 
 #include <errno.h>

@@ -1,4 +1,7 @@
-/* Who has which image open. The rules are C19 to C25 in client/README.md. */
+/*
+ * Commands about session records, which say which client has which image open, and the checks that
+ * other commands make against them. The rules are C19 to C25 in client/README.md.
+ */
 
 #include <errno.h>
 #include <stdlib.h>

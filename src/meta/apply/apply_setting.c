@@ -1,4 +1,7 @@
-/* Commands about settings that hold for the whole cluster, and about what happened lately. */
+/*
+ * Commands about settings, which are named text values for the whole cluster, and about the log of
+ * recent events.
+ */
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /*
- * Buckets on several volumes. The oldest volume of buckets is the catalog; the others are its shards.
- * They have the same snapshots by name, and are rolled back and deleted together, in one command.
+ * Keeps the volumes that hold S3 buckets in step. The oldest of them is the *catalog*, and the
+ * others are its *shards*. All have snapshots of the same names, and are rolled back and deleted
+ * together, in one command.
  */
 
 #include <errno.h>

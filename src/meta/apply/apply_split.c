@@ -1,11 +1,12 @@
 /*
- * Splitting PGs (R14). A pool doubles its PGs one after the other: number n + i is split off from
- * number i, until there are 2n. An object is in the one or in the other by its number alone
- * (map_pg_of()), so nothing moves, and only the PG that is split does not serve for a moment.
+ * Commands that split PGs (R14 in docs/design/DESIGN.md). A pool doubles its n PGs one after the
+ * other: PG n + i is split off from PG i, until there are 2n. An object's number alone decides
+ * which of the two it is in (map_pg_of()). So no data moves, and only the PG that is being split
+ * pauses briefly.
  *
- * Both begin a new epoch, not active, with the same S and the same rows: whatever an OSD had of the
- * one up to some version, it has of both. What either may serve is decided by an activation, as
- * after any change of primary.
+ * Both PGs begin a new epoch, inactive, with the same in-sync set and the same stale rows: an OSD
+ * that was complete up to some version in the parent is so in both. An activation (peering) then
+ * decides what each may serve, as after any change of primary.
  */
 
 #include <errno.h>

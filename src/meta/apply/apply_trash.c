@@ -1,10 +1,11 @@
 /*
- * Commands about the trash: images that were deleted and can be had back.
+ * Commands about the trash, which holds deleted images that can still be restored.
  *
- * Such an image keeps its number, its data and its snapshots, which nobody sees meanwhile. It has a name that nobody can ask for, so its own is
- * free, and a new epoch, so clients that had it open are refused. The leader purges it when it has
- * been there for SETTING_TRASH_KEEP (trash.c), or a node does when its pool gets full
- * (volume/trash.c). Both say which one it is: apply reads no clock.
+ * Such an image keeps its ID, its data and its snapshots, which are hidden meanwhile. It gets an
+ * internal name that no user can ask for, so its own name is free, and a new epoch, so clients that
+ * had it open are refused. The leader purges it when it has been there for SETTING_TRASH_KEEP
+ * (meta/leader/trash.c), or a node does when its pool gets full (volume/trash.c). Both name the
+ * image in their command, since applying a command reads no clock.
  */
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /*
- * When a pool gets more PGs: pure functions of the map. The leader asks for the splits, one after
- * the other (duties.c), and apply_split.c carries them out.
+ * Decides when a pool doubles its number of PGs, by pure functions of the map. The leader submits
+ * the splits one after the other (duties.c), and meta/apply/apply_split.c carries them out.
  */
 
 #ifndef META_LEADER_DOUBLING_H

@@ -1,8 +1,10 @@
 /*
- * Which programs have been silent for SETTING_SESSION_TIMEOUT (C22). Only the time in which this leader was
- * listening counts: after an election, a pause or a change of the setting, everybody starts over.
+ * Finds the client programs that have been silent for SETTING_SESSION_TIMEOUT, so that their
+ * sessions expire (C22 in client/README.md). Only the time in which this leader was listening
+ * counts: after an election, a pause or a change of the setting, every client's timeout starts
+ * over.
  *
- * Pure. All zero is a valid start.
+ * Pure. A zeroed struct expiry is ready for use.
  */
 
 #ifndef META_LEADER_EXPIRY_H

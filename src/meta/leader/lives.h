@@ -1,17 +1,19 @@
 /*
- * Who speaks for a node? Its directory may have been copied: restored from a backup, or with a
- * virtual machine. Then two processes say that they are the same node, and the one that runs from
- * the older copy has forgotten what it voted for. So each connection says which start of the node it
- * is of (a count kept in the directory), and a random number of that process, its life. Whoever is
- * asked to talk with it looks here first:
+ * Detects a process that runs from a copy of a node's directory, such as one that was restored from
+ * a backup or cloned with a virtual machine. Two processes then claim to be the same node, and the
+ * one with the older copy has forgotten its Raft votes.
  *
- *   an earlier start than one that is known    it is an old copy
- *   the same start, and another life           both were copied from one
- *   a later start, while the life before       it is a copy that was made since the last start, or
- *   is still connected                         the node died and its connections do not know it yet;
- *                                              in 3 s they do. So it may try again for a while
+ * So each connection states the node's start count, which is kept in the directory, and a random
+ * number that identifies the process, its *life*. The receiver checks both before it accepts the
+ * connection:
  *
- * Pure: it is told of time. Threading: one loop. Memory: the owner's.
+ * - An earlier start than a known one comes from an old copy.
+ * - The same start with another life means that both processes were copied from one directory.
+ * - A later start, while the previous life is still connected, has two possible causes. The
+ *   directory was copied since the last start, or the node died and its old connections have not
+ *   timed out yet, which takes 3 s. So the process may retry for a while.
+ *
+ * Pure: the caller passes the time in. Threading: one loop. Memory: the owner's.
  */
 
 #ifndef META_LEADER_LIVES_H

@@ -1,4 +1,7 @@
-/* Copies of a node's directory that were started: they are refused, and the whole cluster is told. */
+/*
+ * Refuses connections from a process that runs from a copy of a node's directory (lives.h), and
+ * reports it to the whole cluster in a setting.
+ */
 
 #include <errno.h>
 #include <stdio.h>

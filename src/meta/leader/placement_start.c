@@ -6,9 +6,12 @@
 #include "base/pool.h"
 
 /*
- * Placement moves as little as it can from where it starts. That is where PGs are wanted, so that moves under way go on.
- * But a move that is not done may be taken back for free, and should be if its reason is gone: an OSD has returned, or
- * the one that was to get the data is to hold nothing.
+ * Builds the assignment of PGs to OSDs from which placement starts, and which placement changes as
+ * little as it can.
+ *
+ * It is made of each PG's current targets, so that moves in progress continue. But an unfinished
+ * move can be cancelled for free, and should be if its reason is gone: an OSD has returned, or the
+ * move's destination is now to hold no data.
  */
 
 struct start {

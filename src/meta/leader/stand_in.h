@@ -1,7 +1,9 @@
 /*
- * Placement does not react to short outages, so it may send a drained disk's PG to a disk that is
- * down. Another disk in the drained one's failure domain, usually its replacement, then stands in
- * as the target until the drained disk has left the PG. Pure functions of the map.
+ * Chooses a temporary target for a PG that is being drained from a disk.
+ *
+ * Placement does not react to short outages, so it may send that PG to a disk that is down. Another
+ * disk in the drained one's failure domain, usually its replacement, then stands in as the target
+ * until the drained disk has left the PG. These are pure functions of the map.
  */
 
 #ifndef META_LEADER_STAND_IN_H

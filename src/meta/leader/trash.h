@@ -1,4 +1,7 @@
-/* Which deleted image has been in the trash for long enough. Pure: the leader asks (meta_lead.c). */
+/*
+ * Finds a deleted image that has been in the trash for long enough to be purged. Pure: the leader
+ * calls it (meta_lead.c).
+ */
 
 #ifndef META_LEADER_TRASH_H
 #define META_LEADER_TRASH_H

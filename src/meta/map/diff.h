@@ -1,4 +1,7 @@
-/* The rows that turn one map into another, for map_build(). It only reads, so any thread that holds both may call it. */
+/*
+ * Computes the rows that turn one cluster map into another, as input for map_build(). It only reads
+ * the maps, so any thread that holds both may call it.
+ */
 
 #ifndef META_MAP_DIFF_H
 #define META_MAP_DIFF_H

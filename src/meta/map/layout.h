@@ -1,6 +1,7 @@
 /*
- * Where a block of an erasure-coded object lies (E1): chunks go to the k data shards in turn. A *row*
- * is the blocks with one number on all shards. This is a format: it lies on disks.
+ * The layout of an erasure-coded object (E1 in docs/design/DESIGN.md): its blocks go to the k data
+ * shards round-robin, in chunks. A *row* is a stripe: the blocks with the same number on all
+ * shards. A *position* is a shard's index. This is an on-disk format.
  */
 
 #ifndef META_MAP_LAYOUT_H

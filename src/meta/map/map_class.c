@@ -1,4 +1,7 @@
-/* Classes and tags: which OSDs a pool takes. */
+/*
+ * Parses and matches the classes and tags of OSDs, by which a pool selects its OSDs, and the labels
+ * of images.
+ */
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,9 @@
 /*
- * How redundant a PG is, in failure domains and shard positions. Recovery, drains and health all
- * decide by map_coverage().
+ * Measures how redundant a PG is, in failure domains and shard positions. Recovery, drains and
+ * health checks all decide by map_coverage().
  *
- * Apply must not use it: every release has to judge a command alike, and they count members.
+ * The functions that apply commands (meta/apply/) must not use it: every release has to judge a
+ * command alike, and earlier releases count members.
  */
 
 #ifndef META_MAP_MAP_COVERAGE_H

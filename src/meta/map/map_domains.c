@@ -1,4 +1,7 @@
-/* Failure domains: what may have one copy of a PG at most. */
+/*
+ * Compares and counts failure domains. A *failure domain* is a group of OSDs that may fail
+ * together, such as a host or a rack, and should hold at most one replica or shard of a PG.
+ */
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,7 @@
-/* Which attachment belongs to which host. */
+/*
+ * Looks up hosts (nodes, client hosts and other machines) in the cluster map, finds a host's
+ * attachment to an image, and says whether an attachment may write.
+ */
 
 #include "meta/map/map.h"
 

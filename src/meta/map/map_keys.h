@@ -1,4 +1,7 @@
-/* What a map says about host keys. */
+/*
+ * Reads from the cluster map the keys by which nodes and client hosts authenticate, and whether
+ * those keys are enforced.
+ */
 
 #ifndef META_MAP_MAP_KEYS_H
 #define META_MAP_MAP_KEYS_H

@@ -1,4 +1,7 @@
-/* What the tree of layers of an image says (apply_layer.c). */
+/*
+ * Queries on the tree of an image's snapshot layers in the cluster map (meta/apply/apply_layer.c):
+ * a layer's parent and pool, a flatten in progress, and dependent clones.
+ */
 
 #include <string.h>
 

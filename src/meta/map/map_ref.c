@@ -1,3 +1,5 @@
+/* Looks up images and snapshots by their refs, such as "id:7", and formats refs (meta/ref.h). */
+
 #include "meta/ref.h"
 
 #include <stdio.h>

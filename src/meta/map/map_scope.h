@@ -1,4 +1,7 @@
-/* Which images belong to a scoped API token, or to a client host. */
+/*
+ * Scopes, which limit an API token or a client host to the images of one pool, to those with a name
+ * prefix, or both.
+ */
 
 #ifndef META_MAP_MAP_SCOPE_H
 #define META_MAP_MAP_SCOPE_H

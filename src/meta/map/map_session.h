@@ -1,6 +1,8 @@
 /*
- * What the record of a session means. Apply and the readers of maps both decide by these functions, so they
- * are frozen with their feature level. The rules are C19 to C25 in client/README.md. Pure.
+ * Interprets session records, the rows that say which client has an image open: whether a session
+ * is live, and which commands it prevents. The state machine and the readers of maps both decide by
+ * these functions, so they are frozen with their feature level. The rules are C19 to C25 in
+ * client/README.md. Pure.
  */
 
 #ifndef META_MAP_MAP_SESSION_H

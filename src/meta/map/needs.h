@@ -1,9 +1,10 @@
 /*
- * What needs a layer: images that write to it or to one above, and snapshots of it. For those who ask
- * what room the trash takes, and what purging an image gives back.
+ * Finds out which image needs each layer. An image needs a layer if it writes to it or to a layer
+ * above, or has a snapshot there. This tells how much space the trash takes, and how much purging
+ * an image would free.
  *
- * Pure; the caller owns the memory. One look costs as much as there are layers and snapshots, and
- * none if the map is the same as at the last one.
+ * Pure; the caller owns the memory. needs_look() takes time in proportion to the number of layers
+ * and snapshots, and none if the map is the same as in its last call.
  */
 
 #ifndef META_MAP_NEEDS_H

@@ -1,8 +1,9 @@
 /*
- * A new state from a map that was saved on a data disk (rescue/README.md).
+ * Builds a new cluster state from a map that was saved on a data disk (rescue/README.md).
  *
- * It has the map's rows, but no clients and no old keys of nodes. Its nodes have never started, so a host that joins under an old
- * name gets that node's number and disks. Numbers that the map may not know of are skipped.
+ * The new state has the map's rows, but no clients and no old keys of nodes. Its nodes count as
+ * never started, so a host that joins under an old name gets that node's ID and disks. IDs that may
+ * have been issued after the map was saved are skipped.
  */
 
 #ifndef META_STATE_REBUILD_H

@@ -1,6 +1,7 @@
 /*
- * The change log: which rows each revision touched, so that maps are made of what changed. Its
- * newest rows are in memory; the table gets them when somebody looks.
+ * The change log: which rows each revision touched, so that a new map can be built from the changed
+ * rows alone. The newest entries are kept in memory, and are written to the table `change` only
+ * before the database is read as a whole or queried.
  */
 
 #include "meta/state/state_db.h"

@@ -9,8 +9,11 @@
 #include "base/text.h"
 
 /*
- * Sets of OSDs are text ("1,4,6"), stale rows too ("4:8589934607"), so that a query reads like the
- * protocol.
+ * Runs the queries of the state's SQLite database, and converts rows between structs and columns
+ * (state_db.h).
+ *
+ * Sets of OSDs are stored as text ("1,4,6"), and so are stale rows, as OSD and version
+ * ("4:8589934607"). So a query's result reads like the replication protocol.
  */
 
 enum { SQL_MAX = 1536 };

@@ -1,9 +1,9 @@
 /*
- * The database of the state: its schema, which comes from the tables (meta/state/tables.h), and the
- * queries that the files of the state run.
+ * The SQLite database that holds the cluster state: the queries that the state machine runs on it.
+ * Its schema comes from the tables in meta/state/tables.h.
  *
- * A query that fails is a bug, or there is no memory: neither may be survived, so a check ends the
- * process. A statement is prepared at its first use and kept.
+ * A query fails only through a bug or a lack of memory. The process must not continue after either,
+ * so an assertion ends it. A statement is prepared at its first use, and then kept.
  */
 
 #ifndef META_STATE_STATE_DB_H

@@ -1,8 +1,9 @@
 /*
- * The schema of the state's database. It is made from the tables (meta/state/tables.h), and depends on
- * the feature level alone: replicas of one level have one schema, whatever program made it.
+ * Creates, upgrades and checks the schema of the state's database. The schema is made from the
+ * tables in meta/state/tables.h, and depends on the feature level alone: replicas at one level have
+ * the same schema, whichever release created it.
  *
- * A column or a table that came later stands behind the others, as ALTER TABLE writes it. Every
+ * A column or table of a later level comes after the others, as ALTER TABLE writes it. Every
  * replica adds it when it applies the entry that raises the level.
  */
 

@@ -1,11 +1,11 @@
 /*
- * The tables of the replicated state, column by column.
+ * Describes the tables of the replicated state, column by column.
  *
- * From these lines come the database's schema and statements (state_db.c) and the rows that travel
- * (rows.c). A new column is a member of its struct in map.h or state_internal.h, and a line at the
- * end of its table in tables.c, with the feature level that brings it: below that level no replica
- * has the column, and rows for programs of an earlier level are written without it. A new table is
- * the last one, and names its level.
+ * The database's schema and statements (state_db.c), and the encoding of the rows that are sent to
+ * other processes (rows.c), are derived from these descriptions. A new column needs a member of its
+ * struct in map.h or state_internal.h, and a line at the end of its table in tables.c, with the
+ * feature level that adds it. Below that level no replica has the column, and rows for programs of
+ * an earlier level are encoded without it. A new table goes last, and names its level.
  */
 
 #ifndef META_STATE_TABLES_H

@@ -6,12 +6,15 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * A change of parity (E7). The shard that has it reads its old rows, and adds the change. What comes of that is an
- * ordinary PREPARE on top of one version, so a change that comes twice is not added twice (I1).
+ * Parity deltas, which the code calls *changes* (E7 in docs/design/DESIGN.md). For a small write,
+ * the primary sends each parity shard a delta, and the shard reads its old blocks and adds the
+ * delta to them. The result is an ordinary PREPARE on top of one named version, so a delta that
+ * arrives twice is not added twice (I1 in osd/README.md).
  *
- * A shard that cannot read its old rows changes nothing, and says -ENODATA. The write has a version by then, so the
- * primary waits until the others have that, makes the parity anew from them, and sends whole rows. If too few can be
- * read for that, only an activation can take the version back (E9).
+ * A shard that cannot read its old blocks changes nothing, and replies -ENODATA. The write has a
+ * version by then. So the primary waits until the other shards have that version, recomputes the
+ * parity from them, and sends whole blocks. If too few shards can be read for that, only an
+ * activation (peering) can roll the version back (E9).
  */
 
 enum { ANEW_TRIES = 3, WITHOUT_CHANGES_S = 60 };

@@ -1,9 +1,11 @@
 /*
- * Erasure coding without any I/O: which rows a range of an object lies in (meta/map/layout.h), and how shards follow from
- * each other. Any k of the n shards of a row give back the others.
+ * The arithmetic of erasure coding, without any I/O: which rows a range of an object lies in, and
+ * how shards are computed from each other. A *row* is a stripe of one block on each shard
+ * (meta/map/layout.h). Any k of a row's n blocks restore the others.
  *
- * The code is Reed-Solomon over GF(2^8). Parity j of a row is the sum of (2^j)^i times data shard i,
- * so parity 0 is the XOR. Such a matrix does not let any k do for all sizes, but up to 16+4 it does. That is a format: it lies on disks.
+ * The code is Reed-Solomon over GF(2^8). Parity j of a row is the sum of (2^j)^i times data shard
+ * i, so parity 0 is the XOR. With such a matrix, not every code size can be decoded from any k
+ * shards, but all sizes up to 16+4 can. The matrix is an on-disk format.
  */
 
 #ifndef OSD_EC_CODE_H

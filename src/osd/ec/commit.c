@@ -4,14 +4,19 @@
 #include "osd/recovery/recovery.h"
 
 /*
- * W commits (E4). Until a version is known to be on all of S, a store keeps the one before beside it.
- * Nobody is told of single versions: each OSD remembers what it has prepared, and commits what W has
- * passed, in the block of its log that the PG's next write takes anyway.
+ * Commits the prepared versions of erasure-coded objects (E4 in docs/design/DESIGN.md). A store
+ * keeps an object's previous version beside the prepared one, until that is known to be on all
+ * members of the PG.
  *
- * What a start finds prepared may have gone back on the others meanwhile, though it is below W. So it
- * is remembered only when it is listed for an activation or a recovery, which decides it.
+ * There is no commit message. Each OSD remembers what it has prepared, and commits a version once
+ * the PG's stable version W has passed it. The commit goes into the log block that the PG's next
+ * write needs anyway.
  *
- * A version that is held (E19) is put aside, and looked at again with each map.
+ * A version that an OSD finds prepared at startup may have been rolled back on the other members
+ * meanwhile, even if it is below W. So it is queued here only when it is listed for an activation
+ * or a recovery, which decides its fate.
+ *
+ * A version that is held (E19, osd/recovery/held.c) is put aside, and checked again with each map.
  */
 
 static void prepareds_push(struct osd_prepareds *q, struct osd_prepared item)

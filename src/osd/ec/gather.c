@@ -7,13 +7,15 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * Some rows of some shards, wherever they are. Each is asked of who has it. If one of these is away, or
- * gives nothing, as many others are asked as make k, and it is computed (E8).
+ * Fetches rows of an erasure-coded object from the OSDs that hold its shards. A *row* is a stripe
+ * of one block on each shard. If the OSD of a wanted shard is down or returns nothing, others are
+ * asked until k shards are there, and the missing one is computed (E8 in docs/design/DESIGN.md).
  *
- * A shard gives all rows that it is asked for or none. If too few do, and the owner says what it needs of each row, these are
- * gathered one by one: a lost block fails only those who need it.
+ * A shard returns all requested rows or none. If too few shards do, and the caller has said which
+ * shards it needs of each row, the rows are fetched one by one. So a lost block fails only the
+ * requests that need it.
  *
- * Whoever gathers keeps writes away from the object, or is content with an error when one comes between.
+ * The caller either keeps writes away from the object, or accepts an error if one intervenes.
  */
 
 enum { ANSWER_MS = 1000 };

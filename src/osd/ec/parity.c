@@ -5,16 +5,20 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * Scrub of shards against each other (E14). Checksums and versions tell of all that a device does wrong. They do not
- * tell of a block that was wrong before it got its checksum, by faulty memory or a faulty processor.
+ * The parity scrub, which checks an object's shards against each other (E14 in
+ * docs/design/DESIGN.md). Checksums and versions reveal every fault of a device. They do not reveal
+ * a block that faulty memory or a faulty processor corrupted before it got its checksum.
  *
- * So once a period the primary asks all shards of each object for a sum of their rows. The sums are a code word if the
- * rows are. With two parities they also name the shard that does not fit, and that is made anew from the others.
+ * So once per scrub period, the primary asks each shard of each object for a weighted sum of its
+ * blocks. The sums form a code word if every stripe does. With two parity shards they also identify
+ * the wrong shard, which is then recomputed from the others.
  *
- * But not a data shard of a wide code. If its wrong block was overwritten since, the error has gone into all parity (E7),
- * and the shard that does not fit is the only one that is right.
+ * A data shard of a wide code, which uses parity deltas (E7), is never recomputed. If its wrong
+ * block has been overwritten since, the error has gone into all parity shards, and the shard that
+ * does not fit is the only correct one.
  *
- * Nothing is locked for the question: shards are asked by their version, and one that has another gives nothing.
+ * The check locks nothing: each request names a version, and a shard with another version returns
+ * nothing.
  */
 
 enum { LOOKS_MAX = 4, PAUSE_MS_MIN = 2, AGAIN_MS = 500, CATCH_UP_MS = 200, PATIENCE_PERCENT = 1 };

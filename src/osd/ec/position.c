@@ -3,8 +3,12 @@
 #include "osd/recovery/recovery.h"
 
 /*
- * Positions (E2). Placement only says which OSDs are to have a coded PG. Which shard a newcomer gets is
- * decided here, by the primary that makes it, and counts from the GROW or ACTIVATE that names it.
+ * Assigns shard positions (E2 in docs/design/DESIGN.md). A *position* is a shard's index among the
+ * k+m of an erasure-coded PG.
+ *
+ * Placement only says which OSDs are to hold the PG. The primary decides here which position a
+ * joining OSD gets, before it rebuilds that shard. The choice takes effect with the GROW or
+ * ACTIVATE command that names it.
  */
 
 uint32_t osd_position_of(const struct osd_pg *pg, uint32_t osd)

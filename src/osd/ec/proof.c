@@ -3,12 +3,15 @@
 #include <errno.h>
 
 /*
- * Writes in a PG that has missed objects (E20).
+ * Keeps writes from destroying *missed objects*: those of which a member that has returned has only
+ * stand-ins, which are unreadable blocks (meta/missed.h; E20 in docs/design/DESIGN.md).
  *
- * A write gives all rows of its object a new version, and the shards of a disk outside S then no longer fit.
- * If a member has only stand-ins, the rows that the write keeps would be lost with that. So the write first
- * reads the object from every member, and otherwise waits like a read. Even a whole overwrite does, since it
- * may be rolled back to the version below, which must then be on all of S (E19). A deletion never is.
+ * A write gives its whole object a new version, and the shards on a disk outside the in-sync set S
+ * then no longer fit. If a member has only stand-ins, the stripes that the write leaves unchanged
+ * would be lost with those shards. So while the PG has missed objects, a write first reads its
+ * object from every member (the *proof*), and waits like a read if that fails. Even a whole
+ * overwrite does, since it may be rolled back to the previous version, which must then be on all of
+ * S (E19). A deletion is never rolled back, and needs no proof.
  */
 
 static struct code_rows rows_present(const struct store_object *own)

@@ -7,16 +7,20 @@
 #include "store/lost.h"
 
 /*
- * The blocks of a copy (copy.c) in a coded PG: one shard of a whole object, made from k others (E11).
+ * Rebuilds one shard of a whole object from k others, as the data for a recovery or repair
+ * (osd/recovery/copy.c; E11 in docs/design/DESIGN.md). A *row* is a stripe of one block on each
+ * shard.
  *
- * A shard gives all rows that it is asked for or none. So if too few do, each row is asked for by
- * itself: bad blocks of different rows do not add up.
+ * A shard returns all requested rows or none. So if too few shards do, each row is requested by
+ * itself, and bad blocks in different rows do not add up.
  *
- * A row of which fewer than k blocks are left must not keep a joiner out, or the whole PG would stay
- * without its parity. So in time (stuck.c) the joiner gets a bad block there. Reading it is an error, as it
- * was before. Writing it anew ends that, and so does a repair, should the others come back.
+ * A row with fewer than k blocks left must not keep the OSD that is being recovered out of the PG,
+ * or the whole PG would stay without that shard. So after a while (osd/recovery/stuck.c) that OSD
+ * gets a *stand-in* there: a block that fails every read, as the row did before. Overwriting the
+ * row ends that, and so does a repair, should the other blocks come back.
  *
- * A returner gets such blocks for the objects that it has missed (returns.c).
+ * An OSD that returns to a PG with fewer than k members gets stand-ins for the objects that it has
+ * missed (osd/recovery/returns.c).
  */
 
 static int rebuild_ask(struct osd_copy *c, struct code_rows rows);

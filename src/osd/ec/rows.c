@@ -3,11 +3,14 @@
 #include <errno.h>
 
 /*
- * A client reads the rows of our shard itself (E17), and those of the other shards from their OSDs.
+ * Serves a client's direct read of this OSD's shard (E17 in docs/design/DESIGN.md). The client
+ * reads the other shards from their OSDs (client/rows.c). A *row* is a stripe of one block on each
+ * shard.
  *
- * We promise nothing but the name of what we give: a digest of the layers and versions that show in
- * these rows. The primary names them too, at the read's turn and under leases. The client takes only
- * what has the primary's name.
+ * The reply does not promise that its data is current. It only carries the data's *name*: a digest
+ * of the layers and versions that are visible in these rows. The primary computes that name too, in
+ * order with the object's writes and under read leases. The client accepts only data that has the
+ * primary's name.
  */
 
 static uint32_t rows_position(const struct osd_read *r)

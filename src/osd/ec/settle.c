@@ -6,18 +6,22 @@
 #include "osd/recovery/recovery.h"
 
 /*
- * What an activation does with a version that not all participants have (E9). There is one at most for
- * each object, as a write waits for the one before it (E5).
+ * Rolls a version of an erasure-coded object forward or back, when an activation (peering) finds
+ * that not all participants have it (E9 in docs/design/DESIGN.md). An object has at most one such
+ * version, since each write waits for the one before it (E5).
  *
- *   it is a deletion    the others get the tombstone: it needs no shards, and they may have forgotten it
- *   k have it           it goes on: the others' shards are computed, and prepared
- *   fewer have it       it goes back. It was answered to nobody, or all would have it
- *   one has committed   it was on all of S: who lacks it has lost it, and is *behind* (E10)
+ *   it is a deletion    the others get the tombstone: it needs no shards, and they may have
+ *                       trimmed it already
+ *   k shards have it    it rolls forward: the others' shards are computed, and prepared
+ *   fewer have it       it rolls back. It was not acknowledged, or all would have it
+ *   one has committed   it was on all members: a shard that lacks it has lost it, and is
+ *                       *behind* (E10)
  *
- * If k have it and cannot read it, it goes back too. But while a member is absent, a version that may have been
- * acknowledged waits for it (README, "PGs in doubt").
+ * If k shards have the version but cannot read it, it rolls back too. But a version that may have
+ * been acknowledged waits for absent members (osd/README.md, "PGs in doubt").
  *
- * Nothing but a deletion is committed here. The next candidate may reach others, and decide otherwise.
+ * Only deletions are committed here. The next primary may reach other members, and decide
+ * otherwise.
  */
 
 enum { GATHER_TRIES = 3 };

@@ -9,13 +9,15 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * Our own shard of a coded object: what it tells of the object, and whom it gives its rows.
+ * This OSD's own shard of an erasure-coded object: what its index says about the whole object, and
+ * how it is read for other OSDs. A *row* is a stripe of one block on each shard.
  *
- * A row is there on all shards or on none, be it as zeros that take no slot. So one shard's index says
- * which blocks the whole object has, and each layer is a code word by itself.
+ * A row exists on all shards or on none, if only as zeros that take no space. So one shard's index
+ * says which blocks the whole object has, and each snapshot layer is encoded by itself.
  *
- * Rows are given only to who names the position that they were written for, and the version. Versions
- * are never given twice, so shards that answer fit together, whoever asks and whenever (E8).
+ * A read must name the position (the shard's index) that the rows were written for, and their
+ * version. Versions are never reused, so the replies of different shards fit together, whoever asks
+ * and whenever (E8 in docs/design/DESIGN.md).
  */
 
 struct osd_shard_read {

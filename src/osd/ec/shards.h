@@ -1,7 +1,8 @@
 /*
- * Inside the OSD: what only erasure-coded PGs have. README.md, "Shards", has the argument.
+ * The OSD's internal types and functions for erasure-coded PGs. "Shards" in osd/README.md has the
+ * correctness argument.
  *
- * Memory: all of it is made with the first such PG, and is `coder`'s.
+ * Memory: all of it is allocated when the OSD sees the first such PG, and belongs to `osd.coder`.
  */
 
 #ifndef OSD_EC_SHARDS_H

@@ -9,12 +9,14 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * Blocks of an object, as clients know them, to rows of shards and back (E1).
+ * Translates clients' reads and writes of an erasure-coded object into rows of its shards, and back
+ * (E1 in docs/design/DESIGN.md). A *row* is a stripe of one block on each shard.
  *
- * A write makes the parity of its rows anew. What it leaves of these rows is gathered first (E6); for
- * whole rows and new ones that is nothing. Or a small write gathers its old data instead,
- * and the shards of parity get what that changes (E7). Every shard then prepares the new version (E3): with the rows
- * that change on it, or with none. If a row is new in its layer, all shards get it.
+ * A write recomputes the parity of its rows. So it first fetches the blocks of those rows that it
+ * does not replace (E6); whole rows and new rows need no read. A small write may instead fetch the
+ * old data that it replaces, and send the parity shards a delta (E7). Every shard then prepares the
+ * new version (E3), with the blocks that change on it, or with none. If a row is new in its
+ * snapshot layer, all shards get it.
  */
 
 /* Writes that wait for a member keep their rows. So stalled PGs share half of the memory (account.c), and clients leave

@@ -10,20 +10,22 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * What of an image is there, and what has changed since a snapshot? The index of the store knows it
- * by layers (layers.c), so no data is read.
+ * Answers extent queries: which blocks of an image are allocated, and which have changed since a
+ * snapshot. The store's index knows the blocks of each layer (layers.c), so no data is read.
  *
- * Layers are a tree. A block differs between two of its places at most if a layer has it that is
- * above only one of them: above both's newest common layer. That holds for a snapshot and what was
- * written since, for a rollback, and for clones. While layers become one with each other, too much
- * may be called changed, and never too little.
+ * Layers form a tree. A block can differ between two points of that tree only if it is in a layer
+ * above their newest common one. That holds for a snapshot and what was written since, for a
+ * rollback, and for clones. While layers are being merged, too much may be reported as changed, but
+ * never too little.
  *
- * "Nothing is there" and "nothing has changed" are answers to a read, and as binding (R7): the
- * primary gives them under live leases. Of an object with a write in flight it says neither, as
- * that may be in our index and on no other member yet. Snapshots have no such writes.
+ * "Not allocated" and "not changed" are as binding as the reply to a read, so the primary says them
+ * only under live read leases (R7 in docs/design/DESIGN.md). It says neither of an object with a
+ * write in flight, which may be in our index and on no other member yet. Snapshots have no such
+ * writes.
  *
- * A store that may miss first scans the layers' markers, and loads only the objects that have one. For a
- * diff, these are the layers above the common one. An unknown object may be anything.
+ * A store whose index is not all in memory first scans *markers*, the index keys that list objects
+ * by layer, and loads only the objects that have one. For a diff, it scans the layers above the
+ * common one. An object that was lost with an index page may hold anything.
  */
 
 enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */

@@ -9,23 +9,24 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * A layer that is flattened (meta/apply/apply_flatten.c) gets what shows through from below, so that its
- * image can do without the layers there. The primary of each PG copies it, object by object, alone at
- * the object's turn:
+ * Flattens a clone's layer (meta/apply/apply_flatten.c): copies into it the data that it inherits
+ * from the layers below, so that the clone no longer needs them. The primary of each PG does that
+ * object by object, with other writes to the object locked out:
  *
  *   WAITING --> READING --> WRITING, one run of blocks after the other
  *
- * These are writes like those of clients, on all members. An object reads the same before and after.
- * So a copy may end at any moment, and whoever leads the PG next goes on with what is missing. Zeros
- * are not copied: without layers below, a hole reads the same.
+ * These are ordinary writes, on all members. An object reads the same before and after. So the work
+ * may stop at any point, and the PG's next primary continues with what is missing. Zeros are not
+ * copied: without layers below, a hole reads the same.
  *
- * A PG has done with the layer when one walk through it, in one reign, has met all objects of the
- * layers below, and none of them was in the way. An object that somebody uses has its turn as well:
- * a write in flight may be in our index, and on no other member yet. While the walk is in a PG, no
- * layer is folded there (fold.c), as that moves objects from where it comes to where it was.
+ * A PG has finished the layer when one walk through the PG, within one activation of its primary,
+ * has visited all objects of the layers below, and none has failed. An object that is in use is
+ * locked and examined too: a write in flight may be in our index, and on no other member yet. While
+ * the walk is in a PG, no layer is merged there (fold.c), since a merge moves objects from layers
+ * that the walk has yet to visit into those that it has passed.
  *
- * What a PG has done stays so. Nothing takes away a block that hides another one. When all PGs have
- * done with the layer, the state cuts it off (client/fold.c).
+ * A PG that has finished stays so, since nothing removes a block that hides one below. When all PGs
+ * have finished, the cluster state detaches the layer from its parent (client/fold.c).
  */
 
 enum {

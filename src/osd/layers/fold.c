@@ -8,20 +8,21 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * A layer that folds (meta/apply/apply_layer.c) becomes one with the layer below. The primary of each PG
- * brings it down object by object, alone at the object's turn:
+ * Merges a snapshot layer into the layer below, which the code calls *folding*
+ * (meta/apply/apply_layer.c). The primary of each PG moves the data down object by object, with
+ * other writes to the object locked out:
  *
  *   WAITING --> READING --> WRITING, one run of blocks after the other --> DELETING
  *
- * These are writes like those of clients, on all members. Until the deletion, the upper layer hides
- * what the lower one has got already; so it may end at any moment, and whoever leads the PG next goes
- * on. Meanwhile clients write where the object still is (osd_head_id()).
+ * These are ordinary writes, on all members. Until the upper object is deleted, it hides what was
+ * already copied to the lower one. So a merge may stop at any point, and the PG's next primary
+ * continues it. Meanwhile clients write to the layer that still has the object (osd_head_id()).
  *
- * Zeros that only hid something (layers.c) become holes where nothing is below any more.
+ * Zeros that only hid lower data (layers.c) become holes where nothing is below them any more.
  *
- * A PG has done with a layer when a walk through it finds no object to bring down. Nothing new is made
- * in that layer, as everybody who leads knows that it folds. When all PGs have done with it, the state
- * forgets it (client/fold.c).
+ * A PG has finished a layer when a walk through the PG finds no object left to move. No new object
+ * is created in that layer, since every primary knows of the merge. When all PGs have finished, the
+ * cluster state removes the layer (client/fold.c).
  */
 
 enum {

@@ -6,18 +6,20 @@
 #include "osd/ec/ec.h"
 
 /*
- * An image with snapshots lies in layers: each has what was written between two snapshots, and the
- * newest, the *head*, is written to. What a layer lacks shows through from below. The primary alone
- * knows this (meta/apply/apply_layer.c has the rules by which layers come and go): clients name the image,
- * and members do as they are told. All layers of an object are in one PG, and have one turn
- * (object.c).
+ * Chooses the layers for the reads and writes of an image with snapshots. Each *layer* holds what
+ * was written between two snapshots, and the newest, the *head*, takes new writes. A block that a
+ * layer lacks is read from the layers below. Only the primary knows about layers: clients name the
+ * image, and other members write to the layer that the primary names. All layers of an object are
+ * in one PG, and share one lock (osd/object.c). meta/apply/apply_layer.c has the rules by which
+ * layers are created and removed.
  *
- * The layer of a write is chosen with its version. While a snapshot is being taken, no write of the
- * image gets one. So whatever the snapshot has was over before the first write outside it began, on
- * all OSDs.
+ * A write's layer is chosen when it gets its version. While a snapshot is being taken, no write of
+ * the image gets a version. So every write in the snapshot ended before the first write outside it
+ * began, on all OSDs.
  *
- * Zeros must not let through what is below. Where something is there, they stay in the object, like
- * data, but take no slot (STORE_COVER). A copy of the object may find a slot for them or not.
+ * Zeros must hide the data below them. Where a lower layer has data, they are recorded in the
+ * object like data, but take no space on disk (STORE_COVER). When the object is copied to another
+ * OSD, they may or may not take space there.
  */
 
 uint64_t osd_layer_below(const void *osd, uint64_t image)

@@ -1,4 +1,7 @@
-/* What an OSD remembers of merges and flattens: which PGs have finished them, and what is in their way. */
+/*
+ * Tracks an OSD's merges and flattens of snapshot layers: which layers a PG has finished, and which
+ * obstacles (meta/obstacles.h) block the others.
+ */
 
 #include "osd/layers/layers.h"
 

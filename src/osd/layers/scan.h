@@ -1,8 +1,10 @@
 /*
- * Finds the objects of some layers by their markers, without loading them.
+ * Finds the objects of a range of snapshot layers without loading them. It scans *markers*, the
+ * keys of the store's index that list objects by layer.
  *
- * Layers are scanned from the top down. A merge writes an object to the lower layer before it deletes
- * it from the upper one, so a scan that waits for pages still meets the object in one of them.
+ * Layers are scanned from the top down. A merge writes an object to the lower layer before it
+ * deletes it from the upper one, so a scan that waits for index pages still meets the object in one
+ * of them.
  */
 
 #ifndef OSD_LAYERS_SCAN_H

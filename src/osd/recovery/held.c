@@ -1,15 +1,19 @@
 /*
- * Versions that were in flight when a PG fell short of k members (E19).
+ * Holds the versions that were in flight when an erasure-coded PG fell short of k members (E19 in
+ * docs/design/DESIGN.md).
  *
- * Such a version may have been acknowledged, so it cannot be rolled back. Or an absent member lacks it: then
- * a commit would destroy the only version that k shards have. So it is *held*: it stays prepared, and requests
- * for its object wait. The members of that time are its *witnesses*. The returner's record names both
- * (meta/missed.h).
+ * Such a version may have been acknowledged, so it cannot be rolled back. Or an absent member lacks
+ * it: then a commit would destroy the only version that k shards have. So it is *held*: it stays
+ * prepared, and requests for its object wait. The members of that time are its *witnesses*. A
+ * *returner* is a former member that rejoins to make up k shards, and its record in the cluster
+ * state names the held versions and the witnesses (meta/missed.h).
  *
- *   a returner        gets stand-ins for both versions, so that all members can still go either way
- *   a witness         that lacks the version proves that it was never acknowledged. It joins as it is, and the
- *                     next activation rolls the version back
- *   k witnesses in S  that agree end the hold (missed.c). So does an operator who accepts the loss
+ * - A returner gets stand-ins (unreadable blocks) for the held version and its predecessor, so that
+ *   all members can still commit or roll back.
+ * - A witness that lacks the version proves that it was never acknowledged. That witness joins as
+ *   it is, and the next activation rolls the version back.
+ * - The hold ends when k witnesses are in the in-sync set and agree (missed.c), or when an operator
+ *   accepts the loss.
  */
 
 #include "osd/recovery/recovery.h"

@@ -1,10 +1,14 @@
 /*
- * Recovery from a primary that has unknown ranges. Its list lacks the objects there, which must not
- * look like deletions:
+ * Recovers an OSD (the *joiner*) from a primary that has *unknown ranges*: keys that were lost with
+ * pages of its index. The primary's list lacks the objects there, which must not look like
+ * deletions. There are three cases:
  *
- *   the joiner left S after all that was lost   it keeps its objects, and we then repair ours from it
- *   otherwise, and it has none there            it inherits the ranges, once nobody else may know them
- *   it has some, which may be outdated          it stays out until we are repaired, or the loss is accepted
+ * - The joiner left the in-sync set after all the lost versions were written. It keeps its objects,
+ *   and the primary then repairs its own from them.
+ * - It left earlier, and has no objects in the ranges. It inherits the ranges as unknown, once no
+ *   other OSD may know them.
+ * - It left earlier, and has objects there, which may be outdated. It stays out until the primary
+ *   is repaired, or the loss is accepted.
  */
 
 #include "osd/recovery/session.h"

@@ -1,17 +1,22 @@
 /*
- * The records of missed objects (meta/missed.h), as candidates create them and returners keep them.
+ * Creates and maintains the cluster state's records of missed objects (meta/missed.h). A
+ * *returner*, an OSD that has rejoined an erasure-coded PG with fewer than k members, has only
+ * *stand-ins* (unreadable blocks) for the objects that were written without it. The activating
+ * primary creates the record, and the returner keeps it up to date.
  *
- * A returner finds its stand-ins in its own index, where their checksum is 0. It walks the PG of each of
- * its records in turn, and a walk ends in one of three ways:
+ * A returner finds its stand-ins in its own index, where their checksum is 0. It walks the PG of
+ * each of its records in turn, and a walk ends in one of three ways:
  *
- *   stand-ins are left      the record gets their number and images. While k other holders are up, the
- *                           walk has also queued them for repair
+ *   stand-ins are left      the record gets their number and images. While k other holders are
+ *                           up, the walk has also queued them for repair
  *   the loss is accepted    their images are reported as unreadable, and the record is deleted
- *   none is left            the record is deleted, once its activation can send no more
+ *   none is left            the record is deleted, once its activation can send no more stand-ins
  *
- * The PG's primary takes the hold out of a record when k witnesses are in S, and agree (held.c).
+ * The PG's primary removes a record's hold on versions in flight when k witnesses are in the
+ * in-sync set, and agree (held.c).
  *
- * Each change names the value that it replaces, so a late one cannot undo a later candidate's.
+ * Each change of a record names the value that it replaces, so a late change cannot undo that of a
+ * later primary.
  */
 
 #include "osd/recovery/recovery.h"

@@ -1,4 +1,7 @@
-/* Space that a disk sets aside for the PGs that are copied to it (R13). It binds other copies, not clients. */
+/*
+ * Reserves space on this disk for the PGs that recovery is copying to it (R13 in
+ * docs/design/DESIGN.md). A reservation limits other recoveries and moves, but not client writes.
+ */
 
 #include "osd/pg.h"
 

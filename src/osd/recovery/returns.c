@@ -1,12 +1,15 @@
 /*
- * Activating an EC PG that has fewer than k members left (E18 to E20).
+ * Activates an erasure-coded PG that has fewer than k members left, with the help of former members
+ * (E18 to E20 in docs/design/DESIGN.md).
  *
- * One member is enough to know every object's newest version, since an acknowledged write is on all of
- * S. The OSDs that held the other positions before they left S are the *returners*. They join as in R6e,
- * and recovery finds what each has missed. Shard reads name a version, so a returner is also a safe source.
+ * One member is enough to know every object's newest version, since an acknowledged write is on the
+ * whole in-sync set S. The OSDs that held the other shard positions before they left S are the
+ * *returners*. They are recovered before the PG becomes active (R6e), and recovery finds what each
+ * has missed. Shard reads name a version, so a returner is also a safe source.
  *
- * An object that fewer than k shards hold cannot be computed for a returner, which gets stand-ins for it.
- * missed.c looks after those, and held.c after the versions that were in flight.
+ * An object that fewer than k shards hold cannot be computed for a returner, which gets stand-ins
+ * (unreadable blocks) for it. missed.c looks after those, and held.c after the versions that were
+ * in flight.
  */
 
 #include "osd/recovery/recovery.h"

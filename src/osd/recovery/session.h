@@ -1,4 +1,7 @@
-/* One recovery of one joiner: what recovery.c shares with window.c, inherit.c and yield.c. */
+/*
+ * The state of a recovery *session*, in which a primary brings one OSD (the *joiner*) up to date in
+ * one PG. recovery.c shares it with window.c, inherit.c and yield.c.
+ */
 
 #ifndef OSD_RECOVERY_SESSION_H
 #define OSD_RECOVERY_SESSION_H

@@ -3,11 +3,14 @@
 #include "osd/scrub/scrub.h"
 
 /*
- * When a recovery does without blocks that nobody gives back (salvage.c, rebuild.c). One of them must not keep a joiner out, or
- * the whole PG would stay without that copy or shard. But what is given up is gone, when those who have left S drop the PG.
+ * Decides when recovery gives up on blocks that no OSD can read (osd/scrub/salvage.c,
+ * osd/ec/rebuild.c). One such block must not keep the recovering OSD out of the PG, or the whole PG
+ * would stay without that replica or shard. But a block that is given up is lost permanently, once
+ * the PG's former members drop their data.
  *
- * So one object has to fail for a minute. From then on all objects may give blocks up: any failure ends a recovery, so among several
- * that each had their own minute, none might come to its end.
+ * So one object has to keep failing for a minute. From then on, any object of the PG may give
+ * blocks up. Any failure ends a recovery, so if several objects each needed their own minute, none
+ * of them might ever reach its end.
  */
 
 enum {

@@ -1,13 +1,16 @@
 /*
- * Recovery in bounded memory. If the table outgrows the window, the first pass over the lists keeps
- * only their totals. A second pass merges them in key order, a little ahead of the copies:
+ * Recovers a large PG in bounded memory. Recovery compares the primary's object list with that of
+ * the recovering OSD (the *joiner*), and keeps a table of the objects that differ. If that table
+ * outgrows its limit, the *window*, the first pass over the lists keeps only their totals. A second
+ * pass merges the lists in key order, a little ahead of the copying. That divides the keys into
+ * three zones:
  *
  *   up to `merged`    as with a complete table: an object that is not in it is equal
  *   up to `listed`    our objects wait for the joiner's list, and whatever is written differs
  *   beyond            writes are not tracked, since our listing will find them
  *
- * Only efficiency depends on the joiner's order: an object that finds no partner is copied, or
- * looked up in our store.
+ * Only efficiency depends on the order of the joiner's list: an object that is in one list alone is
+ * copied, or looked up in our store.
  */
 
 #include "osd/recovery/session.h"

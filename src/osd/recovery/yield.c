@@ -1,8 +1,10 @@
 /*
- * Which recoveries yield to clients, and so copy only in their turn (pace.h).
+ * Decides which recoveries yield to client I/O, and so copy only during recovery's turn at the
+ * start of each second (pace.h).
  *
- * A copy loads the primary, the joiner and, with erasure coding, other members. Any of them may be
- * the one that has clients. Members say so with their leases, and the joiner with each push.
+ * Copying an object loads the primary, the recovering OSD and, with erasure coding, other members.
+ * Any of them may be the one that has clients. Members report that with their leases, and the
+ * recovering OSD in its reply to each object that it is sent.
  */
 
 #include "osd/recovery/session.h"

@@ -4,14 +4,15 @@
 #include <stdlib.h>
 
 /*
- * A member cannot repair an object that is written all the time, because each copy is outdated when it arrives. So it
- * asks the primary to hold the object's writes back:
+ * Pauses the writes to an object while a member repairs its replica of it. A member cannot repair
+ * an object that is written all the time, because each copy is outdated when it arrives. So it asks
+ * the primary for a *hold* on the object's writes:
  *
  *   the member    IDLE -> ASKING -> REPAIRING -> RELEASING -> IDLE
  *   the primary   locks the object, answers, and unlocks it when released, or after HOLD_MS
  *
- * Only progress depends on the hold, since the repair still checks the version. An OSD grants one hold at a time, and
- * asks for one at a time.
+ * Only progress depends on the hold, since the repair still checks the version. An OSD grants one
+ * hold at a time, and asks for one at a time.
  */
 
 enum { HOLD_MS = 1500 }; /* less than a client waits for an answer */

@@ -1,12 +1,14 @@
 /*
- * Before a PG moves, the primary compares its copy with that of another member, the witness. The newcomer is filled from the
- * primary. If that copy were wrong, the two would outvote the right one that stays (compare.c).
+ * Before a PG moves, the primary compares its replica with that of another member, the *witness*.
+ * The new member is filled from the primary. If the primary's replica were wrong, those two would
+ * outvote the correct replica that stays (compare.c).
  *
- *   1. We tell the witness versions and digests of our objects, and hear which differ.
- *   2. Its list shows what we lack altogether.
- *   3. compare.c decides what was found, among all of S, and mends it.
+ * 1. The primary sends the witness the versions and digests of its objects, and learns which
+ *    differ.
+ * 2. The witness's list shows the objects that the primary lacks altogether.
+ * 3. compare.c settles each difference among all members, and repairs it.
  *
- * No data is read. What is being written is left out, as by scrub.
+ * No data is read. Objects that are being written are skipped, as in a scrub.
  */
 
 #ifndef OSD_SCRUB_MOVE_CHECK_H

@@ -1,10 +1,12 @@
 /*
- * A member repairs its unknown ranges without leaving S, one PG at a time. In a pass, it lists each
- * range on another member, the source, and copies the objects that are unknown here. If the source has
- * damage there too, or fails, the next member is tried. When every range is whole, they are resolved.
+ * Repairs a member's *unknown ranges*, the keys that it has lost with pages of its index. The
+ * member stays in the in-sync set, and repairs one PG at a time. In a pass, it lists each range on
+ * another member, the source, and copies the objects that are unknown here. If the source has
+ * damage there too, or fails, the next member is tried. When all ranges are complete, they are
+ * *resolved*: the store treats them as known again.
  *
- * No lock is needed. We refuse writes to an unknown object, so none is acknowledged during the pass,
- * which ends with the epoch.
+ * No lock is needed. We refuse writes to an unknown object, so none is acknowledged during the
+ * pass, which ends with the PG's epoch.
  */
 
 #include "osd/scrub/scrub.h"

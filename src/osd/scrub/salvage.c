@@ -8,15 +8,17 @@
 #include "store/lost.h"
 
 /*
- * The blocks of a copy (copy.c) when no disk gives all of them back: each by itself, from our own store or from
- * whoever has it. So bad blocks in different places of the copies do not add up.
+ * Collects a replicated object block by block, for a recovery or repair (osd/recovery/copy.c), when
+ * no disk can read all of it. Each block comes from our own store, or from any OSD that has it. So
+ * bad blocks in different places of the replicas do not add up.
  *
- * A block counts only if it is of our version of the object. The same checksum is not enough: all blocks that end with
- * their own crc have the same one.
+ * A block is accepted only from our version of the object. An equal checksum is not enough: all
+ * blocks that end with their own CRC have the same checksum.
  *
- * When the time has come to give blocks up (stuck.c), the joiner gets a bad one for each that nobody has (store/lost.h).
- * But once S is complete, all others drop what they have of the PG. So before that every OSD is asked, and a block is not
- * given up while one has it in another version with the same checksum: that may be the last good copy.
+ * When recovery may give blocks up (osd/recovery/stuck.c), the recovering OSD gets an unreadable
+ * stand-in for each block that nobody has (store/lost.h). But once the in-sync set is complete, all
+ * other OSDs drop their data of the PG. So every OSD is asked first, and a block is not given up
+ * while one has it in another version with the same checksum: that may be the last good copy.
  */
 
 bool osd_salvage_is_known(const struct osd_pg *pg)
