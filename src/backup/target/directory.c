@@ -3,6 +3,7 @@
  *
  * The directory is opened at the first call and stays open, so a mount that goes away later cannot turn
  * writes into files of the empty mount point. An object is written as NAME.partial, synced and renamed.
+ * Any system call here may hang, so the calls run under watch.c.
  */
 
 #include "backup/target/internal.h"
@@ -26,7 +27,7 @@ enum { PIECE = 256 << 10 }; /* between two looks at the rate limit */
 struct directory {
     struct backup_target target;
     char path[BACKUP_URL_SIZE];
-    int root; /* -1: not open yet */
+    atomic_int root; /* -1: not open yet */
 };
 
 static struct directory *directory_of(struct backup_target *t)
@@ -54,10 +55,14 @@ static int failed(const struct directory *d, const char *verb, const char *name,
 static int begin_request(struct directory *d, struct problem *p)
 {
     d->target.requests++;
-    if (d->root < 0)
-        d->root = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->root >= 0)
         return 0;
+    const int root = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (root >= 0) {
+        if (!atomic_compare_exchange_strong(&d->root, &(int){-1}, root))
+            close(root); /* Another thread was first. */
+        return 0;
+    }
     if (errno == ENOENT || errno == ENOTDIR)
         return backup_fail(p, BACKUP_NO_REPOSITORY, "there is no directory %.200s", d->path);
     return failed(d, "open", "", p);
@@ -118,9 +123,15 @@ static int make_folder(const struct directory *d, const char *folder)
 
 static int write_all(struct directory *d, int file, struct slice data)
 {
+    uint8_t piece[PIECE];
+
     for (size_t at = 0; at < data.len;) {
         const size_t len = data.len - at < PIECE ? data.len - at : PIECE;
-        const ssize_t n = write(file, (const uint8_t *)data.base + at, len);
+        if (!target_watched_copy(piece, (const uint8_t *)data.base + at, len)) {
+            errno = ECANCELED;
+            return -1;
+        }
+        const ssize_t n = write(file, piece, len);
         if (n < 0)
             return -1;
         at += (size_t)n;
@@ -187,18 +198,20 @@ static int directory_remove(struct backup_target *t, const char *name, const cha
 
 static int read_all(struct directory *d, int file, struct backup_range *range)
 {
+    uint8_t piece[PIECE];
+
     while (range->received < range->len) {
         const size_t left = range->len - range->received;
-        const ssize_t n =
-            pread(file, (uint8_t *)range->buf + range->received, left < PIECE ? left : PIECE,
-                  (off_t)(range->offset + range->received));
+        const ssize_t n = pread(file, piece, left < PIECE ? left : PIECE,
+                                (off_t)(range->offset + range->received));
         if (n <= 0)
             return (int)n;
-        range->received += (size_t)n;
-        if (!target_received(&d->target, (size_t)n)) {
+        if (!target_watched_copy((uint8_t *)range->buf + range->received, piece, (size_t)n) ||
+            !target_received(&d->target, (size_t)n)) {
             errno = ECANCELED;
             return -1;
         }
+        range->received += (size_t)n;
     }
     return 0;
 }

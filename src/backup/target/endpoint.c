@@ -299,7 +299,8 @@ static void endpoint_close(struct backup_target *t)
 {
     struct endpoint *e = endpoint_of(t);
 
-    curl_easy_cleanup(e->curl);
+    for (size_t i = 0; i < BACKUP_CALLS_MAX; i++)
+        curl_easy_cleanup(e->idle[i]);
     if (e->ca_file >= 0)
         close(e->ca_file);
     explicit_bzero(&e->credentials, sizeof(e->credentials));
@@ -329,8 +330,8 @@ int target_open_endpoint(const struct backup_target_config *config, struct backu
         endpoint_close(&e->target);
         return -1;
     }
-    e->curl = curl_easy_init();
-    check(e->curl != NULL);
+    e->idle[0] = curl_easy_init(); /* The first one sets libcurl up, before there are threads. */
+    check(e->idle[0] != NULL);
     *out = &e->target;
     return 0;
 }

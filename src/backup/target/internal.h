@@ -17,6 +17,13 @@ static inline bool is_given(const char *text)
     return text != NULL && text[0] != '\0';
 }
 
+/*
+ * From now on, the calls that prepare, put, get, list and remove have a deadline (watch.c). They get no
+ * versions, and must reach a put's data and a range's buffer only through target_watched_copy().
+ */
+void target_watch(struct backup_target *t, uint32_t timeout_s);
+bool target_watched_copy(void *to, const void *from, size_t len); /* false: the caller has left */
+
 /* These three return false when the target is cancelled. */
 bool target_sleep(struct backup_target *t, uint64_t ms);
 /* Count bytes, and wait as long as the rate limit asks. */

@@ -22,19 +22,26 @@ enum {
     REPLY_MAX = S3_LIFECYCLE_MAX, /* what the XML parser takes */
     PAUSE_FIRST_MS = 500,
     PAUSE_MAX_MS = 8000,
-    PROGRESS_MIN = 1024, /* bytes a second; less counts as none */
+    /* In bytes a second. Less counts as no progress: of one request, and of all together. */
+    PROGRESS_MIN = 256,
+    TOTAL_PROGRESS_MIN = 16 << 10,
 };
 
 /* A request as it is sent, and one attempt at it. */
 struct exchange {
     struct endpoint *endpoint;
     struct request *request;
+    CURL *curl;
     char path[S3_TARGET_MAX]; /* encoded, with the query */
     size_t path_len;
     char sha256[65], md5[S3_SUM_TEXT_SIZE];
     size_t sent;
     bool is_overlong; /* the reply was cut off by us */
     char error[CURL_ERROR_SIZE];
+
+    /* The attempt's age, and the bytes that the whole target had moved, when its speed was last judged. */
+    curl_off_t judged_us;
+    uint64_t judged_bytes;
 };
 
 /* ---- What is sent ---- */
@@ -164,7 +171,7 @@ static size_t on_receive(char *data, size_t size, size_t count, void *arg)
     struct request *r = s->request;
     size_t len = size * count;
 
-    curl_easy_getinfo(s->endpoint->curl, CURLINFO_RESPONSE_CODE, &r->status);
+    curl_easy_getinfo(s->curl, CURLINFO_RESPONSE_CODE, &r->status);
     const bool is_data = r->range != NULL && r->status / 100 == 2;
     const size_t space = is_data ? r->range->len - r->range->received : REPLY_MAX - r->reply_len;
     s->is_overlong = len > space;
@@ -180,33 +187,50 @@ static size_t on_receive(char *data, size_t size, size_t count, void *arg)
     return target_received(&s->endpoint->target, len) ? len : 0;
 }
 
+static uint64_t bytes_moved(const struct endpoint *e)
+{
+    return e->target.bytes_sent + e->target.bytes_received;
+}
+
+/* Ends an attempt at a server that only trickles. Requests share the link, so all their bytes count. */
 static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
 {
-    const struct exchange *s = arg;
+    struct exchange *s = arg;
+    const struct endpoint *e = s->endpoint;
+    curl_off_t age_us = 0;
 
     (void)a, (void)b, (void)c, (void)d;
-    return s->endpoint->target.is_cancelled;
+    curl_easy_getinfo(s->curl, CURLINFO_TOTAL_TIME_T, &age_us);
+    if (age_us - s->judged_us > (curl_off_t)e->timeout_s * 1000000) {
+        const uint64_t moved = bytes_moved(e);
+        if (moved - s->judged_bytes < (uint64_t)e->timeout_s * TOTAL_PROGRESS_MIN)
+            return 1;
+        s->judged_us = age_us;
+        s->judged_bytes = moved;
+    }
+    return e->target.is_cancelled;
 }
 
 /* ---- One attempt ---- */
 
-static void set_connection(const struct endpoint *e)
+static void set_connection(const struct exchange *s)
 {
+    const struct endpoint *e = s->endpoint;
     char ca_path[64];
 
-    curl_easy_setopt(e->curl, CURLOPT_PROXY, "");
-    curl_easy_setopt(e->curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(e->curl, CURLOPT_PATH_AS_IS, 1L);
-    curl_easy_setopt(e->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(e->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
-    curl_easy_setopt(e->curl, CURLOPT_CONNECTTIMEOUT, (long)e->timeout_s);
-    curl_easy_setopt(e->curl, CURLOPT_LOW_SPEED_TIME, (long)e->timeout_s);
-    curl_easy_setopt(e->curl, CURLOPT_LOW_SPEED_LIMIT, (long)PROGRESS_MIN);
-    curl_easy_setopt(e->curl, CURLOPT_BUFFERSIZE, 64L << 10);
+    curl_easy_setopt(s->curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(s->curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(s->curl, CURLOPT_PATH_AS_IS, 1L);
+    curl_easy_setopt(s->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(s->curl, CURLOPT_USERAGENT, "skerry/" SKERRY_VERSION);
+    curl_easy_setopt(s->curl, CURLOPT_CONNECTTIMEOUT, (long)e->timeout_s);
+    curl_easy_setopt(s->curl, CURLOPT_LOW_SPEED_TIME, (long)e->timeout_s);
+    curl_easy_setopt(s->curl, CURLOPT_LOW_SPEED_LIMIT, (long)PROGRESS_MIN);
+    curl_easy_setopt(s->curl, CURLOPT_BUFFERSIZE, 64L << 10);
     if (e->ca_file >= 0) {
         snprintf(ca_path, sizeof(ca_path), "/proc/self/fd/%d", e->ca_file);
-        curl_easy_setopt(e->curl, CURLOPT_CAINFO, ca_path);
-        curl_easy_setopt(e->curl, CURLOPT_CAPATH, NULL);
+        curl_easy_setopt(s->curl, CURLOPT_CAINFO, ca_path);
+        curl_easy_setopt(s->curl, CURLOPT_CAPATH, NULL);
     }
 }
 
@@ -218,29 +242,31 @@ static CURLcode perform(struct exchange *s)
     char url[sizeof("https://") + sizeof(e->host) + sizeof(s->path)];
 
     snprintf(url, sizeof(url), "%s%s%s", e->scheme, e->host, s->path);
-    curl_easy_reset(e->curl);
-    set_connection(e);
-    curl_easy_setopt(e->curl, CURLOPT_URL, url);
-    curl_easy_setopt(e->curl, CURLOPT_CUSTOMREQUEST, r->method);
-    curl_easy_setopt(e->curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(e->curl, CURLOPT_ERRORBUFFER, s->error);
-    curl_easy_setopt(e->curl, CURLOPT_WRITEFUNCTION, on_receive);
-    curl_easy_setopt(e->curl, CURLOPT_WRITEDATA, s);
-    curl_easy_setopt(e->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
-    curl_easy_setopt(e->curl, CURLOPT_XFERINFODATA, s);
-    curl_easy_setopt(e->curl, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_reset(s->curl);
+    set_connection(s);
+    curl_easy_setopt(s->curl, CURLOPT_URL, url);
+    curl_easy_setopt(s->curl, CURLOPT_CUSTOMREQUEST, r->method);
+    curl_easy_setopt(s->curl, CURLOPT_HTTPHEADER, headers);
+    curl_easy_setopt(s->curl, CURLOPT_ERRORBUFFER, s->error);
+    curl_easy_setopt(s->curl, CURLOPT_WRITEFUNCTION, on_receive);
+    curl_easy_setopt(s->curl, CURLOPT_WRITEDATA, s);
+    curl_easy_setopt(s->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(s->curl, CURLOPT_XFERINFODATA, s);
+    curl_easy_setopt(s->curl, CURLOPT_NOPROGRESS, 0L);
     if (strcmp(r->method, "PUT") == 0) {
-        curl_easy_setopt(e->curl, CURLOPT_UPLOAD, 1L);
-        curl_easy_setopt(e->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body.len);
-        curl_easy_setopt(e->curl, CURLOPT_READFUNCTION, on_send);
-        curl_easy_setopt(e->curl, CURLOPT_READDATA, s);
-        curl_easy_setopt(e->curl, CURLOPT_SEEKFUNCTION, on_seek);
-        curl_easy_setopt(e->curl, CURLOPT_SEEKDATA, s);
+        curl_easy_setopt(s->curl, CURLOPT_UPLOAD, 1L);
+        curl_easy_setopt(s->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body.len);
+        curl_easy_setopt(s->curl, CURLOPT_READFUNCTION, on_send);
+        curl_easy_setopt(s->curl, CURLOPT_READDATA, s);
+        curl_easy_setopt(s->curl, CURLOPT_SEEKFUNCTION, on_seek);
+        curl_easy_setopt(s->curl, CURLOPT_SEEKDATA, s);
     }
     e->target.requests++;
-    const CURLcode code = curl_easy_perform(e->curl);
-    curl_easy_getinfo(e->curl, CURLINFO_RESPONSE_CODE, &r->status);
-    curl_easy_setopt(e->curl, CURLOPT_ERRORBUFFER, NULL);
+    s->judged_us = 0;
+    s->judged_bytes = bytes_moved(e);
+    const CURLcode code = curl_easy_perform(s->curl);
+    curl_easy_getinfo(s->curl, CURLINFO_RESPONSE_CODE, &r->status);
+    curl_easy_setopt(s->curl, CURLOPT_ERRORBUFFER, NULL);
     curl_slist_free_all(headers);
     return code;
 }
@@ -256,8 +282,7 @@ static bool range_is_right(const struct exchange *s)
 
     if (s->request->status != 206) /* the whole object */
         return range->offset == 0;
-    if (curl_easy_header(s->endpoint->curl, "Content-Range", 0, CURLH_HEADER, -1, &header) !=
-        CURLHE_OK)
+    if (curl_easy_header(s->curl, "Content-Range", 0, CURLH_HEADER, -1, &header) != CURLHE_OK)
         return false;
     const int len = snprintf(expected, sizeof(expected), "bytes %llu-%llu/",
                              (unsigned long long)range->offset, (unsigned long long)end - 1);
@@ -285,10 +310,13 @@ static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
     if (r->range != NULL)
         r->range->received = 0;
     const CURLcode code = perform(s);
-    const char *why = s->error[0] != '\0' ? s->error : curl_easy_strerror(code);
     *may_retry = code != CURLE_PEER_FAILED_VERIFICATION && code != CURLE_SSL_CACERT_BADFILE;
     if (s->endpoint->target.is_cancelled)
         return target_cancelled(p);
+    if (code == CURLE_ABORTED_BY_CALLBACK)
+        snprintf(s->error, sizeof(s->error), "less than %d KiB a second were transferred for %u s",
+                 TOTAL_PROGRESS_MIN >> 10, s->endpoint->timeout_s);
+    const char *why = s->error[0] != '\0' ? s->error : curl_easy_strerror(code);
     if (!*may_retry) {
         unreachable(s, why, p);
         problem_action(p, "check the endpoint's name, or give the certificate of its CA");
@@ -312,15 +340,13 @@ static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
     return 0;
 }
 
-int endpoint_send(struct endpoint *e, struct request *r, struct problem *p)
+static int retry(struct exchange *s, struct problem *p)
 {
-    struct exchange s = {.endpoint = e, .request = r};
+    struct endpoint *e = s->endpoint;
     uint64_t pause_ms = PAUSE_FIRST_MS;
     bool may_retry;
 
-    path_build(&s);
-    body_hash(&s);
-    for (uint32_t count = 1; attempt(&s, &may_retry, p) < 0; count++) {
+    for (uint32_t count = 1; attempt(s, &may_retry, p) < 0; count++) {
         if (!may_retry || count >= e->attempts)
             return -1;
         if (!target_sleep(&e->target, pause_ms))
@@ -328,4 +354,37 @@ int endpoint_send(struct endpoint *e, struct request *r, struct problem *p)
         pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms * 2 : pause_ms;
     }
     return 0;
+}
+
+/* ---- Connections ---- */
+
+static CURL *handle_take(struct endpoint *e)
+{
+    CURL *curl = NULL;
+
+    for (size_t i = 0; i < BACKUP_CALLS_MAX && curl == NULL; i++)
+        curl = atomic_exchange(&e->idle[i], NULL);
+    curl = curl != NULL ? curl : curl_easy_init();
+    check(curl != NULL);
+    return curl;
+}
+
+static void handle_return(struct endpoint *e, CURL *curl)
+{
+    curl_easy_reset(curl); /* Its callbacks point into the finished exchange. */
+    for (size_t i = 0; i < BACKUP_CALLS_MAX && curl != NULL; i++)
+        curl = atomic_exchange(&e->idle[i], curl);
+    curl_easy_cleanup(curl);
+}
+
+int endpoint_send(struct endpoint *e, struct request *r, struct problem *p)
+{
+    struct exchange s = {.endpoint = e, .request = r};
+
+    path_build(&s);
+    body_hash(&s);
+    s.curl = handle_take(e);
+    const int result = retry(&s, p);
+    handle_return(e, s.curl);
+    return result;
 }

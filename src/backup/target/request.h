@@ -25,8 +25,9 @@ struct endpoint {
     struct backup_credentials credentials;
     uint32_t attempts, timeout_s;
     int ca_file; /* -1: the system's CAs */
-    bool lists_no_versions;
-    CURL *curl; /* keeps the connection */
+    atomic_bool lists_no_versions;
+    /* Handles that no request is using, each with its open connection; or NULL. */
+    CURL *_Atomic idle[BACKUP_CALLS_MAX];
 };
 
 struct request {

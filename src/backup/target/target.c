@@ -1,5 +1,6 @@
 #include "backup/target/internal.h"
 
+#include <signal.h>
 #include <time.h>
 
 #include "base/check.h"
@@ -8,7 +9,10 @@
 #define NS_IN_MS UINT64_C(1000000)
 #define NS_IN_S  UINT64_C(1000000000)
 
-enum { NAP_MS = 50, BURST_MS = 100 };
+enum { NAP_MS = 50, BURST_MS = 100, RATE_PER_CALL = 256 << 10 };
+
+/* One fsync() of each pack in flight must fit in, also over a slow link. */
+enum { DIRECTORY_TIMEOUT_S = 300 };
 
 /* ---- Opening ---- */
 
@@ -23,6 +27,7 @@ static int open_kind(const struct backup_target_config *config, struct backup_ta
         url += strlen("file://");
     if (url[0] == '/') {
         *out = target_open_directory(url);
+        target_watch(*out, config->timeout_s != 0 ? config->timeout_s : DIRECTORY_TIMEOUT_S);
         return 0;
     }
     problem_set(p, PROBLEM_USAGE, "usage", "\"%.200s\" is not a backup target", config->url);
@@ -58,6 +63,27 @@ void backup_target_close(struct backup_target *t)
 struct backup_counters backup_target_counters(const struct backup_target *t)
 {
     return (struct backup_counters){t->requests, t->bytes_sent, t->bytes_received};
+}
+
+uint32_t backup_target_calls_max(const struct backup_target *t)
+{
+    const uint64_t calls = (t->rate + RATE_PER_CALL - 1) / RATE_PER_CALL;
+
+    return calls == 0 || calls > BACKUP_CALLS_MAX ? BACKUP_CALLS_MAX : (uint32_t)calls;
+}
+
+int backup_target_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg,
+                               struct problem *p)
+{
+    sigset_t all, before;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int error = pthread_create(thread, NULL, run, arg);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return error == 0 ? 0
+                      : problem_set(p, PROBLEM_FAILED, "no_thread", "cannot start a thread: %s",
+                                    strerror(error));
 }
 
 void backup_target_cancel(struct backup_target *t, bool is_cancelled)
@@ -98,10 +124,11 @@ static bool pace(struct backup_target *t, size_t len)
     if (t->rate == 0)
         return !t->is_cancelled;
     const uint64_t earliest = now_ns() - BURST_MS * NS_IN_MS;
-    if (t->paced_until_ns < earliest)
-        t->paced_until_ns = earliest;
-    t->paced_until_ns += len * NS_IN_S / t->rate;
-    return sleep_until(t, t->paced_until_ns);
+    uint64_t before_ns = t->paced_until_ns, until_ns;
+    do
+        until_ns = (before_ns > earliest ? before_ns : earliest) + len * NS_IN_S / t->rate;
+    while (!atomic_compare_exchange_weak(&t->paced_until_ns, &before_ns, until_ns));
+    return sleep_until(t, until_ns);
 }
 
 bool target_sent(struct backup_target *t, size_t len)

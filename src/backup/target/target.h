@@ -4,13 +4,15 @@
  * A name is `NAME` or `FOLDER/NAME`, of lower-case letters, digits, dots and hyphens. An object is
  * written once. It appears whole or not at all, and is durable and listed when the put returns.
  *
- * All calls block, and return 0, or -1 with a problem (error.h). One thread at a time may make
- * them; any thread may read the counters.
+ * All calls block, and return 0, or -1 with a problem (error.h). Many threads may make them at once,
+ * and share the rate limit and the counters. Each call ends: one that makes no progress fails with
+ * BACKUP_UNREACHABLE.
  */
 
 #ifndef BACKUP_TARGET_TARGET_H
 #define BACKUP_TARGET_TARGET_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
 
@@ -23,6 +25,7 @@ enum {
     BACKUP_FILE_SIZE = 64, /* a name */
     BACKUP_VERSION_SIZE = 1025,
     BACKUP_RATE_MIN = 64 << 10,
+    BACKUP_CALLS_MAX = 32, /* that should be in flight at once */
 };
 
 struct backup_credentials {
@@ -41,14 +44,15 @@ int backup_credentials_parse(char *text, size_t len, const char *path,
 struct backup_target_config {
     const char *url; /* /DIRECTORY, file:///DIRECTORY or s3://BUCKET[/PREFIX] */
     uint64_t rate;   /* bytes a second, both directions together; 0: no limit */
+    /* Without a connection, or without progress. 0: 60 for each attempt in S3, 300 in a directory. */
+    uint32_t timeout_s;
 
     /* For S3. NULL and "" both mean that a text is not given. */
     const char *endpoint; /* http[s]://HOST[:PORT]; required */
     const char *region;   /* default: us-east-1 */
     const char *ca_pem;   /* certificates to trust instead of the system's */
     struct backup_credentials credentials;
-    uint32_t attempts;  /* of one request; 0: 6, with pauses of 15 s in all */
-    uint32_t timeout_s; /* without a connection, or without progress; 0: 60 */
+    uint32_t attempts; /* of one request; 0: 6, with pauses of 15 s in all */
 };
 
 struct backup_counters {
@@ -101,9 +105,15 @@ struct backup_target {
     const struct backup_target_ops *ops;
     char url[BACKUP_URL_SIZE];
     /* Private. */
-    uint64_t rate, paced_until_ns;
-    _Atomic uint64_t requests, bytes_sent, bytes_received;
+    uint64_t rate;
+    _Atomic uint64_t paced_until_ns, requests, bytes_sent, bytes_received;
     atomic_bool is_cancelled;
+    struct {
+        const struct backup_target_ops *ops; /* the kind's own, which may hang */
+        struct backup_target_ops calls;      /* the same, with deadlines */
+        uint32_t timeout_s;
+        _Atomic uint32_t users, overdue;
+    } watch; /* watch.c */
 };
 
 /* Checks and copies the configuration. It does not touch the target, so it does not block. */
@@ -112,6 +122,13 @@ int backup_target_open(const struct backup_target_config *config, struct backup_
 void backup_target_close(struct backup_target *t); /* NULL is fine */
 
 struct backup_counters backup_target_counters(const struct backup_target *t);
+
+/* How many calls should be in flight at most. Under a low rate limit, more would starve each other. */
+uint32_t backup_target_calls_max(const struct backup_target *t);
+
+/* Starts a thread for calls to a target. It takes no signals. */
+int backup_target_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg,
+                               struct problem *p);
 
 /* From any thread: while this is set, calls end as soon as they can, with PROBLEM_INTERRUPTED. */
 void backup_target_cancel(struct backup_target *t, bool is_cancelled);

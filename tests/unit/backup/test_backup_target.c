@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include <fcntl.h>
 #include <ftw.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -143,6 +144,78 @@ static void both_directions_count_against_the_rate(void **state)
     assert_memory_equal(&counted, &expected, sizeof(counted));
     assert_int_equal(range.received, sizeof(data) - 1);
     backup_target_close(t);
+}
+
+enum { WRITERS = 8, WRITER_BYTES = 50 << 10 };
+
+static void *put_own_file(void *t)
+{
+    static const uint8_t data[WRITER_BYTES];
+    char name[BACKUP_FILE_SIZE];
+
+    snprintf(name, sizeof(name), "packs/%d", gettid());
+    must(backup_target_put(t, name, (struct slice){data, sizeof(data)}, 0, &p));
+    return NULL;
+}
+
+static void concurrent_calls_share_the_rate_and_the_counters(void **state)
+{
+    struct backup_target *t = open_directory("shared", 1000 << 10);
+    const uint64_t begun_ms = now_ms();
+    pthread_t threads[WRITERS];
+
+    (void)state;
+    must(backup_target_prepare(t, &p));
+    for (size_t i = 0; i < WRITERS; i++)
+        must(backup_target_start_thread(&threads[i], put_own_file, t, &p));
+    for (size_t i = 0; i < WRITERS; i++)
+        pthread_join(threads[i], NULL);
+    assert_true(now_ms() - begun_ms >= WRITERS * 50 - 100 - 1); /* less the burst */
+    assert_int_equal(backup_target_counters(t).requests, WRITERS);
+    assert_int_equal(backup_target_counters(t).bytes_sent, WRITERS * WRITER_BYTES);
+    backup_target_close(t);
+}
+
+static void *cancel_first_request(void *t)
+{
+    while (backup_target_counters(t).requests == 0)
+        usleep(1000);
+    backup_target_cancel(t, true);
+    return NULL;
+}
+
+/* Opening a FIFO blocks, like a hard mount without its server. */
+static void a_hung_directory_call_is_cancelled_or_times_out_and_writes_nothing_later(void **state)
+{
+    (void)state;
+    assert_int_equal(mkdir(path_of("hung"), 0700), 0);
+    for (int cancels = 0; cancels < 2; cancels++) {
+        const struct backup_target_config config = {.url = path_of("hung"),
+                                                    .timeout_s = cancels ? 3600 : 1};
+        char *data = mem_strdup("data");
+        struct backup_target *t;
+        struct problem problem;
+        pthread_t canceller;
+        must(backup_target_open(&config, &t, &p));
+        const char *fifo = path_of(cancels ? "hung/b.partial" : "hung/a.partial");
+        assert_int_equal(mkfifo(fifo, 0600), 0);
+        if (cancels)
+            must(backup_target_start_thread(&canceller, cancel_first_request, t, &p));
+        assert_int_equal(
+            backup_target_put(t, cancels ? "b" : "a", (struct slice){data, 4}, 0, &problem), -1);
+        assert_string_equal(problem.code, cancels ? "interrupted" : "backup_unreachable");
+        if (cancels)
+            pthread_join(canceller, NULL);
+        assert_int_equal(backup_target_remove(t, "c", NULL, &problem), -1);
+        free(data);
+        backup_target_close(t);
+
+        const int reader = open(fifo, O_RDONLY | O_CLOEXEC);
+        assert_int_equal(read(reader, &(char){0}, 1), 0);
+        close(reader);
+        while (access(fifo, F_OK) == 0) /* The abandoned call cleans up. */
+            usleep(1000);
+    }
 }
 
 /* Opening sends no request. */
@@ -304,6 +377,8 @@ int main(void)
         cmocka_unit_test(a_directory_holds_a_repository_and_keeps_foreign_files),
         cmocka_unit_test(a_put_that_fails_leaves_nothing),
         cmocka_unit_test(both_directions_count_against_the_rate),
+        cmocka_unit_test(concurrent_calls_share_the_rate_and_the_counters),
+        cmocka_unit_test(a_hung_directory_call_is_cancelled_or_times_out_and_writes_nothing_later),
         cmocka_unit_test(a_key_is_found_in_any_shape_but_never_guessed),
         cmocka_unit_test(urls_and_endpoints_are_checked),
         cmocka_unit_test(credentials_are_read_as_people_save_them),
