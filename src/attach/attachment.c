@@ -18,11 +18,12 @@
 enum {
     POLL_MS = 50,
     READY_POLLS = 1200,
-    IDLE_POLLS = 60, /* udev opens a device for a moment after each writer */
-    LOG_PATH_MAX = NODEDIR_PATH_MAX + MAPPING_WORD_MAX + 8,
+    IDLE_POLLS = 60, /* udev briefly opens a device whenever a writer closes it */
+    LOG_PATH_MAX = NODEDIR_PATH_MAX + MAPPING_ESCAPED_MAX + 8,
 };
 
-/* This machine, and an image or snapshot as the cluster has it now. */
+/* One call's state: this host's directories, and the image or snapshot as the cluster has it
+ * now. */
 struct job {
     struct transfer transfer;
     struct image_io io;
@@ -32,7 +33,7 @@ struct job {
     uint64_t size;
     uint32_t epoch, attachment;
     pid_t replaced; /* the mapping process that is being restarted, or -1 */
-    pid_t child;    /* the mapping process, if we started it ourselves */
+    pid_t child;    /* the mapping process, if this command started it */
 };
 
 static const struct map *job_map(const struct job *j)
@@ -40,7 +41,7 @@ static const struct map *job_map(const struct job *j)
     return client_map(j->io.way.net.client);
 }
 
-/* NULL: it is a snapshot, or has been deleted. */
+/* Returns the job's image, or NULL if it is a snapshot or has been deleted. */
 static const struct map_image *job_image(const struct job *j)
 {
     return map_image_by_name(job_map(j), j->ref);
@@ -60,7 +61,7 @@ static int job_open(struct job *j, const struct target *t, struct problem *p)
     return mapping_folder(t, j->folder, p);
 }
 
-/* Somebody may rename or resize the image while we wait. */
+/* Updates the image's name and size, which may change while the command waits. */
 static void job_refresh(struct job *j)
 {
     const struct map_image *i = job_image(j);
@@ -95,15 +96,15 @@ static bool find_record(const struct job *j, struct mapping_record *out)
 
 static void log_path(const struct job *j, char dst[LOG_PATH_MAX])
 {
-    char word[MAPPING_WORD_MAX];
+    char escaped[MAPPING_ESCAPED_MAX];
 
-    mapping_word(j->ref, word);
-    snprintf(dst, LOG_PATH_MAX, "%s/%s.log", j->folder, word);
+    mapping_escape(j->ref, escaped);
+    snprintf(dst, LOG_PATH_MAX, "%s/%s.log", j->folder, escaped);
 }
 
 /* ---- Commands ---- */
 
-/* Submits an attach or detach for this host, and waits until every host that it detaches is fenced. */
+/* Submits an attach or detach for this host, and waits until every detached host is fenced. */
 static int submit(struct job *j, struct meta_command c, struct problem *p)
 {
     const struct map_host host = job_host(j);
@@ -124,7 +125,7 @@ static int submit(struct job *j, struct meta_command c, struct problem *p)
     return job_image(j) != NULL ? image_io_drain(&j->io, job_image(j), p) : 0;
 }
 
-/* For `skerry events`. The change stands even if this fails. */
+/* Records the attach or detach for `skerry events`. The change stands even if this fails. */
 static void record_event(struct job *j, enum meta_notice notice)
 {
     const struct map_node *node = map_node(job_map(j), job_host(j).node);
@@ -144,7 +145,8 @@ static void record_event(struct job *j, enum meta_notice notice)
     image_io_command(&j->io, &event, &ignored);
 }
 
-/* Only a node can ask the others whether the last writer is still connected. */
+/* Attaches through the admin API, because only a node can ask the other nodes whether the last
+ * writer is still connected. */
 static int attach_through_node(const struct job *j, const struct meta_command *c, struct problem *p)
 {
     json_t *reply, *body = json_pack("{s:o, s:b, s:b}", "host",
@@ -204,7 +206,7 @@ static int remove_mapping(const struct job *j, const struct mapping_record *r, s
     if (r->is_fenced || r->attachment != j->attachment)
         device.is_running = false; /* skips the flush, which could only fail */
     if (r->is_fenced || r->attachment != j->attachment || job_image(j) == NULL)
-        device.is_waiting = false; /* no amount of space would save those writes */
+        device.is_waiting = false; /* more space would not save those writes */
     if (mapping_check_not_waiting(&device, p) < 0 || wait_until_idle(&device, p) < 0 ||
         mapping_detach(&device, p) < 0)
         return -1;
@@ -216,7 +218,8 @@ static int unmap_and_detach(struct job *j, const char *name, struct problem *p)
     char log[LOG_PATH_MAX];
     struct mapping_record r;
 
-    if (job_resolve(j, name, p) < 0) { /* deleted, or the path of a device or socket */
+    /* The image was deleted, or `name` is a device or socket path. */
+    if (job_resolve(j, name, p) < 0) {
         if (p->kind != PROBLEM_NOT_FOUND)
             return -1;
         if (!mapping_record_find(j->folder, name, &r) &&
@@ -253,26 +256,27 @@ int attachment_unmap(const struct target *t, const char *name, struct problem *p
 
 /* ---- Mapping ---- */
 
-/* Without systemd. The process must not keep the caller's pipes and locks open. */
-static int spawn_mapping(struct job *j, const struct mapping_wish *wish, struct problem *p)
+/* Starts the mapping process without systemd. It must not keep the caller's pipes and locks
+ * open. */
+static int spawn_mapping(struct job *j, const struct mapping_options *options, struct problem *p)
 {
-    const char *words[16] = {"skerry", "map", wish->image, "--foreground", "--dir", j->dir};
+    const char *words[16] = {"skerry", "map", options->image, "--foreground", "--dir", j->dir};
     size_t count = 6;
     char log[LOG_PATH_MAX];
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
 
-    if (wish->socket != NULL) {
+    if (options->socket != NULL) {
         words[count++] = "--socket";
-        words[count++] = wish->socket;
+        words[count++] = options->socket;
     }
-    if (wish->is_vhost)
+    if (options->is_vhost)
         words[count++] = "--vhost";
-    if (wish->waits_for_space)
+    if (options->waits_for_space)
         words[count++] = "--wait-for-space";
-    if (wish->is_unprobed)
+    if (options->is_unprobed)
         words[count++] = "--no-probe";
-    if (wish->is_read_only)
+    if (options->is_read_only)
         words[count] = "--read-only";
     if (mkdir(j->folder, 0755) == 0)
         chmod(j->folder, 0755);
@@ -295,20 +299,22 @@ static int spawn_mapping(struct job *j, const struct mapping_wish *wish, struct 
                              "cannot start a process for %.200s: %s", j->name, strerror(error));
 }
 
-/* `old`: the record of a process that was killed, or NULL. A new mapping is named by its ref. */
-static int start_mapping(struct job *j, struct mapping_wish wish, const struct mapping_record *old,
-                         struct problem *p)
+/* Starts a mapping. `old` is the record of a process that was killed, whose name and options are
+ * kept, or NULL. A new mapping is named by its image's ref. */
+static int start_mapping(struct job *j, struct mapping_options options,
+                         const struct mapping_record *old, struct problem *p)
 {
     struct mapping_record r;
 
-    wish.image = old != NULL ? old->image : j->ref;
-    wish.waits_for_space |= old != NULL && old->waits_for_space;
-    wish.is_unprobed |= old != NULL && device_is_unprobed(old->index);
-    wish.is_read_only &= wish.socket == NULL || wish.is_vhost; /* NBD goes by the attachment */
-    if (!wish.is_persistent && !mapping_has_service(j->folder, wish.image))
-        return spawn_mapping(j, &wish, p);
-    return mapping_start(&j->transfer.target, &wish, &r, p) < 0 && p->kind != PROBLEM_EXISTS ? -1
-                                                                                             : 0;
+    options.image = old != NULL ? old->image : j->ref;
+    options.waits_for_space |= old != NULL && old->waits_for_space;
+    options.is_unprobed |= old != NULL && device_is_unprobed(old->index);
+    /* At an NBD socket, the attachment decides this. */
+    options.is_read_only &= options.socket == NULL || options.is_vhost;
+    if (!options.is_persistent && !mapping_has_service(j->folder, options.image))
+        return spawn_mapping(j, &options, p);
+    return mapping_start(&j->transfer.target, &options, &r, p) < 0 && p->kind != PROBLEM_EXISTS ? -1
+                                                                                                : 0;
 }
 
 static bool is_outdated(const struct job *j, const struct mapping_record *r)
@@ -322,7 +328,8 @@ static bool is_current(const struct job *j, const struct mapping_record *r)
            r->size == j->size && strcmp(r->name, j->name) == 0;
 }
 
-/* A mapping whose attachment is gone ends by itself, even if somebody holds its device. */
+/* Waits briefly, and returns true if the mapping has ended. A mapping whose attachment is gone ends
+ * by itself, even if somebody holds its device. */
 static bool ends_by_itself(const struct job *j, struct mapping_record r)
 {
     for (int i = 0; i < IDLE_POLLS && r.is_running && r.attachment != j->attachment; i++) {
@@ -333,33 +340,35 @@ static bool ends_by_itself(const struct job *j, struct mapping_record r)
     return false;
 }
 
-/* Mapping again adds options, and takes none away. */
-static struct mapping_wish merge_options(struct mapping_wish wish, const struct mapping_record *r)
+/* Combines the requested options with a mapping's own: mapping an image again adds options, and
+ * removes none. */
+static struct mapping_options merge_options(struct mapping_options options,
+                                            const struct mapping_record *r)
 {
-    wish.image = r->image;
-    wish.ref = r->ref;
-    wish.attachment = r->attachment;
-    wish.is_read_only = r->is_read_only && (wish.socket == NULL || wish.is_vhost);
-    wish.waits_for_space |= r->waits_for_space;
-    wish.is_unprobed |= device_is_unprobed(r->index);
-    return wish;
+    options.image = r->image;
+    options.ref = r->ref;
+    options.attachment = r->attachment;
+    options.is_read_only = r->is_read_only && (options.socket == NULL || options.is_vhost);
+    options.waits_for_space |= r->waits_for_space;
+    options.is_unprobed |= device_is_unprobed(r->index);
+    return options;
 }
 
-static bool needs_restart(const struct mapping_wish *wish, const struct mapping_record *r)
+static bool needs_restart(const struct mapping_options *options, const struct mapping_record *r)
 {
-    return wish->waits_for_space && !r->waits_for_space;
+    return options->waits_for_space && !r->waits_for_space;
 }
 
 /* Prepares a device that was there before this command for its next user. */
-static int reuse_device(const struct job *j, const struct mapping_wish *wish,
+static int reuse_device(const struct job *j, const struct mapping_options *options,
                         const struct mapping_record *r, struct problem *p)
 {
-    const struct mapping_wish merged = merge_options(*wish, r);
+    const struct mapping_options merged = merge_options(*options, r);
     const bool has_new_options =
-        needs_restart(wish, r) || merged.is_unprobed != device_is_unprobed(r->index);
+        needs_restart(options, r) || merged.is_unprobed != device_is_unprobed(r->index);
     int error = device_set_unprobed(r->index, merged.is_unprobed);
 
-    /* A holder may have kept the cache alive while another host wrote to the image. */
+    /* A holder may have kept the page cache alive while another host wrote to the image. */
     if (error == 0 && !r->is_waiting && device_has_stacked_device(r->index) &&
         device_find_user(r->index) == 0)
         error = device_drop_cache(r->index);
@@ -369,10 +378,10 @@ static int reuse_device(const struct job *j, const struct mapping_wish *wish,
     return has_new_options ? mapping_options_update(j->folder, &merged, p) : 0;
 }
 
-static int finish(const struct job *j, const struct mapping_wish *wish,
+static int finish(const struct job *j, const struct mapping_options *options,
                   const struct mapping_record *r, struct problem *p)
 {
-    if (strcmp(wish->socket != NULL ? wish->socket : "", r->socket) != 0) {
+    if (strcmp(options->socket != NULL ? options->socket : "", r->socket) != 0) {
         problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is already mapped at another path",
                     j->name);
         problem_action(p, "see where with skerry maps");
@@ -383,11 +392,11 @@ static int finish(const struct job *j, const struct mapping_wish *wish,
         return problem_set(p, PROBLEM_FAILED, "not_mapped",
                            "cannot create the link to %.200s in /dev/skerry: %s", j->name,
                            strerror(-error));
-    const struct mapping_wish saved = merge_options(*wish, r);
-    return wish->is_persistent ? mapping_persist(j->folder, &saved, p) : 0;
+    const struct mapping_options saved = merge_options(*options, r);
+    return options->is_persistent ? mapping_persist(j->folder, &saved, p) : 0;
 }
 
-static int say_not_ready(const struct job *j, struct problem *p)
+static int fail_not_ready(const struct job *j, struct problem *p)
 {
     char log[LOG_PATH_MAX];
 
@@ -399,8 +408,9 @@ static int say_not_ready(const struct job *j, struct problem *p)
     return -1;
 }
 
-/* Waits for a current mapping. `has_started`: a process with the wish's options is on its way. */
-static int converge(struct job *j, const struct mapping_wish *wish, bool has_started,
+/* Starts or replaces the mapping as needed, and waits until it is current. `has_started` says that
+ * a process with these options is already starting. */
+static int converge(struct job *j, const struct mapping_options *options, bool has_started,
                     struct mapping_record *r, struct problem *p)
 {
     for (int i = 0; i < READY_POLLS; i++) {
@@ -412,7 +422,7 @@ static int converge(struct job *j, const struct mapping_wish *wish, bool has_sta
         } else if (has_record && is_current(j, r) && r->pid != j->replaced) {
             return 0;
         } else if (!is_running && !has_started) {
-            if (start_mapping(j, *wish, has_record ? r : NULL, p) < 0)
+            if (start_mapping(j, *options, has_record ? r : NULL, p) < 0)
                 return -1;
             has_started = true;
         } else if (!is_running && j->child > 0 && waitpid(j->child, NULL, WNOHANG) != 0) {
@@ -422,39 +432,39 @@ static int converge(struct job *j, const struct mapping_wish *wish, bool has_sta
             return -1;
         job_refresh(j);
     }
-    return say_not_ready(j, p);
+    return fail_not_ready(j, p);
 }
 
-static int map_here(struct job *j, const struct mapping_wish *wish, struct mapping_record *r,
+static int map_here(struct job *j, const struct mapping_options *options, struct mapping_record *r,
                     struct problem *p)
 {
-    const bool had_device = wish->socket == NULL && find_record(j, r) && r->index != DEVICE_NONE;
+    const bool had_device = options->socket == NULL && find_record(j, r) && r->index != DEVICE_NONE;
 
-    if (converge(j, wish, false, r, p) < 0 || (had_device && reuse_device(j, wish, r, p) < 0))
+    if (converge(j, options, false, r, p) < 0 || (had_device && reuse_device(j, options, r, p) < 0))
         return -1;
-    if (had_device && needs_restart(wish, r)) {
+    if (had_device && needs_restart(options, r)) {
         j->replaced = r->pid;
         const int restarted = mapping_restart(j->folder, r, p);
-        if (restarted < 0 || converge(j, wish, restarted > 0, r, p) < 0)
+        if (restarted < 0 || converge(j, options, restarted > 0, r, p) < 0)
             return -1;
     }
-    return finish(j, wish, r, p);
+    return finish(j, options, r, p);
 }
 
-int attachment_map(const struct target *t, const struct mapping_wish *wish,
+int attachment_map(const struct target *t, const struct mapping_options *options,
                    enum meta_other_hosts others, struct mapping_record *out, struct problem *p)
 {
     static struct job j;
     struct device device = {0};
 
-    /* Fence nobody for the sake of a host that cannot map. */
-    const bool can_map = wish->socket != NULL || device_open(&device, p) == 0;
+    /* Check first that this host can map at all, since attaching may fence other hosts. */
+    const bool can_map = options->socket != NULL || device_open(&device, p) == 0;
     device_close(&device);
     if (!can_map)
         return -1;
-    const bool is_mapped = job_open(&j, t, p) == 0 && job_resolve(&j, wish->image, p) == 0 &&
-                           attach(&j, wish->is_read_only, others, p) == 0 &&
-                           map_here(&j, wish, out, p) == 0;
+    const bool is_mapped = job_open(&j, t, p) == 0 && job_resolve(&j, options->image, p) == 0 &&
+                           attach(&j, options->is_read_only, others, p) == 0 &&
+                           map_here(&j, options, out, p) == 0;
     image_io_close(&j.io);
     return is_mapped ? 0 : -1;
 }

@@ -20,11 +20,12 @@
 #include "base/log.h"
 
 enum {
-    SECTOR = 512, /* as disks of virtual machines have it, so that partition tables stay right */
-    /* After this time the kernel looks whether the connection that it has sent a request by is
-     * still the one it has, and sends it again if not. Its timer may fire a second late. This is
-     * longer than a restart of the process, and keeps the whole pause below 2 s. */
-    AGAIN_MS = 700,
+    /* The sector size of virtual machines' disks, so that their partition tables stay valid. */
+    SECTOR = 512,
+    /* The request timeout. When it expires, the kernel resends requests whose connection was
+     * replaced. Its timer may fire a second late. This value is longer than a restart of the
+     * process, and keeps the whole pause below 2 s. */
+    RESEND_MS = 700,
 };
 
 #define BACKEND_FORM "skerry %s"
@@ -33,7 +34,7 @@ extern char **environ;
 
 /* ---- Netlink ---- */
 
-struct answer {
+struct netlink_reply {
     bool is_done;
     int result;
     uint32_t index;
@@ -45,43 +46,44 @@ static int on_message(struct nl_msg *msg, void *arg)
 
     if (genlmsg_parse(nlmsg_hdr(msg), 0, attrs, NBD_ATTR_MAX, NULL) == 0 &&
         attrs[NBD_ATTR_INDEX] != NULL)
-        ((struct answer *)arg)->index = nla_get_u32(attrs[NBD_ATTR_INDEX]);
+        ((struct netlink_reply *)arg)->index = nla_get_u32(attrs[NBD_ATTR_INDEX]);
     return NL_OK;
 }
 
 static int on_ack(struct nl_msg *msg, void *arg)
 {
     (void)msg;
-    ((struct answer *)arg)->is_done = true;
+    ((struct netlink_reply *)arg)->is_done = true;
     return NL_STOP;
 }
 
 static int on_error(struct sockaddr_nl *from, struct nlmsgerr *error, void *arg)
 {
     (void)from;
-    *(struct answer *)arg = (struct answer){.is_done = true, .result = error->error};
+    *(struct netlink_reply *)arg = (struct netlink_reply){.is_done = true, .result = error->error};
     return NL_STOP;
 }
 
-/* Sends the message, frees it, and waits for what the kernel says. */
-static int ask(struct device *d, struct nl_msg *msg, uint32_t *index)
+/* Sends the message, frees it, and returns the kernel's result. If the reply has a device number,
+ * it is stored in *index, unless `index` is NULL. */
+static int netlink_call(struct device *d, struct nl_msg *msg, uint32_t *index)
 {
-    struct answer a = {.index = DEVICE_NONE};
+    struct netlink_reply reply = {.index = DEVICE_NONE};
     struct nl_cb *cb = nl_cb_alloc(NL_CB_DEFAULT);
     int result = cb == NULL ? -ENOMEM : nl_send_auto(d->netlink, msg) < 0 ? -EIO : 0;
 
     nlmsg_free(msg);
     if (cb != NULL) {
-        nl_cb_set(cb, NL_CB_VALID, NL_CB_CUSTOM, on_message, &a);
-        nl_cb_set(cb, NL_CB_ACK, NL_CB_CUSTOM, on_ack, &a);
-        nl_cb_err(cb, NL_CB_CUSTOM, on_error, &a);
+        nl_cb_set(cb, NL_CB_VALID, NL_CB_CUSTOM, on_message, &reply);
+        nl_cb_set(cb, NL_CB_ACK, NL_CB_CUSTOM, on_ack, &reply);
+        nl_cb_err(cb, NL_CB_CUSTOM, on_error, &reply);
     }
-    while (result == 0 && !a.is_done)
-        result = nl_recvmsgs(d->netlink, cb) < 0 && !a.is_done ? -EIO : 0;
+    while (result == 0 && !reply.is_done)
+        result = nl_recvmsgs(d->netlink, cb) < 0 && !reply.is_done ? -EIO : 0;
     nl_cb_put(cb);
-    if (index != NULL && a.index != DEVICE_NONE)
-        *index = a.index;
-    return result != 0 ? result : a.result;
+    if (index != NULL && reply.index != DEVICE_NONE)
+        *index = reply.index;
+    return result != 0 ? result : reply.result;
 }
 
 static struct nl_msg *message(const struct device *d, uint8_t command)
@@ -95,7 +97,8 @@ static struct nl_msg *message(const struct device *d, uint8_t command)
     return NULL;
 }
 
-/* A message with all of this has room to spare, so that nothing of it can fail. */
+/* Adds the device's identifier and number. A message has space for all the attributes that this
+ * file adds, so nla_put() cannot fail. */
 static void put_name(struct nl_msg *msg, const struct device *d)
 {
     char name[sizeof(d->image) + 8];
@@ -127,7 +130,7 @@ static void load_module(void)
         waitpid(pid, NULL, 0);
 }
 
-static int not_there(struct problem *p)
+static int fail_no_nbd(struct problem *p)
 {
     problem_set(p, PROBLEM_FAILED, "no_nbd", "this kernel has no NBD client");
     problem_why(p, "it has no nbd module, or does not let this process load it");
@@ -139,14 +142,14 @@ static int not_there(struct problem *p)
 int device_open(struct device *d, struct problem *p)
 {
     d->netlink = nl_socket_alloc();
-    d->news = nl_socket_alloc();
+    d->events = nl_socket_alloc();
     if (geteuid() != 0) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_root", "only root can map an image to a device");
         problem_action(p, "run it with sudo; for QEMU, --socket PATH needs no device, and no root");
         return -1;
     }
-    if (d->netlink == NULL || d->news == NULL || genl_connect(d->netlink) != 0 ||
-        genl_connect(d->news) != 0)
+    if (d->netlink == NULL || d->events == NULL || genl_connect(d->netlink) != 0 ||
+        genl_connect(d->events) != 0)
         return problem_set(p, PROBLEM_FAILED, "no_netlink",
                            "this system does not allow netlink sockets");
     d->family = genl_ctrl_resolve(d->netlink, NBD_GENL_FAMILY_NAME);
@@ -156,41 +159,43 @@ int device_open(struct device *d, struct problem *p)
     }
     int group = genl_ctrl_resolve_grp(d->netlink, NBD_GENL_FAMILY_NAME, NBD_GENL_MCAST_GROUP_NAME);
     if (d->family < 0 || group < 0)
-        return not_there(p);
-    nl_socket_disable_seq_check(d->news);
-    nl_socket_set_nonblocking(d->news);
-    nl_socket_add_membership(d->news, group);
+        return fail_no_nbd(p);
+    nl_socket_disable_seq_check(d->events);
+    nl_socket_set_nonblocking(d->events);
+    nl_socket_add_membership(d->events, group);
     return 0;
 }
 
 void device_close(struct device *d)
 {
     nl_socket_free(d->netlink);
-    nl_socket_free(d->news);
-    d->netlink = d->news = NULL;
+    nl_socket_free(d->events);
+    d->netlink = d->events = NULL;
 }
 
 /* ---- The device ---- */
 
-static bool kernel_tells_backends(void)
+static bool kernel_reports_backends(void)
 {
     struct utsname system;
 
     return uname(&system) == 0 && strverscmp(system.release, "5.14") >= 0;
 }
 
-/* A device that was attached by ioctl, as qemu-nbd does it, has no such file on any kernel. */
+/* Checks the identifier that sysfs shows for the device. Linux before 5.14 shows none, so any
+ * device passes there. On newer kernels, a device without the file was attached by ioctl, as by
+ * qemu-nbd, and is not ours. */
 static bool has_backend(uint32_t index, const char *image)
 {
-    char path[64], ours[DEVICE_IMAGE_MAX + 16], told[sizeof(ours)];
+    char path[64], ours[DEVICE_IMAGE_MAX + 16], reported[sizeof(ours)];
     const int len = snprintf(ours, sizeof(ours), BACKEND_FORM "\n", image);
 
     snprintf(path, sizeof(path), "/sys/block/nbd%u/backend", index);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return errno != ENOENT || !kernel_tells_backends();
+        return errno != ENOENT || !kernel_reports_backends();
     const bool is_ours =
-        read(fd, told, sizeof(told)) == len && memcmp(told, ours, (size_t)len) == 0;
+        read(fd, reported, sizeof(reported)) == len && memcmp(reported, ours, (size_t)len) == 0;
     close(fd);
     return is_ours;
 }
@@ -203,11 +208,12 @@ bool device_is_there(uint32_t index, const char *image)
     return index != DEVICE_NONE && access(path, F_OK) == 0 && has_backend(index, image);
 }
 
-/* Newer kernels drain the queue to set it, which never ends while writes wait for space. */
-static void set_again(const struct device *d)
+/* Sets the request timeout to RESEND_MS, unless it has that value already. Newer kernels drain the
+ * queue to set it, which never ends while writes wait for space. */
+static void set_resend_timeout(const struct device *d)
 {
     char path[64], text[16], current[16] = "";
-    int len = snprintf(text, sizeof(text), "%d\n", AGAIN_MS);
+    int len = snprintf(text, sizeof(text), "%d\n", RESEND_MS);
 
     snprintf(path, sizeof(path), "/sys/block/nbd%u/queue/io_timeout", d->index);
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -220,7 +226,8 @@ static void set_again(const struct device *d)
         close(fd);
 }
 
-/* A new device is empty at first: udev hears of it before we know which number to mark. */
+/* Sets a new device's no-probe mark, and then its size. The device is created with size 0, because
+ * udev sees it before we know which number to mark. */
 static int reveal(struct device *d, uint64_t size)
 {
     int error = device_set_unprobed(d->index, d->is_unprobed);
@@ -251,20 +258,20 @@ int device_attach(struct device *d)
         nla_put_u64(msg, NBD_ATTR_BLOCK_SIZE_BYTES, SECTOR);
         nla_put_u64(msg, NBD_ATTR_SERVER_FLAGS,
                     flags | (d->is_read_only ? (uint64_t)NBD_FLAG_READ_ONLY : 0));
-        /* Never end a connection because the cluster takes long. Only once: it also resets the
-         * queue's timeout from AGAIN_MS to 30 s. */
+        /* A timeout of 0 never drops the connection of a slow cluster. It is set only once, because
+         * it also resets the queue's timeout from RESEND_MS to 30 s. */
         if (is_new)
             nla_put_u64(msg, NBD_ATTR_TIMEOUT, 0);
         nla_put_u64(msg, NBD_ATTR_DEAD_CONN_TIMEOUT, DEVICE_WAIT_S);
         put_socket(msg, fd);
-        result = ask(d, msg, &d->index);
+        result = netlink_call(d, msg, &d->index);
     } else {
         result = -ENOMEM;
     }
-    close(fd); /* the kernel has its own */
+    close(fd); /* the kernel has its own reference */
     if (result != 0)
         return result;
-    set_again(d);
+    set_resend_timeout(d);
     d->size = size;
     return is_new ? reveal(d, size) : 0;
 }
@@ -277,7 +284,7 @@ int device_resize(struct device *d, uint64_t size)
         return -ENOMEM;
     put_name(msg, d);
     nla_put_u64(msg, NBD_ATTR_SIZE_BYTES, size);
-    int result = ask(d, msg, NULL);
+    int result = netlink_call(d, msg, NULL);
     if (result == 0)
         d->size = size;
     return result;
@@ -290,20 +297,20 @@ int device_detach(struct device *d)
     if (msg == NULL)
         return -ENOMEM;
     nla_put_u32(msg, NBD_ATTR_INDEX, d->index);
-    return ask(d, msg, NULL);
+    return netlink_call(d, msg, NULL);
 }
 
 bool device_wait(struct device *d, int stop_fd, int ms)
 {
-    struct pollfd fds[2] = {{.fd = nl_socket_get_fd(d->news), .events = POLLIN},
+    struct pollfd fds[2] = {{.fd = nl_socket_get_fd(d->events), .events = POLLIN},
                             {.fd = stop_fd, .events = POLLIN}};
-    struct answer a = {.index = DEVICE_NONE};
+    struct netlink_reply reply = {.index = DEVICE_NONE};
 
     if (poll(fds, 2, ms) <= 0)
         return false;
     if (fds[1].revents != 0)
         return true;
-    nl_socket_modify_cb(d->news, NL_CB_VALID, NL_CB_CUSTOM, on_message, &a);
-    nl_recvmsgs_default(d->news);
-    return a.index == d->index;
+    nl_socket_modify_cb(d->events, NL_CB_VALID, NL_CB_CUSTOM, on_message, &reply);
+    nl_recvmsgs_default(d->events);
+    return reply.index == d->index;
 }

@@ -1,11 +1,12 @@
 /*
- * The kernel's NBD client: an image as /dev/nbdN, over a connection that a process of ours serves.
+ * Controls the kernel's NBD client, which shows an image as /dev/nbdN. A mapping process serves the
+ * device's connection.
  *
- * The kernel keeps the device when that process ends, and lets requests wait for the next one. What
- * was in flight it sends again. So nobody who uses the device sees an error, unless the process is
- * away for longer than DEVICE_WAIT_S.
+ * When that process ends, the kernel keeps the device, holds new requests for the next process, and
+ * resends those that were in flight. So the device's users see no error, unless no process serves
+ * it for longer than DEVICE_WAIT_S.
  *
- * All of it blocks. One thread at a time uses a struct device.
+ * All functions block. Only one thread at a time may use a struct device.
  */
 
 #ifndef ATTACH_DEVICE_H
@@ -24,42 +25,45 @@ enum { DEVICE_WAIT_S = 600, DEVICE_IMAGE_MAX = 260 };
 #define DEVICE_NONE UINT32_MAX
 
 struct device {
-    /* "IMAGE@SNAPSHOT"; the kernel refuses to go on with another one. */
+    /* The export's name, such as "IMAGE@SNAPSHOT". The kernel refuses to reconnect under
+     * another. */
     char image[DEVICE_IMAGE_MAX];
     char socket[108];
     bool is_read_only, is_unprobed;
-    uint32_t index; /* /dev/nbdN; DEVICE_NONE: not yet */
+    uint32_t index; /* the N of /dev/nbdN; DEVICE_NONE: no device yet */
     uint64_t size;
-    char refusal[160]; /* what the server said, if device_attach() returned -EACCES */
+    char refusal[160]; /* the server's message, if device_attach() returned -EACCES */
 
     /* Private. */
-    struct nl_sock *netlink, *news;
+    struct nl_sock *netlink, *events;
     int family;
 };
 
-/* May this process use the kernel's client, and is there one? Loads it if necessary. -1 with the
- * problem; device_close() frees what there is. */
+/* Checks that this process may use the kernel's NBD client, loads its module if necessary, and
+ * opens netlink. Returns 0, or -1 with the problem. Call device_close() in either case. */
 int device_open(struct device *d, struct problem *p);
 void device_close(struct device *d);
 
-/* Give the kernel a new connection to `socket`: for d->index if that is still there, else for a
- * device that is free. -errno; -ENOENT: the server has no such image; -EACCES: it refuses us. */
+/* Gives the kernel a new connection to d->socket: for the device d->index if that still exists,
+ * else for a free device. Returns 0 or -errno: -ENOENT if the server has no such image, and -EACCES
+ * if it refuses this host. */
 int device_attach(struct device *d);
 
-/* Is it still this image's device? Not if somebody has detached it, whoever has it by now. Linux
- * before 5.14 only tells whether it is attached. */
+/* Returns true if /dev/nbdN still belongs to this image, and false if it was detached, even if it
+ * has been reused since. Linux before 5.14 only reports whether it is attached at all. */
 bool device_is_there(uint32_t index, const char *image);
 
 int device_resize(struct device *d, uint64_t size);
 int device_detach(struct device *d);
 
-/* Wait until the kernel says that it has lost the connection, or `stop_fd` can be read (both true),
- * or for `ms` (false). */
+/* Waits for up to `ms`. Returns true if the kernel reports that it has lost the device's
+ * connection, or if `stop_fd` is readable. */
 bool device_wait(struct device *d, int stop_fd, int ms);
 
-/* ---- The other end ---- */
+/* ---- The NBD handshake (device_hello.c) ---- */
 
-/* Connect to an NBD server's unix socket, and negotiate as far as the kernel needs it. -errno; see `refusal`. */
+/* Connects to an NBD server's unix socket, and negotiates up to the transmission phase. Returns 0
+ * or -errno; with -EACCES, d->refusal has the server's message. */
 int device_hello(struct device *d, int *fd, uint64_t *size, uint16_t *flags);
 
 #endif /* ATTACH_DEVICE_H */

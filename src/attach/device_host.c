@@ -38,7 +38,7 @@ int device_set_unprobed(uint32_t index, bool is_unprobed)
     if (!is_unprobed)
         return unlink(path) == 0 ? 0 : -errno;
     if (mkdir(MAPPING_OWN_FOLDER, 0755) == 0)
-        chmod(MAPPING_OWN_FOLDER, 0755); /* whatever the umask is */
+        chmod(MAPPING_OWN_FOLDER, 0755); /* regardless of the umask */
     const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
     return fd >= 0 && close(fd) == 0 ? 0 : -errno;
 }
@@ -169,7 +169,7 @@ void device_explain_busy(uint32_t index, struct problem *p)
 
 bool device_has_writes_in_flight(uint32_t index)
 {
-    char path[64], counts[SYSFS_LINE_MAX]; /* of reads, then of writes */
+    char path[64], counts[SYSFS_LINE_MAX]; /* reads in flight, then writes */
 
     snprintf(path, sizeof(path), "/sys/block/nbd%u/inflight", index);
     const char *writes = read_line(path, counts) ? strrchr(counts, ' ') : NULL;

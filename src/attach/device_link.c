@@ -36,7 +36,7 @@ int device_link_set(const char *name, uint32_t index)
     snprintf(temporary, sizeof(temporary), FOLDER "/.nbd%u", index);
     snprintf(target, sizeof(target), TARGET, index);
     if (mkdir(FOLDER, 0755) == 0)
-        chmod(FOLDER, 0755); /* whatever the umask is */
+        chmod(FOLDER, 0755); /* regardless of the umask */
     unlink(temporary);
     return symlink(target, temporary) == 0 && rename(temporary, path) == 0 ? 0 : -errno;
 }

@@ -1,3 +1,6 @@
+/* Starts, stops and unmaps mappings from outside their process. It manages each mapping's systemd
+ * service, skerry-map@IMAGE.service, and the file with that service's options. */
+
 #include "attach/mapping.h"
 
 #include <errno.h>
@@ -19,36 +22,37 @@
 #define OPTIONS_FOLDER "/var/lib/skerry/maps"
 
 enum {
-    START_S = 60, /* a cluster that is down is waited for, but not by the command */
+    START_S = 60, /* the command's wait; the service may keep waiting for the cluster */
     STOP_S = 20,
-    LOOK_NS = 100 * 1000 * 1000,
+    POLL_NS = 100 * 1000 * 1000,
 };
 
 static void pause_a_little(void)
 {
-    nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+    nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
 }
 
-/* ---- The options of a service: there is no place for them in its name ---- */
+/* ---- A service's options, which are kept in a file because its name cannot hold them ---- */
 
 static void options_path(const char *image, char dst[NODEDIR_PATH_MAX])
 {
-    char word[MAPPING_WORD_MAX];
+    char escaped[MAPPING_ESCAPED_MAX];
 
-    mapping_word(image, word);
-    snprintf(dst, NODEDIR_PATH_MAX, "%s/%s.json", OPTIONS_FOLDER, word);
+    mapping_escape(image, escaped);
+    snprintf(dst, NODEDIR_PATH_MAX, "%s/%s.json", OPTIONS_FOLDER, escaped);
 }
 
-static int options_write(const struct mapping_wish *wish, struct problem *p)
+static int options_write(const struct mapping_options *options, struct problem *p)
 {
     char path[NODEDIR_PATH_MAX];
-    json_t *o = json_pack("{s:I, s:s*, s:s*, s:b, s:b, s:b, s:b}", "attachment",
-                          (json_int_t)wish->attachment, "ref", wish->ref, "socket", wish->socket,
-                          "vhost", wish->is_vhost, "read_only", wish->is_read_only,
-                          "wait_for_space", wish->waits_for_space, "no_probe", wish->is_unprobed);
+    json_t *o =
+        json_pack("{s:I, s:s*, s:s*, s:b, s:b, s:b, s:b}", "attachment",
+                  (json_int_t)options->attachment, "ref", options->ref, "socket", options->socket,
+                  "vhost", options->is_vhost, "read_only", options->is_read_only, "wait_for_space",
+                  options->waits_for_space, "no_probe", options->is_unprobed);
     char *text = json_dumps(o, 0);
 
-    options_path(wish->image, path);
+    options_path(options->image, path);
     const int error = mkdir(OPTIONS_FOLDER, 0700) == 0 ? nodedir_sync_name(OPTIONS_FOLDER) : 0;
     const int result = error == 0
                            ? nodedir_write_file(OPTIONS_FOLDER, strrchr(path, '/') + 1, text, p)
@@ -59,8 +63,9 @@ static int options_write(const struct mapping_wish *wish, struct problem *p)
     return result;
 }
 
-/* There is no default: it would be a device that can be written to, whatever was asked for. */
-int mapping_options_read(struct mapping_wish *wish, char socket[NODEDIR_PATH_MAX],
+/* Missing options are an error: the defaults would give a writable device, whatever was
+ * requested. */
+int mapping_options_read(struct mapping_options *options, char socket[NODEDIR_PATH_MAX],
                          char ref[REF_MAX], struct problem *p)
 {
     char path[NODEDIR_PATH_MAX];
@@ -68,29 +73,30 @@ int mapping_options_read(struct mapping_wish *wish, char socket[NODEDIR_PATH_MAX
     int is_vhost = 0, is_read_only = 0;
     json_error_t error;
 
-    options_path(wish->image, path);
+    options_path(options->image, path);
     json_t *o = json_load_file(path, 0, &error);
     const bool is_good = o != NULL && json_unpack_ex(o, &error, 0, "{s?s, s?s, s:b, s:b}", "ref",
                                                      &saved_ref, "socket", &saved, "vhost",
                                                      &is_vhost, "read_only", &is_read_only) == 0;
     if (saved != NULL) {
         str_copy(socket, NODEDIR_PATH_MAX, saved);
-        wish->socket = socket;
+        options->socket = socket;
     }
     if (saved_ref != NULL && str_copy(ref, REF_MAX, saved_ref))
-        wish->ref = ref;
-    wish->attachment = (uint32_t)json_integer_value(json_object_get(o, "attachment"));
-    wish->is_vhost |= is_vhost != 0;
-    wish->is_read_only |= is_read_only != 0;
-    wish->is_unprobed |= json_is_true(json_object_get(o, "no_probe"));
-    wish->waits_for_space |= json_is_true(json_object_get(o, "wait_for_space"));
+        options->ref = ref;
+    options->attachment = (uint32_t)json_integer_value(json_object_get(o, "attachment"));
+    options->is_vhost |= is_vhost != 0;
+    options->is_read_only |= is_read_only != 0;
+    options->is_unprobed |= json_is_true(json_object_get(o, "no_probe"));
+    options->waits_for_space |= json_is_true(json_object_get(o, "wait_for_space"));
     json_decref(o);
     if (is_good)
         return 0;
-    problem_set(p, PROBLEM_NOT_FOUND, "no_options", "no options are saved for %.200s", wish->image);
+    problem_set(p, PROBLEM_NOT_FOUND, "no_options", "no options are saved for %.200s",
+                options->image);
     problem_why(p, "%s", error.text);
     problem_action(p, "run skerry map %.200s, which saves them and starts the service",
-                   wish->image);
+                   options->image);
     return -1;
 }
 
@@ -106,12 +112,12 @@ void mapping_options_retire(const char *image)
 
 /* ---- systemd ---- */
 
-static void unit_of(const char *image, char dst[MAPPING_WORD_MAX + 32])
+static void unit_of(const char *image, char dst[MAPPING_ESCAPED_MAX + 32])
 {
-    char word[MAPPING_WORD_MAX];
+    char escaped[MAPPING_ESCAPED_MAX];
 
-    mapping_word(image, word);
-    snprintf(dst, MAPPING_WORD_MAX + 32, "skerry-map@%s.service", word);
+    mapping_escape(image, escaped);
+    snprintf(dst, MAPPING_ESCAPED_MAX + 32, "skerry-map@%s.service", escaped);
 }
 
 static int unit_ctl(const char *verb, const char *unit, const char *option)
@@ -121,7 +127,8 @@ static int unit_ctl(const char *verb, const char *unit, const char *option)
     return service_run(words);
 }
 
-/* The restart of a process that has just failed can cancel the first stop job. */
+/* Disables and stops a unit. It tries to stop it twice, because the restart of a process that has
+ * just failed can cancel the first stop job. */
 static bool unit_disable(const char *unit)
 {
     /* Disabling makes systemd reload all its units. */
@@ -134,7 +141,8 @@ static bool unit_disable(const char *unit)
     return false;
 }
 
-/* The services are for this machine's own node, and SKERRY_ADMIN may name another one. */
+/* Returns true if mappings in this folder use systemd. The services are only for this machine's own
+ * node, and SKERRY_ADMIN may name another one. */
 static bool has_services(const char *folder)
 {
     return strcmp(folder, MAPPING_OWN_FOLDER) == 0;
@@ -148,22 +156,25 @@ static bool has_options(const char *folder, const char *image)
     return has_services(folder) && access(path, F_OK) == 0;
 }
 
-int mapping_options_update(const char *folder, const struct mapping_wish *wish, struct problem *p)
+int mapping_options_update(const char *folder, const struct mapping_options *options,
+                           struct problem *p)
 {
-    return has_options(folder, wish->image) ? options_write(wish, p) : 0;
+    return has_options(folder, options->image) ? options_write(options, p) : 0;
 }
 
-/* It neither runs nor starts again. False: it has no options, or systemd refuses. */
+/* Stops and disables the image's service, and deletes its options. Returns false if it has no
+ * options, or if systemd refuses. */
 static bool unit_forget(const char *image)
 {
-    char unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
+    char unit[MAPPING_ESCAPED_MAX + 32], path[NODEDIR_PATH_MAX];
 
     unit_of(image, unit);
     options_path(image, path);
     return access(path, F_OK) == 0 && unit_disable(unit) && unlink(path) == 0;
 }
 
-/* Only a unit that is to persist goes on trying, or one for which a device waits. */
+/* Reports a mapping that did not start, and removes its service. The service stays if a device
+ * waits for it, or if it is persistent and has not failed. */
 static int give_up(const char *folder, const char *image, const char *unit, bool has_failed,
                    struct problem *p)
 {
@@ -187,20 +198,20 @@ static int give_up(const char *folder, const char *image, const char *unit, bool
 static int wait_until_served(const char *folder, const char *image, const char *unit,
                              struct mapping_record *out, struct problem *p)
 {
-    int failed_looks = 0; /* in a row: a unit that is being restarted is failed for a moment */
+    int failed_polls = 0; /* in a row, since a restarting unit briefly counts as failed */
 
-    for (int i = 0; i < START_S * 10 && failed_looks < 2; i++) {
+    for (int i = 0; i < START_S * 10 && failed_polls < 2; i++) {
         if (mapping_record_find(folder, image, out) && out->is_running && out->is_ready)
             return 0;
-        failed_looks = unit_ctl("is-failed", unit, NULL) == 0 ? failed_looks + 1 : 0;
+        failed_polls = unit_ctl("is-failed", unit, NULL) == 0 ? failed_polls + 1 : 0;
         pause_a_little();
     }
-    return give_up(folder, image, unit, failed_looks == 2, p);
+    return give_up(folder, image, unit, failed_polls == 2, p);
 }
 
 bool mapping_has_service(const char *folder, const char *image)
 {
-    char unit[MAPPING_WORD_MAX + 32];
+    char unit[MAPPING_ESCAPED_MAX + 32];
 
     unit_of(image, unit);
     return has_services(folder) && access("/run/systemd/system", F_OK) == 0 &&
@@ -225,53 +236,54 @@ static int unit_enable(const char *unit, struct problem *p)
     return problem_set(p, PROBLEM_FAILED, "not_enabled", "systemd failed to enable %.200s", unit);
 }
 
-int mapping_persist(const char *folder, const struct mapping_wish *wish, struct problem *p)
+int mapping_persist(const char *folder, const struct mapping_options *options, struct problem *p)
 {
-    char unit[MAPPING_WORD_MAX + 32];
+    char unit[MAPPING_ESCAPED_MAX + 32];
 
-    unit_of(wish->image, unit);
-    if (check_service(folder, unit, p) < 0 || options_write(wish, p) < 0)
+    unit_of(options->image, unit);
+    if (check_service(folder, unit, p) < 0 || options_write(options, p) < 0)
         return -1;
     return unit_enable(unit, p);
 }
 
-int mapping_start(const struct target *t, const struct mapping_wish *wish,
+int mapping_start(const struct target *t, const struct mapping_options *options,
                   struct mapping_record *out, struct problem *p)
 {
-    char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32];
-    const char *image = wish->image;
+    char folder[NODEDIR_PATH_MAX], unit[MAPPING_ESCAPED_MAX + 32];
+    const char *image = options->image;
     struct device device = {0};
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
     if ((mapping_record_find(folder, image, out) ||
          mapping_record_find_current(folder, image, out)) &&
-        (out->is_running || (out->index != DEVICE_NONE && wish->socket != NULL))) {
+        (out->is_running || (out->index != DEVICE_NONE && options->socket != NULL))) {
         problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is already mapped", image);
         problem_action(p, "see where with skerry maps");
         return -1;
     }
-    int result = wish->socket == NULL ? device_open(&device, p) : 0;
+    int result = options->socket == NULL ? device_open(&device, p) : 0;
     device_close(&device);
     if (result < 0)
         return -1;
     unit_of(image, unit);
-    if (check_service(folder, unit, p) < 0 || options_write(wish, p) < 0)
+    if (check_service(folder, unit, p) < 0 || options_write(options, p) < 0)
         return -1;
-    if (wish->is_persistent && unit_enable(unit, p) < 0)
+    if (options->is_persistent && unit_enable(unit, p) < 0)
         return -1;
-    if (unit_ctl("is-failed", unit, NULL) == 0) /* else it counts as that until its job has begun */
+    /* Else it counts as failed until its start job has begun. */
+    if (unit_ctl("is-failed", unit, NULL) == 0)
         unit_ctl("reset-failed", unit, NULL);
     unit_ctl("start", unit, "--no-block");
     if (wait_until_served(folder, image, unit, out, p) < 0)
         return -1;
-    struct mapping_wish pinned = *wish;
+    struct mapping_options pinned = *options;
     pinned.ref = out->ref;
     pinned.attachment = out->attachment;
     return options_write(&pinned, p);
 }
 
-static int say_not_stopped(const struct mapping_record *r, struct problem *p)
+static int fail_not_stopped(const struct mapping_record *r, struct problem *p)
 {
     if (r->pid > 0)
         return problem_set(p, PROBLEM_TIMED_OUT, "not_stopped", "process %d did not exit",
@@ -283,7 +295,8 @@ static int say_not_stopped(const struct mapping_record *r, struct problem *p)
     return -1;
 }
 
-/* A process whose device was detached ends without a signal, too. */
+/* Sends SIGTERM to the mapping's process, and waits for it to exit. A process in another PID
+ * namespace gets no signal, but exits by itself if its device was detached. */
 static int end_process(const char *folder, const struct mapping_record *r, struct problem *p)
 {
     struct mapping_record left;
@@ -292,7 +305,7 @@ static int end_process(const char *folder, const struct mapping_record *r, struc
         if (i == 0 && left.pid > 0)
             kill(left.pid, SIGTERM);
         if (i == STOP_S * 10 || (left.pid <= 0 && r->index == DEVICE_NONE))
-            return say_not_stopped(&left, p);
+            return fail_not_stopped(&left, p);
         pause_a_little();
     }
     return 0;
@@ -300,8 +313,8 @@ static int end_process(const char *folder, const struct mapping_record *r, struc
 
 int mapping_restart(const char *folder, const struct mapping_record *r, struct problem *p)
 {
-    char unit[MAPPING_WORD_MAX + 32];
-    /* The units that require it keep running. */
+    char unit[MAPPING_ESCAPED_MAX + 32];
+    /* With this job mode, the units that require the mapping keep running. */
     const char *const restart[] = {
         "systemctl", "restart", "--no-block", "--job-mode=ignore-requirements", unit, NULL};
 
@@ -315,13 +328,13 @@ int mapping_restart(const char *folder, const struct mapping_record *r, struct p
 
 int mapping_stop(const struct target *t, const struct mapping_record *r, struct problem *p)
 {
-    char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
+    char folder[NODEDIR_PATH_MAX], unit[MAPPING_ESCAPED_MAX + 32], path[NODEDIR_PATH_MAX];
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
     unit_of(r->image, unit);
     options_path(r->image, path);
-    /* A unit that serves a socket has options. */
+    /* A socket mapping without saved options was started by hand, and has no unit. */
     const bool is_by_hand = r->is_ready && r->index == DEVICE_NONE && access(path, F_OK) != 0;
     if (has_services(folder) && !is_by_hand)
         unit_disable(unit);
@@ -335,7 +348,8 @@ int mapping_stop(const struct target *t, const struct mapping_record *r, struct 
 
 /* ---- Unmapping ---- */
 
-/* The kernel says once that writes have failed which nobody waited for. */
+/* Flushes the device. The kernel reports failed background writes only once, so a repeated unmap
+ * succeeds. */
 static int write_out(int fd, const char *path, struct problem *p)
 {
     if (fsync(fd) == 0)
@@ -349,7 +363,8 @@ static int write_out(int fd, const char *path, struct problem *p)
 
 int mapping_check_not_waiting(const struct mapping_record *r, struct problem *p)
 {
-    /* The record says so for a moment after the wait has ended. */
+    /* The record's flag stays set briefly after the wait has ended, so the device is checked
+     * too. */
     if (!r->is_waiting || (r->is_running && !device_has_writes_in_flight(r->index)))
         return 0;
     problem_set(p, PROBLEM_SAFETY, "waiting_for_space", "writes to %.200s are waiting for space",
@@ -367,8 +382,9 @@ int mapping_check_not_waiting(const struct mapping_record *r, struct problem *p)
     return -1;
 }
 
-/* The holder keeps the page cache alive, and another host may be attached next. A mounted file
- * system has caches of its own, so flushing it would only block. */
+/* The device's holder keeps its page cache alive, which goes stale if another host is attached
+ * next. So the cache is dropped, except under a mounted file system: that has caches of its own,
+ * and the flush would only block. */
 int mapping_refuse_busy(const struct mapping_record *r, struct problem *p)
 {
     const bool may_go_stale =
@@ -383,7 +399,8 @@ int mapping_refuse_busy(const struct mapping_record *r, struct problem *p)
     return -1;
 }
 
-/* Nobody has it mounted or open for himself; and nobody does so meanwhile. */
+/* Opening the device with O_EXCL proves that nobody has it mounted or exclusively open, and
+ * prevents both until it is detached. */
 int mapping_detach(const struct mapping_record *r, struct problem *p)
 {
     struct device d = {.index = r->index};
@@ -404,7 +421,7 @@ int mapping_detach(const struct mapping_record *r, struct problem *p)
     if (result == 0 && r->is_running)
         result = write_out(fd, path, p);
     int error = result == 0 ? device_detach(&d) : 0;
-    if (result == 0 && error == 0) /* while we have it open, no other image gets this device */
+    if (result == 0 && error == 0) /* while `fd` is open, no other image gets this device */
         device_links_remove(r->index, NULL);
     device_close(&d);
     close(fd);
@@ -420,7 +437,8 @@ int mapping_unmap(const struct target *t, const char *name, struct mapping_recor
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
-    /* A service that is refused has no record between its attempts, and one may succeed meanwhile. */
+    /* A service that the cluster refuses has no record between its attempts, and an attempt may
+     * succeed meanwhile. So the record is looked up again after the service is stopped. */
     const bool was_trying =
         !mapping_record_find(folder, name, r) && has_services(folder) && unit_forget(name);
     const bool has_record = mapping_record_find(folder, name, r) ||

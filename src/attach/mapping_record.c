@@ -1,3 +1,7 @@
+/* Reads, writes and finds the records of mappings (mapping.h). A record is a JSON file that
+ * outlives its process. The process that serves the mapping holds a POSIX lock on it, which shows
+ * others that it is running. */
+
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -33,11 +37,11 @@ int mapping_folder(const struct target *t, char dst[NODEDIR_PATH_MAX], struct pr
     return problem_set(p, PROBLEM_USAGE, "usage", "the path of --dir is too long");
 }
 
-void mapping_word(const char *image, char dst[MAPPING_WORD_MAX])
+void mapping_escape(const char *image, char dst[MAPPING_ESCAPED_MAX])
 {
     char *end = dst;
 
-    for (const char *s = image; *s != '\0' && end - dst < MAPPING_WORD_MAX - 5; s++) {
+    for (const char *s = image; *s != '\0' && end - dst < MAPPING_ESCAPED_MAX - 5; s++) {
         if (*s == '/')
             *end++ = '-';
         else if (isalnum((unsigned char)*s) || *s == '_' || (*s == '.' && s != image))
@@ -50,10 +54,10 @@ void mapping_word(const char *image, char dst[MAPPING_WORD_MAX])
 
 static void record_path(const char *folder, const char *image, char dst[NODEDIR_PATH_MAX])
 {
-    char word[MAPPING_WORD_MAX];
+    char escaped[MAPPING_ESCAPED_MAX];
 
-    mapping_word(image, word);
-    snprintf(dst, NODEDIR_PATH_MAX, "%s/%s" SUFFIX, folder, word);
+    mapping_escape(image, escaped);
+    snprintf(dst, NODEDIR_PATH_MAX, "%s/%s" SUFFIX, folder, escaped);
 }
 
 void mapping_ref_of(const struct map *m, const struct client_handle *h, char dst[REF_MAX])
@@ -97,7 +101,8 @@ json_t *mapping_record_json(const struct mapping_record *r)
                      (json_int_t)r->attachment, "io_errors", r->has_fenced_client);
 }
 
-/* What follows it is of a longer one, which is just being replaced. */
+/* Parses a record's JSON. Trailing bytes are ignored: they belong to a longer record that is just
+ * being overwritten. */
 static json_t *record_text(int fd)
 {
     char text[4096];
@@ -106,7 +111,8 @@ static json_t *record_text(int fd)
     return len > 0 ? json_loadb(text, (size_t)len, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 }
 
-/* False: nobody has finished writing it. A device that is no longer the image's is left out. */
+/* Reads a record, and returns false if it is incomplete or invalid. A device that no longer belongs
+ * to the image is reported as DEVICE_NONE. */
 static bool record_read(int fd, struct mapping_record *out)
 {
     json_t *o = record_text(fd);
@@ -147,7 +153,7 @@ int mapping_record_take(const char *folder, const char *image, int *out,
 
     record_path(folder, image, path);
     if (mkdir(folder, 0755) == 0)
-        chmod(folder, 0755); /* whatever the umask is: sockets may be for others */
+        chmod(folder, 0755); /* regardless of the umask: other users may need the sockets */
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return problem_set(p, PROBLEM_FAILED, "directory_failed", "cannot write %.200s: %s", path,
@@ -194,7 +200,7 @@ void mapping_record_remove(const char *folder, const char *image)
     unlink(path);
 }
 
-/* ---- Looking ---- */
+/* ---- Finding records ---- */
 
 static bool record_load(const char *path, struct mapping_record *out)
 {
@@ -262,7 +268,7 @@ struct search {
     bool is_found;
 };
 
-static void look(void *arg, const struct mapping_record *r)
+static void match_as_mapped(void *arg, const struct mapping_record *r)
 {
     struct search *s = arg;
     char device[32];
@@ -280,7 +286,7 @@ bool mapping_record_find(const char *folder, const char *name, struct mapping_re
     struct search s = {.name = name, .out = out};
 
     if (name[0] != '\0')
-        mapping_records_each(folder, look, &s);
+        mapping_records_each(folder, match_as_mapped, &s);
     return s.is_found;
 }
 

@@ -1,11 +1,12 @@
 /*
- * The process behind a mapped image: a server for one image, over NBD or vhost-user, with the client
- * library inside.
+ * The process behind a mapped image: an NBD or vhost-user server for that one image, with a cluster
+ * client of its own.
  *
  *   FINDING -> SERVING -> STOPPING
  *
- * Its loop serves. A second thread talks to the kernel, which blocks: it gives it a connection, and
- * another one whenever that is lost; it tells it when the image has grown.
+ * The event loop serves the requests. Calls to the kernel's NBD client block, so a second thread
+ * makes them: it gives the kernel a connection, replaces it whenever it is lost, and resizes the
+ * device.
  */
 
 #include "attach/mapping.h"
@@ -35,22 +36,22 @@
 enum {
     FIND_MS = 20,
     LOOK_MS = 1000,
-    MISSING_MS = 2000, /* an image that the first map has not may be in the next */
-    SAY_MS = 10000,    /* that no node answers */
+    MISSING_MS = 2000, /* an image that the first map lacks may be in the next */
+    WARN_MS = 10000,   /* the interval between warnings that the cluster is unavailable */
     TICK_MS = 250,
     STOP_MS = 10000,
     LEAVE_MS = 2000,
-    LOST_MS = 1000, /* the kernel tells what it has lost; this finds what it has not told */
-    AGAIN_US = 100 * 1000,
+    LOST_MS = 1000, /* how often to check for a lost connection that the kernel has not reported */
+    RETRY_US = 100 * 1000,
     RESEND_S = 5,
     CONNECTIONS_MAX = 32,
-    CLIENTS_SAID = 4, /* a record is short */
+    RECORD_CLIENTS_MAX = 4, /* the most clients in a record, which must stay short */
 };
 
 enum mapping_state {
-    MAPPING_FINDING, /* waits for a map that has the image and can be trusted, for ever */
+    MAPPING_FINDING, /* waits, without a limit, for a trusted map with the image */
     MAPPING_SERVING, /* waits for a signal, or for the device to be detached */
-    MAPPING_STOPPING /* waits for the answers to what is in flight */
+    MAPPING_STOPPING /* waits for the requests in flight to complete */
 };
 
 struct mapping {
@@ -59,18 +60,19 @@ struct mapping {
     struct loop *loop;
     struct cluster_way way;
     struct nbd_images_backend backend;
-    struct nbd_backend images; /* what `backend` was before we look at names */
-    struct nbd_server *server; /* … or */
+    struct nbd_backend images; /* the original callbacks of `backend`, which open any image */
+    struct nbd_server *server; /* only one of `server` and `vhost` is set */
     struct vhost_server *vhost;
     enum mapping_state state;
     struct task task;
     struct loop_timer timer;
     struct loop_msg stopped;
-    struct meta_call leave, forget; /* our client id; that of a process that was killed */
-    uint64_t map_ns;                /* since when there is a map; 0: there is none */
-    uint64_t say_ns;    /* when it is time for the next line, look at the keys, or end */
-    uint64_t resend_ns; /* until then, the kernel may hold waiting writes of the last process */
-    struct client_handle *handle; /* for its size */
+    struct meta_call leave, forget; /* remove our client ID, and that of a killed process */
+    uint64_t map_ns;                /* when the first usable map arrived; 0: none yet */
+    /* By state: the time of the next warning, the next access check, or the exit. */
+    uint64_t due_ns;
+    uint64_t resend_ns; /* until then, the kernel may hold waiting writes of the previous process */
+    struct client_handle *handle; /* used to follow the image's size, name and epoch */
     struct mapping_record record;
     int record_fd;
     bool is_announced, has_failed;
@@ -78,31 +80,32 @@ struct mapping {
     bool is_looking;
     bool is_current;  /* the leader has confirmed the map since this process began */
     bool must_leave;  /* the server has stopped */
-    bool is_detached; /* its attachment is gone, or it was replaced */
+    bool is_detached; /* the attachment is gone, or one of the next two flags is set */
     bool is_revoked;  /* this host was removed from the cluster */
     bool is_replaced; /* another host took the image while this mapping was unresponsive */
-    bool may_resume;  /* for a user of the last process */
+    bool may_resume;  /* a device or guest of the previous process may be waiting */
     bool is_forgetting;
-    bool has_own_client; /* the record has */
-    bool has_clients;    /* as the record says */
+    bool has_own_client; /* the record has this process's client ID */
+    bool has_clients;    /* the record lists clients */
 
-    /* The second thread. */
+    /* The thread that talks to the kernel, and the state that it shares with the loop. */
     pthread_t thread;
     bool has_thread;
     struct device device;
     int stop_fd;
-    atomic_ullong size;        /* of the image; the loop says it, … */
-    atomic_uint connections;   /* … and how many there are, … */
-    atomic_bool is_stopping;   /* … and that it ends */
-    atomic_ullong device_size; /* what the kernel knows */
-    atomic_bool is_attached;   /* the thread says it */
-    atomic_bool is_over;       /* the device is gone; or there is none, and a problem */
+    atomic_ullong size;        /* set by the loop: the image's size */
+    atomic_uint connections;   /* set by the loop: the number of NBD connections */
+    atomic_bool is_stopping;   /* set by the loop: the thread must end */
+    atomic_ullong device_size; /* set by the thread: the size that the kernel has */
+    atomic_bool is_attached;   /* set by the thread: the device was attached */
+    atomic_bool is_over;       /* set by the thread: the device is gone, or see device_problem */
     struct problem device_problem;
 };
 
 /* ---- The only export ---- */
 
-/* A mapping keeps its image, whichever has the name by now. Records of release 0.2 have no ref. */
+/* Opens the mapping's image, and no other. It goes by the ref, so the mapping keeps its image even
+ * if another takes the name. Records of release 0.2 have no ref. */
 static int open_only(struct nbd_backend *b, const char *name, struct nbd_opened *out)
 {
     struct mapping *m = container_of(b, struct mapping, backend.base);
@@ -128,7 +131,8 @@ static bool next_only(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed
     return (*cursor)++ == 0 && str_copy(out->name, sizeof(out->name), m->config->image);
 }
 
-/* A later attachment of this host does not count: the kernel would resend writes from before. */
+/* Returns true if the attachment under which the image was mapped has ended. A later attachment of
+ * this host does not count, because the kernel would resend writes from before it. */
 static bool has_lost_attachment(const struct mapping *m)
 {
     const struct map *map = client_map(m->way.net.client);
@@ -137,12 +141,14 @@ static bool has_lost_attachment(const struct mapping *m)
     if (map == NULL || number > map->image_last)
         return false;
     const struct map_image *row = map_image_by_name(map, m->record.ref);
-    if (number == 0) /* it was mapped while the image was open */
+    if (number == 0) /* the image was mapped while it needed no attachment */
         return row != NULL && row->is_closed;
     return row == NULL || map_attachment(map, row->id, number) == NULL;
 }
 
-/* C23. It also holds against the next process, if a device or a guest may be waiting for that. */
+/* Returns true if the image was taken from this mapping while it was unresponsive, which fences it
+ * (C23 in client/README.md). That also binds the next process, if a device or a guest may be
+ * waiting for it. */
 static bool was_replaced(const struct mapping *m)
 {
     const struct map *map = client_map(m->way.net.client);
@@ -159,7 +165,8 @@ static void check_ownership(struct mapping *m)
     m->is_detached = m->is_revoked || m->is_replaced || has_lost_attachment(m);
 }
 
-/* The socket has no address: whoever comes by it is this host. */
+/* Returns this host's access to the image. A unix socket has no peer address, so each of its
+ * clients counts as this host. */
 static enum access_right right_of_host(struct nbd_backend *b, uint64_t image,
                                        const struct access_visitor *v)
 {
@@ -183,7 +190,7 @@ static bool attach_first(struct mapping *m)
     atomic_store(&m->device_size, m->device.size);
     if (error == 0)
         return true;
-    if (error == -EACCES) { /* another host has it */
+    if (error == -EACCES) { /* another host has the image */
         problem_set(p, PROBLEM_NOT_PERMITTED, "refused", "%.200s cannot be mapped here",
                     m->config->image);
         problem_why(p, "%s", m->device.refusal);
@@ -212,7 +219,7 @@ static void keep_attached(struct mapping *m)
         log_warn("map", "the kernel has lost its connection, and %s",
                  error == 0 ? "has a new one" : strerror(-error));
         if (error != 0)
-            usleep(AGAIN_US);
+            usleep(RETRY_US);
     }
     uint64_t size = atomic_load(&m->size);
     if (size == d->size)
@@ -221,7 +228,7 @@ static void keep_attached(struct mapping *m)
     log_info("map", "size=%llu: %s", (unsigned long long)size,
              error == 0 ? "the kernel knows it" : strerror(-error));
     if (error != 0)
-        usleep(AGAIN_US);
+        usleep(RETRY_US);
 }
 
 static void *device_main(void *arg)
@@ -241,7 +248,7 @@ static void *device_main(void *arg)
 
 static int start_thread(struct mapping *m)
 {
-    /* Memory that this process asks for must not wait for writes to its own device. */
+    /* This process's memory allocations must not wait for writeback to its own device. */
     if (prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0) < 0)
         log_warn("map", "without CAP_SYS_RESOURCE, the device may hang if memory runs out");
     m->stop_fd = eventfd(0, EFD_CLOEXEC);
@@ -274,7 +281,8 @@ static void pin_image(struct mapping *m)
         m->record.attachment = client_handle_attachment(m->handle);
 }
 
-/* Other links to this device are from before a rename, or from an earlier image of the device. */
+/* Points /dev/skerry/NAME at the device, and removes other links to it. Those date from before a
+ * rename, or from an earlier image on this device. */
 static void update_link(const struct mapping *m)
 {
     const struct mapping_record *r = &m->record;
@@ -285,7 +293,7 @@ static void update_link(const struct mapping *m)
     device_links_remove(r->index, r->name);
 }
 
-/* True: it has changed. */
+/* Updates the record in memory from the map. Returns true if it has changed. */
 static bool refresh_record(struct mapping *m)
 {
     const struct map *map = client_map(m->way.net.client);
@@ -321,7 +329,7 @@ static void fail(struct mapping *m)
     loop_stop(m->loop);
 }
 
-static int say_not_served(struct mapping *m, int error)
+static int set_listen_problem(struct mapping *m, int error)
 {
     problem_set(m->problem, PROBLEM_FAILED, "not_served", "cannot listen at %.150s",
                 m->record.socket);
@@ -348,7 +356,7 @@ static int serve_vhost(struct mapping *m)
                                                .is_read_only = m->config->is_read_only};
     int error = vhost_server_create(&server, &m->vhost);
 
-    return error == 0 ? 0 : say_not_served(m, error);
+    return error == 0 ? 0 : set_listen_problem(m, error);
 }
 
 static int serve_nbd(struct mapping *m)
@@ -362,11 +370,12 @@ static int serve_nbd(struct mapping *m)
     int error = nbd_server_create(&server, &m->server, &none);
 
     if (error != 0)
-        return say_not_served(m, error);
+        return set_listen_problem(m, error);
     return m->config->socket != NULL ? 0 : start_thread(m);
 }
 
-/* Now, and not when somebody connects: the command can say it. */
+/* Fails the mapping because this host may not open the image. This happens at the start, and not
+ * when a client connects, so that the command can report it. */
 static void refuse(struct mapping *m)
 {
     const struct map_image *row =
@@ -374,7 +383,8 @@ static void refuse(struct mapping *m)
     char host[META_NAME_MAX];
 
     cluster_host_name(&m->way, host);
-    if (host_is_client(client_home(m->way.net.client))) { /* rules name addresses */
+    /* Access rules name a client host by its address. */
+    if (host_is_client(client_home(m->way.net.client))) {
         const struct loop_addr address = cluster_host(&m->way);
         map_ip_format(address.ip, host);
     }
@@ -393,7 +403,7 @@ static void refuse(struct mapping *m)
     fail(m);
 }
 
-static void say_missing(struct mapping *m)
+static void fail_as_missing(struct mapping *m)
 {
     if (m->record.ref[0] != '\0') {
         problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image",
@@ -416,7 +426,7 @@ static void say_missing(struct mapping *m)
     fail(m);
 }
 
-static void say_waiting(struct mapping *m)
+static void log_waiting(struct mapping *m)
 {
     struct problem p;
 
@@ -443,17 +453,17 @@ static void look_start(struct mapping *m)
     client_look_start(m->way.net.client, &m->look, loop_now(m->loop) + LOOK_MS * NS_PER_MS);
 }
 
-/*
- * Without quorum, the map may predate a resize or a rename. A new writer waits, as its first write would. Readers, and
- * a device that has its image already, go on unless the map is visibly older than what the last process served.
- */
+/* Decides whether to serve by a map that the leader has not confirmed, and that may predate a
+ * resize or a rename. A new writer waits, as its first write would. Readers, and a device that
+ * already has its image, proceed unless the map shows a smaller size than the previous process
+ * served. */
 static bool may_serve_unconfirmed(const struct mapping *m, const struct nbd_opened *opened)
 {
     return (m->record.is_read_only || m->record.index != DEVICE_NONE) &&
            opened->terms.size >= m->record.size;
 }
 
-/* As open_only(), but -EAGAIN if the answer needs a current map. */
+/* Like open_only(), but returns -EAGAIN if the result needs a confirmed map. */
 static int open_confirmed(struct mapping *m, struct nbd_opened *opened)
 {
     const int found = open_only(&m->backend.base, m->config->image, opened);
@@ -480,16 +490,16 @@ static void step_finding(struct mapping *m, uint64_t now)
         m->record.identity = m->config->socket == NULL ? client_handle_identity(opened.handle) : 0;
         atomic_store(&m->size, opened.terms.size);
         m->state = MAPPING_SERVING;
-        m->say_ns = now;
+        m->due_ns = now;
         if (right_of_host(&m->backend.base, opened.image, NULL) == ACCESS_NONE)
             refuse(m);
         else if ((m->config->is_vhost ? serve_vhost(m) : serve_nbd(m)) < 0)
             fail(m);
     } else if (found == -ENOENT && now >= m->map_ns + MISSING_MS * NS_PER_MS) {
-        say_missing(m);
-    } else if (now >= m->say_ns) {
-        say_waiting(m);
-        m->say_ns = now + SAY_MS * NS_PER_MS;
+        fail_as_missing(m);
+    } else if (now >= m->due_ns) {
+        log_waiting(m);
+        m->due_ns = now + WARN_MS * NS_PER_MS;
     }
     tick(m, FIND_MS);
 }
@@ -510,7 +520,7 @@ static void warn_of_rival(const struct mapping *m)
              host);
 }
 
-/* Now others can use it. */
+/* Reports that the mapping is ready: in its record, on stdout, and to systemd. */
 static void announce(struct mapping *m)
 {
     warn_of_rival(m);
@@ -545,7 +555,8 @@ static void on_left(struct meta_call *call)
     loop_stop(container_of(call, struct mapping, leave)->loop);
 }
 
-/* Whoever looks who writes to the image needs to know that it is not us any more. */
+/* Gives the client ID back, so that the cluster no longer counts this process as the image's
+ * writer. */
 static void leave(struct mapping *m)
 {
     m->must_leave = false;
@@ -574,8 +585,9 @@ static void stop_serving(struct mapping *m)
         nbd_server_stop(m->server, m->loop, &m->stopped);
 }
 
-/* Who uses the image, for the node of this machine: it tells `skerry client list`. */
-static void say_clients(struct mapping *m, bool has_changed)
+/* Writes the mapping's clients to its record, from which this machine's node reports them in
+ * `skerry client list`. */
+static void record_clients(struct mapping *m, bool has_changed)
 {
     struct gw_client clients[CONNECTIONS_MAX];
     const uint64_t now_s = loop_wall_ms(m->loop) / 1000;
@@ -602,7 +614,7 @@ static void say_clients(struct mapping *m, bool has_changed)
     for (uint32_t i = 0; i < count; i++)
         m->record.has_fenced_client |= clients[i].health == SESSION_FENCED;
     m->record.clients = json_array();
-    for (uint32_t i = 0; i < count && i < CLIENTS_SAID; i++) {
+    for (uint32_t i = 0; i < count && i < RECORD_CLIENTS_MAX; i++) {
         str_copy(clients[i].image, sizeof(clients[i].image), m->record.name);
         json_array_append_new(m->record.clients, admin_json_client(&clients[i], from, now_s));
     }
@@ -616,8 +628,9 @@ static void on_forgotten(struct meta_call *call)
     container_of(call, struct mapping, forget)->is_forgetting = false;
 }
 
-/* Nobody else knows that the process before us is dead, and what it has claimed would stay for ever. */
-static void keep_client(struct mapping *m)
+/* Removes the previous process's client ID from the cluster, and then records our own. Nobody else
+ * knows that the previous process is dead, so its locks would stay forever. */
+static void replace_old_client(struct mapping *m)
 {
     const struct map_client *before = map_client(client_map(m->way.net.client), m->record.client);
     struct meta_access *meta = meta_remote_access(m->way.net.remote);
@@ -640,7 +653,7 @@ static void keep_client(struct mapping *m)
     meta->submit(meta, &m->forget);
 }
 
-static void look_at_rights(struct mapping *m)
+static void recheck_access(struct mapping *m)
 {
     if (m->vhost != NULL)
         vhost_server_look_at_rights(m->vhost);
@@ -657,22 +670,22 @@ static void step_serving(struct mapping *m, uint64_t now)
         nbd_server_status(m->server, &status);
     atomic_store(&m->connections, status.connections);
     atomic_store(&m->size, client_handle_size(m->handle));
-    keep_client(m);
-    if (now >= m->say_ns) {
-        look_at_rights(m);
-        say_clients(m, false);
-        m->say_ns = now + NS_PER_S;
+    replace_old_client(m);
+    if (now >= m->due_ns) {
+        recheck_access(m);
+        record_clients(m, false);
+        m->due_ns = now + NS_PER_S;
     }
     check_ownership(m);
     if (is_there && !m->is_announced)
         announce(m);
     else if (is_there && !m->is_detached && refresh_record(m))
-        say_clients(m, true);
-    if (atomic_load(&m->is_over) || m->is_detached ||
-        interrupt_has_come()) { /* an image for one host is given back */
+        record_clients(m, true);
+    /* An orderly stop releases the lock on an image that is limited to one host. */
+    if (atomic_load(&m->is_over) || m->is_detached || interrupt_has_come()) {
         atomic_store(&m->is_stopping, true);
         m->state = MAPPING_STOPPING;
-        m->say_ns = now + STOP_MS * NS_PER_MS;
+        m->due_ns = now + STOP_MS * NS_PER_MS;
         stop_serving(m);
     }
     tick(m, m->is_announced ? TICK_MS : FIND_MS);
@@ -697,11 +710,11 @@ static void step(struct task *task)
         step_serving(m, now);
         return;
     case MAPPING_STOPPING:
-        /* The client needs a moment to take its wait for space out of `status`. */
+        /* The client needs some time to withdraw its wait for space from `skerry status`. */
         if (m->must_leave && (m->is_detached || !client_is_waiting_for_space(m->way.net.client)))
             leave(m);
-        if (now >= m->say_ns)
-            loop_stop(m->loop); /* who waits for an answer asks again */
+        if (now >= m->due_ns)
+            loop_stop(m->loop); /* the unanswered requests are resent to the next process */
         tick(m, TICK_MS);
         return;
     }
@@ -714,14 +727,14 @@ static void on_timer(struct loop_timer *timer)
     loop_wake(m->loop, &m->task);
 }
 
-/* ---- Begin and end ---- */
+/* ---- Opening and closing ---- */
 
-/* Its own name, and where the kernel finds its server. */
+/* Locks the mapping's record, and fills in its name, its options and the path of its socket. */
 static int name_record(struct mapping *m)
 {
     const struct mapping_config *config = m->config;
     struct mapping_record *r = &m->record;
-    char word[MAPPING_WORD_MAX], name[MAPPING_WORD_MAX + 8], path[NODEDIR_PATH_MAX];
+    char escaped[MAPPING_ESCAPED_MAX], name[MAPPING_ESCAPED_MAX + 8], path[NODEDIR_PATH_MAX];
     struct stat st;
 
     if (mapping_record_take(config->folder, config->image, &m->record_fd, r, m->problem) < 0)
@@ -731,7 +744,8 @@ static int name_record(struct mapping *m)
                            config->image, r->index);
     if (r->index == DEVICE_NONE)
         r->identity = 0;
-    if (r->index == DEVICE_NONE && config->socket == NULL) /* nobody waits for that image */
+    /* No device waits for the old record's image. */
+    if (r->index == DEVICE_NONE && config->socket == NULL)
         *r = (struct mapping_record){.index = DEVICE_NONE, .client = r->client};
     if (config->ref != NULL && r->ref[0] == '\0') {
         str_copy(r->ref, sizeof(r->ref), config->ref);
@@ -741,9 +755,10 @@ static int name_record(struct mapping *m)
     m->device.index = r->index;
     m->device.is_read_only = config->is_read_only;
     m->device.is_unprobed = config->is_unprobed;
-    mapping_word(config->image, word);
-    snprintf(name, sizeof(name), "%s.sock", word);
-    /* No image's name begins with _. A pid would not be unique across PID namespaces. */
+    mapping_escape(config->image, escaped);
+    snprintf(name, sizeof(name), "%s.sock", escaped);
+    /* If the path is too long, the socket is named after the record's inode. No image's name begins
+     * with _, and a pid would not be unique across PID namespaces. */
     if (strlen(config->folder) + 1 + strlen(name) >= sizeof(r->socket) &&
         fstat(m->record_fd, &st) == 0)
         snprintf(name, sizeof(name), "_i%llx.sock", (unsigned long long)st.st_ino);
@@ -784,15 +799,16 @@ static int mapping_open(struct mapping *m)
     m->backend.base.next = next_only;
     m->backend.base.right = right_of_host;
     m->stopped.run = on_stopped;
-    m->say_ns = loop_now(m->loop) + SAY_MS * NS_PER_MS;
+    m->due_ns = loop_now(m->loop) + WARN_MS * NS_PER_MS;
     task_init(&m->task, step);
     loop_timer_init(&m->timer, on_timer);
-    if (m->record.index == DEVICE_NONE) /* its name and attachment are about to be pinned */
+    if (m->record.index == DEVICE_NONE) /* the image's name and attachment are about to be pinned */
         look_start(m);
     return 0;
 }
 
-/* Users of a detached device get errors at once, instead of waiting for another process. */
+/* Removes the link of a device that is gone. If the mapping was detached, removes the device too,
+ * so that its users get errors at once instead of waiting for another process. */
 static void release_device(struct mapping *m)
 {
     struct device *d = &m->device;
@@ -842,7 +858,8 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
     }
     mapping_close(&m);
     if (m.is_revoked) {
-        p->kind = PROBLEM_NOT_FOUND; /* as when it is detached: its service is not restarted */
+        /* This is the exit code of a detached mapping too, which systemd does not restart. */
+        p->kind = PROBLEM_NOT_FOUND;
         result = -1;
     } else if (m.is_replaced) {
         result =
@@ -851,7 +868,8 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
         problem_action(
             p, "unmount it or stop its guest, then run skerry unmap %.200s and map it again",
             config->image);
-        return result; /* its record stays, so that a supervisor cannot let the same guest back in */
+        /* The record stays, so that a supervisor cannot let the same guest back in. */
+        return result;
     } else if (m.is_detached) {
         result = problem_set(p, PROBLEM_NOT_FOUND, "detached",
                              "%.200s was detached from this host, or closed to it", config->image);
@@ -865,7 +883,8 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
         m.record.is_running = false;
         result = mapping_check_not_waiting(&m.record, p);
     }
-    /* Else it waits for the next one, who has a device to serve or a client to remove. */
+    /* The record is kept only if the next process has a device to serve, or a client ID to
+     * remove. */
     if (m.is_detached || (m.record_fd >= 0 && !device_is_there(m.device.index, config->image) &&
                           (m.has_own_client || m.record.client == 0)))
         mapping_record_remove(config->folder, config->image);

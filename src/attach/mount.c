@@ -13,7 +13,7 @@
 #include "host/service.h"
 #include "transfer/image_io.h"
 
-/* What the kernel still has for the image counts, too. */
+/* Flushes the device, so that data in the kernel's page cache counts as the image's data too. */
 static int flush_device(const char *path, struct problem *p)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -26,8 +26,8 @@ static int flush_device(const char *path, struct problem *p)
                                     strerror(error));
 }
 
-static int ask_for_data(struct image_io *io, const struct mapping_record *r, bool *has_data,
-                        struct problem *p)
+static int query_has_data(struct image_io *io, const struct mapping_record *r, bool *has_data,
+                          struct problem *p)
 {
     struct client_handle *h;
 
@@ -41,7 +41,7 @@ static int ask_for_data(struct image_io *io, const struct mapping_record *r, boo
     return image_has_changed(io, h, 0, has_data, p);
 }
 
-/* Zeros at its start say nothing of the rest. */
+/* Fails if the image has data anywhere: zeros at its start say nothing about the rest. */
 static int check_no_data(const struct target *t, const struct mapping_record *r, const char *path,
                          struct problem *p)
 {
@@ -52,7 +52,7 @@ static int check_no_data(const struct target *t, const struct mapping_record *r,
     if (flush_device(path, p) < 0)
         return -1;
     int result =
-        image_io_open(&io, &transfer, "read", p) < 0 ? -1 : ask_for_data(&io, r, &has_data, p);
+        image_io_open(&io, &transfer, "read", p) < 0 ? -1 : query_has_data(&io, r, &has_data, p);
     image_io_close(&io);
     if (result < 0 || image_io_interrupted(p) < 0)
         return -1;
@@ -66,7 +66,7 @@ static int check_no_data(const struct target *t, const struct mapping_record *r,
     return -1;
 }
 
-/* Only on an image that holds nothing, so that the command can be given again. */
+/* Creates a file system only on an empty image, so that the command can be repeated safely. */
 static int make_file_system(const struct target *t, const struct mapping_record *r,
                             const char *path, const char *type, struct problem *p)
 {
@@ -90,10 +90,10 @@ static int make_file_system(const struct target *t, const struct mapping_record 
     return -1;
 }
 
-int mount_image(const struct target *t, const struct mapping_wish *wish, const char *dir,
+int mount_image(const struct target *t, const struct mapping_options *options, const char *dir,
                 const char *type, struct problem *p)
 {
-    const char *image = wish->image;
+    const char *image = options->image;
     char folder[NODEDIR_PATH_MAX], path[32];
     struct mapping_record r;
 
@@ -102,23 +102,24 @@ int mount_image(const struct target *t, const struct mapping_wish *wish, const c
     bool is_mapped = (mapping_record_find(folder, image, &r) ||
                       mapping_record_find_current(folder, image, &r)) &&
                      r.is_running && r.is_ready && r.index != DEVICE_NONE;
-    if (!is_mapped && mapping_start(t, wish, &r, p) < 0)
+    if (!is_mapped && mapping_start(t, options, &r, p) < 0)
         return -1;
-    const struct mapping_wish as_mapped = {.waits_for_space = r.waits_for_space,
-                                           .is_unprobed = device_is_unprobed(r.index),
-                                           .image = r.image,
-                                           .ref = r.ref,
-                                           .attachment = r.attachment,
-                                           .is_read_only = r.is_read_only};
-    if (is_mapped && wish->is_persistent && mapping_persist(folder, &as_mapped, p) < 0)
+    const struct mapping_options as_mapped = {.waits_for_space = r.waits_for_space,
+                                              .is_unprobed = device_is_unprobed(r.index),
+                                              .image = r.image,
+                                              .ref = r.ref,
+                                              .attachment = r.attachment,
+                                              .is_read_only = r.is_read_only};
+    if (is_mapped && options->is_persistent && mapping_persist(folder, &as_mapped, p) < 0)
         return -1;
     snprintf(path, sizeof(path), "/dev/nbd%u", r.index);
     if (type != NULL && make_file_system(t, &r, path, type, p) < 0)
         return -1;
-    const bool is_read_only = r.is_read_only || wish->is_read_only;
-    /* With _netdev, systemd unmounts it before it stops the mapping, the node and the network. */
-    const char *options = is_read_only ? "ro,_netdev" : "rw,_netdev";
-    const char *const words[] = {"mount", "-o", options, path, dir, NULL};
+    const bool is_read_only = r.is_read_only || options->is_read_only;
+    /* With _netdev, systemd unmounts the file system before it stops the mapping, the node and the
+     * network. */
+    const char *mount_options = is_read_only ? "ro,_netdev" : "rw,_netdev";
+    const char *const words[] = {"mount", "-o", mount_options, path, dir, NULL};
     if (service_run(words) != 0) {
         problem_set(p, PROBLEM_FAILED, "not_mounted", "%s, which is %.100s, cannot be mounted",
                     path, image);
@@ -128,7 +129,7 @@ int mount_image(const struct target *t, const struct mapping_wish *wish, const c
     return 0;
 }
 
-/* /dev/nbdN of what is mounted there. */
+/* Finds the /dev/nbdN that is mounted at `dir`. Returns false if there is none. */
 static bool device_at(const char *dir, char path[32])
 {
     char link[64], target[256];

@@ -1,15 +1,17 @@
-/* An image as a file system of this machine. Both functions return 0, or -1 with the problem. */
+/* Mounts and unmounts the file system on an image. Both functions return 0, or -1 with the
+ * problem. */
 
 #ifndef ATTACH_MOUNT_H
 #define ATTACH_MOUNT_H
 
 #include "attach/mapping.h"
 
-/* Maps the image if need be. `type`: the file system to make if the image is empty, or NULL. */
-int mount_image(const struct target *t, const struct mapping_wish *wish, const char *dir,
+/* Maps the image if necessary, and mounts it at `dir`. `type` is the file system to create if the
+ * image is empty, or NULL. */
+int mount_image(const struct target *t, const struct mapping_options *options, const char *dir,
                 const char *type, struct problem *p);
 
-/* Unmounts `dir`, and unmaps what was mounted there: `r`. */
+/* Unmounts `dir`, and unmaps its image. Sets `r` to the record that the mapping had. */
 int mount_release(const struct target *t, const char *dir, struct mapping_record *r,
                   struct problem *p);
 

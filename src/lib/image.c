@@ -1,3 +1,7 @@
+/* libskerry's images: opening, closing and I/O. On the loop's thread, a request may wait in three
+ * queues before it becomes an operation of the client: for the image's current size, for the
+ * throttle, and for the write lease. */
+
 #include "lib/internal.h"
 
 #include <errno.h>
@@ -7,12 +11,12 @@
 #include "base/pool.h"
 #include "base/text.h"
 
-/* A read, write, …: from the caller's buffers to an operation of the client, and back. */
+/* One I/O request: the caller's buffers, and the client operation that serves them. */
 struct io {
     struct request request;
     struct client_op op;
-    struct list waiting;     /* for its time, then for the pen */
-    const struct iovec *iov; /* several, which are copied; NULL: none */
+    struct list waiting;     /* in the image's list `unsized`, `paced` or `waiting` */
+    const struct iovec *iov; /* the caller's buffers, if there are several to copy; else NULL */
     int iov_count;
     char since[2 * META_NAME_MAX];
     struct skerry_extent *extents;
@@ -90,7 +94,8 @@ int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **
     return 0;
 }
 
-/* An image with requests in flight keeps its claim, so that another host begins with a new epoch. */
+/* An image with requests in flight keeps its session and its host's lock, so that the next host
+ * must begin a new epoch, which fences those requests. */
 bool lib_images_release(struct skerry *s)
 {
     bool have_ended = true;
@@ -122,7 +127,7 @@ static int flush_on_loop(void *arg)
     return 0;
 }
 
-/* What is still in the cache would end with the process. */
+/* Flushes the write-back cache, whose contents would be lost when the process exits. */
 static int image_flush(struct skerry_image *image)
 {
     struct last_flush f = {.client = image->s->way.net.client,
@@ -156,14 +161,14 @@ int skerry_image_close(struct skerry_image *image)
     return result;
 }
 
-struct size_question {
+struct size_query {
     const struct skerry_image *image;
     uint64_t size;
 };
 
 static int size_on_loop(void *arg)
 {
-    struct size_question *q = arg;
+    struct size_query *q = arg;
 
     q->size = client_handle_size(q->image->session.handle);
     return 0;
@@ -171,15 +176,15 @@ static int size_on_loop(void *arg)
 
 uint64_t skerry_image_size(struct skerry_image *image)
 {
-    struct size_question q = {.image = image};
+    struct size_query q = {.image = image};
 
     node_thread_call(&image->s->thread, size_on_loop, &q);
     return q.size;
 }
 
-/* ---- Ends ---- */
+/* ---- Completing requests ---- */
 
-/* A smaller set of errors, which says what a program can do. */
+/* Maps the client's errors to the smaller set in skerry.h, which tells a program what it can do. */
 static int public_error(int result)
 {
     switch (result) {
@@ -244,7 +249,7 @@ static void on_op(struct client_op *op)
     lib_request_finish(&io->request, result);
 }
 
-/* ---- Begin ---- */
+/* ---- Starting requests ---- */
 
 static int find_since(struct io *io)
 {
@@ -264,7 +269,7 @@ static bool is_beyond_end(const struct client_op *op)
     return op->offset > size || op->len > size - op->offset;
 }
 
-static int judge(const struct io *io)
+static int check_request(const struct io *io)
 {
     const struct client_op *op = &io->op;
 
@@ -278,7 +283,8 @@ static int judge(const struct io *io)
     return is_beyond_end(op) ? -EINVAL : 0;
 }
 
-/* A flush stays behind the writes that it is for. */
+/* Starts a request, or queues a write until the write lease is decided. A flush is queued too, so
+ * that it stays behind the writes that it covers. */
 static void start(struct io *io)
 {
     struct skerry_image *image = io->request.image;
@@ -296,7 +302,7 @@ static void start(struct io *io)
         client_op_start(image->s->way.net.client, &io->op);
 }
 
-/* As many as may begin now. */
+/* Starts the queued requests that the write lease and the throttle now allow. */
 static void start_some(struct skerry_image *image)
 {
     while (!list_empty(&image->waiting) && image->session.lease != SESSION_LEASE_ASKED)
@@ -312,7 +318,7 @@ static void start_some(struct skerry_image *image)
 static void admit(struct io *io)
 {
     struct skerry_image *image = io->request.image;
-    int error = judge(io);
+    int error = check_request(io);
     bool is_over = error != 0 || (io->op.len == 0 && io->op.kind != CLIENT_FLUSH);
 
     if (!is_over && io->op.kind == CLIENT_EXTENTS)
@@ -334,7 +340,9 @@ static void on_looked(struct client_look *look)
     loop_wake(image->s->thread.loop, &image->task);
 }
 
-/* An image that was opened without quorum may be larger than its map says. A request keeps it open during the look. */
+/* Refreshes the map for the requests in `unsized`, and then admits them: an image that was opened
+ * without quorum may be larger than the map says. Those requests keep the image open during the
+ * refresh. */
 static void admit_unsized(struct skerry_image *image)
 {
     struct client *client = image->s->way.net.client;
@@ -363,10 +371,11 @@ static void image_step(struct task *task)
         (image->is_closing && !client_session_close(&image->session)))
         return;
     image->waiter = NULL;
-    sem_post(waiter); /* which may free the image */
+    sem_post(waiter); /* the waiter may now free the image */
 }
 
-/* A flush stays behind the writes that it is for. */
+/* Returns true if a request must wait for the image's current size. A flush waits whenever other
+ * requests do, so that it stays behind the writes that it covers. */
 static bool must_await_size(const struct io *io)
 {
     const struct skerry_image *image = io->request.image;

@@ -1,10 +1,10 @@
 /*
- * What the files of lib/ share.
+ * The types and functions that the files of lib/ share.
  *
- * A request goes from the thread of its caller to the loop of the library, and back to whoever calls
- * skerry_run():
+ * A request passes from its caller's thread to the library's event loop, and back to the thread
+ * that calls skerry_run(). `open` and `ready` are the lists of struct skerry:
  *
- *   open --loop_post()--> the loop does it --lib_request_finish()--> ready --skerry_run()--> done()
+ *   open --loop_post()--> runs on the loop --lib_request_finish()--> ready --skerry_run()--> done()
  */
 
 #ifndef LIB_INTERNAL_H
@@ -21,12 +21,12 @@ struct skerry {
     struct node_thread thread;
     struct cluster_way way;
     struct loop_timer access_timer;
-    int fd;               /* eventfd: there is something in `ready` */
+    int fd;               /* an eventfd, which signals that `ready` has requests */
     struct task announce; /* writes to `fd` */
 
     pthread_mutex_t lock;
-    struct list open, ready; /* request.link */
-    struct list images;      /* skerry_image.link */
+    struct list open, ready; /* unfinished and finished requests, by request.link */
+    struct list images;      /* the open images, by skerry_image.link */
 };
 
 struct skerry_image {
@@ -34,22 +34,22 @@ struct skerry_image {
     struct list link;
     uint32_t requests_count; /* under s->lock */
 
-    /* Of the loop. */
+    /* The rest belongs to the loop's thread. */
     struct client_session session;
     struct task task;
-    struct client_look look; /* for a request that waits for the image's current size */
+    struct client_look look; /* the map refresh for the requests in `unsized` */
     bool is_closing, is_looking;
-    sem_t *waiter;       /* for the session to open or close; NULL: nobody waits */
-    int lost;            /* what later writes end with; 0: they go on */
-    struct list unsized; /* io.waiting: for the image's current size, in order */
-    struct list paced;   /* io.waiting: for the throttle, in order */
-    struct list waiting; /* io.waiting: for the write lease, in order */
+    sem_t *waiter;       /* posted when the session has opened or closed; or NULL */
+    int lost;            /* the error with which later writes fail; 0: none */
+    struct list unsized; /* requests that wait for the image's current size, in order */
+    struct list paced;   /* requests that wait for the throttle, in order */
+    struct list waiting; /* requests that wait for the write lease, in order */
 };
 
 struct request {
     struct loop_msg msg;
     struct skerry *s;
-    struct skerry_image *image; /* NULL: of none */
+    struct skerry_image *image; /* NULL unless the request is I/O */
     struct list link;
     void (*done)(void *arg, int result);
     void *arg;
@@ -57,35 +57,36 @@ struct request {
     void *buf; /* freed with the request */
 };
 
-/* From any thread: `run` gets it on the loop. */
+/* Passes the request to the loop's thread, which calls `run`. Any thread may call this. */
 void lib_request_start(struct request *r, void (*run)(struct loop_msg *msg));
-/* On the loop. */
+/* Queues the finished request for skerry_run(). Only the loop's thread may call this. */
 void lib_request_finish(struct request *r, int result);
 
-/*
- * What asks the cluster's leader, and goes on with a map that is at least as new as the question.
- */
-struct ask {
+/* A request that first refreshes the map from the cluster's leader, and then continues in on_map().
+ * If the leader does not reply in time, on_map() gets the last known map. Without any map, the
+ * request fails with -ETIMEDOUT. */
+struct query {
     struct request request;
     struct client_look look;
-    void (*on_map)(struct ask *a);
+    void (*on_map)(struct query *q);
     uint32_t timeout_ms;
     union {
         struct meta_call call;
         struct client_snapshot snapshot;
     } u;
-    sem_t *waiter; /* instead of request.done */
-    char *name;    /* in request.buf */
+    sem_t *waiter; /* if set, it is posted instead of calling request.done */
+    char *name;    /* points into request.buf */
     char *names;
     size_t names_size;
 };
 
-void ask_start(struct ask *a);
-void ask_finish(struct ask *a, int result);
-/* Start it, and wait until it is finished. Its result. */
-int ask_wait(struct ask *a);
+void lib_query_start(struct query *q);
+void lib_query_finish(struct query *q, int result);
+/* Starts the query, waits until it has finished, and returns its result. */
+int lib_query_wait(struct query *q);
 
-/* On the loop, when the library is closed: ends the sessions of idle images. True: all have ended. */
+/* Ends the sessions of idle images when the library is closed. Returns true once all of those have
+ * ended. It runs on the loop's thread. */
 bool lib_images_release(struct skerry *s);
 
 #endif /* LIB_INTERNAL_H */

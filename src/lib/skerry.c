@@ -1,3 +1,6 @@
+/* libskerry's connection to a cluster: starts and stops the event loop's thread, and passes
+ * requests between that thread and the application's threads. */
+
 #include "lib/internal.h"
 
 #include <errno.h>
@@ -11,7 +14,7 @@
 #include "base/pool.h"
 
 enum {
-    ENTRIES = 8, /* of the kernel's queue for files, which are not used */
+    ENTRIES = 8, /* the size of the kernel's queue for file I/O, which the library does not use */
     ACCESS_MS = 1000,
     LEAVE_MS = 500,
     RELEASE_POLL_MS = 5,
@@ -50,7 +53,8 @@ void lib_request_finish(struct request *r, int result)
         loop_wake(s->thread.loop, &s->announce);
 }
 
-/* Once for all requests that finish together, and without the lock, which the woken thread needs at once. */
+/* Signals the eventfd once for all requests that finish together. It runs without the lock, which
+ * the woken thread needs at once. */
 static void announce_step(struct task *task)
 {
     eventfd_write(container_of(task, struct skerry, announce)->fd, 1);
@@ -67,7 +71,8 @@ int skerry_fd(const struct skerry *s)
     return s->fd;
 }
 
-/* Only what is ready now: what done functions begin may be ready at once, and others want their turn. */
+/* Handles only the requests that are ready now. New ones from done callbacks may finish at once,
+ * and would starve the rest of the application's event loop. */
 int skerry_run(struct skerry *s)
 {
     struct list ready, *link;
@@ -76,7 +81,7 @@ int skerry_run(struct skerry *s)
 
     list_init(&ready);
     if (eventfd_read(s->fd, &value) != 0)
-        return 0; /* what is not announced yet stays, or its announcement would find nothing */
+        return 0; /* unsignalled requests stay queued, or their signal would find none */
     pthread_mutex_lock(&s->lock);
     while ((link = list_pop(&s->ready)) != NULL)
         list_push(&ready, link);
@@ -86,7 +91,8 @@ int skerry_run(struct skerry *s)
         void (*done)(void *arg, int result) = r->done;
         void *arg = r->arg;
         int result = r->result;
-        if (r->image != NULL) { /* only now: an earlier done function may try to close it */
+        /* The request counts until now, since an earlier callback may try to close the image. */
+        if (r->image != NULL) {
             pthread_mutex_lock(&s->lock);
             r->image->requests_count--;
             pthread_mutex_unlock(&s->lock);
@@ -98,56 +104,56 @@ int skerry_run(struct skerry *s)
     return count;
 }
 
-/* ---- Asking the leader ---- */
+/* ---- Queries, which need a current map ---- */
 
-void ask_finish(struct ask *a, int result)
+void lib_query_finish(struct query *q, int result)
 {
-    if (a->waiter == NULL) {
-        lib_request_finish(&a->request, result);
+    if (q->waiter == NULL) {
+        lib_request_finish(&q->request, result);
         return;
     }
-    a->request.result = result;
-    sem_post(a->waiter);
+    q->request.result = result;
+    sem_post(q->waiter);
 }
 
-static void ask_on_look(struct client_look *look)
+static void query_on_look(struct client_look *look)
 {
-    struct ask *a = container_of(look, struct ask, look);
+    struct query *q = container_of(look, struct query, look);
 
-    if (client_map(a->request.s->way.net.client) != NULL)
-        a->on_map(a);
+    if (client_map(q->request.s->way.net.client) != NULL)
+        q->on_map(q);
     else
-        ask_finish(a, -ETIMEDOUT);
+        lib_query_finish(q, -ETIMEDOUT);
 }
 
-static void ask_on_loop(struct loop_msg *msg)
+static void query_on_loop(struct loop_msg *msg)
 {
-    struct ask *a = container_of(msg, struct ask, request.msg);
-    struct skerry *s = a->request.s;
-    uint64_t ms = a->timeout_ms != 0 ? a->timeout_ms : LOOK_MS;
+    struct query *q = container_of(msg, struct query, request.msg);
+    struct skerry *s = q->request.s;
+    uint64_t ms = q->timeout_ms != 0 ? q->timeout_ms : LOOK_MS;
 
-    a->look.done = ask_on_look;
-    a->look.is_impatient = true;
-    client_look_start(s->way.net.client, &a->look, loop_now(s->thread.loop) + ms * NS_PER_MS);
+    q->look.done = query_on_look;
+    q->look.is_impatient = true;
+    client_look_start(s->way.net.client, &q->look, loop_now(s->thread.loop) + ms * NS_PER_MS);
 }
 
-void ask_start(struct ask *a)
+void lib_query_start(struct query *q)
 {
-    lib_request_start(&a->request, ask_on_loop);
+    lib_request_start(&q->request, query_on_loop);
 }
 
-int ask_wait(struct ask *a)
+int lib_query_wait(struct query *q)
 {
     sem_t waiter;
 
     sem_init(&waiter, 0, 0);
-    a->waiter = &waiter;
-    a->request.msg.run = ask_on_loop;
-    loop_post(a->request.s->thread.loop, &a->request.msg);
+    q->waiter = &waiter;
+    q->request.msg.run = query_on_loop;
+    loop_post(q->request.s->thread.loop, &q->request.msg);
     while (sem_wait(&waiter) < 0)
         check(errno == EINTR);
     sem_destroy(&waiter);
-    return a->request.result;
+    return q->request.result;
 }
 
 /* ---- Open and close ---- */
@@ -157,7 +163,8 @@ const char *skerry_error(void)
     return error_text;
 }
 
-/* A program has no options of the command line. */
+/* Sets the text of skerry_error(), and returns `error`. Advice about command-line options is
+ * replaced, since a library has none. */
 static int refuse(int error, const struct problem *p)
 {
     const bool is_wrong_dir = strcmp(p->code, "no_node") == 0 ||
@@ -219,8 +226,9 @@ static void *start_main(void *arg)
     return NULL;
 }
 
-/* Signals are for the program's own threads. And none of these makes the loop: when an io_uring ends, the kernel
- * interrupts whatever its maker waits for. */
+/* Starts the loop's thread with all signals blocked, since signals are for the application's
+ * threads. A temporary thread creates the loop: when an io_uring is closed, the kernel interrupts
+ * the blocking calls of the thread that created it. */
 static int start_thread(struct skerry *s)
 {
     struct start t = {.s = s};
@@ -237,9 +245,9 @@ static int start_thread(struct skerry *s)
     return t.error;
 }
 
-static void on_first_map(struct ask *a)
+static void on_first_map(struct query *q)
 {
-    ask_finish(a, 0);
+    lib_query_finish(q, 0);
 }
 
 static int explain_on_loop(void *arg)
@@ -253,17 +261,17 @@ static int explain_on_loop(void *arg)
 
 static int wait_for_cluster(struct skerry *s, int timeout_ms, struct problem *p)
 {
-    struct ask a = {.request.s = s,
-                    .on_map = on_first_map,
-                    .timeout_ms = timeout_ms > 0 ? (uint32_t)timeout_ms : 1};
+    struct query q = {.request.s = s,
+                      .on_map = on_first_map,
+                      .timeout_ms = timeout_ms > 0 ? (uint32_t)timeout_ms : 1};
 
-    int error = ask_wait(&a);
+    int error = lib_query_wait(&q);
     if (error != 0)
         node_thread_call(&s->thread, explain_on_loop, &(struct opening){.s = s, .problem = p});
     return error;
 }
 
-/* Frees what there is. */
+/* Frees `s`, even if it was only partly opened. */
 static void destroy(struct skerry *s)
 {
     struct list *link;
@@ -311,20 +319,20 @@ int skerry_open(const char *dir, int timeout_ms, struct skerry **out)
 
 static void on_left(struct meta_call *call)
 {
-    ask_finish(container_of(call, struct ask, u.call), 0);
+    lib_query_finish(container_of(call, struct query, u.call), 0);
 }
 
-static void leave(struct ask *a)
+static void leave(struct query *q)
 {
-    struct skerry *s = a->request.s;
+    struct skerry *s = q->request.s;
 
-    a->u.call = (struct meta_call){
+    q->u.call = (struct meta_call){
         .loop = s->thread.loop,
         .deadline_ns = loop_now(s->thread.loop) + LEAVE_MS * NS_PER_MS,
         .done = on_left,
     };
-    if (!cluster_leave(&s->way, &a->u.call))
-        ask_finish(a, 0);
+    if (!cluster_leave(&s->way, &q->u.call))
+        lib_query_finish(q, 0);
 }
 
 static int release_on_loop(void *s)
@@ -334,13 +342,13 @@ static int release_on_loop(void *s)
 
 void skerry_close(struct skerry *s)
 {
-    struct ask a = {.request.s = s, .on_map = leave, .timeout_ms = 1};
+    struct query q = {.request.s = s, .on_map = leave, .timeout_ms = 1};
 
     if (s == NULL)
         return;
     for (uint32_t ms = 0; ms < LEAVE_MS && node_thread_call(&s->thread, release_on_loop, s) != 0;
          ms += RELEASE_POLL_MS)
         usleep(RELEASE_POLL_MS * 1000);
-    ask_wait(&a);
+    lib_query_wait(&q);
     destroy(s);
 }

@@ -1,38 +1,39 @@
 /*
- * libskerry: images of a Skerry cluster, from a program of yours, without a node or NBD between.
+ * libskerry: direct access to the images of a Skerry cluster from your program, without a gateway
+ * or NBD in between.
  *
  *     struct skerry *s;
  *     struct skerry_image *disk;
  *     if (skerry_open(NULL, 10000, &s) < 0 || skerry_image_open(s, "vm1", &disk) < 0) ...
  *     skerry_writev(disk, &data, 1, 0, on_written, NULL);
  *
- * Any event loop will do: when skerry_fd() can be read, call skerry_run(), which calls the done
- * functions of what is finished.
+ * It works with any event loop: when skerry_fd() is readable, call skerry_run(), which calls the
+ * `done` callbacks of the finished operations.
  *
- * Promise: a write that ends with 0 is durable on every in-sync copy; if the image has `--cache
- * writeback`, after the next skerry_flush(). A read returns the newest
- * data, and its checksums were checked. If nodes die, operations wait and go on through others, for
- * as long as it takes; there is no timeout. Operations that are in flight together have no order,
- * but for skerry_flush().
+ * Guarantees: a write that completes with 0 is durable on every in-sync replica. If the image has
+ * `--cache writeback`, that holds only after the next skerry_flush(). A read returns the newest
+ * data, with verified checksums. If nodes die, operations wait and continue through other nodes,
+ * without a timeout. Operations that are in flight together have no order, except for
+ * skerry_flush().
  *
- * Results are 0 or more, or -errno. An operation whose function returned an error was not begun,
- * and its done function is not called. Otherwise it is called once, and may say:
+ * Results are 0 or more, or -errno. If a function returns an error, its operation was not started,
+ * and its callback is not called. Otherwise the callback is called once, and may get these errors:
  *
- *   -ENOENT   there is no such image or snapshot (any more)
+ *   -ENOENT   the image or snapshot does not exist (any more)
  *   -EINVAL   the range is not inside the image
- *   -ENOSPC   the cluster is full, or the pool's quota reached
- *   -EROFS    it is a snapshot, or this host may only read the image
- *   -EACCES   the image has rules, which do not let this host open it
- *   -EIO      no copy of the data can be read
- *   -ESTALE   another client writes to the image now, or it was fenced. A write that ends so may
- *             have been carried out. The image writes no more: open it again, and read before you
- *             write
+ *   -ENOSPC   the cluster is full, or the pool has reached its quota
+ *   -EROFS    the image is a snapshot, or this host may only read it
+ *   -EACCES   the image's access rules do not let this host open it
+ *   -EIO      no replica of the data can be read
+ *   -ESTALE   another client now writes to the image, or the image was fenced. A write that fails
+ *             with this error may have been executed. The handle accepts no more writes: open the
+ *             image again, and read before you write
  *
- * Threads: all functions may be called from any thread. skerry_run() calls done functions on the
+ * Threads: all functions may be called from any thread. skerry_run() calls the callbacks on the
  * thread that calls it. The library has one thread of its own, with all signals blocked. Do not use
- * it in a child after fork().
+ * the library in a child after fork().
  *
- * Memory: buffers, and arrays of iovecs, belong to the library until the done function is called.
+ * Memory: buffers, and arrays of iovecs, belong to the library until the callback is called.
  */
 
 #ifndef SKERRY_H
@@ -47,74 +48,74 @@ extern "C" {
 #endif
 #pragma GCC visibility push(default)
 
-struct skerry;       /* a way to a cluster */
-struct skerry_image; /* or a snapshot */
+struct skerry;       /* a connection to a cluster */
+struct skerry_image; /* an open image or snapshot */
 
 /* ---- The cluster ---- */
 
-/*
- * `dir`: the node directory of this host, which has the cluster's addresses and secret; NULL:
- * /var/lib/skerry. The node need not run. Waits until a node of the cluster answers: -ETIMEDOUT if
- * none does in `timeout_ms`.
- */
+/* Connects to a cluster. `dir` is this host's node directory, which has the cluster's addresses and
+ * secret; NULL means /var/lib/skerry. That node need not be running. Waits until some node of the
+ * cluster replies, and returns -ETIMEDOUT if none does within `timeout_ms`. */
 int skerry_open(const char *dir, int timeout_ms, struct skerry **out);
 
-/* Why skerry_open() has failed on this thread, and what to do: a text for people. */
+/* Returns a message for people: why skerry_open() failed on this thread, and what to do. */
 const char *skerry_error(void);
 
-/* What is in flight never comes back, and its buffers are yours again; what was written back and not
- * flushed may be lost. Frees images, too. Takes half a
- * second at most. Not from a done function. */
+/* Closes the connection, and frees its images too. Operations in flight never complete, and their
+ * buffers are yours again. With write-back, writes that were not flushed may be lost. It takes at
+ * most half a second. Do not call it from a callback. */
 void skerry_close(struct skerry *s);
 
-/* Can be read while there is something for skerry_run(). Only poll it. */
+/* Returns a descriptor that is readable while skerry_run() has work. Poll it, but never read it. */
 int skerry_fd(const struct skerry *s);
 
-/* Call the done functions of all that is finished. How many there were; never waits. */
+/* Calls the callbacks of all finished operations, and returns their number. It never waits. */
 int skerry_run(struct skerry *s);
 
 /* ---- Images ---- */
 
-/* "IMAGE", or "IMAGE@SNAPSHOT", which can only be read. Waits for the cluster's leader, for up to
- * 5 s, and 12 s if the image is for one host. -EBUSY: another host has the image to itself. */
+/* Opens "IMAGE", or "IMAGE@SNAPSHOT", which is read-only. Waits for the cluster's leader for up to
+ * 5 s, or 12 s if the image is limited to one host. Returns -EBUSY if another host has locked the
+ * image. */
 int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **out);
 
-/* Flushes first, and says how that ended; the image is closed in any case. But -EBUSY: operations are in
- * flight, and nothing was done. */
+/* Flushes and closes the image, and returns the result of the flush. The image is closed even if
+ * the flush fails. The exception is -EBUSY: operations are in flight, and nothing was done. */
 int skerry_image_close(struct skerry_image *image);
 
-/* In bytes, now: it may grow. If the image was opened without quorum, this is the last size known, and
- * requests beyond it wait for quorum. */
+/* Returns the image's current size in bytes, which may grow. If the image was opened without
+ * quorum, this is the last known size, and requests beyond it wait for quorum. */
 uint64_t skerry_image_size(struct skerry_image *image);
 
-/* Any bytes; whole blocks of 4 KiB are fastest. One buffer is used where it is, several are copied.
- * Together at most SKERRY_IO_MAX. */
+/* The most bytes in one read or write. Offsets and lengths need no alignment, but whole blocks of 4
+ * KiB are fastest. A single buffer is used in place, and several are copied. */
 #define SKERRY_IO_MAX (32 << 20)
 
 int skerry_readv(struct skerry_image *image, const struct iovec *iov, int iov_count,
                  uint64_t offset, void (*done)(void *arg, int result), void *arg);
 
-/* An image has one writer, unless it was made for many. The first write makes this handle the
+/* An image has one writer, unless it has `--writers many`. The first write makes this handle the
  * writer; see -ESTALE. */
 int skerry_writev(struct skerry_image *image, const struct iovec *iov, int iov_count,
                   uint64_t offset, void (*done)(void *arg, int result), void *arg);
 
-/* Of any length. What was discarded may be read as zeros, or as it was. */
+/* These two take ranges of any length. A discarded range may read as zeros, or as its old data. */
 int skerry_discard(struct skerry_image *image, uint64_t offset, uint64_t len,
                    void (*done)(void *arg, int result), void *arg);
 int skerry_write_zeroes(struct skerry_image *image, uint64_t offset, uint64_t len,
                         void (*done)(void *arg, int result), void *arg);
 
-/* Ends when the writes that were begun before it are durable. It may not wait for zeroes or discards of more
- * than a few MiB: these are durable when they end. -EIO: with write-back, some writes are lost, as the image
- * was fenced or another client has begun to write. */
+/* Completes when the writes that were started before it are durable. It might not wait for zeroes
+ * or discards of more than a few MiB, which are durable when they complete. With write-back, -EIO
+ * means that some writes are lost, because the image was fenced or another client began to
+ * write. */
 int skerry_flush(struct skerry_image *image, void (*done)(void *arg, int result), void *arg);
 
-/* ---- What is there ---- */
+/* ---- Extents ---- */
 
 enum skerry_extent_flags {
-    SKERRY_DATA = 1,   /* else it reads as zeros */
-    SKERRY_CHANGED = 2 /* since the snapshot; else it reads as there */
+    SKERRY_DATA = 1,   /* the extent has data; else it reads as zeros */
+    SKERRY_CHANGED = 2 /* it changed since the snapshot; else it reads as in that */
 };
 
 struct skerry_extent {
@@ -123,29 +124,30 @@ struct skerry_extent {
     uint32_t reserved;
 };
 
-/*
- * Which parts of a range have data, and have changed since a snapshot of the image ("SNAPSHOT";
- * NULL: since it was made)? No data is read. The result is how many of `out` were filled. They
- * follow each other from `offset` on, and may end before the range does: ask again from there.
- * In a pool with a code, the other blocks of a row that was written to may be named, too.
- */
+/* Reports which parts of a range have data, and which have changed since the image's snapshot
+ * `since` ("SNAPSHOT"; NULL: since the image was created). It reads no data. The result is the
+ * number of extents in `out`. They are contiguous from `offset`, and may end before the range does:
+ * call again from there. In an erasure-coded pool, a write may also mark the other blocks of its
+ * stripe. */
 int skerry_extents(struct skerry_image *image, uint64_t offset, uint64_t len, const char *since,
                    struct skerry_extent *out, int out_max, void (*done)(void *arg, int result),
                    void *arg);
 
 /* ---- Snapshots ---- */
 
-/* Of several images at one moment. All writes that have ended are in it; with write-back, those that were flushed. -EAGAIN: writes could not
- * be held up for it; try again. */
+/* Takes a snapshot of several images at the same point in time. It contains all completed writes;
+ * with write-back, all flushed ones. -EAGAIN means that writes could not be paused for it: try
+ * again. */
 int skerry_snapshot_create(struct skerry *s, const char *const *images, int images_count,
                            const char *name, void (*done)(void *arg, int result), void *arg);
 
-/* "IMAGE@SNAPSHOT". */
+/* Deletes the snapshot "IMAGE@SNAPSHOT". */
 int skerry_snapshot_delete(struct skerry *s, const char *snapshot,
                            void (*done)(void *arg, int result), void *arg);
 
-/* The names of an image's snapshots, oldest first, each with a newline behind it. The result is the
- * length of all; if that is not less than `size`, `names` has only the first of them. */
+/* Lists the names of an image's snapshots, oldest first, each followed by a newline. The result is
+ * the length of the whole list. If that is not less than `size`, `names` has only the first
+ * names. */
 int skerry_snapshot_list(struct skerry *s, const char *image, char *names, size_t size,
                          void (*done)(void *arg, int result), void *arg);
 

@@ -1,3 +1,6 @@
+/* libskerry's snapshots: creating, deleting and listing them. Each request first refreshes the map
+ * (struct query). */
+
 #include "lib/internal.h"
 
 #include <errno.h>
@@ -12,39 +15,39 @@
 
 enum { SNAPSHOT_MS = 4000, DELETE_MS = 10000 };
 
-/* `text` and what follows it are the request's. */
-static struct ask *ask_make(struct skerry *s, void (*on_map)(struct ask *a), const char *text,
-                            size_t more, void (*done)(void *arg, int result), void *arg)
+/* Allocates a query. Its buffer holds a copy of `text`, followed by `more` bytes for the caller. */
+static struct query *query_make(struct skerry *s, void (*on_map)(struct query *q), const char *text,
+                                size_t more, void (*done)(void *arg, int result), void *arg)
 {
-    struct ask *a = mem_zalloc(sizeof(*a));
+    struct query *q = mem_zalloc(sizeof(*q));
     size_t size = strlen(text) + 1;
 
-    a->request = (struct request){.s = s, .done = done, .arg = arg};
-    a->request.buf = a->name = mem_zalloc(size + more);
-    memcpy(a->name, text, size);
-    a->on_map = on_map;
-    return a;
+    q->request = (struct request){.s = s, .done = done, .arg = arg};
+    q->request.buf = q->name = mem_zalloc(size + more);
+    memcpy(q->name, text, size);
+    q->on_map = on_map;
+    return q;
 }
 
-/* ---- Taking ---- */
+/* ---- Creating ---- */
 
 static void on_snapshot(struct client_snapshot *snapshot)
 {
-    ask_finish(container_of(snapshot, struct ask, u.snapshot),
-               snapshot->result == -EALREADY ? -EBUSY : snapshot->result);
+    lib_query_finish(container_of(snapshot, struct query, u.snapshot),
+                     snapshot->result == -EALREADY ? -EBUSY : snapshot->result);
 }
 
-static void create_on_map(struct ask *a)
+static void create_on_map(struct query *q)
 {
-    struct skerry *s = a->request.s;
+    struct skerry *s = q->request.s;
 
-    a->u.snapshot = (struct client_snapshot){
-        .name = a->name,
-        .images = a->names,
+    q->u.snapshot = (struct client_snapshot){
+        .name = q->name,
+        .images = q->names,
         .deadline_ns = loop_now(s->thread.loop) + SNAPSHOT_MS * NS_PER_MS,
         .done = on_snapshot,
     };
-    client_snapshot_start(s->way.net.client, &a->u.snapshot);
+    client_snapshot_start(s->way.net.client, &q->u.snapshot);
 }
 
 int skerry_snapshot_create(struct skerry *s, const char *const *images, int images_count,
@@ -60,15 +63,15 @@ int skerry_snapshot_create(struct skerry *s, const char *const *images, int imag
             return -EINVAL;
         len += strlen(images[i]) + 1;
     }
-    struct ask *a = ask_make(s, create_on_map, name, len, done, arg);
-    char *end = a->names = a->name + strlen(name) + 1;
+    struct query *q = query_make(s, create_on_map, name, len, done, arg);
+    char *end = q->names = q->name + strlen(name) + 1;
     for (int i = 0; i < images_count; i++) {
         size_t size = strlen(images[i]);
         memcpy(end, images[i], size);
         end[size] = i < images_count - 1 ? '\n' : '\0';
         end += size + 1;
     }
-    ask_start(a);
+    lib_query_start(q);
     return 0;
 }
 
@@ -76,7 +79,7 @@ int skerry_snapshot_create(struct skerry *s, const char *const *images, int imag
 
 static void on_deleted(struct meta_call *call)
 {
-    ask_finish(container_of(call, struct ask, u.call), call->result.code);
+    lib_query_finish(container_of(call, struct query, u.call), call->result.code);
 }
 
 static const struct map_snapshot *find(const struct map *m, char *name)
@@ -90,43 +93,43 @@ static const struct map_snapshot *find(const struct map *m, char *name)
     return i != NULL ? map_snapshot_by_name(m, i->id, at + 1) : NULL;
 }
 
-static void delete_on_map(struct ask *a)
+static void delete_on_map(struct query *q)
 {
-    struct skerry *s = a->request.s;
+    struct skerry *s = q->request.s;
     struct meta_access *meta = meta_remote_access(s->way.net.remote);
-    const struct map_snapshot *t = find(client_map(s->way.net.client), a->name);
+    const struct map_snapshot *t = find(client_map(s->way.net.client), q->name);
 
     if (t == NULL) {
-        ask_finish(a, -ENOENT);
+        lib_query_finish(q, -ENOENT);
         return;
     }
-    a->u.call = (struct meta_call){
+    q->u.call = (struct meta_call){
         .loop = s->thread.loop,
         .command = {.kind = META_SNAPSHOT_DELETE, .image = t->id},
         .deadline_ns = loop_now(s->thread.loop) + DELETE_MS * NS_PER_MS,
         .done = on_deleted,
     };
-    meta->submit(meta, &a->u.call);
+    meta->submit(meta, &q->u.call);
 }
 
 int skerry_snapshot_delete(struct skerry *s, const char *snapshot,
                            void (*done)(void *arg, int result), void *arg)
 {
-    ask_start(ask_make(s, delete_on_map, snapshot, 0, done, arg));
+    lib_query_start(query_make(s, delete_on_map, snapshot, 0, done, arg));
     return 0;
 }
 
 /* ---- Listing ---- */
 
-static void list_on_map(struct ask *a)
+static void list_on_map(struct query *q)
 {
-    const struct map *m = client_map(a->request.s->way.net.client);
-    const struct map_image *image = map_image_by_name(m, a->name);
+    const struct map *m = client_map(q->request.s->way.net.client);
+    const struct map_image *image = map_image_by_name(m, q->name);
     size_t len = 0;
-    bool has_room = true;
+    bool has_space = true;
 
     if (image == NULL) {
-        ask_finish(a, -ENOENT);
+        lib_query_finish(q, -ENOENT);
         return;
     }
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
@@ -134,14 +137,14 @@ static void list_on_map(struct ask *a)
         size_t size = strlen(t->name);
         if (t->image != image->id || map_snapshot_is_internal(t))
             continue;
-        has_room = has_room && len + size + 1 < a->names_size;
-        if (has_room) {
-            memcpy(a->names + len, t->name, size);
-            memcpy(a->names + len + size, "\n", 2);
+        has_space = has_space && len + size + 1 < q->names_size;
+        if (has_space) {
+            memcpy(q->names + len, t->name, size);
+            memcpy(q->names + len + size, "\n", 2);
         }
         len += size + 1;
     }
-    ask_finish(a, (int)len);
+    lib_query_finish(q, (int)len);
 }
 
 int skerry_snapshot_list(struct skerry *s, const char *image, char *names, size_t size,
@@ -149,10 +152,10 @@ int skerry_snapshot_list(struct skerry *s, const char *image, char *names, size_
 {
     if (size == 0)
         return -EINVAL;
-    struct ask *a = ask_make(s, list_on_map, image, 0, done, arg);
+    struct query *q = query_make(s, list_on_map, image, 0, done, arg);
     names[0] = '\0';
-    a->names = names;
-    a->names_size = size;
-    ask_start(a);
+    q->names = names;
+    q->names_size = size;
+    lib_query_start(q);
     return 0;
 }

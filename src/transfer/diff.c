@@ -44,9 +44,9 @@ size_t diff_put_record(uint8_t dst[DIFF_RECORD], char tag, uint64_t offset, uint
 
 /* ---- Reading ---- */
 
-static const char cut_off[] = "it ends in the middle";
+static const char truncated[] = "it ends in the middle";
 
-bool diff_is_begun(const void *bytes, size_t len)
+bool diff_has_magic(const void *bytes, size_t len)
 {
     return len >= MAGIC && memcmp(bytes, magic, MAGIC) == 0;
 }
@@ -56,11 +56,11 @@ static const char *read_name(struct diff_reader *r, char dst[META_NAME_MAX])
     uint8_t len[4];
 
     if (!r->read(r->arg, len, sizeof(len)))
-        return cut_off;
+        return truncated;
     if (get_u32(len) == 0 || get_u32(len) >= META_NAME_MAX)
         return "the name of a snapshot in it is too long, or empty";
     if (!r->read(r->arg, dst, get_u32(len)))
-        return cut_off;
+        return truncated;
     dst[get_u32(len)] = '\0';
     return strlen(dst) == get_u32(len) ? NULL : "the name of a snapshot in it is none";
 }
@@ -70,7 +70,7 @@ static const char *read_size(struct diff_reader *r)
     uint8_t size[8];
 
     if (!r->read(r->arg, size, sizeof(size)))
-        return cut_off;
+        return truncated;
     r->head.has_size = true;
     r->head.size = get_u64(size);
     return NULL;
@@ -82,11 +82,11 @@ const char *diff_read_head(struct diff_reader *r)
     const char *wrong = NULL;
 
     r->head = (struct diff_head){0};
-    if (!r->read(r->arg, begin, sizeof(begin)) || !diff_is_begun(begin, sizeof(begin)))
+    if (!r->read(r->arg, begin, sizeof(begin)) || !diff_has_magic(begin, sizeof(begin)))
         return "it does not begin with \"rbd diff v1\"";
     while (wrong == NULL) {
         if (!r->read(r->arg, &r->tag, 1))
-            return cut_off;
+            return truncated;
         if (r->tag == 'f')
             wrong = read_name(r, r->head.from);
         else if (r->tag == 't')
@@ -101,21 +101,21 @@ const char *diff_read_head(struct diff_reader *r)
 
 const char *diff_read_record(struct diff_reader *r, struct diff_record *out)
 {
-    uint8_t place[DIFF_RECORD - 1];
+    uint8_t range[DIFF_RECORD - 1];
     const uint64_t size = r->head.has_size ? r->head.size : UINT64_MAX;
 
     if (r->tag == 0 && !r->read(r->arg, &r->tag, 1))
-        return cut_off;
+        return truncated;
     *out = (struct diff_record){.tag = r->tag};
     r->tag = 0;
     if (out->tag == 'e')
         return NULL;
     if (out->tag != 'w' && out->tag != 'z')
         return "it has a record of unknown kind";
-    if (!r->read(r->arg, place, sizeof(place)))
-        return cut_off;
-    out->offset = get_u64(place);
-    out->len = get_u64(place + 8);
+    if (!r->read(r->arg, range, sizeof(range)))
+        return truncated;
+    out->offset = get_u64(range);
+    out->len = get_u64(range + 8);
     return out->offset <= size && out->len <= size - out->offset
                ? NULL
                : "it has data beyond the end of the image";

@@ -1,16 +1,17 @@
 /*
- * The difference between two moments of an image, as `rbd export-diff` of Ceph writes it and as many
- * backup tools read it (https://docs.ceph.com/en/latest/dev/rbd-diff/). All numbers are little-endian.
+ * The format of diffs: the changes of an image between two points in time. It is the format of
+ * Ceph's `rbd export-diff`, which many backup tools read
+ * (https://docs.ceph.com/en/latest/dev/rbd-diff/). All numbers are little-endian.
  *
  *   "rbd diff v1\n"
- *   'f' u32 length, name     the snapshot that it begins with; without it: nothing was there
- *   't' u32 length, name     the snapshot that it ends with; without it: the image as it was
- *   's' u64 size             of the image at the end
- *   'w' u64 offset, u64 length, data
- *   'z' u64 offset, u64 length: zeros
- *   'e'                      the end
+ *   'f' u32 length, name               the base snapshot; if absent, the base is an empty image
+ *   't' u32 length, name               the end snapshot; if absent, the image itself was exported
+ *   's' u64 size                       the image's size at the end
+ *   'w' u64 offset, u64 length, data   a range of data
+ *   'z' u64 offset, u64 length         a range of zeros
+ *   'e'                                the end of the diff
  *
- * The first three come in any order, before all others.
+ * The records 'f', 't' and 's' form the *head*. They come in any order, before all others.
  */
 
 #ifndef TRANSFER_DIFF_H
@@ -25,37 +26,39 @@
 enum { DIFF_HEAD_MAX = 12 + 2 * (5 + META_NAME_MAX) + 9, DIFF_RECORD = 17 };
 
 struct diff_head {
-    char from[META_NAME_MAX], to[META_NAME_MAX]; /* "": none */
+    char from[META_NAME_MAX], to[META_NAME_MAX]; /* snapshot names; empty if absent */
     bool has_size;
     uint64_t size;
 };
 
-/* Both return how many bytes they have put. */
+/* Encodes the magic and the head. Returns their length. */
 size_t diff_put_head(uint8_t dst[DIFF_HEAD_MAX], const struct diff_head *head);
-/* tag: 'w', and the data follow; or 'z'. */
+/* Encodes a 'w' record, whose data the caller appends, or a 'z' record. Returns its length. */
 size_t diff_put_record(uint8_t dst[DIFF_RECORD], char tag, uint64_t offset, uint64_t len);
 
-/* Does a file begin like this? */
-bool diff_is_begun(const void *bytes, size_t len);
+/* Returns true if `bytes` begin with the magic of a diff. */
+bool diff_has_magic(const void *bytes, size_t len);
 
 struct diff_reader {
-    /* Set by the caller: reads exactly `len` bytes; false: there are not so many. */
+    /* Set by the caller. Reads exactly `len` bytes, or returns false. */
     bool (*read)(void *arg, void *dst, size_t len);
     void *arg;
 
-    char tag; /* private: of the next record, which is read already; 0: it is not */
+    char tag; /* private: the next record's tag, if it was read ahead; else 0 */
     struct diff_head head;
 };
 
-/* NULL, or what is wrong with the stream: a sentence's end. */
+/* Reads the head into r->head. Returns NULL, or a clause that says what is wrong with the
+ * stream. */
 const char *diff_read_head(struct diff_reader *r);
 
 struct diff_record {
-    char tag; /* 'w': the caller reads `len` bytes before the next record; 'z'; 'e' */
+    char tag; /* 'w', 'z' or 'e'. After 'w', the caller must read `len` bytes of data */
     uint64_t offset, len;
 };
 
-/* It lies within the size that the head names, if it names one. */
+/* Reads the next record, and checks that it lies within the head's size, if the head has one.
+ * Returns NULL, or what is wrong with the stream. */
 const char *diff_read_record(struct diff_reader *r, struct diff_record *out);
 
 #endif /* TRANSFER_DIFF_H */

@@ -1,8 +1,9 @@
 /*
- * image copy: what was read is written at once; many pieces at a time.
+ * `skerry image copy`: writes each piece to the new image as soon as it has been read, with many
+ * pieces in flight.
  *
- * With its snapshots, an image is copied moment by moment, each as what has changed since the one
- * before, and the copy gets the same snapshots.
+ * With --snapshots, it copies the snapshots in order, each as its changes since the one before, and
+ * takes a snapshot of the same name on the destination after each.
  */
 
 #include "transfer/image_io.h"
@@ -18,9 +19,9 @@ struct copy {
     struct image_ring from, to;
     struct image_new new;
     bool is_new;
-    uint64_t source; /* its number; 0: not known yet */
+    uint64_t source; /* the source image's ID; 0: not known yet */
     uint64_t size;
-    uint32_t since; /* the snapshot that was copied last; 0: nothing was */
+    uint32_t since; /* the snapshot that was copied last; 0: none yet */
 };
 
 static int put_run(struct image_ring *to, bool is_empty, uint64_t offset, const uint8_t *data,
@@ -63,7 +64,8 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
     return image_copy_piece(&k->to, piece, k->since == 0, p);
 }
 
-/* A name may be another image's at any time. */
+/* Opens the source by name. A name can pass to another image at any time, so each later call checks
+ * the image's ID. */
 static int find_source(struct copy *k, const char *name, struct client_handle **out,
                        struct problem *p)
 {
@@ -106,13 +108,14 @@ static int grow(struct copy *k, uint64_t size, struct problem *p)
         return image_copy_cannot_shrink(p);
     k->size = size;
     return image_new_check(&k->new, k->io.transfer, p) < 0 ||
-                   image_new_grow(k->io.transfer, k->new.unready, size, p) < 0
+                   image_new_grow(k->io.transfer, k->new.temp_name, size, p) < 0
                ? -1
                : image_io_await_size(&k->io, k->to.handle, size, p);
 }
 
-/* The image, or a snapshot. `snapshot`: the number that this must have; 0: any. */
-static int copy_moment(struct copy *k, const char *name, uint32_t snapshot, struct problem *p)
+/* Copies what has changed in the image or snapshot `name` since k->since. Unless `snapshot` is 0,
+ * `name` must still be the snapshot with that ID. */
+static int copy_delta(struct copy *k, const char *name, uint32_t snapshot, struct problem *p)
 {
     uint32_t found = 0;
 
@@ -129,7 +132,7 @@ static int copy_moment(struct copy *k, const char *name, uint32_t snapshot, stru
 
 /* ---- With snapshots ---- */
 
-/* Up to `last`. */
+/* Copies the image's snapshots in order, up to and including `last`. */
 static int copy_snapshots(struct copy *k, const char *image, uint32_t last, struct problem *p)
 {
     char name[2 * META_NAME_MAX];
@@ -142,10 +145,10 @@ static int copy_snapshots(struct copy *k, const char *image, uint32_t last, stru
                                                              client_handle_id(h), k->since, last);
         if (next == NULL)
             return 0;
-        const struct map_snapshot s = *next; /* maps come and go */
+        const struct map_snapshot s = *next; /* the map may be freed during a wait */
         snprintf(name, sizeof(name), "%s@%s", image, s.name);
-        if (copy_moment(k, name, s.id, p) < 0 || image_new_check(&k->new, k->io.transfer, p) < 0 ||
-            image_new_snapshot(k->io.transfer, k->new.unready, s.name, p) < 0)
+        if (copy_delta(k, name, s.id, p) < 0 || image_new_check(&k->new, k->io.transfer, p) < 0 ||
+            image_new_snapshot(k->io.transfer, k->new.temp_name, s.name, p) < 0)
             return -1;
         k->since = s.id;
     }
@@ -159,7 +162,7 @@ static int copy_all(struct copy *k, const char *name, struct problem *p)
     uint32_t last = UINT32_MAX;
 
     if (!k->io.transfer->with_snapshots)
-        return copy_moment(k, name, 0, p);
+        return copy_delta(k, name, 0, p);
     if (find_source(k, name, &h, p) < 0 ||
         (at != NULL && client_snapshot_find(h, at + 1, &last) != 0))
         return p->kind != PROBLEM_NONE
@@ -168,7 +171,7 @@ static int copy_all(struct copy *k, const char *name, struct problem *p)
     snprintf(image, sizeof(image), "%.*s", (int)strcspn(name, "@"), name);
     if (copy_snapshots(k, image, last, p) < 0)
         return -1;
-    return k->since == last ? 0 : copy_moment(k, name, at != NULL ? last : 0, p);
+    return k->since == last ? 0 : copy_delta(k, name, at != NULL ? last : 0, p);
 }
 
 /* ---- The command ---- */

@@ -1,8 +1,9 @@
 /*
- * image export: what an image or a snapshot has, as a raw image or as the difference to a snapshot.
+ * `skerry image export`: writes an image or snapshot as a raw image, or as a diff from a snapshot.
  *
- * The OSDs say what is there and what has changed (client.h). Only that is read, many pieces at a
- * time, and written in order. Zeros are left out of a file that is new, and of a difference.
+ * The OSDs report which extents have data and which have changed (client/client.h). Only those are
+ * read, many pieces at a time, and written in order. Zeros take no space in a new file or in a
+ * diff.
  */
 
 #include "transfer/image_io.h"
@@ -21,19 +22,20 @@ struct export
     struct image_io io;
     struct image_ring ring;
     struct output_file output;
-    uint32_t since; /* snapshot */
+    uint32_t since; /* the diff's base snapshot; 0: none */
 
     struct manifest manifest;
-    struct unready manifest_unready;
+    struct partial_file manifest_partial;
     int manifest_file;
     bool has_sidecar;
     struct image_ring base_ring;
-    char stranded[PROBLEM_TEXT_MAX]; /* a warning; may be empty */
+    char stranded[PROBLEM_TEXT_MAX]; /* a warning about missing write-back data; may be empty */
 };
 
 /* ---- Writing ---- */
 
-/* data NULL: zeros. */
+/* Writes `len` bytes to the output, and adds them to its digest. They are zeros if `data` is
+ * NULL. */
 static int put_bytes(struct export *e, const void *data, uint64_t len, struct problem *p)
 {
     if (e->io.transfer->manifest != NULL || e->has_sidecar)
@@ -52,7 +54,7 @@ static int put_run(struct export *e, uint64_t offset, const uint8_t *data, uint6
     return e->output.is_diff && data == NULL ? 0 : put_bytes(e, data, len, p);
 }
 
-/* What was read may be zeros, too. */
+/* Writes a piece to the output. Runs of zeros in its data are treated like holes. */
 static int on_retire(void *arg, struct image_piece *piece, struct problem *p)
 {
     struct export *e = arg;
@@ -75,13 +77,14 @@ static int on_retire(void *arg, struct image_piece *piece, struct problem *p)
 
 static int begin_manifest(struct export *e, const struct client_handle *h, struct problem *p)
 {
-    if (e->io.transfer->manifest == NULL) { /* reading the base would cost more than the diff */
-        e->has_sidecar = e->output.unready.is_made;
+    /* A sidecar omits the base: reading it would cost more than the diff. */
+    if (e->io.transfer->manifest == NULL) {
+        e->has_sidecar = e->output.partial.is_made;
         e->manifest = (struct manifest){.is_diff = e->output.is_diff, .omits_base = e->since != 0};
         return 0;
     }
     e->manifest = (struct manifest){.is_diff = e->output.is_diff, .has_base = e->since != 0};
-    e->manifest_file = unready_create(&e->manifest_unready, e->io.transfer->manifest, p);
+    e->manifest_file = partial_file_create(&e->manifest_partial, e->io.transfer->manifest, p);
     if (e->manifest_file < 0)
         return -1;
     if (!e->manifest.has_base)
@@ -89,17 +92,18 @@ static int begin_manifest(struct export *e, const struct client_handle *h, struc
     return image_digest_snapshot(&e->base_ring, &e->io, h, e->since, &e->manifest.base, p);
 }
 
-/* Last of all, so that only a complete export has a manifest. */
+/* Writes the manifest. This is the last step, so that only a complete export has one. */
 static int finish_manifest(struct export *e, struct problem *p)
 {
     if (e->io.transfer->manifest == NULL)
         return 0;
     if (manifest_save(&e->manifest, e->manifest_file, e->io.transfer->manifest, p) < 0)
         return -1;
-    return unready_finish(&e->manifest_unready, p);
+    return partial_file_finish(&e->manifest_partial, p);
 }
 
-/* The export is complete, so this cannot fail it. */
+/* Without --manifest, writes the sidecar or sets a warning. The export is complete by now, so an
+ * error here is only a warning too. */
 static void finish_without_manifest(const struct export *e, struct transfer_result *out)
 {
     struct problem p;
@@ -115,7 +119,8 @@ static void finish_without_manifest(const struct export *e, struct transfer_resu
 
 /* ---- The command ---- */
 
-/* A diff has the names of its snapshots, even if they were given as refs. `id` may be 0. */
+/* Looks up a snapshot's name, which a diff records even if the user gave a ref. The name is empty
+ * if `id` is 0. */
 static int name_snapshot(const struct export *e, uint32_t id, char *dst, size_t dst_size,
                          struct problem *p)
 {
@@ -196,8 +201,8 @@ int image_export(const struct transfer *t, struct transfer_result *out, struct p
     e.output.overwrites = t->overwrites;
     e.output.io = &e.io;
     int result = export_image(&e, t, p);
-    unready_drop(&e.output.unready);
-    unready_drop(&e.manifest_unready);
+    partial_file_drop(&e.output.partial);
+    partial_file_drop(&e.manifest_partial);
     image_io_close(&e.io);
     image_ring_close(&e.ring);
     image_ring_close(&e.base_ring);

@@ -1,8 +1,8 @@
 /*
- * image import: an image from a raw file or stream, or a difference applied.
+ * `skerry image import`: creates an image from a raw file or stream, or applies a diff.
  *
- * Holes of a file are not read, and zeros not written. The end of a stream is not known before it is
- * there: so the image grows as it comes, STREAM_STEP at a time.
+ * A file's holes are not read, and the zeros of a raw source are not written. A stream's length is
+ * unknown until it ends, so its image grows by STREAM_STEP at a time.
  */
 
 #include "transfer/image_io.h"
@@ -32,21 +32,21 @@ struct import {
     struct image_ring ring;
     const char *path; /* NULL: standard input */
     int file;
-    int error; /* of reading */
+    int error; /* the errno of a failed read; or 0 */
     uint8_t begin[IMAGE_BLOCK];
-    size_t begin_len, begin_at; /* of it that was read ahead, and was used since */
+    size_t begin_len, begin_at; /* bytes read ahead into `begin`, and consumed from it */
 
     struct image_new new;
-    bool is_new;      /* … and has to be finished or dropped */
-    bool is_changing; /* it is an image that was there before */
+    bool is_new;      /* `new` was created, and must be finished or dropped */
+    bool is_changing; /* a diff is being applied to an existing image */
     uint8_t *buf;
     uint64_t size;
     struct diff_reader diff;
 
-    bool has_manifest; /* one that was named, or the file's sidecar */
+    bool has_manifest; /* from --manifest, or the file's sidecar */
     struct manifest manifest;
-    struct problem no_manifest; /* why it has none */
-    struct digest seen;         /* of the source so far */
+    struct problem no_manifest; /* why there is no manifest */
+    struct digest seen;         /* the digest of the source so far */
     struct image_ring base_ring;
 };
 
@@ -70,8 +70,8 @@ static int load_manifest(struct import *m, const struct transfer *t, struct prob
     return 0;
 }
 
-/* data NULL: a hole. */
-static void note_read(struct import *m, const void *data, uint64_t len)
+/* Adds bytes of the source to its digest. They are a hole if `data` is NULL. */
+static void digest_source(struct import *m, const void *data, uint64_t len)
 {
     if (m->has_manifest)
         digest_add(&m->seen, data, len);
@@ -145,7 +145,8 @@ static void report_verification(const struct import *m, struct transfer_result *
 
 /* ---- Reading ---- */
 
-/* Less than `len` at the end, or with e->error. */
+/* Reads `len` bytes of the source, and returns how many it got: fewer at the end, or if m->error is
+ * set. */
 static size_t read_some(struct import *m, void *dst, size_t len)
 {
     size_t at = m->begin_len - m->begin_at;
@@ -173,7 +174,7 @@ static bool read_exactly(void *arg, void *dst, size_t len)
 {
     const size_t got = read_some(arg, dst, len);
 
-    note_read(arg, dst, got);
+    digest_source(arg, dst, got);
     return got == len;
 }
 
@@ -199,13 +200,13 @@ static int open_source(struct import *m, struct problem *p)
     return is_file ? check_length(m, (uint64_t)st.st_size, p) : 0;
 }
 
-/* ---- What is no raw image ---- */
+/* ---- Recognising formats that are not raw images ---- */
 
-static const struct form {
+static const struct format {
     const char *begin;
     size_t len, at;
-    const char *name, *action; /* %s: the file, as a word of the shell */
-} forms[] = {
+    const char *name, *action; /* in `action`, %s stands for the file's path */
+} formats[] = {
 #define DISK                                                                                   \
     "skerry image create NAME SIZE, then qemu-img convert -n -O raw %s to the NBD address of " \
     "that "                                                                                    \
@@ -227,12 +228,12 @@ static const struct form {
     {"rbd image v2\n", 13, 0, "an export of another form", "make it with --export-format 1"},
 };
 
-static int check_form(const struct import *m, struct problem *p)
+static int check_format(const struct import *m, struct problem *p)
 {
     const char *file = m->path != NULL ? m->path : "FILE";
 
-    for (size_t i = 0; i < COUNT_OF(forms) && !m->io.transfer->is_raw; i++) {
-        const struct form *f = &forms[i];
+    for (size_t i = 0; i < COUNT_OF(formats) && !m->io.transfer->is_raw; i++) {
+        const struct format *f = &formats[i];
         if (m->begin_len < f->at + f->len || memcmp(m->begin + f->at, f->begin, f->len) != 0)
             continue;
         problem_set(p, PROBLEM_USAGE, "not_raw", "%.200s is not a raw image: it is %s", file,
@@ -248,7 +249,8 @@ static int check_form(const struct import *m, struct problem *p)
 
 /* ---- Writing ---- */
 
-/* kind: what to do where zeros are; 0: nothing is there. */
+/* Writes data to the image. `zeros` is the operation for runs of zeros: CLIENT_ZERO, or 0 to skip
+ * them in a new image. */
 static int put_data(struct import *m, uint64_t offset, const uint8_t *data, size_t len,
                     enum client_op_kind zeros, struct problem *p)
 {
@@ -305,7 +307,8 @@ static int too_long(uint64_t size, struct problem *p)
 
 /* ---- Raw ---- */
 
-/* The next data from `at` on. A device may not tell where its holes are. */
+/* Finds the next range of data, [*from, *to), at or after `at`. If the source cannot report holes,
+ * as some devices cannot, the whole rest counts as data. */
 static void find_data(const struct import *m, uint64_t at, uint64_t end, uint64_t *from,
                       uint64_t *to)
 {
@@ -334,15 +337,15 @@ static int import_file(struct import *m, uint64_t len, uint64_t size, struct pro
     while (to < len) {
         const uint64_t hole = to;
         find_data(m, hole, len, &from, &to);
-        note_read(m, NULL, from - hole);
+        digest_source(m, NULL, from - hole);
         while (from < to) {
             const size_t some = to - from < IMAGE_PIECE ? (size_t)(to - from) : IMAGE_PIECE;
             const ssize_t n = pread(m->file, m->buf, some, (off_t)from);
             if (n <= 0) {
-                m->error = n < 0 ? errno : EIO; /* it has become shorter */
+                m->error = n < 0 ? errno : EIO; /* the file has become shorter */
                 return read_problem(m, p);
             }
-            note_read(m, m->buf, (uint64_t)n);
+            digest_source(m, m->buf, (uint64_t)n);
             if (put_data(m, from, m->buf, (size_t)n, 0, p) < 0)
                 return -1;
             from += (uint64_t)n;
@@ -351,7 +354,7 @@ static int import_file(struct import *m, uint64_t len, uint64_t size, struct pro
     return 0;
 }
 
-static int make_room(struct import *m, uint64_t at, size_t len, uint64_t size, struct problem *p)
+static int grow_to_fit(struct import *m, uint64_t at, size_t len, uint64_t size, struct problem *p)
 {
     const uint64_t end = whole_sectors(at + len);
 
@@ -361,7 +364,7 @@ static int make_room(struct import *m, uint64_t at, size_t len, uint64_t size, s
         return 0;
     m->size = end;
     return image_new_check(&m->new, m->io.transfer, p) < 0 ||
-                   image_new_grow(m->io.transfer, m->new.unready, end, p) < 0
+                   image_new_grow(m->io.transfer, m->new.temp_name, end, p) < 0
                ? -1
                : image_io_await_size(&m->io, m->ring.handle, end, p);
 }
@@ -379,8 +382,8 @@ static int import_stream(struct import *m, uint64_t size, struct problem *p)
             return no_data(p);
         if (size != 0 && at + len > size)
             return too_long(size, p);
-        note_read(m, m->buf, len);
-        if (make_room(m, at, len, size, p) < 0 || put_data(m, at, m->buf, len, 0, p) < 0)
+        digest_source(m, m->buf, len);
+        if (grow_to_fit(m, at, len, size, p) < 0 || put_data(m, at, m->buf, len, 0, p) < 0)
             return -1;
         at += len;
     } while (len == STREAM_STEP);
@@ -393,9 +396,10 @@ static int import_raw(struct import *m, struct problem *p)
     const uint64_t size = m->io.transfer->size;
     struct stat st;
 
-    if (m->io.transfer->manifest == NULL && check_form(m, p) < 0)
+    if (m->io.transfer->manifest == NULL && check_format(m, p) < 0)
         return -1;
-    /* Standard input may be a file that somebody has read a part of: then it is a stream. */
+    /* Standard input counts as a stream even if it is a file: another program may have read a part
+     * of it. */
     const off_t end =
         m->path != NULL && fstat(m->file, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode))
             ? lseek(m->file, 0, SEEK_END)
@@ -403,7 +407,7 @@ static int import_raw(struct import *m, struct problem *p)
     return end >= 0 ? import_file(m, (uint64_t)end, size, p) : import_stream(m, size, p);
 }
 
-/* ---- Differences ---- */
+/* ---- Diffs ---- */
 
 static int diff_problem(const struct import *m, const char *wrong, struct problem *p)
 {
@@ -415,7 +419,7 @@ static int diff_problem(const struct import *m, const char *wrong, struct proble
     return -1;
 }
 
-/* The image has what the difference begins with, and not what it ends with. */
+/* Checks that the image has the diff's base snapshot, and does not have its end snapshot yet. */
 static int check_snapshots(const struct import *m, const char *name, const struct client_handle *h,
                            uint32_t *since, struct problem *p)
 {
@@ -438,12 +442,14 @@ static int check_snapshots(const struct import *m, const char *name, const struc
     return 0;
 }
 
-/* … and nothing else: a difference only replaces what has changed in the original. */
+/* Checks that the image is unchanged since the base snapshot. A diff replaces only the ranges that
+ * changed in the original, so other changes would survive it. */
 static int check_unchanged(struct import *m, const char *name, struct client_handle *h,
                            uint32_t since, struct problem *p)
 {
     const struct map_snapshot *base = map_snapshot(client_map(m->io.way.net.client), since);
-    bool has_changed = base == NULL || m->size < base->size; /* nobody looks behind its end */
+    /* The extent query misses a truncated tail. */
+    bool has_changed = base == NULL || m->size < base->size;
 
     if (!has_changed && image_has_changed(&m->io, h, since, &has_changed, p) < 0)
         return -1;
@@ -457,7 +463,8 @@ static int check_unchanged(struct import *m, const char *name, struct client_han
     return -1;
 }
 
-/* 0: no client that a node reports has written to the image. Records are checked by the cluster. */
+/* Fails if a node reports a client that has written to the image. It skips clients with a recorded
+ * session, which the cluster checks itself. */
 static int check_unwritten(const struct target *t, const char *image, struct problem *p)
 {
     json_t *clients, *row;
@@ -482,8 +489,8 @@ static int check_unwritten(const struct target *t, const char *image, struct pro
     return result;
 }
 
-/* Of a mapping or a program with libskerry that has no session, the cluster only knows that it has
- * written last, and has not left. */
+/* Fails if a mapping or a libskerry program without a session may be writing to the image. The
+ * cluster knows only that such a client holds the write lease, and has not left. */
 static int check_no_program(const struct import *m, const char *name, const struct client_handle *h,
                             struct problem *p)
 {
@@ -501,7 +508,9 @@ static int check_no_program(const struct import *m, const char *name, const stru
     return -1;
 }
 
-/* Only a write would notice. And the next difference trusts the snapshot. */
+/* Checks that the image still exists, that no other client has written to it, and with `needs_name`
+ * that it was not renamed. Otherwise only a write would notice, and the next diff would trust a
+ * wrong snapshot. */
 static int check_still_ours(struct import *m, const char *name, bool needs_name, struct problem *p)
 {
     if (image_io_look(&m->io, p) < 0)
@@ -541,7 +550,8 @@ static int open_existing(struct import *m, const char *name, struct problem *p)
         image_io_take_alone(&m->io, h, p) < 0 || check_unchanged(m, name, h, since, p) < 0)
         return -1;
     image_ring_open(&m->ring, &m->io, h);
-    if (check_still_ours(m, name, true, p) < 0) /* that took long, and it grows by its name */
+    /* The checks took long, and a resize goes by name. */
+    if (check_still_ours(m, name, true, p) < 0)
         return -1;
     m->is_changing = true;
     if (!head->has_size || head->size == m->size)
@@ -591,7 +601,8 @@ static int apply_records(struct import *m, struct problem *p)
         if (m->is_changing && !image_io_is_alone(&m->io, m->ring.handle) &&
             check_still_ours(m, m->io.transfer->to, false, p) < 0)
             return -1;
-        /* What is under way together has no order. */
+        /* Requests in flight have no order, so a record that may overlap earlier ones waits for
+         * them. */
         if (r.offset < end && image_ring_drain(&m->ring, p) < 0)
             return -1;
         end = r.offset + r.len;
@@ -607,7 +618,7 @@ static int import_diff(struct import *m, struct problem *p)
     m->diff.read = read_exactly;
     m->diff.arg = m;
     const char *wrong = diff_read_head(&m->diff);
-    head->size = whole_sectors(head->size); /* other clusters have images of any size */
+    head->size = whole_sectors(head->size); /* a diff from elsewhere may have any size */
     if (wrong == NULL && head->from[0] == '\0' && (!head->has_size || head->size == 0))
         wrong = "it does not say how large the image is";
     if (wrong == NULL && head->to[0] != '\0' &&
@@ -629,7 +640,7 @@ static int import_diff(struct import *m, struct problem *p)
 
 static int take_snapshot(struct import *m, struct problem *p)
 {
-    const char *image = m->is_new ? m->new.unready : m->io.transfer->to;
+    const char *image = m->is_new ? m->new.temp_name : m->io.transfer->to;
 
     if (m->diff.head.to[0] == '\0')
         return m->is_changing ? check_still_ours(m, image, false, p) : 0;
@@ -638,7 +649,8 @@ static int take_snapshot(struct import *m, struct problem *p)
                : image_new_snapshot(m->io.transfer, image, m->diff.head.to, p);
 }
 
-/* After all else, so that the difference that was imported counts. */
+/* Fails if data follows the diff's end. This check comes last, so that the imported diff is
+ * kept. */
 static int check_end(struct import *m, struct problem *p)
 {
     uint8_t byte;
@@ -655,7 +667,8 @@ static int import_image(struct import *m, const struct transfer *t, struct probl
 {
     if (load_manifest(m, t, p) < 0)
         return -1;
-    /* A diff changes an existing image, so a file that nobody has named cannot ask for that. */
+    /* A diff changes an existing image, so only --diff or --manifest may select it, never a
+     * sidecar. */
     const bool is_diff = t->is_diff || (t->manifest != NULL && m->manifest.is_diff);
     if (image_io_open(&m->io, t, "imported", p) < 0 || open_source(m, p) < 0)
         return -1;
@@ -672,8 +685,9 @@ static int import_image(struct import *m, const struct transfer *t, struct probl
     return is_diff ? check_end(m, p) : 0;
 }
 
-/* Of the image that is changed, which may have been renamed; "": there is none. */
-static void name_changed(const struct import *m, char name[META_NAME_MAX])
+/* Gets the current name of the existing image that the diff changes, which may have been renamed.
+ * The name is empty if there is no such image. */
+static void changed_image_name(const struct import *m, char name[META_NAME_MAX])
 {
     const struct map_image *row = m->is_changing ? map_image(client_map(m->io.way.net.client),
                                                              client_handle_id(m->ring.handle))
@@ -682,7 +696,8 @@ static void name_changed(const struct import *m, char name[META_NAME_MAX])
     str_copy(name, META_NAME_MAX, row != NULL ? row->name : "");
 }
 
-/* What is left of an import that did not come to its end? */
+/* Cleans up after a failed import: deletes a new image, or explains how to roll back a partly
+ * applied diff. */
 static void give_up(const struct import *m, const struct transfer *t, const char *name,
                     struct problem *p)
 {
@@ -703,7 +718,7 @@ int image_import(const struct transfer *t, struct transfer_result *out, struct p
 
     m.path = strcmp(t->from, "-") != 0 ? t->from : NULL;
     int result = import_image(&m, t, p);
-    name_changed(&m, changed);
+    changed_image_name(&m, changed);
     image_io_close(&m.io);
     image_ring_close(&m.ring);
     image_ring_close(&m.base_ring);

@@ -21,14 +21,14 @@ enum {
     CONNECT_MS = 10000,
     LOOK_MS = 10000,
     COMMAND_MS = 30000,
-    SNAPSHOT_MS = 4000, /* writes wait meanwhile, and the cluster gives up after 5 s */
+    SNAPSHOT_MS = 4000, /* writes wait during a snapshot, and the cluster gives up after 5 s */
     SILENCE_MS = 8000,  /* longer than a failover takes */
     GIVE_UP_MS = 30000,
-    TICK_MS = 200, /* a signal is seen then at the latest */
+    TICK_MS = 200, /* the longest delay until a signal is noticed */
     PIPE_MS = 20,
-    TELL_MS = 500,
+    PROGRESS_MS = 500,
     LEAVE_MS = 2000,
-    LEAVE_SOON_MS = 200, /* … if somebody waits for the end */
+    LEAVE_SOON_MS = 200, /* replaces LEAVE_MS after an interrupt */
 };
 
 struct image_session {
@@ -43,7 +43,7 @@ int image_io_interrupted(struct problem *p)
                : problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
 }
 
-/* ---- The loop runs while the command waits ---- */
+/* ---- Running the event loop while the command waits ---- */
 
 static void wake(struct image_io *io)
 {
@@ -51,7 +51,7 @@ static void wake(struct image_io *io)
     loop_stop(io->loop);
 }
 
-static void wake_by_answer(struct image_io *io)
+static void wake_on_reply(struct image_io *io)
 {
     io->silent_ticks = 0;
     wake(io);
@@ -64,7 +64,7 @@ static void on_timer(struct loop_timer *t)
 
 static void on_session(struct task *task)
 {
-    wake_by_answer(container_of(task, struct image_io, watcher));
+    wake_on_reply(container_of(task, struct image_io, watcher));
 }
 
 static void wait_some(struct image_io *io, uint64_t ms)
@@ -75,14 +75,15 @@ static void wait_some(struct image_io *io, uint64_t ms)
         loop_run(io->loop);
 }
 
-/* Data are waited for without a limit, as a guest does. But nobody is left wondering. Ticks are counted, since the
- * clock also runs while a slow file or Ctrl-Z holds us up. */
+/* Waits for one tick. Like a guest, a command waits for I/O without a limit, but it prints a notice
+ * after SILENCE_MS. The silence is counted in ticks, since the clock also runs while a slow file or
+ * Ctrl-Z blocks this process. */
 static void wait_for_cluster(struct image_io *io)
 {
     wait_some(io, TICK_MS);
     if (++io->silent_ticks == SILENCE_MS / TICK_MS && !io->transfer->is_quiet)
         fprintf(stderr, "%swaiting: a request has got no answer for %d s (see skerry status)\n",
-                io->told_ns != 0 ? "\n" : "", SILENCE_MS / 1000);
+                io->printed_ns != 0 ? "\n" : "", SILENCE_MS / 1000);
 }
 
 static int may_wait(const struct image_io *io, struct problem *p)
@@ -122,8 +123,9 @@ static int await_map(struct image_io *io, struct problem *p)
     return 0;
 }
 
-/* Commands ask the admin socket, and move data by the node directory. One that does not answer is
- * met again where it is needed. */
+/* Checks that the admin socket, which takes the API requests, and the node directory, through which
+ * the data moves, belong to one cluster. If either is unusable, the check passes: its first real
+ * use reports the error. */
 static int check_one_cluster(const struct transfer *t, const char *dir, struct problem *p)
 {
     char admin[NODEDIR_PATH_MAX], own[NODEDIR_PATH_MAX], ours[UUID_TEXT];
@@ -140,8 +142,8 @@ static int check_one_cluster(const struct transfer *t, const char *dir, struct p
         return 0;
     const char *theirs = api_text_of(status, "cluster");
     uuid_encode(id.cluster, ours);
-    const bool is_one = strcmp(ours, theirs) == 0 ||
-                        theirs[strspn(theirs, "0-")] == '\0'; /* a node without a map names none */
+    /* A node without a map reports an empty or all-zero cluster ID. */
+    const bool is_one = strcmp(ours, theirs) == 0 || theirs[strspn(theirs, "0-")] == '\0';
     json_decref(status);
     if (is_one)
         return 0;
@@ -218,12 +220,12 @@ void image_io_close(struct image_io *io)
 
 /* ---- Images ---- */
 
-/* One that has failed is begun again with the next tick. */
+/* A failed map refresh does not wake the command, so it is retried at the next tick. */
 static void on_look(struct client_look *l)
 {
     l->done = NULL;
     if (client_look_was_answered(l))
-        wake_by_answer(container_of(l, struct image_io, look));
+        wake_on_reply(container_of(l, struct image_io, look));
 }
 
 static int await_look(struct image_io *io, struct problem *p)
@@ -236,10 +238,11 @@ static int await_look(struct image_io *io, struct problem *p)
     return 0;
 }
 
-/* What the admin API has done may not be known to this process yet. */
+/* Callers need this after a change through the admin API, which this process's map may not show
+ * yet. */
 int image_io_look(struct image_io *io, struct problem *p)
 {
-    if (await_look(io, p) < 0) /* the client still has one that was interrupted */
+    if (await_look(io, p) < 0) /* an interrupted refresh may still be in flight */
         return -1;
     do {
         io->look = (struct client_look){.done = on_look};
@@ -335,12 +338,13 @@ static int take_lease(struct image_io *io, struct client_handle *h, enum session
     return cluster_refuse_overwrite(name, s->why, p);
 }
 
-int image_io_take_pen(struct image_io *io, struct client_handle *h, struct problem *p)
+int image_io_take_lease(struct image_io *io, struct client_handle *h, struct problem *p)
 {
     return take_lease(io, h, SESSION_TAKE_RESIDENT, p);
 }
 
-/* With many writers no pen is taken, which would wait for the writes of earlier epochs. */
+/* An image with many writers has no write lease, whose acquisition would wait for the writes of
+ * earlier epochs. So this function waits for them itself. */
 int image_io_take_alone(struct image_io *io, struct client_handle *h, struct problem *p)
 {
     if (take_lease(io, h, SESSION_TAKE_ALONE, p) < 0)
@@ -354,7 +358,7 @@ bool image_io_is_alone(const struct image_io *io, const struct client_handle *h)
     return client_session_is_alone(session_of(io, h));
 }
 
-/* ---- Commands of the state ---- */
+/* ---- Commands to the cluster state ---- */
 
 static int command_problem(int code, const char *message, struct problem *p)
 {
@@ -374,7 +378,7 @@ static int command_problem(int code, const char *message, struct problem *p)
 static void on_command(struct meta_call *call)
 {
     call->done = NULL;
-    wake_by_answer(container_of(call, struct image_io, call));
+    wake_on_reply(container_of(call, struct image_io, call));
 }
 
 int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p)
@@ -397,7 +401,7 @@ int image_io_command(struct image_io *io, const struct meta_command *command, st
 static void on_fenced(struct client_fence *f)
 {
     f->done = NULL;
-    wake_by_answer(container_of(f, struct image_io, fence));
+    wake_on_reply(container_of(f, struct image_io, fence));
 }
 
 static int run_fence(struct image_io *io, uint64_t image, uint32_t epoch, bool drains,
@@ -430,7 +434,7 @@ int image_io_drain(struct image_io *io, const struct map_image *i, struct proble
 static void on_snapshot(struct client_snapshot *s)
 {
     s->done = NULL;
-    wake_by_answer(container_of(s, struct image_io, snapshot));
+    wake_on_reply(container_of(s, struct image_io, snapshot));
 }
 
 int image_io_snapshot(struct image_io *io, const char *name, const char *images, struct problem *p)
@@ -492,7 +496,7 @@ static void on_piece(struct client_op *op)
     struct image_piece *piece = container_of(op, struct image_piece, op);
 
     piece->is_busy = false;
-    wake_by_answer(piece->io);
+    wake_on_reply(piece->io);
 }
 
 static void start_piece(struct image_piece *piece)
@@ -519,7 +523,7 @@ int image_io_do(struct image_io *io, struct client_op *op, struct problem *p)
     *piece = (struct image_piece){.op = *op, .io = io};
     start_piece(piece);
     if (await_piece(io, piece, p) < 0 && piece->is_busy) {
-        io->single = piece; /* with its buffer, which the client may still fill */
+        io->single = piece; /* keeps its buffer, which the client may still fill */
         op->buf = NULL;
         return -1;
     }
@@ -566,7 +570,8 @@ void image_ring_close(struct image_ring *r)
         free(r->pieces[i].buf);
 }
 
-/* A read has met a block that no disk has. People may overwrite what we name, so it is that block. */
+/* After a read failed with -ENODATA, rereads its range block by block, so that the error names the
+ * exact block: users may overwrite the block that it names. Always returns -1. */
 static int name_lost_block(struct image_piece *piece, struct problem *p)
 {
     const struct client_op read = piece->op;
@@ -662,7 +667,7 @@ int image_ring_abandon(struct image_ring *r, struct problem *p)
 
 /* ---- Zeros ---- */
 
-enum { RUN_MIN = 32 << 10 }; /* shorter ones go with the data around them */
+enum { RUN_MIN = 32 << 10 }; /* shorter runs of zeros are treated as data */
 
 static size_t zeros_at(const uint8_t *data, size_t len)
 {
@@ -693,7 +698,8 @@ size_t image_run(const uint8_t *data, size_t len, bool *is_zero)
 
 /* ---- Progress ---- */
 
-/* After an eighth of all so far. */
+/* A save is due once the unsaved bytes are an eighth of all bytes moved, but at least 16 MiB and at
+ * most 2 GiB. */
 bool image_io_note_is_due(struct image_io *io)
 {
     const uint64_t bytes_min = 16ull << 20, bytes_max = 2ull << 30;
@@ -705,7 +711,7 @@ bool image_io_note_is_due(struct image_io *io)
     return true;
 }
 
-static void tell(struct image_io *io, uint64_t done, const char *end)
+static void print_progress(struct image_io *io, uint64_t done, const char *end)
 {
     const uint64_t ns = loop_now(io->loop) - io->begun_ns;
     char size[32], total[40] = "";
@@ -715,7 +721,7 @@ static void tell(struct image_io *io, uint64_t done, const char *end)
         snprintf(total, sizeof(total), ", %d %%", (int)((double)done / (double)io->total * 100));
     fprintf(stderr, "\r%s %s%s, %.0f MB/s of data\033[K%s", io->what, size, total,
             (double)io->moved / 1e6 / ((double)ns / 1e9 + 1e-3), end);
-    io->told_ns = loop_now(io->loop);
+    io->printed_ns = loop_now(io->loop);
 }
 
 static bool is_shown(const struct image_io *io)
@@ -725,13 +731,13 @@ static bool is_shown(const struct image_io *io)
 
 void image_io_progress(struct image_io *io, uint64_t done)
 {
-    if (loop_now(io->loop) - io->told_ns >= TELL_MS * NS_PER_MS && is_shown(io))
-        tell(io, done, "");
+    if (loop_now(io->loop) - io->printed_ns >= PROGRESS_MS * NS_PER_MS && is_shown(io))
+        print_progress(io, done, "");
 }
 
 void image_io_progress_end(struct image_io *io)
 {
     if (is_shown(io))
-        tell(io, io->total, "\n");
-    io->told_ns = 0;
+        print_progress(io, io->total, "\n");
+    io->printed_ns = 0;
 }

@@ -1,16 +1,20 @@
 /*
- * The data of images, for commands that go through them from the beginning to the end. The command
- * runs step by step; meanwhile a client in its own process (cluster.h) works on many pieces at once.
+ * Image I/O for commands that go through an image from start to end. The command is blocking code.
+ * Whenever it waits, it runs the event loop of a client in its own process (host/cluster.h). That
+ * client works on a *ring* of *pieces*: up to 16 requests in flight, each with a buffer of 1 MiB.
  *
- *   image_io.c      the client, and rings of pieces
- *   image_name.c    images under a name that nobody uses until they are complete
- *   image_read.c    what an image has, in order
- *   volume_read.c   the same of a volume
- *   image_export.c  export
- *   image_import.c  import
- *   image_copy.c    copy
- *   image_copy_job.c  a copy that is left to the cluster
- *   diff.c          the form of differences
+ * Unless its comment says otherwise, a function that takes a struct problem returns 0, or -1 with
+ * the error in it.
+ *
+ *   image_io.c        the client, and rings of pieces
+ *   image_name.c      new images, which have a temporary name until they are complete
+ *   image_read.c      reads an image's data and holes in order
+ *   volume_read.c     does the same for the files of a volume
+ *   image_export.c    export
+ *   image_import.c    import
+ *   image_copy.c      copy
+ *   image_copy_job.c  background copy, which the cluster runs
+ *   diff.c            the format of diffs
  */
 
 #ifndef TRANSFER_IMAGE_IO_H
@@ -28,72 +32,83 @@ struct image_io {
     struct loop *loop;
     struct cluster_way way;
     struct loop_timer timer;
-    bool is_woken; /* something was answered, or time has passed */
+    bool is_woken; /* a reply has arrived, or the timer has fired */
     struct meta_call leave;
     struct client_look look;
-    struct image_session *sessions;  /* they last until image_io_close() */
-    struct task watcher;             /* of these */
-    struct meta_call call;           /* of the last image_io_command() */
-    struct client_fence fence;       /* … and image_io_fence() */
-    struct client_snapshot snapshot; /* … and image_io_snapshot() */
-    struct image_piece *single;      /* one that was begun by itself, and has not ended; or NULL */
+    struct image_session *sessions;  /* the sessions last until image_io_close() */
+    struct task watcher;             /* woken when one of the sessions changes */
+    struct meta_call call;           /* the request of the last image_io_command() */
+    struct client_fence fence;       /* the request of the last image_io_fence() */
+    struct client_snapshot snapshot; /* the request of the last image_io_snapshot() */
+    struct image_piece *single;      /* an abandoned request of image_io_do(); or NULL */
 
-    /* What is said to a terminal, and in the end. */
-    const char *what; /* "exported" */
-    uint64_t total;   /* of the image; 0: not known */
+    /* The figures for the progress line and the final result. */
+    const char *what; /* the progress line's verb, such as "exported" */
+    uint64_t total;   /* the image's size; 0: unknown */
     uint64_t moved;   /* bytes of data that were read or written */
-    uint64_t noted;   /* `moved`, when a note was last due */
-    uint64_t begun_ns, told_ns;
-    uint32_t silent_ticks; /* of waiting for the cluster, since a request has last ended */
-    bool gives_up;         /* after a long silence; else it waits without a limit */
+    uint64_t noted;   /* `moved` when image_io_note_is_due() last returned true */
+    uint64_t begun_ns, printed_ns;
+    uint32_t silent_ticks; /* ticks spent waiting since the cluster's last reply */
+    bool gives_up;         /* fail after 30 s without a reply, instead of waiting forever */
 };
 
-/* Reaches the cluster. -1 with the problem: image_io_close() frees what there is. */
+/* Connects to the cluster, and waits for its first map. Call image_io_close() even if this
+ * fails. */
 int image_io_open(struct image_io *io, const struct transfer *t, const char *what,
                   struct problem *p);
 void image_io_close(struct image_io *io);
 
-/* The map shows all that was answered anywhere before. Without a majority it waits; -1: interrupted. */
+/* Refreshes the client's map, so that it shows every change that was acknowledged before this call.
+ * Waits while the cluster has no quorum. Fails on an interrupt, if this host was removed, or as
+ * `gives_up` says. */
 int image_io_look(struct image_io *io, struct problem *p);
-/* io->call.result has the answer. Ctrl-C does not end it: it may be one that tidies up. */
+/* Submits a command to the cluster state, and leaves its result in io->call.result. Ctrl-C does not
+ * end the wait, because the command may be part of a cleanup. */
 int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p);
-/* All that was begun in this epoch of the image is over, and the map shows io->fence.epoch_next. */
+/* Ends this epoch of the image. On success, no request of that epoch is in flight any more, and the
+ * map shows the new epoch, io->fence.epoch_next. */
 int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p);
 /* Waits until no write from before the image's current epoch is in flight. */
 int image_io_drain(struct image_io *io, const struct map_image *i, struct problem *p);
-/* Takes a snapshot of these images (one a line) at one moment. */
+/* Takes a snapshot of `images` (one name a line), all at the same point in time. */
 int image_io_snapshot(struct image_io *io, const char *name, const char *images, struct problem *p);
-/* -1: interrupted. */
+/* Runs the event loop for up to `ms`. Fails only on an interrupt. */
 int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p);
 
-/* The image, or IMAGE@SNAPSHOT: also one that was just made. */
+/* Opens IMAGE or IMAGE@SNAPSHOT by a refreshed map, so that a newly created one is found too. */
 int image_io_find(struct image_io *io, const char *name, struct client_handle **out,
                   struct problem *p);
-/* Opens a session for the handle, unless it has one: the image counts as in use. The handle must not be closed. */
+/* Opens a session for the handle, unless it has one, so that the image counts as in use. The caller
+ * must not close the handle afterwards. */
 int image_io_use(struct image_io *io, struct client_handle *h, struct problem *p);
-/* It has grown to this size. */
+/* Refreshes the map after a resize, and fails unless the image now has at least `size` bytes. */
 int image_io_await_size(struct image_io *io, const struct client_handle *h, uint64_t size,
                         struct problem *p);
-/* Nobody else writes to it from now on. */
-int image_io_take_pen(struct image_io *io, struct client_handle *h, struct problem *p);
-/* The same, but refused if somebody writes to it. */
+/* Takes the image's write lease, which fences its previous writer. */
+int image_io_take_lease(struct image_io *io, struct client_handle *h, struct problem *p);
+/* Takes the write lease too, but fails if another session writes to the image. */
 int image_io_take_alone(struct image_io *io, struct client_handle *h, struct problem *p);
-/* After that. False: by the map, somebody else may have written since. */
+/* After image_io_take_alone(), returns false if the map shows that another client may have written
+ * to the image since. */
 bool image_io_is_alone(const struct image_io *io, const struct client_handle *h);
 
-/* Carries out one operation. If it is interrupted, op.buf is NULL: it was the last one. */
+/* Runs one operation, and waits for it. If the wait is interrupted or times out, `io` takes over
+ * the buffer and op->buf becomes NULL. The caller must then call image_ring_abandon() before any
+ * further operation. */
 int image_io_do(struct image_io *io, struct client_op *op, struct problem *p);
-/* Somebody pressed Ctrl-C. */
+/* Returns -1 with the problem if the process was interrupted, as by Ctrl-C, and 0 otherwise. */
 int image_io_interrupted(struct problem *p);
-/* Until a pipe can be read or written (POLLIN, POLLOUT). That may take long, and a client that is
- * silent meanwhile would be taken for dead. `io` is NULL without a client. -1: interrupted. */
+/* Waits until a file or pipe can be read or written (POLLIN, POLLOUT). It runs the event loop
+ * meanwhile, because the cluster would consider a silent client dead. `io` is NULL if there is no
+ * client. Fails only on an interrupt. */
 int image_io_await_file(struct image_io *io, int file, short events, struct problem *p);
 
-/* Is it time to tell the state how far a copy is? A run that dies then loses little, and the state hears little. */
+/* Returns true when a transfer should save its progress in the cluster state: often enough that a
+ * crash loses little work, and seldom enough to keep the commands few. */
 bool image_io_note_is_due(struct image_io *io);
-/* So much of the image is done: a terminal shows it. */
+/* Updates the progress line on a terminal: `done` bytes of the image are finished. */
 void image_io_progress(struct image_io *io, uint64_t done);
-/* … and the last line. */
+/* Prints the final progress line. */
 void image_io_progress_end(struct image_io *io);
 
 /* ---- Rings of pieces ---- */
@@ -101,64 +116,73 @@ void image_io_progress_end(struct image_io *io);
 struct image_piece {
     struct client_op op;
     struct image_io *io;
-    bool is_busy; /* the client has it */
-    bool is_used; /* … or it is not retired yet */
+    bool is_busy; /* the request is in flight */
+    bool is_used; /* the piece was started, and is not retired yet */
     uint8_t *buf; /* IMAGE_PIECE bytes */
 };
 
-/* Pieces are begun and retired in the same order. */
+/* A window of requests to one image. To *retire* a piece is to wait for its request and pass it to
+ * the callback. Pieces are retired in the order in which they were started. */
 struct image_ring {
     struct image_io *io;
     struct client_handle *handle;
-    uint64_t file;  /* of the pieces that are begun next, as in a client_op */
-    uint32_t since; /* likewise */
-    /* Optional, for only_changed: what has changed is rounded outwards to multiples of this. */
+    uint64_t file;  /* client_op.file of the pieces that are started next */
+    uint32_t since; /* client_op.since of those pieces */
+    /* Optional, with only_changed: changed ranges are rounded outwards to multiples of this
+     * size. */
     uint32_t grain;
-    uint64_t grain_file, grain_end; /* how far that has come; zero them for each pass */
-    /* Optional: what to do with one that has been carried out. */
+    /* Where the last rounded range ended; zero both before each pass. */
+    uint64_t grain_file, grain_end;
+    /* Optional: called for each piece that has completed successfully. */
     int (*retire)(void *arg, struct image_piece *piece, struct problem *p);
     void *arg;
 
     struct image_piece pieces[IMAGE_PIECES];
     uint32_t next;
-    uint64_t pool_losses; /* when it was opened (meta/loss.h) */
+    /* The pool's count of data losses when the ring was opened (meta/loss.h). */
+    uint64_t pool_losses;
 };
 
 void image_ring_open(struct image_ring *r, struct image_io *io, struct client_handle *h);
-void image_ring_close(struct image_ring *r); /* after image_io_close() */
+void image_ring_close(struct image_ring *r); /* call it after image_io_close() */
 
-/* The next piece, whose buffer may be filled; NULL with the problem: an earlier one went wrong. */
+/* Retires the oldest piece, and returns it for reuse: the caller may fill its buffer. Returns NULL
+ * with the problem if its previous request or the callback failed. */
 struct image_piece *image_ring_take(struct image_ring *r, struct problem *p);
-/* Read, write or zero. kind 0: only retire it in its turn. */
+/* Starts a read, a write or a zeroing. With kind 0, nothing is sent, and the piece is only retired
+ * in its turn. */
 void image_ring_start(struct image_ring *r, struct image_piece *piece, enum client_op_kind kind,
                       uint64_t offset, uint64_t len);
-/* All of them are retired. */
+/* Retires all pieces. */
 int image_ring_drain(struct image_ring *r, struct problem *p);
-/* After a failure: forgets its pieces, so that it and its handle can be used or closed. -1: interrupted. */
+/* After a failure, cancels the ring's requests and waits for them, so that the ring and its handle
+ * can be reused or closed. Fails only on an interrupt. */
 int image_ring_abandon(struct image_ring *r, struct problem *p);
-/* -1: its pool has lost data since it was opened, perhaps some that it has written. */
+/* Fails if the image's pool has lost data since the ring was opened: the ring's writes may be among
+ * that data. */
 int image_ring_check_no_loss(struct image_ring *r, struct problem *p);
 
-/*
- * Retires a piece for each part of the image: READ with its data, or of kind 0 where it has none.
- * only_changed: since that snapshot, or, if it is 0, since there was nothing.
- */
+/* Reads the ring's image in order, and retires a piece for each extent: CLIENT_READ with its data,
+ * or kind 0 for a hole. With `only_changed`, it skips extents that are unchanged since the snapshot
+ * `since`, where 0 stands for an empty image. */
 int image_read(struct image_ring *r, bool only_changed, uint32_t since, struct problem *p);
-/* The same from this byte on. */
+/* Like image_read(), but starts at `offset`. */
 int image_read_from(struct image_ring *r, uint64_t offset, bool only_changed, uint32_t since,
                     struct problem *p);
-/* The same of a range of the ring's file. The last pieces are not retired yet. */
+/* Like image_read(), but for a range of the ring's current file. It does not retire the last
+ * pieces. */
 int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool only_changed,
                      uint32_t since, struct problem *p);
-/* Writes what such a piece has to the same place of another image. is_empty: nothing is there that
- * zeros would have to replace (image_copy.c). */
+/* Writes a piece from image_read() to the same offset of another image. `is_empty` says that the
+ * destination has no data there, so zeros need not be written (image_copy.c). */
 int image_copy_piece(struct image_ring *to, const struct image_piece *piece, bool is_empty,
                      struct problem *p);
 
-/* Always -1. */
+/* Sets the problem that the source shrank between two snapshots, and returns -1. */
 int image_copy_cannot_shrink(struct problem *p);
 
-/* Was anything written since that snapshot? */
+/* Sets *out to whether the image was written to since the snapshot `since`; with 0, whether it has
+ * any data. */
 int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t since, bool *out,
                       struct problem *p);
 
@@ -169,38 +193,40 @@ int image_digest_snapshot(struct image_ring *r, struct image_io *io,
 
 /* ---- Zeros ---- */
 
-/* The length of the run at the beginning of `data` that is all zeros, or has none that are worth
- * leaving out. len > 0. */
+/* Returns the length of the first run in `data`, where len > 0. A run is either all zeros
+ * (*is_zero), or data without a stretch of zeros that is worth skipping. */
 size_t image_run(const uint8_t *data, size_t len, bool *is_zero);
 
-/* ---- Images that are being made (image_name.c) ---- */
+/* ---- New images, under a temporary name (image_name.c) ---- */
 
 struct image_new {
-    char name[META_NAME_MAX];    /* that it will have */
-    char unready[META_NAME_MAX]; /* … and until then */
-    char id[24];                 /* empty: any of that name is meant */
+    char name[META_NAME_MAX];      /* the image's final name */
+    char temp_name[META_NAME_MAX]; /* its name until it is complete */
+    char id[24];                   /* its ID; empty: any image with the temporary name matches */
 };
 
-/* -1: the cluster makes a copy of this name. */
+/* Fails if a background copy is creating an image of this name. */
 int image_new_check_no_job(const struct image_io *io, const char *name, struct problem *p);
-/* Makes an image that has another name for now, so that nobody uses it before it is complete. */
+/* Creates the image as NAME.unready, so that nobody uses it before it is complete. */
 int image_new_create(struct image_new *n, const struct image_io *io, const char *name,
                      uint64_t size, struct problem *p);
-/* The same with the names that `n` has. */
+/* Creates the image too, but with the two names that the caller has set in `n`. */
 int image_new_create_named(struct image_new *n, const struct transfer *t, uint64_t size,
                            struct problem *p);
-/* With its pen: so `pool convert` sees that it is in use. */
+/* Opens the new image and takes its write lease, so that `pool convert` sees that it is in use. */
 int image_new_open(const struct image_new *n, struct image_io *io, struct client_handle **out,
                    struct problem *p);
-/* -1: its name is another image's by now. */
+/* Fails if the temporary name now belongs to another image. */
 int image_new_check(const struct image_new *n, const struct transfer *t, struct problem *p);
 int image_new_rename(const struct transfer *t, const char *name, const char *to, struct problem *p);
 int image_new_grow(const struct transfer *t, const char *name, uint64_t size, struct problem *p);
 int image_new_snapshot(const struct transfer *t, const char *image, const char *name,
                        struct problem *p);
-/* It is complete, and stays whatever this returns: moving it may have taken hours. */
+/* Gives the complete image its final name. The image is kept even if this fails, since filling it
+ * may have taken hours. */
 int image_new_finish(const struct image_new *n, const struct transfer *t, struct problem *p);
-/* It will never be. False: even that went wrong, and the problem says so, too. */
+/* Deletes the partial image and its snapshots. Returns false if the image remains, and then adds
+ * that to the problem. */
 bool image_new_drop(const struct image_new *n, const struct transfer *t, struct problem *p);
 
 #endif /* TRANSFER_IMAGE_IO_H */

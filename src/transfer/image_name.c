@@ -1,3 +1,6 @@
+/* Creates, renames and deletes the destination image of a transfer, through the admin API. The
+ * image has a temporary name until it is complete. image_io.h declares these functions. */
+
 #include "host/api.h"
 #include "transfer/image_io.h"
 
@@ -10,7 +13,8 @@
 
 static const char suffix[] = ".unready";
 
-/* False: the problem says why; PROBLEM_NOT_FOUND: there is none. */
+/* Looks up an image's ID. Returns false with the problem, which is PROBLEM_NOT_FOUND if there is no
+ * such image. */
 static bool find_id(const struct transfer *t, const char *name, char id[24], struct problem *p)
 {
     char path[600];
@@ -24,13 +28,13 @@ static bool find_id(const struct transfer *t, const char *name, char id[24], str
     return true;
 }
 
-/* Somebody may have deleted ours, and begun anew under the same name. */
-static bool is_anothers(const struct image_new *n, const struct transfer *t)
+/* Returns true if somebody has deleted our image, and created another under its temporary name. */
+static bool was_replaced(const struct image_new *n, const struct transfer *t)
 {
     struct problem ignored = {0};
     char id[24];
 
-    return n->id[0] != '\0' && find_id(t, n->unready, id, &ignored) && strcmp(id, n->id) != 0;
+    return n->id[0] != '\0' && find_id(t, n->temp_name, id, &ignored) && strcmp(id, n->id) != 0;
 }
 
 static int image_patch(const struct transfer *t, const char *name, json_t *change,
@@ -61,7 +65,7 @@ int image_new_create_named(struct image_new *n, const struct transfer *t, uint64
     if (p->kind != PROBLEM_NOT_FOUND)
         return -1;
     *p = (struct problem){0};
-    json_t *body = json_pack("{s:s, s:I}", "name", n->unready, "size_bytes", (json_int_t)size);
+    json_t *body = json_pack("{s:s, s:I}", "name", n->temp_name, "size_bytes", (json_int_t)size);
     if (pool != NULL)
         json_object_set_new(body, "pool", json_string(pool));
     int result = api_request(&t->target, "POST", "images", body, &reply, p);
@@ -71,7 +75,7 @@ int image_new_create_named(struct image_new *n, const struct transfer *t, uint64
     if (result < 0 && p->kind == PROBLEM_EXISTS) {
         problem_why(p, "an image has this name until its data is complete: another command is "
                        "creating it, or was interrupted");
-        problem_action(p, "if none is running: skerry image delete %s --yes", n->unready);
+        problem_action(p, "if none is running: skerry image delete %s --yes", n->temp_name);
     }
     return result;
 }
@@ -94,13 +98,14 @@ int image_new_create(struct image_new *n, const struct image_io *io, const char 
 {
     if (image_new_check_no_job(io, name, p) < 0)
         return -1;
-    if (strlen(name) + sizeof(suffix) > sizeof(n->unready))
+    if (strlen(name) + sizeof(suffix) > sizeof(n->temp_name))
         return problem_set(p, PROBLEM_USAGE, "invalid_name",
                            "\"%.80s\" is too long: at most %d characters", name,
-                           (int)(sizeof(n->unready) - sizeof(suffix)));
+                           (int)(sizeof(n->temp_name) - sizeof(suffix)));
     snprintf(n->name, sizeof(n->name), "%s", name);
-    snprintf(n->unready, sizeof(n->unready), "%s%s", name, suffix);
-    if (api_needs_level(&io->transfer->target, META_LEVEL_NOTES, p) < 0) /* to rename it */
+    snprintf(n->temp_name, sizeof(n->temp_name), "%s%s", name, suffix);
+    /* Renaming needs this level. */
+    if (api_needs_level(&io->transfer->target, META_LEVEL_NOTES, p) < 0)
         return -1;
     return image_new_create_named(n, io->transfer, size, p);
 }
@@ -117,7 +122,7 @@ int image_new_rename(const struct transfer *t, const char *name, const char *to,
 
 int image_new_check(const struct image_new *n, const struct transfer *t, struct problem *p)
 {
-    return is_anothers(n, t)
+    return was_replaced(n, t)
                ? problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile")
                : 0;
 }
@@ -125,19 +130,19 @@ int image_new_check(const struct image_new *n, const struct transfer *t, struct 
 int image_new_open(const struct image_new *n, struct image_io *io, struct client_handle **out,
                    struct problem *p)
 {
-    return image_io_find(io, n->unready, out, p) < 0 || image_new_check(n, io->transfer, p) < 0
+    return image_io_find(io, n->temp_name, out, p) < 0 || image_new_check(n, io->transfer, p) < 0
                ? -1
-               : image_io_take_pen(io, *out, p);
+               : image_io_take_lease(io, *out, p);
 }
 
 int image_new_finish(const struct image_new *n, const struct transfer *t, struct problem *p)
 {
     if (image_new_check(n, t, p) < 0)
         return -1;
-    if (image_new_rename(t, n->unready, n->name, p) == 0)
+    if (image_new_rename(t, n->temp_name, n->name, p) == 0)
         return 0;
-    problem_why(p, "the data is complete, but image %s could not be renamed", n->unready);
-    problem_action(p, "skerry image rename %s %s", n->unready, n->name);
+    problem_why(p, "the data is complete, but image %s could not be renamed", n->temp_name);
+    problem_action(p, "skerry image rename %s %s", n->temp_name, n->name);
     return -1;
 }
 
@@ -153,7 +158,7 @@ int image_new_snapshot(const struct transfer *t, const char *image, const char *
     return result;
 }
 
-/* An image cannot be deleted while it has some. */
+/* Deletes the image's snapshots, since an image that has snapshots cannot be deleted. */
 static void drop_snapshots(const struct image_new *n, const struct transfer *t)
 {
     char path[600];
@@ -165,7 +170,7 @@ static void drop_snapshots(const struct image_new *n, const struct transfer *t)
         return;
     json_array_foreach(all, i, row)
     {
-        if (strcmp(api_text_of(row, "image"), n->unready) != 0)
+        if (strcmp(api_text_of(row, "image"), n->temp_name) != 0)
             continue;
         api_path(path, sizeof(path), "snapshots", api_text_of(row, "name"));
         if (api_request(&t->target, "DELETE", path, NULL, &reply, &ignored) == 0)
@@ -180,15 +185,15 @@ bool image_new_drop(const struct image_new *n, const struct transfer *t, struct 
     json_t *reply = NULL;
     struct problem ignored = {0};
 
-    if (is_anothers(n, t))
+    if (was_replaced(n, t))
         return true;
     drop_snapshots(n, t);
-    api_path(path, sizeof(path), "images", n->unready);
-    strncat(path, "/now", sizeof(path) - strlen(path) - 1); /* nobody wants it back */
+    api_path(path, sizeof(path), "images", n->temp_name);
+    strncat(path, "/now", sizeof(path) - strlen(path) - 1); /* bypasses the trash */
     const bool is_gone = api_request(&t->target, "DELETE", path, NULL, &reply, &ignored) == 0;
     if (!is_gone) {
-        problem_why(p, "the partial data remains as image %s", n->unready);
-        problem_action(p, "skerry image delete %s --yes", n->unready);
+        problem_why(p, "the partial data remains as image %s", n->temp_name);
+        problem_action(p, "skerry image delete %s --yes", n->temp_name);
     }
     json_decref(reply);
     return is_gone;

@@ -1,3 +1,6 @@
+/* Reads an image in order: asks the OSDs which extents have data or have changed, and reads only
+ * those, through a ring of pieces. image_io.h declares these functions. */
+
 #include <stdlib.h>
 
 #include "base/pool.h"
@@ -19,7 +22,8 @@ static int read_run(struct image_ring *r, const struct client_extent *run, struc
     return 0;
 }
 
-/* Grains that are partly zeros are read. Each grain comes once, whatever runs it is a part of. */
+/* Reads a run, rounded outwards to multiples of r->grain. A grain that is only partly a hole is
+ * read as data. Each grain is passed on once, even if several runs touch it. */
 static int read_grains(struct image_ring *r, const struct client_extent *run, struct problem *p)
 {
     const uint64_t grain = r->grain, size = client_handle_size(r->handle);
@@ -45,11 +49,11 @@ static int read_grains(struct image_ring *r, const struct client_extent *run, st
     return 0;
 }
 
-/* What is there from `at` on, and what has changed? `left`: to the end that the image had when we
- * began. The caller frees the buffer. */
-static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint64_t at,
-               uint64_t left, bool only_changed, uint32_t since, struct client_op *op,
-               struct problem *p)
+/* Asks the OSDs which extents from `at` on have data, and which have changed. `left` is the
+ * distance to the end of the caller's range. The caller frees op->buf. */
+static int query_extents(struct image_io *io, struct client_handle *h, uint64_t file, uint64_t at,
+                         uint64_t left, bool only_changed, uint32_t since, struct client_op *op,
+                         struct problem *p)
 {
     *op = (struct client_op){
         .kind = CLIENT_EXTENTS,
@@ -100,7 +104,8 @@ int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool o
     int result = 0;
 
     for (uint64_t at = offset; at < end && result == 0; at += op.len) {
-        result = ask(r->io, r->handle, r->file, at, end - at, only_changed, since, &op, p);
+        result =
+            query_extents(r->io, r->handle, r->file, at, end - at, only_changed, since, &op, p);
         if (result == 0)
             result = read_range(r, &op, only_changed, p);
         free(op.buf);
@@ -130,7 +135,7 @@ int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t sin
 
     *out = false;
     for (uint64_t at = 0; at < size && result == 0 && !*out; at += op.len) {
-        result = ask(io, h, 0, at, size - at, true, since, &op, p);
+        result = query_extents(io, h, 0, at, size - at, true, since, &op, p);
         *out = result == 0 && range_has_changed(&op);
         free(op.buf);
     }
@@ -161,7 +166,7 @@ int image_digest_snapshot(struct image_ring *r, struct image_io *io,
     r->arg = out;
     io->what = "checksummed";
     const int result = image_read(r, false, 0, p);
-    /* The figures of the transfer itself leave this out. */
+    /* The checksum pass does not count in the transfer's figures. */
     io->what = what;
     io->moved = moved;
     io->begun_ns = loop_now(io->loop);

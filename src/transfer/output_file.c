@@ -60,7 +60,8 @@ int output_file_write(struct output_file *f, const void *data, uint64_t len, str
 
 /* ---- Opening and closing ---- */
 
-/* write() returns when a pipe is full. Others may share ours, so we open it once more for that. */
+/* Writes to a full pipe must not block. Other processes may share stdout's flags, so a pipe is
+ * reopened with O_NONBLOCK. */
 static int open_standard_output(struct output_file *f, struct problem *p)
 {
     struct stat st;
@@ -91,7 +92,8 @@ static int check_empty(const struct output_file *f, struct problem *p)
     return -1;
 }
 
-/* So that a device that is too small keeps what it has. */
+/* Checks a block device before the first write, so that one that is too small or not empty keeps
+ * its data. */
 static int check_device(struct output_file *f, struct problem *p)
 {
     const off_t size = lseek(f->file, 0, SEEK_END);
@@ -106,7 +108,8 @@ static int check_device(struct output_file *f, struct problem *p)
     return -1;
 }
 
-/* A file that is there is not overwritten, but a device or a named pipe may be what is meant. */
+/* Opens the output. An existing regular file is never overwritten, but an existing device or named
+ * pipe is a valid destination. */
 static int open_file(struct output_file *f, struct problem *p)
 {
     struct stat st;
@@ -114,7 +117,7 @@ static int open_file(struct output_file *f, struct problem *p)
     if (f->path == NULL)
         return open_standard_output(f, p);
     if (stat(f->path, &st) != 0 || S_ISREG(st.st_mode)) {
-        f->file = unready_create(&f->unready, f->path, p);
+        f->file = partial_file_create(&f->partial, f->path, p);
         return f->file < 0 ? -1 : 0;
     }
     f->file = open(f->path, O_WRONLY | O_CLOEXEC | (S_ISBLK(st.st_mode) ? O_EXCL : 0));
@@ -166,10 +169,10 @@ int output_file_close(struct output_file *f, struct problem *p)
         return write_problem(f, p);
     if (f->path != NULL && close(f->file) != 0)
         return write_problem(f, p);
-    if (!f->unready.is_made)
+    if (!f->partial.is_made)
         return 0;
-    if (unready_finish(&f->unready, p) < 0)
+    if (partial_file_finish(&f->partial, p) < 0)
         return -1;
-    manifest_remove_sidecar(f->path); /* of an earlier file of this name */
+    manifest_remove_sidecar(f->path); /* left by an earlier file of this name */
     return 0;
 }

@@ -1,3 +1,7 @@
+/* The command `skerry pool convert`: checks that the pool can be converted and that the disks have
+ * enough space, begins or cancels the conversion, and moves the images one by one
+ * (pool_convert_image.c). */
+
 #include "transfer/pool_convert.h"
 
 #include <inttypes.h>
@@ -17,10 +21,10 @@
 #include "meta/map/map_backup.h"
 
 enum {
-    FORM_MAX = 32,
-    TAKE_OVER_MS = 3500, /* until the leader has ended its own run */
-    ROOM_WAIT_MS = 1000,
-    ROOM_WAITS = 5, /* until the disks have told of what was deleted a moment ago */
+    SCHEME_MAX = 32,
+    TAKE_OVER_MS = 3500, /* the time for the leader to stop its background run */
+    SPACE_WAIT_MS = 1000,
+    SPACE_WAITS = 5, /* enough for the OSDs to report space that was just freed */
 };
 
 struct job {
@@ -28,23 +32,23 @@ struct job {
     const struct transfer *transfer;
     const struct convert_options *options;
     const char *name;
-    struct meta_command wanted; /* META_CONVERT_BEGIN */
+    struct meta_command wanted; /* the META_CONVERT_BEGIN that the options describe */
     bool cancels, resumes, flattens, is_under_way;
-    bool is_left_to_cluster;  /* by us */
-    struct map_pool from, to; /* `to` only if it is under way */
-    json_t *images;           /* as the API listed them when we began */
+    bool is_handed_over;      /* this call has handed the conversion to the cluster */
+    struct map_pool from, to; /* `to` is set only if is_under_way */
+    json_t *images;           /* the API's list of images when this call began */
     uint32_t moved, left;
-    bool is_planned; /* by us */
-    uint64_t needs;  /* … and so much more room on the disks, at most */
-    bool has_client; /* with a map */
-    bool is_held_up; /* by more than clients; first_left says it */
-    bool lacks_room; /* for one image, although we have waited */
+    bool is_planned;  /* this call has planned the conversion */
+    uint64_t needs;   /* the most extra disk space that the plan needs, in bytes */
+    bool has_client;  /* the client is open, and has a map */
+    bool is_held_up;  /* an error, not just a client, keeps an image back; see first_left */
+    bool lacks_space; /* a wait for space has failed, so the next image does not wait */
     char first_left[PROBLEM_TEXT_MAX];
 };
 
-static void say(const struct job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void print(const struct job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-static void say(const struct job *j, const char *fmt, ...)
+static void print(const struct job *j, const char *fmt, ...)
 {
     va_list args;
 
@@ -56,20 +60,20 @@ static void say(const struct job *j, const char *fmt, ...)
     fflush(stdout);
 }
 
-static void option_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+static void option_of(uint32_t data_shards, uint32_t replicas, char dst[SCHEME_MAX])
 {
     if (data_shards != 0)
-        snprintf(dst, FORM_MAX, "--ec %u+%u", data_shards, replicas - data_shards);
+        snprintf(dst, SCHEME_MAX, "--ec %u+%u", data_shards, replicas - data_shards);
     else
-        snprintf(dst, FORM_MAX, "--replicas %u", replicas);
+        snprintf(dst, SCHEME_MAX, "--replicas %u", replicas);
 }
 
-static void form_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+static void scheme_of(uint32_t data_shards, uint32_t replicas, char dst[SCHEME_MAX])
 {
     if (data_shards != 0)
-        snprintf(dst, FORM_MAX, "erasure coding %u+%u", data_shards, replicas - data_shards);
+        snprintf(dst, SCHEME_MAX, "erasure coding %u+%u", data_shards, replicas - data_shards);
     else
-        snprintf(dst, FORM_MAX, "%u %s", COUNTED(replicas, "replica"));
+        snprintf(dst, SCHEME_MAX, "%u %s", COUNTED(replicas, "replica"));
 }
 
 static bool is_as_wanted(const struct job *j, const struct map_pool *pool)
@@ -77,7 +81,7 @@ static bool is_as_wanted(const struct job *j, const struct map_pool *pool)
     return pool->data_shards == j->wanted.data_shards && pool->replicas == j->wanted.replicas;
 }
 
-/* ---- What is asked for ---- */
+/* ---- The options ---- */
 
 static int take_options(struct job *j, struct problem *p)
 {
@@ -117,7 +121,7 @@ static int find_pools(struct job *j, struct problem *p)
     }
     const struct map_pool *from = named->converts_from ? map_pool(m, named->converts_from) : named;
     j->from = *from;
-    if (from->run_shift != 0) /* it was chosen for the disks */
+    if (from->run_shift != 0) /* keep a large object size, which was chosen for the disks */
         j->wanted.object_size = map_pool_run_size(from);
     j->is_under_way = from->converts_to != 0;
     if (!j->is_under_way)
@@ -142,7 +146,7 @@ static uint64_t lowest_layer(const struct map *m, const struct map_image *i)
     return layer;
 }
 
-/* An older image that this one shares data with; NULL: there is none. */
+/* Returns an older image with which `i` shares data, or NULL. */
 static const struct map_image *shares_with(const struct map *m, const struct map_image *i)
 {
     for (const struct map_image *o = m->images; i->root != i->id && o < i; o++) {
@@ -161,7 +165,7 @@ static int check_image(const struct job *j, const struct map_image *i, struct pr
 
     if (t != NULL && t->is_hidden) {
         if (map_layer_below(m, store_layer(i->root, i->head)) == 0)
-            return 0; /* it has no snapshots, and goes when its last clone has moved */
+            return 0; /* it has no snapshots, and is freed once its last clone has moved */
         problem_set(p, PROBLEM_SAFETY, "has_trash",
                     "the pool has kept snapshots of %s, which was deleted", t->name);
         problem_why(p, "kept snapshots are not converted, and would be lost");
@@ -185,7 +189,8 @@ static int check_image(const struct job *j, const struct map_image *i, struct pr
     return -1;
 }
 
-/* root: only those that may share data with that image; 0: all. */
+/* Checks that the pool's images can be converted: all of them if `root` is 0, else only those that
+ * may share data with that image. */
 static int check_images(const struct job *j, uint64_t root, struct problem *p)
 {
     const struct map *m = convert_map(&j->k);
@@ -197,7 +202,8 @@ static int check_images(const struct job *j, uint64_t root, struct problem *p)
     return 0;
 }
 
-/* The state refuses this too, but only once there is a plan, and never in a dry run. */
+/* Refuses a pool with unpublished data of a restore or a standby. The cluster state refuses that
+ * too, but only after the plan was printed, and never in a dry run. */
 static int check_no_restore(const struct job *j, struct problem *p)
 {
     const struct map *m = convert_map(&j->k);
@@ -225,9 +231,10 @@ static int check_no_restore(const struct job *j, struct problem *p)
     return 0;
 }
 
-/* ---- Room ---- */
+/* ---- Space ---- */
 
-/* With its snapshots, without copies. 0: not known. */
+/* Returns the image's figure `key` from the API's list, or 0 if it is unknown. The bytes include
+ * snapshots, but not redundancy. */
 static uint64_t bytes_of(const struct job *j, const char *image, const char *key)
 {
     const json_t *row;
@@ -243,11 +250,13 @@ static uint64_t bytes_of(const struct job *j, const char *image, const char *key
 
 struct plan {
     uint32_t images, volumes, in_use;
-    uint64_t data;  /* of all images */
-    uint64_t twice; /* … that has to be in the new pool beside what the old one takes now */
+    uint64_t data; /* the bytes of all images and volumes */
+    /* The part of `data` that the new pool needs beyond the old pool's current space. */
+    uint64_t twice;
 };
 
-/* Of all its volumes together: what the pool has beside its images. */
+/* Computes the bytes of all the pool's volumes together: what the pool stores besides its
+ * images. */
 static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p)
 {
     char path[600];
@@ -272,7 +281,8 @@ static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p
     return 0;
 }
 
-/* An image frees its room when it has moved; those that are in use do not, and clones not what they share. */
+/* Estimates how much data is stored twice at the peak. An image frees its old space when it has
+ * moved. Images that are in use cannot move, and clones do not free the data that they share. */
 static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
 {
     const struct map *m = convert_map(&j->k);
@@ -283,7 +293,7 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
     uint64_t largest = 0, of_volumes = 0;
     json_t *clients;
 
-    if (convert_ask_clients(j->transfer, &clients, p) < 0)
+    if (convert_query_clients(j->transfer, &clients, p) < 0)
         return -1;
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
         plan->volumes += i->pool == j->from.id && i->volume != 0;
@@ -308,8 +318,10 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
     return 0;
 }
 
-/* What the pool's disks can take, if no failure domain gets more than `share`; and in how many. */
-static uint64_t room_for(const struct job *j, const json_t *osds, uint64_t share, uint32_t *domains)
+/* Returns the free bytes on the pool's OSDs, counting at most `share` in each failure domain. Sets
+ * *domains to the number of domains with a usable OSD. */
+static uint64_t usable_space(const struct job *j, const json_t *osds, uint64_t share,
+                             uint32_t *domains)
 {
     const struct map *m = convert_map(&j->k);
     const bool by_osd = j->from.domain == MAP_DOMAIN_OSD;
@@ -319,7 +331,7 @@ static uint64_t room_for(const struct job *j, const json_t *osds, uint64_t share
         uint64_t left;
         bool has_disk;
     } *of = mem_zalloc((count + 1) * sizeof(*of));
-    uint64_t room = 0;
+    uint64_t space = 0;
     const json_t *row;
     size_t n;
 
@@ -336,15 +348,15 @@ static uint64_t room_for(const struct job *j, const json_t *osds, uint64_t share
     }
     *domains = 0;
     for (uint32_t i = 0; i < count; i++) {
-        room += of[i].left < share ? of[i].left : share;
+        space += of[i].left < share ? of[i].left : share;
         *domains += of[i].has_disk;
     }
     free(of);
     free(places);
-    return room;
+    return space;
 }
 
-static int check_room(struct job *j, const struct plan *plan, struct problem *p)
+static int check_space(struct job *j, const struct plan *plan, struct problem *p)
 {
     const uint64_t share = plan->twice / (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
     uint32_t domains;
@@ -353,12 +365,12 @@ static int check_room(struct job *j, const struct plan *plan, struct problem *p)
 
     if (api_request(&j->transfer->target, "GET", "osds", NULL, &osds, p) < 0)
         return -1;
-    const uint64_t room = room_for(j, osds, share, &domains);
+    const uint64_t space = usable_space(j, osds, share, &domains);
     json_decref(osds);
     j->is_planned = true;
     j->needs = share * j->wanted.replicas;
     size_to_str(j->needs, need, sizeof(need));
-    size_to_str(room, there, sizeof(there));
+    size_to_str(space, there, sizeof(there));
     if (domains < j->wanted.replicas) {
         problem_set(p, PROBLEM_FAILED, "too_few_hosts",
                     "%u failure domains with a disk that is up are needed, and the pool has %u",
@@ -367,7 +379,7 @@ static int check_room(struct job *j, const struct plan *plan, struct problem *p)
                           "shards or replicas");
         return -1;
     }
-    if (room >= j->needs)
+    if (space >= j->needs)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_room",
                 "the conversion needs %s on the pool's disks, and they can take %s", need, there);
@@ -377,15 +389,16 @@ static int check_room(struct job *j, const struct plan *plan, struct problem *p)
     return -1;
 }
 
-/* What the last image has left may not be free yet. */
-static int await_room(struct job *j, const char *image, bool is_volume, struct problem *p)
+/* Waits until the new pool has space for the image. The space of the image that moved last may not
+ * be free yet. */
+static int await_space(struct job *j, const char *image, bool is_volume, struct problem *p)
 {
     uint64_t need = bytes_of(j, image, "used_bytes");
     char path[600];
     json_t *pool;
 
     api_path(path, sizeof(path), "pools", j->to.name);
-    for (uint32_t waits = 0; waits < ROOM_WAITS; waits++) {
+    for (uint32_t waits = 0; waits < SPACE_WAITS; waits++) {
         if ((is_volume && used_by_volumes(j, &need, p) < 0) ||
             api_request(&j->transfer->target, "GET", path, NULL, &pool, p) < 0)
             return -1;
@@ -395,12 +408,12 @@ static int await_room(struct job *j, const char *image, bool is_volume, struct p
         json_decref(pool);
         if (fits)
             return 0;
-        if (j->lacks_room)
+        if (j->lacks_space)
             break;
-        if (image_io_rest(&j->k.io, ROOM_WAIT_MS, p) < 0)
+        if (image_io_rest(&j->k.io, SPACE_WAIT_MS, p) < 0)
             return -1;
     }
-    j->lacks_room = true;
+    j->lacks_space = true;
     problem_set(p, PROBLEM_FAILED, "no_room", "pool %s has no space for %s", j->to.name, image);
     problem_action(p, "see skerry df; free some space, and run the command again");
     return -1;
@@ -410,7 +423,7 @@ static int await_room(struct job *j, const char *image, bool is_volume, struct p
 
 static int begin(struct job *j, struct problem *p)
 {
-    char data[32], need[32], before[FORM_MAX], after[FORM_MAX];
+    char data[32], need[32], before[SCHEME_MAX], after[SCHEME_MAX];
     struct plan plan = {0};
 
     if (j->from.data_shards == 0 && j->wanted.data_shards == 0) {
@@ -418,26 +431,26 @@ static int begin(struct job *j, struct problem *p)
         problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
         return -1;
     }
-    if (check_no_restore(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_room(j, &plan, p) < 0 ||
+    if (check_no_restore(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_space(j, &plan, p) < 0 ||
         check_images(j, 0, p) < 0)
         return -1;
     size_to_str(plan.data, data, sizeof(data));
     size_to_str(j->needs, need, sizeof(need));
-    form_of(j->from.data_shards, j->from.replicas, before);
-    form_of(j->wanted.data_shards, j->wanted.replicas, after);
-    say(j, "Pool %s changes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
-        before, after, plan.images, plan.volumes, data);
-    say(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
-        j->name);
-    say(j, "That needs up to %s more on the disks.\n", need);
+    scheme_of(j->from.data_shards, j->from.replicas, before);
+    scheme_of(j->wanted.data_shards, j->wanted.replicas, after);
+    print(j, "Pool %s changes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
+          before, after, plan.images, plan.volumes, data);
+    print(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
+          j->name);
+    print(j, "That needs up to %s more on the disks.\n", need);
     if (plan.in_use > 0)
-        say(j, "In use: %u. These are copied now, and move once nobody may write to them.\n",
-            plan.in_use);
+        print(j, "In use: %u. These are copied now, and move once nobody may write to them.\n",
+              plan.in_use);
     if (plan.volumes > 0)
-        say(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
-    say(j, "Failure domains that may be lost at once: %u now, %u afterwards.\n",
-        j->from.replicas - map_pool_parts(&j->from),
-        j->wanted.replicas - (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1));
+        print(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
+    print(j, "Failure domains that may be lost at once: %u now, %u afterwards.\n",
+          j->from.replicas - map_pool_parts(&j->from),
+          j->wanted.replicas - (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1));
     if (j->options->is_dry)
         return 0;
     j->wanted.pool = j->from.id;
@@ -450,7 +463,8 @@ static int begin(struct job *j, struct problem *p)
     return -1;
 }
 
-/* The one after `last`, of the clones or of the others; NULL: there is none. */
+/* Returns the next image to move after the ID `last`, or NULL. `is_clone` selects either the clones
+ * or the other images. */
 static const struct map_image *next_image(const struct job *j, bool is_clone, uint64_t last)
 {
     const struct map *m = convert_map(&j->k);
@@ -470,8 +484,9 @@ static bool has_copy(const struct map *m, const struct map_image *i)
     return note != NULL && note->copy != 0;
 }
 
-/* What volumes need is known only of all together, so of them any copy counts. */
-static bool has_taken_room(const struct map *m, const struct map_image *image)
+/* Returns true if the image already has a copy in the new pool, so its space was checked before.
+ * Only the total size of all volumes is known, so for a volume the copy of any volume counts. */
+static bool has_taken_space(const struct map *m, const struct map_image *image)
 {
     if (image->volume == 0)
         return has_copy(m, image);
@@ -482,7 +497,7 @@ static bool has_taken_room(const struct map *m, const struct map_image *image)
     return false;
 }
 
-/* A clone that has stayed needs this original. */
+/* Returns true if a clone that has not moved still needs this original. */
 static bool is_needed(const struct map *m, const struct map_image *i)
 {
     for (const struct map_image *o = i + 1; i->root == i->id && o < m->images + m->images_count;
@@ -512,35 +527,35 @@ static void close_client(struct job *j)
     image_ring_close(&j->k.pages);
 }
 
-/* The problem ends nothing: its image stays for now. */
-static void leave_behind(struct job *j, struct problem *p)
+/* Counts the current image as not moved, and clears the problem, so that the run continues. */
+static void skip_image(struct job *j, struct problem *p)
 {
     j->is_held_up = true;
     j->left++;
     *p = (struct problem){0};
 }
 
-/* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
-static bool go_round(struct job *j, struct problem *p)
+/* In a background run, skips an image that is refused or does not fit: an operator may take days to
+ * remove the obstacle. Returns false if the run must end instead. */
+static bool skip_if_blocked(struct job *j, struct problem *p)
 {
     if (!j->k.is_unattended || (p->kind != PROBLEM_SAFETY && strcmp(p->code, "no_room") != 0))
         return false;
     if (!j->is_held_up)
         snprintf(j->first_left, sizeof(j->first_left), "this: %.260s", p->message);
-    leave_behind(j, p);
+    skip_image(j, p);
     return true;
 }
 
-/*
- * The same for an image that cannot be read. Not after other errors: the next image would meet them too, and keep
- * a snapshot. Requests are still under way, which a new client does not have.
- */
-static bool go_round_unreadable(struct job *j, const char *image, struct problem *p)
+/* In a background run, skips an image that cannot be read. Other errors end the run (false),
+ * because the next image would meet them too, and be left with a snapshot. The client is reopened
+ * to get rid of the requests that are still in flight. */
+static bool skip_if_unreadable(struct job *j, const char *image, struct problem *p)
 {
     if (!j->k.is_unattended || strcmp(p->code, "read_failed") != 0)
         return false;
     snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, p->message);
-    leave_behind(j, p);
+    skip_image(j, p);
     close_client(j);
     return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0 &&
            convert_thaw_all(&j->k, j->from.id, p) == 0;
@@ -554,28 +569,28 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
     for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
         id = i->id;
         if (j->k.is_unattended && j->left > 0 && is_needed(convert_map(&j->k), i))
-            continue; /* it would be frozen in vain, and its copy take the clone's room */
+            continue; /* it would be frozen in vain, and its copy would take the clone's space */
         map_subject(convert_map(&j->k), i, name);
-        if (check_images(j, i->root, p) < 0 || (!has_taken_room(convert_map(&j->k), i) &&
-                                                await_room(j, name, i->volume != 0, p) < 0)) {
-            if (!go_round(j, p))
+        if (check_images(j, i->root, p) < 0 || (!has_taken_space(convert_map(&j->k), i) &&
+                                                await_space(j, name, i->volume != 0, p) < 0)) {
+            if (!skip_if_blocked(j, p))
                 return -1;
             continue;
         }
-        say(j, "Copying %s.\n", name);
+        print(j, "Copying %s.\n", name);
         const int result = convert_image(&j->k, id, p);
-        if (result < 0 && !go_round_unreadable(j, name, p))
+        if (result < 0 && !skip_if_unreadable(j, name, p))
             return -1;
         if (result < 0)
             continue;
         if (result > 0 && j->left++ == 0)
             snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", name, j->k.why_left);
         j->moved += result == 0;
-        j->lacks_room = j->lacks_room && result != 0;
+        j->lacks_space = j->lacks_space && result != 0;
         if (result == 0)
-            say(j, "  it has moved\n");
+            print(j, "  it has moved\n");
         else
-            say(j, "  it is copied, and stays for now: %s\n", j->k.why_left);
+            print(j, "  it is copied, and stays for now: %s\n", j->k.why_left);
     }
     return image_io_look(&j->k.io, p);
 }
@@ -585,7 +600,8 @@ static bool is_in_background(const struct job *j)
     return convert_background_of(convert_map(&j->k), &j->from) != NULL;
 }
 
-/* What is left of the setting if we die in between does no harm. */
+/* Ends or cancels the conversion, and then deletes its background setting. A crash in between
+ * leaves that setting behind, which is harmless. */
 static int end(struct job *j, bool gives_up, struct problem *p)
 {
     const struct meta_command command = {
@@ -598,27 +614,29 @@ static int end(struct job *j, bool gives_up, struct problem *p)
     return find_pools(j, p);
 }
 
-/* An image cannot go while a clone needs it. */
-static int go_on(struct job *j, struct problem *p)
+/* Hands the conversion to the cluster, or moves the remaining images and ends it. Clones move
+ * first, because an original cannot be deleted while a clone needs it. */
+static int continue_conversion(struct job *j, struct problem *p)
 {
     const struct map_setting *order = convert_background_of(convert_map(&j->k), &j->from);
 
     j->flattens = j->flattens || (order != NULL && order->value[0] == CONVERT_BACKGROUND_FLATTEN);
-    j->is_left_to_cluster = j->options->is_background;
-    if (j->is_left_to_cluster)
+    j->is_handed_over = j->options->is_background;
+    if (j->is_handed_over)
         return check_images(j, 0, p) < 0
                    ? -1
                    : convert_background_begin(&j->k, &j->from, j->flattens, p);
     if (!j->k.is_unattended && order != NULL) {
-        if (check_images(j, 0, p) < 0) /* the cluster keeps it then */
+        if (check_images(j, 0, p) < 0) /* on an error, the cluster keeps the conversion */
             return -1;
-        say(j, "The cluster leaves the conversion to this command. --background gives it back.\n");
+        print(j,
+              "The cluster leaves the conversion to this command. --background gives it back.\n");
         if (convert_background_end(&j->k, &j->from, p) < 0 ||
             image_io_rest(&j->k.io, TAKE_OVER_MS, p) < 0 || image_io_look(&j->k.io, p) < 0)
             return -1;
     }
     if (convert_thaw_all(&j->k, j->from.id, p) < 0 ||
-        (check_images(j, 0, p) < 0 && !go_round(j, p)) || move_images(j, true, p) < 0 ||
+        (check_images(j, 0, p) < 0 && !skip_if_blocked(j, p)) || move_images(j, true, p) < 0 ||
         move_images(j, false, p) < 0)
         return -1;
     if (j->left == 0)
@@ -633,20 +651,20 @@ static int go_on(struct job *j, struct problem *p)
 static int cancel(struct job *j, struct problem *p)
 {
     if (!j->is_under_way) {
-        say(j, "No conversion is under way.\n");
+        print(j, "No conversion is under way.\n");
         return 0;
     }
     if (convert_goes_forward(&j->from, &j->to) && end(j, true, p) < 0)
         return -1;
     if (!j->is_under_way)
         return 0;
-    say(j, "The images that have moved to pool %s move back.\n", j->from.name);
-    return go_on(j, p);
+    print(j, "The images that have moved to pool %s move back.\n", j->from.name);
+    return continue_conversion(j, p);
 }
 
 static int refuse_other(const struct job *j, struct problem *p)
 {
-    char option[FORM_MAX];
+    char option[SCHEME_MAX];
 
     option_of(j->to.data_shards, j->to.replicas, option);
     problem_set(p, PROBLEM_EXISTS, "converting", "another conversion of pool %s is under way",
@@ -656,32 +674,33 @@ static int refuse_other(const struct job *j, struct problem *p)
     return -1;
 }
 
-static int say_what_is_left(struct job *j, struct problem *p)
+static int print_remaining(struct job *j, struct problem *p)
 {
     char name[MAP_SUBJECT_MAX], why[PROBLEM_TEXT_MAX];
     json_t *clients;
 
-    if (convert_ask_clients(j->transfer, &clients, p) < 0)
+    if (convert_query_clients(j->transfer, &clients, p) < 0)
         return -1;
     const struct map *m = convert_map(&j->k);
     if (convert_is_unsafe(m, j->from.id))
-        say(j, "Nothing moves while the new pool lacks replicas or shards (see skerry status).\n");
-    say(j, "The conversion is %s. Still to move:\n",
-        convert_goes_forward(&j->from, &j->to) ? "under way" : "being cancelled");
+        print(j,
+              "Nothing moves while the new pool lacks replicas or shards (see skerry status).\n");
+    print(j, "The conversion is %s. Still to move:\n",
+          convert_goes_forward(&j->from, &j->to) ? "under way" : "being cancelled");
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
         if (i->pool != j->from.id || !convert_moves(i))
             continue;
         map_subject(m, i, name);
         if (i->volume == 0 && image_is_in_use(m, i, SESSION_THREAT_MOVE, clients, why))
-            say(j, "  %s: %s\n", name, why);
+            print(j, "  %s: %s\n", name, why);
         else
-            say(j, "  %s\n", name);
+            print(j, "  %s\n", name);
     }
     json_decref(clients);
     return 0;
 }
 
-static int say_what_goes_back(const struct job *j)
+static int print_cancel_plan(const struct job *j)
 {
     const struct map *m = convert_map(&j->k);
     const struct map_pool *left = convert_goes_forward(&j->from, &j->to) ? &j->to : &j->from;
@@ -689,25 +708,25 @@ static int say_what_goes_back(const struct job *j)
 
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++)
         count += j->is_under_way && i->pool == left->id && convert_moves(i);
-    say(j, "Images and volumes that would move back: %u.\n", count);
+    print(j, "Images and volumes that would move back: %u.\n", count);
     return 0;
 }
 
 static int resume(struct job *j, bool is_dry, struct problem *p)
 {
     if (!j->is_under_way) {
-        say(j, "No conversion is under way.\n");
+        print(j, "No conversion is under way.\n");
         return 0;
     }
     j->flattens = j->flattens || !convert_goes_forward(&j->from, &j->to);
     if (is_dry)
-        return say_what_is_left(j, p);
+        return print_remaining(j, p);
     if (!j->k.is_unattended)
-        return go_on(j, p);
-    if (!is_in_background(j) || go_on(j, p) == 0)
+        return continue_conversion(j, p);
+    if (!is_in_background(j) || continue_conversion(j, p) == 0)
         return 0;
     if (j->has_client)
-        convert_background_tell(&j->k, &j->from, p);
+        convert_background_record_error(&j->k, &j->from, p);
     return -1;
 }
 
@@ -721,20 +740,20 @@ static int run(struct job *j, struct problem *p)
         return problem_before_upgrade(p);
     const bool is_dry = j->options->is_dry;
     if (j->cancels)
-        return is_dry ? say_what_goes_back(j) : cancel(j, p);
+        return is_dry ? print_cancel_plan(j) : cancel(j, p);
     if (j->resumes)
         return resume(j, is_dry, p);
     if (j->is_under_way && (!convert_goes_forward(&j->from, &j->to) || !is_as_wanted(j, &j->to)))
         return refuse_other(j, p);
     if (j->is_under_way && is_dry)
-        return say_what_is_left(j, p);
+        return print_remaining(j, p);
     if (!j->is_under_way && is_as_wanted(j, &j->from))
-        say(j, "There is nothing to convert.\n");
+        print(j, "There is nothing to convert.\n");
     else if (!j->is_under_way && begin(j, p) < 0)
         return -1;
-    if (j->is_under_way && go_on(j, p) < 0)
+    if (j->is_under_way && continue_conversion(j, p) < 0)
         return -1;
-    return is_dry || j->is_left_to_cluster || is_as_wanted(j, &j->from)
+    return is_dry || j->is_handed_over || is_as_wanted(j, &j->from)
                ? 0
                : problem_set(p, PROBLEM_FAILED, "given_up",
                              "another command has cancelled the conversion");
@@ -742,7 +761,7 @@ static int run(struct job *j, struct problem *p)
 
 static int convert(struct job *j, struct problem *p)
 {
-    char form[FORM_MAX];
+    char scheme[SCHEME_MAX];
 
     if (take_options(j, p) < 0)
         return -1;
@@ -753,13 +772,13 @@ static int convert(struct job *j, struct problem *p)
         problem_action(p, "run the command again: it resumes where it stopped");
     if (result < 0)
         return -1;
-    form_of(j->from.data_shards, j->from.replicas, form);
+    scheme_of(j->from.data_shards, j->from.replicas, scheme);
     if (j->options->is_dry)
-        say(j, "Nothing was changed.\n");
-    else if (j->is_left_to_cluster)
-        say(j, "The conversion continues in the background. skerry jobs shows its progress.\n");
+        print(j, "Nothing was changed.\n");
+    else if (j->is_handed_over)
+        print(j, "The conversion continues in the background. skerry jobs shows its progress.\n");
     else
-        say(j, "Pool %s %s uses %s.\n", j->name, j->cancels ? "still" : "now", form);
+        print(j, "Pool %s %s uses %s.\n", j->name, j->cancels ? "still" : "now", scheme);
     return 0;
 }
 
@@ -773,7 +792,7 @@ int pool_convert(const struct transfer *t, const struct convert_options *options
     j->name = t->from;
     const int result = convert(j, p);
     *out = (struct convert_result){.moved = j->moved,
-                                   .is_background = j->is_left_to_cluster,
+                                   .is_background = j->is_handed_over,
                                    .is_planned = j->is_planned,
                                    .needs = j->needs};
     free(j);

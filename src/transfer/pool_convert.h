@@ -1,9 +1,13 @@
 /*
- * pool convert. The rules, and all that is remembered, are the state's (meta/apply/apply_convert.c).
+ * `skerry pool convert` moves a pool's images and volumes to a new pool with another redundancy
+ * scheme. Each image gets a hidden *copy* in the new pool, which is filled snapshot by snapshot and
+ * then replaces the image. The cluster state stores all progress and enforces the rules, V1 to V5
+ * in meta/apply/apply_convert.c, so the command may die at any time.
  *
- *   pool_convert.c        the command: what it refuses, what it says, and which image is next
- *   pool_convert_image.c  one image or volume: its copy is filled, and takes its place
- *   pool_convert_background.c  the setting that leaves a conversion to the cluster
+ *   pool_convert.c             the command: its checks, its output, and the order of the images
+ *   pool_convert_image.c       fills the copy of one image or volume, and switches to it
+ *   pool_convert_background.c  the setting that hands a conversion to the cluster
+ *   pool_convert_safety.c      whether the new pool is too degraded to take images
  */
 
 #ifndef TRANSFER_POOL_CONVERT_H
@@ -14,14 +18,14 @@
 struct convert {
     struct image_io io;
     struct image_ring from, to, pages;
-    bool is_unattended; /* it will be run again and again */
-    uint64_t image;     /* that is being moved */
+    bool is_unattended; /* this is a background run, which the cluster repeats */
+    uint64_t image;     /* the image that is being moved */
     bool is_volume;
-    uint32_t object_size; /* of its pool */
-    uint64_t ticket;      /* of its copy (meta/convert.h) */
-    uint32_t since;       /* the snapshot that the copy has; 0: none */
-    uint32_t moment;      /* … and the one that it gets; 0: the image itself */
-    uint64_t size;        /* of that moment */
+    uint32_t object_size; /* the object size of the image's old pool */
+    uint64_t ticket;      /* the copy's ID and our epoch of it (meta/convert.h) */
+    uint32_t since;       /* the last snapshot that the copy has in full; 0: none */
+    uint32_t snapshot;    /* the snapshot that is being copied; 0: the image itself */
+    uint64_t size;        /* the size of that snapshot or image */
     char why_left[PROBLEM_TEXT_MAX];
 };
 
@@ -30,25 +34,27 @@ static inline const struct map *convert_map(const struct convert *k)
     return client_map(k->io.way.net.client);
 }
 
-/* Who has, or may have, which image open. */
-int convert_ask_clients(const struct transfer *t, json_t **clients, struct problem *p);
+/* Fetches the list of clients that have, or may have, an image open. The caller frees it. */
+int convert_query_clients(const struct transfer *t, json_t **clients, struct problem *p);
 
-/* The pool that `pool` is converted to lacks copies or shards, and survives less than it, or nothing. */
+/* Returns true if images should not leave `pool` for now: the new pool lacks replicas or shards,
+ * and so survives fewer failures than `pool` does, or none. */
 bool convert_is_unsafe(const struct map *m, uint32_t pool);
 
-/* 0: it is in the other pool. 1: it is copied, but stays for now, as why_left says. -1 with the
- * problem. */
+/* Moves one image or volume. Returns 0 if it is now in the new pool, 1 if it was copied but cannot
+ * move yet (`why_left` says why), or -1 with the problem. */
 int convert_image(struct convert *k, uint64_t image, struct problem *p);
 
-/* A run that was killed may have left an image read-only. */
+/* Thaws the pool's frozen images: a run that was killed may have left one read-only. */
 int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p);
 
-/* `from`: the pool that images leave. */
+/* These two hand the conversion to the cluster, and take it back. `from` is the pool that the
+ * images leave. */
 int convert_background_begin(struct convert *k, const struct map_pool *from, bool flattens,
                              struct problem *p);
 int convert_background_end(struct convert *k, const struct map_pool *from, struct problem *p);
-/* For `skerry jobs`: this has ended a run. */
-void convert_background_tell(struct convert *k, const struct map_pool *from,
-                             const struct problem *trouble);
+/* Records the error that holds up a background run, for `skerry jobs`. */
+void convert_background_record_error(struct convert *k, const struct map_pool *from,
+                                     const struct problem *error);
 
 #endif /* TRANSFER_POOL_CONVERT_H */

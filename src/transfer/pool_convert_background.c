@@ -1,3 +1,7 @@
+/* Writes the setting that hands a conversion to the cluster. While it exists, the leader's node
+ * runs the conversion (node/jobs.c). Its value holds the --flatten option and the last run's
+ * obstacle (meta/convert.h). */
+
 #include "transfer/pool_convert.h"
 
 #include <stdio.h>
@@ -28,20 +32,21 @@ int convert_background_end(struct convert *k, const struct map_pool *from, struc
     return order_set(k, from, "", "", p);
 }
 
-/* Only in place of what we have seen: somebody may have taken the conversion back. */
-void convert_background_tell(struct convert *k, const struct map_pool *from,
-                             const struct problem *trouble)
+/* The update is a compare-and-set, because a command may have taken the conversion back
+ * meanwhile. */
+void convert_background_record_error(struct convert *k, const struct map_pool *from,
+                                     const struct problem *error)
 {
     const struct map_setting *order = convert_background_of(convert_map(k), from);
     char value[META_NAME_MAX], was[META_NAME_MAX];
-    struct problem not_told;
+    struct problem ignored;
 
-    if (order == NULL || trouble->kind == PROBLEM_INTERRUPTED)
+    if (order == NULL || error->kind == PROBLEM_INTERRUPTED)
         return;
     str_copy(was, sizeof(was), order->value);
     snprintf(value, sizeof(value), "%c%s", was[0],
-             trouble->kind == PROBLEM_PARTIAL ? "" : CONVERT_ERROR_PREFIX);
-    map_setting_append(value, trouble->kind == PROBLEM_PARTIAL ? trouble->why : trouble->message);
+             error->kind == PROBLEM_PARTIAL ? "" : CONVERT_ERROR_PREFIX);
+    map_setting_append(value, error->kind == PROBLEM_PARTIAL ? error->why : error->message);
     if (strcmp(value, was) != 0)
-        order_set(k, from, value, was, &not_told);
+        order_set(k, from, value, was, &ignored);
 }

@@ -1,3 +1,9 @@
+/*
+ * Moves one image or volume to the new pool. Its snapshots are copied first, while clients keep
+ * writing. Then the image is *frozen* (made read-only), the remaining changes are copied, and the
+ * copy replaces it. V3 to V5 are rules of meta/apply/apply_convert.c.
+ */
+
 #include "transfer/pool_convert.h"
 
 #include <errno.h>
@@ -13,7 +19,9 @@
 #include "meta/level.h"
 #include "transfer/volume_read.h"
 
-/* A volume is copied again while that takes longer than its clients are to wait. */
+/* A volume's clients wait during its final copy. So its changes are first copied in up to
+ * ROUNDS_MAX rounds, until one takes less than ROUND_MS. If the last round takes ROUND_MS_MAX or
+ * more, the volume does not move. */
 enum { ROUND_MS = 1000, ROUND_MS_MAX = CONVERT_HOLD_S * 1000 * 2 / 3, ROUNDS_MAX = 8 };
 
 static int changed(struct problem *p)
@@ -23,23 +31,24 @@ static int changed(struct problem *p)
         "the image or a snapshot was deleted meanwhile, or another command is converting it");
 }
 
-static int tell(struct convert *k, struct meta_command command, struct problem *p)
+static int submit(struct convert *k, struct meta_command command, struct problem *p)
 {
     command.image = k->image;
     command.ticket = k->ticket;
     return image_io_command(&k->io, &command, p);
 }
 
-/* ---- Who uses it ---- */
+/* ---- The image's clients ---- */
 
-int convert_ask_clients(const struct transfer *t, json_t **clients, struct problem *p)
+int convert_query_clients(const struct transfer *t, json_t **clients, struct problem *p)
 {
     return api_request(&t->target, "GET", "possible-clients", NULL, clients, p);
 }
 
-/* ---- One moment ---- */
+/* ---- Copying one snapshot ---- */
 
-/* Pieces come in order: once the writes are over, all before the end of this one is there. */
+/* Writes a piece to the copy, and now and then saves the progress. Pieces arrive in order, so once
+ * the writes are drained, the copy is complete up to this piece's end. */
 static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 {
     struct convert *k = arg;
@@ -51,15 +60,15 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 
     if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
         return -1;
-    if (k->moment == 0 || !image_io_note_is_due(&k->io))
+    if (k->snapshot == 0 || !image_io_note_is_due(&k->io))
         return 0;
-    return image_ring_drain(&k->to, p) < 0 ? -1 : tell(k, so_far, p);
+    return image_ring_drain(&k->to, p) < 0 ? -1 : submit(k, so_far, p);
 }
 
-/* The copy is ours, and nothing of an earlier run is on its way to it (V3). */
-static int aim(struct convert *k, struct problem *p)
+/* Takes over the destination image, and fences the writes of earlier runs (V3). */
+static int claim_destination(struct convert *k, struct problem *p)
 {
-    if (tell(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0) {
+    if (submit(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0) {
         if (k->io.call.result.code == -EPERM && convert_map(k)->level < META_LEVEL_S3_RETAINED)
             problem_action(
                 p, "finish the upgrade, since nodes of release 0.3 cannot move such buckets; "
@@ -73,8 +82,9 @@ static int aim(struct convert *k, struct problem *p)
     return 0;
 }
 
-/* Both ends, by one map. `done`: how far an earlier run came. */
-static int open_moment(struct convert *k, uint64_t *done, struct problem *p)
+/* Opens the source and the destination from the same map. Sets *done to how far an earlier run has
+ * copied this snapshot. */
+static int open_handles(struct convert *k, uint64_t *done, struct problem *p)
 {
     struct client *client = k->io.way.net.client;
     const struct map *m = convert_map(k);
@@ -82,10 +92,10 @@ static int open_moment(struct convert *k, uint64_t *done, struct problem *p)
     const struct map_note *note = map_note(m, k->ticket >> 32);
 
     k->since = note != NULL ? note->copy_since : 0;
-    k->moment = note != NULL ? note->copy_moment : 0;
+    k->snapshot = note != NULL ? note->copy_moment : 0;
     *done = note != NULL ? note->copy_done : 0;
     if (i == NULL || copy == NULL || convert_ticket(copy->id, copy->epoch) != k->ticket ||
-        client_moment_open(client, i->id, k->moment, &k->from.handle) != 0 ||
+        client_moment_open(client, i->id, k->snapshot, &k->from.handle) != 0 ||
         client_moment_open(client, copy->id, 0, &k->to.handle) != 0)
         return changed(p);
     k->from.file = k->to.file = 0;
@@ -94,7 +104,7 @@ static int open_moment(struct convert *k, uint64_t *done, struct problem *p)
     return 0;
 }
 
-/* What the copy has of a time when the image was larger. */
+/* Zeroes the copy beyond k->size, where it may have data from a time when the image was larger. */
 static int clear_tail(struct convert *k, struct problem *p)
 {
     const uint64_t end = client_handle_size(k->to.handle);
@@ -107,20 +117,21 @@ static int clear_tail(struct convert *k, struct problem *p)
 
 static int copy_from(struct convert *k, uint64_t done, struct problem *p)
 {
-    const struct volume_moment moment = {k->image, k->moment, k->since};
+    const struct volume_delta delta = {k->image, k->snapshot, k->since};
 
     if (done > 0 && !k->io.transfer->is_quiet)
         printf("  going on at %s %" PRIu64 "\n", k->is_volume ? "file" : "byte",
                k->is_volume ? done >> META_FILE_SHIFT : done);
-    const int result = k->is_volume ? volume_read_from(&k->from, &k->pages, &moment, done, p)
+    const int result = k->is_volume ? volume_read_from(&k->from, &k->pages, &delta, done, p)
                                     : image_read_from(&k->from, done, true, k->since, p);
     return result < 0 || clear_tail(k, p) < 0 ? -1 : image_ring_drain(&k->to, p);
 }
 
-/* Overwriting the block does not help: that is no part of the snapshot, which may be one of ours. */
+/* Adds the snapshot's name to a read error, and returns -1. Overwriting the image's block would not
+ * help, since the snapshot keeps the bad one. The snapshot may be the conversion's own. */
 static int name_unreadable(const struct convert *k, struct problem *p)
 {
-    const struct map_snapshot *t = map_snapshot(convert_map(k), k->moment);
+    const struct map_snapshot *t = map_snapshot(convert_map(k), k->snapshot);
 
     if (t != NULL && problem_has_reason(p, REASON_DATA_UNREADABLE)) {
         const struct problem error = *p;
@@ -132,26 +143,27 @@ static int name_unreadable(const struct convert *k, struct problem *p)
     return -1;
 }
 
-/* The snapshot that is next. If there is none, k->moment is 0: then the image, if it is frozen. */
-static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
+/* Copies the next snapshot. If none is left, k->snapshot becomes 0, and the image itself is copied
+ * if it is frozen. */
+static int copy_next_delta(struct convert *k, bool is_frozen, struct problem *p)
 {
     uint64_t done;
 
-    if (aim(k, p) < 0 || open_moment(k, &done, p) < 0)
+    if (claim_destination(k, p) < 0 || open_handles(k, &done, p) < 0)
         return -1;
-    if ((k->moment != 0 || (is_frozen && RULE(last_copy))) && copy_from(k, done, p) < 0)
+    if ((k->snapshot != 0 || (is_frozen && RULE(last_copy))) && copy_from(k, done, p) < 0)
         return name_unreadable(k, p);
     client_handle_close(k->from.handle);
     client_handle_close(k->to.handle);
-    return k->moment != 0 ? tell(k, (struct meta_command){.kind = META_CONVERT_COPIED}, p) : 0;
+    return k->snapshot != 0 ? submit(k, (struct meta_command){.kind = META_CONVERT_COPIED}, p) : 0;
 }
 
-static int copy_moments(struct convert *k, bool is_frozen, struct problem *p)
+static int copy_deltas(struct convert *k, bool is_frozen, struct problem *p)
 {
     do {
-        if (copy_moment(k, is_frozen, p) < 0)
+        if (copy_next_delta(k, is_frozen, p) < 0)
             return -1;
-    } while (k->moment != 0);
+    } while (k->snapshot != 0);
     return 0;
 }
 
@@ -159,7 +171,7 @@ static int copy_moments(struct convert *k, bool is_frozen, struct problem *p)
 
 static int thaw(struct convert *k, struct problem *p)
 {
-    return tell(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .thaw = true}, p);
+    return submit(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .thaw = true}, p);
 }
 
 int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
@@ -184,7 +196,9 @@ static uint32_t count_own_snapshots(const struct convert *k)
     return count;
 }
 
-/* Clients go on meanwhile. Our older snapshots go when a newer one is copied: so runs that fail take no more. */
+/* Takes a snapshot and copies up to it, while clients keep writing. The conversion's older
+ * snapshots are deleted once a newer one is copied. So if it has several, they are copied first,
+ * and failing runs do not pile up more. */
 static int copy_in_use(struct convert *k, struct problem *p)
 {
     char name[MAP_SUBJECT_MAX], snapshot[META_NAME_MAX];
@@ -195,7 +209,7 @@ static int copy_in_use(struct convert *k, struct problem *p)
         return changed(p);
     k->is_volume = map_image(convert_map(k), k->image)->volume != 0;
     if (count_own_snapshots(k) > 1 &&
-        (copy_moments(k, false, p) < 0 || image_io_look(&k->io, p) < 0))
+        (copy_deltas(k, false, p) < 0 || image_io_look(&k->io, p) < 0))
         return -1;
     const struct map *m = convert_map(k);
     const struct map_image *i = map_image(m, k->image);
@@ -204,7 +218,7 @@ static int copy_in_use(struct convert *k, struct problem *p)
     map_subject(m, i, name);
     snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
     return image_new_snapshot(k->io.transfer, name, snapshot, p) < 0 ? -1
-                                                                     : copy_moments(k, false, p);
+                                                                     : copy_deltas(k, false, p);
 }
 
 static bool is_unsafe_to_move(const struct convert *k)
@@ -217,14 +231,14 @@ static bool is_unsafe_to_move(const struct convert *k)
 static int await_safety(struct convert *k, struct problem *p)
 {
     const struct map *m = convert_map(k);
-    struct problem trouble;
+    struct problem obstacle;
 
-    problem_set(&trouble, PROBLEM_FAILED, "failed",
+    problem_set(&obstacle, PROBLEM_FAILED, "failed",
                 "the new pool lacks replicas or shards (see skerry status)");
     if (k->is_unattended)
-        convert_background_tell(k, map_pool(m, map_image(m, k->image)->pool), &trouble);
+        convert_background_record_error(k, map_pool(m, map_image(m, k->image)->pool), &obstacle);
     if (!k->io.transfer->is_quiet) {
-        printf("  waiting: %s\n", trouble.message);
+        printf("  waiting: %s\n", obstacle.message);
         fflush(stdout);
     }
     while (is_unsafe_to_move(k)) {
@@ -234,7 +248,8 @@ static int await_safety(struct convert *k, struct problem *p)
     return 0;
 }
 
-/* 1: the clients of a volume would wait in vain. */
+/* Brings the copy up to date while the image is in use. Returns 0, -1, or 1 if a volume changes too
+ * fast to move, so that freezing it would stall its clients in vain. */
 static int catch_up(struct convert *k, struct problem *p)
 {
     uint64_t took_ms;
@@ -249,7 +264,7 @@ static int catch_up(struct convert *k, struct problem *p)
         took_ms = (loop_now(k->io.loop) - begun_ns) / NS_PER_MS;
     } while (is_unsafe_to_move(k) ||
              (k->is_volume && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX));
-    if (k->is_volume) /* it has no size */
+    if (k->is_volume) /* a volume has no size */
         k->io.total = k->io.moved / 2;
     image_io_progress_end(&k->io);
     if (!k->is_volume || took_ms < ROUND_MS_MAX)
@@ -259,7 +274,8 @@ static int catch_up(struct convert *k, struct problem *p)
     return 1;
 }
 
-/* A command was refused. 1: only for now, because somebody else does something with the image. */
+/* Handles a refused command. Returns 1 if the refusal is temporary, because somebody else is using
+ * or changing the image (`why_left` says how), and -1 otherwise. */
 static int leave_or_fail(struct convert *k, struct problem *p)
 {
     const struct meta_result *r = &k->io.call.result;
@@ -271,12 +287,12 @@ static int leave_or_fail(struct convert *k, struct problem *p)
     return 1;
 }
 
-/* 1: it is, as why_left says. 0: it is in the map. */
-static int ask_if_in_use(struct convert *k, struct problem *p)
+/* Returns 1 if the image is in use (`why_left` says by whom), 0 if it exists and is idle, or -1. */
+static int query_in_use(struct convert *k, struct problem *p)
 {
     json_t *clients;
 
-    if (image_io_look(&k->io, p) < 0 || convert_ask_clients(k->io.transfer, &clients, p) < 0)
+    if (image_io_look(&k->io, p) < 0 || convert_query_clients(k->io.transfer, &clients, p) < 0)
         return -1;
     const struct map_image *i = map_image(convert_map(k), k->image);
     const bool is_in_use =
@@ -285,7 +301,7 @@ static int ask_if_in_use(struct convert *k, struct problem *p)
     return i == NULL ? changed(p) : is_in_use;
 }
 
-/* All of one moment. */
+/* Returns true if the copy has a whole snapshot, and is not in the middle of another. */
 static bool was_copied_once(const struct convert *k)
 {
     const struct map_note *note = map_note(convert_map(k), k->image);
@@ -294,19 +310,22 @@ static bool was_copied_once(const struct convert *k)
     return copy != NULL && copy->copy_since != 0 && copy->copy_moment == 0;
 }
 
-/* A client without a session that comes after the question gets errors, and loses nothing that it was answered. */
+/* Freezes the image (0), unless it is in use (1). A client without a session that connects after
+ * the check gets errors, but loses no acknowledged write. */
 static int freeze_if_unused(struct convert *k, struct problem *p)
 {
-    const int is_in_use = ask_if_in_use(k, p);
+    const int is_in_use = query_in_use(k, p);
 
     if (is_in_use != 0)
         return is_in_use;
     const struct map_image *i = map_image(convert_map(k), k->image);
     const struct meta_command freeze = {.kind = META_CONVERT_FREEZE, .image_epoch = i->epoch};
-    return tell(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
+    return submit(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
 }
 
-/* V4. */
+/* Fences the epoch of the freeze, copies the last changes, and switches to the copy. The switch is
+ * refused unless the image has stayed frozen, so the copy has every acknowledged write (V4).
+ * Returns as convert_image() does. */
 static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
 {
     struct meta_command command = {.kind = META_CONVERT_SWITCH};
@@ -314,21 +333,22 @@ static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
     if (image_io_fence(&k->io, k->image, epoch, p) < 0)
         return -1;
     command.image_epoch = k->io.fence.epoch_next;
-    if (copy_moments(k, true, p) < 0)
+    if (copy_deltas(k, true, p) < 0)
         return -1;
     if (is_unsafe_to_move(k)) {
         str_copy(k->why_left, sizeof(k->why_left), "the new pool has just lost replicas or shards");
         return 1;
     }
     command.size = k->size;
-    if (tell(k, command, p) < 0)
+    if (submit(k, command, p) < 0)
         return leave_or_fail(k, p);
     MARK_IF(k->is_volume, volume_moves_to_another_pool);
     MARK_IF(!k->is_volume, image_moves_to_another_pool);
     return 0;
 }
 
-/* V5. */
+/* Returns true if the image is a volume that is no longer frozen. The leader thaws a volume whose
+ * move takes too long (V5). */
 static bool was_thawed(struct convert *k)
 {
     struct problem interrupted;
@@ -346,15 +366,16 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
     k->image = image;
     k->from.retire = on_read;
     k->from.arg = k;
-    /* An image may be in use for weeks, and is not copied each minute. */
-    int result = k->is_unattended && was_copied_once(k) ? ask_if_in_use(k, p) : 0;
+    /* An image may be in use for weeks, so a background run copies it again only once it is
+     * idle. */
+    int result = k->is_unattended && was_copied_once(k) ? query_in_use(k, p) : 0;
     if (result == 0)
         result = catch_up(k, p);
     if (result == 0)
         result = freeze_if_unused(k, p);
     if (result != 0)
         return result;
-    k->io.gives_up = true; /* or it stays read-only for as long as the new pool is down */
+    k->io.gives_up = true; /* else the image stays read-only for as long as the new pool is down */
     result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
     k->io.gives_up = false;
     if (result != 0 && was_thawed(k)) {

@@ -1,10 +1,11 @@
-/* Whether data would be less safe in the pool that they move to, for now. */
+/* Decides whether data would for now be less safe in the new pool of a conversion than in the old
+ * one. */
 
 #include "transfer/pool_convert.h"
 
 #include "meta/map/map_coverage.h"
 
-/* Of the weakest PGs of a pool. */
+/* The redundancy of a pool's weakest PGs. */
 struct safety {
     uint32_t spares; /* failure domains that may be lost */
     bool is_whole;   /* no member is missing, so waiting would gain nothing */

@@ -7,28 +7,28 @@
 #include "base/prng.h"
 
 enum {
-    SPANS_MAX = 1 << 20, /* in memory; for more, the disks are asked again */
-    SPAN_GAP = 256,      /* objects of a file that are as near are asked about together */
-    FOLD_WAIT_MS = 200,
+    SPANS_MAX = 1 << 20, /* the most spans in memory; any more need another listing */
+    SPAN_GAP = 256,      /* objects of a file that are at most this far apart share a span */
+    MERGE_WAIT_MS = 200,
 };
 
 static_assert(sizeof(struct client_objects) <= IMAGE_PIECE, "a page fits into a piece");
 
-/* Objects of one file. */
+/* A range of object numbers within one file. */
 struct span {
     uint64_t first, last;
 };
 
 struct listing {
     struct image_ring *ring;
-    const struct volume_moment *moment;
+    const struct volume_delta *delta;
     const struct volume_visitor *visitor;
     struct map_pool pool;
-    uint32_t folds;    /* layers that matter and fold */
-    uint64_t from, to; /* the objects that are wanted; `to` falls if they are too many */
+    uint32_t merges;   /* how many of the layers to be listed are being merged */
+    uint64_t from, to; /* the object numbers to list; `to` is lowered if the spans do not fit */
     struct span *spans;
     uint32_t spans_count;
-    uint64_t *cursors; /* for each run of a turn, which is in a PG of its own */
+    uint64_t *cursors; /* one for each PG, by the index of the first run of objects in it */
 };
 
 static const uint64_t cursor_ended = UINT64_MAX;
@@ -76,7 +76,7 @@ static void spans_add(struct listing *l, uint64_t object)
         l->spans[l->spans_count++] = (struct span){object, object};
 }
 
-/* ---- Asking ---- */
+/* ---- Listing the objects of the PGs ---- */
 
 static int on_page(void *arg, struct image_piece *piece, struct problem *p)
 {
@@ -91,10 +91,10 @@ static int on_page(void *arg, struct image_piece *piece, struct problem *p)
     return 0;
 }
 
-/* The next page of each PG that has one. Returns how many these were, or -1. */
-static int ask_round(struct listing *l, struct problem *p)
+/* Fetches the next page from each PG that has more. Returns the number of pages, or -1. */
+static int query_round(struct listing *l, struct problem *p)
 {
-    int asked = 0;
+    int queried = 0;
 
     for (uint32_t run = 0; run < map_pool_turn(&l->pool); run++) {
         if (l->cursors[run] == cursor_ended)
@@ -108,9 +108,9 @@ static int ask_round(struct listing *l, struct problem *p)
         ((struct client_objects *)page)->cursor = l->cursors[run];
         image_ring_start(l->ring, piece, CLIENT_OBJECTS,
                          (uint64_t)run * map_pool_run_size(&l->pool), IMAGE_BLOCK);
-        asked++;
+        queried++;
     }
-    return image_ring_drain(l->ring, p) < 0 ? -1 : asked;
+    return image_ring_drain(l->ring, p) < 0 ? -1 : queried;
 }
 
 static uint64_t layer_of(const struct map *m, const struct map_image *i, uint32_t snapshot)
@@ -120,33 +120,33 @@ static uint64_t layer_of(const struct map *m, const struct map_image *i, uint32_
     return store_layer(i->root, t != NULL ? t->layer : i->head);
 }
 
-/*
- * While a layer folds or a PG is split, an object may go from where a listing has not been yet to where it
- * has been. This number changes with all of that. 0: we wait for a fold. Sets l->folds.
- */
+/* Returns a hash of the PG count and of the layers to be listed, and sets l->merges. During a layer
+ * merge or a PG split, an object may move from a place that a listing has not reached to one that
+ * it has passed. So a listing counts only if this hash is the same before and after it. Returns 0
+ * if the listing must wait for a merge. */
 static uint64_t layout_of(struct listing *l, const struct map_image *i)
 {
     const struct map *m = map_of(l);
     uint64_t layout = mix64(map_pool(m, i->pool)->pg_count);
-    uint64_t a = layer_of(m, i, l->moment->snapshot);
-    uint64_t b = l->moment->since != 0 ? layer_of(m, i, l->moment->since) : 0;
+    uint64_t a = layer_of(m, i, l->delta->snapshot);
+    uint64_t b = l->delta->since != 0 ? layer_of(m, i, l->delta->since) : 0;
 
-    l->folds = 0;
+    l->merges = 0;
     while (a != b) {
         uint64_t *higher = a > b ? &a : &b;
         const struct map_layer *layer = map_layer(m, store_layer_number(*higher));
-        l->folds += layer != NULL && layer->folds;
-        layout = mix64(layout ^ *higher) + l->folds;
+        l->merges += layer != NULL && layer->folds;
+        layout = mix64(layout ^ *higher) + l->merges;
         *higher = map_layer_below(m, *higher);
     }
-    return l->folds > 0 && !l->visitor->ignores_merges ? 0 : layout | 1;
+    return l->merges > 0 && !l->visitor->ignores_merges ? 0 : layout | 1;
 }
 
-static int look(struct listing *l, uint64_t *layout, struct problem *p)
+static int refresh_layout(struct listing *l, uint64_t *layout, struct problem *p)
 {
     if (image_io_look(l->ring->io, p) < 0)
         return -1;
-    const struct map_image *i = map_image(map_of(l), l->moment->image);
+    const struct map_image *i = map_image(map_of(l), l->delta->image);
     if (i == NULL)
         return problem_set(p, PROBLEM_FAILED, "deleted", "the volume was deleted meanwhile");
     l->pool = *map_pool(map_of(l), i->pool);
@@ -157,34 +157,36 @@ static int look(struct listing *l, uint64_t *layout, struct problem *p)
     return 0;
 }
 
-/* A fold moves an object once, so it can hide that object from only one pass. */
-static int ask_all(struct listing *l, struct problem *p)
+/* Lists all PGs, with one extra pass for each merge in progress. A merge moves an object once, so
+ * it can hide that object from only one pass. */
+static int query_all_pgs(struct listing *l, struct problem *p)
 {
-    int asked = 0;
+    int queried = 0;
 
     l->spans_count = 0;
     l->to = UINT64_MAX;
-    for (uint32_t pass = 0; pass <= l->folds && asked == 0; pass++) {
+    for (uint32_t pass = 0; pass <= l->merges && queried == 0; pass++) {
         free(l->cursors);
         l->cursors = mem_zalloc(map_pool_turn(&l->pool) * sizeof(*l->cursors));
         do {
-            asked = ask_round(l, p);
-        } while (asked > 0);
+            queried = query_round(l, p);
+        } while (queried > 0);
     }
     spans_merge(l);
-    return asked;
+    return queried;
 }
 
-/* All objects from l->from to l->to are in a span. */
+/* Fills l->spans so that they cover every changed object from l->from to l->to. Repeats the listing
+ * until the layout stays the same during one. */
 static int list(struct listing *l, struct problem *p)
 {
     uint64_t before = 0, after = 0;
 
-    while (look(l, &after, p) == 0) {
+    while (refresh_layout(l, &after, p) == 0) {
         if (after != 0 && after == before)
             return 0;
         before = after;
-        if ((after != 0 ? ask_all(l, p) : image_io_rest(l->ring->io, FOLD_WAIT_MS, p)) < 0)
+        if ((after != 0 ? query_all_pgs(l, p) : image_io_rest(l->ring->io, MERGE_WAIT_MS, p)) < 0)
             return -1;
     }
     return -1;
@@ -203,14 +205,14 @@ static int visit_spans(const struct listing *l, struct problem *p)
     return 0;
 }
 
-int volume_list_from(struct image_ring *pages, const struct volume_moment *moment, uint64_t object,
+int volume_list_from(struct image_ring *pages, const struct volume_delta *delta, uint64_t object,
                      const struct volume_visitor *visitor, struct problem *p)
 {
-    struct listing l = {.ring = pages, .moment = moment, .visitor = visitor, .from = object};
+    struct listing l = {.ring = pages, .delta = delta, .visitor = visitor, .from = object};
     int result;
 
     l.spans = mem_alloc_aligned(SPANS_MAX * sizeof(*l.spans), IMAGE_BLOCK);
-    pages->since = moment->since;
+    pages->since = delta->since;
     pages->retire = on_page;
     pages->arg = &l;
     do {
@@ -239,11 +241,11 @@ static int read_span(void *arg, uint64_t file, uint64_t from, uint64_t end, stru
 }
 
 int volume_read_from(struct image_ring *r, struct image_ring *pages,
-                     const struct volume_moment *moment, uint64_t object, struct problem *p)
+                     const struct volume_delta *delta, uint64_t object, struct problem *p)
 {
-    struct reading reading = {r, moment->since};
+    struct reading reading = {r, delta->since};
     const struct volume_visitor visitor = {.visit = read_span, .arg = &reading};
 
     pages->handle = r->handle;
-    return volume_list_from(pages, moment, object, &visitor, p) < 0 ? -1 : image_ring_drain(r, p);
+    return volume_list_from(pages, delta, object, &visitor, p) < 0 ? -1 : image_ring_drain(r, p);
 }

@@ -17,7 +17,7 @@ struct relink {
     struct volumes *volumes;
     uint32_t catalog;
     uint32_t hidden_count;
-    char hidden[PROBLEM_TEXT_MAX]; /* the first one's name */
+    char hidden[PROBLEM_TEXT_MAX]; /* the name of the first hidden bucket */
     struct volume_call call;
     uint8_t request[BUCKET_REQUEST_MAX];
     uint8_t listing[BUCKET_REPLY_MAX], reply[BUCKET_REPLY_MAX];
@@ -35,14 +35,15 @@ static int refuse(const struct relink *r, uint32_t volume, int error, struct pro
     return -1;
 }
 
-static void on_answer(struct volume_call *call)
+static void on_reply(struct volume_call *call)
 {
     call->done = NULL;
 }
 
-/* The reply points into `memory`. Even an interrupt waits for the call, which borrows that. */
-static int ask(struct relink *r, uint32_t volume, const struct bucket_request *request,
-               uint8_t *memory, struct bucket_reply *reply)
+/* Sends a request to a volume, and waits for the reply, which points into `memory`. The call uses
+ * that memory, so even an interrupt waits for it to end. */
+static int call_volume(struct relink *r, uint32_t volume, const struct bucket_request *request,
+                       uint8_t *memory, struct bucket_reply *reply)
 {
     struct problem ignored;
 
@@ -56,7 +57,7 @@ static int ask(struct relink *r, uint32_t volume, const struct bucket_request *r
         .reply = memory,
         .reply_size = BUCKET_REPLY_MAX,
         .deadline_ns = loop_now(r->io->loop) + CALL_MS * NS_PER_MS,
-        .done = on_answer,
+        .done = on_reply,
     };
     volume_call_start(r->volumes, &r->call);
     while (r->call.done != NULL) {
@@ -69,14 +70,14 @@ static int ask(struct relink *r, uint32_t volume, const struct bucket_request *r
     return result < 0 ? result : reply->status;
 }
 
-/* The chain ends at another bucket of this name. If the shard still has its own, that other one was
- * created while the forward was missing. */
+/* Handles a chain of forwards that ends at another bucket of this name. If the shard still has its
+ * own bucket, that one is hidden: the other was created while the forward was missing. */
 static int bucket_note_hidden(struct relink *r, struct slice name, uint32_t shard,
                               struct problem *p)
 {
     struct bucket_reply reply = {0};
-    const int result = ask(r, shard, &(struct bucket_request){.op = BUCKET_HEAD, .bucket = name},
-                           r->reply, &reply);
+    const int result = call_volume(
+        r, shard, &(struct bucket_request){.op = BUCKET_HEAD, .bucket = name}, r->reply, &reply);
 
     if (result == 0 && r->hidden_count++ == 0)
         snprintf(r->hidden, sizeof(r->hidden), "%.*s", (int)name.len, (const char *)name.base);
@@ -94,7 +95,8 @@ static int refuse_as_hidden(const struct relink *r, struct problem *p)
     return -1;
 }
 
-/* Follows the chain. Where it ends early, a MAKE that names the shard stores only the forward. */
+/* Follows a bucket's chain of forwards from the catalog. Where the chain ends before `shard`, a
+ * BUCKET_MAKE that names the shard adds the missing forward, and creates no bucket. */
 static int bucket_relink(struct relink *r, struct slice name, uint32_t shard, struct problem *p)
 {
     const struct bucket_request make = {
@@ -103,10 +105,10 @@ static int bucket_relink(struct relink *r, struct slice name, uint32_t shard, st
 
     for (int hops = 0; at != shard && hops < MAP_BUCKET_VOLUMES_MAX; hops++) {
         struct bucket_reply reply = {0};
-        int result = ask(r, at, &(struct bucket_request){.op = BUCKET_HEAD, .bucket = name},
-                         r->reply, &reply);
+        int result = call_volume(r, at, &(struct bucket_request){.op = BUCKET_HEAD, .bucket = name},
+                                 r->reply, &reply);
         if (result == -ENXIO)
-            result = ask(r, at, &make, r->reply, &reply);
+            result = call_volume(r, at, &make, r->reply, &reply);
         if (result == 0 || result == -EEXIST)
             return bucket_note_hidden(r, name, shard, p);
         if (result != -EREMOTE)
@@ -123,7 +125,7 @@ static int shard_relink(struct relink *r, uint32_t shard, struct problem *p)
     struct bucket_entry e;
 
     do {
-        const int result = ask(r, shard, &list, r->listing, &reply);
+        const int result = call_volume(r, shard, &list, r->listing, &reply);
         if (result < 0)
             return refuse(r, shard, result, p);
         for (size_t at = 0; bucket_entry_next(reply.entries, &at, &e); list.after = e.name) {

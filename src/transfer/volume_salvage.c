@@ -1,7 +1,8 @@
 /*
- * A salvage has the volume's database to itself. It ends the owner's epoch and works in the next, so
- * nobody else can write without ending that one too. A mark that expires (volume/damage.h) only keeps
- * owners from doing so.
+ * A salvage needs exclusive access to the volume's database. It fences the image epoch of the
+ * volume's owner (the node that runs the database) and works in the next epoch, so nobody else can
+ * write without fencing the salvage too. The *hold*, a setting that expires unless it is renewed
+ * (volume/damage.h), only keeps owners from doing that.
  */
 
 #include "transfer/volume_salvage.h"
@@ -23,23 +24,23 @@
 
 enum { HOLD_MS = 60000, RENEW_MS = 10000, FENCE_TRIES = 10, ZERO_OBJECTS = 256 };
 
-/* What a function of the disk returns once it has set the problem. */
+/* The callbacks of struct salvage_disk return this when they have already set the problem. */
 enum { REPORTED = -ECANCELED };
 
 struct run {
     const struct transfer *transfer;
-    const struct salvage_order *order;
+    const struct salvage_options *options;
     struct problem *problem;
-    struct problem unfinished; /* it does not keep the report from being told */
+    struct problem unfinished; /* a warning, which does not suppress the report */
     struct image_io io;
     struct image_ring pages;
     struct client_handle *handle;
     struct map_volume volume;
     char tag[9];
-    uint64_t renew_ns; /* of the hold; 0: we have none */
+    uint64_t renew_ns; /* when to renew the hold; 0: this run has no hold */
     struct salvage salvage;
 
-    /* During disk_list(). */
+    /* These are valid during disk_list(). */
     int (*found)(void *context, const struct salvage_span *span);
     void *found_context;
     int found_result;
@@ -52,7 +53,8 @@ static const struct map *map_of(const struct run *r)
 
 /* ---- The hold ---- */
 
-/* Only the first one replaces another run's mark. That run is fenced, and leaves ours alone. */
+/* Sets, renews or releases the hold. Only the first call replaces another run's hold: later ones
+ * are a compare-and-set on our tag. The other run is then fenced, and leaves our hold alone. */
 static int hold_set(struct run *r, bool holds, struct problem *p)
 {
     char name[META_NAME_MAX];
@@ -84,7 +86,8 @@ static int hold_renew(struct run *r)
     return r->io.call.result.code == -ESTALE ? refuse_as_taken(r) : REPORTED;
 }
 
-/* An owner may end one more epoch before its map shows the hold. */
+/* Fences the image's current epoch, and opens the volume in the next. It retries, because an owner
+ * may end one more epoch before its map shows the hold. */
 static int epoch_take(struct run *r, struct problem *p)
 {
     for (int i = 0; i < FENCE_TRIES; i++) {
@@ -106,9 +109,10 @@ static int epoch_take(struct run *r, struct problem *p)
     return -1;
 }
 
-/* ---- The disk ---- */
+/* ---- The callbacks of struct salvage_disk ---- */
 
-/* It takes op->buf, and leaves one to be freed. */
+/* Renews the hold if that is due, and runs one operation. The caller frees op->buf afterwards,
+ * which is NULL if the operation is still in flight. */
 static int disk_do(struct run *r, struct client_op *op)
 {
     op->handle = r->handle;
@@ -120,13 +124,14 @@ static int disk_do(struct run *r, struct client_op *op)
     return op->result == -ENODATA || op->result == -ENOSPC ? op->result : REPORTED;
 }
 
-/* A PG that is down makes reads wait. But one that serves may have left a good replica behind. */
+/* Decides whether an unreadable block is really lost (-ENODATA). Reads wait for a PG that is down,
+ * but an active PG may have a good replica on an OSD that is down. */
 static int loss_confirm(struct run *r)
 {
     const struct map *m = map_of(r);
     const struct map_image *image = map_image(m, r->volume.image);
 
-    if (image == NULL || map_pool(m, image->pool)->replicas == 1 || r->order->ignores_down_disks)
+    if (image == NULL || map_pool(m, image->pool)->replicas == 1 || r->options->ignores_down_disks)
         return -ENODATA;
     for (const struct map_osd *osd = m->osds; osd < m->osds + m->osds_count; osd++) {
         if (osd->up)
@@ -154,7 +159,7 @@ static int disk_read(void *arg, void *buf, uint64_t offset, uint32_t len)
     return result == -ENODATA ? loss_confirm(arg) : result;
 }
 
-/* In pieces, since a long silence counts as a timeout. */
+/* Zeroes a range in several requests, since a single long one would count as a timeout. */
 static int disk_zero(struct run *r, uint64_t from, uint64_t end)
 {
     struct client_op op;
@@ -201,24 +206,25 @@ static int disk_on_span(void *arg, uint64_t file, uint64_t from, uint64_t end, s
     return r->found_result != 0 ? -1 : 0;
 }
 
-static int disk_on_question(void *arg, struct problem *p)
+static int disk_on_query(void *arg, struct problem *p)
 {
     (void)p;
     return hold_renew(arg) != 0 ? -1 : 0;
 }
 
-/* A merge may be stuck on the very block that we are here for. */
+/* Lists the volume's data without waiting for layer merges: a merge may be stuck on the very block
+ * that made the salvage necessary. */
 static int disk_list(void *arg, int (*found)(void *context, const struct salvage_span *span),
                      void *context)
 {
     struct run *r = arg;
-    const struct volume_moment moment = {.image = r->volume.image};
+    const struct volume_delta delta = {.image = r->volume.image};
     const struct volume_visitor visitor = {
-        .visit = disk_on_span, .tick = disk_on_question, .arg = r, .ignores_merges = true};
+        .visit = disk_on_span, .tick = disk_on_query, .arg = r, .ignores_merges = true};
 
     r->found = found;
     r->found_context = context;
-    if (volume_list_from(&r->pages, &moment, 0, &visitor, r->problem) == 0)
+    if (volume_list_from(&r->pages, &delta, 0, &visitor, r->problem) == 0)
         return 0;
     return r->found_result != 0 ? r->found_result : REPORTED;
 }
@@ -246,7 +252,8 @@ static int blocks_end(struct run *r, const struct salvage_span *span, uint64_t *
     return result;
 }
 
-/* Writes are padded to whole blocks, or rows. Data that cannot be read keeps that padding. */
+/* Finds where a span's data ends, without the zeros that pad a write to a whole block or EC stripe.
+ * If the last block is unreadable, its padding counts as data. */
 static int disk_data_end(void *arg, const struct salvage_span *span, uint64_t *out)
 {
     struct run *r = arg;
@@ -267,7 +274,8 @@ static int disk_data_end(void *arg, const struct salvage_span *span, uint64_t *o
     return result == -ENODATA ? 0 : result;
 }
 
-/* A client that stays silent is taken for dead. */
+/* Runs the event loop during long computations, since the cluster considers a silent client
+ * dead. */
 static int disk_tick(void *arg)
 {
     struct run *r = arg;
@@ -292,7 +300,8 @@ static int refuse_scratch(const char *why, struct problem *p)
     return -1;
 }
 
-/* The file loses its name at once, so a run that is killed leaves nothing behind. */
+/* Opens the scratch database. Its file is unlinked at once, so a killed run leaves nothing
+ * behind. */
 static int scratch_open(struct run *r, struct problem *p)
 {
     char path[PATH_MAX];
@@ -315,7 +324,7 @@ static int refuse_as_full(const struct run *r, struct problem *p)
     return -1;
 }
 
-/* Of a function of salvage.h. */
+/* Turns the result of a function in salvage.h into 0, or -1 with the problem. */
 static int result_explain(const struct run *r, int result, struct problem *p)
 {
     if (result == 0 || result == REPORTED)
@@ -338,7 +347,7 @@ static int result_explain(const struct run *r, int result, struct problem *p)
 
 static int volume_find(struct run *r, struct problem *p)
 {
-    const char *owner = r->order->owner;
+    const char *owner = r->options->owner;
 
     if (owner != NULL && !name_is_valid(owner))
         return problem_set(p, PROBLEM_USAGE, "invalid_name", "\"%.100s\" is not a valid user name",
@@ -376,7 +385,7 @@ static int rebuild(struct run *r, struct problem *p)
     s->epoch = client_handle_epoch(r->handle);
     s->retained_ms = s3_guarded_ms(map_of(r));
     s->tag = r->tag;
-    s->owner = r->order->owner;
+    s->owner = r->options->owner;
     return result_explain(r, salvage_rebuild(s), p);
 }
 
@@ -396,7 +405,8 @@ static int install(struct run *r, struct problem *p)
         &r->io, &(struct meta_command){.kind = META_SETTING_SET, .name = name, .value = ""}, p);
 }
 
-/* If the release fails, the hold expires. */
+/* Rebuilds and installs the database under the hold. If releasing the hold fails, it expires by
+ * itself. */
 static int work_alone(struct run *r, struct problem *p)
 {
     struct problem ignored;
@@ -404,7 +414,7 @@ static int work_alone(struct run *r, struct problem *p)
     if (hold_set(r, true, p) < 0)
         return -1;
     const bool is_done =
-        epoch_take(r, p) == 0 && rebuild(r, p) == 0 && (r->order->is_dry || install(r, p) == 0);
+        epoch_take(r, p) == 0 && rebuild(r, p) == 0 && (r->options->is_dry || install(r, p) == 0);
     hold_set(r, false, &ignored);
     return is_done ? 0 : -1;
 }
@@ -417,25 +427,26 @@ static int run_steps(struct run *r, struct problem *p)
     snprintf(r->tag, sizeof(r->tag), "%08x", (uint32_t)loop_random_u64(r->io.loop));
     if (volume_find(r, p) < 0 || scratch_open(r, p) < 0 || work_alone(r, p) < 0)
         return -1;
-    if (r->volume.kind == MAP_VOLUME_BUCKETS && !r->order->is_dry)
+    if (r->volume.kind == MAP_VOLUME_BUCKETS && !r->options->is_dry)
         volume_relink(&r->io, &r->unfinished);
     return 0;
 }
 
-int volume_salvage(const struct transfer *t, const struct salvage_order *order, struct problem *p)
+int volume_salvage(const struct transfer *t, const struct salvage_options *options,
+                   struct problem *p)
 {
     struct run *r = mem_zalloc(sizeof(*r));
 
     r->transfer = t;
-    r->order = order;
+    r->options = options;
     r->problem = p;
     int result = run_steps(r, p);
     image_io_close(&r->io);
     image_ring_close(&r->pages);
     if (result == 0) {
-        order->on_findings(order->arg, &r->salvage.findings,
-                           r->unfinished.kind != PROBLEM_NONE ? &r->unfinished : NULL);
-        result = result_explain(r, salvage_losses(&r->salvage, order->on_loss, order->arg), p);
+        options->on_findings(options->arg, &r->salvage.findings,
+                             r->unfinished.kind != PROBLEM_NONE ? &r->unfinished : NULL);
+        result = result_explain(r, salvage_losses(&r->salvage, options->on_loss, options->arg), p);
     }
     sqlite3_close(r->salvage.scratch);
     free(r);

@@ -1,4 +1,5 @@
-/* `skerry volume salvage`: runs volume/salvage/ against the cluster, in the calling process. */
+/* `skerry volume salvage`: rebuilds a volume's damaged database in the calling process. It runs
+ * the code of volume/salvage/ against the cluster. */
 
 #ifndef TRANSFER_VOLUME_SALVAGE_H
 #define TRANSFER_VOLUME_SALVAGE_H
@@ -6,13 +7,14 @@
 #include "transfer/transfer.h"
 #include "volume/salvage/salvage.h"
 
-struct salvage_order {
-    const char *owner; /* as in struct salvage */
+struct salvage_options {
+    const char *owner; /* the user for buckets that have lost their owner; NULL: a new user */
     bool is_dry;
     bool ignores_down_disks;
 
-    /* When all is done and the volume is served again: first this, and then each loss.
-     * `unfinished` is NULL, or a warning: buckets on shards are not relinked, or space not freed. */
+    /* When the salvage is done and the volume is served again, on_findings() is called once, and
+     * then on_loss() for each loss. `unfinished` is NULL, or a warning that buckets on shards were
+     * not relinked, or that space was not freed. */
     void (*on_findings)(void *arg, const struct salvage_findings *findings,
                         const struct problem *unfinished);
     void (*on_loss)(void *arg, const struct salvage_loss *loss);
@@ -20,6 +22,7 @@ struct salvage_order {
 };
 
 /* Salvages the volume `t->from`. */
-int volume_salvage(const struct transfer *t, const struct salvage_order *order, struct problem *p);
+int volume_salvage(const struct transfer *t, const struct salvage_options *options,
+                   struct problem *p);
 
 #endif /* TRANSFER_VOLUME_SALVAGE_H */

@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (diff_read_head(&r) != NULL)
         return 0;
-    check(diff_is_begun(data, size));
+    check(diff_has_magic(data, size));
     head_reads_the_same(&r.head);
     while (diff_read_record(&r, &record) == NULL && record.tag != 'e') {
         check(record.tag == 'w' || record.tag == 'z');

@@ -92,10 +92,10 @@ static int read_all(struct reading *r, struct problem *p)
             return -1;
         return s->since != 0 && s->zero != NULL ? give_end(r, p) : 0;
     }
-    const struct volume_moment moment = {s->image, s->snapshot, s->since};
+    const struct volume_delta delta = {s->image, s->snapshot, s->since};
     const uint64_t offset = (s->from_key & INDEX_MASK) * BACKUP_CHUNK;
     const uint64_t object = offset / client_handle_grain(w->from.handle).object_size;
-    return volume_read_from(&w->from, &w->pages, &moment,
+    return volume_read_from(&w->from, &w->pages, &delta,
                             (s->from_key >> BACKUP_FILE_SHIFT << META_FILE_SHIFT) + object, p);
 }
 

@@ -273,7 +273,7 @@ int cli_backup_extract(struct cli *c, struct problem *p)
     const int result = extract(&x, p);
     if (result == 0)
         report(&x);
-    unready_drop(&x.output.unready);
+    partial_file_drop(&x.output.partial);
     json_decref(x.lost);
     backup_point_free(x.point);
     backup_repo_close(x.repo);

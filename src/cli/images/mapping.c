@@ -14,21 +14,21 @@
 #include "base/text.h"
 #include "host/path.h"
 
-static int run_here(struct cli *c, const struct mapping_wish *wish, struct problem *p)
+static int run_here(struct cli *c, const struct mapping_options *options, struct problem *p)
 {
     static struct mapping_config config;
 
-    config.image = wish->image;
-    config.ref = wish->ref;
-    config.attachment = wish->attachment;
-    config.socket = wish->socket;
-    config.is_vhost = wish->is_vhost;
-    config.is_read_only = wish->is_read_only;
-    config.waits_for_space = wish->waits_for_space;
-    config.is_unprobed = wish->is_unprobed;
+    config.image = options->image;
+    config.ref = options->ref;
+    config.attachment = options->attachment;
+    config.socket = options->socket;
+    config.is_vhost = options->is_vhost;
+    config.is_read_only = options->is_read_only;
+    config.waits_for_space = options->waits_for_space;
+    config.is_unprobed = options->is_unprobed;
     config.is_service = cli_value(c, "--saved") != NULL;
     config.is_json = c->json;
-    if (wish->is_persistent)
+    if (options->is_persistent)
         return problem_set(p, PROBLEM_USAGE, "usage",
                            "--persist cannot be combined with --foreground");
     if (cluster_dir(&c->target, config.dir, p) < 0 ||
@@ -45,11 +45,11 @@ static void print_record(const struct mapping_record *r)
         printf("%s is served at %s.\n", r->image, r->socket);
 }
 
-static int run_there(struct cli *c, const struct mapping_wish *wish, struct problem *p)
+static int run_there(struct cli *c, const struct mapping_options *options, struct problem *p)
 {
     struct mapping_record r;
 
-    if (mapping_start(&c->target, wish, &r, p) < 0)
+    if (mapping_start(&c->target, options, &r, p) < 0)
         return -1;
     json_t *o = mapping_record_json(&r);
     if (!cli_print_json(c, o))
@@ -58,7 +58,7 @@ static int run_there(struct cli *c, const struct mapping_wish *wish, struct prob
     return 0;
 }
 
-static int run_attached(struct cli *c, const struct mapping_wish *wish, struct problem *p)
+static int run_attached(struct cli *c, const struct mapping_options *options, struct problem *p)
 {
     struct mapping_record r;
     enum meta_other_hosts others = META_OTHERS_REFUSE;
@@ -70,21 +70,22 @@ static int run_attached(struct cli *c, const struct mapping_wish *wish, struct p
         others = META_OTHERS_KEEP;
     if (cli_value(c, "--exclusive") != NULL)
         others = META_OTHERS_DETACH;
-    if (attachment_map(&c->target, wish, others, &r, p) < 0)
+    if (attachment_map(&c->target, options, others, &r, p) < 0)
         return -1;
     json_t *o = mapping_record_json(&r);
     if (!cli_print_json(c, o))
-        printf("%s is at %s.\n", r.name, cli_text_of(o, wish->socket != NULL ? "socket" : "path"));
+        printf("%s is at %s.\n", r.name,
+               cli_text_of(o, options->socket != NULL ? "socket" : "path"));
     json_decref(o);
     return 0;
 }
 
-static int check_names(const struct mapping_wish *wish, struct problem *p)
+static int check_names(const struct mapping_options *options, struct problem *p)
 {
-    if (strlen(wish->image) >= MAPPING_NAME_MAX)
+    if (strlen(options->image) >= MAPPING_NAME_MAX)
         return problem_set(p, PROBLEM_USAGE, "invalid_name", "the image name is too long");
-    if (wish->socket != NULL &&
-        (wish->socket[0] != '/' || strpbrk(wish->socket, " \t\n\"'\\$") != NULL))
+    if (options->socket != NULL &&
+        (options->socket[0] != '/' || strpbrk(options->socket, " \t\n\"'\\$") != NULL))
         return problem_set(p, PROBLEM_USAGE, "usage",
                            "a socket needs a path that begins with /, without spaces and quotes");
     return 0;
@@ -95,48 +96,50 @@ int cli_map(struct cli *c, struct problem *p)
     const bool is_here = cli_value(c, "--foreground") != NULL,
                is_saved = cli_value(c, "--saved") != NULL;
     static char socket[NODEDIR_PATH_MAX], ref[REF_MAX];
-    struct mapping_wish wish = {.image = c->args[0],
-                                .socket = cli_value(c, "--socket"),
-                                .is_vhost = cli_value(c, "--vhost") != NULL,
-                                .is_unprobed = cli_value(c, "--no-probe") != NULL,
-                                .waits_for_space = cli_value(c, "--wait-for-space") != NULL,
-                                .is_read_only = cli_value(c, "--read-only") != NULL,
-                                .is_persistent = cli_value(c, "--persist") != NULL};
+    struct mapping_options options = {.image = c->args[0],
+                                      .socket = cli_value(c, "--socket"),
+                                      .is_vhost = cli_value(c, "--vhost") != NULL,
+                                      .is_unprobed = cli_value(c, "--no-probe") != NULL,
+                                      .waits_for_space = cli_value(c, "--wait-for-space") != NULL,
+                                      .is_read_only = cli_value(c, "--read-only") != NULL,
+                                      .is_persistent = cli_value(c, "--persist") != NULL};
 
     if (is_saved && !is_here)
         return problem_set(p, PROBLEM_USAGE, "usage", "--saved needs --foreground");
-    if ((is_saved && mapping_options_read(&wish, socket, ref, p) < 0) || check_names(&wish, p) < 0)
+    if ((is_saved && mapping_options_read(&options, socket, ref, p) < 0) ||
+        check_names(&options, p) < 0)
         return -1;
-    if (wish.is_vhost && wish.socket == NULL)
+    if (options.is_vhost && options.socket == NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "--vhost needs --socket");
     if (cli_value(c, "--attach") != NULL && is_here)
         return problem_set(
             p, PROBLEM_USAGE, "usage",
             "--attach cannot be combined with --foreground: run skerry image attach first");
     if (cli_value(c, "--attach") != NULL)
-        return run_attached(c, &wish, p);
+        return run_attached(c, &options, p);
     if (cli_value(c, "--shared") != NULL || cli_value(c, "--exclusive") != NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "--shared and --exclusive need --attach");
-    if (wish.socket != NULL && !wish.is_vhost && wish.is_read_only) {
+    if (options.socket != NULL && !options.is_vhost && options.is_read_only) {
         problem_set(p, PROBLEM_USAGE, "usage", "--read-only is for devices");
         problem_action(p, "map a snapshot, IMAGE@SNAPSHOT, or let QEMU open it with read-only=on");
         return -1;
     }
-    return is_here ? run_here(c, &wish, p) : run_there(c, &wish, p);
+    return is_here ? run_here(c, &options, p) : run_there(c, &options, p);
 }
 
 int cli_vhost(struct cli *c, struct problem *p)
 {
     char socket[NODEDIR_PATH_MAX];
-    const struct mapping_wish wish = {.image = c->args[0],
-                                      .socket = socket,
-                                      .is_vhost = true,
-                                      .is_read_only = cli_value(c, "--read-only") != NULL,
-                                      .is_persistent = cli_value(c, "--persist") != NULL};
+    const struct mapping_options options = {.image = c->args[0],
+                                            .socket = socket,
+                                            .is_vhost = true,
+                                            .is_read_only = cli_value(c, "--read-only") != NULL,
+                                            .is_persistent = cli_value(c, "--persist") != NULL};
 
-    if (path_make_absolute(c->args[1], socket, sizeof(socket), p) < 0 || check_names(&wish, p) < 0)
+    if (path_make_absolute(c->args[1], socket, sizeof(socket), p) < 0 ||
+        check_names(&options, p) < 0)
         return -1;
-    return wish.is_persistent ? run_there(c, &wish, p) : run_here(c, &wish, p);
+    return options.is_persistent ? run_there(c, &options, p) : run_here(c, &options, p);
 }
 
 int cli_unmap(struct cli *c, struct problem *p)
@@ -222,15 +225,15 @@ static int check_words(const struct cli *c, struct problem *p)
 
 int cli_mount(struct cli *c, struct problem *p)
 {
-    const struct mapping_wish wish = {.image = c->args[0],
-                                      .is_read_only = cli_value(c, "--read-only") != NULL,
-                                      .is_persistent = cli_value(c, "--persist") != NULL};
+    const struct mapping_options options = {.image = c->args[0],
+                                            .is_read_only = cli_value(c, "--read-only") != NULL,
+                                            .is_persistent = cli_value(c, "--persist") != NULL};
 
     if (check_words(c, p) < 0 ||
-        mount_image(&c->target, &wish, c->args[1], cli_value(c, "--mkfs"), p) < 0)
+        mount_image(&c->target, &options, c->args[1], cli_value(c, "--mkfs"), p) < 0)
         return -1;
     if (!c->json)
-        printf("%s is mounted at %s.\n", wish.image, c->args[1]);
+        printf("%s is mounted at %s.\n", options.image, c->args[1]);
     return 0;
 }
 

@@ -139,7 +139,7 @@ static int copy_in_background(struct cli *c, struct problem *p)
     if (!cli_print_json(c, object))
         printf("The cluster is copying %s to pool %s: see skerry jobs. Until the copy is complete, "
                "%s is called %s.\n",
-               t.from, t.pool != NULL ? t.pool : "default", t.to, r.unready);
+               t.from, t.pool != NULL ? t.pool : "default", t.to, r.temp_name);
     warn_if_paused(c, "copy");
     json_decref(object);
     return 0;

@@ -132,11 +132,11 @@ int cli_store_scan(struct cli *c, struct problem *p)
 {
     const char *path = cli_value(c, "--output");
     struct rescue_scan scan = {0};
-    struct unready output;
+    struct partial_file output;
 
     if (path == NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "store scan needs --output FILE");
-    const int file = unready_create(&output, path, p);
+    const int file = partial_file_create(&output, path, p);
     if (file < 0)
         return -1;
     int result = read_arguments(&scan, c, p);
@@ -144,10 +144,10 @@ int cli_store_scan(struct cli *c, struct problem *p)
         result = write_scan_file(&scan, file, path, p);
     close(file);
     if (result == 0)
-        result = unready_finish(&output, p);
+        result = partial_file_finish(&output, p);
     if (result == 0)
         print_scan(c, &scan, path);
-    unready_drop(&output);
+    partial_file_drop(&output);
     rescue_scan_free(&scan);
     return result;
 }

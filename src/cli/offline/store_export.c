@@ -363,9 +363,9 @@ static int find_image(struct export *e, const char *name, struct problem *p)
 static int export_all(struct export *e, const char *path, struct problem *p)
 {
     uint64_t objects = (e->size + e->pool->object_size - 1) / e->pool->object_size;
-    struct unready unready;
+    struct partial_file partial;
 
-    e->file = unready_create(&unready, path, p);
+    e->file = partial_file_create(&partial, path, p);
     if (e->file < 0)
         return -1;
     int result = ftruncate(e->file, (off_t)e->size) == 0 ? 0 : -errno;
@@ -375,8 +375,8 @@ static int export_all(struct export *e, const char *path, struct problem *p)
         result = -errno;
     close(e->file);
     if (result == 0)
-        return unready_finish(&unready, p);
-    unready_drop(&unready);
+        return partial_file_finish(&partial, p);
+    partial_file_drop(&partial);
     problem_set(p, PROBLEM_FAILED, "cannot_write", "cannot write %.200s", path);
     problem_why(p, "%s", strerror(-result));
     return -1;

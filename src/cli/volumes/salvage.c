@@ -118,14 +118,14 @@ int cli_volume_salvage(struct cli *c, struct problem *p)
 {
     const struct transfer t = {.target = c->target, .from = c->args[0], .is_quiet = c->json};
     struct report report = {.cli = c, .is_dry = cli_value(c, "--dry-run") != NULL};
-    const struct salvage_order order = {.owner = cli_value(c, "--owner"),
-                                        .is_dry = report.is_dry,
-                                        .ignores_down_disks = cli_value(c, "--force") != NULL,
-                                        .on_findings = on_findings,
-                                        .on_loss = on_loss,
-                                        .arg = &report};
+    const struct salvage_options options = {.owner = cli_value(c, "--owner"),
+                                            .is_dry = report.is_dry,
+                                            .ignores_down_disks = cli_value(c, "--force") != NULL,
+                                            .on_findings = on_findings,
+                                            .on_loss = on_loss,
+                                            .arg = &report};
 
-    if (volume_salvage(&t, &order, p) < 0)
+    if (volume_salvage(&t, &options, p) < 0)
         return -1;
     if (c->json)
         printf("%s]\n}\n", report.count > 0 ? "\n  " : "");

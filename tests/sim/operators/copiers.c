@@ -62,7 +62,7 @@ static struct copiers *copiers; /* for the commands of the user */
 static int write_moment(struct copiers *v, const char *name, uint32_t moment, struct problem *p)
 {
     if (image_io_find(&v->io, name, &v->ring.handle, p) < 0 ||
-        image_io_take_pen(&v->io, v->ring.handle, p) < 0)
+        image_io_take_lease(&v->io, v->ring.handle, p) < 0)
         return -1;
     for (uint32_t i = 0; i < places_of[moment]; i++) {
         const uint8_t value = contents[moment][i];
@@ -191,7 +191,7 @@ static int drop(struct copiers *v, const struct transfer *c, struct problem *p)
     v->is_doomed = true;
     if (strstr(v->leftover, ".unready.") != NULL)
         return image_copy_cancel(c, COPY, v->leftover, p);
-    str_copy(image.unready, sizeof(image.unready), v->leftover);
+    str_copy(image.temp_name, sizeof(image.temp_name), v->leftover);
     image_new_drop(&image, c, p);
     return 0;
 }
