@@ -497,6 +497,21 @@ static void backup_target_remove_validate(const struct meta_command *c, struct m
         meta_result_set(r, -EINVAL, "the command names no backup target");
 }
 
+static const struct meta_arg backup_tried_fields[] = {
+    ARG(backup_tried, target),
+    ARG(backup_tried, node),
+    ARG_TEXT(backup_tried, sealed, MAP_BACKUP_SEALED_SIZE),
+    ARG(backup_tried, flaws),
+    ARG(backup_tried, with_lock),
+    ARG_TEXT(backup_tried, message, MAP_BACKUP_MESSAGE_SIZE),
+};
+
+static void backup_tried_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->backup_tried.target == 0 || c->backup_tried.node == 0)
+        meta_result_set(r, -EINVAL, "the command names no backup target or no node");
+}
+
 static const struct meta_arg backup_job_add_fields[] = {
     ARG_TEXT(backup_job_add, target, MAP_BACKUP_NAME_SIZE),
     ARG(backup_job_add, kind),

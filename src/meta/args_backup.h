@@ -27,6 +27,16 @@ struct meta_backup_target_remove {
     bool discards_standby;
 };
 
+/* A node has tried a target (meta/map/map_backup_trial.h). */
+struct meta_backup_tried {
+    uint32_t target, node;
+    const char
+        *sealed; /* the target's, which every change renews; -ESTALE if it is another by now */
+    uint32_t flaws;
+    bool with_lock;
+    const char *message;
+};
+
 /* A standing job replaces the settings of the target's one of that kind. The result's id is the job's. */
 struct meta_backup_job_add {
     const char *target;

@@ -137,6 +137,7 @@ void apply_backup_target_set(struct meta_state *s, const struct meta_command *c,
     SET_TEXT(t.location, a->location);
     SET_TEXT(t.sealed, a->sealed);
     state_backup_put(s, META_TABLE_BACKUP_TARGET, &t);
+    apply_backup_forget_trials(s, t.id);
     r->id = t.id;
 }
 
@@ -180,6 +181,7 @@ static void target_delete(struct meta_state *s, const struct meta_command *c, ui
     }
     free(ids);
     points_delete(s, target);
+    apply_backup_forget_trials(s, target);
     drop_snapshots_of_target(s, target);
     state_backup_delete(s, META_TABLE_BACKUP_TARGET, target);
 }

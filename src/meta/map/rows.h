@@ -7,7 +7,7 @@
 #ifndef META_MAP_ROWS_H
 #define META_MAP_ROWS_H
 
-#include "meta/map/map_backup.h"
+#include "meta/map/map_backup_trial.h"
 #include "meta/pack.h"
 
 enum meta_table {
@@ -33,7 +33,8 @@ enum meta_table {
     META_TABLE_BACKUP_JOB,
     META_TABLE_BACKUP_POINT,
     META_TABLE_HOST,
-    META_TABLE_LAST = META_TABLE_HOST
+    META_TABLE_BACKUP_TRIAL,
+    META_TABLE_LAST = META_TABLE_BACKUP_TRIAL
 };
 
 struct meta_row_cluster {
@@ -71,6 +72,7 @@ struct meta_row {
         struct map_backup_job backup_job;
         struct map_backup_point backup_point;
         struct map_host_key host;
+        struct map_backup_trial backup_trial;
     };
 };
 

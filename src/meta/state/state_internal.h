@@ -65,7 +65,7 @@ struct state_hash_mark {
     uint64_t index, hash;
 };
 
-enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 224, STATE_PGS_KEPT = 1024 };
+enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 232, STATE_PGS_KEPT = 1024 };
 
 struct meta_state {
     struct meta_state_env env;
@@ -233,6 +233,7 @@ enum session_standing state_session_standing(struct meta_state *s, const struct 
 bool state_backup_target_get(struct meta_state *s, uint32_t id, struct map_backup_target *out);
 bool state_backup_job_get(struct meta_state *s, uint32_t id, struct map_backup_job *out);
 bool state_backup_point_get(struct meta_state *s, uint64_t id, struct map_backup_point *out);
+bool state_backup_trial_get(struct meta_state *s, uint64_t id, struct map_backup_trial *out);
 /* For any of these three tables. The ids ascend; free() them. */
 uint64_t *state_backup_ids(struct meta_state *s, enum meta_table table, uint32_t *count);
 void state_backup_put(struct meta_state *s, enum meta_table table, const void *row);
@@ -481,6 +482,7 @@ bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
 bool apply_backup_turn(struct meta_state *s, uint32_t job, uint32_t turn,
                        struct map_backup_job *out, struct meta_result *r);
 bool apply_backup_names_snapshot(struct meta_state *s, const char *name); /* a current run does */
+void apply_backup_forget_trials(struct meta_state *s, uint32_t target);   /* apply_backup_trial.c */
 void apply_snapshots_drop_internal(struct meta_state *s, uint64_t image); /* apply_layer.c */
 /* It is deleted, or becomes a hidden parent if clones need it or its snapshots are to be kept. */
 void apply_image_discard(struct meta_state *s, struct map_image *i, bool keeps_snapshots,

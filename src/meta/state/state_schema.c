@@ -70,6 +70,7 @@ static const struct definition {
     {NULL, META_TABLE_BACKUP_JOB},
     {NULL, META_TABLE_BACKUP_POINT},
     {NULL, META_TABLE_HOST},
+    {NULL, META_TABLE_BACKUP_TRIAL},
 };
 
 static const char *sql_type(const struct column *c)

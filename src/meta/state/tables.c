@@ -31,6 +31,7 @@
 #define TARGET(m)  MEMBER(struct map_backup_target, m)
 #define JOB(m)     MEMBER(struct map_backup_job, m)
 #define POINT(m)   MEMBER(struct map_backup_point, m)
+#define TRIAL(m)   MEMBER(struct map_backup_trial, m)
 #define HOST(m)    MEMBER(struct map_host_key, m)
 
 static const struct column node_columns[] = {
@@ -346,6 +347,16 @@ static const struct column backup_point_columns[] = {
     {"is_damaged", COLUMN_BOOL, POINT(is_damaged)},
 };
 
+static const struct column backup_trial_columns[] = {
+    ID(struct map_backup_trial),
+    {"tried_ms", COLUMN_INTEGER, TRIAL(tried_ms)},
+    {"due_ms", COLUMN_INTEGER, TRIAL(due_ms)},
+    {"flaws", COLUMN_INTEGER, TRIAL(flaws)},
+    {"failures", COLUMN_INTEGER, TRIAL(failures)},
+    {"with_lock", COLUMN_BOOL, TRIAL(with_lock)},
+    {"message", COLUMN_TEXT, TRIAL(message)},
+};
+
 static const struct column host_columns[] = {
     ID(struct map_host_key),
     {"name", COLUMN_TEXT, HOST(name)},
@@ -390,6 +401,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_BACKUP_JOB] = LATER_TABLE(backup_job, META_LEVEL_BACKUP),
     [META_TABLE_BACKUP_POINT] = LATER_TABLE(backup_point, META_LEVEL_BACKUP),
     [META_TABLE_HOST] = LATER_TABLE(host, META_LEVEL_HOSTS),
+    [META_TABLE_BACKUP_TRIAL] = LATER_TABLE(backup_trial, META_LEVEL_TRIALS),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,
