@@ -146,6 +146,9 @@ foreach(target skerry_shared libskerry)
   target_link_libraries(${target} PRIVATE PkgConfig::URING PkgConfig::UV PkgConfig::ISAL PkgConfig::GNUTLS PkgConfig::HOGWEED
                         PkgConfig::JANSSON Static::MSGPACK Threads::Threads)
 endforeach()
+target_include_directories(skerry_shared SYSTEM PRIVATE # only for files that the linker leaves out
+  $<TARGET_PROPERTY:PkgConfig::BLKID,INTERFACE_INCLUDE_DIRECTORIES> $<TARGET_PROPERTY:PkgConfig::SQLITE,INTERFACE_INCLUDE_DIRECTORIES>
+  $<TARGET_PROPERTY:PkgConfig::CURL,INTERFACE_INCLUDE_DIRECTORIES>)
 target_link_libraries(libskerry PRIVATE skerry_shared)
 target_link_options(libskerry PRIVATE LINKER:--version-script=${CMAKE_SOURCE_DIR}/src/lib/symbols.map
                     LINKER:--as-needed LINKER:-z,defs)
