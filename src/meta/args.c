@@ -700,6 +700,24 @@ static void backup_settle_validate(const struct meta_command *c, struct meta_res
     backup_job_validate(c->backup_settle.job, r);
 }
 
+static const struct meta_arg backup_origin_fields[] = {
+    ARG_TEXT(backup_origin, key, MAP_BACKUP_COPY_KEY_SIZE),
+    ARG_TEXT(backup_origin, ref, MAP_BACKUP_REF_SIZE),
+};
+
+static const struct meta_arg backup_origins_fields[] = {
+    ARG(backup_origins, job),
+    ARG(backup_origins, turn),
+    ARG_TEXT(backup_origins, cluster, MAP_BACKUP_CLUSTER_SIZE),
+    ARG_LIST(backup_origins, origins, backup_origin_fields, MAP_BACKUP_ORIGINS_BATCH),
+    ARG(backup_origins, is_first),
+};
+
+static void backup_origins_validate(const struct meta_command *c, struct meta_result *r)
+{
+    backup_job_validate(c->backup_origins.job, r);
+}
+
 static const struct meta_arg backup_part_fields[] = {
     ARG_TEXT(backup_part, key, MAP_BACKUP_COPY_KEY_SIZE),
     ARG_TEXT(backup_part, name, META_NAME_MAX),

@@ -204,6 +204,7 @@ struct meta_node_stop {
     X(META_DISKS_RECORD, disks_record, META_LEVEL_DISKS) \
     X(META_HOST_MOVE, host_move, META_LEVEL_DEPENDENTS) \
     X(META_BACKUP_TRIED, backup_tried, META_LEVEL_TRIALS) \
+    X(META_BACKUP_ORIGINS, backup_origins, META_LEVEL_FAILOVER) \
     /* end of the list */
 /* clang-format on */
 

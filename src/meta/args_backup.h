@@ -139,6 +139,20 @@ struct meta_backup_settle {
     uint64_t point_ms;
 };
 
+struct meta_backup_origin {
+    const char *key; /* of a copy */
+    const char *ref; /* of its source, in the other cluster */
+};
+
+/* Records where the job's copies come from (struct map_backup_origin). */
+struct meta_backup_origins {
+    uint32_t job, turn;
+    const char *cluster;
+    const struct meta_backup_origin *origins;
+    uint32_t origins_count;
+    bool is_first; /* of the job's batches: that cluster's earlier rows are deleted */
+};
+
 struct meta_backup_part {
     const char *key, *name;
     uint32_t epoch; /* that its source had reached */

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/state/state_internal.h"
 
 enum { RETRY_FIRST_S = 5, RETRY_DOUBLINGS_MAX = 7 };
@@ -362,6 +363,9 @@ void apply_backup_end(struct meta_state *s, const struct meta_command *c, struct
         j.has_waited = true;
         SET_TEXT(j.published, "");
     }
+    if (j.kind == MAP_BACKUP_FOLLOW && a->problem != 0 && !a->retries && j.point == 0 &&
+        s->cluster.feature_level >= META_LEVEL_FAILOVER)
+        j.every_s = j.late_s = 0; /* the command was refused, so the job ends */
     j.due_ms = next_due_ms(&j, a->retries || j.kind == MAP_BACKUP_PROMOTE, c->time_ms);
     state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
     if (a->problem == 0 && a->is_as_scheduled)

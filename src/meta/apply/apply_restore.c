@@ -5,7 +5,7 @@
  *
  *     for each image or volume:  AIM --> COPIED (so far) ... --> COPIED (all)
  *     SETTLE, and for a standby the same again with each newer point
- *     for each image or volume:  PUBLISH
+ *     ORIGINS; then for each image or volume:  PUBLISH
  *
  * 1. A standby's copy has a snapshot of the last point that was settled. SETTLE renews all these
  *    snapshots in one command, so the copies never stand for two different points.
@@ -37,6 +37,7 @@
 #include "meta/state/state_internal.h"
 
 enum { NUMBERS_A_STEP = 6 }; /* of images, layers and snapshots that one copy needs at most */
+enum { ORIGINS_KEPT_MAX = 1 << 16 }; /* beyond so many rows, earlier promotions are forgotten */
 
 struct copy {
     struct map_image image;
@@ -267,7 +268,7 @@ void apply_backup_settle(struct meta_state *s, const struct meta_command *c, str
     for (uint32_t n = 0; n < count && r->code == 0; n++) {
         if (state_note_get(s, ids[n], &x.note) && x.note.copy_done == MAP_BACKUP_COPY_DONE &&
             x.note.copy_moment == j.aim && state_image_get(s, ids[n], &x.image))
-            copy_settle(s, c, &x, j.kind == MAP_BACKUP_FOLLOW);
+            copy_settle(s, c, &x, j.kind != MAP_BACKUP_RESTORE);
     }
     free(ids);
     if (r->code != 0)
@@ -411,6 +412,40 @@ void apply_backup_adopt(struct meta_state *s, const struct meta_command *c, stru
 }
 
 /* ---- Publishing ---- */
+
+static void origins_forget(struct meta_state *s, const char *cluster)
+{
+    uint32_t count;
+    uint64_t *ids = state_backup_ids(s, META_TABLE_BACKUP_ORIGIN, &count);
+    struct map_backup_origin o;
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (count > ORIGINS_KEPT_MAX ||
+            (state_backup_origin_get(s, ids[n], &o) && strcmp(o.cluster, cluster) == 0))
+            state_backup_delete(s, META_TABLE_BACKUP_ORIGIN, ids[n]);
+    }
+    free(ids);
+}
+
+void apply_backup_origins(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_origins *a = &c->backup_origins;
+    struct map_backup_job j;
+    struct copy x;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r))
+        return;
+    if (a->is_first)
+        origins_forget(s, a->cluster);
+    for (uint32_t n = 0; n < a->origins_count; n++) {
+        if (!copy_get(s, j.id, a->origins[n].key, &x))
+            continue;
+        struct map_backup_origin o = {.id = x.note.first_id != 0 ? x.note.first_id : x.image.id};
+        str_copy(o.cluster, sizeof(o.cluster), a->cluster);
+        str_copy(o.ref, sizeof(o.ref), a->origins[n].ref);
+        state_backup_put(s, META_TABLE_BACKUP_ORIGIN, &o);
+    }
+}
 
 static bool part_may_be_published(struct meta_state *s, const struct meta_backup_publish *a,
                                   const struct meta_backup_part *part, struct meta_result *r)

@@ -370,6 +370,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_BACKUP_SETTLE] = nodes_only,
     [META_BACKUP_PUBLISH] = nodes_only,
     [META_BACKUP_TRIED] = nodes_only,
+    [META_BACKUP_ORIGINS] = nodes_only,
     [META_HOST_JOIN] = nodes_only,
     [META_HOST_REGISTER] = nodes_only,
     [META_HOST_REKEY] = nodes_only,

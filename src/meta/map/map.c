@@ -73,6 +73,8 @@ static const struct table {
     [META_TABLE_HOST] = {sizeof(struct map_host_key), offsetof(struct meta_row, host), false},
     [META_TABLE_BACKUP_TRIAL] = {sizeof(struct map_backup_trial),
                                  offsetof(struct meta_row, backup_trial), true},
+    [META_TABLE_BACKUP_ORIGIN] = {sizeof(struct map_backup_origin),
+                                  offsetof(struct meta_row, backup_origin), true},
 };
 
 static_assert(offsetof(struct map_node, id) == 0, "items begin with their key");
@@ -92,6 +94,7 @@ static_assert(offsetof(struct map_backup_target, id) == 0, "items begin with the
 static_assert(offsetof(struct map_backup_job, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_point, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_trial, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_backup_origin, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_host_key, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_setting, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_event, id) == 0, "items begin with their key");
@@ -633,6 +636,8 @@ static void map_point(struct map_full *f)
     m->backup_points_count = f->blocks[META_TABLE_BACKUP_POINT]->count;
     m->backup_trials = (void *)f->blocks[META_TABLE_BACKUP_TRIAL]->items;
     m->backup_trials_count = f->blocks[META_TABLE_BACKUP_TRIAL]->count;
+    m->backup_origins = (void *)f->blocks[META_TABLE_BACKUP_ORIGIN]->items;
+    m->backup_origins_count = f->blocks[META_TABLE_BACKUP_ORIGIN]->count;
     m->hosts = (void *)f->blocks[META_TABLE_HOST]->items;
     m->hosts_count = f->blocks[META_TABLE_HOST]->count;
     m->images_by_name = (const void *)f->blocks[BLOCK_NAMES]->items;

@@ -446,7 +446,7 @@ struct map {
     uint32_t volumes_count, exports_count, s3_keys_count, settings_count, events_count;
     uint32_t layers_count, snapshots_count, trash_count, notes_count, attachments_count;
     uint32_t sessions_count, backup_targets_count, backup_jobs_count, backup_points_count;
-    uint32_t backup_trials_count, hosts_count;
+    uint32_t backup_trials_count, backup_origins_count, hosts_count;
     struct map_node *nodes;
     struct map_osd *osds;
     struct map_pool *pools;
@@ -464,9 +464,10 @@ struct map {
     struct map_note *notes;
     struct map_attachment *attachments;
     struct map_session *sessions;
-    struct map_backup_target *backup_targets; /* these three: map_backup.h */
+    struct map_backup_target *backup_targets; /* these four: map_backup.h */
     struct map_backup_job *backup_jobs;
     struct map_backup_point *backup_points;
+    struct map_backup_origin *backup_origins;
     struct map_backup_trial *backup_trials; /* map_backup_trial.h */
     struct map_host_key *hosts;             /* nodes come first */
     uint64_t client_last; /* highest client id ever given: an id <= this and not in clients[] is

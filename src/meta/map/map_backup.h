@@ -10,8 +10,9 @@
 
 enum {
     MAP_BACKUP_TARGETS_MAX = 16,
-    MAP_BACKUP_JOBS_MAX = 128,    /* the oldest finished one makes way for a new one */
-    MAP_BACKUP_POINTS_MAX = 1000, /* of one target */
+    MAP_BACKUP_JOBS_MAX = 128,      /* the oldest finished one makes way for a new one */
+    MAP_BACKUP_POINTS_MAX = 1000,   /* of one target */
+    MAP_BACKUP_ORIGINS_BATCH = 256, /* in one command */
     MAP_BACKUP_DUE_NOW =
         1, /* the `due_ms` of a job that was just ordered, whatever the clocks say */
 
@@ -24,6 +25,8 @@ enum {
     MAP_BACKUP_ACTION_SIZE = 200,
     MAP_BACKUP_STATS_SIZE = 200,
     MAP_BACKUP_COPY_KEY_SIZE = 33,
+    MAP_BACKUP_CLUSTER_SIZE = 40,
+    MAP_BACKUP_REF_SIZE = 24,
 };
 
 struct map_backup_target {
@@ -93,6 +96,16 @@ struct map_backup_point {
     uint32_t objects;
     bool is_partial; /* a group failed, and has the contents of an earlier point */
     bool is_damaged;
+};
+
+/*
+ * Which image or volume of another cluster an image continues, after a promotion or a restore of
+ * everything. The row outlives the image, so that a failback learns of the deletion.
+ */
+struct map_backup_origin {
+    uint64_t id; /* map_image_number() of the image, or of the volume's image */
+    char cluster[MAP_BACKUP_CLUSTER_SIZE];
+    char ref[MAP_BACKUP_REF_SIZE]; /* in that cluster (meta/ref.h) */
 };
 
 const char *map_backup_kind_name(enum map_backup_job_kind kind);

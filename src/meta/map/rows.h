@@ -34,7 +34,8 @@ enum meta_table {
     META_TABLE_BACKUP_POINT,
     META_TABLE_HOST,
     META_TABLE_BACKUP_TRIAL,
-    META_TABLE_LAST = META_TABLE_BACKUP_TRIAL
+    META_TABLE_BACKUP_ORIGIN,
+    META_TABLE_LAST = META_TABLE_BACKUP_ORIGIN
 };
 
 struct meta_row_cluster {
@@ -73,6 +74,7 @@ struct meta_row {
         struct map_backup_point backup_point;
         struct map_host_key host;
         struct map_backup_trial backup_trial;
+        struct map_backup_origin backup_origin;
     };
 };
 

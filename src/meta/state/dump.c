@@ -332,6 +332,8 @@ char *meta_dump_json(struct meta *m)
                         PLAIN_TABLE(BACKUP_POINT, map->backup_points, map->backup_points_count));
     json_object_set_new(all, "backup_trial",
                         PLAIN_TABLE(BACKUP_TRIAL, map->backup_trials, map->backup_trials_count));
+    json_object_set_new(all, "backup_origin",
+                        PLAIN_TABLE(BACKUP_ORIGIN, map->backup_origins, map->backup_origins_count));
     json_object_set_new(all, "host", PLAIN_TABLE(HOST, map->hosts, map->hosts_count));
     check(all != NULL);
     char *text = json_dumps(all, JSON_INDENT(2));

@@ -65,7 +65,7 @@ struct state_hash_mark {
     uint64_t index, hash;
 };
 
-enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 232, STATE_PGS_KEPT = 1024 };
+enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 240, STATE_PGS_KEPT = 1024 };
 
 struct meta_state {
     struct meta_state_env env;
@@ -234,7 +234,8 @@ bool state_backup_target_get(struct meta_state *s, uint32_t id, struct map_backu
 bool state_backup_job_get(struct meta_state *s, uint32_t id, struct map_backup_job *out);
 bool state_backup_point_get(struct meta_state *s, uint64_t id, struct map_backup_point *out);
 bool state_backup_trial_get(struct meta_state *s, uint64_t id, struct map_backup_trial *out);
-/* For any of these three tables. The ids ascend; free() them. */
+bool state_backup_origin_get(struct meta_state *s, uint64_t id, struct map_backup_origin *out);
+/* For any of these tables. The ids ascend; free() them. */
 uint64_t *state_backup_ids(struct meta_state *s, enum meta_table table, uint32_t *count);
 void state_backup_put(struct meta_state *s, enum meta_table table, const void *row);
 void state_backup_delete(struct meta_state *s, enum meta_table table, uint64_t id);

@@ -754,6 +754,11 @@ bool state_backup_trial_get(struct meta_state *s, uint64_t id, struct map_backup
     return GET(s, BACKUP_TRIAL, id, out);
 }
 
+bool state_backup_origin_get(struct meta_state *s, uint64_t id, struct map_backup_origin *out)
+{
+    return GET(s, BACKUP_ORIGIN, id, out);
+}
+
 uint64_t *state_backup_ids(struct meta_state *s, enum meta_table table, uint32_t *count)
 {
     *count = 0;

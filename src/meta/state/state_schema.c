@@ -71,6 +71,7 @@ static const struct definition {
     {NULL, META_TABLE_BACKUP_POINT},
     {NULL, META_TABLE_HOST},
     {NULL, META_TABLE_BACKUP_TRIAL},
+    {NULL, META_TABLE_BACKUP_ORIGIN},
 };
 
 static const char *sql_type(const struct column *c)

@@ -32,6 +32,7 @@
 #define JOB(m)     MEMBER(struct map_backup_job, m)
 #define POINT(m)   MEMBER(struct map_backup_point, m)
 #define TRIAL(m)   MEMBER(struct map_backup_trial, m)
+#define ORIGIN(m)  MEMBER(struct map_backup_origin, m)
 #define HOST(m)    MEMBER(struct map_host_key, m)
 
 static const struct column node_columns[] = {
@@ -357,6 +358,12 @@ static const struct column backup_trial_columns[] = {
     {"message", COLUMN_TEXT, TRIAL(message)},
 };
 
+static const struct column backup_origin_columns[] = {
+    ID(struct map_backup_origin),
+    {"cluster", COLUMN_TEXT, ORIGIN(cluster)},
+    {"ref", COLUMN_TEXT, ORIGIN(ref)},
+};
+
 static const struct column host_columns[] = {
     ID(struct map_host_key),
     {"name", COLUMN_TEXT, HOST(name)},
@@ -402,6 +409,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_BACKUP_POINT] = LATER_TABLE(backup_point, META_LEVEL_BACKUP),
     [META_TABLE_HOST] = LATER_TABLE(host, META_LEVEL_HOSTS),
     [META_TABLE_BACKUP_TRIAL] = LATER_TABLE(backup_trial, META_LEVEL_TRIALS),
+    [META_TABLE_BACKUP_ORIGIN] = LATER_TABLE(backup_origin, META_LEVEL_FAILOVER),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,
