@@ -613,6 +613,41 @@ static void backup_list_validate(const struct meta_command *c, struct meta_resul
     }
 }
 
+static const struct meta_arg backup_identify_fields[] = {
+    ARG(backup_identify, job),
+    ARG(backup_identify, turn),
+    ARG_TEXT(backup_identify, repository, MAP_BACKUP_REPOSITORY_SIZE),
+};
+
+static void backup_identify_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->backup_identify.repository[0] == '\0')
+        meta_result_set(r, -EINVAL, "the command names no repository");
+}
+
+static const struct meta_arg backup_damage_fields[] = {
+    ARG(backup_damage, job),    ARG(backup_damage, turn),        ARG(backup_damage, point),
+    ARG(backup_damage, object), ARG(backup_damage, is_reviewed),
+};
+
+static void backup_damage_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->backup_damage.object == 0)
+        meta_result_set(r, -EINVAL, "the command names no object");
+}
+
+static const struct meta_arg backup_pruned_fields[] = {
+    ARG(backup_pruned, job),
+    ARG(backup_pruned, turn),
+    ARG(backup_pruned, extra_bytes),
+    ARG(backup_pruned, refused_deletions),
+};
+
+static void backup_pruned_validate(const struct meta_command *c, struct meta_result *r)
+{
+    backup_job_validate(c->backup_pruned.job, r);
+}
+
 static const struct meta_arg backup_freeze_fields[] = {
     ARG(backup_freeze, job),
     ARG(backup_freeze, turn),

@@ -205,6 +205,9 @@ struct meta_node_stop {
     X(META_HOST_MOVE, host_move, META_LEVEL_DEPENDENTS) \
     X(META_BACKUP_TRIED, backup_tried, META_LEVEL_TRIALS) \
     X(META_BACKUP_ORIGINS, backup_origins, META_LEVEL_FAILOVER) \
+    X(META_BACKUP_IDENTIFY, backup_identify, META_LEVEL_EVIDENCE) \
+    X(META_BACKUP_DAMAGE, backup_damage, META_LEVEL_EVIDENCE) \
+    X(META_BACKUP_PRUNED, backup_pruned, META_LEVEL_EVIDENCE) \
     /* end of the list */
 /* clang-format on */
 

@@ -91,6 +91,26 @@ struct meta_backup_list {
     bool is_verified; /* all was just read: without this, a point that was damaged stays so */
 };
 
+/* The ID of the repository that the worker has opened. The first one is recorded as the target's. */
+struct meta_backup_identify {
+    uint32_t job, turn;
+    const char *repository;
+};
+
+/* An object of a point could not be read; or, with `is_reviewed`, that report has been checked. */
+struct meta_backup_damage {
+    uint32_t job, turn;
+    uint32_t point;
+    uint32_t object; /* as map_backup_point.suspect */
+    bool is_reviewed;
+};
+
+/* The outcome of pruning. The members are those of struct map_backup_target. */
+struct meta_backup_pruned {
+    uint32_t job, turn;
+    uint64_t extra_bytes, refused_deletions;
+};
+
 /* Makes an image or a volume read-only for a demotion, or ends that. The result's id is its epoch. */
 struct meta_backup_freeze {
     uint32_t job, turn;

@@ -115,6 +115,7 @@ enum {
     META_LEVEL_TRIALS = 5,      /* each voter tries each backup target */
     META_LEVEL_FAILOVER = 5,    /* promotions fetch and record origins; refused followers end */
     META_LEVEL_UNREADABLE = 5,  /* a restore point lists the blocks that its run could not read */
+    META_LEVEL_EVIDENCE = 5,    /* backup repositories: their IDs, damage seen, pruning on demand */
     META_LEVEL_LAST = 5
 };
 

@@ -25,6 +25,8 @@ static const struct {
     [MAP_BACKUP_RUN] = {&job_kind_backup, "backing up to"},
     [MAP_BACKUP_VERIFY] = {&job_kind_backup, "verifying"},
     [MAP_BACKUP_DEMOTE] = {&job_kind_backup, "writing the final restore point to"},
+    [MAP_BACKUP_PRUNE] = {&job_kind_backup, "pruning"},
+    [MAP_BACKUP_FORGET] = {&job_kind_backup, "deleting a restore point of"},
     [MAP_BACKUP_RESTORE] = {&job_kind_restore, "restoring from"},
     [MAP_BACKUP_FOLLOW] = {&job_kind_standby, "following"},
     [MAP_BACKUP_PROMOTE] = {&job_kind_standby, "promoting the standby of"},

@@ -61,6 +61,15 @@ int worker_refresh_points(struct worker *w, struct problem *p);
 /* Nothing more can be done in this attempt. */
 bool worker_must_stop(const struct worker *w, const struct problem *p);
 
+/* ---- damage.c: damage that a job has seen ---- */
+
+/*
+ * Lists the point as damaged, because the object of this number could not be read; 0 stands for the
+ * point's own file. The next run checks that and repairs it. A failure to record it is ignored, as
+ * the caller has the damage itself to report.
+ */
+void worker_record_damage(struct worker *w, uint64_t point, uint32_t object);
+
 /* ---- chunks.c: reading an image or a volume as a repository sees it ---- */
 
 struct chunk_source {

@@ -230,6 +230,10 @@ void apply_backup_job_add(struct meta_state *s, const struct meta_command *c, st
 
     if (!target_find(s, a->target, &t, r))
         return;
+    if (a->kind >= MAP_BACKUP_PRUNE && s->cluster.feature_level < META_LEVEL_EVIDENCE) {
+        meta_result_set(r, -ENOTSUP, META_LEVEL_REFUSAL);
+        return;
+    }
     if (a->kind == MAP_BACKUP_PROMOTE && (job_of(s, t.id, MAP_BACKUP_FOLLOW, true, &j) ||
                                           job_of(s, t.id, MAP_BACKUP_PROMOTE, false, &j))) {
         promote(s, &j, a->spec, r);
@@ -413,7 +417,8 @@ static void point_put(struct meta_state *s, uint32_t target,
                                                 .is_partial = listed->is_partial};
     const bool is_known = state_backup_point_get(s, point.id, &was);
 
-    point.is_damaged = listed->is_damaged || (was.is_damaged && !is_verified);
+    point.suspect = was.suspect;
+    point.is_damaged = listed->is_damaged || was.suspect != 0 || (was.is_damaged && !is_verified);
     if (!is_known || point.is_damaged != was.is_damaged)
         state_backup_put(s, META_TABLE_BACKUP_POINT, &point);
 }
@@ -427,21 +432,75 @@ void apply_backup_list(struct meta_state *s, const struct meta_command *c, struc
 
     if (!apply_backup_turn(s, a->job, a->turn, &j, r) || !state_backup_target_get(s, j.target, &t))
         return;
+    /* A job that only reads may have made its list just before a run recorded a newer point. */
+    const bool keeps_newer = s->cluster.feature_level >= META_LEVEL_EVIDENCE && !a->is_foreign &&
+                             (j.kind == MAP_BACKUP_OPEN || j.kind == MAP_BACKUP_RESTORE);
     uint64_t *ids = state_backup_ids(s, META_TABLE_BACKUP_POINT, &count);
     for (uint32_t n = 0; n < count; n++) {
         if (ids[n] >> 32 != t.id)
             continue;
         while (next < a->points_count && a->points[next].run < (uint32_t)ids[n])
             next++;
-        if (next == a->points_count || a->points[next].run != (uint32_t)ids[n])
+        if (next == a->points_count ? !keeps_newer : a->points[next].run != (uint32_t)ids[n])
             state_backup_delete(s, META_TABLE_BACKUP_POINT, ids[n]);
     }
     free(ids);
     for (uint32_t n = 0; n < a->points_count; n++)
         point_put(s, t.id, &a->points[n], a->is_verified);
     t.listed_ms = c->time_ms != 0 ? c->time_ms : 1;
-    t.stored_bytes = a->stored_bytes;
+    t.stored_bytes = a->stored_bytes + t.extra_bytes;
     t.is_foreign = a->is_foreign;
+    state_backup_put(s, META_TABLE_BACKUP_TARGET, &t);
+}
+
+/* ---- What workers have seen of a repository ---- */
+
+void apply_backup_identify(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r)
+{
+    const struct meta_backup_identify *a = &c->backup_identify;
+    struct map_backup_target t;
+    struct map_backup_job j;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) || !state_backup_target_get(s, j.target, &t))
+        return;
+    if (t.repository[0] == '\0')
+        SET_TEXT(t.repository, a->repository);
+    t.is_replaced = strcmp(t.repository, a->repository) != 0;
+    state_backup_put(s, META_TABLE_BACKUP_TARGET, &t);
+}
+
+/* A review leaves `is_damaged` to the next list of points, and keeps a report that came after it. */
+void apply_backup_damage(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_damage *a = &c->backup_damage;
+    struct map_backup_point point;
+    struct map_backup_job j;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) ||
+        !state_backup_point_get(s, (uint64_t)j.target << 32 | a->point, &point))
+        return;
+    if (a->is_reviewed) {
+        point.suspect = point.suspect == a->object ? 0 : point.suspect;
+    } else {
+        const bool is_only_one = point.suspect == 0 || point.suspect == a->object;
+        point.suspect = is_only_one ? a->object : MAP_BACKUP_SUSPECT_ALL;
+        point.is_damaged = true;
+    }
+    state_backup_put(s, META_TABLE_BACKUP_POINT, &point);
+}
+
+void apply_backup_pruned(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_backup_pruned *a = &c->backup_pruned;
+    struct map_backup_target t;
+    struct map_backup_job j;
+
+    if (!apply_backup_turn(s, a->job, a->turn, &j, r) || !state_backup_target_get(s, j.target, &t))
+        return;
+    t.stored_bytes = t.stored_bytes - t.extra_bytes + a->extra_bytes;
+    t.extra_bytes = a->extra_bytes;
+    t.refused_deletions = a->refused_deletions;
     state_backup_put(s, META_TABLE_BACKUP_TARGET, &t);
 }
 

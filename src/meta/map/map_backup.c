@@ -8,7 +8,7 @@
 const char *map_backup_kind_name(enum map_backup_job_kind kind)
 {
     static const char *const names[MAP_BACKUP_KIND_LAST + 1] = {
-        "", "open", "run", "verify", "restore", "follow", "promote", "demote"};
+        "", "open", "run", "verify", "restore", "follow", "promote", "demote", "prune", "forget"};
 
     return names[kind];
 }

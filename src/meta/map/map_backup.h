@@ -25,6 +25,7 @@ enum {
     MAP_BACKUP_ACTION_SIZE = 200,
     MAP_BACKUP_STATS_SIZE = 200,
     MAP_BACKUP_COPY_KEY_SIZE = 33,
+    MAP_BACKUP_REPOSITORY_SIZE = 33,
     MAP_BACKUP_CLUSTER_SIZE = 40,
     MAP_BACKUP_REF_SIZE = 24,
 };
@@ -36,9 +37,16 @@ struct map_backup_target {
         location[MAP_BACKUP_JSON_SIZE]; /* JSON: the keys of POST backup-targets, without secrets */
     char sealed[MAP_BACKUP_SEALED_SIZE]; /* net/seal.h: the key in hex, then the S3 secret */
     uint32_t run_last;                   /* the highest run number that was given out */
-    uint64_t listed_ms; /* when its points were recorded; 0: it has never been opened */
-    uint64_t stored_bytes;
-    bool is_foreign; /* another cluster writes the repository */
+    uint64_t listed_ms;    /* when its points were recorded; 0: it has never been opened */
+    uint64_t stored_bytes; /* the packs that its points need, plus `extra_bytes` */
+    bool is_foreign;       /* another cluster writes the repository */
+
+    char repository[MAP_BACKUP_REPOSITORY_SIZE]; /* its ID in hex; "": not recorded yet */
+    bool is_replaced;                            /* the last job found another repository there */
+
+    /* As of the last pruning: */
+    uint64_t extra_bytes;       /* in all other files, such as locked or undeletable ones */
+    uint64_t refused_deletions; /* that no lock explains */
 };
 
 enum map_backup_job_kind {
@@ -49,7 +57,9 @@ enum map_backup_job_kind {
     MAP_BACKUP_FOLLOW,
     MAP_BACKUP_PROMOTE, /* what a FOLLOW becomes */
     MAP_BACKUP_DEMOTE,
-    MAP_BACKUP_KIND_LAST = MAP_BACKUP_DEMOTE
+    MAP_BACKUP_PRUNE, /* this kind and the next need META_LEVEL_EVIDENCE */
+    MAP_BACKUP_FORGET,
+    MAP_BACKUP_KIND_LAST = MAP_BACKUP_FORGET
 };
 
 /* Work for the leader. A schedule is a *standing* job, which becomes due again and again. Times are
@@ -90,12 +100,17 @@ struct map_backup_job {
 /* The code of such an attempt. */
 #define MAP_BACKUP_CLASH_CODE "name_clash"
 
+/* Other values of map_backup_point.suspect: several objects, and the point's own file. */
+#define MAP_BACKUP_SUSPECT_ALL  UINT32_MAX
+#define MAP_BACKUP_SUSPECT_FILE (UINT32_MAX - 1)
+
 struct map_backup_point {
     uint64_t id; /* target << 32 | run */
     uint64_t time_ms;
     uint32_t objects;
     bool is_partial; /* a group failed, and has the contents of an earlier point */
     bool is_damaged;
+    uint32_t suspect; /* the number of an object that a job could not read, until a run checks it */
 };
 
 /*

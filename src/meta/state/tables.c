@@ -311,6 +311,10 @@ static const struct column backup_target_columns[] = {
     {"listed_ms", COLUMN_INTEGER, TARGET(listed_ms)},
     {"stored_bytes", COLUMN_INTEGER, TARGET(stored_bytes)},
     {"is_foreign", COLUMN_BOOL, TARGET(is_foreign)},
+    {"repository", COLUMN_TEXT, TARGET(repository), .level = META_LEVEL_EVIDENCE},
+    {"is_replaced", COLUMN_BOOL, TARGET(is_replaced), .level = META_LEVEL_EVIDENCE},
+    {"extra_bytes", COLUMN_INTEGER, TARGET(extra_bytes), .level = META_LEVEL_EVIDENCE},
+    {"refused_deletions", COLUMN_INTEGER, TARGET(refused_deletions), .level = META_LEVEL_EVIDENCE},
 };
 
 static const struct column backup_job_columns[] = {
@@ -346,6 +350,7 @@ static const struct column backup_point_columns[] = {
     {"objects", COLUMN_INTEGER, POINT(objects)},
     {"is_partial", COLUMN_BOOL, POINT(is_partial)},
     {"is_damaged", COLUMN_BOOL, POINT(is_damaged)},
+    {"suspect", COLUMN_INTEGER, POINT(suspect), .level = META_LEVEL_EVIDENCE},
 };
 
 static const struct column backup_trial_columns[] = {
