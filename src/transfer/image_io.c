@@ -53,6 +53,7 @@ static void wake(struct image_io *io)
 
 static void wake_on_reply(struct image_io *io)
 {
+    io->replies++;
     io->silent_ticks = 0;
     wake(io);
 }
@@ -598,10 +599,12 @@ static int retire(struct image_ring *r, struct image_piece *piece, struct proble
 {
     if (!piece->is_used)
         return 0;
-    if (await_piece(r->io, piece, p) < 0)
-        return !piece->is_busy && piece->op.kind == CLIENT_READ && piece->op.result == -ENODATA
-                   ? name_lost_block(piece, p)
-                   : -1;
+    if (await_piece(r->io, piece, p) < 0) {
+        if (piece->is_busy || piece->op.kind != CLIENT_READ || piece->op.result != -ENODATA)
+            return -1;
+        if (!r->retires_lost)
+            return name_lost_block(piece, p);
+    }
     piece->is_used = false;
     return r->retire != NULL ? r->retire(r->arg, piece, p) : 0;
 }

@@ -48,6 +48,7 @@ struct image_io {
     uint64_t moved;   /* bytes of data that were read or written */
     uint64_t noted;   /* `moved` when image_io_note_is_due() last returned true */
     uint64_t begun_ns, printed_ns;
+    uint64_t replies;      /* from the cluster, of any kind */
     uint32_t silent_ticks; /* ticks spent waiting since the cluster's last reply */
     bool gives_up;         /* fail after 30 s without a reply, instead of waiting forever */
 };
@@ -135,6 +136,7 @@ struct image_ring {
     uint64_t grain_file, grain_end;
     /* Optional: called for each piece that has completed successfully. */
     int (*retire)(void *arg, struct image_piece *piece, struct problem *p);
+    bool retires_lost; /* `retire` also gets the reads that have failed with -ENODATA */
     void *arg;
 
     struct image_piece pieces[IMAGE_PIECES];

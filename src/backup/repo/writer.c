@@ -421,6 +421,12 @@ int backup_writer_zero(struct backup_writer *w, uint64_t key, uint64_t end, stru
     return 0;
 }
 
+void backup_writer_describe(struct backup_writer *w, const json_t *info)
+{
+    json_decref(w->draft.description.info);
+    w->draft.description.info = json_deep_copy(info);
+}
+
 /* Keeps the rest of the old index, and stores the new one. */
 static int complete_index(struct backup_writer *w, struct problem *p)
 {

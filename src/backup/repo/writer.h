@@ -52,6 +52,9 @@ int backup_writer_put(struct backup_writer *w, uint64_t key, const void *data, s
 /* The chunks from `key` to before `end` are zeros. After a shrink, zero up to BACKUP_KEY_END. */
 int backup_writer_zero(struct backup_writer *w, uint64_t key, uint64_t end, struct problem *p);
 
+/* Replaces the `info` of the description with a copy of this one. It may be called from `fetch`. */
+void backup_writer_describe(struct backup_writer *w, const json_t *info);
+
 /* All below `next_key` was given. Saves an unfinished draft and the run, and goes on. It costs about
  * six requests, so call it every few minutes. */
 int backup_writer_checkpoint(struct backup_writer *w, uint64_t next_key, struct problem *p);
