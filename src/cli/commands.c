@@ -514,6 +514,11 @@ static const struct cli_option backup_list_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option backup_work_options[] = {
+    {"--stuck", NULL, "only record that the job's last worker made no progress"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option standby_demote_options[] = {
     {"--yes", NULL, "confirm that all writers are cut off"},
     {"--background", NULL, "do not wait for the job"},
@@ -904,8 +909,8 @@ const struct cli_command cli_commands[] = {
      "URL is the repository: a directory, or s3://BUCKET/PREFIX. Writes a raw image, sparse if the "
      "file is new; - is standard output. If --salvage finds lost data, the exit code is 8.",
      cli_backup_extract},
-    {"backup", "work", "JOB", 1, 1, NULL, "internal: make one attempt at a backup job", NULL,
-     cli_backup_work},
+    {"backup", "work", "JOB", 1, 1, backup_work_options,
+     "internal: make one attempt at a backup job", NULL, cli_backup_work},
     {"standby", "follow", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/follow"),
      "keep restoring another cluster's newest point",
      "The data stays hidden until `standby promote`. Waits for the first point; `backup target "
@@ -913,8 +918,9 @@ const struct cli_command cli_commands[] = {
      "has the lag.",
      cli_standby_follow},
     {"standby", "promote", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/promote"),
-     "publish the standby's last complete point",
-     "Needs neither the other cluster nor the repository. It also undoes `standby demote`.",
+     "publish the standby's data, so that this cluster takes over",
+     "First fetches the newest point, if the repository answers; it needs neither that nor the "
+     "other cluster. It also undoes `standby demote`.",
      cli_standby_promote},
     {"standby", "demote", "TARGET", 1, 1, standby_demote_options,
      "stop all writers, and make a final restore point",

@@ -220,6 +220,10 @@ struct runner {
     int tie;          /* when this is closed, it ends */
     uint32_t subject; /* the number of its job, or of the last one; not 0 */
     char name[META_NAME_MAX];
+    uint32_t lane;    /* it runs only the jobs of this lane (admin/jobs/job.h) */
+    uint32_t stuck_s; /* the process is stuck after so long without output; 0: never */
+    int output;       /* with `stuck_s`: the pipe from its standard output */
+    uint64_t heard_s; /* when it was started, or last printed something */
     struct runner_rest {
         uint32_t subject, len_s;
         uint64_t end_s;
@@ -241,7 +245,7 @@ struct node {
     struct nbd_tls *nbd_tls;
 
     struct nodedir_peers peers; /* as they were last written down; main's */
-    struct runner *runners;     /* one for each kind of job */
+    struct job_lane *lanes;     /* of jobs.c; main's */
 
     /* Control loop. */
     struct node_thread control;
@@ -352,6 +356,7 @@ const struct map *runner_map_if_leading(struct node *n); /* on control; else NUL
 int runner_start(struct runner *r, uint32_t subject, const char *name, const char *const words[]);
 bool runner_has_ended(struct runner *r, int *code); /* once. `code`: as a shell has it */
 void runner_stop(struct runner *r);
+bool runner_is_stuck(struct runner *r, uint64_t now_s); /* reads its output: call it every step */
 /* The last job is not run for a while: twice as long as the last time, up to `most_s`. */
 void runner_rest(struct runner *r, uint32_t most_s);
 struct runner_rest *runner_rest_of(struct runner *r, uint32_t subject); /* NULL: it has had none */
@@ -359,7 +364,6 @@ uint64_t runner_now_s(void);
 
 /* ---- jobs.c, on main ---- */
 
-void node_jobs_open(struct node *n);
 bool node_jobs_step(struct node *n); /* true: there are jobs to look after */
 void node_jobs_close(struct node *n);
 void node_jobs_see_map(struct node *n, const struct map *m); /* on the control loop */
@@ -371,7 +375,7 @@ struct job_choice {
     bool has_jobs;
     char name[MAP_SUBJECT_MAX];
 };
-/* The running job; else an urgent one; else the one that has been due longest; else the oldest. */
+/* Of the runner's lane: the running job; else an urgent one; else the one that has been due longest; else the oldest. */
 struct job_choice node_job_choose(struct runner *r, const struct job_kind *kind,
                                   const struct job_view *view, uint64_t now_s);
 

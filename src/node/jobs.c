@@ -1,7 +1,8 @@
 /*
- * The leader runs a worker process for each kind of job that has one (admin/jobs/job.h): for one job
- * at a time, again and again, until the job is over. The worker itself records its progress and its
- * obstacle in the cluster's state, so nothing is handed over when another node leads.
+ * The leader runs a worker process for each lane of each kind of job that has a worker
+ * (admin/jobs/job.h): for one job at a time, again and again, until the job is over. The worker
+ * itself records its progress and its obstacle in the cluster's state, so nothing is handed over when
+ * another node leads.
  */
 
 #include "node/internal.h"
@@ -17,6 +18,15 @@
 #include "meta/map/map_backup.h"
 
 enum { BACKOFF_S_URGENT = 8 }; /* at most */
+
+/* It exists while the lane has jobs. */
+struct job_lane {
+    struct job_lane *next;
+    const struct job_kind *kind;
+    struct job_choice choice; /* of this step */
+    uint32_t stuck_job;       /* its last worker was ended for making no progress; or 0 */
+    struct runner runner;
+};
 
 /* ---- Which job ---- */
 
@@ -46,11 +56,16 @@ static bool goes_first(const struct election *e, const struct job *job, uint64_t
     return due != e->due_s ? due < e->due_s : job->id < e->best.id;
 }
 
+static bool wants_worker(const struct job *job)
+{
+    return job->needs_worker && (job->paused_ms == 0 || job->is_urgent || job->is_over);
+}
+
 static void consider(void *arg, const struct job *job)
 {
     struct election *e = arg;
 
-    if (!job->needs_worker || (job->paused_ms != 0 && !job->is_urgent && !job->is_over))
+    if (!wants_worker(job) || job->lane != e->runner->lane)
         return;
     e->best.has_jobs = true;
     if (e->runner->pid != 0 && job->id != e->runner->subject)
@@ -75,9 +90,24 @@ struct job_choice node_job_choose(struct runner *r, const struct job_kind *kind,
     return e.best;
 }
 
+static void add_lane(void *arg, const struct job *job)
+{
+    struct job_lane **lane = arg;
+
+    if (!wants_worker(job))
+        return;
+    while (*lane != NULL && ((*lane)->kind != job->kind || (*lane)->runner.lane != job->lane))
+        lane = &(*lane)->next;
+    if (*lane != NULL)
+        return;
+    *lane = mem_zalloc(sizeof(**lane));
+    (*lane)->kind = job->kind;
+    (*lane)->runner.lane = job->lane;
+    (*lane)->runner.stuck_s = job->kind->worker.stuck_s;
+}
+
 struct round {
     struct node *node;
-    struct job_choice choices[JOB_KINDS];
     bool has_targets; /* then a job may become due at any time */
 };
 
@@ -92,30 +122,39 @@ static int choose_on_control(void *arg)
     round->has_targets = view.map != NULL && view.map->backup_targets_count > 0;
     for (uint32_t k = 0; view.map != NULL && k < JOB_KINDS; k++) {
         if (job_kinds[k]->worker.noun != NULL)
-            round->choices[k] =
-                node_job_choose(&n->runners[k], job_kinds[k], &view, runner_now_s());
+            job_kind_visit(job_kinds[k], &view, add_lane, &n->lanes);
     }
+    for (struct job_lane *lane = n->lanes; lane != NULL; lane = lane->next)
+        lane->choice = view.map != NULL
+                           ? node_job_choose(&lane->runner, lane->kind, &view, runner_now_s())
+                           : (struct job_choice){0};
     return 0;
 }
 
 /* ---- The processes ---- */
 
-static void start(const struct node *n, struct runner *r, const struct job_kind *kind,
-                  const struct job_choice *job)
+static void start(const struct node *n, struct job_lane *lane)
 {
-    const struct job_worker *w = &kind->worker;
+    const struct job_worker *w = &lane->kind->worker;
+    const struct job_choice *job = &lane->choice;
+    const bool was_stuck = job->id == lane->stuck_job;
+    const char *flag = was_stuck ? w->stuck_flag : w->flag;
     const char *const words[] = {"skerry", "--dir", n->conf.dir, "--admin", n->conf.admin,
-                                 w->noun,  w->verb, job->name,   w->flag,   NULL};
-    const int result = runner_start(r, job->id, job->name, words);
+                                 w->noun,  w->verb, job->name,   flag,      NULL};
+    const int result = runner_start(&lane->runner, job->id, job->name, words);
 
-    if (result == 0)
+    if (result == 0) {
+        lane->stuck_job = was_stuck ? 0 : lane->stuck_job;
         return;
-    log_warn("node", "cannot start the %s %s: %s", kind->title, job->name, strerror(-result));
-    runner_rest(r, w->failed_s);
+    }
+    log_warn("node", "cannot start the %s %s: %s", lane->kind->title, job->name, strerror(-result));
+    runner_rest(&lane->runner, w->failed_s);
 }
 
-static void reap(struct runner *r, const struct job_kind *kind)
+static void reap(struct job_lane *lane)
 {
+    const struct job_kind *kind = lane->kind;
+    struct runner *r = &lane->runner;
     int code;
 
     if (!runner_has_ended(r, &code))
@@ -129,31 +168,49 @@ static void reap(struct runner *r, const struct job_kind *kind)
     }
 }
 
-void node_jobs_open(struct node *n)
+static void end_if_stuck(struct job_lane *lane)
 {
-    n->runners = mem_zalloc(JOB_KINDS * sizeof(*n->runners));
+    struct runner *r = &lane->runner;
+
+    if (!runner_is_stuck(r, runner_now_s()))
+        return;
+    log_warn("node", "the %s %s has made no progress, so its worker is ended seconds=%u",
+             lane->kind->title, r->name, r->stuck_s);
+    lane->stuck_job = r->subject;
+    runner_stop(r);
+}
+
+/* This also forgets the back-offs of its jobs. */
+static void remove_lane(struct job_lane **link)
+{
+    struct job_lane *lane = *link;
+
+    runner_stop(&lane->runner);
+    *link = lane->next;
+    free(lane);
 }
 
 bool node_jobs_step(struct node *n)
 {
     struct round round = {.node = n};
-    bool has_jobs = false;
 
-    for (uint32_t k = 0; k < JOB_KINDS; k++)
-        reap(&n->runners[k], job_kinds[k]);
-    node_thread_call(&n->control, choose_on_control, &round);
-    for (uint32_t k = 0; k < JOB_KINDS; k++) {
-        const struct job_choice *choice = &round.choices[k];
-        struct runner *r = &n->runners[k];
-        if (choice->id == 0)
-            runner_stop(r);
-        else if (r->pid == 0)
-            start(n, r, job_kinds[k], choice);
-        if (!choice->has_jobs && r->subject != 0) /* forget the back-offs */
-            memset(r, 0, sizeof(*r));
-        has_jobs |= choice->has_jobs;
+    for (struct job_lane *lane = n->lanes; lane != NULL; lane = lane->next) {
+        reap(lane);
+        end_if_stuck(lane);
     }
-    return has_jobs || round.has_targets;
+    node_thread_call(&n->control, choose_on_control, &round);
+    for (struct job_lane **link = &n->lanes, *lane; (lane = *link) != NULL;) {
+        if (!lane->choice.has_jobs) {
+            remove_lane(link);
+            continue;
+        }
+        if (lane->choice.id == 0)
+            runner_stop(&lane->runner);
+        else if (lane->runner.pid == 0)
+            start(n, lane);
+        link = &lane->next;
+    }
+    return n->lanes != NULL || round.has_targets;
 }
 
 /* Somebody waits for a new backup job, so main takes its next step at once: SIGHUP only ends its wait. */
@@ -170,8 +227,6 @@ void node_jobs_see_map(struct node *n, const struct map *m)
 
 void node_jobs_close(struct node *n)
 {
-    for (uint32_t k = 0; k < JOB_KINDS; k++)
-        runner_stop(&n->runners[k]);
-    free(n->runners);
-    n->runners = NULL;
+    while (n->lanes != NULL)
+        remove_lane(&n->lanes);
 }

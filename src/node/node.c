@@ -264,7 +264,6 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
 {
     struct node_contact contacts[NODE_CONTACTS_MAX] = {0};
     int sig;
-    node_jobs_open(n);
     do {
         const bool has_jobs = node_jobs_step(n);
         const bool seeks = node_contacts_refresh(n, c, contacts);

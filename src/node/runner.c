@@ -71,7 +71,7 @@ void runner_rest(struct runner *r, uint32_t most_s)
 /* ---- The process ---- */
 
 /* It gets no disk and no listener of ours, which would outlive us. */
-static int spawn(const char *const words[], int input, pid_t *out)
+static int spawn(const char *const words[], int input, int output, pid_t *out)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
@@ -84,8 +84,8 @@ static int spawn(const char *const words[], int input, pid_t *out)
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+    posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, output >= 0 ? output : STDERR_FILENO, STDOUT_FILENO);
     posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
     const int error = posix_spawn(out, "/proc/self/exe", &files, &attributes,
                                   (char *const *)(uintptr_t)words, environ);
@@ -95,14 +95,14 @@ static int spawn(const char *const words[], int input, pid_t *out)
 }
 
 /* The kernel signals the reader of a pipe whose writer is gone: so it ends with us, also if we are killed. */
-static int spawn_tied(const char *const words[], struct runner *r)
+static int spawn_tied(const char *const words[], int output, struct runner *r)
 {
     int ends[2];
     pid_t pid;
 
     if (pipe2(ends, O_CLOEXEC) != 0)
         return -errno;
-    const int result = spawn(words, ends[0], &pid);
+    const int result = spawn(words, ends[0], output, &pid);
     if (result == 0) {
         fcntl(ends[0], F_SETOWN, pid);
         fcntl(ends[0], F_SETSIG, SIGTERM);
@@ -118,9 +118,40 @@ static int spawn_tied(const char *const words[], struct runner *r)
 
 int runner_start(struct runner *r, uint32_t subject, const char *name, const char *const words[])
 {
+    int ends[2];
+
     r->subject = subject;
     str_copy(r->name, sizeof(r->name), name);
-    return spawn_tied(words, r);
+    if (r->stuck_s == 0)
+        return spawn_tied(words, -1, r);
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
+        return -errno;
+    const int result = spawn_tied(words, ends[1], r);
+    close(ends[1]);
+    if (result != 0)
+        close(ends[0]);
+    r->output = ends[0];
+    r->heard_s = runner_now_s();
+    return result;
+}
+
+bool runner_is_stuck(struct runner *r, uint64_t now_s)
+{
+    char output[4096];
+
+    if (r->pid == 0 || r->stuck_s == 0)
+        return false;
+    if (read(r->output, output, sizeof(output)) > 0)
+        r->heard_s = now_s;
+    return now_s > r->heard_s + r->stuck_s;
+}
+
+static void forget_process(struct runner *r)
+{
+    close(r->tie);
+    if (r->stuck_s != 0)
+        close(r->output);
+    r->pid = 0;
 }
 
 static bool reap(struct runner *r, int *code)
@@ -129,8 +160,7 @@ static bool reap(struct runner *r, int *code)
 
     if (waitpid(r->pid, &status, WNOHANG) == 0)
         return false;
-    close(r->tie);
-    r->pid = 0;
+    forget_process(r);
     *code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
     return true;
 }
@@ -161,6 +191,5 @@ void runner_stop(struct runner *r)
     if (r->pid == 0 || ends_on(r, SIGTERM) || ends_on(r, SIGKILL))
         return;
     log_warn("node", "the worker of %s was killed, but has not ended pid=%d", r->name, (int)r->pid);
-    close(r->tie);
-    r->pid = 0;
+    forget_process(r);
 }

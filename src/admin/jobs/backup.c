@@ -1,7 +1,7 @@
 /*
- * Lists the jobs of backup targets (meta/map/map_backup.h) as background jobs. Each kind of job has
- * one worker process, so that a long backup holds up neither a restore nor a standby, and only one
- * process at a time writes to repositories.
+ * Lists the jobs of backup targets (meta/map/map_backup.h) as background jobs. Each target has one
+ * worker process for each kind of job. So a target that hangs holds up no other, a long backup holds
+ * up neither a restore nor a standby, and only one process at a time writes to a repository.
  */
 
 #include "admin/jobs/job.h"
@@ -14,6 +14,7 @@
 
 enum {
     RETRY_S = 30,
+    STUCK_S = 10 * 60,            /* longer than any deadline of a call to the target */
     PATIENCE_MS = 30 * 60 * 1000, /* pruning and verifying may move few bytes for long */
 };
 
@@ -40,17 +41,6 @@ static bool is_due(const struct map_backup_job *j, uint64_t now_ms)
     return j->is_running || j->due_ms <= now_ms || j->due_ms - now_ms > longest_ms;
 }
 
-/* A follower may be stuck on a repository that is gone, so a promotion must never wait for one. */
-static bool yields_to_promotion(const struct job_view *view, const struct map_backup_job *j)
-{
-    for (uint32_t i = 0; j->kind == MAP_BACKUP_FOLLOW && i < view->map->backup_jobs_count; i++) {
-        const struct map_backup_job *other = &view->map->backup_jobs[i];
-        if (other->kind == MAP_BACKUP_PROMOTE && other->due_ms != 0 && is_due(other, view->wall_ms))
-            return true;
-    }
-    return false;
-}
-
 static void add(const struct job_view *view, struct job_list *list, const struct map_backup_job *j)
 {
     const struct map_backup_target *t = map_backup_target(view->map, j->target);
@@ -59,7 +49,8 @@ static void add(const struct job_view *view, struct job_list *list, const struct
     map_backup_job_name(view->map, j, name);
     /* With an id other than its follower's, it gets a new worker. No job has a target's number. */
     struct job job = job_make(list, j->kind == MAP_BACKUP_PROMOTE ? j->target : j->id, name);
-    job.needs_worker = is_due(j, view->wall_ms) && !yields_to_promotion(view, j);
+    job.lane = j->target;
+    job.needs_worker = is_due(j, view->wall_ms);
     job.is_queued = job.needs_worker && !j->is_running;
     job.obstacle = j->failures > 0 && !j->is_running ? j->message : NULL;
     if (j->is_running) {
@@ -82,7 +73,9 @@ static void list_backups(const struct job_view *view, struct job_list *list)
     }
 }
 
-#define WORKER       .list = list_backups, .worker = {"backup", "work", .failed_s = RETRY_S}
+#define WORKER            \
+    .list = list_backups, \
+    .worker = {"backup", "work", .failed_s = RETRY_S, .stuck_s = STUCK_S, .stuck_flag = "--stuck"}
 #define CANCEL(text) .cancel = {.route = "DELETE backup-jobs/{name}", .done = (text)}
 
 const struct job_kind job_kind_backup = {

@@ -58,7 +58,8 @@ struct job {
     uint64_t queue_ms;    /* … plus the time that the jobs ahead of it may need */
     uint64_t behind_ms;   /* it falls behind if it lasts longer than this; 0: never */
 
-    uint32_t id; /* the same for as long as it lasts, and unique in its kind; not 0 */
+    uint32_t id;   /* the same for as long as it lasts, and unique in its kind; not 0 */
+    uint32_t lane; /* a kind has one worker for each lane, such as a backup target; usually 0 */
     int percent;
     bool is_queued;    /* it is known to wait for its turn */
     bool is_idle;      /* it has nothing to do for now */
@@ -85,12 +86,16 @@ struct job_cancel {
     bool drops_image;                   /* instead of a request, job.image is deleted */
 };
 
-/* `skerry NOUN VERB NAME [FLAG]`, run by the leader for one job of the kind at a time. */
+/* `skerry NOUN VERB NAME [FLAG]`, run by the leader for one job of each lane at a time. */
 struct job_worker {
     const char *noun, *verb, *flag;
     /* The longest back-off before the job's next run, in seconds: after a failure, and after a run
      * that did what it could. */
     uint32_t failed_s, partial_s;
+    /* Optional. The worker prints something whenever it advances, and is ended after `stuck_s`
+     * without output. The job's next run then gets `stuck_flag`, and records that failure. */
+    uint32_t stuck_s;
+    const char *stuck_flag;
 };
 
 struct job_kind {

@@ -11,7 +11,7 @@ struct job_clock {
     uint64_t queue_ms; /* the longest since it advanced */
     uint32_t id;
     bool is_stalled;
-    bool is_in_line; /* it has the worker, or waits only for that */
+    bool is_in_line; /* it has the worker of lane 0, or waits only for that */
 };
 
 /* One run builds a kind's next state from its last one, so finished jobs drop out. */
@@ -62,7 +62,7 @@ static const struct job_clock *clock_update(struct pass *p, const struct job *jo
     const bool has_advanced = last != NULL && last->progress != job->progress;
     if (has_advanced && job->needs_worker)
         p->next.worker_advanced_ms = p->now_ms;
-    const bool is_in_line = job->needs_worker && job->obstacle == NULL;
+    const bool is_in_line = job->needs_worker && job->obstacle == NULL && job->lane == 0;
     p->still_in_line += c->is_in_line && is_in_line;
     c->is_in_line = is_in_line;
     c->progress = job->progress;

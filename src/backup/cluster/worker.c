@@ -4,8 +4,10 @@
 #include <gnutls/gnutls.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "admin/api/backup.h"
 #include "admin/json.h"
@@ -18,9 +20,24 @@
 #include "meta/level.h"
 #include "net/seal.h"
 
-enum { REPORT_MS = 2000, CA_FILE_MAX = 1 << 20 };
+enum { REPORT_MS = 2000, POLL_MS = 20, CA_FILE_MAX = 1 << 20 };
 
 /* ---- Talking to the cluster ---- */
+
+/* Prints a dot if the cluster or the target has done something. The node ends a worker that prints
+ * nothing for long (node/jobs.c). */
+static void on_heartbeat(struct loop_timer *timer)
+{
+    struct worker *w = container_of(timer, struct worker, heartbeat);
+    const struct backup_counters moved =
+        w->target != NULL ? backup_target_counters(w->target) : (struct backup_counters){0};
+    const uint64_t advanced =
+        w->io.replies - w->reports + moved.requests + moved.bytes_sent + moved.bytes_received;
+
+    if (advanced > w->advanced && write(STDOUT_FILENO, ".", 1) == 1)
+        w->advanced = advanced;
+    loop_timer_start(w->io.loop, timer, loop_now(w->io.loop) + REPORT_MS * NS_PER_MS);
+}
 
 static int submit(struct worker *w, const struct meta_command *command, struct problem *p)
 {
@@ -45,6 +62,7 @@ int worker_report(struct worker *w, struct problem *p)
         w->target != NULL ? backup_target_counters(w->target) : (struct backup_counters){0};
 
     w->reported_ns = loop_now(w->io.loop);
+    w->reports++;
     return submit(
         w,
         &(struct meta_command){
@@ -62,6 +80,18 @@ int worker_tick(struct worker *w, struct problem *p)
     return worker_report(w, p);
 }
 
+void worker_remark(struct worker *w, const char *format, ...)
+{
+    char sentence[sizeof(w->remarks)];
+    const size_t len = strlen(w->remarks);
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(sentence, sizeof(sentence), format, args);
+    va_end(args);
+    snprintf(w->remarks + len, sizeof(w->remarks) - len, " %.398s", sentence);
+}
+
 bool worker_must_stop(const struct worker *w, const struct problem *p)
 {
     return w->is_dismissed || interrupt_has_come() || p->kind == PROBLEM_INTERRUPTED;
@@ -72,11 +102,23 @@ bool worker_must_stop(const struct worker *w, const struct problem *p)
 static int await_target(void *arg, int fd, struct problem *p)
 {
     struct worker *w = arg;
+    struct pollfd done = {.fd = fd, .events = POLLIN};
+    uint64_t bytes = UINT64_MAX, moved_ns = 0;
 
     /* The loop must run even if the target always answers at once. */
-    if (image_io_rest(&w->io, 0, p) < 0 || worker_tick(w, p) < 0)
-        return -1;
-    return image_io_await_file(&w->io, fd, POLLIN, p);
+    do {
+        if (image_io_rest(&w->io, 0, p) < 0 || worker_tick(w, p) < 0)
+            return -1;
+        const struct backup_counters moved = backup_target_counters(w->target);
+        if (moved.bytes_sent + moved.bytes_received != bytes)
+            moved_ns = loop_now(w->io.loop);
+        bytes = moved.bytes_sent + moved.bytes_received;
+        if (w->patience_ms != 0 && loop_now(w->io.loop) - moved_ns > w->patience_ms * NS_PER_MS &&
+            poll(&done, 1, 0) <= 0)
+            return backup_fail(p, BACKUP_UNREACHABLE, "the target gave no answer for %" PRIu64 " s",
+                               w->patience_ms / 1000);
+    } while (poll(&done, 1, POLL_MS) <= 0);
+    return 0;
 }
 
 /* `plain` gets the key's digits, and the S3 secret behind them. */
@@ -144,6 +186,9 @@ static int open_target(struct worker *w, bool is_needed, struct problem *p)
 
 int worker_open_repo(struct worker *w, bool creates, struct problem *p)
 {
+    /* A promotion does not depend on its target, and so has not opened it yet. */
+    if (w->target == NULL && open_target(w, true, p) < 0)
+        return -1;
     const struct backup_repo_config config = {
         .target = w->target, .key = w->key, .await = await_target, .arg = w};
     struct problem ignored;
@@ -297,6 +342,9 @@ static int end(struct worker *w, const struct problem *outcome, struct problem *
                  outcome->kind != PROBLEM_NONE ? outcome->message : w->result);
     append_ascii(message, sizeof(message), outcome->why[0] != '\0' ? ": " : "");
     append_ascii(message, sizeof(message), outcome->why);
+    append_ascii(message, sizeof(message),
+                 outcome->kind != PROBLEM_NONE && w->remarks[0] != '\0' ? "." : "");
+    append_ascii(message, sizeof(message), w->remarks);
     append_ascii(action, sizeof(action), outcome->action);
     snprintf(stats, sizeof(stats),
              "{\"requests\":%" PRIu64 ",\"sent_bytes\":%" PRIu64 ",\"received_bytes\":%" PRIu64
@@ -334,11 +382,28 @@ static int attempt(struct worker *w, struct problem *p)
     return worker_report(w, p) < 0 ? -1 : end(w, &outcome, p);
 }
 
-int backup_work(const struct target *node, const char *job, struct problem *p)
+static int end_as_stuck(struct worker *w, struct problem *p)
+{
+    struct problem outcome;
+
+    problem_set(&outcome, PROBLEM_FAILED, "worker_stuck",
+                "the job's worker made no progress, and was ended");
+    problem_action(&outcome, "check the target, and the leader's mounts and log");
+    w->retries = w->job.every_s != 0 || (w->job.kind == MAP_BACKUP_RESTORE && w->job.aim != 0);
+    return end(w, &outcome, p);
+}
+
+int backup_work(const struct target *node, const char *job, bool was_stuck, struct problem *p)
 {
     struct worker *w = worker_new(node);
-    const int result = worker_connect(w, p) < 0 || begin(w, job, p) < 0 ? -1 : attempt(w, p);
+    int result = worker_connect(w, p) < 0 ? -1 : begin(w, job, p);
 
+    if (result == 0) {
+        loop_timer_init(&w->heartbeat, on_heartbeat);
+        on_heartbeat(&w->heartbeat);
+        result = was_stuck ? end_as_stuck(w, p) : attempt(w, p);
+        loop_timer_stop(w->io.loop, &w->heartbeat);
+    }
     worker_free(w);
     return result;
 }

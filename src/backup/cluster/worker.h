@@ -34,10 +34,15 @@ struct worker {
     double step_part;
     uint64_t reported_ns;
     bool is_dismissed; /* the job is cancelled, or another worker's */
+    uint64_t reports;  /* of progress, so far */
+    struct loop_timer heartbeat;
+    uint64_t advanced;    /* a sum of counters, as of the last dot that the heartbeat printed */
+    uint64_t patience_ms; /* for a target that moves no bytes; 0: its own deadlines apply */
 
     /* For the job's end. */
     char result[MAP_BACKUP_MESSAGE_SIZE];
-    uint64_t chunks; /* uploaded or downloaded */
+    char remarks[MAP_BACKUP_MESSAGE_SIZE]; /* they follow the result, or the problem */
+    uint64_t chunks;                       /* uploaded or downloaded */
     uint32_t point_made;
     bool retries, is_as_scheduled;
 };
@@ -54,6 +59,8 @@ static inline const struct map *worker_map(const struct worker *w)
 int worker_command(struct worker *w, struct meta_command command, struct problem *p);
 int worker_report(struct worker *w, struct problem *p);
 int worker_tick(struct worker *w, struct problem *p); /* reports now and then */
+/* Adds a sentence to the job's final message. */
+void worker_remark(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 int worker_open_repo(struct worker *w, bool creates, struct problem *p);
 int worker_record_points(struct worker *w, const struct backup_points *list, bool is_verified,
                          struct problem *p);
@@ -81,6 +88,9 @@ struct chunk_source {
     /* In ascending order of keys. `zero` is optional, and is only called with `since`. */
     int (*put)(void *arg, uint64_t key, const void *data, size_t len, struct problem *p);
     int (*zero)(void *arg, uint64_t key, uint64_t end, struct problem *p);
+    /* Optional: without it, an unreadable block ends the read. It is called before the chunk is
+     * passed on, with a bit for each of its lost 4 KiB blocks. Those are zeros; it may fill them. */
+    int (*lost)(void *arg, uint64_t key, uint32_t blocks, uint8_t *data, struct problem *p);
     void *arg;
 };
 

@@ -375,7 +375,7 @@ int cli_backup_restore(struct cli *c, struct problem *p)
 
 int cli_backup_work(struct cli *c, struct problem *p)
 {
-    return backup_work(&c->target, c->args[0], p);
+    return backup_work(&c->target, c->args[0], has(c, "--stuck"), p);
 }
 
 /* ---- The standby ---- */
