@@ -116,6 +116,7 @@ enum {
     META_LEVEL_FAILOVER = 5,    /* promotions fetch and record origins; refused followers end */
     META_LEVEL_UNREADABLE = 5,  /* a restore point lists the blocks that its run could not read */
     META_LEVEL_EVIDENCE = 5,    /* backup repositories: their IDs, damage seen, pruning on demand */
+    META_LEVEL_EXCERPTS = 5,    /* a restore job may name one path or bucket */
     META_LEVEL_LAST = 5
 };
 
