@@ -28,5 +28,10 @@ if [ "$(uname -m)" = x86_64 ]; then
     has "probing of large stack frames" '^[1-9]' "$(probes)"
     has "mark where an indirect jump may land" endbr64 "$(objdump --disassemble=main "$binary")"
 fi
+# No rule can be switched off (base/mutant.h).
+if readelf --wide --sections "$binary" | grep -qE 'skerry_(mutants|marks)'; then
+    echo "$binary: it has mutants or marks"
+    status=1
+fi
 [ "$status" -ne 0 ] || echo "hardened: nothing is missing"
 exit "$status"

@@ -31,6 +31,18 @@ add_test(NAME purity COMMAND ${CMAKE_SOURCE_DIR}/tests/purity.sh ${CMAKE_BINARY_
 add_test(NAME layers COMMAND ${CMAKE_SOURCE_DIR}/tests/layers.py ${CMAKE_SOURCE_DIR})
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 skerry_programs(unit_tests tests/unit/*/test_*.c test tests/unit PkgConfig::CMOCKA)
+# The store's tests and the simulator link a build of the store that has its mutants (base/mutant.h).
+get_target_property(store_sources skerry_store SOURCES)
+add_library(marked_store OBJECT ${store_sources})
+target_compile_definitions(marked_store PUBLIC SKERRY_MARKS)
+target_link_libraries(marked_store PUBLIC skerry_io PkgConfig::GNUTLS)
+file(GLOB store_tests tests/unit/store/test_*.c)
+foreach(source ${store_tests})
+  get_filename_component(name ${source} NAME_WE)
+  target_sources(${name} PRIVATE tests/unit/leave_out.c)
+  set_property(TARGET ${name} PROPERTY LINK_LIBRARIES marked_store skerry_sim PkgConfig::CMOCKA)
+endforeach()
+add_dependencies(test_store_mutants test_store_geometry test_store_tree)
 add_dependencies(test_store_mutants test_store_checkpoint test_store_flip_paged test_store_lookup test_store_space)
 add_dependencies(test_store_mutants test_store_basic test_store_crash test_store_defrag test_store_fault) # it runs them
 if(HAVE_VERBS)
@@ -106,7 +118,7 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
   target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
   set_target_properties(simulator PROPERTIES OUTPUT_NAME run
                         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
-  target_link_libraries(simulator PRIVATE marked skerry_cli) # what else its gateways and commands need
+  target_link_libraries(simulator PRIVATE marked marked_store skerry_cli) # what else its gateways and commands need
   foreach(name loop_create loop_run loop_stop interrupt_catch interrupt_has_come cluster_dir cluster_open api_request
           api_clients_of cli_print_json image_io_note_is_due)
     target_link_options(simulator PRIVATE LINKER:--wrap=${name}) # tests/sim/cluster/tools.c

@@ -20,6 +20,7 @@
 #define STORE_INTERNAL_H
 
 #include "base/heap.h"
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "store/index/slab.h"
 #include "store/claim.h"
@@ -430,16 +431,6 @@ struct store {
 
     struct store_status counters;
 };
-
-static inline bool mutants_have(uint64_t mutants, enum store_mutant m)
-{
-    return (mutants >> m & 1) != 0;
-}
-
-static inline bool store_mutated(const struct store *s, enum store_mutant m)
-{
-    return mutants_have(s->config.mutants, m);
-}
 
 /* slots.c */
 void freed_push(struct freed_queue *q, const struct freed *f);

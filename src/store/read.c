@@ -57,7 +57,6 @@ static bool read_block_is_intact(const struct store_read *r, uint32_t i, const v
 /* 0, or -EBADMSG and which block. Fills in the zeros that take no slot, and the holes. */
 static int read_verify(struct store_read *r)
 {
-    const struct store *s = r->store;
     uint32_t first = r->offset / STORE_BLOCK;
 
     for (uint32_t i = 0; i < r->len / STORE_BLOCK; i++) {
@@ -68,7 +67,7 @@ static int read_verify(struct store_read *r)
             continue;
         uint32_t crc;
         if (!read_block_is_intact(r, i, data, r->crcs != NULL ? &r->crcs[i] : &crc) &&
-            !store_mutated(s, STORE_MUTANT_NO_CRC)) {
+            !MUTANT(store_no_crc)) {
             r->bad_block = first + i;
             return -EBADMSG;
         }
@@ -318,7 +317,7 @@ static int read_find(struct store_read *r, const struct object *o, const struct 
     if (!r->prepared && !read_is_of_prepared(r, x)) {
         map_read(o->map, o->runs, first, count, r->slots, r->expected, r->expected2);
         r->version = o->version; /* not that of writes that wait for room: this is not their data */
-        if (x != NULL && store_mutated(r->store, STORE_MUTANT_READ_VERSION))
+        if (x != NULL && MUTANT(store_read_version))
             r->version = x->version_visible;
         return 0;
     }
@@ -331,8 +330,7 @@ static int read_find(struct store_read *r, const struct object *o, const struct 
 
 static bool read_must_wait(const struct store_read *r, const struct work *x)
 {
-    return x != NULL && r->store->failed == 0 && read_is_blocked(r, x) &&
-           !store_mutated(r->store, STORE_MUTANT_READ_AHEAD);
+    return x != NULL && r->store->failed == 0 && read_is_blocked(r, x) && !MUTANT(store_read_ahead);
 }
 
 static bool read_has_holes(const struct store_read *r)

@@ -317,7 +317,7 @@ static void write_free_slot(struct store *s, struct store_write *w, uint32_t b,
     if (!slot_is_real(slot))
         return;
     sums_remove(&s->sums, slot, old.crc ^ room->seed ^ sums_block_seed(b), old.crc2);
-    if (store_mutated(s, STORE_MUTANT_REUSE_NOW)) {
+    if (MUTANT(store_reuse_now)) {
         slots_mark(&s->slots, slot, false);
         return;
     }
@@ -430,9 +430,9 @@ static void write_place_zeros(struct store *s, struct store_write *w, struct lay
     uint32_t first = w->offset / STORE_BLOCK;
 
     for (uint32_t b = first; b < first + w->blocks; b++) {
-        if (!store_mutated(s, STORE_MUTANT_COVER_KEEPS))
+        if (!MUTANT(store_cover_keeps))
             write_free_block(s, w, l, b);
-        layout_set(l, b, store_mutated(s, STORE_MUTANT_COVER_CLEARS) ? 0 : SLOT_ZEROS,
+        layout_set(l, b, MUTANT(store_cover_clears) ? 0 : SLOT_ZEROS,
                    crc32c_block(w->id.image, w->id.object, b, zeros, STORE_BLOCK), 0);
     }
 }
@@ -527,7 +527,7 @@ static void write_prepare(struct store *s, struct store_write *w, struct object 
     struct prepared *p = prepared_make(s, o, w->version, &l, touched);
     p->clear = w->deleted;
     p->deleted = w->deleted;
-    if (store_mutated(s, STORE_MUTANT_PREPARE_FREES)) {
+    if (MUTANT(store_prepare_frees)) {
         object_read(o, &l);
         write_clear(s, w, &l, w->offset / STORE_BLOCK, w->len / STORE_BLOCK);
     }
@@ -554,7 +554,7 @@ static void write_purge(struct store *s, struct store_write *w, struct object *o
 static void write_undo(struct store *s, struct store_write *w, struct object *o, struct work *x)
 {
     write_rollback(s, w, o, x);
-    if (!store_mutated(s, STORE_MUTANT_ROLLBACK_KEEPS))
+    if (!MUTANT(store_rollback_keeps))
         dedup_drop_version(s, o, w->version);
     if (o->version == 0 && dedups_applied(x) == 0) /* it was never more than prepared */
         write_purge(s, w, o, x);
@@ -720,7 +720,7 @@ void write_data_done(struct store_write *w)
     list_remove(&w->data_link);
     if (record != NULL)
         record->unwritten--;
-    if (!w->fua && !store_mutated(s, STORE_MUTANT_NO_FLUSH)) {
+    if (!w->fua && !MUTANT(store_no_flush)) {
         list_push(&s->written, &w->flush_link);
         return;
     }
@@ -877,7 +877,7 @@ static inline bool write_lacks_resources(const struct store *s, const struct sto
 static bool write_must_wait(const struct store *s, const struct store_write *w,
                             const struct object *o, const struct work *x)
 {
-    bool after = x->deferred > 0 && !store_mutated(s, STORE_MUTANT_OVERTAKE);
+    bool after = x->deferred > 0 && !MUTANT(store_overtake);
 
     return after || write_lacks_resources(s, w) || !write_has_ring_room(s, w, o, x) ||
            (w->data_blocks > 0 && !list_empty(&s->deferred));
@@ -955,7 +955,7 @@ bool write_relocate(struct store *s, struct store_write *w, const struct object 
     object_write(s, o, to);
     o->full_needed = true;
     write_queue(s, w, o, x);
-    w->fua = store_mutated(s, STORE_MUTANT_MOVE_UNFLUSHED);
+    w->fua = MUTANT(store_move_unflushed);
     w->data_durable = false;
     write_data_done(w);
     return true;

@@ -7,19 +7,14 @@
 
 #include "base/mutant.h"
 #include "base/pool.h"
-#include "store/store.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/knobs.h"
-
-/* Given by the linker: a pointer for each MUTANT() in the program. */
-extern struct mutant *const __start_skerry_mutants[];
-extern struct mutant *const __stop_skerry_mutants[];
 
 #define CASE(called, of, what, ...)                              \
     {                                                            \
         .name = called, .rule = of, .without = what, __VA_ARGS__ \
     }
-#define STORE(mutant)                .store = 1 + STORE_MUTANT_##mutant
+#define STORE(mutant)                .again = "store_" #mutant
 #define TEST(in, named)              .program = #in, .test = #named
 #define CODED(mutant, of, what, ...) CASE("coded_" mutant, of, what, .again = mutant, __VA_ARGS__)
 
@@ -488,11 +483,11 @@ static const struct mutant_case cases[] = {
          .set = {"upgrade=1", "snapshot_entries=100000"}, .seed = 1),
     CASE("log_not_flushed", "Raft", "Raft's log is not flushed",
          .set = {"blackouts=60", "power_losses=40"}, .seed = 1),
-    CASE("store_answers_early", "S4", "a write is answered before it is durable", STORE(ACK_EARLY),
+    CASE("store_answers_early", "S4", "a write is answered before it is durable", STORE(ack_early),
          .set = {"only=1", "power_losses=60", "slow_disks=60", "gap_ms=800"}, .seed = 1),
-    CASE("store_flushes_nothing", "S10", "a volatile cache is not flushed", STORE(NO_FLUSH),
+    CASE("store_flushes_nothing", "S10", "a volatile cache is not flushed", STORE(no_flush),
          .set = {"power_losses=60"}, .seed = 1),
-    CASE("store_checks_nothing", "reads", "blocks are given out unchecked", STORE(NO_CRC),
+    CASE("store_checks_nothing", "reads", "blocks are given out unchecked", STORE(no_crc),
          .set = {"rotten_blocks=60"}, .seed = 3),
     CASE("no_salvage", "reads", "copies are repaired by whole objects only", .set = {"salvage=1"},
          .seed = 1),
@@ -527,9 +522,9 @@ static const struct mutant_case cases[] = {
     CASE("no_name_of_primary", "E17", "a client takes a shard's rows at any version",
          .set = {"coded=1"}, .seed = 1),
     CASE("shard_written_in_place", "E3", "the slots of the version before are free at once",
-         STORE(PREPARE_FREES), .set = {"coded=1"}, .seed = 1),
+         STORE(prepare_frees), .set = {"coded=1"}, .seed = 1),
     CASE("record_outlives_its_write", "E9", "a write that went back counts as done",
-         STORE(ROLLBACK_KEEPS), .set = {"coded=1", "power_losses=30"}, .seed = 1),
+         STORE(rollback_keeps), .set = {"coded=1", "power_losses=30"}, .seed = 1),
     CASE("next_write_at_once", "E5",
          "writes to other blocks of an object do not wait for each other", .set = {"coded=1"},
          .seed = 1),
@@ -690,18 +685,11 @@ void mutants_leave_out(uint32_t mutant)
     uint32_t places = 0, listed;
 
     for (struct mutant *const *m = __start_skerry_mutants; m != __stop_skerry_mutants; m++) {
-        check(mutants_find((*m)->name, &listed));
+        check(mutants_find((*m)->name, &listed) || strncmp((*m)->name, "store_", 6) == 0);
         (*m)->on = strcmp((*m)->name, name) == 0;
         places += (*m)->on;
     }
-    check(mutant == 0 || left_out->store != 0 || places > 0);
-}
-
-uint64_t mutants_of_store(uint32_t mutant)
-{
-    uint32_t store = mutants_case(mutant)->store;
-
-    return store == 0 ? 0 : 1ull << (store - 1);
+    check(mutant == 0 || places > 0);
 }
 
 void mutants_print_tests(void)

@@ -1,5 +1,5 @@
 /*
- * Rules that are left out, one at a time (base/mutant.h; of stores, store/store.h): the seeds must
+ * Rules that are left out, one at a time (base/mutant.h): the seeds must
  * notice each of them. mutants.c has the list, with what makes seeds for narrow windows.
  */
 
@@ -21,7 +21,6 @@ struct mutant_case {
     uint64_t seed;                    /* one that has caught it, tried first; 0: none is known */
     const char *set[MUTANT_SETS_MAX]; /* of seeds made for it (knobs.h); none: ordinary ones */
     const char *program, *test;       /* of tests/unit: where no seed notices, this does */
-    uint32_t store;                   /* 1 + enum store_mutant; 0: it is none of a store */
 };
 
 uint32_t mutants_count(void); /* and 0, which is none */
@@ -30,7 +29,6 @@ bool mutants_find(const char *name, uint32_t *out);
 
 /* From here on, in this process. */
 void mutants_leave_out(uint32_t mutant);
-uint64_t mutants_of_store(uint32_t mutant); /* for store_config.mutants */
 
 /* Those that a test of the one rule catches: mutant, program, test (by_rule.sh). */
 void mutants_print_tests(void);

@@ -201,7 +201,6 @@ static struct cluster_options run_cluster_options(struct run *r)
     const uint64_t defrag = run_knob(r, KNOB_DEFRAG, draws_defrag ? 2 : 0);
     r->has_defrag = defrag != 0;
     struct cluster_options options = {
-        .store_mutants = mutants_of_store(r->options->mutant),
         .lease_ms = (uint32_t)run_knob(r, KNOB_LEASE_MS, 0),
         .subwrite_ms = (uint32_t)run_knob(r, KNOB_SUBWRITE_MS, 0),
         .scrub_s = run_knob(r, KNOB_SCRUB_S, CLUSTER_SCRUB_S),

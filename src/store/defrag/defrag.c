@@ -276,7 +276,7 @@ static const struct object *defrag_find_unchanged(const struct defrag *d)
 
     if (o == NULL || !object_is_at_rest(d->s, o))
         return NULL;
-    if (store_mutated(d->s, STORE_MUTANT_MOVE_CHANGED))
+    if (MUTANT(store_move_changed))
         return o;
     object_read(o, &now);
     bool is_same = o->version == d->version && now.count == d->from.count;

@@ -147,7 +147,7 @@ void dedup_drop_above(struct store *s, struct object *o, uint64_t above, bool al
 {
     struct work *x = object_work(s, o);
 
-    bool forgets = store_mutated(s, STORE_MUTANT_FORGET_REQUEST);
+    bool forgets = MUTANT(store_forget_request);
 
     if (x == NULL)
         return;
@@ -244,8 +244,7 @@ static void client_drop_below(struct store *s, struct dedup_client *c, uint64_t 
         struct object *o = d->object;
         bool last = l->next == &c->dedups;
         next = last ? NULL : l->next;
-        if (d->seq >= floor + mutants_have(s->config.mutants, STORE_MUTANT_FLOOR_TAKES) &&
-            floor != UINT64_MAX)
+        if (d->seq >= floor + MUTANT(store_floor_takes) && floor != UINT64_MAX)
             return;
         if (d->deferred)
             continue;

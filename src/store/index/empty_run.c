@@ -1,7 +1,6 @@
 #include <errno.h>
 
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 
 /*
  * store_find_empty_run(): finds out which objects exist in a *run* of evenly spaced object numbers.
@@ -183,7 +182,7 @@ bool store_find_empty_run(struct store *s, struct store_run *run)
     if (run->bits != NULL)
         run_scan_unknown(s, run);
     if (root != NULL && root->pool->groups_count > 0 && run->count > 0 &&
-        !paged_mutated(s, PAGED_MUTANT_RUN_IGNORES_TREE)) {
+        !MUTANT(store_paged_run_ignores_tree)) {
         const int result = run_scan_tree(s, root, run);
         if (result == -EAGAIN)
             return false;

@@ -4,7 +4,6 @@
 
 #include "base/prng.h"
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 #include "store/paged/trees.h"
 
 /*
@@ -126,7 +125,7 @@ bool index_hides(struct store *s, const struct store_id *id)
 {
     const struct object *o = table_find(s, id);
 
-    return o != NULL && (o->state != OBJECT_SHADOW || !paged_mutated(s, PAGED_MUTANT_NO_SHADOW));
+    return o != NULL && (o->state != OBJECT_SHADOW || !MUTANT(store_paged_no_shadow));
 }
 
 static struct object *object_new(struct store *s, const struct object *state)

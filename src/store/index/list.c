@@ -2,7 +2,6 @@
 
 #include "store/index/lookup.h"
 #include "store/paged/entry.h"
-#include "store/paged/mutants.h"
 
 /*
  * Lists the objects of a placement group (PG) with a cursor.
@@ -254,9 +253,9 @@ static int listing_load(struct listing *l, const struct store_id *id, const stru
 
     if (object_find(s, id) != NULL || (image != 0 && id->image != image))
         return 0;
-    if (index_hides(s, id) && !paged_mutated(s, PAGED_MUTANT_LIST_HIDDEN))
+    if (index_hides(s, id) && !MUTANT(store_paged_list_hidden))
         return 0;
-    if (placement_pg(s, id) != l->pg->id && !paged_mutated(s, PAGED_MUTANT_SHARED_LANE))
+    if (placement_pg(s, id) != l->pg->id && !MUTANT(store_paged_shared_lane))
         return 0;
     if (l->order->kind == ORDER_BY_MARKER) {
         struct seek_query query = {.from = placement_entry_key(s, id)};
@@ -319,7 +318,7 @@ static int listing_run(struct listing *l, struct store_object *out, uint32_t out
 /* 0: all resident objects are in order. 1: not yet. -EAGAIN: some wait for a map that knows their images. */
 static int listing_sort(struct store *s, struct pg *pg, struct task *wake)
 {
-    if (pg->unsorted_count == 0 || store_mutated(s, STORE_MUTANT_LIST_SHORT))
+    if (pg->unsorted_count == 0 || MUTANT(store_list_short))
         return 0;
     if (pgs_sort(s, pg, STORE_LIST_STEP) > 0)
         return pg->unsorted_count > 0;

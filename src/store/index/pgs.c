@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 
 enum { UNSORTED_MAX = 256 }; /* so that peering after a failure has little to sort */
 
@@ -180,7 +179,7 @@ void pgs_remove(struct store *s, struct object *o)
 
 void pgs_touch(struct store *s, const struct object *o)
 {
-    if ((o->pg_place & ORDER_PLACED) == 0 || paged_mutated(s, PAGED_MUTANT_STALE_SUMMARY))
+    if ((o->pg_place & ORDER_PLACED) == 0 || MUTANT(store_paged_stale_summary))
         return;
     struct order_chunk *c = slab_at(&s->pgs->chunks, o->pg_place & ~ORDER_PLACED, ORDER_CHUNK_SIZE);
     c->newest = ORDER_NEWEST_STALE;

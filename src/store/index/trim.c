@@ -5,7 +5,6 @@
 
 #include "store/index/lookup.h"
 #include "store/paged/entry.h"
-#include "store/paged/mutants.h"
 
 enum { PURGES_MAX = 32, READ_AHEAD = 4 };
 
@@ -79,7 +78,7 @@ static void trimmer_meet(struct trimmer *t, struct pg *pg, const struct tree_ite
     if (unknown_hides(s, &id, TREE_KEY)) /* without its tombstone it would be unknown again */
         return;
     const bool is_gone = image_is_gone(s, id.image);
-    if (!pass_meet(&t->pass, version, is_gone) && !paged_mutated(s, PAGED_MUTANT_TRIM_NEWEST)) {
+    if (!pass_meet(&t->pass, version, is_gone) && !MUTANT(store_paged_trim_newest)) {
         lower(&pg->trim.kept[is_gone], version);
         return;
     }

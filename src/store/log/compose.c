@@ -2,7 +2,6 @@
 
 #include "store/index/lookup.h"
 #include "store/paged/geometry.h"
-#include "store/paged/mutants.h"
 
 /*
  * Turns changes of the index into ring blocks. An object gets one record per batch, with everything
@@ -191,8 +190,7 @@ static void draft_add_write(struct draft *d, const struct store_write *w)
 }
 
 /* A delta of one step (DESIGN.md section 9): the write says it all. */
-static void draft_step(struct draft *d, const struct store *s, const struct work *x,
-                       const struct store_write *w)
+static void draft_step(struct draft *d, const struct work *x, const struct store_write *w)
 {
     d->head.version = w->version;
     switch (w->kind) {
@@ -202,7 +200,7 @@ static void draft_step(struct draft *d, const struct store *s, const struct work
         memcpy(d->touched, d->touched_prepared, sizeof(d->touched));
         return;
     case STORE_COMMIT:
-        d->head.flags = store_mutated(s, STORE_MUTANT_COMMIT_UNSAID) ? RECORD_KEEP : RECORD_COMMIT;
+        d->head.flags = MUTANT(store_commit_unsaid) ? RECORD_KEEP : RECORD_COMMIT;
         break;
     case STORE_ROLLBACK:
         d->head.flags = RECORD_ROLLBACK;
@@ -232,16 +230,14 @@ static void draft_delta(struct draft *d, const struct object *o)
         d->head.flags |= RECORD_DELETED;
 }
 
-static void draft_full(struct draft *d, const struct store *s, const struct object *o,
-                       const struct work *x)
+static void draft_full(struct draft *d, const struct object *o, const struct work *x)
 {
     if (!d->at_rest)
         object_read(o, &d->is);
     d->head.kind = RECORD_FULL;
-    d->head.flags =
-        o->deleted && !store_mutated(s, STORE_MUTANT_LOSE_TOMBSTONE) ? RECORD_DELETED : 0;
+    d->head.flags = o->deleted && !MUTANT(store_lose_tombstone) ? RECORD_DELETED : 0;
     d->head.dedups_count = dedups_applied(x);
-    if (x->prepared == NULL || store_mutated(s, STORE_MUTANT_LOSE_PREPARED))
+    if (x->prepared == NULL || MUTANT(store_lose_prepared))
         return;
     d->head.flags |= RECORD_BOTH;
     d->prepared = (struct record_prepared){
@@ -252,9 +248,9 @@ static void draft_full(struct draft *d, const struct store *s, const struct obje
     prepared_changes(x->prepared, &d->changes);
 }
 
-static bool draft_is_too_long(const struct store *s, const struct work *x)
+static bool draft_is_too_long(const struct work *x)
 {
-    return x->next_dedups > RECORD_DEDUPS_MAX && !store_mutated(s, STORE_MUTANT_DEDUPS_GROW);
+    return x->next_dedups > RECORD_DEDUPS_MAX && !MUTANT(store_dedups_grow);
 }
 
 /*
@@ -268,8 +264,8 @@ static void draft_init(struct draft *d, const struct store *s, const struct obje
 {
     bool alone = x->waiting.next->next == &x->waiting;
 
-    d->settled = list_empty(&x->records) && !store_mutated(s, STORE_MUTANT_UNSETTLED);
-    d->settled_all = store_mutated(s, STORE_MUTANT_SETTLED_ALL);
+    d->settled = list_empty(&x->records) && !MUTANT(store_unsettled);
+    d->settled_all = MUTANT(store_settled_all);
     d->at_rest = copy && d->settled && list_empty(&x->waiting) && x->prepared == NULL;
     memset(d->touched, 0, sizeof(d->touched));
     memset(d->touched_prepared, 0, sizeof(d->touched_prepared));
@@ -292,12 +288,12 @@ static void draft_init(struct draft *d, const struct store *s, const struct obje
         d->head.flags = 0;
         d->head.version = 0;
         d->head.dedups_count = 0;
-    } else if (o->full_needed || copy || draft_is_too_long(s, x) ||
-               (object_precedes_cut(s, o) && !paged_mutated(s, PAGED_MUTANT_FREEZE_WRITTEN)) ||
+    } else if (o->full_needed || copy || draft_is_too_long(x) ||
+               (object_precedes_cut(s, o) && !MUTANT(store_paged_freeze_written)) ||
                (x->steps_waiting > 0 && !alone)) {
-        draft_full(d, s, o, x);
+        draft_full(d, o, x);
     } else if (x->steps_waiting > 0) {
-        draft_step(d, s, x, container_of(x->waiting.next, struct store_write, object_link));
+        draft_step(d, x, container_of(x->waiting.next, struct store_write, object_link));
     } else {
         draft_delta(d, o);
     }
@@ -489,7 +485,7 @@ static void object_has_new_full(struct store *s, struct object *o, struct work *
 {
     uint64_t full = object_full(s, o);
 
-    if (full != 0 && !heap_has(&x->held) && !store_mutated(s, STORE_MUTANT_FULL_IN_FLIGHT))
+    if (full != 0 && !heap_has(&x->held) && !MUTANT(store_full_in_flight))
         heap_insert(&s->held, &x->held, full);
     object_set_full(s, o, r->full ? r->first_block : 0);
 }
@@ -520,7 +516,7 @@ static bool compose_record(struct composer *c, struct object *o, bool copy)
     *r = (struct record){.object = o, .seq = ++s->seq_last};
     r->full = d.head.kind == RECORD_FULL;
     r->purge = d.head.kind == RECORD_PURGE;
-    if ((map_has_zeros(o->map) || o->shard != 0) && !store_mutated(s, STORE_MUTANT_ZEROS_UNSAID))
+    if ((map_has_zeros(o->map) || o->shard != 0) && !MUTANT(store_zeros_unsaid))
         s->zeros_block = c->b->first + c->b->count + composer_new_blocks(c, len) - 1;
     r->first_block = composer_put(c, r->seq, s->scratch, len);
     c->bytes += len;
@@ -563,7 +559,7 @@ static bool compose_take(struct composer *c, struct object *o, struct work *x)
 {
     struct store *s = c->s;
     struct record_head h = {
-        .kind = paged_mutated(s, PAGED_MUTANT_NO_TAKE) ? RECORD_FULL : RECORD_TAKE,
+        .kind = MUTANT(store_paged_no_take) ? RECORD_FULL : RECORD_TAKE,
         .flags = x->base->deleted ? RECORD_DELETED : 0,
         .has_crcs2 = map_has_crcs2(x->base->map),
         .id = o->id,
@@ -627,7 +623,7 @@ static bool compose_copy(struct composer *c, struct object *o)
 {
     const bool trimmed = o->trimmed, full_needed = o->full_needed;
 
-    if (trimmed && store_mutated(c->s, STORE_MUTANT_TRIM_UNSAID)) {
+    if (trimmed && MUTANT(store_trim_unsaid)) {
         list_remove(&object_work(c->s, o)->in_wanted);
         object_set_full(c->s, o, 0);
         return true;
@@ -672,7 +668,7 @@ static void compose_past_cut(struct composer *c)
     const uint64_t seq = s->seq_last;
     struct note *note;
 
-    c->flags = paged_mutated(s, PAGED_MUTANT_TORN_COPIES_STAY) ? 0 : BLOCK_COPIES;
+    c->flags = MUTANT(store_paged_torn_copies_stay) ? 0 : BLOCK_COPIES;
     c->blocks_max = compose_free(s, PUBLISH_BLOCKS);
     while (!list_empty(&s->wanted)) {
         struct work *x = container_of(s->wanted.next, struct work, in_wanted);
@@ -807,7 +803,7 @@ static bool compose_batch(struct store *s, struct batch *b)
     if (s->geometry != NULL && geometry_holds_head(s))
         return false;
     composer_begin(&c, s, b);
-    if (store_mutated(s, STORE_MUTANT_REWRITE))
+    if (MUTANT(store_rewrite))
         composer_reopen(&c, first, count);
     /* A checkpoint's copies and the writes take turns. */
     if (s->checkpoint.has_copies && (!s->copied_last || list_empty(&s->queue)))

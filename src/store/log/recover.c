@@ -222,7 +222,7 @@ static void recover_write(struct recovery *r, struct loop_file *file, uint64_t b
 static void recover_flush(struct recovery *r, enum recovery_state state)
 {
     r->state = state;
-    if (state < RECOVER_SCAN && store_mutated(r->s, STORE_MUTANT_NO_START_FLUSH)) {
+    if (state < RECOVER_SCAN && MUTANT(store_no_start_flush)) {
         loop_wake(r->s->loop, &r->task);
         return;
     }
@@ -533,7 +533,6 @@ static void recover_read_log(struct recovery *r)
         recover_see_failed(r, -ENOMEM);
         return;
     }
-    r->scan.mutants = r->s->config.mutants;
     if (r->s->super.ring_blocks > WHOLE_RING)
         recover_probe(r);
     else
@@ -838,7 +837,7 @@ static void recover_start_block(struct recovery *r)
         store_opened(s, 0, "");
         return;
     }
-    if (store_mutated(s, STORE_MUTANT_NO_START_BLOCK)) {
+    if (MUTANT(store_no_start_block)) {
         s->mark_durable = s->seq_last;
         store_opened(s, 0, "");
         return;
@@ -847,9 +846,9 @@ static void recover_start_block(struct recovery *r)
         recover_fail(r, -ENOSPC, "its log is full");
         return;
     }
-    bool raise_mark = count == left || store_mutated(s, STORE_MUTANT_RAISE_EARLY);
+    bool raise_mark = count == left || MUTANT(store_raise_early);
     compose_start_block(s, r->buf, count > 0 ? drops->items + r->drops_named : NULL,
-                        store_mutated(s, STORE_MUTANT_NO_DROPS) ? 0 : count, raise_mark);
+                        MUTANT(store_no_drops) ? 0 : count, raise_mark);
     r->drops_named += count;
     r->state = RECOVER_START_BLOCK;
     recover_write(r, s->file, ring_slot(&s->super, s->head), r->buf);
@@ -936,7 +935,7 @@ static void recover_step(struct task *task)
         recover_renew(r);
         break;
     case RECOVER_BOOT_FIRST:
-        if (store_mutated(r->s, STORE_MUTANT_SUPER_AT_ONCE))
+        if (MUTANT(store_super_at_once))
             recover_other_supers(r);
         else
             recover_flush(r, RECOVER_BOOT_FIRST_FLUSH);

@@ -6,7 +6,6 @@
 #include "base/crc32c.h"
 #include "store/index/lookup.h"
 #include "store/lost.h"
-#include "store/paged/mutants.h"
 #include "store/paged/stable.h"
 
 /* ---- Sets ---- */
@@ -193,15 +192,15 @@ static bool replay_is_dropped(const struct replay *r)
 {
     const struct object *o = object_find(r->s, &r->head.id);
 
-    return o != NULL && o->broken && !store_mutated(r->s, STORE_MUTANT_NO_DROP_CHAIN);
+    return o != NULL && o->broken && !MUTANT(store_no_drop_chain);
 }
 
 bool replay_must_verify(const struct replay *r)
 {
-    bool beyond = r->seq > r->mark || store_mutated(r->s, STORE_MUTANT_CHECK_ALL);
+    bool beyond = r->seq > r->mark || MUTANT(store_check_all);
 
-    return beyond && !store_mutated(r->s, STORE_MUTANT_TRUST_ALL) &&
-           !replay_seqs_has(&r->named, r->seq) && !replay_is_dropped(r);
+    return beyond && !MUTANT(store_trust_all) && !replay_seqs_has(&r->named, r->seq) &&
+           !replay_is_dropped(r);
 }
 
 bool replay_matches(const struct replay *r, const uint8_t *slots, struct replay_mismatch *out)
@@ -304,7 +303,7 @@ static void replay_full(struct replay *r, struct object *o)
     object_set_full(s, o, r->first_block);
     replay_runs(r, false, &l, touched);
     object_write(s, o, &l);
-    if (!store_mutated(s, STORE_MUTANT_LOSE_DEDUPS))
+    if (!MUTANT(store_lose_dedups))
         replay_dedups(r, o);
     if ((r->head.flags & RECORD_BOTH) == 0)
         return;
@@ -532,7 +531,7 @@ static int replay_take_base(struct replay *r, const struct object *base)
 
     if (placement_replay(s, &base->id, s->scratch + record_prepared_at(&r->head)) < 0)
         return -EBADMSG;
-    if (o != NULL && paged_mutated(s, PAGED_MUTANT_NO_REFREEZE)) {
+    if (o != NULL && MUTANT(store_paged_no_refreeze)) {
         object_set_full(s, o, r->first_block);
         return 0;
     }
@@ -584,7 +583,7 @@ int replay_apply(struct replay *r, bool matches)
         replay_note_drop(r);
         /* Beyond the mark: the start that named it was cut off, and may have had more records of
          * this object to name. */
-        if (r->seq > r->mark && !store_mutated(s, STORE_MUTANT_REVIVE))
+        if (r->seq > r->mark && !MUTANT(store_revive))
             replay_lose(r);
         return 0;
     }

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/paged/mutants.h"
+#include "store/internal.h"
 
 /*
  * Blocks on their way to the ring, and what their durability allows: answers (S4), reuse of slots
@@ -43,7 +43,7 @@ void ring_deinit(struct store *s)
 
 uint64_t ring_used(const struct store *s)
 {
-    uint64_t tail = store_mutated(s, STORE_MUTANT_RING_REUSE) ? s->tail : s->tail_durable;
+    uint64_t tail = MUTANT(store_ring_reuse) ? s->tail : s->tail_durable;
 
     return s->head + 1 - tail;
 }
@@ -73,9 +73,9 @@ static inline int64_t ring_spare(const struct store *s, uint64_t ring_blocks, ui
 {
     const struct checkpoint *c = &s->checkpoint;
     const uint64_t next = clean_reserve(s->ring_bytes + bytes);
-    const uint64_t first = paged_mutated(s, PAGED_MUTANT_NO_COPY_RESERVE) ? clean_reserve(0)
-                           : c->cut != 0 ? clean_reserve(c->uncopied_bytes)
-                                         : next;
+    const uint64_t first = MUTANT(store_paged_no_copy_reserve) ? clean_reserve(0)
+                           : c->cut != 0                       ? clean_reserve(c->uncopied_bytes)
+                                                               : next;
     const uint64_t from_tail = ring_used(s) + RING_QUEUE_MARGIN;
     const uint64_t from_cut = (c->cut != 0 ? s->head + 1 - c->cut : 0) + next;
 
@@ -110,7 +110,7 @@ bool ring_fits(const struct store *s, uint64_t ring_blocks)
 
 uint64_t ring_mark(const struct store *s)
 {
-    if (store_mutated(s, STORE_MUTANT_MARK_MAX)) {
+    if (MUTANT(store_mark_max)) {
         for (const struct list *l = s->records.prev; l != &s->records; l = l->prev) {
             const struct record *r = container_of(l, struct record, in_flight);
             if (r->undurable == 0)
@@ -132,7 +132,7 @@ uint64_t ring_needed_from(const struct store *s, uint64_t first_new)
     const struct heap_node *held = heap_min(&s->held);
     uint64_t tail = first_new;
 
-    if (store_mutated(s, STORE_MUTANT_TAIL_EARLY)) {
+    if (MUTANT(store_tail_early)) {
         if (oldest != NULL)
             tail = object_full(s, oldest);
         return tail < first_new ? tail : first_new;
@@ -154,7 +154,7 @@ uint64_t ring_tail(const struct store *s, uint64_t first_new)
 {
     const struct checkpoint *c = &s->checkpoint;
 
-    if (c->cut != 0 && !paged_mutated(s, PAGED_MUTANT_TAIL_MOVES))
+    if (c->cut != 0 && !MUTANT(store_paged_tail_moves))
         return s->tail;
     return ring_needed_from(s, c->held != 0 ? c->held : first_new);
 }
@@ -202,9 +202,8 @@ static void batch_write(struct batch *b, struct loop_op *op, uint32_t from, uint
 void ring_submit(struct store *s, struct batch *b)
 {
     const uint64_t adjacent = ring_contiguous(&s->super, b->first);
-    const uint32_t count = b->count < adjacent || store_mutated(s, STORE_MUTANT_WRONG_WRAP)
-                               ? b->count
-                               : (uint32_t)adjacent;
+    const uint32_t count =
+        b->count < adjacent || MUTANT(store_wrong_wrap) ? b->count : (uint32_t)adjacent;
 
     check(b->state == BATCH_FREE && b->count > 0 && b->first + b->count - 1 == s->head);
     b->state = BATCH_WRITING;
@@ -234,7 +233,7 @@ static uint64_t ring_flushable(const struct store *s)
             const struct record *r = container_of(at, struct record, in_flight);
             if (r->last_block >= b->first + b->count)
                 break;
-            if (r->unwritten > 0 && !store_mutated(s, STORE_MUTANT_ACK_OUT_OF_TURN))
+            if (r->unwritten > 0 && !MUTANT(store_ack_out_of_turn))
                 return last;
         }
         last = b->first + b->count - 1;
@@ -259,7 +258,7 @@ static void ring_on_flushed(struct loop_op *op)
 static bool ring_is_durable(const struct store *s, uint64_t last)
 {
     if (s->sync != SYNC_FUA)
-        return s->sync == SYNC_NONE || store_mutated(s, STORE_MUTANT_NO_FLUSH);
+        return s->sync == SYNC_NONE || MUTANT(store_no_flush);
     list_for_each (l, &s->batches) {
         const struct batch *b = container_of(l, struct batch, link);
         if (b->first > last)
@@ -300,7 +299,7 @@ void ring_take_durable(struct store *s)
     if (!s->flush_done)
         return;
     s->flush_done = false;
-    if (store_mutated(s, STORE_MUTANT_FLUSH_RACE)) {
+    if (MUTANT(store_flush_race)) {
         s->flush_head = ring_flushable(s);
         while (!list_empty(&s->written))
             list_push(&s->flushing, list_pop(&s->written));
@@ -367,8 +366,8 @@ static void record_ack(struct store *s, struct record *r)
 
 void ring_ack(struct store *s)
 {
-    bool early = store_mutated(s, STORE_MUTANT_ACK_EARLY);
-    bool out_of_turn = early || store_mutated(s, STORE_MUTANT_ACK_OUT_OF_TURN);
+    bool early = MUTANT(store_ack_early);
+    bool out_of_turn = early || MUTANT(store_ack_out_of_turn);
 
     for (struct list *l = s->records.next, *next; l != &s->records; l = next) {
         struct record *r = container_of(l, struct record, in_flight);
@@ -384,11 +383,11 @@ void ring_ack(struct store *s)
 /* Slots that these records freed return. */
 static uint64_t ring_reusable(const struct store *s)
 {
-    if (store_mutated(s, STORE_MUTANT_REUSE_COMPOSED))
+    if (MUTANT(store_reuse_composed))
         return s->seq_last;
-    if (store_mutated(s, STORE_MUTANT_REUSE_UNSAID))
+    if (MUTANT(store_reuse_unsaid))
         return ring_mark(s);
-    if (store_mutated(s, STORE_MUTANT_REUSE_ACKED))
+    if (MUTANT(store_reuse_acked))
         return list_empty(&s->records)
                    ? s->seq_last
                    : container_of(s->records.next, struct record, in_flight)->seq - 1;
@@ -400,12 +399,12 @@ void ring_release_slots(struct store *s)
     uint64_t oldest_read = UINT64_MAX;
     struct freed *f;
 
-    if (!list_empty(&s->reads) && !store_mutated(s, STORE_MUTANT_REUSE_READ))
+    if (!list_empty(&s->reads) && !MUTANT(store_reuse_read))
         oldest_read = container_of(s->reads.next, struct store_read, link)->number;
     while ((f = freed_first(&s->freed)) != NULL && f->seq <= ring_reusable(s) &&
            f->read_number < oldest_read) {
         const uint64_t first = slot_run_first(f->slots);
-        if (!store_mutated(s, STORE_MUTANT_SLOTS_LEAK))
+        if (!MUTANT(store_slots_leak))
             slots_release(&s->slots, first, first + slot_run_count(f->slots));
         freed_pop(&s->freed);
     }
@@ -444,9 +443,8 @@ static bool ring_has_reason_for_empty(struct store *s)
     if (s->scrub_want > s->head)
         return true;
     if ((!list_empty(&s->deferred) || s->queue_blocked || s->cleaning) && ring_has_news(s))
-        return !store_mutated(s, STORE_MUTANT_NO_EMPTY);
-    return s->idle_due && !store_mutated(s, STORE_MUTANT_NO_IDLE) &&
-           (ring_is_exposed(s) || ring_has_news(s));
+        return !MUTANT(store_no_empty);
+    return s->idle_due && !MUTANT(store_no_idle) && (ring_is_exposed(s) || ring_has_news(s));
 }
 
 /*

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "base/prng.h"
 
 /* The middle of a device that has grown may be a slot, with whatever a client has written. */
@@ -124,9 +125,8 @@ static uint64_t scan_find_end(const struct scan *sc, uint64_t floor)
     for (uint64_t n = first; n <= highest; n++) {
         const struct seen *e = scan_block(sc, n);
         bool chained =
-            before != NULL && e != NULL &&
-            (e->prev_crc == before->crc || mutants_have(sc->mutants, STORE_MUTANT_NO_CHAIN));
-        bool whole = mutants_have(sc->mutants, STORE_MUTANT_END_HIGHEST);
+            before != NULL && e != NULL && (e->prev_crc == before->crc || MUTANT(store_no_chain));
+        bool whole = MUTANT(store_end_highest);
         if (e != NULL && !chained)
             run = n;
         if (e != NULL && (e->flags & BLOCK_CONTINUES) == 0 &&
@@ -140,7 +140,7 @@ static uint64_t scan_find_end(const struct scan *sc, uint64_t floor)
 int scan_end_from(struct scan *sc, uint64_t floor)
 {
     sc->end = scan_find_end(sc, floor);
-    if (sc->durable > sc->end && !mutants_have(sc->mutants, STORE_MUTANT_NO_DURABLE))
+    if (sc->durable > sc->end && !MUTANT(store_no_durable))
         return -EBADMSG;
     return sc->end == 0 ? -EBADMSG : 0;
 }

@@ -34,7 +34,6 @@ enum { SCAN_CHUNK = 512 };
 struct scan {
     const struct superblock *super;
     struct seen **chunks; /* of SCAN_CHUNK places each; NULL: none of them was seen */
-    uint64_t mutants;     /* tests only: store_config's */
     uint64_t highest;     /* block that was seen, or that the superblock names */
     uint64_t durable;     /* the highest block that any one that was seen vouches for */
     /* Of the log, set by scan_end() or scan_end_from(); 0: no run of blocks is whole. */

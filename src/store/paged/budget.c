@@ -2,7 +2,6 @@
 
 #include "io/allocator.h"
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 
 enum {
     LOAD_FULL = 1 << 20, /* a generation has used its half of the memory, blocks or records */
@@ -149,8 +148,7 @@ static uint64_t budget_load(const struct store *s)
 static void budget_pace(struct store *s, uint64_t load)
 {
     struct budget *b = &s->budget;
-    const bool is_paced =
-        s->checkpoint.state != CHECKPOINT_IDLE && !paged_mutated(s, PAGED_MUTANT_UNPACED);
+    const bool is_paced = s->checkpoint.state != CHECKPOINT_IDLE && !MUTANT(store_paged_unpaced);
     const double progress = is_paced ? checkpoint_progress(s) : 1;
     const uint64_t share = larger(excess(LOAD_DUE, b->load_first), LOAD_SPARE / 2);
     const uint64_t allowed =

@@ -5,7 +5,6 @@
 
 #include "store/index/lookup.h"
 #include "store/paged/entry.h"
-#include "store/paged/mutants.h"
 
 enum {
     UPPER_PAGES_BYTES = 64 << 20, /* pages get two thirds up to here, and one third of the rest */
@@ -456,7 +455,7 @@ void cache_update(struct store *s, const struct store_id *id, const struct objec
     if (f == NULL)
         return;
     struct layer **link = layer_link(f, id->image);
-    if (*link != NULL && paged_mutated(s, PAGED_MUTANT_STALE_CACHE))
+    if (*link != NULL && MUTANT(store_paged_stale_cache))
         return;
     if (*link != NULL)
         layer_remove(c, link);

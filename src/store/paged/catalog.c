@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 #include "store/log/replay.h"
 
 struct encoded_row {
@@ -222,8 +221,7 @@ void catalog_seal(struct store *s)
         seal_root(s, container_of(l, struct root_use, in_all));
     list_for_each (l, &s->placement->all_pools)
         seal_pool(s, container_of(l, struct pool_use, in_all));
-    while ((range = unknown_next(s, range)) != NULL &&
-           !paged_mutated(s, PAGED_MUTANT_LOSS_IS_FORGOTTEN))
+    while ((range = unknown_next(s, range)) != NULL && !MUTANT(store_paged_loss_is_forgotten))
         seal_row(s, &(struct catalog_row){KEY_UNKNOWN, .range = *range});
     seal_drops(s);
     if (c->current.count > 0)

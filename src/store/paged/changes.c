@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "store/index/lookup.h"
 #include "store/paged/key.h"
-#include "store/paged/mutants.h"
 
 enum { RESTORED_MAX = 1 << 20 }; /* markers, which take 32 MiB */
 
@@ -136,7 +135,7 @@ static void change_schedule(struct store *s, const struct change *change, int si
 
     usage_stored(s, id, change->slots, usage_kind_of(change->deleted, change->has_version), sign);
     s->changes.charge += (uint64_t)((int64_t)sign * change->charge);
-    if (sign > 0 || !paged_mutated(s, PAGED_MUTANT_TAKEN_ENTRY_STAYS))
+    if (sign > 0 || !MUTANT(store_paged_taken_entry_stays))
         keyed_push(&s->changes, &keyed);
 }
 
@@ -166,7 +165,7 @@ void changes_log_take(struct store *s, struct object *o, const struct object *ba
     space_take(s, &o->id, &l);
     change_add(&s->changes.taken, object_handle(s, o), base);
     object_set_full(s, o, block);
-    if (!paged_mutated(s, PAGED_MUTANT_TAIL_PASSES_TAKE))
+    if (!MUTANT(store_paged_tail_passes_take))
         checkpoint_hold_tail(s, block);
 }
 
@@ -265,7 +264,7 @@ static struct slice frozen_encode(struct store *s, uint32_t handle)
     const struct object *o = object_at(s, handle);
     struct layout l;
 
-    if (o->state != OBJECT_FROZEN && !paged_mutated(s, PAGED_MUTANT_FROZEN_CHANGES))
+    if (o->state != OBJECT_FROZEN && !MUTANT(store_paged_frozen_changes))
         o = retaken_find(&s->changes, handle)->state;
     const struct entry e = {
         .version = o->version, .shard = (uint8_t)o->shard, .deleted = o->deleted};
@@ -298,7 +297,7 @@ int changes_next(struct store *s, struct tree_change *out)
         keyed_pop(c);
         c->merged += 3;
         out->kind = TREE_PUT;
-    } else if (!paged_mutated(s, PAGED_MUTANT_NO_MARKER)) {
+    } else if (!MUTANT(store_paged_no_marker)) {
         next.key = key_of_marker(key_lane(&next.key), &object_at(s, next.handle)->id);
         keyed_push(c, &next);
     }

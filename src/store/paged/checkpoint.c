@@ -6,7 +6,6 @@
 #include "base/state.h"
 #include "store/index/lookup.h"
 #include "store/paged/key.h"
-#include "store/paged/mutants.h"
 #include "store/paged/pages.h"
 
 enum {
@@ -218,7 +217,7 @@ static bool object_fits_into_tree(struct store *s, const struct object *o)
         s->checkpoint.roots[TREE_OBJECTS].charge + s->changes.charge + object_charge(o);
 
     return placement_matches(s, o) &&
-           (charge <= pages_charge_max(s) || paged_mutated(s, PAGED_MUTANT_TREE_EXCEEDS_QUOTA));
+           (charge <= pages_charge_max(s) || MUTANT(store_paged_tree_exceeds_quota));
 }
 
 /* No record of it is queued or in flight. True: it is frozen. False: it waits for its copy. */
@@ -226,7 +225,7 @@ static bool checkpoint_freeze_or_copy(struct store *s, struct object *o)
 {
     struct work *x = object_work_make(s, o);
 
-    if (paged_mutated(s, PAGED_MUTANT_FREEZE_DEDUPS))
+    if (MUTANT(store_paged_freeze_dedups))
         dedup_drop_above(s, o, 0, true);
     o->is_stranded = !o->trimmed && !object_fits_into_tree(s, o);
     if (!s->checkpoint.keeps_objects && !o->is_stranded && !o->trimmed && x->prepared == NULL &&
@@ -437,7 +436,7 @@ static void checkpoint_flush(struct store *s)
 
     checkpoint_move(c, CHECKPOINT_FLUSHING);
     loop_op_init(&c->op, checkpoint_on_op);
-    if (paged_mutated(s, PAGED_MUTANT_PUBLISH_UNFLUSHED))
+    if (MUTANT(store_paged_publish_unflushed))
         checkpoint_on_done(s, 0);
     else
         pages_flush(s, &c->op);
@@ -467,7 +466,7 @@ static void checkpoint_publish(struct store *s)
     }
     space_published(s);
     lookup_published(s);
-    while (paged_mutated(s, PAGED_MUTANT_PAGES_REUSED_EARLY) && !pages_release(s))
+    while (MUTANT(store_paged_pages_reused_early) && !pages_release(s))
         continue;
     store_wake(s);
 }

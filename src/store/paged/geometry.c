@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "io/filter.h"
-#include "store/paged/mutants.h"
+#include "store/internal.h"
 
 static_assert((int)STORE_BATCH_BLOCKS <= RING_PART_MIN, "a batch takes at most two transfers");
 
@@ -25,7 +25,7 @@ bool geometry_may_change(const struct store *s)
 
 bool geometry_holds_head(const struct store *s)
 {
-    if (paged_mutated(s, PAGED_MUTANT_WINDOW_UNHELD))
+    if (MUTANT(store_paged_window_unheld))
         return false;
 
     const struct superblock *next = &s->geometry->next;
@@ -68,7 +68,7 @@ void geometry_change(struct store *s, const struct superblock *next)
         .copies_left = super_copies(next, device_blocks),
         .retired_left = next->rewraps != s->super.rewraps ? next->growths : 0,
     };
-    if (paged_mutated(s, PAGED_MUTANT_GEOMETRY_EARLY))
+    if (MUTANT(store_paged_geometry_early))
         geometry_adopt(s);
     store_wake(s);
 }
@@ -134,7 +134,7 @@ void geometry_step(struct store *s)
 
     if (g->state == GEOMETRY_WRITING || g->state == GEOMETRY_FLUSHING)
         return;
-    if (g->state == GEOMETRY_WRITTEN && !paged_mutated(s, PAGED_MUTANT_GEOMETRY_AT_ONCE)) {
+    if (g->state == GEOMETRY_WRITTEN && !MUTANT(store_paged_geometry_at_once)) {
         geometry_flush(s);
     } else if (g->copies_left > 0) {
         geometry_write(g);

@@ -250,7 +250,7 @@ void pages_flush(struct store *s, struct loop_op *op)
     struct page_request *r = request_new(s, op, REQUEST_FLUSH, has_zone ? PAGES_LOGDEV_FIRST : 0);
 
     check(!has_zone || s->sync == SYNC_NONE);
-    if (has_zone ? paged_mutated(s, PAGED_MUTANT_LOGDEV_PAGES_UNFLUSHED) : s->sync == SYNC_NONE) {
+    if (has_zone ? MUTANT(store_paged_logdev_pages_unflushed) : s->sync == SYNC_NONE) {
         request_end(r, 0);
         return;
     }
@@ -262,7 +262,7 @@ static void request_write(struct page_request *r)
 {
     struct store *s = r->s;
 
-    if (is_on_logdev(r->slot) || paged_mutated(s, PAGED_MUTANT_PAGES_BYPASS_LOGDEV))
+    if (is_on_logdev(r->slot) || MUTANT(store_paged_pages_bypass_logdev))
         loop_write(s->loop, request_start(r), file_of(s, r->slot), r->data.iov_base,
                    r->data.iov_len, offset_of(r->slot));
     else

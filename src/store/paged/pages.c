@@ -134,7 +134,7 @@ int pages_found(struct store *s, const struct tree_address *a)
 {
     if (!pages_address_is_possible(s->space, a))
         return -EBADMSG;
-    if (!paged_mutated(s, PAGED_MUTANT_CATALOG_PAGES_FREE))
+    if (!MUTANT(store_paged_catalog_pages_free))
         pages_note_exchanged(s->space, a, 1);
     return 0;
 }

@@ -76,8 +76,7 @@ void space_set_limits(struct space *sp)
     const struct superblock migrated = super_paged(&s->super);
 
     sp->reserved = shares.reserved;
-    sp->quota =
-        s->super.is_paged && !paged_mutated(s, PAGED_MUTANT_DATA_TAKES_QUOTA) ? shares.quota : 0;
+    sp->quota = s->super.is_paged && !MUTANT(store_paged_data_takes_quota) ? shares.quota : 0;
     sp->charge_max = charge_max_of(&s->super);
     sp->charge_limit = charge_max_of(&migrated);
     s->slots_capacity = shares.capacity - least_of(sp->doubtful, shares.capacity);
@@ -260,7 +259,7 @@ void space_status(const struct store *s, struct store_status *out)
 
 void space_take(struct store *s, const struct store_id *id, const struct layout *base)
 {
-    if (!paged_mutated(s, PAGED_MUTANT_BASE_KEEPS_SLOTS))
+    if (!MUTANT(store_paged_base_keeps_slots))
         delta_add_layout(&s->space->taken, -1, id, base);
     space_repair_note_layout(s->space, SLOT_REMOVED, id, base);
 }

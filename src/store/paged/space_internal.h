@@ -7,7 +7,7 @@
 #define STORE_PAGED_SPACE_INTERNAL_H
 
 #include "store/paged/delta.h"
-#include "store/paged/mutants.h"
+#include "store/internal.h"
 #include "store/paged/pages.h"
 #include "store/paged/space.h"
 

@@ -184,7 +184,7 @@ static void load_mark_rest(struct space_load *l)
         }
     }
     for (struct row_id id = {0}; space_find_row(sp, &id); id.number++) {
-        if (space_ref(sp, id)->is_doubtful && !paged_mutated(sp->s, PAGED_MUTANT_BAD_ROW_IS_FREE))
+        if (space_ref(sp, id)->is_doubtful && !MUTANT(store_paged_bad_row_is_free))
             mark_doubtful(sp->tables[id.table].device->slots, id.number);
     }
     l->has_conflict |= space_data_slots(sp) < sp->s->slots_live;

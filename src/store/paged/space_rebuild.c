@@ -30,7 +30,7 @@ void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *
         ref->is_doubtful = false;
     }
     delta_clear(changes);
-    if (!paged_mutated(sp->s, PAGED_MUTANT_REBUILD_WITHOUT_BASES))
+    if (!MUTANT(store_paged_rebuild_without_bases))
         delta_merge(changes, -1, &sp->taken);
     checkpoint_recount_begin(sp->s);
     *seek = (struct tree_seek){

@@ -86,7 +86,7 @@ static void job_invalidate(struct space *sp, struct row_job *j)
              sp->s->super.osd, (unsigned long long)space_row_number(sp, j->id));
     sp->s->counters.bad_rows_total++;
     sp->wants_repair = true;
-    job_finish(sp, j, !paged_mutated(sp->s, PAGED_MUTANT_BAD_ROW_IS_FREE));
+    job_finish(sp, j, !MUTANT(store_paged_bad_row_is_free));
 }
 
 static void job_write(struct space *sp, struct row_job *j, const struct row *row)

@@ -6,7 +6,6 @@
 
 #include "base/log.h"
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 #include "store/paged/note.h"
 
 struct range {
@@ -185,7 +184,7 @@ static void ranges_resolve(struct store *s, const struct unknown_range *resolved
         l = l->next;
         if (range->keys.serial > resolved->serial || !range_meets_places(&range->keys, resolved))
             continue;
-        if (!paged_mutated(s, PAGED_MUTANT_RESOLVE_ALL))
+        if (!MUTANT(store_paged_resolve_all))
             range_keep_siblings(s, &range->keys, resolved);
         range_remove(u, range);
     }
@@ -223,7 +222,7 @@ bool unknown_hides(struct store *s, const struct store_id *id, uint32_t prefix)
 {
     uint32_t pool = 0;
 
-    if (s->unknown->entry_ranges == 0 || paged_mutated(s, PAGED_MUTANT_LOST_IS_ABSENT))
+    if (s->unknown->entry_ranges == 0 || MUTANT(store_paged_lost_is_absent))
         return false;
     const bool has_pool =
         store_pool_of(s, id->image, &pool) ||

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
-#include "store/paged/mutants.h"
+#include "store/internal.h"
 #include "store/paged/pages.h"
 #include "store/scrub/scrub.h"
 
@@ -86,7 +86,7 @@ static void check_begin_attempt(struct group_check *c)
     struct sums *sums = c->group.sums;
 
     space_group_slots(c->s, &c->group, sums->members);
-    if (!paged_mutated(c->s, PAGED_MUTANT_SCRUB_UNOWNED))
+    if (!MUTANT(store_paged_scrub_unowned))
         clear_unowned(c->s, sums->members, c->group.first / SLOTS_GROUP);
     sums->watched = c->group.number;
     sums->expected = sums->groups[c->group.number];

@@ -158,7 +158,7 @@ static bool discard_is_early(struct discard *d)
 {
     struct store *s = d->store;
 
-    if (!store_mutated(s, STORE_MUTANT_DISCARD_EARLY) || s->freed.count == 0)
+    if (!MUTANT(store_discard_early) || s->freed.count == 0)
         return false;
     const struct freed *f =
         &s->freed.items[(s->freed.first + s->freed.count - 1) % s->freed.capacity];
@@ -221,7 +221,7 @@ static void discard_check(const struct discard *d)
         check(d->held == 0);
         break;
     case DISCARD_BUSY:
-        check(d->count > 0 && (d->held == d->count || d->store->config.mutants != 0));
+        check(d->count > 0 && (d->held == d->count || MUTANT(store_discard_early)));
         break;
     }
 }

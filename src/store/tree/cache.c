@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "base/state.h"
 #include "store/tree/internal.h"
 
@@ -171,7 +172,7 @@ static uint64_t frame_slot(const struct tree_frame *f)
 /* After a publication its slot may hold anything, which is no damage (T8). */
 static bool frame_is_abandoned(const struct tree_frame *f)
 {
-    return (f->generation != f->tree->generation && !f->tree->config.trusts_stale_reads) ||
+    return (f->generation != f->tree->generation && !MUTANT(store_tree_stale_reads)) ||
            frame_cache(f)->status.has_failed;
 }
 

@@ -74,8 +74,7 @@ struct tree_config {
     struct tree_format format;
     /* Optional: woken for new damage, for a failure, and when tree_may_publish() may have become true. */
     struct task *owner;
-    uint32_t fanout_max;     /* tests only, for deep trees: 4 or more; 0: as many pointers as fit */
-    bool trusts_stale_reads; /* tests only: the mutant without T8 */
+    uint32_t fanout_max; /* tests only, for deep trees: 4 or more; 0: as many pointers as fit */
 };
 
 struct tree *tree_open(const struct tree_config *config); /* empty */

@@ -315,7 +315,6 @@ void cluster_open_osd(struct cluster_osd *o)
     osd.net = o->net;
     memcpy(osd.cluster, n->cluster->identity.cluster, sizeof(osd.cluster));
     check(osd_open(&osd, &o->object) == 0);
-    o->object->opening.store->config.mutants = options->store_mutants;
     o->object->opening.store->config.defrags_all = options->defrags_all;
     o->object->opening.store->config.defrags_reads = options->defrags_reads;
     o->object->opening.store->config.rebuilds_space = o->rebuilds_space;

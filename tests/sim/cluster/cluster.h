@@ -149,8 +149,7 @@ struct cluster_options {
     uint32_t nodes; /* that there are or will be */
     uint32_t osds;  /* of each; 0: one */
     uint32_t voter_dead_ms;
-    uint32_t level;         /* of the programs that the nodes begin with */
-    uint64_t store_mutants; /* rules that the stores leave out (store/store.h) */
+    uint32_t level; /* of the programs that the nodes begin with */
     uint32_t lease_ms, subwrite_ms;
     uint64_t scrub_s;          /* 0: no scrub */
     uint32_t snapshot_entries; /* of Raft */

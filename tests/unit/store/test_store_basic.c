@@ -559,9 +559,9 @@ static void ring_space_returns_with_a_durable_block_only(void **state)
                 continue;
             moved = true;
             assert_true(ring_used(s) == s->head + 1 - s->tail_durable);
-            s->config.mutants = 1u << STORE_MUTANT_RING_REUSE; /* what the rule is about */
+            assert_true(mutant_set("store_ring_reuse", true)); /* what the rule is about */
             assert_true(ring_used(s) < s->head + 1 - s->tail_durable);
-            s->config.mutants = 0;
+            mutant_set("store_ring_reuse", false);
         }
     }
     assert_true(moved);

@@ -7,7 +7,7 @@
  * these starts are looked at in the same way while they are at it: the power may go twice.
  *
  * By default a sample, SEED=n another one. SWEEP=sequences: all sequences, of the choices a sample.
- * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. STORE_PAGED_MUTANTS, even 0: only the paged stores.
+ * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. ONLY_PAGED=1: only the paged stores.
  */
 
 #include "test_store_ledger.h"
@@ -345,7 +345,7 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
 {
     const char *sweep = getenv("SWEEP"), *seed = getenv("SEED");
     struct crash *c = mem_zalloc(sizeof(*c));
-    const uint32_t first_kind = getenv("STORE_PAGED_MUTANTS") != NULL ? BASE_MIGRATES : BASE_FRESH;
+    const uint32_t first_kind = getenv("ONLY_PAGED") != NULL ? BASE_MIGRATES : BASE_FRESH;
     time_t begin = time(NULL);
     (void)state;
 

@@ -15,7 +15,7 @@ static uint64_t lives_with_moves(uint64_t first_seed)
         const uint64_t seed =
             lives_either_format(first_seed + i + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u));
         struct life l;
-        lives(&l, seed, 0);
+        lives(&l, seed);
         if (l.error[0] != 0)
             fail_msg("SEED=%llu test_store_random: %s", (unsigned long long)seed, l.error);
         moved += l.total.moved / STORE_BLOCK;

@@ -4,15 +4,15 @@
 
 #include "base/prng.h"
 #include "store/paged/geometry.h"
-#include "store/paged/mutants.h"
 
 enum { OBJECTS = 40000, DEPTH = 8, CRASHES_MAX = 4096, POOL = 1, BUDGET = 64 << 10 };
 
 /* ---- A store, and a model of its objects: each write replaces all blocks of one ---- */
 
 struct shape {
-    uint64_t seed, size, ring, mutants;
-    uint32_t blocks; /* of each object */
+    uint64_t seed, size, ring;
+    const char *mutant; /* the rule that harm_without() has left out, or NULL */
+    uint32_t blocks;    /* of each object */
     bool is_paged, has_logdev;
     bool is_unlimited; /* its memory */
     bool covers;       /* the blocks are zeros, which fill only the log */
@@ -69,7 +69,6 @@ static struct rig *rig_format(struct shape shape)
 static int rig_open(struct rig *r)
 {
     r->w.memory = r->shape.is_unlimited ? 0 : BUDGET;
-    r->w.paged_mutants = r->shape.mutants;
     assert_int_not_equal(world_open(&r->w), -ETIMEDOUT);
     if (r->w.open.result == 0) {
         store_set_blocking(r->w.store, true);
@@ -242,7 +241,7 @@ static bool crash_is_harmless(struct rig *of, const struct crash *c, bool tears)
     r->count = c->count;
     memcpy(r->model, c->model, c->count * sizeof(*c->model));
     bool is_harmless = rig_open(r) == 0 && rig_is_intact(r);
-    if (is_harmless && r->shape.mutants == 0) {
+    if (is_harmless && r->shape.mutant == NULL) {
         rig_migrate(r);
         assert_migrated(r->w.store);
         world_audit(&r->w);
@@ -535,10 +534,20 @@ static bool is_shrinking(void *arg)
     return s->geometry != NULL && s->geometry->next.ring_spare > 0;
 }
 
-/* A superblock's write hangs, while more is written than the new ring holds. */
-static uint32_t harm_of_a_slow_change(uint64_t mutants)
+static uint32_t harm_without(const char *mutant, uint32_t (*harm_of)(struct shape),
+                             struct shape shape)
 {
-    struct rig *r = rig_new((struct shape){.ring = 2048, .blocks = 1, .mutants = mutants});
+    shape.mutant = mutant;
+    assert_true(mutant_set(mutant, true));
+    const uint32_t harm = harm_of(shape);
+    mutant_set(mutant, false);
+    return harm;
+}
+
+/* A superblock's write hangs, while more is written than the new ring holds. */
+static uint32_t harm_of_a_slow_change(struct shape shape)
+{
+    struct rig *r = rig_new(shape);
 
     rig_fill(r, 10);
     store_migrate(r->w.store);
@@ -548,7 +557,8 @@ static uint32_t harm_of_a_slow_change(uint64_t mutants)
     world_run(&r->w, 1000);
     sim_disk_clear_faults(r->w.host);
     rig_churn(r, 600, 1, r->count);
-    assert_int_equal(is_shrinking(r->w.store), mutants != 0); /* or the writes have waited */
+    assert_int_equal(is_shrinking(r->w.store),
+                     shape.mutant != NULL); /* or the writes have waited */
     rig_note_crash(r);
     rig_watch(r, 1, 1);
     world_run(&r->w, 21 * NS_PER_S);
@@ -558,10 +568,12 @@ static uint32_t harm_of_a_slow_change(uint64_t mutants)
 
 static void the_head_stays_in_both_rings_until_the_change_is_durable(void **state)
 {
+    const struct shape shape = {.ring = 2048, .blocks = 1};
     (void)state;
-    assert_int_equal(harm_of_a_slow_change(0), 0);
-    assert_true(harm_of_a_slow_change(1ull << PAGED_MUTANT_WINDOW_UNHELD) > 0);
-    assert_true(harm_of_a_slow_change(1ull << PAGED_MUTANT_GEOMETRY_EARLY) > 0);
+
+    assert_int_equal(harm_of_a_slow_change(shape), 0);
+    assert_true(harm_without("store_paged_window_unheld", harm_of_a_slow_change, shape) > 0);
+    assert_true(harm_without("store_paged_geometry_early", harm_of_a_slow_change, shape) > 0);
 }
 
 /* ---- Growth ---- */
@@ -590,8 +602,7 @@ static void growth_survives_a_crash_at_any_point(void **state)
     assert_int_equal(harm_of_growth(shape), 0);
     shape.has_logdev = false;
     assert_int_equal(harm_of_growth(shape), 0);
-    shape.mutants = 1ull << PAGED_MUTANT_GEOMETRY_AT_ONCE;
-    assert_true(harm_of_growth(shape) > 0);
+    assert_true(harm_without("store_paged_geometry_at_once", harm_of_growth, shape) > 0);
 }
 
 static void a_full_disk_takes_more_after_it_has_grown(void **state)

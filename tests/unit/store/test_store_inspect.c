@@ -6,7 +6,6 @@
 #include "test_store_world.h"
 #include "store/inspect/inspect.h"
 #include "store/index/lookup.h"
-#include "store/paged/mutants.h"
 
 enum { FOUND_MAX = 200 };
 
@@ -1035,8 +1034,9 @@ static void an_entry_whose_slots_count_as_free_is_found(void **state)
     fill_paged(&w);
     for (uint64_t o = 2; o < 50; o++) /* more slots than the new pages reuse */
         assert_int_equal(world_change(&w, STORE_PURGE, o, 0, 0, 0), 0);
-    w.store->config.paged_mutants = 1u << PAGED_MUTANT_TAKEN_ENTRY_STAYS;
+    assert_true(mutant_set("store_paged_taken_entry_stays", true));
     world_checkpoint(&w);
+    mutant_set("store_paged_taken_entry_stays", false);
     world_crash(&w, true);
     look(&l, &w);
     assert_in_range(l.rep.counts[INSPECT_ENTRY_CONTRADICTS], 2, 50);

@@ -1093,7 +1093,7 @@ static inline uint64_t lives_either_format(uint64_t seed)
     return mix64(seed) % 2 == 0 ? seed | LIVES_PAGED : seed;
 }
 
-static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
+static inline void life_init(struct life *l, uint64_t seed)
 {
     *l = (struct life){.moves = (seed & LIVES_WITH_MOVES) != 0,
                        .queues = (seed & LIVES_QUEUE_MOVES) != 0};
@@ -1101,7 +1101,6 @@ static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
     world_create(&l->w, &(struct sim_config){.seed = seed,
                                              .disk_ns_min = lame ? 100 * 1000 : 0,
                                              .disk_ns_max = lame ? 4 * NS_PER_MS : 0});
-    l->w.mutants |= mutants;
     l->w.discards = seed / 4 % 2 == 0;
     life_choose_disk(l, seed);
     l->p = sim_prng(l->w.sim);
@@ -1151,9 +1150,9 @@ static inline void life_deinit(struct life *l)
 }
 
 /* What went wrong in the lives of this seed is in l->error. */
-static inline void lives(struct life *l, uint64_t seed, uint64_t mutants)
+static inline void lives(struct life *l, uint64_t seed)
 {
-    life_init(l, seed, mutants);
+    life_init(l, seed);
     uint64_t boots = 3 + prng_below(l->p, 8);
     while (l->boots < boots && l->error[0] == 0) {
         if (life_open(l)) {

@@ -16,7 +16,7 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
     for (uint64_t i = 0; i < seeds; i++) {
         const uint64_t seed = lives_either_format(LIVES_WITH_LOGDEV + i);
         struct life l;
-        lives(&l, seed, 0);
+        lives(&l, seed);
         if (l.error[0] != 0)
             fail_msg("SEED=%llu test_store_random: %s", (unsigned long long)seed, l.error);
         writes += l.total.writes;

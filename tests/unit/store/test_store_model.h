@@ -151,8 +151,7 @@ static inline int model_open(struct model *m)
                    .memory = m->memory,
                    .discard = STORE_DISCARD_OFF,
                    .rebuilds_space = m->rebuilds,
-                   .checks_pins = !m->trusts_pins,
-                   .paged_mutants = w->paged_mutants},
+                   .checks_pins = !m->trusts_pins},
         .done = world_on_opened,
     };
     memcpy(w->open.config.cluster, world_format().cluster, sizeof(w->open.config.cluster));

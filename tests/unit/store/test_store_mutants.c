@@ -3,7 +3,7 @@
  * rule, or by a test program beside this one, which must then fail. What caught it, and how soon,
  * is printed.
  *
- * ONLY=NAME: one of them; ONLY=paged: those of the paged index. VERBOSE=1: with what the store says of it.
+ * MUTANTS=PREFIX: those whose names begin so, such as store_paged. VERBOSE=1: with what the store says of it.
  */
 
 #include "test_store_lives.h"
@@ -13,10 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "store/paged/mutants.h"
-
-enum { SEEDS = 500, NOTE_MAX = 160, PAGED_FIRST = 64 };
-enum { EXIT_NOT_RUN = 127 }; /* a test program exits with its number of failures */
+enum { SEEDS = 500, NOTE_MAX = 160 };
+/* A test program exits with its number of failures, or with leave_out.c's 99. */
+enum { EXIT_UNKNOWN = 99, EXIT_NOT_RUN = 127 };
 
 /* ---- Tests of single rules, for what no life comes upon ---- */
 
@@ -76,123 +75,171 @@ static void a_full_record_in_flight_does_not_move_the_tail(void **state)
 
 /* ---- The table ---- */
 
-static const struct mutant {
-    uint32_t mutant; /* enum store_mutant; from PAGED_FIRST on, enum paged_mutant */
-    const char *name;
-    const char *rule;
-    const char *program; /* that catches it; NULL: the lives, or `test` */
+static const struct left_out {
+    const char *name, *rule;
+    const char *without; /* what the store does without the rule */
+    /* One of these catches it: */
+    bool is_in_lives;
+    const char *program;
     void (*test)(void **state);
 } mutants[] = {
-#define MUTANT(name, rule)                           \
-    {                                                \
-        STORE_MUTANT_##name, #name, rule, NULL, NULL \
-    }
-#define MUTANT_BY(name, rule, program)                  \
-    {                                                   \
-        STORE_MUTANT_##name, #name, rule, program, NULL \
-    }
-#define MUTANT_HERE(name, rule, test)                \
-    {                                                \
-        STORE_MUTANT_##name, #name, rule, NULL, test \
-    }
-    MUTANT(REUSE_NOW, "S1"),
-    MUTANT(REUSE_COMPOSED, "S1"),
-    MUTANT(REUSE_ACKED, "S1"),
-    MUTANT(REUSE_UNSAID, "S1"),
-    MUTANT_BY(REUSE_READ, "S1", "test_store_basic"),
-    MUTANT(DISCARD_EARLY, "S1"),
-    MUTANT(TRUST_ALL, "S2"),
-    MUTANT(CHECK_ALL, "S2"),
-    MUTANT(MARK_MAX, "S2"),
-    MUTANT_BY(NO_DROP_CHAIN, "S2", "test_store_fault"),
-    MUTANT_HERE(UNSETTLED, "S2, S7", rot_in_what_is_settled_does_not_drop_the_record),
-    MUTANT(SETTLED_ALL, "S2, S7"),
-    MUTANT(NO_START_BLOCK, "S3"),
-    MUTANT(NO_DROPS, "S3"),
-    MUTANT_BY(RAISE_EARLY, "S3", "test_store_fault"),
-    MUTANT_BY(REVIVE, "S3", "test_store_fault"),
-    MUTANT(NO_START_FLUSH, "S3"),
-    MUTANT_BY(SUPER_AT_ONCE, "S12", "test_store_crash"),
-    MUTANT(ACK_EARLY, "S4"),
-    MUTANT(ACK_OUT_OF_TURN, "S4"),
-    MUTANT(NO_CHAIN, "S5"),
-    MUTANT(END_HIGHEST, "S5"),
-    MUTANT_BY(NO_DURABLE, "S12", "test_store_fault"),
-    MUTANT_HERE(TAIL_EARLY, "S6", a_full_record_in_flight_does_not_move_the_tail),
-    MUTANT_HERE(FULL_IN_FLIGHT, "S6", a_full_record_in_flight_does_not_move_the_tail),
-    MUTANT_BY(RING_REUSE, "S6", "test_store_basic"),
-    MUTANT(LOSE_DEDUPS, "S8"),
-    MUTANT(LOSE_PREPARED, "S8"),
-    MUTANT(LOSE_TOMBSTONE, "S8"),
-    MUTANT_BY(TRIM_UNSAID, "S8", "test_store_basic"),
-    MUTANT(REWRITE, "S9"),
-    MUTANT(NO_FLUSH, "S10"),
-    MUTANT(FLUSH_RACE, "S10"),
-    MUTANT_BY(NO_EMPTY, "S11", "test_store_space"),
-    MUTANT(NO_IDLE, "S11, S12"),
-    MUTANT(OVERTAKE, "order"),
-    MUTANT_BY(DEDUPS_GROW, "limit", "test_store_basic"),
-    MUTANT_BY(NO_CRC, "read", "test_store_basic"),
-    MUTANT(READ_AHEAD, "read"),
-    MUTANT(READ_VERSION, "read"),
-    MUTANT(FORGET_REQUEST, "R10"),
-    MUTANT(FLOOR_TAKES, "R10"),
-    MUTANT(WRONG_WRAP, "ring"),
-    MUTANT(SLOTS_LEAK, "space"),
-    MUTANT_BY(LIST_SHORT, "list", "test_store_basic"),
-    MUTANT(PREPARE_FREES, "EC"),
-    MUTANT(COMMIT_UNSAID, "EC"),
-    MUTANT(ROLLBACK_KEEPS, "EC, R10"),
-    MUTANT(COVER_CLEARS, "zeros"),
-    MUTANT(COVER_KEEPS, "zeros"),
-    MUTANT(ZEROS_UNSAID, "zeros"),
-    MUTANT_BY(MOVE_CHANGED, "S13", "test_store_defrag"),
-    MUTANT_BY(MOVE_UNFLUSHED, "S13", "test_store_defrag"),
-};
-
-static_assert(COUNT_OF(mutants) == STORE_MUTANT_COUNT, "each of them");
-
-#define PAGED_BY(name, rule, program)                                 \
-    {                                                                 \
-        PAGED_FIRST + PAGED_MUTANT_##name, #name, rule, program, NULL \
-    }
-#define PAGED(name, rule) PAGED_BY(name, rule, NULL)
-
-/* test_store_geometry.c runs those of T14 itself. */
-static const struct mutant paged_mutants[] = {
-    PAGED(NO_TAKE, "T1"),
-    PAGED(NO_SHADOW, "T1"),
-    PAGED(TAIL_PASSES_TAKE, "T2"),
-    PAGED(TAIL_MOVES, "T2"),
-    PAGED(FREEZE_WRITTEN, "T3"),
-    PAGED(FREEZE_DEDUPS, "T3"),
-    PAGED(FROZEN_CHANGES, "T3"),
-    PAGED(TAKEN_ENTRY_STAYS, "T4"),
-    PAGED(NO_MARKER, "T4"),
-    PAGED(BASE_KEEPS_SLOTS, "T5"),
-    PAGED(CATALOG_PAGES_FREE, "T5"),
-    PAGED_BY(PUBLISH_UNFLUSHED, "T6", "test_store_crash"),
-    PAGED_BY(PAGES_REUSED_EARLY, "T7", "test_store_checkpoint"),
-    PAGED_BY(NO_REFREEZE, "T9", "test_store_checkpoint"),
-    PAGED_BY(TORN_COPIES_STAY, "T9", "test_store_checkpoint"),
-    PAGED_BY(TREE_EXCEEDS_QUOTA, "T10", "test_store_checkpoint"),
-    PAGED_BY(NO_COPY_RESERVE, "T11", "test_store_checkpoint"),
-    PAGED_BY(STALE_CACHE, "cache", "test_store_lookup"),
-    PAGED_BY(LIST_HIDDEN, "list", "test_store_lookup"),
-    PAGED_BY(STALE_SUMMARY, "list", "test_store_lookup"),
-    PAGED_BY(RUN_IGNORES_TREE, "holes", "test_store_lookup"),
-    PAGED_BY(TRIM_NEWEST, "trim", "test_store_lookup"),
-    PAGED_BY(SHARED_LANE, "T15", "test_store_lookup"),
-    PAGED_BY(LOST_IS_ABSENT, "T12", "test_store_flip_paged"),
-    PAGED_BY(LOSS_IS_FORGOTTEN, "T12", "test_store_flip_paged"),
-    PAGED_BY(RESOLVE_ALL, "T12", "test_store_flip_paged"),
-    PAGED_BY(PAGES_BYPASS_LOGDEV, "T6", "test_store_space"),
-    PAGED_BY(LOGDEV_PAGES_UNFLUSHED, "T6", "test_store_space"),
-    PAGED_BY(DATA_TAKES_QUOTA, "T10", "test_store_space"),
-    PAGED_BY(BAD_ROW_IS_FREE, "T13", "test_store_space"),
-    PAGED_BY(REBUILD_WITHOUT_BASES, "T13", "test_store_space"),
-    PAGED_BY(SCRUB_UNOWNED, "scrub", "test_store_space"),
-    PAGED_BY(UNPACED, "pacing", "test_store_checkpoint"),
+    {"store_reuse_now", "S1", "a replaced slot is free at once", .is_in_lives = true},
+    {"store_reuse_composed", "S1", "a replaced slot is free when its record is composed",
+     .is_in_lives = true},
+    {"store_reuse_acked", "S1", "a replaced slot is free when its record is acknowledged",
+     .is_in_lives = true},
+    {"store_reuse_unsaid", "S1", "a replaced slot is free before a durable block has the mark",
+     .is_in_lives = true},
+    {"store_reuse_read", "S1", "a replaced slot is free while a read uses it",
+     .program = "test_store_basic"},
+    {"store_discard_early", "S1", "a replaced slot is discarded at once", .is_in_lives = true},
+    {"store_trust_all", "S2", "a start verifies no record", .is_in_lives = true},
+    {"store_check_all", "S2", "a start also verifies the records below the mark",
+     .is_in_lives = true},
+    {"store_mark_max", "S2", "the mark is the last record whose data is durable",
+     .is_in_lives = true},
+    {"store_no_drop_chain", "S2", "an object's records count after one of them was dropped",
+     .program = "test_store_fault"},
+    {"store_unsettled", "S2, S7", "settled runs are not marked",
+     .test = rot_in_what_is_settled_does_not_drop_the_record},
+    {"store_settled_all", "S2, S7", "all runs are marked as settled", .is_in_lives = true},
+    {"store_no_start_block", "S3", "a start writes no start block", .is_in_lives = true},
+    {"store_no_drops", "S3", "the start block does not name the dropped records",
+     .is_in_lives = true},
+    {"store_raise_early", "S3", "the first of several start blocks raises the mark",
+     .program = "test_store_fault"},
+    {"store_revive", "S3", "an interrupted start is not noticed", .program = "test_store_fault"},
+    {"store_no_start_flush", "S3", "nothing is flushed before the ring is read",
+     .is_in_lives = true},
+    {"store_super_at_once", "S12", "the copies of the superblock are written together",
+     .program = "test_store_crash"},
+    {"store_ack_early", "S4", "a record is acknowledged before its block is durable",
+     .is_in_lives = true},
+    {"store_ack_out_of_turn", "S4",
+     "a block does not wait for its data, nor a record for earlier ones", .is_in_lives = true},
+    {"store_no_chain", "S5", "a start does not check the chain of CRCs", .is_in_lives = true},
+    {"store_end_highest", "S5", "the highest block ends the log, even if earlier ones are missing",
+     .is_in_lives = true},
+    {"store_no_durable", "S12", "a damaged block is taken for a torn tail",
+     .program = "test_store_fault"},
+    {"store_tail_early", "S6", "the tail passes records in flight, and their predecessors",
+     .test = a_full_record_in_flight_does_not_move_the_tail},
+    {"store_full_in_flight", "S6", "the tail passes full records whose successor is in flight",
+     .test = a_full_record_in_flight_does_not_move_the_tail},
+    {"store_ring_reuse", "S6", "the ring's space is free before a durable block names the tail",
+     .program = "test_store_basic"},
+    {"store_lose_dedups", "S8", "a full record loses the dedup records", .is_in_lives = true},
+    {"store_lose_prepared", "S8", "a full record loses the prepared version", .is_in_lives = true},
+    {"store_lose_tombstone", "S8", "a full record loses the tombstone", .is_in_lives = true},
+    {"store_trim_unsaid", "S8", "a trimmed tombstone gets no PURGE", .program = "test_store_basic"},
+    {"store_rewrite", "S9", "a block that is not full is written again, with more records",
+     .is_in_lives = true},
+    {"store_no_flush", "S10", "a completed write counts as durable", .is_in_lives = true},
+    {"store_flush_race", "S10", "a flush also counts for writes that completed after it began",
+     .is_in_lives = true},
+    {"store_no_empty", "S11", "no empty block is written for a write that waits for space",
+     .program = "test_store_space"},
+    {"store_no_idle", "S11, S12", "no empty block is written when the store is idle",
+     .is_in_lives = true},
+    {"store_overtake", "order", "a write passes a deferred write of its object",
+     .is_in_lives = true},
+    {"store_dedups_grow", "limit",
+     "no full record is written when the dedup records reach their limit",
+     .program = "test_store_basic"},
+    {"store_no_crc", "read", "reads are not verified", .program = "test_store_basic"},
+    {"store_read_ahead", "read", "a read does not wait for data in flight", .is_in_lives = true},
+    {"store_read_version", "read", "a read reports the version of writes that still wait for space",
+     .is_in_lives = true},
+    {"store_forget_request", "R10", "a replace or purge takes the dedup record of a later write",
+     .is_in_lives = true},
+    {"store_floor_takes", "R10", "the dedup record at the client's floor is dropped too",
+     .is_in_lives = true},
+    {"store_wrong_wrap", "ring", "a batch across the ring's end is one write", .is_in_lives = true},
+    {"store_slots_leak", "space", "freed slots are never reused", .is_in_lives = true},
+    {"store_list_short", "list", "a listing leaves out objects that are not sorted in yet",
+     .program = "test_store_basic"},
+    {"store_prepare_frees", "EC", "a PREPARE frees the slots of the current version",
+     .is_in_lives = true},
+    {"store_commit_unsaid", "EC", "the record of a COMMIT lacks its flag", .is_in_lives = true},
+    {"store_rollback_keeps", "EC, R10", "a ROLLBACK keeps the dedup record", .is_in_lives = true},
+    {"store_cover_clears", "zeros", "zeros become holes", .is_in_lives = true},
+    {"store_cover_keeps", "zeros", "the slots that zeros replace are not freed",
+     .is_in_lives = true},
+    {"store_zeros_unsaid", "zeros", "a block's version does not say that it has runs of zeros",
+     .is_in_lives = true},
+    {"store_move_changed", "S13", "an object is moved although it was written meanwhile",
+     .program = "test_store_defrag"},
+    {"store_move_unflushed", "S13", "the data of a move counts as durable at once",
+     .program = "test_store_defrag"},
+    {"store_paged_no_take", "T1", "the base is logged as a FULL", .is_in_lives = true},
+    {"store_paged_no_shadow", "T1", "a purge uncovers the entry", .is_in_lives = true},
+    {"store_paged_tail_passes_take", "T2", "a TAKE does not hold the log's tail",
+     .is_in_lives = true},
+    {"store_paged_tail_moves", "T2", "the tail moves during a checkpoint", .is_in_lives = true},
+    {"store_paged_freeze_written", "T3", "an object with a delta after the cut is frozen",
+     .is_in_lives = true},
+    {"store_paged_freeze_dedups", "T3", "an object with dedup records is frozen",
+     .is_in_lives = true},
+    {"store_paged_frozen_changes", "T3", "the tree gets what was written since",
+     .is_in_lives = true},
+    {"store_paged_taken_entry_stays", "T4", "the new tree keeps a taken entry",
+     .is_in_lives = true},
+    {"store_paged_no_marker", "T4", "the tree's markers are not updated", .is_in_lives = true},
+    {"store_paged_base_keeps_slots", "T5", "the rows do not lose a base", .is_in_lives = true},
+    {"store_paged_catalog_pages_free", "T5", "a start does not mark the pages that are in no row",
+     .is_in_lives = true},
+    {"store_paged_publish_unflushed", "T6", "pages are published without a flush",
+     .program = "test_store_crash"},
+    {"store_paged_pages_reused_early", "T7", "replaced pages are freed at the publication",
+     .program = "test_store_checkpoint"},
+    {"store_paged_no_refreeze", "T9", "replay takes the TAKE of a resident object for a copy",
+     .program = "test_store_checkpoint"},
+    {"store_paged_torn_copies_stay", "T9", "batches of copies are like any others",
+     .program = "test_store_checkpoint"},
+    {"store_paged_tree_exceeds_quota", "T10", "freezing ignores the page quota",
+     .program = "test_store_checkpoint"},
+    {"store_paged_no_copy_reserve", "T11", "the ring keeps no space for a checkpoint's copies",
+     .program = "test_store_checkpoint"},
+    {"store_paged_stale_cache", "cache", "a publication leaves cached entries as they were",
+     .program = "test_store_lookup"},
+    {"store_paged_list_hidden", "list", "a listing shows entries that were purged since",
+     .program = "test_store_lookup"},
+    {"store_paged_stale_summary", "list",
+     "a write leaves the newest version of its chunk as it was", .program = "test_store_lookup"},
+    {"store_paged_run_ignores_tree", "holes", "only resident objects end an empty run",
+     .program = "test_store_lookup"},
+    {"store_paged_trim_newest", "trim", "the newest tombstone of the tree goes too",
+     .program = "test_store_lookup"},
+    {"store_paged_shared_lane", "T15", "a listing takes all entries of its lanes",
+     .program = "test_store_lookup"},
+    {"store_paged_lost_is_absent", "T12", "a lost page's objects count as absent",
+     .program = "test_store_flip_paged"},
+    {"store_paged_loss_is_forgotten", "T12", "the catalog does not store unknown ranges",
+     .program = "test_store_flip_paged"},
+    {"store_paged_resolve_all", "T12", "one PG resolves a range for all",
+     .program = "test_store_flip_paged"},
+    {"store_paged_pages_bypass_logdev", "T6", "pages go straight to the disk",
+     .program = "test_store_space"},
+    {"store_paged_logdev_pages_unflushed", "T6", "pages on the log device are not flushed",
+     .program = "test_store_space"},
+    {"store_paged_data_takes_quota", "T10", "data may use the slots kept for pages",
+     .program = "test_store_space"},
+    {"store_paged_bad_row_is_free", "T13", "an unreadable row's slots count as free",
+     .program = "test_store_space"},
+    {"store_paged_rebuild_without_bases", "T13", "rebuilt rows omit the logged bases",
+     .program = "test_store_space"},
+    {"store_paged_scrub_unowned", "scrub", "scrub sums up slots that wait to be free",
+     .program = "test_store_space"},
+    {"store_paged_unpaced", "pacing", "writes use up their share at the start of a checkpoint",
+     .program = "test_store_checkpoint"},
+    {"store_paged_window_unheld", "T14", "the head may leave the coming window",
+     .program = "test_store_geometry"},
+    {"store_paged_geometry_early", "T14", "a geometry is used before the superblocks have it",
+     .program = "test_store_geometry"},
+    {"store_paged_geometry_at_once", "T14", "no flush between the superblocks",
+     .program = "test_store_geometry"},
+    {"store_tree_stale_reads", "T8", "a read from before a publication counts",
+     .program = "test_store_tree"},
 };
 
 static char program_path[4096];
@@ -215,7 +262,7 @@ static void child_lives(uint64_t first, int to)
         snprintf(text, sizeof(text), "seed %llu", (unsigned long long)seed);
         if (pwrite(to, text, strlen(text), 0) < 0)
             _exit(2);
-        lives(&l, seed, 0);
+        lives(&l, seed);
         if (l.error[0] == 0)
             continue;
         snprintf(text, sizeof(text), "seed %llu: %.120s", (unsigned long long)seed, l.error);
@@ -225,14 +272,14 @@ static void child_lives(uint64_t first, int to)
     _exit(0);
 }
 
-static void child_test(const struct mutant *m)
+static void child_test(const struct left_out *m)
 {
     const struct CMUnitTest tests[] = {{m->name, m->test, NULL, NULL, NULL}};
 
     _exit(cmocka_run_group_tests(tests, NULL, NULL) == 0 ? 0 : 1);
 }
 
-static void child_program(const struct mutant *m)
+static void child_program(const struct left_out *m)
 {
     char path[sizeof(program_path) + 64];
 
@@ -241,17 +288,18 @@ static void child_program(const struct mutant *m)
     _exit(EXIT_NOT_RUN);
 }
 
-static void child_run(const struct mutant *m, int to)
+static void child_run(const struct left_out *m, int to)
 {
-    const bool is_paged = m->mutant >= PAGED_FIRST;
-    uint64_t bits = (uint64_t)1 << m->mutant % PAGED_FIRST;
-    char text[32];
+    const bool is_paged = strstr(m->name, "_paged_") != NULL;
 
     if (getenv("VERBOSE") == NULL &&
         (freopen("/dev/null", "w", stderr) == NULL || freopen("/dev/null", "w", stdout) == NULL))
         _exit(EXIT_NOT_RUN);
-    snprintf(text, sizeof(text), "0x%llx", (unsigned long long)bits);
-    setenv(is_paged ? "STORE_PAGED_MUTANTS" : "STORE_MUTANTS", text, 1);
+    if (!mutant_set(m->name, true))
+        _exit(EXIT_UNKNOWN);
+    setenv("LEAVE_OUT", m->name, 1);
+    if (is_paged)
+        setenv("ONLY_PAGED", "1", 1);
     if (m->program != NULL)
         child_program(m);
     if (m->test != NULL)
@@ -267,7 +315,7 @@ static double seconds(void)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static bool mutant_is_caught(const struct mutant *m)
+static bool mutant_is_caught(const struct left_out *m)
 {
     char text[NOTE_MAX] = "";
     double began = seconds();
@@ -286,31 +334,43 @@ static bool mutant_is_caught(const struct mutant *m)
     /* A check that fails, or a comparison; another signal is a store that is broken in a way nobody
      * meant. */
     bool caught = WIFSIGNALED(status) ? WTERMSIG(status) == SIGABRT : WEXITSTATUS(status) != 0;
-    assert_true(WIFSIGNALED(status) || WEXITSTATUS(status) != EXIT_NOT_RUN);
-    printf("%-22s %-8s %5.1f s  %-22s %s%s\n", m->name, m->rule, seconds() - began,
+    assert_true(WIFSIGNALED(status) ||
+                (WEXITSTATUS(status) != EXIT_NOT_RUN && WEXITSTATUS(status) != EXIT_UNKNOWN));
+    printf("%-36s %-8s %5.1f s  %-22s %s%s\n", m->name, m->rule, seconds() - began,
            !caught              ? "SURVIVED"
            : m->program != NULL ? m->program
            : m->test != NULL    ? "a test here"
                                 : "the lives",
            text, WIFSIGNALED(status) ? ": a check fails" : "");
+    if (!caught)
+        printf("    %s\n", m->without);
     return caught;
 }
 
 static void a_store_that_leaves_out_one_rule_is_caught(void **state)
 {
-    const char *only = getenv("ONLY");
+    const char *only = getenv("MUTANTS");
     uint32_t missed = 0;
     (void)state;
 
     for (uint32_t i = 0; i < COUNT_OF(mutants); i++) {
-        if (only == NULL || strcmp(only, mutants[i].name) == 0)
+        if (only == NULL || strncmp(only, mutants[i].name, strlen(only)) == 0)
             missed += !mutant_is_caught(&mutants[i]);
     }
-    for (uint32_t i = 0; i < COUNT_OF(paged_mutants); i++) {
-        if (only == NULL || strcmp(only, "paged") == 0 || strcmp(only, paged_mutants[i].name) == 0)
-            missed += !mutant_is_caught(&paged_mutants[i]);
-    }
     assert_int_equal(missed, 0);
+}
+
+static void every_mutant_of_the_store_is_in_the_table(void **state)
+{
+    (void)state;
+
+    for (struct mutant *const *m = __start_skerry_mutants; m != __stop_skerry_mutants; m++) {
+        uint32_t i = 0;
+        while (i < COUNT_OF(mutants) && strcmp(mutants[i].name, (*m)->name) != 0)
+            i++;
+        if (i == COUNT_OF(mutants))
+            fail_msg("%s is not in the table", (*m)->name);
+    }
 }
 
 int main(int argc, char **argv)
@@ -318,6 +378,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rot_in_what_is_settled_does_not_drop_the_record),
         cmocka_unit_test(a_full_record_in_flight_does_not_move_the_tail),
+        cmocka_unit_test(every_mutant_of_the_store_is_in_the_table),
         cmocka_unit_test(a_store_that_leaves_out_one_rule_is_caught),
     };
 

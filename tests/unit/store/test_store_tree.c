@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "base/prng.h"
 #include "store/tree/tree.h"
@@ -845,10 +846,12 @@ static void without_t8_a_reused_slot_passes_for_damage(void **state)
     (void)state;
     world_fill(100, 0);
     tree_close(w.tree);
-    w.tree = tree_open(&(struct tree_config){w.cache, w.format, .trusts_stale_reads = true});
+    w.tree = tree_open(&(struct tree_config){.cache = w.cache, .format = w.format});
     tree_set_root(w.tree, &w.update.root);
+    assert_true(mutant_set("store_tree_stale_reads", true));
     publish_during_a_read();
     settle();
+    mutant_set("store_tree_stale_reads", false);
     assert_non_null(tree_next_damage(w.tree, NULL));
 }
 

@@ -36,8 +36,7 @@ struct world {
     struct loop *loop;
     struct store_open open;
     struct store *store;
-    bool opened; /* the open came back */
-    uint64_t mutants, paged_mutants;
+    bool opened;       /* the open came back */
     uint64_t memory;   /* 0: unlimited */
     uint32_t pg_count; /* of pool 0, which is set when the store opens; 0: it is not */
     bool is_paged;     /* it is formatted so */
@@ -121,14 +120,11 @@ static inline void world_set_pgs(struct world *w, uint32_t pg_count)
     }
 }
 
-/* STORE_PAGED=bytes makes all stores paged ones with that budget. STORE_ENCRYPTED=1 encrypts the paged ones.
- * test_store_mutants.c sets the masks. */
+/* STORE_PAGED=bytes makes all stores paged ones with that budget. STORE_ENCRYPTED=1 encrypts the paged ones. */
 static inline void world_create(struct world *w, const struct sim_config *config)
 {
     *w = (struct world){.sim = sim_create(config), .key = &world_key};
     w->is_encrypted = env_number("STORE_ENCRYPTED", 0) != 0;
-    w->mutants = env_number("STORE_MUTANTS", 0);
-    w->paged_mutants = env_number("STORE_PAGED_MUTANTS", 0);
     if (getenv("STORE_PAGED") != NULL)
         world_make_paged(w, env_number("STORE_PAGED", 0));
     w->host = sim_host_create(w->sim, 1);
@@ -253,9 +249,7 @@ static inline void world_open_start(struct world *w)
                    .scrub_bad = w->scrub_bad,
                    .discard = w->discards ? STORE_DISCARD_AUTO : STORE_DISCARD_OFF,
                    .memory = w->memory,
-                   .checks_pins = w->pins,
-                   .mutants = w->mutants,
-                   .paged_mutants = w->paged_mutants},
+                   .checks_pins = w->pins},
         .done = world_on_opened,
     };
     memcpy(w->open.config.cluster, f.cluster, sizeof(f.cluster));
