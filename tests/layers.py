@@ -4,8 +4,8 @@
     tests/layers.py REPOSITORY
 
 Fails when an include does not point down the layers (docs/design/DESIGN.md, section 3), when a file
-does not include its own folder's header first, when a function in src/ does not fit on a screen, or when
-clang-format would change a file.
+does not include its own folder's header first, when a function in src/ does not fit on a screen, when a
+source sleeps or starts a program by itself, or when clang-format would change a file.
 """
 
 import os
@@ -42,6 +42,10 @@ PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "i
 # Their subfolders may include each other.
 ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "backup/", "node/", "cli/")
 FUNCTION_LINES_MAX = 70
+ONE_WAY = {  # the only file that may make these calls
+    "src/io/wait.c": re.compile(r"\b(nano|u|clock_nano)?sleep\(|\bpoll\(NULL"),
+    "src/io/child.c": re.compile(r"\b(posix_spawnp?|v?fork|popen|system)\("),
+}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
 
@@ -109,6 +113,13 @@ def check_functions(path, lines):
             start = None
 
 
+def check_calls(path, lines):
+    for number, line in enumerate(lines, 1):
+        for owner, calls in ONE_WAY.items():
+            if path != owner and not line.lstrip().startswith(("/*", "* ")) and calls.search(line):
+                yield f"{path}:{number}: use {owner[len('src/'):-2]}.h for this"
+
+
 def check_format(root, paths):
     program = shutil.which("clang-format-14")  # other versions format differently
     if program is None:
@@ -135,6 +146,7 @@ def main():
         faults += check_includes(path, lines)
         faults += check_own_header(root, path, lines)
         faults += check_functions(path, lines)
+        faults += check_calls(path, lines)
     if not source:
         sys.exit(f"layers: no sources in {root}/src")
     faults += check_format(root, source + list(files(root, "tests", "bench")))

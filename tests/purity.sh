@@ -14,7 +14,7 @@ pure="base net raft meta store osd client volume sim"
 
 forbidden='pthread_.*|thrd_.*|mtx_.*|cnd_.*|sem_.*'
 forbidden="$forbidden|clock_.*|gettimeofday|time|times|timespec_get|localtime(_r)?|mktime|ftime"
-forbidden="$forbidden|nanosleep|usleep|sleep|alarm|timer_.*|timerfd_.*"
+forbidden="$forbidden|nanosleep|usleep|sleep|sleep_ms|poller_.*|monotonic_ms|alarm|timer_.*|timerfd_.*"
 forbidden="$forbidden|p?readv?(64)?|p?writev?(64)?|preadv2|pwritev2"
 forbidden="$forbidden|open(at)?(64)?|__open(64)?_2|creat(64)?|close|dup[23]?|lseek(64)?|fcntl(64)?|ioctl|flock"
 forbidden="$forbidden|fsync|fdatasync|sync|syncfs|f?truncate(64)?|(posix_)?fallocate(64)?"
@@ -24,7 +24,7 @@ forbidden="$forbidden|socket|socketpair|bind|listen|accept4?|connect|shutdown|se
 forbidden="$forbidden|[gs]etsockopt|getpeername|getsockname|getaddrinfo|gethostby.*|poll|ppoll|select|pselect|epoll_.*|eventfd.*|pipe2?"
 forbidden="$forbidden|io_uring_.*|uv_.*"
 forbidden="$forbidden|rand|rand_r|srand|random(_r)?|srandom(_r)?|[delmnj]rand48|getrandom|getentropy|arc4random.*|gnutls_rnd|sqlite3_randomness"
-forbidden="$forbidden|fork|vfork|exec.*|posix_spawn.*|wait(pid)?|kill|raise|signal|sigaction|getpid|getppid|gettid"
+forbidden="$forbidden|fork|vfork|exec.*|posix_spawn.*|child_(start|run)|wait(pid)?|kill|raise|signal|sigaction|getpid|getppid|gettid"
 forbidden="$forbidden|(secure_)?getenv|setenv|putenv|syscall|mmap(64)?"
 # Even what is said goes through base/log.h; check.c alone speaks for itself, before it aborts.
 output='v?printf|v?fprintf|puts|putchar|fputs|fputc|fwrite|perror|stderr|stdout|abort|_?exit'

@@ -1,24 +1,25 @@
 #include "attach/attachment.h"
 
+#include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "admin/api/attachment.h"
 #include "attach/device_host.h"
 #include "attach/device_link.h"
 #include "host/api.h"
+#include "io/child.h"
+#include "io/wait.h"
 #include "meta/level.h"
 #include "transfer/image_io.h"
 
 enum {
     POLL_MS = 50,
     READY_POLLS = 1200,
-    IDLE_POLLS = 60, /* udev briefly opens a device whenever a writer closes it */
+    IDLE_MS = 3000, /* udev briefly opens a device whenever a writer closes it */
     LOG_PATH_MAX = NODEDIR_PATH_MAX + MAPPING_ESCAPED_MAX + 8,
 };
 
@@ -32,8 +33,8 @@ struct job {
     char ref[REF_MAX], name[MAPPING_NAME_MAX];
     uint64_t size;
     uint32_t epoch, attachment;
-    pid_t replaced; /* the mapping process that is being restarted, or -1 */
-    pid_t child;    /* the mapping process, if this command started it */
+    pid_t replaced;     /* the mapping process that is being restarted, or -1 */
+    struct child child; /* the mapping process, if this command started it */
 };
 
 static const struct map *job_map(const struct job *j)
@@ -191,10 +192,11 @@ static int attach(struct job *j, bool is_read_only, enum meta_other_hosts others
 
 static int wait_until_idle(const struct mapping_record *r, struct problem *p)
 {
-    for (int i = 0; r->index != DEVICE_NONE && device_find_user(r->index) != 0; i++) {
-        if (i == IDLE_POLLS)
+    const struct poller poller = poller_start(POLL_MS, IDLE_MS);
+
+    while (r->index != DEVICE_NONE && device_find_user(r->index) != 0) {
+        if (!poller_wait(&poller))
             return mapping_refuse_busy(r, p);
-        usleep(POLL_MS * 1000);
     }
     return 0;
 }
@@ -263,8 +265,6 @@ static int spawn_mapping(struct job *j, const struct mapping_options *options, s
     const char *words[16] = {"skerry", "map", options->image, "--foreground", "--dir", j->dir};
     size_t count = 6;
     char log[LOG_PATH_MAX];
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
 
     if (options->socket != NULL) {
         words[count++] = "--socket";
@@ -281,18 +281,11 @@ static int spawn_mapping(struct job *j, const struct mapping_options *options, s
     if (mkdir(j->folder, 0755) == 0)
         chmod(j->folder, 0755);
     log_path(j, log);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log,
-                                     O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0600);
-    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);
-    const int error = posix_spawn(&j->child, "/proc/self/exe", &files, &attributes,
-                                  (char *const *)(uintptr_t)words, environ);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
+    const int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+    const struct child_config config = {words, CHILD_SELF, fd, fd, .group = CHILD_OWN_SESSION};
+    const int error = fd < 0 ? errno : -child_start(&config, &j->child);
+    if (fd >= 0)
+        close(fd);
     return error == 0
                ? 0
                : problem_set(p, PROBLEM_FAILED, "not_mapped",
@@ -332,8 +325,9 @@ static bool is_current(const struct job *j, const struct mapping_record *r)
  * by itself, even if somebody holds its device. */
 static bool ends_by_itself(const struct job *j, struct mapping_record r)
 {
-    for (int i = 0; i < IDLE_POLLS && r.is_running && r.attachment != j->attachment; i++) {
-        usleep(POLL_MS * 1000);
+    const struct poller poller = poller_start(POLL_MS, IDLE_MS);
+
+    while (r.is_running && r.attachment != j->attachment && poller_wait(&poller)) {
         if (!find_record(j, &r))
             return true;
     }
@@ -425,7 +419,7 @@ static int converge(struct job *j, const struct mapping_options *options, bool h
             if (start_mapping(j, *options, has_record ? r : NULL, p) < 0)
                 return -1;
             has_started = true;
-        } else if (!is_running && j->child > 0 && waitpid(j->child, NULL, WNOHANG) != 0) {
+        } else if (!is_running && j->child.pid != 0 && child_has_ended(&j->child, &(int){0})) {
             break;
         }
         if (image_io_rest(&j->io, POLL_MS, p) < 0)

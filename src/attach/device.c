@@ -8,16 +8,15 @@
 #include <netlink/genl/genl.h>
 #include <netlink/netlink.h>
 #include <poll.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "attach/device_host.h"
 #include "base/log.h"
+#include "io/child.h"
 
 enum {
     /* The sector size of virtual machines' disks, so that their partition tables stay valid. */
@@ -124,10 +123,8 @@ static void put_socket(struct nl_msg *msg, int fd)
 static void load_module(void)
 {
     static const char *const words[] = {"modprobe", "nbd", NULL};
-    pid_t pid;
 
-    if (posix_spawnp(&pid, words[0], NULL, NULL, (char *const *)(uintptr_t)words, environ) == 0)
-        waitpid(pid, NULL, 0);
+    child_run(&(struct child_config){words, .errors = STDERR_FILENO});
 }
 
 static int fail_no_nbd(struct problem *p)

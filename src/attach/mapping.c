@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "attach/device_host.h"
@@ -18,19 +17,15 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "host/service.h"
+#include "io/wait.h"
 
 #define OPTIONS_FOLDER "/var/lib/skerry/maps"
 
 enum {
     START_S = 60, /* the command's wait; the service may keep waiting for the cluster */
     STOP_S = 20,
-    POLL_NS = 100 * 1000 * 1000,
+    POLL_MS = 100,
 };
-
-static void pause_a_little(void)
-{
-    nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
-}
 
 /* ---- A service's options, which are kept in a file because its name cannot hold them ---- */
 
@@ -199,13 +194,13 @@ static int wait_until_served(const char *folder, const char *image, const char *
                              struct mapping_record *out, struct problem *p)
 {
     int failed_polls = 0; /* in a row, since a restarting unit briefly counts as failed */
+    const struct poller poller = poller_start(POLL_MS, START_S * UINT64_C(1000));
 
-    for (int i = 0; i < START_S * 10 && failed_polls < 2; i++) {
+    do {
         if (mapping_record_find(folder, image, out) && out->is_running && out->is_ready)
             return 0;
         failed_polls = unit_ctl("is-failed", unit, NULL) == 0 ? failed_polls + 1 : 0;
-        pause_a_little();
-    }
+    } while (failed_polls < 2 && poller_wait(&poller));
     return give_up(folder, image, unit, failed_polls == 2, p);
 }
 
@@ -299,14 +294,14 @@ static int fail_not_stopped(const struct mapping_record *r, struct problem *p)
  * namespace gets no signal, but exits by itself if its device was detached. */
 static int end_process(const char *folder, const struct mapping_record *r, struct problem *p)
 {
+    const struct poller poller = poller_start(POLL_MS, STOP_S * UINT64_C(1000));
     struct mapping_record left;
 
     for (int i = 0; mapping_record_find(folder, r->image, &left) && left.is_running; i++) {
         if (i == 0 && left.pid > 0)
             kill(left.pid, SIGTERM);
-        if (i == STOP_S * 10 || (left.pid <= 0 && r->index == DEVICE_NONE))
+        if ((left.pid <= 0 && r->index == DEVICE_NONE) || !poller_wait(&poller))
             return fail_not_stopped(&left, p);
-        pause_a_little();
     }
     return 0;
 }

@@ -32,6 +32,7 @@
 #include "host/service.h"
 #include "host/setup.h"
 #include "io/log_stderr.h"
+#include "io/wait.h"
 
 enum {
     FIND_MS = 20,
@@ -42,7 +43,7 @@ enum {
     STOP_MS = 10000,
     LEAVE_MS = 2000,
     LOST_MS = 1000, /* how often to check for a lost connection that the kernel has not reported */
-    RETRY_US = 100 * 1000,
+    RETRY_MS = 100,
     RESEND_S = 5,
     CONNECTIONS_MAX = 32,
     RECORD_CLIENTS_MAX = 4, /* the most clients in a record, which must stay short */
@@ -219,7 +220,7 @@ static void keep_attached(struct mapping *m)
         log_warn("map", "the kernel has lost its connection, and %s",
                  error == 0 ? "has a new one" : strerror(-error));
         if (error != 0)
-            usleep(RETRY_US);
+            sleep_ms(RETRY_MS);
     }
     uint64_t size = atomic_load(&m->size);
     if (size == d->size)
@@ -228,7 +229,7 @@ static void keep_attached(struct mapping *m)
     log_info("map", "size=%llu: %s", (unsigned long long)size,
              error == 0 ? "the kernel knows it" : strerror(-error));
     if (error != 0)
-        usleep(RETRY_US);
+        sleep_ms(RETRY_MS);
 }
 
 static void *device_main(void *arg)

@@ -5,20 +5,18 @@
 #include <fcntl.h>
 #include <gnutls/crypto.h>
 #include <limits.h>
-#include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/key_text.h"
 #include "base/text.h"
 #include "host/nodedir.h"
+#include "io/child.h"
 #include "io/disks.h"
+#include "io/wait.h"
 
 enum { MATERIAL_MIN = 24, MATERIAL_MAX = 8192, TIMEOUT_S = 10, POLL_MS = 5 };
 
@@ -80,55 +78,22 @@ static bool material_digest(struct material *m, struct kek *out, struct problem 
 
 /* ---- From a program ---- */
 
-/* In a process group of its own, without our disks and sockets. Its standard error is ours. */
-static int command_spawn(const char *command, const char *name, int output, pid_t *pid)
-{
-    const char *const words[] = {command, name, NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-
-    signal(SIGCHLD, SIG_DFL); /* whoever started us may have ignored it */
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    const int error =
-        posix_spawn(pid, command, &files, &attributes, (char *const *)(uintptr_t)words, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
-    return error;
-}
-
-static int64_t now_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 /* Waits for the exit, not for the end of the output, which a daemon that it started may hold open.
  * Returns the exit status as a shell has it, or -1 after the timeout. */
-static int command_wait(pid_t pid, int output, struct material *m)
+static int command_wait(struct child *child, int output, struct material *m)
 {
-    const int64_t deadline_ms = now_ms() + (int64_t)TIMEOUT_S * 1000;
-    int status = 0;
+    const struct poller poller = poller_start(POLL_MS, TIMEOUT_S * UINT64_C(1000));
+    int code;
 
     fcntl(output, F_SETFL, O_NONBLOCK);
-    while (now_ms() < deadline_ms) {
-        const bool has_exited = waitpid(pid, &status, WNOHANG) == pid;
+    do {
+        const bool has_exited = child_has_ended(child, &code);
         material_read(m, output);
         if (has_exited)
-            return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-        poll(NULL, 0, POLL_MS);
-    }
-    kill(-pid, SIGKILL);
-    waitpid(pid, NULL, 0);
+            return code;
+    } while (poller_wait(&poller));
+    kill(-child->pid, SIGKILL);
+    child_wait(child);
     return -1;
 }
 
@@ -137,13 +102,17 @@ static bool command_run(const char *command, const char *name, struct material *
 {
     int ends[2], status = -1;
     int error = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
-    pid_t pid;
+    const char *const words[] = {command, name, NULL};
+    struct child child;
 
     if (error == 0) {
-        error = command_spawn(command, name, ends[1], &pid);
+        error =
+            -child_start(&(struct child_config){words, .output = ends[1], .errors = STDERR_FILENO,
+                                                .group = CHILD_OWN_GROUP},
+                         &child);
         close(ends[1]);
         if (error == 0)
-            status = command_wait(pid, ends[0], m);
+            status = command_wait(&child, ends[0], m);
         close(ends[0]);
     }
     if (error != 0)

@@ -9,11 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/ini.h"
 #include "base/text.h"
+#include "io/wait.h"
 
 bool nodedir_path(const char *dir, const char *name, char *dst, size_t dst_size)
 {
@@ -556,13 +556,12 @@ static int lock_open(const char *dir, int flags)
 static bool lock_take(int fd)
 {
     enum { WAIT_MS = 2000, TRY_MS = 20 };
-    const struct timespec pause = {.tv_nsec = TRY_MS * 1000000L};
+    const struct poller poller = poller_start(TRY_MS, WAIT_MS);
     struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
-    for (int waited_ms = 0; fcntl(fd, F_SETLK, &whole) != 0; waited_ms += TRY_MS) {
-        if ((errno != EAGAIN && errno != EACCES) || waited_ms >= WAIT_MS)
+    while (fcntl(fd, F_SETLK, &whole) != 0) {
+        if ((errno != EAGAIN && errno != EACCES) || !poller_wait(&poller))
             return false;
-        nanosleep(&pause, NULL);
     }
     return true;
 }

@@ -1,37 +1,20 @@
 #include "host/service.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/text.h"
-
-extern char **environ;
+#include "io/child.h"
 
 int service_run(const char *const words[])
 {
-    posix_spawn_file_actions_t quiet;
-    pid_t pid;
-    int status;
-
-    posix_spawn_file_actions_init(&quiet);
-    posix_spawn_file_actions_addopen(&quiet, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    int error =
-        posix_spawnp(&pid, words[0], &quiet, NULL, (char *const *)(uintptr_t)words, environ);
-    posix_spawn_file_actions_destroy(&quiet);
-    if (error != 0)
-        return -error;
-    if (waitpid(pid, &status, 0) < 0)
-        return -errno;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
+    return child_run(&(struct child_config){words, .errors = STDERR_FILENO});
 }
 
 void service_notify(const char *state)

@@ -14,12 +14,12 @@
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/pool.h"
 #include "io/disk_error.h"
+#include "io/wait.h"
 
 /* Of a call that deals with names or sizes. */
 static int name_error(void)
@@ -70,15 +70,13 @@ static bool file_is_memory(const struct os_file *f)
  */
 static int file_lock(struct os_file *f, unsigned flags)
 {
-    const struct timespec pause = {.tv_nsec = LOCK_TRY_MS * 1000000L};
-    int tries = f->is_device ? LOCK_WAIT_MS / LOCK_TRY_MS : 0;
+    const struct poller poller = poller_start(LOCK_TRY_MS, f->is_device ? LOCK_WAIT_MS : 0);
 
     f->disk_fd = f->is_device ? os_partition_disk(f->device) : -1;
     int fd = f->disk_fd >= 0 ? f->disk_fd : f->fd;
     while (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        if (errno != EWOULDBLOCK || tries-- == 0)
+        if (errno != EWOULDBLOCK || !poller_wait(&poller))
             return -errno;
-        nanosleep(&pause, NULL);
     }
     if (f->is_device && (flags & LOOP_FILE_STAYS))
         flock(fd, LOCK_UN);
@@ -325,12 +323,11 @@ const struct iovec *os_iov_next(const struct os_iov *v, struct iovec *part, int 
 /* What errno means for this file; 0 after a pause: try again. */
 static int transfer_error(const struct os_file *f, enum disk_call call)
 {
-    const struct timespec pause = {.tv_nsec = NS_PER_MS};
     int error = disk_error(-errno, call, f->is_device);
 
     if (error != -EAGAIN)
         return error;
-    nanosleep(&pause, NULL);
+    sleep_ms(1);
     return 0;
 }
 

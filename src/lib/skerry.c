@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/pool.h"
+#include "io/wait.h"
 
 enum {
     ENTRIES = 8, /* the size of the kernel's queue for file I/O, which the library does not use */
@@ -346,9 +347,9 @@ void skerry_close(struct skerry *s)
 
     if (s == NULL)
         return;
-    for (uint32_t ms = 0; ms < LEAVE_MS && node_thread_call(&s->thread, release_on_loop, s) != 0;
-         ms += RELEASE_POLL_MS)
-        usleep(RELEASE_POLL_MS * 1000);
+    const struct poller poller = poller_start(RELEASE_POLL_MS, LEAVE_MS);
+    while (node_thread_call(&s->thread, release_on_loop, s) != 0 && poller_wait(&poller))
+        continue;
     lib_query_wait(&q);
     destroy(s);
 }

@@ -3,13 +3,13 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "admin/api/shutdown.h"
 #include "admin/health/probes.h"
 #include "base/log.h"
 #include "base/pool.h"
+#include "io/wait.h"
 #include "node/internal.h"
 
 enum {
@@ -24,19 +24,6 @@ enum {
 
 static_assert(WAITS_MS + COMMAND_MS + EXITS_MS + 2 * PROBE_MS < CLUSTER_STOP_EXTRA_S * 1000,
               "the watchdog must not end a stop that is still waiting");
-
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / NS_PER_MS;
-}
-
-static void sleep_ms(long ms)
-{
-    nanosleep(&(struct timespec){.tv_nsec = ms * (long)NS_PER_MS}, NULL);
-}
 
 /* ---- Stopping in step with the other nodes ---- */
 
@@ -75,7 +62,7 @@ bool cluster_stop_accept(struct node *n)
         return false;
     log_info("node", "the whole cluster is stopping: this node exits, and stays stopped");
     n->cluster_stop.is_accepted = true;
-    n->cluster_stop.waits_end_ms = now_ms() + WAITS_MS;
+    n->cluster_stop.waits_end_ms = monotonic_ms() + WAITS_MS;
     return true;
 }
 
@@ -109,7 +96,7 @@ void cluster_stop_reach(struct node *n, enum stop_phase phase)
         return;
     submit_phase(n, phase);
     while (!node_thread_call(&n->control, all_reached_on_control, &barrier)) {
-        if (now_ms() >= n->cluster_stop.waits_end_ms) {
+        if (monotonic_ms() >= n->cluster_stop.waits_end_ms) {
             log_warn("node", "another node is late in stopping: this one goes on");
             return;
         }
@@ -183,7 +170,7 @@ static int round_judge_on_control(void *arg)
 
         result->verdict = stop_judge(phase, &probe);
         if ((phase >= STOP_ACCEPTED && !stop_is_confirmed(result->verdict)) ||
-            (result->verdict == STOP_VERDICT_DOWN && now_ms() < r->begin_ms + RESTART_MS))
+            (result->verdict == STOP_VERDICT_DOWN && monotonic_ms() < r->begin_ms + RESTART_MS))
             r->is_final = false;
     }
     return 0;
@@ -207,7 +194,7 @@ static int answer_on_control(void *arg)
 /* Every round asks all nodes again, since a service manager restarts one that has crashed. */
 void cluster_stop_report(struct node *n)
 {
-    struct round r = {.node = n, .begin_ms = now_ms()};
+    struct round r = {.node = n, .begin_ms = monotonic_ms()};
 
     if (!node_thread_call(&n->control, is_awaited_on_control, n))
         return;
@@ -218,7 +205,7 @@ void cluster_stop_report(struct node *n)
         for (uint32_t ended = 0; ended < r.count;)
             ended += node_sem_wait(&r.call_ended, PROBE_MS);
         node_thread_call(&n->control, round_judge_on_control, &r);
-    } while (!r.is_final && now_ms() < r.begin_ms + EXITS_MS);
+    } while (!r.is_final && monotonic_ms() < r.begin_ms + EXITS_MS);
     node_thread_call(&n->control, answer_on_control, &r);
     sem_destroy(&r.call_ended);
     free(r.calls);

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "io/log_backlog.h"
+#include "io/wait.h"
 #include "meta/host_gate.h"
 #include "meta/map/watch.h"
 #include "net/shake_trip.h"
@@ -348,16 +349,17 @@ static int has_caught_up(void *arg)
 bool node_catch_up(struct node *n)
 {
     enum { LOOK_MS = 4000, MAP_MS = 2000, PAUSE_MS = 10 }; /* a stop waits for both */
-    const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
     struct control_look look = {.node = n};
 
     node_command(n, &(struct meta_command){.kind = META_LOOK}, LOOK_MS, &look.result);
-    for (int ms = 0; ms < MAP_MS && look.result.code == 0; ms += PAUSE_MS) {
-        if (node_thread_call(&n->control, has_caught_up, &look))
-            return true;
-        nanosleep(&pause, NULL);
+    if (look.result.code != 0)
+        return false;
+    const struct poller poller = poller_start(PAUSE_MS, MAP_MS);
+    while (!node_thread_call(&n->control, has_caught_up, &look)) {
+        if (!poller_wait(&poller))
+            return false;
     }
-    return false;
+    return true;
 }
 
 /* ---- Whom the next start can ask ---- */

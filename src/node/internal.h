@@ -41,6 +41,7 @@
 #include "gw/nfs/nfs.h"
 #include "gw/nvme/nvme.h"
 #include "gw/s3/s3.h"
+#include "io/child.h"
 #include "io/disks.h"
 #include "meta/state/state.h"
 #include "net/removed.h"
@@ -216,8 +217,7 @@ struct volumes_loop {
  * the node's memory and loops know nothing of it. Nothing is handed over when another node leads.
  */
 struct runner {
-    pid_t pid;        /* 0: none runs */
-    int tie;          /* when this is closed, it ends */
+    struct child child;
     uint32_t subject; /* the number of its job, or of the last one; not 0 */
     char name[META_NAME_MAX];
     uint32_t lane;    /* it runs only the jobs of this lane (admin/jobs/job.h) */

@@ -40,7 +40,7 @@ struct election {
 /* When the job may have its next run. 0: it has had none. */
 static uint64_t due_s(struct runner *r, const struct job *job)
 {
-    const struct runner_rest *rest = r->pid == 0 ? runner_rest_of(r, job->id) : NULL;
+    const struct runner_rest *rest = r->child.pid == 0 ? runner_rest_of(r, job->id) : NULL;
 
     if (rest == NULL)
         return 0;
@@ -68,7 +68,7 @@ static void consider(void *arg, const struct job *job)
     if (!wants_worker(job) || job->lane != e->runner->lane)
         return;
     e->best.has_jobs = true;
-    if (e->runner->pid != 0 && job->id != e->runner->subject)
+    if (e->runner->child.pid != 0 && job->id != e->runner->subject)
         return;
     const uint64_t due = due_s(e->runner, job);
     if (!goes_first(e, job, due))
@@ -206,7 +206,7 @@ bool node_jobs_step(struct node *n)
         }
         if (lane->choice.id == 0)
             runner_stop(&lane->runner);
-        else if (lane->runner.pid == 0)
+        else if (lane->runner.child.pid == 0)
             start(n, lane);
         link = &lane->next;
     }

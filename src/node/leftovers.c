@@ -7,8 +7,9 @@
 #include "node/internal.h"
 
 #include <errno.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "io/wait.h"
 
 enum { WAIT_MS = 3000, TRY_MS = 20 };
 
@@ -54,12 +55,11 @@ static int any_is_taken_on_loop(void *arg)
 
 void node_await_leftovers(struct node *n)
 {
-    const struct timespec pause = {.tv_nsec = TRY_MS * 1000000L};
+    const struct poller poller = poller_start(TRY_MS, WAIT_MS);
     char pid[NODEDIR_PATH_MAX];
 
     if (!nodedir_path(n->conf.dir, "pid", pid, sizeof(pid)) || access(pid, F_OK) != 0)
         return; /* the last one has ended in order */
-    for (int ms = 0; ms < WAIT_MS && node_thread_call(&n->control, any_is_taken_on_loop, n);
-         ms += TRY_MS)
-        nanosleep(&pause, NULL);
+    while (node_thread_call(&n->control, any_is_taken_on_loop, n) && poller_wait(&poller))
+        continue;
 }

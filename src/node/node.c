@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "host/audit_spool.h"
+#include "io/wait.h"
 #include "node/disks/coding.h"
 #include "host/io_flusher.h"
 #include "host/service.h"
@@ -359,15 +360,13 @@ static int close_listener_on_control(void *arg)
 
 static void node_await(struct node *n, int (*condition_on_control)(void *node))
 {
-    const struct timespec tick = {.tv_nsec = 10 * 1000000L};
     while (!node_thread_call(&n->control, condition_on_control, n))
-        nanosleep(&tick, NULL);
+        sleep_ms(10);
 }
 
 static void node_stop_serving(struct node *n)
 {
     const bool is_cluster_stop = n->cluster_stop.is_accepted;
-    struct timespec last_words = {.tv_nsec = NODE_STOP_LAST_WORDS_MS * 1000000L};
     log_info("node", "stopping");
     /* This starts systemd's stop timeout, after which it would kill the node, and restart it as failed. */
     if (!n->history.wants_restart && !is_cluster_stop)
@@ -383,7 +382,7 @@ static void node_stop_serving(struct node *n)
     if (n->meta != NULL) {
         node_thread_call(&n->control, step_down_on_control, n);
         node_await(n, has_handed_over_on_control);
-        nanosleep(&last_words, NULL); /* they are on their way */
+        sleep_ms(NODE_STOP_LAST_WORDS_MS); /* they are on their way */
     }
     if (is_cluster_stop) {
         cluster_stop_report(n);

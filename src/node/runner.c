@@ -9,13 +9,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/text.h"
+#include "io/wait.h"
 
 enum { REST_S_MIN = 2, STOP_MS = 2000, STOP_LOOK_MS = 10 };
 
@@ -31,10 +29,7 @@ const struct map *runner_map_if_leading(struct node *n)
 
 uint64_t runner_now_s(void)
 {
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec;
+    return monotonic_ms() / 1000;
 }
 
 struct runner_rest *runner_rest_of(struct runner *r, uint32_t subject)
@@ -70,63 +65,19 @@ void runner_rest(struct runner *r, uint32_t most_s)
 
 /* ---- The process ---- */
 
-/* It gets no disk and no listener of ours, which would outlive us. */
-static int spawn(const char *const words[], int input, int output, pid_t *out)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-
-    signal(SIGCHLD, SIG_DFL); /* whoever started us may have ignored it */
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-    posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, output >= 0 ? output : STDERR_FILENO, STDOUT_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    const int error = posix_spawn(out, "/proc/self/exe", &files, &attributes,
-                                  (char *const *)(uintptr_t)words, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
-    return -error;
-}
-
-/* The kernel signals the reader of a pipe whose writer is gone: so it ends with us, also if we are killed. */
-static int spawn_tied(const char *const words[], int output, struct runner *r)
-{
-    int ends[2];
-    pid_t pid;
-
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return -errno;
-    const int result = spawn(words, ends[0], output, &pid);
-    if (result == 0) {
-        fcntl(ends[0], F_SETOWN, pid);
-        fcntl(ends[0], F_SETSIG, SIGTERM);
-        fcntl(ends[0], F_SETFL, O_ASYNC);
-        r->pid = pid;
-        r->tie = ends[1];
-    } else {
-        close(ends[1]);
-    }
-    close(ends[0]);
-    return result;
-}
-
 int runner_start(struct runner *r, uint32_t subject, const char *name, const char *const words[])
 {
+    struct child_config config = {words, CHILD_SELF, .ends_with_us = true};
     int ends[2];
 
     r->subject = subject;
     str_copy(r->name, sizeof(r->name), name);
     if (r->stuck_s == 0)
-        return spawn_tied(words, -1, r);
+        return child_start(&config, &r->child);
     if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
         return -errno;
-    const int result = spawn_tied(words, ends[1], r);
+    config.output = ends[1];
+    const int result = child_start(&config, &r->child);
     close(ends[1]);
     if (result != 0)
         close(ends[0]);
@@ -139,57 +90,48 @@ bool runner_is_stuck(struct runner *r, uint64_t now_s)
 {
     char output[4096];
 
-    if (r->pid == 0 || r->stuck_s == 0)
+    if (r->child.pid == 0 || r->stuck_s == 0)
         return false;
     if (read(r->output, output, sizeof(output)) > 0)
         r->heard_s = now_s;
     return now_s > r->heard_s + r->stuck_s;
 }
 
-static void forget_process(struct runner *r)
+static void close_output(struct runner *r)
 {
-    close(r->tie);
     if (r->stuck_s != 0)
         close(r->output);
-    r->pid = 0;
-}
-
-static bool reap(struct runner *r, int *code)
-{
-    int status = 0;
-
-    if (waitpid(r->pid, &status, WNOHANG) == 0)
-        return false;
-    forget_process(r);
-    *code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-    return true;
 }
 
 bool runner_has_ended(struct runner *r, int *code)
 {
-    return r->pid != 0 && reap(r, code);
+    if (r->child.pid == 0 || !child_has_ended(&r->child, code))
+        return false;
+    close_output(r);
+    return true;
 }
 
 static bool ends_on(struct runner *r, int signal_number)
 {
-    const struct timespec moment = {.tv_nsec = STOP_LOOK_MS * 1000000L};
+    const struct poller poller = poller_start(STOP_LOOK_MS, STOP_MS);
     int code;
 
-    kill(r->pid, signal_number);
-    for (uint32_t ms = 0; ms < STOP_MS; ms += STOP_LOOK_MS) {
-        if (reap(r, &code))
-            return true;
-        nanosleep(&moment, NULL);
+    kill(r->child.pid, signal_number);
+    while (!runner_has_ended(r, &code)) {
+        if (!poller_wait(&poller))
+            return false;
     }
-    return false;
+    return true;
 }
 
 /* It is asked first, since it may have to make an image writable again. One that hangs in the kernel,
  * as on a dead mount, is left behind: once killed, it runs no more code. */
 void runner_stop(struct runner *r)
 {
-    if (r->pid == 0 || ends_on(r, SIGTERM) || ends_on(r, SIGKILL))
+    if (r->child.pid == 0 || ends_on(r, SIGTERM) || ends_on(r, SIGKILL))
         return;
-    log_warn("node", "the worker of %s was killed, but has not ended pid=%d", r->name, (int)r->pid);
-    forget_process(r);
+    log_warn("node", "the worker of %s was killed, but has not ended pid=%d", r->name,
+             (int)r->child.pid);
+    child_forget(&r->child);
+    close_output(r);
 }

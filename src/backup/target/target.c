@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "io/wait.h"
 
 #define NS_IN_MS UINT64_C(1000000)
 #define NS_IN_S  UINT64_C(1000000000)
@@ -107,8 +108,8 @@ static uint64_t now_ns(void)
 static bool sleep_until(struct backup_target *t, uint64_t until_ns)
 {
     for (uint64_t now = now_ns(); now < until_ns && !t->is_cancelled; now = now_ns()) {
-        const uint64_t nap = NAP_MS * NS_IN_MS, left = until_ns - now;
-        nanosleep(&(struct timespec){.tv_nsec = (long)(left < nap ? left : nap)}, NULL);
+        const uint64_t left_ms = (until_ns - now + NS_IN_MS - 1) / NS_IN_MS;
+        sleep_ms(left_ms < NAP_MS ? left_ms : NAP_MS);
     }
     return !t->is_cancelled;
 }

@@ -6,13 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/text.h"
 #include "cli/cli.h"
 #include "cli/request.h"
 #include "host/cluster.h"
 #include "host/credentials.h"
+#include "io/wait.h"
 
 /* Needs no running node. While certificates are replaced, there are two; while HTTPS clients see the old one, too. */
 int cli_ca_show(struct cli *c, struct problem *p)
@@ -54,12 +54,11 @@ static void say_waits(struct cli *c, const json_t *reply, char *said, size_t siz
 
 static int wait_until_settled(struct cli *c, json_t **reply, struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = 1};
     char said[200] = "";
 
     while (strcmp(cli_text_of(*reply, "state"), "settled") != 0) {
         say_waits(c, *reply, said, sizeof(said));
-        nanosleep(&pause, NULL);
+        sleep_ms(1000);
         json_decref(*reply);
         *reply = NULL;
         if (cli_api(c, "GET", "authority", NULL, reply, p) < 0)

@@ -2,17 +2,17 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "admin/admin.h"
 #include "base/text.h"
 #include "cli/cli.h"
 #include "host/setup.h"
+#include "io/wait.h"
 
 #define PORT_SETTING "settings/console.port"
 #define PORT_DEFAULT "7490"
 
-enum { LINK_S = 12 * 3600, POLL_MS = 100, POLLS_MAX = 100 };
+enum { LINK_S = 12 * 3600, POLL_MS = 100, OPEN_MS = 10000 };
 
 static int request(const struct target *t, const char *method, const char *path, json_t *body,
                    struct problem *p)
@@ -71,17 +71,16 @@ static int read_url(const struct target *t, const char *node, char url[ADMIN_URL
 
 static int await_url(const struct target *t, char url[ADMIN_URL_MAX], struct problem *p)
 {
-    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
     json_t *session;
 
     if (api_request(t, "GET", "session", NULL, &session, p) < 0)
         return -1;
     const char *node = api_text_of(session, "node");
     int result = read_url(t, node, url, p);
-    for (int polls = 0; result == 0 && url[0] == '\0'; polls++) {
-        nanosleep(&pause, NULL);
-        result = polls < POLLS_MAX ? read_url(t, node, url, p)
-                                   : unavailable("it has not opened the port", p);
+    const struct poller poller = poller_start(POLL_MS, OPEN_MS);
+    while (result == 0 && url[0] == '\0') {
+        result = poller_wait(&poller) ? read_url(t, node, url, p)
+                                      : unavailable("it has not opened the port", p);
     }
     json_decref(session);
     return result;

@@ -9,6 +9,7 @@
 #include "cli/request.h"
 #include "host/keyring.h"
 #include "host/setup.h"
+#include "io/wait.h"
 
 enum {
     FINGERPRINT_SHOWN = 24,
@@ -149,10 +150,10 @@ static int rekey(const struct cli *c, const char *dir, const char *name, struct 
         announce(c, name, old.seed, next.seed, &reply, p) < 0)
         return -1;
     json_decref(reply);
-    sleep(REKEY_SPREAD_S);
+    sleep_ms(REKEY_SPREAD_S * UINT64_C(1000));
     if (keyring_write_key(dir, &next, p) < 0)
         return -1;
-    sleep(REKEY_SWITCH_S);
+    sleep_ms(REKEY_SWITCH_S * UINT64_C(1000));
     if (announce(c, name, next.seed, NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))

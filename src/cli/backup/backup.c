@@ -7,7 +7,6 @@
 
 #include <gnutls/gnutls.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "admin/body.h"
@@ -18,6 +17,7 @@
 #include "base/text.h"
 #include "cli/request.h"
 #include "host/interrupt.h"
+#include "io/wait.h"
 #include "volume/bucket/document.h"
 
 enum { POLL_MS_FIRST = 32, POLL_MS_MAX = 1000, POLL_FAILURES_MAX = 30 };
@@ -34,7 +34,7 @@ static bool has(const struct cli *c, const char *flag)
 /* The pause grows slowly, so that a command ends soon after its job. */
 static int rest(long *ms, struct problem *p)
 {
-    nanosleep(&(struct timespec){.tv_sec = *ms / 1000, .tv_nsec = *ms % 1000 * 1000000}, NULL);
+    sleep_ms((uint64_t)*ms);
     *ms = *ms + *ms / 16 < POLL_MS_MAX ? *ms + *ms / 16 : POLL_MS_MAX;
     if (!interrupt_has_come())
         return 0;

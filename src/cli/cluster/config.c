@@ -5,12 +5,12 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "admin/api/settings.h"
 #include "admin/listen.h"
 #include "base/check.h"
 #include "cli/cli.h"
+#include "io/wait.h"
 
 enum { FOLLOW_MS = 3000, FOLLOW_STEP_MS = 50 };
 
@@ -157,14 +157,13 @@ static int check_port(const json_t *setting, struct problem *p)
 /* The change is made. The other nodes hear of it in a moment. */
 static int show_change(struct cli *c, struct problem *p)
 {
-    const struct timespec step = {.tv_nsec = FOLLOW_STEP_MS * 1000000L};
+    const struct poller poller = poller_start(FOLLOW_STEP_MS, FOLLOW_MS);
     json_t *reply;
 
     if (ask(c, "GET", NULL, &reply, p) < 0)
         return -1;
-    for (int ms = 0; ms < FOLLOW_MS && !all_follow(reply); ms += FOLLOW_STEP_MS) {
+    while (!all_follow(reply) && poller_wait(&poller)) {
         json_decref(reply);
-        nanosleep(&step, NULL);
         if (ask(c, "GET", NULL, &reply, p) < 0)
             return -1;
     }

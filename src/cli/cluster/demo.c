@@ -18,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -31,6 +30,7 @@
 #include "cli/cluster/encryption.h"
 #include "host/setup.h"
 #include "host/token.h"
+#include "io/child.h"
 #include "meta/map/map.h"
 #include "host/credentials.h"
 
@@ -51,7 +51,7 @@ struct demo_node {
     char listen[LOOP_ADDR_STR], nbd[LOOP_ADDR_STR], nfs[LOOP_ADDR_STR], s3[LOOP_ADDR_STR],
         http[LOOP_ADDR_STR], nvme[LOOP_ADDR_STR];
     const char *argv[DEMO_ARGS + 1];
-    pid_t pid;
+    struct child child;
 };
 
 struct demo {
@@ -85,9 +85,9 @@ static void demo_reap(struct demo *d)
     pid_t pid;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         for (int i = 0; i < d->count; i++) {
-            if (d->nodes[i].pid != pid)
+            if (d->nodes[i].child.pid != pid)
                 continue;
-            d->nodes[i].pid = 0;
+            child_forget(&d->nodes[i].child);
             if (!d->stopping)
                 fprintf(stderr, "node %s (process %d) ended (%s %d); it is not restarted\n",
                         d->nodes[i].name, (int)pid, WIFSIGNALED(status) ? "signal" : "exit code",
@@ -303,21 +303,12 @@ static int demo_spawn(struct demo *d, struct demo_node *n, struct problem *p)
     int log = open(n->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (log < 0)
         return demo_failed(p, "write", n->log);
-    pid_t parent = getpid();
-    n->pid = fork();
-    if (n->pid == 0) {
-        sigprocmask(SIG_UNBLOCK, &d->signals, NULL);
-        setpgid(0, 0);
-        prctl(PR_SET_PDEATHSIG, SIGTERM);
-        if (getppid() != parent)
-            _exit(1);
-        dup2(log, STDOUT_FILENO);
-        dup2(log, STDERR_FILENO);
-        execv(d->exe, (char *const *)(uintptr_t)n->argv);
-        _exit(127);
-    }
+    const struct child_config config = {n->argv, d->exe,          log,
+                                        log,     CHILD_OWN_GROUP, .ends_with_us = true};
+    const int result = child_start(&config, &n->child);
     close(log);
-    return n->pid < 0 ? demo_failed(p, "start", n->name) : 0;
+    errno = -result;
+    return result < 0 ? demo_failed(p, "start", n->name) : 0;
 }
 
 static int demo_not_ready(const struct demo *d, const struct demo_node *n, struct problem *p)
@@ -325,7 +316,8 @@ static int demo_not_ready(const struct demo *d, const struct demo_node *n, struc
     if (d->interrupted)
         return problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
     problem_set(p, PROBLEM_FAILED, "demo_failed", "node %s did not become ready", n->name);
-    problem_why(p, n->pid == 0 ? "its process exited" : "it took more than %d s", DEMO_READY_S);
+    problem_why(p, n->child.pid == 0 ? "its process exited" : "it took more than %d s",
+                DEMO_READY_S);
     problem_action(p, "read the end of %.200s (use --keep-data to keep it)", n->log);
     return -1;
 }
@@ -336,7 +328,7 @@ static int demo_wait_status(struct demo *d, struct demo_node *n,
                             struct problem *p)
 {
     double end = demo_now() + DEMO_READY_S;
-    while (!d->interrupted && n->pid != 0 && demo_now() < end) {
+    while (!d->interrupted && n->child.pid != 0 && demo_now() < end) {
         json_t *status = NULL;
         struct problem ignored;
         bool ok =
@@ -462,8 +454,8 @@ static void demo_signal_all(struct demo *d, int sig)
         pid_t pid = nodedir_running(d->nodes[i].dir);
         if (pid > 0)
             kill(pid, sig);
-        else if (d->nodes[i].pid > 0)
-            kill(d->nodes[i].pid, sig); /* so young that it has no lock yet */
+        else if (d->nodes[i].child.pid > 0)
+            kill(d->nodes[i].child.pid, sig); /* so young that it has no lock yet */
     }
 }
 
@@ -471,7 +463,7 @@ static bool demo_all_stopped(struct demo *d)
 {
     demo_reap(d);
     for (int i = 0; i < d->count; i++)
-        if (d->nodes[i].pid > 0 || nodedir_running(d->nodes[i].dir) != 0)
+        if (d->nodes[i].child.pid > 0 || nodedir_running(d->nodes[i].dir) != 0)
             return false;
     return true;
 }
@@ -573,9 +565,9 @@ static json_t *demo_node_json(const struct demo_node *n)
     snprintf(s3, sizeof(s3), "http://%s", n->s3);
     loop_addr_parse(n->nfs, &nfs);
     return json_pack("{s:s, s:i, s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:{s:s, s:i, s:n}}", "name",
-                     n->name, "pid", (int)n->pid, "argv", argv, "dir", n->dir, "nbd", nbd, "admin",
-                     n->admin, "metrics", metrics, "s3", s3, "nvme", n->nvme, "nfs", "host",
-                     "127.0.0.1", "port", (int)nfs.port, "export");
+                     n->name, "pid", (int)n->child.pid, "argv", argv, "dir", n->dir, "nbd", nbd,
+                     "admin", n->admin, "metrics", metrics, "s3", s3, "nvme", n->nvme, "nfs",
+                     "host", "127.0.0.1", "port", (int)nfs.port, "export");
 }
 
 static int demo_write_json(const struct demo *d, struct problem *p)
@@ -642,11 +634,11 @@ static void demo_print(const struct demo *d, double seconds)
            d->dir, seconds);
     for (int i = 0; i < d->count; i++)
         printf("  %s  process %-8d nbd://%-16s  --admin %s\n", d->nodes[i].name,
-               (int)d->nodes[i].pid, d->nodes[i].nbd,
+               (int)d->nodes[i].child.pid, d->nodes[i].nbd,
                shell_word(d->nodes[i].admin, word, sizeof(word)));
     demo_print_tries(d, a);
     printf("Kill a node, keep reading from another one, and start it again:\n");
-    printf("  kill -9 %d\n", (int)b->pid);
+    printf("  kill -9 %d\n", (int)b->child.pid);
     printf("  ");
     for (int i = 0; b->argv[i] != NULL; i++)
         printf("%s ", shell_word(b->argv[i], word, sizeof(word)));

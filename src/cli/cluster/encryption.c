@@ -1,10 +1,10 @@
 #include "cli/cluster/encryption.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "cli/request.h"
 #include "host/kek_source.h"
+#include "io/wait.h"
 
 enum { LEVEL_WAIT_MS = 10000, LEVEL_POLL_MS = 100, CALL_S = 20 };
 
@@ -35,17 +35,16 @@ int cli_osd_rewrap(struct cli *c, struct problem *p)
 /* A new cluster takes a moment to reach its feature level. */
 int cli_encrypt_by_default(const char *admin, struct problem *p)
 {
-    const struct timespec pause = {.tv_nsec = LEVEL_POLL_MS * 1000000L};
+    const struct poller poller = poller_start(LEVEL_POLL_MS, LEVEL_WAIT_MS);
     json_t *reply;
 
-    for (int ms = 0; ms < LEVEL_WAIT_MS; ms += LEVEL_POLL_MS) {
+    do {
         if (api_call(admin, "PATCH", "settings/disk.encrypt", json_pack("{s:s}", "value", "on"),
                      CALL_S, &reply, p) == 0) {
             json_decref(reply);
             return 0;
         }
-        nanosleep(&pause, NULL);
-    }
+    } while (poller_wait(&poller));
     problem_action(p, "before you add disks, run skerry config set disk.encrypt on");
     return -1;
 }

@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "admin/dependents.h"
 #include "base/check.h"
@@ -23,6 +22,7 @@
 #include "cli/nodes.h"
 #include "cli/request.h"
 #include "cli/access/host.h"
+#include "io/wait.h"
 #include "meta/level.h"
 
 enum {
@@ -235,7 +235,6 @@ static int wait_until_empty(struct cli *c, const char *name,
                             long (*left)(struct cli *c, const char *name, struct problem *p),
                             struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
     long now, last = -1;
 
     for (unsigned seconds = 0; (now = left(c, name, p)) > 0; seconds += LEAVE_POLL_S) {
@@ -244,7 +243,7 @@ static int wait_until_empty(struct cli *c, const char *name,
             fflush(stdout);
             last = now;
         }
-        nanosleep(&pause, NULL);
+        sleep_ms(LEAVE_POLL_S * UINT64_C(1000));
     }
     return now < 0 ? -1 : 0;
 }
@@ -425,7 +424,6 @@ static int can_be_missed(struct cli *c, const char *node, json_t *row, struct pr
 
 static int wait_until_missed(struct cli *c, const char *node, json_t *row, struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
     int can;
 
     for (unsigned seconds = 0; (can = can_be_missed(c, node, row, p)) == 0;
@@ -434,7 +432,7 @@ static int wait_until_missed(struct cli *c, const char *node, json_t *row, struc
             printf("%s is empty, but the other nodes still need its vote\n", node);
             fflush(stdout);
         }
-        nanosleep(&pause, NULL);
+        sleep_ms(LEAVE_POLL_S * UINT64_C(1000));
     }
     return can < 0 ? -1 : 0;
 }
@@ -515,7 +513,6 @@ static bool ignores_clients(struct cli *c)
  */
 static int check_clients(struct cli *c, json_t **report, struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
     struct problem refusal;
     const bool nodes_answer = api_needs_level(&c->target, META_LEVEL_DEPENDENTS, &refusal) == 0;
 
@@ -536,26 +533,24 @@ static int check_clients(struct cli *c, json_t **report, struct problem *p)
                    c->args[0]);
             fflush(stdout);
         }
-        nanosleep(&pause, NULL);
+        sleep_ms(LEAVE_POLL_S * UINT64_C(1000));
     }
 }
 
 /* A node that has just died counts as up for some seconds. */
 static int remove_node(struct cli *c, json_t **reply, struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
     char path[CLI_PATH_MAX];
 
     cli_route_path(c, "DELETE nodes/{name}", c->args[0], path);
     if (cli_value(c, "--force") == NULL && ignores_clients(c))
         cli_add_parameter(path, "force", "true");
     int result = cli_api(c, "DELETE", path, NULL, reply, p);
-    for (int i = 0; i < LEAVE_DEAD_S && result < 0 && cli_value(c, "--lost") != NULL &&
-                    strcmp(p->code, "has_vote") == 0;
-         i++) {
-        nanosleep(&pause, NULL);
+    const struct poller poller =
+        poller_start(LEAVE_POLL_S * UINT64_C(1000), LEAVE_DEAD_S * UINT64_C(1000));
+    while (result < 0 && cli_value(c, "--lost") != NULL && strcmp(p->code, "has_vote") == 0 &&
+           poller_wait(&poller))
         result = cli_api(c, "DELETE", path, NULL, reply, p);
-    }
     return result;
 }
 

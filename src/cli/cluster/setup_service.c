@@ -6,15 +6,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/text.h"
 #include "cli/cluster/encryption.h"
 #include "host/service.h"
+#include "io/wait.h"
 
-enum { SERVICE_READY_S = 60, SERVICE_PROBES_S = 30, SERVICE_DISK_S = 600 };
+enum { SERVICE_POLL_MS = 200, SERVICE_READY_S = 60, SERVICE_PROBES_S = 30, SERVICE_DISK_S = 600 };
 
 int service_check(const struct cli *c, struct problem *p)
 {
@@ -49,16 +49,15 @@ int service_check(const struct cli *c, struct problem *p)
 /* "status" is answered once the admin socket is there, "osds" once the node knows the state. */
 static int wait_for_answer(const char *admin, const char *route, struct problem *p)
 {
-    const struct timespec pause = {.tv_nsec = 200L * 1000 * 1000};
+    const struct poller poller = poller_start(SERVICE_POLL_MS, SERVICE_READY_S * UINT64_C(1000));
     json_t *status;
 
-    for (int i = 0; i < SERVICE_READY_S * 5; i++) {
+    do {
         if (api_call(admin, "GET", route, NULL, 10, &status, p) == 0) {
             json_decref(status);
             return 0;
         }
-        nanosleep(&pause, NULL);
-    }
+    } while (poller_wait(&poller));
     problem_action(p, "read the node's log: journalctl -u skerry");
     return -1;
 }
@@ -84,10 +83,10 @@ static int refuse_unreachable(const json_t *status, struct problem *p)
 /* A join only shows that this host reaches the others. Their probes show the reverse. */
 static int wait_until_reachable(const char *admin, struct problem *p)
 {
-    const struct timespec pause = {.tv_nsec = 200L * 1000 * 1000};
+    const struct poller poller = poller_start(SERVICE_POLL_MS, SERVICE_PROBES_S * UINT64_C(1000));
     json_t *status;
 
-    for (int i = 0; i < SERVICE_PROBES_S * 5; i++) {
+    do {
         if (api_call(admin, "GET", "status", NULL, 10, &status, p) < 0)
             return -1;
         const json_t *reachable = json_object_get(status, "reachable");
@@ -96,8 +95,7 @@ static int wait_until_reachable(const char *admin, struct problem *p)
         json_decref(status);
         if (is_known)
             return result;
-        nanosleep(&pause, NULL);
-    }
+    } while (poller_wait(&poller));
     return 0;
 }
 

@@ -6,13 +6,13 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "admin/api/shutdown.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "cli/request.h"
+#include "io/wait.h"
 
 enum { REQUEST_S = SHUTDOWN_ANSWER_S + 30, EXIT_S = 15, POLL_MS = 100 };
 
@@ -58,16 +58,15 @@ static int open_node_process(const char *admin)
 /* Until it closes its API, the node refuses requests as `stopping`. */
 static bool await_closed_api(const char *admin)
 {
-    const time_t end = time(NULL) + EXIT_S;
+    const struct poller poller = poller_start(POLL_MS, EXIT_S * UINT64_C(1000));
     struct problem p;
     json_t *reply;
 
     while (api_call(admin, "GET", "nodes", NULL, EXIT_S, &reply, &p) < 0) {
         if (strcmp(p.code, "unreachable") == 0)
             return true;
-        if (time(NULL) >= end)
+        if (!poller_wait(&poller))
             return false;
-        nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL);
     }
     json_decref(reply);
     return false;

@@ -6,13 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "cli/cli.h"
+#include "io/wait.h"
 
 enum { STATUS_INDENT = 11, STATUS_WATCH_S = 2, STATUS_POOLS_MAX = 4 };
 
@@ -205,7 +205,6 @@ static void print_problem(const struct problem *p)
  * the next time. */
 static int watch(struct cli *c, struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = STATUS_WATCH_S};
     bool is_screen = isatty(STDOUT_FILENO) == 1;
     static char screen[64 << 10];
     json_t *reply;
@@ -227,7 +226,7 @@ static int watch(struct cli *c, struct problem *p)
             printf("\n");
         if (fflush(stdout) != 0)
             return problem_set(p, PROBLEM_FAILED, "output_failed", "cannot write the output");
-        nanosleep(&pause, NULL);
+        sleep_ms(STATUS_WATCH_S * UINT64_C(1000));
     }
 }
 

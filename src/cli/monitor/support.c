@@ -12,12 +12,10 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -29,6 +27,7 @@
 #include "cli/monitor/tar.h"
 #include "cli/version.h"
 #include "host/nodedir.h"
+#include "io/child.h"
 
 enum {
     PART_MAX = 8 << 20,     /* bytes of a file; longer ones are cut */
@@ -237,21 +236,15 @@ static void add_system(struct bundle *b)
 /* What it prints within some seconds; the process is gone then. */
 static char *output_of(const char *const words[], int timeout_s)
 {
-    posix_spawn_file_actions_t actions;
     char *text = mem_zalloc(PART_MAX + 1);
     size_t len = 0;
     ssize_t got = 1;
+    struct child child;
     int ends[2];
-    pid_t pid;
 
     if (pipe2(ends, O_CLOEXEC) < 0)
         return text;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    int error =
-        posix_spawnp(&pid, words[0], &actions, NULL, (char *const *)(uintptr_t)words, environ);
-    posix_spawn_file_actions_destroy(&actions);
+    const int error = child_start(&(struct child_config){words, .output = ends[1]}, &child);
     close(ends[1]);
     uint64_t end_s = seconds(CLOCK_MONOTONIC) + (uint64_t)timeout_s;
     while (error == 0 && got > 0 && len < PART_MAX && seconds(CLOCK_MONOTONIC) < end_s) {
@@ -261,8 +254,8 @@ static char *output_of(const char *const words[], int timeout_s)
     }
     close(ends[0]);
     if (error == 0) {
-        kill(pid, SIGKILL); /* it has ended, or takes too long */
-        waitpid(pid, NULL, 0);
+        kill(child.pid, SIGKILL); /* it has ended, or takes too long */
+        child_wait(&child);
     }
     return text;
 }

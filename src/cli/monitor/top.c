@@ -6,13 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "cli/cli.h"
+#include "io/wait.h"
 
 enum { TOP_S = 2, TOP_ROWS = 10, OPS_SHOWN = 20 };
 
@@ -135,7 +135,6 @@ static void print_top(const json_t *now, const json_t *before)
 /* On a screen again and again, else once. */
 int cli_top(struct cli *c, struct problem *p)
 {
-    const struct timespec pause = {.tv_sec = TOP_S};
     bool is_screen = isatty(STDOUT_FILENO) == 1;
     static char screen[64 << 10];
     json_t *before, *now;
@@ -148,7 +147,7 @@ int cli_top(struct cli *c, struct problem *p)
     }
     setvbuf(stdout, screen, _IOFBF, sizeof(screen));
     do {
-        nanosleep(&pause, NULL);
+        sleep_ms(TOP_S * UINT64_C(1000));
         if (cli_api(c, "GET", "traffic", NULL, &now, p) < 0) {
             json_decref(before);
             return -1;

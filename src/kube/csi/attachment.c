@@ -8,10 +8,11 @@
 
 #include "base/log.h"
 #include "host/api.h"
+#include "io/wait.h"
 
 enum {
     PATHS_WANTED = 3,
-    POLL_US = 100000,
+    POLL_MS = 100,
     REPAIR_MS = 15000,
     SPARE_ROUNDS = 20, /* missing spare paths are looked for only in every so many rounds */
 };
@@ -174,14 +175,14 @@ static const char *nqn_of(const json_t *row)
 int csi_attachment_wait(struct csi_call *c, struct csi_attachment *a, int64_t size)
 {
     csi_step(c, "waiting for the kernel's NVMe device");
-    for (useconds_t pause_us = POLL_US;; pause_us += POLL_US) {
+    for (uint64_t pause_ms = POLL_MS;; pause_ms += POLL_MS) {
         read_device(c, a);
         if (a->device.is_usable && a->device.size >= size)
             return 0;
-        if (a->device.paths_count == 0 || csi_now_ms() >= c->deadline_ms)
+        if (a->device.paths_count == 0 || monotonic_ms() >= c->deadline_ms)
             return csi_fail(c, GRPC_UNAVAILABLE, "the NVMe device of %s %s", a->volume.id,
                             a->device.is_usable ? "has not grown yet" : "has no working path");
-        usleep(pause_us);
+        sleep_ms(pause_ms);
     }
 }
 

@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "io/wait.h"
 #include "kube/rest.h"
 
 struct csi_block {
@@ -14,18 +14,10 @@ struct csi_block {
     uint64_t data[];
 };
 
-uint64_t csi_now_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 void csi_call_init(struct csi_call *c, const struct csi_driver *driver, uint64_t timeout_ms)
 {
     *c = (struct csi_call){.driver = driver,
-                           .deadline_ms = csi_now_ms() + timeout_ms,
+                           .deadline_ms = monotonic_ms() + timeout_ms,
                            .kept = json_array(),
                            .step = "starting"};
     pthread_mutex_init(&c->step_lock, NULL);
@@ -165,7 +157,7 @@ static enum grpc_code code_of(unsigned status, const struct problem *p)
 
 json_t *csi_api(struct csi_call *c, const char *method, json_t *body, const char *fmt, ...)
 {
-    const uint64_t now_ms = csi_now_ms();
+    const uint64_t now_ms = monotonic_ms();
     struct problem p;
     json_t *reply;
     va_list args;

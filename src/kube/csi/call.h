@@ -27,7 +27,7 @@ struct csi_call {
     const struct csi_driver *driver;
     const void *request;
     void *response;
-    uint64_t deadline_ms; /* by csi_now_ms() */
+    uint64_t deadline_ms; /* by monotonic_ms() */
     enum grpc_code code;
     char text[GRPC_TEXT_MAX];
 
@@ -39,8 +39,6 @@ struct csi_call {
 };
 
 typedef int csi_handler(struct csi_call *c);
-
-uint64_t csi_now_ms(void);
 
 void csi_call_init(struct csi_call *c, const struct csi_driver *driver, uint64_t timeout_ms);
 void csi_call_deinit(struct csi_call *c);

@@ -27,6 +27,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/interrupt.h"
+#include "io/wait.h"
 #include "kube/csi/methods.h"
 
 enum {
@@ -83,7 +84,7 @@ static struct job *job_new(struct server *s, uint64_t timeout_ms)
     struct job *j = mem_zalloc(sizeof(*j));
 
     csi_call_init(&j->call, s->driver, timeout_ms);
-    j->begun_ms = csi_now_ms();
+    j->begun_ms = monotonic_ms();
     j->due_ms = j->begun_ms + earlier(timeout_ms, TURN_MS);
     j->wake_fd = s->wake_fd;
     list_init(&j->link);
@@ -95,7 +96,7 @@ static struct job *job_new(struct server *s, uint64_t timeout_ms)
 static void job_free(struct server *s, struct job *j)
 {
     if (j->method == &s->chore)
-        s->chore_ms = csi_now_ms() + CHORE_MS;
+        s->chore_ms = monotonic_ms() + CHORE_MS;
     list_remove(&j->link);
     s->jobs_count--;
     csi_call_deinit(&j->call);
@@ -119,7 +120,7 @@ static void job_refuse_overdue(struct job *j, enum grpc_code code, struct job *r
     csi_step_get(&running->call, step);
     snprintf(text, sizeof(text), "%s%s began %u s ago and is still %s",
              running != j ? "an earlier " : "", running->method->name,
-             (unsigned)((csi_now_ms() - running->begun_ms) / 1000), step);
+             (unsigned)((monotonic_ms() - running->begun_ms) / 1000), step);
     job_refuse(j, code, text);
     j->due_ms = UINT64_MAX;
 }
@@ -135,7 +136,7 @@ static void job_finish(struct job *j)
     }
     if (j->subject != NULL && j->method->run != csi_node_stats)
         log_info("csi", "%s %s: done in %u ms", j->method->name, j->subject,
-                 (unsigned)(csi_now_ms() - j->begun_ms));
+                 (unsigned)(monotonic_ms() - j->begun_ms));
     if (j->client != NULL) {
         uint8_t *data = csi_alloc(c, protobuf_c_message_get_packed_size(c->response));
         grpc_reply(j->client, j->stream, data, protobuf_c_message_pack(c->response, data));
@@ -179,7 +180,7 @@ static struct job *job_ahead_of(const struct server *s, const struct job *j)
 /* False: it is over. */
 static bool job_step(const struct server *s, struct job *j)
 {
-    const bool is_due = csi_now_ms() >= j->due_ms;
+    const bool is_due = monotonic_ms() >= j->due_ms;
     const enum job_state state = j->state;
     struct job *ahead;
 
@@ -205,7 +206,7 @@ static bool job_step(const struct server *s, struct job *j)
 /* Returns how many milliseconds may pass until the next step. */
 static int step_jobs(struct server *s)
 {
-    const uint64_t now_ms = csi_now_ms();
+    const uint64_t now_ms = monotonic_ms();
     uint64_t next_ms = now_ms + IDLE_MS;
 
     if (s->chore.run != NULL && s->stop_ms == 0 && now_ms >= s->chore_ms) {
@@ -340,10 +341,10 @@ static void server_run(struct server *s)
     while (!interrupt_has_come())
         server_poll(s, step_jobs(s));
     unlink(s->driver->config.socket);
-    s->stop_ms = csi_now_ms() + STOP_MS;
+    s->stop_ms = monotonic_ms() + STOP_MS;
     while (s->jobs_count > 0) {
         const int timeout_ms = step_jobs(s);
-        if (csi_now_ms() >= s->stop_ms)
+        if (monotonic_ms() >= s->stop_ms)
             _exit(0); /* a thread hangs, and still uses what we would free */
         server_poll(s, s->jobs_count > 0 ? timeout_ms : 0);
     }

@@ -3,12 +3,12 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/text.h"
 #include "io/log_stderr.h"
+#include "io/wait.h"
 #include "io/whole_file.h"
 
 #define ACCOUNT_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -59,12 +59,12 @@ void pass_deinit(struct pass *pass)
 
 void pass_end(struct pass *pass)
 {
-    const long ms = pass->has_changed ? BUSY_MS : IDLE_MS;
+    const uint64_t ms = pass->has_changed ? BUSY_MS : IDLE_MS;
 
     json_array_clear(pass->memory);
     pass->has_changed = false;
     pass->number++;
-    nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
+    sleep_ms(ms);
 }
 
 /* ---- Memory ---- */

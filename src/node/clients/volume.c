@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/log.h"
 #include "io/cgroup.h"
+#include "io/wait.h"
 
 /* ---- Loops ---- */
 
@@ -123,16 +123,14 @@ static int volumes_finish_on_loop(void *arg)
 
 void node_volumes_stop(struct node *n, uint32_t ms)
 {
-    const struct timespec tick = {.tv_nsec = 10 * 1000000L};
+    const struct poller poller = poller_start(10, ms);
     if (n->volumes[0].owners == NULL)
         return;
-    for (uint32_t waited_ms = 0;
-         !node_thread_call(&n->volumes[0].thread, volumes_finish_on_loop, n); waited_ms += 10) {
-        if (waited_ms >= ms) {
+    while (!node_thread_call(&n->volumes[0].thread, volumes_finish_on_loop, n)) {
+        if (!poller_wait(&poller)) {
             log_warn("volume", "stopped although requests were still in flight");
             return;
         }
-        nanosleep(&tick, NULL);
     }
 }
 

@@ -29,6 +29,7 @@
 #include "host/log_device.h"
 #include "host/setup.h"
 #include "io/disks.h"
+#include "io/wait.h"
 #include "meta/level.h"
 #include "store/store.h"
 
@@ -110,11 +111,10 @@ static int disk_downs_on_control(void *arg)
 /* It has failed. What was under way on it may take a moment to end. */
 static bool disk_let_go(struct node_osd *o)
 {
-    const struct timespec pause = {.tv_nsec = DISK_LET_GO_MS / 100 * 1000000L};
-    for (int i = 0; !node_osd_let_go(o); i++) {
-        if (i == 100)
+    const struct poller poller = poller_start(DISK_LET_GO_MS / 100, DISK_LET_GO_MS);
+    while (!node_osd_let_go(o)) {
+        if (!poller_wait(&poller))
             return false;
-        nanosleep(&pause, NULL);
     }
     return true;
 }
@@ -196,10 +196,9 @@ static int disk_refuse_twin(struct disk_job *j, uint32_t osd)
 /* The cluster may take a moment to notice that the disk was taken out of another node. If it serves again meanwhile, it is no older copy. */
 static void disk_know(struct disk_job *j, const struct store_format *format, struct disk_known *k)
 {
-    const struct timespec pause = {.tv_nsec = DISK_GOES_MS / 50 * 1000000L};
+    const struct poller poller = poller_start(DISK_GOES_MS / 50, DISK_GOES_MS);
     node_disk_known(j->job.node, j->path, format, k);
-    for (int i = 0; i < 50 && k->is_twin && !k->is_served && !j->in_use; i++) {
-        nanosleep(&pause, NULL);
+    while (k->is_twin && !k->is_served && !j->in_use && poller_wait(&poller)) {
         node_disk_known(j->job.node, j->path, format, k);
         k->is_twin = k->is_twin || k->is_old;
     }
@@ -673,7 +672,6 @@ static int disk_make_uuid(struct disk_job *j)
 static int disk_claim(struct disk_job *j)
 {
     const uint32_t self = j->job.node->identity.node;
-    struct timespec wait = {STORE_CLAIM_WAIT_MS / 1000, STORE_CLAIM_WAIT_MS % 1000 * 1000000L};
     struct problem *p = &j->d->problem;
     struct loop_file *file;
     int result = loop_file_open(j->job.loop, j->path, LOOP_FILE_WRITE | LOOP_FILE_DIRECT, &file);
@@ -684,8 +682,7 @@ static int disk_claim(struct disk_job *j)
     if (result == 0) {
         log_info("node", "claimed osd.%u: waiting for its last node to stop writing",
                  j->format.osd);
-        while (nanosleep(&wait, &wait) < 0)
-            check(errno == EINTR);
+        sleep_ms(STORE_CLAIM_WAIT_MS);
         result = store_confirm_claim(file, self);
     }
     loop_file_close(file);

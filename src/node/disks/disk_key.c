@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <gnutls/crypto.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/pool.h"
+#include "io/wait.h"
 #include "node/internal.h"
 #include "rescue/escrow.h"
 
@@ -254,7 +254,6 @@ static int rewrap_on_loop(void *arg)
 
 static void rewrap_run(struct node_job *job)
 {
-    const struct timespec pause = {.tv_nsec = REWRAP_POLL_MS * 1000000L};
     struct rewrap_job *j = container_of(job, struct rewrap_job, job);
     struct problem *p = &job->problem;
     int result = -EINPROGRESS;
@@ -264,10 +263,9 @@ static void rewrap_run(struct node_job *job)
     wrapper_init(&j->wrapper, job->node);
     if (wrapper_choose(&j->wrapper, j->d->key_name, p) < 0)
         return;
-    for (uint32_t ms = 0; result == -EINPROGRESS && ms < REWRAP_WAIT_MS; ms += REWRAP_POLL_MS) {
-        nanosleep(&pause, NULL);
+    const struct poller poller = poller_start(REWRAP_POLL_MS, REWRAP_WAIT_MS);
+    while (result == -EINPROGRESS && poller_wait(&poller))
         result = node_thread_call(&j->osd->thread, rewrap_on_loop, j);
-    }
     if (result == -ENOKEY) {
         refuse_unencrypted(j->d->osd, p);
     } else if (result < 0) {

@@ -1,9 +1,9 @@
 #include "node/disks/disk_record.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/text.h"
+#include "io/wait.h"
 #include "meta/level.h"
 #include "node/internal.h"
 
@@ -177,9 +177,8 @@ static int sync_on_control(void *node)
 
 void node_disk_records_await(struct node *n)
 {
-    const struct timespec pause = {.tv_nsec = AWAIT_POLL_MS * 1000000L};
+    const struct poller poller = poller_start(AWAIT_POLL_MS, AWAIT_MS);
 
-    for (int ms = 0; ms < AWAIT_MS && !node_thread_call(&n->control, sync_on_control, n);
-         ms += AWAIT_POLL_MS)
-        nanosleep(&pause, NULL);
+    while (!node_thread_call(&n->control, sync_on_control, n) && poller_wait(&poller))
+        continue;
 }

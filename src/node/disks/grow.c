@@ -9,12 +9,12 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/pool.h"
 #include "base/text.h"
 #include "io/disks.h"
+#include "io/wait.h"
 #include "meta/level.h"
 
 enum { GROW_WAIT_MS = 10000, GROW_POLL_MS = 20 };
@@ -169,13 +169,12 @@ static int grow_on_loop(void *arg)
 
 static int grow_store(struct grow_job *j)
 {
-    const struct timespec pause = {.tv_nsec = GROW_POLL_MS * 1000000L};
+    const struct poller poller = poller_start(GROW_POLL_MS, GROW_WAIT_MS);
 
-    for (uint32_t ms = 0;; ms += GROW_POLL_MS) {
+    for (;;) {
         const int result = node_thread_call(&j->osd->thread, grow_on_loop, j);
-        if (result != -EINPROGRESS || ms >= GROW_WAIT_MS)
+        if (result != -EINPROGRESS || !poller_wait(&poller))
             return result;
-        nanosleep(&pause, NULL);
     }
 }
 

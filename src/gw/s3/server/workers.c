@@ -15,6 +15,7 @@
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "gw/s3/internal.h"
+#include "io/wait.h"
 
 enum {
     SPARE =
@@ -94,7 +95,7 @@ static void *accept_all(void *arg)
     pthread_setname_np(pthread_self(), "s3.accept");
     while (!atomic_load(&a->is_closing)) {
         if (poll(&listener, 1, -1) > 0 && !accept_one(s, a->fd, &last))
-            poll(NULL, 0, PAUSE_MS);
+            sleep_ms(PAUSE_MS);
     }
     return NULL;
 }
