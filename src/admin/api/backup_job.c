@@ -243,18 +243,24 @@ static bool check_promote(const struct admin_op *op, const struct map_backup_tar
 
 /* ---- Ordering ---- */
 
-static void order(struct admin_op *op, enum map_backup_job_kind kind, uint64_t every_s,
-                  uint64_t late_s)
+static void order_with(struct admin_op *op, const json_t *options, enum map_backup_job_kind kind,
+                       uint64_t every_s, uint64_t late_s)
 {
     char *spec = admin_memory(op, MAP_BACKUP_JSON_SIZE);
 
     str_copy(spec, MAP_BACKUP_JSON_SIZE, "{}");
-    if (op->body != NULL && !admin_backup_encode(op, op->body, spec))
+    if (options != NULL && !admin_backup_encode(op, options, spec))
         return;
     op->u.call.command = (struct meta_command){
         .kind = META_BACKUP_JOB_ADD,
         .backup_job_add = {op->subject, kind, spec, (uint32_t)every_s, (uint32_t)late_s}};
     admin_submit(op);
+}
+
+static void order(struct admin_op *op, enum map_backup_job_kind kind, uint64_t every_s,
+                  uint64_t late_s)
+{
+    order_with(op, op->body, kind, every_s, late_s);
 }
 
 /* Success is dated by the start of a run, so it is two periods old when a run ends just in time. */
@@ -334,6 +340,23 @@ static void order_follow(struct admin_op *op)
         admin_answer_problem(op, &p);
 }
 
+/* A promotion may fetch a point, so it keeps the follower's choice of pools. */
+static json_t *promote_options(const struct admin_op *op, uint32_t target)
+{
+    const struct map *m = op->admin->map;
+    const struct map_backup_job *j = map_backup_job_of(m, target, MAP_BACKUP_FOLLOW, true);
+    json_t *options = op->body != NULL ? json_deep_copy(op->body) : json_object();
+
+    j = j != NULL ? j : map_backup_job_of(m, target, MAP_BACKUP_PROMOTE, false);
+    json_t *before = j != NULL ? json_loads(j->spec, 0, NULL) : NULL;
+    if (body_text(before, "pools") != NULL)
+        json_object_set(options, "pools", json_object_get(before, "pools"));
+    if (body_flag(before, "skip_space_check"))
+        json_object_set_new(options, "skip_space_check", json_true());
+    json_decref(before);
+    return options;
+}
+
 static void order_promote(struct admin_op *op)
 {
     const struct map_backup_target *t = admin_backup_target(op);
@@ -341,10 +364,13 @@ static void order_promote(struct admin_op *op)
 
     if (t == NULL)
         return;
-    if (check_promote(op, t, &p))
-        order(op, MAP_BACKUP_PROMOTE, 0, 0);
-    else
+    if (!check_promote(op, t, &p)) {
         admin_answer_problem(op, &p);
+        return;
+    }
+    json_t *options = promote_options(op, t->id);
+    order_with(op, options, MAP_BACKUP_PROMOTE, 0, 0);
+    json_decref(options);
 }
 
 /* ---- Ending ---- */
@@ -479,6 +505,8 @@ static const struct field promote_fields[] = {
     {"point", FIELD_INTEGER, .min = 1, .max = UINT32_MAX, .flag = "--point", .value = "N",
      .text = "refuse unless the standby has at least this point",
      .help = "wait until the standby has at least this point"},
+    {"now", FIELD_BOOLEAN, .flag = "--now",
+     .text = "publish the point that the standby has, without fetching a newer one"},
     {0},
 };
 

@@ -58,6 +58,17 @@ bool user_of_setting(const struct map_setting *t, struct user *out)
     return out->role != ROLE_NONE && strlen(out->hash) == USER_HASH_TEXT - 1;
 }
 
+void user_record(enum user_role role, const char *hash, const struct scope *scope,
+                 char dst[META_NAME_MAX])
+{
+    const int len = scope_is_limited(scope)
+                        ? snprintf(dst, META_NAME_MAX, "%c %s %s:%s", user_role_name(role)[0], hash,
+                                   scope->pool, scope->prefix)
+                        : snprintf(dst, META_NAME_MAX, "%s %s", user_role_name(role), hash);
+
+    check(len < META_NAME_MAX);
+}
+
 void user_hash(const char *token, char dst[USER_HASH_TEXT])
 {
     uint8_t digest[32];
@@ -191,11 +202,7 @@ static void admin_user_create(struct admin_op *op)
     token_make(op, u->name, u->token);
     user_hash(u->token, hash);
     snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%s", u->name);
-    const int len = scope_is_limited(&scope)
-                        ? snprintf(u->value, sizeof(u->value), "%c %s %s:%s",
-                                   user_role_name(role)[0], hash, scope.pool, scope.prefix)
-                        : snprintf(u->value, sizeof(u->value), "%s %s", user_role_name(role), hash);
-    check(len < (int)sizeof(u->value));
+    user_record(role, hash, &scope, u->value);
     op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
                                                .name = u->setting,
                                                .value = u->value,

@@ -38,6 +38,9 @@ enum user_role user_role_of(const char *name); /* ROLE_NONE: there is none */
 
 /* False: it is another kind of setting. */
 bool user_of_setting(const struct map_setting *t, struct user *out);
+/* The setting's value. The scope's texts have at most SCOPE_TEXT_MAX characters together. */
+void user_record(enum user_role role, const char *hash, const struct scope *scope,
+                 char dst[META_NAME_MAX]);
 
 /* What is kept of a token: SHA-256, as digits. Tokens are random and long, so it need not be slow. */
 void user_hash(const char *token, char dst[USER_HASH_TEXT]);

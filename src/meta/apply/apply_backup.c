@@ -367,7 +367,7 @@ void apply_backup_end(struct meta_state *s, const struct meta_command *c, struct
         j.has_waited = true;
         SET_TEXT(j.published, "");
     }
-    if (j.kind == MAP_BACKUP_FOLLOW && a->problem != 0 && !a->retries && j.point == 0 &&
+    if (j.kind == MAP_BACKUP_FOLLOW && a->problem != 0 && !a->retries && j.good_ms == 0 &&
         s->cluster.feature_level >= META_LEVEL_FAILOVER)
         j.every_s = j.late_s = 0; /* the command was refused, so the job ends */
     j.due_ms = next_due_ms(&j, a->retries || j.kind == MAP_BACKUP_PROMOTE, c->time_ms);
