@@ -71,12 +71,16 @@ static int choose_point(struct restore *r, struct problem *p)
 static int fill(struct restore *r, struct problem *p)
 {
     struct worker *w = r->w;
+    uint64_t prefetched = 0;
 
     if (plan_check_names(worker_map(w), &r->plan, p) < 0 || plan_place(w, &r->plan, p) < 0)
         return -1;
     w->retries = true; /* from here on, giving up would waste what was downloaded */
     w->steps = r->plan.count;
     for (w->steps_done = 0; w->steps_done < w->steps; w->steps_done++) {
+        for (; prefetched < w->steps && prefetched < w->steps_done + BACKUP_PREFETCH_MAX;
+             prefetched++)
+            backup_index_prefetch(w->repo, &r->plan.items[prefetched].index);
         if (fill_item(w, &r->plan.items[w->steps_done], NULL,
                       body_flag(w->spec, "salvage") ? &r->losses : NULL, p) < 0)
             return -1;

@@ -20,6 +20,7 @@
 #include "backup/cluster/roster.h"
 #include "backup/cluster/selection.h"
 #include "backup/cluster/upload.h"
+#include "backup/repo/writer.h"
 #include "base/pool.h"
 #include "meta/retention.h"
 
@@ -200,6 +201,7 @@ static int back_up_groups(struct making *k, struct problem *p)
 {
     struct worker *w = k->w;
     uint64_t saved_ns = loop_now(w->io.loop);
+    uint32_t prefetched = 0;
 
     w->steps = k->selection.count;
     for (uint32_t place = 0, size; place < k->selection.count; place += size) {
@@ -207,6 +209,9 @@ static int back_up_groups(struct making *k, struct problem *p)
         size = selection_group_size(&k->selection, place);
         w->steps_done = place;
         w->step_part = 0;
+        for (; prefetched < k->selection.count && prefetched < place + BACKUP_PREFETCH_MAX;
+             prefetched++)
+            backup_writer_prefetch(k->run, k->selection.items[prefetched].name);
         if (back_up_group(k, group, size, p) == 0)
             k->succeeded++;
         else if (ends_run(k, p))
@@ -220,7 +225,7 @@ static int back_up_groups(struct making *k, struct problem *p)
                 return -1;
         }
     }
-    return 0;
+    return backup_run_flush(k->run, p);
 }
 
 /* ---- Retention ---- */
@@ -341,6 +346,10 @@ static int commit(struct making *k, int64_t time_ms, struct problem *p)
     if (describe_cluster(k->w, &commit.config, p) < 0)
         return -1;
     roster_finish(&k->roster, commit.config);
+    if (backup_run_extend_locks(k->run, p) < 0) {
+        json_decref(commit.config);
+        return -1;
+    }
     forget_expired(k, time_ms);
     commit.summary =
         json_pack("{s:I, s:b}", "objects", (json_int_t)backup_run_point(k->run)->objects_count,

@@ -86,6 +86,7 @@ static int pass(struct worker *w, struct backup_run *run, struct backup_writer_c
     source.image = map_snapshot(worker_map(w), source.snapshot)->image;
     config.full_from = source.since != 0 ? BACKUP_KEY_END : from_key;
     config.on_draft |= source.since == 0;
+    config.overlaps = true;
     config.fetch = on_fetch;
     config.arg = &x;
     if (backup_writer_open(run, &config, &x.writer, p) < 0)

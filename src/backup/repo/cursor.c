@@ -5,6 +5,9 @@
 #include "base/check.h"
 #include "base/pool.h"
 
+/* Each subtree of a streak adds so many pages to those that are downloaded ahead. */
+enum { AHEAD_GROWTH = 8, AHEAD_MAX = 24 };
+
 int cursor_init(struct index_cursor *c, struct backup_repo *r, const struct backup_index *index,
                 uint64_t from, uint64_t end, struct problem *p)
 {
@@ -13,7 +16,7 @@ int cursor_init(struct index_cursor *c, struct backup_repo *r, const struct back
     index = index != NULL ? index : &empty;
     *c = (struct index_cursor){.repo = r, .depth = 1, .from = from, .end = end};
     c->frames = mem_realloc(NULL, (lesser(index->root[0], PAGE_LEVELS) + 1) * sizeof(*c->frames));
-    c->frames->at = 0;
+    c->frames->at = c->frames->streak = c->frames->streak_end = 0;
     c->frames->limit = BACKUP_KEY_END;
     if (!index_page_of_root(index, &c->frames->page))
         return backup_fail(p, BACKUP_DAMAGED, "the root of an index is not valid");
@@ -22,6 +25,8 @@ int cursor_init(struct index_cursor *c, struct backup_repo *r, const struct back
 
 void cursor_deinit(struct index_cursor *c)
 {
+    if (c->frames != NULL)
+        index_page_settle(c->repo, c);
     free(c->frames);
     c->frames = NULL;
 }
@@ -46,14 +51,28 @@ void cursor_skip(struct index_cursor *c)
     cursor_frame(c)->at++;
 }
 
+static void read_ahead(struct index_cursor *c)
+{
+    struct cursor_frame *f = cursor_frame(c);
+
+    f->streak = f->at == f->streak_end ? f->streak : 0;
+    f->streak_end = f->at + 1;
+    const uint64_t ahead = lesser((uint64_t)f->streak++ * AHEAD_GROWTH, AHEAD_MAX);
+    for (uint32_t i = f->at; i <= f->at + ahead && i < f->page.count; i++) {
+        if (f->page.entries[i].key < c->end)
+            index_page_prefetch(c->repo, &f->page.entries[i], c);
+    }
+}
+
 int cursor_enter(struct index_cursor *c, struct problem *p)
 {
     struct cursor_frame *below = &c->frames[c->depth];
 
     check(cursor_entry(c) != NULL && cursor_level(c) > 0);
+    read_ahead(c);
     if (index_page_load(c->repo, cursor_entry(c), cursor_level(c) - 1, &below->page, p) < 0)
         return -1;
-    below->at = 0;
+    below->at = below->streak = below->streak_end = 0;
     below->limit = cursor_limit(c);
     c->depth++;
     return 0;

@@ -1,7 +1,8 @@
 /*
  * A cursor is a position in an object's index, a B+ tree (page.h): the path from the root to an
  * entry of any level. The caller decides for each subtree whether to skip it or to enter it, so
- * pages that are not needed are never downloaded.
+ * pages that are not needed are not downloaded. Only a caller that enters one subtree after another
+ * makes the cursor download the next ones ahead of time.
  */
 
 #ifndef BACKUP_REPO_CURSOR_H
@@ -11,8 +12,9 @@
 
 struct cursor_frame {
     struct index_page page;
-    uint32_t at;    /* the current entry; page.count: past the last */
-    uint64_t limit; /* where the next page of this level begins, or BACKUP_KEY_END */
+    uint32_t at;                 /* the current entry; page.count: past the last */
+    uint64_t limit;              /* where the next page of this level begins, or BACKUP_KEY_END */
+    uint32_t streak, streak_end; /* so many entries in a row were entered, up to before that one */
 };
 
 struct index_cursor {

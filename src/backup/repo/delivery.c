@@ -7,7 +7,9 @@
 
 enum {
     BATCH_ITEMS = 4096,
-    BATCH_BYTES = 8 << 20,
+    /* The larger a batch, the more of the chunks that one run has changed share a request. */
+    BATCH_BYTES = 32 << 20,
+    SPAN_MAX = 4 << 20,  /* so that even a single pack comes over several connections */
     GAP_MAX = 256 << 10, /* downloaded rather than making another request */
 };
 
@@ -16,8 +18,8 @@ struct span {
     struct file_id pack;
     uint32_t offset, len;
     size_t at; /* in the batch's buffer */
-    size_t received;
-    bool is_retried;
+    bool is_started, is_retried;
+    struct storage_read read;
 };
 
 struct item {
@@ -36,7 +38,6 @@ struct batch {
     struct span spans[BATCH_ITEMS];
     uint32_t spans_count;
     uint8_t *buffer;
-    struct storage_call call;
 };
 
 struct delivery {
@@ -57,7 +58,6 @@ static struct batch *batch_new(void)
     b->count = b->spans_count = 0;
     b->chunk_bytes = 0;
     b->buffer = NULL;
-    b->call = (struct storage_call){0};
     return b;
 }
 
@@ -75,10 +75,16 @@ struct delivery *delivery_open(struct backup_repo *r, const struct backup_sink *
 void delivery_close(struct delivery *d)
 {
     struct batch *const batches[] = {d->filling, d->loading};
+    struct storage *s = &d->repo->storage;
     struct problem ignored;
 
     for (size_t i = 0; i < COUNT_OF(batches); i++) {
-        storage_wait(&d->repo->storage, &batches[i]->call, &ignored);
+        for (uint32_t k = 0; k < batches[i]->spans_count; k++)
+            storage_withdraw(s, &batches[i]->spans[k].read.call);
+    }
+    for (size_t i = 0; i < COUNT_OF(batches); i++) {
+        for (uint32_t k = 0; k < batches[i]->spans_count; k++)
+            storage_wait(s, &batches[i]->spans[k].read.call, &ignored);
         free(batches[i]->buffer);
         free(batches[i]);
     }
@@ -112,7 +118,7 @@ static void plan_spans(struct batch *b)
         const bool follows = span != NULL && file_id_compare(span->pack, place->pack) == 0 &&
                              place->offset >= span->offset + span->len;
         uint32_t gap = follows ? place->offset - span->offset - span->len : 0;
-        if (!follows || gap > lesser(GAP_MAX, gaps_left)) {
+        if (!follows || gap > lesser(GAP_MAX, gaps_left) || span->len >= SPAN_MAX) {
             span = &b->spans[b->spans_count++];
             *span = (struct span){.pack = place->pack, .offset = place->offset, .at = size};
             gap = 0;
@@ -125,30 +131,17 @@ static void plan_spans(struct batch *b)
     b->buffer = mem_realloc(b->buffer, size);
 }
 
-static struct backup_range range_of(const struct batch *b, const struct span *span,
-                                    char name[BACKUP_FILE_SIZE])
+/* In the order in which they are needed. */
+static void start_spans(struct delivery *d, struct batch *b)
 {
-    storage_name_pack(span->pack, name);
-    return (struct backup_range){.name = name,
-                                 .offset = span->offset,
-                                 .len = span->len,
-                                 .buf = b->buffer + span->at,
-                                 .received = span->received};
-}
-
-/* On the other thread. A loss shows later, as a span that is too short. */
-static int download(struct backup_target *t, void *arg, struct problem *p)
-{
-    struct batch *b = arg;
-    char name[BACKUP_FILE_SIZE];
-
-    for (struct span *span = b->spans; span < b->spans + b->spans_count; span++) {
-        struct backup_range range = range_of(b, span, name);
-        if (backup_target_get(t, &range, p) < 0 && !backup_error_is_loss(p))
-            return -1;
-        span->received = range.received;
+    for (const struct item *item = b->items; item < b->items + b->count; item++) {
+        struct span *span = item->span;
+        if (span == NULL || span->is_started)
+            continue;
+        span->is_started = true;
+        storage_read_start(&d->repo->storage, &span->read, span->pack, span->offset, span->len,
+                           b->buffer + span->at);
     }
-    return 0;
 }
 
 /* ---- Delivering ---- */
@@ -173,22 +166,21 @@ static int judge_chunk(void *arg, const struct backup_range *range, struct probl
     return 0;
 }
 
-/* A span is read again only for its first bad chunk. */
-static int decode(struct delivery *d, const struct batch *b, const struct item *item,
-                  struct problem *p)
+/* A lost file shows as a span that is too short. A span is read again only for its first bad chunk. */
+static int decode(struct delivery *d, const struct item *item, struct problem *p)
 {
-    char name[BACKUP_FILE_SIZE];
-    struct backup_range range = range_of(b, item->span, name);
+    struct storage *s = &d->repo->storage;
+    struct storage_read *read = &item->span->read;
 
+    if (read->call.is_pending && storage_wait(s, &read->call, p) < 0 && !backup_error_is_loss(p))
+        return -1;
     d->item = item;
-    if (judge_chunk(d, &range, p) == 0)
+    if (judge_chunk(d, &read->range, p) == 0)
         return 0;
     if (item->span->is_retried)
         return -1;
     item->span->is_retried = true;
-    const int result = storage_get_judged(&d->repo->storage, &range, judge_chunk, d, p);
-    item->span->received = range.received;
-    return result;
+    return storage_get_judged(s, &read->range, judge_chunk, d, p);
 }
 
 static int deliver(struct delivery *d, struct batch *b, struct problem *p)
@@ -196,7 +188,7 @@ static int deliver(struct delivery *d, struct batch *b, struct problem *p)
     for (const struct item *item = b->items; item < b->items + b->count; item++) {
         struct backup_change change = {.kind = item->kind, .key = item->key, .end = item->end};
         if (item->kind == BACKUP_DATA && !d->sink.skips_data) {
-            if (decode(d, b, item, p) == 0) {
+            if (decode(d, item, p) == 0) {
                 change.data = d->chunk;
                 change.len = d->len;
             } else if (d->sink.salvages && backup_error_is_loss(p)) {
@@ -218,15 +210,12 @@ static int turn(struct delivery *d, struct problem *p)
 {
     struct batch *filled = d->filling, *loaded = d->loading;
 
-    if (storage_wait(&d->repo->storage, &loaded->call, p) < 0)
-        return -1;
     d->filling = loaded;
     d->loading = filled;
     d->zeros_may_grow = false;
     if (filled->chunk_bytes > 0) {
         plan_spans(filled);
-        filled->call = (struct storage_call){.run = download, .arg = filled};
-        storage_start(&d->repo->storage, &filled->call);
+        start_spans(d, filled);
     }
     return deliver(d, loaded, p);
 }

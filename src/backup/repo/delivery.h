@@ -1,8 +1,8 @@
 /*
  * The download pipeline of a read from a repository. It takes changes (chunks and ranges of zeros)
  * in the order of their keys, downloads the chunks in batches, and passes the changes to the
- * reader's callback, the *sink* (read.h). One batch is downloaded while the previous one is
- * delivered.
+ * reader's callback, the *sink* (read.h). All requests of a batch are started at once, before the
+ * previous batch is delivered.
  */
 
 #ifndef BACKUP_REPO_DELIVERY_H

@@ -8,16 +8,17 @@
 enum {
     PACK_SIZE = 16 << 20,
     PACK_MAX = PACK_SIZE + BLOB_MAX, /* the blob that fills a pack may reach beyond its size */
-    WINDOWS = 32,
+    WINDOWS = 64,
 };
 
 /* A stretch of a pack of index pages. */
 struct page_window {
     struct file_id pack; /* run 0: none */
     uint32_t offset;
-    size_t len;
     uint64_t used_at;
     uint8_t *bytes;
+    struct storage_read read;
+    const void *reader; /* who has asked for it ahead of time */
 };
 
 struct backup_repo {
@@ -27,7 +28,7 @@ struct backup_repo {
     uint32_t pack_size, page_entries;
 
     struct page_window windows[WINDOWS];
-    uint64_t pages_read;
+    uint64_t window_uses, pages_read;
 };
 
 static inline uint64_t lesser(uint64_t a, uint64_t b)

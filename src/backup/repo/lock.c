@@ -4,15 +4,29 @@
  * A new restore point shares packs with older points, whose locks end earlier. So the locks of
  * those packs are extended before the point is written. They get a quarter more time than the point
  * needs, or every backup run would have to extend every pack.
+ *
+ * The table of packs records each extension, and checkpoints save the table on the way. So a run that
+ * fails or is killed leaves its successor only the rest.
  */
 
 #include "backup/repo/run_internal.h"
 
 #include <time.h>
 
+#include "backup/repo/sweep.h"
+#include "base/text.h"
+
+/* A checkpoint holds the whole table, so there is one for each sixteenth of it at most. */
+enum { STAGES_MAX = 16, STAGE_PACKS_MIN = 256 };
+
+/* One sweep, which is a *stage* if it may stop early. A pack is locked once all its versions are. */
 struct locking {
     struct backup_run *run;
     int64_t needed_s, until_s;
+    uint64_t packs_left;         /* in this stage */
+    char last[BACKUP_FILE_SIZE]; /* the pack that was chosen last */
+    struct pack_row *open_row;   /* its row, while more of its versions may follow */
+    bool has_more;               /* the stage has stopped before the listing's end */
 };
 
 int64_t run_lock_span_s(const struct backup_run *run)
@@ -20,72 +34,144 @@ int64_t run_lock_span_s(const struct backup_run *run)
     return run->lock_s + (run->lock_s + 3) / 4;
 }
 
-static int lock_version(void *arg, const struct backup_listed *object, struct problem *p)
+static int lock_version(struct backup_target *t, void *arg, const struct backup_listed *file,
+                        struct problem *p)
 {
     const struct locking *l = arg;
 
-    if (backup_target_lock(l->run->repo->storage.target, object->name, object->version, l->until_s,
-                           p) < 0)
-        return -1;
-    l->run->stats.locks_extended++;
-    return 0;
+    return backup_target_lock(t, file->name, file->version, l->until_s, p);
 }
 
-static int lock_marker(void *arg, const struct backup_listed *object, struct problem *p)
+/* NULL: it is not a pack of the table. */
+static struct pack_row *row_of(const struct locking *l, const struct backup_listed *file)
 {
-    return strcmp(object->name, MARKER_NAME) == 0 ? lock_version(arg, object, p) : 0;
+    struct file_id id;
+
+    return storage_parse_pack(file->name, &id) == NAME_WHOLE ? table_find(&l->run->head->packs, id)
+                                                             : NULL;
+}
+
+static bool note_result(void *arg, const struct backup_listed *file, const struct problem *failure)
+{
+    const struct locking *l = arg;
+    struct pack_row *row = row_of(l, file);
+
+    if (failure == NULL)
+        l->run->stats.locks_extended++;
+    else if (row != NULL)
+        row->is_seen = false;
+    return failure == NULL;
+}
+
+/* ---- The marker ---- */
+
+static enum sweep_choice choose_marker(void *arg, const struct backup_listed *file)
+{
+    (void)arg;
+    return strcmp(file->name, MARKER_NAME) == 0 ? SWEEP_REQUEST : SWEEP_SKIP;
 }
 
 int run_lock_marker(struct backup_run *run, int64_t until_s, struct problem *p)
 {
-    struct locking l = {run, until_s, time(NULL) + run_lock_span_s(run)};
-    struct backup_listing listing = {MARKER_NAME, NULL, lock_marker, &l};
+    struct locking l = {.run = run, .until_s = time(NULL) + run_lock_span_s(run)};
+    const struct sweep sweep = {MARKER_NAME, NULL, choose_marker, lock_version, note_result, &l};
 
     if (run->lock_s == 0 || run->head->marker_locked_until_s >= until_s)
         return 0;
-    if (storage_list(&run->repo->storage, &listing, p) < 0)
+    if (sweep_run(&run->repo->storage, &sweep, p) < 0)
         return -1;
     run->head->marker_locked_until_s = l.until_s;
     return 0;
 }
+
+/* ---- Packs ---- */
 
 static bool is_due(const struct pack_row *row, int64_t needed_s)
 {
     return row->live > 0 && row->locked_until_s < needed_s;
 }
 
-static int lock_pack(void *arg, const struct backup_listed *object, struct problem *p)
+static bool any_is_due(const struct backup_run *run, int64_t needed_s)
 {
-    const struct locking *l = arg;
-    struct file_id id;
+    for (size_t i = 0; i < run->head->packs.count && run->lock_s != 0; i++) {
+        if (is_due(&run->head->packs.rows[i], needed_s))
+            return true;
+    }
+    return false;
+}
 
-    if (storage_parse_pack(object->name, &id) != NAME_WHOLE)
-        return 0;
-    struct pack_row *row = table_find(&l->run->head->packs, id);
+/* S3 lists names in ascending order, so a pack's versions come one after another. */
+static enum sweep_choice choose_pack(void *arg, const struct backup_listed *file)
+{
+    struct locking *l = arg;
+    struct pack_row *row = row_of(l, file);
+
+    if (row != NULL && row == l->open_row)
+        return SWEEP_REQUEST;
+    l->open_row = NULL;
     if (row == NULL || !is_due(row, l->needed_s))
-        return 0;
+        return SWEEP_SKIP;
+    l->has_more = l->packs_left == 0;
+    if (l->has_more)
+        return SWEEP_STOP;
+    l->packs_left--;
+    l->open_row = row;
     row->is_seen = true;
-    return lock_version(arg, object, p);
+    str_copy(l->last, sizeof(l->last), file->name);
+    return SWEEP_REQUEST;
+}
+
+/* Goes on after the last stage. Also after a failure, the table has the locks that were extended. */
+static int lock_stage(struct locking *l, uint64_t packs, struct problem *p)
+{
+    const struct pack_table *table = &l->run->head->packs;
+    char after[BACKUP_FILE_SIZE];
+
+    str_copy(after, sizeof(after), l->last);
+    const struct sweep sweep = {
+        PACKS_FOLDER, after[0] != '\0' ? after : NULL, choose_pack, lock_version, note_result, l};
+    l->until_s = time(NULL) + run_lock_span_s(l->run);
+    l->packs_left = packs;
+    l->has_more = false;
+    for (size_t i = 0; i < table->count; i++)
+        table->rows[i].is_seen = false;
+    const int result = sweep_run(&l->run->repo->storage, &sweep, p);
+    if (result < 0 && l->open_row != NULL)
+        l->open_row->is_seen = false;
+    for (size_t i = 0; i < table->count; i++) {
+        if (table->rows[i].is_seen)
+            table->rows[i].locked_until_s = l->until_s;
+    }
+    return result;
 }
 
 int run_lock_packs(struct backup_run *run, int64_t until_s, struct problem *p)
 {
-    struct locking l = {run, until_s, time(NULL) + run_lock_span_s(run)};
-    struct backup_listing listing = {PACKS_FOLDER, NULL, lock_pack, &l};
-    const struct pack_table *table = &run->head->packs;
-    bool any_is_due = false;
+    struct locking l = {.run = run, .needed_s = until_s};
 
-    for (size_t i = 0; i < table->count; i++) {
-        table->rows[i].is_seen = false;
-        any_is_due |= is_due(&table->rows[i], until_s);
-    }
-    if (run->lock_s == 0 || !any_is_due)
-        return 0;
-    if (storage_list(&run->repo->storage, &listing, p) < 0)
+    if (packer_flush(&run->packer, p) < 0) /* A pack's row gets its lock when the upload ends. */
         return -1;
-    for (size_t i = 0; i < table->count; i++) {
-        if (table->rows[i].is_seen)
-            table->rows[i].locked_until_s = l.until_s;
+    return any_is_due(run, until_s) ? lock_stage(&l, UINT64_MAX, p) : 0;
+}
+
+int backup_run_extend_locks(struct backup_run *run, struct problem *p)
+{
+    struct locking l = {.run = run, .needed_s = time(NULL) + run->lock_s};
+    const uint64_t packs = greater(run->head->packs.count / STAGES_MAX, STAGE_PACKS_MIN);
+    struct problem ignored;
+
+    run_change(run);
+    if (packer_flush(&run->packer, p) < 0)
+        return -1;
+    for (l.has_more = any_is_due(run, l.needed_s); l.has_more;) {
+        const uint64_t before = run->stats.locks_extended;
+        if (lock_stage(&l, packs, p) < 0) {
+            if (run->stats.locks_extended > before)
+                run_checkpoint(run, &ignored);
+            return -1;
+        }
+        if (l.has_more && run_checkpoint(run, p) < 0)
+            return -1;
     }
     return 0;
 }

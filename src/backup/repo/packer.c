@@ -6,7 +6,16 @@
 #include "base/check.h"
 #include "base/pool.h"
 
-enum { PACK_BLOBS_MAX = 1 << 16 };
+enum { PACK_BLOBS_MAX = 1 << 16, UPLOADS_BYTES_MAX = 8 * PACK_MAX };
+
+struct pack_upload {
+    struct storage_call call;
+    const struct backup_repo *repo;
+    struct open_pack pack;
+    bool is_full;
+    int64_t locked_until_s;
+    struct repo_hash hash; /* the result */
+};
 
 void packer_init(struct packer *k, struct backup_repo *r, struct pack_table *table, uint64_t run,
                  int64_t lock_s)
@@ -14,7 +23,6 @@ void packer_init(struct packer *k, struct backup_repo *r, struct pack_table *tab
     *k = (struct packer){.repo = r, .table = table, .next_id.run = run, .lock_s = lock_s};
     check(gnutls_rnd(GNUTLS_RND_RANDOM, &k->next_id.serial, sizeof(k->next_id.serial)) == 0);
     k->next_id.serial /= 2; /* so that counting up never wraps */
-    codec_init(&k->codec, &r->codec.key, r->codec.id);
 }
 
 static void open_pack_deinit(struct open_pack *pack)
@@ -23,15 +31,7 @@ static void open_pack_deinit(struct open_pack *pack)
     free(pack->blobs);
 }
 
-void packer_deinit(struct packer *k)
-{
-    for (size_t kind = 0; kind < BLOB_KINDS; kind++)
-        open_pack_deinit(&k->open[kind]);
-    open_pack_deinit(&k->sent);
-    codec_deinit(&k->codec);
-}
-
-/* ---- On the other thread ---- */
+/* ---- On another thread ---- */
 
 /* Catches a faulty compressor or bad memory while the source can still be read again. */
 static bool decodes(struct codec *codec, const struct open_pack *pack)
@@ -52,14 +52,18 @@ static bool decodes(struct codec *codec, const struct open_pack *pack)
 
 static int upload(struct backup_target *t, void *arg, struct problem *p)
 {
-    struct packer *k = arg;
-    const struct slice bytes = {k->sent.bytes, k->sent.len};
+    struct pack_upload *u = arg;
+    const struct slice bytes = {u->pack.bytes, u->pack.len};
     char name[BACKUP_FILE_SIZE];
+    struct codec codec;
 
-    storage_name_pack(k->sent.id, name);
-    k->sent_hash = codec_hash(&k->codec, bytes);
-    if (decodes(&k->codec, &k->sent))
-        return backup_target_put(t, name, bytes, k->sent_until_s, p);
+    storage_name_pack(u->pack.id, name);
+    codec_init(&codec, &u->repo->codec.key, u->repo->codec.id);
+    u->hash = codec_hash(&codec, bytes);
+    const bool is_readable = decodes(&codec, &u->pack);
+    codec_deinit(&codec);
+    if (is_readable)
+        return backup_target_put(t, name, bytes, u->locked_until_s, p);
     problem_set(p, PROBLEM_FAILED, "backup_unreadable",
                 "%s could not be read back, and was not uploaded", name);
     problem_action(p, "test this machine's memory");
@@ -68,32 +72,90 @@ static int upload(struct backup_target *t, void *arg, struct problem *p)
 
 /* ---- On the caller's ---- */
 
-static int await_upload(struct packer *k, struct problem *p)
+/* Waits for the upload at this place in the list, and takes it out. */
+static int retire(struct packer *k, uint32_t at, struct problem *p)
 {
-    if (storage_wait(&k->repo->storage, &k->call, p) < 0)
-        return -1;
-    if (k->sent.len > 0) {
-        struct pack_row *row = table_find(k->table, k->sent.id);
-        row->hash = k->sent_hash;
-        row->locked_until_s = k->sent_until_s;
+    struct pack_upload *u = k->uploads[at];
+    const int result = storage_wait(&k->repo->storage, &u->call, p);
+
+    if (result == 0) {
+        struct pack_row *row = table_find(k->table, u->pack.id);
+        row->hash = u->hash;
+        row->locked_until_s = u->locked_until_s;
         k->packs_written++;
+    } else if (at < k->promised_count && k->broken_promise.kind == PROBLEM_NONE) {
+        k->broken_promise = *p;
     }
-    k->sent.len = 0;
-    return 0;
+    k->promised_count -= at < k->promised_count;
+    k->uploads_bytes -= u->pack.len;
+    for (k->uploads_count--; at < k->uploads_count; at++)
+        k->uploads[at] = k->uploads[at + 1];
+    if (u->is_full && k->spare.bytes == NULL)
+        k->spare = (struct open_pack){.bytes = u->pack.bytes, .blobs = u->pack.blobs};
+    else
+        open_pack_deinit(&u->pack);
+    free(u);
+    return result;
 }
 
+static int check_promises(const struct packer *k, struct problem *p)
+{
+    if (k->broken_promise.kind == PROBLEM_NONE)
+        return 0;
+    *p = k->broken_promise;
+    return -1;
+}
+
+/* Retires the uploads that have ended, and waits for others until one of `len` bytes may begin. */
+static int make_space(struct packer *k, size_t len, struct problem *p)
+{
+    const uint32_t count_max = backup_target_calls_max(k->repo->storage.target);
+
+    for (uint32_t at = k->uploads_count; at-- > 0;) {
+        if (storage_has_ended(&k->repo->storage, &k->uploads[at]->call) && retire(k, at, p) < 0)
+            return -1;
+    }
+    while (k->uploads_count == count_max || k->uploads_bytes + len > UPLOADS_BYTES_MAX) {
+        if (retire(k, 0, p) < 0)
+            return -1;
+    }
+    return check_promises(k, p);
+}
+
+static bool is_full(const struct packer *k, const struct open_pack *pack)
+{
+    return pack->len >= k->repo->pack_size || pack->blobs_count == PACK_BLOBS_MAX;
+}
+
+static void *copy_of(const void *bytes, size_t len)
+{
+    return memcpy(mem_realloc(NULL, len), bytes, len);
+}
+
+/* A full pack takes its buffers along. Any other is copied, so that it holds only what it needs. */
 static int send_pack(struct packer *k, struct open_pack *pack, struct problem *p)
 {
-    if (await_upload(k, p) < 0)
-        return -1;
     if (pack->len == 0)
         return 0;
-    const struct open_pack spare = k->sent;
-    k->sent = *pack;
-    *pack = spare;
-    k->sent_until_s = k->lock_s != 0 ? time(NULL) + k->lock_s : 0;
-    k->call = (struct storage_call){.run = upload, .arg = k};
-    storage_start(&k->repo->storage, &k->call);
+    if (make_space(k, pack->len, p) < 0)
+        return -1;
+    struct pack_upload *u = mem_zalloc(sizeof(*u));
+    *u = (struct pack_upload){.call = {.run = upload, .arg = u},
+                              .repo = k->repo,
+                              .pack = *pack,
+                              .is_full = is_full(k, pack),
+                              .locked_until_s = k->lock_s != 0 ? time(NULL) + k->lock_s : 0};
+    if (u->is_full) {
+        *pack = k->spare;
+        k->spare = (struct open_pack){0};
+    } else {
+        u->pack.bytes = copy_of(pack->bytes, pack->len);
+        u->pack.blobs = copy_of(pack->blobs, pack->blobs_count * sizeof(*pack->blobs));
+        pack->len = 0;
+    }
+    k->uploads[k->uploads_count++] = u;
+    k->uploads_bytes += u->pack.len;
+    storage_start(&k->repo->storage, &u->call);
     return 0;
 }
 
@@ -133,26 +195,61 @@ int packer_add(struct packer *k, enum blob_kind kind, uint32_t object, struct sl
     check(row->object == object);
     row->size = pack->len;
     row->work += len;
-    const bool is_full = pack->len >= k->repo->pack_size || pack->blobs_count == PACK_BLOBS_MAX;
-    return is_full ? send_pack(k, pack, p) : 0;
+    return is_full(k, pack) ? send_pack(k, pack, p) : 0;
 }
 
-int packer_flush(struct packer *k, struct problem *p)
+static int send_open_packs(struct packer *k, struct problem *p)
 {
     for (size_t kind = 0; kind < BLOB_KINDS; kind++) {
         if (send_pack(k, &k->open[kind], p) < 0)
             return -1;
     }
-    return await_upload(k, p);
+    return check_promises(k, p);
+}
+
+int packer_flush(struct packer *k, struct problem *p)
+{
+    int result = send_open_packs(k, p);
+
+    while (result == 0 && k->uploads_count > 0)
+        result = retire(k, 0, p);
+    return result;
+}
+
+int packer_promise(struct packer *k, struct problem *p)
+{
+    if (send_open_packs(k, p) < 0)
+        return -1;
+    k->promised_count = k->uploads_count;
+    return 0;
+}
+
+bool packer_is_uploading(const struct packer *k, uint32_t object)
+{
+    for (uint32_t at = 0; at < k->uploads_count; at++) {
+        if (table_find(k->table, k->uploads[at]->pack.id)->object == object)
+            return true;
+    }
+    return false;
 }
 
 void packer_abandon(struct packer *k)
 {
     struct problem ignored;
 
-    await_upload(k, &ignored);
-    k->call = (struct storage_call){0};
-    k->sent.len = 0;
+    for (uint32_t at = k->promised_count; at < k->uploads_count; at++)
+        storage_withdraw(&k->repo->storage, &k->uploads[at]->call);
+    while (k->uploads_count > k->promised_count)
+        retire(k, k->promised_count, &ignored);
     for (size_t kind = 0; kind < BLOB_KINDS; kind++)
         k->open[kind].len = 0;
+}
+
+void packer_deinit(struct packer *k)
+{
+    k->promised_count = 0;
+    packer_abandon(k);
+    for (size_t kind = 0; kind < BLOB_KINDS; kind++)
+        open_pack_deinit(&k->open[kind]);
+    open_pack_deinit(&k->spare);
 }

@@ -1,6 +1,6 @@
 /*
  * Collects blobs (compressed, encrypted chunks and index pages) into *packs*, the repository's data
- * files, and uploads each pack while the next is filled. Chunks and index pages go into separate
+ * files, and uploads full packs, many at once, while the next is filled. Chunks and index pages go into separate
  * packs, so that reading an index downloads no data.
  */
 
@@ -24,6 +24,8 @@ struct open_pack {
     uint32_t blobs_count;
 };
 
+struct pack_upload;
+
 struct packer {
     struct backup_repo *repo;
     struct pack_table *table;
@@ -31,13 +33,13 @@ struct packer {
     int64_t lock_s; /* how long new packs are locked; 0: not at all */
     uint64_t packs_written;
     struct open_pack open[BLOB_KINDS];
+    struct open_pack spare; /* the buffers of a full pack that is stored */
 
-    /* The other thread's, during an upload. */
-    struct storage_call call;
-    struct open_pack sent;
-    struct repo_hash sent_hash;
-    int64_t sent_until_s;
-    struct codec codec;
+    struct pack_upload *uploads[BACKUP_CALLS_MAX]; /* in flight, oldest first */
+    uint32_t uploads_count;
+    uint32_t promised_count; /* the first ones, which a draft already refers to */
+    size_t uploads_bytes;
+    struct problem broken_promise; /* the failure of such an upload; or PROBLEM_NONE */
 };
 
 void packer_init(struct packer *k, struct backup_repo *r, struct pack_table *table, uint64_t run,
@@ -52,7 +54,16 @@ int packer_add(struct packer *k, enum blob_kind kind, uint32_t object, struct sl
 /* Everything that was added is stored. */
 int packer_flush(struct packer *k, struct problem *p);
 
-/* Forgets whatever is not stored yet, and any failure. */
+/*
+ * Starts to upload everything that was added, and *promises* it: the caller may refer to those blobs, as
+ * long as it flushes before it writes a head. If one of these uploads fails, so does every later flush.
+ */
+int packer_promise(struct packer *k, struct problem *p);
+
+/* Whether a pack of this object is still being uploaded, and so cannot be read yet. */
+bool packer_is_uploading(const struct packer *k, uint32_t object);
+
+/* Forgets whatever is neither stored nor promised, and its failures. */
 void packer_abandon(struct packer *k);
 
 #endif /* BACKUP_REPO_PACKER_H */

@@ -1,5 +1,6 @@
 #include "backup/repo/page.h"
 
+#include "backup/repo/read.h"
 #include "base/check.h"
 #include "base/pool.h"
 
@@ -128,48 +129,94 @@ static int judge_page(void *arg, const struct backup_range *range, struct proble
     return 0;
 }
 
-static bool window_is(const struct page_window *w, struct file_id pack, uint32_t offset)
+static uint32_t window_offset(const struct blob_place *place)
 {
-    return file_id_compare(w->pack, pack) == 0 && w->offset == offset;
+    return place->offset / WINDOW_STEP * WINDOW_STEP;
 }
 
-/* That window, or else the least recently used. */
-static struct page_window *window_choose(struct backup_repo *r, struct file_id pack,
-                                         uint32_t offset)
+static bool window_has(const struct page_window *w, const struct blob_place *place)
+{
+    return file_id_compare(w->pack, place->pack) == 0 && w->offset == window_offset(place);
+}
+
+/* The window that has this place, or else the least recently used. */
+static struct page_window *window_choose(struct backup_repo *r, const struct blob_place *place)
 {
     struct page_window *chosen = r->windows;
 
     for (struct page_window *w = r->windows; w < r->windows + WINDOWS; w++) {
-        if (window_is(w, pack, offset))
+        if (window_has(w, place))
             return w;
         if (w->used_at < chosen->used_at)
             chosen = w;
     }
-    if (chosen->bytes == NULL)
-        chosen->bytes = mem_realloc(NULL, WINDOW_SIZE);
     return chosen;
+}
+
+/* Ends a download that nobody is waiting for. Its failure only empties the window. */
+static void window_settle(struct backup_repo *r, struct page_window *w)
+{
+    struct problem ignored;
+
+    if (!w->read.call.is_pending)
+        return;
+    storage_withdraw(&r->storage, &w->read.call);
+    if (storage_wait(&r->storage, &w->read.call, &ignored) < 0)
+        w->pack = (struct file_id){0};
+}
+
+static void window_start(struct backup_repo *r, struct page_window *w,
+                         const struct blob_place *place, const void *reader)
+{
+    window_settle(r, w);
+    if (w->bytes == NULL)
+        w->bytes = mem_realloc(NULL, WINDOW_SIZE);
+    w->pack = place->pack;
+    w->offset = window_offset(place);
+    w->reader = reader;
+    storage_read_start(&r->storage, &w->read, w->pack, w->offset, WINDOW_SIZE, w->bytes);
+}
+
+void index_page_prefetch(struct backup_repo *r, const struct page_entry *entry, const void *reader)
+{
+    struct page_window *w = window_choose(r, &entry->place);
+
+    w->used_at = ++r->window_uses;
+    if (!window_has(w, &entry->place))
+        window_start(r, w, &entry->place, reader);
+}
+
+void index_page_settle(struct backup_repo *r, const void *reader)
+{
+    for (struct page_window *w = r->windows; w < r->windows + WINDOWS; w++) {
+        if (w->reader == reader)
+            window_settle(r, w);
+    }
+}
+
+void backup_index_prefetch(struct backup_repo *r, const struct backup_index *index)
+{
+    struct index_page root;
+
+    if (index_page_of_root(index, &root) && root.count > 0)
+        index_page_prefetch(r, &root.entries[0], r);
 }
 
 int index_page_load(struct backup_repo *r, const struct page_entry *entry, uint32_t level,
                     struct index_page *out, struct problem *p)
 {
-    const struct file_id pack = entry->place.pack;
-    const uint32_t offset = entry->place.offset / WINDOW_STEP * WINDOW_STEP;
-    struct page_window *w = window_choose(r, pack, offset);
+    struct page_window *w = window_choose(r, &entry->place);
     struct loading loading = {r, entry, level, out};
-    char name[BACKUP_FILE_SIZE];
-    struct backup_range range = {
-        .name = name, .offset = offset, .len = WINDOW_SIZE, .buf = w->bytes, .received = w->len};
+    const bool is_there = window_has(w, &entry->place), is_pending = w->read.call.is_pending;
 
-    storage_name_pack(pack, name);
-    w->used_at = ++r->pages_read;
-    if (window_is(w, pack, offset) && judge_page(&loading, &range, p) == 0)
+    w->used_at = ++r->window_uses;
+    r->pages_read++;
+    if (is_there && !is_pending && judge_page(&loading, &w->read.range, p) == 0)
+        return 0;
+    if (!is_there || !is_pending)
+        window_start(r, w, &entry->place, NULL);
+    if (storage_read_judged(&r->storage, &w->read, judge_page, &loading, p) == 0)
         return 0;
     w->pack = (struct file_id){0};
-    if (storage_get_judged(&r->storage, &range, judge_page, &loading, p) < 0)
-        return -1;
-    w->pack = pack;
-    w->offset = offset;
-    w->len = range.received;
-    return 0;
+    return -1;
 }

@@ -44,4 +44,9 @@ bool index_page_of_root(const struct backup_index *index, struct index_page *out
 int index_page_load(struct backup_repo *r, const struct page_entry *entry, uint32_t level,
                     struct index_page *out, struct problem *p);
 
+/* Starts to download a page that will probably be loaded soon. `reader` only identifies the caller. */
+void index_page_prefetch(struct backup_repo *r, const struct page_entry *entry, const void *reader);
+/* Ends that reader's downloads which are still pending. */
+void index_page_settle(struct backup_repo *r, const void *reader);
+
 #endif /* BACKUP_REPO_PAGE_H */

@@ -32,6 +32,13 @@ struct backup_sink {
 };
 
 /*
+ * Starts to download the top page of an index that will soon be read or written, so that many small
+ * objects do not each wait for theirs. The pages of BACKUP_PREFETCH_MAX indexes can wait for their turn.
+ */
+enum { BACKUP_PREFETCH_MAX = 16 };
+void backup_index_prefetch(struct backup_repo *r, const struct backup_index *index);
+
+/*
  * Delivers what turns `base` into `index`, from `key` to before `end`. Subtrees that they share are not
  * read. With a NULL base, that is every chunk. If the base was pruned, it fails with BACKUP_MISSING:
  * compare instead.

@@ -11,7 +11,7 @@
  * image, which has no files, it is `offset / BACKUP_CHUNK`. Chunks of zeros are not stored.
  *
  * Calls block, and return 0, or -1 with a problem (target/error.h). A repository and all that is
- * opened from it belong to one thread. The target is called on another, which the repository starts,
+ * opened from it belong to one thread. The target is called on others, which the repository starts,
  * so the caller can keep its event loop running: see `await`.
  */
 

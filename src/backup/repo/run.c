@@ -257,6 +257,8 @@ static int save(struct backup_run *run, uint32_t step, int64_t lock_until_s, str
     struct stored_files files;
 
     run->may_prune = false;
+    if (packer_flush(&run->packer, p) < 0) /* K1: the packs are stored before the head. */
+        return -1;
     run->step = step;
     h->rank = (struct rank){run->number, step};
     for (size_t i = 0; i < h->packs.count; i++) {

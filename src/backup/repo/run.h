@@ -66,6 +66,15 @@ void backup_run_forget(struct backup_run *run, uint64_t point);
  * writer is open: backup_writer_checkpoint() is for that. */
 int backup_run_checkpoint(struct backup_run *run, struct problem *p);
 
+/* Waits for the uploads that overlapping writers have left in flight (writer.h). */
+int backup_run_flush(struct backup_run *run, struct problem *p);
+
+/*
+ * Extends the locks that the new point needs, which the commit would do otherwise, and saves its progress
+ * in checkpoints. So call it before forgetting the points that only the new point replaces.
+ */
+int backup_run_extend_locks(struct backup_run *run, struct problem *p);
+
 struct backup_commit {
     int64_t time_ms;
     json_t *config;  /* borrowed, like the next; may be NULL */

@@ -1,119 +1,12 @@
 #include "backup/repo/storage.h"
 
-#include <errno.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
 
 enum { COLLECTED_MAX = 1 << 18 };
-
-/* ---- The other thread ---- */
-
-static void take_turn(sem_t *turn)
-{
-    while (sem_wait(turn) != 0)
-        check(errno == EINTR);
-}
-
-static void *storage_main(void *arg)
-{
-    struct storage *s = arg;
-
-    for (take_turn(&s->started); s->running != NULL; take_turn(&s->started)) {
-        struct storage_call *call = s->running;
-        call->result = call->run(s->target, call->arg, &call->problem);
-        check(eventfd_write(s->done, 1) == 0);
-        sem_post(&s->ended);
-    }
-    return NULL;
-}
-
-/* Signals are the caller's business, and the thread inherits this mask. Returns an errno. */
-static int start_thread(struct storage *s)
-{
-    sigset_t all, before;
-
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int error = pthread_create(&s->thread, NULL, storage_main, s);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return error;
-}
-
-int storage_init(struct storage *s, const struct backup_repo_config *config, struct problem *p)
-{
-    *s = (struct storage){.target = config->target, .await = config->await, .arg = config->arg};
-    sem_init(&s->started, 0, 0);
-    sem_init(&s->ended, 0, 0);
-    s->done = eventfd(0, EFD_CLOEXEC);
-    const int error = s->done < 0 ? errno : start_thread(s);
-    s->has_thread = error == 0;
-    return s->has_thread ? 0
-                         : problem_set(p, PROBLEM_FAILED, "no_thread", "cannot start a thread: %s",
-                                       strerror(error));
-}
-
-void storage_deinit(struct storage *s)
-{
-    check(s->running == NULL);
-    sem_post(&s->started);
-    if (s->has_thread)
-        pthread_join(s->thread, NULL);
-    if (s->done >= 0)
-        close(s->done);
-    sem_destroy(&s->started);
-    sem_destroy(&s->ended);
-}
-
-static void finish_running(struct storage *s)
-{
-    eventfd_t count;
-
-    if (s->running == NULL)
-        return;
-    if (s->await != NULL && s->await(s->arg, s->done, &s->interruption) < 0) {
-        s->is_interrupted = true;
-        backup_target_cancel(s->target, true);
-    }
-    take_turn(&s->ended);
-    check(eventfd_read(s->done, &count) == 0);
-    if (s->is_interrupted)
-        backup_target_cancel(s->target, false);
-    s->running = NULL;
-}
-
-void storage_start(struct storage *s, struct storage_call *call)
-{
-    finish_running(s);
-    if (s->is_interrupted)
-        return;
-    s->running = call;
-    sem_post(&s->started);
-}
-
-int storage_wait(struct storage *s, struct storage_call *call, struct problem *p)
-{
-    if (s->running == call)
-        finish_running(s);
-    if (!s->is_interrupted && call->result == 0)
-        return 0;
-    *p = s->is_interrupted ? s->interruption : call->problem;
-    return -1;
-}
-
-int storage_do(struct storage *s, int (*run)(struct backup_target *t, void *arg, struct problem *p),
-               void *arg, struct problem *p)
-{
-    struct storage_call call = {.run = run, .arg = arg};
-
-    storage_start(s, &call);
-    return storage_wait(s, &call, p);
-}
 
 /* ---- Single requests ---- */
 
@@ -144,6 +37,16 @@ static int run_get(struct backup_target *t, void *range, struct problem *p)
 int storage_get(struct storage *s, struct backup_range *range, struct problem *p)
 {
     return storage_do(s, run_get, range, p);
+}
+
+void storage_read_start(struct storage *s, struct storage_read *read, struct file_id pack,
+                        uint64_t offset, size_t len, void *buf)
+{
+    storage_name_pack(pack, read->name);
+    read->range =
+        (struct backup_range){.name = read->name, .offset = offset, .len = len, .buf = buf};
+    read->call = (struct storage_call){.run = run_get, .arg = &read->range};
+    storage_start(s, &read->call);
 }
 
 static int run_list(struct backup_target *t, void *listing, struct problem *p)
@@ -220,6 +123,14 @@ int storage_recover(struct storage *s, struct backup_range *range, storage_judge
     range->version = NULL;
     storage_forget(&files);
     return result;
+}
+
+int storage_read_judged(struct storage *s, struct storage_read *read, storage_judge *judge,
+                        void *arg, struct problem *p)
+{
+    if (storage_wait(s, &read->call, p) == 0 && judge(arg, &read->range, p) == 0)
+        return 0;
+    return storage_recover(s, &read->range, judge, arg, p);
 }
 
 int storage_get_judged(struct storage *s, struct backup_range *range, storage_judge *judge,

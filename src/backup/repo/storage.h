@@ -2,15 +2,15 @@
  * The names of a repository's files, and the calls that read, write and list them on the backup
  * target (a directory or an S3 bucket).
  *
- * Calls run on another thread, one at a time, while the caller compresses the next pack, delivers
- * the last batch of chunks, or waits in its `await` callback (repo.h).
+ * Calls run on other threads (calls.c), up to BACKUP_CALLS_MAX at once, while the caller compresses
+ * the next pack, delivers chunks, or waits in its `await` callback (repo.h). They take effect in any
+ * order, so a call that depends on another is started only after that one was waited for.
  */
 
 #ifndef BACKUP_REPO_STORAGE_H
 #define BACKUP_REPO_STORAGE_H
 
 #include <pthread.h>
-#include <semaphore.h>
 
 #include "backup/repo/codec.h"
 
@@ -42,9 +42,12 @@ enum name_kind storage_parse_pack(const char *name, struct file_id *out);
 /* ---- Calls ---- */
 
 struct storage_call {
-    int (*run)(struct backup_target *t, void *arg, struct problem *p); /* on the other thread */
+    int (*run)(struct backup_target *t, void *arg, struct problem *p); /* on another thread */
     void *arg;
+    bool is_pending; /* it was started, and not waited for yet */
     /* Private. */
+    bool is_queued, has_ended;
+    struct storage_call *previous, *next;
     int result;
     struct problem problem;
 };
@@ -54,31 +57,53 @@ struct storage {
     int (*await)(void *arg, int fd, struct problem *p);
     void *arg;
 
-    struct storage_call *running; /* or NULL */
-    pthread_t thread;
-    bool has_thread;
-    sem_t started, ended;
-    int done; /* an eventfd that says the same as `ended`, for `await` */
-    bool is_interrupted;
+    /* Private, and guarded by the mutex. */
+    pthread_mutex_t mutex;
+    pthread_cond_t queued, ended;
+    struct storage_call *first, *last; /* the queue */
+    pthread_t threads[BACKUP_CALLS_MAX];
+    uint32_t threads_count, threads_max, running;
+    const struct storage_call *awaited; /* its end makes `done` readable; or NULL */
+    int done;                           /* an eventfd, for `await` */
+    bool is_stopped;
     struct problem interruption;
 };
 
 int storage_init(struct storage *s, const struct backup_repo_config *config, struct problem *p);
-void storage_deinit(struct storage *s);
+void storage_deinit(struct storage *s); /* cancels the calls that are still pending */
 
-/* Waits for the call before, whose result stays in its own struct. */
+/*
+ * Queues the call, and never waits: the caller limits how many it starts. When a call finds the target
+ * unreachable, those that are still queued fail with it.
+ */
 void storage_start(struct storage *s, struct storage_call *call);
 /* When it returns, the call has ended. One that is all zeros has succeeded. */
 int storage_wait(struct storage *s, struct storage_call *call, struct problem *p);
-/* Both at once. */
+/* The same without `await`, for a call that has started other calls. */
+int storage_join(struct storage *s, struct storage_call *call, struct problem *p);
+/* Waiting for it would take no time. */
+bool storage_has_ended(struct storage *s, const struct storage_call *call);
+/* If the call has not begun, it fails instead. It must still be waited for. */
+void storage_withdraw(struct storage *s, struct storage_call *call);
+/* Starts a call, and waits for it. */
 int storage_do(struct storage *s, int (*run)(struct backup_target *t, void *arg, struct problem *p),
                void *arg, struct problem *p);
 
 int storage_put(struct storage *s, const char *name, struct slice data, int64_t lock_until_s,
                 struct problem *p);
 int storage_get(struct storage *s, struct backup_range *range, struct problem *p);
-/* The listing's callback runs on the other thread. */
+/* The listing's callback runs on another thread, while the caller waits. */
 int storage_list(struct storage *s, struct backup_listing *listing, struct problem *p);
+
+/* A download from a pack, which goes on while the caller does something else. */
+struct storage_read {
+    struct storage_call call;
+    struct backup_range range;
+    char name[BACKUP_FILE_SIZE];
+};
+
+void storage_read_start(struct storage *s, struct storage_read *read, struct file_id pack,
+                        uint64_t offset, size_t len, void *buf);
 
 /* ---- Listings in memory, and reading past a bad version ---- */
 
@@ -107,6 +132,10 @@ typedef int storage_judge(void *arg, const struct backup_range *range, struct pr
  */
 int storage_recover(struct storage *s, struct backup_range *range, storage_judge *judge, void *arg,
                     struct problem *p);
+
+/* Waits for a read that was started, judges it, and calls storage_recover() if need be. */
+int storage_read_judged(struct storage *s, struct storage_read *read, storage_judge *judge,
+                        void *arg, struct problem *p);
 
 /* A read, its judgement, and storage_recover() if need be. */
 int storage_get_judged(struct storage *s, struct backup_range *range, storage_judge *judge,

@@ -17,6 +17,7 @@
 
 #include "backup/repo/builder.h"
 #include "backup/repo/cursor.h"
+#include "backup/repo/read.h"
 #include "backup/repo/run_internal.h"
 #include "base/check.h"
 #include "base/pool.h"
@@ -353,12 +354,36 @@ static int check_config(const struct backup_run *run, const struct backup_writer
     return 0;
 }
 
+/* An earlier writer of the same object may still be uploading the pages that this one reads. */
+static int await_base(struct backup_run *run, const char *name, struct problem *p)
+{
+    const struct backup_object *base = base_of(run, name);
+
+    return base != NULL && packer_is_uploading(&run->packer, base->number)
+               ? packer_flush(&run->packer, p)
+               : 0;
+}
+
+void backup_writer_prefetch(struct backup_run *run, const char *name)
+{
+    const struct backup_object *base = base_of(run, name);
+
+    if (base != NULL && !packer_is_uploading(&run->packer, base->number))
+        backup_index_prefetch(run->repo, &base->index);
+}
+
+int backup_run_flush(struct backup_run *run, struct problem *p)
+{
+    check(!run->has_writer);
+    return packer_flush(&run->packer, p);
+}
+
 int backup_writer_open(struct backup_run *run, const struct backup_writer_config *config,
                        struct backup_writer **out, struct problem *p)
 {
     *out = NULL;
     run_change(run);
-    if (check_config(run, config, p) < 0)
+    if (check_config(run, config, p) < 0 || await_base(run, config->name, p) < 0)
         return -1;
     struct backup_writer *w = mem_zalloc(sizeof(*w));
     const json_t *info = config->description.info;
@@ -427,14 +452,14 @@ void backup_writer_describe(struct backup_writer *w, const json_t *info)
     w->draft.description.info = json_deep_copy(info);
 }
 
-/* Keeps the rest of the old index, and stores the new one. */
+/* Keeps the rest of the old index, and completes the new one. */
 static int complete_index(struct backup_writer *w, struct problem *p)
 {
     if (pass(w, BACKUP_KEY_END, PASS_KEEP, p) < 0 ||
         index_builder_finish(&w->builder, &w->draft.index, p) < 0)
         return -1;
     cursor_deinit(&w->cursor);
-    return packer_flush(&w->run->packer, p);
+    return 0;
 }
 
 static void leave_draft(struct backup_writer *w, uint64_t next_key)
@@ -448,7 +473,8 @@ static void leave_draft(struct backup_writer *w, uint64_t next_key)
 int backup_writer_checkpoint(struct backup_writer *w, uint64_t next_key, struct problem *p)
 {
     check(next_key < BACKUP_KEY_END);
-    if (skip_to(w, next_key, p) < 0 || complete_index(w, p) < 0)
+    if (skip_to(w, next_key, p) < 0 || complete_index(w, p) < 0 ||
+        packer_flush(&w->run->packer, p) < 0)
         return -1;
     leave_draft(w, next_key);
     const int result = run_checkpoint(w->run, p);
@@ -458,8 +484,14 @@ int backup_writer_checkpoint(struct backup_writer *w, uint64_t next_key, struct 
 
 int backup_writer_finish(struct backup_writer *w, struct problem *p)
 {
-    if (skip_to(w, BACKUP_KEY_END, p) < 0 || complete_index(w, p) < 0 ||
-        (is_full_pass(w) && uses_damaged_pack(w) && recount(w, p) < 0))
+    struct packer *packer = &w->run->packer;
+
+    if (skip_to(w, BACKUP_KEY_END, p) < 0 || complete_index(w, p) < 0)
+        return -1;
+    const bool recounts = is_full_pass(w) && uses_damaged_pack(w); /* from the stored pages */
+    if ((w->config.overlaps && !recounts ? packer_promise(packer, p) : packer_flush(packer, p)) <
+            0 ||
+        (recounts && recount(w, p) < 0))
         return -1;
     leave_draft(w, BACKUP_KEY_END);
     return 0;

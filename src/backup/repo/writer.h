@@ -27,6 +27,12 @@ struct backup_writer_config {
         full_from; /* from this key on, chunks that are not given are zeros; below, they stay */
 
     /*
+     * backup_writer_finish() does not wait for the last uploads, so they overlap with the next writers.
+     * If one of them fails, a later call reports it, and the run can write no further head.
+     */
+    bool overlaps;
+
+    /*
      * Reads a chunk of the source into `data`, which holds BACKUP_CHUNK zeros. It is called from within
      * the writer's functions, for unchanged chunks that have to leave a half-dead pack. NULL: only the
      * chunks that are given are moved.
@@ -38,6 +44,9 @@ struct backup_writer_config {
 /* The object or its draft uses a damaged pack. Only a full pass from key 0 repairs that; it may be
  * resumed. */
 bool backup_run_needs_full_pass(const struct backup_run *run, const char *name);
+
+/* A writer of this object will be opened soon: see backup_index_prefetch() in read.h. */
+void backup_writer_prefetch(struct backup_run *run, const char *name);
 
 struct backup_writer;
 

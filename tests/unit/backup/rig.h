@@ -3,7 +3,7 @@
  * each of a few hundred keys, in several files. Each point carries its model, so any point that is found
  * can be checked.
  *
- * Failures are check()s, because some of this runs on the repository's other thread.
+ * Failures are check()s, because some of this runs on the repository's other threads.
  */
 
 #ifndef TESTS_BACKUP_RIG_H
@@ -207,6 +207,7 @@ struct plan {
     const char *name;        /* NULL: "a" */
     size_t keeps;            /* points, the new one included; 0: all */
     bool is_full;            /* else only if it must be */
+    bool overlaps;           /* its last uploads with what follows */
     size_t checkpoint_every; /* slots */
     struct backup_run_stats stats;
 };
@@ -258,6 +259,7 @@ static inline int write_object(struct backup_run *run, struct plan *plan, struct
                                                 .description.info = model_to_json(plan->model),
                                                 .on_draft = is_full || resumes,
                                                 .full_from = is_full ? first : BACKUP_KEY_END,
+                                                .overlaps = plan->overlaps,
                                                 .fetch = model_fetch,
                                                 .arg = plan};
     struct backup_writer *w;

@@ -60,7 +60,8 @@ static int run_with_fault(struct fault *f,
                           struct problem *p)
 {
     const struct model model = model_for(2);
-    struct plan plan = {.number = 2, .model = &model, .keeps = 1, .checkpoint_every = 150};
+    struct plan plan = {
+        .number = 2, .model = &model, .keeps = 1, .overlaps = true, .checkpoint_every = 150};
     struct rig rig;
 
     rig_open(&rig, f->memory);
@@ -231,8 +232,9 @@ static void an_empty_listing_deletes_nothing(void **state)
 
 static int fill_hook(struct memory_target *t, uint64_t moment, struct problem *p)
 {
-    const struct fault *f = t->arg;
+    struct fault *f = t->arg;
 
+    f->has_come |= moment == f->at;
     return moment == f->at ? backup_fail(p, BACKUP_FULL, "full") : 0;
 }
 
@@ -243,7 +245,7 @@ static void a_run_goes_on_after_one_object_has_failed(void **state)
     struct problem problem;
 
     (void)state;
-    for (uint64_t at = 0, has_failed = true; has_failed; at++) {
+    for (uint64_t at = 0, has_come = true; has_come; at++) {
         struct memory memory = memory_copy(&start);
         struct plan plan = {.number = 2, .model = &model, .keeps = 1, .checkpoint_every = 150};
         struct backup_run *run;
@@ -253,8 +255,9 @@ static void a_run_goes_on_after_one_object_has_failed(void **state)
         struct fault f = {.at = at};
         rig.target.hook = fill_hook;
         rig.target.arg = &f;
-        has_failed = write_object(run, &plan, &problem) < 0;
-        assert_true(!has_failed || backup_error_is(&problem, BACKUP_FULL));
+        if (write_object(run, &plan, &problem) < 0)
+            assert_true(backup_error_is(&problem, BACKUP_FULL));
+        has_come = f.has_come;
         rig.target.hook = NULL;
         plan = (struct plan){.number = 2, .model = &model, .keeps = 1, .name = at % 2 ? "a" : "b"};
         must(write_object(run, &plan, &p));
