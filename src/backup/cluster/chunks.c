@@ -5,6 +5,8 @@
 
 #include "backup/cluster/worker.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/pool.h"
@@ -28,8 +30,9 @@ static int on_piece(void *arg, struct image_piece *piece, struct problem *p)
     const uint64_t end = base + (op->offset + op->len + BACKUP_CHUNK - 1) / BACKUP_CHUNK;
     const uint64_t from = first > r->next_key ? first : r->next_key;
 
-    if (r->size == 0 && end - base > INDEX_MASK)
-        return backup_fail(p, BACKUP_LIMIT, "a file has data beyond 16 TiB");
+    if (r->size == 0 && end - base > INDEX_MASK + UINT64_C(1))
+        return backup_fail(p, BACKUP_LIMIT, "file number %" PRIu64 " has data beyond 16 TiB",
+                           op->file);
     r->w->step_part = r->size != 0 ? (double)op->offset / (double)r->size : 0;
     if (from >= end)
         return 0;
@@ -38,15 +41,52 @@ static int on_piece(void *arg, struct image_piece *piece, struct problem *p)
         return s->since != 0 && s->zero != NULL ? s->zero(s->arg, from, end, p) : 0;
     for (uint64_t key = from; key < end; key++) {
         const size_t at = (size_t)(key - first) * BACKUP_CHUNK, left = op->len - at;
-        if (s->put(s->arg, key, piece->buf + at, left < BACKUP_CHUNK ? left : BACKUP_CHUNK, p) < 0)
+        uint8_t *data = piece->buf + at;
+        if (op->result == -ENODATA && chunks_fetch(r->w, key, memset(data, 0, BACKUP_CHUNK), p) < 0)
+            return -1;
+        if (s->put(s->arg, key, data, left < BACKUP_CHUNK ? left : BACKUP_CHUNK, p) < 0)
             return -1;
     }
     return worker_tick(r->w, p);
 }
 
+/* Returns 0; 1 if no disk can read one of the blocks; or -1. Both of the latter set the problem. */
+static int read_bytes(struct worker *w, struct client_op op, uint8_t *data, struct problem *p)
+{
+    op.buf = mem_alloc_aligned(BACKUP_CHUNK, IMAGE_BLOCK);
+    const int result = image_io_do(&w->io, &op, p);
+
+    if (result == 0)
+        memcpy(data, op.buf, op.len);
+    free(op.buf);
+    return op.result == -ENODATA ? 1 : result;
+}
+
+/* Reads a chunk block by block, to find which of them are lost. */
+static int read_around_losses(const struct reading *r, const struct client_op *chunk, uint64_t key,
+                              uint8_t *data, struct problem *p)
+{
+    struct client_op block = *chunk;
+    uint32_t lost = 0;
+
+    for (uint64_t at = 0; at < chunk->len; at += IMAGE_BLOCK) {
+        block.offset = chunk->offset + at;
+        block.len = chunk->len - at < IMAGE_BLOCK ? chunk->len - at : IMAGE_BLOCK;
+        const int result = read_bytes(r->w, block, data + at, p);
+        if (result < 0)
+            return -1;
+        lost |= (uint32_t)result << (at / IMAGE_BLOCK);
+    }
+    if (lost != 0 && r->source->lost(r->source->arg, key, lost, data, p) < 0)
+        return -1;
+    memset(data + chunk->len, 0, BACKUP_CHUNK - chunk->len); /* beyond the end of an image */
+    return 0;
+}
+
 int chunks_fetch(struct worker *w, uint64_t key, uint8_t *data, struct problem *p)
 {
-    const uint64_t size = client_handle_size(w->from.handle);
+    const struct reading *r = w->from.arg;
+    const uint64_t size = r->size;
     struct client_op op = {.kind = CLIENT_READ,
                            .handle = w->from.handle,
                            .file = size != 0 ? 0 : key >> BACKUP_FILE_SHIFT,
@@ -57,12 +97,10 @@ int chunks_fetch(struct worker *w, uint64_t key, uint8_t *data, struct problem *
         return 0;
     if (size != 0 && size - op.offset < op.len)
         op.len = size - op.offset;
-    op.buf = mem_alloc_aligned(BACKUP_CHUNK, IMAGE_BLOCK);
-    const int result = image_io_do(&w->io, &op, p);
-    if (result == 0)
-        memcpy(data, op.buf, op.len);
-    free(op.buf);
-    return result;
+    const int result = read_bytes(w, op, data, p);
+    if (result <= 0)
+        return result;
+    return r->source->lost != NULL ? read_around_losses(r, &op, key, data, p) : -1;
 }
 
 /* No diff shows what a shrink has cut off. */
@@ -112,6 +150,7 @@ int chunks_read_then(struct worker *w, const struct chunk_source *source,
     w->from.file = w->from.grain_file = w->from.grain_end = 0;
     w->from.grain = BACKUP_CHUNK;
     w->from.retire = on_piece;
+    w->from.retires_lost = source->lost != NULL;
     w->from.arg = &r;
     const int result = read_all(&r, p) < 0 || (last != NULL && last(source->arg, p) < 0) ? -1 : 0;
     w->pages.handle = w->from.handle;

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/cluster/holes.h"
 #include "backup/cluster/roster.h"
 #include "backup/cluster/selection.h"
 #include "backup/cluster/upload.h"
@@ -39,6 +40,8 @@ struct making {
     struct selection selection;
     uint32_t failed, succeeded; /* groups */
     struct problem first_failure;
+    bool has_waited; /* in vain, for a pool that is down */
+    struct holes_total holes;
 };
 
 int run_begin(struct worker *w, uint64_t lock_s, struct backup_run **out, struct problem *p)
@@ -189,6 +192,18 @@ static int back_up_group(struct making *k, const struct selected *group, uint32_
     return result;
 }
 
+/* A pool that is down may be failing over, so a run waits for such pools, but only once. */
+static int try_group(struct making *k, const struct selected *group, uint32_t size,
+                     struct problem *p)
+{
+    if (k->has_waited && !selection_is_served(worker_map(k->w), group, size))
+        return problem_set(p, PROBLEM_FAILED, "pool_blocked",
+                           "placement groups of its pool are blocked");
+    const int result = back_up_group(k, group, size, p);
+    k->has_waited |= result < 0 && !selection_is_served(worker_map(k->w), group, size);
+    return result;
+}
+
 /* The target's own troubles would only recur with each group. */
 static bool ends_run(const struct making *k, const struct problem *p)
 {
@@ -207,12 +222,16 @@ static int back_up_groups(struct making *k, struct problem *p)
     for (uint32_t place = 0, size; place < k->selection.count; place += size) {
         const struct selected *group = &k->selection.items[place];
         size = selection_group_size(&k->selection, place);
+        if (selection_defer(worker_map(w), &k->selection, place, size)) {
+            size = 0;
+            continue;
+        }
         w->steps_done = place;
         w->step_part = 0;
         for (; prefetched < k->selection.count && prefetched < place + BACKUP_PREFETCH_MAX;
              prefetched++)
             backup_writer_prefetch(k->run, k->selection.items[prefetched].name);
-        if (back_up_group(k, group, size, p) == 0)
+        if (try_group(k, group, size, p) == 0)
             k->succeeded++;
         else if (ends_run(k, p))
             return -1;
@@ -346,6 +365,7 @@ static int commit(struct making *k, int64_t time_ms, struct problem *p)
     if (describe_cluster(k->w, &commit.config, p) < 0)
         return -1;
     roster_finish(&k->roster, commit.config);
+    k->holes = holes_of_point(backup_run_point(k->run));
     if (backup_run_extend_locks(k->run, p) < 0) {
         json_decref(commit.config);
         return -1;
@@ -353,7 +373,7 @@ static int commit(struct making *k, int64_t time_ms, struct problem *p)
     forget_expired(k, time_ms);
     commit.summary =
         json_pack("{s:I, s:b}", "objects", (json_int_t)backup_run_point(k->run)->objects_count,
-                  "partial", k->failed > 0);
+                  "partial", k->failed > 0 || k->holes.bytes > 0);
     const int result = backup_run_commit(k->run, &commit, p);
     json_decref(commit.config);
     json_decref(commit.summary);
@@ -370,8 +390,9 @@ static int conclude(struct making *k, struct problem *p)
     size_to_str(stats.bytes_stored, size, sizeof(size));
     snprintf(w->result, sizeof(w->result), "Made restore point %u, with %s of new data.", k->number,
              size);
+    holes_remark(w, &k->holes);
     if (k->failed == 0)
-        return 0;
+        return k->holes.bytes > 0 ? holes_fail(w, k->number, p) : 0;
     w->retries = false; /* each attempt would make another point, and expire a better one */
     problem_set(p, PROBLEM_PARTIAL, "backup_partial",
                 "restore point %u lacks the current data of %u group%s", k->number, k->failed,

@@ -113,6 +113,50 @@ bool selected_exists(const struct map *m, const char *subject)
                : map_image_by_name(m, subject) != NULL;
 }
 
+static bool image_is_served(const struct map *m, const struct map_image *i)
+{
+    if (i == NULL || map_pool_is_served(m, i->pool))
+        return true;
+    const struct map_pool *pool = map_pool(m, i->pool);
+    if (i->volume != 0 || i->size / pool->object_size >= map_pool_period(pool))
+        return false;
+    for (uint64_t object = 0; object * pool->object_size < i->size; object++) {
+        const struct map_pg *pg = map_pg(m, map_pg_of(pool, i, object));
+        if (pg == NULL || !map_pg_is_served(m, pg))
+            return false;
+    }
+    return true;
+}
+
+bool selection_is_served(const struct map *m, const struct selected *group, uint32_t size)
+{
+    for (const struct selected *s = group; s < group + size; s++) {
+        if (!image_is_served(m, map_image(m, s->image)))
+            return false;
+        for (const struct map_volume *v = s->is_catalog ? map_volume_of_buckets(m) : NULL;
+             v != NULL; v = map_next_volume_of_buckets(m, v->id)) {
+            if (!image_is_served(m, map_image(m, v->image)))
+                return false;
+        }
+    }
+    return true;
+}
+
+bool selection_defer(const struct map *m, struct selection *s, uint32_t place, uint32_t size)
+{
+    struct selected *group = &s->items[place];
+
+    if (group->is_deferred || selection_is_served(m, group, size))
+        return false;
+    struct selected *moved = mem_zalloc(size * sizeof(*moved));
+    memcpy(moved, group, size * sizeof(*moved));
+    moved->is_deferred = true;
+    memmove(group, group + size, (s->count - place - size) * sizeof(*group));
+    memcpy(&s->items[s->count - size], moved, size * sizeof(*moved));
+    free(moved);
+    return true;
+}
+
 uint32_t selection_group_size(const struct selection *s, uint32_t place)
 {
     const char *group = s->items[place].group;

@@ -15,7 +15,8 @@ struct selected {
     char ref[REF_MAX];
     char group[META_NAME_MAX]; /* empty: it is alone */
     uint64_t image;
-    bool is_catalog; /* of the buckets: it stands for its shards, too */
+    bool is_catalog;  /* of the buckets: it stands for its shards, too */
+    bool is_deferred; /* by selection_defer() */
 };
 
 struct selection {
@@ -32,6 +33,12 @@ json_t *selection_index(const struct map *m, const json_t *spec);
 
 /* Takes a name or a ref. A pool conversion gives an image another id, but the same ref. */
 bool selected_exists(const struct map *m, const char *subject);
+
+/* Are the PGs that hold this group's members all served? If not, its snapshot would wait. */
+bool selection_is_served(const struct map *m, const struct selected *group, uint32_t size);
+
+/* Moves a group that is not served to the end, once. Returns whether it did. */
+bool selection_defer(const struct map *m, struct selection *s, uint32_t place, uint32_t size);
 
 /* How many, from this place on, are one group. */
 uint32_t selection_group_size(const struct selection *s, uint32_t place);

@@ -1,7 +1,12 @@
 #include "backup/cluster/upload.h"
 
+#include <stdlib.h>
+
+#include "backup/cluster/holes.h"
 #include "backup/repo/writer.h"
+#include "base/pool.h"
 #include "base/text.h"
+#include "meta/level.h"
 
 /*
  * Each checkpoint leaves a pack of index pages, which costs the next run a request. So the interval
@@ -14,6 +19,8 @@ struct pass {
     struct worker *w;
     struct backup_writer *writer;
     uint64_t saved_ns, interval_ms; /* of checkpoints */
+    struct holes holes;
+    uint64_t reread_key; /* of the next chunk that had a hole in the base; or BACKUP_KEY_END */
 };
 
 /* A number alone might recur in a cluster that was recovered from an old state. */
@@ -38,11 +45,41 @@ uint32_t run_snapshot_of(const struct worker *w, const json_t *info, const char 
                : 0;
 }
 
+static int on_lost(void *arg, uint64_t key, uint32_t blocks, uint8_t *data, struct problem *p)
+{
+    struct pass *x = arg;
+
+    if (holes_add(&x->holes, key, blocks, data, p) < 0)
+        return -1;
+    backup_writer_describe(x->writer, x->holes.info);
+    return 0;
+}
+
+/* Reads the base's holes below `key` again. The diff itself gives the chunks from there to `end`. */
+static int reread_holes(struct pass *x, uint64_t key, uint64_t end, struct problem *p)
+{
+    while (x->reread_key < key) {
+        uint8_t *data = mem_zalloc(BACKUP_CHUNK);
+        const bool has_failed =
+            chunks_fetch(x->w, x->reread_key, data, p) < 0 ||
+            backup_writer_put(x->writer, x->reread_key, data, BACKUP_CHUNK, p) < 0;
+        free(data);
+        if (has_failed)
+            return -1;
+        x->reread_key = holes_next_reread(&x->holes, x->reread_key + 1);
+    }
+    if (x->reread_key < end)
+        x->reread_key = holes_next_reread(&x->holes, end);
+    return 0;
+}
+
 static int on_chunk(void *arg, uint64_t key, const void *data, size_t len, struct problem *p)
 {
     struct pass *x = arg;
     const uint64_t now_ns = loop_now(x->w->io.loop);
 
+    if (reread_holes(x, key, key + 1, p) < 0)
+        return -1;
     if (now_ns - x->saved_ns >= x->interval_ms * NS_PER_MS && image_io_note_is_due(&x->w->io)) {
         const uint64_t longer_ms = x->interval_ms * CHECKPOINT_GROWTH;
         x->saved_ns = now_ns;
@@ -55,7 +92,9 @@ static int on_chunk(void *arg, uint64_t key, const void *data, size_t len, struc
 
 static int on_zeros(void *arg, uint64_t key, uint64_t end, struct problem *p)
 {
-    return backup_writer_zero(((struct pass *)arg)->writer, key, end, p);
+    struct pass *x = arg;
+
+    return reread_holes(x, key, end, p) < 0 ? -1 : backup_writer_zero(x->writer, key, end, p);
 }
 
 static int on_fetch(void *arg, uint64_t key, uint8_t *data, struct problem *p)
@@ -65,7 +104,13 @@ static int on_fetch(void *arg, uint64_t key, uint8_t *data, struct problem *p)
 
 static int on_end(void *arg, struct problem *p)
 {
-    return backup_writer_finish(((struct pass *)arg)->writer, p);
+    struct pass *x = arg;
+
+    if (reread_holes(x, BACKUP_KEY_END, BACKUP_KEY_END, p) < 0)
+        return -1;
+    holes_end_reread(&x->holes);
+    backup_writer_describe(x->writer, x->holes.info);
+    return backup_writer_finish(x->writer, p);
 }
 
 /* The description names the snapshot to read, and the one since which. */
@@ -73,13 +118,14 @@ static int pass(struct worker *w, struct backup_run *run, struct backup_writer_c
                 uint64_t from_key, struct problem *p)
 {
     struct pass x = {.w = w, .saved_ns = loop_now(w->io.loop), .interval_ms = CHECKPOINT_MS_FIRST};
-    struct chunk_source source = {.snapshot =
-                                      run_snapshot_of(w, config.description.info, "snapshot"),
-                                  .since = run_snapshot_of(w, config.description.info, "since"),
-                                  .from_key = from_key,
-                                  .put = on_chunk,
-                                  .zero = on_zeros,
-                                  .arg = &x};
+    struct chunk_source source = {
+        .snapshot = run_snapshot_of(w, config.description.info, "snapshot"),
+        .since = run_snapshot_of(w, config.description.info, "since"),
+        .from_key = from_key,
+        .put = on_chunk,
+        .zero = on_zeros,
+        .lost = worker_map(w)->level >= META_LEVEL_UNREADABLE ? on_lost : NULL,
+        .arg = &x};
 
     if (source.snapshot == 0)
         return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");
@@ -91,7 +137,11 @@ static int pass(struct worker *w, struct backup_run *run, struct backup_writer_c
     config.arg = &x;
     if (backup_writer_open(run, &config, &x.writer, p) < 0)
         return -1;
+    holes_open(&x.holes, w, source.image, config.description.info,
+               backup_point_find(backup_run_point(run), config.name));
+    x.reread_key = source.since != 0 ? holes_next_reread(&x.holes, from_key) : BACKUP_KEY_END;
     const int result = chunks_read_then(w, &source, on_end, p);
+    holes_close(&x.holes);
     backup_writer_close(x.writer);
     return result;
 }
@@ -126,12 +176,12 @@ static int upload(struct worker *w, struct backup_run *run, struct backup_writer
     if (resume(w, run, config.name, image, p) < 0)
         return -1;
     const struct backup_object *draft = backup_point_find(backup_run_drafts(run), config.name);
-    uint32_t since =
-        draft != NULL && draft->next_key == BACKUP_KEY_END ? base_of(w, draft, image) : 0;
-    config.on_draft = since != 0;
-    if (since == 0)
-        since = base_of(w, backup_point_find(backup_run_point(run), config.name), image);
-    if (backup_run_needs_full_pass(run, config.name))
+    config.on_draft = base_of(w, draft, image) != 0 && draft->next_key == BACKUP_KEY_END;
+    const struct backup_object *base =
+        config.on_draft ? draft : backup_point_find(backup_run_point(run), config.name);
+    uint32_t since = base_of(w, base, image);
+    if (since != 0 && (backup_run_needs_full_pass(run, config.name) ||
+                       !holes_inherit(config.description.info, base->description.info)))
         since = 0;
     json_object_set_new(config.description.info, "since", name_snapshot(worker_map(w), since));
     return pass(w, run, config, 0, p);

@@ -420,7 +420,8 @@ static json_t *json_contents(const struct backup_point *point)
         const uint64_t data_bytes = backup_index_chunks(&o->index) * BACKUP_CHUNK;
         json_array_append_new(
             list,
-            json_pack("{s:o, s:s, s:s, s:o, s:I, s:o}", "name", problem_text(o->name), "kind",
+            json_pack("{s:o, s:O?, s:s, s:s, s:o, s:I, s:o}", "name", problem_text(o->name),
+                      "unreadable", json_object_get(info, "unreadable"), "kind",
                       api_text_of(info, "kind"), "pool", api_text_of(info, "pool"), "size_bytes",
                       o->description.is_image ? json_integer((json_int_t)o->description.size)
                                               : json_null(),

@@ -7,6 +7,7 @@
 
 #include <gnutls/gnutls.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "admin/body.h"
@@ -282,6 +283,31 @@ int cli_backup_target_show(struct cli *c, struct problem *p)
 
 /* ---- Restore points ---- */
 
+static void print_unreadable(const json_t *object)
+{
+    const json_t *unreadable = json_object_get(object, "unreadable"), *range;
+    long unlisted = cli_number_of(unreadable, NULL, "bytes");
+    size_t i;
+
+    json_array_foreach(json_object_get(unreadable, "ranges"), i, range)
+    {
+        /* As JSON, since a path may have control characters. */
+        char *path =
+            json_dumps(json_object_get(range, "path"), JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+        printf("unreadable: %s", cli_text_of(object, "name"));
+        if (path != NULL && body_text(range, "path") != NULL)
+            printf(", %s", path);
+        else if (body_number(range, "file", 0) != 0)
+            printf(", file number %ld", cli_number_of(range, NULL, "file"));
+        printf(", %ld bytes at byte %ld\n", cli_number_of(range, NULL, "length"),
+               cli_number_of(range, NULL, "offset"));
+        unlisted -= cli_number_of(range, NULL, "length");
+        free(path);
+    }
+    if (json_is_object(unreadable) && unlisted > 0)
+        printf("unreadable: %s, %ld bytes more\n", cli_text_of(object, "name"), unlisted);
+}
+
 static int list_contents(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
@@ -294,8 +320,11 @@ static int list_contents(struct cli *c, struct problem *p)
     if (cli_parse_count(cli_value(c, "--point"), "--point", 1, UINT32_MAX, &point, p) < 0 ||
         backup_point_contents(&c->target, c->args[0], point, &rows, p) < 0)
         return -1;
-    if (!cli_print_json(c, rows))
+    if (!cli_print_json(c, rows)) {
         cli_print_table(rows, columns, COUNT_OF(columns));
+        for (size_t i = 0; i < json_array_size(rows); i++)
+            print_unreadable(json_array_get(rows, i));
+    }
     json_decref(rows);
     return 0;
 }
