@@ -10,6 +10,7 @@
 
 #include "admin/api/user.h"
 #include "admin/json.h"
+#include "backup/cluster/origins.h"
 #include "client/access.h"
 #include "host/api.h"
 #include "meta/convert.h"
@@ -242,9 +243,10 @@ int describe_cluster(struct worker *w, json_t **out, struct problem *p)
     json_t *pools = json_array();
     for (uint32_t i = 0; i < m->pools_count; i++)
         json_array_append_new(pools, describe_pool(&m->pools[i]));
-    *out = json_pack("{s:i, s:o, s:o, s:o, s:o, s:o*, s:I}", "version", DESCRIPTION_VERSION,
+    *out = json_pack("{s:i, s:o, s:o, s:o, s:o, s:o*, s:I, s:o*}", "version", DESCRIPTION_VERSION,
                      "pools", pools, "settings", describe_settings(m), "users", describe_users(m),
                      "s3_keys", describe_s3_keys(w), "s3_master_key", master_key,
-                     "s3_retained_until_ms", (json_int_t)s3_guarded_ms(m));
+                     "s3_retained_until_ms", (json_int_t)s3_guarded_ms(m), "origins",
+                     origins_describe(m));
     return 0;
 }

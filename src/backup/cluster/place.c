@@ -50,7 +50,7 @@ static uint32_t pool_id(const struct map *m, const char *name)
 }
 
 /* By the spec's "pools": OLD=NEW goes before a pool for everything. */
-static void map_pool_name(const json_t *spec, const char *source, char dst[META_NAME_MAX])
+void plan_pool_name(const json_t *spec, const char *source, char dst[META_NAME_MAX])
 {
     char copy[MAP_BACKUP_JSON_SIZE];
 
@@ -124,7 +124,7 @@ int plan_place(struct worker *w, struct plan *plan, struct problem *p)
 
     for (struct plan_item *item = plan->items; item < plan->items + plan->count; item++) {
         const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, item->key);
-        map_pool_name(w->spec, api_text_of(item->info, "pool"), name);
+        plan_pool_name(w->spec, api_text_of(item->info, "pool"), name);
         item->pool = copy != NULL ? copy->pool : pool_id(worker_map(w), name);
         if (item->pool == 0 && create_pool(w, plan, name, p) < 0)
             return -1;

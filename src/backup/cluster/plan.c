@@ -354,6 +354,17 @@ static int index_items(struct plan *plan, struct problem *p)
     return 0;
 }
 
+static void date_items(struct plan *plan)
+{
+    plan->time_ms = plan->point_ms;
+    for (struct plan_item *item = plan->items; item < plan->items + plan->count; item++) {
+        const uint64_t taken_ms =
+            body_number(json_object_get(item->info, "snapshot"), "time_ms", 0);
+        item->time_ms = taken_ms != 0 && taken_ms < plan->point_ms ? taken_ms : plan->point_ms;
+        plan->time_ms = item->time_ms < plan->time_ms ? item->time_ms : plan->time_ms;
+    }
+}
+
 const struct plan_item *plan_find(const struct plan *plan, const char *key)
 {
     const json_t *place = json_object_get(plan->places, key);
@@ -369,7 +380,7 @@ int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct pro
     *out = (struct plan){.manifest = manifest,
                          .config = json_object_get(manifest, "config"),
                          .point = (uint32_t)body_number(manifest, "point", 0),
-                         .time_ms = body_number(manifest, "time_ms", 0),
+                         .point_ms = body_number(manifest, "time_ms", 0),
                          .is_everything = json_array_size(names) == 0};
     if (body_number(out->config, "version", 0) > DESCRIPTION_VERSION)
         return backup_fail(p, BACKUP_NEWER_FORMAT, "a newer release has made this restore point");
@@ -378,6 +389,7 @@ int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct pro
         return invalid(p, "version, number or time", "its header");
     if (read_items(out, names, p) < 0 || index_items(out, p) < 0)
         return -1;
+    date_items(out);
     if ((wrong = check_buckets(out)) != NULL)
         return invalid(p, wrong, "its buckets");
     if ((out->is_everything || out->buckets_count > 0) &&

@@ -6,7 +6,7 @@
  * A plan is made from a *manifest*: a restore point without its data, as JSON. The manifest is
  * foreign input, so all of it is checked here, before any data moves.
  *
- *     {"point": N, "time_ms": N, "config": {...},
+ *     {"point": N, "time_ms": N, "config": {...}, "owner": ID OF ITS CLUSTER (optional),
  *      "objects": {NAME: {"number": N, "size": N, "index": HEX, "info": {...}}}}
  */
 
@@ -22,6 +22,7 @@ struct plan_item {
     char key[MAP_BACKUP_COPY_KEY_SIZE]; /* of its copy */
     uint32_t volume_kind;               /* 0: an image */
     uint64_t size;
+    uint64_t time_ms; /* of its snapshot, or of the point if that is earlier */
     struct backup_index index;
     json_t *info;
     uint32_t pool; /* set by plan_place() */
@@ -31,7 +32,9 @@ struct plan {
     json_t *manifest; /* it holds all that is pointed to */
     json_t *config;
     uint32_t point;
-    uint64_t time_ms;
+    uint64_t point_ms; /* when the point's run began */
+    uint64_t
+        time_ms; /* of the oldest item, which may have been carried over from an earlier point */
     struct plan_item *items; /* those of buckets come first, and the catalog before its shards */
     uint32_t count, buckets_count;
     json_t *places;     /* of the items, by key */
@@ -60,6 +63,8 @@ bool plan_user(const json_t *described, struct map_setting *out);
 const struct map_image *plan_rival(const struct map *m, const struct plan_item *item);
 /* Fails if an item has a rival, or if both the plan and the cluster have buckets. */
 int plan_check_names(const struct map *m, const struct plan *plan, struct problem *p);
+/* The name of the pool that the job's spec chooses for data from the pool `source`. */
+void plan_pool_name(const json_t *spec, const char *source, char dst[META_NAME_MAX]);
 /* Chooses each item's pool, and checks its space. For everything, it creates the pools that it needs. */
 int plan_place(struct worker *w, struct plan *plan, struct problem *p);
 
@@ -83,6 +88,8 @@ int fill_settle(struct worker *w, const struct plan *plan, struct problem *p);
 
 /* ---- publish.c ---- */
 
+/* Has an earlier worker of the job published anything? */
+bool plan_is_being_published(const struct worker *w);
 /* Publishes the copies that are left, and installs the configuration. It may be repeated. If a name is
  * taken, it does all the rest before it fails. */
 int plan_publish(struct worker *w, const struct plan *plan, struct problem *p);

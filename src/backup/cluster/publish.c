@@ -10,10 +10,15 @@
 #include "backup/cluster/plan.h"
 
 #include <gnutls/gnutls.h>
+#include <stdio.h>
 
+#include "admin/api/user.h"
+#include "backup/cluster/origins.h"
+#include "backup/cluster/remarks.h"
 #include "base/text.h"
 #include "client/access.h"
 #include "host/api.h"
+#include "meta/convert.h"
 #include "meta/s3.h"
 #include "net/seal.h"
 
@@ -181,17 +186,65 @@ static int add_setting(struct worker *w, const struct map_setting *t, struct pro
         p);
 }
 
-static int install_settings(struct worker *w, const json_t *config, struct problem *p)
+/* Would this scope show only what was restored from the pool `source`? */
+static bool has_only_restored(const struct worker *w, const struct plan *plan, const char *source,
+                              const struct scope *scope)
 {
-    const json_t *users = json_object_get(config, "users");
+    const struct map *m = worker_map(w);
+    uint32_t shown = 0, restored = 0;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++)
+        shown += convert_moves(i) && scope_has_image(scope, m, i);
+    for (const struct plan_item *item = plan->items; item < plan->items + plan->count; item++)
+        restored += strcmp(api_text_of(item->info, "pool"), source) == 0 &&
+                    map_backup_copy(m, w->job.id, item->key) == NULL &&
+                    scope_has_image(scope, m, plan_rival(m, item));
+    return shown == restored;
+}
+
+/*
+ * A token that is limited to a pool follows its data into another pool, unless that would give it
+ * access to more. Returns false if the token has to keep a pool that its data has left.
+ */
+static bool move_token(const struct worker *w, const struct plan *plan, struct map_setting *t)
+{
+    char pool[META_NAME_MAX];
+    struct user user;
+
+    check(user_of_setting(t, &user));
+    plan_pool_name(w->spec, user.scope.pool, pool);
+    if (user.scope.pool[0] == '\0' || strcmp(pool, user.scope.pool) == 0)
+        return true;
+    struct scope moved = user.scope;
+    if (!str_copy(moved.pool, sizeof(moved.pool) - strlen(moved.prefix), pool) ||
+        !has_only_restored(w, plan, user.scope.pool, &moved))
+        return false;
+    user_record(user.role, user.hash, &moved, t->value);
+    return true;
+}
+
+static int install_users(struct worker *w, const struct plan *plan, struct problem *p)
+{
+    const json_t *users = json_object_get(plan->config, "users");
+    struct remark_names unmoved = {0};
     struct map_setting t;
-    uint64_t value;
 
     for (size_t i = 0; i < json_array_size(users); i++) {
         check(plan_user(json_array_get(users, i), &t));
+        if (map_setting(worker_map(w), t.name) == NULL && !move_token(w, plan, &t))
+            remark_names_add(&unmoved, api_text_of(json_array_get(users, i), "name"));
         if (add_setting(w, &t, p) < 0)
             return -1;
     }
+    remark_names(w, "Tokens that still name their old pool, and must be created again", &unmoved);
+    return 0;
+}
+
+static int install_settings(struct worker *w, const json_t *config, struct problem *p)
+{
+    struct map_setting t;
+    uint64_t value;
+
     for (enum setting_id id = 0; id < SETTINGS; id++) {
         const char *text = body_text(json_object_get(config, "settings"), settings[id].name);
         t = (struct map_setting){0};
@@ -211,11 +264,19 @@ static int give_access(struct worker *w, const struct plan *plan, const struct p
     return plan->is_renamed ? 0 : install_exports(w, item, p);
 }
 
+bool plan_is_being_published(const struct worker *w)
+{
+    return w->job.published[0] != '\0' || w->job.has_waited;
+}
+
 int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
 {
     const struct plan_item *unfinished = plan_find(plan, w->job.published);
     struct problem clash = {0};
 
+    remark_on_plan(w, plan);
+    if (!plan_is_being_published(w) && origins_record(w, plan, p) < 0)
+        return -1;
     /* First, since the job remembers only one. */
     if (unfinished != NULL && give_access(w, plan, unfinished, p) < 0)
         return -1;
@@ -232,7 +293,8 @@ int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
             return -1;
         }
     }
-    if (plan->is_everything && !w->job.has_waited && install_settings(w, plan->config, p) < 0)
+    if (plan->is_everything && !w->job.has_waited &&
+        (install_users(w, plan, p) < 0 || install_settings(w, plan->config, p) < 0))
         return -1;
     if (clash.kind == PROBLEM_NONE)
         return 0;

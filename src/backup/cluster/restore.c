@@ -9,6 +9,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/cluster/remarks.h"
+
 struct restore {
     struct worker *w;
     struct plan plan;
@@ -126,7 +128,7 @@ static int conclude(const struct restore *r, bool has_paused, struct problem *p)
         snprintf(what, sizeof(what), "%u images and volumes", plan->count);
     snprintf(r->w->result, sizeof(r->w->result), "Restored %s from point %u.%s", what, plan->point,
              has_paused ? " Lifecycle rules are paused until skerry jobs resume lifecycle." : "");
-    return 0;
+    return remark_holes_of(plan).bytes > 0 ? holes_fail(r->w, plan->point, p) : 0;
 }
 
 static int restore(struct restore *r, struct problem *p)

@@ -3,7 +3,8 @@
  *
  * A standby restores each new restore point into hidden images (*copies*). An extra copy holds the
  * manifest (plan.h) of the last complete point, and one command snapshots it together with the
- * others (*settles* them). So a promotion needs neither the source cluster nor the repository.
+ * others (*settles* them). So a promotion needs neither the source cluster nor the repository. If the
+ * repository answers, though, the promotion first fetches its newest point.
  *
  * In a failback, the cluster's own images and volumes become the copies. Their description is
  * stored first, as point 0, so that a promotion at any time gives them back.
@@ -11,16 +12,23 @@
 
 #include "backup/cluster/plan.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/cluster/origins.h"
+#include "backup/cluster/remarks.h"
 #include "backup/cluster/roster.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/s3.h"
 #include "net/seal.h"
 
 enum { MANIFEST_MAX = 256 << 20, ATTEMPTS_AT_A_POINT = 3 };
+
+/* How long a promotion waits for a silent target: to learn of a newer point, and to fetch it. */
+enum { LOOK_PATIENCE_MS = 5000, FETCH_PATIENCE_MS = 20000 };
 
 #define MANIFEST_KEY "manifest"
 #define OWN_POINT    UINT32_MAX /* what the manifest of point 0 is aimed at */
@@ -133,36 +141,6 @@ static int take_back(struct worker *w, const struct plan_item *copy, bool is_pla
 
 /* ---- Failback ---- */
 
-/* With the number of their object of that name, whose copy it is to become. */
-static void add_rival(const struct map *m, const struct map_image *i, const struct plan *theirs,
-                      json_t *objects)
-{
-    char name[MAP_SUBJECT_MAX], index[2 * BACKUP_ROOT_SIZE + 1] = "";
-
-    memset(index, '0', sizeof(index) - 1);
-    map_subject(m, i, name);
-    const json_t *their = json_object_get(json_object_get(theirs->manifest, "objects"), name);
-    json_object_set_new(objects, name,
-                        json_pack("{s:O*, s:I, s:s, s:o}", "number",
-                                  json_object_get(their, "number"), "size", (json_int_t)i->size,
-                                  "index", index, "info", describe_image(m, i)));
-}
-
-/* What the cluster has under the plan's names, as the objects of a manifest. */
-static json_t *find_rivals(const struct map *m, const struct plan *plan)
-{
-    json_t *objects = json_object();
-
-    for (const struct map_volume *v = map_volume_of_buckets(m);
-         v != NULL && plan->buckets_count > 0; v = map_next_volume_of_buckets(m, v->id))
-        add_rival(m, map_image(m, v->image), plan, objects);
-    for (uint32_t i = 0; i < plan->count; i++) {
-        if (plan_rival(m, &plan->items[i]) != NULL)
-            add_rival(m, plan_rival(m, &plan->items[i]), plan, objects);
-    }
-    return objects;
-}
-
 /* Their snapshots stay, and could not be read with another master key. */
 static bool are_same_buckets(const struct worker *w, const struct plan *theirs,
                              const struct plan *own)
@@ -170,18 +148,17 @@ static bool are_same_buckets(const struct worker *w, const struct plan *theirs,
     const char *sealed = body_text(own->config, "s3_master_key");
     char a[META_S3_SECRET_MAX], b[META_S3_SECRET_MAX];
 
-    return theirs->buckets_count > 0 &&
-           (sealed == NULL ||
-            (described_secret(w, S3_MASTER_SETTING, sealed, a, sizeof(a)) &&
-             described_secret(w, S3_MASTER_SETTING, body_text(theirs->config, "s3_master_key"), b,
-                              sizeof(b)) &&
-             strcmp(a, b) == 0));
+    return sealed == NULL ||
+           (described_secret(w, S3_MASTER_SETTING, sealed, a, sizeof(a)) &&
+            described_secret(w, S3_MASTER_SETTING, body_text(theirs->config, "s3_master_key"), b,
+                             sizeof(b)) &&
+            strcmp(a, b) == 0);
 }
 
 static int check_take_over(const struct worker *w, const struct plan *theirs,
                            const struct plan *own, struct problem *p)
 {
-    if (own->buckets_count > 0 && !are_same_buckets(w, theirs, own)) {
+    if (own->buckets_count > 0 && theirs->buckets_count > 0 && !are_same_buckets(w, theirs, own)) {
         problem_set(p, PROBLEM_EXISTS, "exists",
                     "a cluster has one set of buckets, and this one has its own");
         problem_action(p, "use a cluster without the volume %.40s as the standby",
@@ -233,7 +210,7 @@ static int take_over(struct worker *w, const struct plan *theirs, struct plan *o
             return -1;
         json_t *manifest =
             json_pack("{s:I, s:o, s:o}", "time_ms", (json_int_t)loop_wall_ms(w->io.loop), "config",
-                      config, "objects", find_rivals(worker_map(w), theirs));
+                      config, "objects", origins_find_replaced(w, theirs));
         if (plan_make(manifest, NULL, own, p) < 0)
             return -1;
     }
@@ -254,6 +231,31 @@ static int take_over(struct worker *w, const struct plan *theirs, struct plan *o
 
 /* ---- Following ---- */
 
+/* Records that a point is damaged, if the problem says so. One that was pruned meanwhile is not: a
+ * fresh list no longer has it. `object`: as for worker_record_damage(). Returns -1. */
+static int fail_at(struct worker *w, uint64_t point, uint32_t object, const struct problem *p)
+{
+    struct problem ignored;
+
+    if (backup_error_is_loss(p)) {
+        worker_refresh_points(w, &ignored);
+        worker_record_damage(w, point, object);
+    }
+    return -1;
+}
+
+/* The first point of a failback ends the cluster's own images and volumes that it lacks. */
+static void remark_on_dropped(struct worker *w, const struct plan *next, const struct plan *own)
+{
+    struct remark_names dropped = {0};
+
+    for (uint32_t i = 0; i < own->count; i++) {
+        if (plan_find(next, own->items[i].key) == NULL)
+            remark_names_add(&dropped, own->items[i].source);
+    }
+    remark_names(w, "Deleted as at the other site, and kept only as snapshots", &dropped);
+}
+
 static int advance(struct worker *w, struct plan *next, const struct plan *last, struct problem *p)
 {
     w->job.aim = next->point;
@@ -267,11 +269,13 @@ static int advance(struct worker *w, struct plan *next, const struct plan *last,
                              memcmp(&before->index, &item->index, sizeof(item->index)) == 0 &&
                              !is_unsettled(w, item->key);
         if (!is_same && fill_item(w, item, before != NULL ? &before->index : NULL, NULL, p) < 0)
-            return -1;
+            return fail_at(w, next->point, item->number, p);
     }
     if (store_manifest(w, next, next->count > 0 ? next->items[0].pool : 0, p) < 0 ||
         fill_settle(w, next, p) < 0)
         return -1;
+    if (last->point == 0)
+        remark_on_dropped(w, next, last);
     return visit_copies(w, next, drop_unplanned, p);
 }
 
@@ -300,7 +304,9 @@ static int load_next(struct worker *w, struct backup_point **out, struct problem
         return 0;
     if (backup_points_poll(w->repo, has_doubtful_copy(w) ? 0 : w->job.point, &newest, p) < 0)
         return -1;
-    return newest != 0 ? backup_point_load(w->repo, newest, out, p) : 0;
+    return newest == 0 || backup_point_load(w->repo, newest, out, p) == 0
+               ? 0
+               : fail_at(w, newest, 0, p);
 }
 
 /* The standby goes on, but its operator is to know before a disaster. */
@@ -336,7 +342,35 @@ static bool is_outdated(const struct worker *w, const struct backup_point *point
            (w->job.point == 0 && point->time_ms < (int64_t)demoted_ms(worker_map(w)));
 }
 
-static int follow(struct worker *w, struct plan *next, struct plan *last, struct problem *p)
+/* Brings the copies to this point, which it frees. `next` gets the point's plan. */
+static int move_to(struct worker *w, struct backup_point *point, struct plan *next,
+                   struct problem *p)
+{
+    json_t *manifest = plan_manifest_of(point);
+    const uint64_t run = point->run;
+    struct plan last = {0};
+
+    backup_point_free(point);
+    json_object_set_new(manifest, "owner", json_string(backup_repo_owner(w->repo)));
+    if (plan_make(manifest, NULL, next, p) < 0)
+        return fail_at(w, run, 0, p);
+    if (worker_refresh_points(w, p) < 0)
+        return -1;
+    int result = load_plan(w, &last, p);
+    if (result < 0 && backup_error_is_loss(p)) {
+        plan_free(&last); /* then every copy is compared */
+        result = 0;
+    }
+    if (result == 0 && w->job.point == 0)
+        result = take_over(w, next, &last, p);
+    if (result == 0)
+        result = advance(w, next, &last, p);
+    plan_free(&last);
+    return result;
+}
+
+/* `plan` gets that of the point which the standby has afterwards. */
+static int follow(struct worker *w, struct plan *plan, struct problem *p)
 {
     struct backup_point *point;
 
@@ -348,33 +382,36 @@ static int follow(struct worker *w, struct plan *next, struct plan *last, struct
     }
     if (point == NULL && w->job.point == 0)
         return 0;
-    if (point == NULL)
-        return load_plan(w, last, p) < 0 ? -1 : check_promotable(w, last, p);
-    const int result = plan_make(plan_manifest_of(point), NULL, next, p);
-    backup_point_free(point);
-    if (result < 0 || worker_refresh_points(w, p) < 0)
+    if ((point != NULL ? move_to(w, point, plan, p) : load_plan(w, plan, p)) < 0)
         return -1;
-    if (load_plan(w, last, p) < 0) {
-        if (!backup_error_is_loss(p))
-            return -1;
-        plan_free(last); /* then every copy is compared */
-    }
-    if (w->job.point == 0 && take_over(w, next, last, p) < 0)
-        return -1;
-    return advance(w, next, last, p) < 0 ? -1 : check_promotable(w, next, p);
+    remark_on_plan(w, plan);
+    origins_remark(w, plan);
+    return check_promotable(w, plan, p);
+}
+
+/* Was the command itself refused, before the job had changed anything? */
+static bool is_refused_at_once(const struct worker *w, const struct problem *p)
+{
+    uint32_t copies;
+
+    map_backup_copies_of(worker_map(w), w->job.id, &copies);
+    return w->job.due_ms == MAP_BACKUP_DUE_NOW && w->job.good_ms == 0 && copies == 0 &&
+           (p->kind == PROBLEM_SAFETY || p->kind == PROBLEM_EXISTS ||
+            strcmp(p->code, "pool_not_found") == 0);
 }
 
 int job_follow(struct worker *w, struct problem *p)
 {
-    struct plan next = {0}, last = {0};
-    const int result = follow(w, &next, &last, p);
+    struct plan plan = {0};
+    const int result = follow(w, &plan, p);
 
+    /* Without retries, the state ends the job. */
+    w->retries = result == 0 || !is_refused_at_once(w, p);
     if (w->job.point != 0)
         snprintf(w->result, sizeof(w->result), "The standby has restore point %u.", w->job.point);
     else
         snprintf(w->result, sizeof(w->result), "The standby waits for a new restore point.");
-    plan_free(&next);
-    plan_free(&last);
+    plan_free(&plan);
     return result;
 }
 
@@ -394,18 +431,91 @@ static int thaw_all(struct worker *w, struct problem *p)
     return 0;
 }
 
+static int fetch(struct worker *w, uint64_t run, struct problem *p)
+{
+    struct backup_point *point;
+    struct plan plan = {0};
+
+    w->patience_ms = FETCH_PATIENCE_MS;
+    if (backup_point_load(w->repo, run, &point, p) < 0)
+        return fail_at(w, run, 0, p);
+    if (is_outdated(w, point)) {
+        backup_point_free(point);
+        return 0;
+    }
+    const int result = move_to(w, point, &plan, p);
+    plan_free(&plan);
+    return result;
+}
+
+/*
+ * Fetches the repository's newest point; *newer gets its number, if the standby lacked it. A
+ * repository that is gone is no obstacle, but a point that is there and cannot be fetched is.
+ */
+static int catch_up(struct worker *w, uint64_t *newer, struct problem *p)
+{
+    w->patience_ms = LOOK_PATIENCE_MS;
+    if (worker_open_repo(w, false, p) == 0 &&
+        backup_points_poll(w->repo, w->job.point, newer, p) == 0 &&
+        (*newer == 0 || worker_map(w)->level < META_LEVEL_FAILOVER || fetch(w, *newer, p) == 0))
+        return 0;
+    const struct problem cause = *p;
+    if (worker_must_stop(w, p))
+        return -1;
+    if (*newer == 0 || backup_error_is(p, BACKUP_UNREACHABLE) ||
+        backup_error_is(p, BACKUP_NO_REPOSITORY)) {
+        worker_remark(w, "The repository cannot be read (%s), and may have newer points.",
+                      cause.code);
+        return image_ring_abandon(&w->to, p);
+    }
+    problem_set(p, PROBLEM_SAFETY, "newer_point",
+                "the standby has restore point %u, and cannot fetch the newer point %" PRIu64,
+                w->job.point, *newer);
+    problem_why(p, "%s", cause.message);
+    problem_action(p, "correct that, or add --now to promote point %u", w->job.point);
+    return -1;
+}
+
+static void remark_on_newer(struct worker *w, uint64_t seen)
+{
+    uint32_t count;
+    const struct map_backup_point *points =
+        map_backup_points_of(worker_map(w), w->job.target, &count);
+    const uint64_t listed = count > 0 ? (uint32_t)points[count - 1].id : 0;
+    const uint64_t newest = listed > seen ? listed : seen;
+
+    if (w->job.point != 0 && newest > w->job.point)
+        worker_remark(w, "The newer point %" PRIu64 " was not fetched.", newest);
+}
+
+static int promote(struct worker *w, struct plan *plan, struct problem *p)
+{
+    uint64_t newer = 0;
+
+    if (w->job.point != 0 && !body_flag(w->spec, "now") && !plan_is_being_published(w) &&
+        catch_up(w, &newer, p) < 0)
+        return -1;
+    remark_on_newer(w, newer);
+    if (load_plan(w, plan, p) < 0 || visit_copies(w, plan, take_back, p) < 0 ||
+        (plan->manifest != NULL && plan_publish(w, plan, p) < 0))
+        return -1;
+    if (plan->point != 0)
+        origins_remark(w, plan);
+    return thaw_all(w, p);
+}
+
 int job_promote(struct worker *w, struct problem *p)
 {
     struct plan plan = {0};
-    const bool has_failed =
-        load_plan(w, &plan, p) < 0 || visit_copies(w, &plan, take_back, p) < 0 ||
-        (plan.manifest != NULL && plan_publish(w, &plan, p) < 0) || thaw_all(w, p) < 0;
+    const int result = promote(w, &plan, p);
+    char time[REMARK_TIME_SIZE];
 
+    remark_time(plan.point_ms, time);
     if (plan.point != 0)
-        snprintf(w->result, sizeof(w->result), "Promoted: this cluster serves restore point %u.",
-                 plan.point);
+        snprintf(w->result, sizeof(w->result),
+                 "Promoted: this cluster serves restore point %u, of %s.", plan.point, time);
     else
         snprintf(w->result, sizeof(w->result), "This cluster serves its own data again.");
     plan_free(&plan);
-    return has_failed ? -1 : 0;
+    return result;
 }

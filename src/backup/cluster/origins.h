@@ -1,0 +1,33 @@
+/*
+ * Matches the images and volumes of two sites for a failback, whatever their names are by then.
+ *
+ * When site B publishes all of a restore point of site A, it records the *origin* of each image and
+ * volume: its ref in site A (struct map_backup_origin). B's own restore points list these:
+ *
+ *     "origins": {ID OF CLUSTER A: {REF IN A: REF IN B, or null if B has deleted it}}
+ *
+ * So site A, when it follows B, can tell what B has renamed or deleted from what B has never had.
+ */
+
+#ifndef BACKUP_CLUSTER_ORIGINS_H
+#define BACKUP_CLUSTER_ORIGINS_H
+
+#include "backup/cluster/plan.h"
+
+/* Before the first of the plan's copies is published. */
+int origins_record(struct worker *w, const struct plan *plan, struct problem *p);
+
+/* The value of "origins", or NULL if there are none. */
+json_t *origins_describe(const struct map *m);
+
+/*
+ * Returns this cluster's images and volumes that give way to the other site's plan, as the objects
+ * of a manifest. Each has the number of the object whose copy it is to become, or none if it is
+ * to be dropped.
+ */
+json_t *origins_find_replaced(const struct worker *w, const struct plan *theirs);
+
+/* Names what this cluster still serves, although the other site has taken it over. */
+void origins_remark(struct worker *w, const struct plan *theirs);
+
+#endif /* BACKUP_CLUSTER_ORIGINS_H */
