@@ -2,14 +2,18 @@
 """What backups cost in bytes, requests and memory, and their rates beside `image export | zstd` and its reverse.
 
     bench/cluster/backup.py BUILD_DIR [PART...] [--nodes 1] [--mib 1024] [--runs 200] [--files 100000] [--rounds 3]
+                            [--delay-ms 30] [--aging-runs 100] [--aging-writes 100] [--images 300]
 
 Starts a demo in $TMPDIR, and prints a table in Markdown. The parts `writes`, `retention` and `memory` use a repository in
 the S3 of a second demo. `rates` times whole commands, with a repository in a directory, and tells the median of
-interleaved rounds. Exits 1 if restored data is wrong, or if anything but a rate misses its aim.
+interleaved rounds. `latency` does the same through a relay to the second demo's S3, with and without a delay for each
+request: in a fresh repository, after many runs of scattered writes, and with many small images.
+Exits 1 if restored data is wrong, or if anything but a rate misses its aim.
 """
 
 import argparse
 import contextlib
+import dataclasses
 import hashlib
 import json
 import os
@@ -26,11 +30,13 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from slow_link import SlowLink
+
 sys.path.insert(0, str(Path(__file__).parents[2] / "tests" / "process" / "common"))
 from nfs_load import CREATE, GUARDED, MODE_ONLY, NFS, WRITE, Call, Client, Reply, opaque  # noqa: E402
 
 MIB, BLOCK, BATCH, SMALL_MIB = 1 << 20, 4096, 100, 64
-PARTS = ["rates", "writes", "retention", "memory"]
+PARTS = ["rates", "writes", "retention", "memory", "latency"]
 
 
 class Demo:
@@ -54,8 +60,8 @@ class Demo:
                 result.update(data)
         return result.digest()
 
-    def check_restored(self, image: str) -> None:
-        if self.digest("restored") != self.digest(image):
+    def check_restored(self, image: str, restored: str = "restored") -> None:
+        if self.digest(restored) != self.digest(image):
             sys.exit("the restored image differs")
 
     def delete(self, image: str) -> None:
@@ -132,12 +138,12 @@ def scatter(b: Demo, image: str, blocks: list[int]) -> None:
     b.shell(f"qemu-io -f raw -t writeback {writes} {b.node['nbd']}/{image}")
 
 
-def add_target(b: Demo, store: Demo, name: str) -> None:
+def add_target(b: Demo, store: Demo, name: str, endpoint: str) -> None:
     store("bucket", "create", name, "--user", "demo")
     (b.folder / "credentials").write_text(
         f"[default]\naws_access_key_id = {store.about['s3_key']}\naws_secret_access_key = {store.about['s3_secret']}\n")
     b("backup", "target", "add", name, f"s3://{name}/site", "--new-key", b.folder / f"{name}.key",
-      "--endpoint", store.node["s3"], "--credentials", b.folder / "credentials")
+      "--endpoint", endpoint, "--credentials", b.folder / "credentials")
 
 
 def measure_writes(b: Demo, store: Demo, options: argparse.Namespace) -> bool:
@@ -192,12 +198,90 @@ def measure_memory(b: Demo, store: Demo, options: argparse.Namespace) -> bool:
                cost["memory_bytes"] < 256 * MIB)
 
 
+@dataclasses.dataclass
+class Timing:
+    seconds: float
+    requests: int
+    in_flight: int
+    memory_bytes: int
+
+
+def time_job(b: Demo, link: SlowLink, delay_ms: int, *words: object) -> Timing:
+    link.delay, link.peak, begin = delay_ms / 1000, 0, time.monotonic()
+    counters = b("backup", *words)["counters"]
+    link.delay = 0
+    return Timing(time.monotonic() - begin, counters["requests"], link.peak, counters["memory_bytes"])
+
+
+def delays(options: argparse.Namespace) -> list[int]:
+    """The two of each round, which take turns to go first."""
+    return [delay for number in range(options.rounds) for delay in (0, options.delay_ms)[::-1 if number % 2 else 1]]
+
+
+def compare(what: str, timings: list[Timing], options: argparse.Namespace, mib: int = 0) -> None:
+    """With `mib` it tells rates, and else times."""
+    near, far = ([t for t, delay in zip(timings, delays(options)) if delay == wanted] for wanted in (0, options.delay_ms))
+    ratios = [fast.seconds / slow.seconds for fast, slow in zip(near, far)]
+    ratio, medians = statistics.median(ratios), [statistics.median(t.seconds for t in each) for each in (near, far)]
+    without, delayed = (f"{mib * MIB / 1e6 / median:.0f} MB/s" if mib else f"{median:.1f} s" for median in medians)
+    row(what, f"{without}, and {delayed} with {options.delay_ms} ms: {ratio:.2f} ({min(ratios):.2f} to {max(ratios):.2f}); "
+        f"{far[-1].requests} requests, up to {max(t.in_flight for t in far)} delayed at once",
+        "0.7" if mib else "none", not mib or ratio >= 0.7)
+
+
+def time_image(b: Demo, link: SlowLink, age: str, options: argparse.Namespace) -> list[Timing]:
+    """Each restored image is then backed up as a new one, so all its data is uploaded."""
+    restores, backups = [], []
+    for number, delay in enumerate(delays(options)):
+        name = f"restored-{time.monotonic_ns()}"
+        restores.append(time_job(b, link, delay, "restore", "latency", "vm", "--as", name))
+        if number < 2:
+            b.check_restored("vm", name)
+        backups.append(time_job(b, link, delay, "run", "latency", name))
+        b.delete(name)
+        b("backup", "run", "latency")  # This prunes it, which would slow down the next backup.
+    compare(f"a backup of {options.mib:,} MiB, {age}", backups, options, options.mib)
+    compare(f"a restore of {options.mib:,} MiB, {age}", restores, options, options.mib)
+    return restores + backups
+
+
+def time_small_images(b: Demo, link: SlowLink, options: argparse.Namespace) -> list[Timing]:
+    names, timings = [f"small-{number}" for number in range(options.images)], []
+    for name in names:
+        b("image", "create", name, "1M", "--labels", "small")
+    for delay in [0, *delays(options)]:
+        for name in names:
+            scatter(b, name, [0])
+        timings.append(time_job(b, link, delay, "run", "latency", "--label", "small"))
+    compare(f"a run of {options.images} images with one write each", timings[1:], options)
+    return timings
+
+
+def measure_latency(b: Demo, store: Demo, options: argparse.Namespace) -> bool:
+    link, dice = SlowLink(store.node["s3"]), random.Random(1)
+    add_target(b, store, "latency", link.url)
+    for site in b, store:
+        site("jobs", "pause", "scrub")
+    b("backup", "schedule", "latency", "vm", "--every", "365d", "--keep", "last=1")
+    b("backup", "run", "latency")
+    timings = time_image(b, link, "fresh", options)
+    for _ in range(options.aging_runs):
+        scatter(b, "vm", dice.sample(range(options.mib * MIB // BLOCK), options.aging_writes))
+        b("backup", "run", "latency")
+    timings += time_image(b, link, f"after {options.aging_runs} runs of {options.aging_writes} writes", options)
+    timings += time_small_images(b, link, options) if options.images else []
+    peak = max(t.memory_bytes for t in timings)
+    return row("the worker's peak memory in these jobs", f"{peak / MIB:.0f} MiB", "512 MiB", peak <= 512 * MIB)
+
+
 def measure_costs(b: Demo, store: Demo, options: argparse.Namespace) -> bool:
     met = []
     for part, measure in ("writes", measure_writes), ("retention", measure_retention), ("memory", measure_memory):
         if part in options.parts:
-            add_target(b, store, part)
+            add_target(b, store, part, store.node["s3"])
             met.append(measure(b, store, options))
+    if "latency" in options.parts:
+        met.append(measure_latency(b, store, options))
     return all(met)
 
 
@@ -205,15 +289,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path)
     parser.add_argument("parts", nargs="*", default=PARTS, metavar="PART", help=", ".join(PARTS))
-    for option, default in ("--nodes", 1), ("--mib", 1024), ("--runs", 200), ("--files", 100000), ("--rounds", 3):
+    for option, default in [("--nodes", 1), ("--mib", 1024), ("--runs", 200), ("--files", 100000), ("--rounds", 3),
+                            ("--delay-ms", 30), ("--aging-runs", 100), ("--aging-writes", 100), ("--images", 300)]:
         parser.add_argument(option, type=int, default=default)
     options = parser.parse_args()
     if not set(options.parts) <= set(PARTS):
         parser.error(f"the parts are {', '.join(PARTS)}")
+    if options.delay_ms < 1 or options.rounds < 1:
+        parser.error("--delay-ms and --rounds must be at least 1")
     binary, disk_mib = options.build.resolve() / "skerry", 3 * options.mib + options.files // 50 + 1024
     with tempfile.TemporaryDirectory(prefix="skerry-backup-") as name, demo(binary, Path(name) / "site", options.nodes, disk_mib) as b:
         print("| what | measured | aim |\n|---|---|---|", flush=True)
-        if {"rates", "writes"} & set(options.parts):
+        if {"rates", "writes", "latency"} & set(options.parts):
             make_image(b, "vm", options.mib)
         if "rates" in options.parts:
             measure_rates(b, options)
