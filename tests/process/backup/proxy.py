@@ -4,6 +4,7 @@ import http.client
 import http.server
 import ssl
 import threading
+import time
 
 
 class Proxy(http.server.ThreadingHTTPServer):
@@ -52,7 +53,12 @@ class ProxyRequest(http.server.BaseHTTPRequestHandler):
         data = answer.read()
         server.close()
         headers = [(k, v) for k, v in answer.getheaders() if k.lower() == "content-range"]
-        if fault != "lose":
+        if fault == "trickle":  # at 4 KiB a second
+            self.reply(answer.status, data, headers, cut=len(data))
+            for at in range(0, len(data), 512):
+                self.wfile.write(data[at:at + 512])
+                time.sleep(0.125)
+        elif fault != "lose":
             self.reply(answer.status, data[:-1] if fault == "shorten" else data, headers, cut=fault == "cut")
 
     do_GET = do_PUT = do_DELETE = serve

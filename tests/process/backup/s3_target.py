@@ -186,6 +186,15 @@ def requests_that_fail_are_sent_again():
     assert len(versions("versioned", "faults/")) == 4  # also the version whose reply was lost is gone
 
 
+def a_server_that_trickles_or_stalls_ends_the_attempt():
+    url = "s3://versioned/slow"
+    tool(url, "create")
+    run(url, 1, os.urandom(20 * CHUNK))
+    for fault in "trickle", "stall":
+        proxy = Proxy(ENDPOINT, lambda request, fault=fault: fault if "/packs/" in request.path else None)
+        tool(url, "verify", endpoint=proxy.url, timeout_s=1, attempts=1, error="backup_unreachable")
+
+
 def https_needs_a_trusted_certificate():
     url, proxy = "s3://versioned/faults", Proxy(ENDPOINT, tls=True)
     assert tool(url, "verify", endpoint=proxy.url, error="backup_unreachable")["requests"] == 1
@@ -198,6 +207,7 @@ credentials("credentials", SECRET_KEY)
 for test in (a_plain_bucket_holds_repositories_under_any_prefix, refusals_are_told_apart, damage_is_found,
              pruning_a_versioned_bucket_leaves_nothing_and_listings_have_pages,
              locks_are_extended_and_outlast_an_intruder, what_was_locked_is_pruned_once_its_lock_has_ended,
-             requests_that_fail_are_sent_again, https_needs_a_trusted_certificate):
+             requests_that_fail_are_sent_again, a_server_that_trickles_or_stalls_ends_the_attempt,
+             https_needs_a_trusted_certificate):
     print(test.__name__.replace("_", " "), flush=True)
     test()

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "backup/repo/storage.h"
+#include "backup/repo/internal.h"
 #include "tests/unit/backup/rig.h"
 
 enum { OVERLAP = 8, PATIENCE_MS = 30000, LOCK_S = 86400 };
@@ -220,6 +220,37 @@ static void a_low_rate_limit_allows_few_requests_at_once(void **state)
     memory_free(&memory);
 }
 
+static int time_out(struct memory_target *t, uint64_t moment, struct problem *p)
+{
+    (void)t, (void)moment;
+    return backup_fail(p, BACKUP_UNREACHABLE, "no reply");
+}
+
+static void queued_requests_are_not_sent_to_a_target_that_was_found_unreachable(void **state)
+{
+    static struct storage_read reads[4 * BACKUP_CALLS_MAX];
+    struct gate g = {.wanted = UINT32_MAX};
+    struct memory memory = {0};
+    struct problem problem;
+    struct rig rig;
+    uint8_t byte;
+
+    (void)state;
+    rig_open(&rig, &memory);
+    set_gate(&rig, &g);
+    rig.target.hook = time_out;
+    for (size_t i = 0; i < COUNT_OF(reads); i++)
+        storage_read_start(&rig.repo->storage, &reads[i], (struct file_id){1, i}, 0, 1, &byte);
+    g.is_open = true;
+    for (size_t i = 0; i < COUNT_OF(reads); i++) {
+        assert_int_equal(storage_wait(&rig.repo->storage, &reads[i].call, &problem), -1);
+        assert_true(backup_error_is(&problem, BACKUP_UNREACHABLE));
+    }
+    assert_in_range(g.arrived, 1, BACKUP_CALLS_MAX);
+    backup_repo_close(rig.repo);
+    memory_free(&memory);
+}
+
 /* ---- Locks ---- */
 
 enum { LOCKED_PACKS = 600 };
@@ -293,6 +324,7 @@ int main(void)
         cmocka_unit_test(the_requests_of_small_objects_overlap),
         cmocka_unit_test(no_head_is_written_after_an_overlapping_upload_has_failed),
         cmocka_unit_test(a_low_rate_limit_allows_few_requests_at_once),
+        cmocka_unit_test(queued_requests_are_not_sent_to_a_target_that_was_found_unreachable),
         cmocka_unit_test(locks_are_extended_together_and_a_failed_run_leaves_only_the_rest),
     };
 
