@@ -65,6 +65,14 @@ class Site:
     def kill(self, index):
         os.kill(self.pid(index), signal.SIGKILL)
 
+    @contextlib.contextmanager
+    def frozen(self):
+        os.kill(self.pid(self.index), signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(self.pid(self.index), signal.SIGCONT)
+
     def freeze_worker(self):
         (worker,) = subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(self.pid(self.index))]).split()
         os.kill(int(worker), signal.SIGSTOP)
