@@ -15,8 +15,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "io/wait.h"
 
-enum { GROWTH_PAUSE_US = 2000 };
+enum { GROWTH_PAUSE_MS = 2 };
 
 /* ---- With the mutex held ---- */
 
@@ -98,7 +99,7 @@ static void *thread_main(void *arg)
 
 static void *added_thread_main(void *arg)
 {
-    usleep(GROWTH_PAUSE_US);
+    sleep_ms(GROWTH_PAUSE_MS);
     return thread_main(arg);
 }
 
