@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "meta/record_kind.h"
 
-#define KEY    "key:"
-#define PREFIX "allow/"
+#define KEY "key:"
 
 enum { KEY_NAME_MAX = 64, WEIGHT_KEY = 1000 };
 
@@ -46,7 +46,7 @@ static void replace(char *text, char from, char to)
 
 void access_rule_name(uint64_t image, const char *who, char name[META_NAME_MAX])
 {
-    snprintf(name, META_NAME_MAX, PREFIX "%llu/%s", (unsigned long long)image, who);
+    snprintf(name, META_NAME_MAX, RULE_SETTING_PREFIX "%llu/%s", (unsigned long long)image, who);
     replace(name, ':', '_');
 }
 
@@ -63,9 +63,10 @@ static const char *who_of_name(const char *name, uint64_t image)
 {
     char *end;
 
-    if (strncmp(name, PREFIX, strlen(PREFIX)) != 0)
+    if (strncmp(name, RULE_SETTING_PREFIX, strlen(RULE_SETTING_PREFIX)) != 0)
         return NULL;
-    return strtoull(name + strlen(PREFIX), &end, 10) == image && *end == '/' ? end + 1 : NULL;
+    return strtoull(name + strlen(RULE_SETTING_PREFIX), &end, 10) == image && *end == '/' ? end + 1
+                                                                                          : NULL;
 }
 
 bool access_rule_of(const struct map_setting *t, uint64_t image, struct access_rule *out)

@@ -8,6 +8,7 @@
 #include "meta/level.h"
 #include "meta/pack.h"
 #include "meta/property.h"
+#include "meta/record_kind.h"
 #include "net/seal.h"
 #include "net/token.h"
 
@@ -335,7 +336,7 @@ uint32_t meta_command_level(const struct meta_command *c)
 
 void meta_token_setting(const char *token_name, char dst[META_NAME_MAX])
 {
-    snprintf(dst, META_NAME_MAX, "token/%.100s", token_name);
+    snprintf(dst, META_NAME_MAX, TOKEN_SETTING_PREFIX "%.100s", token_name);
 }
 
 uint64_t meta_token_kept_ms(uint64_t token)
@@ -804,7 +805,8 @@ static bool is_public_text(const struct meta_command *c, const char *key)
 {
     if (strcmp(key, "value") == 0)
         return c->kind == META_SNAPSHOT_BEGIN ||
-               (c->kind == META_SETTING_SET && strncmp(c->name, "config.", strlen("config.")) == 0);
+               (c->kind == META_SETTING_SET &&
+                meta_record_kind_of(c->name)->secrecy == SECRECY_PUBLIC);
     return strcmp(key, "name") == 0 || strcmp(key, "volume") == 0 || strcmp(key, "target") == 0 ||
            strcmp(key, "pool") == 0 || strcmp(key, "prefix") == 0;
 }

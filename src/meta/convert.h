@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "meta/map/map.h"
+#include "meta/record_kind.h"
 
 /* Behind the name of a pool: that of the new one, until it takes the old one's. */
 #define CONVERT_POOL_SUFFIX ".new"
@@ -60,7 +61,7 @@ static inline bool convert_goes_forward(const struct map_pool *from, const struc
 /* A setting of this name leaves a conversion to the cluster (node/jobs.c), in one direction. */
 static inline void convert_background_name(const struct map_pool *from, char dst[META_NAME_MAX])
 {
-    snprintf(dst, META_NAME_MAX, "convert.%u.%u", from->id, from->converts_to);
+    snprintf(dst, META_NAME_MAX, CONVERT_SETTING_PREFIX "%u.%u", from->id, from->converts_to);
 }
 
 /* Its value is one of these letters, and then what has held up the last run. */

@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "meta/level.h"
+#include "meta/record_kind.h"
 
-static const char doubt_prefix[] = "doubt.";
+static const char doubt_prefix[] = DOUBT_SETTING_PREFIX;
 
 struct doubt_report doubt_report_make(const struct map_pg *pg, uint32_t awaited)
 {

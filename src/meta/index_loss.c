@@ -5,7 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char report_prefix[] = "index-lost.", acceptance_prefix[] = "index-accepted.";
+#include "meta/record_kind.h"
+
+static const char report_prefix[] = INDEX_LOST_SETTING_PREFIX;
+static const char acceptance_prefix[] = INDEX_ACCEPTED_SETTING_PREFIX;
 
 struct doubt_report index_loss_acceptance(const struct map *m, uint32_t pool)
 {
@@ -14,13 +17,6 @@ struct doubt_report index_loss_acceptance(const struct map *m, uint32_t pool)
     snprintf(acceptance.name, sizeof(acceptance.name), "%s%u", acceptance_prefix, pool);
     snprintf(acceptance.value, sizeof(acceptance.value), "%" PRIx64, m->revision);
     return acceptance;
-}
-
-uint32_t index_loss_accepted_pool(const char *name)
-{
-    const size_t len = strlen(acceptance_prefix);
-
-    return strncmp(name, acceptance_prefix, len) == 0 ? (uint32_t)strtoul(name + len, NULL, 10) : 0;
 }
 
 struct doubt_report index_loss_report(const struct map *m, const struct map_pg *pg, uint64_t serial)

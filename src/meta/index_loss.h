@@ -27,7 +27,5 @@ const struct map_pg *index_loss_next(const struct map *m, uint32_t *cursor);
 
 /* The setting that accepts all of the pool's reports. */
 struct doubt_report index_loss_acceptance(const struct map *m, uint32_t pool);
-/* The pool whose acceptance has this name; 0: it is another setting. */
-uint32_t index_loss_accepted_pool(const char *name);
 
 #endif /* META_INDEX_LOSS_H */

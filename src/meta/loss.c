@@ -3,10 +3,11 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "meta/record_kind.h"
 
 void pool_loss_setting(uint32_t pool, char dst[META_NAME_MAX])
 {
-    snprintf(dst, META_NAME_MAX, "pool-loss.%u", pool);
+    snprintf(dst, META_NAME_MAX, POOL_LOSS_SETTING_PREFIX "%u", pool);
 }
 
 uint64_t pool_loss_count(const struct map *m, uint32_t pool)

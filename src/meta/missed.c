@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/pool.h"
+#include "meta/record_kind.h"
 
-static const char record_prefix[] = "missed.", acceptance_prefix[] = "missed-accepted.";
+static const char record_prefix[] = MISSED_SETTING_PREFIX;
+static const char acceptance_prefix[] = MISSED_ACCEPTED_SETTING_PREFIX;
 
 /* ---- Records ---- */
 
@@ -87,13 +89,6 @@ struct missed_setting missed_acceptance_make(uint32_t pool, uint64_t revision)
     snprintf(s.name, sizeof(s.name), "%s%u", acceptance_prefix, pool);
     snprintf(s.value, sizeof(s.value), "%" PRIx64, revision);
     return s;
-}
-
-uint32_t missed_accepted_pool(const char *name)
-{
-    const size_t len = strlen(acceptance_prefix);
-
-    return strncmp(name, acceptance_prefix, len) == 0 ? (uint32_t)strtoul(name + len, NULL, 10) : 0;
 }
 
 uint64_t missed_acceptance_of(const struct map_setting *setting)

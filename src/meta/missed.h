@@ -60,8 +60,6 @@ bool missed_record_add_image(struct missed_record *r, uint32_t image);
 
 /* The setting that accepts the loss of all counted objects of the pool. */
 struct missed_setting missed_acceptance_make(uint32_t pool, uint64_t revision);
-/* The pool whose acceptance has this name; 0: it is another setting. */
-uint32_t missed_accepted_pool(const char *name);
 /* What records quote of that setting, which may be NULL. */
 uint64_t missed_acceptance_of(const struct map_setting *setting);
 uint64_t missed_acceptance(const struct map *m, uint32_t pool);

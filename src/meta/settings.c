@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "meta/map/map.h"
+#include "meta/record_kind.h"
 
 #define MINUTE (60 * NS_PER_S)
 #define HOUR   (60 * MINUTE)
@@ -132,15 +133,15 @@ const struct setting settings[SETTINGS] = {
                                "sends every read to the primary, in EC pools too"},
 };
 
-static const char prefix[] = "config.";
+static const char prefix[] = CONFIG_SETTING_PREFIX;
 
 static const char *const pauses[] = {
-    [SETTING_PAUSE_RECOVERY - SETTINGS] = "pause.recovery",
-    [SETTING_PAUSE_SCRUB - SETTINGS] = "pause.scrub",
-    [SETTING_PAUSE_FLATTEN - SETTINGS] = "pause.flatten",
-    [SETTING_PAUSE_MERGE - SETTINGS] = "pause.merge",
-    [SETTING_PAUSE_SCHEDULE - SETTINGS] = "pause.schedule",
-    [SETTING_PAUSE_LIFECYCLE - SETTINGS] = "pause.lifecycle",
+    [SETTING_PAUSE_RECOVERY - SETTINGS] = PAUSE_SETTING_PREFIX "recovery",
+    [SETTING_PAUSE_SCRUB - SETTINGS] = PAUSE_SETTING_PREFIX "scrub",
+    [SETTING_PAUSE_FLATTEN - SETTINGS] = PAUSE_SETTING_PREFIX "flatten",
+    [SETTING_PAUSE_MERGE - SETTINGS] = PAUSE_SETTING_PREFIX "merge",
+    [SETTING_PAUSE_SCHEDULE - SETTINGS] = PAUSE_SETTING_PREFIX "schedule",
+    [SETTING_PAUSE_LIFECYCLE - SETTINGS] = PAUSE_SETTING_PREFIX "lifecycle",
 };
 
 const struct setting *setting_find(const char *name)

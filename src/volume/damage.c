@@ -5,12 +5,14 @@
 
 #include "base/check.h"
 #include "meta/level.h"
+#include "meta/record_kind.h"
 
 enum { SHOWN_DAYS = 30, TELL_MS = 10000 };
 
 void damage_mark_name(enum damage_mark mark, uint32_t volume, char name[META_NAME_MAX])
 {
-    snprintf(name, META_NAME_MAX, "volume-%s.%u", mark == DAMAGE_FOUND ? "damaged" : "salvage",
+    snprintf(name, META_NAME_MAX, "%s%u",
+             mark == DAMAGE_FOUND ? VOLUME_DAMAGED_SETTING_PREFIX : VOLUME_SALVAGE_SETTING_PREFIX,
              volume);
 }
 

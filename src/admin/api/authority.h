@@ -8,9 +8,8 @@
 #define ADMIN_API_AUTHORITY_H
 
 #include "meta/map/map.h"
+#include "meta/record_kind.h"
 #include "net/keys.h"
-
-#define AUTHORITY_SETTING "authority"
 
 enum authority_step {
     AUTHORITY_WANTED,

@@ -8,10 +8,9 @@
 #include "admin/json.h"
 #include "base/text.h"
 #include "meta/level.h"
+#include "meta/record_kind.h"
 
 enum { TOKEN_RANDOM = 32, TOKEN_TEXT = 72, TOKEN_MIN_S = 60, TOKEN_MAX_S = 10 * 366 * 86400 };
-
-#define USER_PREFIX "user/"
 
 static const char *const role_names[ROLE_COUNT] = {"none", "metrics", "viewer", "operator",
                                                    "admin"};
@@ -47,10 +46,10 @@ bool user_of_setting(const struct map_setting *t, struct user *out)
     char role[16];
     int len = 0;
 
-    if (strncmp(t->name, USER_PREFIX, strlen(USER_PREFIX)) != 0 ||
+    if (strncmp(t->name, USER_SETTING_PREFIX, strlen(USER_SETTING_PREFIX)) != 0 ||
         sscanf(t->value, "%15s %64s %n", role, out->hash, &len) != 2)
         return false;
-    out->name = t->name + strlen(USER_PREFIX);
+    out->name = t->name + strlen(USER_SETTING_PREFIX);
     out->scope = (struct scope){0};
     out->role =
         role[1] == '\0' ? read_scope(role[0], t->value + len, &out->scope) : user_role_of(role);
@@ -201,7 +200,7 @@ static void admin_user_create(struct admin_op *op)
     }
     token_make(op, u->name, u->token);
     user_hash(u->token, hash);
-    snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%s", u->name);
+    snprintf(u->setting, sizeof(u->setting), USER_SETTING_PREFIX "%s", u->name);
     user_record(role, hash, &scope, u->value);
     op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
                                                .name = u->setting,
@@ -258,10 +257,12 @@ static void admin_user_delete(struct admin_op *op)
         return;
     resolve_token(op);
     struct user_new *u = admin_memory(op, sizeof(*u));
-    snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%.100s", op->name);
+    snprintf(u->setting, sizeof(u->setting), USER_SETTING_PREFIX "%.100s", op->name);
     const bool exists = map_setting(op->admin->map, u->setting) != NULL;
-    op->u.call.command = (struct meta_command){
-        .kind = META_SETTING_SET, .name = exists ? u->setting : USER_PREFIX "-", .value = ""};
+    op->u.call.command =
+        (struct meta_command){.kind = META_SETTING_SET,
+                              .name = exists ? u->setting : USER_SETTING_PREFIX "-",
+                              .value = ""};
     if (exists) {
         admin_submit(op);
         return;

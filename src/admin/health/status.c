@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "client/client.h"
 #include "meta/leader/duties.h"
+#include "meta/record_kind.h"
 #include "volume/damage.h"
 
 void status_say(char dst[STATUS_TEXT_MAX], const char *fmt, ...)
@@ -321,7 +322,7 @@ static void status_judge_writable(const struct status_input *in, const char *mis
 
 void status_mute_name(const char *code, char dst[STATUS_MUTE_MAX])
 {
-    snprintf(dst, STATUS_MUTE_MAX, "mute.%s", code);
+    snprintf(dst, STATUS_MUTE_MAX, MUTE_SETTING_PREFIX "%s", code);
 }
 
 uint64_t status_muted_until(const struct map *m, const char *code, uint64_t count, uint64_t now_ms)

@@ -6,6 +6,7 @@
 
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/record_kind.h"
 
 #define X(name) &job_kind_##name,
 const struct job_kind *const job_kinds[JOB_KINDS] = {JOB_KIND_LIST(X)};
@@ -43,7 +44,7 @@ bool job_kind_owns_pause(const struct job_kind *kind)
 
 void job_kind_pause_setting(const struct job_kind *kind, char dst[META_NAME_MAX])
 {
-    snprintf(dst, META_NAME_MAX, "pause.%s", kind->pause);
+    snprintf(dst, META_NAME_MAX, PAUSE_SETTING_PREFIX "%s", kind->pause);
 }
 
 uint64_t job_kind_paused_ms(const struct job_kind *kind, const struct map *m)

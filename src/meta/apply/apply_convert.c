@@ -37,6 +37,7 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
 enum { NUMBERS_A_STEP = 4 }; /* of images, layers and snapshots that a command takes at most */
@@ -384,6 +385,17 @@ static void copy_warning(struct meta_state *s, const char *kind, uint64_t from, 
                       &(struct meta_command){.name = name, .value = t.value, .until = t.until_ms});
 }
 
+static void copy_warnings(struct meta_state *s, const struct pair *x)
+{
+    for (size_t n = 0; n < meta_record_kinds_count; n++) {
+        const struct meta_record_kind *kind = &meta_record_kinds[n];
+        if (kind->is_copied_by_conversion && kind->subject == SUBJECT_ROOT)
+            copy_warning(s, kind->name, x->image.root, x->copy.root);
+        else if (kind->is_copied_by_conversion)
+            copy_warning(s, kind->name, x->image.id, x->copy.id);
+    }
+}
+
 void apply_convert_switch(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_volume volume;
@@ -394,8 +406,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
     apply_attachments_move(s, x.image.id, x.copy.id);
-    copy_warning(s, META_LOSS_SETTING, x.image.id, x.copy.id);
-    copy_warning(s, META_DIFFERS_SETTING, x.image.root, x.copy.root);
+    copy_warnings(s, &x);
     image_drop(s, x.image.id);
 
     /* All that was said of the image stays. Only where its data are is the copy's. */

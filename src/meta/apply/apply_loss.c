@@ -9,10 +9,10 @@
 #include <string.h>
 
 #include "meta/doubt.h"
-#include "meta/index_loss.h"
 #include "meta/level.h"
 #include "meta/loss.h"
 #include "meta/missed.h"
+#include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
 void apply_loss_in_pool(struct meta_state *s, uint32_t pool)
@@ -63,16 +63,24 @@ bool apply_has_missed_objects(struct meta_state *s, const struct map_pg *g)
 }
 
 /* A mute that was set while there was nothing to hide has the count 0, and is meant for what comes. */
-void apply_loss_report(struct meta_state *s, const char *name)
+static void unmute_writes_lost(struct meta_state *s)
 {
     struct map_setting mute;
 
-    if (s->cluster.feature_level >= META_LEVEL_PAGED && index_loss_accepted_pool(name) != 0)
-        apply_loss_in_pool(s, index_loss_accepted_pool(name));
-    if (s->cluster.feature_level >= META_LEVEL_RETURNS && missed_accepted_pool(name) != 0)
-        apply_loss_in_pool(s, missed_accepted_pool(name));
-    if (s->cluster.feature_level >= META_LEVEL_JOBS &&
-        strncmp(name, META_LOSS_SETTING, strlen(META_LOSS_SETTING)) == 0 &&
-        state_setting_by_name(s, "mute.WRITES_LOST", &mute) && strcmp(mute.value, "0") != 0)
+    if (state_setting_by_name(s, MUTE_SETTING_PREFIX "WRITES_LOST", &mute) &&
+        strcmp(mute.value, "0") != 0)
         state_setting_delete(s, mute.id);
+}
+
+void apply_loss_report(struct meta_state *s, const char *name)
+{
+    const struct meta_record_kind *kind = meta_record_kind_of(name);
+    const uint32_t pool = (uint32_t)meta_record_subject_id(name, SUBJECT_POOL);
+
+    if (s->cluster.feature_level < kind->trigger_level)
+        return;
+    if (kind->trigger == TRIGGER_POOL_LOSS && pool != 0)
+        apply_loss_in_pool(s, pool);
+    else if (kind->trigger == TRIGGER_UNMUTE_WRITES_LOST)
+        unmute_writes_lost(s);
 }

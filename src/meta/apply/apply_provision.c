@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
 struct rules {
@@ -36,7 +37,8 @@ static void put_rules(struct meta_state *s, uint64_t image, const struct rules *
     char name[META_NAME_MAX];
 
     for (uint32_t n = 0; n < rules->count; n++) {
-        snprintf(name, sizeof(name), "allow/%llu/%s", (unsigned long long)image, rules->all[n].who);
+        snprintf(name, sizeof(name), RULE_SETTING_PREFIX "%llu/%s", (unsigned long long)image,
+                 rules->all[n].who);
         apply_setting_put(s, &(struct meta_command){.name = name, .value = rules->all[n].right});
     }
 }
@@ -44,14 +46,16 @@ static void put_rules(struct meta_state *s, uint64_t image, const struct rules *
 static bool parse_options(struct meta_state *s, const struct meta_command *c,
                           char labels[META_LABELS_MAX], struct rules *rules, struct meta_result *r)
 {
+    const struct meta_record_kind *kind = meta_record_kind_of(RULE_SETTING_PREFIX);
+
     if (!map_labels_parse(c->tags, s->cluster.feature_level, labels))
         meta_result_set(r, -EINVAL, "labels are words like team=web, with commas between them");
     else if (!parse_rules(c->access, rules))
         meta_result_set(r, -EINVAL, "the access rules are not valid");
     else if (rules->count > 0 &&
-             state_settings_like(s, "allow/", c->time_ms) + rules->count > META_RULES_MAX)
-        meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "images have at most %d rules in total",
-                    META_RULES_MAX);
+             state_settings_like(s, kind->name, c->time_ms) + rules->count > kind->max)
+        meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "images have at most %u rules in total",
+                    kind->max);
     else if ((c->set & META_IMAGE_MANY_WRITERS) != 0 &&
              (c->set & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0)
         meta_refuse(r, -EINVAL, REASON_MANY_WRITERS, "an image with many writers cannot be closed");

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
 /* ---- Settings ---- */
@@ -23,29 +24,21 @@ static void forget_ended(struct meta_state *s, uint64_t time_ms)
     free(ids);
 }
 
-static bool is_rule(const char *name)
-{
-    return strncmp(name, "allow/", strlen("allow/")) == 0;
-}
-
-/* Rows of one kind ("user/ann", "mute.PAUSED") leave room for the others. What has ended goes with the next change. */
+/* Each kind has its own quota, and expired records do not count. Names are counted up to their first
+ * separator, so that unknown kinds have separate quotas too. */
 static bool has_room(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    char kind[META_NAME_MAX];
+    const struct meta_record_kind *kind = meta_record_kind_of(c->name);
+    char prefix[META_NAME_MAX];
 
-    snprintf(kind, sizeof(kind), "%.*s", (int)strcspn(c->name, "./") + 1, c->name);
-    const bool is_token =
-        strcmp(kind, "token/") == 0 || strcmp(kind, META_TOKEN_RECORD_PREFIX) == 0;
-    const uint32_t most = is_rule(kind) ? META_RULES_MAX
-                          : is_token    ? META_TOKENS_MAX
-                                        : META_SETTINGS_MAX;
-    if (state_settings_like(s, kind, c->time_ms) < most)
+    snprintf(prefix, sizeof(prefix), "%.*s", (int)strcspn(c->name, "./") + 1, c->name);
+    if (state_settings_like(s, prefix, c->time_ms) < kind->max)
         return true;
-    if (is_rule(kind))
+    if (kind->ends == ENDS_WITH_IMAGE)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED,
                     "images have at most %u rules in total, including those in the trash (skerry "
                     "trash purge)",
-                    most);
+                    kind->max);
     else
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED,
                     "the limit on settings like %.60s has been reached", c->name);
@@ -56,6 +49,9 @@ uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c)
 {
     struct map_setting t;
 
+#ifdef SKERRY_MARKS /* In the simulator, no later release writes records. */
+    check(meta_record_is_known(c->name));
+#endif
     if (!state_setting_by_name(s, c->name, &t))
         t.id = state_setting_last(s) + 1;
     memset(t.name, 0, sizeof(t.name));
@@ -68,12 +64,13 @@ uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c)
     return t.id;
 }
 
-/* "allow/ID/WHO", of an image that is deleted, or has another number since it was converted. */
-static bool is_rule_of_nothing(struct meta_state *s, const char *name)
+/* The record would end with its image, which is already deleted, or was converted to another ID. */
+static bool is_orphan(struct meta_state *s, const char *name)
 {
     struct map_image i;
 
-    return is_rule(name) && !state_image_get(s, strtoull(name + strlen("allow/"), NULL, 10), &i);
+    return meta_record_kind_of(name)->ends == ENDS_WITH_IMAGE &&
+           !state_image_get(s, meta_record_subject_id(name, SUBJECT_IMAGE), &i);
 }
 
 void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -84,7 +81,7 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
 
     if (!name_is_valid(c->name))
         meta_result_set(r, -EINVAL, "not a valid name for a setting");
-    else if (!is_there && is_rule_of_nothing(s, c->name))
+    else if (!is_there && is_orphan(s, c->name))
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
                     "the image was deleted or has moved meanwhile");
     else if (!is_there && c->value[0] != '\0' && !has_room(s, c, r))

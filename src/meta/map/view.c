@@ -1,11 +1,11 @@
 #include "meta/map/view.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "meta/command.h"
 #include "meta/copy.h"
+#include "meta/record_kind.h"
 
 static const enum view_rule rules[META_TABLE_LAST + 1] = {
     [META_TABLE_CLUSTER] = VIEW_ALL_ROWS,
@@ -42,21 +42,16 @@ enum view_rule view_rule_of(enum meta_table table)
     return rules[table];
 }
 
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* The image whose clients need this setting, or 0. */
 static uint64_t image_of_setting(const struct map *m, const struct map_setting *t)
 {
-    static const char *const numbered[] = {"allow/", META_LOSS_SETTING, META_SPACE_SETTING};
+    const struct meta_record_kind *kind = meta_record_kind_of(t->name);
     struct copy_order order;
 
-    for (size_t n = 0; n < COUNT_OF(numbered); n++) {
-        if (has_prefix(t->name, numbered[n]))
-            return strtoull(t->name + strlen(numbered[n]), NULL, 10);
-    }
+    if (kind->hosts != HOSTS_OF_IMAGE)
+        return 0;
+    if (kind->subject != SUBJECT_IMAGE_COPY)
+        return meta_record_subject_id(t->name, SUBJECT_IMAGE);
     const struct map_image *copy =
         copy_order_read(t, &order) ? copy_unready_image(m, &order) : NULL;
     return copy != NULL ? copy->id : 0;
@@ -81,7 +76,8 @@ static bool is_visible(const struct view *v, const struct map *m, const struct m
         return rules[row->table] == VIEW_ALL_ROWS;
     if (row->table == META_TABLE_HOST)
         return row->key == v->scope.host || !host_is_client((uint32_t)row->key);
-    if (row->table == META_TABLE_SETTING && has_prefix(row->setting.name, "config."))
+    if (row->table == META_TABLE_SETTING &&
+        meta_record_kind_of(row->setting.name)->hosts == HOSTS_ALL)
         return true;
     return scope_has_image(&v->scope, m, map_image(m, image_of_row(m, row)));
 }

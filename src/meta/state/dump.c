@@ -5,11 +5,9 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "meta/disk_key.h"
 #include "meta/internal.h"
-#include "meta/recovery_key.h"
+#include "meta/record_kind.h"
 #include "meta/state/tables.h"
-#include "meta/s3.h"
 #include "net/seal.h"
 
 static json_t *id_text(uint64_t id)
@@ -199,11 +197,10 @@ static json_t *setting_table(const struct map *m)
 
     for (uint32_t i = 0; i < m->settings_count; i++) {
         const struct map_setting *t = &m->settings[i];
-        const bool is_sealed =
-            strcmp(t->name, S3_MASTER_SETTING) == 0 || strcmp(t->name, DISK_MASTER_SETTING) == 0;
-        const char *value = is_sealed ? "(sealed)" : t->value;
-        if (strcmp(t->name, RECOVERY_KEY_SETTING) == 0) /* it authenticates the disks' copies */
-            value = "(hidden)";
+        const enum meta_record_secrecy secrecy = meta_record_kind_of(t->name)->secrecy;
+        const char *value = secrecy == SECRECY_SEALED   ? "(sealed)"
+                            : secrecy == SECRECY_SECRET ? "(hidden)"
+                                                        : t->value;
         json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:I}", "id", (json_int_t)t->id,
                                                "name", t->name, "value", value, "until_ms",
                                                (json_int_t)t->until_ms));

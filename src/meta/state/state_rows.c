@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/prng.h"
+#include "meta/record_kind.h"
 #include "meta/recovery_key.h"
 #include "meta/ref.h"
 
@@ -539,13 +540,17 @@ void state_image_put(struct meta_state *s, const struct map_image *i)
     sessions_prune(s, writers, count);
 }
 
-/* Who may open it: "allow/ID/WHO" (client/access.h). A zero follows the slash. */
-static uint64_t *image_rules(struct meta_state *s, uint64_t id, uint32_t *count)
+/* The records of this kind that end with the image: "PREFIX" "ID/...". In ASCII, '0' follows '/'. */
+static uint64_t *image_rules(struct meta_state *s, const struct meta_record_kind *kind, uint64_t id,
+                             uint32_t *count)
 {
     char first[META_NAME_MAX], end[META_NAME_MAX];
 
-    snprintf(first, sizeof(first), "allow/%llu/", (unsigned long long)id);
-    snprintf(end, sizeof(end), "allow/%llu0", (unsigned long long)id);
+    *count = 0;
+    if (kind->ends != ENDS_WITH_IMAGE)
+        return NULL;
+    snprintf(first, sizeof(first), "%s%llu/", kind->name, (unsigned long long)id);
+    snprintf(end, sizeof(end), "%s%llu0", kind->name, (unsigned long long)id);
     sqlite3_stmt *st = db_query(s, Q_SETTING_BETWEEN);
     db_bind_text(st, 1, first);
     db_bind_text(st, 2, end);
@@ -555,17 +560,20 @@ static uint64_t *image_rules(struct meta_state *s, uint64_t id, uint32_t *count)
 void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to)
 {
     uint32_t count;
-    uint64_t *ids = image_rules(s, from, &count);
     struct map_setting t;
 
-    for (uint32_t i = 0; i < count && GET(s, SETTING, ids[i], &t); i++) {
-        char name[META_NAME_MAX] = "";
-        snprintf(name, sizeof(name), "allow/%llu%.100s", (unsigned long long)to,
-                 strchr(t.name + strlen("allow/"), '/'));
-        memcpy(t.name, name, sizeof(t.name));
-        state_setting_put(s, &t);
+    for (size_t n = 0; n < meta_record_kinds_count; n++) {
+        const struct meta_record_kind *kind = &meta_record_kinds[n];
+        uint64_t *ids = image_rules(s, kind, from, &count);
+        for (uint32_t i = 0; i < count && GET(s, SETTING, ids[i], &t); i++) {
+            char name[META_NAME_MAX] = "";
+            snprintf(name, sizeof(name), "%s%llu%.100s", kind->name, (unsigned long long)to,
+                     strchr(t.name + strlen(kind->name), '/'));
+            memcpy(t.name, name, sizeof(t.name));
+            state_setting_put(s, &t);
+        }
+        free(ids);
     }
-    free(ids);
 }
 
 void state_image_delete_rules(struct meta_state *s, uint64_t id)
@@ -574,10 +582,12 @@ void state_image_delete_rules(struct meta_state *s, uint64_t id)
 
     if (s->cluster.feature_level < META_LEVEL_SETTINGS)
         return;
-    uint64_t *ids = image_rules(s, id, &count);
-    for (uint32_t i = 0; i < count; i++)
-        state_setting_delete(s, (uint32_t)ids[i]);
-    free(ids);
+    for (size_t n = 0; n < meta_record_kinds_count; n++) {
+        uint64_t *ids = image_rules(s, &meta_record_kinds[n], id, &count);
+        for (uint32_t i = 0; i < count; i++)
+            state_setting_delete(s, (uint32_t)ids[i]);
+        free(ids);
+    }
 }
 
 void state_image_delete(struct meta_state *s, uint64_t id)

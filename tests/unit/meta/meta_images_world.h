@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
+#include "tests/unit/meta/known_records.h"
 
 struct world {
     struct meta_state *state;
@@ -98,6 +99,7 @@ static inline void world_open(struct world *w)
 
 static inline void world_close(struct world *w)
 {
+    expect_known_records(w->state);
     meta_state_close(w->state);
 }
 

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
+#include "tests/unit/meta/known_records.h"
 
 struct world {
     struct meta_state *state;
@@ -50,6 +51,8 @@ static inline void world_open(struct world *w)
 
 static inline void world_close(struct world *w)
 {
+    if (w->fatals == 0)
+        expect_known_records(w->state);
     meta_state_close(w->state);
 }
 

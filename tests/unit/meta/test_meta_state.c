@@ -1679,7 +1679,7 @@ static void a_state_rises_to_the_next_level_on_every_replica(void **unused)
     assert_int_equal(apply(&b, &add)->id, pen.client);
     assert_int_equal(apply(&a, &pen)->id, 2);
     assert_int_equal(apply(&b, &pen)->id, 2);
-    assert_int_equal(set(&a, "x", "1", 1, 0), set(&b, "x", "1", 1, 0));
+    assert_int_equal(set(&a, "config.x", "1", 1, 0), set(&b, "config.x", "1", 1, 0));
     assert_int_equal(meta_state_hash(a.state), meta_state_hash(b.state));
     assert_true(state_image_by_name(b.state, "vm", &row));
     assert_int_equal(row.size, 1 << 20);
@@ -1727,16 +1727,16 @@ static void a_setting_holds_until_it_is_unset_or_its_time_is_over(void **unused)
 
     world_open(&w);
     init(&w, 3);
-    set(&w, "recovery.rate", "10M", 100, 0);
+    set(&w, "config.recovery.rate", "10M", 100, 0);
     set(&w, "mute.OSD_DOWN", "1", 100, 200);
-    assert_true(state_setting_by_name(w.state, "recovery.rate", &t));
+    assert_true(state_setting_by_name(w.state, "config.recovery.rate", &t));
     assert_string_equal(t.value, "10M");
     uint32_t id = t.id;
-    assert_int_equal(set(&w, "recovery.rate", "20M", 150, 0), id);
+    assert_int_equal(set(&w, "config.recovery.rate", "20M", 150, 0), id);
     assert_true(state_setting_by_name(w.state, "mute.OSD_DOWN", &t));
     assert_int_equal(t.until_ms, 200);
-    set(&w, "recovery.rate", "", 200, 0);
-    assert_false(state_setting_by_name(w.state, "recovery.rate", &t));
+    set(&w, "config.recovery.rate", "", 200, 0);
+    assert_false(state_setting_by_name(w.state, "config.recovery.rate", &t));
     assert_false(state_setting_by_name(w.state, "mute.OSD_DOWN", &t));
     struct meta_command c = {.kind = META_SETTING_SET, .name = "", .value = "x"};
     assert_int_equal(apply(&w, &c)->code, -EINVAL);
@@ -1759,7 +1759,7 @@ static void many_rows_of_one_kind_keep_out_no_other(void **unused)
     }
     strcpy(name, "user/one-more");
     assert_int_equal(apply(&w, &c)->code, -ENOSPC);
-    set(&w, "recovery.rate", "10M", 100, 0);
+    set(&w, "config.recovery.rate", "10M", 100, 0);
     set(&w, "authority", "settled", 100, 0);
     for (uint32_t i = 0; i < META_TOKENS_MAX; i++) {
         snprintf(name, sizeof(name), "token/%u", i);
@@ -2056,8 +2056,10 @@ static void a_map_followed_by_deltas_equals_one_made_from_all_rows(void **unused
         add_osd(&w, 1, (uint8_t)(i + 5));
         struct meta_command key = s3_key(name, "ann");
         key.kind = i % 3 == 0 ? META_S3_KEY_DELETE : META_S3_KEY_CREATE;
+        char mute[META_NAME_MAX];
+        snprintf(mute, sizeof(mute), MUTE_SETTING_PREFIX "%s", name);
         struct meta_command setting = {
-            .kind = META_SETTING_SET, .name = name, .value = i % 3 == 0 ? "" : "on"};
+            .kind = META_SETTING_SET, .name = mute, .value = i % 3 == 0 ? "" : "on"};
         struct meta_command event = {.kind = i % 3 == 0 ? META_EVENT_END : META_EVENT_ADD,
                                      .name = name,
                                      .value = "it is down",
