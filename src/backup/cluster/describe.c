@@ -15,9 +15,16 @@
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/property.h"
+#include "meta/record_kind.h"
 #include "meta/ref.h"
 #include "meta/s3.h"
 #include "net/seal.h"
+
+/* A backup takes a record from the table `setting` only if its kind says so. `t` may be NULL. */
+static bool is_backed_up(const struct map_setting *t)
+{
+    return t != NULL && meta_record_kind_of(t->name)->is_backed_up;
+}
 
 const struct described_flag described_flags[] = {
     {"many_writers", META_IMAGE_MANY_WRITERS},
@@ -105,7 +112,7 @@ static void describe_device(const struct map *m, const struct map_image *i, json
         json_object_set_new(info, f->name, json_boolean(flags & f->flag));
     json_object_set_new(info, "4k_blocks", json_boolean(i->has_4k_blocks));
     for (uint32_t n = 0; n < m->settings_count; n++) {
-        if (access_rule_of(&m->settings[n], i->id, &rule))
+        if (is_backed_up(&m->settings[n]) && access_rule_of(&m->settings[n], i->id, &rule))
             json_object_set_new(rules, rule.who, json_string(access_rule_value(rule.right)));
     }
     json_object_set_new(info, "rules", rules);
@@ -190,7 +197,7 @@ static json_t *describe_settings(const struct map *m)
     for (enum setting_id id = 0; id < SETTINGS; id++) {
         setting_key(id, key, sizeof(key));
         const struct map_setting *t = map_setting(m, key);
-        if (t != NULL && t->until_ms == 0)
+        if (is_backed_up(t) && t->until_ms == 0)
             json_object_set_new(all, settings[id].name, json_string(t->value));
     }
     return all;
@@ -202,7 +209,7 @@ static json_t *describe_users(const struct map *m)
     struct user user;
 
     for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (user_of_setting(&m->settings[i], &user))
+        if (is_backed_up(&m->settings[i]) && user_of_setting(&m->settings[i], &user))
             json_array_append_new(all, json_pack("{s:s, s:s, s:I}", "name", user.name, "record",
                                                  m->settings[i].value, "until_ms",
                                                  (json_int_t)user.until_ms));
@@ -236,17 +243,19 @@ int describe_cluster(struct worker *w, json_t **out, struct problem *p)
         return -1;
     const struct map *m = worker_map(w);
     const struct map_setting *master = map_setting(m, S3_MASTER_SETTING);
-    json_t *master_key = master != NULL ? reseal(w, S3_MASTER_SETTING, master->value) : NULL;
-    if (master != NULL && master_key == NULL)
+    json_t *master_key = is_backed_up(master) ? reseal(w, S3_MASTER_SETTING, master->value) : NULL;
+    if (is_backed_up(master) && master_key == NULL)
         return problem_set(p, PROBLEM_FAILED, "key_not_readable",
                            "the S3 master key is not sealed with this node's secret");
+    const int64_t retained_ms =
+        is_backed_up(map_setting(m, S3_GUARD_SETTING)) ? s3_guarded_ms(m) : 0;
     json_t *pools = json_array();
     for (uint32_t i = 0; i < m->pools_count; i++)
         json_array_append_new(pools, describe_pool(&m->pools[i]));
-    *out = json_pack("{s:i, s:o, s:o, s:o, s:o, s:o*, s:I, s:o*}", "version", DESCRIPTION_VERSION,
-                     "pools", pools, "settings", describe_settings(m), "users", describe_users(m),
-                     "s3_keys", describe_s3_keys(w), "s3_master_key", master_key,
-                     "s3_retained_until_ms", (json_int_t)s3_guarded_ms(m), "origins",
-                     origins_describe(m));
+    *out =
+        json_pack("{s:i, s:o, s:o, s:o, s:o, s:o*, s:I, s:o*}", "version", DESCRIPTION_VERSION,
+                  "pools", pools, "settings", describe_settings(m), "users", describe_users(m),
+                  "s3_keys", describe_s3_keys(w), "s3_master_key", master_key,
+                  "s3_retained_until_ms", (json_int_t)retained_ms, "origins", origins_describe(m));
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "client/access.h"
 #include "host/api.h"
 #include "meta/property.h"
+#include "meta/record_kind.h"
 #include "meta/state/state.h"
 
 /*
@@ -113,7 +114,7 @@ bool plan_user(const json_t *described, struct map_setting *out)
     struct user user;
 
     *out = (struct map_setting){.until_ms = body_number(described, "until_ms", 0)};
-    snprintf(out->name, sizeof(out->name), "user/%.*s", USER_NAME_MAX,
+    snprintf(out->name, sizeof(out->name), USER_SETTING_PREFIX "%.*s", USER_NAME_MAX,
              api_text_of(described, "name"));
     return fits(described, "name", USER_NAME_MAX) &&
            name_is_valid(api_text_of(described, "name")) &&

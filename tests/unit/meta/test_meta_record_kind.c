@@ -39,6 +39,21 @@ static void each_kind_has_the_subject_that_its_treatment_needs(void **unused)
     }
 }
 
+/* Another kind needs a place in the format of backup/cluster/describe.c first. */
+static void the_kinds_that_are_backed_up_are_those_that_a_backup_describes(void **unused)
+{
+    static const char *const described[] = {"config.", "user/", "allow/", "s3/master-key",
+                                            "s3/retained-until"};
+    size_t count = 0;
+
+    (void)unused;
+    for (size_t n = 0; n < meta_record_kinds_count; n++)
+        count += meta_record_kinds[n].is_backed_up;
+    assert_int_equal(count, COUNT_OF(described));
+    for (size_t n = 0; n < COUNT_OF(described); n++)
+        assert_true(meta_record_kind_of(described[n])->is_backed_up);
+}
+
 static bool is_value_logged(const char *name)
 {
     const struct meta_command c = {.kind = META_SETTING_SET, .name = name, .value = "the-value"};
@@ -96,6 +111,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_name_has_one_kind),
         cmocka_unit_test(each_kind_has_the_subject_that_its_treatment_needs),
+        cmocka_unit_test(the_kinds_that_are_backed_up_are_those_that_a_backup_describes),
         cmocka_unit_test(only_public_kinds_reach_the_audit_log_and_all_client_hosts),
         cmocka_unit_test(names_of_no_kind_are_stored_under_a_quota_for_each_prefix),
     };
