@@ -110,10 +110,10 @@ const struct meta_record_kind meta_record_kinds[] = {
     {MISSED_ACCEPTED_SETTING_PREFIX, .subject = SUBJECT_POOL, .max = META_SETTINGS_MAX,
      .trigger = TRIGGER_POOL_LOSS, .trigger_level = META_LEVEL_RETURNS, .ends = ENDS_NEVER,
      .flaw = outlives_pool},
-    /* How often a pool has lost data (loss.h). Only apply writes it, and ignores the quota. */
+    /* How often a pool has lost data (loss.h). Only apply writes it, and ignores the quota.
+     * Imports and copies compare it before they report success, also on client hosts. */
     {POOL_LOSS_SETTING_PREFIX, .subject = SUBJECT_POOL, .max = META_SETTINGS_MAX,
-     .ends = ENDS_NEVER,
-     .flaw = "it outlives its pool; imports and copies on client hosts do not notice a loss"},
+     .hosts = HOSTS_ALL, .ends = ENDS_NEVER, .flaw = outlives_pool},
 };
 
 const size_t meta_record_kinds_count = COUNT_OF(meta_record_kinds);

@@ -5,6 +5,7 @@
 #include "io/sim/sim.h"
 #include "meta/calls.h"
 #include "meta/host_gate.h"
+#include "meta/loss.h"
 #include "meta/map/view.h"
 #include "meta/map/watch.h"
 #include "meta/reports.h"
@@ -256,6 +257,24 @@ static void rows_enter_and_leave_the_view_with_their_image(void **state)
     assert_true(map_image(seen, mine)->read_only);
 }
 
+/* An import or a copy compares this count before it reports success. */
+static void a_host_learns_that_a_pool_has_lost_data(void **state)
+{
+    const uint32_t pool = image(&w, "vms/a").pool;
+    char acceptance[META_NAME_MAX];
+
+    (void)state;
+    furnish("vms/a", "own");
+    expect_images(1);
+    assert_int_equal(pool_loss_count(seen, pool), 0);
+    snprintf(acceptance, sizeof(acceptance), INDEX_ACCEPTED_SETTING_PREFIX "%u", pool);
+    OK(0, META_SETTING_SET, .name = acceptance, .value = "1");
+    publish();
+    assert_true(ask());
+    assert_int_equal(pool_loss_count(full, pool), 1);
+    assert_int_equal(pool_loss_count(seen, pool), 1);
+}
+
 /* ---- Closed by default ---- */
 
 static void every_command_and_table_is_classified(void **state)
@@ -481,6 +500,7 @@ int main(void)
         TEST(the_watch_sends_no_secret_and_no_foreign_name),
         TEST(the_view_has_no_secret_of_an_nvme_host),
         TEST(rows_enter_and_leave_the_view_with_their_image),
+        TEST(a_host_learns_that_a_pool_has_lost_data),
         TEST(every_command_and_table_is_classified),
         TEST(it_connects_as_a_client_to_two_kinds_of_endpoint_and_without_rdma),
         TEST(of_all_message_kinds_four_are_open),
