@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "base/pool.h"
+#include "base/text.h"
 #include "io/sim/sim.h"
 #include "meta/internal.h"
 #include "meta/level.h"
@@ -678,6 +679,14 @@ static void a_token_tells_the_secret_to_one_join_only(void **unused)
         assert_int_equal(a.node, 3);
         assert_true(a.has_secret);
     }
+    /* The join's ID would make the used token work again, and support bundles have a dump. */
+    char join_id[2 * sizeof(three) + 1], *dump = meta_dump_json(w.nodes[2].meta);
+    hex_encode(three, sizeof(three), join_id, sizeof(join_id));
+    net_token_name(tokens[0], name);
+    assert_non_null(strstr(dump, name));
+    assert_null(strstr(dump, join_id));
+    free(dump);
+
     /* The same join with another token: that one is used by it, too. */
     assert_int_equal(node_join_as(&w.nodes[3], 2, three, tokens[1], &a), 0);
     assert_int_equal(a.code, 0);
@@ -703,7 +712,7 @@ static void a_token_tells_the_secret_to_one_join_only(void **unused)
     /* A clock that was weeks ahead has made no token new. */
     const int64_t ahead_ms = INT64_C(29) * 86400 * 1000;
     sim_host_upset_clock(w.nodes[1].host, ahead_ms);
-    revoke.name = "mute/NO_POOL";
+    revoke.name = "mute.NO_POOL";
     revoke.until = 0;
     assert_int_equal(node_command(&w.nodes[1], &revoke).code, 0);
     sim_host_upset_clock(w.nodes[1].host, -ahead_ms);
