@@ -239,11 +239,11 @@ groups:
           summary: "A scheduled backup or verification fails or is overdue. `skerry backup target show TARGET` has the last error."
 
       - alert: SkerryBackupDamaged
-        expr: max by (cluster) (skerry_cluster_health_check{code="BACKUP_DAMAGED"}) > 0
+        expr: max by (cluster) (skerry_cluster_health_check{code=~"BACKUP_DAMAGED|BACKUP_REPLACED"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Restore points are damaged. See `skerry health explain BACKUP_DAMAGED`."
+          summary: "Restore points are damaged, or their repository was replaced. See `skerry status`."
 
       - alert: SkerryStandbyLate
         expr: max by (cluster) (skerry_cluster_health_check{code="STANDBY_LATE"}) > 0

@@ -301,6 +301,8 @@ int cli_backup_target_show(struct cli *c, struct problem *p);
 int cli_backup_list(struct cli *c, struct problem *p);
 int cli_backup_run(struct cli *c, struct problem *p);
 int cli_backup_schedule(struct cli *c, struct problem *p);
+int cli_backup_prune(struct cli *c, struct problem *p);
+int cli_backup_forget(struct cli *c, struct problem *p);
 int cli_backup_verify(struct cli *c, struct problem *p);
 int cli_backup_restore(struct cli *c, struct problem *p);
 int cli_backup_work(struct cli *c, struct problem *p);

@@ -508,6 +508,12 @@ static const struct cli_option backup_target_set_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option backup_forget_options[] = {
+    {"--yes", NULL, "confirm that the point is deleted permanently"},
+    {"--background", NULL, "do not wait for the job"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option backup_list_options[] = {
     {"--refresh", NULL, "read the list from the repository first"},
     {"--point", "N", "show what this restore point holds (on a node)"},
@@ -899,6 +905,13 @@ const struct cli_command cli_commands[] = {
     {"backup", "verify", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/verify"),
      "download a repository's data and check it", "The next backup uploads damaged data again.",
      cli_backup_verify},
+    {"backup", "prune", "TARGET", 1, 1, JOB_OPTIONS("POST backup-targets/{name}/prune"),
+     "free a target's space without making a restore point",
+     "Deletes the points that the schedule no longer keeps, and what failed backups have uploaded.",
+     cli_backup_prune},
+    {"backup", "forget", "TARGET POINT", 2, 2, backup_forget_options, "delete one restore point",
+     "Frees the data that no other point needs. A locked point is refused, unless it is damaged.",
+     cli_backup_forget},
     {"backup", "restore", "TARGET [NAME...]", 1, CLI_ARGS_MAX,
      JOB_OPTIONS("POST backup-targets/{name}/restore"), "restore images, volumes or everything",
      "NAME is an image, or volume:NAME. Nothing is overwritten, and nothing appears before it is "

@@ -146,6 +146,16 @@ static int count_selections(const json_t *body)
            (body_text(body, "label") != NULL);
 }
 
+static bool check_writable(const struct map_backup_target *t, struct problem *p)
+{
+    if (!t->is_foreign)
+        return true;
+    problem_set(p, PROBLEM_NOT_PERMITTED, "backup_refused",
+                "another cluster writes the repository of %s", t->name);
+    problem_action(p, "restore from it, and add a target with another URL for new backups");
+    return false;
+}
+
 static bool check_plan(const struct admin_op *op, const struct map_backup_target *t,
                        int selections_min, struct problem *p)
 {
@@ -154,12 +164,8 @@ static bool check_plan(const struct admin_op *op, const struct map_backup_target
     char labels[META_LABELS_MAX];
     struct retention retention;
 
-    if (t->is_foreign) {
-        problem_set(p, PROBLEM_NOT_PERMITTED, "backup_refused",
-                    "another cluster writes the repository of %s", t->name);
-        problem_action(p, "restore from it, and add a target with another URL for new backups");
+    if (!check_writable(t, p))
         return false;
-    }
     if (count_selections(op->body) > 1 || count_selections(op->body) < selections_min)
         return invalid(p, "it is not clear what to back up",
                        "give one of names, --label and --all");
@@ -310,6 +316,30 @@ static void order_verify(struct admin_op *op)
 {
     if (admin_backup_target(op) != NULL)
         order_periodic(op, MAP_BACKUP_VERIFY);
+}
+
+static void order_deletion(struct admin_op *op, enum map_backup_job_kind kind)
+{
+    const struct map_backup_target *t =
+        admin_has_level(op, META_LEVEL_EVIDENCE) ? admin_backup_target(op) : NULL;
+    struct problem p;
+
+    if (t == NULL)
+        return;
+    if (check_writable(t, &p))
+        order(op, kind, 0, 0);
+    else
+        admin_answer_problem(op, &p);
+}
+
+static void order_prune(struct admin_op *op)
+{
+    order_deletion(op, MAP_BACKUP_PRUNE);
+}
+
+static void order_forget(struct admin_op *op)
+{
+    order_deletion(op, MAP_BACKUP_FORGET);
 }
 
 static void order_restore(struct admin_op *op)
@@ -469,6 +499,12 @@ static const struct field verify_fields[] = {
     {0},
 };
 
+static const struct field forget_fields[] = {
+    {"point", FIELD_INTEGER, .min = 1, .max = UINT32_MAX, .is_required = true,
+     .text = "the restore point to delete"},
+    {0},
+};
+
 static const struct field restore_fields[] = {
     {"names", FIELD_ARRAY, .items = "String", .text = "images, and volumes as volume:NAME"},
     {"all", FIELD_BOOLEAN, .flag = "--all",
@@ -541,6 +577,14 @@ const struct route backup_job_routes[] = {
     {ORDER("refresh", ROLE_OPERATOR, "refreshed the restore points of", "refreshRestorePoints",
            "Read the list of restore points again"),
      .event_flags = EVENT_EVERYDAY, .start = order_refresh},
+
+    {ORDER("prune", ROLE_OPERATOR, "began to prune backup target", "pruneBackups",
+           "Delete expired restore points, and what failed backups have left"),
+     .start = order_prune},
+
+    {ORDER("forget", ROLE_ADMIN, "began to delete a restore point of", "forgetRestorePoint",
+           "Delete a restore point"),
+     .body = forget_fields, .start = order_forget},
 
     {ORDER("restore", ROLE_ADMIN, "began a restore from", "restoreBackup",
            "Restore from a restore point"),

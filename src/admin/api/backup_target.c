@@ -78,6 +78,8 @@ static json_t *json_target(const struct admin_op *op, const struct map_backup_ta
         json_standing(op, t->id, MAP_BACKUP_RUN), "verification",
         json_standing(op, t->id, MAP_BACKUP_VERIFY), "standby",
         json_standing(op, t->id, MAP_BACKUP_FOLLOW));
+    json_object_set_new(object, "refused_deletions",
+                        json_integer((json_int_t)t->refused_deletions));
     json_decref(location);
     return object;
 }

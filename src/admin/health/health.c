@@ -396,11 +396,25 @@ const struct health_code health_codes[] = {
      "`skerry backup target show TARGET` has the last error. The cluster keeps trying; "
      "`skerry backup run TARGET` tries at once."},
     {"BACKUP_DAMAGED", STATUS_WARN,
-     "Some restore points need data that is missing from their repository, or corrupt.",
-     "The target has lost or altered files, or somebody has deleted them.",
+     "Some restore points, or data that they need, are missing from their repository, or corrupt.",
+     "The target has lost or altered files, somebody has deleted them, or the repository has gone "
+     "back to an older copy.",
      "Check the target's storage, then `skerry backup run TARGET`: it uploads the damaged data "
-     "again, so the new point is whole. The warning ends when the damaged points expire. "
-     "`skerry backup restore --salvage` reads what is left of them."},
+     "again, so the new point is whole. The warning ends when the damaged points expire, when "
+     "`skerry backup forget` deletes them, or when `skerry backup verify` finds their files intact "
+     "again. `skerry backup restore --salvage` reads what is left of them."},
+    {"BACKUP_REPLACED", STATUS_WARN,
+     "A backup target holds another repository than when it was added, so its jobs fail.",
+     "Another disk is mounted there, or the repository was deleted and created again.",
+     "Put the old repository back, and run `skerry backup list TARGET --refresh`. To use the new "
+     "one, remove the target and add it again."},
+    {"BACKUP_NOT_PRUNED", STATUS_WARN,
+     "A backup target has refused deletions that no lock explains, so expired points keep their "
+     "space.",
+     "Its key may not delete. In S3 that needs `s3:DeleteObject` and `s3:DeleteObjectVersion`.",
+     "Give it a key that may with `skerry backup target set`, and run `skerry backup prune "
+     "TARGET`. "
+     "If the key is append-only on purpose, mute this warning, and do that from time to time."},
     {"STANDBY_LATE", STATUS_WARN,
      "This cluster is a standby, and its last attempt to follow has failed, or its data is older "
      "than `--max-lag`.",

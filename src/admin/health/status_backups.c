@@ -73,7 +73,7 @@ static void check_demoted(const struct map *m, struct status_report *r)
 void status_check_backups(const struct status_input *in, struct status_report *r)
 {
     const struct map *m = in->map;
-    struct finding late = {0}, lagging = {0}, damaged = {0};
+    struct finding late = {0}, lagging = {0}, damaged = {0}, replaced = {0}, growing = {0};
 
     for (uint32_t i = 0; i < m->backup_jobs_count; i++) {
         const struct map_backup_job *j = &m->backup_jobs[i];
@@ -85,10 +85,18 @@ void status_check_backups(const struct status_input *in, struct status_report *r
     for (uint32_t i = 0; i < m->backup_targets_count; i++) {
         if (has_damage(m, &m->backup_targets[i]))
             finding_add(&damaged, &m->backup_targets[i], NULL);
+        if (m->backup_targets[i].is_replaced)
+            finding_add(&replaced, &m->backup_targets[i], NULL);
+        if (m->backup_targets[i].refused_deletions > 0)
+            finding_add(&growing, &m->backup_targets[i], NULL);
     }
     finding_report(&late, "BACKUP_LATE", "scheduled backups or verifications are late",
                    "target show", r);
     finding_report(&damaged, "BACKUP_DAMAGED", "restore points are damaged", "list", r);
+    finding_report(&replaced, "BACKUP_REPLACED", "backup targets hold another repository now",
+                   "target show", r);
+    finding_report(&growing, "BACKUP_NOT_PRUNED", "backup targets refuse deletions, and only grow",
+                   "target show", r);
     finding_report(&lagging, "STANDBY_LATE", "the standby is falling behind", "target show", r);
     check_demoted(m, r);
 }

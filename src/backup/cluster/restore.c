@@ -25,6 +25,15 @@ static int64_t wanted_time_ms(const json_t *spec)
     return (int64_t)body_number(spec, "at_seconds", INT64_MAX / 2000) * 1000 + 999;
 }
 
+static int load_point(struct worker *w, uint64_t run, struct backup_point **out, struct problem *p)
+{
+    if (backup_point_load(w->repo, run, out, p) == 0)
+        return 0;
+    if (backup_error_is_loss(p))
+        worker_record_damage(w, run, 0);
+    return -1;
+}
+
 static int load_listed(struct restore *r, struct backup_point **out, struct problem *p)
 {
     struct worker *w = r->w;
@@ -42,7 +51,7 @@ static int load_listed(struct restore *r, struct backup_point **out, struct prob
     const int result = worker_record_points(w, &list, false, p);
     backup_points_deinit(&list);
     if (result < 0 || run != 0)
-        return result < 0 ? -1 : backup_point_load(w->repo, run, out, p);
+        return result < 0 ? -1 : load_point(w, run, out, p);
     w->retries = false;
     problem_set(p, PROBLEM_NOT_FOUND, "no_restore_point",
                 "the repository has no such restore point");
@@ -70,6 +79,17 @@ static int choose_point(struct restore *r, struct problem *p)
     return worker_report(w, p);
 }
 
+static int fill_and_report(struct restore *r, const struct plan_item *item, struct problem *p)
+{
+    const uint64_t lost_before = r->losses.ranges;
+    const int result =
+        fill_item(r->w, item, NULL, body_flag(r->w->spec, "salvage") ? &r->losses : NULL, p);
+
+    if (r->losses.ranges > lost_before || (result < 0 && backup_error_is_loss(p)))
+        worker_record_damage(r->w, r->plan.point, item->number);
+    return result;
+}
+
 static int fill(struct restore *r, struct problem *p)
 {
     struct worker *w = r->w;
@@ -83,8 +103,7 @@ static int fill(struct restore *r, struct problem *p)
         for (; prefetched < w->steps && prefetched < w->steps_done + BACKUP_PREFETCH_MAX;
              prefetched++)
             backup_index_prefetch(w->repo, &r->plan.items[prefetched].index);
-        if (fill_item(w, &r->plan.items[w->steps_done], NULL,
-                      body_flag(w->spec, "salvage") ? &r->losses : NULL, p) < 0)
+        if (fill_and_report(r, &r->plan.items[w->steps_done], p) < 0)
             return -1;
     }
     return fill_settle(w, &r->plan, p);

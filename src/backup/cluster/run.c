@@ -2,8 +2,8 @@
  * The backup job. Each *run* of it makes one restore point, from groups of images and volumes that
  * are snapshotted together:
  *
- *     get a run number --> for each group: snapshot, upload --> commit --> prune
- *                      --> drop old snapshots
+ *     get a run number --> for each group: snapshot, upload --> prove --> commit
+ *                      --> prune --> drop old snapshots
  *
  * Only the repository records which snapshots are the bases of the next incremental upload. So a
  * run starts from what is really stored, whatever an earlier worker process has left, and whether
@@ -23,7 +23,8 @@
 #include "backup/cluster/upload.h"
 #include "backup/repo/writer.h"
 #include "base/pool.h"
-#include "meta/retention.h"
+#include "base/text.h"
+#include "host/api.h"
 
 enum {
     ATTEMPTS = 4, /* at a group: a failover or a shrink may be in the way for a moment */
@@ -44,22 +45,23 @@ struct making {
     struct holes_total holes;
 };
 
-int run_begin(struct worker *w, uint64_t lock_s, struct backup_run **out, struct problem *p)
+int run_begin(struct worker *w, uint64_t lock_s, bool makes_point, struct backup_run **out,
+              struct problem *p)
 {
-    struct backup_points list;
+    uint64_t last_run;
 
-    if (backup_points_list(w->repo, &list, p) < 0)
+    if (backup_points_last_run(w->repo, &last_run, p) < 0)
         return -1;
-    const uint32_t above = list.last_run < UINT32_MAX ? (uint32_t)list.last_run : UINT32_MAX;
-    backup_points_deinit(&list);
+    const uint32_t above = last_run < UINT32_MAX ? (uint32_t)last_run : UINT32_MAX;
     if (worker_command(w,
                        (struct meta_command){.kind = META_BACKUP_NUMBER,
                                              .backup_number = {WORKER_TURN(w), above}},
                        p) < 0)
         return -1;
     w->job.aim = (uint32_t)w->io.call.result.id;
-    return backup_run_begin(w->repo, &(struct backup_run_config){w->job.aim, w->owner, lock_s}, out,
-                            p);
+    const struct backup_run_config config = {
+        w->job.aim, w->owner, lock_s, .makes_no_point = !makes_point, .may_lack_claim = true};
+    return backup_run_begin(w->repo, &config, out, p) < 0 ? -1 : damage_review(w, *out, p);
 }
 
 /* ---- Snapshots ---- */
@@ -247,58 +249,33 @@ static int back_up_groups(struct making *k, struct problem *p)
     return backup_run_flush(k->run, p);
 }
 
-/* ---- Retention ---- */
+/* ---- Space ---- */
 
-static bool is_being_restored(const struct making *k, uint64_t point)
+/* What a failed run has saved of an image that is gone, or no longer scheduled. Returns how many. */
+static size_t discard_unwanted_drafts(struct making *k)
 {
-    const struct map *m = worker_map(k->w);
+    const json_t *wanted = k->w->is_as_scheduled ? k->roster.scheduled : k->roster.all;
+    const struct backup_point *drafts = backup_run_drafts(k->run);
+    const size_t count = drafts->objects_count;
+    char name[BACKUP_NAME_SIZE];
 
-    for (uint32_t i = 0; i < m->backup_jobs_count; i++) {
-        const struct map_backup_job *j = &m->backup_jobs[i];
-        if (j->target == k->w->job.target && j->kind == MAP_BACKUP_RESTORE && j->due_ms != 0 &&
-            (j->aim == point || j->aim == 0)) /* it may not have chosen yet */
-            return true;
+    for (size_t i = count; i-- > 0;) {
+        const json_t *info = drafts->objects[i].description.info;
+        str_copy(name, sizeof(name), drafts->objects[i].name);
+        if (!describes_buckets(info) && json_object_get(wanted, api_text_of(info, "ref")) == NULL)
+            backup_run_discard_draft(k->run, name);
     }
-    return false;
+    return count - drafts->objects_count;
 }
 
-/* new_ms: the time of the point that is about to be made; or 0. Returns how many have expired. */
-static size_t forget_expired(struct making *k, int64_t new_ms)
-{
-    const char *keep = body_text(k->roster.schedule, "keep");
-    const struct backup_points *list = backup_run_retained(k->run);
-    const size_t count = list->count;
-    struct retention retention;
-    size_t expired = 0;
-
-    if (keep == NULL || retention_parse(keep, &retention) != NULL)
-        return 0;
-    int64_t *times = mem_zalloc((count + 1) * sizeof(*times));
-    uint64_t *runs = mem_zalloc((count + 1) * sizeof(*runs));
-    bool *is_kept = mem_zalloc(count + 1);
-    for (size_t i = 0; i < count; i++) {
-        times[i] = list->points[i].time_ms;
-        runs[i] = list->points[i].run;
-    }
-    times[count] = new_ms;
-    retention_select(&retention, times, count + (new_ms != 0), is_kept);
-    for (size_t i = 0; i < count; i++) {
-        if (!is_kept[i] && !is_being_restored(k, runs[i])) {
-            backup_run_forget(k->run, runs[i]);
-            expired++;
-        }
-    }
-    free(times);
-    free(runs);
-    free(is_kept);
-    return expired;
-}
-
-/* If the rules were tightened, that takes effect first: the target may be full. */
+/* The target may be full. So tightened rules take effect first, and failed runs' packs go. */
 static int make_space(struct making *k, struct problem *p)
 {
-    if (forget_expired(k, 0) > 0 &&
-        (backup_run_checkpoint(k->run, p) < 0 || backup_run_prune(k->run, p) < 0))
+    const size_t dropped =
+        prune_expire(k->w, k->run, k->roster.schedule, 0) + discard_unwanted_drafts(k);
+
+    if ((dropped > 0 || backup_run_has_leftovers(k->run) || !backup_run_has_claim(k->run)) &&
+        prune_free_space(k->w, k->run, p) < 0)
         return -1;
     if (backup_run_retained(k->run)->count >= MAP_BACKUP_POINTS_MAX)
         return backup_fail(p, BACKUP_LIMIT,
@@ -358,6 +335,18 @@ static void count_missing(struct making *k)
     k->failed += roster_count_missing(&k->roster, k->failed == 0 ? &k->first_failure : &later);
 }
 
+/* Damage that the proof finds is saved before any point is forgotten. */
+static int prove(struct making *k, struct problem *p)
+{
+    struct problem ignored;
+
+    if (backup_run_prove(k->run, p) == 0)
+        return 0;
+    if (backup_error_is_loss(p) && backup_run_checkpoint(k->run, &ignored) == 0)
+        worker_record_points(k->w, backup_run_retained(k->run), false, &ignored);
+    return -1;
+}
+
 static int commit(struct making *k, int64_t time_ms, struct problem *p)
 {
     struct backup_commit commit = {.time_ms = time_ms};
@@ -366,14 +355,17 @@ static int commit(struct making *k, int64_t time_ms, struct problem *p)
         return -1;
     roster_finish(&k->roster, commit.config);
     k->holes = holes_of_point(backup_run_point(k->run));
-    if (backup_run_extend_locks(k->run, p) < 0) {
+    if (backup_run_extend_locks(k->run, p) < 0 || prove(k, p) < 0) {
         json_decref(commit.config);
         return -1;
     }
-    forget_expired(k, time_ms);
+    prune_expire(k->w, k->run, k->roster.schedule, time_ms);
     commit.summary =
         json_pack("{s:I, s:b}", "objects", (json_int_t)backup_run_point(k->run)->objects_count,
                   "partial", k->failed > 0 || k->holes.bytes > 0);
+    const uint64_t lock_s = body_number(k->roster.schedule, "lock_seconds", 0);
+    const uint64_t until_s = lock_s != 0 ? loop_wall_ms(k->w->io.loop) / 1000 + lock_s : 0;
+    json_object_set_new(commit.summary, "locked_until_s", json_integer((json_int_t)until_s));
     const int result = backup_run_commit(k->run, &commit, p);
     json_decref(commit.config);
     json_decref(commit.summary);
@@ -405,13 +397,22 @@ static int conclude(struct making *k, struct problem *p)
     return -1;
 }
 
+static void remark_on_lost_parent(struct making *k)
+{
+    const struct backup_points *list = backup_run_retained(k->run);
+
+    if (list->count > 0 && list->points[list->count - 1].is_lost)
+        worker_remark(k->w, "Restore point %" PRIu64 " cannot be read, and is listed as damaged.",
+                      list->points[list->count - 1].run);
+}
+
 static int make_point(struct making *k, struct problem *p)
 {
     struct worker *w = k->w;
 
-    if (worker_open_repo(w, false, p) < 0 ||
-        run_begin(w, body_number(k->roster.schedule, "lock_seconds", 0), &k->run, p) < 0)
+    if (run_begin(w, body_number(k->roster.schedule, "lock_seconds", 0), true, &k->run, p) < 0)
         return -1;
+    remark_on_lost_parent(k);
     k->number = w->job.aim;
     k->roster.run = k->run;
     roster_open(&k->roster);
@@ -438,9 +439,25 @@ static int make_point(struct making *k, struct problem *p)
     w->point_made = k->number;
     w->retries = false;
     if (worker_record_points(w, backup_run_retained(k->run), false, p) < 0 ||
-        drop_unneeded_snapshots(k, p) < 0 || backup_run_prune(k->run, p) < 0)
+        drop_unneeded_snapshots(k, p) < 0 || prune_after_commit(w, k->run, p) < 0)
         return -1;
     return conclude(k, p);
+}
+
+static int make_point_with_space(const struct roster *roster, struct problem *p)
+{
+    for (int attempt = 1;; attempt++) {
+        struct making k = {.w = roster->w, .roster = *roster};
+        const int result = make_point(&k, p);
+        const bool has_evicted = k.run != NULL && backup_run_stats(k.run).files_evicted > 0;
+        if (result < 0 && k.run != NULL)
+            backup_run_clean_up(k.run, p);
+        backup_run_close(k.run);
+        selection_free(&k.selection);
+        roster_close(&k.roster);
+        if (result == 0 || !has_evicted || attempt == PRUNE_ATTEMPTS)
+            return result;
+    }
 }
 
 int job_run(struct worker *w, struct problem *p)
@@ -451,15 +468,11 @@ int job_run(struct worker *w, struct problem *p)
 
     w->is_as_scheduled =
         schedule != NULL && (w->job.every_s != 0 || json_object_size(w->spec) == 0);
-    struct making k = {.w = w,
-                       .roster = {.w = w,
+    const struct roster roster = {.w = w,
                                   .schedule = schedule,
                                   .schedule_ms = standing != NULL ? standing->made_ms : 0,
-                                  .scope = w->is_as_scheduled ? schedule : w->spec}};
-    const int result = make_point(&k, p);
-    backup_run_close(k.run);
-    selection_free(&k.selection);
-    roster_close(&k.roster);
+                                  .scope = w->is_as_scheduled ? schedule : w->spec};
+    const int result = worker_open_repo(w, false, p) < 0 ? -1 : make_point_with_space(&roster, p);
     json_decref(schedule);
     return result;
 }

@@ -1,7 +1,7 @@
 /*
  * The job of `skerry backup verify`: checks a repository for damage and, with --source, compares
  * its objects with their snapshots. The cluster that writes the repository also records the damage
- * there, so that the next backup repairs it.
+ * there, so that the next backup repairs it, and clears the record of files that are intact again.
  */
 
 #include "backup/cluster/worker.h"
@@ -14,8 +14,8 @@
 
 struct verification {
     struct worker *w;
-    struct backup_run *run; /* NULL: the repository is another cluster's */
-    struct backup_points list;
+    struct backup_run *run;    /* NULL: the repository is another cluster's */
+    struct backup_points list; /* only without a run, which has its own */
     struct backup_comparison *comparison;
     uint64_t differences; /* chunks of the object that is compared */
     uint64_t compared, findings;
@@ -77,8 +77,12 @@ static int compare(struct verification *v, const struct backup_object *o, struct
         return result;
     if (v->findings++ == 0)
         snprintf(v->first, sizeof(v->first), "%.200s differs from its snapshot", o->name);
-    if (v->list.count > 0)
-        v->list.points[v->list.count - 1].is_damaged = true;
+    /* No later verification can see this, so the point's summary keeps it (damage_affects()). */
+    const struct backup_points *list = backup_run_retained(v->run);
+    if (list->count > 0)
+        json_object_set_new(list->points[list->count - 1].summary, "differs", json_true());
+    if (damage_save(v->run, p) < 0)
+        return -1;
     /* Without its base, the next run compares all of it. */
     return worker_command(
         w, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = source.snapshot}, p);
@@ -110,6 +114,8 @@ static int conclude(struct verification *v, const struct backup_verified *done, 
         problem_action(p, "see skerry backup list; the next backup uploads the damaged data again");
         return -1;
     }
+    if (done->repaired > 0)
+        worker_remark(v->w, "Files that are intact again: %" PRIu64 ".", done->repaired);
     size_to_str(done->bytes, size, sizeof(size));
     if (body_flag(v->w->spec, "source"))
         snprintf(compared, sizeof(compared), " Objects that match their source: %" PRIu64 ".",
@@ -119,15 +125,26 @@ static int conclude(struct verification *v, const struct backup_verified *done, 
     return 0;
 }
 
+/* The list replaces the cluster's own flags if all was read, or if the run has reviewed them. */
+static int record(struct verification *v, bool has_read_all, struct problem *p)
+{
+    if (has_read_all && damage_clear_suspects(v->w, p) < 0)
+        return -1;
+    if (v->run == NULL)
+        return worker_record_points(v->w, &v->list, has_read_all, p);
+    return worker_record_points(v->w, backup_run_retained(v->run),
+                                has_read_all || backup_run_has_claim(v->run), p);
+}
+
 static int verify(struct verification *v, struct problem *p)
 {
     struct worker *w = v->w;
     const uint64_t period_ms = (w->job.every_s != 0 ? w->job.every_s : 24 * 3600) * UINT64_C(1000);
     struct backup_verified done;
 
-    if (worker_open_repo(w, false, p) < 0 ||
-        (strcmp(backup_repo_owner(w->repo), w->owner) == 0 && run_begin(w, 0, &v->run, p) < 0) ||
-        backup_points_list(w->repo, &v->list, p) < 0)
+    if (worker_open_repo(w, false, p) < 0 || (strcmp(backup_repo_owner(w->repo), w->owner) == 0
+                                                  ? run_begin(w, 0, false, &v->run, p)
+                                                  : backup_points_list(w->repo, &v->list, p)) < 0)
         return -1;
     const struct backup_verify_config config = {.turn = w->job.begun_ms / period_ms,
                                                 .shares =
@@ -136,12 +153,10 @@ static int verify(struct verification *v, struct problem *p)
                                                 .on_damage = on_damage,
                                                 .on_progress = on_progress,
                                                 .arg = v};
-    const bool has_source = body_flag(w->spec, "source");
     if (backup_verify(w->repo, &config, &done, p) < 0 ||
-        (done.damaged > 0 && v->run != NULL && backup_run_checkpoint(v->run, p) < 0) ||
-        (has_source && compare_all(v, p) < 0) ||
-        worker_record_points(w, &v->list, config.shares == 1 && (has_source || v->run == NULL), p) <
-            0)
+        (done.damaged + done.repaired > 0 && v->run != NULL && damage_save(v->run, p) < 0) ||
+        (body_flag(w->spec, "source") && compare_all(v, p) < 0) ||
+        record(v, config.shares == 1, p) < 0)
         return -1;
     return conclude(v, &done, p);
 }

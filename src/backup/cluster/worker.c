@@ -20,7 +20,7 @@
 #include "meta/level.h"
 #include "net/seal.h"
 
-enum { REPORT_MS = 2000, POLL_MS = 20, CA_FILE_MAX = 1 << 20 };
+enum { REPORT_MS = 2000, DOUBT_MS = 1000, POLL_MS = 20, CA_FILE_MAX = 1 << 20 };
 
 /* ---- Talking to the cluster ---- */
 
@@ -184,13 +184,13 @@ static int open_target(struct worker *w, bool is_needed, struct problem *p)
     return result;
 }
 
-int worker_open_repo(struct worker *w, bool creates, struct problem *p)
+static int open_or_create(struct worker *w, bool creates, struct problem *p)
 {
     /* A promotion does not depend on its target, and so has not opened it yet. */
     if (w->target == NULL && open_target(w, true, p) < 0)
         return -1;
     const struct backup_repo_config config = {
-        .target = w->target, .key = w->key, .await = await_target, .arg = w};
+        .target = w->target, .key = w->key, .await = await_target, .arg = w, .doubt_ms = DOUBT_MS};
     struct problem ignored;
 
     if (!creates)
@@ -203,6 +203,56 @@ int worker_open_repo(struct worker *w, bool creates, struct problem *p)
                    strcmp(backup_repo_owner(w->repo), w->owner) == 0
                ? 0
                : -1;
+}
+
+/* Only a job can record the ID. Commands that just read a repository compare it too. */
+static int check_identity(struct worker *w, struct problem *p)
+{
+    const struct map_backup_target *t = map_backup_target(worker_map(w), w->job.target);
+    char id[MAP_BACKUP_REPOSITORY_SIZE];
+
+    if (t == NULL || worker_map(w)->level < META_LEVEL_EVIDENCE)
+        return 0;
+    hex_encode(backup_repo_id(w->repo), BACKUP_ID_SIZE, id, sizeof(id));
+    const bool is_new = t->repository[0] == '\0';
+    const bool is_replaced = !is_new && strcmp(t->repository, id) != 0;
+    const struct meta_command identify = {.kind = META_BACKUP_IDENTIFY,
+                                          .backup_identify = {WORKER_TURN(w), id}};
+    if (w->job.turn != 0 && (is_new || is_replaced != t->is_replaced) &&
+        worker_command(w, identify, p) < 0)
+        return -1;
+    if (!is_replaced)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "backup_replaced",
+                "%.200s holds another repository than when the target was added", w->target->url);
+    problem_action(p, "put the old one back; to use this one, remove the target and add it again");
+    return -1;
+}
+
+/* So the repository's lists keep the points that the cluster has seen, even if it has gone back. */
+static void expect_points(struct worker *w)
+{
+    uint32_t count;
+    const struct map_backup_point *rows =
+        map_backup_points_of(worker_map(w), w->job.target, &count);
+    struct backup_points seen = {.points = mem_zalloc((count + 1) * sizeof(*seen.points)),
+                                 .count = count};
+
+    for (uint32_t i = 0; i < count; i++)
+        seen.points[i] = (struct backup_retained){
+            .run = (uint32_t)rows[i].id,
+            .time_ms = (int64_t)rows[i].time_ms,
+            .summary = json_pack("{s:I, s:b}", "objects", (json_int_t)rows[i].objects, "partial",
+                                 rows[i].is_partial)};
+    backup_points_expect(w->repo, &seen);
+}
+
+int worker_open_repo(struct worker *w, bool creates, struct problem *p)
+{
+    if (open_or_create(w, creates, p) < 0 || check_identity(w, p) < 0)
+        return -1;
+    expect_points(w);
+    return 0;
 }
 
 int worker_record_points(struct worker *w, const struct backup_points *list, bool is_verified,
@@ -219,7 +269,7 @@ int worker_record_points(struct worker *w, const struct backup_points *list, boo
                                         .objects = (uint32_t)body_number(x->summary, "objects", 0),
                                         .time_ms = x->time_ms > 0 ? (uint64_t)x->time_ms : 0,
                                         .is_partial = body_flag(x->summary, "partial"),
-                                        .is_damaged = x->is_damaged};
+                                        .is_damaged = damage_affects(x)};
     }
     const int result = worker_command(
         w,
@@ -366,7 +416,8 @@ static int attempt(struct worker *w, struct problem *p)
         [MAP_BACKUP_OPEN] = job_open,     [MAP_BACKUP_RUN] = job_run,
         [MAP_BACKUP_VERIFY] = job_verify, [MAP_BACKUP_RESTORE] = job_restore,
         [MAP_BACKUP_FOLLOW] = job_follow, [MAP_BACKUP_PROMOTE] = job_promote,
-        [MAP_BACKUP_DEMOTE] = job_run};
+        [MAP_BACKUP_DEMOTE] = job_run,    [MAP_BACKUP_PRUNE] = job_prune,
+        [MAP_BACKUP_FORGET] = job_prune};
     struct problem outcome = {0};
 
     w->retries = w->job.every_s != 0;

@@ -77,6 +77,28 @@ bool worker_must_stop(const struct worker *w, const struct problem *p);
  */
 void worker_record_damage(struct worker *w, uint64_t point, uint32_t object);
 
+/* The repository says so, or a comparison with its source has (verify.c). */
+bool damage_affects(const struct backup_retained *point);
+/* Checks the points that only the cluster lists as damaged, and records the run's list of points. */
+int damage_review(struct worker *w, struct backup_run *run, struct problem *p);
+/* Saves what a verification has changed in the run's head, unless the target is full. */
+int damage_save(struct backup_run *run, struct problem *p);
+/* After a verification of everything. */
+int damage_clear_suspects(struct worker *w, struct problem *p);
+
+/* ---- prune.c: retention, and freeing space ---- */
+
+/* A run that has evicted files is followed by another, as the target may take uploads again. */
+enum { PRUNE_ATTEMPTS = 3 };
+
+/* Forgets the points that the schedule does not keep, and returns their number. new_ms: the time of
+ * the point that is about to be made; or 0. */
+size_t prune_expire(const struct worker *w, struct backup_run *run, const json_t *schedule,
+                    int64_t new_ms);
+/* backup_run_free_space() and backup_run_prune(), with their outcome recorded in the cluster. */
+int prune_free_space(struct worker *w, struct backup_run *run, struct problem *p);
+int prune_after_commit(struct worker *w, struct backup_run *run, struct problem *p);
+
 /* ---- chunks.c: reading an image or a volume as a repository sees it ---- */
 
 struct chunk_source {
@@ -123,13 +145,17 @@ void describe_seal(const uint8_t key[32], const char *name, const char *plain, c
 
 /* ---- The jobs ---- */
 
-int run_begin(struct worker *w, uint64_t lock_s, struct backup_run **out, struct problem *p);
+/* Begins a run with a new number. On a full target it may lack its claim. The caller closes *out even
+ * after a failure. */
+int run_begin(struct worker *w, uint64_t lock_s, bool makes_point, struct backup_run **out,
+              struct problem *p);
 /* The snapshot that an object's `info` names under this key, if it still exists; or 0. */
 uint32_t run_snapshot_of(const struct worker *w, const json_t *info, const char *key);
 /* Makes it read-only, and ends what its clients have under way. */
 int run_freeze(struct worker *w, uint64_t image, struct problem *p);
 
-int job_run(struct worker *w, struct problem *p); /* also a demotion */
+int job_run(struct worker *w, struct problem *p);   /* also a demotion */
+int job_prune(struct worker *w, struct problem *p); /* also to forget a point */
 int job_verify(struct worker *w, struct problem *p);
 int job_restore(struct worker *w, struct problem *p);
 int job_follow(struct worker *w, struct problem *p);

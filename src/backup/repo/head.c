@@ -115,6 +115,9 @@ static json_t *retained_to_json(const struct backup_points *list)
         json_t *object = json_pack("{s:I, s:I, s:O, s:b}", "run", (json_int_t)point->run, "time_ms",
                                    (json_int_t)point->time_ms, "summary", point->summary, "is_lost",
                                    point->is_lost);
+        if (point->unread_from != 0)
+            json_object_set_new(object, "unread_from",
+                                json_integer((json_int_t)point->unread_from));
         check(json_array_append_new(array, object) == 0);
     }
     return array;
@@ -250,14 +253,18 @@ static bool retained_decode(struct repo_head *h, json_t *array)
         return false;
     list->points = mem_zalloc(json_array_size(array) * sizeof(*list->points));
     for (; list->count < json_array_size(array); run_before = run) {
-        if (json_unpack(json_array_get(array, list->count), "{s:I, s:I, s:o, s:b}", "run", &run,
-                        "time_ms", &time_ms, "summary", &summary, "is_lost", &is_lost) != 0 ||
-            run <= run_before || (uint64_t)run > h->rank.run)
+        json_int_t unread_from = 0;
+        if (json_unpack(json_array_get(array, list->count), "{s:I, s:I, s:o, s:b, s?I}", "run",
+                        &run, "time_ms", &time_ms, "summary", &summary, "is_lost", &is_lost,
+                        "unread_from", &unread_from) != 0 ||
+            run <= run_before || (uint64_t)run > h->rank.run || unread_from < 0)
             return false;
-        list->points[list->count++] = (struct backup_retained){.run = (uint64_t)run,
-                                                               .time_ms = time_ms,
-                                                               .summary = json_incref(summary),
-                                                               .is_lost = is_lost};
+        list->points[list->count++] =
+            (struct backup_retained){.run = (uint64_t)run,
+                                     .time_ms = time_ms,
+                                     .summary = json_incref(summary),
+                                     .is_lost = is_lost,
+                                     .unread_from = (uint64_t)unread_from};
     }
     return true;
 }

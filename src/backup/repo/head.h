@@ -57,12 +57,13 @@ int head_load(struct backup_repo *r, const struct stored_files *files, struct ra
 int head_fetch(struct backup_repo *r, struct rank rank, struct repo_head **out, struct problem *p);
 
 /*
- * The newest head that can be read, of a listing of `runs/`; an empty one if there are none. It fills in
- * all of `retained`. BACKUP_DAMAGED: there are points, and none can be read.
+ * The newest head that can be read, of a listing of `runs/`; an empty one if there is none. It fills in
+ * all of `retained`, and adds the newer points that are listed or expected to it, as lost.
  */
 int head_load_newest(struct backup_repo *r, const struct stored_files *files,
                      struct repo_head **out, struct problem *p);
-/* The same with a listing of its own, and another if a run has pruned meanwhile. */
+/* The same with a listing of its own, and with more if files seem lost: a run may have pruned
+ * them meanwhile, or the target may have answered wrongly. */
 int head_fetch_newest(struct backup_repo *r, struct repo_head **out, struct problem *p);
 
 /* Brings `stored_bytes` up to date, and marks the points that use damaged packs. */

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "io/wait.h"
 
 enum { SERIAL_AT = 8, BLOB_AT = 16, READS = 2, LISTINGS = 3 };
 
@@ -124,7 +125,7 @@ int head_load(struct backup_repo *r, const struct stored_files *files, struct ra
                 return -1;
         }
     }
-    problem_action(p, "use another restore point");
+    problem_action(p, "choose an older restore point, with --point or --at");
     return -1;
 }
 
@@ -144,16 +145,65 @@ int head_fetch(struct backup_repo *r, struct rank rank, struct repo_head **out, 
 
 /* ---- The newest ---- */
 
-static void summarize(struct repo_head *h, const struct stored_files *files, uint64_t last_run,
-                      uint32_t unreadable)
+/* Appends a point that is newer than the head. Without a known time, it gets the earliest that
+ * leaves its predecessor a second of its own, so a restore by time never passes over it. */
+static void retain_unread(struct repo_head *h, uint64_t run, const struct backup_retained *known)
 {
-    h->retained.last_run = last_run;
-    h->retained.unreadable = unreadable;
-    for (size_t i = 0; i < h->retained.count; i++) {
-        struct backup_retained *point = &h->retained.points[i];
-        point->is_lost |= find_file(files, (struct rank){point->run, STEP_POINT}) == files->count;
+    struct backup_points *list = &h->retained;
+    const struct backup_retained last =
+        list->count > 0 ? list->points[list->count - 1] : (struct backup_retained){0};
+
+    if (rank_compare((struct rank){run, STEP_POINT}, h->rank) <= 0 || run <= last.run)
+        return;
+    const int64_t earliest_ms = last.time_ms + (last.time_ms < INT64_MAX - 1000 ? 1000 : 0);
+    list->points = mem_realloc(list->points, (list->count + 1) * sizeof(*list->points));
+    list->points[list->count++] = (struct backup_retained){
+        .run = run,
+        .time_ms = known != NULL ? known->time_ms : earliest_ms,
+        .summary = known != NULL ? json_deep_copy(known->summary) : json_null(),
+        .is_lost = true,
+        .unread_from = h->rank.run + (h->rank.step == STEP_POINT || h->rank.run == 0)};
+}
+
+/* K10: the points above the head stay, and so do the packs that they may have inherited from it. */
+static void retain_newer(const struct backup_repo *r, const struct stored_files *files,
+                         struct repo_head *h)
+{
+    const struct backup_points *expected = &r->expected;
+    struct backup_points *list = &h->retained;
+    const size_t first = list->count;
+    struct rank rank;
+    size_t k = 0;
+
+    for (size_t i = 0; i < files->count; i++) {
+        if (storage_parse_rank(files->at[i].name, &rank) != NAME_WHOLE || rank.step != STEP_POINT)
+            continue;
+        for (; k < expected->count && expected->points[k].run <= rank.run; k++)
+            retain_unread(h, expected->points[k].run, &expected->points[k]);
+        retain_unread(h, rank.run, NULL);
     }
-    head_summarize(h);
+    for (; k < expected->count; k++)
+        retain_unread(h, expected->points[k].run, &expected->points[k]);
+    list->unreadable += (uint32_t)(list->count - first);
+    for (size_t i = 0; i < h->packs.count && list->count > first; i++) {
+        struct pack_row *row = &h->packs.rows[i];
+        if (row->live > 0 || row->draft > 0) {
+            table_row_use(row, list->points[first].run);
+            table_row_use(row, list->points[list->count - 1].run);
+        }
+    }
+}
+
+static void find_lost_points(const struct stored_files *files, struct backup_points *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        struct backup_retained *point = &list->points[i];
+        if (!point->is_lost &&
+            find_file(files, (struct rank){point->run, STEP_POINT}) == files->count) {
+            point->is_lost = true;
+            list->unreadable++;
+        }
+    }
 }
 
 int head_load_newest(struct backup_repo *r, const struct stored_files *files,
@@ -161,8 +211,7 @@ int head_load_newest(struct backup_repo *r, const struct stored_files *files,
 {
     struct rank rank, tried = {0};
     uint64_t last_run = 0;
-    uint32_t unreadable = 0;
-    bool has_points = false;
+    uint32_t checkpoints_lost = 0;
 
     *out = NULL;
     for (size_t i = files->count; i-- > 0 && *out == NULL;) {
@@ -172,20 +221,26 @@ int head_load_newest(struct backup_repo *r, const struct stored_files *files,
         if (rank.step == STEP_CLAIM || rank_compare(rank, tried) == 0)
             continue;
         tried = rank;
-        has_points |= rank.step == STEP_POINT;
         if (head_load(r, files, rank, out, p) < 0 && !backup_error_is_loss(p))
             return -1;
-        unreadable += *out == NULL;
-    }
-    if (*out == NULL && has_points) {
-        backup_fail(p, BACKUP_DAMAGED, "no restore point in %.200s can be read",
-                    r->storage.target->url);
-        problem_action(p, "restore its folder runs/ from a copy, or back up to a new repository");
-        return -1;
+        checkpoints_lost += *out == NULL && rank.step != STEP_POINT;
     }
     if (*out == NULL)
         *out = head_new();
-    summarize(*out, files, last_run, unreadable);
+    struct backup_points *list = &(*out)->retained;
+    list->unreadable = checkpoints_lost;
+    find_lost_points(files, list);
+    retain_newer(r, files, *out);
+    list->last_run = greater(last_run, list->count > 0 ? list->points[list->count - 1].run : 0);
+    head_summarize(*out);
+    return 0;
+}
+
+/* It runs as a call to the target, so that the caller's `await` goes on meanwhile. */
+static int pause_in_doubt(struct backup_target *t, void *arg, struct problem *p)
+{
+    (void)t, (void)p;
+    sleep_ms(((const struct backup_repo *)arg)->doubt_ms);
     return 0;
 }
 
@@ -199,10 +254,11 @@ int head_fetch_newest(struct backup_repo *r, struct repo_head **out, struct prob
             return -1;
         const int result = head_load_newest(r, &files, out, p);
         storage_forget(&files);
-        const bool met_loss =
-            result < 0 ? backup_error_is_loss(p) : (*out)->retained.unreadable > 0;
-        if (!met_loss || listing == LISTINGS)
+        if (result < 0 || (*out)->retained.unreadable == 0 || listing == LISTINGS)
             return result;
         head_free(*out);
+        *out = NULL;
+        if (storage_do(&r->storage, pause_in_doubt, r, p) < 0)
+            return -1;
     }
 }

@@ -5,6 +5,35 @@
 #include "backup/repo/head.h"
 #include "base/check.h"
 
+void backup_points_expect(struct backup_repo *r, struct backup_points *seen)
+{
+    backup_points_deinit(&r->expected);
+    r->expected = *seen;
+    *seen = (struct backup_points){0};
+}
+
+static uint64_t newest_expected(const struct backup_repo *r)
+{
+    return r->expected.count > 0 ? r->expected.points[r->expected.count - 1].run : 0;
+}
+
+static int note_run(void *arg, const struct backup_listed *object, struct problem *p)
+{
+    uint64_t *last = arg;
+    struct rank rank;
+
+    (void)p;
+    if (storage_parse_rank(object->name, &rank) == NAME_WHOLE)
+        *last = greater(*last, rank.run);
+    return 0;
+}
+
+int backup_points_last_run(struct backup_repo *r, uint64_t *run, struct problem *p)
+{
+    *run = newest_expected(r);
+    return storage_list(&r->storage, &(struct backup_listing){RUNS_FOLDER, NULL, note_run, run}, p);
+}
+
 int backup_points_list(struct backup_repo *r, struct backup_points *out, struct problem *p)
 {
     struct repo_head *h;
@@ -50,7 +79,7 @@ int backup_points_poll(struct backup_repo *r, uint64_t after, uint64_t *run, str
 {
     char name[BACKUP_FILE_SIZE];
 
-    *run = 0;
+    *run = newest_expected(r) > after ? newest_expected(r) : 0;
     storage_name_rank((struct rank){after, STEP_POINT}, name);
     return storage_list(&r->storage, &(struct backup_listing){RUNS_FOLDER, name, note_point, run},
                         p);

@@ -52,6 +52,9 @@ struct backup_retained {
     json_t *summary;
     bool is_damaged; /* it is lost, or uses a pack in which a run has found damage */
     bool is_lost;    /* its own file is missing or damaged */
+    /* Not 0: the list was continued without reading this point, so the table of packs lacks some
+     * of its packs. All packs of the runs from this number to `run` are kept for it. */
+    uint64_t unread_from;
 };
 
 struct backup_points {
@@ -59,18 +62,28 @@ struct backup_points {
     size_t count;
     uint64_t last_run;     /* the highest number that any run has used, finished or not */
     uint64_t stored_bytes; /* in the packs that are still needed */
-    uint32_t unreadable;   /* newer lists than this one that are damaged, and were passed over */
+    uint32_t unreadable;   /* files of runs that seem lost, and that no run has recorded as lost */
 };
 
-/* The retained points, in two requests. A new repository has none. */
+/*
+ * Tells the repository which points the caller has seen in it before, and takes over the list. If
+ * the repository has gone back to before some of them, lists and runs retain those as lost.
+ */
+void backup_points_expect(struct backup_repo *r, struct backup_points *seen);
+
+/* The retained points, in two requests. A new repository has none. If the newest points cannot be
+ * read, they are listed as lost, so that nobody takes an older one for the newest. */
 int backup_points_list(struct backup_repo *r, struct backup_points *out, struct problem *p);
+/* One request: the list's `last_run`. */
+int backup_points_last_run(struct backup_repo *r, uint64_t *run, struct problem *p);
 void backup_points_deinit(struct backup_points *list);
 
 /* The last one that was made at or before this time; or NULL. */
 const struct backup_retained *backup_points_at(const struct backup_points *list, int64_t time_ms);
 
 /* One request. *run: the newest point if its number is above `after`, or else 0. That may be a
- * superseded run's, which is never listed: use only what backup_points_list() has. */
+ * superseded run's, which is never listed: use only what backup_points_list() has. It may also
+ * be an expected point that is lost. */
 int backup_points_poll(struct backup_repo *r, uint64_t after, uint64_t *run, struct problem *p);
 
 /* BACKUP_MISSING: it was pruned, or never made. */

@@ -1,14 +1,35 @@
 /*
- * Pruning deletes the repository's files that are not needed by the last head (head.h) that this
- * backup run has written. Only that head decides, so an incomplete listing of the target can only
- * leave garbage behind. Files of runs with higher numbers, and foreign files, are never touched.
+ * Deletes a repository's files (../README.md), in one of three ways:
+ *
+ * - *Pruning* (K4) deletes what the run's last head (head.h) does not need. Only that head decides,
+ *   so an incomplete listing of the target can only leave garbage behind.
+ * - *Eviction* (K11) is for a target that takes no head. It deletes forgotten points, and the packs
+ *   that no head can use again.
+ * - A run that has filled the target *cleans up* its own packs.
+ *
+ * Files of runs with higher numbers, and foreign files, are never touched.
  */
 
 #include "backup/repo/run_internal.h"
 
 #include <time.h>
 
+#include "backup/repo/sweep.h"
 #include "base/check.h"
+
+/* Which files a sweep over the repository deletes, and its counts. */
+struct deletion {
+    struct backup_run *run;
+    bool (*deletes_head)(const struct backup_run *run, struct rank rank);
+    bool (*deletes_pack)(const struct backup_run *run, struct file_id id,
+                         const struct pack_row *row); /* `row` is NULL if the table has none */
+    uint64_t removed, refused, bytes_left;
+};
+
+bool run_upload_is_refused(const struct problem *p)
+{
+    return backup_error_is(p, BACKUP_FULL) || backup_error_is(p, BACKUP_REFUSED);
+}
 
 /* Asking to delete it would only cost a request. */
 static bool is_surely_locked(const struct backup_run *run, const struct backup_listed *object)
@@ -16,68 +37,209 @@ static bool is_surely_locked(const struct backup_run *run, const struct backup_l
     return run->lock_s != 0 && object->written_s + run->lock_s >= time(NULL);
 }
 
-/* Returns 1 if it is gone. A refusal is counted, because a lock may outlast the run's own setting. */
-static int remove_file(struct backup_run *run, const struct backup_listed *object,
+bool run_spares_pack(const struct backup_run *run, struct file_id id,
+                     const struct backup_listed *object)
+{
+    const struct backup_points *list = &run->head->retained;
+
+    for (size_t i = retained_from(list, id.run); i < list->count; i++) {
+        if (list->points[i].unread_from != 0 && list->points[i].unread_from <= id.run)
+            return true;
+    }
+    return id.run > run->number || is_surely_locked(run, object);
+}
+
+static bool is_retained(const struct backup_run *run, uint64_t point)
+{
+    const struct backup_points *list = &run->head->retained;
+    const size_t at = retained_from(list, point);
+
+    return at < list->count && list->points[at].run == point;
+}
+
+/* ---- Sweeping ---- */
+
+static enum sweep_choice choose(struct deletion *d, const struct backup_listed *file, bool stays)
+{
+    d->bytes_left += stays ? file->size : 0;
+    return stays ? SWEEP_SKIP : SWEEP_REQUEST;
+}
+
+static enum sweep_choice choose_head(void *arg, const struct backup_listed *file)
+{
+    struct deletion *d = arg;
+    struct rank rank;
+    const enum name_kind kind = storage_parse_rank(file->name, &rank);
+    const bool is_point = kind == NAME_WHOLE && rank.step == STEP_POINT;
+
+    if (kind == NAME_FOREIGN)
+        return SWEEP_SKIP;
+    return choose(d, file,
+                  !d->deletes_head(d->run, rank) || (is_point && (is_retained(d->run, rank.run) ||
+                                                                  is_surely_locked(d->run, file))));
+}
+
+static enum sweep_choice choose_pack(void *arg, const struct backup_listed *file)
+{
+    struct deletion *d = arg;
+    struct file_id id;
+    const enum name_kind kind = storage_parse_pack(file->name, &id);
+
+    if (kind == NAME_FOREIGN)
+        return SWEEP_SKIP;
+    const struct pack_row *row = kind == NAME_WHOLE ? table_find(&d->run->head->packs, id) : NULL;
+    return choose(d, file, !d->deletes_pack(d->run, id, row) || run_spares_pack(d->run, id, file));
+}
+
+static int remove_file(struct backup_target *t, void *arg, const struct backup_listed *file,
                        struct problem *p)
 {
-    if (backup_target_remove(run->repo->storage.target, object->name, object->version, p) == 0)
-        return 1;
-    if (!backup_error_is(p, BACKUP_REFUSED))
-        return -1;
-    run->stats.removals_refused++;
-    return 0;
+    (void)arg;
+    return backup_target_remove(t, file->name, file->version, p);
 }
 
-static int prune_head(void *arg, const struct backup_listed *object, struct problem *p)
+/*
+ * A lock may outlast the run's own setting, but not the marker's lock. Claims and checkpoints are
+ * never locked, so a key that may not delete is noticed even with locks.
+ */
+static bool may_be_locked(const struct backup_run *run, const char *name)
 {
-    struct backup_run *run = arg;
-    const struct backup_points *retained = &run->head->retained;
     struct rank rank;
-    const enum name_kind kind = storage_parse_rank(object->name, &rank);
 
-    if (kind == NAME_FOREIGN || rank_compare(rank, run->head->rank) >= 0)
-        return 0;
-    if (kind == NAME_WHOLE && rank.step == STEP_POINT) {
-        const size_t at = retained_from(retained, rank.run);
-        if ((at < retained->count && retained->points[at].run == rank.run) ||
-            is_surely_locked(run, object))
-            return 0;
-    }
-    return remove_file(run, object, p) < 0 ? -1 : 0;
+    if (storage_parse_rank(name, &rank) != NAME_FOREIGN && rank.step != STEP_POINT)
+        return false;
+    return run->lock_s != 0 || run->head->marker_locked_until_s >= time(NULL);
 }
 
-static int prune_pack(void *arg, const struct backup_listed *object, struct problem *p)
+static bool count_removal(void *arg, const struct backup_listed *file,
+                          const struct problem *failure)
 {
-    struct backup_run *run = arg;
+    struct deletion *d = arg;
+    struct backup_run_stats *stats = &d->run->stats;
     struct file_id id;
-    const enum name_kind kind = storage_parse_pack(object->name, &id);
 
-    if (kind == NAME_FOREIGN || id.run > run->number || is_surely_locked(run, object))
-        return 0;
-    const struct pack_row *row = table_find(&run->head->packs, id);
-    if (kind == NAME_WHOLE && row != NULL && row->is_saved)
-        return 0;
-    const int removed = remove_file(run, object, p);
-    if (removed > 0) {
-        run->stats.packs_removed++;
-        run->stats.bytes_removed += object->size;
+    if (failure == NULL) {
+        const bool is_pack = storage_parse_pack(file->name, &id) != NAME_FOREIGN;
+        d->removed++;
+        stats->packs_removed += is_pack;
+        stats->bytes_removed += is_pack ? file->size : 0;
+        return true;
     }
-    return removed < 0 ? -1 : 0;
+    if (!backup_error_is(failure, BACKUP_REFUSED))
+        return false;
+    d->refused++;
+    d->bytes_left += file->size;
+    stats->removals_refused++;
+    stats->removals_denied += !may_be_locked(d->run, file->name);
+    return true;
+}
+
+static int sweep_heads(struct deletion *d, struct problem *p)
+{
+    const struct sweep sweep = {RUNS_FOLDER, NULL, choose_head, remove_file, count_removal, d};
+
+    return sweep_run(&d->run->repo->storage, &sweep, p);
+}
+
+static int sweep_packs(struct deletion *d, struct problem *p)
+{
+    const struct sweep sweep = {PACKS_FOLDER, NULL, choose_pack, remove_file, count_removal, d};
+
+    return sweep_run(&d->run->repo->storage, &sweep, p);
+}
+
+/* ---- Pruning ---- */
+
+static bool prunes_head(const struct backup_run *run, struct rank rank)
+{
+    return rank_compare(rank, run->head->rank) < 0;
+}
+
+static bool prunes_pack(const struct backup_run *run, struct file_id id, const struct pack_row *row)
+{
+    (void)run, (void)id;
+    return row == NULL || !row->is_saved;
 }
 
 int run_prune_heads(struct backup_run *run, struct problem *p)
 {
     check(run->may_prune);
-    return storage_list(&run->repo->storage,
-                        &(struct backup_listing){RUNS_FOLDER, NULL, prune_head, run}, p);
+    return sweep_heads(&(struct deletion){.run = run, .deletes_head = prunes_head}, p);
+}
+
+/* A commit has just listed the packs, so it is known whether another listing would find garbage. */
+static bool may_have_garbage(const struct backup_run *run)
+{
+    for (size_t i = 0; i < run->head->packs.count; i++) {
+        if (!run->head->packs.rows[i].is_saved)
+            return true;
+    }
+    return run->step != STEP_POINT || run->survey.unknown > 0;
 }
 
 /* Points go first, so that none is left without its packs. */
 int backup_run_prune(struct backup_run *run, struct problem *p)
 {
-    check(!run->has_writer);
-    if (run_prune_heads(run, p) < 0)
+    struct deletion d = {.run = run, .deletes_head = prunes_head, .deletes_pack = prunes_pack};
+
+    check(!run->has_writer && run->may_prune);
+    run->stats.removals_denied = 0;
+    if (sweep_heads(&d, p) < 0)
         return -1;
-    return storage_list(&run->repo->storage,
-                        &(struct backup_listing){PACKS_FOLDER, NULL, prune_pack, run}, p);
+    if (!may_have_garbage(run))
+        d.bytes_left += run->survey.bytes;
+    else if (sweep_packs(&d, p) < 0)
+        return -1;
+    run->stats.bytes_left = d.bytes_left;
+    return 0;
+}
+
+/* ---- A target that takes no upload ---- */
+
+static bool evicts_head(const struct backup_run *run, struct rank rank)
+{
+    return rank.step == STEP_POINT && rank.run < run->settled;
+}
+
+/* A pack that no point has used may be a running backup's, unless the claim has stopped that. */
+static bool evicts_pack(const struct backup_run *run, struct file_id id, const struct pack_row *row)
+{
+    (void)id;
+    if (row == NULL)
+        return run->has_claim;
+    if (table_row_is_needed(row, &run->head->retained) || row->locked_until_s > time(NULL))
+        return false;
+    return row->last_run != 0 ? row->last_run < run->settled : run->has_claim;
+}
+
+int backup_run_free_space(struct backup_run *run, struct problem *p)
+{
+    struct deletion d = {.run = run, .deletes_head = evicts_head, .deletes_pack = evicts_pack};
+    struct problem ignored;
+
+    if (backup_run_checkpoint(run, p) == 0)
+        return backup_run_prune(run, p);
+    /* The stored head still lists the forgotten points, so one whose file stays keeps its packs. */
+    if (run_upload_is_refused(p) && sweep_heads(&d, &ignored) == 0 && d.refused == 0)
+        sweep_packs(&d, &ignored);
+    run->stats.files_evicted += d.removed;
+    return -1;
+}
+
+static bool is_own_leftover(const struct backup_run *run, struct file_id id,
+                            const struct pack_row *row)
+{
+    return id.run == run->number && (row == NULL || !row->was_saved);
+}
+
+void backup_run_clean_up(struct backup_run *run, const struct problem *failure)
+{
+    struct problem ignored;
+
+    check(!run->has_writer);
+    if (!run->has_claim || !run_upload_is_refused(failure))
+        return;
+    run->packer.promised_count = 0; /* No head follows, so no upload has to go on. */
+    packer_abandon(&run->packer);
+    sweep_packs(&(struct deletion){.run = run, .deletes_pack = is_own_leftover}, &ignored);
 }

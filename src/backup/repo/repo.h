@@ -42,6 +42,9 @@ struct backup_repo_config {
     int (*await)(void *arg, int fd, struct problem *p);
     void *arg;
 
+    /* The pause before files of runs that seem lost are listed and read again; 0: none. */
+    uint32_t doubt_ms;
+
     /* Smaller packs and index pages, for tests; 0: the default. */
     uint32_t pack_size, page_entries;
 };
@@ -55,7 +58,8 @@ struct backup_repo;
 int backup_repo_create(const struct backup_repo_config *config, const char *owner,
                        struct backup_repo **out, struct problem *p);
 
-/* One request. BACKUP_NO_REPOSITORY, BACKUP_WRONG_KEY, BACKUP_NEWER_FORMAT, BACKUP_DAMAGED. */
+/* One request, unless the marker is lost and its copy is read. BACKUP_NO_REPOSITORY, BACKUP_WRONG_KEY,
+ * BACKUP_NEWER_FORMAT, BACKUP_DAMAGED. */
 int backup_repo_open(const struct backup_repo_config *config, struct backup_repo **out,
                      struct problem *p);
 

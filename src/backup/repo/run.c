@@ -5,6 +5,7 @@
  * K1. No file is overwritten, and a head (head.h) is written after all that it refers to.
  * K2. A run writes its claim, an empty file, then lists `runs/`, and starts from the highest head.
  * K3. A run writes its head, then lists `runs/`, and may prune only if no file there is higher.
+ * K12. A point is written only after its packs were listed and sampled, and is then read back.
  */
 
 #include "backup/repo/run_internal.h"
@@ -21,6 +22,13 @@ enum { LOCK_YEARS_MAX = 100 };
 
 /* ---- Who else is running ---- */
 
+static int superseded(const struct backup_run *run, uint64_t by, struct problem *p)
+{
+    return backup_fail(p, BACKUP_SUPERSEDED,
+                       "run %" PRIu64 " cannot continue: %.200s already has run %" PRIu64,
+                       run->number, run->repo->storage.target->url, by);
+}
+
 /* A listing that lacks what was just written cannot be trusted to have anything else (K3). */
 static int check_newest(const struct backup_run *run, const struct stored_files *files,
                         struct problem *p)
@@ -36,9 +44,7 @@ static int check_newest(const struct backup_run *run, const struct stored_files 
             return 0;
         if (rank_compare(rank, own) < 0)
             break;
-        return backup_fail(p, BACKUP_SUPERSEDED,
-                           "run %" PRIu64 " cannot continue: %.200s already has run %" PRIu64,
-                           run->number, url, rank.run);
+        return superseded(run, rank.run, p);
     }
     backup_fail(p, BACKUP_UNREACHABLE, "%.200s does not list a file that was just written", url);
     problem_why(p, "backups need a target whose listings are up to date");
@@ -47,47 +53,73 @@ static int check_newest(const struct backup_run *run, const struct stored_files 
 
 /* ---- Beginning ---- */
 
-static int note_pack(void *arg, const struct backup_listed *object, struct problem *p)
+/*
+ * The newest point that is known to be confirmed (K3): no file of another run is above it, or its
+ * pruning has deleted the other files of its run. The run's own claim does not count.
+ */
+static uint64_t find_settled(const struct backup_run *run, const struct stored_files *files)
 {
-    struct file_id id;
+    struct rank rank, above = {0};
+    bool is_highest = true;
 
-    (void)p;
-    if (storage_parse_pack(object->name, &id) == NAME_WHOLE) {
-        struct pack_row *row = table_find(arg, id);
-        if (row != NULL && object->size >= row->size)
-            row->is_seen = true;
+    for (size_t i = files->count; i-- > 0;) {
+        if (storage_parse_rank(files->at[i].name, &rank) != NAME_WHOLE || rank.run == run->number)
+            continue;
+        if (is_highest && rank.step == STEP_POINT)
+            return rank.run;
+        if (above.step == STEP_POINT && above.run != rank.run)
+            return above.run;
+        above = rank;
+        is_highest = false;
     }
-    return 0;
+    return above.step == STEP_POINT ? above.run : 0;
 }
 
-/* A pack that is not listed, or too short, counts as damaged. Its chunks are uploaded again. */
-static int find_missing_packs(struct backup_run *run, struct problem *p)
+static bool lists_marker_copy(const struct stored_files *files)
 {
-    struct pack_table *table = &run->head->packs;
-    struct backup_listing listing = {PACKS_FOLDER, NULL, note_pack, table};
-
-    if (table->count > 0 && storage_list(&run->repo->storage, &listing, p) < 0)
-        return -1;
-    for (size_t i = 0; i < table->count; i++)
-        table->rows[i].is_damaged |= !table->rows[i].is_seen;
-    return 0;
+    for (size_t i = 0; i < files->count; i++) {
+        if (strcmp(files->at[i].name, MARKER_COPY_NAME) == 0 && files->at[i].size == MARKER_SIZE)
+            return true;
+    }
+    return false;
 }
 
-static int claim(struct backup_run *run, struct problem *p)
+static int claim(struct backup_run *run, bool may_fail, struct problem *p)
 {
-    struct storage *s = &run->repo->storage;
     char name[BACKUP_FILE_SIZE];
-    struct stored_files files;
 
     storage_name_rank((struct rank){run->number, STEP_CLAIM}, name);
-    if (storage_put(s, name, (struct slice){"", 0}, 0, p) < 0 ||
-        storage_collect(s, RUNS_FOLDER, NULL, &files, p) < 0)
+    run->has_claim = storage_put(&run->repo->storage, name, (struct slice){"", 0}, 0, p) == 0;
+    if (run->has_claim)
+        return 0;
+    run->refusal = *p;
+    return may_fail && run_upload_is_refused(p) ? 0 : -1;
+}
+
+static int load_parent(struct backup_run *run, struct problem *p)
+{
+    struct backup_repo *r = run->repo;
+    struct stored_files files;
+
+    if (storage_collect(&r->storage, RUNS_FOLDER, NULL, &files, p) < 0)
         return -1;
-    int result = check_newest(run, &files, p);
+    int result = run->has_claim ? check_newest(run, &files, p) : 0;
     if (result == 0)
-        result = head_load_newest(run->repo, &files, &run->head, p);
+        result = head_load_newest(r, &files, &run->head, p);
+    run->settled = find_settled(run, &files);
+    r->lacks_marker_copy = !lists_marker_copy(&files);
     storage_forget(&files);
-    return result;
+    if (result == 0 && run->head->retained.unreadable > 0) {
+        head_free(run->head);
+        result = head_fetch_newest(r, &run->head, p);
+    }
+    if (result < 0)
+        return -1;
+    const struct backup_points *list = &run->head->retained;
+    if (list->last_run > run->number || run->head->rank.run >= run->number ||
+        retained_from(list, run->number) < list->count)
+        return superseded(run, list->last_run, p);
+    return 0;
 }
 
 static int check_config(const struct backup_repo *r, const struct backup_run_config *config,
@@ -109,6 +141,8 @@ static int check_config(const struct backup_repo *r, const struct backup_run_con
 int backup_run_begin(struct backup_repo *r, const struct backup_run_config *config,
                      struct backup_run **out, struct problem *p)
 {
+    const struct pack_row *missing; /* its chunks count as changed (K9) */
+
     *out = NULL;
     if (check_config(r, config, p) < 0)
         return -1;
@@ -117,8 +151,10 @@ int backup_run_begin(struct backup_repo *r, const struct backup_run_config *conf
     run->number = config->number;
     run->lock_s = (int64_t)config->lock_s;
     /* The marker's lock comes first, so that a target without locks is refused before any work. */
-    if (claim(run, p) < 0 || find_missing_packs(run, p) < 0 ||
-        run_lock_marker(run, time(NULL) + run->lock_s, p) < 0) {
+    if (claim(run, config->may_lack_claim, p) < 0 || load_parent(run, p) < 0 ||
+        run_survey_packs(run, &missing, p) < 0 ||
+        (run->has_claim && !config->makes_no_point &&
+         run_lock_marker(run, time(NULL) + run->lock_s, p) < 0)) {
         backup_run_close(run);
         return -1;
     }
@@ -168,6 +204,25 @@ struct backup_run_stats backup_run_stats(const struct backup_run *run)
     return stats;
 }
 
+bool backup_run_has_claim(const struct backup_run *run)
+{
+    return run->has_claim;
+}
+
+bool backup_run_has_leftovers(const struct backup_run *run)
+{
+    return run->survey.leftovers > 0;
+}
+
+bool backup_run_is_whole(const struct backup_run *run)
+{
+    for (size_t i = 0; i < run->head->packs.count; i++) {
+        if (run->head->packs.rows[i].is_damaged && run->head->packs.rows[i].live > 0)
+            return false;
+    }
+    return true;
+}
+
 /* ---- Changing it ---- */
 
 void run_change(struct backup_run *run)
@@ -186,6 +241,12 @@ void run_discard_draft(struct backup_run *run, const char *name)
     head_remove(&run->head->drafts, name);
 }
 
+void backup_run_discard_draft(struct backup_run *run, const char *name)
+{
+    run_change(run);
+    run_discard_draft(run, name);
+}
+
 void backup_run_take(struct backup_run *run, const char *name)
 {
     const struct backup_object *draft = head_find(&run->head->drafts, name);
@@ -195,6 +256,7 @@ void backup_run_take(struct backup_run *run, const char *name)
     check(draft != NULL && draft->next_key == BACKUP_KEY_END);
     while ((row = table_next_of(&run->head->packs, draft->number, row)) != NULL)
         row->live = row->draft;
+    run->is_proven = false;
     head_put(&run->head->point, draft);
     run_discard_draft(run, name);
 }
@@ -248,14 +310,54 @@ void backup_run_forget(struct backup_run *run, uint64_t point)
 
 /* ---- Saving it ---- */
 
+/* A write that has failed may still have stored the head, unless it was refused and is not listed. */
+static int store_head(struct backup_run *run, int64_t lock_until_s, struct problem *p)
+{
+    struct repo_head *h = run->head, *stored = NULL;
+    struct problem lookup;
+    const int result = head_store(run->repo, h, lock_until_s, p);
+    const bool is_absent = result < 0 && run_upload_is_refused(p) &&
+                           head_fetch(run->repo, h->rank, &stored, &lookup) < 0 &&
+                           backup_error_is(&lookup, BACKUP_MISSING);
+
+    head_free(stored);
+    for (size_t i = 0; i < h->packs.count && !is_absent; i++)
+        h->packs.rows[i].was_saved |= h->packs.rows[i].is_saved;
+    return result;
+}
+
+/* K3, and K12 for a point. */
+static int confirm(struct backup_run *run, struct problem *p)
+{
+    char claim_name[BACKUP_FILE_SIZE];
+    struct repo_head *stored = NULL;
+    struct stored_files files;
+
+    storage_name_rank((struct rank){run->number, STEP_CLAIM}, claim_name);
+    if (storage_collect(&run->repo->storage, RUNS_FOLDER, claim_name, &files, p) < 0)
+        return -1;
+    int result = check_newest(run, &files, p);
+    if (result == 0 && run->step == STEP_POINT) {
+        result = head_load(run->repo, &files, run->head->rank, &stored, p);
+        if (result < 0 && backup_error_is_loss(p))
+            problem_action(p, "check the target, and run the backup again");
+    }
+    head_free(stored);
+    storage_forget(&files);
+    run->may_prune = result == 0;
+    return result;
+}
+
 /* A pack that nobody needs stays in the table while it is locked, so that nobody tries to delete it. */
 static int save(struct backup_run *run, uint32_t step, int64_t lock_until_s, struct problem *p)
 {
     struct repo_head *h = run->head;
     const int64_t now_s = time(NULL);
-    char claim_name[BACKUP_FILE_SIZE];
-    struct stored_files files;
 
+    if (!run->has_claim) {
+        *p = run->refusal;
+        return -1;
+    }
     run->may_prune = false;
     if (packer_flush(&run->packer, p) < 0) /* K1: the packs are stored before the head. */
         return -1;
@@ -265,13 +367,7 @@ static int save(struct backup_run *run, uint32_t step, int64_t lock_until_s, str
         struct pack_row *row = &h->packs.rows[i];
         row->is_saved = table_row_is_needed(row, &h->retained) || row->locked_until_s > now_s;
     }
-    storage_name_rank((struct rank){run->number, STEP_CLAIM}, claim_name);
-    if (head_store(run->repo, h, lock_until_s, p) < 0 ||
-        storage_collect(&run->repo->storage, RUNS_FOLDER, claim_name, &files, p) < 0)
-        return -1;
-    run->may_prune = check_newest(run, &files, p) == 0;
-    storage_forget(&files);
-    return run->may_prune ? 0 : -1;
+    return store_head(run, lock_until_s, p) < 0 ? -1 : confirm(run, p);
 }
 
 int run_checkpoint(struct backup_run *run, struct problem *p)
@@ -301,6 +397,10 @@ int backup_run_commit(struct backup_run *run, const struct backup_commit *commit
     const int64_t until_s = run->lock_s != 0 ? time(NULL) + run->lock_s : 0;
 
     run_change(run);
+    if (run->repo->lacks_marker)
+        h->marker_locked_until_s = 0; /* it is about to be written again */
+    if ((!run->is_proven && backup_run_prove(run, p) < 0) || repo_repair_markers(run->repo, p) < 0)
+        return -1;
     if (run_lock_marker(run, until_s, p) < 0 || run_lock_packs(run, until_s, p) < 0)
         return -1;
     json_decref(h->point.config);
@@ -310,11 +410,8 @@ int backup_run_commit(struct backup_run *run, const struct backup_commit *commit
     list->points[list->count++] = (struct backup_retained){
         .run = run->number, .time_ms = commit->time_ms, .summary = copy_of(commit->summary)};
     for (size_t i = 0; i < h->packs.count; i++) {
-        struct pack_row *row = &h->packs.rows[i];
-        if (row->live > 0) {
-            row->first_run = row->first_run != 0 ? row->first_run : run->number;
-            row->last_run = run->number;
-        }
+        if (h->packs.rows[i].live > 0)
+            table_row_use(&h->packs.rows[i], run->number);
     }
     return save(run, STEP_POINT, until_s, p);
 }

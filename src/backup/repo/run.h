@@ -3,7 +3,8 @@
  *
  *     backup_run_begin()
  *     for each group:  a writer for each member (writer.h), then backup_run_take() for each
- *     backup_run_drop() what no longer exists, backup_run_forget() the points that have expired
+ *     backup_run_drop() what no longer exists
+ *     backup_run_prove(), then backup_run_forget() the points that have expired
  *     backup_run_commit(), backup_run_prune(), backup_run_close()
  *
  * It starts with the objects and retained points of the newest point or checkpoint, its *parent*. A
@@ -25,6 +26,10 @@ struct backup_run_config {
     uint64_t number;
     const char *owner; /* BACKUP_REFUSED unless it is the repository's */
     uint64_t lock_s; /* the point and all that it needs cannot be deleted for so long; 0: no lock */
+    bool makes_no_point; /* so it locks nothing, and `lock_s` only tells which files are locked */
+    /* If the target refuses the claim, the run begins without one. It can then save nothing, but
+     * backup_run_free_space() may make space for the next. */
+    bool may_lack_claim;
 };
 
 struct backup_run_stats {
@@ -35,6 +40,9 @@ struct backup_run_stats {
     uint64_t packs_damaged; /* known to be, and still needed by some point */
     uint64_t locks_extended;
     uint64_t removals_refused; /* a later run tries again */
+    uint64_t removals_denied;  /* those of them that no lock explains */
+    uint64_t bytes_left;       /* in all files that the last backup_run_prune() has left */
+    uint64_t files_evicted;    /* by backup_run_free_space(), when no head could be written */
 };
 
 struct backup_run;
@@ -50,11 +58,18 @@ const struct backup_point *backup_run_drafts(const struct backup_run *run); /* o
 const struct backup_points *backup_run_retained(struct backup_run *run);
 struct backup_run_stats backup_run_stats(const struct backup_run *run);
 
+bool backup_run_has_claim(const struct backup_run *run);
+bool backup_run_has_leftovers(const struct backup_run *run); /* packs of runs that have failed */
+bool backup_run_is_whole(const struct backup_run *run);      /* no object uses a damaged pack */
+
 /* The draft, which must be finished, becomes the object. */
 void backup_run_take(struct backup_run *run, const char *name);
 
 /* The new point has no such object, and its draft is discarded. */
 void backup_run_drop(struct backup_run *run, const char *name);
+
+/* Forgets an object's draft, and what it uses. */
+void backup_run_discard_draft(struct backup_run *run, const char *name);
 
 /* The object and its draft get a valid name, and whatever had that one is dropped. */
 void backup_run_rename(struct backup_run *run, const char *name, const char *to);
@@ -75,6 +90,13 @@ int backup_run_flush(struct backup_run *run, struct problem *p);
  */
 int backup_run_extend_locks(struct backup_run *run, struct problem *p);
 
+/*
+ * Checks the objects' packs against a listing, and reads a sample as a restore would. A commit does
+ * this itself, unless no object was taken since. After BACKUP_MISSING or BACKUP_DAMAGED, a
+ * checkpoint saves the finding for the next run to repair.
+ */
+int backup_run_prove(struct backup_run *run, struct problem *p);
+
 struct backup_commit {
     int64_t time_ms;
     json_t *config;  /* borrowed, like the next; may be NULL */
@@ -86,10 +108,17 @@ struct backup_commit {
 int backup_run_commit(struct backup_run *run, const struct backup_commit *commit,
                       struct problem *p);
 
-/*
- * Deletes what no retained point needs. Only right after a commit or a checkpoint that succeeded. To
- * make space on a full target: begin, forget, checkpoint, prune.
- */
+/* Deletes what no retained point needs. Only right after a commit or a checkpoint that succeeded. */
 int backup_run_prune(struct backup_run *run, struct problem *p);
+
+/*
+ * Writes a checkpoint, and prunes. If the target takes no upload, this fails with its refusal, but
+ * first evicts the forgotten points (K11). If `files_evicted` has grown, a new run may get further.
+ */
+int backup_run_free_space(struct backup_run *run, struct problem *p);
+
+/* After a failure: if the target has refused an upload, deletes the run's own packs that no head
+ * refers to, so that the next run finds space for its claim. The run can then only be closed. */
+void backup_run_clean_up(struct backup_run *run, const struct problem *failure);
 
 #endif /* BACKUP_REPO_RUN_H */

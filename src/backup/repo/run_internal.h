@@ -7,6 +7,13 @@
 #include "backup/repo/packer.h"
 #include "backup/repo/run.h"
 
+/* What the last listing of the packs had. */
+struct pack_survey {
+    uint64_t bytes;
+    uint64_t unknown;   /* files that the table lacks */
+    uint64_t leftovers; /* those of them that runs after the newest point have left */
+};
+
 struct backup_run {
     struct backup_repo *repo;
     struct repo_head *head; /* the parent's, changed as the run goes */
@@ -16,6 +23,11 @@ struct backup_run {
     struct packer packer;
     struct backup_run_stats stats;
     bool has_writer;
+    bool has_claim;
+    struct problem refusal; /* of the claim */
+    uint64_t settled;       /* a point from which every later head descends (K11); or 0 */
+    bool is_proven;         /* no object was taken since backup_run_prove() */
+    struct pack_survey survey;
     bool
         may_prune; /* the last head is stored, no higher run had begun then, and nothing has changed */
 };
@@ -38,7 +50,25 @@ int64_t run_lock_span_s(const struct backup_run *run);
 int run_lock_marker(struct backup_run *run, int64_t until_s, struct problem *p);
 int run_lock_packs(struct backup_run *run, int64_t until_s, struct problem *p);
 
+/* ---- prove.c ---- */
+
+/* Lists the packs, and marks those that are missing or short as damaged. *missing: one that was
+ * not marked before, and that an object uses; or NULL. */
+int run_survey_packs(struct backup_run *run, const struct pack_row **missing, struct problem *p);
+
+/* Reads one chunk of an object as a restore does: if it can, one that the run `preferred` has
+ * written, from the middle of a pack. After a loss, *pack is the pack that has caused it. */
+int sample_object(struct backup_repo *r, const struct backup_object *object, uint64_t preferred,
+                  struct file_id *pack, struct problem *p);
+
 /* ---- prune.c ---- */
+
+/* The target is full, or answers as if it were. */
+bool run_upload_is_refused(const struct problem *p);
+
+/* A pack stays whatever the table says: it is a newer run's, locked, or kept for an unread point. */
+bool run_spares_pack(const struct backup_run *run, struct file_id id,
+                     const struct backup_listed *object);
 
 /* Deletes the files of runs that the run's last head has replaced. */
 int run_prune_heads(struct backup_run *run, struct problem *p);

@@ -71,6 +71,21 @@ bool table_row_is_needed(const struct pack_row *row, const struct backup_points 
            (first < retained->count && retained->points[first].run <= row->last_run);
 }
 
+void table_row_use(struct pack_row *row, uint64_t point)
+{
+    row->first_run = row->first_run != 0 ? lesser(row->first_run, point) : point;
+    row->last_run = greater(row->last_run, point);
+}
+
+bool table_object_is_damaged(const struct pack_table *t, uint32_t object)
+{
+    for (const struct pack_row *row = NULL; (row = table_next_of(t, object, row)) != NULL;) {
+        if (row->is_damaged && row->live > 0)
+            return true;
+    }
+    return false;
+}
+
 void table_row_encode(const struct pack_row *row, uint8_t *out)
 {
     put_u64(out, row->id.run);

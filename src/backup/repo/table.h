@@ -25,6 +25,7 @@ struct pack_row {
     /* Not stored. */
     bool is_sparse; /* the open writer moves its blobs out */
     bool is_saved;  /* in the last head that this run wrote */
+    bool was_saved; /* in any head of this run that may be stored */
     bool is_seen;   /* in a listing */
     uint32_t work;  /* bytes that the open writer's index uses */
     uint32_t next;  /* in its chain, from 1 */
@@ -52,6 +53,12 @@ size_t retained_from(const struct backup_points *list, uint64_t run);
 
 /* The head's own objects use it, or a retained point does. */
 bool table_row_is_needed(const struct pack_row *row, const struct backup_points *retained);
+
+/* Widens the row's range of points to include this one. */
+void table_row_use(struct pack_row *row, uint64_t point);
+
+/* The object's own index uses a damaged pack. */
+bool table_object_is_damaged(const struct pack_table *t, uint32_t object);
 
 void table_row_encode(const struct pack_row *row, uint8_t *out);
 bool table_row_decode(const uint8_t *bytes, struct pack_row *out); /* false: it is not valid */

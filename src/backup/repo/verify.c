@@ -1,7 +1,8 @@
 /*
  * Verifies a repository's restore points and packs (data files). Every blob was decoded before its
  * pack was uploaded, and the table of packs has the hash of each whole pack. So a pack with that
- * hash is intact, and no index has to be walked.
+ * hash is intact, and no index has to be walked. A restore reads parts of packs, which a server may
+ * get wrong although it serves whole files. So some chunks are also read that way.
  */
 
 #include "backup/repo/verify.h"
@@ -12,6 +13,8 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/prng.h"
+
+enum { SAMPLED_OBJECTS = 8 };
 
 struct verifier {
     struct backup_repo *repo;
@@ -33,6 +36,11 @@ static bool is_in_share(const struct verifier *v, uint64_t number)
 
 static bool is_chosen(const struct verifier *v, const struct pack_row *row)
 {
+    const struct backup_verify_config *config = v->config;
+
+    if (config->point != 0 && (config->point < row->first_run || config->point > row->last_run ||
+                               (config->object != 0 && config->object != row->object)))
+        return false;
     return is_in_share(v, row->id.serial) && table_row_is_needed(row, &v->head->retained);
 }
 
@@ -98,7 +106,7 @@ static const char *name_of(const struct repo_head *h, uint32_t number)
     return NULL;
 }
 
-static int verify_pack(struct verifier *v, struct pack_row *row, struct problem *p)
+static int read_pack(struct verifier *v, const struct pack_row *row, struct problem *p)
 {
     char name[BACKUP_FILE_SIZE];
 
@@ -106,19 +114,52 @@ static int verify_pack(struct verifier *v, struct pack_row *row, struct problem 
     struct backup_range range = {.name = name, .len = row->size, .buf = v->buffer};
     storage_name_pack(row->id, name);
     v->row = row;
-    if (storage_get_judged(&v->repo->storage, &range, judge_pack, v, p) == 0) {
-        row->is_damaged = false;
-        return 0;
-    }
+    return storage_get_judged(&v->repo->storage, &range, judge_pack, v, p);
+}
+
+/* After a read from the pack has failed with `p`. Returns 0 if that was damage, or a pruned pack. */
+static int note_failure(struct verifier *v, struct pack_row *row, struct problem *p)
+{
+    char name[BACKUP_FILE_SIZE];
     const struct problem loss = *p;
     const struct repo_head *now = backup_error_is_loss(p) ? current_head(v, p) : NULL;
+
     if (now == NULL)
         return -1;
     const struct pack_row *current = table_find(&now->packs, row->id);
     row->is_damaged = true;
+    storage_name_pack(row->id, name);
     if (current != NULL && table_row_is_needed(current, &now->retained))
         report(v, &(struct backup_damage){name, name_of(v->head, row->object), row->first_run,
                                           row->last_run, &loss});
+    return 0;
+}
+
+static int verify_pack(struct verifier *v, struct pack_row *row, struct problem *p)
+{
+    if (read_pack(v, row, p) < 0)
+        return note_failure(v, row, p);
+    v->result->repaired += row->is_damaged;
+    row->is_damaged = false;
+    return 0;
+}
+
+static int verify_samples(struct verifier *v, struct problem *p)
+{
+    const struct backup_point *point = &v->head->point;
+    const uint64_t turn = v->config->turn;
+    struct file_id pack;
+
+    for (size_t i = 0; i < lesser(point->objects_count, SAMPLED_OBJECTS); i++) {
+        const struct backup_object *o =
+            &point->objects[(turn * SAMPLED_OBJECTS + i) % point->objects_count];
+        if (table_object_is_damaged(&v->head->packs, o->number) ||
+            sample_object(v->repo, o, turn, &pack, p) == 0)
+            continue;
+        struct pack_row *row = table_find(&v->head->packs, pack);
+        if (row == NULL || note_failure(v, row, p) < 0)
+            return -1;
+    }
     return 0;
 }
 
@@ -144,19 +185,42 @@ static int verify_packs(struct verifier *v, struct problem *p)
 
 /* ---- Points ---- */
 
-static int verify_point(struct verifier *v, const struct stored_files *files, struct rank rank,
-                        bool *is_lost, struct problem *p)
+/* An unread point (K10) can be read again. Its own table says which packs have to be kept for it. */
+static int verify_unread(struct verifier *v, struct backup_retained *point,
+                         const struct pack_table *own, struct problem *p)
 {
+    for (size_t i = 0; i < own->count; i++) {
+        const struct pack_row *row = &own->rows[i];
+        struct pack_row *known = table_find(&v->head->packs, row->id);
+        if (row->live == 0)
+            continue;
+        if (known != NULL)
+            table_row_use(known, point->run);
+        else if (read_pack(v, row, p) < 0)
+            return -1;
+        else
+            point->unread_from = lesser(point->unread_from, row->id.run);
+    }
+    return 0;
+}
+
+static int verify_point(struct verifier *v, const struct stored_files *files,
+                        struct backup_retained *point, struct problem *p)
+{
+    const struct rank rank = {point->run, STEP_POINT};
     char name[BACKUP_FILE_SIZE];
     struct repo_head *h;
 
     v->result->points++;
-    const int result = head_load(v->repo, files, rank, &h, p);
+    int result = head_load(v->repo, files, rank, &h, p);
+    if (result == 0 && point->unread_from != 0)
+        result = verify_unread(v, point, &h->packs, p);
     head_free(h);
     if (result < 0 && !backup_error_is_loss(p))
         return -1;
-    *is_lost = result < 0;
-    if (!*is_lost)
+    v->result->repaired += point->is_lost && result == 0;
+    point->is_lost = result < 0;
+    if (!point->is_lost)
         return 0;
     const struct problem loss = *p;
     const struct repo_head *now = current_head(v, p);
@@ -164,32 +228,46 @@ static int verify_point(struct verifier *v, const struct stored_files *files, st
         return -1;
     const size_t at = retained_from(&now->retained, rank.run);
     storage_name_rank(rank, name);
-    if (rank_compare(rank, now->rank) > 0 ||
-        (at < now->retained.count && now->retained.points[at].run == rank.run))
+    if (at < now->retained.count && now->retained.points[at].run == rank.run)
         report(v, &(struct backup_damage){name, NULL, rank.run, rank.run, &loss});
     return 0;
 }
 
-/* Those in the share, and all that are newer than the head: they were passed over as unreadable. */
-static int verify_points(struct verifier *v, const struct stored_files *files, struct problem *p)
+/* Lost points are checked in every share, since their files may be back. */
+static int verify_points(struct verifier *v, struct problem *p)
 {
     const struct backup_points *list = &v->head->retained;
-    struct rank rank, checked = v->head->rank;
-    bool is_lost;
+    const uint64_t only = v->config->point;
+    struct stored_files files;
+    int result = storage_collect(&v->repo->storage, RUNS_FOLDER, NULL, &files, p);
 
-    for (size_t i = 0; i < list->count; i++) {
+    for (size_t i = 0; i < list->count && result == 0; i++) {
         struct backup_retained *point = &list->points[i];
-        if (is_in_share(v, mix64(point->run)) &&
-            verify_point(v, files, (struct rank){point->run, STEP_POINT}, &point->is_lost, p) < 0)
+        if (only != 0 ? point->run == only : point->is_lost || is_in_share(v, mix64(point->run)))
+            result = verify_point(v, &files, point, p);
+    }
+    storage_forget(&files);
+    return result;
+}
+
+/* ---- The marker ---- */
+
+/* A lost marker costs no point while its copy is there. It is damage only if it stays lost. */
+static int verify_markers(struct verifier *v, struct problem *p)
+{
+    struct backup_run *run = v->config->run;
+    struct problem loss;
+
+    if (run != NULL && run->has_claim) {
+        if (v->repo->lacks_marker)
+            run->head->marker_locked_until_s = 0;
+        v->result->repaired += v->repo->lacks_marker;
+        if (repo_check_marker_copy(v->repo, p) < 0 || repo_repair_markers(v->repo, p) < 0)
             return -1;
     }
-    for (size_t i = 0; i < files->count && list->unreadable > 0; i++) {
-        if (storage_parse_rank(files->at[i].name, &rank) != NAME_WHOLE || rank.step != STEP_POINT ||
-            rank_compare(rank, checked) <= 0)
-            continue;
-        checked = rank;
-        if (verify_point(v, files, rank, &is_lost, p) < 0)
-            return -1;
+    if (v->repo->lacks_marker) {
+        storage_damaged(&v->repo->storage, MARKER_NAME, "only its copy can be read", &loss);
+        report(v, &(struct backup_damage){MARKER_NAME, NULL, 0, 0, &loss});
     }
     return 0;
 }
@@ -198,7 +276,6 @@ int backup_verify(struct backup_repo *r, const struct backup_verify_config *conf
                   struct backup_verified *out, struct problem *p)
 {
     struct verifier v = {.repo = r, .config = config, .result = out};
-    struct stored_files files;
 
     *out = (struct backup_verified){0};
     if (config->run != NULL) {
@@ -207,10 +284,9 @@ int backup_verify(struct backup_repo *r, const struct backup_verify_config *conf
     } else if (head_fetch_newest(r, &v.head, p) < 0) {
         return -1;
     }
-    int result = storage_collect(&r->storage, RUNS_FOLDER, NULL, &files, p);
-    if (result == 0)
-        result = verify_points(&v, &files, p) < 0 ? -1 : verify_packs(&v, p);
-    storage_forget(&files);
+    int result = verify_points(&v, p) < 0 ? -1 : verify_packs(&v, p);
+    if (result == 0 && config->point == 0)
+        result = verify_samples(&v, p) < 0 ? -1 : verify_markers(&v, p);
     free(v.buffer);
     head_free(v.later);
     if (config->run == NULL)

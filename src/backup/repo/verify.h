@@ -21,6 +21,10 @@ struct backup_verify_config {
     uint64_t turn;
     uint32_t shares;
 
+    /* Not 0: checks only this point, and if `object` is not 0, only that object's packs in it. */
+    uint64_t point;
+    uint32_t object;
+
     /* Optional, without an open writer. Damage is recorded in it, so that full passes repair it: in
      * this run or, after a checkpoint or commit, in the next. */
     struct backup_run *run;
@@ -34,6 +38,7 @@ struct backup_verify_config {
 struct backup_verified {
     uint64_t packs, points, bytes; /* checked */
     uint64_t damaged;              /* packs and points, missing ones included */
+    uint64_t repaired;             /* those that were known as damaged, and are intact again */
 };
 
 /* Finding damage is a success. A download that fails is not damage: it ends the check with -1. */

@@ -273,6 +273,9 @@ int cli_backup_target_show(struct cli *c, struct problem *p)
         return -1;
     if (!cli_print_json(c, target)) {
         cli_print_object(target, columns, COUNT_OF(columns));
+        if (body_number(target, "refused_deletions", 0) > 0)
+            cli_print_line("", 15, "the last pruning freed no space: %ld deletions were refused",
+                           cli_number_of(target, NULL, "refused_deletions"));
         print_standing("schedule", json_object_get(target, "schedule"));
         print_standing("verification", json_object_get(target, "verification"));
         print_standing("standby", json_object_get(target, "standby"));
@@ -384,6 +387,26 @@ int cli_backup_verify(struct cli *c, struct problem *p)
 
     return has(c, "--every") ? schedule(c, routes, "The verification of", p)
                              : order(c, routes[0], NULL, p);
+}
+
+int cli_backup_prune(struct cli *c, struct problem *p)
+{
+    return order(c, "POST " TARGET("/prune"), NULL, p);
+}
+
+int cli_backup_forget(struct cli *c, struct problem *p)
+{
+    uint64_t point;
+
+    if (cli_parse_count(c->args[1], "POINT", 1, UINT32_MAX, &point, p) < 0)
+        return -1;
+    if (has(c, "--yes"))
+        return order(c, "POST " TARGET("/forget"), json_pack("{s:I}", "point", (json_int_t)point),
+                     p);
+    problem_set(p, PROBLEM_SAFETY, "needs_yes",
+                "this deletes restore point %u of %.64s permanently", (unsigned)point, c->args[0]);
+    problem_action(p, "add --yes");
+    return -1;
 }
 
 int cli_backup_restore(struct cli *c, struct problem *p)

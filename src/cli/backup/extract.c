@@ -129,8 +129,6 @@ static int load_point(struct extraction *x, int64_t time_ms, struct problem *p)
         return backup_point_load_unlisted(x->repo, time_ms, &x->point, p);
     if (backup_points_list(x->repo, &list, p) < 0)
         return -1;
-    if (list.unreadable > 0)
-        fprintf(stderr, "warning: the newest restore point is damaged, and was passed over\n");
     const struct backup_retained *chosen = backup_points_at(&list, time_ms);
     const int result =
         chosen != NULL ? backup_point_load(x->repo, chosen->run, &x->point, p) : no_point(&list, p);

@@ -60,6 +60,8 @@ CREATIONS = [
     ("POST", "backup-targets/off/schedule", {"all": True, "every_seconds": 3600, "keep": "last=1"}),
     ("POST", "backup-targets/off/verify", {"every_seconds": 3600}),
     ("POST", "backup-targets/off/refresh"),
+    ("POST", "backup-targets/off/prune"),
+    ("POST", "backup-targets/off/forget", {"point": 1}),
     ("POST", "backup-targets/off/restore", {"names": ["a"], "as": "again"}),
     ("POST", "backup-targets/off/demote"),
 ]

@@ -66,7 +66,7 @@ static int commit(struct backup_run *run, const char *name, uint64_t number, str
 static int run_once(struct backup_repo *r, char **args, json_t *result, struct problem *p)
 {
     const struct backup_run_config config = {strtoull(args[0], NULL, 10), "test",
-                                             setting("LOCK_S")};
+                                             .lock_s = setting("LOCK_S")};
     struct backup_run *run;
 
     if (backup_run_begin(r, &config, &run, p) < 0)

@@ -84,7 +84,7 @@ def a_plain_bucket_holds_repositories_under_any_prefix():
         assert tool(url, "verify")["damaged"] == 0
         assert tool(url, "poll", 1) == {"newest": 2, "requests": 2}  # with that for the marker
         assert tool(url, "poll", 2)["newest"] == 0
-    assert len(versions("plain", "runs/")) == 1
+    assert len(versions("plain", "runs/")) == 2  # the point, and the marker's copy
 
 
 def refusals_are_told_apart():
@@ -130,7 +130,7 @@ def pruning_a_versioned_bucket_leaves_nothing_and_listings_have_pages():
                      VersionId=marker["VersionId"])  # the claim, which that run could not delete by version
     result = run(url, 3, b"y", keep=1)
     assert result["packs_damaged"] == 0 and result["packs_removed"] == count, result
-    assert len(versions("versioned")) == 4 and not versions("versioned", kind="DeleteMarkers")
+    assert len(versions("versioned")) == 5 and not versions("versioned", kind="DeleteMarkers")
     assert extract(url) == b"y"
 
 
@@ -168,7 +168,7 @@ def what_was_locked_is_pruned_once_its_lock_has_ended():
     run(url, 1, b"first", lock_s=5)  # in whole seconds, so 1 can end before the request arrives
     for number in range(2, 100):
         run(url, number, b"second", keep=1)
-        if len(versions("locked", "brief/")) == 4:
+        if len(versions("locked", "brief/")) == 5:
             return
         time.sleep(0.5)
     raise AssertionError(versions("locked", "brief/"))
@@ -183,7 +183,7 @@ def requests_that_fail_are_sent_again():
     assert extract(url, endpoint=proxy.url) == data
     run(url, 2, b"x", keep=1, endpoint=proxy.url)
     assert not any(faults.values()), faults
-    assert len(versions("versioned", "faults/")) == 4  # also the version whose reply was lost is gone
+    assert len(versions("versioned", "faults/")) == 5  # also the version whose reply was lost is gone
 
 
 def a_server_that_trickles_or_stalls_ends_the_attempt():

@@ -38,16 +38,20 @@ def finish(soak, job):
 
 
 @tenant_action("POST backup-targets", "DELETE backup-targets/{name}", "POST backup-targets/{name}/run",
-               "POST backup-targets/{name}/verify", "POST backup-targets/{name}/restore")
+               "POST backup-targets/{name}/verify", "POST backup-targets/{name}/restore",
+               "POST backup-targets/{name}/forget", "POST backup-targets/{name}/prune")
 def back_up_and_restore(soak, dice):
     with target(soak, dice) as path:
         image = some(soak, dice, Image)
+        points = []
         for _ in range(2):  # the second is a diff, of what its workload has written meanwhile
             with image.use():
                 name, data = image.name, bytes(image.data)
                 soak.space.allocate(image.layer.size)
-                finish(soak, soak.admin("POST", f"{path}/run", {"names": [name]}))
+                points.append(finish(soak, soak.admin("POST", f"{path}/run", {"names": [name]}))["point"])
             soak.monitor.sleep(2)
+        finish(soak, soak.admin("POST", f"{path}/forget", {"point": points[0]}))
+        finish(soak, soak.admin("POST", f"{path}/prune"))
         finish(soak, soak.admin("POST", f"{path}/verify", {"source": True}))
         copy = offspring(image, data, dice.choice(MAIN_POOLS))
         finish(soak, soak.admin("POST", f"{path}/restore", {"names": [name], "as": copy.name, "pools": copy.pool}))

@@ -159,6 +159,8 @@ static void a_restore_makes_one_request_for_each_pack(void **state)
     model_change(&model, &prng, 2000);
     rig_open(&rig, &memory);
     must(run_plan(rig.repo, &plan, &p));
+    backup_repo_close(rig.repo); /* The run's sample has left index pages in its cache. */
+    rig_open(&rig, &memory);
     must(backup_point_load(rig.repo, 1, &point, &p));
     const uint64_t requests = rig.target.target.requests;
     check_object(rig.repo, point->objects);

@@ -174,7 +174,7 @@ static void a_diff_that_meets_a_damaged_page_asks_for_a_full_pass(void **state)
     must(write_object(run, &plan, &p));
     must(end_run(run, &plan, &p));
     assert_int_equal(memory.count,
-                     2 + backup_run_stats(run).packs_written); /* no old pack is left */
+                     3 + backup_run_stats(run).packs_written); /* no old pack is left */
     backup_run_close(run);
     assert_int_equal(check_points(&memory), 3);
     backup_repo_close(rig.repo);
@@ -247,7 +247,7 @@ static void shares_cover_everything_once_and_pruned_packs_are_not_missing(void *
     (void)state;
     rig_open(&rig, &memory);
     must(backup_verify(rig.repo, &(struct backup_verify_config){0}, &whole, &p));
-    assert_int_equal(whole.packs + whole.points, memory.count - 1);
+    assert_int_equal(whole.packs + whole.points, memory.count - 2); /* the markers */
     for (uint64_t turn = 7; turn < 10; turn++) {
         must(backup_verify(rig.repo, &(struct backup_verify_config){.turn = turn, .shares = 3},
                            &share, &p));
@@ -265,30 +265,35 @@ static void shares_cover_everything_once_and_pruned_packs_are_not_missing(void *
     memory_free(&memory);
 }
 
-static void a_damaged_newest_point_is_passed_over(void **state)
+static void a_damaged_newest_point_is_listed_as_lost_and_keeps_its_packs(void **state)
 {
     struct model model;
     struct memory memory = two_points(&model);
     struct backup_points list;
-    struct backup_run *run;
-    struct problem problem;
     struct rig rig;
 
     (void)state;
     harm(&memory, second_point, FLIP);
     rig_open(&rig, &memory);
     must(backup_points_list(rig.repo, &list, &p));
-    assert_true(list.count == 1 && list.unreadable == 1 && list.last_run == 2);
+    assert_true(list.count == 2 && list.points[1].is_lost && list.last_run == 2);
+    assert_int_equal(backup_points_at(&list, 1999)->run, 1);
+    assert_int_equal(backup_points_at(&list, 2000)->run, 2);
     backup_points_deinit(&list);
     expect_damage(rig.repo, NULL, second_point, FLIP);
     must(run_plan(rig.repo, &(struct plan){.number = 3, .model = &model}, &p));
-    assert_int_equal(check_points(&memory), 3);
 
-    /* With no readable point, a run would take every pack for garbage. */
-    harm(&memory, "runs/0000000000000001-ffffffff.point", TRUNCATE);
-    harm(&memory, "runs/0000000000000003-ffffffff.point", FLIP);
-    assert_int_equal(begin_run(rig.repo, 4, &run, &problem), -1);
-    assert_true(backup_error_is(&problem, BACKUP_DAMAGED));
+    /* With no readable point, a run still takes no pack for garbage. */
+    const char *const others[] = {"runs/0000000000000001-ffffffff.point",
+                                  "runs/0000000000000003-ffffffff.point"};
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        harm(&memory, others[i], FLIP);
+    must(run_plan(rig.repo, &(struct plan){.number = 4, .model = &model}, &p));
+    for (size_t i = 0; i < COUNT_OF(others); i++)
+        harm(&memory, others[i], FLIP);
+    harm(&memory, second_point, FLIP);
+    for (uint64_t run = 1; run <= 4; run++)
+        check_point(rig.repo, run);
     backup_repo_close(rig.repo);
     memory_free(&memory);
 }
@@ -332,6 +337,7 @@ static void a_wrong_key_and_a_damaged_newer_or_missing_marker_are_told_apart(voi
     uint8_t *marker = memory_find(&memory, MARKER_NAME)->bytes;
 
     (void)state;
+    memory_remove(&memory, MARKER_COPY_NAME);
     config.key.bytes[31] ^= 1;
     expect_refusal(&config, "backup_wrong_key");
     config.key.bytes[31] ^= 1;
@@ -373,7 +379,7 @@ int main(void)
         cmocka_unit_test(a_diff_that_meets_a_damaged_page_asks_for_a_full_pass),
         cmocka_unit_test(a_failed_or_garbled_download_is_not_damage),
         cmocka_unit_test(shares_cover_everything_once_and_pruned_packs_are_not_missing),
-        cmocka_unit_test(a_damaged_newest_point_is_passed_over),
+        cmocka_unit_test(a_damaged_newest_point_is_listed_as_lost_and_keeps_its_packs),
         cmocka_unit_test(a_point_under_another_name_is_not_accepted),
         cmocka_unit_test(a_wrong_key_and_a_damaged_newer_or_missing_marker_are_told_apart),
         cmocka_unit_test(a_point_of_a_newer_format_stops_runs),

@@ -84,7 +84,7 @@ static struct backup_run_stats run_cleanly(struct memory *memory, uint64_t numbe
     must(run_plan(rig.repo, &plan, &p));
     must(backup_verify(rig.repo, &(struct backup_verify_config){0}, &verified, &p));
     check(verified.damaged == 0 && plan.stats.packs_damaged == 0);
-    check(memory->count == 1 + verified.points + verified.packs);
+    check(memory->count == 2 + verified.points + verified.packs); /* with the markers */
     check_point(rig.repo, number);
     backup_repo_close(rig.repo);
     return plan.stats;
@@ -221,11 +221,10 @@ static void an_empty_listing_deletes_nothing(void **state)
     assert_true(backup_error_is(&problem, BACKUP_UNREACHABLE));
     rig.target.hides = "packs/";
     plan.number = 3;
-    must(run_plan(rig.repo, &plan, &p));
-    assert_int_equal(plan.stats.chunks_stored, USED_SLOTS);
-    rig.target.hides = NULL;
-    check_point(rig.repo, 1);
-    check_point(rig.repo, 3);
+    plan.keeps = 1;
+    assert_int_equal(run_plan(rig.repo, &plan, &problem), -1);
+    assert_true(backup_error_is(&problem, BACKUP_DAMAGED));
+    assert_int_equal(check_points(&memory), 1);
     backup_repo_close(rig.repo);
     memory_free(&memory);
 }

@@ -39,7 +39,7 @@ static void audit(struct rig *rig)
     struct repo_head *h;
 
     must(head_fetch_newest(rig->repo, &h, &p));
-    assert_int_equal(rig->target.memory->count, 1 + h->retained.count + h->packs.count);
+    assert_int_equal(rig->target.memory->count, 2 + h->retained.count + h->packs.count);
     for (size_t i = 0; i < h->point.objects_count; i++)
         subtract_index(rig->repo, h, &h->point.objects[i]);
     for (size_t i = 0; i < h->packs.count; i++)

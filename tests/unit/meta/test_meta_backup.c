@@ -82,6 +82,49 @@ static void backups_are_refused_below_their_level(void **arg)
     }
 }
 
+static void a_cluster_at_level_4_keeps_its_backups_but_takes_no_job_of_level_5(void **arg)
+{
+    struct world old;
+
+    (void)arg;
+    world_open_at(&old, 4);
+    assert_int_equal(COMMAND(&old, TARGET_ADD, target_add, "off", "{}", "$sealed", "{}"), 0);
+    const struct turn t = order(&old, MAP_BACKUP_RUN);
+    const struct meta_backup_listed point = {.run = 1, .is_damaged = true};
+    assert_int_equal(COMMAND(&old, LIST, list, t.job, t.turn, &point, .points_count = 1), 0);
+    assert_int_equal(state_count(old.state, META_TABLE_BACKUP_POINT), 1);
+    assert_int_equal(COMMAND(&old, JOB_ADD, job_add, "off", MAP_BACKUP_PRUNE, .spec = "{}"),
+                     -ENOTSUP);
+    assert_int_equal(meta_command_level(&(struct meta_command){.kind = META_BACKUP_DAMAGE}), 5);
+    world_close(&old);
+}
+
+static void reported_damage_stays_until_that_report_is_reviewed(void **arg)
+{
+    struct world *w = *arg;
+    const struct turn run = order(w, MAP_BACKUP_RUN), restore = order(w, MAP_BACKUP_RESTORE);
+    const struct meta_backup_listed points[] = {{.run = 1}, {.run = 2}};
+    struct map_backup_point row;
+    struct map_backup_job job;
+
+    assert_true(state_backup_job_get(w->state, run.job, &job));
+    assert_int_equal(COMMAND(w, LIST, list, run.job, run.turn, points, .points_count = 2), 0);
+    /* The restore's list is older than the run's, and must not drop point 2. */
+    assert_int_equal(COMMAND(w, LIST, list, restore.job, restore.turn, points, .points_count = 1),
+                     0);
+    for (uint32_t object = 7; object <= 8; object++)
+        assert_int_equal(COMMAND(w, DAMAGE, damage, restore.job, restore.turn, 2, .object = object),
+                         0);
+    const uint32_t reviews[] = {7, MAP_BACKUP_SUSPECT_ALL};
+    for (size_t i = 0; i < COUNT_OF(reviews); i++) {
+        assert_int_equal(COMMAND(w, DAMAGE, damage, run.job, run.turn, 2, reviews[i], true), 0);
+        assert_int_equal(COMMAND(w, LIST, list, run.job, run.turn, points, 2, .is_verified = true),
+                         0);
+        assert_true(state_backup_point_get(w->state, (uint64_t)job.target << 32 | 2, &row));
+        assert_int_equal(row.is_damaged, i == 0);
+    }
+}
+
 static void only_the_newest_worker_is_believed(void **arg)
 {
     struct world *w = *arg;
@@ -301,6 +344,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(backups_are_refused_below_their_level),
+        TEST(a_cluster_at_level_4_keeps_its_backups_but_takes_no_job_of_level_5),
+        TEST(reported_damage_stays_until_that_report_is_reviewed),
         TEST(only_the_newest_worker_is_believed),
         TEST(only_the_newest_run_takes_snapshots_and_they_block_no_deletion),
         TEST(a_copy_with_a_part_of_a_newer_point_is_not_published),
