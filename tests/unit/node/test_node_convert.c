@@ -52,7 +52,7 @@ static void pools_take_turns_and_rest(void **state)
 static void a_run_goes_on_until_its_conversion_is_taken_back(void **state)
 {
     struct map m = two_conversions();
-    struct runner c = {.pid = 1, .subject = SECOND};
+    struct runner c = {.child.pid = 1, .subject = SECOND};
     (void)state;
 
     assert_int_equal(chosen(&c, &m, NOW), SECOND);
@@ -75,12 +75,12 @@ static void an_image_that_was_left_read_only_waits_for_no_other_pool_and_no_long
 static void a_pause_stops_the_worker_but_leaves_no_image_read_only(void **state)
 {
     struct map m = two_conversions();
-    struct runner c = {.pid = 1, .subject = SECOND};
+    struct runner c = {.child.pid = 1, .subject = SECOND};
     (void)state;
 
     m.settings_count = 3;
     assert_int_equal(chosen(&c, &m, NOW), NONE);
-    c.pid = 0;
+    c.child.pid = 0;
     m.notes_count = 1;
     assert_int_equal(chosen(&c, &m, NOW), SECOND);
 }

@@ -52,7 +52,7 @@ static void no_rest_is_forgotten_however_many_copies_fail(void **state)
 
 static void a_run_goes_on_until_its_order_is_gone(void **state)
 {
-    struct runner r = {.pid = 1, .subject = NEWER};
+    struct runner r = {.child.pid = 1, .subject = NEWER};
     (void)state;
 
     assert_int_equal(chosen(&r, 3, NOW), NEWER);
