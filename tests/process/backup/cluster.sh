@@ -1,7 +1,7 @@
 #!/bin/bash
 # Backups of a cluster: runs one of the programs in this folder, each of which starts its own clusters.
 #
-#   tests/process/backup/cluster.sh BUILD_DIR images|evidence|unattended|endpoint|everything|standby|s3_keys|disks|disks_outdated [minio]
+#   tests/process/backup/cluster.sh BUILD_DIR images|evidence|unattended|endpoint|everything|standby|failover|faults|s3_keys|disks|disks_outdated [minio]
 #
 # endpoint, everything and standby keep their repositories in the S3 of a second Skerry, or of MinIO.
 # shellcheck source=tests/process/lib.sh
