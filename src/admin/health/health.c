@@ -388,7 +388,8 @@ const struct health_code health_codes[] = {
      "Take one by hand: the error says why. `skerry trash purge` frees the snapshots of deleted "
      "images."},
     {"BACKUP_LATE", STATUS_WARN,
-     "A scheduled backup or verification has failed, has left out a group, or has not succeeded "
+     "A scheduled backup or verification has failed, has left out a group or unreadable blocks, or "
+     "has not succeeded "
      "for two intervals (and at least five minutes beyond one).",
      "The target is unreachable or full, a directory is not mounted on the leader, a pool is down, "
      "runs take longer than their interval, backups are paused, or an image has lost the name or "
@@ -416,11 +417,14 @@ const struct health_code health_codes[] = {
      "TARGET`. "
      "If the key is append-only on purpose, mute this warning, and do that from time to time."},
     {"STANDBY_LATE", STATUS_WARN,
-     "This cluster is a standby, and its last attempt to follow has failed, or its data is older "
+     "This cluster is a standby, and its last attempt to follow has failed, or any of its data is "
+     "older "
      "than `--max-lag`.",
-     "The other site makes no restore points, the target is unreachable or damaged, or a pool is "
+     "The other site makes no restore points or leaves an image out of them, the target is "
+     "unreachable or damaged, or a pool is "
      "full or down.",
-     "`skerry backup target show TARGET` has the lag and the last error. If the other site is "
+     "`skerry backup target show TARGET` has the lag, the stale images and the last error. If the "
+     "other site is "
      "lost, `skerry standby promote TARGET`."},
     {"DEMOTED", STATUS_WARN,
      "Images are read-only and volumes are stopped, so that another site can take over.",
