@@ -109,12 +109,14 @@ static int on_previous_chunk(void *arg, const struct backup_change *change, stru
     return 0;
 }
 
-/* The repository may have the only good copy of a block, which must not expire with its points. */
-static int keep_previous(struct holes *h, uint64_t key, struct patch *patch, struct problem *p)
+int holes_patch(struct worker *w, const struct backup_index *index, uint64_t key, uint32_t blocks,
+                uint8_t *data, struct problem *p)
 {
-    const struct backup_sink sink = {on_previous_chunk, patch, .salvages = true};
+    struct patch patch = {.blocks = blocks};
+    const struct backup_sink sink = {on_previous_chunk, &patch, .salvages = true};
 
-    return backup_read(h->w->repo, &h->previous, NULL, key, key + 1, &sink, p);
+    patch.data = data;
+    return backup_read(w->repo, index, NULL, key, key + 1, &sink, p);
 }
 
 int holes_add(struct holes *h, uint64_t key, uint32_t blocks, uint8_t *data, struct problem *p)
@@ -135,7 +137,8 @@ int holes_add(struct holes *h, uint64_t key, uint32_t blocks, uint8_t *data, str
             record_block(h, file, offset + (uint64_t)block * IMAGE_BLOCK, p) < 0)
             return -1;
     }
-    return keep_previous(h, key, &(struct patch){blocks, data}, p);
+    /* The repository may have the only good copy of a block, which must not expire with its points. */
+    return holes_patch(h->w, &h->previous, key, blocks, data, p);
 }
 
 /* ---- Reading again ---- */

@@ -31,6 +31,10 @@ void holes_close(struct holes *h);
 /* Does the work of chunk_source.lost. A block of a volume's database is an error. */
 int holes_add(struct holes *h, uint64_t key, uint32_t blocks, uint8_t *data, struct problem *p);
 
+/* Fills these blocks of a chunk with what the index has for them, if anything. */
+int holes_patch(struct worker *w, const struct backup_index *index, uint64_t key, uint32_t blocks,
+                uint8_t *data, struct problem *p);
+
 /* Notes the holes of a diff's base for reading again. False: only a full pass finds them all. */
 bool holes_inherit(json_t *info, const json_t *base_info);
 /* The first chunk from this key on that is to be read again; or BACKUP_KEY_END. */

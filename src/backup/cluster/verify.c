@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/cluster/holes.h"
 #include "backup/repo/verify.h"
 #include "base/text.h"
 
@@ -17,7 +18,8 @@ struct verification {
     struct backup_run *run;    /* NULL: the repository is another cluster's */
     struct backup_points list; /* only without a run, which has its own */
     struct backup_comparison *comparison;
-    uint64_t differences; /* chunks of the object that is compared */
+    const struct backup_index *index; /* of the object that is compared */
+    uint64_t differences;             /* chunks of the object that is compared */
     uint64_t compared, findings;
     char first[PROBLEM_TEXT_MAX];
 };
@@ -57,15 +59,28 @@ static int on_chunk(void *arg, uint64_t key, const void *data, size_t len, struc
     return backup_comparison_put(((struct verification *)arg)->comparison, key, data, len, p);
 }
 
+/* A block that the source has lost says nothing against its backup. */
+static int on_lost(void *arg, uint64_t key, uint32_t blocks, uint8_t *data, struct problem *p)
+{
+    const struct verification *v = arg;
+
+    return holes_patch(v->w, v->index, key, blocks, data, p);
+}
+
 static int compare(struct verification *v, const struct backup_object *o, struct problem *p)
 {
     struct worker *w = v->w;
     const struct backup_sink sink = {on_difference, v, .salvages = true, .skips_data = true};
-    struct chunk_source source = {
-        .snapshot = run_snapshot_of(w, o->description.info, "snapshot"), .put = on_chunk, .arg = v};
+    struct chunk_source source = {.snapshot = run_snapshot_of(w, o->description.info, "snapshot"),
+                                  .put = on_chunk,
+                                  .lost = on_lost,
+                                  .arg = v};
+    struct holes_total holes = {0};
 
-    if (source.snapshot == 0)
+    holes_count(&holes, o->name, o->description.info);
+    if (source.snapshot == 0 || holes.bytes > 0)
         return 0;
+    v->index = &o->index;
     source.image = map_snapshot(worker_map(w), source.snapshot)->image;
     v->differences = 0;
     v->comparison = backup_comparison_open(w->repo, &o->index, 0, &sink);

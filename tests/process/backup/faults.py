@@ -95,11 +95,24 @@ site("image", "create", "db", MIB)
 site.write("db", (0, data := noise("db", MIB)))
 site("backup", "run", "off")
 repair = flip(data[2 * BLOCK:])
+site("backup", "verify", "off", "--source")
 site.write("db", (0, changed := noise("changed", BLOCK)))
 assert fails("backup", "run", "off")["code"] == "backup_unreadable_blocks" and holes() == {"db": [(None, 2 * BLOCK, BLOCK)]}
 fails("backup", "restore", "off", "db", "--as", "rescued")
 assert site.read("rescued") == changed + data[BLOCK:]
 repair()
+site("backup", "verify", "off", "--source")
+
+step("more ranges than a point lists are all read again")
+site("image", "create", "worn", MIB)
+site.write("worn", (0, data := noise("worn", MIB)))
+repairs = [flip(data[at:]) for at in range(0, 34 * 3 * BLOCK, 3 * BLOCK)]
+fails("backup", "run", "off")
+assert len(holes()["worn"]) == 32
+for repair in repairs:
+    repair()
+site("backup", "run", "off")
+assert holes() == {} and site.restored("off", "worn") == data
 
 step("a directory or a server that hangs holds up no other target")
 store = Store()
