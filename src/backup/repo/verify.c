@@ -16,6 +16,14 @@
 
 enum { SAMPLED_OBJECTS = 8 };
 
+/* Packs are downloaded ahead, up to this size together, and judged in the table's order. */
+enum { AHEAD_BYTES_MAX = 8 * PACK_MAX };
+
+struct download {
+    struct pack_row *row;
+    struct storage_read read; /* it owns the buffer */
+};
+
 struct verifier {
     struct backup_repo *repo;
     const struct backup_verify_config *config;
@@ -24,6 +32,10 @@ struct verifier {
     struct repo_head *later; /* one that was written during the check; or NULL */
     const struct pack_row *row;
     uint8_t *buffer;
+
+    struct download downloads[BACKUP_CALLS_MAX]; /* a ring */
+    uint64_t started, judged, bytes_ahead;
+    size_t next_row;
 };
 
 /* A run's serial numbers are consecutive, so the shares are even. */
@@ -135,9 +147,47 @@ static int note_failure(struct verifier *v, struct pack_row *row, struct problem
     return 0;
 }
 
-static int verify_pack(struct verifier *v, struct pack_row *row, struct problem *p)
+static void start_downloads(struct verifier *v)
 {
-    if (read_pack(v, row, p) < 0)
+    const struct pack_table *table = &v->head->packs;
+
+    for (; v->next_row < table->count; v->next_row++) {
+        struct pack_row *row = &table->rows[v->next_row];
+        if (!is_chosen(v, row))
+            continue;
+        if (v->started - v->judged == BACKUP_CALLS_MAX ||
+            v->bytes_ahead + row->size > AHEAD_BYTES_MAX)
+            return;
+        struct download *d = &v->downloads[v->started++ % BACKUP_CALLS_MAX];
+        d->row = row;
+        v->bytes_ahead += row->size;
+        storage_read_start(&v->repo->storage, &d->read, row->id, 0, row->size,
+                           mem_realloc(NULL, row->size));
+    }
+}
+
+static void abandon_downloads(struct verifier *v)
+{
+    struct problem ignored;
+
+    for (uint64_t i = v->judged; i < v->started; i++)
+        storage_withdraw(&v->repo->storage, &v->downloads[i % BACKUP_CALLS_MAX].read.call);
+    for (; v->judged < v->started; v->judged++) {
+        struct storage_read *read = &v->downloads[v->judged % BACKUP_CALLS_MAX].read;
+        storage_wait(&v->repo->storage, &read->call, &ignored);
+        free(read->range.buf);
+    }
+}
+
+static int verify_pack(struct verifier *v, struct download *d, struct problem *p)
+{
+    struct pack_row *row = d->row;
+
+    v->row = row;
+    const int result = storage_read_judged(&v->repo->storage, &d->read, judge_pack, v, p);
+    free(d->read.range.buf);
+    v->bytes_ahead -= row->size;
+    if (result < 0)
         return note_failure(v, row, p);
     v->result->repaired += row->is_damaged;
     row->is_damaged = false;
@@ -170,13 +220,14 @@ static int verify_packs(struct verifier *v, struct problem *p)
 
     for (size_t i = 0; i < table->count; i++)
         total += is_chosen(v, &table->rows[i]) ? table->rows[i].size : 0;
-    for (size_t i = 0; i < table->count; i++) {
-        if (!is_chosen(v, &table->rows[i]))
-            continue;
-        if (verify_pack(v, &table->rows[i], p) < 0)
+    for (start_downloads(v); v->judged < v->started; start_downloads(v)) {
+        struct download *d = &v->downloads[v->judged++ % BACKUP_CALLS_MAX];
+        if (verify_pack(v, d, p) < 0) {
+            abandon_downloads(v);
             return -1;
+        }
         v->result->packs++;
-        v->result->bytes += table->rows[i].size;
+        v->result->bytes += d->row->size;
         if (v->config->on_progress != NULL)
             v->config->on_progress(v->config->arg, v->result->bytes, total);
     }

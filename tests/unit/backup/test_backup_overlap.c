@@ -88,6 +88,37 @@ static void the_packs_of_one_object_are_uploaded_and_downloaded_together(void **
     memory_free(&memory);
 }
 
+static void packs_are_verified_and_deleted_together(void **state)
+{
+    const struct model first = full_model(1), second = full_model(1000);
+    struct gate verifying = {.wanted = OVERLAP}, deleting = {.wanted = OVERLAP};
+    struct memory memory = {0};
+    struct backup_verified verified;
+    struct backup_run *run;
+    struct rig rig;
+
+    (void)state;
+    rig_open(&rig, &memory);
+    must(run_plan(rig.repo, &(struct plan){.number = 1, .model = &first}, &p));
+    set_gate(&rig, &verifying);
+    must(backup_verify(rig.repo, &(struct backup_verify_config){0}, &verified, &p));
+    expect_overlap(&verifying);
+    assert_int_equal(verified.damaged, 0);
+
+    set_gate(&rig, NULL);
+    must(begin_run(rig.repo, 2, &run, &p));
+    must(write_object(run, &(struct plan){.model = &second}, &p));
+    backup_run_forget(run, 1);
+    must(backup_run_commit(run, &(struct backup_commit){0}, &p));
+    set_gate(&rig, &deleting);
+    must(backup_run_prune(run, &p));
+    expect_overlap(&deleting);
+    assert_int_equal(backup_run_stats(run).packs_removed, verified.packs);
+    backup_run_close(run);
+    backup_repo_close(rig.repo);
+    memory_free(&memory);
+}
+
 /* Each run changes one chunk, so each leaf of the index ends up in a pack of its own. */
 static void the_index_pages_of_an_aged_point_are_downloaded_together(void **state)
 {
@@ -320,6 +351,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_packs_of_one_object_are_uploaded_and_downloaded_together),
+        cmocka_unit_test(packs_are_verified_and_deleted_together),
         cmocka_unit_test(the_index_pages_of_an_aged_point_are_downloaded_together),
         cmocka_unit_test(the_requests_of_small_objects_overlap),
         cmocka_unit_test(no_head_is_written_after_an_overlapping_upload_has_failed),
