@@ -134,11 +134,14 @@ static bool count_removal(void *arg, const struct backup_listed *file,
     return true;
 }
 
+/* A confirmed head has just listed the folder. */
 static int sweep_heads(struct deletion *d, struct problem *p)
 {
     const struct sweep sweep = {RUNS_FOLDER, NULL, choose_head, remove_file, count_removal, d};
+    struct backup_run *run = d->run;
 
-    return sweep_run(&d->run->repo->storage, &sweep, p);
+    return run->may_prune ? sweep_files(&run->repo->storage, &sweep, &run->listed, p)
+                          : sweep_run(&run->repo->storage, &sweep, p);
 }
 
 static int sweep_packs(struct deletion *d, struct problem *p)

@@ -170,6 +170,7 @@ void backup_run_close(struct backup_run *run)
         return;
     check(!run->has_writer);
     packer_deinit(&run->packer);
+    storage_forget(&run->listed);
     head_free(run->head);
     free(run);
 }
@@ -329,21 +330,18 @@ static int store_head(struct backup_run *run, int64_t lock_until_s, struct probl
 /* K3, and K12 for a point. */
 static int confirm(struct backup_run *run, struct problem *p)
 {
-    char claim_name[BACKUP_FILE_SIZE];
     struct repo_head *stored = NULL;
-    struct stored_files files;
 
-    storage_name_rank((struct rank){run->number, STEP_CLAIM}, claim_name);
-    if (storage_collect(&run->repo->storage, RUNS_FOLDER, claim_name, &files, p) < 0)
+    storage_forget(&run->listed);
+    if (storage_collect(&run->repo->storage, RUNS_FOLDER, NULL, &run->listed, p) < 0)
         return -1;
-    int result = check_newest(run, &files, p);
+    int result = check_newest(run, &run->listed, p);
     if (result == 0 && run->step == STEP_POINT) {
-        result = head_load(run->repo, &files, run->head->rank, &stored, p);
+        result = head_load(run->repo, &run->listed, run->head->rank, &stored, p);
         if (result < 0 && backup_error_is_loss(p))
             problem_action(p, "check the target, and run the backup again");
     }
     head_free(stored);
-    storage_forget(&files);
     run->may_prune = result == 0;
     return result;
 }

@@ -28,6 +28,7 @@ struct backup_run {
     uint64_t settled;       /* a point from which every later head descends (K11); or 0 */
     bool is_proven;         /* no object was taken since backup_run_prove() */
     struct pack_survey survey;
+    struct stored_files listed; /* `runs/`, as the last confirmation saw it */
     bool
         may_prune; /* the last head is stored, no higher run had begun then, and nothing has changed */
 };

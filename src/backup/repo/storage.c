@@ -73,7 +73,9 @@ static int collect(void *arg, const struct backup_listed *object, struct problem
         files->at = mem_realloc(files->at, files->capacity * sizeof(*files->at));
     }
     struct stored_file *file = &files->at[files->count++];
-    *file = (struct stored_file){.version = mem_strdup(object->version), .size = object->size};
+    *file = (struct stored_file){.version = mem_strdup(object->version),
+                                 .size = object->size,
+                                 .written_s = object->written_s};
     check(str_copy(file->name, sizeof(file->name), object->name));
     return 0;
 }

@@ -111,6 +111,7 @@ struct stored_file {
     char name[BACKUP_FILE_SIZE];
     char *version;
     uint64_t size;
+    int64_t written_s;
 };
 
 struct stored_files {

@@ -17,6 +17,7 @@ struct slot {
 
 struct sweeping {
     struct storage *storage;
+    const struct stored_files *files; /* NULL: it lists the target */
     const struct sweep *sweep;
     struct slot slots[SLOTS];
     uint64_t started, retired;
@@ -69,12 +70,22 @@ static int on_file(void *arg, const struct backup_listed *file, struct problem *
     return 0;
 }
 
+static int replay(struct sweeping *w, struct problem *p)
+{
+    for (size_t i = 0; i < w->files->count; i++) {
+        const struct stored_file *f = &w->files->at[i];
+        if (on_file(w, &(struct backup_listed){f->name, f->version, f->size, f->written_s}, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 static int list_and_retire(struct backup_target *t, void *arg, struct problem *p)
 {
     struct sweeping *w = arg;
     const struct backup_listing listing = {
         .prefix = w->sweep->prefix, .after = w->sweep->after, .each = on_file, .arg = w};
-    const int result = backup_target_list(t, &listing, p);
+    const int result = w->files != NULL ? replay(w, p) : backup_target_list(t, &listing, p);
 
     while (w->retired < w->started)
         retire_oldest(w);
@@ -84,13 +95,20 @@ static int list_and_retire(struct backup_target *t, void *arg, struct problem *p
     return -1;
 }
 
-int sweep_run(struct storage *s, const struct sweep *sweep, struct problem *p)
+int sweep_files(struct storage *s, const struct sweep *sweep, const struct stored_files *files,
+                struct problem *p)
 {
     struct sweeping *w = mem_zalloc(sizeof(*w));
 
     w->storage = s;
+    w->files = files;
     w->sweep = sweep;
     const int result = storage_do(s, list_and_retire, w, p);
     free(w);
     return result;
+}
+
+int sweep_run(struct storage *s, const struct sweep *sweep, struct problem *p)
+{
+    return sweep_files(s, sweep, NULL, p);
 }

@@ -28,5 +28,8 @@ struct sweep {
 
 /* When it returns, all requests have ended. A sweep that `choose` has stopped has succeeded. */
 int sweep_run(struct storage *s, const struct sweep *sweep, struct problem *p);
+/* The same over a listing that was made before, instead of `prefix` and `after`. */
+int sweep_files(struct storage *s, const struct sweep *sweep, const struct stored_files *files,
+                struct problem *p);
 
 #endif /* BACKUP_REPO_SWEEP_H */
