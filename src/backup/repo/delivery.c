@@ -8,7 +8,7 @@
 enum {
     BATCH_ITEMS = 4096,
     /* The larger a batch, the more of the chunks that one run has changed share a request. */
-    BATCH_BYTES = 32 << 20,
+    BATCH_BYTES = 64 << 20,
     SPAN_MAX = 4 << 20,  /* so that even a single pack comes over several connections */
     GAP_MAX = 256 << 10, /* downloaded rather than making another request */
 };
