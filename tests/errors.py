@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The table of errors: what it lists is what the program says, and a test meets it.
-Every reason is documented, and no code decides by the words of a message.
+Every refusal has a reason, every reason is documented, and no code decides by the words of a message.
 
     tests/errors.py REPOSITORY
 """
@@ -33,6 +33,13 @@ def unmatched_reasons(root):
         yield f"the reason {name} must be in both src/meta/reason.h and docs/reference/reasons.md"
 
 
+def refusals_without_reason(root):
+    for path in sorted([*root.glob("src/meta/apply/*.c"), root / "src/meta/args.c"]):
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            if "meta_result_set(" in line:
+                yield f"{path}:{number}: use meta_refuse() with a reason of src/meta/reason.h, such as REASON_ARGUMENT_NOT_VALID"
+
+
 def messages(text):
     """The words of each row's first column that do not change, the longest first."""
     for line in text.splitlines():
@@ -49,7 +56,7 @@ def main():
     source = re.sub(r'"\s*"', "", source).replace('\\"', '"')
     tests = "".join(path.read_text() for path in sorted(root.glob("tests/process/*/*.sh")))
     faults = count = 0
-    for fault in *word_matches(root), *unmatched_reasons(root):
+    for fault in *word_matches(root), *unmatched_reasons(root), *refusals_without_reason(root):
         print(fault)
         faults += 1
     for message, words in messages((root / "docs/reference/errors.md").read_text()):

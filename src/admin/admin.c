@@ -402,7 +402,7 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
                     r->message[0] != '\0' ? r->message : strerror(-r->code));
         admin_advise(&call->command, r->code, &p);
     }
-    if (r->reason != REASON_NONE)
+    if (reason_public(r->reason) != REASON_NONE)
         problem_reason(&p, r->reason);
     else if (r->code == -EBUSY)
         scope_filter_unexplained(op, &call->command, &p);

@@ -68,7 +68,7 @@ static void disks_record_validate(const struct meta_command *c, struct meta_resu
         if (d->path[0] == '\0' || !is_printable_ascii(d->path) || !is_printable_ascii(d->model) ||
             !is_printable_ascii(d->serial) || !is_printable_ascii(d->key_name) ||
             d->key_worked_ms > INT64_MAX)
-            meta_result_set(r, -EINVAL, "not a valid record of a disk");
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid record of a disk");
     }
 }
 
@@ -92,10 +92,10 @@ static void nvme_attach_validate(const struct meta_command *c, struct meta_resul
     const bool has_controller = a->controller_secret[0] != '\0';
 
     if (a->nqn[0] == '\0' || a->others > META_OTHERS_DETACH)
-        meta_result_set(r, -EINVAL, "not a valid NVMe attachment");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid NVMe attachment");
     if (((has_controller || a->host_secret[0] != '\0') && !seal_is_text(a->host_secret)) ||
         (has_controller && !seal_is_text(a->controller_secret)))
-        meta_result_set(r, -EINVAL, "not a sealed secret");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a sealed secret");
 }
 
 static const struct meta_arg resealed_fields[] = {
@@ -113,7 +113,7 @@ static void attachment_reseal_validate(const struct meta_command *c, struct meta
     for (uint32_t i = 0; i < c->attachment_reseal.secrets_count; i++) {
         const struct meta_resealed *secret = &c->attachment_reseal.secrets[i];
         if (!seal_is_text(secret->was) || !seal_is_text(secret->sealed))
-            meta_result_set(r, -EINVAL, "not a sealed secret");
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a sealed secret");
     }
 }
 
@@ -139,10 +139,12 @@ static void image_update_validate(const struct meta_command *c, struct meta_resu
     const struct meta_image_update *u = &c->image_update;
 
     if (((u->set | u->clear) & ~flags) != 0 || (u->set & u->clear) != 0)
-        meta_result_set(r, -EINVAL, "the image flags are unknown or contradictory");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "the image flags are unknown or contradictory");
     for (uint32_t i = 0; i < u->properties_count; i++) {
         if (!property_is_valid(&u->properties[i]))
-            meta_result_set(r, -EINVAL, "not a valid value for %.64s", u->properties[i].key);
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid value for %.64s",
+                        u->properties[i].key);
     }
 }
 
@@ -160,11 +162,12 @@ static void export_hold_validate(const struct meta_command *c, struct meta_resul
     char holders[MAP_HOLDERS_MAX];
 
     if (c->export_hold.bits > 128)
-        meta_result_set(r, -EINVAL, "not a valid network");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid network");
     str_copy(holders, sizeof(holders), c->export_hold.holders);
     for (char *rest = holders[0] != '\0' ? holders : NULL; rest != NULL;) {
         if (!name_is_valid(strsep(&rest, ",")))
-            meta_result_set(r, -EINVAL, "holders must be names, separated by commas");
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                        "holders must be names, separated by commas");
     }
 }
 
@@ -190,7 +193,7 @@ static void s3_key_add_validate(const struct meta_command *c, struct meta_result
 
     if (!map_s3_access_is_valid(a->access) || !seal_is_text(a->sealed) || !name_is_valid(a->user) ||
         (a->expires_ms | a->made_ms | a->changed_ms) > INT64_MAX)
-        meta_result_set(r, -EINVAL, "not a valid S3 key");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid S3 key");
 }
 
 static const struct meta_arg s3_key_set_fields[] = {
@@ -204,7 +207,7 @@ static const struct meta_arg s3_key_set_fields[] = {
 static void s3_key_set_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->s3_key_set.expires_ms > INT64_MAX)
-        meta_result_set(r, -EINVAL, "not a valid expiry");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid expiry");
 }
 
 static const struct meta_arg s3_key_reseal_fields[] = {
@@ -215,7 +218,7 @@ static const struct meta_arg s3_key_reseal_fields[] = {
 static void s3_key_reseal_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (!seal_is_text(c->s3_key_reseal.sealed))
-        meta_result_set(r, -EINVAL, "not a sealed secret");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a sealed secret");
 }
 
 /* ---- image_notice ---- */
@@ -239,7 +242,7 @@ static const struct meta_arg image_notice_fields[] = {
 static void image_notice_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->image_notice.notice > META_NOTICE_LAST)
-        meta_result_set(r, -EINVAL, "not a valid notice");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid notice");
 }
 
 /* ---- cluster_stop, node_stop ---- */
@@ -253,7 +256,7 @@ static const struct meta_arg cluster_stop_fields[] = {
 static void cluster_stop_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->cluster_stop.node == 0)
-        meta_result_set(r, -EINVAL, "no node is named");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no node is named");
 }
 
 static const struct meta_arg node_stop_fields[] = {
@@ -265,7 +268,7 @@ static const struct meta_arg node_stop_fields[] = {
 static void node_stop_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->node_stop.phase < STOP_ACCEPTED || c->node_stop.phase > STOP_VOLUMES_DONE)
-        meta_result_set(r, -EINVAL, "not a valid phase of a stop");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid phase of a stop");
 }
 
 /* ---- Sessions ---- */
@@ -273,7 +276,7 @@ static void node_stop_validate(const struct meta_command *c, struct meta_result 
 static void client_validate(uint64_t client, struct meta_result *r)
 {
     if (client == 0)
-        meta_result_set(r, -EINVAL, "the command names no client");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the command names no client");
 }
 
 static const struct meta_arg session_set_fields[] = {
@@ -291,7 +294,7 @@ static void session_set_validate(const struct meta_command *c, struct meta_resul
     if (a->via > SESSION_VIA_LAST || a->mode > SESSION_EXCLUSIVE ||
         (a->is_dirty && a->mode < SESSION_WRITING) ||
         (a->snapshot != 0 && a->mode != SESSION_READ_ONLY))
-        meta_result_set(r, -EINVAL, "not a valid session");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid session");
 }
 
 static const struct meta_arg session_end_fields[] = {
@@ -325,19 +328,19 @@ static void client_expire_validate(const struct meta_command *c, struct meta_res
 static void host_key_validate(const uint8_t *key, struct meta_result *r)
 {
     if (!fingerprint_is_set(key))
-        meta_result_set(r, -EINVAL, "the command names no key");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the command names no key");
 }
 
 static void host_scope_validate(const char *pool, const char *prefix, struct meta_result *r)
 {
     if ((pool[0] != '\0' && !name_is_valid(pool)) || (prefix[0] != '\0' && !name_is_valid(prefix)))
-        meta_result_set(r, -EINVAL, "not a valid pool or prefix");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid pool or prefix");
 }
 
 static void client_host_validate(uint32_t host, struct meta_result *r)
 {
     if (!host_is_client(host))
-        meta_result_set(r, -EINVAL, "not a client host");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a client host");
 }
 
 static const struct meta_arg host_join_fields[] = {
@@ -362,7 +365,8 @@ static void host_join_validate(const struct meta_command *c, struct meta_result 
     host_key_validate(a->issuer, r);
     host_scope_validate(a->pool, a->prefix, r);
     if (!name_is_valid(a->name) || a->port > UINT16_MAX)
-        meta_result_set(r, -EINVAL, "not a valid name or address for a host");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "not a valid name or address for a host");
 }
 
 static const struct meta_arg host_register_fields[] = {
@@ -422,7 +426,7 @@ static const struct meta_arg host_enforce_fields[] = {ARG(host_enforce, nodes_co
 static void host_enforce_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->host_enforce.nodes_count == 0)
-        meta_result_set(r, -EINVAL, "a cluster has at least one node");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a cluster has at least one node");
 }
 
 /* ---- Backups ---- */
@@ -430,19 +434,19 @@ static void host_enforce_validate(const struct meta_command *c, struct meta_resu
 static void backup_job_validate(uint32_t job, struct meta_result *r)
 {
     if (job == 0)
-        meta_result_set(r, -EINVAL, "the command names no backup job");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the command names no backup job");
 }
 
 static void backup_sealed_validate(const char *sealed, struct meta_result *r)
 {
     if (!seal_is_text(sealed))
-        meta_result_set(r, -EINVAL, "not a sealed secret");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a sealed secret");
 }
 
 static void backup_copy_validate(const char *key, uint64_t size, struct meta_result *r)
 {
     if (!name_is_valid(key) || size > META_IMAGE_SIZE_MAX)
-        meta_result_set(r, -EINVAL, "not a valid copy");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid copy");
 }
 
 static void backup_part_validate(const struct meta_backup_part *parts, uint32_t place,
@@ -453,10 +457,11 @@ static void backup_part_validate(const struct meta_backup_part *parts, uint32_t 
     if (!name_is_valid(part->name) || part->epoch > INT32_MAX || part->source_id > INT32_MAX ||
         part->first_id > part->source_id || part->bytes_max > INT64_MAX ||
         part->files_max > INT64_MAX)
-        meta_result_set(r, -EINVAL, "the name or the numbers of %.64s are not valid", part->name);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "the name or the numbers of %.64s are not valid", part->name);
     for (uint32_t i = 0; i < place; i++) {
         if (strcmp(parts[i].key, part->key) == 0 || strcmp(parts[i].name, part->name) == 0)
-            meta_result_set(r, -EINVAL, "%.64s is named twice", part->name);
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "%.64s is named twice", part->name);
     }
 }
 
@@ -470,7 +475,7 @@ static const struct meta_arg backup_target_add_fields[] = {
 static void backup_target_add_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (!name_is_valid(c->backup_target_add.name) || strchr(c->backup_target_add.name, '/') != NULL)
-        meta_result_set(r, -EINVAL, "not a valid name for a backup target");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a backup target");
     backup_sealed_validate(c->backup_target_add.sealed, r);
 }
 
@@ -494,7 +499,7 @@ static const struct meta_arg backup_target_remove_fields[] = {
 static void backup_target_remove_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->backup_target_remove.name[0] == '\0')
-        meta_result_set(r, -EINVAL, "the command names no backup target");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the command names no backup target");
 }
 
 static const struct meta_arg backup_tried_fields[] = {
@@ -509,7 +514,8 @@ static const struct meta_arg backup_tried_fields[] = {
 static void backup_tried_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->backup_tried.target == 0 || c->backup_tried.node == 0)
-        meta_result_set(r, -EINVAL, "the command names no backup target or no node");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "the command names no backup target or no node");
 }
 
 static const struct meta_arg backup_job_add_fields[] = {
@@ -527,7 +533,7 @@ static void backup_job_add_validate(const struct meta_command *c, struct meta_re
 
     if (a->kind < MAP_BACKUP_OPEN || a->kind > MAP_BACKUP_KIND_LAST ||
         (!may_stand && (a->every_s != 0) != (a->kind == MAP_BACKUP_FOLLOW)))
-        meta_result_set(r, -EINVAL, "not a valid backup job");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid backup job");
 }
 
 static const struct meta_arg backup_job_remove_fields[] = {
@@ -556,7 +562,7 @@ static const struct meta_arg backup_progress_fields[] = {
 static void backup_progress_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->backup_progress.percent > 100)
-        meta_result_set(r, -EINVAL, "not a valid percentage");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid percentage");
 }
 
 static const struct meta_arg backup_end_fields[] = {
@@ -575,7 +581,7 @@ static const struct meta_arg backup_end_fields[] = {
 static void backup_end_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->backup_end.problem > UINT8_MAX)
-        meta_result_set(r, -EINVAL, "not a valid kind of problem");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid kind of problem");
 }
 
 static const struct meta_arg backup_number_fields[] = {
@@ -609,7 +615,8 @@ static void backup_list_validate(const struct meta_command *c, struct meta_resul
 
     for (uint32_t i = 0; i < a->points_count; i++) {
         if (a->points[i].run <= (i > 0 ? a->points[i - 1].run : 0))
-            meta_result_set(r, -EINVAL, "the restore points are out of order");
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                        "the restore points are out of order");
     }
 }
 
@@ -622,7 +629,7 @@ static const struct meta_arg backup_identify_fields[] = {
 static void backup_identify_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->backup_identify.repository[0] == '\0')
-        meta_result_set(r, -EINVAL, "the command names no repository");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the command names no repository");
 }
 
 static const struct meta_arg backup_damage_fields[] = {
@@ -633,7 +640,7 @@ static const struct meta_arg backup_damage_fields[] = {
 static void backup_damage_validate(const struct meta_command *c, struct meta_result *r)
 {
     if (c->backup_damage.object == 0)
-        meta_result_set(r, -EINVAL, "the command names no object");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the command names no object");
 }
 
 static const struct meta_arg backup_pruned_fields[] = {
@@ -718,7 +725,7 @@ static void backup_adopt_validate(const struct meta_command *c, struct meta_resu
         backup_copy_validate(all[i].key, 0, r);
         for (uint32_t k = 0; k < i; k++) {
             if (all[k].image == all[i].image || strcmp(all[k].key, all[i].key) == 0)
-                meta_result_set(r, -EINVAL, "an image is named twice");
+                meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an image is named twice");
         }
     }
 }
@@ -785,13 +792,15 @@ static void backup_publish_validate(const struct meta_command *c, struct meta_re
         (a->master_key[0] != '\0' && !seal_is_text(a->master_key)) ||
         ((a->flags & META_IMAGE_MANY_WRITERS) != 0 &&
          (a->flags & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0))
-        meta_result_set(r, -EINVAL, "the settings of what was restored are contradictory");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "the settings of what was restored are contradictory");
     for (uint32_t i = 0; i < a->parts_count; i++)
         backup_part_validate(a->parts, i, r);
     for (uint32_t i = 0; i < a->properties_count; i++) {
         if (!property_is_valid(&a->properties[i]) ||
             (a->volume_kind != 0 && !property_find(a->properties[i].key)->is_for_volumes))
-            meta_result_set(r, -EINVAL, "not a valid value for %.64s", a->properties[i].key);
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid value for %.64s",
+                        a->properties[i].key);
     }
 }
 

@@ -318,7 +318,7 @@ static void call_judge(struct calls *c, struct meta_call *call)
     if (call->encoded_len <= META_COMMAND_MAX && meta_command_decode(&u, &arena, &read) == 0 &&
         unpack_left(&u) == 0)
         return;
-    meta_result_set(&call->result, -EINVAL, "a name is too long");
+    meta_refuse(&call->result, -EINVAL, REASON_NAME_NOT_VALID, "a name is too long");
     call->answered = true;
 }
 

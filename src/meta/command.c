@@ -869,7 +869,8 @@ void meta_entry_end(struct pack *p, uint32_t count)
 
 void meta_result_encode(struct pack *p, const struct meta_result *r, uint32_t level)
 {
-    const bool has_reason = r->reason != REASON_NONE && level >= META_LEVEL_REASONS;
+    const enum reason reason = reason_at_level(r->reason, level);
+    const bool has_reason = reason != REASON_NONE;
 
     check(r->code <= 0);
     pack_array(p, has_reason ? 5 : 4);
@@ -878,7 +879,7 @@ void meta_result_encode(struct pack *p, const struct meta_result *r, uint32_t le
     pack_u64(p, r->id);
     pack_str(p, r->message);
     if (has_reason)
-        pack_str(p, reason_name(r->reason));
+        pack_str(p, reason_name(reason));
 }
 
 int meta_result_decode(struct slice bytes, struct meta_result *out)

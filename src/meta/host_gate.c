@@ -34,7 +34,8 @@ bool host_gate_admit_command(const struct map *m, struct rpc_request *req, uint6
 {
     if (host_rule_of(c->kind) != HOST_RULE_IN_SCOPE || renews_another(m, req->from_host, c)) {
         meta_audit_refusal(m, req, meta_kind_name(c->kind), "out_of_scope");
-        meta_result_set(r, -EACCES, "a client host may not do this: run it on a node");
+        meta_refuse(r, -EACCES, REASON_NOT_PERMITTED,
+                    "a client host may not do this: run it on a node");
         return false;
     }
     c->time_ms = now_ms; /* a time in the future would expire other people's settings */

@@ -303,7 +303,8 @@ static void take_token(struct served *s, const char *was, void (*done)(struct me
 static void on_token_taken(struct meta_call *call)
 {
     if (call->result.code == -EEXIST)
-        meta_result_set(&call->result, -EACCES, "this token has been used or revoked");
+        meta_refuse(&call->result, -EACCES, REASON_TOKEN_NOT_VALID,
+                    "this token has been used or revoked");
     answer_join(container_of(call, struct served, call), &call->result);
 }
 
@@ -384,8 +385,8 @@ static bool is_refused_to_join(struct meta *m, struct rpc_request *req,
                             "only the node that began the cluster has this join_id");
     } else if (rival != NULL) {
         loop_addr_format(&rival->addr, addr, sizeof(addr));
-        meta_result_set(&r, -EADDRINUSE, "the running node %.64s already has the address %s",
-                        rival->name, addr);
+        meta_refuse(&r, -EADDRINUSE, REASON_IDENTITY_CONFLICT,
+                    "the running node %.64s already has the address %s", rival->name, addr);
         meta_refuse_to_join(m, req, r.code, r.message);
     } else {
         return false;

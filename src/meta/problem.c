@@ -60,7 +60,7 @@ void problem_action(struct problem *p, const char *fmt, ...)
 
 void problem_reason(struct problem *p, enum reason reason)
 {
-    snprintf(p->reason, sizeof(p->reason), "%s", reason_name(reason));
+    snprintf(p->reason, sizeof(p->reason), "%s", reason_name(reason_public(reason)));
 }
 
 bool problem_has_reason(const struct problem *p, enum reason reason)

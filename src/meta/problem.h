@@ -50,7 +50,7 @@ int problem_set(struct problem *p, enum problem_kind kind, const char *code, con
 void problem_why(struct problem *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void problem_action(struct problem *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* Refines the code. Call it after problem_set(), which clears the reason. */
+/* Refines the code with reason_public(). Call it after problem_set(), which clears the reason. */
 void problem_reason(struct problem *p, enum reason reason);
 bool problem_has_reason(const struct problem *p, enum reason reason);
 

@@ -503,7 +503,7 @@ bool attachment_explain_refusal(const struct meta_result *r, const char *image, 
         {-ENOENT, PROBLEM_NOT_FOUND, "image_not_found", "see what exists with skerry image list"},
     };
 
-    if (r->reason == REASON_HAS_CLIENTS) {
+    if (reason_public(r->reason) == REASON_HAS_CLIENTS) {
         problem_set(p, PROBLEM_SAFETY, "in_use", "%s", r->message);
         advise_about_writer(p);
         return true;

@@ -63,7 +63,8 @@ static bool snapshot_load(struct meta_state *s, uint64_t id, struct attachments 
     struct map_snapshot t;
 
     if (id > UINT32_MAX || !state_snapshot_get(s, (uint32_t)id, &t) || t.image != x->image.id)
-        meta_result_set(r, -ENOENT, "%.64s has no such snapshot", x->image.name);
+        meta_refuse(r, -ENOENT, REASON_SNAPSHOT_MISSING, "%.64s has no such snapshot",
+                    x->image.name);
     else
         x->snapshot = map_snapshot_number(&t);
     return r->code == 0;
@@ -148,7 +149,7 @@ static bool may_attach(struct meta_state *s, const struct meta_command *c,
     const bool adds_row = c->set != META_OTHERS_DETACH || x->peers_count == 0;
 
     if (!attach_is_valid(c)) {
-        meta_result_set(r, -EINVAL, "not a valid NVMe attachment");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid NVMe attachment");
     } else if (x->own != NULL) {
         if (x->own->read_only != c->read_only)
             meta_refuse(r, -EEXIST, REASON_ATTACHED, "%.64s is already attached to this host %s",
@@ -289,14 +290,15 @@ bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32
     const uint32_t count = state_attachments_of(s, i->id, all);
 
     if (!map_attachments_allow_pen(i, all, count, number) && RULE(pen_needs_attachment)) {
-        meta_result_set(r, -EACCES, "%.64s is not attached read-write to this host", i->name);
+        meta_refuse(r, -EACCES, REASON_NOT_ATTACHED,
+                    "%.64s is not attached read-write to this host", i->name);
         return false;
     }
     for (uint32_t n = 0; n < count; n++) {
         if ((uint32_t)all[n].id != number)
             continue;
         if (all[n].path != path && RULE(pen_needs_path) && !MUTANT(all_paths_active)) {
-            meta_result_set(r, -EACCES, "another path has been promoted");
+            meta_refuse(r, -EACCES, REASON_OUTDATED, "another path has been promoted");
             return false;
         }
         all[n].pen_epoch = i->epoch;

@@ -50,7 +50,8 @@ static bool target_find(struct meta_state *s, const char *name, struct map_backu
 {
     if (target_by_name(s, name, out))
         return true;
-    meta_result_set(r, -ENOENT, "there is no backup target named %.64s", name);
+    meta_refuse(r, -ENOENT, REASON_BACKUP_TARGET_MISSING, "there is no backup target named %.64s",
+                name);
     return false;
 }
 
@@ -231,7 +232,7 @@ void apply_backup_job_add(struct meta_state *s, const struct meta_command *c, st
     if (!target_find(s, a->target, &t, r))
         return;
     if (a->kind >= MAP_BACKUP_PRUNE && s->cluster.feature_level < META_LEVEL_EVIDENCE) {
-        meta_result_set(r, -ENOTSUP, META_LEVEL_REFUSAL);
+        meta_refuse(r, -ENOTSUP, REASON_LEVEL_TOO_LOW, META_LEVEL_REFUSAL);
         return;
     }
     if (a->kind == MAP_BACKUP_PROMOTE && (job_of(s, t.id, MAP_BACKUP_FOLLOW, true, &j) ||
@@ -263,9 +264,10 @@ void apply_backup_job_remove(struct meta_state *s, const struct meta_command *c,
     struct map_backup_job j;
 
     if (!state_backup_job_get(s, c->backup_job_remove.job, &j) || j.due_ms == 0) {
-        meta_result_set(r, -ENOENT, "the backup job is over");
+        meta_refuse(r, -ENOENT, REASON_JOB_MISSING, "the backup job is over");
     } else if (j.kind == MAP_BACKUP_FOLLOW || j.kind == MAP_BACKUP_PROMOTE) {
-        meta_result_set(r, -EINVAL, "a standby ends when it is promoted, or its target is removed");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "a standby ends when it is promoted, or its target is removed");
     } else {
         apply_restore_drop_copies(s, c, j.id);
         state_backup_delete(s, META_TABLE_BACKUP_JOB, j.id);
@@ -290,7 +292,7 @@ void apply_backup_begin(struct meta_state *s, const struct meta_command *c, stru
     struct map_backup_job j;
 
     if (!state_backup_job_get(s, c->backup_begin.job, &j) || j.due_ms == 0) {
-        meta_result_set(r, -ENOENT, "the backup job is over");
+        meta_refuse(r, -ENOENT, REASON_JOB_MISSING, "the backup job is over");
         return;
     }
     j.turn++;

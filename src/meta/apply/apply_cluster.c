@@ -18,13 +18,13 @@ static bool is_zero16(const uint8_t id[16])
 void apply_cluster_init(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     if (is_zero16(c->cluster) || c->replicas < 1 || c->replicas > META_REPLICAS_MAX) {
-        meta_result_set(r, -EINVAL, "a cluster needs an id and 1 to %d replicas",
-                        META_REPLICAS_MAX);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "a cluster needs an id and 1 to %d replicas", META_REPLICAS_MAX);
         return;
     }
     if (!is_zero16(s->cluster.uuid)) {
         if (memcmp(s->cluster.uuid, c->cluster, 16) != 0)
-            meta_result_set(r, -EEXIST, "this is another cluster already");
+            meta_refuse(r, -EEXIST, REASON_IDENTITY_CONFLICT, "this is another cluster already");
         return;
     }
     memcpy(s->cluster.uuid, c->cluster, 16);
@@ -62,7 +62,7 @@ static bool is_known(struct meta_state *s, const struct meta_command *c, struct 
     if (!is_zero16(c->join_id) && state_node_by_join(s, c->join_id, &n) && n.map.incarnation > 0)
         r->id = n.map.id;
     else if (memcmp(c->join_id, s->cluster.uuid, 16) == 0 && s->cluster.node_last > 0)
-        meta_result_set(r, -ENOENT, "this node was removed from the cluster");
+        meta_refuse(r, -ENOENT, REASON_HOST_REMOVED, "this node was removed from the cluster");
     else
         return false;
     return true;
@@ -77,7 +77,7 @@ static bool token_is_free(struct meta_state *s, const struct meta_command *c, st
     meta_token_setting(c->value, name);
     hex_encode(c->join_id, sizeof(c->join_id), owner, sizeof(owner));
     if (state_setting_by_name(s, name, &t) && strcmp(t.value, owner) != 0)
-        meta_result_set(r, -EACCES, "this token has been used or revoked");
+        meta_refuse(r, -EACCES, REASON_TOKEN_NOT_VALID, "this token has been used or revoked");
     return r->code == 0;
 }
 
@@ -98,7 +98,8 @@ void apply_node_add(struct meta_state *s, const struct meta_command *c, struct m
     const char *location = c->location[0] != '\0' ? c->location : c->name;
 
     if (!name_is_valid(c->name) || !name_is_valid(location)) {
-        meta_result_set(r, -EINVAL, "not a valid name or location for a node");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "not a valid name or location for a node");
         return;
     }
     if (!is_zero16(c->join_id) && state_node_by_name(s, c->name, &n) &&
@@ -178,29 +179,29 @@ void apply_node_set(struct meta_state *s, const struct meta_command *c, struct m
     struct state_node n, old;
 
     if (!state_node_get(s, c->node, &n)) {
-        meta_result_set(r, -ENOENT, "there is no node.%u", c->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
         return;
     }
     if (c->location[0] != '\0' && !name_is_valid(c->location)) {
-        meta_result_set(r, -EINVAL, "not a valid location");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid location");
         return;
     }
     if (!is_zero16(c->join_id) && memcmp(n.join_id, c->join_id, sizeof(n.join_id)) != 0) {
-        meta_result_set(r, -EEXIST,
-                        "node.%u belongs to another directory: this one's join was aborted, and "
-                        "its name taken over. Join again under another name",
-                        c->node);
+        meta_refuse(r, -EEXIST, REASON_IDENTITY_CONFLICT,
+                    "node.%u belongs to another directory: this one's join was aborted, and "
+                    "its name taken over. Join again under another name",
+                    c->node);
         return;
     }
     if (c->incarnation < n.map.incarnation) {
-        meta_result_set(r, -ESTALE, "node.%u was started again since (start %u)", c->node,
-                        n.map.incarnation);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "node.%u was started again since (start %u)",
+                    c->node, n.map.incarnation);
         return;
     }
     /* Also if it has not said its number yet: a start says that last. */
     if (c->incarnation == n.map.incarnation && n.life != 0 && c->life != n.life) {
-        meta_result_set(r, -ESTALE, "node.%u was started from another copy of its directory",
-                        c->node);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED,
+                    "node.%u was started from another copy of its directory", c->node);
         return;
     }
     old = n;
@@ -227,9 +228,9 @@ void apply_node_portal(struct meta_state *s, const struct meta_command *c, struc
     struct state_node n;
 
     if (!state_node_get(s, c->node, &n)) {
-        meta_result_set(r, -ENOENT, "there is no node.%u", c->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
     } else if (c->incarnation < n.map.incarnation) {
-        meta_result_set(r, -ESTALE, "node.%u has restarted since", c->node);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "node.%u has restarted since", c->node);
     } else {
         n.map.nvme = c->addr;
         state_node_put(s, &n);
@@ -269,7 +270,7 @@ void apply_client_add(struct meta_state *s, const struct meta_command *c, struct
     struct state_node n = {0};
 
     if (c->node != 0 && !state_node_get(s, c->node, &n)) {
-        meta_result_set(r, -ENOENT, "there is no node.%u", c->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
         return;
     }
     if (!is_zero16(c->join_id) && state_client_by_join(s, c->join_id, &client)) {
@@ -311,7 +312,8 @@ void apply_client_remove(struct meta_state *s, const struct meta_command *c, str
     struct state_client client;
 
     if (c->client == 0 || c->client > s->cluster.client_last)
-        meta_result_set(r, -ENOENT, "there never was a client %llu", (unsigned long long)c->client);
+        meta_refuse(r, -ENOENT, REASON_CLIENT_MISSING, "there never was a client %llu",
+                    (unsigned long long)c->client);
     else if (state_client_get(s, c->client, &client))
         client_remove(s, &client);
 }

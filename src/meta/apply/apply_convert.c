@@ -58,7 +58,8 @@ static bool pair_find(struct meta_state *s, const struct meta_command *c, struct
     if (!state_image_get(s, c->image, &x->image) || !convert_moves(&x->image))
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "the image was deleted meanwhile");
     else if (!state_pool_get(s, x->image.pool, &from) || from.converts_to == 0)
-        meta_result_set(r, -ENOENT, "the pool of %.64s is not being converted", x->image.name);
+        meta_refuse(r, -ENOENT, REASON_JOB_MISSING, "the pool of %.64s is not being converted",
+                    x->image.name);
     else if (s->cluster.image_last >= UINT32_MAX - NUMBERS_A_STEP)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED,
                     "the cluster has run out of IDs for images and layers");
@@ -441,7 +442,7 @@ void apply_convert_begin(struct meta_state *s, const struct meta_command *c, str
     struct map_pool from = {0}, to = {0};
 
     if (!state_pool_get(s, c->pool, &from))
-        meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
     else if (from.converts_to != 0 || from.converts_from != 0)
         meta_refuse(r, -EBUSY, REASON_CONVERSION_IN_PROGRESS,
                     "pool %.64s is already being converted", from.name);
@@ -531,7 +532,8 @@ void apply_convert_end(struct meta_state *s, const struct meta_command *c, struc
     struct map_pool from = {0}, to = {0};
 
     if (!state_pool_get(s, c->pool, &from) || !state_pool_get(s, from.converts_to, &to)) {
-        meta_result_set(r, -ENOENT, "the conversion has finished, or was cancelled");
+        meta_refuse(r, -ENOENT, REASON_JOB_MISSING,
+                    "the conversion has finished, or was cancelled");
     } else if (c->cancel && convert_goes_forward(&from, &to)) {
         give_up(s, &from, &to);
     } else if (state_images_of(s, from.id) > 0) {

@@ -56,7 +56,8 @@ bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t ima
     struct map_image i;
 
     if (order_of(s, name, &o)) { /* J1: a job that is over would go on, with another image */
-        meta_result_set(r, -EINVAL, "%.64s is a name that only `image copy` gives", name);
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID,
+                    "%.64s is a name that only `image copy` gives", name);
         return false;
     }
     if (!order_find(s, name, &o))

@@ -51,10 +51,12 @@ bool apply_disk_tags(const struct meta_state *s, const struct map_osd *old, stru
         is_recorded ? o->disk.key_name[0] != '\0'
                     : has_encrypted_tag(old) || (o->incarnation == 0 && has_encrypted_tag(o));
     if (!is_encrypted && has_encrypted_tag(o))
-        meta_result_set(r, -EINVAL, "osd.%u is not %sencrypted, so it cannot have that tag", o->id,
-                        is_recorded ? "" : "known to be ");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "osd.%u is not %sencrypted, so it cannot have that tag", o->id,
+                    is_recorded ? "" : "known to be ");
     else if (!set_encrypted_tag(o, is_encrypted))
-        meta_result_set(r, -EINVAL, "these tags leave no space for the tag " DISK_ENCRYPTED_TAG);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "these tags leave no space for the tag " DISK_ENCRYPTED_TAG);
     return r->code == 0;
 }
 

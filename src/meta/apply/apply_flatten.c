@@ -86,11 +86,11 @@ static void flatten_begin(struct meta_state *s, const struct meta_command *c,
     struct map_volume v;
 
     if (i->root == i->id)
-        meta_result_set(r, -EINVAL, "%.64s is not a clone: it needs no other image",
-                        apply_image_title(s, i, &v));
+        meta_refuse(r, -EINVAL, REASON_NOT_A_CLONE, "%.64s is not a clone: it needs no other image",
+                    apply_image_title(s, i, &v));
     else if (!lowest_own(s, i, &l) || l.parent == MAP_NO_LAYER)
-        meta_result_set(r, -EINVAL, "%.64s needs no other image any more",
-                        apply_image_title(s, i, &v));
+        meta_refuse(r, -EINVAL, REASON_NOT_A_CLONE, "%.64s needs no other image any more",
+                    apply_image_title(s, i, &v));
     if (r->code != 0)
         return;
     l.flattens = i->id;
@@ -106,13 +106,14 @@ void apply_image_flatten(struct meta_state *s, const struct meta_command *c, str
     struct map_layer l = {0};
 
     if (!state_image_get(s, c->image, &i)) {
-        meta_result_set(r, -ENOENT, "there is no image with number %llu",
-                        (unsigned long long)c->image);
+        meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
+                    (unsigned long long)c->image);
         return;
     }
     bool is_under_way = layer_of_job(s, &i, &l);
     if (c->cancel && !is_under_way)
-        meta_result_set(r, -ENOENT, "%.64s is not being flattened", apply_image_title(s, &i, &v));
+        meta_refuse(r, -ENOENT, REASON_JOB_MISSING, "%.64s is not being flattened",
+                    apply_image_title(s, &i, &v));
     else if (c->cancel)
         apply_flatten_end(s, &i);
     else if (!is_under_way)
@@ -128,8 +129,8 @@ void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
     struct map_layer l = {0};
 
     if (c->layer > UINT32_MAX || !state_layer_get(s, (uint32_t)c->layer, &l) || l.flattens == 0) {
-        meta_result_set(r, -ESTALE, "layer %llu is not being flattened",
-                        (unsigned long long)c->layer);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being flattened",
+                    (unsigned long long)c->layer);
         return;
     }
     const uint32_t below = l.parent;

@@ -152,7 +152,8 @@ void apply_image_retire(struct meta_state *s, const struct meta_command *c, stru
     struct apply_shards shards;
 
     if (!apply_image_subject(s, c->name, &i)) {
-        meta_result_set(r, -ENOENT, "there is nothing named %.80s", c->name);
+        meta_refuse(r, -ENOENT, REASON_IMAGE_OR_VOLUME_MISSING, "there is nothing named %.80s",
+                    c->name);
         return;
     }
     if (!apply_volume_may_lose_data(s, i.volume, r) || !apply_shards_may_go(s, &i, &shards, r) ||

@@ -33,7 +33,7 @@ static bool host_find(struct meta_state *s, uint32_t id, struct map_host_key *ou
 {
     if (state_host_get(s, id, out))
         return true;
-    meta_result_set(r, -ENOENT, "there is no such host");
+    meta_refuse(r, -ENOENT, REASON_HOST_MISSING, "there is no such host");
     return false;
 }
 
@@ -43,7 +43,7 @@ static bool key_is_available(struct meta_state *s, const uint8_t *key, uint32_t 
     struct map_host_key owner;
 
     if (fingerprint_is_set(key) && state_host_by_key(s, key, &owner) && owner.id != host)
-        meta_result_set(r, -EINVAL, "another host has this key");
+        meta_refuse(r, -EINVAL, REASON_IDENTITY_CONFLICT, "another host has this key");
     return r->code == 0;
 }
 
@@ -65,7 +65,8 @@ static uint32_t join_node(struct meta_state *s, const struct meta_command *c, ui
     const bool is_repeated = state_node_by_join(s, a->join_id, &node);
 
     if (known != (is_repeated ? node.map.id : 0)) {
-        meta_result_set(r, -EINVAL, "this join began with another key: use an empty directory");
+        meta_refuse(r, -EINVAL, REASON_IDENTITY_CONFLICT,
+                    "this join began with another key: use an empty directory");
         return 0;
     }
     if (is_repeated && state_node_by_name(s, a->name, &namesake) && namesake.map.id != known) {
@@ -88,10 +89,10 @@ static uint32_t join_client(struct meta_state *s, const struct meta_host_join *a
         meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a node named %.64s already", a->name);
     } else if (known != 0) {
         if (!host_is_client(known))
-            meta_result_set(r, -EINVAL, "another host has this key");
+            meta_refuse(r, -EINVAL, REASON_IDENTITY_CONFLICT, "another host has this key");
     } else if (a->pool != NULL && a->pool[0] != '\0' && !state_pool_by_name(s, a->pool, &pool)) {
-        meta_result_set(r, -ENOENT, "its token is for the pool %.64s, which does not exist",
-                        a->pool);
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING,
+                    "its token is for the pool %.64s, which does not exist", a->pool);
     } else if (state_count(s, META_TABLE_HOST) >=
                state_count(s, META_TABLE_NODE) + META_CLIENT_HOSTS_MAX) {
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d client hosts",
@@ -131,10 +132,11 @@ void apply_host_join(struct meta_state *s, const struct meta_command *c, struct 
     meta_token_setting(token, setting);
     hex_encode(a->key, sizeof(a->key), owner, sizeof(owner));
     if (!state_host_by_key(s, a->issuer, &h) || host_is_client(h.id))
-        meta_result_set(r, -EACCES, "the node that made this token was removed, or has a new key");
+        meta_refuse(r, -EACCES, REASON_TOKEN_NOT_VALID,
+                    "the node that made this token was removed, or has a new key");
     else if (state_setting_by_name(s, setting, &used) &&
              (known == 0 || strcmp(used.value, owner) != 0))
-        meta_result_set(r, -EACCES, "this token has been used or revoked");
+        meta_refuse(r, -EACCES, REASON_TOKEN_NOT_VALID, "this token has been used or revoked");
     else if (state_host_by_name(s, a->name, &h) && h.id != known)
         meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a host named %.64s already", a->name);
     if (r->code != 0)
@@ -161,9 +163,10 @@ void apply_host_register(struct meta_state *s, const struct meta_command *c, str
     struct state_node node;
 
     if (!state_node_get(s, a->node, &node)) {
-        meta_result_set(r, -ENOENT, "there is no node.%u", a->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", a->node);
     } else if (is_enforced(s)) {
-        meta_result_set(r, -EACCES, "host keys are enforced: a new key needs a join or a rekey");
+        meta_refuse(r, -EACCES, REASON_NOT_PERMITTED,
+                    "host keys are enforced: a new key needs a join or a rekey");
     } else if (key_is_available(s, a->key, a->node, r)) {
         memcpy(h.key, a->key, sizeof(h.key));
         state_host_put(s, &h);
@@ -181,7 +184,8 @@ void apply_host_rekey(struct meta_state *s, const struct meta_command *c, struct
     if (!host_find(s, a->host, &h, r) || !key_is_available(s, a->next_key, h.id, r))
         return;
     if (!fingerprint_equal(a->key, h.key) && !fingerprint_equal(a->key, h.next_key)) {
-        meta_result_set(r, -EINVAL, "the cluster lists another key for this host");
+        meta_refuse(r, -EINVAL, REASON_IDENTITY_CONFLICT,
+                    "the cluster lists another key for this host");
         return;
     }
     memcpy(h.key, a->key, sizeof(h.key));

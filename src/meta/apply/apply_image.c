@@ -13,11 +13,11 @@ static bool image_pool(struct meta_state *s, const struct meta_command *c, struc
     bool found = c->pool == 0 ? state_pool_by_name(s, "default", p) : state_pool_get(s, c->pool, p);
 
     if (!found && c->pool == 0)
-        meta_result_set(r, -ENOENT,
-                        "there is no pool named default yet: name another, or see why "
-                        "with `skerry status`");
+        meta_refuse(r, -ENOENT, REASON_NO_DEFAULT_POOL,
+                    "there is no pool named default yet: name another, or see why "
+                    "with `skerry status`");
     else if (!found)
-        meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
     return found;
 }
 
@@ -72,7 +72,7 @@ bool apply_image_named(struct meta_state *s, const char *name, struct map_image 
 {
     if (state_image_by_name(s, name, i) && map_image_is_device(i))
         return true;
-    meta_result_set(r, -ENOENT, "there is no image named %.64s", name);
+    meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image named %.64s", name);
     return false;
 }
 
@@ -82,7 +82,7 @@ bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t i
     struct map_image other;
 
     if (!name_is_valid(name))
-        meta_result_set(r, -EINVAL, "not a valid name for an image");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for an image");
     else if (state_image_by_name(s, name, &other) && other.id != image)
         meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "an image named %.64s already exists", name);
     return r->code == 0 && apply_copy_spares_name(s, name, image, r);
@@ -93,11 +93,11 @@ void apply_image_create(struct meta_state *s, const struct meta_command *c, stru
     struct map_image i;
 
     if (!name_is_valid(c->name)) {
-        meta_result_set(r, -EINVAL, "not a valid name for an image");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for an image");
         return;
     }
     if (c->size == 0 || c->size > META_IMAGE_SIZE_MAX) {
-        meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an image has 1 byte to 1 EiB");
         return;
     }
     if (!apply_image_may_be_named(s, c->name, 0, r))
@@ -164,11 +164,11 @@ static void image_may_change(struct meta_state *s, const struct map_image *i,
         !apply_copy_allows_change(s, i, c, r))
         return;
     if (c->size > META_IMAGE_SIZE_MAX)
-        meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an image has 1 byte to 1 EiB");
     else if (c->size != 0 && c->size < i->size)
         image_may_shrink(i, c, r);
     else if (c->size == i->size && s->cluster.feature_level < META_LEVEL_PROVISION)
-        meta_result_set(r, -EINVAL, "%.64s already has this size", i->name);
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "%.64s already has this size", i->name);
     else if (c->size > i->size)
         apply_image_has_no_tail(s, i, r);
 }
@@ -181,8 +181,8 @@ void apply_image_change(struct meta_state *s, const struct meta_command *c, stru
     struct map_note n;
 
     if (!state_image_get(s, c->image, &i) || !map_image_is_device(&i)) {
-        meta_result_set(r, -ENOENT, "there is no image with number %llu",
-                        (unsigned long long)c->image);
+        meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
+                    (unsigned long long)c->image);
         return;
     }
     image_may_change(s, &i, c, r);
@@ -210,8 +210,9 @@ void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct 
     struct map_note n;
 
     if (!state_note_get(s, c->image, &n) || n.tail == 0 || n.cut_epoch != c->image_epoch) {
-        meta_result_set(r, -ESTALE, "image %llu was not cut in its epoch %u, or that is done",
-                        (unsigned long long)c->image, c->image_epoch);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED,
+                    "image %llu was not cut in its epoch %u, or that is done",
+                    (unsigned long long)c->image, c->image_epoch);
         return;
     }
     n.tail = 0;
@@ -254,10 +255,11 @@ static bool image_in_epoch(struct meta_state *s, const struct meta_command *c, s
                            struct meta_result *r)
 {
     if (!state_image_get(s, c->image, i))
-        meta_result_set(r, -ENOENT, "there is no image with number %llu",
-                        (unsigned long long)c->image);
+        meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
+                    (unsigned long long)c->image);
     else if (i->epoch != c->image_epoch)
-        meta_result_set(r, -ESTALE, "the image's epoch is %u, not %u", i->epoch, c->image_epoch);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "the image's epoch is %u, not %u", i->epoch,
+                    c->image_epoch);
     return r->code == 0;
 }
 
@@ -297,11 +299,12 @@ void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct 
     if (!image_in_epoch(s, c, &i, r))
         return;
     if (i.volume != 0 || i.many_writers) {
-        meta_result_set(r, -EINVAL, "the image has no write lease");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "the image has no write lease");
         return;
     }
     if (!state_client_get(s, c->client, &client)) {
-        meta_result_set(r, -EPERM, "there is no client %llu", (unsigned long long)c->client);
+        meta_refuse(r, -EPERM, REASON_CLIENT_MISSING, "there is no client %llu",
+                    (unsigned long long)c->client);
         return;
     }
     if (i.pen_since == 0)
@@ -355,9 +358,11 @@ static bool image_set_note(const struct meta_image_update *u, uint32_t level, st
     for (uint32_t i = 0; i < u->properties_count; i++)
         property_set(&u->properties[i], n);
     if (labels != NULL && !map_labels_parse(labels->text, level, n->labels))
-        meta_result_set(r, -EINVAL, "labels are comma-separated words such as team=web");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "labels are comma-separated words such as team=web");
     if (n->every_s != 0 && n->keep == 0)
-        meta_result_set(r, -EINVAL, "a schedule must keep at least one snapshot");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "a schedule must keep at least one snapshot");
     return r->code == 0;
 }
 
@@ -377,9 +382,9 @@ static bool image_may_be_set(struct meta_state *s, const struct meta_image_updat
     struct apply_shards shards;
 
     if (!apply_image_subject(s, u->name, i))
-        meta_result_set(r, -ENOENT, "there is no image named %.80s", u->name);
+        meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image named %.80s", u->name);
     else if (i->volume != 0 && !update_suits_volume(u, s->cluster.feature_level))
-        meta_result_set(r, -EINVAL, "this property cannot be set on a volume");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "this property cannot be set on a volume");
     else if (update_find(u, "snapshot_every_seconds") != NULL)
         apply_shards_of(s, i, &shards, r); /* refuses a single shard */
     return r->code == 0 && apply_copy_spares(s, i, r);

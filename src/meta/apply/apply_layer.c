@@ -148,9 +148,11 @@ static bool snapshot_may_be_named(struct meta_state *s, const char *name, const 
 
     if (convert_owns_snapshot(name) &&
         (!state_pool_get(s, i->pool, &pool) || pool.converts_to == 0))
-        meta_result_set(r, -EINVAL, "the name %.64s is reserved for `pool convert`", name);
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID,
+                    "the name %.64s is reserved for `pool convert`", name);
     else if (name[0] == MAP_BACKUP_SNAPSHOT_PREFIX[0] && !apply_backup_names_snapshot(s, name))
-        meta_result_set(r, -EINVAL, "the backup was cancelled, or a newer one has begun");
+        meta_refuse(r, -EINVAL, REASON_OUTDATED,
+                    "the backup was cancelled, or a newer one has begun");
     return r->code == 0;
 }
 
@@ -204,14 +206,14 @@ static void images_each(struct meta_state *s, const char *list, struct meta_resu
     while (*list != '\0' && r->code == 0) {
         size_t len = strcspn(list, "\n");
         if (len >= sizeof(name)) {
-            meta_result_set(r, -EINVAL, "not a valid name for an image");
+            meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for an image");
             return;
         }
         memcpy(name, list, len);
         name[len] = '\0';
         list += len + (list[len] == '\n');
         if (!apply_image_subject(s, name, &i))
-            meta_result_set(r, -ENOENT, "there is no image named %.80s", name);
+            meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image named %.80s", name);
         else if (shards_of_snapshot(s, &i, c->name, &shards, r))
             each(s, c, &i, r);
         for (uint32_t n = 0; n < shards.count && r->code == 0; n++)
@@ -239,9 +241,9 @@ void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, st
 {
     if (!snapshot_name_is_valid(c->name, s->cluster.feature_level) &&
         !apply_backup_names_snapshot(s, c->name))
-        meta_result_set(r, -EINVAL, "not a valid name for a snapshot");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a snapshot");
     else if (c->value[0] == '\0')
-        meta_result_set(r, -EINVAL, "no image is named");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no image is named");
     else if (state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
         meta_refuse(
             r, -ENOSPC, REASON_LIMIT_REACHED,
@@ -285,7 +287,7 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
     struct map_image i;
 
     if (count == 0)
-        meta_result_set(r, -ESTALE, "the snapshot was aborted: try again");
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "the snapshot was aborted: try again");
     else if (!c->cancel)
         apply_has_numbers(s, 2 * (uint64_t)count, r);
     for (uint32_t n = 0; n < count && r->code == 0 && !c->cancel; n++) {
@@ -364,8 +366,8 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
     struct map_image i;
 
     if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, &t)) {
-        meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
-                        (unsigned long long)c->image);
+        meta_refuse(r, -ENOENT, REASON_SNAPSHOT_MISSING, "there is no snapshot with number %llu",
+                    (unsigned long long)c->image);
         return;
     }
     if (!convert_owns_snapshot(t.name) && !map_snapshot_is_internal(&t) &&
@@ -388,8 +390,8 @@ bool apply_snapshot_find(struct meta_state *s, const struct meta_command *c, str
 {
     if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, t) ||
         !state_image_get(s, t->image, i))
-        meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
-                        (unsigned long long)c->image);
+        meta_refuse(r, -ENOENT, REASON_SNAPSHOT_MISSING, "there is no snapshot with number %llu",
+                    (unsigned long long)c->image);
     return r->code == 0 && image_has_its_name(c, i, r) && apply_copy_spares(s, i, r);
 }
 
@@ -451,7 +453,8 @@ static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
     struct map_volume v;
 
     if (apply_is_hidden(s, i->id))
-        meta_result_set(r, -EINVAL, "the image of this snapshot was deleted: clone it instead");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "the image of this snapshot was deleted: clone it instead");
     else if (i->is_protected)
         meta_refuse(r, -EBUSY, REASON_PROTECTED, "%.64s is protected", i->name);
     else if (i->pending != 0)
@@ -462,10 +465,10 @@ static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
     else if (i->epoch == UINT32_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "the image has run out of epochs");
     else if (state_volume_get(s, i->volume, &v) && v.image == i->id && v.kind == MAP_VOLUME_FILES)
-        meta_result_set(r, -EINVAL,
-                        "clients may have files of %.64s open that began later: clone the snapshot "
-                        "to a new volume instead",
-                        v.name);
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "clients may have files of %.64s open that began later: clone the snapshot "
+                    "to a new volume instead",
+                    v.name);
     return r->code == 0;
 }
 
@@ -473,8 +476,12 @@ static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
 static bool retention_allows_rollback(struct meta_state *s, const struct map_image *i,
                                       struct meta_result *r)
 {
-    return (convert_is_copy(i) && s->cluster.feature_level >= META_LEVEL_S3_RETAINED) ||
-           apply_volume_may_lose_data(s, i->volume, r);
+    if ((convert_is_copy(i) && s->cluster.feature_level >= META_LEVEL_S3_RETAINED) ||
+        apply_volume_may_lose_data(s, i->volume, r))
+        return true;
+    if (r->reason == REASON_RETENTION)
+        r->reason = REASON_ROLLBACK_OF_RETAINED;
+    return false;
 }
 
 static void roll_back(struct meta_state *s, struct map_image *i, const struct map_snapshot *t)
@@ -508,7 +515,8 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
     for (uint32_t n = 0; n < shards.count; n++) {
         if (convert_owns_snapshot(t.name) ||
             !state_snapshot_by_name(s, shards.images[n].id, t.name, &twins[n]))
-            meta_result_set(r, -EINVAL, "%.64s is not a snapshot of all buckets", t.name);
+            meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "%.64s is not a snapshot of all buckets",
+                        t.name);
         if (!image_may_roll_back(s, &shards.images[n], r))
             return;
     }
@@ -529,7 +537,8 @@ void apply_layer_folded(struct meta_state *s, const struct meta_command *c, stru
     uint32_t count;
 
     if (c->layer > UINT32_MAX || !state_layer_get(s, (uint32_t)c->layer, &l) || !l.folds) {
-        meta_result_set(r, -ESTALE, "layer %llu is not being merged", (unsigned long long)c->layer);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being merged",
+                    (unsigned long long)c->layer);
         return;
     }
     uint64_t *above = state_layers_on(s, l.root, l.id, &count);

@@ -24,7 +24,7 @@ static bool osd_find(struct meta_state *s, uint32_t osd, struct map_osd *o, stru
 {
     if (state_osd_get(s, osd, o))
         return true;
-    meta_result_set(r, -ENOENT, "there is no osd.%u", osd);
+    meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", osd);
     return false;
 }
 
@@ -33,7 +33,7 @@ static bool node_find(struct meta_state *s, uint32_t node, struct state_node *n,
 {
     if (state_node_get(s, node, n))
         return true;
-    meta_result_set(r, -ENOENT, "there is no node.%u", node);
+    meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", node);
     return false;
 }
 
@@ -46,7 +46,8 @@ void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct me
     if (!osd_find(s, c->osd, &o, r))
         return;
     if (c->held_back > MAP_OSD_OUT && c->held_back != META_KEPT) {
-        meta_result_set(r, -EINVAL, "an OSD gets 0 to 100 %% of the data for its size");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "an OSD gets 0 to 100 %% of the data for its size");
         return;
     }
     old = o;
@@ -265,13 +266,14 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
         return true;
     const struct last_copies last = find_last_copies(s, pgs, count, o->id);
     if (o->up)
-        meta_refuse(r, -EBUSY, REASON_NOT_EMPTY, "osd.%u is up and has data of %u %s: drain it",
-                    o->id, COUNTED(dependent, "placement group"));
+        meta_refuse(r, -EBUSY, c->lost ? REASON_OSD_IS_NOT_LOST : REASON_OSD_HAS_DATA,
+                    "osd.%u is up and has data of %u %s: drain it", o->id,
+                    COUNTED(dependent, "placement group"));
     else if (!c->lost)
-        meta_refuse(r, -EBUSY, REASON_NOT_EMPTY, "%u %s may still need what is on osd.%u",
+        meta_refuse(r, -EBUSY, REASON_OSD_HAS_DATA, "%u %s may still need what is on osd.%u",
                     COUNTED(dependent, "placement group"), o->id);
     else if (!refuse_shortage(s, pgs, count, o->id, r) && last.count > 0 && !c->may_lose)
-        meta_refuse(r, -ENOTRECOVERABLE, REASON_WOULD_LOSE_DATA,
+        meta_refuse(r, -ENOTRECOVERABLE, REASON_LAST_COPY,
                     "the newest data of %u %s is on osd.%u alone, in pool %.40s%s",
                     COUNTED(last.count, "placement group"), o->id, last.pool.name,
                     last.has_other_pools ? " and others" : "");
@@ -354,7 +356,7 @@ void apply_node_rename(struct meta_state *s, const struct meta_command *c, struc
     if (!node_find(s, c->node, &n, r))
         return;
     if (!name_is_valid(c->name)) {
-        meta_result_set(r, -EINVAL, "not a valid name for a node");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a node");
         return;
     }
     r->id = c->node;
@@ -391,7 +393,7 @@ void apply_node_remove(struct meta_state *s, const struct meta_command *c, struc
         has_osds += osds[i].node == c->node;
     free(osds);
     if (has_osds > 0) {
-        meta_refuse(r, -EBUSY, REASON_NOT_EMPTY, "%.64s still has %u %s first", n.map.name,
+        meta_refuse(r, -EBUSY, REASON_NODE_HAS_DISKS, "%.64s still has %u %s first", n.map.name,
                     has_osds, plural(has_osds, "disk: remove it", "disks: remove them"));
         return;
     }

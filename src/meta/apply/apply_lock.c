@@ -30,7 +30,8 @@ static bool image_of_lock(struct meta_state *s, const struct meta_command *c, st
 {
     if (state_image_get(s, c->image, i) && map_image_is_device(i))
         return true;
-    meta_result_set(r, -ENOENT, "there is no image with number %llu", (unsigned long long)c->image);
+    meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
+                (unsigned long long)c->image);
     return false;
 }
 
@@ -179,7 +180,8 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
     if (!image_of_lock(s, c, &i, r))
         return;
     if (c->value[0] == '\0' || strlen(c->value) >= sizeof(n.holder)) {
-        meta_result_set(r, -EINVAL, "a host has a name of 1 to %d bytes", META_NAME_MAX - 1);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a host has a name of 1 to %d bytes",
+                    META_NAME_MAX - 1);
         return;
     }
     if (i.is_closed) { /* attachments decide, so a gateway's claim is not recorded */

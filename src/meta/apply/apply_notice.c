@@ -27,7 +27,7 @@ void apply_image_notice(struct meta_state *s, const struct meta_command *c, stru
 
     if (!state_host_get(s, c->origin.host, &host) ||
         !state_image_get(s, c->image_notice.image, &i)) {
-        meta_result_set(r, -ENOENT, "a notice needs a host and an image");
+        meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "a notice needs a host and an image");
     } else if (meta_notice_verb(kind) != NULL) {
         snprintf(text, sizeof(text), "%s image %.80s", meta_notice_verb(kind), i.name);
         made.by = host.name;

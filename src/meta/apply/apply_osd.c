@@ -25,7 +25,7 @@ void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct me
     struct map_osd o;
 
     if (memcmp(c->uuid, none, 16) == 0) {
-        meta_result_set(r, -EINVAL, "an OSD needs the id of its store");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an OSD needs the id of its store");
         return;
     }
     if (state_osd_by_uuid(s, c->uuid, &o)) {
@@ -33,7 +33,7 @@ void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct me
         return;
     }
     if (!state_node_get(s, c->node, &n)) {
-        meta_result_set(r, -ENOENT, "there is no node.%u", c->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
         return;
     }
     if (s->cluster.osd_last >= META_OSDS_MAX) {
@@ -93,8 +93,9 @@ static void osd_up_again(struct meta_state *s, const struct meta_command *c, str
                          struct meta_result *r)
 {
     if (o->dead_incarnation >= c->incarnation || o->node != c->node || o->life != c->life) {
-        meta_result_set(r, -ESTALE, "osd.%u was started as incarnation %u already, which is gone",
-                        c->osd, o->incarnation);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED,
+                    "osd.%u was started as incarnation %u already, which is gone", c->osd,
+                    o->incarnation);
         return;
     }
     bool is_classed = take_class(o, c), has_grown = take_growth(s, o, c->size);
@@ -119,15 +120,16 @@ void apply_osd_up(struct meta_state *s, const struct meta_command *c, struct met
     struct map_osd o;
 
     if (!state_osd_get(s, c->osd, &o)) {
-        meta_result_set(r, -ENOENT, "there is no osd.%u", c->osd);
+        meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", c->osd);
         return;
     }
     if (!state_node_get(s, c->node, &n)) {
-        meta_result_set(r, -ENOENT, "there is no node.%u", c->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
         return;
     }
     if (o.failed) {
-        meta_result_set(r, -EIO, "the device of osd.%u failed: add a new one in its place", c->osd);
+        meta_refuse(r, -EIO, REASON_DISK_FAILED,
+                    "the device of osd.%u failed: add a new one in its place", c->osd);
         return;
     }
     if (c->incarnation == o.incarnation && c->incarnation != 0) {
@@ -135,8 +137,8 @@ void apply_osd_up(struct meta_state *s, const struct meta_command *c, struct met
         return;
     }
     if (c->incarnation < o.incarnation || c->incarnation == 0) {
-        meta_result_set(r, -ESTALE, "osd.%u was started as incarnation %u already", c->osd,
-                        o.incarnation);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "osd.%u was started as incarnation %u already",
+                    c->osd, o.incarnation);
         return;
     }
     o.dead_incarnation = o.incarnation;
@@ -161,7 +163,7 @@ void apply_osd_down(struct meta_state *s, const struct meta_command *c, struct m
     uint32_t lost_count = 0;
 
     if (c->list_count == 0) {
-        meta_result_set(r, -EINVAL, "no OSD is named");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no OSD is named");
         return;
     }
     for (uint32_t i = 0; i < c->list_count; i++) {
@@ -189,11 +191,12 @@ void apply_osd_failed(struct meta_state *s, const struct meta_command *c, struct
     struct map_osd o;
 
     if (!state_osd_get(s, c->osd, &o)) {
-        meta_result_set(r, -ENOENT, "there is no osd.%u", c->osd);
+        meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", c->osd);
         return;
     }
     if (c->incarnation != o.incarnation) {
-        meta_result_set(r, -ESTALE, "osd.%u is at incarnation %u", c->osd, o.incarnation);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "osd.%u is at incarnation %u", c->osd,
+                    o.incarnation);
         return;
     }
     if (o.failed)

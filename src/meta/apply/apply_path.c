@@ -46,9 +46,9 @@ void apply_image_path(struct meta_state *s, const struct meta_command *c, struct
     struct map_image i;
 
     if (!state_image_get(s, c->image, &i) || !state_attachment_get(s, i.id << 32 | c->owner, &a))
-        meta_result_set(r, -ENOENT, "the image is not attached to this host");
+        meta_refuse(r, -ENOENT, REASON_NOT_ATTACHED, "the image is not attached to this host");
     else if (a.path != (c->client == 0 ? c->life : c->hash))
-        meta_result_set(r, -ESTALE, "another path has been promoted");
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "another path has been promoted");
     else if (c->client != 0)
         promote(s, c, &i, &a, r);
     else

@@ -562,7 +562,7 @@ static bool pg_change(struct meta_state *s, struct map_pg *g, const struct meta_
 void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     if (c->list_count == 0) {
-        meta_result_set(r, -EINVAL, "no change is named");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no change is named");
         return;
     }
     for (uint32_t i = 0; i < c->list_count; i++) {
@@ -616,7 +616,7 @@ void apply_pg_target(struct meta_state *s, const struct meta_command *c, struct 
     struct known_osds known = {.next = 0};
 
     if (c->list_count == 0) {
-        meta_result_set(r, -EINVAL, "no target is named");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no target is named");
         return;
     }
     for (uint32_t i = 0; i < c->list_count; i++) {

@@ -19,19 +19,22 @@ static bool copies_are_valid(const struct meta_command *c, struct meta_result *r
     if (c->data_shards != 0 &&
         (c->data_shards < 2 || c->data_shards > META_DATA_SHARDS_MAX ||
          c->replicas <= c->data_shards || c->replicas > c->data_shards + META_PARITIES_MAX))
-        meta_result_set(r, -EINVAL, "an EC pool has 2 to %d data shards, and 1 to %d parity shards",
-                        META_DATA_SHARDS_MAX, META_PARITIES_MAX);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "an EC pool has 2 to %d data shards, and 1 to %d parity shards",
+                    META_DATA_SHARDS_MAX, META_PARITIES_MAX);
     else if (c->data_shards != 0 && (c->min_size < c->data_shards || c->min_size > c->replicas))
-        meta_result_set(r, -EINVAL, "min_size is %u to %u for this code", c->data_shards,
-                        c->replicas);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "min_size is %u to %u for this code",
+                    c->data_shards, c->replicas);
     else if (c->data_shards == 0 && (c->replicas < 1 || c->replicas > META_REPLICAS_MAX))
-        meta_result_set(r, -EINVAL, "a pool has 1 to %d replicas", META_REPLICAS_MAX);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a pool has 1 to %d replicas",
+                    META_REPLICAS_MAX);
     else if (c->min_size < 1 || c->min_size > c->replicas)
-        meta_result_set(r, -EINVAL, "min_size is 1 to the number of replicas");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "min_size is 1 to the number of replicas");
     else if (c->quota > INT64_MAX)
-        meta_result_set(r, -EINVAL, "the quota is too large");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the quota is too large");
     else if (c->domain > MAP_DOMAIN_LAST)
-        meta_result_set(r, -EINVAL, "there is no such failure domain");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "there is no such failure domain");
     return r->code == 0;
 }
 
@@ -50,9 +53,9 @@ bool apply_class(const struct meta_command *c, char class[META_CLASS_MAX], char 
     bool is_kept = strcmp(c->class, META_TEXT_KEPT) == 0;
 
     if (!is_kept && c->class[0] != '\0' && !map_class_is_valid(c->class))
-        meta_result_set(r, -EINVAL, "not a valid class");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid class");
     else if (!apply_tags(c->tags, tags))
-        meta_result_set(r, -EINVAL, "not valid tags");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not valid tags");
     if (r->code != 0 || is_kept)
         return r->code == 0;
     memset(class, 0, META_CLASS_MAX);
@@ -67,20 +70,20 @@ static bool pool_is_valid(const struct meta_state *s, const struct meta_command 
     const uint32_t size_max = (uint32_t)META_OBJECT_SIZE_MAX << (has_runs ? META_RUN_SHIFT_MAX : 0);
 
     if (!name_is_valid(c->name))
-        meta_result_set(r, -EINVAL, "not a valid name for a pool");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a pool");
     else if (!copies_are_valid(c, r))
         return false;
     else if (c->pg_count < 1 || c->pg_count > META_PGS_NEW_MAX)
-        meta_result_set(r, -EINVAL, "a pool has 1 to %d PGs", META_PGS_NEW_MAX);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a pool has 1 to %d PGs",
+                    META_PGS_NEW_MAX);
     else if (c->object_size < OBJECT_SIZE_MIN || c->object_size > size_max ||
              (c->object_size & (c->object_size - 1)) != 0)
-        meta_result_set(r, -EINVAL, "the object size is a power of two, 4 KiB to %u MiB",
-                        size_max >> 20);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "the object size is a power of two, 4 KiB to %u MiB", size_max >> 20);
     else if (c->data_shards != 0 && (c->object_size < CODED_OBJECT_SIZE_MIN ||
                                      c->object_size < c->data_shards * CHUNK_SIZE))
-        meta_result_set(
-            r, -EINVAL,
-            "objects of an EC pool need at least 128 KiB, and 16 KiB for each data shard");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "objects of an EC pool need at least 128 KiB, and 16 KiB for each data shard");
     return r->code == 0;
 }
 
@@ -160,12 +163,16 @@ static uint32_t make_pool(struct meta_state *s, struct map_pool *p)
 
 static void say_too_few(const struct meta_command *c, uint32_t domains, struct meta_result *r)
 {
-    meta_refuse(r, -ENODEV, REASON_TOO_FEW_DISKS,
+    const bool selects = c->class[0] != '\0' || c->tags[0] != '\0';
+    const enum reason reason = selects               ? REASON_TOO_FEW_MATCHING_DISKS
+                               : c->data_shards != 0 ? REASON_TOO_FEW_FOR_SHARDS
+                                                     : REASON_TOO_FEW_FOR_REPLICAS;
+
+    meta_refuse(r, -ENODEV, reason,
                 "too few %s%s are up: the pool needs %u, one for each %s, but has %u",
                 c->domain == MAP_DOMAIN_OSD ? "OSDs" : "hosts with OSDs",
-                c->class[0] != '\0' || c->tags[0] != '\0' ? " of this class and with these tags"
-                                                          : "",
-                c->replicas, c->data_shards != 0 ? "shard" : "replica", domains);
+                selects ? " of this class and with these tags" : "", c->replicas,
+                c->data_shards != 0 ? "shard" : "replica", domains);
 }
 
 void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -227,7 +234,7 @@ static bool pool_find(struct meta_state *s, const struct meta_command *c, struct
 {
     if (state_pool_get(s, c->pool, p))
         return true;
-    meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+    meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
     return false;
 }
 
@@ -297,8 +304,8 @@ void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct m
         return;
     const struct meta_command wants = pool_wants(&p, c);
     if (p.data_shards != 0 && wants.replicas != p.replicas) {
-        meta_result_set(
-            r, -EINVAL,
+        meta_refuse(
+            r, -EINVAL, REASON_NOT_APPLICABLE,
             "an EC pool has a fixed number of shards, which only skerry pool convert can change");
         return;
     }
@@ -339,7 +346,8 @@ void apply_pool_settle(struct meta_state *s, const struct meta_command *c, struc
     if (!pool_find(s, c, &p, r) || p.min_size_wanted == 0)
         return;
     if (!has_copies(s, &p, p.min_size_wanted)) {
-        meta_result_set(r, -EAGAIN, "not every placement group has %u replicas", p.min_size_wanted);
+        meta_refuse(r, -EAGAIN, REASON_NOT_READY, "not every placement group has %u replicas",
+                    p.min_size_wanted);
         return;
     }
     p.min_size = p.min_size_wanted;
@@ -359,7 +367,7 @@ void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struc
     struct map_pool p;
 
     if (!state_pool_by_name(s, c->name, &p)) {
-        meta_result_set(r, -ENOENT, "there is no pool named %.64s", c->name);
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool named %.64s", c->name);
         return;
     }
     if (p.converts_to != 0 || p.converts_from != 0) {
@@ -369,7 +377,7 @@ void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struc
     }
     uint32_t images = state_images_of(s, p.id);
     if (images > 0) {
-        meta_refuse(r, -EBUSY, REASON_NOT_EMPTY, "pool %.64s has %u %s", c->name, images,
+        meta_refuse(r, -EBUSY, REASON_POOL_NOT_EMPTY, "pool %.64s has %u %s", c->name, images,
                     plural(images, "image or volume: delete it first",
                            "images and volumes: delete them first"));
         return;

@@ -49,9 +49,10 @@ static bool parse_options(struct meta_state *s, const struct meta_command *c,
     const struct meta_record_kind *kind = meta_record_kind_of(RULE_SETTING_PREFIX);
 
     if (!map_labels_parse(c->tags, s->cluster.feature_level, labels))
-        meta_result_set(r, -EINVAL, "labels are words like team=web, with commas between them");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "labels are words like team=web, with commas between them");
     else if (!parse_rules(c->access, rules))
-        meta_result_set(r, -EINVAL, "the access rules are not valid");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the access rules are not valid");
     else if (rules->count > 0 &&
              state_settings_like(s, kind->name, c->time_ms) + rules->count > kind->max)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "images have at most %u rules in total",
@@ -80,7 +81,8 @@ static bool find_source(struct meta_state *s, const struct meta_command *c, stru
     if (c->life == 0)
         return apply_snapshot_find(s, c, t, from, r);
     if (!state_image_get(s, c->image, from) || from->pending != c->life) {
-        meta_result_set(r, -EAGAIN, "the source did not pause its writes in time: try again");
+        meta_refuse(r, -EAGAIN, REASON_NOT_READY,
+                    "the source did not pause its writes in time: try again");
         return false;
     }
     *t = (struct map_snapshot){.image = from->id,
@@ -93,7 +95,8 @@ static bool find_source(struct meta_state *s, const struct meta_command *c, stru
 static bool suits_volume(const struct meta_command *c, struct meta_result *r)
 {
     if (c->set != 0 || c->access[0] != '\0' || c->value[0] != '\0')
-        meta_result_set(r, -EINVAL, "of these options, a volume takes only labels and a size");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "of these options, a volume takes only labels and a size");
     return r->code == 0;
 }
 
@@ -117,8 +120,9 @@ static bool make_clone(struct meta_state *s, const struct meta_command *c, struc
     if (!find_source(s, c, &t, &from, r) || (from.volume != 0 && !suits_volume(c, r)))
         return false;
     if (c->size != 0 && (c->size < t.size || c->size > META_IMAGE_SIZE_MAX)) {
-        meta_result_set(r, -EINVAL, "a clone has from %llu bytes, like its source, to 1 EiB",
-                        (unsigned long long)t.size);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "a clone has from %llu bytes, like its source, to 1 EiB",
+                    (unsigned long long)t.size);
         return false;
     }
     t.size = c->size != 0 && from.volume == 0 ? c->size : t.size;

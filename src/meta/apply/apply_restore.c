@@ -188,7 +188,7 @@ void apply_backup_aim(struct meta_state *s, const struct meta_command *c, struct
         exists && state_snapshot_by_name(s, x.image.id, MAP_STANDBY_SNAPSHOT, &base);
     const bool goes_on = exists && a->point != 0 && x.note.copy_moment == a->point;
     if (exists && (x.image.volume != 0) != a->is_volume) {
-        meta_result_set(r, -EINVAL, "an image cannot be restored over a volume");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "an image cannot be restored over a volume");
         return;
     }
     if (a->point == 0 && !has_base) {
@@ -478,8 +478,8 @@ static bool may_publish(struct meta_state *s, const struct meta_backup_publish *
     memcpy(labels, note->labels, sizeof(labels));
     if (!map_labels_parse(labels, s->cluster.feature_level, note->labels) ||
         (note->every_s != 0 && note->keep == 0))
-        meta_result_set(r, -EINVAL, "the labels or the schedule of %.64s are not valid",
-                        a->parts[0].name);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "the labels or the schedule of %.64s are not valid", a->parts[0].name);
     else if (a->volume_kind == MAP_VOLUME_BUCKETS && state_volumes_have_buckets(s))
         meta_refuse(r, -EEXIST, REASON_NAME_TAKEN,
                     "a cluster has one set of buckets, and this one has its own");

@@ -28,11 +28,13 @@ static bool secret_is_valid(const char *s)
 static bool s3_key_is_valid(const struct meta_command *c, struct meta_result *r)
 {
     if (!name_is_valid(c->name))
-        meta_result_set(r, -EINVAL, "not a valid name for a user");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a user");
     else if (!key_text_is_valid(c->access, "._-", 3, META_S3_ACCESS_MAX - 1))
-        meta_result_set(r, -EINVAL, "an access key id has 3 to 64 letters, digits, or . _ -");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "an access key id has 3 to 64 letters, digits, or . _ -");
     else if (!secret_is_valid(c->secret))
-        meta_result_set(r, -EINVAL, "a secret has 8 to 128 letters, digits, or . _ - / + =");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "a secret has 8 to 128 letters, digits, or . _ - / + =");
     return r->code == 0;
 }
 
@@ -50,6 +52,8 @@ static void key_add(struct meta_state *s, const struct meta_s3_key_add *a, uint6
                     META_S3_KEYS_MAX);
     else if (!state_volumes_have_buckets(s))
         apply_volume_create(s, &volume, r);
+    if (r->reason == REASON_VOLUME_NAME_TAKEN)
+        r->reason = REASON_BUCKET_VOLUME_NAME_TAKEN;
     if (r->code != 0)
         return;
     k = (struct map_s3_key){.id = ++s->cluster.s3_key_last,
@@ -91,7 +95,7 @@ void apply_s3_key_set(struct meta_state *s, const struct meta_command *c, struct
     struct map_s3_key k;
 
     if (!state_s3_key_by_access(s, a->access, &k)) {
-        meta_result_set(r, -ENOENT, "there is no key %.64s", a->access);
+        meta_refuse(r, -ENOENT, REASON_S3_KEY_MISSING, "there is no key %.64s", a->access);
         return;
     }
     if (a->sets_policy) {
@@ -121,7 +125,7 @@ void apply_s3_key_reseal(struct meta_state *s, const struct meta_command *c, str
     if (state_s3_key_get(s, c->s3_key_reseal.key, &k))
         key_put_secret(s, &k, c->s3_key_reseal.sealed, r);
     else
-        meta_result_set(r, -ENOENT, "there is no such key");
+        meta_refuse(r, -ENOENT, REASON_S3_KEY_MISSING, "there is no such key");
 }
 
 void apply_s3_key_seal(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -129,9 +133,9 @@ void apply_s3_key_seal(struct meta_state *s, const struct meta_command *c, struc
     struct map_s3_key k;
 
     if (!seal_is_text(c->secret) || !secret_is_valid(c->secret)) {
-        meta_result_set(r, -EINVAL, "not a sealed secret");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a sealed secret");
     } else if (!state_s3_key_by_access(s, c->access, &k)) {
-        meta_result_set(r, -ENOENT, "there is no key %.64s", c->access);
+        meta_refuse(r, -ENOENT, REASON_S3_KEY_MISSING, "there is no key %.64s", c->access);
     } else {
         key_put_secret(s, &k, c->secret, r);
     }
@@ -142,7 +146,7 @@ void apply_s3_key_delete(struct meta_state *s, const struct meta_command *c, str
     struct map_s3_key k;
 
     if (!state_s3_key_by_access(s, c->access, &k)) {
-        meta_result_set(r, -ENOENT, "there is no key %.64s", c->access);
+        meta_refuse(r, -ENOENT, REASON_S3_KEY_MISSING, "there is no key %.64s", c->access);
         return;
     }
     state_s3_key_delete(s, k.id);

@@ -44,7 +44,8 @@ static bool is_in_scope(const struct review *v)
 
 static bool refuse_as_missing(struct review *v)
 {
-    meta_result_set(v->result, -ENOENT, "there is no such image or snapshot in this host's scope");
+    meta_refuse(v->result, -ENOENT, REASON_IMAGE_MISSING,
+                "there is no such image or snapshot in this host's scope");
     return false;
 }
 
@@ -238,7 +239,7 @@ static bool may_begin_snapshot(struct review *v, const struct meta_command *c)
         list += len + (list[len] == '\n');
     }
     if (!is_users_snapshot(v, c->name))
-        meta_result_set(v->result, -EINVAL, "not a valid name for a snapshot");
+        meta_refuse(v->result, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a snapshot");
     return v->result->code == 0 && may_write(v);
 }
 
@@ -411,8 +412,8 @@ bool apply_scope_allows(struct meta_state *s, const struct meta_command *c, stru
     const bool is_client = host_is_client(host);
 
     if (is_client ? !state_host_get(s, host, &v.host) : is_removed_node(s, host))
-        meta_result_set(r, -EACCES, "this host was removed from the cluster");
+        meta_refuse(r, -EACCES, REASON_HOST_REMOVED, "this host was removed from the cluster");
     else if (is_client && (rules[c->kind] == NULL || !rules[c->kind](&v, c)) && r->code == 0)
-        meta_result_set(r, -EACCES, "a client host may not do this");
+        meta_refuse(r, -EACCES, REASON_NOT_PERMITTED, "a client host may not do this");
     return r->code == 0;
 }

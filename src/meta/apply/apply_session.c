@@ -24,7 +24,9 @@ static bool others_allow(struct meta_state *s, const struct map_image *i, uint64
         if (all[n].client == own_client || !session_prevents(&all[n], standing, i, threat))
             continue;
         session_explain(&all[n], standing, why);
-        meta_refuse(r, -EBUSY, REASON_HAS_CLIENTS, "%s", why);
+        meta_refuse(r, -EBUSY,
+                    threat == SESSION_THREAT_UNCACHE ? REASON_UNFLUSHED_WRITES : REASON_HAS_CLIENTS,
+                    "%s", why);
     }
     free(all);
     return r->code == 0;
@@ -124,7 +126,7 @@ static bool record_load(struct meta_state *s, const struct meta_command *c, stru
 
     if (state_session_find(s, a->client, a->serial, t)) {
         if (t->id >> 32 != a->image || t->snapshot != a->snapshot)
-            meta_result_set(r, -EINVAL, "a session cannot change its image");
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a session cannot change its image");
         return r->code == 0;
     }
     if (state_count(s, META_TABLE_SESSION) >= META_SESSIONS_MAX) {
@@ -154,12 +156,13 @@ void apply_session_set(struct meta_state *s, const struct meta_command *c, struc
     struct map_image i;
 
     if (!state_client_get(s, a->client, &client) || client.map.fenced) {
-        meta_result_set(r, -EPERM, "there is no client %llu", (unsigned long long)a->client);
+        meta_refuse(r, -EPERM, REASON_CLIENT_MISSING, "there is no client %llu",
+                    (unsigned long long)a->client);
         return;
     }
     if (!state_image_get(s, a->image, &i) || i.volume != 0 ||
         (a->attachment != 0 && !state_attachment_get(s, i.id << 32 | a->attachment, &attachment))) {
-        meta_result_set(r, -ENOENT, "the image was deleted or detached");
+        meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "the image was deleted or detached");
         return;
     }
     if (!record_load(s, c, &t, r) || (a->mode == SESSION_EXCLUSIVE && t.mode != SESSION_EXCLUSIVE &&
@@ -196,7 +199,7 @@ void apply_session_end(struct meta_state *s, const struct meta_command *c, struc
 void apply_client_renew(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     (void)s, (void)c;
-    meta_result_set(r, -EINVAL, "a renewal does not belong in the log");
+    meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a renewal does not belong in the log");
 }
 
 void apply_client_expire(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

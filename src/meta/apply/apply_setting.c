@@ -80,7 +80,7 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
     const char *slash = strchr(c->name, '/'); /* after the row's kind, as in user/ann */
 
     if (!name_is_valid(c->name))
-        meta_result_set(r, -EINVAL, "not a valid name for a setting");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a setting");
     else if (!is_there && is_orphan(s, c->name))
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
                     "the image was deleted or has moved meanwhile");

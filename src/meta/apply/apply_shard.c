@@ -33,9 +33,8 @@ bool apply_shards_of(struct meta_state *s, const struct map_image *i, struct app
     out->count = 0;
     for (uint32_t n = 1; n < count; n++) {
         if (all[n].image == i->id)
-            meta_result_set(r, -EINVAL,
-                            "this is done to all buckets at once: name the volume %.64s",
-                            all[0].name);
+            meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                        "this is done to all buckets at once: name the volume %.64s", all[0].name);
         if (all[0].image == i->id)
             check(state_image_get(s, all[n].image, &out->images[out->count++]));
     }
@@ -54,12 +53,13 @@ bool apply_shard_may_begin(struct meta_state *s, const char *name, bool is_clone
     const size_t len = strlen(all[0].name);
     check(state_image_get(s, all[0].image, &catalog));
     if (s->cluster.feature_level < META_LEVEL_VERSIONS || is_clone)
-        meta_result_set(r, -EINVAL, "the cluster already has its volume for buckets");
+        meta_refuse(r, -EINVAL, REASON_BUCKET_VOLUME_EXISTS,
+                    "the cluster already has its volume for buckets");
     else if (strncmp(name, all[0].name, len) != 0 || name[len] != '/')
-        meta_result_set(r, -EINVAL,
-                        "the cluster already has its volume for buckets, whose shards are "
-                        "named %.32s/NAME",
-                        all[0].name);
+        meta_refuse(r, -EINVAL, REASON_BUCKET_VOLUME_EXISTS,
+                    "the cluster already has its volume for buckets, whose shards are "
+                    "named %.32s/NAME",
+                    all[0].name);
     else if (count == MAP_BUCKET_VOLUMES_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "buckets have at most %d shards",
                     MAP_BUCKET_VOLUMES_MAX - 1);

@@ -50,9 +50,10 @@ bool apply_pg_count(struct meta_state *s, struct map_pool *p, uint32_t pg_count,
     if (pg_count == 0 || pg_count == map_pool_turn(p))
         return true;
     if (pg_count != next) {
-        meta_result_set(r, -EINVAL, "pool %.64s has %u %s%s: the number can only be doubled, to %u",
-                        p->name, COUNTED(p->pg_count, "placement group"),
-                        is_doubling(p) ? " and is getting more" : "", next);
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
+                    "pool %.64s has %u %s%s: the number can only be doubled, to %u", p->name,
+                    COUNTED(p->pg_count, "placement group"),
+                    is_doubling(p) ? " and is getting more" : "", next);
         return false;
     }
     return begin_doubling(s, p, r);
@@ -92,11 +93,11 @@ void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct
     struct map_pg g;
 
     if (!state_pool_get(s, c->pool, &p)) {
-        meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
         return;
     }
     if (c->pg_count != p.pg_count) {
-        meta_result_set(r, -ESTALE, "the pool has %u placement groups", p.pg_count);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "the pool has %u placement groups", p.pg_count);
         return;
     }
     if (!is_doubling(&p) && !begin_doubling(s, &p, r))
@@ -105,8 +106,9 @@ void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct
     bool found = state_pg_get(s, pool | (p.pg_count - p.pg_turn / 2), &g);
     check(found);
     if (!is_whole(s, &p, &g)) {
-        meta_result_set(r, -EAGAIN, "placement group %u.%x is not active with all its replicas",
-                        p.id, (uint32_t)g.id);
+        meta_refuse(r, -EAGAIN, REASON_NOT_READY,
+                    "placement group %u.%x is not active with all its replicas", p.id,
+                    (uint32_t)g.id);
         return;
     }
     MARK(pg_is_split);

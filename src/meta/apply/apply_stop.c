@@ -10,7 +10,7 @@ static bool get_sender(struct meta_state *s, uint32_t node, uint32_t incarnation
 {
     if (state_node_get(s, node, n) && n->map.incarnation == incarnation)
         return true;
-    meta_result_set(r, -ESTALE, "node.%u has restarted or left since", node);
+    meta_refuse(r, -ESTALE, REASON_OUTDATED, "node.%u has restarted or left since", node);
     return false;
 }
 
@@ -32,7 +32,7 @@ void apply_cluster_stop(struct meta_state *s, const struct meta_command *c, stru
         return;
     /* Two nodes that each waited to see the other exit would both fail. */
     if (n.map.stop_phase != STOP_NONE) {
-        meta_result_set(r, -EALREADY, "the cluster is already stopping");
+        meta_refuse(r, -EALREADY, REASON_OUTDATED, "the cluster is already stopping");
         return;
     }
     for (uint32_t id = 1; id <= s->cluster.node_last; id++) {
@@ -50,7 +50,7 @@ void apply_node_stop(struct meta_state *s, const struct meta_command *c, struct 
     if (!get_sender(s, stop->node, stop->incarnation, &n, r))
         return;
     if (n.map.stop_phase == STOP_NONE)
-        meta_result_set(r, -ECANCELED, "node.%u has no order to stop", stop->node);
+        meta_refuse(r, -ECANCELED, REASON_OUTDATED, "node.%u has no order to stop", stop->node);
     else if (stop->phase > n.map.stop_phase)
         set_phase(s, &n, (enum stop_phase)stop->phase);
 }

@@ -20,8 +20,8 @@ static bool trashed_find(struct meta_state *s, const struct meta_command *c, str
 {
     if (state_trashed_get(s, c->image, t) && !t->is_hidden && state_image_get(s, c->image, i))
         return true;
-    meta_result_set(r, -ENOENT, "there is no image with number %llu in the trash",
-                    (unsigned long long)c->image);
+    meta_refuse(r, -ENOENT, REASON_NOT_IN_TRASH, "there is no image with number %llu in the trash",
+                (unsigned long long)c->image);
     return false;
 }
 
@@ -101,8 +101,11 @@ void apply_image_restore(struct meta_state *s, const struct meta_command *c, str
     if (!trashed_find(s, c, &t, &i, r))
         return;
     const char *name = c->name[0] != '\0' ? c->name : t.name;
-    if (!apply_image_may_be_named(s, name, 0, r))
+    if (!apply_image_may_be_named(s, name, 0, r)) {
+        if (r->reason == REASON_NAME_TAKEN)
+            r->reason = REASON_RESTORED_NAME_TAKEN;
         return;
+    }
     memset(i.name, 0, sizeof(i.name));
     str_copy(i.name, sizeof(i.name), name);
     state_trashed_delete(s, i.id);

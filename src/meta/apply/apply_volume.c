@@ -18,7 +18,7 @@ static bool volume_find(struct meta_state *s, const char *name, struct map_volum
     bool found = state_volume_by_name(s, name, out);
 
     if (!found)
-        meta_result_set(r, -ENOENT, "there is no volume named %.64s", name);
+        meta_refuse(r, -ENOENT, REASON_VOLUME_MISSING, "there is no volume named %.64s", name);
     return found;
 }
 
@@ -28,11 +28,12 @@ static bool volume_is_valid(struct meta_state *s, const struct meta_command *c,
     struct map_volume same;
 
     if (!name_is_valid(c->name))
-        meta_result_set(r, -EINVAL, "not a valid name for a volume");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a volume");
     else if (c->volume_kind != MAP_VOLUME_FILES && c->volume_kind != MAP_VOLUME_BUCKETS)
-        meta_result_set(r, -EINVAL, "a volume holds files or buckets");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a volume holds files or buckets");
     else if (state_volume_by_name(s, c->name, &same))
-        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "a volume named %.64s already exists", c->name);
+        meta_refuse(r, -EEXIST, REASON_VOLUME_NAME_TAKEN, "a volume named %.64s already exists",
+                    c->name);
     else if (state_count(s, META_TABLE_VOLUME) >= META_VOLUMES_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d volumes",
                     META_VOLUMES_MAX);
@@ -47,9 +48,10 @@ static bool volume_set_limits(struct map_volume *v, const struct meta_command *c
     if (c->files != META_QUOTA_KEPT)
         v->files_max = c->files;
     if (v->bytes_max > INT64_MAX || v->files_max > INT64_MAX)
-        meta_result_set(r, -EINVAL, "the limit is too large");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the limit is too large");
     else if (v->kind != MAP_VOLUME_FILES && (v->bytes_max != 0 || v->files_max != 0))
-        meta_result_set(r, -EINVAL, "a volume of buckets has no limits; its pool can have a quota");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "a volume of buckets has no limits; its pool can have a quota");
     return r->code == 0;
 }
 
@@ -156,16 +158,17 @@ void apply_volume_change(struct meta_state *s, const struct meta_command *c, str
     if (!volume_find(s, c->name, &v, r) || !volume_set_limits(&v, c, r))
         return;
     if (renames && v.kind == MAP_VOLUME_BUCKETS) {
-        meta_result_set(r, -EINVAL,
-                        "a volume of buckets cannot be renamed: shards are found by name");
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "a volume of buckets cannot be renamed: shards are found by name");
         return;
     }
     if (renames && !name_is_valid(c->value)) {
-        meta_result_set(r, -EINVAL, "not a valid name for a volume");
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a volume");
         return;
     }
     if (renames && state_volume_by_name(s, c->value, &same) && same.id != v.id) {
-        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "a volume named %.64s already exists", c->value);
+        meta_refuse(r, -EEXIST, REASON_VOLUME_NAME_TAKEN, "a volume named %.64s already exists",
+                    c->value);
         return;
     }
     if (renames)
@@ -181,16 +184,17 @@ void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct
     struct map_volume v;
 
     if (!state_volume_get(s, c->volume, &v)) {
-        meta_result_set(r, -ENOENT, "there is no volume with number %u", c->volume);
+        meta_refuse(r, -ENOENT, REASON_VOLUME_MISSING, "there is no volume with number %u",
+                    c->volume);
         return;
     }
     if (v.owner != c->owner) {
-        meta_result_set(r, -ESTALE, "the volume's owner is node.%u, not node.%u", v.owner,
-                        c->owner);
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "the volume's owner is node.%u, not node.%u",
+                    v.owner, c->owner);
         return;
     }
     if (!state_node_get(s, c->node, &node)) {
-        meta_result_set(r, -ENOENT, "there is no node with number %u", c->node);
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node with number %u", c->node);
         return;
     }
     v.owner = c->node;
@@ -207,15 +211,16 @@ void apply_export_set(struct meta_state *s, const struct meta_command *c, struct
     if (!volume_find(s, c->name, &v, r))
         return;
     if (v.kind != MAP_VOLUME_FILES) {
-        meta_result_set(r, -EINVAL, "volume %.64s holds buckets: it cannot be mounted", c->name);
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "volume %.64s holds buckets: it cannot be mounted", c->name);
         return;
     }
     if (!map_network_is_valid(&c->network)) {
-        meta_result_set(r, -EINVAL, "not a network: host bits are set");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a network: host bits are set");
         return;
     }
     if (c->squash < MAP_SQUASH_NONE || c->squash > MAP_SQUASH_ALL) {
-        meta_result_set(r, -EINVAL, "squash is none, root or all");
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "squash is none, root or all");
         return;
     }
     if (!state_export_find(s, v.id, &c->network, &e)) {
@@ -249,7 +254,8 @@ static bool export_find(struct meta_state *s, const char *volume, const struct m
     if (state_export_find(s, v.id, network, out))
         return true;
     map_network_format(network, text, sizeof(text));
-    meta_result_set(r, -ENOENT, "volume %.64s is not exported to %s", volume, text);
+    meta_refuse(r, -ENOENT, REASON_EXPORT_MISSING, "volume %.64s is not exported to %s", volume,
+                text);
     return false;
 }
 

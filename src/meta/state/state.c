@@ -332,9 +332,6 @@ static void apply_if_valid(struct meta_state *s, const struct meta_command *c,
         type->validate(c, r);
     if (r->code == 0)
         appliers[c->kind](s, c, r);
-    /* It could be neither stored nor sent, and a result is the same whichever way it arrives. */
-    if (s->cluster.feature_level < META_LEVEL_REASONS)
-        r->reason = REASON_NONE;
 }
 
 static bool is_zero(const uint8_t id[16])
@@ -357,11 +354,13 @@ static void apply_command(struct meta_state *s, uint64_t index, const struct met
     s->touched = false;
     s->cluster_changed = false;
     if (is_zero(s->cluster.uuid) && c->kind != META_CLUSTER_INIT && c->kind != META_STATE_HASH)
-        meta_result_set(r, -EAGAIN, "the cluster is not initialised yet");
+        meta_refuse(r, -EAGAIN, REASON_NOT_READY, "the cluster is not initialised yet");
     else if (meta_command_level(c) > s->cluster.feature_level && c->kind != META_LEVEL_RAISE)
-        meta_result_set(r, -ENOTSUP, META_LEVEL_REFUSAL);
+        meta_refuse(r, -ENOTSUP, REASON_LEVEL_TOO_LOW, META_LEVEL_REFUSAL);
     else
         apply_if_valid(s, c, r);
+    /* Nodes of all releases at this level must store and send the same result. */
+    r->reason = reason_at_level(r->reason, s->cluster.feature_level);
     check(r->code == 0 || !s->touched); /* a refused command changes nothing */
     if (r->code == 0)
         meta_audit_commit(c, s->cluster.feature_level, index);

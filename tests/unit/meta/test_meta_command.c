@@ -239,6 +239,12 @@ static void only_receivers_of_level_4_get_the_reason(void **arg)
         pack_init(&p, buf, sizeof(buf));
         meta_result_encode(&p, &r, META_LEVEL_REASONS);
         assert_int_equal(meta_result_decode((struct slice){buf, p.len}, &read), 0);
+        assert_int_equal(read.reason, reason_public(r.reason));
+        assert_int_equal(reason_public(read.reason), read.reason);
+
+        pack_init(&p, buf, sizeof(buf));
+        meta_result_encode(&p, &r, META_LEVEL_ADVICE);
+        assert_int_equal(meta_result_decode((struct slice){buf, p.len}, &read), 0);
         assert_int_equal(read.reason, r.reason);
     }
     buf[p.len - 1] = '?'; /* a reason of a later release */
@@ -281,6 +287,34 @@ static void a_repeated_request_gets_the_same_reason_after_upgrade_and_restart(vo
     world_close(&w);
 }
 
+static void detailed_reasons_are_stored_only_from_level_5(void **arg)
+{
+    const struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_ADVICE};
+    struct meta_command pool = {.kind = META_POOL_DELETE, .name = "default", .request_id = {1}};
+    const struct meta_command missing = {.kind = META_IMAGE_DELETE, .name = "none"};
+    struct world w;
+
+    (void)arg;
+    world_open_at(&w, META_LEVEL_ADVICE - 1);
+    assert_int_equal(image_create(&w, "a"), 0);
+    assert_int_equal(apply(&w, &missing), -ENOENT);
+    assert_int_equal(w.result.reason, REASON_NONE);
+    assert_int_equal(apply(&w, &pool), -EBUSY);
+    assert_int_equal(w.result.reason, REASON_NOT_EMPTY);
+
+    assert_int_equal(apply(&w, &raise), 0);
+    assert_int_equal(apply(&w, &missing), -ENOENT);
+    assert_int_equal(w.result.reason, REASON_IMAGE_MISSING);
+    assert_int_equal(apply(&w, &pool), -EBUSY); /* the recorded result */
+    assert_int_equal(w.result.reason, REASON_NOT_EMPTY);
+    pool.request_id[0] = 2;
+    for (int attempt = 0; attempt < 2; attempt++) {
+        assert_int_equal(apply(&w, &pool), -EBUSY);
+        assert_int_equal(w.result.reason, REASON_POOL_NOT_EMPTY);
+    }
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +325,7 @@ int main(void)
         cmocka_unit_test(an_invalid_update_changes_nothing),
         cmocka_unit_test(only_receivers_of_level_4_get_the_reason),
         cmocka_unit_test(a_repeated_request_gets_the_same_reason_after_upgrade_and_restart),
+        cmocka_unit_test(detailed_reasons_are_stored_only_from_level_5),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
