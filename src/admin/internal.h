@@ -123,11 +123,11 @@ void admin_answer_not_found(struct admin_op *op, const char *noun);
 void admin_say_not_found(const struct admin_op *op, const char *noun, struct problem *p);
 /* What to do about a name that does not exist. */
 void admin_suggest(const struct map *m, const char *noun, const char *name, struct problem *p);
-/* The command that helps, where an image is protected, locked, or needed by others. */
-void admin_say_busy_image(const struct admin_op *op, const struct meta_command *c,
-                          struct problem *p);
-/* … of a volume, that cannot be deleted. */
-void admin_say_busy_volume(const struct admin_op *op, struct problem *p);
+void admin_code_not_found(char code[PROBLEM_CODE_MAX], const char *noun); /* NOUN_not_found */
+/* Sets the action to the command that removes the image's snapshots, if the map shows any. */
+void admin_advise_on_snapshots(const struct map *m, const struct map_image *i, struct problem *p);
+/* Likewise for a clone of the image, if the caller may see it. */
+void admin_advise_on_clone(const struct admin_op *op, const struct map_image *i, struct problem *p);
 bool admin_is_of_volume(const struct admin_op *op); /* its name is volume:NAME */
 /* The command was not carried out. */
 void admin_refused(struct admin_op *op, const struct meta_call *call);

@@ -1,6 +1,6 @@
 """Refusals have reasons, hide what a scope hides, and keep the words that released drivers match.
 
-Run by api.sh, and by upgrade/reasons.sh before and after the cluster reaches feature level 4.
+Run by api.sh, and by upgrade/reasons.sh before and after the cluster is upgraded.
 """
 
 import json
@@ -57,6 +57,23 @@ def errors_with_one_code_differ_by_reason():
         expect(json.loads(cli("-o json " + command.replace("X", name), status))["error"], code, reason)
 
 
+def detailed_reasons_choose_the_advice_and_stay_out_of_json():
+    name = create("advised")
+    cli(f"image delete {name} --yes")
+    create("advised")
+    for command, status, code, reason, advice in [
+        (f"trash restore {name}", 4, "exists", "name_taken", f"trash restore {name} NEW-NAME"),
+        (f"image flatten {name}", 2, "invalid", "invalid", "flatten them"),
+        ("pool delete default", 6, "in_use", "not_empty", "trash list"),
+        ("pool create wide --replicas 3", 1, "refused", "too_few_disks", "--replicas"),
+        ("pool create wide --ec 2+1", 1, "refused", "too_few_disks", "fewer shards"),
+        ("pool create wide --replicas 1 --class none", 1, "refused", "too_few_disks", "classes and tags"),
+    ]:
+        error = json.loads(cli("-o json " + command, status))["error"]
+        expect(error, code, reason)
+        assert LEVEL < 5 or advice in error["action"], error
+
+
 def properties_are_set_at_any_level():
     name = create("tuned")
     wanted = {"labels": "a=b", "description": "text", "iops": 1, "bytes_per_second": 1 << 40, "burst_seconds": 3,
@@ -104,6 +121,7 @@ def cinder_0_3_finds_its_advice():
 
 reasons_reach_the_cli_and_are_replayed()
 errors_with_one_code_differ_by_reason()
+detailed_reasons_choose_the_advice_and_stay_out_of_json()
 properties_are_set_at_any_level()
 a_foreign_clone_is_never_named()
 opennebula_0_3_finds_its_option()

@@ -1,15 +1,15 @@
 #!/bin/bash
-# Refusals and properties through a new node: while a node of release 0.3 leads, and after the upgrade. The tools of 0.3 still
+# Refusals and properties through a new node: while a node of an earlier release leads, and after the upgrade. Its tools still
 # understand a refusal then.
 #
-#   tests/process/upgrade/reasons.sh BUILD_DIR
+#   tests/process/upgrade/reasons.sh BUILD_DIR [COMMIT]      (default: release 0.3)
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source=tests/process/upgrade/release.sh
 . "$(dirname "$0")/release.sh"
 need jq
 /usr/bin/python3 -c "import jsonschema" || skip "no python3-jsonschema"
-release_select cd3ead54
+release_select "${2:-cd3ead54}"
 release_program
 
 export SKERRY_ADMIN=$dir/n.sock
