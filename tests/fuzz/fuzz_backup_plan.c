@@ -1,6 +1,6 @@
 /* What a restore point says about objects and configuration is foreign. What is accepted makes valid commands. */
 
-#include "backup/cluster/plan.h"
+#include "backup/cluster/remarks.h"
 #include "base/text.h"
 #include "meta/property.h"
 
@@ -14,6 +14,9 @@ static const char valid[] =
     "{\"point\":1,\"time_ms\":5,\"objects\":{"
     "\"vm\":{" INDEX
     ",\"number\":1,\"size\":512,\"info\":{\"kind\":\"image\",\"pool\":\"p\",\"closed\":true,"
+    "\"snapshot\":{\"time_ms\":3},"
+    "\"unreadable\":{\"bytes\":9,\"ranges\":[{\"file\":2,\"offset\":0,\"length\":9,\"path\":\"/"
+    "a\"}]},"
     "\"rules\":{\"10.0.0.0/8\":\"rw\"},\"properties\":{\"labels\":\"a=b\",\"iops\":9}}},"
     "\"volume:v\":{" VOLUME
     "\"kind\":\"files\",\"exports\":[{\"network\":\"::1\",\"squash\":\"all\","
@@ -46,8 +49,13 @@ static bool is_accepted(const char *text, size_t len)
 
     for (uint32_t i = 0; is_valid && i < plan.count; i++) {
         check_item(&plan.items[i]);
+        check(plan.time_ms <= plan.items[i].time_ms && plan.items[i].time_ms <= plan.point_ms);
         check(plan_find(&plan, plan.items[i].key) == &plan.items[i]);
         check((plan.items[i].volume_kind == MAP_VOLUME_BUCKETS) == (i < plan.buckets_count));
+    }
+    if (is_valid) {
+        const struct holes_total holes = remark_holes_of(&plan);
+        check(holes.bytes == 0 || holes.first[0] != '\0');
     }
     plan_free(&plan);
     return is_valid;
