@@ -21,6 +21,7 @@ dpkg-deb -e "$dir"/made/skerry_*.deb "$dir/control" || fail "dpkg-deb"
 skerry=$root/usr/bin/skerry
 unit=$root/usr/lib/systemd/system/skerry.service
 dpkg-deb -f "$dir"/made/skerry_*.deb Depends | grep -q libsqlite3 || fail "the package names no libraries"
+dpkg-deb -f "$dir"/made/skerry_*.deb Depends | grep -q ca-certificates || fail "the package lacks the CAs for HTTPS targets"
 "$skerry" node --check "$root/etc/skerry/node.conf" >/dev/null || fail "its node file is wrong"
 for page in "$root"/usr/share/man/man?/*; do
     man --warnings=w -l "$page" >"$dir/page" 2>"$dir/page.all" || fail "man -l $page"
