@@ -30,8 +30,12 @@ static void parse(struct slice reply, long status)
 {
     const struct backup_listing listing = {"runs/", "runs/a", check_listed, NULL};
     struct endpoint e = {.bucket = "b", .prefix = "p/", .scheme = "http://"};
-    struct request r = {
-        .what = "read", .status = status, .reply = (char *)reply.base, .reply_len = reply.len};
+    struct request r = {.method = "PUT",
+                        .what = "write",
+                        .permission = "s3:PutObject",
+                        .status = status,
+                        .reply = (char *)reply.base,
+                        .reply_len = reply.len};
     struct problem p;
 
     for (int form = 0; form < 2; form++) {
@@ -41,6 +45,7 @@ static void parse(struct slice reply, long status)
         if (endpoint_parse_listing(&e, reply, &listing, &marker, &p) == 0 && !marker.is_at_end)
             check(endpoint_parse_listing(&e, reply, &listing, &marker, &p) < 0);
     }
+    endpoint_reply_is_error(reply);
     endpoint_explain(&e, &r, &p);
     for (const char *c = p.why; *c != '\0'; c++)
         check(*c >= ' ' && *c <= '~');

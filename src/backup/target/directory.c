@@ -3,6 +3,10 @@
  *
  * The directory is opened at the first call and stays open, so a mount that goes away later cannot turn
  * writes into files of the empty mount point. An object is written as NAME.partial, synced and renamed.
+ *
+ * New files and folders take their modes from the directory, whatever the umask. All data is encrypted,
+ * and other voters and a standby may use the directory under other user IDs.
+ *
  * Any system call here may hang, so the calls run under watch.c.
  */
 
@@ -88,11 +92,38 @@ static int close_after(int file, int result)
     return result;
 }
 
+/* Gives what was just created the mode of the folder `from`. Some file systems have no modes. */
+static void inherit_mode(int created, int from, bool is_folder)
+{
+    struct stat st;
+
+    if (created < 0 || from < 0 || fstat(from, &st) != 0)
+        return;
+    /* A folder like /tmp lets everybody write only because it is sticky. */
+    const mode_t shared = st.st_mode & ((st.st_mode & S_ISVTX) != 0 ? 02055 : 02077);
+    fchmod(created, is_folder ? S_IRWXU | shared : S_IRUSR | S_IWUSR | (shared & 044));
+}
+
+/* Like mkdirat(), with the mode of the new folder's parent. */
+static int create_folder(int at, const char *path)
+{
+    if (mkdirat(at, path, 0777) != 0)
+        return -1;
+    const int folder = openat(at, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (folder < 0)
+        return -1;
+    const int parent = openat(folder, "..", O_PATH | O_CLOEXEC);
+    inherit_mode(folder, parent, true);
+    if (parent >= 0)
+        close(parent);
+    return close_after(folder, 0);
+}
+
 static int directory_prepare(struct backup_target *t, struct problem *p)
 {
     struct directory *d = directory_of(t);
 
-    if (mkdir(d->path, 0777) == 0) {
+    if (create_folder(AT_FDCWD, d->path) == 0) {
         errno = -nodedir_sync_name(d->path);
         return errno == 0 ? 0 : failed(d, "create", "", p);
     }
@@ -116,7 +147,7 @@ static int sync_folder(const struct directory *d, const char *folder)
 /* The root is synced even if the folder exists: its creator may have been killed before it did that. */
 static int make_folder(const struct directory *d, const char *folder)
 {
-    if (mkdirat(d->root, folder, 0777) != 0 && errno != EEXIST)
+    if (create_folder(d->root, folder) != 0 && errno != EEXIST)
         return -1;
     return sync_folder(d, ".");
 }
@@ -151,6 +182,7 @@ static int write_file(struct directory *d, const char *name, struct slice data)
     const int file =
         openat(d->root, name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0666);
 
+    inherit_mode(file, d->root, false);
     return file < 0 ? -1 : close_after(file, write_all(d, file, data));
 }
 

@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/date.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "gw/s3/protocol/xml.h"
@@ -27,11 +26,6 @@ enum {
     TIMEOUT_S = 60,
     PAGES_MAX = 100000, /* of one listing, so that a server cannot keep it going for ever */
 };
-
-static struct endpoint *endpoint_of(struct backup_target *t)
-{
-    return container_of(t, struct endpoint, target);
-}
 
 static const char *given(const char *text)
 {
@@ -55,34 +49,110 @@ static int endpoint_prepare(struct backup_target *t, struct problem *p)
     return 0;
 }
 
-static int advise_lock(struct problem *p)
-{
-    if (backup_error_is(p, BACKUP_REFUSED))
-        problem_action(p,
-                       "check that the bucket has object lock, and that the key may set retention");
-    return -1;
-}
-
-static int endpoint_put(struct backup_target *t, const char *name, struct slice data,
-                        int64_t lock_until_s, struct problem *p)
-{
-    struct request r = {
-        .method = "PUT", .what = "write", .name = name, .body = data, .lock_until_s = lock_until_s};
-
-    if (send_only(t, &r, p) == 0)
-        return 0;
-    return lock_until_s != 0 ? advise_lock(p) : -1;
-}
-
-static int endpoint_get(struct backup_target *t, struct backup_range *range, struct problem *p)
+static int read_version(struct backup_target *t, struct backup_range *range, const char *version,
+                        bool *is_denied, struct problem *p)
 {
     struct request r = {.method = "GET",
                         .what = "read",
+                        .permission = is_given(version) ? "s3:GetObjectVersion" : "s3:GetObject",
                         .name = range->name,
-                        .params = {{"versionId", given(range->version)}},
+                        .params = {{"versionId", given(version)}},
                         .range = range};
+    const int result = send_only(t, &r, p);
 
-    return send_only(t, &r, p);
+    *is_denied = result < 0 && r.status == 403 && strcmp(r.code, "AccessDenied") == 0;
+    return result;
+}
+
+struct version_search {
+    const struct backup_range *range;
+    bool is_found;
+    char version[BACKUP_VERSION_SIZE]; /* S3 lists the newest first */
+};
+
+static int find_version(void *arg, const struct backup_listed *object, struct problem *p)
+{
+    struct version_search *s = arg;
+
+    (void)p;
+    if (!s->is_found && strcmp(object->name, s->range->name) == 0 &&
+        (!is_given(s->range->version) || strcmp(object->version, s->range->version) == 0))
+        s->is_found = str_copy(s->version, sizeof(s->version), object->version);
+    return 0;
+}
+
+/* Without s3:ListBucket, AWS answers 403 for an object that is missing or behind a delete marker. */
+static int endpoint_get(struct backup_target *t, struct backup_range *range, struct problem *p)
+{
+    struct version_search search = {.range = range};
+    const struct backup_listing listing = {
+        .prefix = range->name, .each = find_version, .arg = &search};
+    struct problem ignored;
+    bool is_denied;
+
+    if (read_version(t, range, range->version, &is_denied, p) == 0)
+        return 0;
+    if (!is_denied || backup_target_list(t, &listing, &ignored) < 0)
+        return -1;
+    if (!search.is_found) {
+        range->was_refused = true;
+        backup_fail(p, BACKUP_MISSING, "%s is missing in %.200s", range->name, t->url);
+        problem_why(p, "the endpoint replied 403 AccessDenied, and does not list it");
+        return -1;
+    }
+    if (is_given(range->version) || !is_given(search.version))
+        return -1;
+    return read_version(t, range, search.version, &is_denied, &ignored);
+}
+
+/* Returns 1 if the object has exactly these bytes, 0 if it is missing or has others, or -1. */
+static int is_stored(struct backup_target *t, const char *name, struct slice data,
+                     struct problem *p)
+{
+    struct backup_range range = {.name = name, .len = data.len + 1};
+    int result;
+
+    range.buf = mem_zalloc(range.len);
+    if (endpoint_get(t, &range, p) < 0)
+        result = backup_error_is(p, BACKUP_MISSING) ? 0 : -1;
+    else
+        result = range.received == data.len &&
+                 (data.len == 0 || memcmp(range.buf, data.base, data.len) == 0);
+    free(range.buf);
+    return result;
+}
+
+/*
+ * An ETag that is not the MD5 of the data means that other bytes were stored, or that this server's
+ * ETags are no MD5s, as with some kinds of encryption. Reading the object back tells which.
+ */
+static int endpoint_put(struct backup_target *t, const char *name, struct slice data,
+                        int64_t lock_until_s, struct problem *p)
+{
+    struct endpoint *e = endpoint_of(t);
+
+    for (uint32_t count = 0; count < e->attempts; count++) {
+        struct request r = {.method = "PUT",
+                            .what = "write",
+                            .permission = "s3:PutObject",
+                            .name = name,
+                            .body = data,
+                            .lock_until_s = lock_until_s};
+        if (send_only(t, &r, p) < 0)
+            return lock_until_s != 0 ? endpoint_advise_lock(p) : -1;
+        if (!r.has_other_etag || e->has_opaque_etags)
+            return 0;
+        const int stored = is_stored(t, name, data, p);
+        if (stored < 0)
+            return -1;
+        if (stored == 1) {
+            e->has_opaque_etags = true;
+            return 0;
+        }
+    }
+    backup_fail(p, BACKUP_UNREACHABLE, "cannot write %s in %.200s", name, t->url);
+    problem_why(p, "the endpoint has accepted it, but does not have the bytes that were sent");
+    return -1;
 }
 
 static int endpoint_remove(struct backup_target *t, const char *name, const char *version,
@@ -90,69 +160,40 @@ static int endpoint_remove(struct backup_target *t, const char *name, const char
 {
     struct request r = {.method = "DELETE",
                         .what = "delete",
+                        .permission =
+                            is_given(version) ? "s3:DeleteObjectVersion" : "s3:DeleteObject",
                         .name = name,
                         .params = {{"versionId", given(version)}}};
 
     return send_only(t, &r, p) == 0 || backup_error_is(p, BACKUP_MISSING) ? 0 : -1;
 }
 
-static bool is_locked_until(struct endpoint *e, const char *name, const char *version,
-                            int64_t until_s)
-{
-    struct request r = {.method = "GET",
-                        .what = "read the lock of",
-                        .name = name,
-                        .params = {{"retention", ""}, {"versionId", given(version)}}};
-    struct problem ignored;
-    json_t *tree = NULL;
-    int64_t ms;
-
-    if (endpoint_send(e, &r, &ignored) == 0)
-        tree = s3_xml_tree((struct slice){r.reply, r.reply_len}, "Retention ObjectLockRetention");
-    const bool is_locked =
-        date_parse(document_member(tree, "RetainUntilDate"), &ms) && ms / 1000 >= until_s;
-    json_decref(tree);
-    free(r.reply);
-    return is_locked;
-}
-
-static int endpoint_lock(struct backup_target *t, const char *name, const char *version,
-                         int64_t until_s, struct problem *p)
-{
-    char until[S3_DATE_ISO_SIZE], body[256];
-
-    s3_date_iso(until_s * 1000000000, until);
-    snprintf(body, sizeof(body),
-             "<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Mode>COMPLIANCE</Mode>"
-             "<RetainUntilDate>%s</RetainUntilDate></Retention>",
-             until);
-    struct request r = {.method = "PUT",
-                        .what = "lock",
-                        .name = name,
-                        .params = {{"retention", ""}, {"versionId", given(version)}},
-                        .body = text_slice(body)};
-    if (send_only(t, &r, p) == 0)
-        return 0;
-    /* S3 refuses to shorten a lock. */
-    if (backup_error_is(p, BACKUP_REFUSED) &&
-        is_locked_until(endpoint_of(t), name, version, until_s))
-        return 0;
-    return advise_lock(p);
-}
-
 /* ---- Listings ---- */
+
+/* Some servers answer 501. Google Cloud Storage sends another kind of listing, with its generations. */
+static bool knows_no_versions(const struct request *r)
+{
+    enum { ROOT_WITHIN = 128 };
+    static const char root[] = "<ListBucketResult";
+    const size_t len = r->reply_len < ROOT_WITHIN ? r->reply_len : ROOT_WITHIN;
+
+    return r->status == 501 ||
+           (r->status == 200 && len > 0 && memmem(r->reply, len, root, strlen(root)) != NULL);
+}
 
 static int list_page(struct endpoint *e, const char *prefix, const struct backup_listing *l,
                      struct marker *marker, struct problem *p)
 {
     struct request versions = {.method = "GET",
                                .what = "list the versions in",
+                               .permission = "s3:ListBucketVersions",
                                .params = {{"key-marker", given(marker->key)},
                                           {"prefix", prefix},
                                           {"version-id-marker", given(marker->token)},
                                           {"versions", ""}}};
     struct request objects = {.method = "GET",
                               .what = "list",
+                              .permission = "s3:ListBucket",
                               .params = {{"continuation-token", given(marker->token)},
                                          {"list-type", "2"},
                                          {"prefix", prefix},
@@ -160,11 +201,11 @@ static int list_page(struct endpoint *e, const char *prefix, const struct backup
     struct request *r = e->lists_no_versions ? &objects : &versions;
     int result = endpoint_send(e, r, p);
 
-    if (result == 0) {
-        result = endpoint_parse_listing(e, (struct slice){r->reply, r->reply_len}, l, marker, p);
-    } else if (r == &versions && r->status == 501) { /* a server that knows no versions */
+    if (r == &versions && knows_no_versions(r)) {
         e->lists_no_versions = true;
         result = 0;
+    } else if (result == 0) {
+        result = endpoint_parse_listing(e, (struct slice){r->reply, r->reply_len}, l, marker, p);
     }
     free(r->reply);
     return result;
@@ -317,12 +358,14 @@ int target_open_endpoint(const struct backup_target_config *config, struct backu
         .list = endpoint_list,
         .remove = endpoint_remove,
         .lock = endpoint_lock,
+        .read_lock = endpoint_read_lock,
         .close = endpoint_close,
     };
     struct endpoint *e = mem_zalloc(sizeof(*e));
 
     e->target.ops = &ops;
     e->ca_file = -1;
+    str_copy(e->cluster, sizeof(e->cluster), is_given(config->cluster) ? config->cluster : "");
     e->attempts = config->attempts != 0 ? config->attempts : ATTEMPTS;
     e->timeout_s = config->timeout_s != 0 ? config->timeout_s : TIMEOUT_S;
     if (parse_url(e, config->url, p) < 0 || parse_endpoint(e, config->endpoint, p) < 0 ||

@@ -4,6 +4,9 @@
 
 #include "backup/target/request.h"
 
+#include <string.h>
+#include <strings.h>
+
 #include "base/check.h"
 #include "base/date.h"
 #include "base/text.h"
@@ -21,6 +24,10 @@ static const struct known_error {
     {"NoSuchBucket", BACKUP_NO_REPOSITORY, "check the bucket's name, or create it"},
     {"QuotaExceeded", BACKUP_FULL, NULL},
     {"XMinioAdminBucketQuotaExceeded", BACKUP_FULL, NULL},
+    {"XMinioStorageFull", BACKUP_FULL, NULL},
+    {"InsufficientStorage", BACKUP_FULL, NULL},
+    {"NoSuchObjectLockConfiguration", BACKUP_REFUSED, NULL},
+    {"ObjectLockConfigurationNotFoundError", BACKUP_REFUSED, NULL},
     {"RequestTimeout", BACKUP_UNREACHABLE, NULL},
     {"IncompleteBody", BACKUP_UNREACHABLE, NULL},
     {"BadDigest", BACKUP_UNREACHABLE, NULL},
@@ -46,6 +53,48 @@ static struct known_error classify(long status, const char *code)
     return (struct known_error){.error = is_temporary ? BACKUP_UNREACHABLE : BACKUP_REFUSED};
 }
 
+/* Backblaze B2 and Garage refuse an upload over their limit as AccessDenied, so only their words tell. */
+static bool is_over_limit(const struct request *r, const char *words)
+{
+    static const char *const phrases[] = {"cap exceeded", "quota is reached", "quota exceeded"};
+
+    for (size_t i = 0; i < COUNT_OF(phrases) && strcmp(r->method, "PUT") == 0; i++) {
+        if (r->status != 429 && r->status < 500 && strcasestr(words, phrases[i]) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static struct known_error classify_reply(const struct request *r, const char *words)
+{
+    const struct known_error known = classify(r->status, r->code);
+
+    if (known.error == BACKUP_FULL || is_over_limit(r, words))
+        return (struct known_error){.error = BACKUP_FULL};
+    /* A reply that contradicts itself proves nothing, least of all that an object is missing. */
+    return r->status / 100 == 2 ? (struct known_error){.error = BACKUP_UNREACHABLE} : known;
+}
+
+static bool begins_with(const char *at, const char *end, const char *start)
+{
+    return (size_t)(end - at) >= strlen(start) && strncasecmp(at, start, strlen(start)) == 0;
+}
+
+bool endpoint_reply_is_error(struct slice reply)
+{
+    if (reply.len == 0)
+        return false;
+    const char *at = reply.base, *end = at + reply.len;
+    for (bool is_in_declaration = false; at < end; at++) {
+        is_in_declaration |= begins_with(at, end, "<?xml");
+        if (!is_in_declaration && *at != ' ' && *at != '\t' && *at != '\r' && *at != '\n')
+            break;
+        is_in_declaration &= *at != '>';
+    }
+    return begins_with(at, end, "<Error") || begins_with(at, end, "<html") ||
+           begins_with(at, end, "<!DOCTYPE");
+}
+
 /* A server's words end up on terminals and in logs. */
 static void copy_printable(struct slice text, char *dst, size_t size)
 {
@@ -65,7 +114,7 @@ bool endpoint_explain(const struct endpoint *e, struct request *r, struct proble
     copy_printable(document_member(tree, "Code"), r->code, sizeof(r->code));
     copy_printable(document_member(tree, "Message"), message, sizeof(message));
     json_decref(tree);
-    const struct known_error known = classify(r->status, r->code);
+    const struct known_error known = classify_reply(r, message);
     backup_fail(p, known.error, "cannot %s s3://%s/%s%s", r->what, e->bucket, e->prefix,
                 r->name != NULL ? r->name : "");
     if (r->code[0] != '\0')
@@ -74,6 +123,8 @@ bool endpoint_explain(const struct endpoint *e, struct request *r, struct proble
         problem_why(p, "the endpoint replied %ld, without an S3 error", r->status);
     if (known.action != NULL)
         problem_action(p, "%s", known.action);
+    else if (known.error == BACKUP_REFUSED && strcmp(r->code, "AccessDenied") == 0)
+        problem_action(p, "check that the key has the permission %s", r->permission);
     return known.error == BACKUP_UNREACHABLE;
 }
 

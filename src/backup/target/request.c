@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 
 #include "base/check.h"
@@ -21,6 +22,7 @@
 enum {
     REPLY_MAX = S3_LIFECYCLE_MAX, /* what the XML parser takes */
     PAUSE_FIRST_MS = 500,
+    ERROR_MAX = 4096, /* of a reply that may be data, so much is kept in case it is an error */
     PAUSE_MAX_MS = 8000,
     /* In bytes a second. Less counts as no progress: of one request, and of all together. */
     PROGRESS_MIN = 256,
@@ -34,7 +36,7 @@ struct exchange {
     CURL *curl;
     char path[S3_TARGET_MAX]; /* encoded, with the query */
     size_t path_len;
-    char sha256[65], md5[S3_SUM_TEXT_SIZE];
+    char sha256[65], md5[S3_SUM_TEXT_SIZE], md5_hex[33];
     size_t sent;
     bool is_overlong; /* the reply was cut off by us */
     char error[CURL_ERROR_SIZE];
@@ -92,6 +94,7 @@ static void body_hash(struct exchange *s)
     if (has_md5) {
         s3_sums_end(&sums, S3_MD5, digest);
         s3_sum_put(S3_MD5, digest, s->md5);
+        hex_encode(digest, 16, s->md5_hex, sizeof(s->md5_hex));
     }
     s3_sums_deinit(&sums);
 }
@@ -165,6 +168,16 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
     return CURL_SEEKFUNC_OK;
 }
 
+static void reply_append(struct request *r, const char *data, size_t len, size_t max)
+{
+    len = len < max - r->reply_len ? len : max - r->reply_len;
+    if (len == 0)
+        return;
+    r->reply = mem_realloc(r->reply, r->reply_len + len);
+    memcpy(r->reply + r->reply_len, data, len);
+    r->reply_len += len;
+}
+
 static size_t on_receive(char *data, size_t size, size_t count, void *arg)
 {
     struct exchange *s = arg;
@@ -175,14 +188,11 @@ static size_t on_receive(char *data, size_t size, size_t count, void *arg)
     const bool is_data = r->range != NULL && r->status / 100 == 2;
     const size_t space = is_data ? r->range->len - r->range->received : REPLY_MAX - r->reply_len;
     s->is_overlong = len > space;
+    reply_append(r, data, len, is_data ? ERROR_MAX : REPLY_MAX);
     len = s->is_overlong ? space : len;
     if (is_data) {
         memcpy((uint8_t *)r->range->buf + r->range->received, data, len);
         r->range->received += len;
-    } else {
-        r->reply = mem_realloc(r->reply, r->reply_len + len);
-        memcpy(r->reply + r->reply_len, data, len);
-        r->reply_len += len;
     }
     return target_received(&s->endpoint->target, len) ? len : 0;
 }
@@ -271,25 +281,46 @@ static CURLcode perform(struct exchange *s)
     return code;
 }
 
-/* The reply has the bytes that were asked for, or ends where the object does. Anything else would be
- * taken for damage. */
-static bool range_is_right(const struct exchange *s)
+/* "" if the reply has none. */
+static const char *header_of(const struct exchange *s, const char *name)
+{
+    struct curl_header *header;
+
+    return curl_easy_header(s->curl, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK
+               ? header->value
+               : "";
+}
+
+/* The reply says that it has the bytes that were asked for, or ends where the object does. */
+static bool has_content_range(const struct exchange *s)
 {
     const struct backup_range *range = s->request->range;
     const uint64_t end = range->offset + range->received;
-    struct curl_header *header;
+    const char *stated = header_of(s, "Content-Range");
     char expected[96];
+    uint64_t size;
 
-    if (s->request->status != 206) /* the whole object */
-        return range->offset == 0;
-    if (curl_easy_header(s->curl, "Content-Range", 0, CURLH_HEADER, -1, &header) != CURLHE_OK)
-        return false;
     const int len = snprintf(expected, sizeof(expected), "bytes %llu-%llu/",
                              (unsigned long long)range->offset, (unsigned long long)end - 1);
-    uint64_t size;
-    return strncmp(header->value, expected, (size_t)len) == 0 &&
-           (range->received == range->len ||
-            (str_to_u64(header->value + len, &size) && size == end));
+    return strncmp(stated, expected, (size_t)len) == 0 &&
+           (range->received == range->len || (str_to_u64(stated + len, &size) && size == end));
+}
+
+/* A server may ignore the range. That does no harm if the range begins with the object. */
+static bool is_whole_object(const struct exchange *s)
+{
+    const struct request *r = s->request;
+
+    return r->status == 200 && r->range->offset == 0 && header_of(s, "Content-Range")[0] == '\0';
+}
+
+static bool has_other_etag(const struct exchange *s)
+{
+    const char *etag = header_of(s, "ETag");
+
+    etag += etag[0] == '"';
+    return s->md5_hex[0] != '\0' && strspn(etag, "0123456789abcdefABCDEF") == 32 &&
+           (etag[32] == '"' || etag[32] == '\0') && strncasecmp(etag, s->md5_hex, 32) != 0;
 }
 
 static int unreachable(const struct exchange *s, const char *why, struct problem *p)
@@ -298,6 +329,30 @@ static int unreachable(const struct exchange *s, const char *why, struct problem
                 s->endpoint->host);
     problem_why(p, "%s", why);
     return -1;
+}
+
+/* Wrong bytes that passed for data would be taken for damage. */
+static int judge_reply(struct exchange *s, bool *may_retry, struct problem *p)
+{
+    struct endpoint *e = s->endpoint;
+    struct request *r = s->request;
+    const bool is_success = r->status / 100 == 2;
+
+    if (r->range != NULL && r->status == 416) /* it begins past the end */
+        return 0;
+    /* This is data with any 2xx, as rclone sends 200, and even if an intruder made it look like an error. */
+    if (r->range != NULL && is_success && has_content_range(s))
+        return 0;
+    if (!is_success || endpoint_reply_is_error((struct slice){r->reply, r->reply_len})) {
+        *may_retry = endpoint_explain(e, r, p);
+        return -1;
+    }
+    if (r->range != NULL && !is_whole_object(s))
+        return unreachable(s, "it sent the wrong range", p);
+    r->has_other_etag = has_other_etag(s);
+    if (e->cluster[0] != '\0' && strcmp(header_of(s, S3_CLUSTER_HEADER), e->cluster) == 0)
+        e->target.is_own = true;
+    return 0;
 }
 
 static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
@@ -329,15 +384,7 @@ static int attempt(struct exchange *s, bool *may_retry, struct problem *p)
     }
     if (code != CURLE_OK && !s->is_overlong)
         return unreachable(s, why, p);
-    if (r->range != NULL && r->status == 416) /* it begins past the end */
-        return 0;
-    if (r->status / 100 != 2) {
-        *may_retry = endpoint_explain(s->endpoint, r, p);
-        return -1;
-    }
-    if (r->range != NULL && !range_is_right(s))
-        return unreachable(s, "it sent the wrong range", p);
-    return 0;
+    return judge_reply(s, may_retry, p);
 }
 
 static int retry(struct exchange *s, struct problem *p)

@@ -87,6 +87,11 @@ int backup_target_start_thread(pthread_t *thread, void *(*run)(void *arg), void 
                                     strerror(error));
 }
 
+bool backup_target_is_own(const struct backup_target *t)
+{
+    return t->is_own;
+}
+
 void backup_target_cancel(struct backup_target *t, bool is_cancelled)
 {
     t->is_cancelled = is_cancelled;
@@ -186,6 +191,7 @@ int backup_target_get(struct backup_target *t, struct backup_range *range, struc
 {
     check(file_is_valid(range->name) && range->len > 0);
     range->received = 0;
+    range->was_refused = false;
     return t->is_cancelled ? target_cancelled(p) : t->ops->get(t, range, p);
 }
 
@@ -207,4 +213,14 @@ int backup_target_lock(struct backup_target *t, const char *name, const char *ve
 {
     check(file_is_valid(name));
     return t->is_cancelled ? target_cancelled(p) : t->ops->lock(t, name, version, until_s, p);
+}
+
+int backup_target_read_lock(struct backup_target *t, const char *name, const char *version,
+                            int64_t *until_s, struct problem *p)
+{
+    check(file_is_valid(name));
+    *until_s = 0;
+    if (t->is_cancelled)
+        return target_cancelled(p);
+    return t->ops->read_lock != NULL ? t->ops->read_lock(t, name, version, until_s, p) : 0;
 }

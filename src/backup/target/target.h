@@ -51,6 +51,7 @@ struct backup_target_config {
     const char *endpoint; /* http[s]://HOST[:PORT]; required */
     const char *region;   /* default: us-east-1 */
     const char *ca_pem;   /* certificates to trust instead of the system's */
+    const char *cluster;  /* this cluster's ID, for backup_target_is_own() */
     struct backup_credentials credentials;
     uint32_t attempts; /* of one request; 0: 6, with pauses of 15 s in all */
 };
@@ -82,7 +83,8 @@ struct backup_range {
     uint64_t offset;
     size_t len; /* > 0 */
     void *buf;
-    size_t received; /* the result: less than `len` only where the object ends */
+    size_t received;  /* the result: less than `len` only where the object ends */
+    bool was_refused; /* with BACKUP_MISSING: the read was refused, and only a listing has told */
 };
 
 struct backup_target;
@@ -98,6 +100,9 @@ struct backup_target_ops {
                   struct problem *p);
     int (*lock)(struct backup_target *t, const char *name, const char *version, int64_t until_s,
                 struct problem *p);
+    /* NULL if the kind has no locks. */
+    int (*read_lock)(struct backup_target *t, const char *name, const char *version,
+                     int64_t *until_s, struct problem *p);
     void (*close)(struct backup_target *t);
 };
 
@@ -107,7 +112,7 @@ struct backup_target {
     /* Private. */
     uint64_t rate;
     _Atomic uint64_t paced_until_ns, requests, bytes_sent, bytes_received;
-    atomic_bool is_cancelled;
+    atomic_bool is_cancelled, is_own;
     struct {
         const struct backup_target_ops *ops; /* the kind's own, which may hang */
         struct backup_target_ops calls;      /* the same, with deadlines */
@@ -133,6 +138,9 @@ int backup_target_start_thread(pthread_t *thread, void *(*run)(void *arg), void 
 /* From any thread: while this is set, calls end as soon as they can, with PROBLEM_INTERRUPTED. */
 void backup_target_cancel(struct backup_target *t, bool is_cancelled);
 
+/* After a listing: whether the bucket is one of the configured cluster's own. */
+bool backup_target_is_own(const struct backup_target *t);
+
 /* For a new repository: creates the directory, but not its parent. A bucket must exist. */
 int backup_target_prepare(struct backup_target *t, struct problem *p);
 
@@ -150,8 +158,16 @@ int backup_target_list(struct backup_target *t, const struct backup_listing *l, 
 int backup_target_remove(struct backup_target *t, const char *name, const char *version,
                          struct problem *p);
 
-/* Extends a lock. A lock that already lasts longer is left as it is. */
+/*
+ * Extends the lock of a listed version. A lock that already lasts longer is left as it is. Until one
+ * lock has been read back, each call first makes sure that the server knows the request.
+ */
 int backup_target_lock(struct backup_target *t, const char *name, const char *version,
                        int64_t until_s, struct problem *p);
+
+/* *until_s is 0 if that version has no lock, and BACKUP_LOCK_HIDDEN if the key may not read it. */
+#define BACKUP_LOCK_HIDDEN INT64_C(-1)
+int backup_target_read_lock(struct backup_target *t, const char *name, const char *version,
+                            int64_t *until_s, struct problem *p);
 
 #endif /* BACKUP_TARGET_TARGET_H */

@@ -16,6 +16,7 @@
 #ifndef GW_S3_S3_H
 #define GW_S3_S3_H
 
+#include "base/text.h"
 #include "gw/s3/protocol/auth.h"
 #include "meta/s3.h"
 #include "net/keys.h"
@@ -146,6 +147,7 @@ struct s3_server_config {
     uint64_t memory_max;      /* bytes of buffers; 0: gw_memory_default() */
     bool is_https;            /* with the process' certificate (gw/certificate.h) */
     bool is_private;          /* nothing is public, whatever its owner says */
+    char cluster[UUID_TEXT];  /* its ID, for S3_CLUSTER_HEADER */
 };
 
 /* -errno of the listener. `bound`: the address in use. */

@@ -297,6 +297,7 @@ static int gateway_s3_on_loop(void *arg)
                                   .is_private = n->conf.s3_private,
                                   .domains = n->conf.s3_domains};
 
+    uuid_encode(n->identity.cluster, s3.cluster);
     for (uint32_t i = 0; i < n->gateways_count; i++) {
         struct gateway *g = &n->gateways[i];
         s3_volumes_backend_init(&g->s3_backend, g->thread.loop, g->client.client, g->volume_calls,

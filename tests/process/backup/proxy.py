@@ -8,7 +8,11 @@ import time
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Passes requests on, unless fault(request) names something else to do."""
+    """Passes requests on, unless fault(request) names something else to do.
+
+    That is an error as (status, code) or (status, code, message), a word that serve() knows, or a function that
+    rewrites the server's (status, headers, data).
+    """
 
     def __init__(self, endpoint, fault=lambda request: None, tls=False):
         super().__init__(("127.0.0.1", 0), ProxyRequest)
@@ -42,9 +46,10 @@ class ProxyRequest(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         fault = self.server.fault(self)
         if isinstance(fault, tuple):
-            status, code = fault
-            return self.reply(status, f"<Error><Code>{code}</Code></Error>".encode() if code else b"<html/>")
-        self.close_connection = fault is not None
+            status, code, *message = fault
+            error = f"<Error><Code>{code}</Code><Message>{''.join(message)}</Message></Error>"
+            return self.reply(status, error.encode() if code else b"<html/>")
+        self.close_connection = isinstance(fault, str)
         if fault == "stall":
             return self.rfile.read()
         server = http.client.HTTPConnection(self.server.endpoint.removeprefix("http://"))
@@ -58,6 +63,9 @@ class ProxyRequest(http.server.BaseHTTPRequestHandler):
             for at in range(0, len(data), 512):
                 self.wfile.write(data[at:at + 512])
                 time.sleep(0.125)
+        elif callable(fault):
+            status, headers, data = fault(answer.status, headers, data)
+            self.reply(status, data, headers)
         elif fault != "lose":
             self.reply(answer.status, data[:-1] if fault == "shorten" else data, headers, cut=fault == "cut")
 

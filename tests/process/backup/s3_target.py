@@ -1,10 +1,13 @@
 """The S3 target against a real server, in the current directory.
 
     s3_target.py BUILD_DIR ENDPOINT ACCESS_KEY SECRET_KEY
+    s3_target.py BUILD_DIR SERVER       starts that server of servers.py
 """
 
+import hashlib
 import json
 import os
+import signal
 import socket
 import subprocess
 import sys
@@ -14,8 +17,11 @@ from pathlib import Path
 
 import boto3
 from proxy import Proxy
+from servers import KEY, Server
 
-BUILD, ENDPOINT, ACCESS_KEY, SECRET_KEY = sys.argv[1:]
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+BUILD, *SERVER = sys.argv[1:]
+ENDPOINT, ACCESS_KEY, SECRET_KEY = SERVER if len(SERVER) > 1 else (Server(SERVER[0], Path.cwd()).url, KEY["id"], KEY["secret"])
 CHUNK = 65536
 s3 = boto3.client("s3", endpoint_url=ENDPOINT, aws_access_key_id=ACCESS_KEY, aws_secret_access_key=SECRET_KEY,
                   region_name="us-east-1")
@@ -195,6 +201,119 @@ def a_server_that_trickles_or_stalls_ends_the_attempt():
         tool(url, "verify", endpoint=proxy.url, timeout_s=1, attempts=1, error="backup_unreachable")
 
 
+def a_range_may_come_with_status_200():
+    url, data = "s3://plain/ranges", os.urandom(300 * CHUNK)
+    proxy = Proxy(ENDPOINT, lambda request: lambda status, headers, body: (200 if status == 206 else status, headers, body))
+    tool(url, "create")
+    run(url, 1, data)
+    assert extract(url, endpoint=proxy.url) == data
+
+
+def an_error_with_status_200_is_an_error():
+    url, data = "s3://locked/errors", os.urandom(2 * CHUNK)
+    seen = set()
+
+    def fails_once_for_each_kind(request):
+        kind = request.command, "versions" in request.path, "retention" in request.path, "/packs/" in request.path
+        if kind in seen:
+            return None
+        seen.add(kind)
+        return 200, "NoSuchKey" if request.command == "GET" else "InternalError"
+
+    proxy = Proxy(ENDPOINT, fails_once_for_each_kind)
+    tool(url, "create")
+    run(url, 1, data, endpoint=proxy.url, lock_s=1000)
+    assert {("PUT", False, False, True), ("PUT", False, True, False), ("DELETE", False, False, False)} <= seen, seen
+    assert locked_until("locked", versions("locked", "errors/skerry-backup")[0]) > later(900)
+    assert not [version for version in versions("locked", "errors/") if version["Key"].endswith(".claim")]
+    assert tool(url, "verify", endpoint=proxy.url)["damaged"] == 0 and extract(url) == data
+    for reply in (200, "InternalError"), (200, None):
+        proxy.fault = lambda request: reply if "/packs/" in request.path else None
+        tool(url, "verify", endpoint=proxy.url, attempts=1, error="backup_unreachable")
+
+
+def an_upload_with_another_etag_is_read_back():
+    url, data = "s3://plain/etags", os.urandom(2 * CHUNK)
+    etag = ("ETag", f'"{hashlib.md5(b"other").hexdigest()}"')
+    spoiled = []
+
+    def spoils_first_pack(request):
+        def rewrite(status, headers, body):
+            spoiled.append(request.path.removeprefix("/plain/"))
+            s3.put_object(Bucket="plain", Key=spoiled[0], Body=b"other")
+            return status, [etag], body
+        return rewrite if request.command == "PUT" and "/packs/" in request.path and not spoiled else None
+
+    tool(url, "create")
+    run(url, 1, data, endpoint=Proxy(ENDPOINT, spoils_first_pack).url)
+    assert spoiled and extract(url) == data
+    opaque = Proxy(ENDPOINT, lambda request: lambda status, headers, body: (status, [*headers, etag], body))
+    run(url, 2, data[::-1], endpoint=opaque.url)
+    assert extract(url) == data[::-1]
+
+
+def full_and_capped_targets_are_recognised():
+    url = "s3://plain/full"
+    tool(url, "create")
+    for number, reply in enumerate([
+            (403, "AccessDenied", "Cannot upload files, storage cap exceeded."),  # Backblaze B2
+            (403, "AccessDenied", "Forbidden: Bucket size quota is reached"),  # Garage
+            (403, "AccessDenied", "Forbidden: Object quota is reached"),
+            (400, "XMinioAdminBucketQuotaExceeded"), (507, "XMinioStorageFull"), (200, "QuotaExceeded")], 1):
+        proxy = Proxy(ENDPOINT, lambda request: reply if request.command == "PUT" else None)
+        run(url, number, b"x", endpoint=proxy.url, error="backup_full")
+    downloads = Proxy(ENDPOINT, lambda request: (403, "AccessDenied", "download bandwidth cap exceeded"))
+    tool(url, "verify", endpoint=downloads.url, error="backup_refused")
+
+
+def a_refused_read_of_a_missing_file_is_checked_against_the_listing():
+    def hides_absence(status, headers, body):
+        return (403, [], b"<Error><Code>AccessDenied</Code></Error>") if status == 404 else (status, headers, body)
+
+    url, data, proxy = "s3://versioned/hidden", os.urandom(2 * CHUNK), Proxy(ENDPOINT, lambda request: hides_absence)
+    tool(url, "verify", endpoint=proxy.url, error="backup_no_repository")
+    tool(url, "create")
+    run(url, 1, data)
+    for version in versions("versioned", "hidden/"):
+        s3.delete_object(Bucket="versioned", Key=version["Key"])
+    assert extract(url, endpoint=proxy.url) == data
+    proxy.fault = lambda request: (403, "AccessDenied") if "/packs/" in request.path else None
+    tool(url, "verify", endpoint=proxy.url, error="backup_refused")
+
+
+def a_server_may_answer_a_listing_of_versions_like_google():
+    def like_google(status, headers, body):
+        return status, headers, body.replace(b"ListVersionsResult", b"ListBucketResult").replace(b"Version>", b"Contents>")
+
+    url, proxy = "s3://plain/google", Proxy(ENDPOINT, lambda request: like_google)
+    tool(url, "create", endpoint=proxy.url)
+    run(url, 1, b"first", endpoint=proxy.url)
+    run(url, 2, b"second", endpoint=proxy.url, keep=1)
+    assert extract(url, endpoint=proxy.url) == b"second" and len(versions("plain", "google/runs/")) == 1
+
+
+def no_lock_is_sent_to_a_server_that_would_take_it_for_an_upload():
+    url, sent = "s3://locked/unaware", []
+
+    def lists_no_versions(request):
+        sent.append((request.command, "retention" in request.path))
+        return (501, "NotImplemented") if "versions" in request.path else None
+
+    def ignores_the_query(request):
+        sent.append((request.command, "retention" in request.path))
+        return (lambda *_: (200, [], b"SKRYREPO")) if "retention" in request.path else None
+
+    def drops_locks(request):
+        return (404, "NoSuchObjectLockConfiguration") if request.command == "GET" and "retention" in request.path else None
+
+    tool(url, "create")
+    run(url, 1, b"x", lock_s=1000, endpoint=Proxy(ENDPOINT, lists_no_versions).url, error="backup_refused")
+    assert not any(is_about_lock for _, is_about_lock in sent)
+    run(url, 2, b"x", lock_s=1000, endpoint=Proxy(ENDPOINT, ignores_the_query).url, error="backup_refused")
+    assert ("GET", True) in sent and ("PUT", True) not in sent
+    run(url, 3, b"x", lock_s=1000, endpoint=Proxy(ENDPOINT, drops_locks).url, error="backup_refused")
+
+
 def https_needs_a_trusted_certificate():
     url, proxy = "s3://versioned/faults", Proxy(ENDPOINT, tls=True)
     assert tool(url, "verify", endpoint=proxy.url, error="backup_unreachable")["requests"] == 1
@@ -208,6 +327,10 @@ for test in (a_plain_bucket_holds_repositories_under_any_prefix, refusals_are_to
              pruning_a_versioned_bucket_leaves_nothing_and_listings_have_pages,
              locks_are_extended_and_outlast_an_intruder, what_was_locked_is_pruned_once_its_lock_has_ended,
              requests_that_fail_are_sent_again, a_server_that_trickles_or_stalls_ends_the_attempt,
-             https_needs_a_trusted_certificate):
+             a_range_may_come_with_status_200, an_error_with_status_200_is_an_error,
+             an_upload_with_another_etag_is_read_back, full_and_capped_targets_are_recognised,
+             a_refused_read_of_a_missing_file_is_checked_against_the_listing,
+             a_server_may_answer_a_listing_of_versions_like_google,
+             no_lock_is_sent_to_a_server_that_would_take_it_for_an_upload, https_needs_a_trusted_certificate):
     print(test.__name__.replace("_", " "), flush=True)
     test()

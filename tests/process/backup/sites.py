@@ -1,4 +1,4 @@
-"""Demo clusters for the tests of backups. The arguments are the binary, a directory, and a port if MinIO is to be used."""
+"""Demo clusters for the tests of backups. The arguments are the binary, a directory, and the name of a server in servers.py, or ""."""
 
 import atexit
 import contextlib
@@ -14,8 +14,9 @@ import time
 import boto3
 import nbd
 from botocore.config import Config
+from servers import Server
 
-SKERRY, DIR, MINIO_PORT = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
+SKERRY, DIR, SERVER = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
 KIB, MIB, CHUNK = 1 << 10, 1 << 20, 64 << 10
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
@@ -74,7 +75,8 @@ class Site:
             os.kill(self.pid(self.index), signal.SIGCONT)
 
     def freeze_worker(self):
-        (worker,) = subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(self.pid(self.index))]).split()
+        children = subprocess.check_output(["ps", "-ww", "-o", "pid=,args=", "--ppid", str(self.pid(self.index))], text=True)
+        (worker,) = [line.split()[0] for line in children.splitlines() if " backup work " in line]
         os.kill(int(worker), signal.SIGSTOP)
 
     def destroy(self):
@@ -163,27 +165,18 @@ class Site:
 
 
 class Store:
-    """The S3 server that holds repositories: a second Skerry, which is `site`, or MinIO."""
+    """The S3 server that holds repositories: a second Skerry, which is `site`, or the one that SERVER names."""
 
     def __init__(self):
-        if MINIO_PORT:
-            self.site, self.url, self.key = None, f"http://127.0.0.1:{MINIO_PORT}", {"id": "minio", "secret": "minio-secret"}
-            self.start_minio()
+        if SERVER:
+            server = Server(SERVER, DIR)
+            self.site, self.url, self.key, self.process = None, server.url, server.key, server.process
         else:
             self.site = Site("store")
             self.url, self.key, self.process = self.site.node["s3"], self.site.s3_key, self.site.process
         self.s3 = s3_client(self.url, self.key)
         (DIR / "credentials").write_text(
             f"[default]\naws_access_key_id = {self.key['id']}\naws_secret_access_key = {self.key['secret']}\n")
-
-    def start_minio(self):
-        settings = {"HOME": str(DIR), "MINIO_ROOT_USER": self.key["id"], "MINIO_ROOT_PASSWORD": self.key["secret"],
-                    "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "1"}
-        with (DIR / "minio.out").open("w") as log:
-            self.process = subprocess.Popen(["minio", "server", "--address", self.url.removeprefix("http://"), DIR / "minio"],
-                                            env=os.environ | settings, stdout=log, stderr=log)
-        atexit.register(self.stop)
-        until(lambda: subprocess.run(["curl", "-sf", f"{self.url}/minio/health/cluster"]).returncode == 0)
 
     def stop(self):
         if self.process.poll() is None:

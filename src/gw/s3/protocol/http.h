@@ -59,6 +59,9 @@ struct s3_pairs {
 
 bool s3_pairs_add(struct s3_pairs *pairs, struct slice name, struct slice value); /* false: full */
 
+/* In XML replies to signed requests: the cluster's ID. By it, a backup recognises its own cluster. */
+#define S3_CLUSTER_HEADER "x-skerry-cluster"
+
 /* The first of this name. Names of headers have no case (give them in lower case), those of
  * parameters do. */
 struct slice s3_header(const struct s3_pairs *headers, const char *name);

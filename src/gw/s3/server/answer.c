@@ -63,6 +63,8 @@ enum s3_step s3_answer_xml(struct s3_request *r, struct s3_xml_out *out, const c
     if (text == NULL)
         return s3_refuse(r, S3_INTERNAL_ERROR, "The response is too long.");
     answer_text(r, 200, text, len);
+    if (r->is_authenticated && r->server->config.cluster[0] != '\0')
+        s3_answer_header(r, S3_CLUSTER_HEADER, r->server->config.cluster);
     return S3_GO_ON;
 }
 
