@@ -245,6 +245,13 @@ groups:
         annotations:
           summary: "Restore points are damaged, or their repository was replaced. See `skerry status`."
 
+      - alert: SkerryBackupTargetFlawed
+        expr: max by (cluster) (skerry_cluster_health_check{code="BACKUP_TARGET_FLAWED"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A voter cannot fully use a backup target. `skerry backup target show TARGET` says what it needs."
+
       - alert: SkerryStandbyLate
         expr: max by (cluster) (skerry_cluster_health_check{code="STANDBY_LATE"}) > 0
         for: 15m

@@ -306,6 +306,7 @@ int cli_backup_forget(struct cli *c, struct problem *p);
 int cli_backup_verify(struct cli *c, struct problem *p);
 int cli_backup_restore(struct cli *c, struct problem *p);
 int cli_backup_work(struct cli *c, struct problem *p);
+int cli_backup_try(struct cli *c, struct problem *p);
 int cli_standby_follow(struct cli *c, struct problem *p);
 int cli_standby_promote(struct cli *c, struct problem *p);
 int cli_standby_demote(struct cli *c, struct problem *p);

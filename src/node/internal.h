@@ -246,8 +246,10 @@ struct node {
 
     struct nodedir_peers peers; /* as they were last written down; main's */
     struct job_lane *lanes;     /* of jobs.c; main's */
+    struct runner *trials;      /* one for each backup target; NULL until there is one */
 
     /* Control loop. */
+    uint32_t targets_untried; /* backup targets, by this node */
     struct node_thread control;
     struct net_acceptor *acceptor;
     struct net *control_net;
@@ -367,6 +369,11 @@ uint64_t runner_now_s(void);
 bool node_jobs_step(struct node *n); /* true: there are jobs to look after */
 void node_jobs_close(struct node *n);
 void node_jobs_see_map(struct node *n, const struct map *m); /* on the control loop */
+
+/* The same for this node's trials of backup targets (backup_trials.c). */
+bool node_trials_step(struct node *n); /* true: there are targets */
+void node_trials_close(struct node *n);
+void node_trials_see_map(struct node *n, const struct map *m); /* on the control loop */
 
 struct job_kind;
 struct job_view;

@@ -266,7 +266,8 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
     struct node_contact contacts[NODE_CONTACTS_MAX] = {0};
     int sig;
     do {
-        const bool has_jobs = node_jobs_step(n);
+        const bool has_targets = node_trials_step(n);
+        const bool has_jobs = node_jobs_step(n) || has_targets;
         const bool seeks = node_contacts_refresh(n, c, contacts);
         const struct timespec period = {.tv_sec =
                                             node_rotate(n) || has_jobs || seeks ? 1 : NODE_PEERS_S};
@@ -282,6 +283,7 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
         sig = sigtimedwait(set, NULL, &period);
     } while (sig != SIGTERM && sig != SIGINT && !node_history_step(n) && !cluster_stop_accept(n));
     node_jobs_close(n);
+    node_trials_close(n);
     node_contacts_stop(contacts);
 }
 

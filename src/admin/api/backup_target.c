@@ -1,6 +1,6 @@
 /*
  * Routes that add, show, change and remove backup targets (directories or S3 buckets), and list
- * their restore points. These routes never contact a target: only the leader's worker processes do.
+ * their restore points. These routes never contact a target: only worker processes do.
  */
 
 #include "admin/api/backup.h"
@@ -13,6 +13,7 @@
 #include "admin/json.h"
 #include "base/text.h"
 #include "meta/level.h"
+#include "meta/map/map_backup_trial.h"
 #include "net/seal.h"
 
 static_assert((int)SEAL_LONG_TEXT <= (int)MAP_BACKUP_SEALED_SIZE, "a row holds the sealed text");
@@ -59,6 +60,49 @@ static json_t *json_standing(const struct admin_op *op, uint32_t target,
                      : json_null();
 }
 
+static json_t *json_flaws(uint32_t flaws, const char *url)
+{
+    json_t *list = json_array();
+
+    for (enum backup_flaw flaw = 0; flaw < BACKUP_FLAWS; flaw++) {
+        if ((flaws & 1u << flaw) != 0)
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:s, s:s}", "code", backup_flaw_words[flaw].code,
+                                            "message", backup_flaw_words[flaw].what, "needs",
+                                            backup_flaw_needs(flaw, url)));
+    }
+    return list;
+}
+
+static json_t *json_trial(const struct admin *a, uint32_t target, const char *url,
+                          const struct map_node *n)
+{
+    const struct map_backup_trial *trial = map_backup_trial(a->map, target, n->id);
+    const uint32_t flaws = trial != NULL ? trial->flaws : 0;
+    const char *state = trial == NULL ? "pending" : flaws != 0 ? "flawed" : "ok";
+
+    return json_pack("{s:s, s:b, s:s, s:o, s:o, s:o}", "node", n->name, "up",
+                     a->config.node_is_up(a->config.arg, n->id), "state", state, "time",
+                     admin_json_time(trial != NULL ? trial->tried_ms / 1000 : 0), "flaws",
+                     json_flaws(flaws, url), "error",
+                     flaws != 0 ? problem_text(trial->message) : json_null());
+}
+
+/* One for each voter. */
+static json_t *json_trials(const struct admin *a, uint32_t target, const char *url)
+{
+    json_t *list = json_array();
+    struct raft_core_status raft;
+
+    meta_group(a->config.meta, &raft);
+    for (uint32_t i = 0; i < raft.members_count && a->map->level >= META_LEVEL_TRIALS; i++) {
+        const struct map_node *n = map_node(a->map, raft.members[i].id);
+        if (n != NULL && raft.members[i].role == RAFT_CORE_VOTER)
+            json_array_append_new(list, json_trial(a, target, url != NULL ? url : "", n));
+    }
+    return list;
+}
+
 static json_t *json_target(const struct admin_op *op, const struct map_backup_target *t)
 {
     uint32_t count, damaged = 0;
@@ -80,6 +124,8 @@ static json_t *json_target(const struct admin_op *op, const struct map_backup_ta
         json_standing(op, t->id, MAP_BACKUP_FOLLOW));
     json_object_set_new(object, "refused_deletions",
                         json_integer((json_int_t)t->refused_deletions));
+    json_object_set_new(object, "trials",
+                        json_trials(op->admin, t->id, body_text(location, "url")));
     json_decref(location);
     return object;
 }

@@ -416,6 +416,12 @@ const struct health_code health_codes[] = {
      "Give it a key that may with `skerry backup target set`, and run `skerry backup prune "
      "TARGET`. "
      "If the key is append-only on purpose, mute this warning, and do that from time to time."},
+    {"BACKUP_TARGET_FLAWED", STATUS_WARN,
+     "A voter has tried a backup target, and could not do all that backups and restores need.",
+     "The key lacks a permission, as an append-only key does on purpose; the server lacks a "
+     "feature; or a directory is not mounted on that voter, or closed to its user.",
+     "`skerry backup target show TARGET` names each flaw, and what it needs. Voters try again "
+     "within 16 minutes, or at once after `skerry backup target set TARGET`."},
     {"STANDBY_LATE", STATUS_WARN,
      "This cluster is a standby, and its last attempt to follow has failed, or any of its data is "
      "older "

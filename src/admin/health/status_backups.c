@@ -1,13 +1,15 @@
 /*
- * Health checks for backups: late backups or verifications, damaged restore points, a standby
+ * Health checks for backups: late backups or verifications, flawed targets, damaged restore points, a standby
  * cluster that lags, and demoted images. They use only the cluster map, so any node can run them.
  */
 
+#include <jansson.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "admin/health/status.h"
 #include "base/text.h"
-#include "meta/map/map_backup.h"
+#include "meta/map/map_backup_trial.h"
 
 struct finding {
     uint32_t count;
@@ -70,6 +72,52 @@ static void check_demoted(const struct map *m, struct status_report *r)
         "follow the other site with skerry standby follow, or undo it with skerry standby promote");
 }
 
+/* The flaws of the first voter that has found any. */
+static uint32_t flaws_of(const struct status_input *in, const struct map_backup_target *t,
+                         const struct map_node **voter)
+{
+    for (uint32_t i = 0; i < in->raft->members_count; i++) {
+        const struct raft_core_member *member = &in->raft->members[i];
+        const struct map_backup_trial *trial = map_backup_trial(in->map, t->id, member->id);
+        const uint32_t flaws = trial != NULL ? trial->flaws & ((1u << BACKUP_FLAWS) - 1) : 0;
+        *voter = map_node(in->map, member->id);
+        if (flaws != 0 && *voter != NULL && member->role == RAFT_CORE_VOTER)
+            return flaws;
+    }
+    return 0;
+}
+
+/* Names the first flaw that a voter has found, and the other targets that have any. */
+static void check_trials(const struct status_input *in, struct status_report *r)
+{
+    const struct map *m = in->map;
+    struct status_check *c = NULL;
+
+    for (uint32_t i = 0; i < m->backup_targets_count; i++) {
+        const struct map_backup_target *t = &m->backup_targets[i];
+        const struct map_node *n;
+        const uint32_t flaws = flaws_of(in, t, &n);
+        if (flaws == 0)
+            continue;
+        if (c != NULL) {
+            const size_t len = strlen(c->message);
+            snprintf(c->message + len, sizeof(c->message) - len, "%s %s",
+                     c->count++ == 1 ? "; other flawed targets:" : ",", t->name);
+            continue;
+        }
+        const enum backup_flaw flaw = (enum backup_flaw)__builtin_ctz(flaws);
+        json_t *location = json_loads(t->location, 0, NULL);
+        const char *url = json_string_value(json_object_get(location, "url"));
+        c = status_add(r, "BACKUP_TARGET_FLAWED", STATUS_WARN);
+        c->count = 1;
+        status_say(c->message, "backup target %s: %s %s", t->name, n->name,
+                   backup_flaw_words[flaw].what);
+        status_say(c->action, "it needs %s; see skerry backup target show %s",
+                   backup_flaw_needs(flaw, url != NULL ? url : ""), t->name);
+        json_decref(location);
+    }
+}
+
 void status_check_backups(const struct status_input *in, struct status_report *r)
 {
     const struct map *m = in->map;
@@ -98,5 +146,6 @@ void status_check_backups(const struct status_input *in, struct status_report *r
     finding_report(&growing, "BACKUP_NOT_PRUNED", "backup targets refuse deletions, and only grow",
                    "target show", r);
     finding_report(&lagging, "STANDBY_LATE", "the standby is falling behind", "target show", r);
+    check_trials(in, r);
     check_demoted(m, r);
 }

@@ -472,7 +472,9 @@ int job_run(struct worker *w, struct problem *p)
                                   .schedule = schedule,
                                   .schedule_ms = standing != NULL ? standing->made_ms : 0,
                                   .scope = w->is_as_scheduled ? schedule : w->spec};
-    const int result = worker_open_repo(w, false, p) < 0 ? -1 : make_point_with_space(&roster, p);
+    const int result = worker_open_repo(w, false, p) < 0 || trial_before_run(w, p) < 0
+                           ? -1
+                           : make_point_with_space(&roster, p);
     json_decref(schedule);
     return result;
 }

@@ -130,6 +130,7 @@ static int take_key(struct worker *w, char plain[SEAL_LONG_PLAIN_MAX + 1], struc
     if (t == NULL)
         return problem_set(p, PROBLEM_NOT_FOUND, "backup_target_not_found",
                            "the backup target was removed");
+    str_copy(w->sealed, sizeof(w->sealed), t->sealed);
     if (seal_open(&w->io.way.keys, t->name, t->sealed, plain, SEAL_LONG_PLAIN_MAX + 1))
         snprintf(digits, sizeof(digits), "%.*s", BACKUP_KEY_DIGITS, plain);
     const bool is_key = hex_decode(digits, w->key.bytes, sizeof(w->key.bytes));
@@ -149,7 +150,8 @@ static int open_location(struct worker *w, const json_t *location, const char *s
     struct backup_target_config config = {.url = api_text_of(location, "url"),
                                           .rate = body_number(location, "bytes_per_second", 0),
                                           .endpoint = body_text(location, "endpoint"),
-                                          .region = body_text(location, "region")};
+                                          .region = body_text(location, "region"),
+                                          .cluster = w->owner};
     struct backup_credentials *credentials = &config.credentials;
     char *ca = NULL;
     size_t len;
@@ -160,8 +162,8 @@ static int open_location(struct worker *w, const json_t *location, const char *s
         return problem_set(p, PROBLEM_USAGE, "invalid_value", "the credentials are too long");
     const int error = ca_file[0] != '\0' ? whole_file_read(ca_file, CA_FILE_MAX, &ca, &len) : 0;
     if (error != 0)
-        return problem_set(p, PROBLEM_FAILED, "no_file", "the leader cannot read %.200s: %s",
-                           ca_file, strerror(-error));
+        return problem_set(p, PROBLEM_FAILED, "no_file", "the node cannot read %.200s: %s", ca_file,
+                           strerror(-error));
     config.ca_pem = ca;
     const int result = backup_target_open(&config, &w->target, p);
     gnutls_memset(credentials, 0, sizeof(*credentials));
@@ -184,13 +186,18 @@ static int open_target(struct worker *w, bool is_needed, struct problem *p)
     return result;
 }
 
+struct backup_repo_config worker_repo_config(struct worker *w)
+{
+    return (struct backup_repo_config){
+        .target = w->target, .key = w->key, .await = await_target, .arg = w, .doubt_ms = DOUBT_MS};
+}
+
 static int open_or_create(struct worker *w, bool creates, struct problem *p)
 {
     /* A promotion does not depend on its target, and so has not opened it yet. */
     if (w->target == NULL && open_target(w, true, p) < 0)
         return -1;
-    const struct backup_repo_config config = {
-        .target = w->target, .key = w->key, .await = await_target, .arg = w, .doubt_ms = DOUBT_MS};
+    const struct backup_repo_config config = worker_repo_config(w);
     struct problem ignored;
 
     if (!creates)
@@ -297,8 +304,10 @@ int worker_refresh_points(struct worker *w, struct problem *p)
 static int job_open(struct worker *w, struct problem *p)
 {
     str_copy(w->result, sizeof(w->result), "Read the list of restore points.");
-    return worker_open_repo(w, body_flag(w->spec, "create"), p) < 0 ? -1
-                                                                    : worker_refresh_points(w, p);
+    const bool creates = body_flag(w->spec, "create");
+    if ((creates && trial_before_creation(w, p) < 0) || worker_open_repo(w, creates, p) < 0)
+        return -1;
+    return worker_refresh_points(w, p);
 }
 
 /* ---- One attempt ---- */
@@ -455,6 +464,31 @@ int backup_work(const struct target *node, const char *job, bool was_stuck, stru
         result = was_stuck ? end_as_stuck(w, p) : attempt(w, p);
         loop_timer_stop(w->io.loop, &w->heartbeat);
     }
+    worker_free(w);
+    return result;
+}
+
+/* ---- A voter's trial ---- */
+
+static int try_named(struct worker *w, const char *name, struct problem *p)
+{
+    const struct map_backup_target *t = map_backup_target_by_name(worker_map(w), name);
+    struct problem opening;
+
+    if (t == NULL)
+        return problem_set(p, PROBLEM_NOT_FOUND, "backup_target_not_found",
+                           "there is no backup target \"%.100s\"", name);
+    if (worker_map(w)->level < META_LEVEL_TRIALS)
+        return problem_before_upgrade(p);
+    w->job.target = t->id;
+    return trial_by_voter(w, open_target(w, true, &opening) < 0 ? &opening : NULL, p);
+}
+
+int backup_try(const struct target *node, const char *target, struct problem *p)
+{
+    struct worker *w = worker_new(node);
+    const int result = worker_connect(w, p) < 0 ? -1 : try_named(w, target, p);
+
     worker_free(w);
     return result;
 }

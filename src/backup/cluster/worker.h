@@ -26,6 +26,7 @@ struct worker {
     json_t *spec;
     char owner[BACKUP_OWNER_SIZE]; /* this cluster, as repositories name it */
     struct backup_key key;
+    char sealed[MAP_BACKUP_SEALED_SIZE]; /* identifies the settings that `target` was opened with */
     struct backup_target *target;
     struct backup_repo *repo; /* NULL until worker_open_repo() */
 
@@ -61,6 +62,7 @@ int worker_report(struct worker *w, struct problem *p);
 int worker_tick(struct worker *w, struct problem *p); /* reports now and then */
 /* Adds a sentence to the job's final message. */
 void worker_remark(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+struct backup_repo_config worker_repo_config(struct worker *w);
 int worker_open_repo(struct worker *w, bool creates, struct problem *p);
 int worker_record_points(struct worker *w, const struct backup_points *list, bool is_verified,
                          struct problem *p);
@@ -142,6 +144,13 @@ bool described_secret(const struct worker *w, const char *name, const char *seal
                       size_t size);
 /* Seals a secret with this key. */
 void describe_seal(const uint8_t key[32], const char *name, const char *plain, char *dst);
+
+/* ---- trial.c: trying the target. The first two fail if the job must not go on. ---- */
+
+int trial_before_creation(struct worker *w, struct problem *p);
+int trial_before_run(struct worker *w, struct problem *p); /* once the repository is open */
+/* `opening`: why this node cannot open the target; or NULL. */
+int trial_by_voter(struct worker *w, const struct problem *opening, struct problem *p);
 
 /* ---- The jobs ---- */
 

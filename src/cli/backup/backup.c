@@ -16,6 +16,7 @@
 #include "backup/target/target.h"
 #include "base/date.h"
 #include "base/text.h"
+#include "cli/backup/trials.h"
 #include "cli/request.h"
 #include "host/interrupt.h"
 #include "io/wait.h"
@@ -206,6 +207,8 @@ int cli_backup_target_add(struct cli *c, struct problem *p)
             printf("Keep a copy of %s outside this cluster: without it, nothing can be restored.\n",
                    new_key);
     }
+    if (result == 0)
+        cli_backup_warn_of_flaws(c, true);
     json_decref(job);
     return result;
 }
@@ -222,6 +225,7 @@ int cli_backup_target_set(struct cli *c, struct problem *p)
         return -1;
     if (!cli_print_json(c, reply))
         printf("Changed backup target %s.\n", c->args[0]);
+    cli_backup_warn_of_flaws(c, true);
     json_decref(reply);
     return 0;
 }
@@ -279,6 +283,7 @@ int cli_backup_target_show(struct cli *c, struct problem *p)
         print_standing("schedule", json_object_get(target, "schedule"));
         print_standing("verification", json_object_get(target, "verification"));
         print_standing("standby", json_object_get(target, "standby"));
+        cli_backup_print_trials(target);
     }
     json_decref(target);
     return 0;
@@ -353,7 +358,11 @@ int cli_backup_list(struct cli *c, struct problem *p)
 
 int cli_backup_run(struct cli *c, struct problem *p)
 {
-    return order(c, "POST " TARGET("/run"), body_with_names(c), p);
+    if (order(c, "POST " TARGET("/run"), body_with_names(c), p) < 0)
+        return -1;
+    if (!has(c, "--background"))
+        cli_backup_warn_of_flaws(c, false);
+    return 0;
 }
 
 /* `routes`: the one that sets a schedule, and the one that ends it. */
@@ -378,7 +387,11 @@ int cli_backup_schedule(struct cli *c, struct problem *p)
     static const char *const routes[] = {"POST " TARGET("/schedule"),
                                          "DELETE " TARGET("/schedule")};
 
-    return schedule(c, routes, "The backup to", p);
+    if (schedule(c, routes, "The backup to", p) < 0)
+        return -1;
+    if (has(c, "--lock"))
+        cli_backup_warn_of_flaws(c, true);
+    return 0;
 }
 
 int cli_backup_verify(struct cli *c, struct problem *p)
@@ -428,6 +441,11 @@ int cli_backup_restore(struct cli *c, struct problem *p)
 int cli_backup_work(struct cli *c, struct problem *p)
 {
     return backup_work(&c->target, c->args[0], has(c, "--stuck"), p);
+}
+
+int cli_backup_try(struct cli *c, struct problem *p)
+{
+    return backup_try(&c->target, c->args[0], p);
 }
 
 /* ---- The standby ---- */

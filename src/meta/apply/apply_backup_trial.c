@@ -66,7 +66,11 @@ void apply_backup_tried(struct meta_state *s, const struct meta_command *c, stru
         trial.failures = before + 1;
         trial.due_ms = c->time_ms + (RETRY_FIRST_S * UINT64_C(1000) << doublings);
     }
+    const uint32_t cured = is_repeated ? was.flaws & ~trial.flaws : 0;
+    /* If a job has made this trial, the node's own scratch file is yet to be deleted. */
+    if ((cured & 1u << BACKUP_FLAW_DELETE) != 0)
+        trial.due_ms = MAP_BACKUP_DUE_NOW;
     str_copy(trial.message, sizeof(trial.message), a->message);
     state_backup_put(s, META_TABLE_BACKUP_TRIAL, &trial);
-    review_trials(s, t.id, is_repeated ? was.flaws & ~trial.flaws : 0);
+    review_trials(s, t.id, cured);
 }

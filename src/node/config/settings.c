@@ -16,6 +16,7 @@ static void settings_on_control(struct map_feed *f, const struct map *map)
     node_console_set_port(n, (uint16_t)map_config(map, SETTING_CONSOLE_PORT));
     node_listen_see_map(n);
     node_jobs_see_map(n, map);
+    node_trials_see_map(n, map);
     cluster_stop_see_map(n, map);
     if (!n->conf.log_given)
         log_set_level((enum log_level)map_config(map, SETTING_LOG_LEVEL));

@@ -510,6 +510,16 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryBackupDamaged"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a backup target is flawed
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="BACKUP_TARGET_FLAWED",instance="n1"}', values: 0x29 1x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 40m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryBackupTargetFlawed"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: the standby falls behind
     interval: 1m
     input_series:

@@ -45,8 +45,8 @@ site.write("vm", (0, data))
 site("backup", "target", "set", "off", "--rate", "2M")
 leader = next(index for index, row in enumerate(site("node", "list")) if row["leader"])
 site.index = (leader + 1) % 3
-name = site("backup", "run", "off", "--background")["name"]
 heads = len(list(REPO.glob("[!p]*/*")) + list(REPO.glob("points/*")))
+name = site("backup", "run", "off", "--background")["name"]
 until(lambda: len(list(REPO.glob("[!p]*/*")) + list(REPO.glob("points/*"))) > heads + 1)
 assert any(job["name"] == name and job["percent"] > 0 for job in site("jobs"))
 site("backup", "target", "set", "off", "--rate", "none")

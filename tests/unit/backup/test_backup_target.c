@@ -1,4 +1,4 @@
-/* The directory target, URLs, the rate limit, and the files of keys and credentials. */
+/* The directory target and its trial, URLs, the rate limit, and the files of keys and credentials. */
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <fcntl.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -15,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup/repo/trial.h"
 #include "tests/unit/backup/rig.h"
 
 static char scratch[64];
@@ -117,6 +119,63 @@ static void a_put_that_fails_leaves_nothing(void **state)
     assert_int_equal(result, -1);
     assert_int_equal(rmdir(path_of("small/packs")), 0);
     backup_target_close(t);
+}
+
+static mode_t mode_of(const char *name)
+{
+    struct stat st;
+
+    assert_int_equal(stat(path_of(name), &st), 0);
+    return st.st_mode & 07777;
+}
+
+static void files_and_folders_take_their_modes_from_the_directory(void **state)
+{
+    static const struct {
+        mode_t parent, folder, file;
+    } cases[] = {{02770, 02770, 0640}, {0700, 0700, 0600}, {01777, 0755, 0644}};
+    const mode_t umask_before = umask(077);
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        assert_true(mkdir(path_of("mount"), 0) == 0 &&
+                    chmod(path_of("mount"), cases[i].parent) == 0);
+        struct backup_target *t = open_directory("mount/repo", 0);
+        must(backup_target_prepare(t, &p));
+        must(backup_target_put(t, "packs/a", (struct slice){"a", 1}, 0, &p));
+        backup_target_close(t);
+        assert_int_equal(mode_of("mount/repo"), cases[i].folder);
+        assert_int_equal(mode_of("mount/repo/packs"), cases[i].folder);
+        assert_int_equal(mode_of("mount/repo/packs/a"), cases[i].file);
+        assert_int_equal(nftw(path_of("mount"), remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+    umask(umask_before);
+}
+
+static void a_trial_of_a_directory_removes_only_old_scratch_files(void **state)
+{
+    static struct backup_trial trial = {.caller = "1", .writes = true, .locks = true};
+    const struct backup_repo_config config = {.target = open_directory("tried", 0)};
+    const struct timespec long_ago[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+    struct backup_repo *r;
+
+    (void)state;
+    must(backup_trial_run(&config, &trial, &p));
+    assert_int_equal(trial.flaws, 1u << BACKUP_FLAW_NO_REPOSITORY);
+    must(backup_repo_create(&config, "owner", &r, &p));
+    write_text("tried/skerry-trial-1", "of a trial that was killed");
+    write_text("tried/skerry-trial-2", "of a trial that is running");
+    write_text("tried/skerry-trial-3", "of a node that was removed");
+    assert_int_equal(utimensat(AT_FDCWD, path_of("tried/skerry-trial-3"), long_ago, 0), 0);
+    assert_int_equal(utimensat(AT_FDCWD, path_of("tried/skerry-backup"), long_ago, 0), 0);
+    must(backup_trial_run(&config, &trial, &p));
+    assert_int_equal(trial.flaws, 1u << BACKUP_FLAW_LOCK);
+    assert_int_equal(access(path_of("tried/skerry-trial-1"), F_OK), -1);
+    assert_int_equal(access(path_of("tried/skerry-trial-2"), F_OK), 0);
+    assert_int_equal(access(path_of("tried/skerry-trial-3"), F_OK), -1);
+    assert_int_equal(access(path_of("tried/skerry-backup"), F_OK), 0);
+    backup_repo_close(r);
+    backup_target_close(config.target);
 }
 
 static uint64_t now_ms(void)
@@ -376,6 +435,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_directory_holds_a_repository_and_keeps_foreign_files),
         cmocka_unit_test(a_put_that_fails_leaves_nothing),
+        cmocka_unit_test(files_and_folders_take_their_modes_from_the_directory),
+        cmocka_unit_test(a_trial_of_a_directory_removes_only_old_scratch_files),
         cmocka_unit_test(both_directions_count_against_the_rate),
         cmocka_unit_test(concurrent_calls_share_the_rate_and_the_counters),
         cmocka_unit_test(a_hung_directory_call_is_cancelled_or_times_out_and_writes_nothing_later),

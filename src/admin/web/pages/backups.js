@@ -11,9 +11,10 @@ import { badge, card, facts, link, pageHeader } from '../ui/widgets.js';
 const RECENT_JOBS = 5;
 
 /** @param {api.BackupTarget} target */
-function state({ damaged_points: damaged, schedule, verification, standby }) {
+function state({ damaged_points: damaged, schedule, verification, standby, trials }) {
   if (damaged) return badge('damaged', 'error');
   if (schedule?.late || verification?.late || standby?.late) return badge('late', 'warn');
+  if (trials.some(trial => trial.flaws.length)) return badge('flawed', 'warn');
   if (standby) return badge('standby', 'busy');
   return schedule ? badge('scheduled', 'ok') : badge('not scheduled');
 }
@@ -26,6 +27,9 @@ function outcome({ state: now, percent, error, result }) {
 
 /** @param {api.BackupSchedule} job */
 const period = job => job?.every_seconds ? `every ${duration(job.every_seconds)}` : null;
+
+/** @param {api.BackupTarget} target */
+const needs = ({ trials }) => [...new Set(trials.flatMap(trial => trial.flaws.map(flaw => flaw.needs)))].join('; ') || null;
 
 export const backupsPage = () => [
   pageHeader('Backups', 'Repositories outside the cluster; add one with skerry backup target add'),
@@ -54,6 +58,7 @@ export function backupPage(name) {
     h('div.columns', {},
       card('Details', null, facts({
         State: state(target),
+        Needs: needs(target),
         URL: target.url,
         Endpoint: target.endpoint,
         Stored: size(target.stored_bytes),
