@@ -5,6 +5,7 @@
 
 #include "base/audit.h"
 #include "meta/map/map_scope.h"
+#include "osd/wire/client.h"
 
 enum need {
     NEED_UNCLASSIFIED,
@@ -86,7 +87,7 @@ static int judge(struct osd_gate *g, const struct map *m, const struct map_host_
         return -EACCES;
     if (req->body.len < rule->body_min)
         return -EINVAL;
-    int result = judge_image(m, &scope, get_u64(req->body.base));
+    int result = judge_image(m, &scope, wire_request_image(req->body.base));
     if (result != 0 || rule->need == NEED_IMAGE)
         return result;
 
@@ -118,7 +119,8 @@ static void audit_refusal(const struct map_host_key *host, struct rpc_request *r
     snprintf(user, sizeof(user), "host:%s", host->name);
     rpc_request_address(req, from);
     if (rule->body_min != 0 && req->body.len >= rule->body_min)
-        snprintf(image, sizeof(image), "image=%llu", (unsigned long long)get_u64(req->body.base));
+        snprintf(image, sizeof(image), "image=%llu",
+                 (unsigned long long)wire_request_image(req->body.base));
     audit_log(&(struct audit_record){.type = AUDIT_REFUSAL,
                                      .actor = {.via = "native", .user = user, .from = from},
                                      .action = rule->action,

@@ -219,11 +219,13 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req)
     memset(bits, 0, (h.count + 7) / 8);
     holes_find(o, &q, absent, bits);
     const uint32_t looked = q.count;
-    put_u32(body, looked);
-    put_u32(body + 4, holes_promise(o, h.image));
-    put_u32(body + 8, crc32c(0, bits, (looked + 7) / 8));
+    const struct wire_holes_reply reply = {
+        .count = looked,
+        .pen_stays_ms = holes_promise(o, h.image),
+        .data_crc = crc32c(0, bits, (looked + 7) / 8),
+    };
     req->status = 0;
-    req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
+    req->reply_body = wire_holes_reply_encode(reply, body); /* so short, it is copied */
     req->reply_data = bits;
     req->reply_data_len = (looked + 7) / 8;
     rpc_reply(req);

@@ -25,16 +25,10 @@
 
 enum {
     LEASE_DRIFT_PERCENT = 1,
-    LEASE_ITEMS_MAX = 2048, /* two bits each in the answer, which then needs no memory of its own */
-    LEASE_ITEMS_MIN = 16,   /* there is memory for */
-    LEASE_REFUSED = 0,
-    LEASE_GRANTED = 1,
-    LEASE_GRANTED_FULL = 2,  /* and the granter's store has no room beyond its reserve ... */
-    LEASE_GRANTED_TIGHT = 3, /* ... and little of that */
-    LEASE_REPORTS_SIZE = WIRE_SPACE_SIZE + WIRE_LOAD_SIZE,
+    LEASE_ITEMS_MIN = 16, /* there is memory for */
 };
 
-static_assert(LEASE_ITEMS_MAX / 4 <= NET_BODY_INLINE, "the answer is copied by the net");
+static_assert((int)WIRE_LEASE_REPLY_MAX <= (int)NET_BODY_INLINE, "the answer is copied by the net");
 
 struct osd_lease_call {
     struct osd_lease_call *next;
@@ -49,13 +43,8 @@ struct osd_lease_call {
     struct rpc_call call;
     uint8_t *body;
     uint32_t count, room; /* items in it, and how many it has memory for */
-    uint8_t answer[LEASE_ITEMS_MAX / 4];
+    uint8_t answer[WIRE_LEASE_REPLY_MAX];
 };
-
-static uint8_t *lease_item(const struct osd_lease_call *c, uint32_t i)
-{
-    return c->body + WIRE_LEASE_HEAD + WIRE_LEASE_ITEM * (size_t)i;
-}
 
 /* ---- Got from others ---- */
 
@@ -143,15 +132,15 @@ uint32_t osd_pg_unanswered(const struct osd_pg *pg, uint32_t osd)
     return count;
 }
 
-static void lease_take(struct osd_lease_call *c, const uint8_t *item, uint32_t grant)
+static void lease_take(struct osd_lease_call *c, struct wire_lease_item item, uint32_t grant)
 {
     struct osd *o = c->osd;
-    struct osd_pg *pg = osd_pg_find(o, get_u64(item));
+    struct osd_pg *pg = osd_pg_find(o, item.pg);
 
-    if (grant == LEASE_REFUSED || pg == NULL || !osd_pg_acting(pg))
+    if (grant == WIRE_LEASE_REFUSED || pg == NULL || !osd_pg_acting(pg))
         return;
     /* The reign may have changed hands and come back since it was sent. */
-    if (get_u32(item + 8) < pg->view.activated && RULE(reign_of_leases)) {
+    if (item.epoch < pg->view.activated && RULE(reign_of_leases)) {
         MARK(lease_of_an_earlier_reign);
         return;
     }
@@ -169,12 +158,12 @@ static void lease_take(struct osd_lease_call *c, const uint8_t *item, uint32_t g
 static void lease_guess_space(struct osd_lease_call *c, uint32_t grant)
 {
     static const struct osd_tiers tiers[] = {
-        [LEASE_GRANTED] = {OSD_TIER_CLIENT, OSD_TIER_CLIENT},
-        [LEASE_GRANTED_FULL] = {OSD_TIER_REPAIR, OSD_TIER_CLIENT},
-        [LEASE_GRANTED_TIGHT] = {OSD_TIER_NONE, OSD_TIER_TRANSIENT},
+        [WIRE_LEASE_GRANTED] = {OSD_TIER_CLIENT, OSD_TIER_CLIENT},
+        [WIRE_LEASE_GRANTED_FULL] = {OSD_TIER_REPAIR, OSD_TIER_CLIENT},
+        [WIRE_LEASE_GRANTED_TIGHT] = {OSD_TIER_NONE, OSD_TIER_TRANSIENT},
     };
 
-    if (grant != LEASE_REFUSED)
+    if (grant != WIRE_LEASE_REFUSED)
         osd_peer(c->osd, c->to)->space.tiers = tiers[grant];
 }
 
@@ -182,7 +171,7 @@ static void lease_on_answer(struct rpc_call *call)
 {
     struct osd_lease_call *c = container_of(call, struct osd_lease_call, call);
     struct osd *o = c->osd;
-    const uint8_t *granted = call->reply_body.base;
+    struct wire_lease_reply reply;
 
     c->busy = false;
     lease_note_silence(c);
@@ -190,21 +179,19 @@ static void lease_on_answer(struct rpc_call *call)
         list_for_each (pos, &o->ours)
             osd_pg_wake(container_of(pos, struct osd_pg, ours_link));
     }
-    const size_t len = (c->count + 3) / 4;
-    const bool has_report = call->status == 0 && call->reply_body.len == len + LEASE_REPORTS_SIZE;
-    if (call->status != 0 || (call->reply_body.len != len && !has_report)) {
+    reply.count = c->count;
+    if (call->status != 0 || !wire_lease_reply_decode(call->reply_body, &reply)) {
         c->queue_count = 0; /* the next period asks anew */
         return;
     }
-    if (has_report) {
-        osd_disk_report_take(o, c->to, granted + len);
-        osd_load_report_take(o, c->to, granted + len + WIRE_SPACE_SIZE);
+    if (reply.has_reports) {
+        osd_disk_report_take(o, c->to, reply.space);
+        osd_load_report_take(o, c->to, reply.load);
     }
     for (uint32_t i = 0; i < c->count; i++) {
-        const uint32_t grant = (uint32_t)granted[i / 4] >> (2 * (i % 4)) & 3u;
-        lease_take(c, lease_item(c, i), grant);
-        if (!has_report)
-            lease_guess_space(c, grant);
+        lease_take(c, wire_lease_item_decode(c->body, i), reply.grants[i]);
+        if (!reply.has_reports)
+            lease_guess_space(c, reply.grants[i]);
     }
     if (c->queue_count > 0) {
         o->leases_wanted = true;
@@ -260,7 +247,8 @@ void osd_lease_want(const struct osd_pg *pg)
 void osd_leases_renew(struct osd *o)
 {
     for (struct osd_lease_call *c = o->lease_calls; c != NULL; c = c->next)
-        c->is_behind = c->queue_count >= (c->count == LEASE_ITEMS_MAX ? 1 : LEASE_ITEMS_MAX);
+        c->is_behind =
+            c->queue_count >= (c->count == WIRE_LEASE_ITEMS_MAX ? 1 : WIRE_LEASE_ITEMS_MAX);
     list_for_each (pos, &o->ours) {
         const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         if (osd_pg_acting(pg))
@@ -283,13 +271,13 @@ static bool lease_needs(const struct osd_pg *pg, uint32_t osd)
 
 static void lease_make_room(struct osd_lease_call *c)
 {
-    uint32_t count = c->queue_count < LEASE_ITEMS_MAX ? c->queue_count : LEASE_ITEMS_MAX;
+    uint32_t count = c->queue_count < WIRE_LEASE_ITEMS_MAX ? c->queue_count : WIRE_LEASE_ITEMS_MAX;
     uint32_t room = c->room == 0 ? LEASE_ITEMS_MIN : c->room;
 
     while (room < count)
         room *= 2;
     if (room > c->room)
-        c->body = mem_realloc(c->body, WIRE_LEASE_HEAD + WIRE_LEASE_ITEM * (size_t)room);
+        c->body = mem_realloc(c->body, wire_lease_size(room));
     c->room = room;
 }
 
@@ -300,19 +288,19 @@ static void lease_fill(struct osd_lease_call *c)
 
     lease_make_room(c);
     c->count = 0;
-    while (c->queue_count > 0 && c->count < LEASE_ITEMS_MAX) {
+    while (c->queue_count > 0 && c->count < WIRE_LEASE_ITEMS_MAX) {
         const struct osd_pg *pg = osd_pg_find(o, c->queue[--c->queue_count]);
         if (pg == NULL || !osd_pg_acting(pg) || !lease_needs(pg, c->to))
             continue;
-        uint8_t *p = lease_item(c, c->count++);
-        put_u64(p, pg->id);
-        put_u32(p + 8, pg->view.epoch);
-        put_u32(p + 12, osd_pg_vouches_for(pg, c->to) ? WIRE_LEASE_COMPLETE : 0);
-        put_u64(p + 16, osd_pg_stable(pg));
-        put_u64(p + 24, osd_pg_tombstone_floor(pg));
+        const struct wire_lease_item item = {
+            .pg = pg->id,
+            .epoch = pg->view.epoch,
+            .is_complete = osd_pg_vouches_for(pg, c->to),
+            .stable = osd_pg_stable(pg),
+            .tombstone_floor = osd_pg_tombstone_floor(pg),
+        };
+        wire_lease_item_encode(item, c->body, c->count++);
     }
-    put_u32(c->body, c->count);
-    put_u32(c->body + 4, (uint32_t)(o->lease_ns / NS_PER_MS));
 }
 
 static void lease_ask(struct osd_lease_call *c)
@@ -322,6 +310,8 @@ static void lease_ask(struct osd_lease_call *c)
     lease_fill(c);
     if (c->count == 0)
         return;
+    const struct wire_lease m = {.count = c->count,
+                                 .lease_ms = (uint32_t)(o->lease_ns / NS_PER_MS)};
     c->busy = true;
     c->sent_ns = loop_now(o->loop);
     c->call = (struct rpc_call){
@@ -329,7 +319,7 @@ static void lease_ask(struct osd_lease_call *c)
         .kind = WIRE_LEASE,
         .to_incarnation = osd_incarnation_of(o, c->to),
         .revision = o->map->revision,
-        .body = {c->body, WIRE_LEASE_HEAD + WIRE_LEASE_ITEM * (size_t)c->count},
+        .body = wire_lease_encode(m, c->body),
         .deadline_ns = c->sent_ns + o->lease_ns / OSD_LEASE_WAITS,
         .body_buf = c->answer,
         .body_buf_size = sizeof(c->answer),
@@ -436,11 +426,11 @@ uint64_t osd_grants_end(const struct osd_pg *pg)
     return last;
 }
 
-static bool lease_grant(struct osd *o, const struct rpc_request *req, const uint8_t *item,
+static bool lease_grant(struct osd *o, const struct rpc_request *req, struct wire_lease_item item,
                         uint64_t end_ns)
 {
-    struct osd_pg *pg = osd_pg_find(o, get_u64(item));
-    uint32_t epoch = get_u32(item + 8);
+    struct osd_pg *pg = osd_pg_find(o, item.pg);
+    uint32_t epoch = item.epoch;
     uint32_t from = (uint32_t)net_endpoint_id(req->from);
 
     if (pg == NULL || (!osd_pg_promise(pg, epoch) && RULE(lease_by_pg))) {
@@ -448,39 +438,35 @@ static bool lease_grant(struct osd *o, const struct rpc_request *req, const uint
         return false;
     }
     grant_remember(pg, from, req->from_incarnation, epoch, end_ns);
-    if ((get_u32(item + 12) & WIRE_LEASE_COMPLETE) != 0)
+    if (item.is_complete)
         pg->complete = epoch;
-    osd_pg_hear(pg, get_u64(item + 16), get_u64(item + 24));
+    osd_pg_hear(pg, item.stable, item.tombstone_floor);
     return true;
 }
 
 void osd_lease_handle(struct osd *o, struct rpc_request *req)
 {
-    const uint8_t *p = req->body.base;
-    uint8_t granted[LEASE_ITEMS_MAX / 4] = {0};
-    uint32_t count = req->body.len >= WIRE_LEASE_HEAD ? get_u32(p) : LEASE_ITEMS_MAX + 1;
+    struct wire_lease m;
+    struct wire_lease_reply reply;
+    uint8_t body[WIRE_LEASE_REPLY_MAX];
 
-    if (count > LEASE_ITEMS_MAX ||
-        req->body.len != WIRE_LEASE_HEAD + WIRE_LEASE_ITEM * (size_t)count ||
-        get_u32(p + 4) * NS_PER_MS > osd_lease_longest(o)) {
+    if (!wire_lease_decode(req->body, &m) || m.lease_ms * NS_PER_MS > osd_lease_longest(o)) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
-    uint64_t end_ns = osd_lease_end(loop_now(o->loop), get_u32(p + 4) * NS_PER_MS);
-    unsigned yes = osd_disk_has_space(o, OSD_TIER_CLIENT)     ? LEASE_GRANTED
-                   : osd_disk_has_space(o, OSD_TIER_METADATA) ? LEASE_GRANTED_FULL
-                                                              : LEASE_GRANTED_TIGHT;
-    for (uint32_t i = 0; i < count; i++) {
-        if (lease_grant(o, req, p + WIRE_LEASE_HEAD + WIRE_LEASE_ITEM * (size_t)i, end_ns))
-            granted[i / 4] = (uint8_t)(granted[i / 4] | yes << (2 * (i % 4)));
+    uint64_t end_ns = osd_lease_end(loop_now(o->loop), m.lease_ms * NS_PER_MS);
+    const uint8_t yes = osd_disk_has_space(o, OSD_TIER_CLIENT)     ? WIRE_LEASE_GRANTED
+                        : osd_disk_has_space(o, OSD_TIER_METADATA) ? WIRE_LEASE_GRANTED_FULL
+                                                                   : WIRE_LEASE_GRANTED_TIGHT;
+    reply.count = m.count;
+    for (uint32_t i = 0; i < m.count; i++) {
+        const struct wire_lease_item item = wire_lease_item_decode(req->body.base, i);
+        reply.grants[i] = lease_grant(o, req, item, end_ns) ? yes : WIRE_LEASE_REFUSED;
     }
-    size_t len = (count + 3) / 4;
-    if (len + LEASE_REPORTS_SIZE <= sizeof(granted)) {
-        len += osd_disk_report_put(o, granted + len);
-        len += osd_load_report_put(o, granted + len);
-    }
+    reply.has_reports = wire_lease_reports_fit(m.count) && osd_disk_report_make(o, &reply.space) &&
+                        osd_load_report_make(o, &reply.load);
     req->status = 0;
-    req->reply_body = (struct slice){granted, len};
+    req->reply_body = wire_lease_reply_encode(&reply, body);
     rpc_reply(req);
 }
 
@@ -508,7 +494,7 @@ static bool lease_may_be_ours(const struct osd_lease_call *c, const struct osd_p
             return true;
     }
     for (uint32_t i = 0; c->busy && i < c->count; i++) {
-        if (get_u64(lease_item(c, i)) == pg->id)
+        if (wire_lease_item_decode(c->body, i).pg == pg->id)
             return true;
     }
     return false;
@@ -531,14 +517,14 @@ void osd_lease_release(struct osd_pg *pg)
         struct lease_release *r = mem_zalloc(sizeof(*r));
         list_init(&r->link);
         list_push(&o->releases, &r->link);
-        put_u32(r->body, 1);
-        put_u64(r->body + WIRE_LEASE_HEAD, pg->id);
-        put_u32(r->body + WIRE_LEASE_HEAD + 8, pg->view.epoch + (o->stopping ? 1 : 0));
+        const struct wire_release_item item = {.pg = pg->id,
+                                               .epoch = pg->view.epoch + (o->stopping ? 1 : 0)};
+        wire_release_item_encode(item, r->body, 0);
         r->call = (struct rpc_call){
             .to = net_endpoint_make(NET_OSD, member),
             .kind = WIRE_RELEASE,
             .to_incarnation = osd_incarnation_of(o, member),
-            .body = {r->body, sizeof(r->body)},
+            .body = wire_release_encode((struct wire_release){.count = 1}, r->body),
             .deadline_ns = loop_now(o->loop) + NS_PER_S,
             .done = release_on_sent,
         };
@@ -546,15 +532,15 @@ void osd_lease_release(struct osd_pg *pg)
     }
 }
 
-static void release_grant(struct osd *o, const struct rpc_request *req, const uint8_t *item)
+static void release_grant(struct osd *o, const struct rpc_request *req,
+                          struct wire_release_item item)
 {
-    struct osd_pg *pg = osd_pg_find(o, get_u64(item));
+    struct osd_pg *pg = osd_pg_find(o, item.pg);
     uint32_t from = (uint32_t)net_endpoint_id(req->from);
 
     for (uint32_t i = 0; pg != NULL && i < pg->grants_count; i++) {
         struct osd_grant *g = &pg->grants[i];
-        if (g->osd == from && g->incarnation == req->from_incarnation &&
-            g->epoch < get_u32(item + 8)) {
+        if (g->osd == from && g->incarnation == req->from_incarnation && g->epoch < item.epoch) {
             MARK(lease_is_given_back);
             *g = pg->grants[--pg->grants_count];
             osd_pg_wake(pg);
@@ -565,16 +551,14 @@ static void release_grant(struct osd *o, const struct rpc_request *req, const ui
 
 void osd_release_handle(struct osd *o, struct rpc_request *req)
 {
-    const uint8_t *p = req->body.base;
-    uint32_t count = req->body.len >= WIRE_LEASE_HEAD ? get_u32(p) : LEASE_ITEMS_MAX + 1;
+    struct wire_release m;
 
-    if (count > LEASE_ITEMS_MAX ||
-        req->body.len != WIRE_LEASE_HEAD + WIRE_RELEASE_ITEM * (size_t)count) {
+    if (!wire_release_decode(req->body, &m)) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
-    for (uint32_t i = 0; i < count; i++)
-        release_grant(o, req, p + WIRE_LEASE_HEAD + WIRE_RELEASE_ITEM * (size_t)i);
+    for (uint32_t i = 0; i < m.count; i++)
+        release_grant(o, req, wire_release_item_decode(req->body.base, i));
     rpc_reply_status(req, 0);
 }
 

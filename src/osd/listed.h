@@ -1,7 +1,6 @@
 /*
- * Object lists, which the members of a PG exchange in activation (peering) and recovery: encodes
- * the LIST request (wire.h), decodes the chunks and items of a member's reply, and finds the
- * objects on which all members' lists agree.
+ * Object lists, which the members of a PG exchange in activation (peering) and recovery
+ * (wire/list.h): helps to page through one, and finds the objects on which all members' lists agree.
  *
  * If all members have restarted and none has logged the stable version W, each lists whatever was
  * written since the last activation. That may be millions of objects, nearly all of them the same
@@ -16,51 +15,8 @@
 #include "osd/wire.h"
 #include "store/store.h"
 
-struct osd_list_question {
-    uint64_t above;
-    bool joins;
-    bool goes_on; /* at `position`. Else it is the first, which has `number` and `stable` */
-    bool has_range;
-    uint64_t position[2];
-    uint64_t number, stable;
-    struct store_range range;
-};
-
-struct osd_list_chunk {
-    bool has_more, has_unknown, logs_stable, there_is_inexact;
-    uint64_t below, below_image;
-    struct slice items; /* whole ones */
-};
-
-static inline bool osd_key_is_before(const struct store_key *a, const struct store_key *b)
-{
-    return memcmp(a->bytes, b->bytes, sizeof(a->bytes)) < 0;
-}
-
-void osd_range_encode(const struct store_range *range, uint8_t out[WIRE_RANGE_SIZE]);
-bool osd_range_decode(const uint8_t in[WIRE_RANGE_SIZE],
-                      struct store_range *out); /* false: it is empty */
-
+/* The request for the chunk at the cursor. */
 struct osd_list_question osd_list_question_at(const struct store_cursor *cursor, uint64_t above);
-struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t *out);
-/* False: it is malformed. */
-bool osd_list_question_decode(struct slice body, struct osd_list_question *out);
-/* Moves the cursor behind the chunk. False: it is malformed, and the cursor stays. */
-bool osd_list_chunk_decode(struct slice answer, struct store_cursor *cursor,
-                           struct osd_list_chunk *out);
-
-struct osd_listed {
-    const uint8_t *item; /* as in wire.h */
-    struct store_id id;
-    uint64_t version;
-    bool is_deleted;
-    uint32_t dedups_count;
-    const uint8_t *dedups;
-};
-
-/* False: there is no whole item at *at. The list is broken unless that is its end. */
-bool osd_listed_next(struct slice list, size_t *at, struct osd_listed *out);
-struct store_dedup osd_listed_dedup(const struct osd_listed *l, uint32_t i);
 
 static inline void osd_listed_skip(struct slice *list, size_t size)
 {

@@ -82,76 +82,59 @@ static void sub_step(struct task *task)
         MARK(sub_write_is_fenced_behind_the_store);
         s->osd->counters.epochs_refused_total++;
     }
-    uint8_t report[WIRE_SPACE_SIZE]; /* a body this short is copied by rpc_reply() */
-    if (osd_disk_report_is_due(s->osd, s->req->data_len))
-        s->req->reply_body = (struct slice){report, osd_disk_report_put(s->osd, report)};
+    struct wire_space_report report;
+    uint8_t body[WIRE_SPACE_SIZE]; /* a body this short is copied by rpc_reply() */
+    if (osd_disk_report_is_due(s->osd, s->req->data_len) && osd_disk_report_make(s->osd, &report))
+        s->req->reply_body = wire_space_report_encode(report, body);
     sub_finish(s, fenced ? -EAGAIN : s->sw.result);
 }
 
 /* ---- Sub-writes ---- */
 
-static bool sub_is_of_activation(const struct rpc_request *req)
+static bool sub_is_change(const struct osd_sub *s)
 {
-    return ((const uint8_t *)req->body.base)[85] != 0;
-}
-
-static bool sub_is_change(const struct rpc_request *req)
-{
-    return get_u32((const uint8_t *)req->body.base + 80) == WIRE_SUB_CHANGE;
+    return s->message.kind == WIRE_SUB_CHANGE;
 }
 
 /* What only a shard may be asked, and what it may not. */
-static bool sub_fits(const struct osd_pg *pg, const struct rpc_request *req,
-                     const struct store_write *w)
+static bool sub_fits(const struct osd_pg *pg, const struct wire_sub_write *m)
 {
-    const uint8_t shard = ((const uint8_t *)req->body.base)[84];
-
-    if (sub_is_change(req) &&
-        (pg->code.k == 0 || shard <= pg->code.k || w->len == 0 || sub_is_of_activation(req)))
+    if (m->kind == WIRE_SUB_CHANGE &&
+        (pg->code.k == 0 || m->shard <= pg->code.k || m->len == 0 || m->is_of_activation))
         return false;
     if (pg->code.k == 0)
-        return shard == 0 && !sub_is_of_activation(req) && w->len > 0 && w->kind != STORE_ROLLBACK;
-    return shard > 0 && shard <= pg->code.n && w->version > 0 && w->kind != STORE_COVER &&
-           (w->kind != STORE_DELETE || w->len == 0) &&
-           (w->kind != STORE_ROLLBACK || (sub_is_of_activation(req) && w->client == 0));
+        return m->shard == 0 && !m->is_of_activation && m->len > 0 && m->kind != WIRE_SUB_BACK;
+    return m->shard > 0 && m->shard <= pg->code.n && m->version > 0 && m->kind != WIRE_SUB_COVER &&
+           (m->kind != WIRE_SUB_DELETE || m->len == 0) &&
+           (m->kind != WIRE_SUB_BACK || (m->is_of_activation && m->client == 0));
 }
 
 static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct osd_sub *s)
 {
-    const uint8_t *p = req->body.base;
-
-    if (req->body.len < WIRE_SUB_WRITE_SIZE)
-        return -EINVAL;
     static const enum store_write_kind kinds[] = {
-        0, STORE_WRITE, STORE_ZERO, STORE_DELETE, STORE_COVER, STORE_ROLLBACK, STORE_WRITE};
-    uint32_t kind = get_u32(p + 80);
-    if (kind < 1 || kind >= COUNT_OF(kinds))
+        [WIRE_SUB_DATA] = STORE_WRITE,    [WIRE_SUB_ZERO] = STORE_ZERO,
+        [WIRE_SUB_DELETE] = STORE_DELETE, [WIRE_SUB_COVER] = STORE_COVER,
+        [WIRE_SUB_BACK] = STORE_ROLLBACK, [WIRE_SUB_CHANGE] = STORE_WRITE,
+    };
+    struct wire_sub_write *m = &s->message;
+
+    if (!wire_sub_write_decode(req->body, m, s->crcs) || !sub_fits(pg, m) ||
+        req->data_len != wire_sub_write_blocks(m) * STORE_BLOCK)
         return -EINVAL;
     s->sw = (struct store_write){
-        .kind = kinds[kind],
-        .id = {get_u64(p), get_u64(p + 8)},
+        .kind = kinds[m->kind],
+        .id = m->id,
         .pg = pg->id,
-        .version = get_u64(p + 16),
-        .offset = get_u32(p + 72),
-        .len = get_u32(p + 76),
-        .client = get_u64(p + 48),
-        .seq = get_u64(p + 56),
-        .client_floor = get_u64(p + 64),
+        .version = m->version,
+        .offset = m->offset,
+        .len = m->len,
+        .client = m->client,
+        .seq = m->seq,
+        .client_floor = m->client_floor,
         .data = req->data,
         .crcs = s->crcs,
         .done = sub_on_store,
     };
-    const struct store_write *w = &s->sw;
-    if (!sub_fits(pg, req, w) || w->len % STORE_BLOCK != 0 || w->offset % STORE_BLOCK != 0 ||
-        w->len > STORE_OBJECT_MAX || w->offset > STORE_OBJECT_MAX - w->len)
-        return -EINVAL;
-
-    uint32_t blocks = w->kind == STORE_WRITE ? w->len / STORE_BLOCK : 0;
-    if (req->body.len != WIRE_SUB_WRITE_SIZE + 4 * blocks ||
-        req->data_len != (w->kind == STORE_WRITE ? w->len : 0))
-        return -EINVAL;
-    for (uint32_t i = 0; i < blocks; i++)
-        s->crcs[i] = get_u32(p + WIRE_SUB_WRITE_SIZE + 4 * (size_t)i);
     return 0;
 }
 
@@ -185,9 +168,10 @@ static bool sub_object_busy(const struct osd_pg *pg, const struct store_id *id)
 }
 
 /* 1: apply it; 0: it is here and durable; -errno. */
-static int sub_judge(struct osd_sub *s, uint64_t previous)
+static int sub_judge(struct osd_sub *s)
 {
     struct store_object object;
+    const uint64_t previous = s->message.previous;
     const struct store_write *w = &s->sw;
 
     /* The one it goes on top of may have been dropped already; its writer must come to its end. */
@@ -202,7 +186,7 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
     }
     bool known = store_lookup(s->osd->store, &w->id, &object);
     uint64_t have = known ? object.version : 0;
-    if (MUTANT(change_made_twice) && w->version == have && sub_is_change(s->req))
+    if (MUTANT(change_made_twice) && w->version == have && sub_is_change(s))
         return 1;
     if (w->version <= have) {
         bool busy = sub_object_busy(s->pg, &w->id);
@@ -212,8 +196,8 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
     }
     /* There is room: that was asked before it had a version, and the reserve is for it. */
     bool begins = known && object.deleted && (previous == 0 || MUTANT(any_write_after_deletion));
-    const bool is_of_another_position = known && !object.deleted && object.shard != 0 &&
-                                        object.shard != ((const uint8_t *)s->req->body.base)[84];
+    const bool is_of_another_position =
+        known && !object.deleted && object.shard != 0 && object.shard != s->message.shard;
     /* All its rows would get the new one (E2). */
     if (is_of_another_position && w->kind != STORE_DELETE)
         return -EILSEQ;
@@ -228,12 +212,12 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
 }
 
 /* The same for a shard, whose store shows a version only when its turn has come. */
-static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
+static int sub_judge_shard(struct osd_sub *s)
 {
     struct store_write *w = &s->sw;
-    const bool activates = sub_is_of_activation(s->req);
+    const bool activates = s->message.is_of_activation;
 
-    if (activates && get_u64(head + 40) < s->pg->round && RULE(end_of_round_of_shards)) {
+    if (activates && s->message.round < s->pg->round && RULE(end_of_round_of_shards)) {
         MARK(earlier_round_is_refused);
         return -EAGAIN;
     }
@@ -241,13 +225,13 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
         return -EAGAIN;
     if (w->kind == STORE_ROLLBACK)
         return 1;
-    const int result = sub_judge(s, get_u64(head + 24));
+    const int result = sub_judge(s);
     if ((result == -EAGAIN || result == -EEXIST || result == -ENOENT || result == -EUCLEAN) &&
         activates)
         return -EILSEQ; /* nobody will send what it goes on top of */
     if (result == 1)
-        osd_write_as_shard(w, head[84]);
-    if (result == 1 && !sub_is_change(s->req))
+        osd_write_as_shard(w, s->message.shard);
+    if (result == 1 && !sub_is_change(s))
         osd_commit_note(s->pg, &w->id, w->version,
                         activates ? osd_commit_due_at_activation(s->req->epoch) : w->version);
     return result;
@@ -259,8 +243,7 @@ static void sub_step_change(struct osd_sub *s, bool fenced)
     struct osd_pg *pg = s->pg;
 
     list_remove(&s->link);
-    const int verdict =
-        fenced ? -EAGAIN : sub_judge(s, get_u64((const uint8_t *)s->req->body.base + 24));
+    const int verdict = fenced ? -EAGAIN : sub_judge(s);
     const int result = verdict == 1 ? osd_change_add(s) : verdict;
     if (!s->change->is_added) {
         sub_finish(s, result);
@@ -285,14 +268,14 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     if (result == 0)
         result = sub_verify(s);
     if (result == 0) {
-        const uint8_t *p = req->body.base;
-        if (!sub_is_of_activation(req))
-            osd_pg_hear(pg, get_u64(p + 32), get_u64(p + 40));
-        if (s->sw.client != 0)
-            osd_floor(o, pg->id, s->sw.client, get_u64(p + 64));
-        result = pg->code.k != 0 ? sub_judge_shard(s, p) : sub_judge(s, get_u64(p + 24));
+        const struct wire_sub_write *m = &s->message;
+        if (!m->is_of_activation)
+            osd_pg_hear(pg, m->stable, m->tombstone_floor);
+        if (m->client != 0)
+            osd_floor(o, pg->id, m->client, m->client_floor);
+        result = pg->code.k != 0 ? sub_judge_shard(s) : sub_judge(s);
     }
-    if (result == 1 && sub_is_change(req)) {
+    if (result == 1 && sub_is_change(s)) {
         const int started = osd_change_start(s);
         result = started == 0 ? 1 : started;
     }
@@ -321,13 +304,14 @@ static void list_begin(struct osd_sub *s);
 
 static void query_answer(struct osd_sub *s)
 {
-    uint8_t *body = (uint8_t *)s->crcs;
+    uint8_t body[WIRE_QUERY_SIZE];
     struct rpc_request *req = s->req;
     bool fenced = req->epoch < s->pg->promised;
 
     MARK_IF(fenced, query_is_fenced_while_it_waits);
-    put_u64(body, osd_pg_known(s->pg));
-    req->reply_body = (struct slice){body, fenced ? 0 : sizeof(uint64_t)};
+    if (!fenced)
+        req->reply_body =
+            wire_query_reply_encode((struct wire_query_reply){osd_pg_known(s->pg)}, body);
     sub_finish(s, fenced ? -EAGAIN : 0); /* a body this short is copied by rpc_reply() */
 }
 
@@ -355,9 +339,11 @@ static void drain(struct osd_pg *pg, struct rpc_request *req, bool waits)
 
 void osd_query_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
+    const struct wire_query query = wire_query_decode(req->body);
+
     (void)o;
-    if (req->body.len == sizeof(uint64_t) && get_u64(req->body.base) > pg->round)
-        pg->round = get_u64(req->body.base);
+    if (query.round > pg->round)
+        pg->round = query.round;
     drain(pg, req, true);
 }
 
@@ -395,22 +381,17 @@ uint32_t osd_dedups_newest(struct osd *o, const struct store_id *id, uint64_t ab
     return max;
 }
 
-/* Behind the item: what the version would go back to, and what it changes. */
-static void list_put_prepared(struct osd *o, const struct store_object *object, uint8_t *item)
+/* What the version would go back to, and what it changes. */
+static void list_describe_prepared(struct osd *o, const struct store_object *object,
+                                   struct osd_listed *l)
 {
     struct store_object committed;
-    uint32_t first, count;
 
     store_lookup_committed(o->store, &object->id, &committed);
-    store_prepared_range(o->store, &object->id, &first, &count);
-    item[24] |= WIRE_ITEM_PREPARED;
-    if (committed.deleted)
-        item[24] |= WIRE_ITEM_WAS_DELETED;
-    if (count > 0 && !osd_has_block(object->present, first))
-        item[24] |= WIRE_ITEM_HOLES;
-    put_u64(item + WIRE_LIST_ITEM, committed.version);
-    put_u32(item + WIRE_LIST_ITEM + 8, first);
-    put_u32(item + WIRE_LIST_ITEM + 12, count);
+    store_prepared_range(o->store, &object->id, &l->rows.first, &l->rows.count);
+    l->committed = committed.version;
+    l->was_deleted = committed.deleted;
+    l->makes_holes = l->rows.count > 0 && !osd_has_block(object->present, l->rows.first);
 }
 
 static uint8_t *list_put_object(struct osd *o, const struct store_object *object, uint64_t above,
@@ -418,26 +399,21 @@ static uint8_t *list_put_object(struct osd *o, const struct store_object *object
 {
     static_assert(OSD_LIST_CHUNK > WIRE_LIST_HEAD + 2 * WIRE_LIST_ITEM, "an object fits");
     struct store_dedup dedups[2 * OSD_WRITES_MAX];
-    uint32_t count = osd_dedups_newest(o, &object->id, above, dedups, COUNT_OF(dedups));
-    const size_t size = WIRE_LIST_ITEM + (object->prepared != 0 ? WIRE_LIST_PREPARED : 0);
+    struct osd_listed l = {
+        .id = object->id,
+        .version = object->version,
+        .is_deleted = object->deleted,
+        .shard = object->shard,
+        .is_prepared = object->prepared != 0,
+        .dedups_count = osd_dedups_newest(o, &object->id, above, dedups, COUNT_OF(dedups)),
+    };
 
-    if ((size_t)(end - p) < size + (size_t)count * WIRE_DEDUP_SIZE)
+    if ((size_t)(end - p) < osd_listed_size(&l))
         return NULL;
-    put_u64(p, object->id.image);
-    put_u64(p + 8, object->id.object);
-    put_u64(p + 16, object->version);
-    put_u16(p + 24, object->deleted ? WIRE_ITEM_DELETED : 0);
-    put_u16(p + 26, object->shard);
-    put_u32(p + 28, count);
-    if (object->prepared != 0)
-        list_put_prepared(o, object, p);
-    p += size;
-    for (uint32_t i = 0; i < count; i++, p += WIRE_DEDUP_SIZE) {
-        put_u64(p, dedups[i].client);
-        put_u64(p + 8, dedups[i].seq);
-        put_u64(p + 16, dedups[i].version);
-    }
-    return p;
+    if (l.is_prepared)
+        list_describe_prepared(o, object, &l);
+    osd_listed_encode(l, dedups, p);
+    return p + osd_listed_size(&l);
 }
 
 /* If the newest thing that is not above is of an image that is gone, it says nothing of what others
@@ -476,7 +452,8 @@ uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
                          struct store_cursor *cursor, uint8_t *out, uint32_t out_max, bool *more)
 {
     struct osd *o = pg->osd;
-    uint8_t *p = out + WIRE_LIST_HEAD;
+    uint8_t *const items = out + WIRE_LIST_HEAD;
+    uint8_t *p = items;
     uint32_t count = 0;
 
     *more = false;
@@ -507,15 +484,18 @@ uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
         p = next;
         count++;
     }
-    put_u32(out, count);
-    put_u32(out + 4, (*more ? WIRE_LIST_MORE : 0u) | (has_unknown ? WIRE_LIST_UNKNOWN : 0u) |
-                         (o->logs_stable ? WIRE_LIST_LOGS_STABLE : 0u) |
-                         (cursor->there_is_inexact ? WIRE_LIST_INEXACT : 0u));
-    put_u64(out + 8, cursor->position[0]);
-    put_u64(out + 16, cursor->position[1]);
-    put_u64(out + 24, cursor->below);
-    put_u64(out + 32, cursor->below_image);
-    return (uint32_t)(p - out);
+    const struct osd_list_chunk chunk = {
+        .count = count,
+        .has_more = *more,
+        .has_unknown = has_unknown,
+        .logs_stable = o->logs_stable,
+        .there_is_inexact = cursor->there_is_inexact,
+        .position = {cursor->position[0], cursor->position[1]},
+        .below = cursor->below,
+        .below_image = cursor->below_image,
+        .items = {items, (size_t)(p - items)},
+    };
+    return (uint32_t)osd_list_chunk_encode(chunk, out).len;
 }
 
 static void list_on_replied(struct rpc_request *req, void *arg)

@@ -45,22 +45,58 @@ static bool is_near_read(const struct rpc_request *req)
     return (io.flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR;
 }
 
-static bool id_at(struct slice body, size_t image_at, size_t object_at, struct store_id *out)
-{
-    if (body.len < image_at + 8 || body.len < object_at + 8)
-        return false;
-    *out = (struct store_id){get_u64(body.base + image_at), get_u64(body.base + object_at)};
-    return true;
-}
-
 /* A client names an image, which may be a clone. */
 static bool object_of_client(const struct osd *o, struct slice body, struct store_id *out)
 {
-    const struct map_image *image = id_at(body, 0, 8, out) ? map_image(o->map, out->image) : NULL;
+    struct wire_osd_io io;
 
+    if (body.len < WIRE_OSD_IO_SIZE)
+        return false;
+    wire_osd_io_get(body.base, &io);
+    const struct map_image *image = map_image(o->map, io.image);
     if (image != NULL)
-        out->image = image->root;
+        *out = (struct store_id){image->root, io.object};
     return image != NULL;
+}
+
+static bool object_of_sub_write(struct slice body, struct store_id *out)
+{
+    struct wire_sub_write m;
+
+    if (!wire_sub_write_decode(body, &m, NULL))
+        return false;
+    *out = m.id;
+    return true;
+}
+
+static bool object_of_fetch(struct slice body, struct store_id *out)
+{
+    struct wire_fetch m;
+
+    if (!wire_fetch_decode(body, &m))
+        return false;
+    *out = m.id;
+    return true;
+}
+
+static bool object_of_push(struct slice body, struct store_id *out)
+{
+    struct wire_state_name name;
+
+    if (!wire_push_peek(body, &name))
+        return false;
+    *out = name.id;
+    return true;
+}
+
+static bool object_of_shard_read(struct slice body, struct store_id *out)
+{
+    struct osd_view view;
+
+    if (!wire_shard_read_decode(body, &(struct wire_shard_read){.view = &view}))
+        return false;
+    *out = (struct store_id){view.layers[0].image, view.object};
+    return true;
 }
 
 static bool object_of(const struct osd *o, const struct rpc_request *req, struct store_id *out)
@@ -72,13 +108,14 @@ static bool object_of(const struct osd *o, const struct rpc_request *req, struct
     case WIRE_OSD_ZERO:
         return object_of_client(o, req->body, out);
     case WIRE_SUB_WRITE:
+        return object_of_sub_write(req->body, out);
     case WIRE_FETCH:
-        return id_at(req->body, 0, 8, out);
+        return object_of_fetch(req->body, out);
     case WIRE_PUSH:
-        return id_at(req->body, WIRE_PUSH_HEAD, WIRE_PUSH_HEAD + 8, out);
+        return object_of_push(req->body, out);
     case WIRE_SHARD_READ:
     case WIRE_SHARD_SUM:
-        return id_at(req->body, WIRE_SHARD_READ_HEAD, 0, out);
+        return object_of_shard_read(req->body, out);
     default:
         return false;
     }
@@ -87,12 +124,11 @@ static bool object_of(const struct osd *o, const struct rpc_request *req, struct
 static void pin_compared(struct osd_parked *p)
 {
     struct store_id ids[WIRE_COMPARE_MAX];
-    uint32_t count = 0;
+    struct wire_compare m;
+    const uint32_t count = wire_compare_decode(p->req->body, &m) ? m.count : 0;
 
-    for (size_t at = WIRE_COMPARE_HEAD;
-         count < WIRE_COMPARE_MAX && id_at(p->req->body, at, at + 8, &ids[count]);
-         at += WIRE_COMPARE_ITEM)
-        count++;
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = m.items[i].id;
     osd_pins_start(p->osd, &p->pins, ids, count, &p->task);
 }
 

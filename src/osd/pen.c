@@ -79,8 +79,8 @@ void osd_pen_handle(struct osd *o, struct rpc_request *req)
         rpc_reply_status(req, -EINVAL);
         return;
     }
-    const uint8_t *body = req->body.base;
-    const struct wire_osd_io io = {.image = get_u64(body), .image_epoch = get_u32(body + 8)};
+    const struct wire_pen m = wire_pen_decode(req->body.base);
+    const struct wire_osd_io io = {.image = m.image, .image_epoch = m.image_epoch};
     int result = osd_fence_check(o, &io);
 
     if (result == 0 && !osd_pen_promise(o, map_image(o->map, io.image)))

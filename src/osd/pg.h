@@ -58,8 +58,7 @@ enum {
     OSD_REGISTER_RETRY_MS = 500,
     OSD_EPOCHS_CALM = 2,     /* of a PG in OSD_CALM_NS: with more, what can wait waits */
     OSD_SEQ_RENEW = 1 << 30, /* versions of one epoch; then a new epoch is asked for */
-    OSD_DEDUPS_MAX = 4096,   /* dedup records of one object in one message */
-    OSD_DEDUPS_LIMIT = OSD_DEDUPS_MAX - OSD_WRITES_MAX, /* … then new writes of it wait */
+    OSD_DEDUPS_LIMIT = OSD_DEDUPS_MAX - OSD_WRITES_MAX, /* of an object; then its writes wait */
     OSD_LIST_CHUNK = 64 << 10,
     OSD_STATE_BYTES_MAX = WIRE_STATE_SIZE + 4 * STORE_BLOCKS_MAX + WIRE_DEDUP_SIZE * OSD_DEDUPS_MAX,
     /* A push; or a request to fetch an object, and the answer behind it. */
@@ -261,6 +260,7 @@ struct osd_read {
     uint64_t started_ns;
     struct store_read sr;
     struct osd_pin pin; /* while it has a view */
+    struct wire_rows_reply rows_reply;
     uint32_t crcs[STORE_BLOCKS_MAX];
     uint8_t body[4 * WIRE_OSD_PIECES_MAX];
 };
@@ -286,6 +286,7 @@ struct osd_sub {
         struct store_write sw;
         struct osd_listing listing;
     };
+    struct wire_sub_write message;
     uint32_t crcs[STORE_BLOCKS_MAX];
 };
 
@@ -599,10 +600,8 @@ struct osd {
     uint64_t clients_ended_seen;
     struct loop_timer walk; /* osd_walk_on() */
     struct osd_uses uses;
-    struct osd_over {
-        uint32_t pool;
-        uint64_t stored;
-    } over[WIRE_ROOM_POOLS_MAX]; /* pools that had reached their quota, which may be more by now */
+    /* Pools that had reached their quota, which may be more by now. */
+    struct wire_room_over over[WIRE_ROOM_POOLS_MAX];
     uint32_t over_count;
     uint64_t queued_bytes; /* of writes that were let in and are not in the store yet */
     bool writes_held;      /* some wait until a snapshot was taken */

@@ -166,8 +166,7 @@ static void read_finish_rows(struct osd_read *r, int status)
 
     if (status == 0) {
         read_count(r);
-        memcpy(body, r->body, sizeof(body));
-        req->reply_body = (struct slice){body, sizeof(body)};
+        req->reply_body = wire_rows_reply_encode(r->rows_reply, body);
         req->reply_data = r->buf;
         req->reply_data_len = r->sr.len;
     }

@@ -109,28 +109,31 @@ bool osd_disk_report_is_due(struct osd *o, uint32_t write_bytes)
 }
 
 /* All other OSDs together may have half of our free space in flight. */
-uint32_t osd_disk_report_put(struct osd *o, uint8_t *out)
+bool osd_disk_report_make(struct osd *o, struct wire_space_report *out)
 {
     if (o->map->level < META_LEVEL_ALLOCATION)
-        return 0;
+        return false;
     const struct osd_tiers tiers = osd_disk_tiers_now(o);
     const uint32_t others = o->map->osds_count > 1 ? o->map->osds_count - 1 : 1;
     const uint64_t mib = (store_space(o->store).free_bytes / 2 / others) >> 20;
 
-    out[0] = tiers.blocks;
-    out[1] = tiers.log;
-    put_u16(out + 2, (uint16_t)(mib < WINDOW_MIB_MAX ? mib : WINDOW_MIB_MAX));
-    return WIRE_SPACE_SIZE;
+    *out = (struct wire_space_report){
+        .blocks_tier = tiers.blocks,
+        .log_tier = tiers.log,
+        .window_mib = (uint16_t)(mib < WINDOW_MIB_MAX ? mib : WINDOW_MIB_MAX),
+    };
+    return true;
 }
 
-void osd_disk_report_take(struct osd *o, uint32_t from, const uint8_t *report)
+void osd_disk_report_take(struct osd *o, uint32_t from, struct wire_space_report report)
 {
     struct osd_disk_space *disk = &osd_peer(o, from)->space;
-    const uint32_t mib = get_u16(report + 2);
+    const uint32_t mib = report.window_mib;
 
-    if (report[0] > OSD_TIER_NONE || report[1] > OSD_TIER_NONE || mib > WINDOW_MIB_MAX)
+    if (report.blocks_tier > OSD_TIER_NONE || report.log_tier > OSD_TIER_NONE ||
+        mib > WINDOW_MIB_MAX)
         return;
-    note_tiers(o, disk, (struct osd_tiers){report[0], report[1]});
+    note_tiers(o, disk, (struct osd_tiers){report.blocks_tier, report.log_tier});
     disk->window = mib > 0 ? mib << 20 : OSD_SMALL_MAX;
 }
 
@@ -208,10 +211,8 @@ static void take_quotas(struct osd *o, const struct rpc_request *req)
     if (req->from_node != o->config.node || req->body.len > WIRE_ROOM_OVER_SIZE * COUNT_OF(o->over))
         return;
     o->over_count = (uint32_t)(req->body.len / WIRE_ROOM_OVER_SIZE);
-    for (uint32_t i = 0; i < o->over_count; i++) {
-        const uint8_t *p = req->body.base + (size_t)i * WIRE_ROOM_OVER_SIZE;
-        o->over[i] = (struct osd_over){.pool = get_u32(p), .stored = get_u64(p + 4)};
-    }
+    for (uint32_t i = 0; i < o->over_count; i++)
+        o->over[i] = wire_room_over_decode(req->body.base, i);
 }
 
 /* For everybody who says how much room there is: what holds for the next write. */

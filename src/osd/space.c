@@ -22,7 +22,7 @@ enum { TOMBSTONES_PART = 64 }; /* of a log: fewer are not worth a stale row */
 static inline bool pool_is_over_quota(const struct osd_pg *pg)
 {
     for (uint32_t i = 0; i < pg->osd->over_count; i++) {
-        const struct osd_over *over = &pg->osd->over[i];
+        const struct wire_room_over *over = &pg->osd->over[i];
         if (over->pool != pg->id >> 32)
             continue;
         const struct map_pool *pool = map_pool(pg->osd->map, over->pool);

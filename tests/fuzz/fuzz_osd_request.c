@@ -523,8 +523,7 @@ static uint32_t make_list(uint16_t kind, uint8_t *p)
 
     if (kind == WIRE_LIST)
         return (uint32_t)osd_list_question_encode(&q, p).len;
-    osd_range_encode(&q.range, p);
-    return WIRE_RANGE_SIZE;
+    return (uint32_t)wire_inherit_encode((struct wire_inherit){q.range}, p).len;
 }
 
 /* Returns the body's length; `data_len` becomes what such a request carries. */

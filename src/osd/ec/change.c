@@ -135,7 +135,7 @@ static void change_on_gathered(struct osd_stripe *s)
                            code_parity_positions(&s->code));
         for (uint32_t p = s->code.k; p < s->code.n; p++) {
             s->legs[p].rows = s->view.rows;
-            osd_stripe_address(s, p, w->body);
+            osd_stripe_address(s, p, &w->stripe->sub_write);
         }
         w->stripe->anew = s;
         return;

@@ -119,16 +119,14 @@ static void gather_on_own(struct store_read *r)
 static int gather_verify(struct osd_stripe *s, uint32_t position, const struct rpc_call *call)
 {
     const struct osd_view *v = &s->view;
+    uint32_t crcs[CODE_ROWS_MAX];
+    struct wire_shard_reply reply = {.rows = v->rows.count, .crcs = crcs};
 
-    if (call->reply_body.len != 4 * (size_t)v->rows.count ||
+    if (!wire_shard_reply_decode(call->reply_body, &reply) ||
         call->reply_data_len != stripe_bytes(s))
         return -EPROTO;
     osd_stripe_sum(s, v->layers[0].image, 1u << position);
-    for (uint32_t i = 0; i < v->rows.count; i++) {
-        if (s->crcs[position][i] != get_u32((const uint8_t *)call->reply_body.base + 4 * (size_t)i))
-            return -EPROTO;
-    }
-    return 0;
+    return memcmp(s->crcs[position], crcs, reply.rows * sizeof(crcs[0])) == 0 ? 0 : -EPROTO;
 }
 
 static void gather_on_answer(struct rpc_call *call)
@@ -138,22 +136,6 @@ static void gather_on_answer(struct rpc_call *call)
     const uint32_t position = (uint32_t)(leg - s->legs);
 
     gather_record(s, position, call->status != 0 ? call->status : gather_verify(s, position, call));
-}
-
-static struct slice gather_question(const struct osd_view *v, uint32_t position, uint8_t *body)
-{
-    uint8_t *p = body + WIRE_SHARD_READ_HEAD;
-
-    put_u64(body, v->object);
-    put_u32(body + 8, v->rows.first);
-    put_u32(body + 12, v->rows.count);
-    put_u32(body + 16, position);
-    put_u32(body + 20, v->count);
-    for (uint32_t i = 0; i < v->count; i++, p += WIRE_SHARD_READ_ITEM) {
-        put_u64(p, v->layers[i].image);
-        put_u64(p + 8, v->layers[i].digest);
-    }
-    return (struct slice){body, (size_t)(p - body)};
 }
 
 static void gather_ask_self(struct osd_stripe *s, uint32_t position)
@@ -189,7 +171,8 @@ static void gather_ask(struct osd_stripe *s, uint32_t position)
     leg->call.epoch = pg->view.epoch;
     leg->call.to_incarnation = osd_incarnation_of(o, osd);
     leg->call.revision = pg->view_revision;
-    leg->call.body = gather_question(&s->view, position, leg->body);
+    leg->call.body =
+        wire_shard_read_encode((struct wire_shard_read){position, &s->view}, leg->body);
     leg->call.data_buf = s->shards[position];
     leg->call.data_buf_size = stripe_bytes(s);
     leg->call.deadline_ns = loop_now(o->loop) + ANSWER_MS * NS_PER_MS;

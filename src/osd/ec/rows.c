@@ -15,7 +15,7 @@
 
 static uint32_t rows_position(const struct osd_read *r)
 {
-    return get_u32((const uint8_t *)r->req->body.base + WIRE_OSD_IO_SIZE);
+    return wire_rows_position(r->req->body.base);
 }
 
 static uint64_t view_name(const struct osd_view *v)
@@ -40,8 +40,7 @@ static int rows_look(struct osd_read *r, struct osd_view *v)
         return -EINVAL;
     if (!osd_view_see_own(r->osd, v, &r->sr.id, r->sr.below != NULL))
         return -EBUSY;
-    put_u64(r->body, view_name(v));
-    put_u32(r->body + 8, 0);
+    r->rows_reply = (struct wire_rows_reply){.name = view_name(v)};
     v->rows = of[position];
     r->sr.len = v->count > 0 ? v->rows.count * STORE_BLOCK : 0;
     return 0;
@@ -79,7 +78,7 @@ int osd_rows_end(struct osd_read *r)
 
     for (uint32_t i = 0; result == 0 && i < r->view->rows.count; i++)
         sum = wire_rows_sum(sum, r->crcs[i]);
-    put_u32(r->body + 8, sum);
+    r->rows_reply.sum = sum;
     pool_put(&r->osd->coder->views, r->view);
     r->view = NULL;
     osd_unpin(&r->pin);

@@ -1,7 +1,6 @@
 #include "osd/ec/shards.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "osd/recovery/recovery.h"
 
@@ -145,20 +144,20 @@ static uint32_t settle_kind(const struct osd_settling *t)
     return n->makes_holes ? WIRE_SUB_ZERO : WIRE_SUB_DATA;
 }
 
-static void settle_encode(const struct osd_settling *t, uint8_t *head)
+static struct wire_sub_write settle_message(const struct osd_settling *t)
 {
     const struct osd_case *c = &t->of;
 
-    memset(head, 0, WIRE_SUB_WRITE_SIZE);
-    put_u64(head, c->id.image);
-    put_u64(head + 8, c->id.object);
-    put_u64(head + 16, c->newest.version);
-    put_u64(head + 24, c->newest.was_deleted ? 0 : c->newest.committed);
-    put_u64(head + 40, t->round);
-    put_u64(head + 48, t->goes_on && RULE(record_for_settled_shard) ? c->request.client : 0);
-    put_u64(head + 56, c->request.seq);
-    put_u32(head + 80, settle_kind(t));
-    head[85] = 1;
+    return (struct wire_sub_write){
+        .id = c->id,
+        .version = c->newest.version,
+        .previous = c->newest.was_deleted ? 0 : c->newest.committed,
+        .round = t->round,
+        .client = t->goes_on && RULE(record_for_settled_shard) ? c->request.client : 0,
+        .seq = c->request.seq,
+        .kind = settle_kind(t),
+        .is_of_activation = true,
+    };
 }
 
 /* As a member asks itself (member.c). */
@@ -228,16 +227,15 @@ static void settle_other(struct osd_settling *t, uint32_t position)
 static void settle_send(struct osd_settling *t)
 {
     const uint32_t positions = t->goes_on ? t->of.lacking : t->of.having;
-    uint8_t head[WIRE_SUB_WRITE_SIZE];
+    const struct wire_sub_write m = settle_message(t);
 
-    settle_encode(t, head);
     t->is_sent = true;
     t->waits = (uint32_t)__builtin_popcount(positions);
     for (uint32_t p = 0; p < t->stripe->code.n; p++) {
         if ((positions >> p & 1) == 0)
             continue;
         t->stripe->legs[p].rows = t->goes_on ? t->of.newest.rows : (struct code_rows){0, 0};
-        osd_stripe_address(t->stripe, p, head);
+        osd_stripe_address(t->stripe, p, &m);
         if (t->pg->view.holders[p] == t->pg->osd->config.id)
             settle_self(t, p);
         else

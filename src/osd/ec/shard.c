@@ -26,6 +26,7 @@ struct osd_shard_read {
     struct osd_pin pin;
     struct store_read sr;
     uint32_t crcs[CODE_ROWS_MAX];
+    uint32_t position; /* that was asked for */
     struct osd_view view;
 };
 
@@ -242,51 +243,21 @@ int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t 
 
 /* ---- For another OSD ---- */
 
-static bool view_parse(const struct osd_pg *pg, struct slice body, struct osd_view *v)
-{
-    const uint8_t *p = body.base;
-
-    if (body.len < WIRE_SHARD_READ_HEAD)
-        return false;
-    v->object = get_u64(p);
-    v->rows = (struct code_rows){get_u32(p + 8), get_u32(p + 12)};
-    v->count = get_u32(p + 20);
-    if (v->count == 0 || v->count > CODE_ROWS_MAX || get_u32(p + 16) >= pg->code.n ||
-        body.len != WIRE_SHARD_READ_HEAD + (size_t)WIRE_SHARD_READ_ITEM * v->count)
-        return false;
-    for (uint32_t i = 0; i < v->count; i++) {
-        const uint8_t *item = p + WIRE_SHARD_READ_HEAD + (size_t)WIRE_SHARD_READ_ITEM * i;
-        v->layers[i].image = get_u64(item);
-        v->layers[i].digest = get_u64(item + 8);
-        if (i > 0 && (v->layers[i].image >= v->layers[i - 1].image ||
-                      store_layer_root(v->layers[i].image) != store_layer_root(v->layers[0].image)))
-            return false;
-    }
-    return v->rows.count > 0 && v->rows.count <= CODE_ROWS_MAX &&
-           v->rows.first <= CODE_ROWS_MAX - v->rows.count;
-}
-
 static void served_end(struct osd_shard_read *r, int result)
 {
     struct rpc_request *req = r->req;
-    uint8_t body[4 * CODE_ROWS_MAX];
+    uint8_t body[WIRE_CRC_SIZE * CODE_ROWS_MAX];
 
     static_assert((int)sizeof(body) <= (int)NET_BODY_INLINE, "it is copied");
     if (result == 0) {
-        for (uint32_t i = 0; i < r->view.rows.count; i++)
-            put_u32(body + 4 * (size_t)i, r->crcs[i]);
-        req->reply_body = (struct slice){body, 4 * (size_t)r->view.rows.count};
+        const struct wire_shard_reply reply = {.rows = r->view.rows.count, .crcs = r->crcs};
+        req->reply_body = wire_shard_reply_encode(reply, body);
         req->reply_data = r->sr.buf;
         req->reply_data_len = r->sr.len;
     }
     osd_unpin(&r->pin);
     pool_put(&r->pg->osd->coder->shard_reads, r);
     rpc_reply_status(req, result);
-}
-
-static uint32_t served_position(const struct osd_shard_read *r)
-{
-    return get_u32((const uint8_t *)r->req->body.base + 16);
 }
 
 /* Up to the last row that we have: all shards of that version have the same. */
@@ -312,7 +283,7 @@ static void served_sum(struct osd_shard_read *r)
 static void served_on_read(struct store_read *sr)
 {
     struct osd_shard_read *r = container_of(sr, struct osd_shard_read, sr);
-    const int result = osd_shard_read_end(r->pg, &r->view, served_position(r), sr);
+    const int result = osd_shard_read_end(r->pg, &r->view, r->position, sr);
 
     if (result == 0 && r->req->kind == WIRE_SHARD_SUM)
         served_sum(r);
@@ -330,10 +301,12 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
     r->pg = pg;
     r->req = req;
     r->pin = (struct osd_pin){0};
-    if (!view_parse(pg, req->body, &r->view)) {
+    struct wire_shard_read m = {.view = &r->view};
+    if (!wire_shard_read_decode(req->body, &m) || m.position >= pg->code.n) {
         served_end(r, -EINVAL);
         return;
     }
+    r->position = m.position;
     const struct store_id top = {r->view.layers[0].image, r->view.object};
     osd_pin_resident(o, &r->pin, &top);
     if (req->kind == WIRE_SHARD_SUM)
@@ -343,7 +316,7 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
     r->sr.prompts_defrag = req->kind == WIRE_SHARD_READ;
     r->sr.done = served_on_read;
     const int result =
-        r->sr.buf != NULL ? osd_shard_read(pg, &r->view, served_position(r), &r->sr) : -EBUSY;
+        r->sr.buf != NULL ? osd_shard_read(pg, &r->view, r->position, &r->sr) : -EBUSY;
     if (result != 0)
         served_end(r, result);
 }

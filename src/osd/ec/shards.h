@@ -56,17 +56,6 @@ uint64_t osd_shard_digest(uint64_t version, const uint64_t *rows);
 /* Ours is of another position: nothing may be prepared on it (E2). */
 bool osd_shard_is_misplaced(const struct osd_pg *pg, const struct store_id *id);
 
-/* The layers of an object that some rows are in, from the top. A shard that has other versions of
- * them gives nothing (E8). */
-struct osd_view {
-    uint64_t object;
-    struct code_rows rows;
-    uint32_t count;
-    struct {
-        uint64_t image, digest;
-    } layers[CODE_ROWS_MAX];
-};
-
 /* This layer has these rows, in this version. */
 void osd_view_see(struct osd_view *v, uint64_t image, uint64_t version, const uint64_t *rows);
 /* … what our own index says, from `top` down. False: it cannot tell just now. */
@@ -85,7 +74,7 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
 /* ---- rows.c: a client's read of our shard alone ---- */
 
 /* r->sr is as for a whole copy, and becomes the read of our rows. If there are none, its len is 0 and nothing is started.
- * r->body becomes the answer's. */
+ * r->rows_reply becomes the answer. */
 int osd_rows_start(struct osd_read *r);
 int osd_rows_end(struct osd_read *r); /* the store has answered: 0, or why the rows are not there */
 
@@ -168,6 +157,7 @@ struct osd_stripe {
     uint8_t *shards[CODE_SHARDS_MAX];
     uint32_t own_position;
     struct store_read own;
+    struct wire_sub_write sub_write; /* of a write with a version, as it would be for a replica */
     struct osd_stripe_leg legs[CODE_SHARDS_MAX];
 };
 
@@ -224,8 +214,9 @@ void osd_stripe_note_gathered(struct osd_write *w, int result); /* one of w->mer
 bool osd_stripe_is_outdated(const struct osd_write *w);
 /* That is there: what becomes of the rows? Sets `zero` and `deletes`, of whole rows. */
 void osd_stripe_change(struct osd_write *w);
-/* The body of a SUB_WRITE for a position. `head` is that for a whole copy. */
-void osd_stripe_address(struct osd_stripe *s, uint32_t position, const uint8_t *head);
+/* Makes the body and the data of a position's SUB_WRITE. `whole` is the message as for a replica. */
+void osd_stripe_address(struct osd_stripe *s, uint32_t position,
+                        const struct wire_sub_write *whole);
 /* … and the same for our own store: `sw` is as for a whole copy. */
 void osd_stripe_prepare(struct osd_stripe *s, uint32_t position, struct store_write *sw);
 

@@ -439,26 +439,24 @@ void osd_stripe_change(struct osd_write *w)
 
 /* ---- To the shards ---- */
 
-void osd_stripe_address(struct osd_stripe *s, uint32_t position, const uint8_t *head)
+void osd_stripe_address(struct osd_stripe *s, uint32_t position, const struct wire_sub_write *whole)
 {
     struct osd_stripe_leg *leg = &s->legs[position];
     const struct code_rows rows = leg->rows;
-    const bool has_data = get_u32(head + 80) == WIRE_SUB_DATA && rows.count > 0;
+    struct wire_sub_write m = *whole;
+    uint32_t *crcs = s->crcs[position];
 
-    memcpy(leg->body, head, WIRE_SUB_WRITE_SIZE);
-    put_u32(leg->body + 72, rows.first * STORE_BLOCK);
-    put_u32(leg->body + 76, rows.count * STORE_BLOCK);
+    m.offset = rows.first * STORE_BLOCK;
+    m.len = rows.count * STORE_BLOCK;
+    m.shard = (uint8_t)(position + 1);
     if (s->changes_in != 0 && position >= s->code.k)
-        put_u32(leg->body + 80, WIRE_SUB_CHANGE);
-    leg->body[84] = (uint8_t)(position + 1);
-    leg->body_len = WIRE_SUB_WRITE_SIZE;
+        m.kind = WIRE_SUB_CHANGE;
     leg->iov = (struct iovec){NULL, 0};
-    if (!has_data)
-        return;
-    leg->iov =
-        (struct iovec){osd_stripe_at(s, position, rows.first), (size_t)rows.count * STORE_BLOCK};
-    for (uint32_t row = rows.first; row < rows.first + rows.count; row++, leg->body_len += 4)
-        put_u32(leg->body + leg->body_len, *osd_stripe_crc(s, position, row));
+    if (wire_sub_write_blocks(&m) > 0) {
+        leg->iov = (struct iovec){osd_stripe_at(s, position, rows.first), m.len};
+        crcs = osd_stripe_crc(s, position, rows.first);
+    }
+    leg->body_len = wire_sub_write_encode(m, crcs, leg->body);
 }
 
 void osd_stripe_prepare(struct osd_stripe *s, uint32_t position, struct store_write *sw)

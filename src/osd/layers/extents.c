@@ -273,11 +273,11 @@ static struct extents_survey *survey_in_pages(const struct extents *e,
 static void extents_reply(struct rpc_request *req, uint32_t count, uint8_t *data, uint32_t len)
 {
     uint8_t body[WIRE_EXTENTS_ANSWER];
+    const struct wire_extents_reply reply = {.count = count,
+                                             .data_crc = len > 0 ? crc32c(0, data, len) : 0};
 
-    put_u32(body, count);
-    put_u32(body + 4, len > 0 ? crc32c(0, data, len) : 0);
     req->status = 0;
-    req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
+    req->reply_body = wire_extents_reply_encode(reply, body); /* so short, it is copied */
     req->reply_data = data;
     req->reply_data_len = len;
     rpc_reply(req);
@@ -404,10 +404,12 @@ static void objects_reply(struct osd_pg *pg, struct rpc_request *req,
         return;
     }
     memcpy(data, page->numbers, len);
-    put_u64(body, page->cursor.image != 0 ? bookmark_save(pg, &page->cursor) : 0);
-    put_u32(body + 8, crc32c(0, data, len));
+    const struct wire_objects_reply reply = {
+        .cursor = page->cursor.image != 0 ? bookmark_save(pg, &page->cursor) : 0,
+        .data_crc = crc32c(0, data, len),
+    };
     req->status = 0;
-    req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
+    req->reply_body = wire_objects_reply_encode(reply, body); /* so short, it is copied */
     req->reply_data = data;
     req->reply_data_len = len;
     rpc_reply(req);
@@ -430,7 +432,7 @@ void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req)
     extents_find_common(&e);
     struct objects_page *page = parked != NULL ? osd_parked_state(parked, 0, sizeof(*page)) : &own;
     if (parked == NULL || page->cursor.pg == 0) {
-        page->cursor = bookmark_load(&e, get_u64(req->body.base + WIRE_OBJECTS_CURSOR));
+        page->cursor = bookmark_load(&e, wire_objects_cursor(req->body.base));
         page->count = 0;
     }
     objects_list(&e, page, parked != NULL ? &parked->task : NULL);

@@ -119,64 +119,7 @@ void osd_copy_put(struct osd_copy *c)
     pool_put(&o->copies_pool, c);
 }
 
-/* ---- The state as bytes ---- */
-
-static uint32_t state_encode(const struct osd_state *st, uint8_t *p)
-{
-    uint8_t *at = p + WIRE_STATE_SIZE;
-
-    put_u64(p, st->id.image);
-    put_u64(p + 8, st->id.object);
-    put_u64(p + 16, st->version);
-    put_u32(p + 24, st->deleted);
-    put_u32(p + 28, st->blocks);
-    put_u32(p + 32, st->dedups_count);
-    put_u32(p + 36, st->shard);
-    put_u64(p + 40, st->dedup_above);
-    for (uint32_t i = 0; i < COUNT_OF(st->present); i++)
-        put_u64(p + 48 + 8 * (size_t)i, st->present[i]);
-    for (uint32_t i = 0; i < st->blocks; i++, at += 4)
-        put_u32(at, st->crcs[i]);
-    if (st->blocks % 2 != 0) {
-        put_u32(at, 0);
-        at += 4;
-    }
-    for (uint32_t i = 0; i < st->dedups_count; i++, at += WIRE_DEDUP_SIZE) {
-        put_u64(at, st->dedups[i].client);
-        put_u64(at + 8, st->dedups[i].seq);
-        put_u64(at + 16, st->dedups[i].version);
-    }
-    return (uint32_t)(at - p);
-}
-
-static bool state_decode(struct osd_state *st, const uint8_t *p, size_t len)
-{
-    if (len < WIRE_STATE_SIZE)
-        return false;
-    st->id = (struct store_id){get_u64(p), get_u64(p + 8)};
-    st->version = get_u64(p + 16);
-    st->deleted = get_u32(p + 24) != 0;
-    st->shard = p[36];
-    st->blocks = get_u32(p + 28);
-    st->dedups_count = get_u32(p + 32);
-    st->dedup_above = get_u64(p + 40);
-    for (uint32_t i = 0; i < COUNT_OF(st->present); i++)
-        st->present[i] = get_u64(p + 48 + 8 * (size_t)i);
-    if (st->shard > CODE_SHARDS_MAX || st->blocks != osd_count_blocks(st->present) ||
-        st->dedups_count > OSD_DEDUPS_MAX || (st->deleted && st->blocks != 0))
-        return false;
-
-    size_t crcs_len = 4 * (size_t)(st->blocks + st->blocks % 2);
-    if (len != WIRE_STATE_SIZE + crcs_len + WIRE_DEDUP_SIZE * (size_t)st->dedups_count)
-        return false;
-    const uint8_t *at = p + WIRE_STATE_SIZE;
-    for (uint32_t i = 0; i < st->blocks; i++)
-        st->crcs[i] = get_u32(at + 4 * (size_t)i);
-    at += crcs_len;
-    for (uint32_t i = 0; i < st->dedups_count; i++, at += WIRE_DEDUP_SIZE)
-        st->dedups[i] = (struct store_dedup){get_u64(at), get_u64(at + 8), get_u64(at + 16)};
-    return true;
-}
+/* ---- The state ---- */
 
 /* Every block of `data` against its crc. */
 static bool state_verify(const struct osd_state *st, const uint8_t *data)
@@ -251,9 +194,10 @@ static void copy_finish(struct osd_copy *c, int result)
         return;
     }
     struct rpc_request *req = c->req;
-    uint8_t report[WIRE_LOAD_SIZE]; /* a body this short is copied by rpc_reply() */
-    if (c->kind == OSD_COPY_PUSH && result == 0)
-        req->reply_body = (struct slice){report, osd_load_report_put(c->osd, report)};
+    struct wire_load_report report;
+    uint8_t body[WIRE_LOAD_SIZE]; /* a body this short is copied by rpc_reply() */
+    if (c->kind == OSD_COPY_PUSH && result == 0 && osd_load_report_make(c->osd, &report))
+        req->reply_body = wire_load_report_encode(report, body);
     osd_copy_put(c);
     rpc_reply_status(req, result);
 }
@@ -269,15 +213,12 @@ static void copy_on_fetch(struct rpc_call *call)
 }
 
 /* Of all blocks, to the beginning of c->data. */
-static void copy_prepare_fetch(struct osd_copy *c, uint32_t from, uint64_t dedup_above)
+static void copy_prepare_fetch(struct osd_copy *c, uint32_t from, struct wire_fetch m)
 {
     struct osd *o = c->osd;
 
     c->waits = 1;
     c->is_fetching = true;
-    put_u64(c->body, c->st.id.image);
-    put_u64(c->body + 8, c->st.id.object);
-    put_u64(c->body + 16, dedup_above);
     c->fetch = (struct rpc_call){
         .to = net_endpoint_make(NET_OSD, from),
         .kind = WIRE_FETCH,
@@ -285,7 +226,7 @@ static void copy_prepare_fetch(struct osd_copy *c, uint32_t from, uint64_t dedup
         .epoch = c->pg->view.epoch,
         .to_incarnation = osd_incarnation_of(o, from),
         .revision = c->pg->view_revision,
-        .body = {c->body, WIRE_FETCH_SIZE},
+        .body = wire_fetch_encode(m, c->body),
         .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
         .body_buf = c->body + WIRE_FETCH_BLOCK_SIZE,
         .body_buf_size = OSD_STATE_BYTES_MAX,
@@ -297,21 +238,23 @@ static void copy_prepare_fetch(struct osd_copy *c, uint32_t from, uint64_t dedup
 
 static void copy_begin_fetch(struct osd_copy *c)
 {
+    const struct wire_fetch m = {.id = c->st.id,
+                                 .dedup_above = c->st.dedup_above,
+                                 .has_block = c->gives_up && c->shard == 0,
+                                 .block = WIRE_FETCH_STAND_INS};
+
     copy_move(c, OSD_COPY_FETCHING);
-    copy_prepare_fetch(c, c->from, c->st.dedup_above);
-    if (c->gives_up && c->shard == 0) {
-        put_u64(c->body + WIRE_FETCH_SIZE, UINT64_MAX);
-        c->fetch.body.len = WIRE_FETCH_BLOCK_SIZE;
-    }
+    copy_prepare_fetch(c, c->from, m);
     rpc_call_start(c->osd->net, &c->fetch);
 }
 
 void osd_copy_fetch_block(struct osd_copy *c, uint32_t osd, uint32_t block)
 {
-    copy_prepare_fetch(c, osd, UINT64_MAX);
-    put_u64(c->body + WIRE_FETCH_SIZE, block);
-    c->fetch.body.len = WIRE_FETCH_BLOCK_SIZE;
-    c->fetch.body_buf_size = WIRE_STATE_SIZE + 8;
+    const struct wire_fetch m = {
+        .id = c->st.id, .dedup_above = UINT64_MAX, .has_block = true, .block = block};
+
+    copy_prepare_fetch(c, osd, m);
+    c->fetch.body_buf_size = (uint32_t)wire_state_size(1, 0);
     c->fetch.data_buf = c->data + (size_t)block * STORE_BLOCK;
     c->fetch.data_buf_size = STORE_BLOCK;
     rpc_call_start(c->osd->net, &c->fetch);
@@ -323,8 +266,8 @@ static int copy_take_fetched(struct osd_copy *c)
 
     if (c->result != 0)
         return c->result;
-    if (!state_decode(&c->st, c->fetch.reply_body.base, c->fetch.reply_body.len) ||
-        !osd_same_id(&c->st.id, &id) || c->fetch.reply_data_len != c->st.blocks * STORE_BLOCK)
+    if (!wire_state_decode(c->fetch.reply_body, &c->st) || !osd_same_id(&c->st.id, &id) ||
+        c->fetch.reply_data_len != c->st.blocks * STORE_BLOCK)
         return -EPROTO;
     return state_verify(&c->st, c->data) ? 0 : -EBADMSG;
 }
@@ -541,9 +484,10 @@ static void copy_begin_prepare(struct osd_copy *c)
 static void copy_on_leg(struct rpc_call *call)
 {
     struct osd_copy_leg *leg = container_of(call, struct osd_copy_leg, call);
+    struct wire_load_report report;
 
-    if (call->status == 0 && call->reply_body.len == WIRE_LOAD_SIZE)
-        osd_load_report_take(leg->copy->osd, leg->osd, call->reply_body.base);
+    if (call->status == 0 && wire_load_report_decode(call->reply_body, &report))
+        osd_load_report_take(leg->copy->osd, leg->osd, report);
     leg->result = call->status;
     leg->copy->waits--;
     loop_wake(leg->copy->osd->loop, &leg->copy->task);
@@ -555,11 +499,15 @@ static void copy_begin_push(struct osd_copy *c)
 
     copy_move(c, OSD_COPY_PUSHING);
     c->waits = c->legs_count;
-    put_u64(c->body, osd_pg_push_number(c->pg));
-    put_u32(c->body + 8, c->how);
-    put_u32(c->body + 12, c->is_of_records);
-    put_u64(c->body + 16, c->expect);
-    uint32_t len = WIRE_PUSH_HEAD + state_encode(&c->st, c->body + WIRE_PUSH_HEAD);
+    const struct wire_push m = {
+        .number = osd_pg_push_number(c->pg),
+        .how = c->how,
+        .is_of_records = c->is_of_records,
+        .expect = c->expect,
+        .rows = c->held.rows,
+        .state = &c->st,
+    };
+    const struct slice body = wire_push_encode(m, c->body);
     c->iov = (struct iovec){c->data, (size_t)c->st.blocks * STORE_BLOCK};
     for (uint32_t i = 0; i < c->legs_count; i++) {
         struct osd_copy_leg *leg = &c->legs[i];
@@ -572,7 +520,7 @@ static void copy_begin_push(struct osd_copy *c)
             .epoch = c->pg->view.epoch,
             .to_incarnation = osd_incarnation_of(o, leg->osd),
             .revision = c->pg->view_revision,
-            .body = {c->body, len},
+            .body = body,
             .data = c->st.blocks > 0 ? &c->iov : NULL,
             .data_count = c->st.blocks > 0 ? 1 : 0,
             .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
@@ -605,7 +553,7 @@ static void copy_answer_fetch(struct osd_copy *c)
 
     copy_move(c, OSD_COPY_ANSWERING);
     req->status = 0;
-    req->reply_body = (struct slice){c->body, state_encode(&c->st, c->body)};
+    req->reply_body = wire_state_encode(&c->st, c->body);
     req->reply_data = c->data;
     req->reply_data_len = c->st.blocks * STORE_BLOCK;
     req->replied = copy_on_replied;
@@ -814,14 +762,10 @@ void osd_copies_reset(struct osd_pg *pg, bool reign_is_over)
 
 void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
-    const uint8_t *p = req->body.base;
-    const bool is_of_block =
-        req->body.len == WIRE_FETCH_BLOCK_SIZE && get_u64(p + WIRE_FETCH_SIZE) < STORE_BLOCKS_MAX;
-    const bool takes_stand_ins = req->body.len == WIRE_FETCH_BLOCK_SIZE &&
-                                 get_u64(p + WIRE_FETCH_SIZE) == UINT64_MAX && pg->code.k == 0;
+    struct wire_fetch m;
 
     (void)o;
-    if (req->body.len != WIRE_FETCH_SIZE && !is_of_block && !takes_stand_ins) {
+    if (!wire_fetch_decode(req->body, &m) || (m.block == WIRE_FETCH_STAND_INS && pg->code.k != 0)) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
@@ -831,10 +775,10 @@ void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
         return;
     }
     c->req = req;
-    c->st.id = (struct store_id){get_u64(p), get_u64(p + 8)};
-    c->st.dedup_above = get_u64(p + 16);
-    c->salvages = takes_stand_ins;
-    c->only = is_of_block ? 1 + get_u32(p + WIRE_FETCH_SIZE) : 0;
+    c->st.id = m.id;
+    c->st.dedup_above = m.dedup_above;
+    c->salvages = m.block == WIRE_FETCH_STAND_INS;
+    c->only = m.has_block && !c->salvages ? 1 + (uint32_t)m.block : 0;
     if (copy_pin(c))
         copy_begin_read(c);
     else
@@ -894,37 +838,32 @@ static bool push_is_early(const struct osd_pg *pg, const struct osd_copy *c)
 
 static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_copy *c)
 {
-    const uint8_t *p = req->body.base;
+    struct wire_push m = {.state = &c->st};
 
-    if (req->body.len < WIRE_PUSH_HEAD)
+    if (!wire_push_decode(req->body, &m) || req->data_len != c->st.blocks * STORE_BLOCK ||
+        c->st.shard > pg->code.n || (pg->code.k != 0 && c->st.shard == 0 && c->st.blocks > 0))
         return -EINVAL;
-    uint64_t number = get_u64(p);
-    c->how = get_u32(p + 8);
-    if (c->how < WIRE_PUSH_ACTIVATION || c->how > WIRE_PUSH_PREPARE)
-        return -EINVAL;
-    if (!state_decode(&c->st, p + WIRE_PUSH_HEAD, req->body.len - WIRE_PUSH_HEAD) ||
-        req->data_len != c->st.blocks * STORE_BLOCK || c->st.shard > pg->code.n ||
-        (pg->code.k != 0 && c->st.shard == 0 && c->st.blocks > 0))
-        return -EINVAL;
-    c->expect = get_u64(p + 16);
+    c->how = m.how;
+    c->is_of_records = m.is_of_records;
+    c->expect = m.expect;
+    c->held.rows = m.rows;
     if (c->how == WIRE_PUSH_PREPARE && !osd_held_push_is_valid(c))
         return -EINVAL;
     if (!state_verify(&c->st, req->data))
         return -EBADMSG;
     if (!copy_pin(c) || push_is_early(pg, c))
         return -EAGAIN;
-    c->is_of_records = get_u32(p + 12) != 0;
     if (c->how == WIRE_PUSH_RECOVERY && pg->osd->copies[OSD_COPY_PUSH] > OSD_COPIES_PUSHED)
         return -EBUSY;
     if (c->how == WIRE_PUSH_MEND && !push_meets_what_it_expects(pg, c, c->expect))
         return -EAGAIN;
-    if (number <= pg->push_last && RULE(push_numbers)) {
+    if (m.number <= pg->push_last && RULE(push_numbers)) {
         MARK(push_behind_a_later_one_is_refused);
         return -EAGAIN;
     }
     if (!push_fits(pg, c))
         return -ENOSPC;
-    pg->push_last = number;
+    pg->push_last = m.number;
     return 0;
 }
 

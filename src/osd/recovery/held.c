@@ -105,8 +105,8 @@ void osd_held_copy_below(struct osd_copy *c, const struct store_object *below)
 
     MARK(returner_gets_a_held_version);
     *held = (struct osd_copy_held){.version = st->version};
-    store_prepared_range(c->osd->store, &st->id, &held->first, &held->count);
-    held->makes_holes = held->count > 0 && !osd_has_block(st->present, held->first);
+    store_prepared_range(c->osd->store, &st->id, &held->rows.first, &held->rows.count);
+    held->makes_holes = held->rows.count > 0 && !osd_has_block(st->present, held->rows.first);
     state_take_request(st, held);
     st->version = below->version;
     st->deleted = below->deleted || below->version == 0;
@@ -121,13 +121,13 @@ void osd_held_copy_prepared(struct osd_copy *c)
 
     c->held.version = 0;
     c->how = WIRE_PUSH_PREPARE;
-    c->expect = (uint64_t)held.count << 32 | held.first;
     st->version = held.version;
     st->deleted = false;
     st->dedups[0] = held.request;
     st->dedups_count = held.request.client != 0;
     memset(st->present, 0, sizeof(st->present));
-    for (uint32_t row = held.first; !held.makes_holes && row < held.first + held.count; row++)
+    for (uint32_t row = held.rows.first;
+         !held.makes_holes && row < held.rows.first + held.rows.count; row++)
         st->present[row / 64] |= 1ull << (row % 64);
     state_fill_with_stand_ins(c, true);
 }
@@ -136,7 +136,7 @@ void osd_held_copy_prepared(struct osd_copy *c)
 
 bool osd_held_push_is_valid(const struct osd_copy *c)
 {
-    const uint64_t first = (uint32_t)c->expect, count = c->expect >> 32;
+    const uint64_t first = c->held.rows.first, count = c->held.rows.count;
 
     return c->st.shard != 0 && c->st.version != 0 && !c->st.deleted && c->st.dedups_count <= 1 &&
            first + count <= CODE_ROWS_MAX && (c->st.blocks == 0 || c->st.blocks == count);
@@ -145,7 +145,7 @@ bool osd_held_push_is_valid(const struct osd_copy *c)
 void osd_held_push_describe(struct osd_copy *c)
 {
     const struct osd_state *st = &c->st;
-    const uint32_t count = (uint32_t)(c->expect >> 32);
+    const uint32_t count = c->held.rows.count;
     const bool has_dedup = st->dedups_count > 0;
 
     c->sw = (struct store_write){
@@ -153,7 +153,7 @@ void osd_held_push_describe(struct osd_copy *c)
         .id = st->id,
         .pg = c->pg->id,
         .version = st->version,
-        .offset = (uint32_t)c->expect * STORE_BLOCK,
+        .offset = c->held.rows.first * STORE_BLOCK,
         .len = count * STORE_BLOCK,
         .data = st->blocks > 0 ? c->data : NULL,
         .crcs = st->blocks > 0 ? st->crcs : NULL,

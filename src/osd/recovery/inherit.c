@@ -77,8 +77,8 @@ bool inherit_step(struct osd_recovery *r)
     if (u->sent == u->ranges.count || u->is_older || u->is_accepted || !RULE(inheritance))
         return true;
     if (!r->in_flight) {
-        osd_range_encode(&u->ranges.items[u->sent], r->body);
-        recovery_ask(r, r->member, WIRE_INHERIT, (struct slice){r->body, WIRE_RANGE_SIZE});
+        const struct wire_inherit m = {.range = u->ranges.items[u->sent]};
+        recovery_ask(r, r->member, WIRE_INHERIT, wire_inherit_encode(m, r->body));
     }
     return false;
 }

@@ -227,18 +227,16 @@ static uint32_t peer_position(const struct peer *peer)
 
 static struct osd_seen shard_seen(const struct osd_listed *l)
 {
-    const uint8_t *item = l->item;
     struct osd_seen seen = {.version = l->version, .is_deleted = l->is_deleted};
 
     seen.committed = seen.version;
     seen.was_deleted = seen.is_deleted;
-    if ((item[24] & WIRE_ITEM_PREPARED) != 0) {
-        seen.committed = get_u64(item + WIRE_LIST_ITEM);
-        seen.was_deleted = (item[24] & WIRE_ITEM_WAS_DELETED) != 0;
-        seen.makes_holes = (item[24] & WIRE_ITEM_HOLES) != 0;
-        seen.rows.first = get_u32(item + WIRE_LIST_ITEM + 8) % CODE_ROWS_MAX;
-        seen.rows.count =
-            get_u32(item + WIRE_LIST_ITEM + 12) % (CODE_ROWS_MAX - seen.rows.first + 1);
+    if (l->is_prepared) {
+        seen.committed = l->committed;
+        seen.was_deleted = l->was_deleted;
+        seen.makes_holes = l->makes_holes;
+        seen.rows.first = l->rows.first % CODE_ROWS_MAX;
+        seen.rows.count = l->rows.count % (CODE_ROWS_MAX - seen.rows.first + 1);
     }
     return seen;
 }
@@ -562,6 +560,7 @@ static void peer_on_answer(struct rpc_call *call)
 {
     struct peer *peer = container_of(call, struct peer, call);
     struct osd_peering *p = peer->peering;
+    struct wire_query_reply reply;
 
     peer->in_flight = false;
     if (p->given_up) {
@@ -578,8 +577,8 @@ static void peer_on_answer(struct rpc_call *call)
             peer->moved_ns = now;
     } else if (call->status != 0 || !osd_pg_knows_split(p->pg, call)) {
         peer_retry(peer);
-    } else if (peer->state == PEER_QUERIED && call->reply_body.len == sizeof(uint64_t)) {
-        peer->stable = get_u64(call->reply_body.base);
+    } else if (peer->state == PEER_QUERIED && wire_query_reply_decode(call->reply_body, &reply)) {
+        peer->stable = reply.stable;
         peer->state = PEER_LISTING;
         peer->cursor = (struct store_cursor){.pg = p->pg->id};
     } else if (peer->state == PEER_LISTING) {
@@ -591,7 +590,7 @@ static void peer_on_answer(struct rpc_call *call)
     osd_pg_wake(p->pg);
 }
 
-static void peer_call(struct peer *peer, uint16_t kind, uint32_t body_len)
+static void peer_call(struct peer *peer, uint16_t kind, struct slice body)
 {
     struct osd_pg *pg = peer->peering->pg;
     struct osd *o = pg->osd;
@@ -604,7 +603,7 @@ static void peer_call(struct peer *peer, uint16_t kind, uint32_t body_len)
         .epoch = peer->peering->epoch,
         .to_incarnation = peer->incarnation,
         .revision = pg->view_revision,
-        .body = {peer->body, body_len},
+        .body = body,
         .deadline_ns = loop_now(o->loop) + NS_PER_S,
         .body_buf = peer->answer,
         .body_buf_size = OSD_LIST_CHUNK,
@@ -619,8 +618,8 @@ static void peer_send_query(struct peer *peer)
     peer->list_len = 0;
     peer->newest = peer->there = 0;
     peer->incarnation = osd_incarnation_of(peer->peering->pg->osd, peer->osd);
-    put_u64(peer->body, peer->peering->round);
-    peer_call(peer, WIRE_QUERY, peer->peering->round != 0 ? sizeof(uint64_t) : 0);
+    const struct wire_query m = {.round = peer->peering->round};
+    peer_call(peer, WIRE_QUERY, wire_query_encode(m, peer->body));
 }
 
 static uint64_t peer_lists_above(const struct peer *peer)
@@ -634,8 +633,7 @@ static void peer_send_list(struct peer *peer)
     struct osd_list_question q = osd_list_question_at(&peer->cursor, peer_lists_above(peer));
 
     q.number = p->round != 0 ? p->round : osd_pg_push_number(p->pg);
-    osd_list_question_encode(&q, peer->body);
-    peer_call(peer, WIRE_LIST, WIRE_LIST_SIZE);
+    peer_call(peer, WIRE_LIST, osd_list_question_encode(&q, peer->body));
 }
 
 /* Our own part, once nothing of the PG is on its way to our device; a chunk a turn, as others give

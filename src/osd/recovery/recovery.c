@@ -305,8 +305,8 @@ static void recovery_note_there(struct osd_recovery *r, uint64_t version, uint64
 /* A shard of another position is equal to nothing, whatever its version (E2). */
 static uint64_t recovery_counted(const struct osd_recovery *r, const struct osd_listed *l)
 {
-    const bool fits = r->pg->code.k == 0 || l->is_deleted ||
-                      get_u16(l->item + 26) == r->position + 1 || !RULE(position_of_leftover);
+    const bool fits = r->pg->code.k == 0 || l->is_deleted || l->shard == r->position + 1 ||
+                      !RULE(position_of_leftover);
 
     MARK_IF(!fits, leftover_is_of_another_position);
     return fits ? l->version : UINT64_MAX;
@@ -912,10 +912,9 @@ static bool recovery_reserve(struct osd_recovery *r)
     if (is_move ? o->map->level < META_LEVEL_RESERVE : !has_priority || recovery_is_return(r))
         return true;
     if (age_ns >= RECOVERY_RENEW_MS * NS_PER_MS && !r->in_flight) {
-        put_u64(r->body, r->bytes_left);
-        r->body[WIRE_RESERVE_SIZE] = recovery_priority(r);
-        recovery_ask(r, r->member, WIRE_RESERVE,
-                     (struct slice){r->body, (size_t)WIRE_RESERVE_SIZE + has_priority});
+        const struct wire_reserve m = {
+            .bytes = r->bytes_left, .has_priority = has_priority, .priority = recovery_priority(r)};
+        recovery_ask(r, r->member, WIRE_RESERVE, wire_reserve_encode(m, r->body));
     }
     return age_ns < OSD_RESERVATION_S * NS_PER_S / 2;
 }

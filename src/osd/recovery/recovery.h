@@ -8,19 +8,6 @@
 
 /* ---- An object's whole state, on its way ---- */
 
-struct osd_state {
-    struct store_id id;
-    uint64_t version;
-    bool deleted;
-    uint8_t shard; /* 1 + position; 0: a whole copy */
-    uint32_t blocks;
-    uint32_t dedups_count;
-    uint64_t dedup_above;
-    uint64_t present[STORE_BLOCKS_MAX / 64];
-    uint32_t crcs[STORE_BLOCKS_MAX];
-    struct store_dedup dedups[OSD_DEDUPS_MAX];
-};
-
 enum osd_copy_state {
     OSD_COPY_LOCKING,   /* its pin, and its turn at the object (recovery) */
     OSD_COPY_FETCHING,  /* the state from another OSD */
@@ -49,8 +36,9 @@ struct osd_salvage {
 
 /* The prepared version that follows in a second push (held.c). */
 struct osd_copy_held {
-    uint64_t version;      /* 0: none does */
-    uint32_t first, count; /* the rows that it changes in our shard */
+    uint64_t version; /* 0: none does */
+    struct code_rows
+        rows; /* that it changes in our shard; a push that is received sets only these */
     bool makes_holes;
     struct store_dedup request; /* client 0: none */
 };
@@ -180,9 +168,9 @@ uint32_t osd_recovery_candidate(const struct osd_pg *pg); /* who is to join; 0: 
 
 /* ---- yield.c ---- */
 
-/* Returns the report's size: WIRE_LOAD_SIZE, or 0 below its feature level. */
-uint32_t osd_load_report_put(const struct osd *o, uint8_t *out);
-void osd_load_report_take(struct osd *o, uint32_t from, const uint8_t *report);
+/* Returns false below the feature level that has such reports. */
+bool osd_load_report_make(const struct osd *o, struct wire_load_report *out);
+void osd_load_report_take(struct osd *o, uint32_t from, struct wire_load_report report);
 
 /* ---- stuck.c ---- */
 

@@ -78,13 +78,10 @@ static int reserve(struct osd_pg *pg, uint64_t bytes, uint8_t priority)
 
 void osd_reserve_handle(struct osd_pg *pg, struct rpc_request *req)
 {
-    const bool has_priority = req->body.len == WIRE_RESERVE_SIZE + 1;
-    const uint8_t priority =
-        has_priority ? ((const uint8_t *)req->body.base)[WIRE_RESERVE_SIZE] : 0;
-    const bool is_valid = (has_priority || req->body.len == WIRE_RESERVE_SIZE) &&
-                          req->data_len == 0 && priority <= WIRE_RESERVE_BLOCKED;
+    struct wire_reserve m;
+    const bool is_valid = wire_reserve_decode(req->body, &m) && req->data_len == 0;
 
-    rpc_reply_status(req, is_valid ? reserve(pg, get_u64(req->body.base), priority) : -EINVAL);
+    rpc_reply_status(req, is_valid ? reserve(pg, m.bytes, m.priority) : -EINVAL);
 }
 
 static struct osd_reservation *reservation_of(const struct osd_pg *pg)

@@ -11,17 +11,17 @@
 
 #include "meta/level.h"
 
-uint32_t osd_load_report_put(const struct osd *o, uint8_t *out)
+bool osd_load_report_make(const struct osd *o, struct wire_load_report *out)
 {
     if (o->map->level < META_LEVEL_ALLOCATION) /* as the space report, which it follows */
-        return 0;
-    out[0] = pace_has_clients(&o->pace) ? WIRE_LOAD_CLIENTS : 0;
-    return WIRE_LOAD_SIZE;
+        return false;
+    out->has_clients = pace_has_clients(&o->pace);
+    return true;
 }
 
-void osd_load_report_take(struct osd *o, uint32_t from, const uint8_t *report)
+void osd_load_report_take(struct osd *o, uint32_t from, struct wire_load_report report)
 {
-    osd_peer(o, from)->has_clients = (report[0] & WIRE_LOAD_CLIENTS) != 0;
+    osd_peer(o, from)->has_clients = report.has_clients;
 }
 
 static bool yield_sees_clients(const struct osd_recovery *r)

@@ -168,18 +168,19 @@ static bool pg_takes_part(const struct osd_pg *pg)
 
 static void leg_take_answer(struct compare_leg *leg, bool single)
 {
-    const uint8_t *p = leg->call.reply_body.base;
-    size_t len = single ? 24 : 8;
+    struct wire_compare_reply reply;
 
     leg->in_flight = false;
     leg->status = leg->call.status;
-    if (leg->status == 0 && leg->call.reply_body.len < len)
-        leg->status = -EPROTO;
     if (leg->status != 0)
         return;
-    leg->differs = get_u64(p);
-    leg->version = single ? get_u64(p + 8) : 0;
-    leg->digest = single ? get_u64(p + 16) : 0;
+    if (!wire_compare_reply_decode(leg->call.reply_body, single, &reply)) {
+        leg->status = -EPROTO;
+        return;
+    }
+    leg->differs = reply.differs;
+    leg->version = reply.version;
+    leg->digest = reply.digest;
 }
 
 static void leg_send(struct compare_leg *leg, const struct osd_pg *pg, struct slice body,
@@ -202,14 +203,6 @@ static void leg_send(struct compare_leg *leg, const struct osd_pg *pg, struct sl
     rpc_call_start(o->net, &leg->call);
 }
 
-static void item_put(uint8_t *p, const struct store_id *id, uint64_t version, uint64_t digest)
-{
-    put_u64(p, id->image);
-    put_u64(p + 8, id->object);
-    put_u64(p + 16, version);
-    put_u64(p + 24, digest);
-}
-
 /* ---- Telling ---- */
 
 static void telling_on_answer(struct rpc_call *call)
@@ -221,44 +214,42 @@ static void telling_on_answer(struct rpc_call *call)
 
     leg_take_answer(leg, false);
     t->waits--;
-    for (uint32_t i = 0; leg->status == 0 && pg != NULL && pg->mine && i < t->told.count; i++) {
+    for (uint32_t i = 0; leg->status == 0 && pg != NULL && pg->mine && i < t->told.request.count;
+         i++) {
         if ((leg->differs >> i & 1) != 0)
-            suspect_add(c, t->pg, &t->told.ids[i]);
+            suspect_add(c, t->pg, &t->told.request.items[i].id);
     }
     loop_wake(c->osd->loop, &c->osd->task);
 }
 
 void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor)
 {
+    struct wire_compare *m = &t->request;
     struct store_object object;
 
     if (!cursor->is_waiting)
-        t->count = 0;
-    for (uint32_t i = t->count; i < WIRE_COMPARE_MAX; i++) {
+        m->count = 0;
+    for (uint32_t i = m->count; i < WIRE_COMPARE_MAX; i++) {
         if (store_list(pg->osd->store, pg->id, 0, cursor, &object, 1) == 0)
             break;
         uint64_t version, digest = settled_digest(pg, &object.id, &version);
         if (digest == STORE_DIGEST_BUSY)
             continue;
-        item_put(t->body + WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * (size_t)t->count, &object.id,
-                 version, digest);
-        t->ids[t->count++] = object.id;
+        m->items[m->count++] = (struct wire_compare_item){object.id, version, digest};
     }
-    if (cursor->is_waiting)
-        return;
-    pg->osd->counters.compared_objects_total += t->count;
-    put_u32(t->body, t->count);
-    put_u32(t->body + 4, 0);
+    if (!cursor->is_waiting)
+        pg->osd->counters.compared_objects_total += m->count;
 }
 
-struct slice osd_told_body(const struct osd_told *t)
+struct slice osd_told_body(struct osd_told *t)
 {
-    return (struct slice){t->body, WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * (size_t)t->count};
+    return wire_compare_encode(&t->request, t->body);
 }
 
 static void telling_send(struct osd_compare *c, struct osd_pg *pg)
 {
     struct telling *t = &c->telling;
+    const struct slice body = osd_told_body(&t->told);
 
     t->pg = pg->id;
     t->legs_count = 0;
@@ -273,7 +264,7 @@ static void telling_send(struct osd_compare *c, struct osd_pg *pg)
         t->waits++;
     }
     for (uint32_t i = 0; i < t->legs_count; i++)
-        leg_send(&t->legs[i], pg, osd_told_body(&t->told), telling_on_answer);
+        leg_send(&t->legs[i], pg, body, telling_on_answer);
 }
 
 /* The next PG by id; from the last one to the first: a round is over. */
@@ -334,7 +325,7 @@ static void telling_step(struct osd_compare *c, uint64_t now)
         return;
     }
     osd_told_fill(&c->telling.told, pg, &c->cursor);
-    if (c->telling.told.count > 0 && !c->cursor.is_waiting)
+    if (c->telling.told.request.count > 0 && !c->cursor.is_waiting)
         telling_send(c, pg);
 }
 
@@ -342,13 +333,11 @@ static void telling_step(struct osd_compare *c, uint64_t now)
 
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
-    const uint8_t *p = req->body.base;
-    uint8_t answer[24] = {0};
-    uint64_t differs = 0;
+    struct wire_compare m;
+    struct wire_compare_reply reply = {0};
+    uint8_t body[WIRE_COMPARE_REPLY_SIZE];
 
-    uint32_t count = req->body.len >= WIRE_COMPARE_HEAD ? get_u32(p) : 0;
-    if (count == 0 || count > WIRE_COMPARE_MAX ||
-        req->body.len != WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * (size_t)count) {
+    if (!wire_compare_decode(req->body, &m)) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
@@ -357,23 +346,21 @@ void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *re
         rpc_reply_status(req, -EAGAIN);
         return;
     }
-    for (uint32_t i = 0; i < count; i++) {
-        const uint8_t *at = p + WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * (size_t)i;
-        struct store_id id = {get_u64(at), get_u64(at + 8)};
-        uint64_t version, digest = settled_digest(pg, &id, &version);
-        if (count == 1) {
-            put_u64(answer + 8, version);
-            put_u64(answer + 16, digest);
+    for (uint32_t i = 0; i < m.count; i++) {
+        const struct wire_compare_item *theirs = &m.items[i];
+        uint64_t version, digest = settled_digest(pg, &theirs->id, &version);
+        if (m.count == 1) {
+            reply.version = version;
+            reply.digest = digest;
         }
-        if (digest == STORE_DIGEST_BUSY || digest == get_u64(at + 24))
+        if (digest == STORE_DIGEST_BUSY || digest == theirs->digest)
             continue;
-        differs |= 1ull << i;
-        if (mine && get_u64(at + 16) <= osd_pg_stable(pg))
-            suspect_add(o->compare, pg->id, &id);
+        reply.differs |= 1ull << i;
+        if (mine && theirs->version <= osd_pg_stable(pg))
+            suspect_add(o->compare, pg->id, &theirs->id);
     }
-    put_u64(answer, differs);
     req->status = 0;
-    req->reply_body = (struct slice){answer, sizeof(answer)}; /* so short, it is copied */
+    req->reply_body = wire_compare_reply_encode(reply, body); /* so short, it is copied */
     rpc_reply(req);
 }
 
@@ -410,14 +397,12 @@ static void judge_ask(struct osd_compare *c)
     struct judging *j = &c->judging;
     struct osd_pg *pg = j->pg;
     struct osd *o = c->osd;
-    struct slice body = {j->body, sizeof(j->body)};
 
     judge_move(j, JUDGE_ASKING);
     j->legs_count = 0;
     j->digest = osd_digest(pg, &j->suspect.id, &j->version);
-    put_u32(j->body, 1);
-    put_u32(j->body + 4, 0);
-    item_put(j->body + WIRE_COMPARE_HEAD, &j->suspect.id, j->version, j->digest);
+    struct wire_compare m = {.count = 1, .items = {{j->suspect.id, j->version, j->digest}}};
+    const struct slice body = wire_compare_encode(&m, j->body);
     for (uint32_t i = 0; i < pg->view.set_count; i++) {
         if (pg->view.set[i] == o->config.id)
             continue;

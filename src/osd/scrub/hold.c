@@ -98,23 +98,22 @@ static void granted_step(struct granted_hold *h)
 void osd_hold_handle(struct osd_pg *pg, struct rpc_request *req)
 {
     struct granted_hold *h = &pg->osd->holds->granted;
-    const uint8_t *p = req->body.base;
+    struct wire_hold m;
 
-    if (req->body.len != WIRE_HOLD_SIZE || get_u64(p + 16) > 1) {
+    if (!wire_hold_decode(req->body, &m)) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
-    const struct store_id id = {get_u64(p), get_u64(p + 8)};
     if (h->pg != NULL && h->member == req->from)
         granted_end(h);
-    if (get_u64(p + 16) == 0)
+    if (!m.holds)
         rpc_reply_status(req, 0);
-    else if (!osd_pg_acting(pg) || !osd_object_belongs(pg, &id))
+    else if (!osd_pg_acting(pg) || !osd_object_belongs(pg, &m.id))
         rpc_reply_status(req, -EAGAIN);
     else if (h->pg != NULL)
         rpc_reply_status(req, -EBUSY);
     else
-        granted_start(h, pg, req, &id);
+        granted_start(h, pg, req, &m.id);
 }
 
 void osd_holds_reset(struct osd_pg *pg)
@@ -136,19 +135,17 @@ static void own_on_answer(struct rpc_call *call)
 static void own_send(struct own_hold *h, net_endpoint primary, enum hold_state next)
 {
     struct osd *o = h->pg->osd;
+    const struct wire_hold m = {.id = h->id, .holds = next == HOLD_ASKING};
 
     h->state = next;
     h->in_flight = true;
-    put_u64(h->body, h->id.image);
-    put_u64(h->body + 8, h->id.object);
-    put_u64(h->body + 16, next == HOLD_ASKING);
     h->call = (struct rpc_call){
         .to = primary,
         .kind = WIRE_HOLD,
         .pg = h->pg->id,
         .epoch = h->pg->view.epoch,
         .revision = h->pg->view_revision,
-        .body = {h->body, sizeof(h->body)},
+        .body = wire_hold_encode(m, h->body),
         .deadline_ns = loop_now(o->loop) + HOLD_MS * NS_PER_MS,
         .done = own_on_answer,
     };

@@ -20,10 +20,12 @@ bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg)
 
 static bool vet_take_verdicts(struct osd_vet *v, struct slice answer)
 {
-    if (answer.len < sizeof(v->differs))
+    struct wire_compare_reply reply;
+
+    if (!wire_compare_reply_decode(answer, false, &reply))
         return false;
     v->has_question = false;
-    v->differs = get_u64(answer.base) & UINT64_MAX >> (64 - v->told.count);
+    v->differs = reply.differs & UINT64_MAX >> (64 - v->told.request.count);
     return true;
 }
 
@@ -61,7 +63,7 @@ static bool vet_hand_over(struct osd_vet *v, struct osd_pg *pg)
     struct osd_listed theirs;
 
     for (; v->differs != 0; v->differs &= v->differs - 1) {
-        if (!osd_compare_suspect(pg, &v->told.ids[__builtin_ctzll(v->differs)]))
+        if (!osd_compare_suspect(pg, &v->told.request.items[__builtin_ctzll(v->differs)].id))
             return false;
     }
     for (size_t size = 0; osd_listed_next(v->list, &size, &theirs); size = 0) {
@@ -97,7 +99,7 @@ static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
         osd_vet_pause(v);
         return OSD_VET_WAIT;
     }
-    v->has_question = v->told.count > 0;
+    v->has_question = v->told.request.count > 0;
     if (!v->has_question) {
         osd_pg_walk_on(pg);
         return OSD_VET_WAIT;

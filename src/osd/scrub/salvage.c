@@ -73,14 +73,14 @@ static bool salvage_fetch_next(struct osd_copy *c)
 static bool salvage_has_block(struct osd_copy *c)
 {
     struct osd_salvage *s = &c->salvage;
-    const struct slice state = c->fetch.reply_body;
+    struct wire_state_name name;
 
     if (c->result != 0 && !osd_is_unreadable(c->result))
         s->silence = c->result;
     if (c->result != 0 || s->source == 0)
         return c->result == 0;
     const bool is_our_version =
-        state.len >= WIRE_STATE_SIZE && get_u64((const uint8_t *)state.base + 16) == c->st.version;
+        wire_state_peek(c->fetch.reply_body, &name) && name.version == c->st.version;
     if (!is_our_version && !c->pg->mine) /* only the primary keeps writes away */
         s->silence = -EAGAIN;
     if (c->fetch.reply_data_len != STORE_BLOCK)

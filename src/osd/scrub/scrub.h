@@ -80,15 +80,14 @@ int osd_salvage_step(struct osd_copy *c);
 
 /* Some of our objects, as WIRE_COMPARE tells of them. */
 struct osd_told {
-    uint32_t count;
-    struct store_id ids[WIRE_COMPARE_MAX];
+    struct wire_compare request;
     uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
 };
 
 /* With the next ones that are not being changed. There may be none although the cursor has not ended.
  * If the cursor is waiting, the next call continues. */
 void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor);
-struct slice osd_told_body(const struct osd_told *t);
+struct slice osd_told_body(struct osd_told *t); /* encodes the request */
 
 void osd_compare_open(struct osd *o);
 void osd_compare_close(struct osd *o); /* the loop is dead */

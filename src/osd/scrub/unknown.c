@@ -125,9 +125,9 @@ void osd_pg_dropped(struct osd_pg *pg)
 
 void osd_inherit_handle(struct osd_pg *pg, struct rpc_request *req)
 {
-    struct store_range range;
+    struct wire_inherit m;
 
-    if (req->body.len != WIRE_RANGE_SIZE || !osd_range_decode(req->body.base, &range)) {
+    if (!wire_inherit_decode(req->body, &m)) {
         rpc_reply_status(req, -EINVAL);
     } else if (pg->unknown.is_changing) {
         rpc_reply_status(req, -EBUSY);
@@ -135,7 +135,7 @@ void osd_inherit_handle(struct osd_pg *pg, struct rpc_request *req)
         MARK(joiner_inherits_an_unknown_range);
         osd_pg_joins(pg, req->epoch);
         struct store_resolve *change = change_begin(pg);
-        change->range = range;
+        change->range = m.range;
         pg->unknown.req = req;
         store_inherit_start(pg->osd->store, change);
     }

@@ -177,7 +177,7 @@ static void a_trim_of_half_a_row_takes_no_room_of_a_full_pool(void **state)
     memcpy(world->pg.holders, world->pg.set, sizeof(world->pg.holders));
     world_publish();
     begin();
-    world->osd->over[world->osd->over_count++] = (struct osd_over){world->pool.id, 1};
+    world->osd->over[world->osd->over_count++] = (struct wire_room_over){world->pool.id, 1};
     struct request *r = trim(1, STORE_BLOCK);
 
     assert_true(r->answered);

@@ -151,7 +151,7 @@ static void copies_do_not_queue_behind_background_reads(void **state)
     push_deletion(1);
     struct request *fetch = request(WIRE_FETCH, net_endpoint_make(NET_OSD, 2), 6);
     put_u64(fetch->body, IMAGE);
-    fetch->req.body.len = 16;
+    fetch->req.body.len = WIRE_FETCH_SIZE;
     world_handle(&fetch->req);
     assert_ptr_not_equal(pages.loading.next, pages.loading.prev);
     list_for_each (pos, &pages.loading)

@@ -719,8 +719,8 @@ static void answer_shard(uint32_t osd, uint64_t object, uint64_t committed, uint
     put_u64(item + WIRE_LIST_ITEM, committed);
     put_u32(item + WIRE_LIST_ITEM + 12, (uint32_t)__builtin_popcountll(world->present));
     answer(WIRE_QUERY, osd, 0, known, sizeof(known));
-    answer(WIRE_LIST, osd, 0, list,
-           WIRE_LIST_HEAD + (committed != 0 ? wire_list_item_size(item) : 0));
+    const size_t item_len = WIRE_LIST_ITEM + (prepared != 0 ? WIRE_LIST_PREPARED : 0);
+    answer(WIRE_LIST, osd, 0, list, WIRE_LIST_HEAD + (committed != 0 ? item_len : 0));
 }
 
 /* They have deleted it, and nothing of that is left. */
@@ -982,7 +982,7 @@ static void a_lost_block_can_be_overwritten_at_the_quota(void **state)
     (void)state;
     world->pool.quota = 1;
     have_rows(4);
-    world->osd->over[world->osd->over_count++] = (struct osd_over){world->pool.id, 1};
+    world->osd->over[world->osd->over_count++] = (struct wire_room_over){world->pool.id, 1};
     client_io(WIRE_OSD_WRITE, 1, 0, STORE_BLOCK);
     assert_int_equal(world->writes_count, 0);
     serve_rows(0, 5);

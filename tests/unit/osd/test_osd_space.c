@@ -54,13 +54,13 @@ static void urgent_rebuilds_go_before_moves_and_the_trash(void **state)
 
 static void no_space_report_is_sent_during_an_upgrade(void **state)
 {
-    uint8_t report[WIRE_SPACE_SIZE];
+    struct wire_space_report report;
 
     (void)state;
     world->map.level = META_LEVEL_ALLOCATION - 1;
-    assert_int_equal(osd_disk_report_put(world->osd, report), 0);
+    assert_false(osd_disk_report_make(world->osd, &report));
     world->map.level = META_LEVEL_ALLOCATION;
-    assert_int_equal(osd_disk_report_put(world->osd, report), sizeof(report));
+    assert_true(osd_disk_report_make(world->osd, &report));
 }
 
 static void two_moves_do_not_get_the_same_space(void **state)
