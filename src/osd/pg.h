@@ -69,6 +69,17 @@ static_assert(WIRE_PUSH_HEAD + OSD_STATE_BYTES_MAX <= NET_BODY_MAX,
               "an object's state fits a body");
 static_assert(OSD_LIST_CHUNK <= OSD_COPY_BODY_MAX, "and so does a list");
 
+/*
+ * A state machine's _check() runs at each step, in every build. So it is cheap, and relies on nothing
+ * that a peer, a disk or a map could make false. Its _audit() walks lists and tables, and runs only
+ * in the simulator's build of these files (base/mark.h). Neither changes anything.
+ */
+#ifdef SKERRY_MARKS
+enum { OSD_AUDITS = true };
+#else
+enum { OSD_AUDITS = false };
+#endif
+
 static const uint64_t OSD_CALM_NS = 10 * NS_PER_S;
 
 /* An epoch has 2^32 versions, and none may come twice: of a busy PG that is weeks

@@ -1722,21 +1722,111 @@ static void peering_activate(struct osd_peering *p)
     osd_pg_propose(p->pg, &c);
 }
 
-/* What is true in each state: once the participants are chosen they are enough, and no copy is
- * under way any more when joiners are brought up to date, or when S' is proposed. */
-static void peering_check(const struct osd_peering *p)
+/* I5: only participants count in the table, and the newest of their versions wins (R6c). */
+static size_t peering_audit_objects(const struct osd_peering *p, const struct list *objects)
+{
+    size_t count = 0;
+
+    list_for_each (pos, objects) {
+        const struct peer_object *object = container_of(pos, struct peer_object, link);
+        for (uint32_t i = 0; i < p->peers_count; i++) {
+            check(p->peers[i].chosen || (object->versions[i] == 0 && object->dedups[i] == 0));
+            check(object->versions[i] <= object->newest || !RULE(newest_wins));
+        }
+        /* E9: a version is rolled forward only from k shards. */
+        if (object->verdict == OSD_GOES_ON)
+            check((uint32_t)__builtin_popcount(object->shards->having) >= p->pg->code.k ||
+                  MUTANT(newest_of_anybody));
+        count++;
+    }
+    return count;
+}
+
+/* The proposed S has no OSD twice. If it has shards, they cover at least k positions. */
+static void peering_audit_joiners(const struct osd_peering *p)
+{
+    const uint32_t k = p->pg->code.k;
+    uint32_t positions = k != 0 ? peering_positions(p) : 0;
+
+    for (uint32_t i = 0; i < p->joiners_count; i++) {
+        check(!osd_pg_in_set(p->pg, p->joiners[i]));
+        for (uint32_t other = 0; other < i; other++)
+            check(p->joiners[other] != p->joiners[i]);
+        positions |= k != 0 ? 1u << p->positions[i] : 0;
+    }
+    check((uint32_t)__builtin_popcount(positions) >= k);
+}
+
+static void peering_audit(const struct osd_peering *p)
+{
+    uint32_t copies = 0;
+
+    if (p->state < PEERING_COPYING)
+        return;
+    check(peering_audit_objects(p, &p->todo) + peering_audit_objects(p, &p->all) ==
+          p->objects.count);
+    peering_audit_joiners(p);
+    list_for_each (pos, &p->pg->copies)
+        copies += container_of(pos, struct osd_copy, link)->owner == p;
+    /* R6d: each copy is waited for. p->copies also counts versions of shards that are being settled. */
+    check(copies == p->copies || (copies < p->copies && p->pg->code.k != 0) || !RULE(end_of_round));
+}
+
+/* I5: the participants are fixed, have listed everything, and include us. Returns their number. */
+static uint32_t peering_check_participants(const struct osd_peering *p)
 {
     uint32_t chosen = 0;
+    bool has_self = false;
 
-    check(!p->given_up && p->epoch == p->pg->view.epoch);
-    for (uint32_t i = 0; i < p->peers_count; i++)
-        chosen += p->peers[i].chosen;
-    if (p->state >= PEERING_COPYING)
-        check(chosen >= 1 && (chosen + p->joiners_count >= p->pg->min_size || p->is_read_only));
-    if (p->state >= PEERING_JOINING)
-        check(p->copies == 0 && list_empty(&p->todo));
-    if (p->state == PEERING_ACTIVATING)
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (!peer->chosen)
+            continue;
+        check(peer->state == PEER_LISTED && !peer->in_flight);
+        check(peer->stable <= p->stable); /* R8: the highest W counts */
+        has_self = has_self || peer->osd == p->pg->osd->config.id;
+        chosen++;
+    }
+    check(has_self);
+    return chosen;
+}
+
+/* What is true of an activation in each state. */
+static void peering_check(const struct osd_peering *p)
+{
+    const struct osd_pg *pg = p->pg;
+
+    check(!p->given_up && p->epoch == pg->view.epoch);
+    check(p->joiners_done <= p->joiners_count);
+    check(pg->recovery == NULL || p->state == PEERING_JOINING);
+    if (p->state >=
+        PEERING_COPYING) { /* min_size rises only while all of the pool's PGs are active */
+        const uint32_t members = peering_check_participants(p) + p->joiners_count;
+        check(members >= pg->min_size || p->is_read_only);
+    }
+    switch (p->state) {
+    case PEERING_WAITING: /* R6a: nobody is asked while an old primary may still hold a lease */
+        for (uint32_t i = 0; i < p->peers_count; i++)
+            check(p->peers[i].state == PEER_IDLE && !p->peers[i].in_flight);
+        break;
+    case PEERING_ASKING: /* nothing of an earlier round counts */
+        check(p->objects.count == 0 && p->joiners_count == 0);
+        check((p->copies == 0 && !p->failed) || !RULE(end_of_round));
+        break;
+    case PEERING_COPYING:
+        check(p->joiners_done == 0);
+        break;
+    case PEERING_JOINING: /* R6e: joiners are filled one by one, from a state that is settled */
+        check(p->copies == 0 && list_empty(&p->todo) && !p->failed);
+        check(pg->recovery == NULL || (p->joiners_done < p->joiners_count &&
+                                       osd_recovery_member(pg) == p->joiners[p->joiners_done]));
+        break;
+    case PEERING_ACTIVATING: /* R6d: all of the proposed S has everything */
+        check(p->copies == 0 && list_empty(&p->todo) && !p->failed);
         check(p->joiners_done == p->joiners_count);
+        break;
+    }
+    if (OSD_AUDITS)
+        peering_audit(p);
 }
 
 /* A member that lacks a spoiled version may have been restored from an old image. Then the version was

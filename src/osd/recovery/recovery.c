@@ -1193,9 +1193,103 @@ static bool recovery_step_copying(struct osd_recovery *r)
     return !r->failed && inherit_step(r);
 }
 
+static void recovery_count_objects(const struct list *objects,
+                                   uint64_t counts[RECOVERY_OBJECT_COPIED + 1])
+{
+    list_for_each (pos, objects)
+        counts[container_of(pos, struct recovery_object, link)->state]++;
+}
+
+/* Each object that differs is queued or being copied, so the member cannot join without it (R9). */
+static void recovery_audit_objects(const struct osd_recovery *r)
+{
+    uint64_t queued[RECOVERY_OBJECT_COPIED + 1] = {0}, others[RECOVERY_OBJECT_COPIED + 1] = {0};
+
+    recovery_count_objects(&r->todo, queued);
+    recovery_count_objects(&r->window.waiting, queued);
+    recovery_count_objects(&r->others, others);
+    check(queued[RECOVERY_OBJECT_EQUAL] + queued[RECOVERY_OBJECT_RUNNING] +
+              queued[RECOVERY_OBJECT_COPIED] ==
+          0);
+    check(others[RECOVERY_OBJECT_DIFFERS] == 0 && others[RECOVERY_OBJECT_RUNNING] == r->copies);
+    check(r->left == queued[RECOVERY_OBJECT_DIFFERS] + r->copies);
+    check(r->objects.count ==
+          r->left + others[RECOVERY_OBJECT_EQUAL] + others[RECOVERY_OBJECT_COPIED]);
+    /* I6: writes go to the member only once a copy has shown that earlier pushes are fenced. */
+    check(others[RECOVERY_OBJECT_COPIED] == 0 || r->has_copied || MUTANT(equal_before_a_copy));
+}
+
+/* I3: each copy goes to the member alone, and has its object's lock from the read to the reply. */
+static void recovery_audit_copies(const struct osd_recovery *r)
+{
+    uint32_t copies = 0, weight = 0;
+
+    list_for_each (pos, &r->pg->copies) {
+        const struct osd_copy *c = container_of(pos, struct osd_copy, link);
+        if (c->owner != r)
+            continue;
+        const struct recovery_object *object = recovery_find(r, &c->st.id);
+        check(object != NULL && object->state == RECOVERY_OBJECT_RUNNING);
+        check(c->legs_count == 1 && c->legs[0].osd == r->member);
+        check(c->state == OSD_COPY_LOCKING || (c->use.object != NULL && c->use.begun) ||
+              !RULE(copy_lock));
+        copies++;
+        weight += c->weight;
+    }
+    check(copies == r->copies && weight == r->weight);
+}
+
+static void recovery_audit(const struct osd_recovery *r)
+{
+    check(!osd_pg_in_set(r->pg, r->member));
+    check(r->above <= r->bound); /* R8: all that is above its stale row is compared */
+    recovery_audit_objects(r);
+    recovery_audit_copies(r);
+}
+
+/* What is true of a recovery in each state. */
+static void recovery_check(const struct osd_recovery *r)
+{
+    const struct osd_pg *pg = r->pg;
+    const struct recovery_window *w = &r->window;
+
+    check(!r->given_up && r->activating == (pg->peering != NULL));
+    check(r->copies <= r->left && r->left <= r->objects.count);
+    check(r->copies <= r->weight && r->weight <= pg->osd->recovery_copies);
+    /* R9: all writes need the member from when it has everything, and not before. */
+    check(pg->pending_add == (r->state == RECOVERY_JOINING ? r->member : 0));
+    /* I6: nothing is pushed before its list has fenced the pushes of earlier sessions. */
+    if (r->state < RECOVERY_COPYING)
+        check(r->copies == 0 && !r->has_copied && list_empty(&w->waiting));
+    switch (r->state) {
+    case RECOVERY_VETTING:
+        check(!r->activating && r->vet.witness != 0);
+        break;
+    case RECOVERY_THEIRS:
+        break;
+    case RECOVERY_OURS: /* its list is complete */
+        check(!r->in_flight);
+        break;
+    case RECOVERY_BELOW:
+        check(r->bound != 0);
+        break;
+    case RECOVERY_COPYING:
+        check(w->is_on || (list_empty(&w->waiting) && !w->only_deletes));
+        check(!osd_key_is_before(&w->listed, &w->merged));
+        break;
+    case RECOVERY_JOINING: /* R9: GROW is proposed only for a member that lacks nothing */
+        check(!r->activating && r->left == 0 && list_empty(&r->todo));
+        check(!w->is_on || (w->own.ended && !w->only_deletes));
+        break;
+    }
+    if (OSD_AUDITS)
+        recovery_audit(r);
+}
+
 /* True when the member has everything and nothing is under way. */
 static bool recovery_advance(struct osd_recovery *r)
 {
+    recovery_check(r);
     if (r->state != RECOVERY_JOINING && osd_pg_unknown(r->pg) != r->unknown.ranges.serial &&
         RULE(end_at_new_damage)) {
         MARK(unknown_ranges_change_in_a_recovery);
