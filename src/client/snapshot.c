@@ -7,20 +7,23 @@
 #include "base/text.h"
 
 /*
- * Takes a snapshot, or clones a live image, with two commands to the cluster state (L2 in
- * docs/design/DESIGN.md; osd/layers/layers.c):
+ * Takes a snapshot, or clones a live image, with two commands to the cluster state. Every write in
+ * the snapshot ends before any write outside it begins (rule L2 in docs/design/DESIGN.md).
  *
  *   wait for our turn --> begin the attempt --> all OSDs drain their writes --> take the snapshot
  *
  * After the first command, primaries give no new write of the image a version. So by the second
  * command, every write that has a version is complete. If anything fails in between, the attempt is
  * cancelled, and the writes that waited continue.
+ *
+ * The drain is one *fence* for each image: a request that ends when the image's earlier writes have
+ * ended on all OSDs.
  */
 
 enum {
-    SNAPSHOT_END_S = 2, /* an attempt has to be ended whatever the time is */
-    SNAPSHOT_PATIENCE_S = 15,
-    SNAPSHOT_TURN_MS = 20, /* up to twice that: the gap lets writes and other nodes in */
+    SNAPSHOT_END_S = 2, /* each command gets this long even past the deadline, to end the attempt */
+    SNAPSHOT_PATIENCE_S = 15, /* the longest wait for a turn */
+    SNAPSHOT_TURN_MS = 20,    /* up to twice that: the gap lets writes and other nodes in */
 };
 
 static void snapshot_finish(struct client_snapshot *s)
@@ -69,7 +72,9 @@ static void snapshot_on_ended(struct meta_call *call)
 
     if (call->result.code != 0 && s->clone == NULL)
         snapshot_refused(s, &call->result);
-    if (call->result.code == -EINVAL && !call->command.cancel) { /* writes still wait for it */
+    /* -EINVAL: the snapshot's name is no longer allowed. The attempt still holds up writes, so it
+     * is ended again, this time as cancelled. */
+    if (call->result.code == -EINVAL && !call->command.cancel) {
         MARK(snapshot_is_refused_at_its_end);
         snapshot_end(s);
         return;
@@ -105,7 +110,7 @@ static void snapshot_clone(struct client_snapshot *s)
 {
     struct meta_command command = *s->clone;
 
-    command.life = s->attempt;
+    command.life = s->attempt; /* in a clone command, `life` names the snapshot attempt */
     snapshot_submit(s, &command, snapshot_on_cloned);
 }
 
@@ -124,7 +129,7 @@ static void snapshot_on_settled(struct client_fence *f)
         snapshot_end(s);
 }
 
-/* Every image that the attempt is about: the map shows them. */
+/* Called when the map has been refreshed. Drains every image that it shows in this attempt. */
 static void snapshot_on_map(struct client_look *l)
 {
     struct client_snapshot *s = container_of(l, struct client_snapshot, look);
@@ -165,6 +170,7 @@ static void snapshot_on_begun(struct meta_call *call)
 {
     struct client_snapshot *s = container_of(call, struct client_snapshot, call);
 
+    /* With -EBUSY, `id` is another attempt that is in progress, so waiting will help. */
     if (call->result.code == -EBUSY && call->result.id != 0) {
         snapshot_await_turn(s);
         return;

@@ -33,7 +33,8 @@ int keyring_use_key(const char *dir, struct net_tls *tls, struct problem *p);
 int keyring_read_nodes(const char *dir, struct host_list *out, struct problem *p);
 int keyring_write_nodes(const char *dir, const struct host_list *nodes, struct problem *p);
 
-/* Both files, for the first node of a new or recovered cluster. */
+/* Writes both files for the first node of a new or recovered cluster. `is_enforced`: hosts need a
+ * key of their own, and the cluster's shared secret alone admits nobody. */
 int keyring_found(const char *dir, uint32_t node, const uint8_t seed[HOST_SEED], bool is_enforced,
                   struct problem *p);
 

@@ -52,7 +52,7 @@ static uint64_t sys_number(const char *folder, const char *name)
     return str_to_u64(text, &value) ? value : 0;
 }
 
-/* A partition has its disk's. */
+/* The kernel's sequence number of a disk, or 0. A partition has the number of its disk. */
 static uint64_t sys_sequence(const char *folder)
 {
     uint64_t own = sys_number(folder, "diskseq");
@@ -460,6 +460,10 @@ int disk_signatures(struct loop_file *f, char what[DISK_HOLDS_MAX])
     return found >= 0 ? 0 : error != 0 ? -error : -EIO;
 }
 
+/* The 8 bytes with which Skerry's own devices begin. */
+#define STORE_MAGIC      "SKERRYST"
+#define LOG_DEVICE_MAGIC "SKERRYLC"
+
 /* Anything but zeros is somebody's data, known or not. */
 static int holds_unknown(struct loop_file *f, char what[DISK_HOLDS_MAX])
 {
@@ -472,8 +476,8 @@ static int holds_unknown(struct loop_file *f, char what[DISK_HOLDS_MAX])
             return (int)len;
         if (memcmp(block, zeros, (size_t)len) != 0) {
             holds_add(what,
-                      len >= 8 && memcmp(block, "SKERRYST", 8) == 0 ? "the data of a Skerry disk"
-                      : len >= 8 && memcmp(block, "SKERRYLC", 8) == 0
+                      len >= 8 && memcmp(block, STORE_MAGIC, 8) == 0 ? "the data of a Skerry disk"
+                      : len >= 8 && memcmp(block, LOG_DEVICE_MAGIC, 8) == 0
                           ? "the newest writes of a Skerry disk"
                           : "data of an unknown kind",
                       "");
@@ -497,7 +501,7 @@ int disk_holds(struct loop_file *f, char what[DISK_HOLDS_MAX])
     return result < 0 || what[0] != '\0' ? result : holds_unknown(f, what);
 }
 
-/* ---- Making it forget ---- */
+/* ---- Wiping signatures ---- */
 
 /* Most signatures are in the first and the last 256 KiB; VMFS has one at 2 MiB. */
 enum { WIPE_BYTES = 4 << 20 };

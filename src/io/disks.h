@@ -11,10 +11,13 @@
 
 /* ---- Which there are ---- */
 
-/* Which device it is, and in which state: names and numbers are given again to others, but two of
- * these are never equal. All zeros: no device. */
+/* Identifies a device and its state. The kernel reuses names and device numbers, so the other
+ * fields tell a device from its successor. All zeros: no device. */
 struct disk_mark {
-    uint64_t number, sequence, size, changed_ns;
+    uint64_t number;     /* major and minor, as a dev_t */
+    uint64_t sequence;   /* the kernel's `diskseq`, which is not reused; 0: unknown */
+    uint64_t size;       /* in bytes */
+    uint64_t changed_ns; /* the ctime of the device's file in /dev */
 };
 
 struct disk_device {
@@ -58,8 +61,8 @@ void disk_folder_label(const char *folder, struct disk_label *out); /* of a fold
 bool disk_is_ram(const char *path);
 bool disk_folder_is_ram(const char *folder); /* the same of a device's folder in sysfs */
 
-/* Does a read of this device or file end within so many seconds of the first question about it,
- * with data or with an error? Ask before anything that would wait for it for ever. */
+/* Does a test read of this device or file end, with data or an error, within `seconds` of its
+ * start? Calls for one path share a pending read. Call this before I/O that could hang forever. */
 bool disk_answers(const char *path, uint32_t seconds);
 
 /* Where the device of this number is mounted, if it is. */

@@ -86,7 +86,7 @@ bool reply_ring_put(struct conn *c, struct frame *f, const void *data)
     memcpy(r->memory->data + r->head - f->data_len, data, f->data_len);
     f->ring_end = r->head;
     r->used_ns = now;
-    c->net->shared += f->data_len;
+    c->net->shared += f->data_len; /* a statistic: bytes sent through rings */
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "base/plural.h"
 #include "base/text.h"
 
+/* A node with incarnation 0 has never started, so it does not count as down. */
 bool status_has_node_down(const struct status_input *in)
 {
     for (const struct map_node *n = in->map->nodes; n < in->map->nodes + in->map->nodes_count;
@@ -18,7 +19,8 @@ bool status_has_node_down(const struct status_input *in)
     return false;
 }
 
-/* A member with a stale row is in doubt: it may lack an acknowledged write. */
+/* Is the PG unreadable without its nodes that are down? A member that the PG records as stale does
+ * not count as readable: it may lack an acknowledged write. */
 static bool needs_node_that_is_down(const struct status_input *in, const struct map_pool *pool,
                                     const struct map_pg *pg)
 {
@@ -40,6 +42,7 @@ static uint32_t count_pgs_at_stake(const struct status_input *in)
     uint32_t count = 0;
 
     for (const struct map_pg *pg = m->pgs; pg < m->pgs + m->pgs_count; pg++) {
+        /* The upper half of a PG's id is its pool's id. */
         const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
         count += pool != NULL && needs_node_that_is_down(in, pool, pg);
     }
@@ -60,7 +63,8 @@ static void say_how_to_start(const struct status_input *in, const struct map_nod
         status_say(dst, "systemctl start skerry");
 }
 
-/* Without a leader, this node knows neither who runs nor where the data is. */
+/* Advises on `n`; status_likewise() extends the advice to the other nodes that are down, if any.
+ * Without a leader, this node knows neither which nodes run nor where the data is. */
 static void advise_about_node(const struct status_input *in, const struct map_node *n,
                               struct status_check *c)
 {

@@ -15,7 +15,8 @@
 
 enum { DOMAINS_FOR_QUORUM = 3 };
 
-/* What fails together. For each kind of domain, an array numbers the nodes as map_locations() does. */
+/* The nodes that fail together. of[kind][i] is the number of the failure domain of map.nodes[i]:
+ * the index of the first node in that domain. */
 struct domains {
     const struct map *map;
     uint32_t *of[MAP_DOMAIN_LAST + 1]; /* NULL: no pool has this kind. MAP_DOMAIN_OSD: each node */
@@ -137,6 +138,7 @@ static bool pgs_survive(const struct domains *d, char why[STATUS_TEXT_MAX])
     const struct map *m = d->map;
 
     for (const struct map_pg *pg = m->pgs; pg < m->pgs + m->pgs_count; pg++) {
+        /* The upper half of a PG's id is its pool's id. */
         const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
         if (pool != NULL && !pg_survives(d, pool, pg, why))
             return false;
@@ -146,17 +148,18 @@ static bool pgs_survive(const struct domains *d, char why[STATUS_TEXT_MAX])
 
 /* ---- Voters ---- */
 
-struct crowd {
+struct domain_voters {
     struct domain domain;
     uint32_t voters;
 };
 
 /* The domain of this kind that has the most voters. */
-static struct crowd largest_crowd(const struct status_input *in, const struct domains *d,
-                                  uint32_t kind, bool only_up)
+static struct domain_voters domain_with_most_voters(const struct status_input *in,
+                                                    const struct domains *d, uint32_t kind,
+                                                    bool only_up)
 {
     uint32_t places[RAFT_SERVERS_MAX], count = 0;
-    struct crowd largest = {0};
+    struct domain_voters largest = {0};
 
     for (uint32_t i = 0; i < in->raft->members_count; i++) {
         const struct raft_core_member *member = &in->raft->members[i];
@@ -164,32 +167,33 @@ static struct crowd largest_crowd(const struct status_input *in, const struct do
         if (member->role != RAFT_CORE_VOTER || place == UINT32_MAX ||
             (only_up && !status_voter_is_up(in, member)))
             continue;
-        struct crowd crowd = {{kind, place}, 0};
+        struct domain_voters held = {{kind, place}, 0};
         places[count++] = place;
         for (uint32_t k = 0; k < count; k++)
-            crowd.voters += places[k] == place;
-        if (crowd.voters > largest.voters)
-            largest = crowd;
+            held.voters += places[k] == place;
+        if (held.voters > largest.voters)
+            largest = held;
     }
     return largest;
 }
 
 /* The failure that would take the most votes. */
-static struct crowd worst_loss(const struct status_input *in, const struct domains *d)
+static struct domain_voters worst_loss(const struct status_input *in, const struct domains *d)
 {
-    struct crowd worst = {.voters = 1};
+    struct domain_voters worst = {.voters = 1};
 
     for (uint32_t kind = 0; kind < COUNT_OF(d->of); kind++) {
         if (d->of[kind] == NULL)
             continue;
-        const struct crowd crowd = largest_crowd(in, d, kind, true);
-        if (crowd.voters > worst.voters)
-            worst = crowd;
+        const struct domain_voters held = domain_with_most_voters(in, d, kind, true);
+        if (held.voters > worst.voters)
+            worst = held;
     }
     return worst;
 }
 
-/* Domains with a node that could be given a vote. */
+/* Counts the domains with a node that could be given a vote. A node with incarnation 0 has never
+ * started. */
 static uint32_t count_domains(const struct status_input *in, const struct domains *d, uint32_t kind,
                               bool only_up)
 {
@@ -219,19 +223,20 @@ static const char *advise_spread(const struct status_input *in, const struct dom
            "risk, run skerry health mute VOTERS_CROWDED";
 }
 
-/* A sole voter is no crowd, and a pool without redundancy is not meant to survive a failure. */
+/* Warns if one domain has half of the voters or more. A sole voter is exempt, and so is a pool
+ * without redundancy, which is not meant to survive a failure. */
 static void check_crowded(const struct status_input *in, const struct domains *d,
                           struct status_report *r)
 {
     const struct map *m = in->map;
 
     for (const struct map_pool *p = m->pools; p < m->pools + m->pools_count; p++) {
-        const struct crowd crowd = largest_crowd(in, d, p->domain, false);
-        if (p->replicas < 2 || crowd.voters < 2 || 2 * crowd.voters < r->voters)
+        const struct domain_voters held = domain_with_most_voters(in, d, p->domain, false);
+        if (p->replicas < 2 || held.voters < 2 || 2 * held.voters < r->voters)
             continue;
         struct status_check *c = status_add(r, "VOTERS_CROWDED", STATUS_WARN);
         status_say(c->message, "%s of pool \"%.64s\" has %u of %u voters: its loss ends quorum",
-                   domain_name(d, crowd.domain).text, p->name, crowd.voters, r->voters);
+                   domain_name(d, held.domain).text, p->name, held.voters, r->voters);
         status_say(c->action, "%s", advise_spread(in, d, p->domain));
         return;
     }
@@ -239,7 +244,8 @@ static void check_crowded(const struct status_input *in, const struct domains *d
 
 /* ---- The verdict ---- */
 
-static bool quorum_survives(const struct domains *d, struct crowd loss, struct status_report *r)
+static bool quorum_survives(const struct domains *d, struct domain_voters loss,
+                            struct status_report *r)
 {
     const uint32_t majority = r->voters / 2 + 1;
 
@@ -256,7 +262,7 @@ static bool quorum_survives(const struct domains *d, struct crowd loss, struct s
 static bool survives(const struct status_input *in, const struct domains *d,
                      struct status_report *r)
 {
-    const struct crowd loss = worst_loss(in, d);
+    const struct domain_voters loss = worst_loss(in, d);
 
     if (!r->writable) {
         status_say(r->survives_why, "the cluster is not writable now");

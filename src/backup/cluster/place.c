@@ -8,6 +8,8 @@
 #include "base/text.h"
 #include "host/api.h"
 
+/* Returns the existing image that has the item's name, or NULL. An item with `volume_kind` 0 is an
+ * image. For a volume, the result is the image that holds the existing volume's data. */
 const struct map_image *plan_rival(const struct map *m, const struct plan_item *item)
 {
     if (item->volume_kind == 0)
@@ -49,7 +51,9 @@ static uint32_t pool_id(const struct map *m, const char *name)
     return 0;
 }
 
-/* By the spec's "pools": OLD=NEW goes before a pool for everything. */
+/* Chooses the pool for data that was backed up from the pool `source`. In `spec`, the job's
+ * options, "pools" is a comma-separated list of OLD=NEW and POOL. A matching OLD=NEW takes
+ * precedence over a bare POOL, which applies to all data. By default the name stays the same. */
 void plan_pool_name(const json_t *spec, const char *source, char dst[META_NAME_MAX])
 {
     char copy[MAP_BACKUP_JSON_SIZE];
@@ -66,7 +70,8 @@ void plan_pool_name(const json_t *spec, const char *source, char dst[META_NAME_M
     }
 }
 
-/* The admin API checks the description as it checks any request. */
+/* Creates a missing pool from its description in the backup, and refreshes our map. Only a restore
+ * of the whole cluster (`is_everything`) does so. The admin API validates the description. */
 static int create_pool(struct worker *w, const struct plan *plan, const char *name,
                        struct problem *p)
 {
@@ -90,7 +95,9 @@ static int create_pool(struct worker *w, const struct plan *plan, const char *na
     return -1;
 }
 
-/* Clones are restored flat, so this can be much more than their source took. */
+/* Checks that the pool can hold its items, except those that the job has already begun to download
+ * into a hidden image (a *copy*). Clones are restored flat, so they can need much more space than
+ * their source took. */
 static int check_space(struct worker *w, const struct plan *plan, const json_t *pool,
                        struct problem *p)
 {
@@ -105,6 +112,7 @@ static int check_space(struct worker *w, const struct plan *plan, const json_t *
     }
     if (needed <= (double)free_bytes)
         return 0;
+    /* The cap, about 1 EiB, keeps the conversion to an integer from overflowing. */
     size_to_str(needed < 1e18 ? (uint64_t)needed : UINT64_C(1) << 60, needed_text,
                 sizeof(needed_text));
     size_to_str(free_bytes, free_text, sizeof(free_text));

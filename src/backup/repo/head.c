@@ -7,6 +7,9 @@
 #include "base/pool.h"
 #include "base/text.h"
 
+/* An encoded head is a header with these fields, a JSON document, and the rows of the packs. */
+enum { AT_FORMAT = 0, AT_STEP = 4, AT_RUN = 8, AT_JSON_LEN = 16, AT_ROWS_COUNT = 20 };
+
 struct repo_head *head_new(void)
 {
     struct repo_head *h = mem_zalloc(sizeof(*h));
@@ -115,6 +118,7 @@ static json_t *retained_to_json(const struct backup_points *list)
         json_t *object = json_pack("{s:I, s:I, s:O, s:b}", "run", (json_int_t)point->run, "time_ms",
                                    (json_int_t)point->time_ms, "summary", point->summary, "is_lost",
                                    point->is_lost);
+        /* For a point that a run could not read, all packs from this run to the point are kept. */
         if (point->unread_from != 0)
             json_object_set_new(object, "unread_from",
                                 json_integer((json_int_t)point->unread_from));
@@ -163,11 +167,11 @@ uint8_t *head_encode(const struct repo_head *h, size_t *len, struct problem *p)
         *len += TABLE_ROW_SIZE;
         rows++;
     }
-    put_u32(bytes, REPO_FORMAT);
-    put_u32(bytes + 4, h->rank.step);
-    put_u64(bytes + 8, h->rank.run);
-    put_u32(bytes + 16, (uint32_t)text_len);
-    put_u32(bytes + 20, rows);
+    put_u32(bytes + AT_FORMAT, REPO_FORMAT);
+    put_u32(bytes + AT_STEP, h->rank.step);
+    put_u64(bytes + AT_RUN, h->rank.run);
+    put_u32(bytes + AT_JSON_LEN, (uint32_t)text_len);
+    put_u32(bytes + AT_ROWS_COUNT, rows);
     return bytes;
 }
 
@@ -187,7 +191,8 @@ static bool table_decode(struct repo_head *h, const uint8_t *bytes, uint32_t cou
     return true;
 }
 
-/* Its root must lie in a pack that the table keeps for it. */
+/* The root of the object's index must lie in one of the object's packs, and that pack must have
+ * bytes in use: by the draft (`draft`), or by the object itself (`live`). */
 static bool root_is_valid(const struct repo_head *h, const struct backup_object *o, bool is_draft)
 {
     struct index_page root;
@@ -233,6 +238,8 @@ static bool objects_decode(struct repo_head *h, json_t *array, struct backup_poi
         if (!object_decode(h, json_array_get(array, i), o) || !root_is_valid(h, o, is_draft) ||
             (i > 0 && strcmp(o[-1].name, o->name) >= 0))
             return false;
+        /* A draft has its object's number. Only a draft may be unfinished, with a `next_key` at
+         * which the upload continues. */
         const struct backup_object *object = is_draft ? head_find(&h->point, o->name) : o;
         if (object != NULL && (object->number != o->number || object->next_key != BACKUP_KEY_END))
             return false;
@@ -295,17 +302,17 @@ enum head_verdict head_decode(struct slice bytes, struct repo_head **out)
     const uint8_t *at = bytes.base;
 
     *out = NULL;
-    if (bytes.len >= 4 && get_u32(at) > REPO_FORMAT)
+    if (bytes.len >= 4 && get_u32(at + AT_FORMAT) > REPO_FORMAT)
         return HEAD_NEWER;
-    if (bytes.len < HEAD_HEADER || get_u32(at) != REPO_FORMAT)
+    if (bytes.len < HEAD_HEADER || get_u32(at + AT_FORMAT) != REPO_FORMAT)
         return HEAD_INVALID;
-    const uint32_t text_len = get_u32(at + 16), rows = get_u32(at + 20);
+    const uint32_t text_len = get_u32(at + AT_JSON_LEN), rows = get_u32(at + AT_ROWS_COUNT);
     if (text_len > HEAD_JSON_MAX || rows > TABLE_ROWS_MAX ||
         bytes.len != HEAD_HEADER + text_len + (size_t)rows * TABLE_ROW_SIZE)
         return HEAD_INVALID;
     struct repo_head *h = head_new();
     json_t *document = json_loadb((const char *)at + HEAD_HEADER, text_len, JSON_ALLOW_NUL, NULL);
-    h->rank = (struct rank){get_u64(at + 8), get_u32(at + 4)};
+    h->rank = (struct rank){get_u64(at + AT_RUN), get_u32(at + AT_STEP)};
     if (document_decode(h, document, at + HEAD_HEADER + text_len, rows))
         *out = h;
     else

@@ -2,6 +2,9 @@
  * A *head* is the whole state of a repository: its objects, its retained restore points and its
  * table of packs (data files). Each restore point, and each checkpoint of an unfinished backup run,
  * is stored as a head (docs/reference/backup-format.md).
+ *
+ * An *object* is a backed-up image or volume. A *draft* is an object's new contents, which a run
+ * has uploaded in part or in full, but which have not replaced the object yet.
  */
 
 #ifndef BACKUP_REPO_HEAD_H
@@ -18,12 +21,12 @@ enum {
 };
 
 struct repo_head {
-    struct rank rank; /* zeros: the repository has none yet */
+    struct rank rank; /* the run and step that name its file; zeros: no head is stored yet */
     struct backup_point point, drafts;
     struct backup_points retained;
     struct pack_table packs;
-    uint32_t objects_numbered; /* the highest number that an object has had */
-    int64_t marker_locked_until_s;
+    uint32_t objects_numbered;     /* the highest number that an object has had */
+    int64_t marker_locked_until_s; /* the object lock on the file that identifies the repository */
 };
 
 struct repo_head *head_new(void);
@@ -32,13 +35,14 @@ void head_free(struct repo_head *h); /* NULL is fine */
 /* ---- Its objects and drafts, which own their `info` ---- */
 
 struct backup_object *head_find(const struct backup_point *list, const char *name);
-/* Replaces the one of that name. It takes a reference of its own. */
+/* Adds the object, or replaces the one of that name. Takes a new reference to its `info`. */
 void head_put(struct backup_point *list, const struct backup_object *object);
 void head_remove(struct backup_point *list, const char *name); /* if it is there */
 
 /* ---- Its plain bytes (head.c) ---- */
 
-/* With the rows that have `is_saved`. The caller frees it. NULL: BACKUP_LIMIT. */
+/* Encodes the head, with only those packs that the caller has marked `is_saved`. The caller frees
+ * the result. Returns NULL, with BACKUP_LIMIT, if the head is too large. */
 uint8_t *head_encode(const struct repo_head *h, size_t *len, struct problem *p);
 
 enum head_verdict { HEAD_VALID, HEAD_INVALID, HEAD_NEWER };
@@ -50,7 +54,7 @@ enum head_verdict head_decode(struct slice bytes, struct repo_head **out);
 int head_store(struct backup_repo *r, const struct repo_head *h, int64_t lock_until_s,
                struct problem *p);
 
-/* From a listing that would have its file. */
+/* Downloads the head of this rank. `files` is a listing that includes its file, if that exists. */
 int head_load(struct backup_repo *r, const struct stored_files *files, struct rank rank,
               struct repo_head **out, struct problem *p);
 /* The same with a listing of its own. */

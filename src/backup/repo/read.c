@@ -49,14 +49,15 @@ static int diff(struct delivery *d, struct index_cursor *c, struct index_cursor 
                 struct problem *p)
 {
     for (int result = 0; result == 0;) {
-        base->from = c->from; /* past what is lost */
+        /* A salvaging read raises c->from to skip an unreadable subtree. The base skips it too. */
+        base->from = c->from;
         const struct page_entry *a = cursor_peek(c), *b = cursor_peek(base);
         const uint32_t level = cursor_level(c);
         if (a == NULL && b == NULL)
             return delivery_finish(d, p);
-        const bool is_level =
+        const bool is_same_position =
             a != NULL && b != NULL && a->key == b->key && level == cursor_level(base);
-        if (is_level && is_same(a, b, level)) {
+        if (is_same_position && is_same(a, b, level)) {
             cursor_skip(c);
             cursor_skip(base);
             delivery_add_same(d);
@@ -64,7 +65,7 @@ static int diff(struct delivery *d, struct index_cursor *c, struct index_cursor 
                                                                 : cursor_level(base) > level))) {
             result = take_base_entry(d, base, p);
         } else {
-            if (is_level && level == 0)
+            if (is_same_position && level == 0)
                 cursor_skip(base);
             result = take_entry(d, c, p);
         }

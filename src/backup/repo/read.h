@@ -3,6 +3,9 @@
  * another index or from local data. Chunks are downloaded in batches, with one request for
  * neighbours in a pack (a data file), while the previous batch is delivered. Each chunk is
  * authenticated and compared with its hash before it is delivered.
+ *
+ * A *key* is a chunk's position in its object: the number of its file, if the object is a volume,
+ * followed by the chunk's number in that file or image. An *index* is a tree from keys to chunks.
  */
 
 #ifndef BACKUP_REPO_READ_H
@@ -43,7 +46,7 @@ void backup_index_prefetch(struct backup_repo *r, const struct backup_index *ind
  * read. With a NULL base, that is every chunk. If the base was pruned, it fails with BACKUP_MISSING:
  * compare instead.
  *
- * A range of ZEROS may span keys that neither index has, but never two files.
+ * A range of ZEROS may span keys that neither index has, but never two files of a volume.
  */
 int backup_read(struct backup_repo *r, const struct backup_index *index,
                 const struct backup_index *base, uint64_t key, uint64_t end,

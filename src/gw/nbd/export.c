@@ -14,18 +14,25 @@
  *                           fences the previous writer (the *pen*, see client/client.h)
  *   unread in a socket      a connection that has ended is closed, even while we do not read it
  *   at the backend          a write waits for overlapping writes of other connections
+ *   in the network          once a newer connection writes, an older one that has been silent is
+ *                           *doubted*: its next write waits, to see whether it has been closed
+ *
+ * A *change* is any request that modifies the image. Writes carry the image's *epoch*, a number
+ * that rises when the lease moves, and OSDs refuse those of an earlier epoch. If the image allows
+ * many writers, nobody holds the lease, and the result of taking it has `is_shared`.
  */
 
 enum {
     REGION_SHIFT = 12,
     WATCH_MS = 100,
-    /* In less, no client has left a connection, and been answered by another one, twice. */
-    PAUSE_US = 100,
-    /* Who has said goodbye is back in less: he has not been elsewhere. */
-    AWAY_MS = 250,
-    /* What the network held back of a connection comes with its end. */
+    /* In less time, no client can leave a connection and complete two requests on another one. */
+    READ_GAP_US = 100,
+    /* A client that disconnects cleanly and returns this soon has not written elsewhere. */
+    RECONNECT_MS = 250,
+    /* The wait of a doubted connection: a close arrives this soon after data that was delayed. */
     DOUBT_MS = 100,
-    LOOK_MS = 1000, /* then the map must do: who only reads needs no majority */
+    /* After this wait for the leader, the local map is used, so that readers need no quorum. */
+    MAP_REFRESH_MS = 1000,
 };
 
 /* ---- Exports ---- */
@@ -40,7 +47,8 @@ static struct nbd_export *export_find(struct nbd_server *s, const char *name)
     return NULL;
 }
 
-/* An image may have been renamed since its last connection came. A backend without numbers has only names. */
+/* Finds an export by image id and snapshot name, since the image may have been renamed. With a
+ * backend that has no image ids (`image` is 0), the name decides. */
 static struct nbd_export *export_find_image(struct nbd_server *s, uint64_t image, const char *name)
 {
     if (image == 0)
@@ -60,7 +68,8 @@ static bool export_has_others(const struct nbd_export *e)
 
 static void regions_count(struct nbd_export *e, const struct client_op *op, int by);
 
-/* What is in flight of the first connection was not counted. */
+/* Starts to count changes in flight by region, which a sole connection does not need. The counts
+ * begin with the changes that are already in flight. */
 static void export_begin_counting(struct nbd_export *e)
 {
     e->changes = mem_zalloc(NBD_REGIONS * sizeof(*e->changes));
@@ -84,7 +93,7 @@ static bool is_same_host(const struct loop_addr *a, const struct loop_addr *b)
 
 static bool export_was_left_now(const struct nbd_export *e, uint64_t now)
 {
-    return e->left_ns != 0 && now - e->left_ns < AWAY_MS * NS_PER_MS;
+    return e->left_ns != 0 && now - e->left_ns < RECONNECT_MS * NS_PER_MS;
 }
 
 void nbd_export_free(struct nbd_export *e)
@@ -94,7 +103,7 @@ void nbd_export_free(struct nbd_export *e)
     free(e);
 }
 
-/* Those that nobody has open are kept for a moment. */
+/* Frees the exports without connections, unless their last writer may still reconnect. */
 static void exports_sweep(struct nbd_server *s)
 {
     uint64_t now = loop_now(s->loop);
@@ -116,6 +125,7 @@ void nbd_export_join(struct nbd_conn *c, const char *name)
     exports_sweep(s);
     struct nbd_export *e = export_find_image(s, c->image, name), *named = export_find(s, name);
 
+    /* The name now means another image, so this client is not returning to the one that it left. */
     if (named != NULL && named != e) {
         named->has_lost_name = true;
         c->is_back = false;
@@ -154,7 +164,8 @@ static bool conn_awaits_data(const struct nbd_conn *c)
     return c->writing != NULL && c->socket.is_receiving;
 }
 
-/* Nothing else tells of its end, or a change waits to hear of it. */
+/* Does the timer have to poll this connection? It does if no read would report the socket's close,
+ * if a WRITE's data may time out, or if a change waits because the connection is doubted. */
 static bool conn_is_watched(const struct nbd_conn *c)
 {
     return conn_is_paused(c) || conn_awaits_data(c) ||
@@ -178,9 +189,10 @@ void nbd_watch_on_timer(struct loop_timer *timer)
         is_needed = true;
         if (conn_awaits_data(c) && loop_now(s->loop) > c->awaits_data_ns + NBD_SEND_MS * NS_PER_MS)
             c->is_late = true;
-        /* Who receives finds the end by itself, behind what is still to be taken. */
+        /* A connection that is receiving sees the close by itself, after the remaining data. */
         if (!conn_awaits_data(c) || c->pen == NBD_PEN_DOUBTED)
             c->is_over = loop_conn_is_over(c->socket.conn);
+        /* `share` is the connection's quota of buffers, for which it may be waiting. */
         if (c->is_late || c->is_over || c->pen == NBD_PEN_DOUBTED || gw_share_is_waiting(&c->share))
             loop_wake(s->loop, &c->task);
     }
@@ -194,13 +206,16 @@ void nbd_conn_watch(struct nbd_conn *c)
         watch_start(c->server);
 }
 
+/* Has the client closed this connection while it was not read? The client may then have continued
+ * on another connection, so the unread requests must not start. */
 bool nbd_conn_was_left(struct nbd_conn *c)
 {
-    return export_has_others(c->export) && nbd_conn_now(c) - c->progress_ns >= PAUSE_US * 1000ull &&
+    return export_has_others(c->export) &&
+           nbd_conn_now(c) - c->progress_ns >= READ_GAP_US * 1000ull &&
            loop_conn_is_over(c->socket.conn);
 }
 
-/* ---- Who comes ---- */
+/* ---- Refreshing the map for a new connection ---- */
 
 static void look_on_done(struct client_look *l)
 {
@@ -211,10 +226,12 @@ static void look_on_done(struct client_look *l)
 }
 
 /*
- * A connection belongs to the epoch that its image has before its client hears that it may begin.
- * So whoever wrote before is known to our map by then, and whoever takes the pen later is not
- * succeeded by what this client may have sent earlier. This includes a client that is back at once:
- * it may have fenced, shrunk or rolled back the image through another node in between.
+ * Refreshes the map before the image is opened. Returns false until that is done.
+ *
+ * A connection belongs to the epoch that its image has before negotiation ends. So our map knows
+ * every earlier writer, and this client's old writes cannot follow those of a later lease holder.
+ * A client that reconnects at once (`is_back`) needs the refresh too: it may have fenced, shrunk or
+ * rolled back the image through another node in between.
  */
 bool nbd_conn_look(struct nbd_conn *c, const char *name)
 {
@@ -230,11 +247,11 @@ bool nbd_conn_look(struct nbd_conn *c, const char *name)
         return true;
     c->look = NBD_LOOK_ASKED;
     c->looking.done = look_on_done;
-    s->backend->look(s->backend, &c->looking, c->came_ns + LOOK_MS * NS_PER_MS);
+    s->backend->look(s->backend, &c->looking, c->came_ns + MAP_REFRESH_MS * NS_PER_MS);
     return false;
 }
 
-/* ---- The pen ---- */
+/* ---- The write lease (pen) ---- */
 
 static void changes_retry(struct nbd_export *e, const struct client_op *ended);
 
@@ -259,8 +276,10 @@ static bool conn_has_waiting_change(const struct nbd_conn *c)
     return false;
 }
 
-/* Our hosts share one pen, so no OSD refuses what an earlier one has begun, or sends later. Its writes are cancelled
- * even after a DISC, as they would be fenced if the next host had come through another gateway. */
+/* Marks the connection and its changes in flight as *outlived*: another host writes now, and all
+ * new changes wait for these. Hosts at this gateway share one lease, so no OSD refuses the earlier
+ * host's writes. They are cancelled even after a clean disconnect (DISC), as they would be fenced
+ * if the next host had come through another gateway. */
 static void conn_outlive(struct nbd_conn *c)
 {
     const struct nbd_backend *b = c->server->backend;
@@ -281,6 +300,9 @@ static void conn_outlive(struct nbd_conn *c)
         b->cancel(c->handle);
 }
 
+/* Called when `c` has got the lease: closes or doubts the export's other connections. Other hosts
+ * are outlived, unless the image has many writers, or is attached to `c`'s host (`is_attached`).
+ * An attached host has an epoch of its own, so the OSDs fence the others. */
 static void export_succeed(struct nbd_conn *c)
 {
     list_for_each (pos, &c->export->conns) {
@@ -299,8 +321,9 @@ static void export_succeed(struct nbd_conn *c)
     }
 }
 
-/* It was there all the time, or its end has come behind what the network had held back. */
-static bool pen_look_at_doubt(struct nbd_conn *c)
+/* Ends a doubt after DOUBT_MS. Returns false if the connection has turned out to be closed. If it
+ * is still open, its changes continue. */
+static bool pen_resolve_doubt(struct nbd_conn *c)
 {
     if (c->pen != NBD_PEN_DOUBTED || c->doubted_ns == 0 ||
         nbd_conn_now(c) - c->doubted_ns < DOUBT_MS * NS_PER_MS)
@@ -333,9 +356,11 @@ static void pen_take(struct nbd_conn *c)
 {
     struct nbd_backend *b = c->server->backend;
 
-    bool was_here = c->is_back && nbd_conn_now(c) - c->came_ns < AWAY_MS * NS_PER_MS;
+    bool was_here = c->is_back && nbd_conn_now(c) - c->came_ns < RECONNECT_MS * NS_PER_MS;
     c->pen = NBD_PEN_ASKED;
     if (b->take_lease != NULL) {
+        /* RESIDENT keeps the epoch if the lease is here. ARRIVED begins a new one, which fences
+         * what the client may have sent through another gateway. */
         b->take_lease(&c->session, was_here ? SESSION_TAKE_RESIDENT : SESSION_TAKE_ARRIVED);
         return;
     }
@@ -360,10 +385,12 @@ static bool pen_take_again(struct nbd_conn *c)
     return true;
 }
 
+/* Handles the answer to a request for the lease, or a doubt. Returns false if the connection must
+ * close. -EREMCHG means that another client has taken the lease since the connection was opened. */
 bool nbd_pen_look(struct nbd_conn *c)
 {
     if (c->pen != NBD_PEN_ASKED || c->session.lease == SESSION_LEASE_ASKED)
-        return pen_look_at_doubt(c);
+        return pen_resolve_doubt(c);
     if (c->session.take.result == 0 && c->is_outlived && !c->session.take.is_shared)
         c->session.take.result = -EREMCHG;
     if (c->session.take.result == -EREMCHG)
@@ -381,7 +408,8 @@ bool nbd_pen_look(struct nbd_conn *c)
 
 /* ---- Changes of the same bytes ---- */
 
-/* Behind the last one. Each counts once, however long the op is. */
+/* Returns the region after the op's last one. Regions share counters modulo NBD_REGIONS, so the
+ * range is capped to count each counter only once. */
 static uint64_t regions_end(const struct client_op *op)
 {
     uint64_t first = op->offset >> REGION_SHIFT;
@@ -432,7 +460,8 @@ static bool conn_overlaps(const struct nbd_conn *c, const struct client_op *op)
     return false;
 }
 
-/* Somebody who waits, and came before `end` of the list, goes first. */
+/* Does the piece overlap a waiting change of another connection that holds the lease? Only changes
+ * before `end` in the waiting list count: they came earlier, and go first. */
 static bool waiting_overlap(const struct nbd_piece *of, const struct list *end)
 {
     const struct nbd_conn *c = of->request->conn;
@@ -446,7 +475,8 @@ static bool waiting_overlap(const struct nbd_piece *of, const struct list *end)
     return false;
 }
 
-/* The counts say quickly that nobody is near. */
+/* Does the op overlap another connection's change in flight? The region counts usually rule that
+ * out without a search. */
 static bool busy_overlap(const struct nbd_conn *c, const struct client_op *op)
 {
     if (!export_has_others(c->export) || regions_are_free(c->export, op))
@@ -490,7 +520,8 @@ void nbd_change_start(struct nbd_piece *p)
         c->doubted_ns = nbd_conn_now(c);
 }
 
-/* Those that may have waited for this one, which is over; NULL: for anything. */
+/* Starts the waiting changes that can run now. Only those that overlap `ended`, a change that has
+ * just completed, are tried; all of them if it is NULL. */
 static void changes_retry(struct nbd_export *e, const struct client_op *ended)
 {
     for (struct list *pos = e->waiting.next, *next; pos != &e->waiting; pos = next) {
@@ -525,7 +556,7 @@ void nbd_changes_drop(struct nbd_conn *c)
     }
     if (c->session.lease == SESSION_LEASE_ASKED)
         b->cancel_lease(&c->session);
-    c->pen = NBD_PEN_HELD;
+    c->pen = NBD_PEN_HELD; /* leaves no request or doubt for nbd_pen_look() to handle */
     for (struct list *pos = c->export->waiting.next, *next; pos != &c->export->waiting;
          pos = next) {
         struct nbd_piece *p = container_of(pos, struct nbd_piece, finished_link);

@@ -2,6 +2,9 @@
  * An NVMe controller, which is one path from a host to an image. It follows changes of the cluster
  * map and of its path's state (client/path.h), reports them to the host as asynchronous events, and
  * decides when an I/O command may start.
+ *
+ * An *attachment* lets one host use one image. Its id is image << 32 | the attachment's number.
+ * A controller without an image handle is a discovery controller. queues[0] is the admin queue.
  */
 
 #include <errno.h>
@@ -14,15 +17,23 @@
 #include "net/removed.h"
 
 enum {
-    IDS_PER_NODE = 0xffef / (NET_NODES_MAX + 1), /* Linux rejects two paths with the same id */
+    CONTROLLER_ID_MAX = 0xffef, /* NVMe reserves the ids above it */
+    /* Each node has its own range, since Linux rejects two paths with the same id. */
+    IDS_PER_NODE = CONTROLLER_ID_MAX / (NET_NODES_MAX + 1),
     KEEP_ALIVE_GRACE_MS = 1000,
     DISCOVERY_IDLE_MS = 120 * 1000,
-    DRAIN_MS = 15 * 1000,    /* then another node may have a better way to the OSDs */
+    /* How long a promoted path waits for the previous path's writes to end. It then closes, since
+     * another node may have a better connection to the OSDs. */
+    DRAIN_MS = 15 * 1000,
     SHUTDOWN_MS = 10 * 1000, /* Linux closes the I/O queues first, and then writes CC */
+
+    /* The result of an asynchronous event is log page << 16 | information << 8 | type. */
     EVENT_NOTICE = 2,
+    INFO_ANA_CHANGE = 3,
+    INFO_DISCOVERY_CHANGE = 0xf0,
     NOTICE_NAMESPACE = NVME_LOG_CHANGED_NAMESPACES << 16 | EVENT_NOTICE,
-    NOTICE_ANA = NVME_LOG_ANA << 16 | 3 << 8 | EVENT_NOTICE,
-    NOTICE_DISCOVERY = NVME_LOG_DISCOVERY << 16 | 0xf0 << 8 | EVENT_NOTICE,
+    NOTICE_ANA = NVME_LOG_ANA << 16 | INFO_ANA_CHANGE << 8 | EVENT_NOTICE,
+    NOTICE_DISCOVERY = NVME_LOG_DISCOVERY << 16 | INFO_DISCOVERY_CHANGE << 8 | EVENT_NOTICE,
 };
 
 /* ---- Admitting I/O ---- */
@@ -42,6 +53,7 @@ bool nvme_controller_admits(struct nvme_queue *q, bool is_change, uint64_t offse
     struct nvme_controller *c = q->controller;
 
     if (is_change && c->session.lease != SESSION_LEASE_HELD) {
+        /* ARRIVED: the host may have sent writes by another path, which must be fenced. */
         if (c->session.lease == SESSION_LEASE_NONE)
             client_session_take_lease(&c->session, SESSION_TAKE_ARRIVED);
         c->has_waiting_io = true;
@@ -51,6 +63,7 @@ bool nvme_controller_admits(struct nvme_queue *q, bool is_change, uint64_t offse
         c->has_waiting_io = true;
         return false;
     }
+    /* A request that the host split at an outdated I/O boundary counts as one operation. */
     if (c->session.throttle.is_limited)
         throttle_charge(&c->session.throttle,
                         bytes > 0 && nvme_backlog_is_fragment(q, offset) ? 0 : 1, bytes);
@@ -75,6 +88,9 @@ static const char *attachment_refusal(const struct map_attachment *a,
     return NULL;
 }
 
+/* Takes over the image's properties, and raises an event if one has changed after the host set CC
+ * (`configuration`). `boundary` is the optimal I/O boundary, at which the host splits commands: it
+ * keeps the commands of a rate-limited image small. */
 static void controller_follow_image(struct nvme_controller *c, const struct map_attachment *a)
 {
     const struct map_image *row = map_image(client_map(c->server->client), c->image);
@@ -110,6 +126,7 @@ static const char *controller_follow(struct nvme_controller *c)
     if (c->path.state == CLIENT_PATH_LOST)
         return "another path was promoted";
     controller_follow_image(c, a);
+    /* A deliberate bug for mutation tests: retakes a write lease (`pen`) that was lost. */
     if (MUTANT(controller_retakes_pen) && c->session.lease == SESSION_LEASE_HELD &&
         map_image(client_map(c->server->client), c->image)->pen_attachment != (uint32_t)a->id)
         c->session.lease = SESSION_LEASE_NONE;
@@ -172,7 +189,7 @@ void nvme_controller_tick(struct nvme_controller *c)
     else if (c->draining_ms > DRAIN_MS)
         nvme_controller_close(c, "the previous path cannot be fenced from this node");
     else if (limit_ms != 0 && c->silent_ms > limit_ms + KEEP_ALIVE_GRACE_MS &&
-             RULE(keep_alive_timeout))
+             RULE(keep_alive_timeout)) /* true, unless a mutation test turns it off */
         nvme_controller_close(c, "its keep-alive timer expired");
 }
 
@@ -201,6 +218,7 @@ uint16_t nvme_controller_choose_id(struct nvme_server *s, const struct map_attac
     return 0;
 }
 
+/* Opens the attached image, or the attached snapshot of it. */
 static int attachment_open(struct client *client, const struct map_attachment *a,
                            struct client_handle **out)
 {
@@ -210,7 +228,8 @@ static int attachment_open(struct client *client, const struct map_attachment *a
     return t != NULL ? client_moment_open(client, a->id >> 32, t->id, out) : -ENOENT;
 }
 
-/* The attachment already shows that the image is in use, and only exists while the image does. */
+/* The session opens at once (`is_hurried`), without waiting for its record in the map: the
+ * attachment already shows that the image is in use, and only exists while the image does. */
 static void controller_open_session(struct nvme_controller *c, const struct map_attachment *a)
 {
     const struct session_config config = {.handle = c->handle,
@@ -255,6 +274,8 @@ bool nvme_controller_create(struct nvme_queue *admin, const struct map_attachmen
     return true;
 }
 
+/* Ends the controller's I/O and gives up its path. The admin queue stays open, so that the host can
+ * still shut the controller down. */
 void nvme_controller_retire(struct nvme_controller *c)
 {
     if (c->is_retired)
@@ -282,6 +303,8 @@ void nvme_controller_close(struct nvme_controller *c, const char *why)
     nvme_queue_close(c->queues[0]);
 }
 
+/* Detaches a closed queue. Returns false for the admin queue, which owns the controller, until the
+ * I/O queues have left and the path and the session are closed. */
 bool nvme_controller_leave(struct nvme_queue *q)
 {
     struct nvme_controller *c = q->controller;

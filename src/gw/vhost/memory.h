@@ -13,10 +13,10 @@
 enum { VHOST_REGIONS_MAX = 32 };
 
 struct vhost_region {
-    uint64_t guest; /* where the guest sees it, … */
-    uint64_t user;  /* … where the program around the guest does, … */
+    uint64_t guest; /* its physical address in the guest */
+    uint64_t user;  /* its virtual address in the hypervisor's process, such as QEMU */
     uint64_t size;
-    uint8_t *base; /* … and where we do */
+    uint8_t *base; /* its mapping in this process */
 };
 
 struct vhost_memory {
@@ -24,13 +24,14 @@ struct vhost_memory {
     struct vhost_region regions[VHOST_REGIONS_MAX];
 };
 
-/* Does it make sense beside those that are there? `base` is not looked at. */
+/* May the region be added? There must be a free slot, and the region must not be empty, wrap
+ * around, or overlap another one in the guest. `base` is ignored. */
 bool vhost_memory_takes(const struct vhost_memory *m, const struct vhost_region *r);
 
 /* What the guest has at `at`. *len becomes less if the region ends before; NULL: there is nothing. */
 uint8_t *vhost_memory_of_guest(const struct vhost_memory *m, uint64_t at, uint64_t *len);
 
-/* What the program around the guest has there, whole. NULL: it is not all shared. */
+/* Translates a range of the hypervisor's addresses. NULL: no single region holds all of it. */
 void *vhost_memory_of_user(const struct vhost_memory *m, uint64_t at, uint64_t len);
 
 #endif /* GW_VHOST_MEMORY_H */

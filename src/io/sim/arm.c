@@ -11,12 +11,12 @@ enum {
     TURN_NS = 8333333,
     TRACK_BYTES = 3 << 19,
     SETTLE_NS = 800000,
-    STROKE_NS = 14000000, /* more, from the first track to the last */
+    STROKE_NS = 14000000, /* added to SETTLE_NS for a seek from the first track to the last */
     QUEUE_DEPTH = 32,
     PATIENCE = 4 * QUEUE_DEPTH, /* how often the oldest one may be passed over */
 };
 
-static uint64_t root_of(uint64_t square)
+static uint64_t square_root(uint64_t square)
 {
     uint64_t root = 0;
 
@@ -31,19 +31,21 @@ static uint64_t arm_passing_ns(uint64_t bytes)
     return bytes / TRACK_BYTES * TURN_NS + bytes % TRACK_BYTES * TURN_NS / TRACK_BYTES;
 }
 
-/* When its first byte is below the head. */
+/* The time at which the operation's first byte is below the head. A seek grows with the square root
+ * of `share`, its fraction of a full stroke. `share` is scaled by 2^32, so its root by 2^16. */
 static uint64_t arm_arrival(const struct sim_arm *a, const struct sim_op *o, uint64_t now)
 {
     const uint64_t tracks =
         (o->offset > a->at ? o->offset - a->at : a->at - o->offset) / TRACK_BYTES;
     const uint64_t all = o->file->inode->size / TRACK_BYTES + 1;
     const uint64_t share = tracks < all ? (tracks << 32) / all : (uint64_t)1 << 32;
-    const uint64_t there = now + (tracks > 0 ? SETTLE_NS + (STROKE_NS * root_of(share) >> 16) : 0);
+    const uint64_t there =
+        now + (tracks > 0 ? SETTLE_NS + (STROKE_NS * square_root(share) >> 16) : 0);
 
     return there + (arm_passing_ns(o->offset) % TURN_NS + TURN_NS - there % TURN_NS) % TURN_NS;
 }
 
-static void arm_go_on(struct sim_host *h)
+static void arm_start_next(struct sim_host *h)
 {
     struct sim_arm *a = &h->disk.arm;
     const uint64_t now = h->sim->now;
@@ -70,6 +72,8 @@ static void arm_go_on(struct sim_host *h)
     sim_at(h->sim, &best->event, first + arm_passing_ns(a->at) - arm_passing_ns(best->offset));
 }
 
+/* Turns the model on for this host. The file `fast`, unless NULL, lies on another device, and is
+ * exempt. */
 void sim_disk_rotate(struct sim_host *h, const struct loop_file *fast)
 {
     h->disk.arm.fast = fast != NULL ? ((const struct sim_file *)fast)->inode : NULL;
@@ -87,7 +91,7 @@ void sim_arm_add(struct sim_op *o)
     list_init(&o->in_arm);
     list_push(&h->disk.arm.queue, &o->in_arm);
     if (h->disk.arm.busy == NULL)
-        arm_go_on(h);
+        arm_start_next(h);
 }
 
 void sim_arm_remove(struct sim_op *o)
@@ -96,7 +100,7 @@ void sim_arm_remove(struct sim_op *o)
         return;
     o->is_on_arm = false;
     if (o->loop->host->disk.arm.busy == o)
-        arm_go_on(o->loop->host);
+        arm_start_next(o->loop->host);
     else
         list_remove(&o->in_arm);
 }

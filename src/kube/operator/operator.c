@@ -7,6 +7,8 @@
 
 #include "base/log.h"
 
+/* A *pass* is one iteration of the control loop: it reconciles the cluster, its pools and its
+ * buckets with their resources. `pass` owns the replies, and has the last request's HTTP status. */
 static void run_pass(struct controller *c)
 {
     struct pass *pass = &c->pass;
@@ -22,9 +24,10 @@ static void run_pass(struct controller *c)
         v.error = pass_error(pass);
         log_warn("cluster", "%s", v.error);
     }
-    if (pools_reconcile(c, v.status != NULL) < 0)
+    const bool has_quorum = v.status != NULL; /* Skerry's status is missing without a quorum */
+    if (pools_reconcile(c, has_quorum) < 0)
         log_warn("pool", "%s", pass_error(pass));
-    if (buckets_reconcile(c, v.status != NULL) < 0)
+    if (buckets_reconcile(c, has_quorum) < 0)
         log_warn("bucket", "%s", pass_error(pass));
     if (has_cluster)
         cluster_write_status(pass, &v);

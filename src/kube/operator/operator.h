@@ -14,7 +14,7 @@
 struct operator_options {
     const char *driver_name, *prefix;            /* of the CSI driver, and of its volumes' names */
     const char *controller_secret, *node_secret; /* where that driver finds its credentials */
-    uint64_t changes_max;                        /* exit after so many; 0: never */
+    uint64_t changes_max; /* exit after this many successful requests other than GET; 0: never */
 };
 
 /* Runs until a signal ends the process. Returns -1 if it cannot start. */

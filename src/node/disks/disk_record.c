@@ -67,6 +67,7 @@ bool node_disk_note_trial(struct node_osd *o, const struct key_slots *slots, boo
     bool has_changed = false;
 
     pthread_mutex_lock(&o->node->disk_records.lock);
+    /* Each wrapping of the key has a new random salt, so equal salts mean the same slots. */
     if (memcmp(o->note.slots.salt, slots->salt, sizeof(slots->salt)) == 0) {
         has_changed = d->key_fails == key_works;
         d->key_fails = !key_works;
@@ -154,6 +155,7 @@ bool node_disk_records_sync(struct node *n)
 
     if (m == NULL || m->level < META_LEVEL_DISKS)
         return true;
+    /* Compare only with a map that includes this start of the node, and our last write. */
     if (r->is_writing || now < r->retry_ns || !meta_map_shows_start(n->meta, m) ||
         (r->call.result.code == 0 && m->revision < r->call.result.revision))
         return false;

@@ -1,10 +1,13 @@
 /*
  * Keeps the cluster's records of this node's disks (struct map_disk) equal to what the node has seen.
  *
- * An OSD's loop notes its disk whenever it unlocks or rewraps it, and key_watch.h notes the outcome of each
- * trial of a key. The control loop compares these notes with the map, and writes the records of all the
- * node's disks in one command if any differs. The time at which a key last worked counts as different
- * only when the record is a day behind, so an undisturbed node writes at most once a day.
+ * An encrypted disk's superblock has *key slots*, which hold the disk's key, wrapped with a named
+ * key-encryption key. A *trial* (key_watch.h) tests whether that key still unwraps them.
+ *
+ * An OSD's loop notes its disk whenever it unlocks the disk or wraps its key again, and each trial
+ * notes its outcome. The control loop compares these notes with the map, and writes the records of
+ * all the node's disks in one command if any differs. The time at which a key last worked counts as
+ * different only when the record is a day behind, so an undisturbed node writes at most once a day.
  */
 
 #ifndef NODE_DISKS_DISK_RECORD_H

@@ -9,6 +9,22 @@
  * A listing merges the PG's resident objects (those in the in-memory index) with the PG's key range
  * of the on-disk tree. Each call searches both again from the cursor's position, so objects may
  * move between the two at any time without being missed.
+ *
+ * A *layer* holds the objects that an image wrote between two snapshots; `image` in an id or a
+ * cursor names a layer. A *lane* is a slice of the placement hash, and a PG is a range of lanes.
+ * The tree has two keys for each object: its *entry*, which holds its state and is sorted by lane,
+ * and an empty *marker*, which is sorted by layer, so that one layer can be listed cheaply.
+ *
+ * The caller may restrict the cursor to one layer (`image`), to a range of keys (`within`), or to
+ * objects with a prepared, uncommitted version (`only_prepared`). The cursor's `position` is the
+ * layer and object that it passed last.
+ *
+ * Of the objects that are too old to be listed, the cursor takes two *notes*: the highest version
+ * (`below`), and the highest version in a layer that still exists (`there`). Tombstones older than
+ * the version `graves` are not noted.
+ *
+ * seek_ask() searches the tree. It returns 1 if it found an item, 0 if there is none, -EAGAIN while
+ * a page is being read, -EINTR if it has just declared a bad page lost, or another -errno.
  */
 
 enum { READ_AHEAD = 8 }; /* leaves */
@@ -19,8 +35,9 @@ struct listing {
     struct store_cursor *cursor;
     const struct pg *pg;
     const struct order *order;
-    uint64_t above;
-    bool takes_notes, has_tree;
+    uint64_t above; /* only higher versions are listed */
+    bool takes_notes;
+    bool has_tree; /* the tree may have objects for this listing */
 
     struct order_scan scan;
     struct seek_query query;
@@ -68,7 +85,8 @@ static struct tree_key key_min(struct tree_key a, struct tree_key b)
     return tree_key_less(&a, &b) ? a : b;
 }
 
-/* Entries yield one layer in the same order as its markers, so a listing may fall back on them. */
+/* Lists one layer by its markers, unless some were lost with a bad page. Entries yield a layer in
+ * the same order as its markers, so a listing may fall back on them. */
 static enum order_kind listing_order(const struct store *s, const struct store_cursor *c)
 {
     const bool has_markers =
@@ -78,17 +96,19 @@ static enum order_kind listing_order(const struct store *s, const struct store_c
                                                                                   : ORDER_BY_ENTRY;
 }
 
-/* Resident objects count by their label, so they may lie outside the PG's lanes. */
+/* Positions both sides at the cursor. A resident object belongs to the PG that is recorded in it,
+ * so it may lie outside the PG's lanes. */
 static void listing_seek(struct listing *l)
 {
     const struct store_cursor *c = l->cursor;
     const struct pool_use *pool = l->pg->pool;
     const struct lane_range lanes =
         pool->is_set ? lanes_of_pg(&pool->lanes, l->pg->id) : (struct lane_range){0};
+    /* `skip` is the part of the PG to leave out at its start, in 65,536ths. */
     const uint32_t skipped = (uint32_t)((uint64_t)(lanes.end - lanes.first) * c->skip >> 16);
     struct tree_key from = listing_lane_key(l, skipped > 0 ? lanes.first + skipped : 0);
 
-    l->resident_end = listing_lane_key(l, LANES_TURN_MAX);
+    l->resident_end = listing_lane_key(l, LANES_TURN_MAX); /* past the last lane of any pool */
     if (cursor_has_position(c)) {
         const struct tree_key last =
             listing_key_of(l, &(struct store_id){c->position[0], c->position[1]});
@@ -112,6 +132,8 @@ static uint64_t version_after(uint64_t bound)
     return bound == 0 || bound == UINT64_MAX ? bound : bound + 1;
 }
 
+/* The tree is not searched if no object has ever left memory (`may_miss`), or if the pool has never
+ * had an entry (`groups_count`). Prepared objects are always resident. */
 static bool listing_has_tree(const struct listing *l)
 {
     const struct store_cursor *c = l->cursor;
@@ -157,6 +179,7 @@ static void cursor_note(struct store_cursor *c, const struct store_id *id, uint6
 static bool listing_judge(struct listing *l, const struct object *o)
 {
     struct store_cursor *c = l->cursor;
+    /* An object with writes in progress has a `work`, with the state that readers see. */
     const struct work *x = object_work(l->store, o);
     const uint64_t version = x != NULL ? x->version_visible : o->version;
     const bool is_deleted = x != NULL ? x->deleted_visible : o->deleted;
@@ -245,7 +268,8 @@ static int listing_fill(struct listing *l)
     return 0;
 }
 
-/* The object of the tree's next item, unless it is hidden, another PG's, or lost behind its marker. */
+/* Loads the object of the tree's next item. Leaves *out alone if the object is resident, hidden, or
+ * of another layer or PG, or if its marker was found but its entry is lost. */
 static int listing_load(struct listing *l, const struct store_id *id, const struct object **out)
 {
     struct store *s = l->store;
@@ -312,6 +336,7 @@ static int listing_run(struct listing *l, struct store_object *out, uint32_t out
         cache_list_resident(l->store, &o->id);
         object_show(l->store, o, &out[(*count)++]);
     }
+    /* The call's limit is reached. Without a tree, one more lookup can detect the end. */
     return l->has_tree || listing_fill(l) != 0 || l->resident != NULL;
 }
 
@@ -339,6 +364,7 @@ uint32_t store_list(struct store *s, uint64_t pg_id, uint64_t above, struct stor
         c->there_is_inexact = false;
         c->started = true;
     }
+    /* After -EINTR, the loss of a page may have changed both sides, so the merge starts again. */
     while (result == -EINTR && (result = listing_sort(s, pg, c->wake)) == 0) {
         struct listing l = {
             .store = s, .cursor = c, .pg = pg, .above = c->only_prepared ? UINT64_MAX : above};

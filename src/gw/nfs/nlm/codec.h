@@ -11,8 +11,9 @@
 enum {
     NLM_VERSION = 4,
     NLM_TEXT_MAX = 1024, /* of a cookie, name, handle or owner */
-    NLM_ARGS_MAX = 4 * NLM_TEXT_MAX + 64,
-    NLM_RESULT_MAX = NLM_TEXT_MAX + FS_LOCK_TEXT_KEPT + 64,
+    NLM_FIXED_MAX = 64,  /* bytes for a message's numbers, flags and lengths */
+    NLM_ARGS_MAX = 4 * NLM_TEXT_MAX + NLM_FIXED_MAX,
+    NLM_RESULT_MAX = NLM_TEXT_MAX + FS_LOCK_TEXT_KEPT + NLM_FIXED_MAX,
 };
 
 enum nlm_status {

@@ -17,6 +17,7 @@ enum {
     SWEEP_PAUSE_S = 15, /* between two rounds */
     SWEEP_VOLUMES_PER_TICK = 4,
     SCAN_PAGE_SIZE = 8 << 10,
+    SCAN_OVERHEAD = 1024, /* space for the encoded request, and for the reply's other fields */
 };
 
 /* Reads one volume's clients, a page at a time. */
@@ -26,7 +27,7 @@ struct scan {
     size_t taken; /* bytes of the page whose clients have been probed */
     uint64_t client_last;
     bool is_asking;
-    uint8_t memory[SCAN_PAGE_SIZE + 1024];
+    uint8_t memory[SCAN_PAGE_SIZE + SCAN_OVERHEAD];
 };
 
 static void scan_on_reply(struct nfs_meta *meta)
@@ -52,6 +53,8 @@ static bool scan_continue(struct nfs_server *s, struct scan *scan)
     if (scan->meta.result != 0 || reply->status != 0)
         return false;
     for (size_t at = scan->taken; fs_lock_next(reply->entries, &at, &holder); scan->taken = at) {
+        /* `boot` rises when the client reboots; 0: unknown. A probe is refused while too many are
+         * running, and the next tick tries this holder again. */
         if (holder.boot != 0 && !nlm_monitor_probe(s, scan->meta.volume, &holder))
             return true;
         scan->client_last = holder.client;

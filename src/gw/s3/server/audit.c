@@ -25,7 +25,7 @@ static bool classify(const struct s3_request *r, enum s3_error error, enum audit
 
     *type = AUDIT_REFUSAL;
     if (is_denial(error))
-        return r->gate != S3_GATE_NEW; /* until then it has no target */
+        return r->gate != S3_GATE_NEW; /* NEW: refused before its bucket and key were parsed */
     if (route == NULL || route->op == &s3_op_preflight)
         return false;
     if (route->of != S3_OF_BUCKET || action_is_on_object(route->action) || r->is_head ||
@@ -33,7 +33,8 @@ static bool classify(const struct s3_request *r, enum s3_error error, enum audit
         *type = AUDIT_ACCESS;
         return r->key.audits_objects;
     }
-    if (r->is_authenticated || error == S3_OK) /* a stranger's failures are rate-limited */
+    /* An unauthenticated failure stays an AUDIT_REFUSAL, the type that the log rate-limits. */
+    if (r->is_authenticated || error == S3_OK)
         *type = AUDIT_CHANGE;
     return true;
 }
@@ -75,7 +76,7 @@ static void write_line(const struct s3_request *r, enum audit_type type, struct 
     struct audit_detail detail = {.len = 0};
 
     if (type == AUDIT_ACCESS)
-        log_backlog_wait(); /* these would fill it in seconds */
+        log_backlog_wait(); /* or access records would fill the log's buffer in seconds */
     http_guest_address(http_guest_of(r->connection), from);
     /* An access key that was not found may be a secret in the wrong place. */
     if (!r->is_authenticated && r->key.access[0] != '\0')
