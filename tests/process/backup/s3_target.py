@@ -289,7 +289,8 @@ def a_server_may_answer_a_listing_of_versions_like_google():
     tool(url, "create", endpoint=proxy.url)
     run(url, 1, b"first", endpoint=proxy.url)
     run(url, 2, b"second", endpoint=proxy.url, keep=1)
-    assert extract(url, endpoint=proxy.url) == b"second" and len(versions("plain", "google/runs/")) == 1
+    assert extract(url, endpoint=proxy.url) == b"second"
+    assert sum(version["Key"].endswith(".point") for version in versions("plain", "google/")) == 1
 
 
 def no_lock_is_sent_to_a_server_that_would_take_it_for_an_upload():
