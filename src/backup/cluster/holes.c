@@ -78,9 +78,9 @@ static int record_block(struct holes *h, uint64_t file, uint64_t offset, struct 
     if (range != NULL && offset < body_number(range, "offset", 0) + length)
         return 0; /* before the last checkpoint */
     json_object_set_new(json_object_get(h->info, "unreadable"), "bytes",
-                        json_integer((json_int_t)(bytes_of(h->info) + IMAGE_BLOCK)));
+                        json_integer((json_int_t)bytes_of(h->info) + IMAGE_BLOCK));
     if (range != NULL) {
-        json_object_set_new(range, "length", json_integer((json_int_t)(length + IMAGE_BLOCK)));
+        json_object_set_new(range, "length", json_integer((json_int_t)length + IMAGE_BLOCK));
     } else if (json_array_size(ranges) < RANGES_MAX) {
         if (file != 0 && file_paths_find(&h->paths, file, p) < 0)
             return -1;
