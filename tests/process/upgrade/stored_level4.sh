@@ -114,6 +114,7 @@ promote_standby() {
     done <"$dir/backed-up"
     for image in home tenant s3 s3/ec; do on_standby volume check $image || fail "the standby's volume $image"; done
     standby_says '.policy != null' s3 key show imported || fail "the standby lacks a key's policy"
+    standby_says '.backup_origin | length > 0' meta dump || fail "the promotion has recorded no origins"
 }
 
 show_level4() { # NODE
