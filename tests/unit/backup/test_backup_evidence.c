@@ -277,6 +277,7 @@ static void a_newest_point_that_comes_back_is_whole_and_expires_in_its_time(void
     struct rig rig;
 
     (void)state;
+    check(file != NULL);
     memory_remove(&memory, file->name);
     rig_open(&rig, &memory);
     expect_three_points(rig.repo);
@@ -392,11 +393,11 @@ static void refused_deletions_are_counted_with_the_bytes_that_stay(void **state)
     open_faulty(&rig, &memory, (struct faults){.refuses_deletions = true});
     must(free_space(&rig, 4, 1, &stats, &p));
     assert_true(stats.removals_denied > 3);
-    assert_int_equal(stats.bytes_left, memory_bytes(&memory) - 2 * MARKER_SIZE);
+    assert_int_equal(stats.bytes_left, memory_bytes(&memory) - UINT64_C(2) * MARKER_SIZE);
     faults.refuses_deletions = false;
     must(free_space(&rig, 5, 1, &stats, &p));
     assert_true(stats.removals_denied == 0 && stats.bytes_removed > 0);
-    assert_int_equal(stats.bytes_left, memory_bytes(&memory) - 2 * MARKER_SIZE);
+    assert_int_equal(stats.bytes_left, memory_bytes(&memory) - UINT64_C(2) * MARKER_SIZE);
     backup_repo_close(rig.repo);
     memory_free(&memory);
 }
