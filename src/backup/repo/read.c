@@ -90,6 +90,28 @@ int backup_read(struct backup_repo *r, const struct backup_index *index,
     return result;
 }
 
+int backup_read_ranges(struct backup_repo *r, const struct backup_index *index,
+                       const struct backup_key_range *ranges, size_t count,
+                       const struct backup_sink *sink, struct problem *p)
+{
+    struct index_cursor cursor;
+    struct delivery *d = delivery_open(r, sink);
+    int result = cursor_init(&cursor, r, index, 0, 0, p);
+
+    for (size_t i = 0; i < count && result == 0; i++) {
+        check(ranges[i].key >= cursor.end);
+        cursor.from = ranges[i].key;
+        cursor.end = ranges[i].end;
+        while (result == 0 && cursor_peek(&cursor) != NULL)
+            result = take_entry(d, &cursor, p);
+    }
+    if (result == 0)
+        result = delivery_finish(d, p);
+    delivery_close(d);
+    cursor_deinit(&cursor);
+    return result;
+}
+
 /* ---- An index and local data ---- */
 
 struct backup_comparison {

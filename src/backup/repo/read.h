@@ -52,8 +52,17 @@ int backup_read(struct backup_repo *r, const struct backup_index *index,
                 const struct backup_index *base, uint64_t key, uint64_t end,
                 const struct backup_sink *sink, struct problem *p);
 
+struct backup_key_range {
+    uint64_t key, end;
+};
+
+/* Delivers the chunks of several ascending ranges that do not overlap, with requests in common. */
+int backup_read_ranges(struct backup_repo *r, const struct backup_index *index,
+                       const struct backup_key_range *ranges, size_t count,
+                       const struct backup_sink *sink, struct problem *p);
+
 /*
- * The same with local data as the base. Give it every local chunk from `key` on, in ascending order;
+ * As backup_read(), with local data as the base. Give it every local chunk from `key` on, in ascending order;
  * those that are left out are zeros. The sink is called from within put and finish, and only for keys
  * up to the last one given, until finish.
  */
