@@ -629,6 +629,7 @@ static void admin_step(struct task *task)
     case ADMIN_FENCE:
     case ADMIN_ASK:
     case ADMIN_SAY:
+    case ADMIN_CHILD:
         op->route->finish(op);
         break;
     case ADMIN_COMMAND:

@@ -211,7 +211,7 @@ struct admin_say {
 struct admin_config {
     struct loop *loop; /* the control loop */
     struct meta *meta;
-    const char *unix_path;
+    const char *dir, *unix_path; /* the node's directory and admin socket */
     uint32_t node;
     const char *node_name;
     const uint8_t *cluster;  /* 16 bytes */

@@ -23,6 +23,7 @@
  *   START --> FENCE (the node's client) -----------------> answered
  *   START --> ASK (a volume's owner) -------------------> answered
  *   START --> SAY (all nodes) ---------------------------> answered
+ *   START --> CHILD (a process reads a backup) ----------> answered
  *   START --> COMMAND (Raft) --> MAP (it shows here) ----> answered
  *     also a look at images and pools, behind META_LOOK
  *
@@ -37,6 +38,7 @@ enum admin_state {
     ADMIN_FENCE,
     ADMIN_ASK,
     ADMIN_SAY,
+    ADMIN_CHILD,
     ADMIN_COMMAND,
     ADMIN_MAP
 };

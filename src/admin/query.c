@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/body.h"
+#include "admin/http.h"
 #include "base/text.h"
 
 bool url_decode(const char *text, size_t text_len, char *dst, size_t dst_size)
@@ -64,14 +65,16 @@ static bool parse_part(const char *text, size_t len, const struct field *fields,
                        struct problem *p)
 {
     const size_t key_len = strcspn(text, "=&");
-    char key[META_NAME_MAX], value[META_LABELS_MAX];
+    char key[META_NAME_MAX], value[HTTP_QUERY_MAX];
 
     snprintf(key, sizeof(key), "%.*s", (int)key_len, text);
     const struct field *f = field_find(fields, key);
     if (f == NULL || key_len == len)
         return true; /* programs written for earlier releases may send anything */
     if (json_object_get(out->values, key) != NULL ||
-        !url_decode(text + key_len + 1, len - key_len - 1, value, sizeof(value)) ||
+        !url_decode(text + key_len + 1, len - key_len - 1, value,
+                    f->type == FIELD_STRING && f->max >= META_LABELS_MAX ? sizeof(value)
+                                                                         : META_LABELS_MAX) ||
         (f->type == FIELD_STRING && !field_is_in_range(f, (int64_t)strlen(value))))
         return refuse(text, len, fields, p);
     out->is_given = true;

@@ -455,6 +455,10 @@ static const struct cli_option store_export_options[] = {
 
 static const struct cli_option backup_extract_options[] = {
     {"--key", "FILE", "the repository's key (required)"},
+    {"--list", NULL, "list the restore point, or NAME in it, instead of writing a FILE"},
+    {"--path", "PATH",
+     "only this file or directory of a volume, or this key or prefix of a bucket"},
+    {"--point", "N", "use this restore point"},
     {"--at", "TIME",
      "use the last restore point at or before this time, such as 2030-01-31T12:00:00Z (default: "
      "the newest)"},
@@ -914,16 +918,30 @@ const struct cli_command cli_commands[] = {
     {"backup", "forget", "TARGET POINT", 2, 2, backup_forget_options, "delete one restore point",
      "Frees the data that no other point needs. A locked point is refused, unless it is damaged.",
      cli_backup_forget},
+    {"backup", "browse", "TARGET [NAME [PATH]]", 1, 3,
+     ROUTE_OPTIONS("GET backup-targets/{name}/contents"), "list what a restore point holds",
+     "NAME is volume:NAME or bucket:NAME, and PATH a directory or prefix in it. In paths, a "
+     "backslash is written \\\\, and any byte may be written \\xNN.",
+     cli_backup_browse},
+    {"backup", "find", "TARGET NAME [PATH]", 2, 3, NULL, "list the restore points that hold a name",
+     "NAME is an image, volume:NAME or bucket:NAME, and PATH an exact path or key in it. The "
+     "newest point comes first.",
+     cli_backup_find},
     {"backup", "restore", "TARGET [NAME...]", 1, CLI_ARGS_MAX,
-     JOB_OPTIONS("POST backup-targets/{name}/restore"), "restore images, volumes or everything",
-     "NAME is an image, or volume:NAME. Nothing is overwritten, and nothing appears before it is "
-     "complete. Buckets can only be restored where there are none.",
+     JOB_OPTIONS("POST backup-targets/{name}/restore"),
+     "restore a file, a bucket, images, volumes or everything",
+     "NAME is an image, volume:NAME or bucket:NAME. With --path, a file or directory goes back "
+     "into its volume, and objects into a new bucket. Nothing is overwritten, and nothing can be "
+     "used before it is complete.",
      cli_backup_restore},
-    {"backup", "extract", "URL NAME FILE", 3, 3, backup_extract_options,
-     "write an image from a backup to a file, without a cluster",
-     "URL is the repository: a directory, or s3://BUCKET/PREFIX. Writes a raw image, sparse if the "
-     "file is new; - is standard output. If --salvage finds lost data, the exit code is 8.",
+    {"backup", "extract", "URL [NAME [FILE]]", 1, 3, backup_extract_options,
+     "get an image, files or objects out of a backup, without a cluster",
+     "URL is the repository: a directory, or s3://BUCKET/PREFIX. NAME is an image, volume:NAME or "
+     "bucket:NAME. FILE is a new file or directory; - is standard output. An image is written raw "
+     "and sparse. If anything is skipped, or --salvage finds lost data, the exit code is 8.",
      cli_backup_extract},
+    {"backup", "read", "TARGET QUERY", 2, 2, NULL, "internal: answer a query about restore points",
+     NULL, cli_backup_read},
     {"backup", "work", "JOB", 1, 1, backup_work_options,
      "internal: make one attempt at a backup job", NULL, cli_backup_work},
     {"backup", "try", "TARGET", 1, 1, NULL, "internal: try a backup target from this node", NULL,

@@ -183,7 +183,7 @@ int cli_add_flags(const struct cli *c, const char *route, json_t *body, struct p
 void cli_add_parameter(char path[CLI_PATH_MAX], const char *key, const char *value)
 {
     const size_t len = strlen(path);
-    char encoded[3 * META_LABELS_MAX + 8];
+    char encoded[CLI_PATH_MAX];
 
     api_path(encoded, sizeof(encoded), "", value);
     snprintf(path + len, CLI_PATH_MAX - len, "%c%s=%s", strchr(path, '?') != NULL ? '&' : '?', key,

@@ -226,6 +226,7 @@ static int admin_open_on_loop(void *arg)
     struct node *n = arg;
     struct admin_config config = {.loop = n->control.loop,
                                   .meta = n->meta,
+                                  .dir = n->conf.dir,
                                   .unix_path = n->conf.admin,
                                   .node = n->identity.node,
                                   .node_name = n->conf.name,

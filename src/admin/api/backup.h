@@ -13,6 +13,12 @@
 /* A target's sealed text is its key in so many hex digits, followed by the S3 secret, if any. */
 enum { BACKUP_KEY_DIGITS = 64, BACKUP_SECRET_MAX = 128 };
 
+/* Before a bucket's name, where an image or a volume could be named too. */
+#define BACKUP_BUCKET_PREFIX "bucket:"
+
+/* Whether a restore asks for one path or bucket (backup/excerpt/), and not for whole volumes. */
+bool backup_spec_is_excerpt(const json_t *spec);
+
 json_t *admin_json_backup_job(const struct map *m, const struct map_backup_job *j, uint64_t now_ms);
 
 struct admin_op;

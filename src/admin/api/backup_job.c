@@ -11,6 +11,7 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"
+#include "gw/s3/protocol/http.h"
 #include "meta/level.h"
 #include "meta/retention.h"
 
@@ -46,6 +47,16 @@ static json_t *json_number_or_null(uint64_t number, bool is_known)
     return is_known ? json_integer((json_int_t)number) : json_null();
 }
 
+/* Viewers see jobs, but not the names of files and objects. */
+static json_t *json_options(const struct map_backup_job *j)
+{
+    json_t *options = json_loads(j->spec, 0, NULL);
+
+    if (json_object_del(options, "path") == 0)
+        json_object_del(options, "as");
+    return options;
+}
+
 json_t *admin_json_backup_job(const struct map *m, const struct map_backup_job *j, uint64_t now_ms)
 {
     const bool has_result = j->problem == PROBLEM_NONE && j->message[0] != '\0';
@@ -55,9 +66,9 @@ json_t *admin_json_backup_job(const struct map *m, const struct map_backup_job *
     return json_pack(
         "{s:s, s:s, s:s, s:o?, s:i, s:I, s:o, s:o, s:o, s:o, s:o, s:b, s:I, s:o, s:o, s:o?}",
         "name", name, "kind", map_backup_kind_name(j->kind), "state", state_of(j, now_ms),
-        "options", json_loads(j->spec, 0, NULL), "percent", (int)j->percent, "moved_bytes",
-        (json_int_t)j->bytes, "point", json_number_or_null(j->point, j->point != 0),
-        "every_seconds", json_number_or_null(j->every_s, j->every_s != 0), "next",
+        "options", json_options(j), "percent", (int)j->percent, "moved_bytes", (json_int_t)j->bytes,
+        "point", json_number_or_null(j->point, j->point != 0), "every_seconds",
+        json_number_or_null(j->every_s, j->every_s != 0), "next",
         admin_json_time(j->due_ms > now_ms ? j->due_ms / 1000 : 0), "good_as_of",
         admin_json_time(j->good_ms / 1000), "lag_seconds",
         json_number_or_null(map_backup_job_lag_ms(j, now_ms) / 1000,
@@ -202,10 +213,54 @@ static bool check_pools(const struct map *m, const json_t *body, struct problem 
     return true;
 }
 
+static bool names_bucket(const char *name)
+{
+    return name != NULL && strncmp(name, BACKUP_BUCKET_PREFIX, strlen(BACKUP_BUCKET_PREFIX)) == 0;
+}
+
+bool backup_spec_is_excerpt(const json_t *spec)
+{
+    const json_t *names = json_object_get(spec, "names");
+    bool is_excerpt = body_text(spec, "path") != NULL;
+
+    for (size_t i = 0; i < json_array_size(names); i++)
+        is_excerpt |= names_bucket(json_string_value(json_array_get(names, i)));
+    return is_excerpt;
+}
+
+static bool is_bucket_name(const char *name)
+{
+    name += names_bucket(name) ? strlen(BACKUP_BUCKET_PREFIX) : 0;
+    return s3_bucket_name_is_valid((struct slice){name, strlen(name)});
+}
+
+/* The worker checks the paths. */
+static bool check_excerpt(const struct admin_op *op, struct problem *p)
+{
+    const json_t *body = op->body, *names = json_object_get(body, "names");
+    const char *name = json_string_value(json_array_get(names, 0)), *as = body_text(body, "as");
+
+    if (op->admin->map->level < META_LEVEL_EXCERPTS)
+        return problem_before_upgrade(p) == 0;
+    if (json_array_size(names) != 1 || name == NULL ||
+        (!names_bucket(name) && without_prefix(name) == name))
+        return invalid(p, "a path or a bucket is restored by itself",
+                       "name one volume:NAME or bucket:NAME");
+    if (body_flag(body, "salvage") || body_text(body, "pools") != NULL)
+        return invalid(p, "--salvage and --pool do not apply to a path or a bucket",
+                       "leave them out; skerry backup extract can salvage files and objects");
+    if (!names_bucket(name))
+        return check_names(NULL, body, p);
+    return (is_bucket_name(name) && (as == NULL || is_bucket_name(as))) ||
+           invalid(p, "a bucket's name is not valid",
+                   "use 3 to 63 lower-case letters, digits, hyphens and dots");
+}
+
 static bool check_restore(const struct admin_op *op, struct problem *p)
 {
     const json_t *body = op->body;
-    const char *as = body_text(body, "as");
+    const bool is_excerpt = backup_spec_is_excerpt(body);
+    const char *as = is_excerpt ? NULL : body_text(body, "as");
 
     if (count_selections(body) != 1)
         return invalid(p, "it is not clear what to restore", "give either names or --all");
@@ -217,7 +272,8 @@ static bool check_restore(const struct admin_op *op, struct problem *p)
         return invalid(p, "a point and a time are both given", "use --point or --at");
     if (body_flag(body, "unlisted") && json_object_get(body, "at_seconds") == NULL)
         return invalid(p, "--unlisted needs a time", "add --at with a time before the damage");
-    return check_names(NULL, body, p) && check_pools(op->admin->map, body, p);
+    return is_excerpt ? check_excerpt(op, p)
+                      : check_names(NULL, body, p) && check_pools(op->admin->map, body, p);
 }
 
 static bool check_promote(const struct admin_op *op, const struct map_backup_target *t,
@@ -506,7 +562,10 @@ static const struct field forget_fields[] = {
 };
 
 static const struct field restore_fields[] = {
-    {"names", FIELD_ARRAY, .items = "String", .text = "images, and volumes as volume:NAME"},
+    {"names", FIELD_ARRAY, .items = "String",
+     .text = "images, and volumes as volume:NAME; or one bucket as bucket:NAME"},
+    {"path", FIELD_STRING, .flag = "--path", .value = "PATH",
+     .text = "only this file or directory of a volume, or this key or prefix of a bucket"},
     {"all", FIELD_BOOLEAN, .flag = "--all",
      .text = "all images, volumes and buckets, and the configuration"},
     {"as", FIELD_STRING, .flag = "--as", .value = "NAME", .text = "restore it under this name"},

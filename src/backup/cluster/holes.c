@@ -182,6 +182,22 @@ void holes_end_reread(struct holes *h)
 
 /* ---- Reporting ---- */
 
+bool holes_overlap(const json_t *info, uint64_t file, uint64_t offset, uint64_t len)
+{
+    const json_t *ranges = ranges_of(info);
+    uint64_t listed = 0;
+
+    for (size_t i = 0; i < json_array_size(ranges); i++) {
+        const json_t *range = json_array_get(ranges, i);
+        const uint64_t from = body_number(range, "offset", 0),
+                       length = body_number(range, "length", 0);
+        if (body_number(range, "file", 0) == file && from < offset + len && offset < from + length)
+            return true;
+        listed += length;
+    }
+    return listed != bytes_of(info);
+}
+
 void holes_count(struct holes_total *total, const char *name, const json_t *info)
 {
     const json_t *range = json_array_get(ranges_of(info), 0);

@@ -41,6 +41,9 @@ bool holes_inherit(json_t *info, const json_t *base_info);
 uint64_t holes_next_reread(const struct holes *h, uint64_t key);
 void holes_end_reread(struct holes *h);
 
+/* Whether these bytes of a file or an image may have a hole. They may if the list is incomplete. */
+bool holes_overlap(const json_t *info, uint64_t file, uint64_t offset, uint64_t len);
+
 /* The holes of several objects. Zeroed at first. */
 struct holes_total {
     uint64_t bytes;

@@ -289,8 +289,8 @@ static json_t *find_wanted(json_t *objects, const json_t *names, struct problem 
         if (object == NULL) {
             problem_set(p, PROBLEM_NOT_FOUND, "not_in_backup",
                         "the restore point has no \"%.140s\"", name != NULL ? name : "");
-            problem_action(p, "see skerry backup list TARGET --point N; a volume is named "
-                              "volume:NAME, and buckets come only with --all");
+            problem_action(p, "see skerry backup browse; a volume is named volume:NAME, and a "
+                              "bucket bucket:NAME");
             json_decref(wanted);
             return NULL;
         }
@@ -312,8 +312,8 @@ static int rename_item(struct plan *plan, const char *as, struct problem *p)
 
     if (plan->buckets_count > 0 || plan->count != 1) {
         problem_set(p, PROBLEM_USAGE, "invalid_value",
-                    "buckets cannot be restored under another name");
-        problem_action(p, "restore them onto a scratch cluster, and copy objects from there");
+                    "all buckets together cannot be restored under another name");
+        problem_action(p, "restore one at a time, as bucket:NAME");
         return -1;
     }
     str_copy(plan->items[0].name, META_NAME_MAX,

@@ -1,7 +1,7 @@
 /*
  * The restore job: chooses a restore point, downloads its objects into hidden images (fill.c), and
  * makes those visible (publish.c). If the worker process is interrupted, the next one continues
- * with the same point.
+ * with the same point. A restore of one path or bucket goes on in ../excerpt/.
  */
 
 #include "backup/cluster/plan.h"
@@ -9,10 +9,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "admin/api/backup.h"
+#include "backup/browse/listing.h"
 #include "backup/cluster/remarks.h"
+#include "backup/excerpt/excerpt.h"
 
 struct restore {
     struct worker *w;
+    struct backup_point *point;
     struct plan plan;
     struct fill_losses losses;
     bool is_historical; /* the point is not the newest */
@@ -59,23 +63,37 @@ static int load_listed(struct restore *r, struct backup_point **out, struct prob
     return -1;
 }
 
+static int make_plan(struct restore *r, struct problem *p)
+{
+    const json_t *names = json_object_get(r->w->spec, "names");
+
+    if (plan_make(plan_manifest_of(r->point), r->w->spec, &r->plan, p) == 0)
+        return 0;
+    for (size_t i = 0; place_is_absent(p) && i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (name != NULL && backup_point_find(r->point, name) == NULL) {
+            listing_suggest_point(r->w->repo, name, "", p);
+            break;
+        }
+    }
+    return -1;
+}
+
 /* The state learns of the point at once, so that retention spares it. */
 static int choose_point(struct restore *r, struct problem *p)
 {
     struct worker *w = r->w;
-    struct backup_point *point = NULL;
 
     r->is_historical = body_flag(w->spec, "unlisted");
-    if ((r->is_historical ? backup_point_load_unlisted(w->repo, wanted_time_ms(w->spec), &point, p)
-                          : load_listed(r, &point, p)) < 0)
+    if ((r->is_historical
+             ? backup_point_load_unlisted(w->repo, wanted_time_ms(w->spec), &r->point, p)
+             : load_listed(r, &r->point, p)) < 0)
         return -1;
-    const int result = plan_make(plan_manifest_of(point), w->spec, &r->plan, p);
-    backup_point_free(point);
-    if (result < 0)
+    if (!backup_spec_is_excerpt(w->spec) && make_plan(r, p) < 0)
         return -1;
-    if (w->job.aim != 0 && w->job.aim != r->plan.point)
+    if (w->job.aim != 0 && w->job.aim != r->point->run)
         return backup_fail(p, BACKUP_MISSING, "restore point %u is gone", w->job.aim);
-    w->job.aim = r->plan.point;
+    w->job.aim = (uint32_t)r->point->run;
     return worker_report(w, p);
 }
 
@@ -155,8 +173,11 @@ static int restore(struct restore *r, struct problem *p)
     struct worker *w = r->w;
 
     w->retries = w->job.aim != 0;
-    if (worker_open_repo(w, false, p) < 0 || choose_point(r, p) < 0 ||
-        (!r->was_filled && fill(r, p) < 0))
+    if (worker_open_repo(w, false, p) < 0 || choose_point(r, p) < 0)
+        return -1;
+    if (backup_spec_is_excerpt(w->spec))
+        return excerpt_restore(w, r->point, p);
+    if (!r->was_filled && fill(r, p) < 0)
         return -1;
     const bool pauses = r->is_historical && r->plan.buckets_count > 0;
     if ((pauses && pause_lifecycle(w, p) < 0) || plan_publish(w, &r->plan, p) < 0)
@@ -172,5 +193,6 @@ int job_restore(struct worker *w, struct problem *p)
     if (result < 0 && (backup_error_is_loss(p) || p->kind == PROBLEM_USAGE))
         w->retries = false;
     plan_free(&r.plan);
+    backup_point_free(r.point);
     return result;
 }

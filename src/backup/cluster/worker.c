@@ -517,20 +517,42 @@ static json_t *json_contents(const struct backup_point *point)
     return list;
 }
 
-static int load_contents(struct worker *w, const char *name, uint64_t run, json_t **out,
-                         struct problem *p)
+static int open_by_name(struct worker *w, const char *name, struct problem *p)
 {
     const struct map_backup_target *t = map_backup_target_by_name(worker_map(w), name);
-    struct backup_point *point;
 
     if (t == NULL)
         return problem_set(p, PROBLEM_NOT_FOUND, "backup_target_not_found",
                            "there is no backup target \"%.100s\"", name);
     w->job.target = t->id;
-    if (open_target(w, true, p) < 0 || worker_open_repo(w, false, p) < 0 ||
-        backup_point_load(w->repo, run, &point, p) < 0)
+    return open_target(w, true, p) < 0 ? -1 : worker_open_repo(w, false, p);
+}
+
+int worker_inspect(const struct target *node, const char *target,
+                   int (*use)(struct worker *w, void *arg, struct problem *p), void *arg,
+                   struct problem *p)
+{
+    struct worker *w = worker_new(node);
+    const int result =
+        worker_connect(w, p) < 0 || open_by_name(w, target, p) < 0 ? -1 : use(w, arg, p);
+
+    worker_free(w);
+    return result;
+}
+
+struct contents_call {
+    uint64_t run;
+    json_t **out;
+};
+
+static int load_contents(struct worker *w, void *arg, struct problem *p)
+{
+    const struct contents_call *call = arg;
+    struct backup_point *point;
+
+    if (backup_point_load(w->repo, call->run, &point, p) < 0)
         return -1;
-    *out = json_contents(point);
+    *call->out = json_contents(point);
     backup_point_free(point);
     return 0;
 }
@@ -538,9 +560,5 @@ static int load_contents(struct worker *w, const char *name, uint64_t run, json_
 int backup_point_contents(const struct target *node, const char *target, uint64_t run, json_t **out,
                           struct problem *p)
 {
-    struct worker *w = worker_new(node);
-    const int result = worker_connect(w, p) < 0 ? -1 : load_contents(w, target, run, out, p);
-
-    worker_free(w);
-    return result;
+    return worker_inspect(node, target, load_contents, &(struct contents_call){run, out}, p);
 }

@@ -67,6 +67,10 @@ int worker_open_repo(struct worker *w, bool creates, struct problem *p);
 int worker_record_points(struct worker *w, const struct backup_points *list, bool is_verified,
                          struct problem *p);
 int worker_refresh_points(struct worker *w, struct problem *p);
+/* Opens a target's repository outside any job, and calls use() with a worker that has no turn. */
+int worker_inspect(const struct target *node, const char *target,
+                   int (*use)(struct worker *w, void *arg, struct problem *p), void *arg,
+                   struct problem *p);
 /* Nothing more can be done in this attempt. */
 bool worker_must_stop(const struct worker *w, const struct problem *p);
 
