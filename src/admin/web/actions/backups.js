@@ -3,6 +3,7 @@
 import { defineAction } from '../core/action.js';
 import { date } from '../core/format.js';
 import { read } from '../core/live.js';
+import { navigate } from '../core/router.js';
 
 /** @import { Field } from '../core/action.js' */
 
@@ -52,11 +53,40 @@ export const restoreOne = (name, { point, time }) => defineAction({
   command: values => ['backup', 'restore', name, values.names || 'NAME', '--point', String(point),
     ...option('--as', values.as), ...option('--pool', values.pools)],
   fields: [
-    { key: 'names', label: 'Image or volume', type: 'list', placeholder: 'vm1, or volume:home' },
+    { key: 'names', label: 'Image, volume or bucket', type: 'list', placeholder: 'vm1, volume:home or bucket:photos' },
     { key: 'as', label: 'New name', flag: '--as', hint: 'Needed while the original exists: a restore overwrites nothing.' },
     poolsField(),
   ],
 });
+
+/** @typedef {{target: string, point: number, object: string, path: string}} Place Something in a restore point. */
+
+/** @param {Place} place */
+function nameBeside({ object, path }) {
+  const isFile = object.startsWith('volume:') && path;
+  return isFile ? `${path.split('/').at(-1)}.restored` : `${object.split(':').at(-1)}-restored`;
+}
+
+/** @param {Place} place */
+function destinationHint({ object, path }) {
+  if (object.startsWith('bucket:')) return 'Of a new bucket, with the same owner. Only current versions are restored.';
+  return path ? 'A name in the same directory, or a path from the root of the volume.' : 'A restore overwrites nothing.';
+}
+
+/** @type {(place: Place, time: string | null) => import('../core/action.js').Action} */
+export function restorePlace(place, time) {
+  const { target: name, point, object, path } = place;
+  return defineAction({
+    label: 'Restore',
+    title: `Start to restore ${path || object} from ${date(time)}`,
+    route: 'POST backup-targets/{name}/restore',
+    name,
+    body: { point, names: [object], ...path && { path } },
+    command: ['backup', 'restore', name, object, ...option('--path', path), '--point', String(point)],
+    fields: [{ key: 'as', label: 'New name', flag: '--as', value: nameBeside(place), hint: destinationHint(place) }],
+    done: () => navigate('backups', name),
+  });
+}
 
 /** @type {(target: string, point: api.RestorePoint) => import('../core/action.js').Action} */
 export const restoreAll = (name, { point, time }) => defineAction({

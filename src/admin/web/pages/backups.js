@@ -1,12 +1,14 @@
 // Backup targets, their restore points and their jobs.
 
 import { refreshPoints, restoreAll, restoreOne, runBackup, verifyBackups } from '../actions/backups.js';
+import { may } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { count, date, duration, size } from '../core/format.js';
 import { read } from '../core/live.js';
 import { offer } from '../ui/form.js';
 import { table } from '../ui/table.js';
 import { badge, card, facts, link, pageHeader } from '../ui/widgets.js';
+import { browseButton, contentsPage, findCard } from './backup_contents.js';
 
 const RECENT_JOBS = 5;
 
@@ -47,8 +49,10 @@ export const backupsPage = () => [
   })),
 ];
 
-/** @param {string} name */
+/** @param {string} name A target, or a place in its restore points. */
 export function backupPage(name) {
+  if (name.includes('/')) return contentsPage(name);
+  const mayBrowse = may('GET backup-targets/{name}/contents');
   const target = read('GET backup-targets/{name}', { name });
   const points = read('GET backup-targets/{name}/points', { name });
   const jobs = read('GET backup-jobs')?.filter(job => job.name.replace(/\.\d+$/, '') === name);
@@ -80,7 +84,8 @@ export function backupPage(name) {
         'Images and volumes': point => count(point.objects),
         State: point => badge(point.state, point.state === 'ok' ? 'ok' : 'warn'),
       },
-      buttons: point => [offer(restoreOne(name, point)), offer(restoreAll(name, point))],
+      buttons: point => [mayBrowse && browseButton(name, point.point), offer(restoreOne(name, point)), offer(restoreAll(name, point))],
     })),
+    mayBrowse && findCard(name),
   ];
 }
