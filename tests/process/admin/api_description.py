@@ -5,6 +5,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import time
 
 import jsonschema
 import nbd
@@ -146,12 +147,25 @@ def check_ranges(method, path, schema):
             assert api(method, path, {**valid, key: value}, status=400)["code"] != "invalid_body", (method, path, key)
 
 
+def read_a_restore_point():
+    api("POST", "images", {"name": "saved", "size_bytes": 1 << 20})
+    for request in [("backup-targets", {"name": "read", "url": f"{DIR}/read", "key": "0" * 64, "create": True}),
+                    ("backup-targets/read/run", {"names": ["saved"]})]:
+        job = api("POST", *request)
+        while (job := api("GET", f"backup-jobs/{job['name']}"))["state"] != "done":
+            assert job["failures"] == 0, job
+            time.sleep(0.1)
+    assert api("GET", "backup-targets/read/contents")["entries"] and api("GET", "backup-targets/read/matches?object=saved")["points"]
+    api("DELETE", "backup-targets/read")
+
+
 jsonschema.Draft4Validator(json.loads(STANDARD.read_text())).validate(api.description)
 attempt(check_routes)
 token = subprocess.check_output([sys.argv[1], "token", "create", "--client", "--dir", f"{DIR}/n"])
 subprocess.check_output([sys.argv[1], "join", "-", "--name", "h", "--dir", f"{DIR}/h"], input=token)
 NAMES.update(hosts="h", protocols="nbd", exports="v:10.0.0.1", users="u")
 attempt(api, "POST", "hosts/h/rekey", {"fingerprint": api("GET", "hosts")[-1]["fingerprint"]})
+attempt(read_a_restore_point)
 for request in CREATIONS:
     attempt(api, *request)
 NAMES["s3-keys"] = "imported"
@@ -162,7 +176,7 @@ client.connect_uri(api.send("GET", "images/a")[1]["nbd"])
 client.pwrite(b"x" * 4096, 0)
 for (method, template), operation in operations.items():
     path = template.format(name=NAMES.get(template.split("/")[0]))
-    if method == "GET":
+    if method == "GET" and not template.endswith(("/contents", "/matches")):
         attempt(api, method, path)
     elif "requestBody" in operation:
         for check in check_request_keys, check_ranges:

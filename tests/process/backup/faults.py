@@ -83,6 +83,12 @@ site("export", "add", "copy", "127.0.0.1", "--squash", "none", "--any-port")
 assert site.get_file("copy/good") == noise("good", 2 * CHUNK)
 assert site.get_file("copy/docs/old/bad") == without_block(bad, CHUNK + BLOCK)
 site("volume", "delete", "copy", "--yes")
+for words in ["volume:home", "--path", "docs"], ["bucket:photos"]:
+    assert fails("backup", "restore", "off", *words, "--as", "lacking")["code"] == "backup_unreadable_blocks"
+assert site.get_file("home/lacking/old/bad") == without_block(bad, CHUNK + BLOCK)
+site("backup", "restore", "off", "volume:home", "--path", "good", "--as", "whole")
+for words, exit_code in (["vm"], 8), (["volume:home", "--path", "docs/old/bad"], 8), (["volume:home", "--path", "good"], 0):
+    assert site.run("backup", "extract", DIR / "off", "--key", KEY, words[0], "-", *words[1:]).returncode == exit_code
 
 step("the next run reads them again, although no diff shows a change")
 for repair in repairs:

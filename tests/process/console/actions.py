@@ -5,6 +5,7 @@ import re
 
 from browser import DIALOG, HEADER, SUBMIT, ConsoleTest, part, row
 from cluster import DEMO, DIR, NODES, attempt, await_node, names, run, skerry
+from nfs_load import CREATE, GUARDED, MKDIR, Client
 
 MIB = 1 << 20
 
@@ -70,6 +71,46 @@ class Forms(ConsoleTest):
         skerry(f"backup target remove {name}")
         for image in name, f"{name}2":
             skerry(f"image delete {image} --now --yes")
+
+    def test_files_and_buckets_are_browsed_found_and_restored(self):
+        name, odd = f"{self.tag}-browsed", "<img src=x> 100% 'it'"
+        skerry(f"volume create {name}")
+        skerry(f"export add {name} 127.0.0.1 --squash none --any-port")
+        skerry(f"bucket create {name}")
+        nfs = Client([NODES["n1"]["nfs"]["port"]])
+        folder = nfs.make(MKDIR, nfs.mount(name), odd, b"")
+        nfs.write(nfs.make(CREATE, folder, "bell\a", GUARDED), b"data")
+        skerry(f"backup target add {name} {DIR}/{name} --new-key {DIR}/{name}.key")
+        point = skerry(f"backup run {name} volume:{name} volume:s3")["point"]
+        self.go(f"backups/{name}")
+        self.click("Browse", row(str(point)))
+        self.act("Restore", row(f"bucket:{name}"))
+        self.go(f"backups/{name}")
+        self.see(f"Restored bucket:{name}", part("Recent jobs"))
+        self.assertIn(f"{name}-restored", names("bucket"))
+
+        self.click("Browse", row(str(point)))
+        self.click(f"volume:{name}")
+        self.see(odd, part("Contents"))
+        self.find(f"{part('Contents')}//a").click()
+        self.see("bell\\x07", part("Contents"))
+        self.assertEqual(self.texts("//main//img"), [])
+        self.screenshot("backup-contents")
+        self.act("Restore", row("bell\\x07"))
+        self.go(f"backups/{name}")
+        self.see(f"Restored a path in volume:{name}", part("Recent jobs"))
+        self.assertEqual(nfs.read(nfs.lookup(folder, "bell\a.restored")), b"data")
+
+        self.fill(object=f"volume:{name}", path=odd)
+        self.click("Find")
+        self.see("directory", part("Restore points that hold it"))
+        self.act("Restore", row(str(point)), **{"as": "again"})
+        self.wait(lambda: "again" in nfs.names(nfs.mount(name)), "the restored directory")
+        nfs.socket.close()
+        self.go("backups")
+        for command in f"backup target remove {name}", f"bucket delete {name}", f"bucket delete {name}-restored":
+            skerry(command)
+        skerry(f"volume delete {name} --yes")
 
     def test_snapshots_are_taken_cloned_and_rolled_back(self):
         name = f"{self.tag}-b"

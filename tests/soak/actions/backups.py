@@ -58,6 +58,18 @@ def back_up_and_restore(soak, dice):
     admit(soak, dice, copy)
 
 
+@tenant_action("GET backup-targets/{name}/contents", "GET backup-targets/{name}/matches")
+def browse_a_backup(soak, dice):
+    with target(soak, dice) as path:
+        image = some(soak, dice, Image)
+        with image.use():
+            name = image.name
+            soak.space.allocate(image.layer.size)
+            point = finish(soak, soak.admin("POST", f"{path}/run", {"names": [name]}))["point"]
+        assert [entry["name"] for entry in soak.admin.get(f"{path}/contents")["entries"]] == [name]
+        assert [row["point"] for row in soak.admin.get(f"{path}/matches?object={name}")["points"]] == [point]
+
+
 @tenant_action("PATCH backup-targets/{name}", "POST backup-targets/{name}/schedule", "DELETE backup-targets/{name}/schedule",
                "DELETE backup-targets/{name}/verify", "POST backup-targets/{name}/refresh", "DELETE backup-jobs/{name}")
 def schedule_backups(soak, dice):
