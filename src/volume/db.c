@@ -458,8 +458,8 @@ static int db_spill_for(struct db *db, struct db_request *r)
 
     if (db->disk.write == NULL)
         return db_repeat(db, r, -EROFS);
-    int result =
-        db_reclaim_result(db, spills_advance(&db->tenure->spills, r->spill_file, &outcome));
+    int result = db_reclaim_result(
+        db, spills_advance(&db->tenure->spills, r->spill_file, db->now.steady_ns, &outcome));
     if (result == 0)
         result = db_record_spills(db, true);
     if (result < 0 || outcome == 0)
@@ -665,7 +665,8 @@ static int db_free_garbage(struct db *db, bool waits)
 /* Spills whose requests have not come back. */
 static int clean_spills(struct db *db, bool *has_more)
 {
-    const int result = db_reclaim_result(db, spills_collect(&db->tenure->spills));
+    const int result =
+        db_reclaim_result(db, spills_collect(&db->tenure->spills, db->now.steady_ns));
 
     *has_more = false;
     return result < 0 ? result : db_record_spills(db, !db->tenure->reclaim.defers_commits);

@@ -7,6 +7,7 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "io/loop.h"
 
 /*
  * The states of one file's spill:
@@ -17,13 +18,16 @@
 
 enum { HELD_MAX = 4096 }; /* each has a block in memory; further files wait for a turn */
 
+/* Gateways repeat a waiting request much sooner. After this long, its failure says nothing about the disks. */
+enum { STALE_S = 2 };
+
 struct spill {
     struct hash_link by_file; /* in spills.held, unless it has failed */
     struct list link;
     uint64_t file;
     enum spill_state state;
     int error;
-    bool is_stale; /* it had failed before the last spills_collect() */
+    uint64_t asked_ns; /* when a request last came for it */
 };
 
 static struct spill *spill_of(struct list *link)
@@ -42,6 +46,11 @@ static struct spill *spill_find(struct spills *s, uint64_t file)
             return spill_of(pos);
     }
     return NULL;
+}
+
+static bool spill_is_stale(const struct spill *spill, uint64_t now_ns)
+{
+    return now_ns > spill->asked_ns + STALE_S * NS_PER_S;
 }
 
 static void spill_free(struct spills *s, struct spill *spill)
@@ -110,9 +119,10 @@ static int write_start(struct spills *s, uint64_t file)
     return writes_exchange(s, file);
 }
 
-int spills_advance(struct spills *s, uint64_t file, int *outcome)
+int spills_advance(struct spills *s, uint64_t file, uint64_t now_ns, int *outcome)
 {
     struct spill *spill = spill_find(s, file);
+    const bool is_stale = spill != NULL && spill_is_stale(spill, now_ns);
     int result = 0;
 
     *outcome = -EINPROGRESS;
@@ -125,21 +135,23 @@ int spills_advance(struct spills *s, uint64_t file, int *outcome)
         result = writes_exchange(s, file);
     spill = spill_find(s, file);
     MARK_IF(spill != NULL && spill->state == SPILL_WRITING, volume_goes_on_during_a_spill);
-    if (spill == NULL || spill->state != SPILL_WRITING)
-        *outcome = spill != NULL ? spill->error : 0;
-    if (spill != NULL && spill->state == SPILL_FAILED)
+    if (spill == NULL || spill->state == SPILL_WRITTEN) {
+        *outcome = 0;
+    } else if (spill->state == SPILL_WRITING) {
+        spill->asked_ns = now_ns;
+    } else {
+        *outcome = is_stale ? -EAGAIN : spill->error;
         spill_free(s, spill);
+    }
     return result;
 }
 
-int spills_collect(struct spills *s)
+int spills_collect(struct spills *s, uint64_t now_ns)
 {
     struct list *failed = &s->in_state[SPILL_FAILED];
 
-    while (!list_empty(failed) && spill_of(failed->next)->is_stale)
+    while (!list_empty(failed) && spill_is_stale(spill_of(failed->next), now_ns))
         spill_free(s, spill_of(list_pop(failed)));
-    list_for_each (pos, failed)
-        spill_of(pos)->is_stale = true;
     s->batch.count = 0;
     return list_empty(&s->in_state[SPILL_WRITING]) ? 0 : writes_exchange(s, 0);
 }

@@ -39,12 +39,13 @@ void spills_deinit(struct spills *s);
 
 /*
  * Starts the file's write unless it has one, and gives that a moment. *outcome is 0 if the file is written or not
- * inline, -EINPROGRESS if it is still held, or why the write failed, as in zero_must_wait().
+ * inline, -EINPROGRESS if it is still held, or why the write failed, as in zero_must_wait(). A failure that
+ * no request has recently waited for becomes -EAGAIN, and the next call starts a new write.
  */
-int spills_advance(struct spills *s, uint64_t file, int *outcome);
+int spills_advance(struct spills *s, uint64_t file, uint64_t now_ns, int *outcome);
 
 /* Takes the results that have arrived, and forgets failures that no request came back for. */
-int spills_collect(struct spills *s);
+int spills_collect(struct spills *s, uint64_t now_ns);
 
 /* In a transaction: deletes the rows of written files. Without `may_write` they stay, and hide the block. */
 int spills_record(struct spills *s, bool may_write);

@@ -1490,6 +1490,40 @@ static void a_spill_without_space_fails_only_the_write_that_needed_it(void **sta
     world_free(w);
 }
 
+/* The volume is full for a while, so its cleaning rests, and does not collect the failed spill. */
+static void a_spill_that_failed_long_ago_fails_no_later_write(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    assert_int_equal(make_folder(w, "old"), 0);
+    w->has_no_room = true;
+    for (const uint32_t epoch = w->epoch; w->epoch == epoch;)
+        world_pass(w, 1000); /* until a recorded reply is due for deletion */
+    w->has_no_room = false;
+    const uint64_t file = writers_start(w);
+    writer_begin(w, &one, file, "head");
+    assert_int_equal(writer_report(w, &one, file), 0);
+
+    w->outage = (struct outage){.file = file};
+    const struct fs_request write = {.op = FS_WRITE_CHECK, .file = file, .len = 2 * VFS_BLOCK};
+    question_prepare(w, &one.question,
+                     fs_request_encode(&write, one.question.request, FS_REQUEST_MAX), false);
+    one.question.call.deadline_ns = gateway_now(w) + 300 * NS_PER_MS; /* then it gives up */
+    volume_call_start(w->volumes, &one.question.call);
+    question_wait(w, &one.question);
+    w->has_no_room_for_files = true;
+    w->outage.file = 0;
+    world_pass(w, 1000);
+    w->has_no_room_for_files = false;
+    world_pass(w, 5000);
+
+    question_start(w, &question, &write, false);
+    question_wait(w, &question);
+    assert_int_equal(question.reply.status, 0);
+    assert_string_equal((const char *)world_block(w, file, 0), "head");
+    world_free(w);
+}
+
 static void fill_root(struct world *w, uint32_t first, uint32_t count)
 {
     char name[128];
@@ -1599,6 +1633,7 @@ int main(void)
         cmocka_unit_test(a_file_is_neither_truncated_nor_freed_during_its_spill),
         cmocka_unit_test(a_spill_of_the_last_owner_lands_on_nothing_newer),
         cmocka_unit_test(a_spill_without_space_fails_only_the_write_that_needed_it),
+        cmocka_unit_test(a_spill_that_failed_long_ago_fails_no_later_write),
         cmocka_unit_test(a_check_sees_one_moment_and_stops_nobody),
         cmocka_unit_test(a_long_check_runs_in_steps_while_it_is_wanted),
         cmocka_unit_test(busy_volumes_get_more_of_the_cache),
