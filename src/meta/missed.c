@@ -157,15 +157,19 @@ static bool names_add(const struct map *m, uint32_t image, char names[MISSED_NAM
     return true;
 }
 
-static void summary_add_pg(const struct map *m, const struct map_pg *pg, struct missed_summary *s)
+static void summary_add_record(const struct map *m, const struct missed_record *r,
+                               struct missed_summary *s)
 {
-    const uint32_t awaited = missed_awaited(m, pg);
-    uint32_t holders = 0;
+    const struct map_pg *pg = map_pg(m, r->pg);
+    const uint32_t awaited = missed_awaited(m, pg), k = s->pool->data_shards;
+    uint32_t holders = 0, witnesses = 0;
 
-    for (uint32_t p = 0; p < pg->holders_count; p++)
-        holders += map_osd(m, pg->holders[p]) != NULL;
-    s->pgs++;
-    s->is_lost = s->is_lost || holders <= s->pool->data_shards;
+    for (uint32_t p = 0; p < pg->holders_count; p++) {
+        const bool exists = map_osd(m, pg->holders[p]) != NULL;
+        holders += exists;
+        witnesses += exists && (r->hold.witnesses >> p & 1) != 0;
+    }
+    s->is_lost = s->is_lost || holders <= k || (r->hold.witnesses != 0 && witnesses < k);
     if (awaited != 0)
         s->awaited = pg->holders[__builtin_ctz(awaited)];
 }
@@ -189,8 +193,8 @@ struct missed_summary missed_summarize(const struct map *m, uint32_t pool)
             objects = mem_zalloc(s.pool->pg_count * sizeof(*objects));
         }
         uint32_t *counted = &objects[(uint32_t)r.pg];
-        if (*counted == 0)
-            summary_add_pg(m, map_pg(m, r.pg), &s);
+        s.pgs += *counted == 0;
+        summary_add_record(m, &r, &s);
         if (r.objects > *counted) {
             s.objects += r.objects - *counted;
             *counted = r.objects;

@@ -86,7 +86,7 @@ struct missed_summary {
     uint32_t pgs;
     uint64_t objects;
     uint32_t awaited; /* an OSD that is down, and may have some; 0: none */
-    bool is_lost;     /* some PG has too few holders left to restore them */
+    bool is_lost;     /* some PG has too few holders or witnesses left to restore them */
     /* Of their images and volumes; it ends in "..." if there are more. */
     char names[MISSED_NAMES_MAX];
 };

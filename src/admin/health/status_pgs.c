@@ -298,6 +298,8 @@ void status_check_missed(const struct map *m, struct status_report *r)
                    "their disk was removed: run skerry pool accept-loss %s, and restore them from "
                    "a backup",
                    s.pool->name);
+    else if (map_config(m, SETTING_PAUSE_RECOVERY) != 0)
+        status_say(c->action, "recovery is paused: run skerry jobs resume recovery");
     else
         status_say(c->action, "wait, and stop no node: they are being repaired");
 }

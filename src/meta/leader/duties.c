@@ -14,6 +14,7 @@
 #include "meta/leader/stand_in.h"
 #include "meta/level.h"
 #include "meta/map/map_coverage.h"
+#include "meta/missed.h"
 #include "meta/state/state.h"
 
 static const uint64_t ns_tick = 100 * NS_PER_MS;
@@ -504,9 +505,41 @@ static const struct meta_pg_target *planned_for(const struct duties *d, const st
     return bsearch(&key, d->targets, d->targets_count, sizeof(key), compare_targets);
 }
 
+/* For each PG of the map, the positions whose holders can decide its held writes (E19). NULL: nothing is held. */
+static uint32_t *find_witnesses(const struct map *map)
+{
+    uint32_t *witnesses = NULL;
+    struct missed_record r;
+
+    for (uint32_t i = 0; i < map->settings_count; i++) {
+        if (!missed_record_decode(&map->settings[i], &r) || r.hold.witnesses == 0 ||
+            !missed_is_open(map, &r))
+            continue;
+        if (witnesses == NULL)
+            witnesses = mem_zalloc(map->pgs_count * sizeof(*witnesses));
+        witnesses[map_pg(map, r.pg) - map->pgs] |= r.hold.witnesses;
+    }
+    return witnesses;
+}
+
+/* A witness must rejoin its PG, which only a target can. So while one is up outside the in-sync set, the PG stays
+ * with its holders, even on a drained disk. */
+static void await_witnesses(const struct map *map, const struct map_pg *g, uint32_t witnesses,
+                            struct meta_pg_target *t)
+{
+    if (witnesses == 0 || (witnesses & missed_returners(map, g)) == 0)
+        return;
+    t->count = 0;
+    for (uint32_t p = 0; p < g->holders_count; p++) {
+        if (map_osd(map, g->holders[p]) != NULL)
+            t->osds[t->count++] = g->holders[p];
+    }
+}
+
 static void list_targets(struct duties *d, const struct map *map, struct duties_out *out)
 {
     const bool needs_stand_ins = stand_in_may_be_needed(map);
+    uint32_t *witnesses = find_witnesses(map);
 
     for (uint32_t i = 0; i < map->pgs_count && out->targets_count < DUTIES_TARGETS_MAX; i++) {
         const struct map_pg *g = &map->pgs[i];
@@ -518,11 +551,14 @@ static void list_targets(struct duties *d, const struct map *map, struct duties_
         t.pg = g->id;
         if (needs_stand_ins)
             stand_in_apply(map, g, &t);
+        if (witnesses != NULL)
+            await_witnesses(map, g, witnesses[i], &t);
         if (g->target_count == t.count &&
             memcmp(g->target, t.osds, t.count * sizeof(t.osds[0])) == 0)
             continue;
         out->targets[out->targets_count++] = t;
     }
+    free(witnesses);
 }
 
 static void run_placement(struct duties *d, uint64_t now, const struct map *map,

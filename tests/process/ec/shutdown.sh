@@ -4,6 +4,7 @@
 # Everything else is served without an operator, in replicated pools too.
 #
 #   tests/process/ec/shutdown.sh BUILD_DIR returns   the disk comes back: nothing is lost
+#   tests/process/ec/shutdown.sh BUILD_DIR drained   the same, but the disk was drained meanwhile, and another could take its place
 #   tests/process/ec/shutdown.sh BUILD_DIR dead      the operator gives up the objects that only that disk had
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -35,6 +36,13 @@ guest_is_intact() {
     local value=$((1 + $(guest_wrote "$1"))) at=$(($1 * 256))
     { io 0 guest "read -P $value ${at}k 4k" || io 0 guest "read -P $((value + 1)) ${at}k 4k"; } &&
         io 0 guest "read -P 1 $((at + 4))k 252k"
+}
+
+is_no_target() { cli 0 meta dump | jq -e "all(.pg[]; .target | index(${dead#osd.}) == null)"; }
+drain_the_missing_disk() {
+    cli "$victim" disk add "$dir/spare" --size 256M >/dev/null
+    cli 0 osd out "$dead" >/dev/null
+    until_true 30 is_no_target || fail "placement keeps the drained disk"
 }
 
 demo_start --size 256M
@@ -88,12 +96,15 @@ done
 [ "$(refusal pool accept-loss busy)" = needs_yes ] || fail "the loss is accepted without a warning"
 [ "$(refusal pool accept-loss quiet)" = not_possible ] || fail "a pool that has lost nothing has a loss to accept"
 
-if [ "$ending" = returns ]; then
+[ "$ending" != drained ] || drain_the_missing_disk
+
+if [ "$ending" != dead ]; then
     node_stop "$victim"
     mv "$dir/away" "$disk"
     node_restart "$victim"
     until_true 60 lacks_check OBJECTS_MISSING || fail "the object is not repaired"
     until_true 60 is_whole 0 || fail "the pools do not become whole"
+    [ "$ending" != drained ] || until_true 60 is_placed 0 || fail "the drain does not go on"
     node_kill "$survivor" # so the repaired shard is needed
     io 0 busy "read -P 2 0 4k" || fail "the write is lost"
     for rest in "4k 28k" "96k 928k"; do # the changes in between got no answer

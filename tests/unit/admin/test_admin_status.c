@@ -16,6 +16,7 @@
 #include "meta/problem.h"
 #include "admin/health/status.h"
 #include "meta/level.h"
+#include "meta/missed.h"
 
 /* Three nodes with a disk each, one pool of three copies, two PGs, three voters. */
 struct world {
@@ -591,6 +592,32 @@ static void a_locked_disk_is_one_problem_and_is_not_given_up(void **state)
     assert_string_equal(world_judge(&w, "OSD_DOWN")->caused_by, "NODE_DOWN");
 }
 
+/* A 2+2 PG holds a write. Its witnesses are OSDs 1 and 4, and OSDs 2 and 3 have returned. */
+static void a_held_write_is_being_repaired_only_if_its_witnesses_can_rejoin(void **state)
+{
+    (void)state;
+    struct map_setting setting = {.id = 1};
+    struct world w;
+    world_init(&w);
+    w.pool.data_shards = w.pool.pg_count = 2;
+    w.pool.replicas = w.pgs[0].holders_count = 4;
+    memcpy(w.pgs[0].holders, (uint32_t[]){1, 2, 3, 4}, 4 * sizeof(uint32_t));
+    const struct missed_setting record = missed_record_encode(&(struct missed_record){
+        .pg = w.pgs[0].id, .osd = 2, .objects = 1, .hold.witnesses = 1 << 0 | 1 << 3});
+    memcpy(setting.name, record.name, sizeof(record.name));
+    memcpy(setting.value, record.value, sizeof(record.value));
+    w.map.settings = &setting;
+    w.map.settings_count = 1;
+    assert_non_null(strstr(world_judge(&w, "OBJECTS_MISSING")->action, "pool accept-loss"));
+
+    w.map.nodes_count = w.map.osds_count = 4;
+    w.osds[3].up = w.node_up[4] = true;
+    assert_null(strstr(world_judge(&w, "OBJECTS_MISSING")->action, "skerry "));
+    w.map.config.is_set = UINT64_C(1) << SETTING_PAUSE_RECOVERY;
+    w.map.config.of[SETTING_PAUSE_RECOVERY] = 1;
+    assert_non_null(strstr(world_judge(&w, "OBJECTS_MISSING")->action, "jobs resume recovery"));
+}
+
 static void a_missing_disk_is_replaced_only_if_others_have_its_data(void **state)
 {
     (void)state;
@@ -1097,6 +1124,7 @@ int main(void)
         cmocka_unit_test(the_poorest_group_says_how_many_shards_are_spare),
         cmocka_unit_test(disks_of_this_node_without_room_are_told),
         cmocka_unit_test(a_locked_disk_is_one_problem_and_is_not_given_up),
+        cmocka_unit_test(a_held_write_is_being_repaired_only_if_its_witnesses_can_rejoin),
         cmocka_unit_test(a_missing_disk_is_replaced_only_if_others_have_its_data),
         cmocka_unit_test(each_refused_disk_has_its_own_reason),
         cmocka_unit_test(a_lost_key_is_reported_while_its_disk_runs),

@@ -10,6 +10,7 @@
 
 #include "meta/leader/duties.h"
 #include "meta/level.h"
+#include "meta/missed.h"
 
 enum { NODES = 10, PGS = 12, DOWN_MS = 2500, DEAD_MS = 30000 };
 
@@ -1697,6 +1698,44 @@ static void with_fewer_copies_those_stay_that_are_there(void **unused)
     world_close(&w);
 }
 
+static void record_missed(struct world *w, struct map_setting *setting, struct missed_record record)
+{
+    const struct missed_setting text = missed_record_encode(&record);
+
+    memcpy(setting->name, text.name, sizeof(setting->name));
+    memcpy(setting->value, text.value, sizeof(setting->value));
+    w->map.settings = setting;
+    w->map.settings_count = 1;
+    w->map.revision++;
+}
+
+/* OSD 2 has returned to a 2+1 PG, which holds a write that only OSD 3 can decide. */
+static void a_drained_disk_stays_a_target_while_a_held_write_needs_it(void **unused)
+{
+    (void)unused;
+    struct map_setting setting = {.id = 1};
+    struct world w;
+    world_open(&w, 4);
+    add_pgs(&w);
+    struct map_pg *g = &w.pgs[0];
+    w.pool.data_shards = g->set_count = 2;
+    g->holders_count = 3;
+    memcpy(g->holders, g->set, 3 * sizeof(g->holders[0]));
+    struct missed_record record = {.pg = g->id, .osd = 2, .objects = 1};
+    record.hold = (struct missed_hold){.epoch = 1, .witnesses = 1 << 0 | 1 << 2};
+    record_missed(&w, &setting, record);
+    w.nodes[2].leaving = true;
+    take_targets(&w);
+    assert_true(map_pg_is_target(g, 3));
+    assert_false(map_pg_is_target(&w.pgs[1], 3));
+
+    record.hold.witnesses = 0;
+    record_missed(&w, &setting, record);
+    take_targets(&w);
+    assert_false(map_pg_is_target(g, 3));
+    world_close(&w);
+}
+
 static void a_change_of_the_leader_moves_no_copy(void **unused)
 {
     (void)unused;
@@ -1984,6 +2023,7 @@ int main(void)
         cmocka_unit_test(data_moves_to_disks_that_the_pool_takes),
         cmocka_unit_test(a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves),
         cmocka_unit_test(a_pg_that_is_split_off_gets_the_targets_planned_for_its_parent),
+        cmocka_unit_test(a_drained_disk_stays_a_target_while_a_held_write_needs_it),
         cmocka_unit_test(a_change_of_the_leader_moves_no_copy),
         cmocka_unit_test(what_was_not_copied_yet_stays_if_the_reason_to_move_is_gone),
         cmocka_unit_test(who_was_given_up_and_returns_gets_what_it_still_has),
