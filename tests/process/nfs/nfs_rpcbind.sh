@@ -198,6 +198,22 @@ statd_start 9
 until_true 60 has_statd || fail "statd does not start again"
 start a 0.0.0.0:2049
 until_true 40 holders_are behind-nat || fail "wrong locks after a reboot that the gateway has not seen"
+
+# Two locks that only the sweep finds. A loopback client may be another node's, so this host's statd says nothing of it.
+crash statd
+cli a export add home 127.0.0.1 --squash none >/dev/null
+python3 -B "$(dirname "$0")/locks.py" hold 127.0.0.1 loopback 9
+python3 -B "$(dirname "$0")/locks.py" hold $host rebooting 9
+crash a
+statd_start 9
+until_true 60 has_statd || fail "statd does not start again"
+start a 0.0.0.0:2049
+until_true 40 was_polled 3 || fail "the sweep does not poll every client"
+sleep 1 # for the last reply
+crash statd
+statd_start 11
+until_true 60 was_polled 5 || fail "the sweep does not come round twice"
+holders_are "behind-nat loopback" || fail "wrong locks after a reboot of the sweeping host"
 stop a
 has_statd || fail "the node removed the entry of statd"
 
