@@ -173,6 +173,27 @@ bool admin_take_path(struct admin_op *op)
     return true;
 }
 
+const struct map_node *admin_find_node(const struct map *m, const char *name)
+{
+    for (uint32_t i = 0; i < m->nodes_count; i++) {
+        if (strcmp(m->nodes[i].name, name) == 0)
+            return &m->nodes[i];
+    }
+    return NULL;
+}
+
+bool admin_mark_named(const struct map *m, const char *name, bool *osds, bool *nodes)
+{
+    const struct map_osd *o = map_osd(m, admin_osd_number(name));
+    const struct map_node *n = admin_find_node(m, name);
+
+    for (uint32_t i = 0; i < m->osds_count; i++)
+        osds[i] = osds[i] || &m->osds[i] == o || (n != NULL && m->osds[i].node == n->id);
+    if (n != NULL && nodes != NULL)
+        nodes[n - m->nodes] = true;
+    return o != NULL || n != NULL;
+}
+
 const struct map_pool *admin_find_pool(const struct map *m, const char *name)
 {
     for (uint32_t i = 0; i < m->pools_count; i++)
@@ -697,10 +718,9 @@ void admin_set_endpoints(struct admin *a, const struct admin_endpoints *e)
 {
     str_copy(a->nbd, sizeof(a->nbd), e->nbd != NULL ? e->nbd : "");
     str_copy(a->s3, sizeof(a->s3), e->s3 != NULL ? e->s3 : "");
-    a->config.nbd = e->nbd != NULL ? a->nbd : NULL;
-    a->config.s3 = e->s3 != NULL ? a->s3 : NULL;
-    a->config.nfs = e->nfs;
-    a->config.nfs_loopback = e->nfs_loopback;
+    a->endpoints = *e;
+    a->endpoints.nbd = e->nbd != NULL ? a->nbd : NULL;
+    a->endpoints.s3 = e->s3 != NULL ? a->s3 : NULL;
 }
 
 int admin_open(const struct admin_config *config, struct admin **out)
@@ -710,8 +730,6 @@ int admin_open(const struct admin_config *config, struct admin **out)
     memcpy(a->no_map.cluster, config->cluster, sizeof(a->no_map.cluster));
     list_init(&a->ops);
     check(gnutls_rnd(GNUTLS_RND_KEY, a->gate.secret, sizeof(a->gate.secret)) == 0);
-    admin_set_endpoints(
-        a, &(struct admin_endpoints){config->nbd, config->s3, config->nfs, config->nfs_loopback});
 
     struct http_config http = {
         .loop = config->loop, .unix_path = config->unix_path, .handle = admin_on_request, .arg = a};

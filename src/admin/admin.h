@@ -214,11 +214,8 @@ struct admin_config {
     const char *dir, *unix_path; /* the node's directory and admin socket */
     uint32_t node;
     const char *node_name;
-    const uint8_t *cluster;  /* 16 bytes */
-    const struct keys *keys; /* net/keys.h; they change on the control loop */
-    /* As in struct admin_endpoints. */
-    const char *nbd, *s3;
-    struct loop_addr nfs, nfs_loopback;
+    const uint8_t *cluster;       /* 16 bytes */
+    const struct keys *keys;      /* net/keys.h; they change on the control loop */
     const struct probes *probes;  /* health/probes.h; may be NULL */
     const struct job_watch *jobs; /* jobs/watch.h; may be NULL */
     struct path_watch *paths;     /* health/path_watch.h */

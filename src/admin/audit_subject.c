@@ -49,13 +49,11 @@ static void resolve_volume(const struct map *m, const char *given, struct audit_
 /* The path has VOLUME:NETWORK. */
 static void resolve_export(struct admin_op *op, struct audit_subject *out)
 {
-    const char *colon = admin_export_colon(op);
     char volume[sizeof(op->name)], text[MAP_NETWORK_STR];
     struct map_network network;
 
-    if (colon == NULL || map_network_parse(colon + 1, &network) != NULL)
+    if (!admin_export_parse(op, volume, &network))
         return;
-    snprintf(volume, sizeof(volume), "%.*s", (int)(colon - op->name), op->name);
     resolve_volume(op->admin->map, volume, out);
     map_network_format(&network, text, sizeof(text));
     snprintf(out->detail, sizeof(out->detail), "network=%s", text);

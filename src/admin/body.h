@@ -22,6 +22,13 @@ static inline const char *body_text(const json_t *body, const char *key)
     return json_string_value(json_object_get(body, key));
 }
 
+static inline const char *body_text_or_empty(const json_t *body, const char *key)
+{
+    const char *text = body_text(body, key);
+
+    return text != NULL ? text : "";
+}
+
 static inline bool body_flag(const json_t *body, const char *key)
 {
     return json_is_true(json_object_get(body, key));

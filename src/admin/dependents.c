@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admin/body.h"
 #include "admin/api/user.h"
 #include "base/check.h"
 #include "base/pool.h"
@@ -63,13 +64,6 @@ struct search {
     bool has_other_api;     /* some node serves client hosts without the console's port */
     json_t *rows;           /* by their sort keys */
 };
-
-static const char *text_of(const json_t *row, const char *key)
-{
-    const char *text = json_string_value(json_object_get(row, key));
-
-    return text != NULL ? text : "";
-}
 
 /* ---- Who depends on what ---- */
 
@@ -223,7 +217,8 @@ static bool is_complete(const json_t *answer, const char *list)
 
 static void offer_block_client(const struct search *s, const struct map_node *n, const json_t *row)
 {
-    const char *from = text_of(row, "client"), *nqn = text_of(row, "host_nqn");
+    const char *from = body_text_or_empty(row, "client"),
+               *nqn = body_text_or_empty(row, "host_nqn");
     struct candidate c = {.kind = KIND_MAPPING, .is_running = true, .name = n->name, .host = n->id};
     struct loop_addr peer = {0};
     char ip[MAP_NETWORK_STR];
@@ -235,7 +230,7 @@ static void offer_block_client(const struct search *s, const struct map_node *n,
         c.kind = KIND_NBD;
         c.name = host_name(s->map, map_host_of_peer(s->map, n->id, &peer), ip);
     }
-    use_named_image(s->map, &c, text_of(row, "image"));
+    use_named_image(s->map, &c, body_text_or_empty(row, "image"));
     offer(s, &c);
 }
 
@@ -245,7 +240,7 @@ static void offer_mount(const struct search *s, const struct map_node *n, const 
         map_volume(s->map, (uint32_t)json_integer_value(json_object_get(row, "volume")));
     struct candidate c = {.kind = KIND_NFS,
                           .is_running = true,
-                          .name = text_of(row, "client"),
+                          .name = body_text_or_empty(row, "client"),
                           .uses = v != NULL ? v->name : NULL,
                           .host = n->id,
                           .volume = v != NULL ? v->id : 0};
@@ -261,18 +256,18 @@ static void offer_s3_client(const struct search *s, const struct map_node *n, co
 {
     offer(s, &(struct candidate){.kind = KIND_S3,
                                  .is_running = true,
-                                 .name = text_of(row, "client"),
-                                 .uses = text_of(row, "bucket"),
+                                 .name = body_text_or_empty(row, "client"),
+                                 .uses = body_text_or_empty(row, "bucket"),
                                  .host = n->id,
-                                 .key = text_of(row, "key")});
+                                 .key = body_text_or_empty(row, "key")});
 }
 
 static void offer_api_caller(const struct search *s, const struct map_node *n, const json_t *row)
 {
     offer(s, &(struct candidate){.kind = KIND_API,
                                  .is_running = true,
-                                 .name = text_of(row, "client"),
-                                 .uses = text_of(row, "user"),
+                                 .name = body_text_or_empty(row, "client"),
+                                 .uses = body_text_or_empty(row, "user"),
                                  .host = n->id});
 }
 
@@ -295,7 +290,7 @@ static void index_answers(struct search *s)
 
     for (size_t i = 0; i < json_array_size(s->in->answers); i++) {
         json_t *answer = json_array_get(s->in->answers, i);
-        json_object_set(by_name, text_of(answer, "node"), answer);
+        json_object_set(by_name, body_text_or_empty(answer, "node"), answer);
         s->has_other_api |= json_is_true(json_object_get(answer, "has_other_api"));
     }
     s->answers = mem_zalloc((s->map->nodes_count + 1) * sizeof(const json_t *));
@@ -469,8 +464,9 @@ static void add_last_paths(const struct search *s)
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *row = json_array_get(hosts, i);
-        add_row(s, &(struct candidate){KIND_NVME, .is_running = true, .name = text_of(row, "host"),
-                                       .uses = text_of(row, "image")});
+        add_row(s, &(struct candidate){KIND_NVME, .is_running = true,
+                                       .name = body_text_or_empty(row, "host"),
+                                       .uses = body_text_or_empty(row, "image")});
     }
     json_decref(hosts);
 }
@@ -530,7 +526,7 @@ json_t *dependents_select(const json_t *report, const char *kind)
 
     for (size_t i = 0; i < json_array_size(all); i++) {
         json_t *row = json_array_get(all, i);
-        if (kind != NULL ? strcmp(text_of(row, "kind"), kind) == 0
+        if (kind != NULL ? strcmp(body_text_or_empty(row, "kind"), kind) == 0
                          : json_is_true(json_object_get(row, "running")))
             json_array_append(rows, row);
     }
@@ -545,11 +541,11 @@ void dependents_format(const json_t *rows, char dst[DEPENDENTS_TEXT])
     dst[0] = '\0';
     for (; named < json_array_size(rows) && named < NAMED_MAX; named++) {
         const json_t *row = json_array_get(rows, named);
-        const char *uses = text_of(row, "uses");
+        const char *uses = body_text_or_empty(row, "uses");
         char one[DEPENDENTS_TEXT];
         snprintf(one, sizeof(one), "%s%.12s %.120s%s%.80s%s", named > 0 ? ", " : "",
-                 text_of(row, "kind"), text_of(row, "name"), uses[0] != '\0' ? " (" : "", uses,
-                 uses[0] != '\0' ? ")" : "");
+                 body_text_or_empty(row, "kind"), body_text_or_empty(row, "name"),
+                 uses[0] != '\0' ? " (" : "", uses, uses[0] != '\0' ? ")" : "");
         if (len + strlen(one) > names_max)
             break;
         str_copy(dst + len, DEPENDENTS_TEXT - len, one);

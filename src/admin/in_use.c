@@ -4,14 +4,8 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admin/body.h"
 #include "meta/level.h"
-
-static const char *text_of(const json_t *row, const char *key)
-{
-    const char *text = json_string_value(json_object_get(row, key));
-
-    return text != NULL ? text : "";
-}
 
 /* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
 static const char *find_crowded_node(const json_t *clients)
@@ -22,7 +16,7 @@ static const char *find_crowded_node(const json_t *clients)
 
     json_array_foreach(clients, n, row)
     {
-        const char *node = text_of(row, "node");
+        const char *node = body_text_or_empty(row, "node");
         count = strcmp(node, last) == 0 ? count + 1 : 1;
         last = node;
         if (count == ADMIN_SAY_LIST_MAX)
@@ -57,8 +51,8 @@ static bool depends_on_nodes(const struct map *m)
 /* A mapping or vhost server has no address in its name. */
 static void explain_row(const json_t *row, char why[PROBLEM_TEXT_MAX])
 {
-    const char *client = text_of(row, "client");
-    const char *node = strchr(client, ':') == NULL ? text_of(row, "node") : "";
+    const char *client = body_text_or_empty(row, "client");
+    const char *node = strchr(client, ':') == NULL ? body_text_or_empty(row, "node") : "";
 
     snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open%s%.128s", client,
              node[0] != '\0' ? " on node " : "", node);
@@ -73,10 +67,10 @@ static bool is_reported(const struct map *m, const struct map_image *i, const js
 
     json_array_foreach(clients, n, row)
     {
-        const char *open = text_of(row, "image");
+        const char *open = body_text_or_empty(row, "image");
         if (strcmp(open, "*") == 0 && depends_on_nodes(m))
             snprintf(why, PROBLEM_TEXT_MAX, "node %.128s does not say whether a client has it open",
-                     text_of(row, "node"));
+                     body_text_or_empty(row, "node"));
         else if (strncmp(open, i->name, len) == 0 && (open[len] == '\0' || open[len] == '@') &&
                  !json_is_true(json_object_get(row, "recorded")))
             explain_row(row, why);

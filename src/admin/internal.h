@@ -104,6 +104,7 @@ struct admin_op {
 
 struct admin {
     struct admin_config config;
+    struct admin_endpoints endpoints; /* its texts are the next two */
     char nbd[ADMIN_URL_MAX], s3[ADMIN_URL_MAX];
     struct http_server *http;
     struct map_feed feed;
@@ -269,6 +270,9 @@ bool admin_check_properties(struct admin_op *op, struct problem *p);
 void admin_submit_properties(struct admin_op *op, const char *prefix);
 void admin_volume_created(struct admin_op *op);
 char *admin_export_colon(struct admin_op *op); /* in op->name, after the volume; or NULL */
+/* False: op->name is not VOLUME:NETWORK. */
+bool admin_export_parse(struct admin_op *op, char volume[sizeof(op->name)],
+                        struct map_network *network);
 
 /* ---- file_system.c ---- */
 
@@ -278,6 +282,10 @@ json_t *admin_json_root(const struct fs_attr *attr);
 /* ---- pool.c ---- */
 
 const struct map_pool *admin_find_pool(const struct map *m, const char *name);
+const struct map_node *admin_find_node(const struct map *m, const char *name);
+/* Marks the OSD of that name, or the node and its OSDs. The arrays are indexed like the map's, and `nodes` may be
+ * NULL. False: nothing has that name. */
+bool admin_mark_named(const struct map *m, const char *name, bool *osds, bool *nodes);
 
 /* ---- s3.c ---- */
 

@@ -132,7 +132,7 @@ static json_t *json_nvme(const struct admin *a, const struct map_attachment *att
 static void answer_image(struct admin_op *op, const struct map_image *i, const struct request *q)
 {
     const struct admin *a = op->admin;
-    json_t *image = admin_json_image(a->map, i, a->config.nbd);
+    json_t *image = admin_json_image(a->map, i, a->endpoints.nbd);
     uint32_t count;
     const struct map_attachment *all = map_attachments_of(a->map, i->id, &count);
 
@@ -218,11 +218,8 @@ static bool host_of_node(const struct admin_op *op, const char *text, struct map
 
     if (text != NULL && !ref_parse(text, &node)) {
         const struct map_host_key *client = map_client_host_by_name(a->map, text);
-        node = client != NULL ? client->id : 0;
-        for (uint32_t n = 0; n < a->map->nodes_count; n++) {
-            if (strcmp(a->map->nodes[n].name, text) == 0)
-                node = a->map->nodes[n].id;
-        }
+        const struct map_node *named = admin_find_node(a->map, text);
+        node = named != NULL ? named->id : client != NULL ? client->id : 0;
     }
     *out = map_host_of_node(a->map, node);
     return map_host_title(a->map, node) != NULL;

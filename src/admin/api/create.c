@@ -118,7 +118,7 @@ bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *sour
     op->is_unchanged = true;
     admin_answer(op, 200,
                  v != NULL ? admin_json_volume(m, v)
-                           : admin_json_image(m, i, op->admin->config.nbd));
+                           : admin_json_image(m, i, op->admin->endpoints.nbd));
     return true;
 }
 

@@ -56,6 +56,18 @@ json_t *admin_dependents(const struct admin_op *op, const struct dependents_subj
     return dependents_find(&in, subject);
 }
 
+json_t *admin_dependents_of_node(const struct admin_op *op, const struct map_node *n)
+{
+    const struct map *m = op->admin->map;
+    bool *nodes = mem_zalloc(m->nodes_count * sizeof(*nodes));
+
+    nodes[n - m->nodes] = true;
+    json_t *report =
+        admin_dependents(op, &(struct dependents_subject){DEPENDENTS_OF_NODES, .nodes = nodes});
+    free(nodes);
+    return report;
+}
+
 json_t *admin_api_callers(const struct admin *a)
 {
     return callers_list(&a->gate.callers, loop_wall_ms(a->config.loop));
@@ -101,16 +113,14 @@ static uint64_t find_volume(struct admin_op *op)
 static uint64_t find_export(struct admin_op *op)
 {
     const struct map *m = op->admin->map;
-    char *colon = admin_export_colon(op);
+    char name[sizeof(op->name)];
     struct map_network network;
 
-    if (colon == NULL || map_network_parse(colon + 1, &network) != NULL)
+    if (!admin_export_parse(op, name, &network))
         return 0;
-    *colon = '\0';
-    const uint64_t volume = find_volume(op);
-    *colon = ':';
+    const struct map_volume *v = map_volume_by_name(m, name);
     for (const struct map_export *e = m->exports; e < m->exports + m->exports_count; e++) {
-        if (e->volume == volume && memcmp(&e->network, &network, sizeof(network)) == 0)
+        if (v != NULL && e->volume == v->id && memcmp(&e->network, &network, sizeof(network)) == 0)
             return e->id;
     }
     return 0;
@@ -200,21 +210,12 @@ static void answer_for_protocol(struct admin_op *op)
 
 static void answer_for_node(struct admin_op *op)
 {
-    const struct map *m = op->admin->map;
-    uint32_t index = 0;
+    const struct map_node *n = admin_find_node(op->admin->map, op->name);
 
-    while (index < m->nodes_count && strcmp(m->nodes[index].name, op->name) != 0)
-        index++;
-    if (index == m->nodes_count) {
+    if (n == NULL)
         admin_answer_not_found(op, "node");
-    } else if (admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES)) {
-        bool *nodes = mem_zalloc(m->nodes_count * sizeof(*nodes));
-        nodes[index] = true;
-        json_t *report =
-            admin_dependents(op, &(struct dependents_subject){DEPENDENTS_OF_NODES, .nodes = nodes});
-        free(nodes);
-        admin_answer(op, 200, report);
-    }
+    else if (admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
+        admin_answer(op, 200, admin_dependents_of_node(op, n));
 }
 
 /* ---- Routes ---- */

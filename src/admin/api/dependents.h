@@ -14,5 +14,6 @@ struct admin_op;
 bool admin_has_surveyed_clients(struct admin_op *op, enum dependents_of of);
 /* A new report. Without that survey, it has only what the map knows. */
 json_t *admin_dependents(const struct admin_op *op, const struct dependents_subject *subject);
+json_t *admin_dependents_of_node(const struct admin_op *op, const struct map_node *n);
 
 #endif /* ADMIN_API_DEPENDENTS_H */

@@ -38,7 +38,7 @@ static void admin_image(struct admin_op *op)
     if (i == NULL) {
         admin_answer_not_found(op, "image");
     } else if (admin_has_usage(op)) {
-        json_t *image = admin_json_image(op->admin->map, i, op->admin->config.nbd);
+        json_t *image = admin_json_image(op->admin->map, i, op->admin->endpoints.nbd);
         admin_put_image_usage(op, i, image);
         json_object_set_new(image, "allowed", admin_image_rules(op->admin->map, i->id));
         admin_answer(op, 200, image);
@@ -93,7 +93,7 @@ void admin_image_created(struct admin_op *op)
     if (i != NULL && !admin_has_osds(op))
         return;
     if (i != NULL) {
-        json_t *image = admin_json_image(op->admin->map, i, op->admin->config.nbd);
+        json_t *image = admin_json_image(op->admin->map, i, op->admin->endpoints.nbd);
         json_object_set_new(image, "warning",
                             admin_room_warning(&op->osds->room, op->admin->map, i));
         admin_answer(op, 201, image);
@@ -158,7 +158,7 @@ static void admin_image_was_set(struct admin_op *op)
     if (i == NULL)
         admin_answer_not_found(op, "image");
     else
-        admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->config.nbd));
+        admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->endpoints.nbd));
 }
 
 static void image_set_flag(struct meta_command *c, const json_t *is_set, enum meta_image_flag flag)

@@ -32,15 +32,6 @@ uint32_t admin_osd_number(const char *name)
     return *end == '\0' && id <= UINT32_MAX ? (uint32_t)id : 0;
 }
 
-static const struct map_node *find_node(const struct map *m, const char *name)
-{
-    for (uint32_t i = 0; i < m->nodes_count; i++) {
-        if (strcmp(m->nodes[i].name, name) == 0)
-            return &m->nodes[i];
-    }
-    return NULL;
-}
-
 /* What is not there may be gone, or renamed, by this very request, which comes again. The state has
  * its result then, and refuses it otherwise. */
 
@@ -53,7 +44,7 @@ static bool take_osd(struct admin_op *op, enum meta_kind kind)
 
 static void submit_for_node(struct admin_op *op, enum meta_kind kind)
 {
-    const struct map_node *n = find_node(op->admin->map, op->name);
+    const struct map_node *n = admin_find_node(op->admin->map, op->name);
     struct problem p;
 
     op->u.call.command.kind = kind;
@@ -223,22 +214,6 @@ static json_t *list_last_copies(const struct stop *s)
 }
 
 /* Marks what one of the names means: "3" may be an OSD and a node. False: there is no such thing. */
-static bool stop_name(const struct stop *s, const char *name)
-{
-    const struct map_osd *o = map_osd(s->map, admin_osd_number(name));
-    const struct map_node *n = find_node(s->map, name);
-
-    if (o != NULL)
-        s->osds[o - s->map->osds] = true;
-    for (uint32_t i = 0; n != NULL && i < s->map->osds_count; i++) {
-        if (s->map->osds[i].node == n->id)
-            s->osds[i] = true;
-    }
-    if (n != NULL)
-        s->nodes[n - s->map->nodes] = true;
-    return o != NULL || n != NULL;
-}
-
 /* A voter that was removed from the cluster ends, if it has not yet. */
 static void count_voters(struct stop *s, struct admin *a)
 {
@@ -279,17 +254,12 @@ static bool stop_names(struct stop *s, char *path)
     s->osds = mem_zalloc((s->map->osds_count + 1) * sizeof(*s->osds));
     s->nodes = mem_zalloc((s->map->nodes_count + 1) * sizeof(*s->nodes));
     for (char *name; (name = strsep(&rest, ",")) != NULL;) {
-        if (!stop_name(s, name)) {
+        if (!admin_mark_named(s->map, name, s->osds, s->nodes)) {
             memmove(path, name, strlen(name) + 1);
             return false;
         }
     }
     return true;
-}
-
-static json_t *dependents_of_nodes(const struct admin_op *op, const bool *nodes)
-{
-    return admin_dependents(op, &(struct dependents_subject){DEPENDENTS_OF_NODES, .nodes = nodes});
 }
 
 /* The report's NVMe hosts, as {host, image}. */
@@ -325,7 +295,8 @@ static void admin_ok_to_stop(struct admin_op *op)
         return;
     const bool found = stop_names(&s, op->name);
     if (found) {
-        report = dependents_of_nodes(op, s.nodes);
+        report = admin_dependents(
+            op, &(struct dependents_subject){DEPENDENTS_OF_NODES, .nodes = s.nodes});
         hosts = list_last_paths(report);
         pools = list_last_copies(&s);
         count_pgs(&s);
@@ -445,21 +416,18 @@ static bool has_clients(const struct admin_op *op, const struct map_node *n, boo
                         struct problem *p)
 {
     const struct map *m = op->admin->map;
-    bool *nodes = mem_zalloc(m->nodes_count * sizeof(*nodes));
-
-    nodes[n - m->nodes] = true;
-    json_t *report = dependents_of_nodes(op, nodes);
+    json_t *report = admin_dependents_of_node(op, n);
     const bool is_prevented =
         dependents_prevent_removal(report, n->name, is_up && m->level >= META_LEVEL_DEPENDENTS, p);
+
     json_decref(report);
-    free(nodes);
     return is_prevented;
 }
 
 static void admin_node_remove(struct admin_op *op)
 {
     struct admin *a = op->admin;
-    const struct map_node *n = find_node(a->map, op->name);
+    const struct map_node *n = admin_find_node(a->map, op->name);
     struct problem p;
     const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
 

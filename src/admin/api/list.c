@@ -63,7 +63,7 @@ static void admin_images(struct admin_op *op)
             break;
         if (!map_image_is_device(i) || strcmp(i->name, q->after) == 0 || !is_wanted(op, i))
             continue;
-        json_t *image = admin_json_listed_image(&origins, i, op->admin->config.nbd);
+        json_t *image = admin_json_listed_image(&origins, i, op->admin->endpoints.nbd);
         admin_put_image_usage(op, i, image);
         json_array_append_new(list, image);
     }

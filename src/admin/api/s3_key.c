@@ -272,7 +272,7 @@ static void admin_s3_key_create(struct admin_op *op)
 static void admin_s3_key_created(struct admin_op *op)
 {
     const struct map_s3_key *k = map_s3_key(op->admin->map, (uint32_t)op->u.call.result.id);
-    const char *url = op->admin->config.s3;
+    const char *url = op->admin->endpoints.s3;
     char secret[META_S3_SECRET_MAX];
     struct problem p;
 

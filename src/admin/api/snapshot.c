@@ -44,7 +44,7 @@ json_t *admin_json_snapshot(const struct admin_op *op, const struct map_snapshot
     const struct map *m = op->admin->map;
     const struct map_image *i = map_image(m, t->image);
     const struct map_trashed *hidden = map_hidden(m, t->image);
-    const char *nbd = map_image_is_device(i) ? op->admin->config.nbd : NULL;
+    const char *nbd = map_image_is_device(i) ? op->admin->endpoints.nbd : NULL;
     char subject[MAP_SUBJECT_MAX], name[MAP_SUBJECT_MAX + META_NAME_MAX], ref[REF_MAX];
 
     map_snapshot_ref(m, t, ref);

@@ -17,19 +17,6 @@ struct stop_keys {
     struct admin_key_trial trials[];
 };
 
-static void mark_named(const struct map *m, const char *name, bool *is_named)
-{
-    const struct map_osd *named = map_osd(m, admin_osd_number(name));
-    uint32_t node = 0;
-
-    for (uint32_t i = 0; i < m->nodes_count; i++) {
-        if (strcmp(m->nodes[i].name, name) == 0)
-            node = m->nodes[i].id;
-    }
-    for (uint32_t i = 0; i < m->osds_count; i++)
-        is_named[i] = is_named[i] || &m->osds[i] == named || m->osds[i].node == node;
-}
-
 /* For each OSD of the map: would it stop, while it is up, encrypted and has data? The caller frees the array. */
 static bool *find_encrypted_osds(const struct map *m, const char *names)
 {
@@ -38,7 +25,7 @@ static bool *find_encrypted_osds(const struct map *m, const char *names)
 
     str_copy(list, sizeof(list), names);
     for (const char *name; (name = strsep(&rest, ",")) != NULL;)
-        mark_named(m, name, is_named);
+        admin_mark_named(m, name, is_named, NULL);
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
         for (uint32_t i = 0; i < g->set_count; i++) {
             const struct map_osd *o = map_osd(m, g->set[i]);

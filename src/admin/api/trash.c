@@ -139,7 +139,7 @@ static void admin_trash_restored(struct admin_op *op)
     if (i == NULL || !map_image_is_device(i))
         admin_answer_deleted(op, "image");
     else
-        admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->config.nbd));
+        admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->endpoints.nbd));
 }
 
 /* ---- Routes ---- */

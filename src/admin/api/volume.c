@@ -400,12 +400,12 @@ static void admin_export_add(struct admin_op *op)
 /* … and where this node serves it. */
 static json_t *json_new_export(const struct admin_op *op, const struct map_export *e)
 {
-    const struct admin_config *config = &op->admin->config;
+    const struct admin_endpoints *endpoints = &op->admin->endpoints;
     struct loop_addr client = {0};
 
     memcpy(client.ip, e->network.ip, sizeof(client.ip));
     const struct loop_addr *nfs =
-        loop_addr_is_loopback(&client) ? &config->nfs_loopback : &config->nfs;
+        loop_addr_is_loopback(&client) ? &endpoints->nfs_loopback : &endpoints->nfs;
     const struct map_volume *v = map_volume(op->admin->map, e->volume); /* NFS takes no ref */
     json_t *object = admin_json_export(op->admin->map, v != NULL ? v->name : op->subject, e);
     char addr[LOOP_ADDR_STR];
@@ -447,6 +447,17 @@ char *admin_export_colon(struct admin_op *op)
                    map_network_parse(first + 1, &network) == NULL
                ? first
                : second;
+}
+
+bool admin_export_parse(struct admin_op *op, char volume[sizeof(op->name)],
+                        struct map_network *network)
+{
+    const char *colon = admin_export_colon(op);
+
+    if (colon == NULL || map_network_parse(colon + 1, network) != NULL)
+        return false;
+    snprintf(volume, sizeof(op->name), "%.*s", (int)(colon - op->name), op->name);
+    return true;
 }
 
 /* Sets the command's name and network from the path. False: the request has been answered. */
