@@ -140,9 +140,12 @@ static struct cached_chunk *cache_find(const struct point_volume *v, uint64_t nu
 static int cache_take(void *arg, size_t index, uint64_t offset, const uint8_t *data, uint64_t len,
                       struct problem *p)
 {
+    struct cached_chunk *chunk = cache_find(arg, offset / BACKUP_CHUNK);
+
     (void)index;
     (void)p;
-    memcpy(cache_find(arg, offset / BACKUP_CHUNK)->bytes, data, len);
+    check(chunk != NULL && data != NULL);
+    memcpy(chunk->bytes, data, len);
     return 0;
 }
 
@@ -175,9 +178,10 @@ static int disk_read(void *arg, void *buf, uint64_t offset, uint32_t len)
         const uint64_t number = at / BACKUP_CHUNK, left = (end - 1) / BACKUP_CHUNK + 1 - number;
         if (cache_find(v, number) == NULL && cache_fill(v, number, MIN(left, CACHED_CHUNKS)) < 0)
             return -EIO;
+        const struct cached_chunk *chunk = cache_find(v, number);
+        check(chunk != NULL);
         part = MIN(BACKUP_CHUNK - at % BACKUP_CHUNK, end - at);
-        memcpy((uint8_t *)buf + (at - offset), cache_find(v, number)->bytes + at % BACKUP_CHUNK,
-               part);
+        memcpy((uint8_t *)buf + (at - offset), chunk->bytes + at % BACKUP_CHUNK, part);
     }
     return 0;
 }

@@ -91,12 +91,11 @@ int cli_print_listing(struct cli *c, cli_listing_source *source, void *arg, stru
 static int query(const struct cli *c, const char *route, const char *const more[4], json_t **out,
                  struct problem *p)
 {
-    static const char *const keys[] = {NULL, "object", "path"};
     char path[CLI_PATH_MAX];
 
     cli_route_path(c, route, c->args[0], path);
     for (int i = 1; i < c->args_count; i++)
-        cli_add_parameter(path, keys[i], c->args[i]);
+        cli_add_parameter(path, i == 1 ? "object" : "path", c->args[i]);
     for (int i = 0; i < 4; i += 2) {
         if (more[i] != NULL && more[i + 1] != NULL)
             cli_add_parameter(path, more[i], more[i + 1]);
