@@ -5,32 +5,35 @@
 #
 #   tests/process/ec/shutdown.sh BUILD_DIR returns   the disk comes back: nothing is lost
 #   tests/process/ec/shutdown.sh BUILD_DIR drained   the same, but the disk was drained meanwhile, and another could take its place
+#   tests/process/ec/shutdown.sh BUILD_DIR merge     the same, after the deletion of the guest's snapshot was reported as stalled
 #   tests/process/ec/shutdown.sh BUILD_DIR dead      the operator gives up the objects that only that disk had
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need jq qemu-io
 ending=$2
 victim=1 survivor=2 # the second node to stop, and the last, which is left with a write in flight
+objects=(0 1 2) # that the guest writes to
+[ "$ending" != merge ] || objects=(0) # only a held write stops a merge for no known cause
 
 cli() { "$skerry" --admin "$(of "$1" admin)" "${@:2}"; } # NODE WORD...
 io() { timeout "${4:-100}" qemu-io -f raw -c "$3" "$(of "$1" nbd)/$2" >/dev/null 2>&1; } # NODE IMAGE COMMAND [SECONDS]
 check_of() { cli 0 -o json status | jq -e ".checks[] | select(.code == \"$1\")"; }
 lacks_check() { cli 0 -o json status | jq -e "all(.checks[]; .code != \"$1\")"; }
-reports_all() { check_of OBJECTS_MISSING | jq -e '.message | test("^4 objects .* in (busy, guest|guest, busy)$")'; }
+reports_all() { check_of OBJECTS_MISSING | jq -e ".message | test(\"^$((1 + ${#objects[@]})) objects .* in (busy, guest|guest, busy)$\")"; }
 # refusal WORD...: the code of a command that must fail.
 refusal() { { cli 0 -o json "$@" 2>&1 || true; } | jq -r '.error.code // .code'; }
 
-# Counts up in the first blocks of the image's first three objects, until it is stopped. guest.log has the answers.
+# Counts up in the first blocks of the guest's objects, until it is stopped. guest.log has the answers.
 guest_start() {
     for value in $(seq 2 255); do
-        for object in 0 1 2; do echo "write -P $value $((object * 256))k 4k"; done
+        for object in "${objects[@]}"; do echo "write -P $value $((object * 256))k 4k"; done
         echo "sleep 20"
     done >"$dir/guest.in"
     stdbuf -oL qemu-io -f raw "$(of "$1" nbd)/guest" <"$dir/guest.in" >"$dir/guest.log" 2>&1 &
     guest=$!
 }
 guest_wrote() { grep -c "wrote 4096/4096 bytes at offset $(($1 * 262144))$" "$dir/guest.log" || true; } # OBJECT
-guest_is_busy() { [ "$(guest_wrote 2)" -gt 0 ]; }
+guest_is_busy() { [ "$(guest_wrote "${objects[-1]}")" -gt 0 ]; }
 # guest_is_intact OBJECT: it has the last acknowledged write or the next one, and the rest of its data.
 guest_is_intact() {
     local value=$((1 + $(guest_wrote "$1"))) at=$(($1 * 256))
@@ -45,6 +48,15 @@ drain_the_missing_disk() {
     until_true 30 is_no_target || fail "placement keeps the drained disk"
 }
 
+# Each look gives the disks another merge, which succeeds.
+stalls_beside_other_merges() {
+    local snapshot=default@s$((++snapshots))
+    cli 0 snapshot create $snapshot
+    io 0 default "write 0 4k"
+    cli 0 snapshot delete $snapshot
+    check_of JOB_STALLED | jq -e '.message | test("snapshot deletion of guest")'
+}
+
 demo_start --size 256M
 for pool in quiet busy; do cli 0 pool create $pool --ec 2+1 --pgs 3 >/dev/null; done
 for image in default quiet busy; do
@@ -55,6 +67,7 @@ for image in neighbour guest; do
     cli 0 image create $image 4M --pool busy >/dev/null
     io 0 $image "write -P 1 0 4M"
 done
+[ "$ending" != merge ] || cli 0 snapshot create guest@old >/dev/null
 until_true 60 is_whole 0 || fail "the pools are not whole"
 dead=$(cli 0 -o json osd list | jq -r '.[] | select(.node == "n2") | .name')
 
@@ -97,6 +110,11 @@ done
 [ "$(refusal pool accept-loss quiet)" = not_possible ] || fail "a pool that has lost nothing has a loss to accept"
 
 [ "$ending" != drained ] || drain_the_missing_disk
+if [ "$ending" = merge ]; then
+    snapshots=0
+    cli 0 snapshot delete guest@old >/dev/null
+    until_true 60 stalls_beside_other_merges || fail "the merges that advance hide the one that is stuck"
+fi
 
 if [ "$ending" != dead ]; then
     node_stop "$victim"
@@ -105,13 +123,14 @@ if [ "$ending" != dead ]; then
     until_true 60 lacks_check OBJECTS_MISSING || fail "the object is not repaired"
     until_true 60 is_whole 0 || fail "the pools do not become whole"
     [ "$ending" != drained ] || until_true 60 is_placed 0 || fail "the drain does not go on"
+    until_true 60 lacks_check JOB_STALLED || fail "a job stays stalled"
     node_kill "$survivor" # so the repaired shard is needed
     io 0 busy "read -P 2 0 4k" || fail "the write is lost"
     for rest in "4k 28k" "96k 928k"; do # the changes in between got no answer
         io 0 busy "read -P 1 $rest" || fail "the rest of its object is lost"
     done
     io 0 quiet "read -P 3 0 1M" || fail "the disk that returned has not caught up"
-    for object in 0 1 2; do guest_is_intact $object || fail "object $object of the guest has lost a write"; done
+    for object in "${objects[@]}"; do guest_is_intact "$object" || fail "object $object of the guest has lost a write"; done
     node_restart "$survivor"
 else
     cli 0 -o json pool accept-loss busy --yes | jq -e '.objects == 4 and (.affected | split(", ") | sort) == ["busy", "guest"]' >/dev/null ||
