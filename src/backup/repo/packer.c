@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 
-enum { PACK_BLOBS_MAX = 1 << 16, UPLOADS_BYTES_MAX = 8 * PACK_MAX };
+enum { PACK_BLOBS_MAX = 1 << 16, UPLOADS_BYTES_MAX = 8 * PACK_MAX, BACKLOG_S = 2 };
 
 struct pack_upload {
     struct storage_call call;
@@ -106,16 +106,25 @@ static int check_promises(const struct packer *k, struct problem *p)
     return -1;
 }
 
+/* Under a rate limit, a long backlog of uploads would only delay the next checkpoint. */
+static uint64_t uploads_bytes_max(const struct backup_target *t)
+{
+    return t->rate != 0 && t->rate < UPLOADS_BYTES_MAX / BACKLOG_S ? t->rate * BACKLOG_S
+                                                                   : UPLOADS_BYTES_MAX;
+}
+
 /* Retires the uploads that have ended, and waits for others until one of `len` bytes may begin. */
 static int make_space(struct packer *k, size_t len, struct problem *p)
 {
     const uint32_t count_max = backup_target_calls_max(k->repo->storage.target);
+    const uint64_t bytes_max = uploads_bytes_max(k->repo->storage.target);
 
     for (uint32_t at = k->uploads_count; at-- > 0;) {
         if (storage_has_ended(&k->repo->storage, &k->uploads[at]->call) && retire(k, at, p) < 0)
             return -1;
     }
-    while (k->uploads_count == count_max || k->uploads_bytes + len > UPLOADS_BYTES_MAX) {
+    while (k->uploads_count == count_max ||
+           (k->uploads_count > 0 && k->uploads_bytes + len > bytes_max)) {
         if (retire(k, 0, p) < 0)
             return -1;
     }

@@ -109,8 +109,8 @@ struct backup_target_ops {
 struct backup_target {
     const struct backup_target_ops *ops;
     char url[BACKUP_URL_SIZE];
+    uint64_t rate; /* as in the configuration */
     /* Private. */
-    uint64_t rate;
     _Atomic uint64_t paced_until_ns, requests, bytes_sent, bytes_received;
     atomic_bool is_cancelled, is_own;
     struct {
