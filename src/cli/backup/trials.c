@@ -1,6 +1,7 @@
 #include "cli/backup/trials.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "admin/body.h"
 #include "cli/request.h"
@@ -87,6 +88,8 @@ static void warn_of_trial(const json_t *trials, size_t index)
         if (k == 0)
             fprintf(stderr, "  why:  %s\n", cli_text_of(trial, "error"));
         fprintf(stderr, "  do:   the target needs %s\n", cli_text_of(flaw, "needs"));
+        if (strcmp(cli_text_of(flaw, "code"), "lock") == 0)
+            fprintf(stderr, "        or schedule without --lock: until then, backups will fail\n");
     }
 }
 
