@@ -24,6 +24,8 @@
 /* These errors need no further words, and have codes of their own. */
 #define SPEAK_FOR_THEMSELVES (FLAW(UNREACHABLE) | FLAW(NO_REPOSITORY) | FLAW(FULL))
 #define STOP_A_CREATION      (STOP_A_RUN | SPEAK_FOR_THEMSELVES | FLAW(OWN_BUCKET) | FLAW(WRITE))
+/* A trial that has found only these has got as far as the lock, and has left no scratch file. */
+#define APART_FROM_LOCKS (FLAW(OWN_BUCKET) | FLAW(READ_VERSION) | FLAW(READ_MISSING))
 
 static uint32_t own_node(const struct worker *w)
 {
@@ -40,7 +42,8 @@ static void describe_error(const struct problem *error, char dst[MAP_BACKUP_MESS
 }
 
 /* If the target was changed meanwhile, the result is dropped, and another trial is due. */
-static int record(struct worker *w, const struct backup_trial *trial, struct problem *p)
+static int record(struct worker *w, const struct backup_trial *trial, bool with_lock,
+                  struct problem *p)
 {
     char message[MAP_BACKUP_MESSAGE_SIZE] = "";
 
@@ -48,9 +51,9 @@ static int record(struct worker *w, const struct backup_trial *trial, struct pro
         return 0;
     if (trial->flaws != 0)
         describe_error(&trial->errors[__builtin_ctz(trial->flaws)], message);
-    const struct meta_command command = {.kind = META_BACKUP_TRIED,
-                                         .backup_tried = {w->job.target, own_node(w), w->sealed,
-                                                          trial->flaws, trial->locks, message}};
+    const struct meta_command command = {
+        .kind = META_BACKUP_TRIED,
+        .backup_tried = {w->job.target, own_node(w), w->sealed, trial->flaws, with_lock, message}};
     return worker_command(w, command, p) == 0 || w->io.call.result.code == -ESTALE ? 0 : -1;
 }
 
@@ -74,26 +77,29 @@ static int refuse(const struct worker *w, const struct backup_trial *trial, enum
     return -1;
 }
 
-static struct backup_trial *trial_new(const struct worker *w)
+/* Trying a lock takes seconds, so a flaw that has nothing to do with locks does not repeat that. */
+static bool lock_has_passed(const struct worker *w)
 {
-    struct backup_trial *trial = mem_zalloc(sizeof(*trial));
+    const struct map_backup_trial *last =
+        map_backup_trial(worker_map(w), w->job.target, own_node(w));
 
-    trial->locks = map_backup_target_locks(worker_map(w), w->job.target);
-    return trial;
+    return last != NULL && last->flaws != 0 && (last->flaws & ~APART_FROM_LOCKS) == 0;
 }
 
 /* Fails if it finds one of the flaws in `stops`. */
 static int try_target(struct worker *w, bool is_new, bool writes, uint32_t stops, struct problem *p)
 {
     const struct backup_repo_config config = worker_repo_config(w);
-    struct backup_trial *trial = trial_new(w);
+    const bool with_lock = map_backup_target_locks(worker_map(w), w->job.target);
+    struct backup_trial *trial = mem_zalloc(sizeof(*trial));
     char caller[24];
 
     snprintf(caller, sizeof(caller), "%u%s", own_node(w), w->job.id != 0 ? "-job" : "");
     trial->caller = caller;
     trial->is_new = is_new;
     trial->writes = writes;
-    int result = backup_trial_run(&config, trial, p) < 0 ? -1 : record(w, trial, p);
+    trial->locks = with_lock && !lock_has_passed(w);
+    int result = backup_trial_run(&config, trial, p) < 0 ? -1 : record(w, trial, with_lock, p);
     if (result == 0 && (trial->flaws & stops) != 0)
         result = refuse(w, trial, (enum backup_flaw)__builtin_ctz(trial->flaws & stops), p);
     free(trial);
@@ -124,10 +130,10 @@ int trial_by_voter(struct worker *w, const struct problem *opening, struct probl
 
     if (opening == NULL)
         return try_target(w, false, !t->is_foreign, 0, p);
-    struct backup_trial *trial = trial_new(w);
+    struct backup_trial *trial = mem_zalloc(sizeof(*trial));
     trial->flaws = FLAW(UNREACHABLE);
     trial->errors[BACKUP_FLAW_UNREACHABLE] = *opening;
-    const int result = record(w, trial, p);
+    const int result = record(w, trial, map_backup_target_locks(worker_map(w), w->job.target), p);
     free(trial);
     return result;
 }

@@ -42,6 +42,11 @@ def denies(method):
     return lambda request: (403, "AccessDenied") if request.command == method else None
 
 
+def hides_missing(request):
+    return lambda status, headers, data: (
+        (403, [], b"<Error><Code>AccessDenied</Code></Error>") if status == 404 else (status, headers, data))
+
+
 step("a sound target passes on all voters, and keeps no scratch file")
 until(lambda: sum(node["voter"] for node in site("node", "list")) == 3)
 assert warnings(*adding("off")) == ""
@@ -63,8 +68,7 @@ until(lambda: flaws("off") == [[]] * 3 and versions("off/skerry-trial") == [], 2
 assert "BACKUP_TARGET_FLAWED" not in site.checks()
 
 step("other missing permissions are named")
-proxy.fault = lambda request: lambda status, headers, data: (
-    (403, [], b"<Error><Code>AccessDenied</Code></Error>") if status == 404 else (status, headers, data))
+proxy.fault = hides_missing
 assert "s3:ListBucket," in warnings("target", "set", "off") and flaws("off") == [["read_missing"]] * 3
 proxy.fault = denies("PUT")
 assert "s3:PutObject" in warnings("target", "set", "off") and flaws("off") == [["write"]] * 3
@@ -104,6 +108,15 @@ assert locked and all("skerry-trial" in path for path in locked), locked
 proxy.fault = lambda request: None
 warnings("run", "off")
 until(lambda: flaws("off") == [[]] * 3 and versions("off/skerry-trial") == [], 40)
+
+step("a flaw that has nothing to do with locks does not make each run try a lock again")
+proxy.fault = hides_missing
+warnings("target", "set", "off")
+until(lambda: flaws("off") == [["read_missing"]] * 3, 40)
+paths = []
+proxy.fault = lambda request: paths.append(request.path) or hides_missing(request)
+assert "s3:ListBucket," in warnings("run", "off") and flaws("off") == [["read_missing"]] * 3
+assert any("-job" in path for path in paths) and not any("-job.locked" in path for path in paths), paths
 site("backup", "target", "remove", "off")
 
 step("a directory's files follow its mode; a voter that was down tries it later, and misses the mount")
