@@ -71,17 +71,37 @@ static enum sweep_choice choose_marker(void *arg, const struct backup_listed *fi
     return strcmp(file->name, MARKER_NAME) == 0 ? SWEEP_REQUEST : SWEEP_SKIP;
 }
 
-int run_lock_marker(struct backup_run *run, int64_t until_s, struct problem *p)
+static int lock_marker(struct backup_run *run, int64_t until_s, struct problem *p)
 {
-    struct locking l = {.run = run, .until_s = time(NULL) + run_lock_span_s(run)};
+    struct locking l = {.run = run, .until_s = until_s};
     const struct sweep sweep = {MARKER_NAME, NULL, choose_marker, lock_version, note_result, &l};
 
-    if (run->lock_s == 0 || run->head->marker_locked_until_s >= until_s)
-        return 0;
     if (sweep_run(&run->repo->storage, &sweep, p) < 0)
         return -1;
-    run->head->marker_locked_until_s = l.until_s;
+    run->head->marker_locked_until_s = until_s;
     return 0;
+}
+
+int run_lock_marker(struct backup_run *run, int64_t until_s, struct problem *p)
+{
+    if (run->lock_s == 0 || run->head->marker_locked_until_s >= until_s)
+        return 0;
+    return lock_marker(run, time(NULL) + run_lock_span_s(run), p);
+}
+
+/* A refusal is no failure: the key may have lost the right to lock when the schedule lost its lock. */
+int run_repair_markers(struct backup_run *run, struct problem *p)
+{
+    const int64_t until_s = run->head->marker_locked_until_s;
+    const bool lacked_marker = run->repo->lacks_marker;
+
+    if (lacked_marker)
+        run->head->marker_locked_until_s = 0;
+    if (repo_repair_markers(run->repo, p) < 0)
+        return -1;
+    if (!lacked_marker || until_s <= time(NULL) || lock_marker(run, until_s, p) == 0)
+        return 0;
+    return backup_error_is(p, BACKUP_REFUSED) ? 0 : -1;
 }
 
 /* ---- Packs ---- */

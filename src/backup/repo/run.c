@@ -395,9 +395,7 @@ int backup_run_commit(struct backup_run *run, const struct backup_commit *commit
     const int64_t until_s = run->lock_s != 0 ? time(NULL) + run->lock_s : 0;
 
     run_change(run);
-    if (run->repo->lacks_marker)
-        h->marker_locked_until_s = 0; /* it is about to be written again */
-    if ((!run->is_proven && backup_run_prove(run, p) < 0) || repo_repair_markers(run->repo, p) < 0)
+    if ((!run->is_proven && backup_run_prove(run, p) < 0) || run_repair_markers(run, p) < 0)
         return -1;
     if (run_lock_marker(run, until_s, p) < 0 || run_lock_packs(run, until_s, p) < 0)
         return -1;

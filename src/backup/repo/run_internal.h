@@ -51,6 +51,10 @@ int64_t run_lock_span_s(const struct backup_run *run);
 int run_lock_marker(struct backup_run *run, int64_t until_s, struct problem *p);
 int run_lock_packs(struct backup_run *run, int64_t until_s, struct problem *p);
 
+/* Writes the marker or its copy again, if one is lost. A new marker gets the old one's lock, since
+ * locked points still need it. */
+int run_repair_markers(struct backup_run *run, struct problem *p);
+
 /* ---- prove.c ---- */
 
 /* Lists the packs, and marks those that are missing or short as damaged. *missing: one that was

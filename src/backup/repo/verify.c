@@ -310,10 +310,8 @@ static int verify_markers(struct verifier *v, struct problem *p)
     struct problem loss;
 
     if (run != NULL && run->has_claim) {
-        if (v->repo->lacks_marker)
-            run->head->marker_locked_until_s = 0;
         v->result->repaired += v->repo->lacks_marker;
-        if (repo_check_marker_copy(v->repo, p) < 0 || repo_repair_markers(v->repo, p) < 0)
+        if (repo_check_marker_copy(v->repo, p) < 0 || run_repair_markers(run, p) < 0)
             return -1;
     }
     if (v->repo->lacks_marker) {

@@ -300,6 +300,39 @@ static void a_newest_point_that_comes_back_is_whole_and_expires_in_its_time(void
     memory_free(&start);
 }
 
+/* The schedule has lost its lock meanwhile. A run repairs the marker, or a verification does. */
+static void a_marker_that_is_written_again_keeps_its_lock(void **state)
+{
+    const struct backup_run_config locking = {.number = 4, .owner = "owner", .lock_s = 3600};
+    const struct model model = model_for(4);
+
+    (void)state;
+    for (int verifies = 0; verifies < 2; verifies++) {
+        struct memory memory = three_points();
+        struct plan plan = {.number = 4, .model = &model};
+        struct backup_run *run;
+        struct rig rig;
+        rig_open(&rig, &memory);
+        must(backup_run_begin(rig.repo, &locking, &run, &p));
+        must(write_object(run, &plan, &p));
+        must(end_run(run, &plan, &p));
+        backup_run_close(run);
+        backup_repo_close(rig.repo);
+        const int64_t until_s = memory_find(&memory, MARKER_NAME)->locked_until_s;
+        assert_true(until_s > 0);
+
+        memory_remove(&memory, MARKER_NAME);
+        rig_open(&rig, &memory);
+        if (verifies)
+            verify_and_save(rig.repo, 5);
+        else
+            must(back_up(rig.repo, 5, 0, &p));
+        assert_int_equal(memory_find(&memory, MARKER_NAME)->locked_until_s, until_s);
+        backup_repo_close(rig.repo);
+        memory_free(&memory);
+    }
+}
+
 /* ---- Space ---- */
 
 static int free_space(struct rig *rig, uint64_t number, size_t keeps, struct backup_run_stats *out,
@@ -409,8 +442,10 @@ int main(void)
         cmocka_unit_test(a_target_that_garbles_ranges_fails_runs_and_verification),
         cmocka_unit_test(losing_any_one_file_costs_only_the_points_that_need_it),
         cmocka_unit_test(a_newest_point_that_comes_back_is_whole_and_expires_in_its_time),
+        cmocka_unit_test(a_marker_that_is_written_again_keeps_its_lock),
         cmocka_unit_test(
             a_target_that_refuses_every_upload_is_freed_without_harming_a_running_backup),
+        cmocka_unit_test(only_a_listed_point_that_stays_keeps_a_full_target_from_freeing_packs),
         cmocka_unit_test(a_run_that_fills_the_target_at_any_upload_leaves_nothing),
         cmocka_unit_test(refused_deletions_are_counted_with_the_bytes_that_stay),
     };
