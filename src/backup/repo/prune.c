@@ -23,7 +23,8 @@ struct deletion {
     bool (*deletes_head)(const struct backup_run *run, struct rank rank);
     bool (*deletes_pack)(const struct backup_run *run, struct file_id id,
                          const struct pack_row *row); /* `row` is NULL if the table has none */
-    uint64_t removed, refused, bytes_left;
+    uint64_t removed, bytes_left;
+    bool leaves_forgotten_point; /* the target has refused to delete one that the parent may list */
 };
 
 bool run_upload_is_refused(const struct problem *p)
@@ -111,6 +112,15 @@ static bool may_be_locked(const struct backup_run *run, const char *name)
     return run->lock_s != 0 || run->head->marker_locked_until_s >= time(NULL);
 }
 
+/* Older points were forgotten by earlier runs, and may be there only because they are locked. */
+static bool may_be_newly_forgotten(const struct backup_run *run, const char *name)
+{
+    struct rank rank;
+
+    return storage_parse_rank(name, &rank) != NAME_FOREIGN && run->oldest_forgotten != 0 &&
+           rank.run >= run->oldest_forgotten;
+}
+
 static bool count_removal(void *arg, const struct backup_listed *file,
                           const struct problem *failure)
 {
@@ -127,7 +137,7 @@ static bool count_removal(void *arg, const struct backup_listed *file,
     }
     if (!backup_error_is(failure, BACKUP_REFUSED))
         return false;
-    d->refused++;
+    d->leaves_forgotten_point |= may_be_newly_forgotten(d->run, file->name);
     d->bytes_left += file->size;
     stats->removals_refused++;
     stats->removals_denied += !may_be_locked(d->run, file->name);
@@ -223,7 +233,7 @@ int backup_run_free_space(struct backup_run *run, struct problem *p)
     if (backup_run_checkpoint(run, p) == 0)
         return backup_run_prune(run, p);
     /* The stored head still lists the forgotten points, so one whose file stays keeps its packs. */
-    if (run_upload_is_refused(p) && sweep_heads(&d, &ignored) == 0 && d.refused == 0)
+    if (run_upload_is_refused(p) && sweep_heads(&d, &ignored) == 0 && !d.leaves_forgotten_point)
         sweep_packs(&d, &ignored);
     run->stats.files_evicted += d.removed;
     return -1;

@@ -304,6 +304,8 @@ void backup_run_forget(struct backup_run *run, uint64_t point)
     run_change(run);
     if (at == list->count || list->points[at].run != point)
         return;
+    if (run->oldest_forgotten == 0 || point < run->oldest_forgotten)
+        run->oldest_forgotten = point;
     json_decref(list->points[at].summary);
     list->count--;
     memmove(list->points + at, list->points + at + 1, (list->count - at) * sizeof(*list->points));

@@ -24,9 +24,10 @@ struct backup_run {
     struct backup_run_stats stats;
     bool has_writer;
     bool has_claim;
-    struct problem refusal; /* of the claim */
-    uint64_t settled;       /* a point from which every later head descends (K11); or 0 */
-    bool is_proven;         /* no object was taken since backup_run_prove() */
+    struct problem refusal;    /* of the claim */
+    uint64_t settled;          /* a point from which every later head descends (K11); or 0 */
+    uint64_t oldest_forgotten; /* of the points that this run has forgotten; or 0 */
+    bool is_proven;            /* no object was taken since backup_run_prove() */
     struct pack_survey survey;
     struct stored_files listed; /* `runs/`, as the last confirmation saw it */
     bool

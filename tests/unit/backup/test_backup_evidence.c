@@ -83,6 +83,7 @@ static struct faults {
     enum lie lie;
     uint64_t from, count; /* the requests that it lies to */
     _Atomic uint64_t requests;
+    uint64_t locked_point; /* its file cannot be deleted */
     bool has_cap, refuses_deletions, garbles_ranges;
     uint64_t cap; /* no upload is taken once so many bytes are stored */
     _Atomic uint64_t used;
@@ -139,7 +140,10 @@ static int faulty_list(struct backup_target *t, const struct backup_listing *l, 
 static int faulty_remove(struct backup_target *t, const char *name, const char *version,
                          struct problem *p)
 {
-    if (faults.refuses_deletions)
+    struct rank rank;
+
+    if (faults.refuses_deletions || (storage_parse_rank(name, &rank) == NAME_WHOLE &&
+                                     rank.run == faults.locked_point && rank.step == STEP_POINT))
         return backup_fail(p, BACKUP_REFUSED, "access denied");
     return memory_delete(t, name, version, p);
 }
@@ -384,6 +388,28 @@ a_target_that_refuses_every_upload_is_freed_without_harming_a_running_backup(voi
     backup_repo_close(other.repo);
     backup_repo_close(rig.repo);
     memory_free(&memory);
+}
+
+/* Point 1 was made under a lock, and has expired. Point 2 is to go now. */
+static void only_a_listed_point_that_stays_keeps_a_full_target_from_freeing_packs(void **state)
+{
+    (void)state;
+    for (uint64_t locked = 1; locked <= 2; locked++) {
+        struct memory memory = three_points();
+        struct backup_run_stats stats;
+        struct problem problem;
+        struct rig rig;
+        open_faulty(&rig, &memory, (struct faults){.locked_point = 1});
+        must(back_up(rig.repo, 4, 3, &p));
+        assert_non_null(memory_find(&memory, point_name(1)));
+
+        faults = (struct faults){.locked_point = locked, .has_cap = true};
+        assert_int_equal(free_space(&rig, 5, 1, &stats, &problem), -1);
+        assert_int_equal(stats.packs_removed > 0, locked == 1);
+        assert_int_equal(check_intact_points(rig.repo), locked);
+        backup_repo_close(rig.repo);
+        memory_free(&memory);
+    }
 }
 
 static void a_run_that_fills_the_target_at_any_upload_leaves_nothing(void **state)
