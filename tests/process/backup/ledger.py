@@ -39,7 +39,7 @@ class Point:
     was_ok: bool = False  # otherwise it may be partial, with other contents
     is_successor: bool = False
     is_harmed: bool = False
-    is_released: bool = False  # it may go: its time has come, or `backup forget` was tried
+    is_released: bool = False  # it may go: its time has come, or `backup forget` was tried, and not refused for its lock
     is_forgotten: bool = False
     packs: set | None = None  # those that a restore reads; None until it has restored whole
 

@@ -281,16 +281,29 @@ class Test:
 
     # ---- Other steps ----
 
+    def delete(self, *words):
+        """Runs `prune` or `forget`, which must succeed unless something is in their way."""
+        with self.server.mutex:
+            has_locks = any(version.locked_until for versions in self.server.files.values() for version in versions)
+        struck = self.met.total()
+        outcome = self.faulty(WRITER, "backup", *words)
+        is_hindered = (self.met.total() > struck or self.space_limit or has_locks or not self.server.traits.may_delete or
+                       any(not self.ledger.is_pack(damage.key) for damage in self.ledger.damages))
+        demand(is_hindered or not outcome.error, "progress", f"{words[0]} has failed without a reason: {outcome.error}")
+        return outcome
+
     def step_prune(self):
         if "skerry backup prune" in self.help:
-            self.faulty(WRITER, "backup", "prune", "off")
+            self.delete("prune", "off")
             self.audit()
 
     def step_forget(self):
         if "skerry backup forget" in self.help and (listed := self.listed()):
             point = self.ledger.points[self.rng.choice(sorted(listed))]
-            point.is_released = True
-            point.is_forgotten = not self.faulty(WRITER, "backup", "forget", "off", point.number, "--yes").error
+            outcome = self.delete("forget", "off", point.number, "--yes")
+            point.is_released |= not outcome.error or outcome.reply["error"]["code"] != "backup_point_locked"
+            point.is_forgotten = point.number not in self.listed()
+            demand(outcome.error or point.is_forgotten, "progress", f"point {point.number} was forgotten, but is still listed")
             self.audit()
 
     def step_verify(self):
