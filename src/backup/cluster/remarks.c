@@ -12,7 +12,7 @@ void remark_names_add(struct remark_names *names, const char *name)
     if (len == 0)
         snprintf(names->text, sizeof(names->text), "%.99s", name);
     else if (len + strlen(", ") + strlen(name) < sizeof(names->text))
-        snprintf(names->text + len, sizeof(names->text) - len, ", %s", name);
+        memcpy(stpcpy(names->text + len, ", "), name, strlen(name) + 1);
     else
         names->left_out++;
 }
