@@ -74,6 +74,22 @@ def detailed_reasons_choose_the_advice_and_stay_out_of_json():
         assert LEVEL < 5 or advice in error["action"], error
 
 
+def a_lasting_refusal_names_its_cure_at_any_level():
+    for reason, before, command, advice in [
+        ("protected", "--protect on", "image resize X 4K --shrink", "--protect off"),
+        ("protected", "--protect on", "snapshot rollback X@s --yes", "--protect off"),
+        ("protected", "--protect on", "image delete X --yes", "--protect off"),
+        ("read_only", "--access read", "image resize X 4K --shrink", "--access write"),
+        ("read_only", "--access read", "snapshot rollback X@s --yes", "--access write"),
+    ]:
+        name = create(f"lasting-{reason}-{command.split()[1]}")
+        cli(f"snapshot create {name}@s")
+        cli(f"image set {name} {before}")
+        error = json.loads(cli("-o json " + command.replace("X", name), 6))["error"]
+        expect(error, "in_use", reason)
+        assert f"image set {name} {advice}" in error["action"], error
+
+
 def properties_are_set_at_any_level():
     name = create("tuned")
     wanted = {"labels": "a=b", "description": "text", "iops": 1, "bytes_per_second": 1 << 40, "burst_seconds": 3,
@@ -112,16 +128,19 @@ def cinder_0_3_finds_its_advice():
     snapshot = api("POST", "snapshots", {"name": "s", "images": [name]}, status=500)
     clone = api("POST", f"images/{name}/clone", {"name": "never"}, status=428)
     grow = api("PATCH", f"images/{name}", {"size_bytes": 2 * MIB}, status=428)
+    share = api("PATCH", f"images/{name}", {"writers": "many"}, status=428)
     expect(snapshot, "snapshot_failed", "shrink_in_progress", "busy")
     expect(clone, "in_use", "shrink_in_progress", "busy")
     expect(grow, "in_use", "shrink_in_progress")
-    assert {error["action"] for error in (snapshot, clone, grow)} == {"try again in a moment"}
+    expect(share, "in_use", "shrink_in_progress")
+    assert {error["action"] for error in (snapshot, clone, grow, share)} == {"try again in a moment"}
     api("POST", f"images/{name}/delete", {"now": True})
 
 
 reasons_reach_the_cli_and_are_replayed()
 errors_with_one_code_differ_by_reason()
 detailed_reasons_choose_the_advice_and_stay_out_of_json()
+a_lasting_refusal_names_its_cure_at_any_level()
 properties_are_set_at_any_level()
 a_foreign_clone_is_never_named()
 opennebula_0_3_finds_its_option()
