@@ -34,13 +34,22 @@ static void attributes_init(posix_spawnattr_t *attributes, enum child_group grou
         attributes, (short)(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | group_flags[group]));
 }
 
+/* If our parent ignored SIGCHLD, the kernel would discard the child's exit code. Otherwise the action
+ * is left alone, since setting it would discard a pending SIGCHLD of an earlier child. */
+static void keep_exit_codes(void)
+{
+    struct sigaction action;
+
+    if (sigaction(SIGCHLD, NULL, &action) == 0 && action.sa_handler == SIG_IGN)
+        signal(SIGCHLD, SIG_DFL);
+}
+
 static int spawn(const struct child_config *config, int input, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
 
-    /* If our parent ignored SIGCHLD, the kernel would discard the child's exit code. */
-    signal(SIGCHLD, SIG_DFL);
+    keep_exit_codes();
     attributes_init(&attributes, config->group);
     posix_spawn_file_actions_init(&files);
     add_stream(&files, input, STDIN_FILENO);

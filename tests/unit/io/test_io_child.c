@@ -63,6 +63,27 @@ static void our_blocked_and_ignored_signals_do_not_protect_a_child(void **state)
     sigprocmask(SIG_UNBLOCK, &blocked, NULL);
 }
 
+/* `skerry demo` blocks SIGCHLD, and learns by it that a node has ended. */
+static void a_start_keeps_the_signal_of_an_earlier_childs_end(void **state)
+{
+    const char *const words[] = {"true", NULL};
+    const char *const stays[] = {"sleep", "20", NULL};
+    struct child child;
+    sigset_t blocked, pending;
+    (void)state;
+
+    sigemptyset(&blocked);
+    sigaddset(&blocked, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &blocked, NULL);
+    assert_int_equal(child_run(&(struct child_config){.words = words}), 0);
+    assert_int_equal(child_start(&(struct child_config){.words = stays}, &child), 0);
+    sigpending(&pending);
+    kill(child.pid, SIGKILL);
+    child_wait(&child);
+    sigprocmask(SIG_UNBLOCK, &blocked, NULL);
+    assert_true(sigismember(&pending, SIGCHLD));
+}
+
 static void an_exit_code_differs_from_a_missing_program(void **state)
 {
     const char *const fails[] = {"sh", "-c", "exit 7", NULL};
@@ -112,6 +133,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_child_has_only_its_three_streams),
         cmocka_unit_test(our_blocked_and_ignored_signals_do_not_protect_a_child),
+        cmocka_unit_test(a_start_keeps_the_signal_of_an_earlier_childs_end),
         cmocka_unit_test(an_exit_code_differs_from_a_missing_program),
         cmocka_unit_test(a_tied_child_ends_when_its_pipe_closes),
         cmocka_unit_test(a_pollers_limit_includes_the_time_of_the_checks),
