@@ -33,10 +33,12 @@ static bool has(const struct cli *c, const char *flag)
 
 /* ---- Waiting for a job ---- */
 
-/* The pause grows slowly, so that a command ends soon after its job. */
+/* The pause grows slowly, so that a command ends soon after its job. Ctrl-C ends it early. */
 static int rest(long *ms, struct problem *p)
 {
-    sleep_ms((uint64_t)*ms);
+    const struct poller pause = poller_start((uint64_t)*ms, UINT64_MAX);
+
+    poller_wait(&pause);
     *ms = *ms + *ms / 16 < POLL_MS_MAX ? *ms + *ms / 16 : POLL_MS_MAX;
     if (!interrupt_has_come())
         return 0;
