@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "client/access.h"
 #include "meta/level.h"
+#include "meta/record_kind.h"
 #include "meta/ref.h"
 
 /* In the op's memory. */
@@ -44,7 +45,7 @@ static bool take_rules(const json_t *list, struct creation *k, struct problem *p
             return false;
         if (value[0] != '\0')
             len += (size_t)snprintf(k->rules + len, sizeof(k->rules) - len, "%s %s ",
-                                    setting + strlen("allow/0/"), value);
+                                    setting + strlen(RULE_SETTING_PREFIX "0/"), value);
     }
     return true;
 }
