@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "host/api.h"
 
-enum { RANGES_MAX = 32, INDEX_MASK = (1 << BACKUP_FILE_SHIFT) - 1, PATH_SHOWN = 80 };
+enum { RANGES_MAX = 32, INDEX_MASK = (1 << BACKUP_FILE_SHIFT) - 1 };
 
 static json_t *ranges_of(const json_t *info)
 {
@@ -201,17 +201,12 @@ bool holes_overlap(const json_t *info, uint64_t file, uint64_t offset, uint64_t 
 void holes_count(struct holes_total *total, const char *name, const json_t *info)
 {
     const json_t *range = json_array_get(ranges_of(info), 0);
-    const char *path = api_text_of(range, "path");
-    const size_t len = strlen(path);
-    char file[PATH_SHOWN + 8] = "";
+    char file[40] = "";
 
     total->bytes += bytes_of(info);
     if (bytes_of(info) == 0 || total->first[0] != '\0')
         return;
-    if (len > 0)
-        snprintf(file, sizeof(file), ", %s%.80s", len > PATH_SHOWN ? "..." : "",
-                 len > PATH_SHOWN ? path + len - PATH_SHOWN : path);
-    else if (body_number(range, "file", 0) != 0)
+    if (body_number(range, "file", 0) != 0)
         snprintf(file, sizeof(file), ", file number %" PRIu64, body_number(range, "file", 0));
     snprintf(total->first, sizeof(total->first), "%.64s%s, at byte %" PRIu64, name, file,
              body_number(range, "offset", 0));
@@ -244,9 +239,10 @@ int holes_fail(struct worker *w, uint32_t point, struct problem *p)
     w->retries = false;
     problem_set(p, PROBLEM_PARTIAL, "backup_unreadable_blocks", "%.*s",
                 (int)(len > 0 && w->result[len - 1] == '.' ? len - 1 : len), w->result);
-    problem_action(p,
-                   "skerry backup list TARGET --point %u names the blocks; see skerry health "
-                   "explain DATA_UNREADABLE",
-                   point);
+    problem_action(
+        p,
+        "skerry backup list TARGET --point %u names the blocks and their paths; see skerry health "
+        "explain DATA_UNREADABLE",
+        point);
     return -1;
 }

@@ -47,7 +47,7 @@ bool holes_overlap(const json_t *info, uint64_t file, uint64_t offset, uint64_t 
 /* The holes of several objects. Zeroed at first. */
 struct holes_total {
     uint64_t bytes;
-    char first[200]; /* where the first one is */
+    char first[200]; /* where the first one is; no path, because viewers can read jobs */
 };
 
 void holes_count(struct holes_total *total, const char *name, const json_t *info);

@@ -78,7 +78,8 @@ for _ in range(2):
 
 step("a restore says what it lacks")
 error = fails("backup", "restore", "off", "volume:home", "--as", "copy")
-assert error["code"] == "backup_unreadable_blocks" and "/docs/old/bad" in error["message"], error
+assert error["code"] == "backup_unreadable_blocks" and "volume:home" in error["message"], error
+assert "docs/old/bad" not in json.dumps(site.state("backup_job")), "viewers can read the messages of jobs"
 site("export", "add", "copy", "127.0.0.1", "--squash", "none", "--any-port")
 assert site.get_file("copy/good") == noise("good", 2 * CHUNK)
 assert site.get_file("copy/docs/old/bad") == without_block(bad, CHUNK + BLOCK)
