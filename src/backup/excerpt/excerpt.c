@@ -25,15 +25,19 @@ static int restore(struct worker *w, const struct place *from, struct problem *p
 /* Viewers can read the result, so it does not quote the path. */
 static int conclude(struct worker *w, const struct place *from, const char *name, struct problem *p)
 {
-    const bool has_holes = point_volume_has_read_holes(from->volume);
+    struct holes_total holes = {0};
     char taken[REMARK_TIME_SIZE];
 
+    holes_count(&holes, name, from->object->description.info);
+    /* This worker has not read the data that an earlier one has copied. */
+    const bool has_holes =
+        point_volume_has_read_holes(from->volume) || (w->job.turn > 1 && holes.bytes > 0);
     remark_time((uint64_t)place_stale_ms(from), taken);
     if (place_stale_ms(from) != 0)
         worker_remark(w, "Its data is older than the point, from %s.", taken);
     snprintf(w->result, sizeof(w->result), "Restored %s%.140s from point %" PRIu64 "%s.",
              from->path[0] != '\0' ? "a path in " : "", name, from->point->run,
-             has_holes ? ", with older data or zeros where the backup could not read" : "");
+             has_holes ? ", with older data or zeros wherever the backup could not read" : "");
     return has_holes ? holes_fail(w, (uint32_t)from->point->run, p) : 0;
 }
 

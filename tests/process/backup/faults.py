@@ -4,6 +4,7 @@ import json
 import mmap
 import os
 import pathlib
+import signal
 import struct
 import time
 
@@ -90,6 +91,17 @@ assert site.get_file("home/lacking/old/bad") == without_block(bad, CHUNK + BLOCK
 site("backup", "restore", "off", "volume:home", "--path", "good", "--as", "whole")
 for words, exit_code in (["vm"], 8), (["volume:home", "--path", "docs/old/bad"], 8), (["volume:home", "--path", "good"], 0):
     assert site.run("backup", "extract", DIR / "off", "--key", KEY, words[0], "-", *words[1:]).returncode == exit_code
+
+step("so does a worker that continues a bucket behind the object with the unreadable block")
+site.s3().put_object(Bucket="photos", Key="z", Body=noise("z", 3 * MIB))
+fails("backup", "run", "off")
+site("backup", "target", "set", "off", "--rate", "2M")
+job = site("backup", "restore", "off", "bucket:photos", "--as", "resumed", "--background")["name"]
+until(lambda: any(row["name"] == "resumed" and row["objects"] == 1 for row in site("bucket", "list")))
+os.kill(site.freeze_worker(), signal.SIGKILL)
+site("backup", "target", "set", "off", "--rate", "none")
+until(lambda: int(site.job(job)["due_ms"]) == 0, 30)
+assert (site.job(job)["turn"], site.job(job)["code"]) == (2, "backup_unreadable_blocks"), site.job(job)
 
 step("the next run reads them again, although no diff shows a change")
 for repair in repairs:

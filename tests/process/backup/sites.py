@@ -78,6 +78,7 @@ class Site:
         children = subprocess.check_output(["ps", "-ww", "-o", "pid=,args=", "--ppid", str(self.pid(self.index))], text=True)
         (worker,) = [line.split()[0] for line in children.splitlines() if " backup work " in line]
         os.kill(int(worker), signal.SIGSTOP)
+        return int(worker)
 
     def destroy(self):
         for index in range(len(self.nodes)):
