@@ -307,8 +307,7 @@ static int annotate(void *arg, const struct tree_node *node, struct slice header
 static int extract_tree(struct extraction *x, struct problem *p)
 {
     const char *path = x->output.path;
-    const mode_t mask = umask(077);
-    const struct object_tree_options options = {&x->key, 0777 & ~mask, geteuid(), getegid(),
+    const struct object_tree_options options = {&x->key, 0700, geteuid(), getegid(),
                                                 path != NULL ? annotate : NULL};
     struct tree_sink sink = {.make = stream_make,
                              .write = stream_write,
@@ -318,6 +317,7 @@ static int extract_tree(struct extraction *x, struct problem *p)
                              .skipped = x->skipped,
                              .lost = cli_value(x->cli, "--salvage") != NULL ? x->lost : NULL};
 
+    umask(077);
     if ((path != NULL && local_tree_open(&x->tree, path, &sink, p) < 0) ||
         (x->place.kind == PLACE_NODE ? tree_copy(&x->place, &sink, p)
                                      : object_tree_copy(&x->place, &sink, &options, p)) < 0)

@@ -170,6 +170,7 @@ assert skipped == NO_PATHS.keys() | {key for key in photos if options_of(key)}
 files = {os.path.relpath(os.path.join(folder, name), OUT / "photos") for folder, _, names in os.walk(OUT) for name in names}
 assert files == photos.keys() - skipped - {"marked/"} and (OUT / "photos/marked").is_dir()
 assert all((OUT / "photos" / name).read_bytes() == photos[name]["Body"] for name in files)
+assert [(OUT / "photos" / name).stat().st_mode & 0o777 for name in ("", "a", "server-10")] == [0o700, 0o700, 0o600]
 try:
     os.setxattr(OUT, "user.supported", b"yes")
 except OSError:
