@@ -216,6 +216,15 @@ int local_tree_open(struct local_tree *t, const char *path, struct tree_sink *si
                    ? exists(t->staging_path, p)
                    : problem_set(p, PROBLEM_FAILED, "no_file", "cannot create %.200s: %s",
                                  t->staging_path, strerror(errno));
+    /* The owner of the parent directory may have exchanged it since mkdir(). */
+    if (t->keeps_owners && (fstat(t->staging, &st) < 0 || st.st_uid != 0)) {
+        close(t->staging);
+        rmdir(t->staging_path);
+        problem_set(p, PROBLEM_FAILED, "write_failed", "root does not own the new directory %.200s",
+                    t->staging_path);
+        problem_action(p, "name a path in another directory, or run this as another user");
+        return -1;
+    }
     t->is_open = true;
     t->directory = fcntl(t->staging, F_DUPFD_CLOEXEC, 0);
     sink->make = sink_make;
@@ -256,20 +265,35 @@ int local_tree_publish(struct local_tree *t, struct problem *p)
                                     t->path, strerror(-error));
 }
 
+static void empty_working_directory(void)
+{
+    FTS *walk = fts_open((char *[]){(char[]){"."}, NULL}, FTS_PHYSICAL, NULL);
+
+    if (walk == NULL)
+        return;
+    for (const FTSENT *e; (e = fts_read(walk)) != NULL;) {
+        if (e->fts_info == FTS_D)
+            chmod(e->fts_accpath, 0700);
+        else if (e->fts_level > FTS_ROOTLEVEL)
+            remove(e->fts_accpath);
+    }
+    fts_close(walk);
+}
+
+/* The staging directory is emptied through its descriptor, as its path may name another by now. */
 void local_tree_close(struct local_tree *t)
 {
     if (!t->is_open)
         return;
     close_file(t);
     close(t->directory);
+    const int previous = open(".", O_PATH | O_CLOEXEC);
+    if (fchdir(t->staging) == 0)
+        empty_working_directory();
     close(t->staging);
-    FTS *walk = fts_open((char *[]){t->staging_path, NULL}, FTS_PHYSICAL, NULL);
-    for (const FTSENT *e; walk != NULL && (e = fts_read(walk)) != NULL;) {
-        if (e->fts_info == FTS_D)
-            chmod(e->fts_accpath, 0700);
-        else
-            remove(e->fts_accpath);
-    }
-    if (walk != NULL)
-        fts_close(walk);
+    /* A working directory that cannot be opened has no part in the staging directory's path. */
+    if (previous < 0 || fchdir(previous) == 0)
+        rmdir(t->staging_path);
+    if (previous >= 0)
+        close(previous);
 }

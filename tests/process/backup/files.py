@@ -230,6 +230,24 @@ assert f"--point {second}".encode() in extract("volume:home", "-", "--path", "se
 extract("volume:home", "-", "--path", "top", exit_code=2)
 extract("volume:home", exit_code=2)
 
+step("a directory that takes the name of the unfinished result is left alone")
+SHARED = DIR / "shared"
+while True:  # until the command is stopped in time
+    SHARED.mkdir()
+    process = subprocess.Popen([SKERRY, "backup", "extract", REPO, "--key", KEY, "volume:home", SHARED / "big", "--path", "big"])
+    while process.poll() is None and not (SHARED / "big.unready/tree").exists():
+        pass
+    process.send_signal(signal.SIGSTOP)
+    if process.poll() is None and (SHARED / "big.unready/tree").exists():
+        break
+    process.send_signal(signal.SIGCONT)
+    assert process.wait() == 0
+    shutil.rmtree(SHARED)
+(SHARED / "big.unready").rename(SHARED / "moved")
+(SHARED / "big.unready/precious").mkdir(parents=True)
+process.send_signal(signal.SIGCONT)
+assert process.wait() == 0 and (SHARED / "big/data").exists() and (SHARED / "big.unready/precious").exists()
+
 if os.geteuid() == 0:
     step("another user gets neither devices nor set-user-id files")
     OWN = DIR / "own"
