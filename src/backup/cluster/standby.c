@@ -155,6 +155,35 @@ static bool are_same_buckets(const struct worker *w, const struct plan *theirs,
             strcmp(a, b) == 0);
 }
 
+/* Lists the cluster's own images and volumes that the other site's plan lacks. */
+static struct remark_names find_dropped(const struct plan *theirs, const struct plan *own)
+{
+    struct remark_names dropped = {0};
+
+    for (uint32_t i = 0; i < own->count; i++) {
+        if (plan_find(theirs, own->items[i].key) == NULL)
+            remark_names_add(&dropped, own->items[i].source);
+    }
+    return dropped;
+}
+
+static int refuse_take_over(const struct plan *theirs, const struct plan *own, const char *name,
+                            struct problem *p)
+{
+    const struct remark_names dropped = find_dropped(theirs, own);
+
+    if (dropped.text[0] == '\0')
+        problem_set(p, PROBLEM_SAFETY, "needs_yes",
+                    "%.140s exists here, and may have writes that the other site lacks", name);
+    else
+        problem_set(p, PROBLEM_SAFETY, "needs_yes",
+                    "following would delete here what the other site no longer has: %s%s",
+                    dropped.text, dropped.left_out > 0 ? " and more" : "");
+    problem_action(p, "add --yes to cut off the clients of all that the other site has taken over, "
+                      "and follow it; the data stays as snapshots");
+    return -1;
+}
+
 static int check_take_over(const struct worker *w, const struct plan *theirs,
                            const struct plan *own, struct problem *p)
 {
@@ -168,14 +197,8 @@ static int check_take_over(const struct worker *w, const struct plan *theirs,
     for (uint32_t i = 0; i < own->count && !body_flag(w->spec, "take_over"); i++) {
         const struct map_image *rival = plan_rival(worker_map(w), &own->items[i]);
         const struct map_note *note = rival != NULL ? map_note(worker_map(w), rival->id) : NULL;
-        if (rival == NULL || (note != NULL && note->demoted != 0))
-            continue;
-        problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                    "%.140s exists here, and may have writes that the other site lacks",
-                    own->items[i].source);
-        problem_action(p, "add --yes to cut off its clients and follow the other site; its data "
-                          "stays as a snapshot");
-        return -1;
+        if (rival != NULL && (note == NULL || note->demoted == 0))
+            return refuse_take_over(theirs, own, own->items[i].source, p);
     }
     return 0;
 }
@@ -247,12 +270,8 @@ static int fail_at(struct worker *w, uint64_t point, uint32_t object, const stru
 /* The first point of a failback ends the cluster's own images and volumes that it lacks. */
 static void remark_on_dropped(struct worker *w, const struct plan *next, const struct plan *own)
 {
-    struct remark_names dropped = {0};
+    const struct remark_names dropped = find_dropped(next, own);
 
-    for (uint32_t i = 0; i < own->count; i++) {
-        if (plan_find(next, own->items[i].key) == NULL)
-            remark_names_add(&dropped, own->items[i].source);
-    }
     remark_names(w, "Deleted as at the other site, and kept only as snapshots", &dropped);
 }
 

@@ -87,6 +87,8 @@ b("backup", "target", "add", "back", "s3://backups/back", *store.options(), "--k
 kept = [name for name in names(b, "image") if name != "unlisted"]
 run(b, "back", *kept, "volume:house")
 a("backup", "target", "add", "back", "s3://backups/back", *store.options(), "--key", KEY)
+refusal = json.loads(a.run("-o", "json", "standby", "follow", "back").stdout)["error"]
+assert refusal["code"] == "needs_yes" and "gone, trashed" in refusal["message"] and "web" not in refusal["message"], refusal
 follower = a("standby", "follow", "back", "--every", "1h", "--yes")
 assert all(name in follower["result"] for name in ("gone", "trashed", "unlisted")), follower
 assert follower["counters"]["received_bytes"] < CHUNK, "a renamed image is not downloaded"
