@@ -58,7 +58,7 @@ def back_up_and_restore(soak, dice):
     admit(soak, dice, copy)
 
 
-@tenant_action("GET backup-targets/{name}/contents", "GET backup-targets/{name}/matches")
+@tenant_action("POST backup-targets/{name}/run")
 def browse_a_backup(soak, dice):
     with target(soak, dice) as path:
         image = some(soak, dice, Image)
