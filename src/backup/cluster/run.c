@@ -25,6 +25,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
+#include "meta/level.h"
 
 enum {
     ATTEMPTS = 4, /* at a group: a failover or a shrink may be in the way for a moment */
@@ -59,8 +60,13 @@ int run_begin(struct worker *w, uint64_t lock_s, bool makes_point, struct backup
                        p) < 0)
         return -1;
     w->job.aim = (uint32_t)w->io.call.result.id;
-    const struct backup_run_config config = {
-        w->job.aim, w->owner, lock_s, .makes_no_point = !makes_point, .may_lack_claim = true};
+    const struct backup_run_config config = {.number = w->job.aim,
+                                             .owner = w->owner,
+                                             .lock_s = lock_s,
+                                             .makes_no_point = !makes_point,
+                                             .may_lack_claim = true,
+                                             .may_revoke_claims =
+                                                 worker_map(w)->level >= META_LEVEL_EVIDENCE};
     return backup_run_begin(w->repo, &config, out, p) < 0 ? -1 : damage_review(w, *out, p);
 }
 

@@ -33,7 +33,8 @@ static int note_pack(void *arg, const struct backup_listed *object, struct probl
         return 0;
     }
     run->survey.unknown++;
-    run->survey.leftovers += id.run > newest && !run_spares_pack(run, id, object);
+    if (id.run > newest && !run_spares_pack(run, id, object))
+        run->survey.failed_run = greater(run->survey.failed_run, id.run);
     return 0;
 }
 

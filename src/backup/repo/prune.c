@@ -3,8 +3,8 @@
  *
  * - *Pruning* (K4) deletes what the run's last head (head.h) does not need. Only that head decides,
  *   so an incomplete listing of the target can only leave garbage behind.
- * - *Eviction* (K11) is for a target that takes no head. It deletes forgotten points, and the packs
- *   that no head can use again.
+ * - *Eviction* (K11, K13) is for a target that takes no head. It deletes forgotten points, what
+ *   failed runs have left, and the packs that no head can use again.
  * - A run that has filled the target *cleans up* its own packs.
  *
  * Files of runs with higher numbers, and foreign files, are never touched.
@@ -163,8 +163,11 @@ static int sweep_packs(struct deletion *d, struct problem *p)
 
 /* ---- Pruning ---- */
 
+/* A run needs its claim for each confirmation (K3), so only its point replaces that. */
 static bool prunes_head(const struct backup_run *run, struct rank rank)
 {
+    if (rank.run == run->number && rank.step == STEP_CLAIM)
+        return run->step == STEP_POINT;
     return rank_compare(rank, run->head->rank) < 0;
 }
 
@@ -209,20 +212,123 @@ int backup_run_prune(struct backup_run *run, struct problem *p)
 
 /* ---- A target that takes no upload ---- */
 
+static bool is_garbage(const struct backup_run *run, const struct pack_row *row)
+{
+    return !table_row_is_needed(row, &run->head->retained) && row->locked_until_s <= time(NULL);
+}
+
 static bool evicts_head(const struct backup_run *run, struct rank rank)
 {
     return rank.step == STEP_POINT && rank.run < run->settled;
 }
 
-/* A pack that no point has used may be a running backup's, unless the claim has stopped that. */
+/* A pack without a row may be a running backup's, until that is stopped. One with a row but no point
+ * may be used by any later run, for as long as the head with that row is stored. */
 static bool evicts_pack(const struct backup_run *run, struct file_id id, const struct pack_row *row)
 {
-    (void)id;
     if (row == NULL)
-        return run->has_claim;
-    if (table_row_is_needed(row, &run->head->retained) || row->locked_until_s > time(NULL))
+        return run->has_claim || id.run == run->revoked;
+    return is_garbage(run, row) && row->last_run != 0 && row->last_run < run->settled;
+}
+
+/* Lists `runs/`. Returns false if that fails, or if another run has got further meanwhile. */
+static bool list_unchanged(struct backup_run *run, struct stored_files *files)
+{
+    struct problem ignored;
+    struct rank rank;
+
+    storage_forget(files);
+    if (storage_collect(&run->repo->storage, RUNS_FOLDER, NULL, files, &ignored) < 0)
         return false;
-    return row->last_run != 0 ? row->last_run < run->settled : run->has_claim;
+    for (size_t i = 0; i < files->count; i++) {
+        if (storage_parse_rank(files->at[i].name, &rank) == NAME_WHOLE &&
+            (rank.run > run->number ||
+             (rank.step != STEP_CLAIM && rank_compare(rank, run->stored) > 0)))
+            return false;
+    }
+    return true;
+}
+
+static int remove_stored(struct backup_target *t, void *arg, struct problem *p)
+{
+    const struct stored_file *file = arg;
+
+    return backup_target_remove(t, file->name, file->version, p);
+}
+
+/* Deletes the claims or the checkpoints of the runs after `after`. The lowest goes first, so an
+ * interruption never makes a lower one the highest. Returns how many, or -1. */
+static int remove_in_order(struct backup_run *run, struct stored_files *files, bool claims,
+                           uint64_t after)
+{
+    struct problem ignored;
+    struct rank rank;
+    int count = 0;
+
+    for (struct stored_file *file = files->at; file < files->at + files->count; file++) {
+        if (storage_parse_rank(file->name, &rank) != NAME_WHOLE || rank.run <= after ||
+            rank.step == STEP_POINT || (rank.step == STEP_CLAIM) != claims)
+            continue;
+        if (storage_do(&run->repo->storage, remove_stored, file, &ignored) < 0)
+            return -1;
+        count++;
+    }
+    return count;
+}
+
+/* Returns true if no older run can be confirmed any more. `files` then has a listing of `runs/`. */
+static bool stop_older_runs(struct backup_run *run, struct stored_files *files)
+{
+    if (run->has_claim)
+        return list_unchanged(run, files);
+    if (!run->may_revoke_claims || !list_unchanged(run, files) ||
+        remove_in_order(run, files, true, 0) < 0 || !list_unchanged(run, files))
+        return false;
+    run->revoked = run->survey.failed_run;
+    return true;
+}
+
+/* The checkpoints after this point may go if the next run can start from the point instead. Their
+ * pruning, however late, must not touch what it would use: so they retain it, and it has no drafts. */
+static bool can_return_to(struct backup_run *run, const struct stored_files *files, uint64_t point)
+{
+    struct repo_head *h = NULL;
+    struct problem ignored;
+    struct rank rank;
+
+    for (size_t i = 0; i < files->count; i++) {
+        if (storage_parse_rank(files->at[i].name, &rank) == NAME_WHOLE && rank.step == STEP_POINT &&
+            rank.run > point)
+            return false;
+    }
+    const bool can = point == 0 || (head_load(run->repo, files, (struct rank){point, STEP_POINT},
+                                              &h, &ignored) == 0 &&
+                                    h->drafts.objects_count == 0);
+    head_free(h);
+    return can;
+}
+
+static bool has_discarded_uploads(const struct backup_run *run)
+{
+    for (size_t i = 0; i < run->head->packs.count; i++) {
+        if (run->head->packs.rows[i].last_run == 0 && is_garbage(run, &run->head->packs.rows[i]))
+            return true;
+    }
+    return false;
+}
+
+/* K13. Without the checkpoints that refer to them, discarded uploads have no row in the next run. */
+static void disown_failed_runs(struct backup_run *run)
+{
+    const struct backup_points *list = &run->head->retained;
+    const uint64_t newest = list->count > 0 ? list->points[list->count - 1].run : 0;
+    const bool discards = has_discarded_uploads(run);
+    struct stored_files files = {0};
+
+    if ((discards || run->survey.failed_run != 0) && stop_older_runs(run, &files) && discards &&
+        can_return_to(run, &files, newest))
+        run->stats.files_evicted += remove_in_order(run, &files, false, newest) > 0;
+    storage_forget(&files);
 }
 
 int backup_run_free_space(struct backup_run *run, struct problem *p)
@@ -232,8 +338,11 @@ int backup_run_free_space(struct backup_run *run, struct problem *p)
 
     if (backup_run_checkpoint(run, p) == 0)
         return backup_run_prune(run, p);
+    if (!run_upload_is_refused(p))
+        return -1;
+    disown_failed_runs(run);
     /* The stored head still lists the forgotten points, so one whose file stays keeps its packs. */
-    if (run_upload_is_refused(p) && sweep_heads(&d, &ignored) == 0 && !d.leaves_forgotten_point)
+    if (sweep_heads(&d, &ignored) == 0 && !d.leaves_forgotten_point)
         sweep_packs(&d, &ignored);
     run->stats.files_evicted += d.removed;
     return -1;

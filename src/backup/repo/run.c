@@ -4,7 +4,8 @@
  *
  * K1. No file is overwritten, and a head (head.h) is written after all that it refers to.
  * K2. A run writes its claim, an empty file, then lists `runs/`, and starts from the highest head.
- * K3. A run writes its head, then lists `runs/`, and may prune only if no file there is higher.
+ * K3. A run writes its head, then lists `runs/`, and may prune only if no file there is higher and
+ *     its claim is still there.
  * K12. A point is written only after its packs were listed and sampled, and is then read back.
  */
 
@@ -51,6 +52,29 @@ static int check_newest(const struct backup_run *run, const struct stored_files 
     return -1;
 }
 
+static bool lists_file(const struct stored_files *files, const char *name, uint64_t size)
+{
+    for (size_t i = 0; i < files->count; i++) {
+        if (strcmp(files->at[i].name, name) == 0 && files->at[i].size == size)
+            return true;
+    }
+    return false;
+}
+
+/* A newer run that cannot write a claim deletes the older ones instead (K13). */
+static int check_claim(const struct backup_run *run, const struct stored_files *files,
+                       struct problem *p)
+{
+    char name[BACKUP_FILE_SIZE];
+
+    storage_name_rank((struct rank){run->number, STEP_CLAIM}, name);
+    if (lists_file(files, name, 0))
+        return 0;
+    return backup_fail(p, BACKUP_SUPERSEDED,
+                       "run %" PRIu64 " cannot continue: %.200s no longer has its claim",
+                       run->number, run->repo->storage.target->url);
+}
+
 /* ---- Beginning ---- */
 
 /*
@@ -73,15 +97,6 @@ static uint64_t find_settled(const struct backup_run *run, const struct stored_f
         is_highest = false;
     }
     return above.step == STEP_POINT ? above.run : 0;
-}
-
-static bool lists_marker_copy(const struct stored_files *files)
-{
-    for (size_t i = 0; i < files->count; i++) {
-        if (strcmp(files->at[i].name, MARKER_COPY_NAME) == 0 && files->at[i].size == MARKER_SIZE)
-            return true;
-    }
-    return false;
 }
 
 static int claim(struct backup_run *run, bool may_fail, struct problem *p)
@@ -107,7 +122,7 @@ static int load_parent(struct backup_run *run, struct problem *p)
     if (result == 0)
         result = head_load_newest(r, &files, &run->head, p);
     run->settled = find_settled(run, &files);
-    r->lacks_marker_copy = !lists_marker_copy(&files);
+    r->lacks_marker_copy = !lists_file(&files, MARKER_COPY_NAME, MARKER_SIZE);
     storage_forget(&files);
     if (result == 0 && run->head->retained.unreadable > 0) {
         head_free(run->head);
@@ -116,6 +131,7 @@ static int load_parent(struct backup_run *run, struct problem *p)
     if (result < 0)
         return -1;
     const struct backup_points *list = &run->head->retained;
+    run->stored = run->head->rank;
     if (list->last_run > run->number || run->head->rank.run >= run->number ||
         retained_from(list, run->number) < list->count)
         return superseded(run, list->last_run, p);
@@ -150,6 +166,7 @@ int backup_run_begin(struct backup_repo *r, const struct backup_run_config *conf
     run->repo = r;
     run->number = config->number;
     run->lock_s = (int64_t)config->lock_s;
+    run->may_revoke_claims = config->may_revoke_claims;
     /* The marker's lock comes first, so that a target without locks is refused before any work. */
     if (claim(run, config->may_lack_claim, p) < 0 || load_parent(run, p) < 0 ||
         run_survey_packs(run, &missing, p) < 0 ||
@@ -212,7 +229,7 @@ bool backup_run_has_claim(const struct backup_run *run)
 
 bool backup_run_has_leftovers(const struct backup_run *run)
 {
-    return run->survey.leftovers > 0;
+    return run->survey.failed_run != 0;
 }
 
 bool backup_run_is_whole(const struct backup_run *run)
@@ -324,6 +341,8 @@ static int store_head(struct backup_run *run, int64_t lock_until_s, struct probl
                            backup_error_is(&lookup, BACKUP_MISSING);
 
     head_free(stored);
+    if (result == 0)
+        run->stored = h->rank;
     for (size_t i = 0; i < h->packs.count && !is_absent; i++)
         h->packs.rows[i].was_saved |= h->packs.rows[i].is_saved;
     return result;
@@ -337,7 +356,7 @@ static int confirm(struct backup_run *run, struct problem *p)
     storage_forget(&run->listed);
     if (storage_collect(&run->repo->storage, RUNS_FOLDER, NULL, &run->listed, p) < 0)
         return -1;
-    int result = check_newest(run, &run->listed, p);
+    int result = check_newest(run, &run->listed, p) < 0 ? -1 : check_claim(run, &run->listed, p);
     if (result == 0 && run->step == STEP_POINT) {
         result = head_load(run->repo, &run->listed, run->head->rank, &stored, p);
         if (result < 0 && backup_error_is_loss(p))

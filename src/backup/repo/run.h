@@ -30,6 +30,8 @@ struct backup_run_config {
     /* If the target refuses the claim, the run begins without one. It can then save nothing, but
      * backup_run_free_space() may make space for the next. */
     bool may_lack_claim;
+    /* Without a claim, it may stop older runs by deleting theirs (K13). Release 0.4 ignores that. */
+    bool may_revoke_claims;
 };
 
 struct backup_run_stats {
@@ -113,7 +115,8 @@ int backup_run_prune(struct backup_run *run, struct problem *p);
 
 /*
  * Writes a checkpoint, and prunes. If the target takes no upload, this fails with its refusal, but
- * first evicts the forgotten points (K11). If `files_evicted` has grown, a new run may get further.
+ * first evicts the forgotten points (K11), and what failed runs have left (K13). If `files_evicted`
+ * has grown, a new run may get further.
  */
 int backup_run_free_space(struct backup_run *run, struct problem *p);
 

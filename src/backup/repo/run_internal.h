@@ -10,8 +10,8 @@
 /* What the last listing of the packs had. */
 struct pack_survey {
     uint64_t bytes;
-    uint64_t unknown;   /* files that the table lacks */
-    uint64_t leftovers; /* those of them that runs after the newest point have left */
+    uint64_t unknown;    /* files that the table lacks */
+    uint64_t failed_run; /* the last run after the newest point that has left any of those; or 0 */
 };
 
 struct backup_run {
@@ -23,9 +23,11 @@ struct backup_run {
     struct packer packer;
     struct backup_run_stats stats;
     bool has_writer;
-    bool has_claim;
-    struct problem refusal;    /* of the claim */
-    uint64_t settled;          /* a point from which every later head descends (K11); or 0 */
+    bool has_claim, may_revoke_claims;
+    struct rank stored;     /* the parent, or the last head that this run is known to have stored */
+    uint64_t revoked;       /* a run that is stopped, so that its unknown packs are garbage (K13) */
+    struct problem refusal; /* of the claim */
+    uint64_t settled;       /* a point from which every later head descends (K11); or 0 */
     uint64_t oldest_forgotten; /* of the points that this run has forgotten; or 0 */
     bool is_proven;            /* no object was taken since backup_run_prove() */
     struct pack_survey survey;

@@ -84,10 +84,13 @@ static struct faults {
     uint64_t from, count; /* the requests that it lies to */
     _Atomic uint64_t requests;
     uint64_t locked_point; /* its file cannot be deleted */
-    bool has_cap, refuses_deletions, garbles_ranges;
-    uint64_t cap; /* no upload is taken once so many bytes are stored */
+    bool has_cap, takes_claims, refuses_deletions, garbles_ranges;
+    bool defers_deletions; /* of packs, which then are in `deferred` */
+    uint64_t cap;          /* no upload is taken once so many bytes are stored */
     _Atomic uint64_t used;
 } faults;
+
+static struct memory deferred;
 
 static bool lies(enum lie lie)
 {
@@ -99,7 +102,7 @@ static bool lies(enum lie lie)
 static int faulty_put(struct backup_target *t, const char *name, struct slice data,
                       int64_t lock_until_s, struct problem *p)
 {
-    if (faults.has_cap && faults.used >= faults.cap)
+    if (faults.has_cap && faults.used >= faults.cap && (data.len > 0 || !faults.takes_claims))
         return backup_fail(p, BACKUP_FULL, "cap exceeded");
     faults.used += data.len;
     return lies(DROPS_UPLOADS) ? 0 : memory_put(t, name, data, lock_until_s, p);
@@ -145,7 +148,12 @@ static int faulty_remove(struct backup_target *t, const char *name, const char *
     if (faults.refuses_deletions || (storage_parse_rank(name, &rank) == NAME_WHOLE &&
                                      rank.run == faults.locked_point && rank.step == STEP_POINT))
         return backup_fail(p, BACKUP_REFUSED, "access denied");
-    return memory_delete(t, name, version, p);
+    if (!faults.defers_deletions || strncmp(name, PACKS_FOLDER, strlen(PACKS_FOLDER)) != 0)
+        return memory_delete(t, name, version, p);
+    pthread_mutex_lock(&memory_files_mutex);
+    memory_write(&deferred, name, (struct slice){"", 0});
+    pthread_mutex_unlock(&memory_files_mutex);
+    return 0;
 }
 
 /* The count of used bytes only grows, until the next call of this. */
@@ -339,14 +347,19 @@ static void a_marker_that_is_written_again_keeps_its_lock(void **state)
 
 /* ---- Space ---- */
 
+static bool revokes_claims;
+
+/* As `skerry backup prune` does. */
 static int free_space(struct rig *rig, uint64_t number, size_t keeps, struct backup_run_stats *out,
                       struct problem *p)
 {
-    const struct backup_run_config config = {number, "owner", .may_lack_claim = true};
+    const struct backup_run_config config = {number, "owner", .may_lack_claim = true,
+                                             .may_revoke_claims = revokes_claims};
     struct backup_run *run;
 
     if (backup_run_begin(rig->repo, &config, &run, p) < 0)
         return -1;
+    backup_run_discard_draft(run, "a");
     while (backup_run_retained(run)->count > keeps)
         backup_run_forget(run, backup_run_retained(run)->points[0].run);
     const int result = backup_run_free_space(run, p);
@@ -412,6 +425,82 @@ static void only_a_listed_point_that_stays_keeps_a_full_target_from_freeing_pack
     }
 }
 
+/* The older run has uploaded everything, with or without checkpoints. It may be dead, or only frozen. */
+static void free_leftovers(size_t checkpoint_every, bool takes_claims)
+{
+    struct memory memory = three_points();
+    const uint64_t before = memory_bytes(&memory);
+    const struct model model = model_for(9);
+    struct plan plan = {.number = 4, .model = &model, .checkpoint_every = checkpoint_every};
+    struct backup_run_stats stats = {.files_evicted = 1};
+    struct backup_run *frozen;
+    struct problem problem;
+    struct rig rig, other;
+
+    rig_open(&other, &memory);
+    must(begin_run(other.repo, 4, &frozen, &p));
+    must(write_object(frozen, &plan, &p));
+    must(backup_run_prove(frozen, &p));
+
+    revokes_claims = true;
+    open_faulty(&rig, &memory, (struct faults){.has_cap = true, .takes_claims = takes_claims});
+    for (uint64_t number = 5; number <= 7 && stats.files_evicted > 0; number++)
+        assert_int_equal(free_space(&rig, number, POINTS, &stats, &problem), -1);
+    revokes_claims = false;
+    assert_int_equal(memory_bytes(&memory), before);
+    assert_int_equal(check_points(&memory), POINTS);
+
+    plan.keeps = 1;
+    assert_int_equal(end_run(frozen, &plan, &problem), -1);
+    assert_true(backup_error_is(&problem, BACKUP_SUPERSEDED));
+    backup_run_close(frozen);
+    expect_three_points(other.repo);
+    for (uint64_t run = 1; run <= POINTS; run++)
+        check_point(other.repo, run);
+    must(back_up(other.repo, 9, 1, &p));
+    assert_int_equal(check_points(&memory), 9);
+    backup_repo_close(other.repo);
+    backup_repo_close(rig.repo);
+    memory_free(&memory);
+}
+
+static void a_target_that_a_killed_run_has_filled_is_freed_and_that_run_prunes_nothing(void **state)
+{
+    (void)state;
+    for (int variant = 0; variant < 4; variant++)
+        free_leftovers(variant % 2 == 0 ? 0 : 100, variant >= 2);
+}
+
+/* The evicting run freezes before its deletions arrive, and a newer run completes the draft. */
+static void a_late_eviction_of_a_draft_harms_no_newer_point(void **state)
+{
+    struct memory memory = three_points();
+    const struct model model = model_for(9);
+    struct plan plan = {.number = 4, .model = &model, .checkpoint_every = 300};
+    struct backup_run_stats stats;
+    struct backup_run *killed;
+    struct problem problem;
+    struct rig rig, other;
+
+    (void)state;
+    rig_open(&other, &memory);
+    must(begin_run(other.repo, 4, &killed, &p));
+    must(write_object(killed, &plan, &p));
+    backup_run_close(killed);
+
+    open_faulty(&rig, &memory,
+                (struct faults){.has_cap = true, .takes_claims = true, .defers_deletions = true});
+    assert_int_equal(free_space(&rig, 5, POINTS, &stats, &problem), -1);
+    must(back_up(other.repo, 9, 1, &p));
+    for (size_t i = 0; i < deferred.count; i++)
+        memory_remove(&memory, deferred.files[i].name);
+    assert_int_equal(check_points(&memory), 9);
+    backup_repo_close(other.repo);
+    backup_repo_close(rig.repo);
+    memory_free(&deferred);
+    memory_free(&memory);
+}
+
 static void a_run_that_fills_the_target_at_any_upload_leaves_nothing(void **state)
 {
     struct memory start = three_points();
@@ -472,6 +561,9 @@ int main(void)
         cmocka_unit_test(
             a_target_that_refuses_every_upload_is_freed_without_harming_a_running_backup),
         cmocka_unit_test(only_a_listed_point_that_stays_keeps_a_full_target_from_freeing_packs),
+        cmocka_unit_test(a_late_eviction_of_a_draft_harms_no_newer_point),
+        cmocka_unit_test(
+            a_target_that_a_killed_run_has_filled_is_freed_and_that_run_prunes_nothing),
         cmocka_unit_test(a_run_that_fills_the_target_at_any_upload_leaves_nothing),
         cmocka_unit_test(refused_deletions_are_counted_with_the_bytes_that_stay),
     };
