@@ -12,6 +12,7 @@
 
 #include "base/pool.h"
 #include "base/text.h"
+#include "host/api.h"
 #include "meta/level.h"
 #include "meta/retention.h"
 
@@ -99,6 +100,21 @@ size_t prune_expire(const struct worker *w, struct backup_run *run, const json_t
     }
     free(all);
     return expired;
+}
+
+/* The volumes of buckets stay together or not at all, so they are left to the next point. */
+size_t prune_unpublished(struct backup_run *run, const json_t *wanted)
+{
+    const struct backup_point *point = backup_run_point(run);
+    const size_t count = point->objects_count;
+
+    for (size_t i = count; i-- > 0;) {
+        const struct backup_object *o = &point->objects[i];
+        if (backup_run_is_unpublished(run, o) && !describes_buckets(o->description.info) &&
+            json_object_get(wanted, api_text_of(o->description.info, "ref")) == NULL)
+            backup_run_drop(run, o->name);
+    }
+    return count - point->objects_count;
 }
 
 /* ---- Pruning, and its record ---- */
@@ -210,6 +226,7 @@ static int prune(struct worker *w, const json_t *schedule, struct backup_run **r
     if (w->job.kind == MAP_BACKUP_PRUNE) {
         prune_expire(w, *run, schedule, 0);
         discard_drafts(*run);
+        prune_unpublished(*run, NULL);
     } else if (forget(w, *run, schedule, p) < 0) {
         return -1;
     }

@@ -258,7 +258,7 @@ static int back_up_groups(struct making *k, struct problem *p)
 /* ---- Space ---- */
 
 /* What a failed run has saved of an image that is gone, or no longer scheduled. Returns how many. */
-static size_t discard_unwanted_drafts(struct making *k)
+static size_t discard_unwanted(struct making *k)
 {
     const json_t *wanted = k->w->is_as_scheduled ? k->roster.scheduled : k->roster.all;
     const struct backup_point *drafts = backup_run_drafts(k->run);
@@ -271,14 +271,14 @@ static size_t discard_unwanted_drafts(struct making *k)
         if (!describes_buckets(info) && json_object_get(wanted, api_text_of(info, "ref")) == NULL)
             backup_run_discard_draft(k->run, name);
     }
-    return count - drafts->objects_count;
+    const size_t discarded = count - drafts->objects_count;
+    return discarded + prune_unpublished(k->run, wanted);
 }
 
 /* The target may be full. So tightened rules take effect first, and failed runs' packs go. */
 static int make_space(struct making *k, struct problem *p)
 {
-    const size_t dropped =
-        prune_expire(k->w, k->run, k->roster.schedule, 0) + discard_unwanted_drafts(k);
+    const size_t dropped = prune_expire(k->w, k->run, k->roster.schedule, 0) + discard_unwanted(k);
 
     if ((dropped > 0 || backup_run_has_leftovers(k->run) || !backup_run_has_claim(k->run)) &&
         prune_free_space(k->w, k->run, p) < 0)

@@ -101,6 +101,9 @@ enum { PRUNE_ATTEMPTS = 3 };
  * the point that is about to be made; or 0. */
 size_t prune_expire(const struct worker *w, struct backup_run *run, const json_t *schedule,
                     int64_t new_ms);
+/* Drops the objects that only failed runs have had, unless their refs are keys of `wanted`, which
+ * may be NULL. Returns how many. */
+size_t prune_unpublished(struct backup_run *run, const json_t *wanted);
 /* backup_run_free_space() and backup_run_prune(), with their outcome recorded in the cluster. */
 int prune_free_space(struct worker *w, struct backup_run *run, struct problem *p);
 int prune_after_commit(struct worker *w, struct backup_run *run, struct problem *p);

@@ -241,6 +241,16 @@ bool backup_run_is_whole(const struct backup_run *run)
     return true;
 }
 
+bool backup_run_is_unpublished(const struct backup_run *run, const struct backup_object *object)
+{
+    const struct pack_row *row = table_next_of(&run->head->packs, object->number, NULL);
+    const bool has_packs = row != NULL;
+
+    while (row != NULL && row->last_run == 0)
+        row = table_next_of(&run->head->packs, object->number, row);
+    return has_packs && row == NULL;
+}
+
 /* ---- Changing it ---- */
 
 void run_change(struct backup_run *run)

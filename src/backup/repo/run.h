@@ -64,6 +64,9 @@ bool backup_run_has_claim(const struct backup_run *run);
 bool backup_run_has_leftovers(const struct backup_run *run); /* packs of runs that have failed */
 bool backup_run_is_whole(const struct backup_run *run);      /* no object uses a damaged pack */
 
+/* The object has packs, but no point has used any: a run has taken it, and has then failed. */
+bool backup_run_is_unpublished(const struct backup_run *run, const struct backup_object *object);
+
 /* The draft, which must be finished, becomes the object. */
 void backup_run_take(struct backup_run *run, const char *name);
 

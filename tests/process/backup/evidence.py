@@ -135,6 +135,20 @@ proxy.fault = lambda request: (507, "QuotaExceeded") if request.command == "PUT"
     used() + int(request.headers["Content-Length"]) > 7 * MIB // 2) else None
 backup(3, "far")
 
+step("a new image that a failed run has saved is freed, also on a target that takes not even a claim")
+for words in ("run", "far"), ("prune", "far"):
+    before = used()
+    site("image", "create", "big", "2M")
+    site.write("big", (0, noise(words[0], 2 * MIB)))
+    proxy.fault = lambda request: None if request.command != "GET" or "/packs/" not in request.path else (
+        lambda status, headers, data: (status, headers, bytes(len(data))))
+    assert error_code("run", "far", "big") == "backup_damaged" and used() > before + 2 * MIB
+    site("image", "delete", "big", "--now", "--yes")
+    proxy.fault = lambda request: (507, "QuotaExceeded") if request.command == "PUT" and used() > before + MIB // 2 else None
+    site("backup", *words)
+    assert used() < before + MIB // 2 and set(states("far").values()) == {"ok"}
+assert site.restored("far", "vm") == noise(3, MIB)
+
 step("refused deletions are reported, with the real size")
 proxy.fault = lambda request: (403, "AccessDenied") if request.command == "DELETE" else None
 schedule("far", "last=1")
