@@ -32,9 +32,12 @@ bool run_upload_is_refused(const struct problem *p)
     return backup_error_is(p, BACKUP_FULL) || backup_error_is(p, BACKUP_REFUSED);
 }
 
-/* Asking to delete it would only cost a request. */
-static bool is_surely_locked(const struct backup_run *run, const struct backup_listed *object)
+/* Asking to delete it would only cost a request. But a file may be older than the schedule's lock,
+ * so pruning that a user has ordered asks anyway. */
+static bool seems_locked(const struct backup_run *run, const struct backup_listed *object)
 {
+    if (run->makes_no_point && run->may_prune)
+        return false;
     return run->lock_s != 0 && object->written_s + run->lock_s >= time(NULL);
 }
 
@@ -47,7 +50,7 @@ bool run_spares_pack(const struct backup_run *run, struct file_id id,
         if (list->points[i].unread_from != 0 && list->points[i].unread_from <= id.run)
             return true;
     }
-    return id.run > run->number || is_surely_locked(run, object);
+    return id.run > run->number || seems_locked(run, object);
 }
 
 static bool is_retained(const struct backup_run *run, uint64_t point)
@@ -76,8 +79,8 @@ static enum sweep_choice choose_head(void *arg, const struct backup_listed *file
     if (kind == NAME_FOREIGN)
         return SWEEP_SKIP;
     return choose(d, file,
-                  !d->deletes_head(d->run, rank) || (is_point && (is_retained(d->run, rank.run) ||
-                                                                  is_surely_locked(d->run, file))));
+                  !d->deletes_head(d->run, rank) ||
+                      (is_point && (is_retained(d->run, rank.run) || seems_locked(d->run, file))));
 }
 
 static enum sweep_choice choose_pack(void *arg, const struct backup_listed *file)

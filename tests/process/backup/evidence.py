@@ -165,4 +165,5 @@ until(lambda: len(states("far")) == 2 and site.target("far")["schedule"]["state"
 unlocked, locked = states("far")
 assert error_code("forget", "far", locked, "--yes") == "backup_point_locked"
 site("backup", "forget", "far", unlocked, "--yes")
+assert not store.files("backups", f"far/runs/{unlocked:016x}")
 assert states("far") == {locked: "ok"} and site.restored("far", "vm") == noise(3, MIB)
