@@ -36,7 +36,8 @@ struct trying {
 
     bool has_marker, has_marker_copy;
 
-    /* The scratch files in the last listing. */
+    /* The scratch files in the last listing: the versions of `wanted`, or any if that is NULL. */
+    const char *wanted;
     struct found found[FOUND_MAX];
     size_t found_count;
 
@@ -82,7 +83,7 @@ static int collect(void *arg, const struct backup_listed *object, struct problem
     y->has_marker |= strcmp(object->name, MARKER_NAME) == 0;
     y->has_marker_copy |= strcmp(object->name, MARKER_COPY_NAME) == 0;
     if (strncmp(object->name, SCRATCH_PREFIX, strlen(SCRATCH_PREFIX)) != 0 ||
-        y->found_count == FOUND_MAX)
+        (y->wanted != NULL && strcmp(object->name, y->wanted) != 0) || y->found_count == FOUND_MAX)
         return 0;
     struct found *f = &y->found[y->found_count++];
     check(str_copy(f->name, sizeof(f->name), object->name));
@@ -98,6 +99,13 @@ static bool list(struct trying *y, const char *prefix)
     y->found_count = 0;
     return backup_target_list(y->target, &listing, &y->error) == 0 ||
            note_error(y, BACKUP_FLAW_LIST);
+}
+
+/* A key that may not delete leaves any number of other callers' scratch files. */
+static bool list_scratch(struct trying *y, const char *wanted)
+{
+    y->wanted = wanted;
+    return list(y, SCRATCH_PREFIX);
 }
 
 static const struct found *find(const struct trying *y, const char *name)
@@ -186,7 +194,7 @@ static bool remove_listed(struct trying *y, const char *name)
             backup_target_remove(y->target, name, f->version, &y->error) < 0)
             return false;
     }
-    if (!list(y, SCRATCH_PREFIX))
+    if (!list_scratch(y, name))
         return false;
     if (find(y, name) == NULL)
         return true;
@@ -204,6 +212,8 @@ static const struct found *scratch_make(struct trying *y, const char *name, int6
 {
     const struct slice data = {y->pattern, SCRATCH_SIZE};
 
+    if (!list_scratch(y, name))
+        return NULL;
     *is_fresh = find(y, name) == NULL || remove_listed(y, name);
     if (!*is_fresh)
         return find(y, name);
@@ -211,7 +221,7 @@ static const struct found *scratch_make(struct trying *y, const char *name, int6
         note_error(y, lock_until_s != 0 ? BACKUP_FLAW_LOCK : BACKUP_FLAW_WRITE);
         return NULL;
     }
-    if (list(y, SCRATCH_PREFIX) && find(y, name) == NULL)
+    if (list_scratch(y, name) && find(y, name) == NULL)
         note_result(y, BACKUP_FLAW_LIST, name, "was written, but is not listed");
     return find(y, name);
 }
@@ -219,6 +229,8 @@ static const struct found *scratch_make(struct trying *y, const char *name, int6
 /* Removes what killed trials and removed nodes have left. `now_s` is by the target's clock. */
 static void remove_orphans(struct trying *y, int64_t now_s)
 {
+    if (!list_scratch(y, NULL))
+        return;
     for (const struct found *f = y->found; f < y->found + y->found_count; f++) {
         if (f->written_s < now_s - ORPHAN_S &&
             backup_target_remove(y->target, f->name, f->version, &y->error) < 0)
@@ -233,7 +245,7 @@ static bool try_writing(struct trying *y)
     bool is_fresh;
 
     snprintf(name, sizeof(name), SCRATCH_PREFIX "%s", y->trial->caller);
-    const struct found *f = list(y, SCRATCH_PREFIX) ? scratch_make(y, name, 0, &is_fresh) : NULL;
+    const struct found *f = scratch_make(y, name, 0, &is_fresh);
     if (f == NULL)
         return false;
     const int64_t written_s = f->written_s, skew_s = written_s - time(NULL);

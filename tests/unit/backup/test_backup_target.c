@@ -178,6 +178,26 @@ static void a_trial_of_a_directory_removes_only_old_scratch_files(void **state)
     backup_target_close(config.target);
 }
 
+static void the_scratch_files_of_many_other_nodes_fail_no_trial(void **state)
+{
+    static struct backup_trial trial = {.caller = "new", .writes = true};
+    struct memory memory = {0};
+    char name[BACKUP_FILE_SIZE];
+    struct rig rig;
+
+    (void)state;
+    rig_open(&rig, &memory);
+    for (int node = 1; node <= 100; node++) {
+        snprintf(name, sizeof(name), "skerry-trial-%d", node);
+        memory_write(&memory, name, (struct slice){"x", 1});
+    }
+    const struct backup_repo_config config = rig_config(&rig);
+    must(backup_trial_run(&config, &trial, &p));
+    assert_int_equal(trial.flaws, 0);
+    backup_repo_close(rig.repo);
+    memory_free(&memory);
+}
+
 static uint64_t now_ms(void)
 {
     struct timespec now;
@@ -437,6 +457,7 @@ int main(void)
         cmocka_unit_test(a_put_that_fails_leaves_nothing),
         cmocka_unit_test(files_and_folders_take_their_modes_from_the_directory),
         cmocka_unit_test(a_trial_of_a_directory_removes_only_old_scratch_files),
+        cmocka_unit_test(the_scratch_files_of_many_other_nodes_fail_no_trial),
         cmocka_unit_test(both_directions_count_against_the_rate),
         cmocka_unit_test(concurrent_calls_share_the_rate_and_the_counters),
         cmocka_unit_test(a_hung_directory_call_is_cancelled_or_times_out_and_writes_nothing_later),
