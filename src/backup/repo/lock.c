@@ -171,7 +171,16 @@ int run_lock_packs(struct backup_run *run, int64_t until_s, struct problem *p)
 
     if (packer_flush(&run->packer, p) < 0) /* A pack's row gets its lock when the upload ends. */
         return -1;
-    return any_is_due(run, until_s) ? lock_stage(&l, UINT64_MAX, p) : 0;
+    if (any_is_due(run, until_s) && lock_stage(&l, UINT64_MAX, p) < 0)
+        return -1;
+    /* Only listed packs are locked, so a listing that lacks one must not pass for success. */
+    for (size_t i = 0; i < run->head->packs.count && run->lock_s != 0; i++) {
+        if (is_due(&run->head->packs.rows[i], until_s) && !run->head->packs.rows[i].is_damaged)
+            return backup_fail(p, BACKUP_UNREACHABLE,
+                               "%.200s does not list a pack that needs a lock",
+                               run->repo->storage.target->url);
+    }
+    return 0;
 }
 
 int backup_run_extend_locks(struct backup_run *run, struct problem *p)

@@ -250,6 +250,27 @@ static void a_target_that_garbles_ranges_fails_runs_and_verification(void **stat
     memory_free(&memory);
 }
 
+static void a_point_is_not_made_while_a_listing_hides_a_pack_from_its_lock(void **state)
+{
+    const struct backup_run_config locking = {.number = 4, .owner = "owner", .lock_s = 3600};
+    struct memory memory = three_points();
+    struct backup_run *run;
+    struct problem problem;
+    struct rig rig;
+
+    (void)state;
+    rig_open(&rig, &memory);
+    must(backup_run_begin(rig.repo, &locking, &run, &p));
+    must(backup_run_prove(run, &p));
+    rig.target.hides = PACKS_FOLDER;
+    assert_int_equal(backup_run_commit(run, &(struct backup_commit){0}, &problem), -1);
+    assert_true(backup_error_is(&problem, BACKUP_UNREACHABLE));
+    backup_run_close(run);
+    backup_repo_close(rig.repo);
+    assert_int_equal(check_points(&memory), POINTS);
+    memory_free(&memory);
+}
+
 /* ---- Lost files ---- */
 
 static void losing_any_one_file_costs_only_the_points_that_need_it(void **state)
@@ -555,6 +576,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_lie_at_any_request_costs_an_intact_point),
         cmocka_unit_test(a_target_that_garbles_ranges_fails_runs_and_verification),
+        cmocka_unit_test(a_point_is_not_made_while_a_listing_hides_a_pack_from_its_lock),
         cmocka_unit_test(losing_any_one_file_costs_only_the_points_that_need_it),
         cmocka_unit_test(a_newest_point_that_comes_back_is_whole_and_expires_in_its_time),
         cmocka_unit_test(a_marker_that_is_written_again_keeps_its_lock),
