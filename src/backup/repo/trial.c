@@ -33,6 +33,7 @@ struct trying {
     struct backup_target *target;
     struct problem error; /* of the last call that failed */
     int64_t skew_s;       /* the target's clock less this machine's */
+    bool knows_skew;      /* only a freshly written file shows that clock */
 
     bool has_marker, has_marker_copy;
 
@@ -249,7 +250,8 @@ static bool try_writing(struct trying *y)
     if (f == NULL)
         return false;
     const int64_t written_s = f->written_s, skew_s = written_s - time(NULL);
-    y->skew_s = is_fresh && llabs(skew_s) <= SKEW_S_MAX ? skew_s : 0;
+    y->knows_skew = is_fresh && llabs(skew_s) <= SKEW_S_MAX;
+    y->skew_s = y->knows_skew ? skew_s : 0;
     if (reads_as_written(y, name, BACKUP_FLAW_READ) &&
         read_middle(y, name, NULL, BACKUP_FLAW_READ_RANGE) && f->version[0] != '\0')
         read_middle(y, name, f->version, BACKUP_FLAW_READ_VERSION);
@@ -309,6 +311,21 @@ static void try_locking(struct trying *y)
     }
 }
 
+/* A target whose clock is ahead refuses a short lock, since that has ended already. If the key may not
+ * delete the scratch file anyway, a longer lock costs nothing. */
+static void try_locking_despite_skew(struct trying *y)
+{
+    const uint32_t flaws = y->trial->flaws;
+
+    try_locking(y);
+    if (y->knows_skew || (flaws & 1u << BACKUP_FLAW_DELETE) == 0 ||
+        (y->trial->flaws & 1u << BACKUP_FLAW_LOCK) == 0)
+        return;
+    y->trial->flaws = flaws;
+    y->skew_s = SKEW_S_MAX;
+    try_locking(y);
+}
+
 /* ---- The trial ---- */
 
 static int try_target(struct backup_target *t, void *arg, struct problem *p)
@@ -324,7 +341,7 @@ static int try_target(struct backup_target *t, void *arg, struct problem *p)
         read_marker(y);
     read_missing(y);
     if (y->trial->writes && try_writing(y) && y->trial->locks)
-        try_locking(y);
+        try_locking_despite_skew(y);
     return 0;
 }
 

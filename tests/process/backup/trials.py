@@ -2,8 +2,11 @@
 
 import json
 import os
+import re
 import signal
 import stat
+import time
+from datetime import datetime
 
 from proxy import Proxy
 from sites import DIR, MIB, Site, Store, noise, step, until
@@ -117,7 +120,27 @@ paths = []
 proxy.fault = lambda request: paths.append(request.path) or hides_missing(request)
 assert "s3:ListBucket," in warnings("run", "off") and flaws("off") == [["read_missing"]] * 3
 assert any("-job" in path for path in paths) and not any("-job.locked" in path for path in paths), paths
+
+step("a server whose clock is ahead takes locks, even if the key cannot renew the scratch file that would show that clock")
+
+
+def is_ahead(request):
+    """Denies deletions, and locks that end within the next minute."""
+    until_text = re.search(r"\d{4}-\d\d-\d\dT[\d:]{8}", request.headers.get("x-amz-object-lock-retain-until-date", ""))
+    if until_text and datetime.fromisoformat(until_text[0] + "+00:00").timestamp() < time.time() + 60:
+        return 400, "InvalidArgument"
+    return denies("DELETE")(request)
+
+
+proxy.fault = denies("DELETE")
+site("backup", "schedule", "off", "--every", "none")
+until(lambda: flaws("off") == [["delete"]] * 3, 40)
+proxy.fault = is_ahead
+site("jobs", "pause", "backup")
+warnings(*LOCKING)
+assert flaws("off") == [["delete"]] * 3, flaws("off")
 site("backup", "target", "remove", "off")
+site("jobs", "resume", "backup")
 
 step("a directory's files follow its mode; a voter that was down tries it later, and misses the mount")
 (nas := DIR / "nas").mkdir()
