@@ -31,69 +31,87 @@ static const struct advice {
     [REASON_S3_KEY_MISSING] = {.missing = "s3 key"},
     [REASON_SNAPSHOT_MISSING] = {.missing = "snapshot"},
     [REASON_VOLUME_MISSING] = {.missing = "volume"},
-    [REASON_JOB_MISSING] = {"see what is running with skerry jobs"},
-    [REASON_CHANGED_MEANWHILE] = {"check what has changed, and repeat the request if you still "
-                                  "want it"},
+    [REASON_JOB_MISSING] = {.action = "see what is running with skerry jobs"},
+    [REASON_CHANGED_MEANWHILE] = {.action =
+                                      "check what has changed, and repeat the request if you still "
+                                      "want it"},
 
     /* ---- Names ---- */
-    [REASON_NAME_NOT_VALID] = {"choose another name"},
-    [REASON_NAME_TAKEN] = {"choose another name, or use the existing one (skerry {noun} list)",
-                           UNIQUE_NAMES},
-    [REASON_VOLUME_NAME_TAKEN] = {"choose another name, or use the existing one (skerry volume "
-                                  "list)",
-                                  UNIQUE_NAMES},
-    [REASON_RESTORED_NAME_TAKEN] = {"give it another name: skerry trash restore {name} NEW-NAME",
-                                    UNIQUE_NAMES},
-    [REASON_BUCKET_VOLUME_NAME_TAKEN] = {"create one with another name first: skerry volume create "
-                                         "NAME --buckets",
-                                         "the first key creates a volume of that name for the "
-                                         "buckets"},
+    [REASON_NAME_NOT_VALID] = {.action = "choose another name"},
+    [REASON_NAME_TAKEN] = {.action =
+                               "choose another name, or use the existing one (skerry {noun} list)",
+                           .why = UNIQUE_NAMES},
+    [REASON_VOLUME_NAME_TAKEN] = {.action =
+                                      "choose another name, or use the existing one (skerry volume "
+                                      "list)",
+                                  .why = UNIQUE_NAMES},
+    [REASON_RESTORED_NAME_TAKEN] =
+        {.action = "give it another name: skerry trash restore {name} NEW-NAME",
+         .why = UNIQUE_NAMES},
+    [REASON_BUCKET_VOLUME_NAME_TAKEN] =
+        {.action = "create one with another name first: skerry volume create "
+                   "NAME --buckets",
+         .why = "the first key creates a volume of that name for the "
+                "buckets"},
 
     /* ---- Something else is in progress ---- */
-    [REASON_BUSY] = {TRY_AGAIN},
-    [REASON_SHRINK_IN_PROGRESS] = {TRY_AGAIN},
-    [REASON_SNAPSHOT_IN_PROGRESS] = {TRY_AGAIN},
-    [REASON_CONVERSION_IN_PROGRESS] = {"wait until skerry jobs no longer shows the conversion"},
-    [REASON_COPY_IN_PROGRESS] = {"wait until skerry jobs no longer shows it, or cancel it with "
-                                 "skerry jobs cancel"},
+    [REASON_BUSY] = {.action = TRY_AGAIN},
+    [REASON_SHRINK_IN_PROGRESS] = {.action = TRY_AGAIN},
+    [REASON_SNAPSHOT_IN_PROGRESS] = {.action = TRY_AGAIN},
+    [REASON_CONVERSION_IN_PROGRESS] = {.action =
+                                           "wait until skerry jobs no longer shows the conversion"},
+    [REASON_COPY_IN_PROGRESS] = {.action =
+                                     "wait until skerry jobs no longer shows it, or cancel it with "
+                                     "skerry jobs cancel"},
     [REASON_LEVEL_TOO_LOW] =
-        {"finish the upgrade: skerry status names the nodes that it waits for"},
+        {.action = "finish the upgrade: skerry status names the nodes that it waits for"},
 
     /* ---- Images and volumes. admin/refusal.c names the snapshots and clones, if it can. ---- */
-    [REASON_ATTACHED] = {"detach its hosts first: skerry image detach {image} --all"},
-    [REASON_EXPORTED] = {"remove its exports first: see skerry export list"},
-    [REASON_HAS_CLIENTS] = {"stop its clients first"},
-    [REASON_UNFLUSHED_WRITES] = {"see skerry health explain WRITES_STRANDED"},
-    [REASON_HAS_CLONES] = {"delete or flatten its clones first, or delete it with --any-order"},
-    [REASON_HAS_SNAPSHOTS] = {"see skerry snapshot list, or delete it with --any-order"},
-    [REASON_LOCKED] = {"skerry image unlock {image}"},
-    [REASON_PROTECTED] = {"skerry image set {image} --protect off"},
-    [REASON_READ_ONLY] = {"skerry image set {image} --access write"},
-    [REASON_NOT_A_CLONE] = {"if clones keep you from deleting it, flatten them"},
-    [REASON_BUCKET_VOLUME_EXISTS] = {"see skerry volume list. skerry pool convert can erasure-code "
-                                     "its pool; deleting it deletes all buckets"},
-    [REASON_ROLLBACK_OF_RETAINED] = {"copy objects out of the snapshot instead: skerry s3 key "
-                                     "create USER --bucket BUCKET@SNAPSHOT"},
+    [REASON_ATTACHED] = {.action = "detach its hosts first: skerry image detach {image} --all"},
+    [REASON_EXPORTED] = {.action = "remove its exports first: see skerry export list"},
+    [REASON_HAS_CLIENTS] = {.action = "stop its clients first"},
+    [REASON_UNFLUSHED_WRITES] = {.action = "see skerry health explain WRITES_STRANDED"},
+    [REASON_HAS_CLONES] = {.action =
+                               "delete or flatten its clones first, or delete it with --any-order"},
+    [REASON_HAS_SNAPSHOTS] = {.action = "see skerry snapshot list, or delete it with --any-order"},
+    [REASON_LOCKED] = {.action = "skerry image unlock {image}"},
+    [REASON_PROTECTED] = {.action = "skerry image set {image} --protect off"},
+    [REASON_READ_ONLY] = {.action = "skerry image set {image} --access write"},
+    [REASON_NOT_A_CLONE] = {.action = "if clones keep you from deleting it, flatten them"},
+    [REASON_BUCKET_VOLUME_EXISTS] =
+        {.action = "see skerry volume list. skerry pool convert can erasure-code "
+                   "its pool; deleting it deletes all buckets"},
+    [REASON_ROLLBACK_OF_RETAINED] = {.action =
+                                         "copy objects out of the snapshot instead: skerry s3 key "
+                                         "create USER --bucket BUCKET@SNAPSHOT"},
 
     /* ---- Pools, disks and nodes ---- */
-    [REASON_TOO_FEW_DISKS] = {"bring disks back, or add some: see skerry osd list"},
-    [REASON_TOO_FEW_MATCHING_DISKS] = {"add such disks, or see classes and tags in skerry osd list "
-                                       "(osd set changes them)"},
-    [REASON_TOO_FEW_FOR_REPLICAS] = {"add disks on more hosts, or ask for fewer replicas with "
-                                     "--replicas"},
-    [REASON_TOO_FEW_FOR_SHARDS] = {"add disks or hosts, or choose an erasure code with fewer "
-                                   "shards"},
-    [REASON_NOT_EMPTY] = {"empty it first: delete a pool's images and volumes, or drain a node or "
-                          "disk"},
-    [REASON_POOL_NOT_EMPTY] = {"see skerry image list, volume list, snapshot list and trash list"},
-    [REASON_NODE_HAS_DISKS] = {"run skerry node drain {name}, then skerry node remove {name}, "
-                               "which also removes its disks"},
-    [REASON_OSD_HAS_DATA] = {"empty it first with `skerry osd drain {name}`; if it will not come "
-                             "back, remove it with --lost"},
-    [REASON_OSD_IS_NOT_LOST] = {"to discard its data, stop its node first"},
-    [REASON_LAST_COPY] = {"bring the disk back if at all possible; otherwise add --yes",
-                          "they would continue from the newest remaining replica, or empty: files "
-                          "and images would lose recent writes, or all their data"},
+    [REASON_TOO_FEW_DISKS] = {.action = "bring disks back, or add some: see skerry osd list"},
+    [REASON_TOO_FEW_MATCHING_DISKS] =
+        {.action = "add such disks, or see classes and tags in skerry osd list "
+                   "(osd set changes them)"},
+    [REASON_TOO_FEW_FOR_REPLICAS] = {.action =
+                                         "add disks on more hosts, or ask for fewer replicas with "
+                                         "--replicas"},
+    [REASON_TOO_FEW_FOR_SHARDS] = {.action =
+                                       "add disks or hosts, or choose an erasure code with fewer "
+                                       "shards"},
+    [REASON_NOT_EMPTY] =
+        {.action = "empty it first: delete a pool's images and volumes, or drain a node or "
+                   "disk"},
+    [REASON_POOL_NOT_EMPTY] =
+        {.action = "see skerry image list, volume list, snapshot list and trash list"},
+    [REASON_NODE_HAS_DISKS] = {.action =
+                                   "run skerry node drain {name}, then skerry node remove {name}, "
+                                   "which also removes its disks"},
+    [REASON_OSD_HAS_DATA] =
+        {.action = "empty it first with `skerry osd drain {name}`; if it will not come "
+                   "back, remove it with --lost"},
+    [REASON_OSD_IS_NOT_LOST] = {.action = "to discard its data, stop its node first"},
+    [REASON_LAST_COPY] =
+        {.action = "bring the disk back if at all possible; otherwise add --yes",
+         .why = "they would continue from the newest remaining replica, or empty: files "
+                "and images would lose recent writes, or all their data"},
 };
 
 /* Copies the action, with its placeholders replaced. A text that is too long is cut. */

@@ -77,10 +77,10 @@ struct meta_record_kind {
     uint32_t max; /* META_SETTING_SET adds no record beyond this number */
     enum meta_record_hosts hosts;
     enum meta_record_secrecy secrecy;
-    bool is_backed_up; /* backup/cluster/describe.c has the format */
     enum meta_record_trigger trigger;
     uint32_t trigger_level; /* the feature level from which the trigger acts */
     enum meta_record_end ends;
+    bool is_backed_up;            /* backup/cluster/describe.c has the format */
     bool is_copied_by_conversion; /* the converted image gets the same record */
     const char *flaw; /* what was not intended in this treatment; NULL: all of it is intended */
 };

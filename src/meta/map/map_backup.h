@@ -67,17 +67,17 @@ enum map_backup_job_kind {
 struct map_backup_job {
     uint32_t id; /* never reused */
     uint32_t target;
-    uint8_t kind;
     char spec[MAP_BACKUP_JSON_SIZE]; /* JSON: the body of the request that made it */
     uint32_t every_s;                /* 0: it is done once */
     uint32_t late_s;                 /* a standing job is late if `good_ms` is older than this */
     uint64_t made_ms;                /* of a standing job: when it was last set */
     uint64_t due_ms;                 /* of its next attempt; 0: it is over */
+    uint8_t kind;
 
     /* The attempt that is under way, or was last. */
-    uint32_t turn; /* counts the workers; only the newest is believed */
     bool is_running;
     uint8_t percent;
+    uint32_t turn; /* counts the workers; only the newest is believed */
     uint64_t begun_ms, bytes;
     uint32_t aim; /* the point that its copies are filled with */
 
