@@ -55,6 +55,7 @@ static inline void memory_remove(struct memory *m, const char *name)
     struct memory_file *file = memory_find(m, name);
 
     if (file != NULL) {
+        check(m->files != NULL);
         free(file->bytes);
         *file = m->files[--m->count];
     }

@@ -189,8 +189,8 @@ static struct {
 
 static void sub_write_keeps_its_bytes(void **state)
 {
-    uint32_t crcs[STORE_BLOCKS_MAX];
-    struct wire_sub_write m;
+    uint32_t crcs[STORE_BLOCKS_MAX] = {0};
+    struct wire_sub_write m = {0};
 
     (void)state;
     for (size_t i = 0; i < COUNT_OF(sub_writes); i++) {
@@ -803,7 +803,7 @@ static struct {
 
 static void shard_read_and_shard_sum_keep_their_bytes(void **state)
 {
-    struct osd_view view;
+    struct osd_view view = {0};
     struct wire_shard_read m = {.view = &view};
 
     (void)state;
@@ -820,7 +820,7 @@ static void shard_read_and_shard_sum_keep_their_bytes(void **state)
 static void a_shard_read_needs_rows_of_one_object_and_descending_layers(void **state)
 {
     const struct slice body = load(shard_reads[0].hex);
-    struct osd_view view;
+    struct osd_view view = {0};
     struct wire_shard_read m = {.view = &view};
 
     (void)state;
