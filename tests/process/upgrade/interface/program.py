@@ -113,6 +113,10 @@ class Program:
             self.processes.remove(process)
             self.upgrade_demo()
         wait_until(lambda: self.status()["health"] == "ok", "the demo is not well")
+        wait_until(self.knows_space, "the disks have not reported their space")
+
+    def knows_space(self) -> bool:
+        return all(osd.get("free_bytes", 0) is not None for osd in json.loads(self.output("-o", "json", "osd", "list")))
 
     def upgrade_demo(self) -> None:
         has_host_keys = pathlib.Path(self.demo["nodes"][0]["dir"], "host-key").exists()
