@@ -81,6 +81,7 @@ if(LIBNFS_FOUND)
 endif()
 if(SKERRY_FUZZ)
   skerry_programs(fuzzers tests/fuzz/fuzz_*.c fuzz tests/fuzz)
+  target_link_libraries(fuzz_host_token PRIVATE PkgConfig::NETTLE)
 endif()
 # A process of its own beside a real cluster: tests/chaos/run.sh.
 add_executable(nbd_load tests/chaos/nbd_load.c tests/sim/checks/history.c)
