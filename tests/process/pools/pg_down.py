@@ -66,6 +66,14 @@ def find_dead_groups():
     sys.exit("not exactly one group is down")
 
 
+def pause(pid):
+    """On a busy machine, other threads go on until the one that got the signal has run."""
+    os.kill(pid, signal.SIGSTOP)
+    threads = pathlib.Path(f"/proc/{pid}/task")
+    while any(stat.read_text().rpartition(") ")[2][0] != "T" for stat in threads.glob("*/stat")):
+        time.sleep(0.01)
+
+
 def depth_granted(method, size, groups):
     """How many of a connection's requests the gateway starts at once. They pile up while their primary is paused."""
     handles = [connect("image0") for _ in groups]
@@ -77,8 +85,8 @@ def depth_granted(method, size, groups):
     fill_queues()  # when buffers are short, a connection earns its depth by completing requests
     wait_until_idle(handles, 2)
     before = in_flight()
-    os.kill(int(BYSTANDER), signal.SIGSTOP)
     try:
+        pause(int(BYSTANDER))
         fill_queues()
         wait_until_idle(handles, 1)  # the other group's primary is the gateway's own node
         for _ in range(20):  # a write may first wait 100 ms, because the other connection has begun to write
