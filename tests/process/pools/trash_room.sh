@@ -79,6 +79,7 @@ signed=(curl -sf --aws-sigv4 aws:amz:any:s3 -u "$key" -H "x-amz-content-sha256: 
 put() { "${signed[@]}" -m 30 -X PUT "$@"; }
 until_true 20 put "http://$s3/state" || fail "no bucket"
 for _ in $(seq 21); do put --data-binary "@$dir/object" "http://$s3/state/only" || fail "an upload fails"; done
+sleep 2 # or df may still show the disk's report from before these uploads
 until_true 30 free_is "> .size_bytes * 0.85" || fail "overwritten objects are not freed"
 head -c 80M /dev/urandom | put --data-binary @- "http://$s3/state/only" || fail "the large upload fails"
 "${signed[@]}" --limit-rate 200K -o "$dir/download" "http://$s3/state/only" &
