@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "backup/repo/storage.h"
 #include "backup/target/internal.h"
 #include "base/check.h"
 #include "base/pool.h"
@@ -152,7 +153,9 @@ static inline int memory_put(struct backup_target *t, const char *name, struct s
 
     if (memory_begin(t, name, p) < 0)
         return -1;
-    check(data.len == 0 || memory_find(m, name) == NULL); /* nothing is overwritten */
+    /* K1: only a damaged marker, or its copy, is written again. */
+    check(data.len == 0 || memory_find(m, name) == NULL || strcmp(name, MARKER_NAME) == 0 ||
+          strcmp(name, MARKER_COPY_NAME) == 0);
     memory_write(m, name, data);
     memory_find(m, name)->locked_until_s = lock_until_s;
     target_sent(t, data.len);
