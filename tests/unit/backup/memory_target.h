@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#include "backup/repo/storage.h"
+#include "backup/repo/internal.h"
 #include "backup/target/internal.h"
 #include "base/check.h"
 #include "base/pool.h"
