@@ -79,10 +79,16 @@ done < <(grep -h CapPrm /proc/"$node"/task/*/status)
 
 # ---- Memory pressure ----
 
-# Without swap, the ballast cannot be reclaimed. Writers may dirty most of the rest.
 head -c 1M /dev/urandom >/tmp/chunk
 chunks=()
 for _ in {1..96}; do chunks+=(/tmp/chunk); done
+
+# The node's first writes touch some 45 MiB of buffers. If dirty pages had taken that memory, the OOM killer would run.
+for mount in nfs nvme; do
+    { cat "${chunks[@]::32}" >/$mount/data && sync /$mount/data && rm /$mount/data; } || fail "a write failed"
+done
+
+# Without swap, the ballast cannot be reclaimed. Writers may dirty most of the rest.
 mount -o remount,size=100% /tmp
 echo 90 >/proc/sys/vm/dirty_ratio
 echo 80 >/proc/sys/vm/dirty_background_ratio
