@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "admin/api/backup.h"
 #include "admin/body.h"
@@ -12,6 +11,7 @@
 #include "backup/browse/object.h"
 #include "backup/browse/tree.h"
 #include "base/text.h"
+#include "io/wait.h"
 
 enum { SUGGESTION_MS = 30000 };
 
@@ -319,18 +319,11 @@ static int search_point(struct finding *f, const struct backup_retained *retaine
     return 0;
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / NS_PER_MS;
-}
-
 int listing_find(struct backup_repo *repo, const struct listing_search *search, json_t **out,
                  struct problem *p)
 {
-    const uint64_t end_ms = search->timeout_ms != 0 ? now_ms() + search->timeout_ms : UINT64_MAX;
+    const uint64_t end_ms =
+        search->timeout_ms != 0 ? monotonic_ms() + search->timeout_ms : UINT64_MAX;
     struct finding f = {.repo = repo, .search = search};
     struct backup_points list;
     uint64_t next = 0;
@@ -343,7 +336,7 @@ int listing_find(struct backup_repo *repo, const struct listing_search *search, 
         if (search->before != 0 && list.points[i].run >= search->before)
             continue;
         result = search_point(&f, &list.points[i], rows, p);
-        if (i > 0 && (json_array_size(rows) == search->limit || now_ms() >= end_ms))
+        if (i > 0 && (json_array_size(rows) == search->limit || monotonic_ms() >= end_ms))
             next = list.points[i].run;
     }
     if (result == 0)
