@@ -197,6 +197,7 @@ struct client_part {
     uint32_t legs_left;
     bool has_failed_leg;
     bool has_had_shortcut; /* legs, or the near copy */
+    bool has_failed_crc;   /* an answer to this read did not match its checksums */
     uint32_t near;         /* the OSD that is asked in place of the primary; 0: none */
     uint32_t writes_begun; /* … and client_writing.begun at that moment */
     struct client_stream

@@ -12,8 +12,9 @@
  *
  * The client that holds an image's write lease (the *pen*) reads from the replica on its own node,
  * so that no data crosses the network. In an erasure-coded pool, it asks only the shard that has
- * the data. This is a shortcut, tried once: after any failure, the data is read from the primary. A
- * volume has no write lease, so the primary confirms its local reads (confirm.c).
+ * the data. This is a shortcut, tried once, or twice if the checksums did not match: after any other
+ * failure, the data is read from the primary. A volume has no write lease, so the primary confirms
+ * its local reads (confirm.c).
  */
 
 enum {
@@ -196,7 +197,9 @@ bool client_near_end(struct client_part *p, int status)
         return true;
     }
     c->status.near_reads_in_vain_total++;
-    const uint64_t ms = status == 0 ? 0 : status == -ETIMEDOUT ? NEAR_SLOW_MS : NEAR_REFUSED_MS;
+    if (status == 0 || !p->has_had_shortcut)
+        return false;
+    const uint64_t ms = status == -ETIMEDOUT ? NEAR_SLOW_MS : NEAR_REFUSED_MS;
     const uint64_t until_ns = loop_turn_ns(c->loop) + ms * NS_PER_MS;
     if (until_ns > c->near.paused_ns)
         c->near.paused_ns = until_ns;

@@ -226,13 +226,21 @@ static uint32_t part_crcs_size(const struct client_part *p)
     return 4 * wire_pieces(p->offset, p->len);
 }
 
+/* After a mismatch the OSD must check the CRC-32C too, or it would never repair a damaged one. */
+static bool part_accepts_stored_crcs(const struct client_part *p)
+{
+    return p->op->kind == CLIENT_READ && p->client->map->level >= META_LEVEL_STORED_CRCS &&
+           (!p->has_failed_crc || !RULE(full_check_after_mismatch));
+}
+
 static uint32_t part_flags(const struct client_part *p)
 {
     const bool is_trim = p->op->is_trim && p->client->map->level >= META_LEVEL_TRIMS;
 
     return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (is_trim ? WIRE_OSD_TRIM : 0) |
            (p->near != 0 ? WIRE_OSD_NEAR : 0) | (p->confirm != NULL ? WIRE_OSD_DIGEST : 0) |
-           (p->op->handle->has_tail ? WIRE_OSD_TAIL : 0);
+           (p->op->handle->has_tail ? WIRE_OSD_TAIL : 0) |
+           (part_accepts_stored_crcs(p) ? WIRE_OSD_STORED_CRCS : 0);
 }
 
 /* The fixed part of the body; it differs between attempts in the floor. */
@@ -360,6 +368,7 @@ static int part_judge_answer(struct client_part *p)
 
     if (status == 0 && p->op->kind == CLIENT_READ && !part_read_is_intact(p)) {
         c->status.crc_errors_total++;
+        p->has_failed_crc = true;
         log_warn("client", "read failed its checksums osd=%u pg=%u.%x object=%llu",
                  (uint32_t)net_endpoint_id(p->call.to), (uint32_t)(p->route.pg >> 32),
                  (uint32_t)p->route.pg, (unsigned long long)p->object);
@@ -655,8 +664,11 @@ static void part_take_near(struct client_part *p)
 {
     if (p->confirm != NULL && p->legs_left > 0)
         return;
-    p->has_had_shortcut = true;
-    if (client_near_end(p, part_judge_answer(p)))
+    const bool had_failed_crc = p->has_failed_crc;
+    const int status = part_judge_answer(p);
+    /* After its first mismatch the replica is asked once more, so that it checks and repairs its copy. */
+    p->has_had_shortcut = had_failed_crc || !p->has_failed_crc || !RULE(second_try_of_near_copy);
+    if (client_near_end(p, status))
         part_finish(p, 0);
     else
         part_try(p, false);
@@ -731,6 +743,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->confirm = NULL;
     p->near = 0;
     p->has_had_shortcut = false;
+    p->has_failed_crc = false;
     p->saw_pg_down = false;
     p->tries = 0;
     p->flow = NULL;

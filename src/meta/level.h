@@ -118,6 +118,7 @@ enum {
     META_LEVEL_EVIDENCE = 5,    /* backup repositories: their IDs, damage seen, pruning on demand */
     META_LEVEL_EXCERPTS = 5,    /* a restore job may name one path or bucket */
     META_LEVEL_ADVICE = 5,      /* every refusal has a reason, which may be a detailed one */
+    META_LEVEL_STORED_CRCS = 5, /* an OSD leaves the CRC-32C of a read to its client */
     META_LEVEL_LAST = 5
 };
 

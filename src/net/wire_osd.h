@@ -35,6 +35,10 @@
  * layers at the end of its answer's body (C27); -EAGAIN: the object is being changed. The primary answers with nothing
  * else. With WIRE_OSD_NEAR too, a member sends whatever it has, complete or not.
  *
+ * READ with the flag WIRE_OSD_STORED_CRCS (feature level 5) lets the OSD send the stored CRC-32C of a block without
+ * computing it, once the block's second checksum has matched. The client checks the CRC-32C in any case. If that fails,
+ * it asks again without the flag, so that the OSD finds and repairs the damage.
+ *
  * Body of OSD_PEN (feature level 2), for the primary of the image's first object
  *    0 u64 image    8 u32 image epoch
  * Status 0: nobody else gets the pen for WIRE_PEN_STAY_MS after the question was sent.
@@ -128,6 +132,7 @@ enum {
     WIRE_OSD_TAIL = 16,
     WIRE_OSD_CHANGES = 32,
     WIRE_OSD_DIGEST = 64,
+    WIRE_OSD_STORED_CRCS = 128,
     WIRE_DIGEST_SIZE = 8,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,

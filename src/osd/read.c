@@ -114,6 +114,13 @@ static bool read_has_digest(const struct osd_read *r)
     return (r->io.flags & WIRE_OSD_DIGEST) != 0;
 }
 
+/* The checksum of a partial block is computed here, and a coded object's data is decoded here: both need verified input. */
+static bool read_leaves_crc_to_client(const struct osd_read *r)
+{
+    return (r->io.flags & WIRE_OSD_STORED_CRCS) != 0 && r->pg->code.k == 0 &&
+           ((r->io.offset | r->io.len) % WIRE_BLOCK == 0 || !RULE(crc_of_partial_blocks));
+}
+
 /* What has let a near read in holds still. */
 static bool read_holds(const struct osd_read *r)
 {
@@ -225,6 +232,7 @@ static void read_start_store(struct osd_read *r)
     r->sr.offset = first;
     r->sr.len = wire_pieces(r->io.offset, r->io.len) * STORE_BLOCK;
     r->sr.crcs = r->crcs;
+    r->sr.leaves_crc_to_reader = read_leaves_crc_to_client(r);
     r->sr.prompts_defrag = true;
     r->sr.below = store_layer_number(id.image) != 0 ? osd_layer_below : NULL;
     r->sr.below_arg = r->osd;

@@ -43,9 +43,14 @@ static void read_finish(struct store_read *r, int result)
 static bool read_block_is_intact(const struct store_read *r, uint32_t i, const void *data,
                                  uint32_t *crc)
 {
-    const uint32_t seed = crc32c_block_seed(r->id.image, r->id.object, r->offset / STORE_BLOCK + i);
+    const bool has_crc2 = r->slots[i] != 0 && r->expected2[i] != 0;
 
-    if (r->slots[i] == 0 || r->expected2[i] == 0) {
+    if (has_crc2 && r->leaves_crc_to_reader) {
+        *crc = r->expected[i];
+        return block_crc2(data) == r->expected2[i] || MUTANT(store_no_crc2);
+    }
+    const uint32_t seed = crc32c_block_seed(r->id.image, r->id.object, r->offset / STORE_BLOCK + i);
+    if (!has_crc2) {
         *crc = crc32c(seed, data, STORE_BLOCK);
         return r->slots[i] == 0 || *crc == r->expected[i];
     }

@@ -440,6 +440,9 @@ struct store_read {
     bool prepared;  /* of the prepared version, on top of what is; -ENOENT if there is none */
     bool newest;    /* … if there is one, also in what is below */
     bool prompts_defrag; /* a client's read: on flash, what it finds scattered is rejoined later */
+    /* The reader checks the data against `crcs`. So a block that has a second checksum is checked by
+     * that alone, and `crcs` gets its stored CRC-32C. */
+    bool leaves_crc_to_reader;
     /* Optional. Where this object has holes, the object of that number in another image is looked
      * at, and then in the next one: what `below` says. It says 0 after the last one. */
     uint64_t (*below)(const void *arg, uint64_t image);
