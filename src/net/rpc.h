@@ -210,6 +210,7 @@ struct net_figures {
     uint64_t sent_tcp, sent_rdma, received_tcp, received_rdma;
     uint64_t placed; /* bytes that a device has written where they belong */
     uint64_t shared; /* bytes of replies that went through shared memory */
+    uint64_t lent;   /* calls that network loops have made for this net */
 };
 void net_figures(const struct net *n, struct net_figures *out);
 
@@ -256,7 +257,8 @@ struct rpc_call {
     struct loop_timer timer;
     struct task task;
     struct net *net;
-    struct loan *loan; /* in-process, while the receiver has the call */
+    struct loan *loan;             /* in-process, while the receiver has the call */
+    struct relay_loan *relay_loan; /* while a network loop has it */
     void *peer;
     void *conn;
     uint8_t header[80];
