@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Zeroed, and open to this user and to root. NULL: the system has none to give. */
+/* Zeroed, and open to this user and to root. NULL: the system has none to spare. */
 void *segment_create(size_t len, uint32_t *id);
 
 /* NULL: there is no such segment of that length, or it is not open to this user. */

@@ -608,7 +608,7 @@ static void conn_check_life(struct conn *c)
     if (now - c->sent_ns >= NET_PING_NS)
         c->ping = true;
     if (!c->is_client)
-        reply_ring_close_if_idle(c, now);
+        reply_ring_review(c, now);
 
     conn_next_tick(c);
     const char *distrust = trust_review(c);

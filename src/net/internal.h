@@ -398,6 +398,7 @@ struct net {
     uint64_t sent[2], received[2]; /* bytes; the second: over an RDMA device */
     uint64_t shared;               /* bytes sent through rings */
     uint32_t rings_count;          /* of connections in the server role */
+    uint32_t rings_bytes;          /* the memory that those rings have used */
     atomic_bool withdrawn;         /* whoever is linked with it reads this */
     _Atomic net_endpoint renamed;  /* and this: its endpoint since net_rename(), or 0 */
     char name[32];                 /* for log lines */

@@ -16,6 +16,7 @@ struct ring_memory {
 
 static_assert(offsetof(struct ring_memory, tail) == 12, "other releases attach it");
 static_assert(sizeof(struct ring_memory) == 4096 + REPLY_RING_SIZE, "and check its size");
+static_assert((uint64_t)REPLY_RING_SIZE * REPLY_RINGS_MAX <= UINT32_MAX, "ring_share() multiplies");
 
 void reply_ring_close(struct conn *c)
 {
@@ -24,6 +25,7 @@ void reply_ring_close(struct conn *c)
     if (r->memory != NULL) {
         segment_detach(r->memory);
         c->net->rings_count -= !c->is_client;
+        c->net->rings_bytes -= r->touched;
     }
     *r = (struct reply_ring){.retry_ns = r->retry_ns};
 }
@@ -52,18 +54,39 @@ static void ring_open(struct conn *c, uint64_t now)
     c->net->rings_count++;
 }
 
+/* Returns the bytes that each ring may use. That is a power of two, so that it seldom changes as
+ * clients come and go. */
+static uint32_t ring_share(const struct net *n)
+{
+    uint32_t share = REPLY_RING_SIZE;
+
+    while (share * n->rings_count > REPLY_RINGS_BYTES)
+        share /= 2;
+    return share;
+}
+
+/* Returns the offset at which the ring wraps. That is less than its share while other rings still
+ * exceed theirs. */
+static uint32_t ring_limit(const struct conn *c)
+{
+    const uint32_t share = ring_share(c->net);
+    const uint32_t affordable = c->ring.touched + REPLY_RINGS_BYTES - c->net->rings_bytes;
+
+    return share < affordable ? share : affordable;
+}
+
 /* Moves the head past `len` free bytes in a row. It never reaches the tail: that means empty. */
-static bool ring_reserve(struct reply_ring *r, uint32_t len)
+static bool ring_reserve(struct reply_ring *r, uint32_t len, uint32_t limit)
 {
     uint32_t tail = atomic_load(&r->memory->tail);
 
-    if (tail > REPLY_RING_SIZE)
+    if (tail > r->touched)
         return false;
     if (tail == r->head) { /* the first pages are the likeliest to be cached */
         r->head = tail = 0;
         atomic_store(&r->memory->tail, 0);
     }
-    if (r->head < tail ? r->head + len < tail : r->head + len <= REPLY_RING_SIZE)
+    if (r->head < tail ? r->head + len < tail : r->head + len <= limit)
         r->head += len;
     else if (r->head > tail && len < tail)
         r->head = len;
@@ -81,8 +104,13 @@ bool reply_ring_put(struct conn *c, struct frame *f, const void *data)
     const uint64_t now = loop_turn_ns(net_loop(c->net));
     if (r->memory == NULL && now >= r->retry_ns && c->net->rings_count < REPLY_RINGS_MAX)
         ring_open(c, now);
-    if (r->memory == NULL || !atomic_load(&r->memory->is_attached) || !ring_reserve(r, f->data_len))
+    if (r->memory == NULL || !atomic_load(&r->memory->is_attached) ||
+        !ring_reserve(r, f->data_len, ring_limit(c)))
         return false;
+    if (r->head > r->touched) {
+        c->net->rings_bytes += r->head - r->touched;
+        r->touched = r->head;
+    }
     memcpy(r->memory->data + r->head - f->data_len, data, f->data_len);
     f->ring_end = r->head;
     r->used_ns = now;
@@ -91,11 +119,12 @@ bool reply_ring_put(struct conn *c, struct frame *f, const void *data)
 }
 
 /* Data that is still in it stays: the client detaches only when it reads our next frame. */
-void reply_ring_close_if_idle(struct conn *c, uint64_t now)
+void reply_ring_review(struct conn *c, uint64_t now)
 {
     struct reply_ring *r = &c->ring;
+    const bool is_idle = now - r->used_ns >= REPLY_RING_IDLE_MS * NS_PER_MS;
 
-    if (r->memory == NULL || now - r->used_ns < REPLY_RING_IDLE_MS * NS_PER_MS)
+    if (r->memory == NULL || (!is_idle && r->touched <= ring_share(c->net)))
         return;
     if (atomic_load(&r->memory->is_attached))
         r->retry_ns = 0;

@@ -1,10 +1,13 @@
 /* Large replies to a client on the same host go through shared memory. */
 
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include "base/prng.h"
 #include "io/segment.h"
 #include "tests/unit/net/echo.h"
 
-enum { SEGMENT_SIZE = 4096 + REPLY_RING_SIZE };
+enum { SEGMENT_SIZE = 4096 + REPLY_RING_SIZE, CLIENTS = 16 };
 
 static struct world w;
 
@@ -48,6 +51,7 @@ static void an_idle_ring_is_freed_at_both_ends_and_comes_back(void **state)
     for (int i = 0; i < PATIENCE_S * 1000 / LOOK_MS && first_conn(w.client)->ring.name != 0; i++)
         world_idle(&w);
     assert_int_equal(w.server->rings_count, 0);
+    assert_int_equal(w.server->rings_bytes, 0);
     assert_null(segment_attach(id, SEGMENT_SIZE));
     echo(&w, 1, DATA);
     echo(&w, 1, DATA);
@@ -57,9 +61,60 @@ static void an_idle_ring_is_freed_at_both_ends_and_comes_back(void **state)
 static void clients_beyond_the_limit_use_their_sockets(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < 4 * REPLY_RINGS_MAX; i++) {
-        echo(&w, 1 + i / 2, DATA);
-        assert_in_range(w.server->rings_count, 1, REPLY_RINGS_MAX);
+    w.server->rings_count += REPLY_RINGS_MAX - 2; /* leaves one, and saves the connections */
+    for (uint32_t i = 2; i < 5; i++) {
+        echo(&w, i, DATA);
+        assert_int_equal(w.server->rings_count, REPLY_RINGS_MAX);
+    }
+}
+
+static void every_client_gets_a_ring(void **state)
+{
+    (void)state;
+    for (uint32_t i = 1; i <= CLIENTS; i++) {
+        echo(&w, i, DATA);
+        const uint64_t shared = w.server->shared;
+        echo(&w, i, DATA);
+        assert_int_equal(w.server->shared - shared, DATA);
+    }
+}
+
+/* Fills all rings, as if no client took its data. Returns the memory that the kernel gave them. */
+static size_t fill_rings(void)
+{
+    static unsigned char is_resident[SEGMENT_SIZE / 4096];
+    const size_t page = (size_t)getpagesize();
+    size_t bytes = 0;
+
+    list_for_each (pos, &w.server->conns) {
+        struct conn *c = container_of(pos, struct conn, link);
+        while (reply_ring_put(c, &(struct frame){.data_len = 64 << 10}, w.sent))
+            continue;
+        assert_int_equal(mincore(c->ring.memory, SEGMENT_SIZE, is_resident), 0);
+        for (size_t i = 0; i < SEGMENT_SIZE / page; i++)
+            bytes += (is_resident[i] & 1) * page;
+    }
+    return bytes;
+}
+
+static void rings_share_bounded_memory_and_early_ones_give_way(void **state)
+{
+    const size_t most = REPLY_RINGS_BYTES + 2 * CLIENTS * (size_t)getpagesize();
+
+    (void)state;
+    for (uint32_t i = 1; i <= REPLY_RINGS_BYTES / REPLY_RING_SIZE; i++)
+        echo(&w, i, DATA);
+    assert_in_range(fill_rings(), REPLY_RINGS_BYTES, most);
+    for (uint32_t i = 1; i <= CLIENTS; i++)
+        echo(&w, i, DATA);
+    list_for_each (pos, &w.server->conns)
+        reply_ring_review(container_of(pos, struct conn, link), loop_now(w.loop));
+    for (uint32_t i = 1; i <= CLIENTS; i++)
+        echo(&w, i, DATA);
+    assert_in_range(fill_rings(), REPLY_RINGS_BYTES - CLIENTS * (64 << 10), most);
+    list_for_each (pos, &w.server->conns) {
+        const uint32_t share = REPLY_RINGS_BYTES / CLIENTS;
+        assert_in_range(container_of(pos, struct conn, link)->ring.touched, share / 2, share);
     }
 }
 
@@ -117,6 +172,8 @@ int main(void)
         WITH_RING(only_large_replies_after_the_first_use_the_ring),
         WITH_RING(an_idle_ring_is_freed_at_both_ends_and_comes_back),
         WITH_RING(clients_beyond_the_limit_use_their_sockets),
+        WITH_RING(every_client_gets_a_ring),
+        WITH_RING(rings_share_bounded_memory_and_early_ones_give_way),
         WITH_RING(data_survives_a_ring_that_fills_and_wraps),
         WITH_RING(data_outside_the_ring_or_in_a_foreign_segment_is_refused),
         cmocka_unit_test_teardown(an_encrypted_connection_has_no_ring, close_world),
