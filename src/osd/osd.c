@@ -11,6 +11,7 @@
 #include "osd/ec/shards.h"
 #include "osd/keep.h"
 #include "osd/layers/layers.h"
+#include "osd/prefetch.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
@@ -582,6 +583,8 @@ static void osd_handle_osd(struct osd *o, struct rpc_request *req)
         osd_lease_handle(o, req);
     } else if (req->kind == WIRE_RELEASE) {
         osd_release_handle(o, req);
+    } else if (req->kind == WIRE_PREFETCH) {
+        osd_prefetch_handle(o, req);
     } else {
         struct osd_pg *pg = osd_pg_find(o, req->pg);
         if (pg == NULL)
@@ -1200,6 +1203,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     osd_missed_open(o);
     osd_keep_open(o);
     osd_parking_open(o);
+    osd_prefetch_open(o);
     loop_timer_init(&o->walk, osd_on_walk);
     osd_accounts_init(o);
     osd_compare_open(o);
@@ -1275,6 +1279,7 @@ void osd_close(struct osd *o)
         osd_pg_free(pg);
     }
     osd_parking_close(o);
+    osd_prefetch_close(o);
     osd_peerings_free(o);
     osd_recoveries_free(o);
     osd_leases_free(o);

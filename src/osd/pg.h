@@ -664,6 +664,7 @@ struct osd {
     struct osd_purge *purge;
     struct osd_keeper *keeper;
     struct osd_parking *parking;
+    struct osd_prefetcher *prefetcher;
     struct osd_parked *resumed; /* the request that is being handled, if it was parked */
     struct osd_memory memory;
     struct osd_bookmarks *bookmarks; /* of clients' listings (extents.c); NULL: there was none */

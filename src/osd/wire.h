@@ -35,6 +35,7 @@ enum {
     WIRE_RESERVE = 30,    /* wire/copy.h */
     WIRE_HOLD = 35,       /* wire/scrub.h */
     WIRE_INHERIT = 36,    /* wire/list.h */
+    WIRE_PREFETCH = 37,   /* wire/write.h */
 };
 
 #endif /* OSD_WIRE_H */

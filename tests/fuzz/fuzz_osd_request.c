@@ -289,6 +289,11 @@ void rpc_call_start(struct net *n, struct rpc_call *c)
     (void)n, (void)c;
 }
 
+void rpc_send_start(struct net *n, struct rpc_call *c)
+{
+    (void)n, (void)c;
+}
+
 void rpc_call_cancel(struct net *n, struct rpc_call *c)
 {
     (void)n, (void)c;
@@ -436,7 +441,7 @@ static const uint16_t kinds[] = {
     WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
-    WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,
+    WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,   WIRE_PREFETCH,
 };
 
 static bool is_near(uint16_t kind)
@@ -580,6 +585,8 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return make_shard_read(p);
     if (kind == WIRE_HOLD)
         return make_hold(p);
+    if (kind == WIRE_PREFETCH)
+        return (uint32_t)wire_prefetch_encode((struct store_id){IMAGE, 0}, p).len;
     if (kind == WIRE_QUERY)
         return 0;
     if (kind == WIRE_LIST || kind == WIRE_INHERIT)

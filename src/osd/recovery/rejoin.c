@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "osd/layers/layers.h"
+#include "osd/prefetch.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
@@ -72,7 +73,8 @@ bool osd_is_quiet(struct osd *o)
            o->subs_pool.used == 0 && o->copies_pool.used == 0 && list_empty(&o->peerings_leaving) &&
            list_empty(&o->recoveries_leaving) && osd_leases_are_quiet(o) &&
            osd_compare_is_quiet(o) && osd_coder_is_quiet(o) && osd_folds_are_quiet(o) &&
-           osd_flattens_are_quiet(o) && osd_holds_are_quiet(o) && osd_restore_is_quiet(o);
+           osd_flattens_are_quiet(o) && osd_holds_are_quiet(o) && osd_restore_is_quiet(o) &&
+           osd_prefetch_is_quiet(o);
 }
 
 static void rejoin_on_renewed(struct store_renew *n)

@@ -5,6 +5,9 @@
  * If the write has blocks, they are the frame's data, and the body ends with their checksums. The
  * reply is empty, or a space report (report.h) if the disk is nearly full. Its status is -EUCLEAN if
  * the member's index has lost the object.
+ *
+ * PREFETCH, from a primary to a member, from feature level 5: a write of this object is about to
+ * come, so load its index entry (osd/prefetch.h). It has no reply.
  */
 
 #ifndef OSD_WIRE_WRITE_H
@@ -90,6 +93,31 @@ WIRE_INLINE bool wire_sub_write_decode(struct slice body, struct wire_sub_write 
         return false;
     if (crcs != NULL)
         wire_crcs(wire_decoder(body.base), WIRE_SUB_WRITE_SIZE, crcs, wire_sub_write_blocks(m));
+    return true;
+}
+
+/* ---- PREFETCH ---- */
+
+enum { WIRE_PREFETCH_SIZE = 16 };
+
+WIRE_INLINE void wire_prefetch_layout(struct wire_codec c, struct store_id *id)
+{
+    wire_u64(c, 0, &id->image);
+    wire_u64(c, 8, &id->object);
+}
+
+static inline struct slice wire_prefetch_encode(struct store_id id, uint8_t out[WIRE_PREFETCH_SIZE])
+{
+    wire_prefetch_layout(wire_encoder(out), &id);
+    return (struct slice){out, WIRE_PREFETCH_SIZE};
+}
+
+/* Returns false if the body is malformed. */
+static inline bool wire_prefetch_decode(struct slice body, struct store_id *id)
+{
+    if (body.len != WIRE_PREFETCH_SIZE)
+        return false;
+    wire_prefetch_layout(wire_decoder(body.base), id);
     return true;
 }
 

@@ -459,6 +459,11 @@ void rpc_call_start(struct net *n, struct rpc_call *c)
     world->calls[world->calls_count++] = c;
 }
 
+void rpc_send_start(struct net *n, struct rpc_call *c)
+{
+    rpc_call_start(n, c);
+}
+
 /* done() comes later, as rpc.h has it: when the world runs next. */
 void rpc_call_cancel(struct net *n, struct rpc_call *c)
 {

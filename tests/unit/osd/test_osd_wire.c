@@ -782,6 +782,20 @@ static void hold_keeps_its_bytes(void **state)
     }
 }
 
+/* ---- PREFETCH ---- */
+
+static void prefetch_keeps_its_bytes(void **state)
+{
+    const struct slice body = load("0200000000000000 0a00000001000000");
+    struct store_id id;
+
+    (void)state;
+    assert_is_recorded(wire_prefetch_encode((struct store_id){2, 0x10000000a}, encoded));
+    assert_true(wire_prefetch_decode(body, &id));
+    assert_is_recorded(wire_prefetch_encode(id, encoded));
+    assert_only_its_length(wire_prefetch_decode(cut, &id));
+}
+
 /* ---- SHARD_READ, and then SHARD_SUM ---- */
 
 static struct {
@@ -869,6 +883,7 @@ int main(void)
         cmocka_unit_test(compare_keeps_its_bytes),
         cmocka_unit_test(the_reply_to_compare_keeps_its_bytes),
         cmocka_unit_test(hold_keeps_its_bytes),
+        cmocka_unit_test(prefetch_keeps_its_bytes),
         cmocka_unit_test(shard_read_and_shard_sum_keep_their_bytes),
         cmocka_unit_test(a_shard_read_needs_rows_of_one_object_and_descending_layers),
         cmocka_unit_test(the_reply_to_shard_read_keeps_its_bytes),
