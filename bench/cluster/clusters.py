@@ -25,6 +25,7 @@ ROWS = {
 }
 IMAGE, CODED = "bench", "coded"
 PrepareDisk = Optional[Callable[[str], None]]
+Figures = dict[str, float]
 
 
 def run(argv: list[str]) -> str:
@@ -47,6 +48,19 @@ def table(head: list[str], rows: Iterable[list[str]]) -> str:
 def cpu_seconds(pids: list[int]) -> float:
     """By the kernel's process clocks, which include threads that have ended."""
     return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)
+
+
+def load_options(row: str, seconds: float) -> list[str]:
+    """For the programs in bench/block."""
+    pattern, size, depth = ROWS[row]
+    return ["--pattern", pattern, "--size", str(size), "--depth", str(depth), "--time", str(seconds)]
+
+
+def measure_load(argv: list[str], server_pids: list[int]) -> Figures:
+    """The figures that a program in bench/block prints last, and the servers' CPU time for each operation."""
+    before = cpu_seconds(server_pids)
+    figures: Figures = json.loads(run(argv).splitlines()[-1])
+    return figures | {"nodes_cpu_us": round((cpu_seconds(server_pids) - before) * 1e6 / figures["operations"], 1)}
 
 
 def write_all_over(path: str) -> None:
@@ -78,15 +92,77 @@ class LoopDevices:
             run(["losetup", "--detach", device])
 
 
-class Cluster:
+class Namespaces:
+    """Hosts 1 to 3: network namespaces with an address each, joined by a bridge in namespace 0."""
+
+    def __init__(self, name: str) -> None:
+        self.names = [f"{name}-{number}" for number in range(4)]
+
+    @staticmethod
+    def address(number: int) -> str:
+        return f"10.77.0.{number}"
+
+    def enter(self, argv: list[str], number: int = 1) -> list[str]:
+        return ["nsenter", f"--net=/run/netns/{self.names[number]}", *argv]
+
+    def ip(self, number: int, *commands: str) -> None:
+        for command in commands:
+            run(self.enter(["ip", *command.split()], number))
+
+    def create(self) -> None:
+        for name in self.names:
+            run(["ip", "netns", "add", name])
+        self.ip(0, "link add bridge0 type bridge", "link set bridge0 up")
+        for number in (1, 2, 3):
+            self.ip(number, f"link add eth0 type veth peer name port{number} netns {self.names[0]}",
+                    f"addr add {self.address(number)}/24 dev eth0", "link set eth0 up", "link set lo up")
+            self.ip(0, f"link set port{number} master bridge0 up")
+            # Every kernel has Reno. BBR, the default of some, would pace these links with timers.
+            run(self.enter(["sh", "-c", "echo reno >/proc/sys/net/ipv4/tcp_congestion_control"], number))
+
+    def close(self) -> None:
+        for name in self.names:
+            if os.path.exists(f"/run/netns/{name}"):
+                run(["ip", "netns", "delete", name])
+
+
+class Processes:
+    """The servers of a cluster, with one log in `directory`."""
+
+    def __init__(self, directory: str) -> None:
+        self.dir = directory
+        self.log = open(os.path.join(directory, "log"), "a", encoding="utf-8")
+        self.processes: list[subprocess.Popen[bytes]] = []
+
+    def spawn(self, argv: list[str]) -> int:
+        self.processes.append(subprocess.Popen(argv, stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL))
+        return self.processes[-1].pid
+
+    def wait_for(self, what: str, is_ready: Callable[[], bool], interval: float = 0.1) -> None:
+        deadline = time.monotonic() + 120
+        while not is_ready():
+            if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes):
+                sys.exit(f"FAILED: {what} did not become ready\n{Path(self.log.name).read_text()}")
+            time.sleep(interval)
+
+    def end_processes(self) -> None:
+        while self.processes:
+            self.processes[-1].terminate()
+            self.processes.pop().wait()
+
+    def stop(self) -> None:
+        self.end_processes()
+        self.log.close()
+
+
+class Cluster(Processes):
     """`skerry demo`, on loopback. `prepare_disk` gets the path of each OSD's file while no node uses it."""
 
     demo_options: tuple[str, ...] = ()
 
     def __init__(self, skerry: str, directory: str, size: int, prepare_disk: PrepareDisk = None, tls: str = "on") -> None:
-        self.skerry, self.dir, self.tls = skerry, directory, tls
-        self.log = open(os.path.join(directory, "log"), "a", encoding="utf-8")
-        self.processes: list[subprocess.Popen[bytes]] = []
+        super().__init__(directory)
+        self.skerry, self.tls = skerry, tls
         self.nodes: list[dict[str, Any]] = []
         try:
             self.start(size, prepare_disk)
@@ -116,15 +192,6 @@ class Cluster:
         with open(os.path.join(node_dir, "node.conf"), "a", encoding="utf-8") as f:
             f.write(f"\n[disk]\ndiscard = off\n[net]\ntls = {self.tls}\n")
 
-    def add_disks(self, count: int, size: int, prepare_disk: Callable[[str], None]) -> None:
-        """So many more on each node."""
-        for node in self.nodes:
-            for disk in (f"{node['dir']}.disk{number}" for number in range(count)):
-                run(["truncate", "--size", str(size), disk])
-                prepare_disk(disk)
-                run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk)])
-        self.wait_for("rebalancing", self.is_balanced)
-
     def is_balanced(self) -> bool:
         counts = [osd["pgs"] for osd in json.loads(self.cli("-o", "json", "osd", "list"))]
         return max(counts) <= 1.25 * min(counts) and self.is_settled()
@@ -132,17 +199,6 @@ class Cluster:
     def on_host(self, argv: list[str], number: int = 1) -> list[str]:
         """The command that runs `argv` on a node's host."""
         return argv
-
-    def spawn(self, argv: list[str]) -> int:
-        self.processes.append(subprocess.Popen(argv, stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL))
-        return self.processes[-1].pid
-
-    def wait_for(self, what: str, is_ready: Callable[[], bool], interval: float = 0.1) -> None:
-        deadline = time.monotonic() + 120
-        while not is_ready():
-            if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes):
-                sys.exit(f"FAILED: {what} did not become ready\n{Path(self.log.name).read_text()}")
-            time.sleep(interval)
 
     def command(self, *words: str, number: int = 1) -> list[str]:
         node = self.nodes[number - 1]
@@ -167,35 +223,20 @@ class Cluster:
         pgs = json.loads(subprocess.run(self.command("-o", "json", "status"), capture_output=True, check=False).stdout)["pgs"]
         return bool(0 < pgs["total"] == pgs["whole"] and not pgs["misplaced"])
 
-    def end_processes(self) -> None:
-        while self.processes:
-            self.processes[-1].terminate()
-            self.processes.pop().wait()
-
-    def stop(self) -> None:
-        self.end_processes()
-        self.log.close()
-
 
 class Hosts(Cluster):
-    """Each node has a network namespace and an address of its own, on a bridge in namespace 0."""
+    """Each node has a network namespace and an address of its own, and `disks` OSDs."""
 
-    def namespace(self, number: int) -> str:
-        return f"{os.path.basename(self.dir)}-{number}"
+    def __init__(self, skerry: str, directory: str, size: int, prepare_disk: PrepareDisk = None, tls: str = "on",
+                 disks: int = 1) -> None:
+        self.namespaces, self.disks = Namespaces(os.path.basename(directory)), disks
+        super().__init__(skerry, directory, size, prepare_disk, tls)
 
     def on_host(self, argv: list[str], number: int = 1) -> list[str]:
-        return ["nsenter", f"--net=/run/netns/{self.namespace(number)}", *argv]
-
-    def add_namespace(self, number: int, *commands: str) -> None:
-        run(["ip", "netns", "add", self.namespace(number)])
-        for command in commands:
-            run(self.on_host(["ip", *command.split()], number))
+        return self.namespaces.enter(argv, number)
 
     def add_node(self, number: int) -> None:
-        home, address = f"{self.dir}/n{number}", f"10.77.0.{number}"
-        self.add_namespace(number, f"link add eth0 type veth peer name port{number} netns {self.namespace(0)}",
-                           f"addr add {address}/24 dev eth0", "link set eth0 up", "link set lo up")
-        run(self.on_host(["ip", "link", "set", f"port{number}", "master", "bridge0", "up"], 0))
+        home, address = f"{self.dir}/n{number}", Namespaces.address(number)
         enter = ["join", self.cli("token", "show").strip()] if self.nodes else ["init"]
         self.nodes.append({"dir": home, "admin": f"{home}.sock", "nbd": "127.0.0.1:10809"})
         skerry = self.command(number=number)
@@ -206,20 +247,19 @@ class Hosts(Cluster):
         self.wait_for(home, lambda: subprocess.run([*skerry, "node", "list"], capture_output=True, check=False).returncode == 0)
 
     def start(self, size: int, prepare_disk: PrepareDisk) -> None:
-        self.add_namespace(0, "link add bridge0 type bridge", "link set bridge0 up")
+        self.namespaces.create()
         for number in (1, 2, 3):
             self.add_node(number)
         for node in self.nodes:
-            disk = node["dir"] + ".disk"
-            run(["truncate", "--size", str(size), disk])
-            if prepare_disk is not None:
-                prepare_disk(disk)
-            run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk)])
-        self.wait_for("the pool", self.is_settled)
-        self.wait_for("TLS", lambda: all(os.path.exists(node["dir"] + "/encrypted") for node in self.nodes))
+            for disk in (f"{node['dir']}.disk{number}" for number in range(self.disks)):
+                run(["truncate", "--size", str(size), disk])
+                if prepare_disk is not None:
+                    prepare_disk(disk)
+                run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk)])
+        self.wait_for("the pool", self.is_balanced)
+        if self.tls != "off":
+            self.wait_for("TLS", lambda: all(os.path.exists(node["dir"] + "/encrypted") for node in self.nodes))
 
     def stop(self) -> None:
         super().stop()
-        for name in map(self.namespace, range(4)):
-            if os.path.exists(f"/run/netns/{name}"):
-                run(["ip", "netns", "delete", name])
+        self.namespaces.close()

@@ -8,9 +8,8 @@ import chart
 import rebuild
 import used
 from clusters import ROWS, label, table
+from setups import Setup
 
-CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
-NETWORKS = {"tls": "TLS everywhere", "hosts": "TLS between hosts", "plain": "No TLS", "nine": "Nine OSDs, TLS everywhere"}
 SIDES = ("baseline", "build")
 INTRODUCTION = """    bench/run.sh build {options}
 
@@ -30,10 +29,6 @@ Cell = dict[str, Rounds]  # by side
 Cells = dict[str, dict[str, Cell]]  # by setup and row
 
 
-def is_nvme(setup: str) -> bool:
-    return setup.startswith("nvme/")
-
-
 def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.1f}"
 
@@ -47,10 +42,7 @@ def cpu(rounds: Rounds) -> str:
 
 
 def title(setup: str) -> str:
-    if setup == "bare":
-        return "The bare yardstick"
-    client, network, pool = setup.split("/")
-    return f"{NETWORKS[network]}: {CLIENTS[client]}, {'three replicas' if pool == '3' else pool}"
+    return "The bare yardstick" if setup == "bare" else Setup.named(setup).title
 
 
 def heading(setup: str) -> str:
@@ -78,8 +70,9 @@ def ratio(cell: Cell, *names: str) -> str:
 
 def section(setup: str, rows: dict[str, Cell], sides: dict[str, str]) -> str:
     head, lines = COLUMNS, [figures(row, cell["build"]) for row, cell in rows.items()]
-    if "baseline" in sides and setup != "bare":
-        head = head + [f"{what} relative to {'NBD' if is_nvme(setup) else sides['baseline']}" for what in ("rate", "CPU")]
+    if all(side in sides and side in cell for cell in rows.values() for side in SIDES):
+        baseline = "NBD" if Setup.named(setup).client == "nvme" else sides["baseline"]
+        head = head + [f"{what} relative to {baseline}" for what in ("rate", "CPU")]
         for line, cell in zip(lines, rows.values()):
             line += [ratio(cell, "mb_per_s"), ratio(cell, "nodes_cpu_us", "client_cpu_us")]
     return "\n".join([heading(setup), table(head, lines)])
@@ -89,7 +82,8 @@ def speeds(result: dict[str, Any], with_baseline: bool) -> str:
     sides = {"build": "this build"} | ({"baseline": result["baseline"]} if with_baseline else {})
     parts = [INTRODUCTION.format(**result), *(section(setup, rows, sides) for setup, rows in result["cells"].items())]
     aged = {title(setup) + (f" ({name})" if with_baseline else ""): rows[used.ROW][side]
-            for setup, rows in result["cells"].items() if used.ROW in rows for side, name in sides.items()}
+            for setup, rows in result["cells"].items() if used.ROW in rows for side, name in sides.items()
+            if side in rows[used.ROW]}
     if aged:
         parts.append(used.section(aged))
     if "rebuild" in result:
@@ -110,8 +104,9 @@ def publish(result: dict[str, Any], folder: Path) -> None:
 def profiles(cells: Cells) -> str:
     parts = []
     for setup, rows in cells.items():
-        layers = sorted({layer for cell in rows.values() for side in SIDES for layer in cell[side][0]}, key=str.lower)
-        lines = ([layer, *(" → ".join(number(middle(cell[side], layer)) for side in SIDES) for cell in rows.values())]
+        layers = sorted({layer for cell in rows.values() for rounds in cell.values() for layer in rounds[0]}, key=str.lower)
+        lines = ([layer, *(" → ".join(number(middle(cell[side], layer)) for side in SIDES if side in cell)
+                           for cell in rows.values())]
                  for layer in layers)
         parts += [heading(setup), table(["CPU µs, baseline → this build", *rows], lines)]
     return "\n".join(parts)

@@ -8,11 +8,10 @@ from pathlib import Path
 from statistics import median
 from typing import Callable
 
-from clusters import ROWS, Cluster, run, table
+from clusters import ROWS, Cluster, Figures, run, table
 
 ROW = "used"
 REST_SECONDS = 60
-Figures = dict[str, float]
 Load = Callable[[str], Figures]  # runs a row of ROWS for one round
 
 
