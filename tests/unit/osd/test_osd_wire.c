@@ -787,7 +787,7 @@ static void hold_keeps_its_bytes(void **state)
 static void prefetch_keeps_its_bytes(void **state)
 {
     const struct slice body = load("0200000000000000 0a00000001000000");
-    struct store_id id;
+    struct store_id id = {0};
 
     (void)state;
     assert_is_recorded(wire_prefetch_encode((struct store_id){2, 0x10000000a}, encoded));
