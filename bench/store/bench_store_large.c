@@ -4,9 +4,11 @@
  *   bench_store_large FILE compute GB                     makes a disk whose leaves and data are computed
  *   bench_store_large FILE age GB MB                      makes the same by writing and overwriting it all
  *   bench_store_large FILE run MB [CHECKPOINTS [DEPTH]]   measures either, with this budget
+ *   bench_store_large FILE write MB [CHECKPOINTS [DEPTH]] measures only its writes
  *
  * GB and MB are decimal. Each phase of a run is a process of its own, which ends in a crash. With 0
- * checkpoints it skips the two long ones: writing, and the start after it.
+ * checkpoints it skips the two long ones: writing, and the start after it. The CPU time of a write
+ * is that in user space, since the kernel's goes to the file behind the simulated disk.
  */
 
 #include <stdio.h>
@@ -26,6 +28,8 @@ enum {
     GB_MIN = 2, /* a smaller disk mixes pages and data */
     CHANGES = 1000,
     COLD_READS = 50000,
+    WARM_OBJECTS = 1000,
+    WARM_WRITES = 200000,
     LIST_BATCH = 64,
     SCRUB_RATE = 200 * MB
 };
@@ -52,6 +56,14 @@ static double ratio(uint64_t a, uint64_t per)
 static double seconds(struct timeval t)
 {
     return (double)t.tv_sec + (double)t.tv_usec / 1e6;
+}
+
+static double user_cpu_us(void)
+{
+    struct rusage usage;
+
+    getrusage(RUSAGE_SELF, &usage);
+    return seconds(usage.ru_utime) * 1e6;
 }
 
 static void report_peak_memory(const char *name)
@@ -125,12 +137,28 @@ static void write_until_publication_is_due(void)
         write_for_a_turn();
 }
 
+/* The first half brings the objects into memory. */
+static void measure_warm_writes(void)
+{
+    double begin_us = 0;
+
+    for (uint32_t half = 0; half < 2; half++) {
+        begin_us = user_cpu_us();
+        for (uint32_t i = 0; i < WARM_WRITES; i++)
+            load_submit(block_request(STORE_WRITE,
+                                      prng_below(&b.prng, (uint64_t)WARM_OBJECTS * AGED_BLOCKS)));
+        load_drain();
+    }
+    report("warm write: CPU", (user_cpu_us() - begin_us) / WARM_WRITES, "us");
+}
+
 static void phase_write(void)
 {
     start();
     report("objects", ratio(status().objects, 1000), "thousand");
     report("data", ratio(status().used_bytes, MB) / 1000, "GB");
     report("index pages", ratio(status().page_bytes, MB), "MB");
+    measure_warm_writes();
     load_checkpoint();
     take_traffic();
     while (b.store->checkpoint.cut == 0)
@@ -141,10 +169,13 @@ static void phase_write(void)
 
     write_until_publication_is_due();
     take_traffic();
+    const double begin_us = user_cpu_us();
     for (uint64_t i = 0; i < b.checkpoints; i++)
         write_until_publication_is_due();
     t = take_traffic();
     const uint64_t writes = t.written[AREA_DATA];
+    report("cold write: CPU with its checkpoint", (user_cpu_us() - begin_us) / (double)writes,
+           "us");
     report("cold write: page reads with its checkpoint", ratio(t.read[AREA_PAGES], writes), "");
     report("cold write: amplification", ratio(total(t.written), writes), "");
     report("  of it in the log", ratio(t.written[AREA_LOG], writes), "");
@@ -310,9 +341,8 @@ static void age(void)
 
 static _Noreturn void usage(void)
 {
-    fprintf(
-        stderr,
-        "usage: bench_store_large FILE compute GB | age GB MB | run MB [CHECKPOINTS [DEPTH]]\n");
+    fprintf(stderr, "usage: bench_store_large FILE compute GB | age GB MB | "
+                    "run|write MB [CHECKPOINTS [DEPTH]]\n");
     exit(2);
 }
 
@@ -329,12 +359,13 @@ int main(int argc, char **argv)
 {
     const bool computes = argc == 4 && strcmp(argv[2], "compute") == 0;
     const bool ages = argc == 5 && strcmp(argv[2], "age") == 0;
-    const bool runs = argc >= 4 && argc <= 6 && strcmp(argv[2], "run") == 0;
+    const bool only_writes = argc >= 4 && strcmp(argv[2], "write") == 0;
+    const bool runs = argc >= 4 && argc <= 6 && (only_writes || strcmp(argv[2], "run") == 0);
 
     if (!computes && !ages && !runs)
         usage();
     b.memory = computes ? 0 : number(argv[ages ? 4 : 3], 1, 1000000) * MB;
-    b.checkpoints = runs && argc > 4 ? number(argv[4], 0, 1000) : 2;
+    b.checkpoints = runs && argc > 4 ? number(argv[4], only_writes ? 1 : 0, 1000) : 2;
     if (argc > 5)
         b.depth = (uint32_t)number(argv[5], 1, LOAD_DEPTH_MAX);
     allocator_configure();
@@ -349,6 +380,8 @@ int main(int argc, char **argv)
     }
     if (ages)
         return !run_phase(age);
+    if (only_writes)
+        return !run_phase(phase_write);
     if (b.checkpoints > 0 && !(run_phase(phase_write) && run_phase(phase_restart)))
         return 1;
     return !(run_phase(phase_read_and_change) && run_phase(phase_peer) &&
