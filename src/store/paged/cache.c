@@ -203,12 +203,13 @@ static struct tree_seek family_seek(const struct store *s, const struct family *
 static int family_read(struct store *s, struct family *f, struct tree_seek *seek)
 {
     struct tree_item entry;
-    int result;
+    int result = seek_step(s, seek, &entry);
 
-    while ((result = seek_step(s, seek, &entry)) == 1) {
+    while (result == 1) {
         const struct store_id id = key_id(&entry.key);
         if (!index_hides(s, &id))
             layer_of_entry(s->object_cache, f, &entry);
+        result = seek->is_at_last ? 0 : seek_step(s, seek, &entry);
     }
     f->is_complete = f->is_complete || result == 0;
     return result;

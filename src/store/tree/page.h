@@ -35,16 +35,6 @@ struct tree_key {
 /* All ones: the end of every tree, and the key of no item. */
 extern const struct tree_key tree_key_end;
 
-static inline int tree_key_compare(const struct tree_key *a, const struct tree_key *b)
-{
-    return memcmp(a->bytes, b->bytes, TREE_KEY);
-}
-
-static inline bool tree_key_less(const struct tree_key *a, const struct tree_key *b)
-{
-    return tree_key_compare(a, b) < 0;
-}
-
 /* A big-endian field of `size` bytes, 8 at most. */
 static inline void tree_key_put(struct tree_key *key, uint32_t offset, uint32_t size,
                                 uint64_t value)
@@ -60,6 +50,22 @@ static inline uint64_t tree_key_get(const struct tree_key *key, uint32_t offset,
 
     memcpy((uint8_t *)&big + sizeof(big) - size, key->bytes + offset, size);
     return be64toh(big);
+}
+
+/* By words: a call of memcmp() would cost more than the comparison. */
+static inline int tree_key_compare(const struct tree_key *a, const struct tree_key *b)
+{
+    for (uint32_t offset = 0; offset < TREE_KEY; offset += 8) {
+        const uint64_t x = tree_key_get(a, offset, 8), y = tree_key_get(b, offset, 8);
+        if (x != y)
+            return x < y ? -1 : 1;
+    }
+    return 0;
+}
+
+static inline bool tree_key_less(const struct tree_key *a, const struct tree_key *b)
+{
+    return tree_key_compare(a, b) < 0;
 }
 
 /* The lowest key above all that share the first `prefix` bytes; with TREE_KEY, the successor. */

@@ -220,6 +220,8 @@ static int next_below(struct tree *t, struct tree_seek *seek, const struct tree_
         if (p->level == 0) {
             *out = tree_page_item(page, i);
             seek->from = tree_key_after(&out->key, TREE_KEY);
+            seek->is_at_last =
+                !tree_key_less(i + 1 < page->count ? tree_page_key(page, i + 1) : &p->end, &seek->end);
             return 1;
         }
         const struct tree_pointer child = tree_page_pointer(page, i, &p->end);

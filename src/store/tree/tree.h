@@ -114,6 +114,7 @@ struct tree_seek {
     bool wants_path;       /* it begins with all pages above `from`, and then clears this */
 
     bool has_bad_pages; /* a result of tree_newest() */
+    bool is_at_last;    /* tree_next() has returned an item, and saw that the range has no other */
 
     struct tree_seek_state { /* private */
         struct list in_tree, in_frame;
