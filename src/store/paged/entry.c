@@ -26,9 +26,11 @@ static void bit_set(uint8_t *bits, uint32_t i)
 
 static uint32_t bits_count(const uint8_t *bits, uint32_t size)
 {
-    uint32_t count = 0;
+    uint32_t count = 0, i = 0;
 
-    for (uint32_t i = 0; i < size; i++)
+    for (; i + 4 <= size; i += 4)
+        count += (uint32_t)__builtin_popcount(get_u32(bits + i));
+    for (; i < size; i++)
         count += (uint32_t)__builtin_popcount(bits[i]);
     return count;
 }
@@ -125,22 +127,41 @@ uint32_t entry_encode(uint8_t value[ENTRY_VALUE_MAX], const struct entry *e, con
 
 /* ---- Decoding ---- */
 
-/* Each block is in a run, each run on the device, and no bit is set outside them. */
-static bool runs_are_valid(const uint8_t *value, struct parts p, uint64_t device_blocks)
+/* Each block is in a run, each run begins at a block, and no block lies beyond the span. */
+static bool bitmaps_are_valid(const uint8_t *value, struct parts p)
 {
-    uint64_t slot = 0;
+    const uint32_t size = p.starts - p.present;
+    uint32_t present = 0;
 
-    for (uint32_t i = 0; i < 8 * (p.starts - p.present); i++) {
-        const bool is_start = bit_get(value + p.starts, i);
-        if (!bit_get(value + p.present, i)) {
-            if (is_start)
-                return false;
-            slot = 0;
-            continue;
-        }
-        slot = is_start ? slot_get(value + p.slots) : slot + slot_step(slot);
-        p.slots += is_start ? ENTRY_SLOT : 0;
-        if (i >= p.span || slot == 0 || (slot >= device_blocks && slot != SLOT_ZEROS))
+    for (uint32_t i = 0; i < size; i++) {
+        const uint32_t starts = value[p.starts + i], carry = present >> 7;
+        present = value[p.present + i];
+        const uint32_t follows_a_block = present << 1 | carry;
+        if ((starts & ~present) != 0 || (present & ~follows_a_block & ~starts) != 0)
+            return false;
+    }
+    return present >> (p.span - 8 * (size - 1)) == 0;
+}
+
+/* The number of blocks in the run with this index. */
+static uint32_t run_length(const uint8_t *value, struct parts p, uint32_t run)
+{
+    uint32_t length = 0;
+
+    for (uint32_t i = 0, begun = 0; i < p.span; i++) {
+        begun += bit_get(value + p.starts, i);
+        length += begun == run + 1 && bit_get(value + p.present, i);
+    }
+    return length;
+}
+
+/* No run is longer than the span, so only one near the device's end has to be measured. */
+static bool runs_are_on_device(const uint8_t *value, struct parts p, uint64_t device_blocks)
+{
+    for (uint32_t run = 0, at = p.slots; at < p.crcs; run++, at += ENTRY_SLOT) {
+        const uint64_t slot = slot_get(value + at);
+        if (slot == 0 || (slot + p.span > device_blocks && slot != SLOT_ZEROS &&
+                          slot + run_length(value, p, run) > device_blocks))
             return false;
     }
     return true;
@@ -165,7 +186,7 @@ bool entry_is_valid(const struct tree_item *item, uint64_t device_blocks)
     const struct parts p = parts_of(value);
     return p.end == item->value.len && p.first + p.span <= STORE_BLOCKS_MAX &&
            value[AT_FLAGS] <= (FLAG_DELETED | FLAG_CRCS2) && value[AT_SHARD] <= STORE_SHARD_MAX &&
-           runs_are_valid(value, p, device_blocks);
+           bitmaps_are_valid(value, p) && runs_are_on_device(value, p, device_blocks);
 }
 
 static void decode_layout(const uint8_t *value, struct layout *l)

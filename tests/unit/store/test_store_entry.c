@@ -130,6 +130,27 @@ static void any_entry_decodes_to_itself_within_its_charge(void **state)
     assert_int_equal(entry_encode(value, &(struct entry){0}, &in), ENTRY_VALUE_MAX);
 }
 
+/* Whether its last slot begins a run or ends one. */
+static void an_entry_is_valid_only_on_a_device_that_has_all_its_slots(void **state)
+{
+    (void)state;
+    uint8_t value[ENTRY_VALUE_MAX];
+    struct tree_item item = {key_of_entry(1, 2, &any_id), {value, 0}};
+    struct layout l;
+    struct prng prng;
+
+    prng_init(&prng, 2);
+    for (uint32_t i = 0; i < 2000; i++) {
+        uint64_t last = 0;
+        any_layout(&prng, &l);
+        for (uint32_t b = 0; b < l.count; b++)
+            last = slot_is_real(l.slots[b]) && l.slots[b] > last ? l.slots[b] : last;
+        item.value.len = entry_encode(value, &(struct entry){0}, &l);
+        assert_true(entry_is_valid(&item, last + 1));
+        assert_true(last == 0 || !entry_is_valid(&item, last));
+    }
+}
+
 enum {
     VALUE_AT = TREE_PAGE_HEADER + TREE_ITEM_HEADER,
     VALUE_LEN = 36,
@@ -219,6 +240,7 @@ int main(void)
         cmocka_unit_test(impossible_pools_have_no_lanes),
         cmocka_unit_test(keys_have_their_documented_bytes),
         cmocka_unit_test(any_entry_decodes_to_itself_within_its_charge),
+        cmocka_unit_test(an_entry_is_valid_only_on_a_device_that_has_all_its_slots),
         cmocka_unit_test(pages_have_their_documented_bytes),
         cmocka_unit_test(a_leaf_that_breaks_any_rule_is_refused),
     };
