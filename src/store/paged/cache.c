@@ -77,12 +77,11 @@ static void layer_remove(struct object_cache *c, struct layer **link)
     free(layer);
 }
 
+/* Takes ownership of `map`. */
 static struct layer *layer_add(struct object_cache *c, struct family *f, uint64_t image,
-                               struct entry e, const struct layout *l)
+                               struct entry e, struct map *map, uint32_t runs, uint32_t blocks)
 {
     struct layer *layer = mem_zalloc(sizeof(*layer));
-    uint32_t runs = 0, blocks = 0;
-    struct map *map = map_pack(NULL, &runs, &blocks, l);
 
     layer->object = (struct object){
         .id = {image, f->id.object},
@@ -107,9 +106,14 @@ static struct layer *layer_of_entry(struct object_cache *c, struct family *f,
 {
     const uint64_t image = key_id(&entry->key).image;
     struct layer *layer = *layer_link(f, image);
+    uint32_t runs = 0, blocks = 0;
     struct layout l;
 
-    return layer != NULL ? layer : layer_add(c, f, image, entry_decode(entry->value, &l), &l);
+    if (layer != NULL)
+        return layer;
+    const struct entry e = entry_decode(entry->value, &l);
+    struct map *map = map_pack(NULL, &runs, &blocks, &l);
+    return layer_add(c, f, image, e, map, runs, blocks);
 }
 
 /* ---- Families ---- */
@@ -263,11 +267,9 @@ static void load_step(struct task *task)
 
 static void load_start(struct store *s, struct family *f)
 {
-    struct load *load = mem_zalloc(sizeof(*load));
+    struct load *load = mem_realloc(NULL, sizeof(*load)); /* calloc() has no thread cache */
 
-    load->store = s;
-    load->family = f;
-    load->seek = family_seek(s, f);
+    *load = (struct load){.store = s, .family = f, .seek = family_seek(s, f)};
     load->seek.wake = &load->task;
     load->seek.is_background = !f->is_wanted;
     list_init(&load->pins);
@@ -449,7 +451,6 @@ void cache_update(struct store *s, const struct store_id *id, const struct objec
 {
     struct object_cache *c = s->object_cache;
     struct family *f = s->may_miss ? family_find(c, id) : NULL;
-    struct layout l;
 
     if (f == NULL && o != NULL)
         f = family_adopt(c, id);
@@ -463,8 +464,8 @@ void cache_update(struct store *s, const struct store_id *id, const struct objec
     if (o == NULL)
         return;
     f->is_wanted = true;
-    object_read(o, &l);
-    layer_add(c, f, id->image, (struct entry){o->version, (uint8_t)o->shard, o->deleted}, &l);
+    layer_add(c, f, id->image, (struct entry){o->version, (uint8_t)o->shard, o->deleted},
+              map_copy(o->map, o->runs, o->blocks), o->runs, o->blocks);
     lookup_wake(s, &c->task);
 }
 
@@ -499,6 +500,23 @@ void cache_evacuate(struct store *s,
 
 /* ---- Memory ---- */
 
+/*
+ * The least recently used families have long left the CPU's caches. So each is fetched in three
+ * steps, as it nears its eviction: the family, its layer, and the layer's map.
+ */
+static void cache_prefetch_victims(const struct object_cache *c)
+{
+    const struct list *first = c->idle.next, *second = first->next, *third = second->next;
+
+    if (first == &c->idle || second == &c->idle || third == &c->idle)
+        return;
+    const struct layer *layer = container_of(first, struct family, link)->layers;
+    if (layer != NULL)
+        object_prefetch_map(&layer->object);
+    prefetch_range(container_of(second, struct family, link)->layers, sizeof(struct layer));
+    prefetch_range(container_of(third, struct family, link), sizeof(struct family));
+}
+
 static void cache_step(struct task *task)
 {
     struct object_cache *c = container_of(task, struct object_cache, task);
@@ -517,6 +535,7 @@ static void cache_step(struct task *task)
             return;
         }
         family_free(c, container_of(list_pop(&c->idle), struct family, link));
+        cache_prefetch_victims(c);
     }
 }
 

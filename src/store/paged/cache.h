@@ -13,6 +13,7 @@
 #ifndef STORE_PAGED_CACHE_H
 #define STORE_PAGED_CACHE_H
 
+#include "base/prefetch.h"
 #include "store/internal.h"
 #include "store/tree/tree.h"
 
@@ -54,5 +55,11 @@ void cache_spare_pinned(struct store *s);
 void cache_evacuate(struct store *s,
                     void (*each)(struct store *s, const struct object *o, const void *arg),
                     const void *arg);
+
+/* Fetches an object's map into the CPU's caches: a word for each run, and two checksums for each block. */
+static inline void object_prefetch_map(const struct object *o)
+{
+    prefetch_range(o->map, o->runs * sizeof(uint64_t) + o->blocks * sizeof(uint32_t[2]));
+}
 
 #endif /* STORE_PAGED_CACHE_H */

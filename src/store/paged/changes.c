@@ -4,9 +4,12 @@
 
 #include "base/log.h"
 #include "store/index/lookup.h"
+#include "store/paged/cache.h"
 #include "store/paged/key.h"
 
 enum { RESTORED_MAX = 1 << 20 }; /* markers, which take 32 MiB */
+enum { HEAP_TOP = 7 };           /* entries in its first three levels */
+enum { PREFETCH_AHEAD = 4 };     /* changes; an object's map is fetched at half that distance */
 
 /* What the accounts need of a base or frozen state. Its object stays in the index until the release. */
 struct change {
@@ -110,9 +113,8 @@ static struct keyed_change keyed_pop(struct changes *c)
     uint64_t at = 0;
 
     for (uint64_t child = 1; child < c->heap_count; at = child, child = 2 * at + 1) {
-        if (child + 1 < c->heap_count &&
-            tree_key_less(&c->heap[child + 1].key, &c->heap[child].key))
-            child++;
+        if (child + 1 < c->heap_count)
+            child += tree_key_less(&c->heap[child + 1].key, &c->heap[child].key);
         if (!tree_key_less(&c->heap[child].key, &last.key))
             break;
         c->heap[at] = c->heap[child];
@@ -272,6 +274,17 @@ static struct slice frozen_encode(struct store *s, uint32_t handle)
     return (struct slice){s->changes.value, entry_encode(s->changes.value, &e, &l)};
 }
 
+/* In key order, objects lie anywhere in memory. The next few come from the top of the heap. */
+static void keyed_prefetch(const struct store *s)
+{
+    const struct changes *c = &s->changes;
+
+    if (c->heap_count > 0 && c->heap[0].handle != 0)
+        object_prefetch_map(object_at(s, c->heap[0].handle));
+    for (uint64_t i = 1; i < HEAP_TOP && i < c->heap_count; i++)
+        prefetch_range(object_at(s, c->heap[i].handle), sizeof(struct object));
+}
+
 /* Markers sort after all entries, so each joins the heap when its entry leaves. A replaced entry keeps its marker. */
 int changes_next(struct store *s, struct tree_change *out)
 {
@@ -303,6 +316,7 @@ int changes_next(struct store *s, struct tree_change *out)
     }
     if (out->kind == TREE_PUT)
         out->item.value = frozen_encode(s, next.handle);
+    keyed_prefetch(s);
     return 1;
 }
 
@@ -325,6 +339,18 @@ static void release_frozen(struct store *s, struct object *o)
     object_rest(s, o);
 }
 
+static struct object *change_pop(struct store *s, struct change_list *list)
+{
+    const struct change *last = &list->items[--list->count];
+
+    if (list->count >= PREFETCH_AHEAD) {
+        prefetch_range(object_at(s, last[-PREFETCH_AHEAD].handle), sizeof(struct object));
+        if (list == &s->changes.frozen) /* the cache may copy its map */
+            object_prefetch_map(object_at(s, last[-PREFETCH_AHEAD / 2].handle));
+    }
+    return object_at(s, last->handle);
+}
+
 /* Bases come first, since an object may have been taken and then frozen. */
 bool changes_release(struct store *s)
 {
@@ -334,9 +360,9 @@ bool changes_release(struct store *s)
     c->frozen_ring_bytes = 0;
     for (uint32_t n = 0; n < CHECKPOINT_STEP; n++) {
         if (c->removed.count > 0) {
-            release_base(s, object_at(s, c->removed.items[--c->removed.count].handle));
+            release_base(s, change_pop(s, &c->removed));
         } else if (c->frozen.count > 0) {
-            release_frozen(s, object_at(s, c->frozen.items[--c->frozen.count].handle));
+            release_frozen(s, change_pop(s, &c->frozen));
         } else {
             free(c->removed.items);
             free(c->frozen.items);

@@ -1,3 +1,4 @@
+#include "store/paged/cache.h"
 #include "store/paged/checkpoint.h"
 
 #include <errno.h>
@@ -254,6 +255,10 @@ static bool checkpoint_freeze(struct store *s)
          o != NULL && object_precedes_cut(s, o); o = next) {
         const struct work *x = object_work(s, o);
         next = object_at(s, o->age_next);
+        if (next != NULL) {
+            object_prefetch_map(next);
+            prefetch_range(object_at(s, next->age_next), sizeof(*next));
+        }
         if (x != NULL && (!list_empty(&x->waiting) || !list_empty(&x->records))) {
             has_busy = true;
             continue;

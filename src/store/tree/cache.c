@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "base/prefetch.h"
 #include "base/state.h"
 #include "store/tree/internal.h"
 
@@ -67,12 +68,10 @@ static enum frame_rank rank_of(const struct tree_pointer *p, bool is_background)
 
 static struct tree_frame *frame_make(struct tree *t, const struct tree_pointer *p)
 {
-    struct tree_frame *f = mem_zalloc(sizeof(*f));
+    struct tree_frame *f = mem_realloc(NULL, sizeof(*f)); /* calloc() has no thread cache */
 
-    f->tree = t;
-    f->generation = t->generation;
-    f->pointer = *p;
-    f->rank = rank_of(p, true);
+    *f = (struct tree_frame){
+        .tree = t, .generation = t->generation, .pointer = *p, .rank = rank_of(p, true)};
     list_init(&f->link);
     list_init(&f->waiters);
     hash_insert(&t->frames, &f->by_slot, p->address.slot);
@@ -144,10 +143,24 @@ static enum frame_rank cache_victim(const struct tree_cache *c)
     return upper > 0 ? RANK_UPPER_LEVEL : RANK_COUNT;
 }
 
+/* The least recently used frames have long left the CPU's caches. A frame is fetched before its page. */
+static void lru_prefetch(const struct list *lru)
+{
+    if (lru->next == lru || lru->next->next == lru)
+        return;
+    const struct tree_frame *first = container_of(lru->next, struct tree_frame, link);
+    const struct tree_frame *second = container_of(lru->next->next, struct tree_frame, link);
+    prefetch_for_free(first->page.bytes, TREE_PAGE_HEADER + first->page.used);
+    prefetch_range(second, sizeof(*second));
+    prefetch_for_free(second, sizeof(*second));
+}
+
 static void cache_trim(struct tree_cache *c)
 {
-    for (enum frame_rank rank; (rank = cache_victim(c)) != RANK_COUNT;)
+    for (enum frame_rank rank; (rank = cache_victim(c)) != RANK_COUNT;) {
         frame_free(container_of(c->idle[rank].frames.next, struct tree_frame, link));
+        lru_prefetch(&c->idle[rank].frames);
+    }
 }
 
 /* ---- Transfers ---- */

@@ -11,6 +11,7 @@
 #include "store/tree/internal.h"
 
 enum { SEEK_PAGES_MAX = 128 }; /* of one call; then other tasks get a turn */
+enum { PREFETCH_STRIDE = 8 };  /* keys */
 
 /* ---- Waiting and holding ---- */
 
@@ -129,6 +130,10 @@ static int seek_fetch(struct tree *t, struct tree_seek *seek, const struct tree_
     }
     if (f->state == FRAME_STALE)
         return t->config.cache->status.has_failed ? -EIO : -EBADMSG;
+    if (p->level == 1) { /* too many for the CPU's caches: overlap the misses of the search */
+        for (uint32_t i = 0; i < f->page.count; i += PREFETCH_STRIDE)
+            __builtin_prefetch(tree_page_key(&f->page, i));
+    }
     if (!tree_page_fits(&f->page, p)) {
         damage_note(t, p, TREE_BAD);
         return -EBADMSG;
@@ -220,8 +225,8 @@ static int next_below(struct tree *t, struct tree_seek *seek, const struct tree_
         if (p->level == 0) {
             *out = tree_page_item(page, i);
             seek->from = tree_key_after(&out->key, TREE_KEY);
-            seek->is_at_last =
-                !tree_key_less(i + 1 < page->count ? tree_page_key(page, i + 1) : &p->end, &seek->end);
+            seek->is_at_last = !tree_key_less(
+                i + 1 < page->count ? tree_page_key(page, i + 1) : &p->end, &seek->end);
             return 1;
         }
         const struct tree_pointer child = tree_page_pointer(page, i, &p->end);
