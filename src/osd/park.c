@@ -3,8 +3,11 @@
 #include <stdlib.h>
 
 #include "osd/pg.h"
+#include "osd/prefetch.h"
 
 enum { PARKED_MAX = 2048, QUEUES = 256, QUERY_OVERDUE_MS = 500 };
+/* With more requests parked, the OSD has other work while it waits, and a PREFETCH only costs. */
+enum { PREFETCH_PARKED_MAX = 8 };
 enum {
     QUERY_LOADS_MAX = 16,    /* of all queries together, but each may always have one */
     QUERY_LOADING_MS = 1000, /* from its arrival: half its client's timeout */
@@ -236,6 +239,8 @@ static void count_lookup(struct osd *o, const struct rpc_request *req, bool is_m
 {
     if (is_background(req))
         return;
+    if (req->kind == WIRE_SUB_WRITE && osd_prefetch_take_miss(o))
+        is_miss = true;
     o->counters.index_hits_total += !is_miss;
     o->counters.index_misses_total += is_miss;
 }
@@ -295,6 +300,14 @@ static void parked_step(struct task *task)
         parked_free(p);
 }
 
+/* Only the first request that waits for an object tells the members. */
+static bool parked_wants_prefetch(const struct osd_parked *p)
+{
+    return (p->req->kind == WIRE_OSD_WRITE || p->req->kind == WIRE_OSD_ZERO) &&
+           p->pin.result == -EINPROGRESS && p->osd->parking->pool.used <= PREFETCH_PARKED_MAX &&
+           !has_predecessor(p->osd, p->req, &p->pin.pin.id);
+}
+
 /* `id`: the object of a request that names one. */
 static void parked_start(struct osd *o, struct rpc_request *req, const struct store_id *id)
 {
@@ -312,6 +325,8 @@ static void parked_start(struct osd *o, struct rpc_request *req, const struct st
         osd_pin(o, &p->pin, id, pin_kind_of(req), &p->task);
     else if (req->kind == WIRE_COMPARE)
         pin_compared(p);
+    if (parked_wants_prefetch(p))
+        osd_prefetch_send(o, req->pg, &p->pin.pin.id);
     parked_step(&p->task);
 }
 

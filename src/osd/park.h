@@ -4,7 +4,7 @@
  * Such a request is parked before any check, and is dispatched once the index entries of its
  * objects are in memory (*resident*). To the protocol that is a delay in the network: epoch, fence,
  * lease and dedup records are all checked afterwards, and no activation has to wait for the
- * request.
+ * request. While a primary's write is parked, its members load the same object (prefetch.h).
  *
  * A query about many objects finds out which ones it needs as it goes. Its handler suspends it, and
  * later runs again from the top, with all its checks.

@@ -8,9 +8,11 @@
 #include <cmocka.h>
 
 #include "meta/index_loss.h"
+#include "meta/level.h"
 #include "meta/loss.h"
 #include "osd/recovery/session.h"
 #include "store/internal.h"
+#include "store/paged/cache.h"
 #include "tests/sim/cluster/view.h"
 
 #define TEST(f) cmocka_unit_test_teardown(f, teardown)
@@ -182,26 +184,35 @@ static uint32_t count_errors(void)
     return t.errors;
 }
 
-static void begin(uint32_t replicas, uint32_t data_shards, uint32_t min_size)
+struct setup {
+    uint32_t replicas, data_shards, min_size;
+    uint32_t level;   /* 0: the newest */
+    uint64_t memory;  /* of each store */
+    uint64_t disk_ns; /* of each operation; 0: random */
+};
+
+static void begin_with(struct setup setup)
 {
     const struct cluster_options options = {.nodes = NODES,
                                             .bare = true,
-                                            .memory = 64 << 10,
+                                            .level = setup.level,
+                                            .memory = setup.memory,
                                             .checks_pins = true,
                                             .recovery_window = WINDOW};
 
     memset(&w, 0, sizeof(w));
     views_reset();
-    w.sim = sim_create(&(struct sim_config){.seed = 1});
+    w.sim = sim_create(&(struct sim_config){
+        .seed = 1, .disk_ns_min = setup.disk_ns, .disk_ns_max = setup.disk_ns});
     assert_true(cluster_create(&w.cluster, w.sim, &options));
     cluster_start_node(&w.cluster, NODES - 1);
     take_out(0);
     run_for(3);
     const uint64_t pool = command((struct meta_command){.kind = META_POOL_CREATE,
                                                         .name = "pool",
-                                                        .replicas = replicas,
-                                                        .data_shards = data_shards,
-                                                        .min_size = min_size,
+                                                        .replicas = setup.replicas,
+                                                        .data_shards = setup.data_shards,
+                                                        .min_size = setup.min_size,
                                                         .pg_count = 1,
                                                         .object_size = CLUSTER_OBJECT});
     w.pg = pool << 32;
@@ -211,6 +222,11 @@ static void begin(uint32_t replicas, uint32_t data_shards, uint32_t min_size)
     assert_int_equal(client_image_open(w.cluster.nodes[0].client, "vm", &w.image), 0);
     each(CLIENT_WRITE, 0, OBJECTS, 1);
     run_for(3);
+}
+
+static void begin(uint32_t replicas, uint32_t data_shards, uint32_t min_size)
+{
+    begin_with((struct setup){replicas, data_shards, min_size, .memory = 64 << 10});
 }
 
 static int teardown(void **state)
@@ -266,6 +282,83 @@ static void assert_members_are_equal(void)
             assert_true(w.values[id.object] == 0 ? o.deleted : !o.deleted && o.version == first);
         }
     }
+}
+
+/* ---- Cold writes ---- */
+
+enum { DISK_MS = 10, TRIALS = 8 };
+
+/* The pause lets shards commit the previous write. */
+static uint64_t write_ns(uint32_t object)
+{
+    run_for(1);
+    const uint64_t begin_ns = sim_now(w.sim);
+    each(CLIENT_WRITE, object, 1, 1);
+    return sim_now(w.sim) - begin_ns;
+}
+
+/* Afterwards every member has the upper pages of its tree in memory, and one leaf. */
+static void make_cold(uint32_t warm_object)
+{
+    for (uint32_t node = 1; node < NODES; node++) {
+        page_out(node);
+        cache_set_limit(store_of(node), 0);
+        run_for(1);
+        cache_set_limit(store_of(node), 1 << 20);
+    }
+    write_ns(warm_object);
+}
+
+/* By how many disk latencies a cold write is slower than a warm one. Logs and leaves are shared, so
+ * a single trial may be off. */
+static uint64_t page_reads_in_series(struct setup setup)
+{
+    uint32_t votes[2 * NODES] = {0}, best = 0;
+
+    setup.memory = 8 << 20;
+    setup.disk_ns = DISK_MS * NS_PER_MS;
+    begin_with(setup);
+    for (uint32_t object = 0; object < 2 * TRIALS; object += 2) {
+        make_cold(object);
+        const uint64_t cold_ns = write_ns(object + 1), warm_ns = write_ns(object + 1);
+        const uint64_t reads = (cold_ns - warm_ns + setup.disk_ns / 2) / setup.disk_ns;
+        if (reads < COUNT_OF(votes) && ++votes[reads] > votes[best])
+            best = (uint32_t)reads;
+    }
+    assert_true(votes[best] > TRIALS / 2);
+    assert_int_equal(count_errors(), 0);
+    return best;
+}
+
+static void a_cold_write_waits_for_one_page_read(void **state)
+{
+    (void)state;
+    assert_int_equal(page_reads_in_series((struct setup){.replicas = 3, .min_size = 2}), 1);
+}
+
+static void a_cold_write_to_shards_waits_for_one_page_read(void **state)
+{
+    const struct setup setup = {.replicas = 3, .data_shards = 2, .min_size = 2};
+
+    (void)state;
+    assert_int_equal(page_reads_in_series(setup), 1);
+}
+
+static void before_the_upgrade_a_cold_write_waits_for_two(void **state)
+{
+    const struct setup setup = {.replicas = 3, .min_size = 2, .level = META_LEVEL_PREFETCH - 1};
+
+    (void)state;
+    assert_int_equal(page_reads_in_series(setup), 2);
+}
+
+static void before_the_upgrade_a_cold_write_to_shards_waits_for_two(void **state)
+{
+    const struct setup setup = {
+        .replicas = 3, .data_shards = 2, .min_size = 2, .level = META_LEVEL_PREFETCH - 1};
+
+    (void)state;
+    assert_int_equal(page_reads_in_series(setup), 2);
 }
 
 /* ---- Peering and recovery ---- */
@@ -579,6 +672,10 @@ static void outdated_objects_are_kept_but_served_only_after_acceptance(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_cold_write_waits_for_one_page_read),
+        TEST(a_cold_write_to_shards_waits_for_one_page_read),
+        TEST(before_the_upgrade_a_cold_write_waits_for_two),
+        TEST(before_the_upgrade_a_cold_write_to_shards_waits_for_two),
         TEST(peering_after_a_full_stop_reads_only_recent_pages),
         TEST(a_member_catches_up_through_a_window_while_clients_write),
         TEST(a_member_catches_up_while_a_client_creates_objects),

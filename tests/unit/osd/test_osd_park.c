@@ -1,6 +1,7 @@
 /* Requests that wait for pages of the index, and the memory budget. */
 
 #include "meta/level.h"
+#include "osd/prefetch.h"
 #include "tests/unit/osd/osd_world.h"
 
 static void hold_pages(void)
@@ -111,6 +112,106 @@ static void a_hit_does_not_overtake_a_parked_request_for_its_object(void **state
     sub_write(2, 6, osd_version(6, 2), osd_version(6, 1));
     assert_int_equal(world->writes_count, 2);
     assert_int_equal(world->writes[0]->version, osd_version(6, 1));
+}
+
+static uint32_t count_prefetches(void)
+{
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < world->calls_count; i++)
+        count += world->calls[i] != NULL && world->calls[i]->kind == WIRE_PREFETCH;
+    return count;
+}
+
+static void the_first_parked_write_of_an_object_tells_each_member(void **state)
+{
+    struct store_id id = {0};
+
+    (void)state;
+    world->map.level = META_LEVEL_PREFETCH;
+    lead();
+    client_write(1);
+    client_write(2);
+    assert_int_equal(count_prefetches(), 2);
+    for (uint32_t member = 2; member <= 3; member++) {
+        assert_true(wire_prefetch_decode(call_to(WIRE_PREFETCH, member)->body, &id));
+        assert_true(id.image == IMAGE && id.object == 0);
+    }
+    release_pages();
+    assert_non_null(call_to(WIRE_SUB_WRITE, 2)); /* although no PREFETCH has left yet */
+}
+
+static void a_parked_read_tells_no_member(void **state)
+{
+    (void)state;
+    world->map.level = META_LEVEL_PREFETCH;
+    lead();
+    client_read();
+    assert_int_equal(count_prefetches(), 0);
+}
+
+static void a_primary_drops_prefetches_that_the_net_does_not_take(void **state)
+{
+    (void)state;
+    world->map.level = META_LEVEL_PREFETCH;
+    lead();
+    for (uint64_t object = 0; object < OSD_PREFETCH_SENDS_MAX; object++)
+        osd_prefetch_send(world->osd, PG_ID, &(struct store_id){IMAGE, object});
+    assert_int_equal(count_prefetches(), OSD_PREFETCH_SENDS_MAX);
+    for (uint32_t i = 0; i < OSD_PREFETCH_SENDS_MAX; i++) {
+        assert_false(osd_prefetch_is_quiet(world->osd));
+        answer(WIRE_PREFETCH, 2 + i % 2, -EPIPE, NULL, 0);
+    }
+    assert_true(osd_prefetch_is_quiet(world->osd));
+}
+
+static int prefetch_from(net_endpoint from, uint32_t epoch, uint64_t object)
+{
+    struct request *r = request(WIRE_PREFETCH, from, epoch);
+
+    r->req.body = wire_prefetch_encode((struct store_id){IMAGE, object}, r->body);
+    world_handle(&r->req);
+    assert_true(r->answered);
+    return r->status;
+}
+
+static void a_member_drops_prefetches_beyond_its_limit_and_keeps_no_pin(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    hold_pages();
+    for (uint64_t object = 0; object < 2 * OSD_PREFETCH_LOADS_MAX; object++)
+        assert_int_equal(prefetch_from(net_endpoint_make(NET_OSD, 2), 6, object), 0);
+    assert_int_equal(pages.loads, OSD_PREFETCH_LOADS_MAX);
+    release_pages();
+    assert_true(list_empty(&pages.pinned));
+}
+
+static void a_prefetch_makes_no_promise_and_counts_as_the_miss_of_its_write(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    hold_pages();
+    prefetch_from(net_endpoint_make(NET_OSD, 3), 9, 0);
+    release_pages();
+    struct store_pin cached = {.id = {IMAGE, 0}};
+    list_init(&cached.link);
+    list_push(&pages.pinned, &cached.link);
+    sub_write(2, 6, osd_version(6, 1), 0);
+    sub_write(2, 6, osd_version(6, 2), osd_version(6, 1));
+    list_remove(&cached.link);
+    assert_int_equal(world->writes_count, 2);
+    assert_int_equal(status_now().index_misses_total, 1);
+    assert_int_equal(status_now().index_hits_total, 1);
+}
+
+static void a_client_may_not_prefetch(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    hold_pages();
+    assert_int_equal(prefetch_from(net_endpoint_make(NET_CLIENT, CLIENT), 6, 0), -EPERM);
+    assert_int_equal(pages.loads, 0);
 }
 
 static void push_deletion(uint64_t object)
@@ -296,6 +397,12 @@ int main(void)
         TEST(a_parked_write_and_its_retry_execute_once),
         TEST(a_parked_sub_write_obeys_a_later_promise),
         TEST(a_hit_does_not_overtake_a_parked_request_for_its_object),
+        TEST(the_first_parked_write_of_an_object_tells_each_member),
+        TEST(a_parked_read_tells_no_member),
+        TEST(a_primary_drops_prefetches_that_the_net_does_not_take),
+        TEST(a_member_drops_prefetches_beyond_its_limit_and_keeps_no_pin),
+        TEST(a_prefetch_makes_no_promise_and_counts_as_the_miss_of_its_write),
+        TEST(a_client_may_not_prefetch),
         TEST(pushes_keep_their_order_whichever_page_comes_first),
         TEST(copies_do_not_queue_behind_background_reads),
         TEST(a_hung_disk_keeps_no_request_that_another_osd_can_serve),
