@@ -22,7 +22,8 @@ static const char *noun_of_command(enum meta_kind kind)
         return "snapshot";
     if (kind == META_S3_KEY_DELETE || kind == META_S3_KEY_SET || kind == META_S3_KEY_ADD)
         return "s3 key";
-    if (kind == META_POOL_CREATE || kind == META_POOL_SET || kind == META_POOL_DELETE)
+    if (kind == META_POOL_CREATE || kind == META_POOL_SET || kind == META_POOL_DEFINE ||
+        kind == META_POOL_DELETE)
         return "pool";
     if (kind == META_OSD_SET || kind == META_OSD_REMOVE)
         return "osd";

@@ -87,6 +87,10 @@ static const struct advice {
 
     /* ---- Pools, disks and nodes ---- */
     [REASON_TOO_FEW_DISKS] = {.action = "bring disks back, or add some: see skerry osd list"},
+    [REASON_LEAD_WITHOUT_DISKS] =
+        {.action =
+             "name a node or a location from skerry node list, or a tag from skerry osd list as "
+             "tag:WORD"},
     [REASON_TOO_FEW_MATCHING_DISKS] =
         {.action = "add such disks, or see classes and tags in skerry osd list "
                    "(osd set changes them)"},

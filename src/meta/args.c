@@ -245,6 +245,67 @@ static void image_notice_validate(const struct meta_command *c, struct meta_resu
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid notice");
 }
 
+/* ---- pool_define, pool_regrouped ---- */
+
+static const struct meta_arg pool_define_fields[] = {
+    ARG(pool_define, pool),
+    ARG(pool_define, object_size),
+    ARG(pool_define, data_shards),
+    ARG(pool_define, replicas),
+    ARG(pool_define, min_size),
+    ARG(pool_define, pg_count),
+    ARG(pool_define, domain),
+    ARG(pool_define, quota),
+    ARG_TEXT(pool_define, name, META_NAME_MAX),
+    ARG_TEXT(pool_define, class, META_NAME_MAX),
+    ARG_TEXT(pool_define, tags, META_NAME_MAX),
+    ARG_TEXT(pool_define, lead, META_NAME_MAX),
+    ARG(pool_define, per_domain),
+    ARG(pool_define, teams),
+};
+
+/* The limits that depend on each other, or on the pool, are in apply_pool.c. */
+static void pool_define_validate(const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_pool_define *d = &c->pool_define;
+
+    if (d->teams > MAP_TEAMS_MAX && d->teams != MAP_TEAMS_AUTO && d->teams != META_KEPT)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a disk is in 1 to %d teams",
+                    MAP_TEAMS_MAX);
+    else if (d->lead[0] != '\0' && strcmp(d->lead, META_TEXT_KEPT) != 0 &&
+             !map_lead_is_valid(d->lead))
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid host, location or tag");
+}
+
+struct meta_pool_define meta_pool_define_of(const struct meta_command *c)
+{
+    return (struct meta_pool_define){.pool = c->kind == META_POOL_SET ? c->pool : 0,
+                                     .object_size = c->object_size,
+                                     .data_shards = c->data_shards,
+                                     .replicas = c->replicas,
+                                     .min_size = c->min_size,
+                                     .pg_count = c->pg_count,
+                                     .domain = c->domain,
+                                     .quota = c->quota,
+                                     .name = c->name,
+                                     .class = c->class,
+                                     .tags = c->tags,
+                                     .lead = META_TEXT_KEPT,
+                                     .per_domain = META_KEPT,
+                                     .teams = META_KEPT};
+}
+
+static const struct meta_arg pool_regrouped_fields[] = {
+    ARG(pool_regrouped, pool),
+    ARG(pool_regrouped, teams),
+};
+
+static void pool_regrouped_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->pool_regrouped.pool == 0)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no pool is named");
+}
+
 /* ---- cluster_stop, node_stop ---- */
 
 static const struct meta_arg cluster_stop_fields[] = {

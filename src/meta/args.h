@@ -161,6 +161,27 @@ struct meta_node_stop {
     uint32_t phase; /* enum stop_phase */
 };
 
+/*
+ * Creates a pool, or changes one. See struct map_pool; the result's id is the pool's. What is not
+ * to change is META_KEPT, META_QUOTA_KEPT or META_TEXT_KEPT, but 0 for `replicas`, `min_size` and
+ * `pg_count`. meta_pool_define_of() fills it from the untyped commands, which lack the last three.
+ */
+struct meta_pool_define {
+    uint32_t pool;                     /* 0: a new one */
+    uint32_t object_size, data_shards; /* only of a new pool, like `name` */
+    uint32_t replicas, min_size, pg_count, domain;
+    uint64_t quota;
+    const char *name, *class, *tags;
+    const char *lead;
+    uint32_t per_domain;
+    uint32_t teams; /* naming them, even as they are, regroups the pool */
+};
+
+/* The leader has written the targets for these teams. Skipped if others were asked for since. */
+struct meta_pool_regrouped {
+    uint32_t pool, teams;
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -208,6 +229,8 @@ struct meta_node_stop {
     X(META_BACKUP_IDENTIFY, backup_identify, META_LEVEL_EVIDENCE) \
     X(META_BACKUP_DAMAGE, backup_damage, META_LEVEL_EVIDENCE) \
     X(META_BACKUP_PRUNED, backup_pruned, META_LEVEL_EVIDENCE) \
+    X(META_POOL_DEFINE, pool_define, META_LEVEL_PLACEMENT) \
+    X(META_POOL_REGROUPED, pool_regrouped, META_LEVEL_PLACEMENT) \
     /* end of the list */
 /* clang-format on */
 
@@ -242,6 +265,9 @@ struct meta_command_type {
     const struct meta_arg *fields;
     void (*validate)(const struct meta_command *c, struct meta_result *r);
 };
+
+/* What META_POOL_CREATE, META_CONVERT_BEGIN or META_POOL_SET asks for. The texts stay the command's. */
+struct meta_pool_define meta_pool_define_of(const struct meta_command *c);
 
 /* NULL if the command is not a typed one. */
 const struct meta_command_type *meta_command_type(uint32_t kind);

@@ -69,6 +69,7 @@
     X(REASON_NOT_IN_TRASH, "not_in_trash", REASON_NONE)                               \
     X(REASON_NOT_PERMITTED, "not_permitted", REASON_NONE)                             \
     X(REASON_NOT_READY, "not_ready", REASON_NONE)                                     \
+    X(REASON_LEAD_WITHOUT_DISKS, "lead_without_disks", REASON_TOO_FEW_DISKS)          \
     X(REASON_OSD_HAS_DATA, "osd_has_data", REASON_NOT_EMPTY)                          \
     X(REASON_OSD_IS_NOT_LOST, "osd_is_not_lost", REASON_NOT_EMPTY)                    \
     X(REASON_OSD_MISSING, "osd_missing", REASON_NONE)                                 \

@@ -438,7 +438,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
 void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     char name[META_NAME_MAX + sizeof(CONVERT_POOL_SUFFIX)];
-    struct meta_command create = *c;
+    struct meta_pool_define create = meta_pool_define_of(c);
     struct map_pool from = {0}, to = {0};
 
     if (!state_pool_get(s, c->pool, &from))
@@ -453,7 +453,10 @@ void apply_convert_begin(struct meta_state *s, const struct meta_command *c, str
     create.domain = from.domain;
     create.class = from.class;
     create.tags = from.tags;
-    apply_pool_create(s, &create, r);
+    create.lead = from.lead;
+    create.per_domain = from.per_domain;
+    create.teams = from.teams != MAP_TEAMS_OFF ? from.teams : META_KEPT;
+    apply_pool_add(s, &create, r);
     if (r->code != 0 || !state_pool_get(s, (uint32_t)r->id, &to))
         return;
     from.converts_to = to.id;
@@ -503,6 +506,7 @@ static void pool_replace(struct meta_state *s, const struct map_pool *from, stru
         memcpy(to->name, from->name, sizeof(to->name));
         memcpy(to->class, from->class, sizeof(to->class));
         memcpy(to->tags, from->tags, sizeof(to->tags));
+        memcpy(to->lead, from->lead, sizeof(to->lead));
         to->domain = from->domain;
         to->quota = from->quota;
     }

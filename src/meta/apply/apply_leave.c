@@ -53,7 +53,7 @@ void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct me
     old = o;
     if (c->held_back != META_KEPT)
         o.held_back = (uint16_t)c->held_back;
-    if (!apply_class(c, o.class, o.tags, r) || !apply_disk_tags(s, &old, &o, r))
+    if (!apply_class(c->class, c->tags, o.class, o.tags, r) || !apply_disk_tags(s, &old, &o, r))
         return;
     if (o.held_back != old.held_back || strcmp(o.class, old.class) != 0 ||
         strcmp(o.tags, old.tags) != 0)
@@ -370,6 +370,7 @@ void apply_node_rename(struct meta_state *s, const struct meta_command *c, struc
         meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a host named %.64s already", c->name);
         return;
     }
+    apply_pools_follow_rename(s, n.map.name, c->name);
     if (strcmp(n.map.location, n.map.name) == 0) {
         memset(n.map.location, 0, sizeof(n.map.location));
         str_copy(n.map.location, sizeof(n.map.location), c->name);

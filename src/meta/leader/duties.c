@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "meta/convert.h"
 #include "meta/leader/doubling.h"
-#include "meta/leader/placement.h"
+#include "meta/leader/plan.h"
 #include "meta/leader/stand_in.h"
 #include "meta/level.h"
 #include "meta/map/map_coverage.h"
@@ -362,20 +362,14 @@ static bool is_usable(struct duties *d, uint64_t now, const struct map *map,
     return m->up || out_ns == 0 || now - o->down_since_ns < out_ns + time_to_start(d, now, o, m);
 }
 
-static struct placement_osd *placement_osds(struct duties *d, uint64_t now, const struct map *map)
+/* By their place in the map. free() them. */
+static bool *find_usable(struct duties *d, uint64_t now, const struct map *map)
 {
-    struct placement_osd *osds = mem_zalloc((map->osds_count + 1) * sizeof(*osds));
-    uint32_t *locations = map_locations(map, MAP_DOMAIN_HOST);
+    bool *usable = mem_zalloc(map->osds_count + 1);
 
-    for (uint32_t i = 0; i < map->osds_count; i++) {
-        const struct map_osd *m = &map->osds[i];
-        const struct map_node *n = map_node(map, m->node);
-        bool usable = is_usable(d, now, map, m);
-        osds[i] = (struct placement_osd){m->id, n == NULL ? UINT32_MAX : locations[n - map->nodes],
-                                         usable && n != NULL ? map_osd_share(m, n) : 0};
-    }
-    free(locations);
-    return osds;
+    for (uint32_t i = 0; i < map->osds_count; i++)
+        usable[i] = is_usable(d, now, map, &map->osds[i]);
+    return usable;
 }
 
 /* Said in the state, so that the next leader does not wait for them anew. */
@@ -393,89 +387,24 @@ static void list_given_up(struct duties *d, uint64_t now, const struct map *map,
     }
 }
 
-static uint64_t mix_text(uint64_t h, const char *text)
-{
-    for (; *text != '\0'; text++)
-        h = mix64(h ^ (uint8_t)*text);
-    return mix64(h);
-}
-
-static uint64_t signature_of(const struct placement_osd *osds, const struct map *map)
-{
-    uint64_t h = mix64(map->osds_count);
-
-    for (uint32_t i = 0; i < map->osds_count; i++) {
-        h = mix64(h ^ osds[i].id);
-        h = mix64(h ^ ((uint64_t)osds[i].domain << 32 | osds[i].weight));
-        h = mix_text(mix_text(h, map->osds[i].class), map->osds[i].tags);
-    }
-    for (uint32_t i = 0; i < map->nodes_count; i++)
-        h = mix_text(h, map->nodes[i].location);
-    for (uint32_t i = 0; i < map->pools_count; i++) {
-        h = mix64(h ^ map->pools[i].id);
-        h = mix64(h ^ ((uint64_t)map->pools[i].replicas << 32 | doubling_settled(&map->pools[i])));
-        h = mix64(h ^ map->pools[i].domain);
-        h = mix_text(mix_text(h, map->pools[i].class), map->pools[i].tags);
-    }
-    return h;
-}
-
-/* The same OSDs, in the failure domains that the pool has; those that it does not take hold nothing.
- * free() them. */
-static struct placement_osd *osds_for(const struct placement_osd *osds, const struct map *map,
-                                      const struct map_pool *pool)
-{
-    struct placement_osd *own = mem_zalloc((map->osds_count + 1) * sizeof(*own));
-    uint32_t *locations = map_locations(map, pool->domain);
-
-    for (uint32_t i = 0; i < map->osds_count; i++) {
-        const struct map_node *n = map_node(map, map->osds[i].node);
-        own[i] = osds[i];
-        if (!map_pool_takes(pool, &map->osds[i]))
-            own[i].weight = 0;
-        if (pool->domain == MAP_DOMAIN_OSD)
-            own[i].domain = i;
-        else if (n != NULL)
-            own[i].domain = locations[n - map->nodes];
-    }
-    free(locations);
-    return own;
-}
-
-/* PGs of a pool lie together in the map, by number. */
-static void place_pool(const struct placement_osd *osds, const struct map *map,
-                       const struct map_pool *pool, struct meta_pg_target *targets,
-                       const struct map_pg *pgs, uint32_t count)
-{
-    struct placement_pg *work = mem_zalloc((count + 1) * sizeof(*work));
-    struct placement_osd *own = osds_for(osds, map, pool);
-
-    placement_start(map, own, pgs, work, count, (uint8_t)pool->replicas);
-    placement_run(own, map->osds_count, work, count, (uint8_t)pool->replicas);
-    free(own);
-    for (uint32_t i = 0; i < count; i++) {
-        targets[i].count = work[i].count;
-        memcpy(targets[i].osds, work[i].osds, sizeof(targets[i].osds));
-    }
-    free(work);
-}
-
-static void place_all(struct duties *d, const struct placement_osd *osds, const struct map *map)
+static void place_all(struct duties *d, const bool *usable, const struct map *map)
 {
     free(d->targets);
     d->targets = mem_zalloc((map->pgs_count + 1) * sizeof(*d->targets));
     d->targets_count = map->pgs_count;
     for (uint32_t i = 0; i < map->pgs_count; i++)
         d->targets[i].pg = map->pgs[i].id;
-    for (uint32_t i = 0; i < map->pgs_count;) {
-        uint32_t pool_id = (uint32_t)(map->pgs[i].id >> 32), end = i;
-        const struct map_pool *pool = map_pool(map, pool_id);
+    for (const struct map_pool *pool = map->pools; pool < map->pools + map->pools_count; pool++) {
+        uint32_t count;
+        const struct map_pg *rows = plan_rows(map, pool, &count);
+        struct placement_pg *plan = plan_targets(map, pool, usable);
 
-        while (end < map->pgs_count && map->pgs[end].id >> 32 == pool_id)
-            end++;
-        if (pool != NULL)
-            place_pool(osds, map, pool, d->targets + i, map->pgs + i, end - i);
-        i = end;
+        for (uint32_t i = 0; i < count; i++) {
+            struct meta_pg_target *t = &d->targets[&rows[i] - map->pgs];
+            t->count = plan[i].count;
+            memcpy(t->osds, plan[i].osds, sizeof(t->osds));
+        }
+        free(plan);
     }
 }
 
@@ -564,8 +493,8 @@ static void list_targets(struct duties *d, const struct map *map, struct duties_
 static void run_placement(struct duties *d, uint64_t now, const struct map *map,
                           struct duties_out *out)
 {
-    struct placement_osd *osds = placement_osds(d, now, map);
-    uint64_t signature = signature_of(osds, map);
+    bool *usable = find_usable(d, now, map);
+    uint64_t signature = plan_signature(map, usable);
 
     if (signature != d->signature || d->signature_ns == 0) {
         d->signature = signature;
@@ -574,12 +503,16 @@ static void run_placement(struct duties *d, uint64_t now, const struct map *map,
     }
     if (!d->placed && map->pgs_count > 0 && now - d->signature_ns >= ns_placement_settle) {
         MARK(placement_is_made);
-        place_all(d, osds, map);
+        place_all(d, usable, map);
         d->placed = true;
     }
     if (d->placed)
         list_targets(d, map, out);
-    free(osds);
+    for (uint32_t i = 0; i < map->pools_count && d->placed && out->targets_count == 0; i++) {
+        if (map->pools[i].regroups)
+            out->regrouped = (struct meta_pool_regrouped){map->pools[i].id, map->pools[i].teams};
+    }
+    free(usable);
 }
 
 /* A pool whose min_size can rise; 0: there is none. */
@@ -677,6 +610,14 @@ static bool may_lead(const struct duties *d, const struct map *map, const struct
            has(g->set, g->set_count, osd);
 }
 
+static bool is_lead(const struct map *map, const struct map_pg *g, uint32_t osd)
+{
+    const struct map_pool *pool = map_pool(map, (uint32_t)(g->id >> 32));
+    const struct map_osd *o = pool != NULL && pool->lead[0] != '\0' ? map_osd(map, osd) : NULL;
+
+    return o != NULL && map_osd_is_lead(pool, o, map_node(map, o->node));
+}
+
 static bool leads_too_few(const struct lead *leads, uint32_t osd)
 {
     return leads[osd].led < leads[osd].home;
@@ -706,7 +647,8 @@ static uint32_t better_primary(const struct duties *d, const struct map *map,
                    ? home
                    : 0;
     for (uint8_t i = 0; i < g->set_count; i++) {
-        if (may_lead(d, map, g, g->set[i]) && leads_too_few(leads, g->set[i]))
+        if (may_lead(d, map, g, g->set[i]) && leads_too_few(leads, g->set[i]) &&
+            (is_lead(map, g, g->set[i]) || !is_lead(map, g, g->primary)))
             return g->set[i];
     }
     return 0;
@@ -774,6 +716,33 @@ static uint32_t list_switches(struct duties *d, uint64_t now, const struct map *
     }
     free(leads);
     return switches;
+}
+
+/* A lead member for a PG whose primary is none, if possible the one that the target names first. 0: the primary stays. */
+static uint32_t lead_member(const struct duties *d, const struct map *map, const struct map_pg *g)
+{
+    if (!g->active || is_lead(map, g, g->primary))
+        return 0;
+    for (uint8_t i = 0; i < g->target_count; i++) {
+        if (is_lead(map, g, g->target[i]) && may_lead(d, map, g, g->target[i]))
+            return g->target[i];
+    }
+    return 0;
+}
+
+/* This does not wait for other PGs to be complete, since a pool's lead should also hold while some other host is down. */
+static bool list_leads(struct duties *d, uint64_t now, const struct map *map,
+                       struct duties_out *out)
+{
+    const uint32_t before = out->changes_count;
+
+    for (uint32_t i = 0; i < map->pgs_count && out->changes_count < DUTIES_CHANGES_MAX; i++) {
+        const struct map_pg *g = &map->pgs[i];
+        const uint32_t to = lead_member(d, map, g);
+        if (to != 0 && !was_switched(d, g->id, now, ns_switch_gap))
+            add_switch(d, now, out, g, to);
+    }
+    return out->changes_count > before;
 }
 
 /* ---- Nodes that do not reach each other ---- */
@@ -901,7 +870,14 @@ static void run_primaries(struct duties *d, uint64_t now, const struct map *map,
         d->in_haste = false;
     }
     if (now - d->quiet_ns < ns_quiet_lopsided || now - d->switched_ns < ns_switch_pause ||
-        d->changes_busy || !is_all_complete(map) || (d->cut_ns != 0 && now - d->cut_ns < ns_cut))
+        d->changes_busy || (d->cut_ns != 0 && now - d->cut_ns < ns_cut))
+        return;
+    if (list_leads(d, now, map, out)) {
+        MARK(primaries_return_to_the_lead);
+        d->switched_ns = now;
+        return;
+    }
+    if (!is_all_complete(map))
         return;
     d->in_haste = d->in_haste || is_lopsided(d, map);
     const uint32_t most = d->in_haste ? DUTIES_CHANGES_MAX - out->changes_count : DUTIES_SWITCHES;

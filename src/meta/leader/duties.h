@@ -17,7 +17,8 @@
  *               reach more of them, so that nobody waits who reaches one side only
  *   primaries   each OSD leads as many PGs as want it first: handed over slowly, when all PGs have
  *               been complete and nothing else has changed for 10 s. But at once, after 1 s, if an
- *               OSD leads none, or more than twice as many: so it is after a start of all nodes
+ *               OSD leads none, or more than twice as many: so it is after a start of all nodes.
+ *               A pool's lead OSDs also get theirs after 1 s
  *   stale rows  of OSDs that will not be recovered soon are forgotten
  *   given up    an OSD that is down for SETTING_OSD_OUT_AFTER has its copies made elsewhere. Of
  *               all that the duties remember, this is also in the state: data moves for it
@@ -140,11 +141,12 @@ struct duties_out {
     struct meta_pg_target targets[DUTIES_TARGETS_MAX];
     uint32_t changes_count;
     struct meta_pg_change changes[DUTIES_CHANGES_MAX];
-    uint32_t late_attempt; /* at a snapshot; 0: none */
-    uint64_t late_held;    /* the image of a volume that is to be thawed; 0: none */
-    uint32_t settled_pool; /* that has the copies for a higher min_size; 0: none */
-    uint32_t split_pool;   /* whose next PG is to be split; 0: none */
-    uint32_t split_count;  /* … how many it has */
+    uint32_t late_attempt;                /* at a snapshot; 0: none */
+    uint64_t late_held;                   /* the image of a volume that is to be thawed; 0: none */
+    uint32_t settled_pool;                /* that has the copies for a higher min_size; 0: none */
+    uint32_t split_pool;                  /* whose next PG is to be split; 0: none */
+    uint32_t split_count;                 /* … how many it has */
+    struct meta_pool_regrouped regrouped; /* whose new teams are written; pool 0: none */
     struct duty_own own;
     uint64_t client;        /* that is no more; 0: none */
     uint64_t silent_client; /* its NVMe paths are to be vacated; 0: none */

@@ -127,6 +127,13 @@ static void start_settle(struct meta *m, uint64_t now)
     duty_start(&m->settle, now);
 }
 
+static void start_regrouped(struct meta *m, uint64_t now)
+{
+    m->settle.call.command = (struct meta_command){.kind = META_POOL_REGROUPED,
+                                                   .pool_regrouped = m->duties_out.regrouped};
+    duty_start(&m->settle, now);
+}
+
 static void start_split(struct meta *m, uint64_t now)
 {
     m->split.call.command = (struct meta_command){.kind = META_POOL_SPLIT,
@@ -451,6 +458,8 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
         start_vacate(m, now);
     if (out->settled_pool != 0 && !duty_is_busy(m, &m->settle, now))
         start_settle(m, now);
+    if (out->regrouped.pool != 0 && !duty_is_busy(m, &m->settle, now))
+        start_regrouped(m, now);
     if (out->split_pool != 0 && !duty_is_busy(m, &m->split, now))
         start_split(m, now);
     if (out->late_attempt != 0 && !duty_is_busy(m, &m->cancel, now))

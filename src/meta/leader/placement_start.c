@@ -17,6 +17,7 @@
 struct start {
     const struct map *map;
     const struct placement_osd *osds;
+    uint32_t per_domain;
     bool *is_back; /* no PG of the pool wants it, though its share is one at least */
 };
 
@@ -37,21 +38,26 @@ static bool has(const struct placement_pg *g, uint32_t id)
     return false;
 }
 
-/* Whose place `back` takes: of the member in its domain, else of the first; but of none that has the data. -1: nobody's. */
+/* Whose place `back` takes: of a member that the rule would not allow beside it, else of the first; but of none that has the data. -1: nobody's. */
 static int place_for(const struct start *s, const struct map_pg *row, const struct placement_pg *g,
                      const struct placement_osd *back)
 {
-    int place = -1;
+    int place = -1, neighbour = -1;
+    uint32_t neighbours = 0;
 
     for (int i = 0; i < g->count; i++) {
         const struct placement_osd *o = usable(s, g->osds[i]);
         const bool has_data = map_pg_has(row, g->osds[i]) || map_pg_stale(row, g->osds[i]) != NULL;
-        if (o != NULL && o->domain == back->domain)
+        const bool is_neighbour = o != NULL && o->domain == back->domain;
+        if (is_neighbour && (s->per_domain == 1 || o->host == back->host))
             return has_data ? -1 : i;
+        neighbours += is_neighbour;
+        if (is_neighbour && !has_data)
+            neighbour = i;
         if (place < 0 && !has_data)
             place = i;
     }
-    return place;
+    return neighbours >= s->per_domain ? neighbour : place;
 }
 
 /* Who comes behind the wanted ones is only kept if one of these is not. */
@@ -101,9 +107,13 @@ static void find_who_is_back(const struct start *s, const struct map_pg *rows, u
 
 void placement_start(const struct map *map, const struct placement_osd *osds,
                      const struct map_pg *rows, struct placement_pg *pgs, uint32_t count,
-                     uint8_t replicas)
+                     const struct placement_rule *rule)
 {
-    const struct start s = {map, osds, mem_zalloc(map->osds_count + 1)};
+    const uint8_t replicas = rule->replicas;
+    const struct start s = {.map = map,
+                            .osds = osds,
+                            .per_domain = rule->per_domain != 0 ? rule->per_domain : 1,
+                            .is_back = mem_zalloc(map->osds_count + 1)};
 
     find_who_is_back(&s, rows, count, replicas);
     for (uint32_t k = 0; k < count; k++) {

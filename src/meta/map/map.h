@@ -76,6 +76,7 @@ struct map_osd {
     uint32_t weight;        /* GiB x 100, at least 1 */
     uint8_t uuid[16];       /* of the formatted store */
     uint16_t held_back;     /* thousandths of its weight that get no data; all of them: it is out */
+    uint16_t withheld;      /* thousandths more, by the leader, because it is nearly full */
     bool given_up;          /* down for so long that its copies are made on others */
     uint64_t down_since_ms; /* 0: it is up, or nobody noted it */
     char class[META_CLASS_MAX]; /* hdd, ssd, nvme or another word; empty: nobody knows */
@@ -85,7 +86,7 @@ struct map_osd {
 
 enum { MAP_OSD_OUT = 1000 };
 
-/* What may have one copy of a PG at most (map_domains.c). */
+/* What may have only one copy of a PG, or as many as the pool's `per_domain` (map_domains.c). */
 enum map_domain {
     MAP_DOMAIN_HOST,  /* a location, which is a node's name unless configured */
     MAP_DOMAIN_OSD,   /* so copies may share a host */
@@ -99,6 +100,12 @@ static inline uint32_t map_usual_min_size(uint32_t replicas)
 {
     return replicas > 1 ? 2 : 1;
 }
+
+/* How many teams of a pool each OSD is in (meta/leader/teams.h). */
+enum { MAP_TEAMS_OFF = 0, MAP_TEAMS_MAX = 32, MAP_TEAMS_AUTO = 255 };
+
+/* Before a tag, in a pool's `lead`. */
+#define MAP_LEAD_TAG "tag:"
 
 struct map_pool {
     uint32_t id;
@@ -119,7 +126,18 @@ struct map_pool {
     uint32_t converts_to, converts_from;
     /* What users know as an object of more than META_OBJECT_SIZE_MAX is a *run*: 2^this objects in one PG. */
     uint32_t run_shift;
+    uint8_t
+        per_domain; /* members of a PG that may share a failure domain, on different nodes; 0: 1 */
+    uint8_t teams;  /* 1 to MAP_TEAMS_MAX, MAP_TEAMS_AUTO or MAP_TEAMS_OFF */
+    bool regroups;  /* the leader is to form its teams anew, whatever that moves */
+    char lead
+        [META_NAME_MAX]; /* where its primaries should be (map_osd_is_lead()); empty: anywhere */
 };
+
+static inline uint32_t map_pool_per_domain(const struct map_pool *p)
+{
+    return p->per_domain != 0 ? p->per_domain : 1;
+}
 
 static inline uint32_t map_pool_run_size(const struct map_pool *p)
 {
@@ -657,6 +675,10 @@ bool map_labels_match(const char *labels, const char *wanted);
 /* It takes only disks of a class, or with tags. */
 bool map_pool_is_picky(const struct map_pool *p);
 bool map_pool_takes(const struct map_pool *p, const struct map_osd *o);
+/* A pool's `lead` is a node's name, a location or its first parts, or MAP_LEAD_TAG and a tag. */
+bool map_lead_is_valid(const char *lead);
+/* Should this OSD, of node `n`, lead the pool's PGs? `n` may be NULL. */
+bool map_osd_is_lead(const struct map_pool *p, const struct map_osd *o, const struct map_node *n);
 
 /* False: a write would wait now. */
 bool map_pg_is_served(const struct map *m, const struct map_pg *pg);

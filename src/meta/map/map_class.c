@@ -1,11 +1,12 @@
 /*
- * Parses and matches the classes and tags of OSDs, by which a pool selects its OSDs, and the labels
- * of images.
+ * Parses and matches the classes and tags of OSDs, by which a pool selects its OSDs and its lead
+ * OSDs, and the labels of images.
  */
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "meta/level.h"
 #include "meta/map/map.h"
 
@@ -109,4 +110,31 @@ bool map_pool_takes(const struct map_pool *p, const struct map_osd *o)
 {
     return (p->class[0] == '\0' || strcmp(p->class, o->class) == 0) &&
            map_labels_match(o->tags, p->tags);
+}
+
+/* NULL: the lead is a node or a location. */
+static const char *tag_of_lead(const char *lead)
+{
+    return strncmp(lead, MAP_LEAD_TAG, strlen(MAP_LEAD_TAG)) == 0 ? lead + strlen(MAP_LEAD_TAG)
+                                                                  : NULL;
+}
+
+bool map_lead_is_valid(const char *lead)
+{
+    const char *tag = tag_of_lead(lead);
+
+    return tag != NULL ? map_class_is_valid(tag) : name_is_valid(lead);
+}
+
+bool map_osd_is_lead(const struct map_pool *p, const struct map_osd *o, const struct map_node *n)
+{
+    const char *tag = tag_of_lead(p->lead);
+    const size_t len = strlen(p->lead);
+
+    if (len == 0 || n == NULL)
+        return false;
+    if (tag != NULL)
+        return has_tag(o->tags, tag, strlen(tag));
+    return strcmp(n->name, p->lead) == 0 || (strncmp(n->location, p->lead, len) == 0 &&
+                                             (n->location[len] == '\0' || n->location[len] == '/'));
 }

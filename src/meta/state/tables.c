@@ -73,6 +73,7 @@ static const struct column osd_columns[] = {
     {"key_worked_ms", COLUMN_INTEGER, OSD(disk.key_worked_ms), .level = META_LEVEL_DISKS},
     {"key_fails", COLUMN_BOOL, OSD(disk.key_fails), .level = META_LEVEL_DISKS},
     {"is_locked", COLUMN_BOOL, OSD(disk.is_locked), .level = META_LEVEL_DISKS},
+    {"withheld", COLUMN_INTEGER, OSD(withheld), .max = MAP_OSD_OUT, .level = META_LEVEL_PLACEMENT},
 };
 
 static const struct column pool_columns[] = {
@@ -96,6 +97,11 @@ static const struct column pool_columns[] = {
     {"converts_from", COLUMN_INTEGER, POOL(converts_from), .level = META_LEVEL_CODES},
     {"run_shift", COLUMN_INTEGER, POOL(run_shift), .max = META_RUN_SHIFT_MAX,
      .level = META_LEVEL_RUNS},
+    {"per_domain", COLUMN_INTEGER, POOL(per_domain), .max = META_MEMBERS_MAX,
+     .level = META_LEVEL_PLACEMENT},
+    {"teams", COLUMN_INTEGER, POOL(teams), .level = META_LEVEL_PLACEMENT},
+    {"regroups", COLUMN_BOOL, POOL(regroups), .level = META_LEVEL_PLACEMENT},
+    {"lead", COLUMN_TEXT, POOL(lead), .level = META_LEVEL_PLACEMENT},
 };
 
 static const struct column pg_columns[] = {

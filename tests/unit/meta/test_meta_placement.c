@@ -31,7 +31,7 @@ static void world_init(struct world *w, uint32_t hosts, uint32_t osds_each, uint
     w->pgs_count = pgs;
     w->replicas = replicas;
     for (uint32_t i = 0; i < w->osds_count; i++)
-        w->osds[i] = (struct placement_osd){i + 1, i / osds_each, 100};
+        w->osds[i] = (struct placement_osd){.id = i + 1, .domain = i / osds_each, .weight = 100};
     for (uint32_t i = 0; i < pgs; i++)
         w->pgs[i].id = 1ull << 32 | i;
 }
@@ -39,7 +39,8 @@ static void world_init(struct world *w, uint32_t hosts, uint32_t osds_each, uint
 static void place(struct world *w)
 {
     memcpy(w->before, w->pgs, sizeof(w->before));
-    placement_run(w->osds, w->osds_count, w->pgs, w->pgs_count, w->replicas);
+    placement_run(w->osds, w->osds_count, w->pgs, w->pgs_count,
+                  &(struct placement_rule){.replicas = w->replicas});
 }
 
 static uint32_t domain_of(const struct world *w, uint32_t osd)
@@ -195,7 +196,7 @@ static void with_too_few_hosts_the_absent_keep_their_place(void **unused)
         assert_true(has(&world.pgs[k], 2));
         assert_int_not_equal(world.pgs[k].osds[0], 2); /* who is there comes first */
     }
-    assert_int_equal(placement_domains(world.osds, world.osds_count), 2);
+    assert_int_equal(placement_places(world.osds, world.osds_count, 1), 2);
 }
 
 static void nothing_is_placed_on_nobody(void **unused)
