@@ -129,11 +129,13 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT SKERRY_SANITIZE AND NOT CMAKE_BUIL
     target_compile_options(skerry_${folder} PRIVATE -flto -ffat-lto-objects -fno-plt)
   endforeach()
   target_link_options(skerry PRIVATE -flto=auto)
-  add_link_options(-fno-lto)
+  add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-fno-lto>)
+  set(library_lto -flto=auto -fno-plt)
 endif()
 
 # libskerry.so, for other programs: `ninja libskerry`, or what installs it. The folders that it builds on are compiled once
-# more, with -fPIC, into an archive. The linker takes only the files that libskerry calls.
+# more, with -fPIC, into an archive. The linker takes only the files that libskerry calls. With LTO, it also
+# generates code only for those, so these objects hold no plain code.
 foreach(folder base io net meta client host)
   get_target_property(sources skerry_${folder} SOURCES)
   list(APPEND shared_sources ${sources})
@@ -142,7 +144,7 @@ add_library(skerry_shared STATIC EXCLUDE_FROM_ALL ${shared_sources})
 file(GLOB lib_sources CONFIGURE_DEPENDS src/lib/*.c)
 add_library(libskerry SHARED EXCLUDE_FROM_ALL ${lib_sources})
 foreach(target skerry_shared libskerry)
-  target_compile_options(${target} PRIVATE -fPIC -fvisibility=hidden)
+  target_compile_options(${target} PRIVATE -fPIC -fvisibility=hidden ${library_lto})
   target_link_libraries(${target} PRIVATE PkgConfig::URING PkgConfig::UV PkgConfig::ISAL PkgConfig::GNUTLS PkgConfig::HOGWEED
                         PkgConfig::JANSSON Static::MSGPACK Threads::Threads)
 endforeach()
@@ -151,7 +153,7 @@ target_include_directories(skerry_shared SYSTEM PRIVATE # only for files that th
   $<TARGET_PROPERTY:PkgConfig::CURL,INTERFACE_INCLUDE_DIRECTORIES>)
 target_link_libraries(libskerry PRIVATE skerry_shared)
 target_link_options(libskerry PRIVATE LINKER:--version-script=${CMAKE_SOURCE_DIR}/src/lib/symbols.map
-                    LINKER:--as-needed LINKER:-z,defs)
+                    LINKER:--as-needed LINKER:-z,defs ${library_lto})
 set_target_properties(libskerry PROPERTIES OUTPUT_NAME skerry VERSION 1.0 SOVERSION 1 PUBLIC_HEADER src/lib/skerry.h
                       LINK_DEPENDS ${CMAKE_SOURCE_DIR}/src/lib/symbols.map)
 add_executable(save EXCLUDE_FROM_ALL examples/save.c)
