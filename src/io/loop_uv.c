@@ -47,19 +47,18 @@ static void on_timer(uv_poll_t *poll, int status, int events)
     poll_clear(l->timer_fd);
 }
 
-static void timer_set(struct luv_loop *l)
+/* The timerfd is never moved to a later time. Most timers are timeouts that are stopped again, and
+ * one needless turn costs less than a system call for each of them. */
+void luv_timer_set(struct luv_loop *l)
 {
-    uint64_t next = loop_timers_next(&l->os.base);
-    struct itimerspec spec = {0};
+    const uint64_t next = loop_timers_next(&l->os.base);
 
-    if (next == l->timer_at)
+    if (next >= l->timer_at)
         return;
+    const uint64_t at = next > 0 ? next : 1; /* 0 would turn it off */
+    const struct itimerspec spec = {
+        .it_value = {.tv_sec = (time_t)(at / NS_PER_S), .tv_nsec = (long)(at % NS_PER_S)}};
     l->timer_at = next;
-    if (next != UINT64_MAX) {
-        uint64_t at = next > 0 ? next : 1; /* nothing would turn it off */
-        spec.it_value.tv_sec = (time_t)(at / NS_PER_S);
-        spec.it_value.tv_nsec = (long)(at % NS_PER_S);
-    }
     check(timerfd_settime(l->timer_fd, TFD_TIMER_ABSTIME, &spec, NULL) == 0);
 }
 
@@ -68,7 +67,7 @@ static void loop_turn(struct luv_loop *l)
     os_turn(&l->os);
     luv_works_submit(l);
     if (os_may_sleep(&l->os)) {
-        timer_set(l);
+        luv_timer_set(l);
         uv_run(&l->uv, UV_RUN_ONCE);
     } else {
         uv_run(&l->uv, UV_RUN_NOWAIT);

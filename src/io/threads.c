@@ -1,6 +1,7 @@
 #include "io/threads.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <time.h>
 
 #include "base/check.h"
@@ -72,8 +73,12 @@ static int thread_start(struct threads *t)
 {
     pthread_attr_t attributes;
     pthread_t thread;
+    sigset_t all;
 
+    /* The loop may run on a thread of libskerry's caller, whose signals must not come here. */
+    sigfillset(&all);
     pthread_attr_init(&attributes);
+    pthread_attr_setsigmask_np(&attributes, &all);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     const int error = pthread_create(&thread, &attributes, thread_main, t);

@@ -114,6 +114,9 @@ static inline struct luv_state *luv_state(struct loop_op *op)
 
 void luv_works_init(struct luv_loop *l, uint32_t entries);
 
+/* Makes timer_fd readable when the next timer is due, or earlier. */
+void luv_timer_set(struct luv_loop *l);
+
 /* Hands waiting ops to the pool, as far as each file's share of it allows. */
 void luv_works_submit(struct luv_loop *l);
 
