@@ -2,11 +2,13 @@
  * A program that uses libskerry as any other would (lib/skerry.h): what its thread, and the way to it and
  * back, add to the client that `skerry bench` has in its own loop.
  *
- *   bench_lib_load --dir NODE_DIRECTORY --image NAME [options: bench/block/load.h]
+ *   bench_lib_load --dir NODE_DIRECTORY --image NAME [--loop thread|caller] [options: bench/block/load.h]
  *
+ * With `--loop caller`, the library has no thread and runs in this program's loop (SKERRY_CALLER_LOOP).
  * It writes what it likes over the image.
  */
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
 
@@ -101,10 +103,21 @@ static void run(struct load *l, uint8_t *memory)
     wait_for_all(l);
 }
 
+/* Looks skerry_open_with() up at run time, so that this program also starts with an older release's library. */
+static int open_cluster(struct load *l, const char *dir, const char *loop)
+{
+    if (strcmp(loop, "thread") == 0)
+        return skerry_open(dir, OPEN_MS, &l->cluster);
+    __typeof__(skerry_open_with) *open_with = dlsym(RTLD_DEFAULT, "skerry_open_with");
+    if (open_with == NULL)
+        fail("--loop caller needs the shared library of 0.5 or later", -ENOTSUP);
+    return open_with(dir, OPEN_MS, SKERRY_CALLER_LOOP, &l->cluster);
+}
+
 int main(int argc, char **argv)
 {
     static struct load l = {.plan = LOAD_PLAN(SKERRY_IO_MAX, DEPTH_MAX)};
-    const char *dir = NULL, *image = NULL;
+    const char *dir = NULL, *image = NULL, *loop = "thread";
     bool is_good = argc % 2 == 1;
 
     for (int i = 1; i + 1 < argc && is_good; i += 2) {
@@ -112,14 +125,16 @@ int main(int argc, char **argv)
             dir = argv[i + 1];
         else if (strcmp(argv[i], "--image") == 0)
             image = argv[i + 1];
+        else if (strcmp(argv[i], "--loop") == 0)
+            loop = argv[i + 1];
         else
             is_good = load_option(&l.plan, argv[i], argv[i + 1]);
     }
-    if (!is_good || image == NULL) {
+    if (!is_good || image == NULL || (strcmp(loop, "thread") != 0 && strcmp(loop, "caller") != 0)) {
         fprintf(stderr, "usage: see the top of bench/block/bench_lib_load.c\n");
         return 2;
     }
-    int result = skerry_open(dir, OPEN_MS, &l.cluster);
+    int result = open_cluster(&l, dir, loop);
     if (result < 0) {
         fprintf(stderr, "bench_lib_load: %s\n", skerry_error());
         return 1;

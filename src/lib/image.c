@@ -65,10 +65,8 @@ static void image_call(struct skerry_image *image, int (*start)(void *arg), cons
     struct image_call call = {.image = image, .name = name};
 
     sem_init(&call.done, 0, 0);
-    node_thread_call(&image->s->thread, start, &call);
-    while (sem_wait(&call.done) < 0)
-        check(errno == EINTR);
-    sem_destroy(&call.done);
+    lib_call(image->s, start, &call);
+    lib_wait(image->s, &call.done);
 }
 
 int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **out)
@@ -137,10 +135,8 @@ static int image_flush(struct skerry_image *image)
                                   .done = on_last_flush}};
 
     sem_init(&f.done, 0, 0);
-    node_thread_call(&image->s->thread, flush_on_loop, &f);
-    while (sem_wait(&f.done) < 0)
-        check(errno == EINTR);
-    sem_destroy(&f.done);
+    lib_call(image->s, flush_on_loop, &f);
+    lib_wait(image->s, &f.done);
     return f.op.result;
 }
 
@@ -178,7 +174,7 @@ uint64_t skerry_image_size(struct skerry_image *image)
 {
     struct size_query q = {.image = image};
 
-    node_thread_call(&image->s->thread, size_on_loop, &q);
+    lib_call(image->s, size_on_loop, &q);
     return q.size;
 }
 

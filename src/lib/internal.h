@@ -2,7 +2,8 @@
  * The types and functions that the files of lib/ share.
  *
  * A request passes from its caller's thread to the library's event loop, and back to the thread
- * that calls skerry_run(). `open` and `ready` are the lists of struct skerry:
+ * that calls skerry_run(). With SKERRY_CALLER_LOOP these may all be one thread.
+ * `open` and `ready` are the lists of struct skerry:
  *
  *   open --loop_post()--> runs on the loop --lib_request_finish()--> ready --skerry_run()--> done()
  */
@@ -18,11 +19,13 @@
 #include "host/thread.h"
 
 struct skerry {
-    struct node_thread thread;
+    struct node_thread thread; /* if `is_embedded`, it has a loop but no thread */
+    bool is_embedded;          /* the application's threads run the loop, … */
+    pthread_mutex_t loop_lock; /* … and the one that holds this is the loop's thread */
     struct cluster_way way;
     struct loop_timer access_timer;
-    int fd;               /* an eventfd, which signals that `ready` has requests */
-    struct task announce; /* writes to `fd` */
+    int fd; /* an eventfd, which signals that `ready` has requests; or the embedded loop's */
+    struct task announce; /* writes to that eventfd */
 
     pthread_mutex_t lock;
     struct list open, ready; /* unfinished and finished requests, by request.link */
@@ -56,6 +59,27 @@ struct request {
     int result;
     void *buf; /* freed with the request */
 };
+
+/* ---- The loop and its thread: runner.c ---- */
+
+/* Creates the loop and `fd`, and returns 0 or -errno. Call lib_runner_stop() in either case. */
+int lib_runner_start(struct skerry *s, bool is_embedded);
+/* Halts the loop. node_thread_destroy() frees it. */
+void lib_runner_stop(struct skerry *s);
+
+/* Tells the application that `ready` is no longer empty. Only the loop's thread may call this. */
+void lib_runner_announce(struct skerry *s);
+/* Run an embedded loop, as in io/embed.h. The second returns true if `ready` has requests, and `fd`
+ * then stays readable. */
+void lib_runner_resume(struct skerry *s);
+bool lib_runner_pause(struct skerry *s);
+
+/* Waits until the loop posts the semaphore, and destroys it. */
+void lib_wait(struct skerry *s, sem_t *done);
+/* Runs fn(arg) on the loop, and returns its result. */
+int lib_call(struct skerry *s, int (*fn)(void *arg), void *arg);
+
+/* ---- Requests ---- */
 
 /* Passes the request to the loop's thread, which calls `run`. Any thread may call this. */
 void lib_request_start(struct request *r, void (*run)(struct loop_msg *msg));

@@ -1,21 +1,18 @@
-/* libskerry's connection to a cluster: starts and stops the event loop's thread, and passes
- * requests between that thread and the application's threads. */
+/* libskerry's connection to a cluster: opens and closes it, and passes requests between the event
+ * loop and the application. */
 
 #include "lib/internal.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/pool.h"
 #include "io/wait.h"
 
 enum {
-    ENTRIES = 8, /* the size of the kernel's queue for file I/O, which the library does not use */
     ACCESS_MS = 1000,
     LEAVE_MS = 500,
     RELEASE_POLL_MS = 5,
@@ -51,14 +48,7 @@ void lib_request_finish(struct request *r, int result)
     list_push(&s->ready, &r->link);
     pthread_mutex_unlock(&s->lock);
     if (is_first)
-        loop_wake(s->thread.loop, &s->announce);
-}
-
-/* Signals the eventfd once for all requests that finish together. It runs without the lock, which
- * the woken thread needs at once. */
-static void announce_step(struct task *task)
-{
-    eventfd_write(container_of(task, struct skerry, announce)->fd, 1);
+        lib_runner_announce(s);
 }
 
 static void request_free(struct request *r)
@@ -76,12 +66,15 @@ int skerry_fd(const struct skerry *s)
  * and would starve the rest of the application's event loop. */
 int skerry_run(struct skerry *s)
 {
+    const bool is_embedded = s->is_embedded;
     struct list ready, *link;
     eventfd_t value;
     int count = 0;
 
     list_init(&ready);
-    if (eventfd_read(s->fd, &value) != 0)
+    if (is_embedded)
+        lib_runner_resume(s);
+    else if (eventfd_read(s->fd, &value) != 0)
         return 0; /* unsignalled requests stay queued, or their signal would find none */
     pthread_mutex_lock(&s->lock);
     while ((link = list_pop(&s->ready)) != NULL)
@@ -102,6 +95,8 @@ int skerry_run(struct skerry *s)
         done(arg, result);
         count++;
     }
+    if (is_embedded)
+        lib_runner_pause(s);
     return count;
 }
 
@@ -151,9 +146,7 @@ int lib_query_wait(struct query *q)
     q->waiter = &waiter;
     q->request.msg.run = query_on_loop;
     loop_post(q->request.s->thread.loop, &q->request.msg);
-    while (sem_wait(&waiter) < 0)
-        check(errno == EINTR);
-    sem_destroy(&waiter);
+    lib_wait(q->request.s, &waiter);
     return q->request.result;
 }
 
@@ -214,38 +207,6 @@ static int open_on_loop(void *arg)
     return 0;
 }
 
-struct start {
-    struct skerry *s;
-    int error;
-};
-
-static void *start_main(void *arg)
-{
-    struct start *t = arg;
-
-    t->error = node_thread_start(&t->s->thread, LOOP_AUTO, ENTRIES, LOOP_BUSY_POLL_NS, "skerry");
-    return NULL;
-}
-
-/* Starts the loop's thread with all signals blocked, since signals are for the application's
- * threads. A temporary thread creates the loop: when an io_uring is closed, the kernel interrupts
- * the blocking calls of the thread that created it. */
-static int start_thread(struct skerry *s)
-{
-    struct start t = {.s = s};
-    sigset_t all, before;
-    pthread_t maker;
-
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = -pthread_create(&maker, NULL, start_main, &t);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (error != 0)
-        return error;
-    pthread_join(maker, NULL);
-    return t.error;
-}
-
 static void on_first_map(struct query *q)
 {
     lib_query_finish(q, 0);
@@ -268,7 +229,7 @@ static int wait_for_cluster(struct skerry *s, int timeout_ms, struct problem *p)
 
     int error = lib_query_wait(&q);
     if (error != 0)
-        node_thread_call(&s->thread, explain_on_loop, &(struct opening){.s = s, .problem = p});
+        lib_call(s, explain_on_loop, &(struct opening){.s = s, .problem = p});
     return error;
 }
 
@@ -277,22 +238,26 @@ static void destroy(struct skerry *s)
 {
     struct list *link;
 
-    node_thread_stop(&s->thread);
+    lib_runner_stop(s);
     cluster_close(&s->way);
     node_thread_destroy(&s->thread);
     while ((link = list_pop(&s->open)) != NULL || (link = list_pop(&s->ready)) != NULL)
         request_free(container_of(link, struct request, link));
     while ((link = list_pop(&s->images)) != NULL)
         free(container_of(link, struct skerry_image, link));
-    if (s->fd >= 0)
-        close(s->fd);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
 
-int skerry_open(const char *dir, int timeout_ms, struct skerry **out)
+int skerry_open_with(const char *dir, int timeout_ms, unsigned flags, struct skerry **out)
 {
     struct problem p = {0};
+
+    if ((flags & ~(unsigned)SKERRY_CALLER_LOOP) != 0) {
+        snprintf(error_text, sizeof(error_text), "this libskerry does not know the flags %#x",
+                 flags);
+        return -EINVAL;
+    }
     struct skerry *s = mem_zalloc(sizeof(*s));
     struct opening o = {.s = s, .dir = dir != NULL ? dir : "/var/lib/skerry", .problem = &p};
 
@@ -300,13 +265,11 @@ int skerry_open(const char *dir, int timeout_ms, struct skerry **out)
     list_init(&s->open);
     list_init(&s->ready);
     list_init(&s->images);
-    task_init(&s->announce, announce_step);
-    s->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int error = s->fd < 0 ? -errno : start_thread(s);
+    int error = lib_runner_start(s, (flags & SKERRY_CALLER_LOOP) != 0);
     if (error != 0)
-        problem_set(&p, PROBLEM_FAILED, "no_thread", "cannot start an event loop thread: %s",
+        problem_set(&p, PROBLEM_FAILED, "no_thread", "cannot start an event loop: %s",
                     strerror(-error));
-    else if (node_thread_call(&s->thread, open_on_loop, &o) < 0)
+    else if (lib_call(s, open_on_loop, &o) < 0)
         error = p.kind == PROBLEM_NOT_FOUND ? -ENOENT : -EINVAL;
     else
         error = wait_for_cluster(s, timeout_ms, &p);
@@ -316,6 +279,11 @@ int skerry_open(const char *dir, int timeout_ms, struct skerry **out)
     }
     *out = s;
     return 0;
+}
+
+int skerry_open(const char *dir, int timeout_ms, struct skerry **out)
+{
+    return skerry_open_with(dir, timeout_ms, 0, out);
 }
 
 static void on_left(struct meta_call *call)
@@ -348,7 +316,7 @@ void skerry_close(struct skerry *s)
     if (s == NULL)
         return;
     const struct poller poller = poller_start(RELEASE_POLL_MS, LEAVE_MS);
-    while (node_thread_call(&s->thread, release_on_loop, s) != 0 && poller_wait(&poller))
+    while (lib_call(s, release_on_loop, s) != 0 && poller_wait(&poller))
         continue;
     lib_query_wait(&q);
     destroy(s);

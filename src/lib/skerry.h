@@ -30,8 +30,8 @@
  *             image again, and read before you write
  *
  * Threads: all functions may be called from any thread. skerry_run() calls the callbacks on the
- * thread that calls it. The library has one thread of its own, with all signals blocked. Do not use
- * the library in a child after fork().
+ * thread that calls it. The library has one thread of its own, with all signals blocked; to do
+ * without it, see SKERRY_CALLER_LOOP. Do not use the library in a child after fork().
  *
  * Memory: buffers, and arrays of iovecs, belong to the library until the callback is called.
  */
@@ -58,6 +58,24 @@ struct skerry_image; /* an open image or snapshot */
  * cluster replies, and returns -ETIMEDOUT if none does within `timeout_ms`. */
 int skerry_open(const char *dir, int timeout_ms, struct skerry **out);
 
+enum skerry_open_flags {
+    /* The library's event loop runs inside skerry_run(), and not on a thread of its own. That saves
+     * two changes of thread for each request. All functions may still be called from any thread.
+     *
+     * - Call skerry_run() whenever skerry_fd() is readable (level-triggered), even with no operation
+     *   in flight: it also runs the library's timers, and sends the operations that were started.
+     * - If you stop doing so, nothing progresses, not even cached writes. After 3 s the nodes drop
+     *   the connections, and later the sessions expire. The library restores both when it runs again,
+     *   and operations continue. If another client has taken the image meanwhile, writes fail with
+     *   -ESTALE, and skerry_flush() reports lost cached writes.
+     * - Functions that wait, such as skerry_image_open(), run the loop themselves. They call no
+     *   callbacks. */
+    SKERRY_CALLER_LOOP = 1
+};
+
+/* Like skerry_open(), with a set of skerry_open_flags. Unknown flags give -EINVAL. Since 0.5. */
+int skerry_open_with(const char *dir, int timeout_ms, unsigned flags, struct skerry **out);
+
 /* Returns a message for people: why skerry_open() failed on this thread, and what to do. */
 const char *skerry_error(void);
 
@@ -69,7 +87,8 @@ void skerry_close(struct skerry *s);
 /* Returns a descriptor that is readable while skerry_run() has work. Poll it, but never read it. */
 int skerry_fd(const struct skerry *s);
 
-/* Calls the callbacks of all finished operations, and returns their number. It never waits. */
+/* Calls the callbacks of all finished operations, and returns their number. It never waits.
+ * With SKERRY_CALLER_LOOP, that number is often 0 although skerry_fd() was readable. */
 int skerry_run(struct skerry *s);
 
 /* ---- Images ---- */

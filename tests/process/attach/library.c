@@ -8,6 +8,10 @@
  *     library try DIR IMAGE        opens it and writes a block: exits with the number of the error
  *     library beyond DIR IMAGE     says "open", and reads the block after the end that it sees: exits with the number of the error
  *     library crowd DIR IMAGE      threads open it together, and close it; then it stays until it is killed
+ *     library stall DIR IMAGE      with write-back and the caller's loop: stops running the loop, and continues
+ *     library overtaken DIR IMAGE  likewise, but another client writes meanwhile
+ *
+ * If LIBRARY_LOOP is set to "caller", it opens the cluster with SKERRY_CALLER_LOOP.
  */
 
 #include <errno.h>
@@ -34,6 +38,7 @@
 enum { BLOCK = 4096, DEPTH = 16 };
 
 static const int running = 1 << 30;
+static unsigned open_flags;
 
 static void wait_ready(struct skerry *s)
 {
@@ -43,7 +48,8 @@ static void wait_ready(struct skerry *s)
     while ((ready = poll(&fd, 1, 60000)) < 0 && errno == EINTR)
         continue;
     MUST(ready == 1);
-    MUST(skerry_run(s) > 0);
+    const int count = skerry_run(s);
+    MUST(count > 0 || (count == 0 && open_flags == SKERRY_CALLER_LOOP));
 }
 
 static void on_done(void *arg, int result)
@@ -164,7 +170,7 @@ static void check_writers(const char *dir, struct skerry *s, struct skerry_image
     struct skerry_image *theirs, *again;
     struct skerry *other;
 
-    MUST(skerry_open(dir, 10000, &other) == 0);
+    MUST(skerry_open_with(dir, 10000, open_flags, &other) == 0);
     MUST(skerry_image_open(other, image, &theirs) == 0);
     MUST(write_at(other, theirs, 0, BLOCK, 't') == 0);
     MUST(write_at(s, i, 0, BLOCK, 'm') == -ESTALE);
@@ -226,6 +232,19 @@ static void check_close(struct skerry *s, const char *image)
         wait_ready(s);
 }
 
+/* A request that finishes while another call waits stays signalled, and its callback waits for skerry_run(). */
+static void check_waiting_call(struct skerry *s, struct skerry_image *i, const char *image)
+{
+    struct pollfd fd = {.fd = skerry_fd(s), .events = POLLIN};
+    struct skerry_image *second;
+    int result = running;
+
+    MUST(skerry_readv(i, NULL, 0, 0, on_done, &result) == 0);
+    MUST(skerry_image_open(s, image, &second) == 0 && skerry_image_close(second) == 0);
+    MUST(result == running && poll(&fd, 1, 0) == 1);
+    MUST(skerry_run(s) == 1 && result == 0);
+}
+
 static void check_end(struct skerry_image *i)
 {
     static char data[MIB];
@@ -241,6 +260,8 @@ static void check_all(const char *dir, struct skerry *s, struct skerry_image *i,
     struct skerry *nobody;
 
     MUST(skerry_open("/nowhere", 1000, &nobody) < 0 && strstr(skerry_error(), "/nowhere") != NULL);
+    MUST(skerry_open_with("/nowhere", 1000, SKERRY_CALLER_LOOP, &nobody) < 0);
+    MUST(skerry_open_with(dir, 1000, 2, &nobody) == -EINVAL);
     MUST(skerry_image_open(s, "no-such", &none) == -ENOENT);
     MUST(skerry_run(s) == 0);
     check_flush(s, i);
@@ -251,6 +272,7 @@ static void check_all(const char *dir, struct skerry *s, struct skerry_image *i,
     check_snapshots(s, i, image);
     check_writers(dir, s, i, image);
     check_close(s, image);
+    check_waiting_call(s, i, image);
     check_end(i);
 }
 
@@ -329,6 +351,7 @@ static void *open_with_others(void *arg)
     struct opener *o = arg;
 
     MUST(skerry_image_open(o->s, o->name, &o->image) == 0);
+    MUST(skerry_run(o->s) == 0);
     return NULL;
 }
 
@@ -342,6 +365,67 @@ static void open_together(struct skerry *s, const char *name)
         MUST(pthread_join(crowd[k].thread, NULL) == 0);
     for (int k = CROWD - 1; k >= 0; k--)
         MUST(skerry_image_close(crowd[k].image) == 0);
+}
+
+/* ---- A caller that stops running the loop ---- */
+
+/* Runs nothing until a line arrives on the standard input. */
+static void stall(void)
+{
+    printf("stalled\n");
+    fflush(stdout);
+    MUST(getchar() == '\n');
+}
+
+static void check_long_stall(struct skerry *s, struct skerry_image *i)
+{
+    static char data[4 * MIB];
+    const struct iovec iov = {.iov_base = data, .iov_len = sizeof(data)};
+    int written = running, was_read = running;
+
+    MUST(write_at(s, i, 0, BLOCK, 'a') == 0);
+    memset(data, 'b', sizeof(data));
+    MUST(skerry_writev(i, &iov, 1, MIB, on_done, &written) == 0);
+    const struct iovec into = {.iov_base = malloc(MIB), .iov_len = MIB};
+    MUST(skerry_readv(i, &into, 1, 8 * MIB, on_done, &was_read) == 0);
+    skerry_run(s);
+    stall();
+    while (written == running || was_read == running)
+        wait_ready(s);
+    free(into.iov_base);
+    MUST(written == 0 && was_read == 0);
+    MUST(WAIT(s, skerry_flush(i, on_done, &result)) == 0);
+    must_read(s, i, 0, BLOCK, 'a');
+    must_read(s, i, MIB, sizeof(data), 'b');
+}
+
+/* Cached writes to one block are sent one after the other. So the last is still in
+ * the cache when the loop stops, and is lost when another client takes the image. */
+static void check_takeover_in_stall(const char *dir, struct skerry *s, struct skerry_image *i,
+                                    const char *image)
+{
+    static char data[BLOCK] = "lost";
+    const struct iovec iov = {.iov_base = data, .iov_len = sizeof(data)};
+    struct skerry_image *theirs;
+    struct skerry *other;
+    int results[DEPTH];
+
+    MUST(write_at(s, i, 0, BLOCK, 'm') == 0);
+    for (int k = 0; k < DEPTH; k++) {
+        results[k] = running;
+        MUST(skerry_writev(i, &iov, 1, 0, on_done, &results[k]) == 0);
+    }
+    while (results[DEPTH - 1] == running)
+        wait_ready(s);
+    MUST(results[DEPTH - 1] == 0);
+    MUST(skerry_open_with(dir, 10000, open_flags, &other) == 0);
+    MUST(skerry_image_open(other, image, &theirs) == 0);
+    MUST(write_at(other, theirs, 0, BLOCK, 't') == 0);
+    MUST(WAIT(other, skerry_flush(theirs, on_done, &result)) == 0);
+    MUST(WAIT(s, skerry_flush(i, on_done, &result)) == -EIO);
+    MUST(write_at(s, i, 0, BLOCK, 'm') == -ESTALE);
+    must_read(other, theirs, 0, BLOCK, 't');
+    skerry_close(other);
 }
 
 static void write_last(struct skerry *s, struct skerry_image *i)
@@ -369,7 +453,9 @@ int main(int argc, char **argv)
 
     MUST(argc >= 4);
     const int is_try = strcmp(argv[1], "try") == 0;
-    if (skerry_open(argv[2], 10000, &s) < 0) {
+    const char *loop = getenv("LIBRARY_LOOP");
+    open_flags = loop != NULL && strcmp(loop, "caller") == 0 ? SKERRY_CALLER_LOOP : 0;
+    if (skerry_open_with(argv[2], 10000, open_flags, &s) < 0) {
         fprintf(stderr, "%s\n", skerry_error());
         return 1;
     }
@@ -394,6 +480,10 @@ int main(int argc, char **argv)
         write_last(s, i);
     else if (strcmp(argv[1], "beyond") == 0)
         error = read_beyond_end(s, i);
+    else if (strcmp(argv[1], "stall") == 0)
+        check_long_stall(s, i);
+    else if (strcmp(argv[1], "overtaken") == 0)
+        check_takeover_in_stall(argv[2], s, i, argv[3]);
     else if (argc == 5)
         write_many(s, i, atoi(argv[4]));
     else

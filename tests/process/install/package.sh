@@ -46,7 +46,7 @@ libraries=$(grep -o "\(^\| \)-L[^ ]*" <<<"$flags" | sed "s/^ *-L//")
 gcc -std=c99 -D_DEFAULT_SOURCE -Wall -Wextra -Werror "$root"/usr/share/doc/skerry/examples/save.c $flags -o "$dir/save" || fail "no program in C can be made with the library"
 # shellcheck disable=SC2086
 clang++-14 -Wall -Wextra -Werror "$here/../attach/library.cpp" $flags -o "$dir/library" || fail "no program in C++ can be made with the library"
-nm -D --defined-only "$libraries/libskerry.so" | grep -v ' skerry_[a-z_]*@@SKERRY_1$\| A SKERRY_1$' && fail "the library shows what is its own"
+nm -D --defined-only "$libraries/libskerry.so" | grep -v ' skerry_[a-z_]*@@SKERRY_[12]$\| A SKERRY_[12]$' && fail "the library shows what is its own"
 
 # ---- Without a package ----
 
