@@ -2,8 +2,8 @@
 
 /*
  * Decides whether a set of OSDs is enough for a PG to keep serving (R5 and R6 in
- * docs/design/DESIGN.md). min_size counts failure domains, not OSDs: while a replica moves between
- * two disks of a host, both are in the in-sync set, and both fail with that host.
+ * docs/design/DESIGN.md). min_size counts places (meta/map/map_domains.c), not OSDs: while a replica
+ * moves between two disks of a host, both are in the in-sync set, and both fail with that host.
  */
 
 static const struct map_pool *pool_of(const struct osd_pg *pg)
@@ -11,9 +11,14 @@ static const struct map_pool *pool_of(const struct osd_pg *pg)
     return map_pool(pg->osd->map, (uint32_t)(pg->id >> 32));
 }
 
-bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other)
+bool osd_pg_adds_place(const struct osd_pg *pg, const struct osd_group *g, uint32_t osd)
 {
-    return map_are_neighbours(pg->osd->map, pool_of(pg), osd, other);
+    return map_adds_place(pg->osd->map, pool_of(pg), g->osds, g->count, osd);
+}
+
+bool osd_pg_are_rivals(const struct osd_pg *pg, uint32_t member, uint32_t osd)
+{
+    return map_pg_are_rivals(pg->osd->map, pool_of(pg), &pg->view, member, osd);
 }
 
 bool osd_pg_can_spare(const struct osd_pg *pg, uint32_t osd)

@@ -889,8 +889,9 @@ static inline bool osd_pg_writes_await_shard(const struct osd_pg *pg)
 struct osd_group osd_pg_set_without(const struct osd_pg *pg, const struct osd_group *out);
 /* They may be S. */
 bool osd_pg_are_enough(const struct osd_pg *pg, const struct osd_group *g);
-/* They are in one failure domain of its pool. */
-bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other);
+/* map_adds_place() and map_pg_are_rivals(), for this PG. */
+bool osd_pg_adds_place(const struct osd_pg *pg, const struct osd_group *g, uint32_t osd);
+bool osd_pg_are_rivals(const struct osd_pg *pg, uint32_t member, uint32_t osd);
 /* S has no vacancy that this non-member would fill. */
 bool osd_pg_can_spare(const struct osd_pg *pg, uint32_t osd);
 

@@ -7,7 +7,7 @@
 
 /* The redundancy of a pool's weakest PGs. */
 struct safety {
-    uint32_t spares; /* failure domains that may be lost */
+    uint32_t spares; /* places (meta/map/map_domains.c) that may be lost */
     bool is_whole;   /* no member is missing, so waiting would gain nothing */
 };
 
@@ -20,7 +20,7 @@ static struct safety safety_of(const struct map *m, const struct map_pool *pool)
         if (g->id >> 32 != pool->id)
             continue;
         const struct map_coverage c = map_coverage(m, pool, g);
-        least = c.domains < least ? c.domains : least;
+        least = c.places < least ? c.places : least;
         is_whole = is_whole && c.down + c.vacant + c.arriving + c.awaited == 0;
     }
     return (struct safety){least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0,

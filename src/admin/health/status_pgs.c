@@ -79,7 +79,7 @@ enum status_pg status_of_pg(const struct map *m, const struct map_pool *pool,
 {
     const struct map_coverage c = map_coverage(m, pool, pg);
 
-    if (c.domains < pool->min_size) {
+    if (c.places < pool->min_size) {
         const struct status_members up = status_members_up(m, pg);
         if (!map_are_enough(m, pool, pg, up.osds, up.count))
             return STATUS_PG_BLOCKED;
@@ -145,7 +145,7 @@ void status_no_pool(const struct map *m, struct status_report *r)
     status_say(r->writable_why, "there is no pool yet");
 }
 
-static bool has_domain_for_each_copy(const struct map *m, const struct map_pool *pool)
+static bool has_place_for_each_copy(const struct map *m, const struct map_pool *pool)
 {
     uint32_t osds[META_MEMBERS_MAX], count = 0;
 
@@ -156,7 +156,7 @@ static bool has_domain_for_each_copy(const struct map *m, const struct map_pool 
             !map_pool_takes(pool, o))
             continue;
         osds[count] = o->id;
-        count = map_count_domains(m, pool, osds, count + 1);
+        count = map_count_places(m, pool, osds, count + 1);
     }
     return count == pool->replicas;
 }
@@ -174,7 +174,7 @@ static bool status_lacks_hosts(const struct map *m, struct status_report *r)
         const struct map_coverage c = map_coverage(m, pool, g);
         if (c.missing <= c.arriving)
             continue;
-        if (!has_domain_for_each_copy(m, pool)) /* else placement is still to come */
+        if (!has_place_for_each_copy(m, pool)) /* else placement is still to come */
             return status_find(r, "OSD_DOWN") == NULL;
         judged = pool->id;
     }
@@ -312,7 +312,7 @@ static void status_say_narrow(const struct map *m, enum status_pg state, struct 
 
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
-        count += pool != NULL && map_coverage(m, pool, g).domains < pool->min_size &&
+        count += pool != NULL && map_coverage(m, pool, g).places < pool->min_size &&
                  status_of_pg(m, pool, g) == state;
     }
     if (count > 0)

@@ -101,7 +101,7 @@ static bool pg_survives(const struct domains *d, const struct map_pool *pool,
                         const struct map_pg *pg, char why[STATUS_TEXT_MAX])
 {
     const struct map *m = d->map;
-    const bool shares_domains = map_count_domains(m, pool, pg->set, pg->set_count) < pg->set_count;
+    const bool shares_places = map_count_places(m, pool, pg->set, pg->set_count) < pg->set_count;
     uint32_t osds[META_MEMBERS_MAX], places[META_MEMBERS_MAX], up = 0;
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
@@ -118,7 +118,7 @@ static bool pg_survives(const struct domains *d, const struct map_pool *pool,
                 left[count++] = osds[i];
         }
         if (count >= pool->min_size &&
-            (!shares_domains || map_are_enough(m, pool, pg, left, count)))
+            (!shares_places || map_are_enough(m, pool, pg, left, count)))
             continue;
         status_say(why,
                    "pg %u.%x of pool \"%s\" has %u in-sync %s up; without %s, it would %s than "

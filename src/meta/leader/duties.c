@@ -524,7 +524,7 @@ static uint32_t pool_to_settle(const struct map *map)
         for (uint32_t k = 0; k < p->pg_count && has_copies; k++) {
             const struct map_pg *g = map_pg(map, (uint64_t)p->id << 32 | k);
             has_copies =
-                g != NULL && g->active && map_coverage(map, p, g).domains >= p->min_size_wanted;
+                g != NULL && g->active && map_coverage(map, p, g).places >= p->min_size_wanted;
         }
         if (has_copies)
             return p->id;

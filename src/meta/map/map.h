@@ -657,8 +657,23 @@ bool map_are_neighbours(const struct map *m, const struct map_pool *pool, uint32
 /* For the PG to go on with (R5, R6). */
 bool map_are_enough(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
                     const uint32_t *osds, uint32_t count);
-uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
-                           uint32_t count);
+/* The places that some members of a PG fill: in each domain, one for each node, up to per_domain. */
+uint32_t map_count_places(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
+                          uint32_t count);
+/* `osd` fills a place that the others of osds[] leave free. It may be among them. */
+bool map_adds_place(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
+                    uint32_t count, uint32_t osd);
+/* `osd` needs the place of this member of S: they are on one node, or in one domain that is full. */
+bool map_pg_are_rivals(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
+                       uint32_t member, uint32_t osd);
+
+/* The domains and places of any number of OSDs. `is_chosen` is indexed like osds[]. */
+struct map_spread {
+    uint32_t domains, places;
+    uint32_t largest; /* the most places in one domain */
+};
+struct map_spread map_measure_spread(const struct map *m, const struct map_pool *pool,
+                                     const bool *is_chosen);
 /* Locations as numbers, at the places of nodes[]: the place of the first node that is in the same
  * domain. free() them. */
 uint32_t *map_locations(const struct map *m, uint32_t domain);

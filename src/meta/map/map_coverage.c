@@ -14,14 +14,11 @@ static uint32_t shortfall(const struct map_pool *pool, uint32_t count)
     return count < pool->replicas ? pool->replicas - count : 0;
 }
 
-static bool shares_domain(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
-                          uint32_t osd)
+/* S fills as many places without this OSD as with it. */
+static bool is_redundant(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
+                         uint32_t osd)
 {
-    for (uint32_t i = 0; i < g->set_count; i++) {
-        if (g->set[i] != osd && map_are_neighbours(m, pool, osd, g->set[i]))
-            return true;
-    }
-    return false;
+    return !map_adds_place(m, pool, g->set, g->set_count, osd);
 }
 
 static bool is_drained(const struct map *m, const struct map_pool *pool, uint32_t osd)
@@ -58,16 +55,16 @@ static uint32_t find_surplus(const struct map *m, const struct map_pool *pool,
         unwanted |= 1u << i;
         if (is_drained(m, pool, g->set[i]))
             drained |= 1u << i;
-        if (shares_domain(m, pool, g, g->set[i]) || MUTANT(surplus_in_any_domain))
+        if (is_redundant(m, pool, g, g->set[i]) || MUTANT(surplus_in_any_domain))
             doubled |= 1u << i;
     }
-    if (c->domains > pool->replicas)
+    if (c->places > pool->replicas)
         return unwanted;
     if (c->up == META_REPLICAS_MAX && c->arriving > 0) /* S cannot grow first */
         return doubled != 0 ? doubled : unwanted;
     if (c->up > pool->replicas)
         return doubled;
-    /* A second replica in a domain still guards against a bad disk, as after the pool's domain was widened. It
+    /* A replica that adds no place still guards against a bad disk, as after the pool's domain was widened. It
      * goes only to end a drain, or a move that an outage would hold up. */
     if (c->arriving > 0 || doubled == 0)
         return 0;
@@ -93,8 +90,8 @@ struct map_coverage map_coverage(const struct map *m, const struct map_pool *poo
             c.awaited++;
     }
     c.down = g->set_count - c.up;
-    c.domains = map_count_domains(m, pool, up, c.up);
-    c.missing = shortfall(pool, c.domains);
+    c.places = map_count_places(m, pool, up, c.up);
+    c.missing = shortfall(pool, c.places);
     c.surplus = find_surplus(m, pool, g, &c);
     return c;
 }
@@ -103,7 +100,7 @@ bool map_pg_supersedes(const struct map *m, const struct map_pool *pool, const s
                        uint32_t osd)
 {
     return pool != NULL && g->set_count >= pool->min_size &&
-           map_pg_position(g, osd) == g->holders_count && shares_domain(m, pool, g, osd);
+           map_pg_position(g, osd) == g->holders_count && is_redundant(m, pool, g, osd);
 }
 
 bool map_pg_is_complete(const struct map *m, const struct map_pool *pool, const struct map_pg *g)

@@ -1,6 +1,6 @@
 /*
- * Measures how redundant a PG is, in failure domains and shard positions. Recovery, drains and
- * health checks all decide by map_coverage().
+ * Measures how redundant a PG is, in places (map_domains.c) and shard positions. Recovery, drains
+ * and health checks all decide by map_coverage().
  *
  * The functions that apply commands (meta/apply/) must not use it: every release has to judge a
  * command alike, and earlier releases count members.
@@ -13,8 +13,8 @@
 
 struct map_coverage {
     uint32_t up, down; /* members */
-    uint32_t domains;  /* that have a member which is up */
-    uint32_t missing;  /* domains, of the one per replica or shard that the pool asks for */
+    uint32_t places;   /* that members which are up fill */
+    uint32_t missing;  /* places, of the one per replica or shard that the pool asks for */
     uint32_t vacant;   /* replicas or shard positions without a member, up or down */
     uint32_t arriving; /* targets that are not members yet, and are up */
     uint32_t awaited;  /* … and are down */
@@ -24,7 +24,7 @@ struct map_coverage {
 struct map_coverage map_coverage(const struct map *m, const struct map_pool *pool,
                                  const struct map_pg *g);
 
-/* A member has taken the place of this non-member: its failure domain, and any shard position. */
+/* This non-member would add nothing: members fill its place, and any shard position that it had. */
 bool map_pg_supersedes(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
                        uint32_t osd);
 

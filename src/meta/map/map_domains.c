@@ -1,6 +1,10 @@
 /*
  * Compares and counts failure domains. A *failure domain* is a group of OSDs that may fail
- * together, such as a host or a rack, and should hold at most one replica or shard of a PG.
+ * together, such as a host or a rack. It should hold at most per_domain replicas or shards of a PG,
+ * and those on different nodes.
+ *
+ * So a domain offers a pool one *place* for each of its nodes, up to per_domain, and min_size and
+ * redundancy are counted in places. With per_domain 1, a place is a domain.
  */
 
 #include <stdlib.h>
@@ -37,52 +41,97 @@ bool map_domain_is_same(const char *location, const char *other, uint32_t domain
     return compare_parts(location, other, domain) == 0;
 }
 
-static const char *location_of(const struct map *m, uint32_t osd)
+static const struct map_node *node_of(const struct map *m, uint32_t osd)
 {
     const struct map_osd *o = map_osd(m, osd);
-    const struct map_node *n = o != NULL ? map_node(m, o->node) : NULL;
 
-    return n != NULL ? n->location : NULL;
+    return o != NULL ? map_node(m, o->node) : NULL;
 }
 
-static bool are_one_domain(const struct map_pool *pool, const char *here, const char *there)
+static bool are_one_domain(const struct map_pool *pool, const struct map_node *here,
+                           const struct map_node *there)
 {
     return pool != NULL && pool->domain != MAP_DOMAIN_OSD && here != NULL && there != NULL &&
-           map_domain_is_same(here, there, pool->domain);
+           map_domain_is_same(here->location, there->location, pool->domain);
 }
 
 bool map_are_neighbours(const struct map *m, const struct map_pool *pool, uint32_t osd,
                         uint32_t other)
 {
-    return are_one_domain(pool, location_of(m, osd), location_of(m, other));
+    return are_one_domain(pool, node_of(m, osd), node_of(m, other));
 }
 
-uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
-                           uint32_t count)
+/* The node of each place that some OSDs fill. */
+struct places {
+    uint32_t count;
+    const struct map_node *nodes[2 * META_MEMBERS_MAX]; /* members and targets */
+};
+
+static bool has_place_for(const struct places *p, const struct map_pool *pool,
+                          const struct map_node *node)
 {
-    const char *seen[2 * META_MEMBERS_MAX]; /* members and targets */
-    uint32_t domains = 0;
+    uint32_t in_domain = 0;
 
-    check(count <= COUNT_OF(seen));
-    for (uint32_t i = 0; i < count; i++) {
-        const char *location = location_of(m, osds[i]);
-        uint32_t k = 0;
-        while (k < domains && !are_one_domain(pool, location, seen[k]))
-            k++;
-        if (k == domains)
-            seen[domains++] = location;
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (are_one_domain(pool, node, p->nodes[i]) &&
+            (p->nodes[i] == node || ++in_domain == map_pool_per_domain(pool)))
+            return false;
     }
-    return domains;
+    return true;
 }
 
-/* An S that spans fewer domains already, because its pool was given wider ones, need not span more. */
+static void fill_place(struct places *p, const struct map_pool *pool, const struct map_node *node)
+{
+    check(p->count < COUNT_OF(p->nodes));
+    if (has_place_for(p, pool, node))
+        p->nodes[p->count++] = node;
+}
+
+uint32_t map_count_places(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
+                          uint32_t count)
+{
+    struct places p = {0};
+
+    for (uint32_t i = 0; i < count; i++)
+        fill_place(&p, pool, node_of(m, osds[i]));
+    return p.count;
+}
+
+bool map_adds_place(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
+                    uint32_t count, uint32_t osd)
+{
+    struct places p = {0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (osds[i] != osd)
+            fill_place(&p, pool, node_of(m, osds[i]));
+    }
+    return has_place_for(&p, pool, node_of(m, osd));
+}
+
+bool map_pg_are_rivals(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
+                       uint32_t member, uint32_t osd)
+{
+    const struct map_node *node = node_of(m, osd);
+    struct places on_other_nodes = {0};
+
+    if (!map_are_neighbours(m, pool, member, osd))
+        return false;
+    for (uint32_t i = 0; i < g->set_count; i++) {
+        if (node_of(m, g->set[i]) != node)
+            fill_place(&on_other_nodes, pool, node_of(m, g->set[i]));
+    }
+    return node_of(m, member) == node || !has_place_for(&on_other_nodes, pool, node);
+}
+
+/* An S that fills fewer places already, because its pool was given wider domains, need not fill more. */
 bool map_are_enough(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
                     const uint32_t *osds, uint32_t count)
 {
     if (count < pool->min_size)
         return false;
-    const uint32_t domains = map_count_domains(m, pool, osds, count);
-    return domains >= pool->min_size || domains >= map_count_domains(m, pool, g->set, g->set_count);
+    const uint32_t places = map_count_places(m, pool, osds, count);
+    return places >= pool->min_size || places >= map_count_places(m, pool, g->set, g->set_count);
 }
 
 struct by_location {
@@ -90,7 +139,7 @@ struct by_location {
     uint32_t domain;
 };
 
-/* Of places in nodes[]. */
+/* Compares two indexes of nodes[]. */
 static int compare_locations(const void *a, const void *b, void *arg)
 {
     const struct by_location *by = arg;
@@ -118,4 +167,33 @@ uint32_t *map_locations(const struct map *m, uint32_t domain)
     }
     free(sorted);
     return numbers;
+}
+
+struct map_spread map_measure_spread(const struct map *m, const struct map_pool *pool,
+                                     const bool *is_chosen)
+{
+    uint32_t *locations = map_locations(m, pool->domain);
+    uint32_t *nodes_in_domain = mem_zalloc((m->nodes_count + 1) * sizeof(*nodes_in_domain));
+    bool *is_counted = mem_zalloc(m->nodes_count + 1);
+    struct map_spread spread = {0};
+
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        const struct map_node *n = is_chosen[i] ? map_node(m, m->osds[i].node) : NULL;
+        if (n == NULL || is_counted[n - m->nodes])
+            continue;
+        uint32_t nodes = 1;
+        if (pool->domain != MAP_DOMAIN_OSD) {
+            is_counted[n - m->nodes] = true;
+            nodes = ++nodes_in_domain[locations[n - m->nodes]];
+        }
+        spread.domains += nodes == 1;
+        if (nodes > map_pool_per_domain(pool))
+            continue;
+        spread.places++;
+        spread.largest = nodes > spread.largest ? nodes : spread.largest;
+    }
+    free(is_counted);
+    free(nodes_in_domain);
+    free(locations);
+    return spread;
 }

@@ -37,19 +37,19 @@ static uint32_t position_rank(const struct osd_pg *pg, uint32_t holder)
     return !is_wanted && holder != pg->osd->config.id;
 }
 
-/* The position of a member that is to leave, in the failure domain of `osd`; code.n: there is none. */
-static uint32_t position_of_neighbour(const struct osd_pg *pg, uint32_t osd)
+/* The position of a member that is to leave, and whose place `osd` needs; code.n: there is none. */
+static uint32_t position_of_rival(const struct osd_pg *pg, uint32_t osd)
 {
     for (uint32_t i = 0; i < pg->view.set_count; i++) {
         const uint32_t member = pg->view.set[i];
-        if (!osd_pg_is_target(pg, member) && osd_pg_are_neighbours(pg, member, osd))
+        if (!osd_pg_is_target(pg, member) && osd_pg_are_rivals(pg, member, osd))
             return map_pg_position(&pg->view, member);
     }
     return pg->code.n;
 }
 
-/* Who has had a position keeps it: its row counts for that. A newcomer relieves the member in its own failure domain,
- * since a second shard there would add no coverage, unless writes wait for one more shard. Others fill a gap before they take
+/* Who has had a position keeps it: its row counts for that. A newcomer relieves a member on its host or in its full domain,
+ * since another shard there would add no coverage, unless writes wait for one more shard. Others fill a gap before they take
  * the place of a member, and leave alone what an OSD may come back to. */
 uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken)
 {
@@ -64,12 +64,12 @@ uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken)
             best_rank = rank;
         }
     }
-    const uint32_t neighbour = position_of_neighbour(pg, osd);
-    if (pg->peering != NULL || best_rank == 0 || neighbour == pg->code.n)
+    const uint32_t rival = position_of_rival(pg, osd);
+    if (pg->peering != NULL || best_rank == 0 || rival == pg->code.n)
         return best;
     if (best_rank != 1 && (osd_pg_writes_await_shard(pg) || osd_pg_is_read_only(pg)))
         return best;
-    return pg->view.holders[neighbour] != pg->osd->config.id ? neighbour : pg->code.n;
+    return pg->view.holders[rival] != pg->osd->config.id ? rival : pg->code.n;
 }
 
 uint32_t osd_position_source(const struct osd_pg *pg, uint32_t position)

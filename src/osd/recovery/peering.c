@@ -1025,15 +1025,11 @@ static bool peering_has_enough(const struct osd_peering *p, uint32_t joiners)
     return osd_pg_are_enough(p->pg, &g);
 }
 
-static bool peering_has_domain_of(const struct osd_peering *p, uint32_t osd)
+static bool peering_gains_place(const struct osd_peering *p, uint32_t osd)
 {
     const struct osd_group g = peering_group(p, p->joiners_count);
 
-    for (uint32_t i = 0; i < g.count; i++) {
-        if (osd_pg_are_neighbours(p->pg, osd, g.osds[i]))
-            return true;
-    }
-    return false;
+    return osd_pg_adds_place(p->pg, &g, osd);
 }
 
 /* R13: those who have listed may go on below min_size, if nobody has space to join them. */
@@ -1052,7 +1048,7 @@ static bool peering_may_be_read_only(const struct osd_peering *p)
 /*
  * Whom placement wants, who is up and not in S; 0: nobody. That it is up does not say that we reach
  * it: after some rounds in vain others go first. Not after one, for they may lack much more.
- * Who adds no failure domain lets others have some more turns.
+ * Who adds no place lets others have some more turns.
  */
 static uint32_t peering_next_joiner(struct osd_peering *p, uint32_t taken)
 {
@@ -1069,7 +1065,7 @@ static uint32_t peering_next_joiner(struct osd_peering *p, uint32_t taken)
         /* Who comes back to its position goes before who might take it. */
         const bool is_new = pg->code.k != 0 && map_pg_position(&pg->view, osd) == pg->code.n;
         const uint32_t turns = peering_record(p, osd)->failed / PEERING_JOIN_ROUNDS +
-                               (peering_has_domain_of(p, osd) ? PEERING_NEIGHBOUR_TURNS : 0);
+                               (peering_gains_place(p, osd) ? 0 : PEERING_NEIGHBOUR_TURNS);
         const uint32_t failed = 2 * turns + is_new;
         if (failed < best_failed) {
             best = osd;

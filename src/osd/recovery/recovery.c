@@ -819,14 +819,14 @@ static void recovery_on_copy(struct osd_copy *c)
 
 static bool recovery_lacks_redundancy(const struct osd_pg *pg)
 {
-    return pg->coverage.domains <= (pg->code.k != 0 ? pg->code.k : 1);
+    return pg->coverage.places <= (pg->code.k != 0 ? pg->code.k : 1);
 }
 
 uint32_t osd_recovery_rank(const struct osd_pg *pg)
 {
     if (recovery_lacks_redundancy(pg) && pg->coverage.missing > 0)
         return RECOVERY_RANK_LAST;
-    return 1 + (pg->coverage.domains <= pg->min_size ? 0 : pg->coverage.domains - pg->min_size);
+    return 1 + (pg->coverage.places <= pg->min_size ? 0 : pg->coverage.places - pg->min_size);
 }
 
 bool osd_recovery_is_copying(const struct osd_pg *pg)
