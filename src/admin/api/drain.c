@@ -16,16 +16,25 @@ struct need {
     uint64_t room, to_move;
 };
 
+/* Places (meta/map/map_domains.c) on the disks that a pool takes. */
 struct places {
-    uint32_t left,
-        before; /* failure domains with a disk that the pool takes: without those that leave, and with */
+    uint32_t left, before; /* without the disks that leave, and with them */
+    uint32_t domains_left;
     struct need need;
+};
+
+/* A failure domain, or a node. */
+struct holder {
+    struct need need;
+    bool has_disk;  /* that the pool takes, and that stays */
+    uint32_t nodes; /* of a domain: those with such a disk */
 };
 
 /* `other` can go nowhere that `pool` cannot. `stays`: and it is bound to its domains no less. */
 static bool competes(const struct map_pool *other, const struct map_pool *pool, bool stays)
 {
-    if (stays && (other->domain != pool->domain || other->replicas < pool->replicas))
+    if (stays && (other->domain != pool->domain || other->replicas < pool->replicas ||
+                  map_pool_per_domain(other) != map_pool_per_domain(pool)))
         return false;
     return !map_pool_is_picky(pool) ||
            (strcmp(other->class, pool->class) == 0 && strcmp(other->tags, pool->tags) == 0);
@@ -60,48 +69,75 @@ static void add_room(const struct map *m, const struct room_table *t, const stru
         p->room += r->left > kept ? r->left - kept : 0;
 }
 
+static bool takes(const struct map *m, const struct map_pool *pool, const struct map_osd *o,
+                  bool is_leaving)
+{
+    return map_pool_takes(pool, o) && (is_leaving || status_osd_may_hold(m, o));
+}
+
+static struct places count_places(const struct map *m, const struct map_pool *pool,
+                                  const bool *leaving)
+{
+    bool *is_chosen = mem_zalloc(m->osds_count + 1);
+
+    for (uint32_t i = 0; i < m->osds_count; i++)
+        is_chosen[i] = takes(m, pool, &m->osds[i], leaving[i]);
+    const struct map_spread before = map_measure_spread(m, pool, is_chosen);
+    for (uint32_t i = 0; i < m->osds_count; i++)
+        is_chosen[i] = is_chosen[i] && !leaving[i];
+    const struct map_spread left = map_measure_spread(m, pool, is_chosen);
+    free(is_chosen);
+    return (struct places){
+        .left = left.places, .before = before.places, .domains_left = left.domains};
+}
+
+static bool lacks_room(const struct holder *s)
+{
+    return s->has_disk && s->need.to_move > s->need.room;
+}
+
 static struct places find_places(const struct map *m, const struct room_table *room,
                                  const struct map_pool *pool, const bool *leaving,
                                  const bool *is_stuck)
 {
-    enum { SEEN_LEFT = 1, SEEN = 2 };
     uint32_t *locations = map_locations(m, pool->domain);
-    uint8_t *seen = mem_zalloc(m->nodes_count + 1);
-    struct need *in_domain = mem_zalloc((m->nodes_count + 1) * sizeof(*in_domain));
-    struct places p = {0};
+    struct holder *domains = mem_zalloc((m->nodes_count + 1) * sizeof(*domains));
+    struct holder *nodes = mem_zalloc((m->nodes_count + 1) * sizeof(*nodes));
+    struct places p = count_places(m, pool, leaving);
 
     for (uint32_t i = 0; i < m->osds_count; i++) {
         const struct map_osd *o = &m->osds[i];
         const struct map_node *n = map_node(m, o->node);
         if (n == NULL)
             continue;
-        struct need *here = &in_domain[locations[n - m->nodes]];
+        struct holder *domain = &domains[locations[n - m->nodes]], *node = &nodes[n - m->nodes];
         if (leaving[i]) {
+            const uint64_t bound = used_by(m, room, o->id, pool, true, is_stuck);
             p.need.to_move += used_by(m, room, o->id, pool, false, is_stuck);
-            here->to_move += used_by(m, room, o->id, pool, true, is_stuck);
-        }
-        if (!map_pool_takes(pool, o) || (!leaving[i] && !status_osd_may_hold(m, o)))
-            continue;
-        uint8_t *at = &seen[locations[n - m->nodes]];
-        if (pool->domain == MAP_DOMAIN_OSD)
-            *at = 0;
-        p.before += *at == 0;
-        p.left += !leaving[i] && (*at & SEEN_LEFT) == 0;
-        *at |= leaving[i] ? SEEN : SEEN | SEEN_LEFT;
-        if (!leaving[i]) {
+            domain->need.to_move += bound;
+            node->need.to_move += bound;
+        } else if (takes(m, pool, o, false)) {
+            domain->nodes += !node->has_disk;
+            domain->has_disk = node->has_disk = true;
             add_room(m, room, o, &p.need);
-            add_room(m, room, o, here);
+            add_room(m, room, o, &domain->need);
+            add_room(m, room, o, &node->need);
         }
     }
-    /* If each domain has every PG, nothing can go to another one. */
+    /* If each place has every PG, nothing can go to another domain. Nor can it go to another node
+     * of a domain whose nodes each are a place. */
     const bool stays =
         pool->domain != MAP_DOMAIN_OSD && p.before <= pool->replicas && p.left == p.before;
     for (uint32_t i = 0; stays && i < m->nodes_count; i++) {
-        if (seen[i] != 0 && in_domain[i].to_move > in_domain[i].room)
-            p.need = in_domain[i];
+        if (domains[locations[i]].nodes <= map_pool_per_domain(pool) && lacks_room(&nodes[i]))
+            p.need = nodes[i].need;
     }
-    free(in_domain);
-    free(seen);
+    for (uint32_t i = 0; stays && i < m->nodes_count; i++) {
+        if (lacks_room(&domains[i]))
+            p.need = domains[i].need;
+    }
+    free(nodes);
+    free(domains);
     free(locations);
     return p;
 }
@@ -147,14 +183,32 @@ static bool has_disk_down(const struct map *m, const struct map_pool *pool)
     return false;
 }
 
+static const char *or_repair_of(const struct map *m, const struct map_pool *pool)
+{
+    return has_disk_down(m, pool) ? ", or bring back the disks that are down (see skerry status)"
+                                  : "";
+}
+
+/* For a pool with several members in a domain. */
+static void say_shared_places(const struct map *m, const struct map_pool *pool,
+                              const struct places *p, struct drain_block *out)
+{
+    snprintf(
+        out->why, sizeof(out->why),
+        "pool %.64s keeps %u %s on different hosts, at most %u in a failure domain, and the %u "
+        "%s left could hold only %u",
+        pool->name, pool->replicas, pool->data_shards != 0 ? "shards" : "replicas",
+        pool->per_domain, COUNTED(p->domains_left, "failure domain"), p->left);
+    snprintf(out->action, sizeof(out->action),
+             "first add a disk in a failure domain where fewer than %u hosts would have one, on a "
+             "host that would have none%s",
+             pool->per_domain, or_repair_of(m, pool));
+}
+
 static void say_places(const struct map *m, const struct map_pool *pool, const struct places *p,
                        struct drain_block *out)
 {
-    const char *what = pool->domain == MAP_DOMAIN_OSD    ? "disk"
-                       : pool->domain == MAP_DOMAIN_HOST ? "host"
-                                                         : "failure domain";
-    const char *or_repair =
-        has_disk_down(m, pool) ? ", or bring back the disks that are down (see skerry status)" : "";
+    const char *what = status_domain_noun(pool), *or_repair = or_repair_of(m, pool);
 
     snprintf(out->why, sizeof(out->why),
              "pool %.80s keeps %u %s on different %ss, and %s%u %s%s would be left%s", pool->name,
@@ -240,6 +294,8 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
         out->lacks_room = found == LACKS_ROOM;
         if (out->lacks_room)
             say_room(m, pool, &p, out);
+        else if (map_pool_per_domain(pool) > 1)
+            say_shared_places(m, pool, &p, out);
         else
             say_places(m, pool, &p, out);
     }

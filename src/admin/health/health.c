@@ -295,11 +295,19 @@ const struct health_code health_codes[] = {
      "Data has grown, or the data of failed disks was rebuilt on the rest.",
      "Add disks with `skerry disk add PATH`, or delete data."},
     {"POOL_UNPLACED", STATUS_WARN,
-     "Too few hosts have a disk of the class or tags that a pool requires. Replicas that cannot be "
+     "Too few failure domains or hosts have a disk of the class or tags that a pool requires. "
+     "Replicas that cannot be "
      "placed stay where they are, or are missing.",
      "Disks were removed, or their class or tags changed.",
      "Add matching disks with `skerry disk add PATH`, reclassify some with `skerry osd set OSD "
      "--class WORD`, or relax the pool: `skerry pool set POOL --class none`."},
+    {"POOL_NO_LEAD", STATUS_WARN,
+     "A pool's `lead` matches no disk that may hold its data. The pool works, with its primaries "
+     "on other disks.",
+     "Those disks were drained, removed or down for long, or their location, class or tags "
+     "changed.",
+     "Add or bring back such a disk, or change the lead: `skerry pool set POOL --lead NAME`, or "
+     "`--lead none`."},
     {"POOL_QUOTA", STATUS_WARN,
      "A pool has used at least 85 % of its quota. At the quota, new data fails with \"no space "
      "left on device\"; reads, in-place overwrites and deletes still work.",
@@ -438,11 +446,13 @@ const struct health_code health_codes[] = {
      "Make this cluster the standby of the other with `skerry standby follow TARGET`, or undo the "
      "demotion with `skerry standby promote TARGET`."},
     {"PG_MISPLACED", STATUS_WARN,
-     "Placement groups have two replicas or shards in one failure domain, so one failure would "
-     "take both. The message says if some accept writes in fewer domains than `min_size`.",
-     "The pool's failure domain was widened, or a host recently joined, returned or was lost.",
-     "Wait for rebalancing. A pool needs one failure domain per replica or shard: add hosts if "
-     "there are fewer."},
+     "Placement groups have more replicas or shards in one failure domain than their pool's "
+     "`per_domain`, which is usually 1, or two on one host. So one failure would take too many. "
+     "The message says if some accept writes in fewer domains than `min_size`.",
+     "The pool's failure domain was widened or its `per_domain` lowered, or a host recently "
+     "joined, returned or was lost.",
+     "Wait for rebalancing. Each replica or shard needs its own host, and a failure domain takes "
+     "at most `per_domain` of them: add hosts if there are too few."},
     {0},
 };
 

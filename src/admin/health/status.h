@@ -5,7 +5,7 @@
  * believes to be up, and what its own OSDs say. No clock, no I/O.
  *
  *   whole      active, and its in-sync set S is as large as the pool wants; all members are up, and
- *              if there are enough locations, no two are at the same one; no two shards share a failure domain
+ *              each fills a place of its own (meta/map/map_domains.c)
  *   misplaced  all that except the last
  *   degraded   active, but a copy is missing or being made
  *   blocked    does not serve writes: fewer than min_size members of S are up; or enough are, and
@@ -198,6 +198,13 @@ const char *status_severity_name(enum status_severity severity);
 bool status_osd_is_up(const struct map_osd *o);
 /* New data: it is there, or is expected back. */
 bool status_osd_may_hold(const struct map *m, const struct map_osd *o);
+/* The domains and places of the OSDs that may hold the pool's data. */
+struct map_spread status_pool_spread(const struct map *m, const struct map_pool *p);
+/* What messages call the pool's failure domains: "disk", "host" or "failure domain". */
+const char *status_domain_noun(const struct map_pool *p);
+/* True if the pool keeps so many members in one domain that its loss stops writes. Then `dst` says so, and what to do. */
+bool status_say_domain_loss(const struct map *m, const struct map_pool *pool,
+                            char dst[STATUS_TEXT_MAX]);
 
 /* Why there is no pool "default", and what to do. */
 struct status_no_pool {

@@ -161,8 +161,8 @@ static bool has_place_for_each_copy(const struct map *m, const struct map_pool *
     return count == pool->replicas;
 }
 
-/* There are fewer hosts with disks than copies, and nobody is waited for any more. */
-static bool status_lacks_hosts(const struct map *m, struct status_report *r)
+/* Returns a pool that has fewer places than replicas or shards, unless a disk is still waited for; or NULL. */
+static const struct map_pool *find_pool_without_places(const struct map *m, struct status_report *r)
 {
     uint32_t judged = 0;
 
@@ -175,10 +175,17 @@ static bool status_lacks_hosts(const struct map *m, struct status_report *r)
         if (c.missing <= c.arriving)
             continue;
         if (!has_place_for_each_copy(m, pool)) /* else placement is still to come */
-            return status_find(r, "OSD_DOWN") == NULL;
+            return status_find(r, "OSD_DOWN") == NULL ? pool : NULL;
         judged = pool->id;
     }
-    return false;
+    return NULL;
+}
+
+static const char *where_disks_lack(const struct map_pool *pool)
+{
+    if (map_pool_per_domain(pool) > 1)
+        return "on more hosts, in failure domains that have few or none";
+    return pool->domain >= MAP_DOMAIN_PARTS ? "in more failure domains" : "on more hosts";
 }
 
 /* A PG is active below min_size only if no disk had space for another member. */
@@ -225,17 +232,17 @@ void status_blocked(const struct map *m, struct status_report *r)
                    COUNTED(r->pgs, "placement group"), plural(stuck, "has", "have"),
                    pool != NULL ? ", all in pool " : "", pool != NULL ? pool->name : "",
                    r->pgs_activating > 0 ? ", and others are being activated" : "");
+        const struct map_pool *unplaced = find_pool_without_places(m, r);
         if (status_has_returners(m))
             status_say(c->action, "bring back the disks that are down, or %s",
                        status_find(r, "PG_IN_DOUBT") != NULL
                            ? "see PG_IN_DOUBT"
                            : "wait a minute: shards that had left take their place");
-        else if (status_lacks_hosts(m, r))
-            status_say(
-                c->action,
-                "run skerry disk add on more hosts, or accept writes with fewer replicas: skerry "
-                "pool set %s --min-size N%s",
-                first->name, others);
+        else if (unplaced != NULL)
+            status_say(c->action,
+                       "run skerry disk add %s, or accept writes with fewer replicas: skerry "
+                       "pool set %s --min-size N%s",
+                       where_disks_lack(unplaced), first->name, others);
         else if (status_has_read_only_pg(m))
             status_say(
                 c->action,
@@ -324,18 +331,29 @@ static void status_say_narrow(const struct map *m, enum status_pg state, struct 
 static void status_advise_recovery(const struct map *m, struct status_report *r,
                                    struct status_check *c, const char *otherwise)
 {
+    const struct map_pool *unplaced = find_pool_without_places(m, r);
+
     if (status_find(r, "OSD_DOWN") != NULL) {
         status_say(c->action, "%s", r->disks_remedy);
         status_append_rebuild(m, c->action, sizeof(c->action));
     } else if (map_config(m, SETTING_PAUSE_RECOVERY) != 0) {
         status_say(c->action, "recovery is paused: run skerry jobs resume recovery");
-    } else if (status_lacks_hosts(m, r)) {
-        status_say(
-            c->action,
-            "run skerry disk add on more hosts: there are too few for all replicas or shards");
+    } else if (unplaced != NULL) {
+        status_say(c->action,
+                   "run skerry disk add %s: there are too few for all replicas or shards",
+                   where_disks_lack(unplaced));
     } else {
         status_say(c->action, "%s", otherwise);
     }
+}
+
+static const char *say_misplacement(const struct map *m)
+{
+    for (const struct map_pool *p = m->pools; p < m->pools + m->pools_count; p++) {
+        if (map_pool_per_domain(p) > 1)
+            return "too many replicas or shards on one host or in one failure domain";
+    }
+    return "two replicas or shards in one failure domain";
 }
 
 void status_check_redundancy(const struct map *m, struct status_report *r)
@@ -349,9 +367,9 @@ void status_check_redundancy(const struct map *m, struct status_report *r)
     }
     if (r->pgs_misplaced > 0) {
         struct status_check *c = status_add(r, "PG_MISPLACED", STATUS_WARN);
-        status_say(c->message, "%u of %u %s %s two replicas or shards in one failure domain",
-                   r->pgs_misplaced, COUNTED(r->pgs, "placement group"),
-                   plural(r->pgs_misplaced, "has", "have"));
+        status_say(c->message, "%u of %u %s %s %s", r->pgs_misplaced,
+                   COUNTED(r->pgs, "placement group"), plural(r->pgs_misplaced, "has", "have"),
+                   say_misplacement(m));
         status_say_narrow(m, STATUS_PG_MISPLACED, c);
         status_advise_recovery(m, r, c,
                                "wait: data is being moved; until then, one failure can take both");

@@ -1,6 +1,7 @@
 /*
- * Health checks for individual pools: too few eligible disks, quotas, stuck drains, placement
- * groups that may lack acknowledged writes, and lost parts of an index.
+ * Health checks for individual pools: too few eligible disks, a lead without disks, quotas,
+ * stuck drains, placement groups that may lack acknowledged writes, and lost parts of an
+ * index.
  */
 
 #include <stdio.h>
@@ -25,50 +26,75 @@ bool status_osd_may_hold(const struct map *m, const struct map_osd *o)
            map_osd_share(o, n) > 0;
 }
 
-/* In how many failure domains are OSDs that the pool takes? */
-static uint32_t places_for(const struct map *m, const struct map_pool *p)
+struct map_spread status_pool_spread(const struct map *m, const struct map_pool *p)
 {
-    uint32_t *locations = map_locations(m, p->domain), count = 0;
-    bool *seen = mem_zalloc(m->nodes_count + 1);
+    bool *is_usable = mem_zalloc(m->osds_count + 1);
 
-    for (uint32_t i = 0; i < m->osds_count; i++) {
-        const struct map_osd *o = &m->osds[i];
-        if (!map_pool_takes(p, o) || !status_osd_may_hold(m, o))
-            continue;
-        uint32_t at = locations[map_node(m, o->node) - m->nodes];
-        count += p->domain == MAP_DOMAIN_OSD || !seen[at];
-        seen[at] = true;
-    }
-    free(seen);
-    free(locations);
-    return count;
+    for (uint32_t i = 0; i < m->osds_count; i++)
+        is_usable[i] = map_pool_takes(p, &m->osds[i]) && status_osd_may_hold(m, &m->osds[i]);
+    const struct map_spread spread = map_measure_spread(m, p, is_usable);
+    free(is_usable);
+    return spread;
+}
+
+const char *status_domain_noun(const struct map_pool *p)
+{
+    if (p->domain == MAP_DOMAIN_OSD)
+        return "disk";
+    return p->domain == MAP_DOMAIN_HOST && map_pool_per_domain(p) == 1 ? "host" : "failure domain";
 }
 
 static void check_class(const struct map *m, const struct map_pool *p, struct status_report *r)
 {
-    uint32_t places = places_for(m, p);
+    const struct map_spread spread = status_pool_spread(m, p);
+    char places[32] = "";
 
-    if (!map_pool_is_picky(p) || places >= p->replicas)
+    if (!map_pool_is_picky(p) || spread.places >= p->replicas)
         return;
     struct status_check *c = status_find(r, "POOL_UNPLACED");
     if (c != NULL) {
         c->count++;
         return;
     }
+    if (map_pool_per_domain(p) > 1)
+        snprintf(places, sizeof(places), ", enough for %u", spread.places);
     c = status_add(r, "POOL_UNPLACED", STATUS_WARN);
-    snprintf(c->message, sizeof(c->message),
-             "pool %.40s keeps %u %s on disks%s%s%s%.60s, but only %u %s such a disk", p->name,
-             p->replicas,
-             p->data_shards != 0 ? "shards" : plural(p->replicas, "replica", "replicas"),
-             p->class[0] != '\0' ? " of class " : "", p->class,
-             p->tags[0] != '\0' ? " tagged " : "", p->tags, places,
-             p->domain == MAP_DOMAIN_OSD ? plural(places, "OSD has", "OSDs have")
-             : places == 1               ? "host has"
-                                         : "hosts have");
+    status_say(
+        c->message, "pool %.40s keeps %u %s on disks%s%s%s%.60s, but only %u %s%s such a disk%s",
+        p->name, p->replicas,
+        p->data_shards != 0 ? "shards" : plural(p->replicas, "replica", "replicas"),
+        p->class[0] != '\0' ? " of class " : "", p->class, p->tags[0] != '\0' ? " tagged " : "",
+        p->tags, spread.domains, p->domain == MAP_DOMAIN_OSD ? "OSD" : status_domain_noun(p),
+        plural(spread.domains, " has", "s have"), places);
     snprintf(c->action, sizeof(c->action),
              "add such disks, reclassify others (skerry osd set), or let the pool use any disk: "
              "skerry pool set %.80s --class none --tag none",
              p->name);
+}
+
+static void check_lead(const struct map *m, const struct map_pool *p, struct status_report *r)
+{
+    if (p->lead[0] == '\0')
+        return;
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+        if (map_pool_takes(p, o) && status_osd_may_hold(m, o) &&
+            map_osd_is_lead(p, o, map_node(m, o->node)))
+            return;
+    }
+    struct status_check *c = status_find(r, "POOL_NO_LEAD");
+    if (c != NULL) {
+        c->count++;
+        return;
+    }
+    c = status_add(r, "POOL_NO_LEAD", STATUS_WARN);
+    status_say(
+        c->message,
+        "the lead of pool %.64s, %.64s, matches no usable disk, so its primaries are elsewhere",
+        p->name, p->lead);
+    status_say(c->action,
+               "add or bring back such a disk, name another lead, or remove it: skerry pool set "
+               "%.128s --lead none",
+               p->name);
 }
 
 static void check_quota(const struct map *m, const struct map_pool *p, const struct room_table *t,
@@ -188,6 +214,7 @@ void status_check_pools(const struct status_input *in, struct status_report *r)
     check_drains(in, r);
     for (uint32_t i = 0; i < in->map->pools_count; i++) {
         check_class(in->map, &in->map->pools[i], r);
+        check_lead(in->map, &in->map->pools[i], r);
         if (in->room != NULL)
             check_quota(in->map, &in->map->pools[i], in->room, r);
     }

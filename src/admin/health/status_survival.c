@@ -94,9 +94,51 @@ static bool has_domain_of_several_nodes(const struct domains *d)
     return false;
 }
 
+/* ---- Pools with several members in a domain ---- */
+
+/* Prefers the changes that cost no redundancy, if the cluster has the disks for them. */
+static void advise_on_domain_loss(const struct map *m, const struct map_pool *pool,
+                                  uint32_t min_size, struct map_spread spread, char *dst,
+                                  size_t dst_size)
+{
+    const uint32_t left = pool->replicas - spread.largest, replicas = min_size + spread.largest;
+    struct map_pool narrower = *pool;
+
+    narrower.per_domain = (uint8_t)(pool->replicas - min_size);
+    if (narrower.per_domain > 0 && status_pool_spread(m, &narrower).places >= pool->replicas)
+        snprintf(dst, dst_size, "run skerry pool set %.40s --per-domain %u", pool->name,
+                 narrower.per_domain);
+    else if (pool->data_shards == 0 && replicas <= spread.places && replicas <= META_REPLICAS_MAX)
+        snprintf(dst, dst_size, "run skerry pool set %.40s --replicas %u", pool->name, replicas);
+    else
+        snprintf(dst, dst_size,
+                 "accept writes with %s redundancy: skerry pool set %.40s --min-size %u",
+                 left == map_pool_parts(pool) ? "no" : "less", pool->name, left);
+}
+
+bool status_say_domain_loss(const struct map *m, const struct map_pool *pool,
+                            char dst[STATUS_TEXT_MAX])
+{
+    const uint32_t min_size = pool->min_size_wanted != 0 ? pool->min_size_wanted : pool->min_size;
+    char advice[STATUS_TEXT_MAX / 2];
+
+    if (map_pool_per_domain(pool) == 1)
+        return false;
+    const struct map_spread spread = status_pool_spread(m, pool);
+    if (spread.largest < 2 || pool->replicas >= min_size + spread.largest)
+        return false;
+    advise_on_domain_loss(m, pool, min_size, spread, advice, sizeof(advice));
+    status_say(dst,
+               "a lost failure domain stops writes to pool %.40s: it can leave %u of %u %s, and "
+               "min_size is %u. To avoid that, %s",
+               pool->name, pool->replicas - spread.largest, pool->replicas,
+               pool->data_shards != 0 ? "shards" : "replicas", min_size, advice);
+    return true;
+}
+
 /* ---- PGs ---- */
 
-/* False: the loss of one domain would block the PG, and `why` names it. */
+/* False: the loss of one domain would block the PG. `why` names that domain, or the pool's rule if that is the cause. */
 static bool pg_survives(const struct domains *d, const struct map_pool *pool,
                         const struct map_pg *pg, char why[STATUS_TEXT_MAX])
 {
@@ -117,9 +159,10 @@ static bool pg_survives(const struct domains *d, const struct map_pool *pool,
             if (places[i] != places[lost])
                 left[count++] = osds[i];
         }
-        if (count >= pool->min_size &&
-            (!shares_places || map_are_enough(m, pool, pg, left, count)))
+        if (count >= pool->min_size && (!shares_places || map_are_enough(m, pool, pg, left, count)))
             continue;
+        if (up >= pool->replicas && !shares_places && status_say_domain_loss(m, pool, why))
+            return false;
         status_say(why,
                    "pg %u.%x of pool \"%s\" has %u in-sync %s up; without %s, it would %s than "
                    "min_size %u",

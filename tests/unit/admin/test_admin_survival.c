@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/api/drain.h"
 #include "admin/health/status.h"
 
 enum { NODES_MAX = 8 };
@@ -135,6 +136,120 @@ static void a_pg_within_one_rack_does_not_survive_it(void **state)
     assert_false(w.report.survives);
 }
 
+static void share_racks(struct world *w, const char *racks, const char *voters, const char *members)
+{
+    world_init(w, racks, voters, members);
+    w->pool.per_domain = 2;
+    w->pool.pg_count = 1;
+    w->pg.target_count = w->pg.set_count;
+    memcpy(w->pg.target, w->pg.set, sizeof(w->pg.target));
+}
+
+static void four_replicas_on_two_sites_survive_a_site(void **state)
+{
+    struct world w;
+    char warning[STATUS_TEXT_MAX];
+
+    (void)state;
+    share_racks(&w, "aabbw", "12345", "1234");
+    judge(&w, "");
+    assert_int_equal(w.report.health, STATUS_OK);
+    assert_true(w.report.survives);
+    assert_false(status_say_domain_loss(&w.map, &w.pool, warning));
+    w.osds[2].up = w.osds[3].up = false;
+    assert_non_null(judge(&w, "PG_DEGRADED"));
+    assert_true(w.report.writable);
+    assert_false(w.report.survives);
+}
+
+static void a_third_replica_on_a_site_is_misplaced(void **state)
+{
+    struct world w;
+
+    (void)state;
+    share_racks(&w, "aaabb", "12345", "1234");
+    assert_non_null(judge(&w, "PG_MISPLACED"));
+}
+
+static void assert_advice(struct world *w, const char *flag)
+{
+    judge(w, "");
+    assert_true(w->report.writable);
+    assert_false(w->report.survives);
+    assert_non_null(strstr(w->report.survives_why, flag));
+}
+
+static void a_pool_that_needs_every_domain_gets_advice_that_fits(void **state)
+{
+    struct world w;
+
+    (void)state;
+    share_racks(&w, "aabb", "123", "123");
+    assert_advice(&w, "--replicas 4");
+    share_racks(&w, "aabc", "134", "123");
+    assert_advice(&w, "--per-domain 1");
+    share_racks(&w, "aab", "123", "123");
+    assert_advice(&w, "--min-size 1");
+    share_racks(&w, "aabbcc", "12345", "123456");
+    w.pool.data_shards = 4;
+    w.pool.min_size = 5;
+    assert_advice(&w, "--min-size 4");
+    w.pool.min_size = 4;
+    judge(&w, "");
+    assert_true(w.report.survives);
+}
+
+static void a_host_can_be_drained_only_from_a_rack_with_a_spare_one(void **state)
+{
+    struct world w;
+    struct drain_block block;
+
+    (void)state;
+    share_racks(&w, "aabba", "12345", "1234");
+    assert_false(drain_is_blocked(&w.map, NULL, (const bool[NODES_MAX]){[0] = true}, &block));
+    assert_true(drain_is_blocked(&w.map, NULL, (const bool[NODES_MAX]){[2] = true}, &block));
+    assert_false(block.lacks_room);
+}
+
+static void a_disk_drains_only_to_its_own_host_if_every_host_has_each_pg(void **state)
+{
+    const bool leaving[NODES_MAX] = {[0] = true};
+    struct room_of_osd rooms[6];
+    const struct room_table table = {rooms, COUNT_OF(rooms)};
+    struct world w;
+    struct drain_block block;
+
+    (void)state;
+    share_racks(&w, "aabba", "123", "1234");
+    for (size_t i = 0; i < COUNT_OF(rooms); i++)
+        rooms[i] = (struct room_of_osd){.is_known = true,
+                                        .now = {.total = 1 << 30, .left = 1 << 29},
+                                        .pools_count = 1,
+                                        .pools = {{.pool = 1, .used = 1 << 28}}};
+    w.osds[4].node = 1;
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
+    rooms[5].now.left = 1 << 20;
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
+    assert_true(block.lacks_room);
+}
+
+static void a_lead_without_a_usable_disk_is_a_warning(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w, "abcd", "123", "123");
+    strcpy(w.pool.lead, "d");
+    assert_null(judge(&w, "POOL_NO_LEAD"));
+    w.osds[3].held_back = MAP_OSD_OUT;
+    assert_non_null(judge(&w, "POOL_NO_LEAD"));
+    strcpy(w.pool.lead, "tag:fast");
+    assert_non_null(judge(&w, "POOL_NO_LEAD"));
+    assert_non_null(health_code_find("POOL_NO_LEAD"));
+    strcpy(w.osds[0].tags, "fast");
+    assert_null(judge(&w, "POOL_NO_LEAD"));
+}
+
 static bool offers_removal(struct world *w)
 {
     return strstr(judge(w, "NODE_DOWN")->action, "--lost") != NULL;
@@ -177,6 +292,12 @@ int main(void)
         cmocka_unit_test(the_advice_depends_on_the_racks_that_exist),
         cmocka_unit_test(small_clusters_are_healthy),
         cmocka_unit_test(a_pg_within_one_rack_does_not_survive_it),
+        cmocka_unit_test(four_replicas_on_two_sites_survive_a_site),
+        cmocka_unit_test(a_third_replica_on_a_site_is_misplaced),
+        cmocka_unit_test(a_pool_that_needs_every_domain_gets_advice_that_fits),
+        cmocka_unit_test(a_host_can_be_drained_only_from_a_rack_with_a_spare_one),
+        cmocka_unit_test(a_disk_drains_only_to_its_own_host_if_every_host_has_each_pg),
+        cmocka_unit_test(a_lead_without_a_usable_disk_is_a_warning),
         cmocka_unit_test(removal_is_not_advised_for_a_node_with_the_last_replica),
         cmocka_unit_test(removal_is_not_advised_if_too_few_shards_would_remain),
     };
