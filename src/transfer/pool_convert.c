@@ -318,19 +318,21 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
     return 0;
 }
 
-/* Returns the free bytes on the pool's OSDs, counting at most `share` in each failure domain. Sets
- * *domains to the number of domains with a usable OSD. */
+static uint64_t at_most(uint64_t bytes, uint64_t most)
+{
+    return bytes < most ? bytes : most;
+}
+
+/* Returns the free bytes on the pool's OSDs, counting at most `share` in each place
+ * (meta/map/map_domains.c). Sets *spread to that of the usable OSDs. */
 static uint64_t usable_space(const struct job *j, const json_t *osds, uint64_t share,
-                             uint32_t *domains)
+                             struct map_spread *spread)
 {
     const struct map *m = convert_map(&j->k);
-    const bool by_osd = j->from.domain == MAP_DOMAIN_OSD;
-    const uint32_t count = by_osd ? m->osds_count : m->nodes_count;
-    uint32_t *places = map_locations(m, by_osd ? MAP_DOMAIN_HOST : j->from.domain);
-    struct {
-        uint64_t left;
-        bool has_disk;
-    } *of = mem_zalloc((count + 1) * sizeof(*of));
+    uint32_t *locations = map_locations(m, j->from.domain);
+    uint64_t *on_node = mem_zalloc((m->nodes_count + 1) * sizeof(*on_node));
+    uint64_t *in_domain = mem_zalloc((m->nodes_count + 1) * sizeof(*in_domain));
+    bool *is_usable = mem_zalloc(m->osds_count + 1);
     uint64_t space = 0;
     const json_t *row;
     size_t n;
@@ -341,44 +343,61 @@ static uint64_t usable_space(const struct job *j, const json_t *osds, uint64_t s
         const struct map_node *node = o != NULL ? map_node(m, o->node) : NULL;
         if (node == NULL || !o->up || !map_pool_takes(&j->from, o) || map_osd_share(o, node) == 0)
             continue;
-        const size_t at = by_osd ? (size_t)(o - m->osds) : places[node - m->nodes];
         const bool is_known = json_is_integer(json_object_get(row, "free_bytes"));
-        of[at].left += is_known ? (uint64_t)api_number_of(row, NULL, "free_bytes") : o->size;
-        of[at].has_disk = true;
+        const uint64_t left = is_known ? (uint64_t)api_number_of(row, NULL, "free_bytes") : o->size;
+        if (j->from.domain == MAP_DOMAIN_OSD)
+            space += at_most(left, share);
+        else
+            on_node[node - m->nodes] += left;
+        is_usable[o - m->osds] = true;
     }
-    *domains = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        space += of[i].left < share ? of[i].left : share;
-        *domains += of[i].has_disk;
-    }
-    free(of);
-    free(places);
+    for (uint32_t i = 0; i < m->nodes_count; i++)
+        in_domain[locations[i]] += at_most(on_node[i], share);
+    for (uint32_t i = 0; i < m->nodes_count; i++)
+        space += at_most(in_domain[i], share * map_pool_per_domain(&j->from));
+    *spread = map_measure_spread(m, &j->from, is_usable);
+    free(is_usable);
+    free(in_domain);
+    free(on_node);
+    free(locations);
     return space;
+}
+
+static int refuse_spread(const struct job *j, struct map_spread spread, struct problem *p)
+{
+    if (map_pool_per_domain(&j->from) == 1)
+        problem_set(p, PROBLEM_FAILED, "too_few_hosts",
+                    "%u failure domains with a disk that is up are needed, and the pool has %u",
+                    j->wanted.replicas, spread.domains);
+    else
+        problem_set(p, PROBLEM_FAILED, "too_few_hosts",
+                    "the pool has %u %s with a disk that is up, which can hold only %u of %u "
+                    "shards or replicas: at most %u each, on different hosts",
+                    COUNTED(spread.domains, "failure domain"), spread.places, j->wanted.replicas,
+                    j->from.per_domain);
+    problem_action(
+        p, "start nodes that are down, add disks %s, or ask for fewer shards or replicas",
+        j->from.domain >= MAP_DOMAIN_PARTS ? "in more failure domains" : "on more hosts");
+    return -1;
 }
 
 static int check_space(struct job *j, const struct plan *plan, struct problem *p)
 {
     const uint64_t share = plan->twice / (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
-    uint32_t domains;
+    struct map_spread spread;
     char need[32], there[32];
     json_t *osds;
 
     if (api_request(&j->transfer->target, "GET", "osds", NULL, &osds, p) < 0)
         return -1;
-    const uint64_t space = usable_space(j, osds, share, &domains);
+    const uint64_t space = usable_space(j, osds, share, &spread);
     json_decref(osds);
     j->is_planned = true;
     j->needs = share * j->wanted.replicas;
     size_to_str(j->needs, need, sizeof(need));
     size_to_str(space, there, sizeof(there));
-    if (domains < j->wanted.replicas) {
-        problem_set(p, PROBLEM_FAILED, "too_few_hosts",
-                    "%u failure domains with a disk that is up are needed, and the pool has %u",
-                    j->wanted.replicas, domains);
-        problem_action(p, "start nodes that are down, add disks on more hosts, or ask for fewer "
-                          "shards or replicas");
-        return -1;
-    }
+    if (spread.places < j->wanted.replicas)
+        return refuse_spread(j, spread, p);
     if (space >= j->needs)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_room",
@@ -423,12 +442,24 @@ static int await_space(struct job *j, const char *image, bool is_volume, struct 
 
 static int begin(struct job *j, struct problem *p)
 {
+    const uint32_t spare =
+        j->wanted.replicas - (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
     char data[32], need[32], before[SCHEME_MAX], after[SCHEME_MAX];
     struct plan plan = {0};
 
     if (j->from.data_shards == 0 && j->wanted.data_shards == 0) {
         problem_set(p, PROBLEM_USAGE, "has_copies", "pool %s is already replicated", j->name);
         problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
+        return -1;
+    }
+    if (map_pool_per_domain(&j->from) > (spare > 1 ? spare : 1)) {
+        problem_set(p, PROBLEM_USAGE, "invalid_code",
+                    "pool %.64s has per_domain %u, and the new scheme survives the loss of only %u",
+                    j->name, j->from.per_domain, spare);
+        problem_action(p,
+                       "ask for more parity or replicas, or lower it first: skerry pool set %.64s "
+                       "--per-domain N",
+                       j->name);
         return -1;
     }
     if (check_no_restore(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_space(j, &plan, p) < 0 ||
@@ -449,8 +480,8 @@ static int begin(struct job *j, struct problem *p)
     if (plan.volumes > 0)
         print(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
     print(j, "Failure domains that may be lost at once: %u now, %u afterwards.\n",
-          j->from.replicas - map_pool_parts(&j->from),
-          j->wanted.replicas - (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1));
+          (j->from.replicas - map_pool_parts(&j->from)) / map_pool_per_domain(&j->from),
+          spare / map_pool_per_domain(&j->from));
     if (j->options->is_dry)
         return 0;
     j->wanted.pool = j->from.id;
