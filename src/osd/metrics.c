@@ -49,7 +49,7 @@ static const struct metric_field fields[] = {
      .help = "Client and replica I/O that found its object in memory; not counted while the whole "
              "index is there."},
     {"osd_index_misses_total", METRIC_COUNTER, OF(index_misses_total),
-     .help = "Client and replica I/O that waited for the index to be read."},
+     .help = "Client and replica I/O for which the index had to be read."},
     {"osd_index_page_reads_total", METRIC_COUNTER, OF(store.page_reads_total),
      .help = "Index pages read, also by background work."},
     {"osd_index_page_writes_total", METRIC_COUNTER, OF(store.page_writes_total),
