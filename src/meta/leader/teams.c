@@ -121,10 +121,11 @@ bool teams_are_worse(struct teams_shape now, struct teams_shape fresh)
     return now.count * 4 > fresh.count * 5 || has_oversized_team(now, fresh, 150);
 }
 
-/* An OSD may be in twice as many teams as new ones would give it, and one more for each partner. */
+/* An OSD may be in twice as many teams as new ones would give it, and two more for each partner in a team. */
 static bool are_too_many(const struct layout *l, uint32_t count, uint64_t fresh_places)
 {
-    return (uint64_t)count * l->wanted > 2 * fresh_places + (uint64_t)(l->wanted - 1) * l->holders;
+    return (uint64_t)count * l->wanted >
+           2 * fresh_places + (uint64_t)2 * (l->wanted - 1) * l->holders;
 }
 
 bool teams_have_drifted(const struct layout *l, struct teams_shape now, struct teams_shape fresh)

@@ -87,6 +87,12 @@ static uint32_t pgs_to_move(struct amounts take, struct amounts give)
     return take.least > 0 ? min_u32(take.least, give.most) : min_u32(give.least, take.most);
 }
 
+/* To take a team whole, a side may go past its share. But what it oversteps, others may have to make up for. */
+static uint32_t whole_max(struct amounts a)
+{
+    return a.least > 0 ? a.even + (a.most - a.even) / 4 : a.most;
+}
+
 /* A quarter above the size that each of the OSD's teams should have. */
 static uint32_t team_size_max(const struct layout *l, uint32_t osd)
 {
@@ -120,7 +126,7 @@ static struct piece cut_piece(const struct taker *t, uint32_t index, int at)
     }
     const uint32_t joined = teams_size_of(t->teams, key);
     const uint32_t room = size_max > joined ? size_max - joined : 0;
-    const bool is_whole = team->size <= min_u32(room, min_u32(take.most, give.most));
+    const bool is_whole = team->size <= min_u32(room, min_u32(whole_max(take), whole_max(give)));
 
     piece.pgs = is_whole ? team->size : min_u32(min_u32(room, team->size), pgs_to_move(take, give));
     piece.teams_saved = (piece.pgs == team->size || is_oversized) + (joined > 0) - 1;
@@ -195,24 +201,33 @@ static int32_t next_taker(const struct placement *p, const bool *is_stuck)
     return needy != NONE || (gaps == 0 && !is_any_too_full) ? needy : helper;
 }
 
+/* An OSD that finds no piece is left out for the rest of the round. False: nothing has moved. */
+static bool run_round(struct taker *t)
+{
+    bool *is_stuck = mem_zalloc(t->p->l.osds_count + 1);
+    bool has_moved = false;
+
+    for (int32_t osd = next_taker(t->p, is_stuck); osd != NONE; osd = next_taker(t->p, is_stuck)) {
+        t->osd = (uint32_t)osd;
+        const struct piece piece = best_piece(t);
+        is_stuck[osd] = piece.pgs == 0;
+        has_moved |= piece.pgs > 0;
+        teams_move(t->teams, piece.team, piece.pgs, t->osd, piece.leaver);
+    }
+    free(is_stuck);
+    return has_moved;
+}
+
 /* Each piece closes a gap, or brings an OSD nearer to its band without taking another out of its own. So this ends. */
 void teams_adjust(struct placement *p)
 {
-    const size_t n = (size_t)p->l.osds_count + 1;
-    bool *is_stuck = mem_zalloc(n);
     struct teams teams;
-    struct taker t = {.teams = &teams, .p = p, .shared = mem_zalloc(n * sizeof(*t.shared))};
+    struct taker t = {
+        .teams = &teams, .p = p, .shared = mem_zalloc((p->l.osds_count + 1) * sizeof(*t.shared))};
 
     teams_init(&teams, p);
-    for (int32_t osd = next_taker(p, is_stuck); osd != NONE; osd = next_taker(p, is_stuck)) {
-        t.osd = (uint32_t)osd;
-        const struct piece piece = best_piece(&t);
-        if (piece.pgs == 0)
-            is_stuck[osd] = true;
-        else
-            teams_move(&teams, piece.team, piece.pgs, t.osd, piece.leaver);
-    }
+    while (run_round(&t))
+        continue;
     teams_deinit(&teams);
     free(t.shared);
-    free(is_stuck);
 }
