@@ -435,12 +435,13 @@ static json_t *replicas_that_fit(const struct map *m, const struct map_pool *p,
 
 json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const struct admin_osds *q)
 {
-    char domain[ADMIN_DOMAIN_MAX];
+    char domain[ADMIN_DOMAIN_MAX], teams[ADMIN_TEAMS_MAX];
     uint32_t pgs[STATUS_PG_LAST + 1] = {0};
     for (uint32_t i = 0; i < m->pgs_count; i++)
         if ((uint32_t)(m->pgs[i].id >> 32) == p->id)
             pgs[status_of_pg(m, p, &m->pgs[i])]++;
     admin_domain_name(p->domain, domain);
+    admin_teams_name(p->teams, teams);
 
     json_t *object = json_object();
     json_object_set_new(object, "id", json_count(p->id));
@@ -455,6 +456,9 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "min_size_wanted",
                         json_count(p->min_size_wanted != 0 ? p->min_size_wanted : p->min_size));
     json_object_set_new(object, "domain", json_string(domain));
+    json_object_set_new(object, "per_domain", json_count(map_pool_per_domain(p)));
+    json_object_set_new(object, "teams", json_string(teams));
+    json_object_set_new(object, "lead", json_string(p->lead));
     json_object_set_new(object, "class", json_string(p->class));
     json_object_set_new(object, "tags", json_string(p->tags));
     json_object_set_new(object, "quota_bytes", p->quota != 0 ? json_count(p->quota) : json_null());

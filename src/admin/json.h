@@ -35,6 +35,10 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
 enum { ADMIN_DOMAIN_MAX = 16 };
 /* "host", "osd", or how many parts of a location count. */
 void admin_domain_name(uint32_t domain, char dst[ADMIN_DOMAIN_MAX]);
+
+enum { ADMIN_TEAMS_MAX = 16 };
+/* "auto", "off" or the number. */
+void admin_teams_name(uint32_t teams, char dst[ADMIN_TEAMS_MAX]);
 enum { ADMIN_CONVERSION_MAX = 600 };
 /* False: the pool is no part of a conversion. */
 bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *dst,

@@ -146,7 +146,7 @@ static const struct cli_option events_options[] = {
 
 static const struct cli_option pool_set_options[] = {
     {FLAGS_OF("PATCH pools/{name}")},
-    {"--dry-run", NULL, "change nothing; only warn if the replicas would not fit"},
+    {"--dry-run", NULL, "change nothing; say how much would move, and warn if it would not fit"},
     {NULL, NULL, NULL},
 };
 
@@ -759,7 +759,8 @@ const struct cli_command cli_commands[] = {
      cli_pool_create},
     {"pool", "set", "NAME", 1, 1, pool_set_options,
      "change a pool's replication, placement or quota",
-     "Works online. A higher --min-size applies once every placement group has that many replicas. "
+     "Works online, and says how much data will move. --teams forms new teams, even if their "
+     "number stays. A higher --min-size applies once every placement group has that many replicas. "
      "Placement groups split automatically as disks are added, or now with --pgs, up to "
      "pool.groups_max.",
      cli_pool_set},

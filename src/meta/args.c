@@ -264,7 +264,7 @@ static const struct meta_arg pool_define_fields[] = {
     ARG(pool_define, teams),
 };
 
-/* The limits that depend on each other, or on the pool, are in apply_pool.c. */
+/* The limits that depend on each other, or on the pool, are in pool_rule.c. */
 static void pool_define_validate(const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_pool_define *d = &c->pool_define;

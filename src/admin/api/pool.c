@@ -1,13 +1,17 @@
-/* Routes that make, change and delete pools. */
+/* Routes that make, change and delete pools, and one that says what a change would move. */
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/internal.h"
 #include "admin/json.h"
+#include "base/pool.h"
 #include "base/text.h"
+#include "meta/leader/plan.h"
 #include "meta/level.h"
+#include "meta/pool_rule.h"
 
 enum {
     POOL_PGS_MIN = 64,
@@ -68,6 +72,57 @@ bool admin_take_class(struct admin_op *op, const json_t *body, struct problem *p
                    "separated by commas",
                    META_CLASS_MAX - 1);
     return false;
+}
+
+/* ---- Teams, shared domains and the lead ---- */
+
+void admin_teams_name(uint32_t teams, char dst[ADMIN_TEAMS_MAX])
+{
+    if (teams == MAP_TEAMS_AUTO || teams == MAP_TEAMS_OFF)
+        snprintf(dst, ADMIN_TEAMS_MAX, "%s", teams == MAP_TEAMS_AUTO ? "auto" : "off");
+    else
+        snprintf(dst, ADMIN_TEAMS_MAX, "%u", teams);
+}
+
+static bool take_teams(const char *text, uint32_t *teams, struct problem *p)
+{
+    uint64_t number = 0;
+
+    if (strcmp(text, "auto") == 0 || strcmp(text, "off") == 0) {
+        *teams = strcmp(text, "auto") == 0 ? MAP_TEAMS_AUTO : MAP_TEAMS_OFF;
+        return true;
+    }
+    if (str_to_u64(text, &number) && number >= 1 && number <= MAP_TEAMS_MAX) {
+        *teams = (uint32_t)number;
+        return true;
+    }
+    problem_set(p, PROBLEM_USAGE, "invalid_teams", "\"%.40s\" is not a valid number of teams",
+                text);
+    problem_action(p, "use auto, off, or a number from 1 to %d", MAP_TEAMS_MAX);
+    return false;
+}
+
+/* Only META_POOL_DEFINE has these three. Requests without them keep their command, which older nodes know. */
+static bool take_placement(struct meta_command *c, const json_t *body, struct problem *p)
+{
+    const char *teams = body_text(body, "teams"), *lead = body_text(body, "lead");
+    struct meta_pool_define define = meta_pool_define_of(c);
+
+    if (teams != NULL && !take_teams(teams, &define.teams, p))
+        return false;
+    if (lead != NULL && lead[0] != '\0' &&
+        (strlen(lead) >= META_NAME_MAX || !map_lead_is_valid(lead))) {
+        problem_set(p, PROBLEM_USAGE, "invalid_lead",
+                    "\"%.40s\" is not a valid host, location or tag", lead);
+        problem_action(p, "give one node's name, one location such as hall-1, or " MAP_LEAD_TAG
+                          "WORD");
+        return false;
+    }
+    define.lead = lead != NULL ? lead : define.lead;
+    define.per_domain = (uint32_t)body_number(body, "per_domain", define.per_domain);
+    if (teams != NULL || lead != NULL || define.per_domain != META_KEPT)
+        *c = (struct meta_command){.kind = META_POOL_DEFINE, .pool_define = define};
+    return true;
 }
 
 /* ---- Handlers ---- */
@@ -178,7 +233,10 @@ static void admin_pool_create(struct admin_op *op)
         c->min_size = map_usual_min_size(c->replicas);
     c->pg_count = (uint32_t)body_number(body, "pg_count", pgs_for(m, c));
     c->object_size = (uint32_t)body_number(body, "object_size_bytes", c->object_size);
-    admin_submit(op);
+    if (take_placement(c, body, &p))
+        admin_submit(op);
+    else
+        admin_answer_problem(op, &p);
 }
 
 /* What is there may be said again. */
@@ -210,7 +268,8 @@ static bool may_have_copies(const json_t *body, const struct map_pool *pool, str
     return false;
 }
 
-static void admin_pool_set(struct admin_op *op)
+/* Makes the command that changes the pool as `values` say. NULL: the request has been answered. */
+static const struct map_pool *take_change(struct admin_op *op, const json_t *values)
 {
     const struct map_pool *pool = admin_find_pool(op->admin->map, op->name);
     struct meta_command *c = &op->u.call.command;
@@ -218,25 +277,83 @@ static void admin_pool_set(struct admin_op *op)
 
     if (pool == NULL) {
         admin_answer_not_found(op, "pool");
-        return;
+        return NULL;
     }
     *c = (struct meta_command){
         .kind = META_POOL_SET, .pool = pool->id, .domain = META_KEPT, .quota = META_QUOTA_KEPT};
     admin_keep_class(op, META_TEXT_KEPT, META_TEXT_KEPT);
-    const json_t *body = op->body;
-    if (may_have_copies(body, pool, &p) && take_copies(op, body, &p) &&
-        admin_take_class(op, body, &p) && take_quota(op, body, &p) &&
-        take_pg_count(op, body, pool, &p))
+    if (may_have_copies(values, pool, &p) && take_copies(op, values, &p) &&
+        admin_take_class(op, values, &p) && take_quota(op, values, &p) &&
+        take_pg_count(op, values, pool, &p) && take_placement(c, values, &p))
+        return pool;
+    admin_answer_problem(op, &p);
+    return NULL;
+}
+
+static void admin_pool_set(struct admin_op *op)
+{
+    if (take_change(op, op->body) != NULL)
         admin_submit(op);
-    else
-        admin_answer_problem(op, &p);
+}
+
+static struct pool_offer offer_in_map(const struct map *m, const struct map_pool *pool)
+{
+    bool *is_up = mem_zalloc(m->osds_count + 1);
+
+    for (uint32_t i = 0; i < m->osds_count; i++)
+        is_up[i] = m->osds[i].up;
+    struct placement_osd *osds = plan_osds(m, pool, is_up);
+    const struct pool_offer offer = pool_offer_of(pool, osds, m->osds_count);
+    free(osds);
+    free(is_up);
+    return offer;
+}
+
+/* Judges the command as the state would. `changed` is the pool as it would be. */
+static bool would_apply(const struct map *m, const struct map_pool *pool, struct meta_call *call,
+                        struct map_pool *changed)
+{
+    const struct meta_command *c = &call->command;
+    const struct meta_pool_define define =
+        c->kind == META_POOL_DEFINE ? c->pool_define : meta_pool_define_of(c);
+    uint32_t min_size;
+
+    call->result = (struct meta_result){.code = meta_command_level(c) > m->level ? -ENOTSUP : 0};
+    return call->result.code == 0 &&
+           pool_rule_change(&define, pool, changed, &min_size, &call->result) &&
+           pool_rule_allows_change(pool, offer_in_map(m, pool), changed, offer_in_map(m, changed),
+                                   &call->result);
+}
+
+/* It takes all PGs of the pool to be of one size. */
+static void admin_pool_plan(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    const struct map_pool *pool = admin_has_osds(op) ? take_change(op, op->query.values) : NULL;
+    struct map_pool changed;
+    struct room_of_pool room;
+
+    if (pool == NULL)
+        return;
+    if (!would_apply(m, pool, &op->u.call, &changed)) {
+        admin_refused(op, &op->u.call);
+        return;
+    }
+    const uint32_t moves = plan_count_moves(m, &changed);
+    const bool knows_size = room_of_pool(&op->osds->room, m, pool->id, &room);
+    const uint64_t each = knows_size ? room.stored / pool->pg_count / map_pool_parts(pool) : 0;
+    admin_answer(op, 200,
+                 json_pack("{s:s, s:I, s:I, s:o}", "name", pool->name, "pg_replicas",
+                           (json_int_t)pool->pg_count * changed.replicas, "moving_pg_replicas",
+                           (json_int_t)moves, "moving_bytes",
+                           knows_size ? json_integer((json_int_t)(each * moves)) : json_null()));
 }
 
 /* It was created or changed. */
 static void admin_pool_was_set(struct admin_op *op)
 {
     const struct map_pool *pool = map_pool(op->admin->map, (uint32_t)op->u.call.result.id);
-    bool is_new = op->u.call.command.kind == META_POOL_CREATE;
+    const bool is_new = op->route->creates;
     unsigned status = is_new ? 201 : 200;
 
     if (pool != NULL && !admin_has_osds(op))
@@ -294,9 +411,9 @@ static void admin_pools(struct admin_op *op)
     key, FIELD_INTEGER, .min = 1, .max = UINT32_MAX, .code = "invalid_number", \
                         .message = key " is a positive number"
 
-#define REPLICAS_FIELD                                                                   \
-    POSITIVE("replicas"), .text = "number of replicas, one per failure domain (1 to 7)", \
-                          .flag = "--replicas", .value = "N", .flag_max = META_REPLICAS_MAX
+#define REPLICAS_FIELD                                                                 \
+    POSITIVE("replicas"), .text = "number of replicas (1 to 7)", .flag = "--replicas", \
+                          .value = "N", .flag_max = META_REPLICAS_MAX
 
 #define MIN_SIZE_FIELD                                                                           \
     POSITIVE("min_size"),                                                                        \
@@ -309,6 +426,25 @@ static void admin_pools(struct admin_op *op)
         .text = "failure domain: host (default), disk, or the first N parts of a node's " \
                 "location, such as hall-1/rack-2",                                        \
         .example = "osd", .flag = "--domain", .value = "host|osd|N"
+
+#define PER_DOMAIN_FIELD                                                                          \
+    "per_domain", FIELD_INTEGER,                                                                  \
+        .min = 1, .max = META_MEMBERS_MAX,                                                        \
+        .text =                                                                                   \
+            "replicas or shards that may share a failure domain, on different hosts (default 1)", \
+        .flag = "--per-domain", .value = "N", .flag_max = META_MEMBERS_MAX
+
+#define TEAMS_FIELD                                                                               \
+    "teams", FIELD_STRING,                                                                        \
+        .text = "how many sets of disks each disk is in: auto (default), 1 to 32, or off. Fewer " \
+                "make writes cheaper, and rebuilds slower",                                       \
+        .example = "auto", .flag = "--teams", .value = "auto|N|off"
+
+#define LEAD_FIELD                                                                                 \
+    "lead", FIELD_STRING,                                                                          \
+        .text = "where the primaries should be: a node, a location, or tag:WORD; empty: anywhere", \
+        .flag = "--lead", .value = "NODE|LOCATION|tag:WORD", .none = "none",                       \
+        .help = "where the primaries should be; none: anywhere"
 
 #define CLASS_FIELD                                                                               \
     "class", FIELD_STRING, .text = "use only disks of this class; empty: any", .flag = "--class", \
@@ -332,6 +468,9 @@ static const struct field create_fields[] = {
     {REPLICAS_FIELD},
     {MIN_SIZE_FIELD},
     {DOMAIN_FIELD},
+    {PER_DOMAIN_FIELD},
+    {TEAMS_FIELD},
+    {LEAD_FIELD},
     {CLASS_FIELD},
     {TAGS_FIELD},
     {QUOTA_FIELD},
@@ -350,6 +489,9 @@ static const struct field create_fields[] = {
 
 static const struct field set_fields[] = {
     {DOMAIN_FIELD},
+    {PER_DOMAIN_FIELD},
+    {TEAMS_FIELD},
+    {LEAD_FIELD},
     {CLASS_FIELD},
     {TAGS_FIELD},
     {QUOTA_FIELD},
@@ -360,12 +502,23 @@ static const struct field set_fields[] = {
     {0},
 };
 
+/* Those of set_fields that can move data. */
+static const struct field plan_fields[] = {
+    {DOMAIN_FIELD}, {PER_DOMAIN_FIELD}, {TEAMS_FIELD},    {LEAD_FIELD},
+    {CLASS_FIELD},  {TAGS_FIELD},       {REPLICAS_FIELD}, {0},
+};
+
 const struct route pool_routes[] = {
     {ROUTE(GET, "pools", ROLE_VIEWER, SCOPE_POOL_ROWS, NO_EVENT), .id = "listPools",
      .summary = "List pools", .lists = "Pool", .start = admin_catch_up, .finish = admin_pools},
 
     {ROUTE(GET, "pools/{name}", ROLE_VIEWER, SCOPE_POOL, NO_EVENT), .id = "getPool",
      .summary = "Get a pool", .returns = "Pool", .start = admin_catch_up, .finish = admin_pool},
+
+    {ROUTE(GET, "pools/{name}/plan", ROLE_ADMIN, SCOPE_CLOSED, NO_EVENT), .id = "planPool",
+     .summary = "Say how much data a change of a pool would move", .query = plan_fields,
+     .returns = "PoolPlan", .returns_no_secret = true, .start = admin_catch_up,
+     .finish = admin_pool_plan},
 
     {ROUTE(POST, "pools", ROLE_ADMIN, SCOPE_CLOSED, "created pool"), .id = "createPool",
      .summary = "Create a pool", .body = create_fields, .returns = "Pool", .creates = true,

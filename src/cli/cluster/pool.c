@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/route.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "cli/cli.h"
@@ -52,6 +53,8 @@ static void say_pool(const json_t *pool)
         cli_pool_say_code(pool);
     else
         say_copies(json_string_value(json_object_get(pool, "name")), replicas, now);
+    if (cli_text_of(pool, "lead")[0] != '\0')
+        printf("Its primaries belong on %s.\n", cli_text_of(pool, "lead"));
     if (cli_number_of(pool, NULL, "quota_bytes") > 0) {
         size_to_str((uint64_t)cli_number_of(pool, NULL, "quota_bytes"), quota, sizeof(quota));
         printf("It holds at most %s of data, not counting redundancy.\n", quota);
@@ -75,15 +78,44 @@ static void warn_of_one_copy(const char *pool)
             pool, pool);
 }
 
-/* The request takes the body's reference. */
-static int send_pool(struct cli *c, const char *route, json_t *body, struct problem *p)
+static void say_plan(const json_t *plan, const char *verb)
+{
+    const long moving = cli_number_of(plan, NULL, "moving_pg_replicas");
+    const long all = cli_number_of(plan, NULL, "pg_replicas");
+    const json_t *bytes = json_object_get(plan, "moving_bytes");
+    char size[32];
+
+    if (plan == NULL)
+        return;
+    if (moving == 0 || (json_is_integer(bytes) && json_integer_value(bytes) == 0)) {
+        printf("No data %s move.\n", verb);
+        return;
+    }
+    printf("About %ld %% of the pool's data %s move", (moving * 100 + all - 1) / all, verb);
+    size_to_str((uint64_t)json_integer_value(bytes), size, sizeof(size));
+    printf(json_is_integer(bytes) ? " (%s).\n" : ".\n", size);
+}
+
+/* The pool, with what the plan says if there is one. */
+static bool print_json(const struct cli *c, json_t *pool, json_t *plan)
+{
+    if (plan != NULL)
+        json_object_update_missing(pool, plan);
+    return cli_print_json(c, pool);
+}
+
+/* The request takes the body's reference. `plan` may be NULL. */
+static int send_pool(struct cli *c, const char *route, json_t *body, json_t *plan,
+                     struct problem *p)
 {
     json_t *reply;
 
     if (cli_request(c, route, c->args[0], body, &reply, p) < 0)
         return -1;
-    if (!cli_print_json(c, reply))
+    if (!print_json(c, reply, plan)) {
         say_pool(reply);
+        say_plan(plan, "will");
+    }
     fflush(stdout);
     json_decref(reply);
     return 0;
@@ -91,7 +123,7 @@ static int send_pool(struct cli *c, const char *route, json_t *body, struct prob
 
 int cli_pool_create(struct cli *c, struct problem *p)
 {
-    return send_pool(c, "POST pools", json_pack("{s:s}", "name", c->args[0]), p);
+    return send_pool(c, "POST pools", json_pack("{s:s}", "name", c->args[0]), NULL, p);
 }
 
 /* Says nothing if the space is not known. */
@@ -109,24 +141,68 @@ static void warn_of_overflow(const json_t *pool, const char *name, long replicas
         name);
 }
 
+/* Asks what the change in `body` would move. *plan stays NULL if that can move nothing. */
+static int ask_for_plan(const struct cli *c, const json_t *body, json_t **plan, struct problem *p)
+{
+    const struct route *route = route_named("GET pools/{name}/plan");
+    char path[CLI_PATH_MAX], number[24];
+
+    api_path(path, sizeof(path), "pools", c->args[0]);
+    str_copy(path + strlen(path), sizeof(path) - strlen(path), "/plan");
+    for (const struct field *f = route->query; f->name != NULL; f++) {
+        const json_t *value = json_object_get(body, f->name);
+        snprintf(number, sizeof(number), "%lld", (long long)json_integer_value(value));
+        if (value != NULL)
+            cli_add_parameter(path, f->name,
+                              json_is_string(value) ? json_string_value(value) : number);
+    }
+    return strchr(path, '?') != NULL ? cli_api(c, "GET", path, NULL, plan, p) : 0;
+}
+
 /* Prints the pool as it is. */
-static int set_dry_run(struct cli *c, long replicas, struct problem *p)
+static int set_dry_run(struct cli *c, long replicas, json_t *plan, struct problem *p)
 {
     json_t *pool;
 
     if (cli_request(c, "GET pools/{name}", c->args[0], NULL, &pool, p) < 0)
         return -1;
     warn_of_overflow(pool, c->args[0], replicas);
-    if (!cli_print_json(c, pool)) {
+    if (!print_json(c, pool, plan)) {
         printf("Pool %s was not changed. ", c->args[0]);
         if (json_is_integer(json_object_get(pool, "replicas_that_fit")))
             printf("Replicas that its disks have space for: %ld.\n",
                    cli_number_of(pool, NULL, "replicas_that_fit"));
         else
             printf("There is no estimate of how many replicas fit.\n");
+        say_plan(plan, "would");
     }
     json_decref(pool);
     return 0;
+}
+
+static int set_now(struct cli *c, json_t *body, json_t *plan, struct problem *p)
+{
+    const long replicas = cli_number_of(body, NULL, "replicas");
+    struct problem ignored;
+    json_t *pool;
+
+    if (replicas > 0 &&
+        cli_request(c, "GET pools/{name}", c->args[0], NULL, &pool, &ignored) >= 0) {
+        warn_of_overflow(pool, c->args[0], replicas);
+        json_decref(pool);
+    }
+    if (send_pool(c, "PATCH pools/{name}", json_incref(body), plan, p) < 0)
+        return -1;
+    if (replicas == 1)
+        warn_of_one_copy(c->args[0]);
+    return 0;
+}
+
+/* A dry run with only the options of earlier releases succeeds even if the change would be refused, as it always has. */
+static bool needs_plan(const json_t *body)
+{
+    return json_object_get(body, "teams") != NULL || json_object_get(body, "lead") != NULL ||
+           json_object_get(body, "per_domain") != NULL;
 }
 
 int cli_pool_set(struct cli *c, struct problem *p)
@@ -134,28 +210,26 @@ int cli_pool_set(struct cli *c, struct problem *p)
     if (c->given_count == 0)
         return problem_set(p, PROBLEM_USAGE, "nothing_to_set",
                            "there is nothing to change: skerry help pool set shows the options");
-    json_t *body = json_object();
-    if (cli_add_flags(c, "PATCH pools/{name}", body, p) < 0) {
-        json_decref(body);
-        return -1;
+    json_t *body = json_object(), *plan = NULL;
+    const bool is_dry = cli_value(c, "--dry-run") != NULL;
+    struct problem refusal;
+    int rc = cli_add_flags(c, "PATCH pools/{name}", body, p);
+
+    /* The change itself reports why there is no plan, or goes ahead without one. */
+    if (rc == 0 && ask_for_plan(c, body, &plan, &refusal) < 0 && is_dry) {
+        if (needs_plan(body)) {
+            *p = refusal;
+            rc = -1;
+        } else if (refusal.kind != PROBLEM_NOT_FOUND) {
+            fprintf(stderr, "warning: %s\n", refusal.message);
+        }
     }
-    const long replicas = cli_number_of(body, NULL, "replicas");
-    if (cli_value(c, "--dry-run") != NULL) {
-        json_decref(body);
-        return set_dry_run(c, replicas, p);
-    }
-    struct problem ignored;
-    json_t *pool;
-    if (replicas > 0 &&
-        cli_request(c, "GET pools/{name}", c->args[0], NULL, &pool, &ignored) >= 0) {
-        warn_of_overflow(pool, c->args[0], replicas);
-        json_decref(pool);
-    }
-    if (send_pool(c, "PATCH pools/{name}", body, p) < 0)
-        return -1;
-    if (replicas == 1)
-        warn_of_one_copy(c->args[0]);
-    return 0;
+    if (rc == 0)
+        rc = is_dry ? set_dry_run(c, cli_number_of(body, NULL, "replicas"), plan, p)
+                    : set_now(c, body, plan, p);
+    json_decref(plan);
+    json_decref(body);
+    return rc;
 }
 
 int cli_pool_accept_loss(struct cli *c, struct problem *p)

@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "meta/apply/apply_disk.h"
 #include "meta/level.h"
+#include "meta/pool_rule.h"
 #include "meta/state/state_internal.h"
 
 static bool osd_find(struct meta_state *s, uint32_t osd, struct map_osd *o, struct meta_result *r)
@@ -53,7 +54,8 @@ void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct me
     old = o;
     if (c->held_back != META_KEPT)
         o.held_back = (uint16_t)c->held_back;
-    if (!apply_class(c->class, c->tags, o.class, o.tags, r) || !apply_disk_tags(s, &old, &o, r))
+    if (!pool_rule_take_class(c->class, c->tags, o.class, o.tags, r) ||
+        !apply_disk_tags(s, &old, &o, r))
         return;
     if (o.held_back != old.held_back || strcmp(o.class, old.class) != 0 ||
         strcmp(o.tags, old.tags) != 0)

@@ -97,6 +97,20 @@ struct placement_pg *plan_targets(const struct map *map, const struct map_pool *
     return pgs;
 }
 
+uint32_t plan_count_moves(const struct map *map, const struct map_pool *pool)
+{
+    uint32_t count, moves = 0;
+    const struct map_pg *rows = plan_rows(map, pool, &count);
+    struct placement_pg *plan = plan_targets(map, pool, NULL);
+
+    for (uint32_t k = 0; k < count; k++) {
+        for (uint8_t i = 0; i < plan[k].count; i++)
+            moves += !map_pg_has(&rows[k], plan[k].osds[i]);
+    }
+    free(plan);
+    return moves;
+}
+
 static uint64_t mix_text(uint64_t h, const char *text)
 {
     for (; *text != '\0'; text++)

@@ -22,6 +22,9 @@ const struct map_pg *plan_rows(const struct map *map, const struct map_pool *poo
 struct placement_pg *plan_targets(const struct map *map, const struct map_pool *pool,
                                   const bool *is_usable);
 
+/* How many replicas or shards that plan would copy to another disk, with those that are moving already. */
+uint32_t plan_count_moves(const struct map *map, const struct map_pool *pool);
+
 /* Changes whenever plan_targets() might decide otherwise for some pool, apart from its PGs' rows. */
 uint64_t plan_signature(const struct map *map, const bool *is_usable);
 

@@ -571,11 +571,6 @@ void apply_primary_found(struct meta_state *s, uint32_t osd);
  */
 void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint32_t heir);
 
-/* The class and the tags that the command names, empty ones too. False: they are not valid
- * (apply_pool.c). */
-bool apply_class(const char *new_class, const char *new_tags, char class[META_CLASS_MAX],
-                 char tags[META_NAME_MAX], struct meta_result *r);
-
 /* Creates a pool with its PGs, or refuses (apply_pool.c). */
 void apply_pool_add(struct meta_state *s, const struct meta_pool_define *c, struct meta_result *r);
 /* A node has a new name: the pools that it leads keep it as their lead (apply_pool.c). */

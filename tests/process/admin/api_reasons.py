@@ -66,6 +66,7 @@ def detailed_reasons_choose_the_advice_and_stay_out_of_json():
         (f"image flatten {name}", 2, "invalid", "invalid", "flatten them"),
         ("pool delete default", 6, "in_use", "not_empty", "trash list"),
         ("pool create wide --replicas 3", 1, "refused", "too_few_disks", "--replicas"),
+        ("pool create led --replicas 1 --lead nowhere", 1, "refused", "too_few_disks", "tag:WORD"),
         ("pool create wide --ec 2+1", 1, "refused", "too_few_disks", "fewer shards"),
         ("pool create wide --replicas 1 --tag absent", 1, "refused", "too_few_disks", "classes and tags"),
     ]:
