@@ -148,6 +148,16 @@ void apply_default_pool(struct meta_state *s)
         make_pool(s, &p);
 }
 
+void apply_first_pool_is_new(struct meta_state *s)
+{
+    struct map_pool p;
+
+    if (!state_pool_get(s, 1, &p))
+        return;
+    p.teams = MAP_TEAMS_AUTO;
+    state_pool_put(s, &p);
+}
+
 /* ---- Changes ---- */
 
 static bool pool_find(struct meta_state *s, uint32_t id, struct map_pool *p, struct meta_result *r)

@@ -618,6 +618,13 @@ static bool is_lead(const struct map *map, const struct map_pg *g, uint32_t osd)
     return o != NULL && map_osd_is_lead(pool, o, map_node(map, o->node));
 }
 
+/* Evening out never takes a PG from the pool's lead. */
+static bool may_succeed(const struct duties *d, const struct map *map, const struct map_pg *g,
+                        uint32_t osd)
+{
+    return may_lead(d, map, g, osd) && (is_lead(map, g, osd) || !is_lead(map, g, g->primary));
+}
+
 static bool leads_too_few(const struct lead *leads, uint32_t osd)
 {
     return leads[osd].led < leads[osd].home;
@@ -643,12 +650,11 @@ static uint32_t better_primary(const struct duties *d, const struct map *map,
         leads[g->primary].led <= leads[g->primary].home)
         return 0;
     if (whom != SWITCH_ANY)
-        return may_lead(d, map, g, home) && (whom == SWITCH_DETOUR || leads_too_few(leads, home))
+        return may_succeed(d, map, g, home) && (whom == SWITCH_DETOUR || leads_too_few(leads, home))
                    ? home
                    : 0;
     for (uint8_t i = 0; i < g->set_count; i++) {
-        if (may_lead(d, map, g, g->set[i]) && leads_too_few(leads, g->set[i]) &&
-            (is_lead(map, g, g->set[i]) || !is_lead(map, g, g->primary)))
+        if (may_succeed(d, map, g, g->set[i]) && leads_too_few(leads, g->set[i]))
             return g->set[i];
     }
     return 0;

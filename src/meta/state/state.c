@@ -236,6 +236,8 @@ static void apply_level_raise(struct meta_state *s, const struct meta_command *c
     state_cluster_changed(s);
     if (is_upgrade && brings_nfs4)
         keep_nfs_version(s, c->time_ms);
+    if (!is_upgrade && c->level >= META_LEVEL_PLACEMENT)
+        apply_first_pool_is_new(s);
     r->id = c->level;
 }
 

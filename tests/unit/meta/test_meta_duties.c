@@ -640,6 +640,26 @@ static uint32_t switch_primaries(struct world *w, uint64_t ms)
     return switches;
 }
 
+static void primaries_go_to_the_lead_also_while_another_host_is_away(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 3);
+    add_pgs(&w);
+    snprintf(w.pool.lead, sizeof(w.pool.lead), "host2");
+    for (uint32_t k = 0; k < PGS; k++) {
+        w.pgs[k].primary = 1;
+        w.pgs[k].set_count = 2; /* without OSD 3 */
+    }
+    assert_int_equal(switch_primaries(&w, 3000), PGS);
+    for (uint32_t k = 0; k < PGS; k++)
+        w.pgs[k].set_count = 3;
+    assert_int_equal(switch_primaries(&w, 30000), 0); /* though the others lead too few */
+    for (uint32_t k = 0; k < PGS; k++)
+        assert_int_equal(w.pgs[k].primary, 2);
+    world_close(&w);
+}
+
 static void primaries_stay_until_ten_seconds_after_the_last_change(void **unused)
 {
     (void)unused;
@@ -1978,6 +1998,7 @@ int main(void)
         cmocka_unit_test(what_answered_in_between_is_alive),
         cmocka_unit_test(a_refusal_is_about_the_life_that_was_registered_then),
         cmocka_unit_test(a_refusal_that_somebody_reports_counts_at_once_for_that_life),
+        cmocka_unit_test(primaries_go_to_the_lead_also_while_another_host_is_away),
         cmocka_unit_test(primaries_go_home_slowly_and_only_when_all_is_whole),
         cmocka_unit_test(primaries_stay_until_ten_seconds_after_the_last_change),
         cmocka_unit_test(an_osd_that_leads_far_too_many_hands_them_over_at_once),
