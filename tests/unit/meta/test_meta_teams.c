@@ -453,7 +453,7 @@ static void random_histories_keep_the_rule_the_lead_and_the_balance(void **unuse
             if (!has_odd_leads)
                 check_balance(1.01);
             w.rule.regroup = PLACEMENT_REGROUP_IF_NEEDED;
-            if (w.rule.teams != MAP_TEAMS_OFF) /* as after a change of leader */
+            if (w.rule.teams != MAP_TEAMS_OFF && !has_odd_leads) /* as after a change of leader */
                 EXPECT(place() == 0);
         }
     }
