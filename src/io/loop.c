@@ -10,6 +10,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "io/filter.h"
+#include "io/loop_child.h"
 #include "io/loop_internal.h"
 
 /*
@@ -62,6 +63,19 @@ void loop_usage(struct loop *l, struct loop_usage *out)
 {
     out->turns = l->turns;
     out->cpu_ns = l->backend->cpu_ns != NULL ? l->backend->cpu_ns(l) : 0;
+}
+
+int64_t loop_work_ns(struct loop *l)
+{
+    struct loop_usage usage;
+
+    loop_usage(l, &usage);
+    return (int64_t)usage.cpu_ns - (int64_t)l->polled_ns;
+}
+
+int loop_child_start(struct loop *parent, const char *name, struct loop **out)
+{
+    return parent->dead ? -ECANCELED : parent->backend->child_start(parent, name, out);
 }
 
 #define OF(member) METRIC_OF(struct loop_usage, member)

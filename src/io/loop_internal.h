@@ -27,6 +27,7 @@ struct loop_backend {
     uint64_t (*cpu_ns)(struct loop *l); /* of the calling thread; NULL: it has no such clock */
     void (*random)(struct loop *l, void *buf, size_t len);
     void (*post)(struct loop *to, struct loop_msg *msg);
+    int (*child_start)(struct loop *parent, const char *name, struct loop **out);
 
     int (*file_open)(struct loop *l, const char *path, unsigned flags, struct loop_file **out);
     void (*file_close)(struct loop_file *f);
@@ -87,6 +88,7 @@ struct loop {
     struct heap timers; /* struct loop_timer.node, keyed by loop_now() */
     struct busy_poll busy_poll;
     struct list lookouts;
+    uint64_t polled_ns; /* spent in busy polling */
     uint64_t turns;
     uint64_t turn_ns; /* 0: between turns, or simulated */
     bool dead;        /* calls nobody any more; loop.c lets no call through to the back end */

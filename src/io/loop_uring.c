@@ -267,6 +267,7 @@ static uint64_t ring_busy_poll(struct uring_loop *l)
         sched_yield();
         now = os_now(&l->os.base);
         busy_poll_has_yielded(p, before, now);
+        l->os.base.polled_ns += now - before;
         loop_lookouts_look(&l->os.base);
     }
     return since;

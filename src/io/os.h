@@ -2,6 +2,7 @@
  * What the two back ends over a real system (loop_uring.c, loop_uv.c) share. They only differ in
  * how they wait and in how they move bytes.
  *   os_loop.c  messages between threads, clocks, finished ops, the end of a loop
+ *   os_child.c the threads of child loops
  *   os_file.c  files, devices, names
  *   os_info.c  what the kernel tells about a device
  *   os_net.c   addresses, listeners, connections
@@ -21,7 +22,7 @@
 
 struct luv_watch;
 
-/* Something else that the kernel holds for this loop (io/verbs_device.c). When the loop ends, it is ended, and its
+/* Something else that the kernel holds for this loop (io/verbs_device.c), or a child. When the loop ends, it is ended, and its
  * memory is freed with the loop. */
 struct os_end {
     struct list link; /* os_loop.ends */
@@ -147,6 +148,7 @@ void os_finish(struct os_loop *l, struct loop_op *op, int64_t result);
 
 /* The table's, as they stand. */
 void os_stop(struct loop *l);
+int os_child_start(struct loop *parent, const char *name, struct loop **out);
 void os_post(struct loop *to, struct loop_msg *msg);
 void os_woken(struct loop *l);
 uint64_t os_now(struct loop *l);
@@ -268,6 +270,7 @@ void os_socket_end(int fd);
     .disk_free = os_disk_free, .listen = os_listen, .listen_unix = os_listen_unix,                 \
     .conn_peer = os_conn_peer, .conn_is_over = os_conn_is_over, .conn_age_ns = os_conn_age_ns,     \
     .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local,   \
-    .conn_is_local = os_conn_is_local, .conn_offload_tls = os_conn_offload_tls
+    .conn_is_local = os_conn_is_local, .conn_offload_tls = os_conn_offload_tls,                    \
+    .child_start = os_child_start
 
 #endif /* IO_OS_H */

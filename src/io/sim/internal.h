@@ -130,6 +130,7 @@ struct sim_loop {
     bool in_turn;
     bool stopped;
     bool is_client;
+    struct list children, in_parent; /* io/loop_child.h */
     struct loop_msg *inbox_first;
     struct loop_msg *inbox_last;
     uint64_t inbox_count;

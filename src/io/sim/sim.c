@@ -372,6 +372,9 @@ bool sim_loop_is_stopped(const struct loop *l)
     return sim_loop_of(l)->stopped;
 }
 
+/* One of so many messages finds a child loop preempted. */
+enum { CHILD_STALL_DEN = 32, CHILD_STALL_NS_MAX = 10000000 };
+
 static void simloop_post(struct loop *to, struct loop_msg *msg)
 {
     struct sim_loop *l = sim_loop_of(to);
@@ -387,6 +390,8 @@ static void simloop_post(struct loop *to, struct loop_msg *msg)
     l->inbox_last = msg;
     l->inbox_count++;
     sim_trace(l->sim, SIM_POST, l->number, l->inbox_count);
+    if (!list_empty(&l->in_parent) && prng_chance(&l->sim->world, 1, CHILD_STALL_DEN))
+        sim_loop_hold(to, sim_between(l->sim, 0, CHILD_STALL_NS_MAX));
     turn_schedule(l, l->sim->now + sim_between(l->sim, POST_NS_MIN, POST_NS_MAX));
 }
 
@@ -513,6 +518,8 @@ static void simloop_halt(struct loop *l)
 {
     struct sim_loop *sl = sim_loop_of(l);
 
+    list_for_each (pos, &sl->children)
+        loop_halt(&container_of(pos, struct sim_loop, in_parent)->base);
     sim_trace(sl->sim, SIM_CRASH, sl->number, 2);
     loop_kill(sl, false);
 }
@@ -523,12 +530,26 @@ static void simloop_destroy(struct loop *l)
 
     check(l->dead);
     check(!sl->in_turn);
+    while (!list_empty(&sl->children))
+        loop_destroy(&container_of(sl->children.next, struct sim_loop, in_parent)->base);
+    list_remove(&sl->in_parent);
     list_remove(&sl->in_host);
     sim_net_free(sl);
     sim_files_free(sl);
     loop_base_deinit(l);
     memset(sl, 0xdd, sizeof(*sl));
     free(sl);
+}
+
+static int simloop_child_start(struct loop *parent, const char *name, struct loop **out)
+{
+    struct sim_loop *sl = sim_loop_of(parent), *child = sim_loop_of(sim_loop_create(sl->host));
+
+    (void)name;
+    child->is_client = sl->is_client;
+    list_push(&sl->children, &child->in_parent);
+    *out = &child->base;
+    return 0;
 }
 
 /* An advice without effect. */
@@ -560,6 +581,7 @@ static const struct loop_backend sim_backend = {
     .wall_ms = simloop_wall_ms,
     .random = simloop_random,
     .post = simloop_post,
+    .child_start = simloop_child_start,
     .file_open = sim_file_open,
     .file_close = sim_file_close,
     .file_size = sim_file_size,
@@ -611,6 +633,8 @@ struct loop *sim_loop_create(struct sim_host *h)
     l->idle.fire = sim_lookouts_on_idle;
     list_init(&l->in_host);
     list_push(&h->loops, &l->in_host);
+    list_init(&l->children);
+    list_init(&l->in_parent);
     list_init(&l->ops);
     list_init(&l->completed);
     list_init(&l->files);

@@ -19,7 +19,8 @@
  *            connection breaks (reset). A partition, per direction, stalls bytes silently until it
  *            is healed or the owner gives up. A connect is refused if nobody listens on the host;
  *            if the host is cut off, it hangs and ends with -ETIMEDOUT after 127 s.
- *   process  Crash (memory gone), pause (all its loops stop for a while).
+ *   process  Crash (memory gone), pause (all its loops stop for a while). A child loop
+ *            (io/loop_child.h) now and then stands still for up to 10 ms.
  *   clock    Its rate is off by less than 1 %, and it starts anywhere.
  */
 
