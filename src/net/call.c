@@ -9,6 +9,9 @@
  *                                                      v    v
  *                                                     ENDED --task--> done(), IDLE
  *
+ * A call that is lent to a network loop (relay.h) is LENT too. If that loop declines it, the call
+ * starts over from IDLE.
+ *
  * The happy path: the call is queued on the peer's connection and sent with the next batch; conn.c
  * receives its answer into its buffers, and call_end() ends it.
  *
@@ -27,7 +30,7 @@ static const uint32_t call_moves[CALL_STATES] = {
     [CALL_WAITING] = TO(CALL_QUEUED) | TO(CALL_LENT) | TO(CALL_ENDED),
     [CALL_QUEUED] = TO(CALL_SENT) | TO(CALL_ENDED),
     [CALL_SENT] = TO(CALL_HELD) | TO(CALL_ENDED),
-    [CALL_LENT] = TO(CALL_HELD) | TO(CALL_ENDED),
+    [CALL_LENT] = TO(CALL_HELD) | TO(CALL_ENDED) | TO(CALL_IDLE),
     [CALL_HELD] = TO(CALL_ENDED),
     [CALL_ENDED] = TO(CALL_IDLE),
 };
@@ -46,7 +49,7 @@ static void call_check(const struct rpc_call *c)
         check(c->conn != NULL && c->id != 0);
         break;
     case CALL_LENT:
-        check(c->loan != NULL && (c->flags & CALL_IS_LENT));
+        check((c->loan != NULL || c->relay_loan != NULL) && (c->flags & CALL_IS_LENT));
         break;
     case CALL_HELD:
         check((c->flags & CALL_HOLDS) != 0 && (c->flags & CALL_HASHED) == 0);
@@ -94,6 +97,8 @@ void call_end(struct rpc_call *c, int status, bool answered)
         conn_forget_call(c->conn, c);
     if (c->loan != NULL)
         local_recall(c);
+    if (c->relay_loan != NULL)
+        relay_recall(c);
     if ((c->flags & CALL_IN_SEND) == 0) /* else the link is the connection's */
         list_remove(&c->link);
     if ((c->flags & CALL_HOLDS) == 0)
@@ -173,16 +178,18 @@ static void call_check_arguments(const struct rpc_call *c)
     check(data_len <= NET_DATA_MAX);
 }
 
-static void call_start(struct net *n, struct rpc_call *c, bool oneway)
+static void call_init(struct net *n, struct rpc_call *c, struct peer *p)
 {
     call_check_arguments(c);
 
     c->net = n;
     c->conn = NULL;
+    c->peer = p;
     c->loan = NULL;
+    c->relay_loan = NULL;
     c->state = CALL_IDLE;
     c->flags = 0;
-    c->oneway = oneway;
+    c->oneway = false;
     c->id = ++n->id_last;
     c->end_status = 0;
     c->answered = false;
@@ -190,22 +197,40 @@ static void call_start(struct net *n, struct rpc_call *c, bool oneway)
     list_init(&c->link);
     task_init(&c->task, call_step);
     loop_timer_init(&c->timer, call_on_deadline);
+}
 
+void call_open(struct net *n, struct rpc_call *c, struct peer *p)
+{
+    call_init(n, c, p);
+    p->calls++;
+    c->flags |= CALL_COUNTED;
+}
+
+void call_route(struct rpc_call *c)
+{
+    struct net *local = peer_local(c->peer);
+
+    loop_timer_start(net_loop(c->net), &c->timer, c->deadline_ns);
+    if (local != NULL)
+        local_lend(c, local);
+    else
+        peer_send_call(c->peer, c);
+}
+
+static void call_start(struct net *n, struct rpc_call *c, bool oneway)
+{
     struct peer *p = peer_get(n, c->to);
-    c->peer = p;
-    struct net *local = peer_local(p);
-    if (p->calls + (local != NULL ? p->loans_recalled : 0) >= NET_CALLS_MAX) {
+
+    if (p->calls + (p->loans_recalled > 0 && peer_local(p) != NULL ? p->loans_recalled : 0) >=
+        NET_CALLS_MAX) {
+        call_init(n, c, p);
         c->end_status = -EBUSY;
         call_ended(c);
         return;
     }
-    p->calls++;
-    c->flags |= CALL_COUNTED;
-    loop_timer_start(net_loop(n), &c->timer, c->deadline_ns);
-    if (local != NULL)
-        local_lend(c, local);
-    else
-        peer_send_call(p, c);
+    call_open(n, c, p);
+    c->oneway = oneway;
+    call_route(c);
 }
 
 void rpc_call_start(struct net *n, struct rpc_call *c)

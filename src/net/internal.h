@@ -8,6 +8,7 @@
  *   shake.c     moves the bytes of one handshake
  *   peer.c      our connections to endpoints: attempts, back-off
  *   local.c     calls between nets of one process
+ *   relay.c     which calls are lent to network loops; relay_loan.c carries them
  *   presence.c  what connections say about a node's process
  *   acceptor.c  the node's port
  */
@@ -70,7 +71,7 @@ enum call_state {
     CALL_WAITING, /* a connection */
     CALL_QUEUED,  /* its turn to be sent */
     CALL_SENT,    /* the answer (perhaps still in the socket's hands, or being received) */
-    CALL_LENT,    /* the answer, from another net of this process */
+    CALL_LENT,    /* the answer, from another net of this process, or by way of one */
     CALL_HELD,    /* it has ended; someone still works on its memory */
     CALL_ENDED,   /* its turn to call done() */
     CALL_STATES,
@@ -91,6 +92,9 @@ struct conn;
 struct request;
 struct shake;
 
+/* The two halves of a start: the call is initialized and counted; it gets its deadline, and is sent. */
+void call_open(struct net *n, struct rpc_call *c, struct peer *p);
+void call_route(struct rpc_call *c);
 /* End the call with `status`, now or as soon as nobody else uses its memory. Only the first end
  * counts. */
 void call_end(struct rpc_call *c, int status, bool answered);
@@ -309,6 +313,13 @@ void presence_add(const struct conn *c);
 void presence_note_end(const struct conn *c, int64_t result); /* of its last send or receive */
 void presence_remove(const struct conn *c);
 
+/* What net/relay.c knows of a peer. */
+struct peer_lending {
+    uint32_t ticket;             /* owner: chooses its relay; 0: none yet */
+    uint64_t paused_until_ns;    /* owner: after a loan was declined */
+    struct loop_addr owner_addr; /* relay: where the owner has reached it */
+};
+
 struct peer {
     struct net *net;
     net_endpoint endpoint;
@@ -317,12 +328,14 @@ struct peer {
     struct task task;
     enum peer_state state;
     bool wanted, kicked;
-    struct net *linked; /* see peer_local() */
+    bool is_wanted_once; /* until the next attempt ends */
+    struct net *linked;  /* see peer_local() */
     uint32_t calls;
     uint32_t loans_recalled; /* that it has not returned yet */
     struct list waiting;     /* calls */
     struct conn *conn;
-    int lost; /* why, until peer_step() has seen it */
+    struct loop_addr conn_addr; /* where conn leads */
+    int lost;                   /* why, until peer_step() has seen it */
     uint32_t incarnation;
     struct attempt *attempt;
     uint32_t attempts; /* in the kernel, abandoned ones too */
@@ -333,11 +346,11 @@ struct peer {
     uint64_t not_before_ns;
     struct refusal refusal;
     struct presence presence;
+    struct peer_lending lending;
     uint64_t no_rdma_until_ns;
 
     /* The way back from TCP to RDMA, in PEER_UP. */
     struct attempt *trial;
-    struct loop_addr trial_addr; /* where conn leads */
     struct conn *second; /* takes no new calls: the trial's, or the one that it has replaced */
     uint64_t trial_ns;   /* when the next one is due */
     uint32_t trials;     /* since the peer came up */
@@ -348,6 +361,7 @@ struct net *peer_local(const struct peer *p);         /* in this process: never 
 void peer_send_call(struct peer *p, struct rpc_call *c);
 void peer_conn_lost(struct peer *p, const struct conn *c, int why);
 void peer_kick(struct peer *p);
+void peer_connect_once(struct peer *p);  /* although no call waits; unless it is connected */
 void peer_give_up(struct peer *p);       /* it is not wanted, and its handshakes are abandoned */
 void peer_destroy(struct peer *p);       /* memory only */
 void attempt_destroy_all(struct net *n); /* memory only */
@@ -362,6 +376,11 @@ void local_recall(
 void *local_reply_buffer(const struct loan *l, uint32_t len); /* the caller's own, or NULL */
 void local_serve(struct net *n);                              /* admit what has been handed over */
 void local_reply(struct request *r);
+
+/* ---- Network loops ---- */
+
+void relay_recall(struct rpc_call *c); /* it has ended; it stays held until its loan is back */
+void relays_close(struct net *owner);  /* memory only */
 
 /* ---- The net ---- */
 
@@ -380,6 +399,9 @@ struct arrival {
 void net_arrive(struct net *n, struct arrival *a);
 
 struct net {
+    /* Other nets lend it nothing until then (N6). They read this for each call, so it lies beside
+     * members that hardly change. */
+    _Atomic uint64_t lends_until_ns;
     struct net_config config;
     struct task task;
     struct list peers;
@@ -399,6 +421,8 @@ struct net {
     uint64_t shared;               /* bytes sent through rings */
     uint32_t rings_count;          /* of connections in the server role */
     uint32_t rings_bytes;          /* the memory that those rings have used */
+    struct relays *relays;         /* NULL: it lends no calls */
+    uint64_t lent;                 /* calls that they have made */
     atomic_bool withdrawn;         /* whoever is linked with it reads this */
     _Atomic net_endpoint renamed;  /* and this: its endpoint since net_rename(), or 0 */
     char name[32];                 /* for log lines */

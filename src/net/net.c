@@ -32,9 +32,14 @@ static void intake_init(struct intake *in, struct net *n, const struct net_budge
         list_init(&in->lines[i]);
 }
 
+/* A net without a handler, such as a child loop's, only makes calls. It needs no memory for requests. */
 static void net_init_limits(struct net *n)
 {
-    const struct net_budget budget = net_budget(n->config.requests_max, n->config.data_buffers);
+    static const struct net_budget least = {
+        .class_requests = 1, .class_bytes = ARENA_PAGE, .reply_bytes = ARENA_PAGE};
+    const struct net_budget budget =
+        n->config.handle != NULL ? net_budget(n->config.requests_max, n->config.data_buffers)
+                                 : least;
 
     for (int i = 0; i < INTAKE_COUNT; i++)
         intake_init(&n->intakes[i], n, &budget);
@@ -97,7 +102,7 @@ static void net_add_arena(struct net *n, const struct arena *a)
 
 int net_create(const struct net_config *config, struct net **out)
 {
-    check(config->loop != NULL && config->handle != NULL);
+    check(config->loop != NULL);
 
     struct net *n = mem_zalloc(sizeof(*n));
     n->config = *config;
@@ -135,6 +140,7 @@ void net_destroy(struct net *n)
     while ((link = list_pop(&n->peers)) != NULL)
         peer_destroy(container_of(link, struct peer, link));
     local_deinit(n);
+    relays_close(n);
     rdma_deinit(&n->rdma);
     for (int i = 0; i < INTAKE_COUNT; i++) {
         pool_deinit(&n->intakes[i].requests);
@@ -195,7 +201,8 @@ void net_figures(const struct net *n, struct net_figures *out)
                                 .received_tcp = n->received[0],
                                 .received_rdma = n->received[1],
                                 .placed = r->fetched - r->fetched_spare,
-                                .shared = n->shared};
+                                .shared = n->shared,
+                                .lent = n->lent};
     list_for_each (pos, &n->conns) {
         const struct conn *c = container_of(pos, struct conn, link);
         if (stage_is_rdma(&c->stage))
@@ -222,6 +229,8 @@ static const struct metric_field net_fields[] = {
      .help = "Bytes received by RDMA without a CPU copy."},
     {"net_shared_memory_bytes_total", METRIC_COUNTER, OF(shared),
      .help = "Bytes sent to clients on this host through shared memory."},
+    {"net_lent_calls_total", METRIC_COUNTER, OF(lent),
+     .help = "Requests that this loop has sent through other loops because it was busy."},
 };
 
 const struct metric_table net_metrics = {"Connections between nodes", "loop",

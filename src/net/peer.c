@@ -392,7 +392,7 @@ static void trial_start(struct peer *p)
         return;
     p->trial_ns = now + (RDMA_AVOID_NS << p->trials);
     p->trials += p->trials < NET_TRIAL_DOUBLINGS;
-    p->trial = attempt_start(p, &p->trial_addr);
+    p->trial = attempt_start(p, &p->conn_addr);
 }
 
 static void trial_finish(struct peer *p)
@@ -454,7 +454,7 @@ struct net *peer_local(const struct peer *p)
 
 static bool peer_is_needed(const struct peer *p)
 {
-    return peer_local(p) == NULL && (p->wanted || !list_empty(&p->waiting));
+    return peer_local(p) == NULL && (p->wanted || p->is_wanted_once || !list_empty(&p->waiting));
 }
 
 static void peer_end_waiting(struct peer *p, int status)
@@ -521,9 +521,10 @@ static void peer_come_up(struct peer *p, struct attempt *a)
     const struct net_config *config = &p->net->config;
 
     p->incarnation = a->shake.hello.incarnation;
+    p->is_wanted_once = false;
     p->shakes_late = 0;
     p->trials = 0;
-    p->trial_addr = a->addr;
+    p->conn_addr = a->addr;
     p->trial_ns = loop_now(net_loop(p->net)) + RDMA_AVOID_NS;
     p->conn = attempt_into_conn(a);
     p->attempt = NULL;
@@ -562,6 +563,7 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
         p->shakes_late = 0;
     else if (a->overdue && p->shakes_late < NET_SHAKE_DOUBLINGS)
         p->shakes_late++;
+    p->is_wanted_once = false;
     p->attempt = NULL;
     attempt_abandon(a);
     peer_back_off(p);
@@ -691,6 +693,12 @@ void peer_conn_lost(struct peer *p, const struct conn *c, int why)
 void peer_kick(struct peer *p)
 {
     p->kicked = true;
+    loop_wake(net_loop(p->net), &p->task);
+}
+
+void peer_connect_once(struct peer *p)
+{
+    p->is_wanted_once = p->conn == NULL;
     loop_wake(net_loop(p->net), &p->task);
 }
 

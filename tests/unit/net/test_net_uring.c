@@ -20,6 +20,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "io/verbs.h"
+#include "net/relay.h"
 #include "net/rpc.h"
 #include "net/tls.h"
 
@@ -53,6 +54,8 @@ struct world {
     struct net_figures client_figures, server_figures;
     bool in_process;
     bool hopeless;
+    bool lends;       /* and recalls one call in seven */
+    uint32_t stop_at; /* the client stops after so many calls, with others in flight; 0: never */
     bool awaits_loss; /* calls go on until the connection is lost, and for a while after that */
     uint32_t calls_max, started, ended, ok;
     int last_status;
@@ -88,8 +91,16 @@ static struct net *on_route(void *arg, net_endpoint target)
     return target == net_endpoint_make(NET_OSD, 1) ? w->server_net : NULL;
 }
 
+static void tcall_check(const struct tcall *t);
+
+static void tcall_verify(struct rpc_call *c)
+{
+    tcall_check(container_of(c, struct tcall, rpc));
+}
+
 static void tcall_start(struct tcall *t)
 {
+    static const struct relay_work work = {.verify = tcall_verify};
     struct world *w = t->w;
     uint32_t n = w->started++;
     uint32_t len = n % 50 == 0 ? DATA_MAX - n : n % 3 == 0 ? 4096 : 0;
@@ -106,7 +117,10 @@ static void tcall_start(struct tcall *t)
     t->rpc.data_buf = t->answer;
     t->rpc.data_buf_size = DATA_MAX;
     t->rpc.deadline_ns = loop_now(w->client) + 30 * NS_PER_S;
-    rpc_call_start(w->client_net, &t->rpc);
+    if (!relay_offer(w->client_net, &t->rpc, &work))
+        rpc_call_start(w->client_net, &t->rpc);
+    if (w->lends && n % 7 == 0)
+        rpc_call_cancel(w->client_net, &w->calls[n % DEPTH].rpc);
 }
 
 static void tcall_check(const struct tcall *t)
@@ -133,6 +147,9 @@ static void tcall_done(struct rpc_call *c)
     }
     if (w->awaits_loss && w->ok == w->ended)
         w->calls_max = w->started + 4 * DEPTH;
+    check(!w->lends || c->status == 0 || c->status == -ECANCELED);
+    if (w->ended == w->stop_at)
+        loop_stop(w->client);
     if (w->started < w->calls_max && !w->hopeless)
         tcall_start(t);
     else if (w->ended == w->started)
@@ -343,6 +360,36 @@ static void calls_over_tls_are_all_answered(void **state)
     assert_true(run_tls(LOOP_AUTO, 0, UINT64_MAX, false) >= offloads);
 }
 
+static void run_lending(enum loop_kind kind, uint32_t stop_at)
+{
+    static struct world w;
+    struct net_tls *tls = tls_make(UINT64_MAX);
+
+    world_init_with(&w, NULL, kind, tls, tls);
+    relays_open(w.client_net, &(struct relay_config){.count = 1, .is_eager = true});
+    w.lends = true;
+    w.stop_at = stop_at;
+    world_run(&w);
+    net_tls_destroy(tls);
+    assert_true(w.client_figures.lent > 0);
+    assert_true(w.ok > w.ended / 2 && w.ok < w.ended);
+    assert_int_equal(w.ended == w.started, stop_at == 0);
+}
+
+static void lent_calls_end_once_even_if_they_are_recalled(void **state)
+{
+    (void)state;
+    run_lending(LOOP_AUTO, 0);
+    run_lending(LOOP_UV, 0);
+}
+
+static void a_loop_can_be_halted_with_lent_calls_in_flight(void **state)
+{
+    (void)state;
+    run_lending(LOOP_AUTO, CALLS * 3 / 4);
+    run_lending(LOOP_UV, CALLS * 3 / 4);
+}
+
 static void kernel_tls_reconnects_when_its_key_is_used_up(void **state)
 {
     (void)state;
@@ -377,6 +424,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(calls_between_threads_are_all_answered),
         cmocka_unit_test(a_closed_listener_is_refused),
         cmocka_unit_test(calls_over_tls_are_all_answered),
+        cmocka_unit_test(lent_calls_end_once_even_if_they_are_recalled),
+        cmocka_unit_test(a_loop_can_be_halted_with_lent_calls_in_flight),
         cmocka_unit_test(kernel_tls_reconnects_when_its_key_is_used_up),
         cmocka_unit_test(kernel_tls_reconnects_when_the_peer_changes_its_key),
     };
