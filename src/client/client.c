@@ -388,15 +388,24 @@ void client_peer_lost(struct client *c, net_endpoint e, uint32_t incarnation, in
 
 /* ---- Open and close ---- */
 
+void client_set_parts_max(struct client *c, uint32_t parts_max)
+{
+    check(list_empty(&c->lanes));
+
+    c->config.parts_max = parts_max;
+    c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
+    c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
+    c->parts_of_max[CLIENT_QUEUE_EXTENTS] = parts_max / 4;
+    c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
+}
+
 int client_open(const struct client_config *config, struct client **out)
 {
     check(config->loop != NULL && config->net != NULL && config->meta != NULL);
 
     struct client *c = mem_zalloc(sizeof(*c));
-    const uint32_t parts_max = config->parts_max != 0 ? config->parts_max : CLIENT_PARTS_DEFAULT;
 
     c->config = *config;
-    c->config.parts_max = parts_max;
     c->loop = config->loop;
     list_init(&c->handles);
     list_init(&c->fences);
@@ -416,10 +425,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->ops_open);
     list_init(&c->parts_open);
     list_init(&c->lanes);
-    c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
-    c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
-    c->parts_of_max[CLIENT_QUEUE_EXTENTS] = parts_max / 4;
-    c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
+    client_set_parts_max(c, config->parts_max != 0 ? config->parts_max : CLIENT_PARTS_DEFAULT);
     task_init(&c->map_task, client_map_step);
     task_init(&c->cancel_task, client_parts_see_cancel);
     task_init(&c->id_task, client_id_step);

@@ -19,10 +19,12 @@
 #include "client/client.h"
 #include "client/window.h"
 #include "meta/map/layout.h"
+#include "net/relay.h"
 #include "net/wire_osd.h"
 
 enum {
     CLIENT_PARTS_DEFAULT = 512,
+    CLIENT_PARTS_LENDING = 1024, /* with network loops */
     CLIENT_STALLED_MAX = 16384,  /* parts of a lane that wait outside its budget */
     CLIENT_LINE_MS = 250,        /* who waits in line looks whether that has stalled (flow.c) */
     CLIENT_TRY_MS = 2000,        /* an attempt without an answer is given up, and made again */
@@ -172,6 +174,7 @@ struct client_part {
     struct loop_timer timer;
     enum client_part_state state;
 
+    uint64_t root; /* the handle's, so that a network loop need not read that */
     uint64_t object;
     uint32_t offset, len;         /* in the object */
     uint32_t count;               /* EXTENTS: objects from this one on, a turn apart */
@@ -184,6 +187,9 @@ struct client_part {
     bool is_stalled;  /* it no longer counts against the lane's budget */
     bool saw_pg_down; /* when it last began to wait */
     bool call_is_done;
+    /* While its call is lent, these two belong to the network loop, like `body` and `crcs`. */
+    bool has_crcs;       /* a write: they are in `body` */
+    bool is_verified;    /* a read: this attempt's reply has passed its checksums */
     bool maybe_executed; /* an attempt ended without saying that it was not */
     uint32_t tries;
     struct client_flow *flow; /* in which it waits, or is counted while it is SENT; or NULL */
@@ -363,9 +369,33 @@ struct client {
         struct client_writing writing[CLIENT_WRITING_PLACES];
     } near;
 
+    /* relay_offer(), or a test's. NULL: there are no network loops. */
+    bool (*offer)(struct net *n, struct rpc_call *call, const struct relay_work *work);
+    uint32_t offer_bytes_min; /* see client_offer() */
+
     struct client_status status;
     struct client_holds holds;
 };
+
+void client_set_parts_max(struct client *c, uint32_t parts_max); /* before any image is opened */
+
+enum { CLIENT_OFFER_BYTES = 64 << 10, CLIENT_OFFER_WEIGHT_MIN = 16 << 10 };
+
+/*
+ * Offers a part's call to a network loop (C28). Returns false if the caller has to start it. A hop to
+ * another thread only pays in batches, so four small operations must be in flight, or two of 32 KiB.
+ */
+static inline bool client_offer(const struct client_part *p, struct rpc_call *call,
+                                const struct relay_work *work)
+{
+    const struct client *c = p->client;
+    const uint32_t ops = c->status.ops_in_flight;
+    const uint64_t weight =
+        p->op->len > CLIENT_OFFER_WEIGHT_MIN ? p->op->len : CLIENT_OFFER_WEIGHT_MIN;
+
+    return c->offer != NULL && ops > 1 && ops * weight >= c->offer_bytes_min &&
+           c->offer(c->config.net, call, work);
+}
 
 /* Our id is fenced, as an OSD or the map says. May be called repeatedly. */
 void client_set_fenced(struct client *c);
@@ -587,6 +617,7 @@ static inline bool client_part_carries(const struct client_part *p)
 
 /* part.c */
 uint64_t client_part_new_seq(const struct client_part *p);
+void client_part_checksum(struct client_part *p); /* of a write, unless it has its checksums */
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);
 void client_part_see_map(struct client_part *p);
 void client_part_see_id(struct client_part *p);

@@ -64,6 +64,8 @@ static void carry(struct client_part *carrier, struct client_part *p)
     struct client_joint *j = &carrier->joint;
 
     MARK(writes_are_joined);
+    client_part_checksum(carrier);
+    client_part_checksum(p);
     if (j->count == 1) {
         carrier->iovs[0] = (struct iovec){carrier->data, carrier->len};
         j->spare_seq = client_part_new_seq(carrier);

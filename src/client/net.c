@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+#include "client/internal.h"
+
 static int on_resolve(void *arg, net_endpoint peer, struct loop_addr *out)
 {
     struct client_net *n = arg;
@@ -68,6 +70,17 @@ int client_net_open_remote(struct client_net *n, const struct net_config *config
     error = meta_remote_open(&remote, &n->remote);
     return error != 0 ? error
                       : open_client(n, config->loop, meta_remote_access(n->remote), 0, home);
+}
+
+/* Several threads complete more parts in the same time, so more have to be in flight. */
+void client_use_relays(struct client *c, const struct relay_config *config)
+{
+    if (config->count == 0)
+        return;
+    relays_open(c->config.net, config);
+    c->offer = relay_offer;
+    c->offer_bytes_min = CLIENT_OFFER_BYTES;
+    client_set_parts_max(c, CLIENT_PARTS_LENDING);
 }
 
 void client_net_close(struct client_net *n)

@@ -8,6 +8,8 @@
 
 #include "client/client.h"
 
+struct relay_config;
+
 struct client_net {
     struct net *net;
     struct meta_remote *remote; /* NULL: this process has the cluster state */
@@ -27,6 +29,10 @@ int client_net_open(struct client_net *n, const struct net_config *config, struc
 int client_net_open_remote(struct client_net *n, const struct net_config *config,
                            const struct loop_addr *contacts, uint32_t contacts_count,
                            uint32_t home);
+
+/* Lets a client lend reads and writes to network loops (net/relay.h) when it is busy. Call it in the
+ * turn in which the client was opened. */
+void client_use_relays(struct client *c, const struct relay_config *config);
 
 /* Its loop is dead. What was not opened, or is closed already, is NULL. */
 void client_net_close(struct client_net *n);

@@ -215,7 +215,7 @@ static void part_compute_crcs(const struct client_part *p, uint8_t *out)
 {
     for (uint32_t done = 0; done < p->len; out += 4) {
         uint32_t len = part_piece_len(p, done);
-        put_u32(out, crc32c_block(p->op->handle->root, p->object, (p->offset + done) / WIRE_BLOCK,
+        put_u32(out, crc32c_block(p->root, p->object, (p->offset + done) / WIRE_BLOCK,
                                   p->data + done, len));
         done += len;
     }
@@ -231,6 +231,56 @@ static bool part_accepts_stored_crcs(const struct client_part *p)
 {
     return p->op->kind == CLIENT_READ && p->client->map->level >= META_LEVEL_STORED_CRCS &&
            (!p->has_failed_crc || !RULE(full_check_after_mismatch));
+}
+
+/* Only before the first attempt (C28). If the caller changes the data later, the OSD has to notice. */
+void client_part_checksum(struct client_part *p)
+{
+    if (p->has_crcs && RULE(single_checksum))
+        return;
+    part_compute_crcs(p, p->body + WIRE_OSD_IO_SIZE);
+    p->has_crcs = true;
+}
+
+static bool part_read_is_intact(struct client_part *p)
+{
+    uint8_t expected[4 * WIRE_OSD_PIECES_MAX];
+    const uint32_t size = part_crcs_size(p);
+    const uint32_t body_len = size + (p->confirm != NULL ? WIRE_DIGEST_SIZE : 0);
+
+    if (p->call.reply_data_len != p->len || p->call.reply_body.len != body_len)
+        return false;
+    part_compute_crcs(p, expected);
+    return memcmp(expected, p->call.reply_body.base, size) == 0;
+}
+
+/* These two run on a network loop, unless that declines the call. */
+static void part_prepare_write(struct rpc_call *call)
+{
+    client_part_checksum(container_of(call, struct client_part, call));
+}
+
+static void part_verify_read(struct rpc_call *call)
+{
+    struct client_part *p = container_of(call, struct client_part, call);
+
+    p->is_verified = part_read_is_intact(p);
+}
+
+/* Reads and writes may be lent. The other calls carry no data. */
+static void part_start_call(struct client_part *p)
+{
+    static const struct relay_work write_work = {.prepare = part_prepare_write};
+    static const struct relay_work read_work = {.verify = part_verify_read};
+    const bool is_write = p->op->kind == CLIENT_WRITE, is_read = p->op->kind == CLIENT_READ;
+
+    if (RULE(fresh_verdict))
+        p->is_verified = false;
+    if ((is_write || is_read) && client_offer(p, &p->call, is_write ? &write_work : &read_work))
+        return;
+    if (is_write)
+        client_part_checksum(p);
+    rpc_call_start(p->client->config.net, &p->call);
 }
 
 static uint32_t part_flags(const struct client_part *p)
@@ -329,19 +379,7 @@ static void part_send(struct client_part *p, const struct map_osd *near)
     case CLIENT_FLUSH:
         never("a flush has no parts");
     }
-    rpc_call_start(c->config.net, call);
-}
-
-static bool part_read_is_intact(struct client_part *p)
-{
-    uint8_t expected[4 * WIRE_OSD_PIECES_MAX];
-    const uint32_t size = part_crcs_size(p);
-    const uint32_t body_len = size + (p->confirm != NULL ? WIRE_DIGEST_SIZE : 0);
-
-    if (p->call.reply_data_len != p->len || p->call.reply_body.len != body_len)
-        return false;
-    part_compute_crcs(p, expected);
-    return memcmp(expected, p->call.reply_body.base, size) == 0;
+    part_start_call(p);
 }
 
 /*
@@ -366,7 +404,7 @@ static int part_judge_answer(struct client_part *p)
     struct client *c = p->client;
     int status = p->call.status;
 
-    if (status == 0 && p->op->kind == CLIENT_READ && !part_read_is_intact(p)) {
+    if (status == 0 && p->op->kind == CLIENT_READ && !p->is_verified && !part_read_is_intact(p)) {
         c->status.crc_errors_total++;
         p->has_failed_crc = true;
         log_warn("client", "read failed its checksums osd=%u pg=%u.%x object=%llu",
@@ -735,6 +773,9 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
 {
     p->client = c;
     p->op = op;
+    p->root = op->handle->root;
+    p->has_crcs = false;
+    p->is_verified = false;
     p->state = CLIENT_PART_WAITING;
     p->seq = 0;
     p->call_is_done = false;
@@ -762,8 +803,6 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
             p->state = CLIENT_PART_UNNAMED;
         client_near_write_begins(p);
     }
-    if (op->kind == CLIENT_WRITE)
-        part_compute_crcs(p, p->body + WIRE_OSD_IO_SIZE);
     part_check(p);
     loop_wake(c->loop, &p->task);
 }

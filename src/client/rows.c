@@ -68,6 +68,9 @@ static void leg_on_answer(struct rpc_call *call)
         loop_wake(p->client->loop, &p->task);
 }
 
+/* The checksums cover the blocks of all shards in their final places, so the client verifies them. */
+static const struct relay_work no_work = {0};
+
 static void leg_send(struct client_part *p, const struct plan *plan, uint32_t position,
                      const struct map_osd *osd)
 {
@@ -101,7 +104,8 @@ static void leg_send(struct client_part *p, const struct plan *plan, uint32_t po
     call->deadline_ns =
         loop_turn_ns(c->loop) + (leads ? CLIENT_TRY_MS : SHARD_ANSWER_MS) * NS_PER_MS;
     call->done = leg_on_answer;
-    rpc_call_start(c->config.net, call);
+    if (!client_offer(p, call, &no_work))
+        rpc_call_start(c->config.net, call);
 }
 
 /* By position, who is to be asked; how many. 0: one of them is away. */

@@ -13,6 +13,7 @@
 #include "meta/level.h"
 #include "net/tls.h"
 #include "host/keyring.h"
+#include "host/loops.h"
 #include "meta/map/map_keys.h"
 #include "net/hosts.h"
 
@@ -189,8 +190,9 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     struct loop_addr contacts[NODEDIR_CONTACTS_MAX];
     struct nodedir_contacts seen;
     struct net_config net;
+    struct relay_config relays;
 
-    if (cluster_prepare(c, loop, dir, &net, &seen, p) < 0)
+    if (cluster_prepare(c, loop, dir, &net, &seen, p) < 0 || loops_choose_relays(&relays, p) < 0)
         return -1;
     for (uint32_t i = 0; i < seen.count; i++)
         contacts[i] = seen.list[i].addr;
@@ -198,6 +200,7 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     if (error != 0)
         return problem_set(p, PROBLEM_FAILED, "client_failed", "cannot create a client: %s",
                            strerror(-error));
+    client_use_relays(c->net.client, &relays);
     introduce(c);
     struct meta_access *meta = meta_remote_access(c->net.remote);
     c->feed = (struct map_feed){.loop = loop, .on_map = on_map};

@@ -31,7 +31,9 @@
  *
  * Threads: all functions may be called from any thread. skerry_run() calls the callbacks on the
  * thread that calls it. The library has one thread of its own, with all signals blocked; to do
- * without it, see SKERRY_CALLER_LOOP. Do not use the library in a child after fork().
+ * without it, see SKERRY_CALLER_LOOP. Under heavy load it starts more (SKERRY_LOOPS in the
+ * environment, 1 for none), which block all signals but those of faults. Do not use the library in
+ * a child after fork().
  *
  * Memory: buffers, and arrays of iovecs, belong to the library until the callback is called.
  */

@@ -376,6 +376,18 @@ static const struct mutant_case cases[] = {
          TEST(test_client_fence, nobody_is_asked_before_the_map_shows_the_new_epoch)),
     CASE("local_call_waits_for_disk", "P3",
          "a local OSD keeps the caller's memory until its disk answers", .seed = 1),
+    CASE("no_hold_of_loan", "N2", "a recalled call ends while a network loop has its memory",
+         .set = {"loops=4", "depositions=40", "partitions=40"}, .seed = 1),
+    CASE("recalled_loan_was_not_executed", "N2", "a recalled call counts as never sent",
+         TEST(test_net_relay, a_recalled_call_counts_as_perhaps_executed)),
+    CASE("lost_loan_is_sent_again", "N1", "the owner repeats a call that a network loop has lost",
+         TEST(test_net_relay, a_call_that_a_relay_has_lost_is_not_sent_again)),
+    CASE("no_prepare_after_decline", "N4", "a declined write is sent without its checksums",
+         TEST(test_net_relay, a_declined_call_is_prepared_and_sent_by_its_owner)),
+    CASE("no_single_checksum", "C28", "each attempt of a write has new checksums",
+         TEST(test_client_offer, a_write_keeps_the_checksums_of_its_first_attempt)),
+    CASE("no_fresh_verdict", "C28", "one verified reply vouches for the next",
+         TEST(test_client_offer, a_verdict_counts_only_for_its_own_attempt)),
     CASE("refusal_excuses_all", "R10",
          "a refusal says of earlier attempts too that nothing was done",
          TEST(test_client_ops, fenced_write_that_may_have_been_executed_ends)),
@@ -762,7 +774,9 @@ static void options_for(struct run_options *options, const struct run_options *o
 {
     *options = *o;
     options->mutant = mutant;
-    options->knobs.own[KNOB_CODED] = 0;          /* unless the rule is one of shards */
+    options->knobs.own[KNOB_CODED] = 0; /* unless the rule is one of shards */
+    if (o->knobs.own[KNOB_LOOPS] == KNOB_UNSET)
+        options->knobs.own[KNOB_LOOPS] = 1;
     if (o->knobs.own[KNOB_FORMAT] == KNOB_UNSET) /* their seeds were chosen for its timing */
         options->knobs.own[KNOB_FORMAT] = PAGING_OLD;
     for (uint32_t i = 0; i < MUTANT_SETS_MAX; i++)

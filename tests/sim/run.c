@@ -194,6 +194,15 @@ static void run_dump(struct run *r)
 
 /* ---- The order of things ---- */
 
+/* A third of the seeds have two to four loops. The first seeds have one, since the groups in tests.toml
+ * rely on them to hit rare marks. */
+static uint64_t draw_loops(uint64_t seed)
+{
+    const uint64_t draw = mix64(seed ^ 0x6c6f6f7073ull) % 9;
+
+    return seed > 20 && draw < 3 ? 2 + draw : 1;
+}
+
 static struct cluster_options run_cluster_options(struct run *r)
 {
     uint64_t snapshot = prng_chance(&r->tides, 1, 3) ? 64 + prng_below(&r->tides, 400) : 0;
@@ -219,6 +228,7 @@ static struct cluster_options run_cluster_options(struct run *r)
         .defrags_all = defrag == 1,
         .defrags_reads = defrag == 2,
         .confirms_all = run_knob(r, KNOB_CONFIRMS, r->result->seed % 7 == 6) != 0,
+        .relays = (uint32_t)run_knob(r, KNOB_LOOPS, draw_loops(r->result->seed)) - 1,
         .nodes = r->nodes_count,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,

@@ -160,6 +160,7 @@ enum knob {
     KNOB_CACHED,
     KNOB_NEAR,
     KNOB_CONFIRMS,
+    KNOB_LOOPS,
     KNOB_NFS4,
     KNOB_RIVALS,
     KNOB_NVME,

@@ -1,7 +1,6 @@
 #include "node/internal.h"
 
 #include <errno.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -10,6 +9,7 @@
 #include "base/log.h"
 #include "gw/nfs/portmap.h"
 #include "host/address.h"
+#include "host/loops.h"
 #include "io/cgroup.h"
 
 /* ---- Loops ---- */
@@ -19,20 +19,13 @@ static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NVME_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX - 1 <= (int)NFS_OTHERS_MAX, "");
 static_assert(NODE_GATEWAYS_MAX <= (int)S3_LOOPS_MAX, "");
 
-static uint32_t cpus_allowed(void)
-{
-    cpu_set_t ours;
-
-    return sched_getaffinity(0, sizeof(ours), &ours) == 0 ? (uint32_t)CPU_COUNT(&ours) : 1;
-}
-
 /* Up to four, one for each CPU. Beyond that, half of the CPUs are left to OSDs and HTTP workers, and a small container
  * on a large host gets no more loops than it has memory for. */
 static uint32_t gateways_wanted(void)
 {
     enum { LOOPS_SMALL = 4 };
     const uint64_t memory_per_loop = UINT64_C(2) << 30;
-    const uint32_t cpus = cpus_allowed();
+    const uint32_t cpus = loops_cpus_allowed();
     const uint64_t affordable = cgroup_limit_memory(node_host_memory()) / memory_per_loop;
     const uint32_t loops = (uint32_t)MIN(MIN(cpus / 2, NODE_GATEWAYS_MAX), affordable);
 
@@ -81,9 +74,25 @@ net_endpoint node_client_endpoint(const struct node *n, uint32_t number)
                                              (n->incarnation & 0xffffff));
 }
 
+/* The gateway loops are each other's network loops, so a busy image needs no further threads. All
+ * their nets exist before a server takes the first request. */
+static struct net *gateway_sibling(void *arg, uint32_t index)
+{
+    const struct gateway *g = arg;
+    const struct node *n = g->node;
+
+    return n->gateways[((uint32_t)(g - n->gateways) + 1 + index) % n->gateways_count].client.net;
+}
+
+struct gateway_opening {
+    struct gateway *gateway;
+    struct relay_config relays;
+};
+
 static int gateway_client_on_loop(void *arg)
 {
-    struct gateway *g = arg;
+    struct gateway_opening *o = arg;
+    struct gateway *g = o->gateway;
     struct node *n = g->node;
     struct net_config net = {.loop = g->thread.loop,
                              .identity = n->net_identity,
@@ -92,6 +101,9 @@ static int gateway_client_on_loop(void *arg)
     int result = client_net_open(&g->client, &net, meta_access(n->meta), n->identity.node);
     if (result < 0)
         return result;
+    o->relays.sibling = gateway_sibling;
+    o->relays.arg = g;
+    client_use_relays(g->client.client, &o->relays);
     struct volumes_config volumes = {.loop = g->thread.loop,
                                      .net = g->client.net,
                                      .client = g->client.client,
@@ -280,7 +292,7 @@ static int gateway_start_portmapper(struct node *n, struct problem *p)
 static uint32_t gateway_s3_workers(const struct node *n)
 {
     enum { WORKERS_MIN = 4, WORKERS_MAX = 32 };
-    const uint32_t wanted = MAX(WORKERS_MIN, MIN(cpus_allowed(), WORKERS_MAX));
+    const uint32_t wanted = MAX(WORKERS_MIN, MIN(loops_cpus_allowed(), WORKERS_MAX));
 
     return n->conf.s3_workers != 0 ? n->conf.s3_workers : roundup(wanted, n->gateways_count);
 }
@@ -329,10 +341,16 @@ static int gateway_open_nbd_tls(struct node *n, struct problem *p)
 
 static int gateway_start_clients(struct node *n, struct problem *p)
 {
+    struct gateway_opening o;
     int result = 0;
 
-    for (uint32_t i = 0; i < n->gateways_count && result == 0; i++)
-        result = node_thread_call(&n->gateways[i].thread, gateway_client_on_loop, &n->gateways[i]);
+    if (loops_choose_relays(&o.relays, p) < 0)
+        return -1;
+    o.relays.count = MIN(o.relays.count, n->gateways_count - 1);
+    for (uint32_t i = 0; i < n->gateways_count && result == 0; i++) {
+        o.gateway = &n->gateways[i];
+        result = node_thread_call(&o.gateway->thread, gateway_client_on_loop, &o);
+    }
     if (result == 0)
         return 0;
     problem_set(p, PROBLEM_FAILED, "gateway_failed", "the gateway cannot be started");

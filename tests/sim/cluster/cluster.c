@@ -361,6 +361,14 @@ static void node_add_contacts(struct cluster_node *n)
     node_remember_peers(&n->peers_timer);
 }
 
+/* The workloads are shallow, so all but a lone request are lent, and more parts would only take memory. */
+static void use_relays(const struct cluster *c, struct client *client)
+{
+    client_use_relays(client, &(struct relay_config){.count = c->options.relays, .is_eager = true});
+    client->offer_bytes_min = 0;
+    client_set_parts_max(client, CLIENT_PARTS_DEFAULT);
+}
+
 void cluster_start_node(struct cluster *c, uint32_t index)
 {
     struct cluster_node *n = &c->nodes[index];
@@ -415,6 +423,7 @@ void cluster_start_node(struct cluster *c, uint32_t index)
     };
     check(client_open(&client, &n->client) == 0);
     n->client->near.confirms_all = c->options.confirms_all;
+    use_relays(c, n->client);
     if (c->options.services_open != NULL)
         c->options.services_open(n);
     for (uint32_t i = index; i < CLUSTER_OSDS; i += CLUSTER_NODES) {
@@ -1077,4 +1086,5 @@ void cluster_open_client(const struct cluster *c, struct loop *loop, uint32_t ho
         sim_host_addr(c->nodes[i].host, CLUSTER_PORT, &contacts[i]);
     const int error = client_net_open_remote(out, &net, contacts, CLUSTER_FOUNDERS, home);
     check(error == 0);
+    use_relays(c, out->client);
 }
