@@ -25,7 +25,11 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MACHINE_SLOTS = 128, MACHINE_QUEUES = 4, MACHINE_SEGMENTS = 8 };
+#ifndef MACHINE_SLOTS
+#define MACHINE_SLOTS 128 /* the size of a queue; at most 512 */
+#endif
+
+enum { MACHINE_QUEUES = 4, MACHINE_SEGMENTS = 8 };
 
 #define MACHINE_GUEST 0x40000000ull /* where the guest has its memory */
 

@@ -46,6 +46,7 @@
 #include "tests/chaos/stamp.h"
 #include "tests/sim/checks/history.c"
 #include "host/keyring.h"
+#include "host/loops.h"
 #include "net/hosts.h"
 
 enum {
@@ -611,8 +612,15 @@ static int connect_cluster(struct bench *b)
         .identity = b->identity,
         .self = net_endpoint_make(NET_CLIENT, loop_random_u64(b->loop) >> 8),
     };
+    struct relay_config relays;
+    struct problem problem;
 
-    return client_net_open_remote(&b->way, &net, b->contacts, b->contacts_count, 0);
+    if (loops_choose_relays(&relays, &problem) < 0)
+        return -EINVAL;
+    const int error = client_net_open_remote(&b->way, &net, b->contacts, b->contacts_count, 0);
+    if (error == 0)
+        client_use_relays(b->way.client, &relays);
+    return error;
 }
 
 /* ---- The node directory, as far as it concerns a client ---- */

@@ -9,6 +9,7 @@
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
 # With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each disk of weather is its own.
 # With --memory SIZE that is disk.memory. Otherwise the seed of weather draws it, and two seeds in three get a tiny one.
+# Nodes and clients have four loops and lend calls to them, unless SKERRY_LOOPS says otherwise.
 # The kind `defrag` comes only if --kinds names it, and makes all disks rotating ones.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
@@ -32,6 +33,7 @@ fi
 . "$here/memory.sh"
 . "$here/weather.sh"
 shift
+export SKERRY_LOOPS=${SKERRY_LOOPS:-4}
 minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd="" weather_disk=256M
 kinds="kill kill kill pause pause cut cut partial one_way split corrupt full servers"
 while [ $# -gt 0 ]; do

@@ -19,6 +19,7 @@ fi
 # shellcheck source=tests/chaos/cluster.sh
 . "$here/../chaos/cluster.sh"
 scenario=soak
+export SKERRY_LOOPS=${SKERRY_LOOPS:-4} # so that nodes and clients lend calls to network loops
 
 join_node() { # K TOKEN
     in_space "$1" "$skerry" join "$2" --dir "$dir/n$1" --name "n$1" --listen "$(addr "$1"):7400" >>"$dir/n$1.log" 2>&1
