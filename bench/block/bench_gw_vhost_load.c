@@ -7,6 +7,8 @@
  * It writes what it likes over the image.
  */
 
+#define MACHINE_SLOTS 256 /* as QEMU's queues have by default */
+
 #include "base/check.h"
 #include "bench/block/load.h"
 #include "tests/vhost_machine.h"
