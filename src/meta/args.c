@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "meta/command.h"
+#include "meta/leader/withhold.h"
 #include "meta/level.h"
 #include "meta/map/map_backup.h"
 #include "meta/map/map_session.h"
@@ -69,6 +70,26 @@ static void disks_record_validate(const struct meta_command *c, struct meta_resu
             !is_printable_ascii(d->serial) || !is_printable_ascii(d->key_name) ||
             d->key_worked_ms > INT64_MAX)
             meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid record of a disk");
+    }
+}
+
+/* ---- osds_withhold ---- */
+
+static const struct meta_arg withheld_fields[] = {
+    ARG(withheld, osd),
+    ARG(withheld, was),
+    ARG(withheld, steps),
+};
+
+static const struct meta_arg osds_withhold_fields[] = {
+    ARG_LIST(osds_withhold, osds, withheld_fields, META_WITHHELD_MAX),
+};
+
+static void osds_withhold_validate(const struct meta_command *c, struct meta_result *r)
+{
+    for (uint32_t i = 0; i < c->osds_withhold.osds_count; i++) {
+        if (c->osds_withhold.osds[i].steps > WITHHOLD_STEPS_MAX)
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "too many steps are withheld");
     }
 }
 

@@ -105,6 +105,20 @@ struct meta_disks_record {
     uint32_t disks_count;
 };
 
+/* See meta/leader/withhold.h. */
+struct meta_withheld {
+    uint32_t osd;
+    uint32_t was, steps;
+};
+
+enum { META_WITHHELD_MAX = 2048 };
+
+/* Changes nothing if an OSD is gone, or its steps are not `was`. The result's id counts the changes. */
+struct meta_osds_withhold {
+    const struct meta_withheld *osds;
+    uint32_t osds_count;
+};
+
 /* Adds or changes the record of a session: see struct map_session. The result's id is the record's. */
 struct meta_session_set {
     uint64_t client, serial, image;
@@ -231,6 +245,7 @@ struct meta_pool_regrouped {
     X(META_BACKUP_PRUNED, backup_pruned, META_LEVEL_EVIDENCE) \
     X(META_POOL_DEFINE, pool_define, META_LEVEL_PLACEMENT) \
     X(META_POOL_REGROUPED, pool_regrouped, META_LEVEL_PLACEMENT) \
+    X(META_OSDS_WITHHOLD, osds_withhold, META_LEVEL_PLACEMENT) \
     /* end of the list */
 /* clang-format on */
 

@@ -10,3 +10,12 @@ uint64_t space_kept_from_moves(const struct map *m, const struct map_osd *osd, u
     }
     return 0;
 }
+
+bool space_is_withheld(const struct map *m)
+{
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        if (m->osds[i].withheld != 0)
+            return true;
+    }
+    return false;
+}

@@ -45,7 +45,8 @@
  *
  * The body of OSD_ROOM (feature level 2) has for each pool that has reached its quota
  *    0 u32 pool    4 u64 bytes that it holds
- * An OSD believes its own node. The answer's body is struct wire_osd_room, a u64 each.
+ * An OSD believes its own node. The answer's body is struct wire_osd_room, a u64 each; but
+ * scrub_permille and flags are a u32 each.
  *
  * Body of OSD_HOLES (feature level 2): which of these objects hold nothing?
  *    0 u64 image    8 u64 first object   16 u32 image epoch   20 u32 count (of one file's)
@@ -221,6 +222,13 @@ static inline void wire_osd_fence_get(const uint8_t *p, struct wire_osd_fence *f
     f->attempt = get_u32(p + 20);
 }
 
+/* Flags of struct wire_osd_room, from feature level 5. */
+enum {
+    WIRE_ROOM_REFUSES_MOVES =
+        1, /* it has lately had no space for a PG that was to be copied to it */
+    WIRE_ROOM_PURGES_MOVED = 2, /* `used` includes PGs that have moved away, and are being purged */
+};
+
 struct wire_osd_room {
     uint64_t size, used;  /* bytes for data, and those in use */
     uint64_t total, left; /* bytes that clients can write: in all, and now. 0 left: -ENOSPC */
@@ -234,6 +242,7 @@ struct wire_osd_room {
     uint64_t scrub_permille, scrub_started_s;
     /* A layer that gets what is below it, and in how many PGs that this OSD leads it has all. */
     uint64_t flattens, flattened_pgs;
+    uint32_t flags;
 };
 
 struct wire_room_pool {
@@ -269,7 +278,8 @@ static inline void wire_osd_room_put(uint8_t p[WIRE_ROOM_SIZE], const struct wir
     put_u64(p + 48, r->freeing);
     put_u64(p + 56, r->recovery_left);
     put_u64(p + 64, r->recovery_rate_milli);
-    put_u64(p + 72, r->scrub_permille);
+    put_u32(p + 72, (uint32_t)r->scrub_permille);
+    put_u32(p + 76, r->flags);
     put_u64(p + 80, r->scrub_started_s);
     put_u64(p + 88, r->flattens);
     put_u64(p + 96, r->flattened_pgs);
@@ -286,7 +296,8 @@ static inline void wire_osd_room_get(const uint8_t p[WIRE_ROOM_SIZE], struct wir
     r->freeing = get_u64(p + 48);
     r->recovery_left = get_u64(p + 56);
     r->recovery_rate_milli = get_u64(p + 64);
-    r->scrub_permille = get_u64(p + 72);
+    r->scrub_permille = get_u32(p + 72);
+    r->flags = get_u32(p + 76);
     r->scrub_started_s = get_u64(p + 80);
     r->flattens = get_u64(p + 88);
     r->flattened_pgs = get_u64(p + 96);

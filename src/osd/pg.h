@@ -608,6 +608,7 @@ struct osd {
     uint64_t forget_at;
     size_t floors_unseen; /* at the head of floors_list, since a client has ended */
     bool purge_wanted, purge_again;
+    bool purges_moved; /* the pass under way has met a PG that has moved away */
     uint64_t clients_ended_seen;
     struct loop_timer walk; /* osd_walk_on() */
     struct osd_uses uses;

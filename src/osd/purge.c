@@ -86,6 +86,7 @@ static void purge_start(struct osd_purge *p, const struct store_id *id, uint64_t
     MARK_IF(p->pg->foreign, what_is_foreign_goes);
     if (p->pg->foreign)
         p->pg->purged = p->pg->view.epoch;
+    p->osd->purges_moved |= p->pg->foreign;
     p->pg->store_busy++;
     w->purge = p;
     w->write = (struct store_write){.kind = grave != 0 ? STORE_REPLACE : STORE_PURGE,
@@ -193,8 +194,10 @@ static void purge_next_pg(struct osd_purge *p)
         struct list *next = p->pg == NULL ? o->pgs_list.next : p->pg->link.next;
         p->pg = next == &o->pgs_list ? NULL : container_of(next, struct osd_pg, link);
     } while (p->pg != NULL && !purge_enter_pg(p));
-    if (p->pg == NULL)
-        o->purge_wanted = o->purge_again; /* what came up behind the pass */
+    if (p->pg != NULL)
+        return;
+    o->purge_wanted = o->purge_again; /* what came up behind the pass */
+    o->purges_moved = false;
 }
 
 static void purge_begin_pass(struct osd_purge *p)

@@ -215,6 +215,14 @@ static void take_quotas(struct osd *o, const struct rpc_request *req)
         o->over[i] = wire_room_over_decode(req->body.base, i);
 }
 
+static uint32_t flags_of(const struct osd *o)
+{
+    if (o->map->level < META_LEVEL_PLACEMENT)
+        return 0;
+    return (loop_now(o->loop) < o->refuses_moves_ns ? WIRE_ROOM_REFUSES_MOVES : 0) |
+           (o->purges_moved ? WIRE_ROOM_PURGES_MOVED : 0);
+}
+
 /* For everybody who says how much room there is: what holds for the next write. */
 void osd_room_handle(struct osd *o, struct rpc_request *req)
 {
@@ -230,7 +238,8 @@ void osd_room_handle(struct osd *o, struct rpc_request *req)
                                  .small_total = (st.log_bytes - log) / st.log_small_bytes,
                                  .recovery_rate_milli = o->pace.copying ? o->pace.rate_milli : 0,
                                  .scrub_permille = st.scrub_permille,
-                                 .scrub_started_s = st.scrub_started_s};
+                                 .scrub_started_s = st.scrub_started_s,
+                                 .flags = flags_of(o)};
     if (osd_disk_has_space(o, OSD_TIER_CLIENT)) {
         room.left = st.free_bytes - data - o->queued_bytes;
         room.small_left = (st.log_free_bytes - log - records_in_flight(o)) / st.log_small_bytes;

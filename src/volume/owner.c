@@ -18,6 +18,7 @@
 #include "volume/db.h"
 #include "volume/disk.h"
 #include "volume/reader.h"
+#include "volume/relief.h"
 #include "volume/schedule.h"
 #include "volume/snapdir.h"
 #include "volume/ticket.h"
@@ -190,6 +191,7 @@ struct owners {
     /* Only on the first loop. */
     struct task news_task;
     struct trash trash;
+    struct relief relief;
     struct schedule schedule;
     struct cut cut;
     struct pool requests; /* of all loops */
@@ -1454,6 +1456,7 @@ static void owners_open_first(struct owners *o)
     if (config->others_count > 0)
         o->room.on_told = &o->news_task;
     trash_open(&o->trash, &o->room, config->client, config->meta, config->node);
+    relief_open(&o->relief, &o->room, config->meta, config->node);
     cut_open(&o->cut, o->loop, config->client, config->meta, config->node);
     schedule_open(&o->schedule, o->loop, config->client, config->meta, config->node);
 }
@@ -1493,6 +1496,7 @@ void owners_close(struct owners *o)
         ledger_deinit(&o->ledger);
         pool_deinit(&o->requests);
         trash_close(&o->trash);
+        relief_close(&o->relief);
     }
     places_free(&o->news.places);
     room_table_free(&o->news.room);

@@ -4,6 +4,7 @@
 
 #include "base/pool.h"
 #include "meta/level.h"
+#include "meta/space.h"
 
 enum { ROUND_MS = 1000, ANSWER_MS = 1000 };
 
@@ -22,7 +23,7 @@ static void room_take_answer(struct room *r)
     const struct slice body = r->call.reply_body;
     struct room_of_osd *o = &r->table.osds[r->asked];
 
-    r->is_answered = r->is_asking = false;
+    r->is_answered = r->is_asking = o->is_current = false;
     const size_t pools = (body.len - WIRE_ROOM_SIZE) / WIRE_ROOM_POOL_SIZE;
     if (r->call.status != 0 || body.len < WIRE_ROOM_SIZE || pools > WIRE_ROOM_POOLS_MAX)
         return;
@@ -31,7 +32,7 @@ static void room_take_answer(struct room *r)
     for (uint32_t i = 0; i < o->pools_count; i++)
         wire_room_pool_get(body.base + WIRE_ROOM_SIZE + (size_t)i * WIRE_ROOM_POOL_SIZE,
                            &o->pools[i]);
-    o->is_known = true;
+    o->is_known = o->is_current = true;
 }
 
 static void room_ask(struct room *r, uint32_t osd)
@@ -189,6 +190,36 @@ static void add_used(struct room_of_pool *out, const struct room_of_osd *o, uint
 }
 
 /*
+ * What the pool will have left when deleted images are gone and its PGs, of `pg_bytes` each, have reached their
+ * targets. 0: a target is down or has not reported, so they may never get there.
+ */
+static uint64_t left_at_targets(const struct room_table *t, const struct map *map,
+                                const struct map_pool *p, const uint32_t *pgs, uint64_t pg_bytes)
+{
+    uint32_t *targets = mem_zalloc((t->count + 1) * sizeof(*targets));
+    uint64_t least = UINT64_MAX;
+
+    for (uint32_t i = 0; i < p->pg_count; i++) {
+        const struct map_pg *pg = map_pg(map, (uint64_t)p->id << 32 | i);
+        for (uint32_t k = 0; pg != NULL && k < pg->target_count; k++) {
+            const struct map_osd *o = map_osd(map, pg->target[k]);
+            if (o == NULL || !o->up || room_of_osd(t, o->id) == NULL)
+                least = 0;
+            else
+                targets[o->id]++;
+        }
+    }
+    for (uint32_t i = 0; i < t->count; i++) {
+        const uint64_t space = left_later(&t->osds[i].now) + pgs[i] * pg_bytes;
+        const uint64_t taken = targets[i] * pg_bytes;
+        if (targets[i] > 0)
+            lower(&least, space > taken ? (space - taken) / targets[i] : 0);
+    }
+    free(targets);
+    return least != UINT64_MAX ? least * p->pg_count * map_pool_parts(p) : 0;
+}
+
+/*
  * Data are spread evenly over the PGs of a pool. So an OSD that has one PG in eight gets an eighth
  * of them, and the pool is full when the first of its OSDs is.
  */
@@ -200,7 +231,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
     bool is_known = p != NULL && count_pgs(t, map, p, pgs);
     /* So many PGs' worth on a disk is all the data once. */
     const uint64_t whole = p != NULL ? (uint64_t)p->pg_count * map_pool_parts(p) : 0;
-    uint64_t later = UINT64_MAX, copies = 0;
+    uint64_t later = UINT64_MAX, moved = 0, copies = 0;
 
     *out = (struct room_of_pool){.total = UINT64_MAX, .left = UINT64_MAX, .small_left = UINT64_MAX};
     for (uint32_t i = 0; is_known && i < t->count; i++) {
@@ -216,6 +247,8 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
         lower(&out->small_left, o->small_left / pgs[i] * p->pg_count);
         lower(&later, left_later(o) / pgs[i] * whole);
     }
+    if (copies > 0 && space_is_withheld(map))
+        moved = left_at_targets(t, map, p, pgs, out->used / copies);
     free(pgs);
     if (copies > 0) {
         out->stored = (uint64_t)((double)out->used * (double)whole / (double)copies);
@@ -227,8 +260,10 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
         lower(&out->left, rest);
         lower(&out->small_left, rest / WIRE_BLOCK);
         lower(&later, rest);
+        lower(&moved, rest);
     }
     out->freeing = later > out->left ? later - out->left : 0;
+    out->relieved = moved > out->left + out->freeing ? moved - out->left - out->freeing : 0;
     return is_known && out->total != UINT64_MAX;
 }
 

@@ -22,6 +22,7 @@
 
 struct room_of_osd {
     bool is_known;
+    bool is_current; /* it has answered its last poll */
     struct wire_osd_room now;
     uint32_t pools_count;
     struct wire_room_pool pools[WIRE_ROOM_POOLS_MAX];
@@ -67,11 +68,12 @@ struct room_of_pool {
     uint64_t total, left; /* until the first of its disks is full, or its quota is reached: in all,
                              and now */
     uint64_t freeing;     /* what will be left besides when deleted images are gone */
-    uint64_t small_left;  /* objects of one block */
-    uint64_t used;        /* on its disks, where every copy counts */
-    uint64_t stored;      /* the same without copies: about, while some are missing */
-    uint64_t trashed;     /* … of this, by images in the trash */
-    uint32_t osd;         /* the disk that will be full first */
+    uint64_t relieved; /* … and besides, once its PGs have left the disks that are nearly full */
+    uint64_t small_left; /* objects of one block */
+    uint64_t used;       /* on its disks, where every copy counts */
+    uint64_t stored;     /* the same without copies: about, while some are missing */
+    uint64_t trashed;    /* … of this, by images in the trash */
+    uint32_t osd;        /* the disk that will be full first */
 };
 
 /* False: not all of its OSDs that are up have said it yet. */

@@ -23,7 +23,7 @@ bool trash_is_wanted(const struct room_table *t, const struct map *map, uint32_t
     struct room_of_pool room;
 
     return map_trash_oldest(map, pool) != NULL && room_of_pool(t, map, pool, &room) &&
-           room.left + room.freeing < room.total / SPACE_TRASH_PART;
+           room.left + room.freeing + room.relieved < room.total / SPACE_TRASH_PART;
 }
 
 bool trash_want_lasts(struct trash_want *w, uint32_t pool, bool is_wanted, uint64_t now_ns)

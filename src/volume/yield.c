@@ -15,7 +15,7 @@ const struct map_snapshot *yield_next(const struct room_table *t, const struct m
     uint32_t target, run;
 
     if (!room_of_pool(t, map, pool, &room) ||
-        room.left + room.freeing >= room.total / SPACE_BACKUP_PART)
+        room.left + room.freeing + room.relieved >= room.total / SPACE_BACKUP_PART)
         return NULL;
     const bool is_urgent = room.left + room.freeing < room.total / SPACE_BACKUP_READ_PART;
     for (uint32_t i = 0; i < map->snapshots_count; i++) {

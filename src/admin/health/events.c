@@ -117,6 +117,21 @@ static void find_disks_down(struct events *e, struct troubles *t)
     }
 }
 
+static void find_disks_withheld(struct events *e, struct troubles *t)
+{
+    const struct map *m = e->admin->map;
+    char name[24];
+
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+        const struct map_node *n = map_node(m, o->node);
+        snprintf(name, sizeof(name), "withheld.%u", o->id);
+        if (o->withheld != 0)
+            add_trouble(t, note_of(name,
+                                   "osd.%u on %.50s is short of space: pools prefer emptier disks",
+                                   o->id, n != NULL ? n->name : "?"));
+    }
+}
+
 static void find_conversions(struct events *e, struct troubles *t)
 {
     const struct map *m = e->admin->map;
@@ -175,10 +190,11 @@ static void note_what_lasts(struct events *e)
     const struct map *m = e->admin->map;
     struct troubles t = {.count = 0};
 
-    t.items = mem_zalloc((m->nodes_count + m->osds_count + m->pools_count + STATUS_CHECKS_MAX) *
+    t.items = mem_zalloc((m->nodes_count + 2 * m->osds_count + m->pools_count + STATUS_CHECKS_MAX) *
                          sizeof(*t.items));
     find_nodes_down(e, &t);
     find_disks_down(e, &t);
+    find_disks_withheld(e, &t);
     find_conversions(e, &t);
     find_checks(e, &t);
     for (uint32_t i = 0; i < t.count; i++) {

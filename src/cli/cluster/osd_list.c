@@ -38,6 +38,15 @@ static bool any_has_text(const json_t *osds, const char *key)
     return false;
 }
 
+static bool any_is_withheld(const json_t *osds)
+{
+    for (size_t i = 0; i < json_array_size(osds); i++) {
+        if (json_integer_value(json_object_get(json_array_get(osds, i), "withheld_percent")) > 0)
+            return true;
+    }
+    return false;
+}
+
 /* In JSON a locked OSD's state is "down", as programs expect. */
 static void name_states(const json_t *osds)
 {
@@ -57,10 +66,12 @@ static void name_states(const json_t *osds)
 
 static void print_table(const json_t *osds)
 {
-    struct cli_column columns[COUNT_OF(usual_columns) + COUNT_OF(optional_columns)];
+    struct cli_column columns[COUNT_OF(usual_columns) + COUNT_OF(optional_columns) + 1];
     int count = COUNT_OF(usual_columns);
 
     memcpy(columns, usual_columns, sizeof(usual_columns));
+    if (any_is_withheld(osds))
+        columns[count++] = (struct cli_column){"WITHHELD%", "withheld_percent", CLI_NUMBER};
     for (size_t i = 0; i < COUNT_OF(optional_columns); i++) {
         if (any_has_text(osds, optional_columns[i].key))
             columns[count++] = optional_columns[i];
@@ -105,6 +116,9 @@ int cli_osd_list(struct cli *c, struct problem *p)
         print_table(osds);
         for (size_t i = 0; i < json_array_size(osds); i++)
             print_notes(json_array_get(osds, i));
+        if (any_is_withheld(osds))
+            printf("WITHHELD%% is the part of a disk's share that goes to emptier disks, in pools "
+                   "that have any.\n");
         print_drained_nodes(c);
     }
     json_decref(osds);

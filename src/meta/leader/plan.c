@@ -7,6 +7,7 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "meta/leader/doubling.h"
+#include "meta/leader/withhold.h"
 #include "meta/map/map_coverage.h"
 
 /* Its weight in any pool that takes it. */
@@ -80,6 +81,28 @@ static enum placement_regroup when_to_regroup(const struct map *map, const struc
     return PLACEMENT_REGROUP_IF_NEEDED;
 }
 
+struct placement_rule plan_rule(const struct map *map, const struct map_pool *pool)
+{
+    uint32_t count;
+    const struct map_pg *rows = plan_rows(map, pool, &count);
+    struct placement_rule rule = placement_rule_of(pool);
+
+    if (pool->teams != MAP_TEAMS_OFF)
+        rule.regroup = when_to_regroup(map, pool, rows, count);
+    return rule;
+}
+
+static void spare_full_disks(const struct map *map, struct placement_osd *osds,
+                             const struct placement_rule *rule)
+{
+    uint16_t *steps = mem_zalloc((map->osds_count + 1) * sizeof(*steps));
+
+    for (uint32_t i = 0; i < map->osds_count; i++)
+        steps[i] = map->osds[i].withheld;
+    withhold_weights(osds, steps, map->osds_count, rule);
+    free(steps);
+}
+
 struct placement_pg *plan_targets(const struct map *map, const struct map_pool *pool,
                                   const bool *is_usable)
 {
@@ -87,10 +110,9 @@ struct placement_pg *plan_targets(const struct map *map, const struct map_pool *
     const struct map_pg *rows = plan_rows(map, pool, &count);
     struct placement_pg *pgs = mem_zalloc((count + 1) * sizeof(*pgs));
     struct placement_osd *osds = plan_osds(map, pool, is_usable);
-    struct placement_rule rule = placement_rule_of(pool);
+    const struct placement_rule rule = plan_rule(map, pool);
 
-    if (pool->teams != MAP_TEAMS_OFF)
-        rule.regroup = when_to_regroup(map, pool, rows, count);
+    spare_full_disks(map, osds, &rule);
     placement_start(map, osds, rows, pgs, count, &rule);
     placement_run(osds, map->osds_count, pgs, count, &rule);
     free(osds);

@@ -9,11 +9,13 @@
 #include "meta/leader/placement.h"
 
 /*
- * The map's OSDs as the planner is to see them for this pool. `is_usable` is by their place in the
- * map; NULL: all that have neither failed nor been given up. free() the result.
+ * The map's OSDs for this pool, before anything is withheld (withhold.h). `is_usable` is by their
+ * place in the map; NULL: all that have neither failed nor been given up. free() the result.
  */
 struct placement_osd *plan_osds(const struct map *map, const struct map_pool *pool,
                                 const bool *is_usable);
+
+struct placement_rule plan_rule(const struct map *map, const struct map_pool *pool);
 
 /* The pool's PGs in the map, by number. `*count` is 0 if it has none. */
 const struct map_pg *plan_rows(const struct map *map, const struct map_pool *pool, uint32_t *count);

@@ -76,7 +76,7 @@ struct map_osd {
     uint32_t weight;        /* GiB x 100, at least 1 */
     uint8_t uuid[16];       /* of the formatted store */
     uint16_t held_back;     /* thousandths of its weight that get no data; all of them: it is out */
-    uint16_t withheld;      /* thousandths more, by the leader, because it is nearly full */
+    uint16_t withheld;      /* steps off its weight, as it is nearly full (leader/withhold.h) */
     bool given_up;          /* down for so long that its copies are made on others */
     uint64_t down_since_ms; /* 0: it is up, or nobody noted it */
     char class[META_CLASS_MAX]; /* hdd, ssd, nvme or another word; empty: nobody knows */

@@ -1,6 +1,7 @@
 #include "meta/state/tables.h"
 
 #include "base/check.h"
+#include "meta/leader/withhold.h"
 #include "meta/map/map_session.h"
 #include "meta/state/state_internal.h"
 
@@ -73,7 +74,8 @@ static const struct column osd_columns[] = {
     {"key_worked_ms", COLUMN_INTEGER, OSD(disk.key_worked_ms), .level = META_LEVEL_DISKS},
     {"key_fails", COLUMN_BOOL, OSD(disk.key_fails), .level = META_LEVEL_DISKS},
     {"is_locked", COLUMN_BOOL, OSD(disk.is_locked), .level = META_LEVEL_DISKS},
-    {"withheld", COLUMN_INTEGER, OSD(withheld), .max = MAP_OSD_OUT, .level = META_LEVEL_PLACEMENT},
+    {"withheld", COLUMN_INTEGER, OSD(withheld), .max = WITHHOLD_STEPS_MAX,
+     .level = META_LEVEL_PLACEMENT},
 };
 
 static const struct column pool_columns[] = {

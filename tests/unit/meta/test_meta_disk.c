@@ -1,4 +1,4 @@
-/* The records of disks, and the tag `encrypted`. Each test starts with osd.1 up on node 1. */
+/* The records of disks, their steps, and the tag `encrypted`. Each test starts with osd.1 up on node 1. */
 
 #include "tests/unit/meta/meta_images_world.h"
 
@@ -112,12 +112,32 @@ static void a_tag_from_before_the_upgrade_stays_until_a_record_refutes_it(void *
     assert_string_equal(osd(w)->tags, "old");
 }
 
+static int withhold(struct world *w, const struct meta_withheld *osds, uint32_t count)
+{
+    return apply(
+        w, &(struct meta_command){.kind = META_OSDS_WITHHOLD, .osds_withhold = {osds, count}});
+}
+
+static void steps_are_withheld_only_by_a_search_that_knew_the_last_ones(void **arg)
+{
+    assert_int_equal(withhold(*arg, &(struct meta_withheld){1, 0, 5}, 1), 0);
+    assert_int_equal(withhold(*arg, &(struct meta_withheld){1, 0, 7}, 1), 0);
+    assert_int_equal(withhold(*arg, (struct meta_withheld[]){{1, 5, 7}, {2, 0, 7}}, 2), 0);
+    assert_int_equal(withhold(*arg, &(struct meta_withheld){1, 5, 1000}, 1), -EINVAL);
+    assert_int_equal(osd(*arg)->withheld, 5);
+
+    world_close(*arg);
+    world_open_at(*arg, META_LEVEL_PLACEMENT - 1);
+    assert_int_equal(withhold(*arg, &(struct meta_withheld){1, 0, 5}, 1), -ENOTSUP);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_the_node_of_a_disk_records_it),
+        TEST(steps_are_withheld_only_by_a_search_that_knew_the_last_ones),
         TEST(a_record_with_control_characters_is_refused),
         TEST(an_encrypted_disk_gets_and_keeps_its_tag),
         TEST(a_plain_or_unknown_disk_cannot_be_tagged_encrypted),
