@@ -7,7 +7,7 @@
 #include "base/plural.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/leader/placement.h"
+#include "meta/leader/withhold.h"
 #include "meta/level.h"
 #include "meta/pool_rule.h"
 #include "meta/state/state_internal.h"
@@ -87,12 +87,26 @@ static struct pool_offer offer_for(struct meta_state *s, const struct map_pool *
     return offer;
 }
 
+static void spare_full_disks(struct meta_state *s, const struct map_pool *p,
+                             struct placement_osd *osds, uint32_t count)
+{
+    const struct placement_rule rule = placement_rule_of(p);
+    uint16_t *steps = mem_zalloc((count + 1) * sizeof(*steps));
+    struct map_osd o;
+
+    for (uint32_t i = 0; i < count; i++)
+        steps[i] = state_osd_get(s, osds[i].id, &o) ? o.withheld : 0;
+    withhold_weights(osds, steps, count, &rule);
+    free(steps);
+}
+
 /* There must be enough places. It sets p->id. */
 static void make_pool(struct meta_state *s, struct map_pool *p)
 {
     uint32_t osds_count;
     struct placement_osd *osds = usable_osds(s, p, &osds_count);
 
+    spare_full_disks(s, p, osds, osds_count);
     p->id = ++s->cluster.pool_last;
     state_pool_put(s, p);
     create_pgs(s, p, osds, osds_count);
