@@ -38,6 +38,8 @@ static bool refuse(const char *text, size_t len, const struct field *fields, str
 
         if (f->type == FIELD_INTEGER && f->max != 0)
             snprintf(range, sizeof(range), " (%lld to %lld)", (long long)f->min, (long long)f->max);
+        if (f->choices != NULL)
+            snprintf(range, sizeof(range), " (%.60s)", f->choices);
         snprintf(p->action + used, sizeof(p->action) - used, "%s %s%s",
                  f == fields ? "use" : before, f->name,
                  f->type == FIELD_BOOLEAN ? " (true or false)" : range);

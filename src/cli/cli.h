@@ -222,6 +222,7 @@ int cli_pool_convert(struct cli *c, struct problem *p);
 int cli_pool_accept_loss(struct cli *c, struct problem *p);
 int cli_pool_list(struct cli *c, struct problem *p);
 int cli_pool_show(struct cli *c, struct problem *p);
+int cli_pg_list(struct cli *c, struct problem *p);
 int cli_image_set(struct cli *c, struct problem *p);
 int cli_image_create(struct cli *c, struct problem *p);
 int cli_image_list(struct cli *c, struct problem *p);

@@ -783,6 +783,12 @@ const struct cli_command cli_commands[] = {
     {"pool", "list", "", 0, 0, NULL, "list pools", NULL, cli_pool_list},
     {"pool", "show", "NAME", 1, 1, NULL, "show a pool's settings and fault tolerance", NULL,
      cli_pool_show},
+    {"pg", "list", "", 0, 0, ROUTE_OPTIONS("GET pgs"),
+     "list placement groups, with their states and disks",
+     "Disks are shown by their OSD numbers. IN SYNC lists those that have the data; in an EC pool, "
+     "by shard, with - for a missing one. TARGET shows where the group is to be, if that differs. "
+     "DOWN lists those of both that are down.",
+     cli_pg_list},
     {"image", "create", "NAME SIZE", 2, 2, ROUTE_OPTIONS("POST images"), "create a block device",
      "Images are thin-provisioned.", cli_image_create},
     {"image", "list", "", 0, 0, image_list_options, "list images", NULL, cli_image_list},

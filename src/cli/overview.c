@@ -61,6 +61,7 @@ static const struct {
     {"ca", "the cluster's certificates"},
     {NULL, "Diagnose and repair"},
     {"debug", "what requests are waiting for"},
+    {"pg", "placement groups, and their drives"},
     {"support-bundle", "collect state and logs for a bug report"},
     {"recover", "rebuild quorum from this node, or the cluster from its disks"},
     {"store", "a drive whose node is stopped"},
