@@ -475,6 +475,9 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "conversion",
                         admin_say_conversion(m, p, text, sizeof(text)) ? json_string(text)
                                                                        : json_null());
+    char warning[STATUS_TEXT_MAX];
+    json_object_set_new(object, "warning",
+                        status_say_domain_loss(m, p, warning) ? json_string(warning) : json_null());
     json_object_set_new(object, "replicas_that_fit", replicas_that_fit(m, p, &q->room));
     admin_room_of_pool(object, &q->room, m, p->id);
     return object;

@@ -288,7 +288,10 @@ int cli_pool_show(struct cli *c, struct problem *p)
         long replicas = cli_number_of(reply, NULL, "replicas"),
              min = cli_number_of(reply, NULL, "min_size");
         const bool is_coded = cli_number_of(reply, NULL, "data_shards") > 0;
-        const char *where = strcmp(cli_text_of(reply, "domain"), "osd") == 0 ? "disks" : "hosts";
+        const char *domain = cli_text_of(reply, "domain");
+        const char *where = strcmp(domain, "osd") == 0    ? "disks"
+                            : strcmp(domain, "host") == 0 ? "hosts"
+                                                          : "failure domains";
         if (is_coded)
             columns[1].title = "code";
         cli_print_object(reply, columns, COUNT_OF(columns));
@@ -297,11 +300,16 @@ int cli_pool_show(struct cli *c, struct problem *p)
             cli_pool_say_code(reply);
         else if (replicas == 1)
             printf("Keeps 1 replica, with no redundancy.\n");
+        else if (cli_number_of(reply, NULL, "per_domain") > 1)
+            printf("Keeps %ld replicas on different hosts, at most %ld in a failure domain. Stays "
+                   "writable with %ld of those hosts down.\n",
+                   replicas, cli_number_of(reply, NULL, "per_domain"), replicas - min);
         else
             printf("Keeps %ld replicas on different %s. Stays writable with %ld of those %s down, "
                    "and blocks with %ld down.\n",
                    replicas, where, replicas - min, where, replicas - min + 1);
         print_conversion(reply);
+        cli_print_warning(reply);
     }
     json_decref(reply);
     return 0;

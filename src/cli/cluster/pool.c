@@ -117,6 +117,7 @@ static int send_pool(struct cli *c, const char *route, json_t *body, json_t *pla
         say_plan(plan, "will");
     }
     fflush(stdout);
+    cli_print_warning(reply);
     json_decref(reply);
     return 0;
 }
