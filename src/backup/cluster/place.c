@@ -70,6 +70,27 @@ void plan_pool_name(const json_t *spec, const char *source, char dst[META_NAME_M
     }
 }
 
+/* A pool's lead only affects speed, and may name a host that this cluster lacks. So a pool that is
+ * refused with its lead is created without. */
+static int post_pool(struct worker *w, json_t *pool, struct problem *p)
+{
+    const char *lead = api_text_of(pool, "lead");
+    json_t *reply = NULL;
+    int result = api_request(&w->transfer.target, "POST", "pools", json_incref(pool), &reply, p);
+
+    if (result < 0 && lead[0] != '\0' && problem_has_reason(p, REASON_TOO_FEW_DISKS)) {
+        json_t *without = json_copy(pool);
+        json_object_del(without, "lead");
+        result = api_request(&w->transfer.target, "POST", "pools", without, &reply, p);
+        if (result == 0)
+            worker_remark(w, "Pool %.40s has no lead now, as %.40s matches no disk here.",
+                          api_text_of(pool, "name"), lead);
+    }
+    if (result == 0)
+        json_decref(reply);
+    return result;
+}
+
 /* Creates a missing pool from its description in the backup, and refreshes our map. Only a restore
  * of the whole cluster (`is_everything`) does so. The admin API validates the description. */
 static int create_pool(struct worker *w, const struct plan *plan, const char *name,
@@ -77,16 +98,11 @@ static int create_pool(struct worker *w, const struct plan *plan, const char *na
 {
     const json_t *pools = json_object_get(plan->config, "pools");
     struct problem cause = {0};
-    json_t *reply = NULL;
 
     for (size_t i = 0; plan->is_everything && i < json_array_size(pools); i++) {
         json_t *pool = json_array_get(pools, i);
-        if (strcmp(api_text_of(pool, "name"), name) == 0 &&
-            api_request(&w->transfer.target, "POST", "pools", json_incref(pool), &reply, &cause) ==
-                0) {
-            json_decref(reply);
+        if (strcmp(api_text_of(pool, "name"), name) == 0 && post_pool(w, pool, &cause) == 0)
             return image_io_look(&w->io, p);
-        }
     }
     problem_set(p, PROBLEM_NOT_FOUND, "pool_not_found", "there is no pool \"%.100s\"%s", name,
                 cause.kind != PROBLEM_NONE ? ", and it cannot be created as it was" : "");

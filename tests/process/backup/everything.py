@@ -38,7 +38,10 @@ def load():
 
 step("images, files, buckets on two shards, keys, users and settings")
 old("pool", "create", "fast", "--replicas", "1", "--object-size", "64K")
-old("pool", "create", "kept", "--replicas", "1")
+old("pool", "create", "kept", "--replicas", "1", "--teams", "off", "--lead", "n1")
+old("osd", "set", "osd.1", "--tag", "near")
+old("pool", "create", "led", "--replicas", "1", "--lead", "tag:near")  # the new cluster has no such disk
+old("image", "create", "small", "1M", "--pool", "led")
 old("image", "create", "vm", "4M", "--pool", "fast")
 old("image", "create", "busy", "1M", "--pool", "kept")
 old.write("vm", (MIB, noise(4, MIB)))
@@ -95,11 +98,13 @@ new("backup", "target", "add", "off", "s3://backups/site", "--key", KEY, *option
 new.refuses(5, "another cluster", "backup", "run", "off")
 point = new("backup", "list", "off")[-1]["point"]
 assert {row["name"] for row in new("backup", "list", "off", "--point", point)} == {
-    "vm", "busy", "volume:home", "volume:s3", "volume:s3/fast"}
+    "vm", "busy", "small", "volume:home", "volume:s3", "volume:s3/fast"}
 new("backup", "restore", "off", "--all", "--pool", "fast=coded")
 shown = new("image", "show", "vm")
 assert new.read("vm") == image and (shown["pool"], shown["iops"], shown["protected"]) == ("coded", 500, True)
 assert new("image", "show", "busy")["pool"] == "kept"
+assert [new("pool", "show", "kept")[key] for key in ("teams", "lead")] == ["off", "n1"]
+assert [new("pool", "show", "led")[key] for key in ("teams", "lead")] == ["auto", ""]
 assert not ids & {row["id"] for row in new.state("volume")}
 (export,) = new("volume", "show", "home")["exports"]
 assert all(export[option] == exports[0][option] for option in ("network", "squash", "any_port"))
