@@ -12,9 +12,14 @@ static json_t *changed_settings(const json_t *spec, const json_t *pool)
     static const struct {
         const char *field, *key, *shown;
     } settings[] = {
-        {"replicas", "replicas", "replicas"},       {"erasureCoding", "ec", "ec"},
-        {"minSize", "min_size", "min_size_wanted"}, {"failureDomain", "domain", "domain"},
+        {"replicas", "replicas", "replicas"},
+        {"erasureCoding", "ec", "ec"},
+        {"minSize", "min_size", "min_size_wanted"},
+        {"failureDomain", "domain", "domain"},
         {"deviceClass", "class", "class"},
+        {"perDomain", "per_domain", "per_domain"},
+        {"teams", "teams", "teams"},
+        {"lead", "lead", "lead"},
     };
     json_t *changes = json_object();
     const json_int_t quota = kobj_bytes(spec, "quota");

@@ -45,6 +45,17 @@ spec:
                 description: host, osd, or how many leading parts of a node's location count, such as "1".
                 type: string
                 pattern: '^(host|osd|[1-9])$'
+              perDomain:
+                description: How many replicas or shards may share a failure domain, on different hosts.
+                type: integer
+                minimum: 1
+              teams:
+                description: In how many teams each disk is, such as "2"; or "auto" or "off". Changing it moves data.
+                type: string
+                pattern: '^(auto|off|[1-9][0-9]?)$'
+              lead:
+                description: Where the primaries should be. A node's name, a location, or tag:WORD; empty means anywhere.
+                type: string
               deviceClass:
                 description: Use only disks of this class, such as hdd, ssd or nvme.
                 type: string

@@ -3,6 +3,7 @@
 import { defineAction } from '../core/action.js';
 import { exactSize } from '../core/format.js';
 import { read } from '../core/live.js';
+import { notice, prose } from '../ui/widgets.js';
 import { nameField } from './fields.js';
 
 /** @import { Field } from '../core/action.js' */
@@ -28,10 +29,28 @@ export const createPool = () => defineAction({
       placeholder: 'None',
       hint: 'Instead of replicas: data + parity shards, such as 4+2.',
     },
-    { key: 'domain', label: 'Failure domain', flag: '--domain', placeholder: 'host', choices: () => ['osd'] },
+    {
+      key: 'domain',
+      label: 'Failure domain',
+      flag: '--domain',
+      placeholder: 'host',
+      choices: () => ['osd', '1', '2', '3'],
+      hint: 'A number counts the first parts of a location, such as hall-1/rack-2.',
+    },
+    {
+      key: 'per_domain',
+      label: 'Per failure domain',
+      flag: '--per-domain',
+      type: 'number',
+      placeholder: '1',
+      hint: 'How many replicas or shards may share a failure domain, on different hosts.',
+    },
+    { key: 'teams', label: 'Teams', flag: '--teams', placeholder: 'auto', hint: 'In how many teams each disk is: auto, off or a number.' },
+    { key: 'lead', label: 'Lead', flag: '--lead', placeholder: 'None', hint: 'Where primaries go: a node, a location or tag:WORD.' },
     { key: 'class', label: 'Disk class', flag: '--class', placeholder: 'Any', choices: diskClasses },
     QUOTA,
   ],
+  done: pool => pool.warning && notice('warn', 'The pool was created. ', prose(pool.warning)),
 });
 
 /** @param {api.Pool} pool */

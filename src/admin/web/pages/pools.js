@@ -18,9 +18,13 @@ function state(pool) {
 }
 
 /** @param {api.Pool} pool */
-function scheme({ ec, replicas, domain, class: diskClass }) {
+function scheme({ ec, replicas, domain, per_domain, teams, lead, class: diskClass }) {
   const domains = { host: 'hosts', osd: 'disks' }[domain] ?? 'locations';
-  return [ec ? `EC ${ec}` : plural(replicas, 'replica'), muted(` across ${domains} `), diskClass && badge(diskClass)];
+  return [
+    ec ? `EC ${ec}` : plural(replicas, 'replica'),
+    muted(per_domain > 1 ? ` with up to ${per_domain} in a location ` : ` across ${domains} `),
+    ...[diskClass, teams !== 'auto' && `teams ${teams}`, lead && `lead ${lead}`].map(text => text && badge(text)),
+  ];
 }
 
 export const poolsPage = () => [
