@@ -9,6 +9,7 @@
 #include "admin/api/room.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/leader/withhold.h"
 #include "meta/level.h"
 #include "meta/property.h"
 #include "meta/ref.h"
@@ -355,6 +356,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     json_object_set_new(object, "uuid", json_uuid(o->uuid));
     json_object_set_new(object, "share_percent",
                         json_count(100 - o->held_back / (MAP_OSD_OUT / 100)));
+    json_object_set_new(object, "withheld_percent", json_count(withhold_percent(o->withheld)));
     json_object_set_new(object, "class", json_string(o->class));
     json_object_set_new(object, "tags", json_string(o->tags));
     json_object_set_new(object, "given_up", json_boolean(o->given_up));
@@ -411,6 +413,30 @@ static uint64_t space_for_pool(const struct map *m, const struct map_osd *o,
     return bytes;
 }
 
+/* How often `stored` bytes fit if the data goes wherever there is space, as far as the pool's domains allow. */
+static double fit_by_free_space(const struct map *m, const struct map_pool *p,
+                                const struct room_table *t, uint64_t stored)
+{
+    uint32_t *locations = map_locations(m, p->domain);
+    double *in_domain = mem_zalloc((m->osds_count + m->nodes_count + 1) * sizeof(*in_domain));
+    double fit = 0;
+
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+        if (!map_pool_takes(p, o) || !status_osd_may_hold(m, o) || room_of_osd(t, o->id) == NULL)
+            continue;
+        double *sum =
+            &in_domain[p->domain == MAP_DOMAIN_OSD ? (size_t)(o - m->osds)
+                                                   : locations[map_node(m, o->node) - m->nodes]];
+        const double own = (double)space_for_pool(m, o, &t->osds[o->id], p->id) / (double)stored;
+        const double rest = map_pool_per_domain(p) - *sum;
+        *sum += own < rest ? own : rest;
+        fit += own < rest ? own : rest;
+    }
+    free(in_domain);
+    free(locations);
+    return fit;
+}
+
 /* An estimate: each disk gets its share of all replicas, but no more than one of each object. */
 static json_t *replicas_that_fit(const struct map *m, const struct map_pool *p,
                                  const struct room_table *t)
@@ -429,7 +455,11 @@ static json_t *replicas_that_fit(const struct map *m, const struct map_pool *p,
         if (space < room.stored && (double)space / (double)room.stored / share < per_share)
             per_share = (double)space / (double)room.stored / share;
     }
-    const double fit = per_share * shares;
+    const double by_size = per_share * shares;
+    const double by_space = m->level >= META_LEVEL_PLACEMENT && room.stored > 0
+                                ? fit_by_free_space(m, p, t, room.stored)
+                                : 0;
+    const double fit = by_size > by_space ? by_size : by_space;
     return json_count(fit < META_REPLICAS_MAX ? (uint64_t)fit : META_REPLICAS_MAX);
 }
 

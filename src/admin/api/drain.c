@@ -142,6 +142,56 @@ static struct places find_places(const struct map *m, const struct room_table *r
     return p;
 }
 
+/* In the table, moves `bytes` of pool `other` to disks that `pool` does not take, as far as they fit. */
+static void pour(const struct map *m, struct room_table *t, const struct map_pool *pool,
+                 const struct map_pool *other, bool may_change_node, const bool *leaving,
+                 const struct map_osd *from, uint64_t bytes)
+{
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count && bytes > 0; o++) {
+        if (leaving[o - m->osds] || !o->up || room_of_osd(t, o->id) == NULL ||
+            map_pool_takes(pool, o) || !takes(m, other, o, false) ||
+            (o->node != from->node && !may_change_node))
+            continue;
+        struct wire_osd_room *to = &t->osds[o->id].now;
+        const uint64_t kept = space_kept_from_moves(m, o, to->total);
+        const uint64_t fits = to->left > kept ? to->left - kept : 0;
+        const uint64_t moved = bytes < fits ? bytes : fits;
+        to->left -= moved;
+        t->osds[from->id].now.left += moved;
+        bytes -= moved;
+    }
+}
+
+/* The space that `pool` would have once other pools have left its disks, as they do when those fill up. */
+static struct places find_places_after_relief(const struct map *m, const struct room_table *room,
+                                              const struct map_pool *pool, const bool *leaving,
+                                              const bool *is_stuck)
+{
+    bool *has_spare = mem_zalloc(m->pools_count + 1);
+    struct room_table t;
+
+    for (uint32_t i = 0; i < m->pools_count; i++)
+        has_spare[i] = count_places(m, &m->pools[i], leaving).left > m->pools[i].replicas;
+    room_table_copy(&t, room);
+    for (int is_leaving = 1; is_leaving >= 0; is_leaving--) { /* the drain's own moves come first */
+        for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+            if (leaving[o - m->osds] != is_leaving || room_of_osd(&t, o->id) == NULL ||
+                (!is_leaving && !map_pool_takes(pool, o)))
+                continue;
+            for (uint32_t i = 0; i < t.osds[o->id].pools_count; i++) {
+                const struct wire_room_pool *use = &t.osds[o->id].pools[i];
+                const struct map_pool *other = map_pool(m, use->pool);
+                if (other != NULL && other != pool)
+                    pour(m, &t, pool, other, has_spare[other - m->pools], leaving, o, use->used);
+            }
+        }
+    }
+    const struct places p = find_places(m, &t, pool, leaving, is_stuck);
+    room_table_free(&t);
+    free(has_spare);
+    return p;
+}
+
 /* Has a PG of the pool one of them still to leave? */
 static bool pool_needs(const struct map *m, const struct map_pool *pool, const bool *leaving)
 {
@@ -286,7 +336,9 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
         is_stuck[i] = find_obstacle(m, &m->pools[i], leaving, &p) != NO_OBSTACLE;
     }
     for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
-        const struct places p = find_places(m, room, pool, leaving, is_stuck);
+        struct places p = find_places(m, room, pool, leaving, is_stuck);
+        if (p.need.to_move > p.need.room && m->level >= META_LEVEL_PLACEMENT)
+            p = find_places_after_relief(m, room, pool, leaving, is_stuck);
         const enum shortage found = find_obstacle(m, pool, leaving, &p);
         if (found >= told || !pool_needs(m, pool, leaving))
             continue;

@@ -1023,6 +1023,38 @@ static void pools_are_not_promised_the_same_room(void **state)
     assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
 }
 
+static void a_drain_counts_the_space_that_other_pools_can_vacate(void **state)
+{
+    (void)state;
+    struct room_of_osd rooms[6] = {{0}};
+    const struct room_table table = {rooms, COUNT_OF(rooms)};
+    const bool leaving[5] = {true};
+    struct drain_block block;
+    struct world w;
+    world_replace_osd_1(&w);
+    struct map_pool pools[2] = {w.pool, w.pool};
+    struct map_osd osds[5] = {w.osds[0], w.osds[1], w.osds[2], w.osds[3], w.osds[3]};
+    strcpy(pools[0].class, "ssd");
+    pools[1].id = 2;
+    osds[4].id = 5;
+    for (uint32_t i = 0; i < 4; i++)
+        strcpy(osds[i].class, "ssd");
+    w.map.pools = pools;
+    w.map.pools_count = 2;
+    w.map.osds = osds;
+    w.map.osds_count = 5;
+    w.map.level = META_LEVEL_PLACEMENT;
+    for (uint32_t osd = 1; osd <= 5; osd++)
+        rooms[osd] = (struct room_of_osd){.is_known = true, .now.left = 2 << 20, .pools_count = 1};
+    rooms[1].pools[0] = (struct wire_room_pool){.pool = 1, .used = 6 << 20};
+    rooms[4].pools[0] = (struct wire_room_pool){.pool = 2, .used = 8 << 20};
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block) && block.lacks_room);
+    rooms[5].now.left = 20 << 20; /* the HDD beside osd.4 can take pool 2 */
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
+    w.map.level = META_LEVEL_PLACEMENT - 1;
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
+}
+
 static void two_shards_in_one_rack_are_told(void **state)
 {
     (void)state;
@@ -1134,6 +1166,7 @@ int main(void)
         cmocka_unit_test(long_names_and_many_disks_are_cut_not_spilled),
         cmocka_unit_test(a_problem_that_quotes_strange_bytes_is_still_told),
         cmocka_unit_test(pools_are_not_promised_the_same_room),
+        cmocka_unit_test(a_drain_counts_the_space_that_other_pools_can_vacate),
         cmocka_unit_test(two_shards_in_one_rack_are_told),
         cmocka_unit_test(a_host_that_the_pool_takes_no_more_is_emptied_to_the_others),
         cmocka_unit_test(nobody_is_told_to_keep_fewer_copies_in_vain),
