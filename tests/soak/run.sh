@@ -37,9 +37,10 @@ terminate() { # K, which may have exited
 await_status() { until_true 60 cli "$1" status; }
 
 cluster_net 6 # the sixth host is for replacing a node
-for k in $(seq "$nodes"); do
-    printf '[%s]\n%s = %s\n' node busy_poll off timers election 1s \
-        nvme listen "$(addr "$k"):4420" nfs listen "$(addr "$k"):2049" s3 listen "$(addr "$k"):9000" >"$dir/n$k.conf"
+for k in $(seq "$nodes"); do # any five of them are in three racks
+    printf '[node]\nlocation = rack%s/n%s\nbusy_poll = off\n' $(((k + 1) / 2)) "$k" >"$dir/n$k.conf"
+    printf '[%s]\n%s = %s\n' timers election 1s \
+        nvme listen "$(addr "$k"):4420" nfs listen "$(addr "$k"):2049" s3 listen "$(addr "$k"):9000" >>"$dir/n$k.conf"
     ! "$skerry" help osd | has rewrap || printf '[disk]\nkey_dir = %s\n' "$dir/keys" >>"$dir/n$k.conf"
 done
 nodes=5
