@@ -1,6 +1,6 @@
 #!/bin/bash
-# libskerry in its caller's loop: all that its header promises, and a caller that stops running the loop until its
-# connections and its session are gone.
+# libskerry in its caller's loop: all that its header promises, a caller that stops running the loop until its
+# connections and its session are gone, and writes through network loops while a node dies.
 #
 #   tests/process/attach/library_caller_loop.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
@@ -48,4 +48,14 @@ check_stall lending 4
 cli image create taken 16M >/dev/null
 cli image set taken --cache writeback >/dev/null
 "$library" overtaken "$node" taken || fail "a program is not told of the writes that its stall has lost"
+
+SKERRY_LOOPS=4 "$library" write "$node" disk 2000000000 &
+program=$!
+pids+=("$program")
+has_network_loop() { grep -q '^skerry.net' "/proc/$program/task/"*/comm; }
+until_true 30 has_network_loop || fail "a busy program starts no network loop"
+node_kill 1
+until_true 30 says '.osds.up < .osds.total' status || fail "the node's death goes unnoticed"
+kill -USR1 "$program" || fail "the writer has ended by itself"
+wait "$program" || fail "a write has failed when a node died"
 demo_stop

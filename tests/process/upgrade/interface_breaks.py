@@ -36,7 +36,7 @@ def record_api(facts, tree):
 CASES = {
     ("src/lib/symbols.map", record_stub_library): [
         (BREAKS, "skerry_flush;", ""),
-        (BREAKS, "SKERRY_1", "SKERRY_0"),
+        (BREAKS, r"(?s)SKERRY_1(.*)SKERRY_1", r"SKERRY_0\1SKERRY_0"),
         (PASSES, r"\Z", "SKERRY_99 { skerry_new; } SKERRY_1;"),
     ],
     ("src/lib/skerry.h", library.record_header): [
