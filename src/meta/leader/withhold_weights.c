@@ -31,6 +31,7 @@ static uint32_t steps_needed(const struct placement_osd *osds, const uint16_t *s
                              uint32_t count, const struct placement_rule *rule)
 {
     struct placement_osd *some = mem_zalloc((count + 1) * sizeof(*some));
+    const uint32_t per_domain = rule->per_domain > 1 ? rule->per_domain : 1;
     uint32_t low = 0, high = WITHHOLD_STEPS_MAX;
 
     while (low < high) {
@@ -39,7 +40,7 @@ static uint32_t steps_needed(const struct placement_osd *osds, const uint16_t *s
             some[i] = osds[i];
             some[i].weight = steps[i] <= middle ? osds[i].weight : 0;
         }
-        if (placement_places(some, count, rule->per_domain) >= rule->replicas)
+        if (placement_places(some, count, per_domain) >= rule->replicas)
             high = middle;
         else
             low = middle + 1;
