@@ -460,6 +460,8 @@ static uint32_t make_client(uint16_t kind, uint8_t *p)
         io.flags |= WIRE_OSD_DIGEST;
         io.client = io.seq = io.floor = 0;
     }
+    if (kind == WIRE_OSD_READ && inputs % 2 == 0)
+        io.flags |= WIRE_OSD_STORED_CRCS;
     wire_osd_io_put(p, &io);
     if (kind != WIRE_OSD_WRITE)
         return WIRE_OSD_IO_SIZE;

@@ -193,7 +193,13 @@ bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
         return false;
     const uint64_t slot = any_slot(o, chosen.id, p);
     *id = chosen.id;
-    return slot != 0 && view_flip_slot(o, slot, (uint32_t)prng_below(p, 8ull * STORE_BLOCK));
+    if (slot == 0)
+        return false;
+    /* Half of the damage passes the second checksum, so only the client notices it on a first read. */
+    const uint32_t bit = (uint32_t)prng_below(p, 8ull * STORE_BLOCK);
+    return bit % 2 == 0 && o->object->store->super.is_paged
+               ? view_flip_past_crc(o, slot, bit, VIEW_CRC_64)
+               : view_flip_slot(o, slot, bit);
 }
 
 /* S, if all of it run and have it sound in this version. None is about to leave, with what it alone has. */

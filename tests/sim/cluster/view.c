@@ -77,6 +77,21 @@ bool view_flip_slot(const struct cluster_osd *o, uint64_t slot, uint32_t bit)
            sim_disk_flip(o->node->host, path, 8 * offset + bit) == 0;
 }
 
+/* A CRC is a remainder, so adding its polynomial to the data does not change it. */
+bool view_flip_past_crc(const struct cluster_osd *o, uint64_t slot, uint32_t bit,
+                        struct view_crc crc)
+{
+    const uint32_t first = bit % (8 * STORE_BLOCK - crc.degree);
+
+    if (!view_flip_slot(o, slot, first))
+        return false;
+    for (uint32_t i = 0; i < crc.degree; i++) {
+        if ((crc.polynomial >> i & 1) != 0)
+            check(view_flip_slot(o, slot, first + 1 + i));
+    }
+    return true;
+}
+
 /* ---- Reading the tree ---- */
 
 static const struct cluster_osd *owner_of(const struct store *s)

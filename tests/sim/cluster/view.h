@@ -38,4 +38,16 @@ void view_read_slot(const struct cluster_osd *o, uint64_t slot, uint8_t *out);
 /* Corrupts it. False: it is still on its way through the log device. */
 bool view_flip_slot(const struct cluster_osd *o, uint64_t slot, uint32_t bit);
 
+/* The reflected polynomials of a block's two checksums, and their degrees. */
+struct view_crc {
+    uint64_t polynomial;
+    uint32_t degree;
+};
+#define VIEW_CRC_32C ((struct view_crc){0x82f63b78, 32})
+#define VIEW_CRC_64  ((struct view_crc){0x95ac9329ac4bc9b5, 64})
+
+/* Corrupts the slot near `bit` so that this checksum stays the same. False as view_flip_slot(). */
+bool view_flip_past_crc(const struct cluster_osd *o, uint64_t slot, uint32_t bit,
+                        struct view_crc crc);
+
 #endif /* TESTS_SIM_VIEW_H */

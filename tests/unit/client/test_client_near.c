@@ -121,6 +121,47 @@ static void the_near_copy_is_read_while_the_pen_stays(void **state)
     world_deinit(&w);
 }
 
+static bool accepts_stored_crcs(const struct world *w)
+{
+    return (world_io(last(w, WIRE_OSD_READ)).flags & WIRE_OSD_STORED_CRCS) != 0;
+}
+
+/* OSDs of release 0.4 refuse the flag if it comes from a client host. */
+static void stored_checksums_are_accepted_only_from_their_level_on(void **state)
+{
+    (void)state;
+    for (uint32_t level = META_LEVEL_STORED_CRCS - 1; level <= META_LEVEL_STORED_CRCS; level++) {
+        struct world w;
+        begin_without_pen(&w);
+        w.map.level = level;
+        world_publish(&w);
+        start_read(&w);
+        assert_int_equal(accepts_stored_crcs(&w), level == META_LEVEL_STORED_CRCS);
+        answer_read(&w);
+        world_deinit(&w);
+    }
+}
+
+static void a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    w.map.level = META_LEVEL_STORED_CRCS;
+    world_publish(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    assert_true(accepts_stored_crcs(&w));
+    world_answer_read(&w, place_of(&w, WIRE_OSD_READ), disk, 1);
+    assert_int_equal(asked(&w), NEAR);
+    assert_false(accepts_stored_crcs(&w));
+    world_answer_read(&w, place_of(&w, WIRE_OSD_READ), disk, 1);
+    assert_int_equal(asked(&w), PRIMARY);
+    answer_read(&w);
+    assert_int_equal(reading.result, 0);
+    assert_memory_equal(buf, disk, WIRE_BLOCK);
+    world_deinit(&w);
+}
+
 static void a_promise_ends_with_its_epoch(void **state)
 {
     (void)state;
@@ -403,6 +444,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_has_no_pen_reads_from_the_primary),
         cmocka_unit_test(the_near_copy_is_read_while_the_pen_stays),
+        cmocka_unit_test(stored_checksums_are_accepted_only_from_their_level_on),
+        cmocka_unit_test(a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check),
         cmocka_unit_test(a_promise_ends_with_its_epoch),
         cmocka_unit_test(what_we_are_writing_is_read_from_the_primary),
         cmocka_unit_test(a_read_that_a_write_has_overtaken_is_repeated),

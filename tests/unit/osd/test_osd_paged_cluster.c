@@ -669,6 +669,95 @@ static void outdated_objects_are_kept_but_served_only_after_acceptance(void **st
     assert_members_are_equal();
 }
 
+/* ---- Reads that leave the CRC-32C to their client ---- */
+
+/* Returns the primary's index entry of the victim. The dedup record of its last write keeps it in memory. */
+static const struct object *begin_with_victim(void)
+{
+    begin(3, 0, 2);
+    each(CLIENT_WRITE, VICTIM, 1, 1);
+    run_for(3);
+    const struct object *o =
+        object_find(store_of(primary()), &(struct store_id){w.image_id, VICTIM});
+    assert_true(o != NULL && map_has_crcs2(o->map));
+    return o;
+}
+
+static void damage_victim_past(struct view_crc crc)
+{
+    const uint64_t slot = map_run(begin_with_victim()->map, 0).slot;
+
+    assert_true(view_flip_past_crc(&w.cluster.osds[primary()], slot, 0, crc));
+}
+
+/* `which`: 0 for the CRC-32C, 1 for the second checksum. */
+static void damage_stored_checksum(uint32_t which)
+{
+    const struct object *o = begin_with_victim();
+
+    ((uint32_t *)(uintptr_t)map_checksums(o->map, o->runs))[which] ^= 1u << 20;
+}
+
+/* Reads the first `len` bytes twice. The client must see a mismatch only where it alone checks. */
+static void expect_repair_by_read(uint32_t len, uint64_t client_mismatches)
+{
+    static uint8_t block[STORE_BLOCK];
+    struct client *c = w.cluster.nodes[0].client;
+    struct client_status status;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct client_op op = {.kind = CLIENT_READ,
+                               .handle = w.image,
+                               .offset = (uint64_t)VICTIM * CLUSTER_OBJECT,
+                               .len = len,
+                               .buf = block,
+                               .done = on_op};
+        w.pending = 1;
+        client_op_start(c, &op);
+        AWAIT(w.pending == 0);
+        assert_int_equal(op.result, 0);
+        assert_int_equal(get_u64(block), w.values[VICTIM]);
+    }
+    client_status(c, &status);
+    assert_int_equal(status.crc_errors_total, client_mismatches);
+    assert_int_equal(w.cluster.osds[primary()].object->counters.repaired_objects_total, 1);
+}
+
+static void damage_that_passes_the_second_checksum_is_refused_and_repaired(void **state)
+{
+    (void)state;
+    damage_victim_past(VIEW_CRC_64);
+    expect_repair_by_read(STORE_BLOCK, 1);
+}
+
+static void damage_that_passes_the_crc32c_stays_in_the_osd(void **state)
+{
+    (void)state;
+    damage_victim_past(VIEW_CRC_32C);
+    expect_repair_by_read(STORE_BLOCK, 0);
+}
+
+static void a_partial_block_is_checked_by_both_checksums_in_the_osd(void **state)
+{
+    (void)state;
+    damage_victim_past(VIEW_CRC_64);
+    expect_repair_by_read(STORE_BLOCK / 2, 0);
+}
+
+static void a_damaged_stored_crc32c_is_repaired(void **state)
+{
+    (void)state;
+    damage_stored_checksum(0);
+    expect_repair_by_read(STORE_BLOCK, 1);
+}
+
+static void a_damaged_second_checksum_is_repaired(void **state)
+{
+    (void)state;
+    damage_stored_checksum(1);
+    expect_repair_by_read(STORE_BLOCK, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -691,6 +780,11 @@ int main(void)
         TEST(the_last_member_is_repaired_by_one_that_returns),
         TEST(a_newcomer_waits_while_a_former_member_may_return),
         TEST(outdated_objects_are_kept_but_served_only_after_acceptance),
+        TEST(damage_that_passes_the_second_checksum_is_refused_and_repaired),
+        TEST(damage_that_passes_the_crc32c_stays_in_the_osd),
+        TEST(a_partial_block_is_checked_by_both_checksums_in_the_osd),
+        TEST(a_damaged_stored_crc32c_is_repaired),
+        TEST(a_damaged_second_checksum_is_repaired),
     };
 
     log_set(NULL, LOG_INFO, "paged");

@@ -327,6 +327,40 @@ static void a_lost_write_of_a_block_that_ends_in_its_own_crc_is_detected(void **
     assert_int_equal(read_after_lost_write(true, 1000), -EBADMSG); /* from the tree */
 }
 
+static int read_for_checking_reader(struct op *op)
+{
+    op->done = false;
+    op->r = (struct store_read){.id = {1, 0},
+                                .len = STORE_BLOCK,
+                                .buf = op->data,
+                                .crcs = op->crcs,
+                                .leaves_crc_to_reader = true,
+                                .done = op_on_read};
+    store_read_start(op->world->store, &op->r);
+    assert_true(world_wait(op->world, &op->done, 60 * NS_PER_S));
+    return op->r.result;
+}
+
+/* Without a second checksum, the store must still compute the CRC-32C. */
+static void a_read_that_leaves_the_crc_to_its_reader_is_still_checked(void **state)
+{
+    (void)state;
+    for (int is_paged = 0; is_paged < 2; is_paged++) {
+        struct rig *r = rig_new((struct shape){.blocks = 1, .is_paged = is_paged});
+        struct op *op = r->ops[0];
+        write_with_own_crc(r);
+        const uint32_t crc = op->crcs[0];
+        const uint64_t slot =
+            map_run(object_find(r->w.store, &(struct store_id){1, 0})->map, 0).slot;
+        op->crcs[0] = 0;
+        assert_int_equal(read_for_checking_reader(op), 0);
+        assert_int_equal(op->crcs[0], crc);
+        assert_int_equal(sim_disk_flip(r->w.host, WORLD_PATH, slot * STORE_BLOCK * 8), 0);
+        assert_int_equal(read_for_checking_reader(op), -EBADMSG);
+        rig_free(r);
+    }
+}
+
 static void a_move_onto_an_earlier_version_is_checked_too(void **state)
 {
     struct rig *r = rig_new((struct shape){.blocks = 1, .is_paged = true});
@@ -720,6 +754,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_write_of_a_block_that_ends_in_its_own_crc_is_detected),
+        cmocka_unit_test(a_read_that_leaves_the_crc_to_its_reader_is_still_checked),
         cmocka_unit_test(a_move_onto_an_earlier_version_is_checked_too),
         cmocka_unit_test(any_one_block_of_the_log_may_be_damaged),
         cmocka_unit_test(an_unreadable_block_is_rebuilt_in_a_ring_that_has_wrapped),

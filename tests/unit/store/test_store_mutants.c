@@ -232,6 +232,8 @@ static const struct left_out {
      .program = "test_store_space"},
     {"store_paged_unpaced", "pacing", "writes use up their share at the start of a checkpoint",
      .program = "test_store_checkpoint"},
+    {"store_no_crc2", "read", "a read that leaves the CRC-32C to its reader checks nothing",
+     .program = "test_store_geometry"},
     {"store_paged_window_unheld", "T14", "the head may leave the coming window",
      .program = "test_store_geometry"},
     {"store_paged_geometry_early", "T14", "a geometry is used before the superblocks have it",
