@@ -111,6 +111,7 @@ static void a_write_needs_its_own_client_and_no_reserve(void **state)
     EXPECT(-EPERM, STRANGER, WIRE_OSD_ZERO, .io = io);
     EXPECT(-EROFS, HOST, WIRE_OSD_ZERO, .io = io);
     EXPECT(0, HOST, WIRE_OSD_READ, .io.image = IMAGE);
+    EXPECT(0, HOST, WIRE_OSD_READ, .io = {.image = IMAGE, .flags = WIRE_OSD_STORED_CRCS});
 }
 
 static void a_pass_is_for_one_host_and_one_map(void **state)
