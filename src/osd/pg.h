@@ -24,6 +24,7 @@
 #include "osd/listed.h"
 #include "osd/osd.h"
 #include "osd/park.h"
+#include "osd/read_queue.h"
 #include "osd/recovery/pace.h"
 #include "osd/slow.h"
 #include "osd/space.h"
@@ -667,6 +668,7 @@ struct osd {
     struct osd_parking *parking;
     struct osd_prefetcher *prefetcher;
     struct osd_parked *resumed; /* the request that is being handled, if it was parked */
+    struct osd_read_queue read_queue;
     struct osd_memory memory;
     struct osd_bookmarks *bookmarks; /* of clients' listings (extents.c); NULL: there was none */
     uint8_t *list_scratch;           /* OSD_LIST_CHUNK */
@@ -704,6 +706,8 @@ struct osd {
 /* Of the request that is being handled. */
 static inline uint64_t osd_arrival_ns(const struct osd *o)
 {
+    if (o->read_queue.starting.req != NULL)
+        return o->read_queue.starting.arrival_ns;
     return o->resumed != NULL ? o->resumed->arrival_ns : loop_turn_ns(o->loop);
 }
 

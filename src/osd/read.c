@@ -257,6 +257,8 @@ static void read_start_store(struct osd_read *r)
         return;
     }
     r->sr.buf = r->buf;
+    if (r->owns_buf)
+        osd_read_queue_note_start(r->osd, r->sr.len);
     if (!osd_read_blocks(r->pg, &r->sr))
         read_finish(r, -EBUSY);
 }
@@ -292,6 +294,7 @@ static void read_step_queued(struct osd_read *r)
 
 static void read_end_near(struct osd_read *r)
 {
+    osd_read_queue_note_end(r->osd, r->sr.len);
     if (osd_is_unreadable(r->sr.result))
         osd_repair_note(r->osd, &(struct store_id){r->sr.bad_image, r->sr.id.object}, r->pg->id);
     if ((r->sr.result == 0 || r->sr.result == -ENOENT) && r->req != NULL && read_holds(r))

@@ -138,14 +138,12 @@ static void hear_from_primary(uint32_t flags, uint64_t revision)
     assert_int_equal(r->status, 0);
 }
 
-static const struct request *read_near(uint64_t revision)
+static const struct request *read_near_bytes(uint64_t revision, uint32_t len)
 {
     struct request *r =
         request(WIRE_OSD_READ, net_endpoint_make(NET_CLIENT, CLIENT), world->pg.epoch);
-    const struct wire_osd_io io = {.image = IMAGE,
-                                   .image_epoch = world->image_epoch,
-                                   .flags = WIRE_OSD_NEAR,
-                                   .len = STORE_BLOCK};
+    const struct wire_osd_io io = {
+        .image = IMAGE, .image_epoch = world->image_epoch, .flags = WIRE_OSD_NEAR, .len = len};
 
     wire_osd_io_put(r->body, &io);
     r->req.body.len = WIRE_OSD_IO_SIZE;
@@ -153,6 +151,11 @@ static const struct request *read_near(uint64_t revision)
     world_handle(&r->req);
     world_run(1);
     return r;
+}
+
+static const struct request *read_near(uint64_t revision)
+{
+    return read_near_bytes(revision, STORE_BLOCK);
 }
 
 static int status_of(const struct request *r)
@@ -243,6 +246,79 @@ static void nobody_waits_for_a_device_that_hangs(void **state)
     assert_null(r->data); /* so the device has nothing of the reader's */
     answer_read();
     assert_int_equal(world->osd->near_pool.used + world->osd->reads_pool.used, 0);
+}
+
+enum { WINDOW_READS = READ_QUEUE_WINDOW / WIRE_NEAR_LEN_MAX };
+
+static struct store_read *at_disk[WINDOW_READS];
+
+/* Fills the window. Returns one more read, which has not reached the store. */
+static const struct request *read_beyond_the_window(void)
+{
+    begin_complete();
+    for (uint32_t i = 0; i < WINDOW_READS; i++) {
+        read_near_bytes(0, WIRE_NEAR_LEN_MAX);
+        assert_non_null(world->read);
+        at_disk[i] = world->read;
+        world->read = NULL;
+    }
+    const struct request *r = read_near_bytes(0, WIRE_NEAR_LEN_MAX);
+    assert_true(world->read == NULL && !r->answered);
+    return r;
+}
+
+static void end_read_at_disk(uint32_t i)
+{
+    world->read = at_disk[i];
+    answer_read();
+}
+
+static void a_large_read_waits_for_the_window_and_a_small_one_does_not(void **state)
+{
+    (void)state;
+    const struct request *first = read_beyond_the_window();
+    const struct request *second = read_near_bytes(0, WIRE_NEAR_LEN_MAX);
+    assert_int_equal(status_of(read_near(0)), 0);
+    assert_null(world->read);
+    end_read_at_disk(0);
+    assert_int_equal(status_of(first), 0);
+    assert_false(second->answered);
+    assert_int_equal(status_of(second), 0);
+}
+
+static void a_read_that_waited_for_the_window_is_checked_afterwards(void **state)
+{
+    (void)state;
+    const struct request *r = read_beyond_the_window();
+    world->image.epoch++;
+    world_publish();
+    end_read_at_disk(0);
+    assert_true(world->read == NULL && r->answered);
+    assert_int_equal(r->status, -EKEYREVOKED);
+}
+
+static void nobody_waits_for_the_window_of_a_device_that_hangs(void **state)
+{
+    (void)state;
+    const struct request *r = read_beyond_the_window();
+    world_run(150);
+    assert_false(r->answered);
+    world_run(100);
+    assert_true(r->answered);
+    assert_int_equal(r->status, -ETIMEDOUT);
+    for (uint32_t i = 0; i < WINDOW_READS; i++)
+        end_read_at_disk(i);
+    assert_int_equal(world->osd->read_queue.disk_bytes + world->osd->near_pool.used, 0);
+}
+
+static void an_osd_that_fails_refuses_the_reads_that_wait_for_the_window(void **state)
+{
+    (void)state;
+    const struct request *r = read_beyond_the_window();
+    osd_device_gone(world->osd);
+    world_run(1);
+    assert_true(r->answered);
+    assert_int_equal(r->status, -EAGAIN);
 }
 
 static void a_bad_block_of_the_copy_is_mended(void **state)
@@ -374,6 +450,10 @@ int main(void)
         TEST(what_is_read_while_the_map_changes_is_not_answered),
         TEST(a_copy_does_not_answer_when_nobody_has_the_pen),
         TEST(nobody_waits_for_a_device_that_hangs),
+        TEST(a_large_read_waits_for_the_window_and_a_small_one_does_not),
+        TEST(a_read_that_waited_for_the_window_is_checked_afterwards),
+        TEST(nobody_waits_for_the_window_of_a_device_that_hangs),
+        TEST(an_osd_that_fails_refuses_the_reads_that_wait_for_the_window),
         TEST(a_bad_block_of_the_copy_is_mended),
         TEST(a_copy_sends_the_digest_of_what_it_has_read),
         TEST(only_a_primary_with_leases_confirms),
