@@ -434,8 +434,12 @@ static bool rx_data(struct conn *c)
     return true;
 }
 
-/* All frames that are there; handlers run in here. */
-static void conn_parse(struct conn *c)
+/*
+ * Takes the frames that are there; handlers run in here. One receive may announce megabytes in the
+ * reply ring. So it pauses after each reply from there, and the caller verifies the data while the
+ * CPU's cache still has it. Returns false if it has paused with frames left.
+ */
+static bool conn_parse(struct conn *c)
 {
     bool more = true;
 
@@ -452,9 +456,12 @@ static void conn_parse(struct conn *c)
             break;
         case RX_DATA:
             more = rx_data(c);
+            if (c->rx_frame.ring_end != 0 && c->rx_begin < c->rx_end)
+                return false;
             break;
         }
     }
+    return true;
 }
 
 /*
@@ -710,13 +717,16 @@ static void conn_step(struct task *task)
         conn_received(c);
     if (c->state == CONN_OPEN && c->tick)
         conn_check_life(c);
-    conn_parse(c);
+    const bool is_parsed = conn_parse(c);
     if (c->state == CONN_CLOSING) {
         conn_step_closing(c);
         return;
     }
     conn_send_batch(c);
-    conn_receive(c);
+    if (is_parsed)
+        conn_receive(c);
+    else
+        loop_wake(conn_loop(c), &c->task);
 }
 
 struct conn *conn_create(struct net *n, const struct shake *s, struct peer *to_peer)

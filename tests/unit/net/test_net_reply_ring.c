@@ -42,6 +42,54 @@ static void only_large_replies_after_the_first_use_the_ring(void **state)
     assert_in_range(w.client->received[0] - received, FRAME_HEADER, 4096);
 }
 
+enum { BURST = 8 };
+
+static struct rpc_call burst[BURST];
+static uint8_t burst_data[BURST][REPLY_RING_DATA_MIN];
+static uint32_t burst_done, burst_lead_max;
+
+/* Notes how many replies were copied before their callers have run. */
+static void on_burst_answer(struct rpc_call *call)
+{
+    uint32_t copied = 0;
+
+    assert_int_equal(call->status, 0);
+    for (uint32_t i = 0; i < BURST; i++)
+        copied += memcmp(burst_data[i], w.sent, REPLY_RING_DATA_MIN) == 0;
+    if (copied - burst_done > burst_lead_max)
+        burst_lead_max = copied - burst_done;
+    if (++burst_done == BURST)
+        loop_stop(w.loop);
+}
+
+static void a_caller_gets_its_reply_before_the_next_one_is_copied(void **state)
+{
+    const struct iovec data = {w.sent, REPLY_RING_DATA_MIN};
+
+    (void)state;
+    for (uint32_t i = 0; i < BURST; i++) {
+        burst[i] = (struct rpc_call){.to = net_endpoint_make(NET_OSD, 1),
+                                     .kind = 1,
+                                     .data = &data,
+                                     .data_count = 1,
+                                     .data_buf = burst_data[i],
+                                     .data_buf_size = REPLY_RING_DATA_MIN,
+                                     .deadline_ns = loop_now(w.loop) + PATIENCE_S * NS_PER_S,
+                                     .done = on_burst_answer};
+        rpc_call_start(w.client, &burst[i]);
+    }
+    /* The server's replies pile up behind a send that seems not to end. */
+    struct conn *server = first_conn(w.server);
+    server->send_busy = true;
+    while (server->requests < BURST)
+        world_idle(&w);
+    server->send_busy = false;
+    loop_wake(w.loop, &server->task);
+    loop_run(w.loop);
+    assert_int_equal(w.server->shared, BURST * REPLY_RING_DATA_MIN);
+    assert_int_equal(burst_lead_max, 1);
+}
+
 static void an_idle_ring_is_freed_at_both_ends_and_comes_back(void **state)
 {
     const uint32_t id = (uint32_t)first_conn(w.server)->ring.name;
@@ -170,6 +218,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_RING(only_large_replies_after_the_first_use_the_ring),
+        WITH_RING(a_caller_gets_its_reply_before_the_next_one_is_copied),
         WITH_RING(an_idle_ring_is_freed_at_both_ends_and_comes_back),
         WITH_RING(clients_beyond_the_limit_use_their_sockets),
         WITH_RING(every_client_gets_a_ring),
