@@ -19,8 +19,9 @@ enum {
     NBD_DEPTH_MAX = 128, /* requests in flight for one connection; Linux has as many */
     NBD_SMALL_SIZE = GW_BLOCK_SMALL,
     NBD_LARGE_SIZE = GW_BLOCK_LARGE,
-    NBD_WINDOW = 8,         /* pieces of one request in flight */
-    NBD_RX_SIZE = 64 << 10, /* small writes that are received together go to the OSDs together */
+    NBD_WINDOW = 8,          /* pieces of one request in flight */
+    NBD_WINDOW_SENDING = 16, /* … of the READ whose reply is being sent */
+    NBD_RX_SIZE = 64 << 10,  /* small writes that are received together go to the OSDs together */
     NBD_IOV_MAX = 128,
     NBD_IOV_PIECE = 2, /* of one piece, or what comes before the first: a header, and what it has */
     NBD_SEND_MAX = 1 << 20, /* bytes of one send, about */
@@ -69,10 +70,11 @@ struct nbd_request {
     enum gw_buffer_size buffers;   /* of its pieces; NONE: there are no data */
     struct list pieces;            /* in order of offset */
     struct list idle;
-    uint64_t cut;      /* bytes given to pieces */
-    uint64_t received; /* bytes of a WRITE's data taken from the socket */
-    uint64_t sent;     /* bytes of a READ's data that have left */
-    uint32_t busy;     /* pieces that the backend has, or is to get */
+    uint32_t pieces_count; /* in both lists */
+    uint64_t cut;          /* bytes given to pieces */
+    uint64_t received;     /* bytes of a WRITE's data taken from the socket */
+    uint64_t sent;         /* bytes of a READ's data that have left */
+    uint32_t busy;         /* pieces that the backend has, or is to get */
     uint64_t started_ns;
     bool answered;
     bool header_is_sending, header_is_sent;
@@ -275,6 +277,9 @@ void nbd_request_piece_is_filled(struct nbd_request *r, struct nbd_piece *p);
 
 /* A piece came back from the backend. False: the connection is to be dropped. */
 bool nbd_request_take_result(struct nbd_request *r, struct nbd_piece *p);
+
+/* The reply to this request is being sent. A long READ takes spare buffers, and reads ahead. */
+void nbd_request_read_ahead(struct nbd_request *r);
 
 /* A piece of a READ has left. */
 void nbd_request_piece_is_sent(struct nbd_request *r, struct nbd_piece *p);

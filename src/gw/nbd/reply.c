@@ -65,6 +65,7 @@ static bool reply_add(struct nbd_conn *c, struct nbd_request *r, size_t *bytes)
 {
     uint64_t left = r->cmd.type == NBD_READ && r->fault == NULL ? r->cmd.len - r->sent : 0;
 
+    nbd_request_read_ahead(r);
     if (r->fault != NULL && r->busy > 0)
         return false; /* the rest of it comes back first */
     if (!r->header_is_sent || r->told != r->fault)

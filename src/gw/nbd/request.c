@@ -3,10 +3,13 @@
 #include "gw/nbd/internal.h"
 
 /*
- * A request takes all the memory it will ever have when it starts: between one
+ * A request takes all the memory it needs when it starts: between one
  * piece and NBD_WINDOW of them. A longer request uses the same pieces again and
  * again. So no request that holds memory ever waits for more of it, and every one ends
  * when the backend answers and its client takes the reply: nothing can lock up.
+ *
+ * The one READ whose reply is being sent holds up all others of its connection. It takes a
+ * second window if buffers are free, so that one window is read while the other is sent.
  */
 
 static bool request_has_data(const struct nbd_request *r)
@@ -85,6 +88,7 @@ static bool request_add_piece(struct nbd_request *r)
     list_init(&p->link);
     list_init(&p->finished_link);
     list_push(&r->idle, &p->link);
+    r->pieces_count++;
     return true;
 }
 
@@ -430,6 +434,14 @@ bool nbd_request_take_result(struct nbd_request *r, struct nbd_piece *p)
         request_pump(r);
     request_answer_if_ready(r);
     return true;
+}
+
+void nbd_request_read_ahead(struct nbd_request *r)
+{
+    while (r->cmd.type == NBD_READ && r->fault == NULL && r->cut < r->cmd.len &&
+           r->pieces_count < NBD_WINDOW_SENDING &&
+           !gw_share_is_in_demand(&r->conn->share, r->buffers) && request_add_piece(r))
+        request_submit(r, request_cut(r));
 }
 
 void nbd_request_piece_is_sent(struct nbd_request *r, struct nbd_piece *p)

@@ -258,6 +258,31 @@ static void late_error_of_a_long_read_drops_the_connection(void **state)
     rig_deinit(&r);
 }
 
+static void only_the_read_that_is_being_sent_takes_a_second_window(void **state)
+{
+    (void)state;
+    struct rig r;
+
+    rig_init(&r, 1, 0);
+    struct peer *p = peer_open(&r, 0);
+    say_command(p, NBD_READ, 1, 0, 4 << 20);
+    say_command(p, NBD_READ, 2, 4 << 20, 4 << 20);
+    run(&r, 100);
+    assert_int_equal(r.pending_count, 16);
+    while (r.pending_count > 0)
+        rig_answer(&r, 0, 0);
+    run(&r, 1000);
+    assert_int_equal(r.pending_count, 16);
+    assert_int_equal(rig_status(&r).memory_bytes, (16 + 8) * (128 << 10));
+    r.is_automatic = true;
+    while (r.pending_count > 0)
+        rig_answer(&r, 0, 0);
+    run(&r, 3000);
+    assert_int_equal(heard(p), 2 * (NBD_REPLY_SIZE + (4 << 20)));
+    assert_int_equal(rig_status(&r).memory_bytes, 0);
+    rig_deinit(&r);
+}
+
 static void client_that_vanishes_gives_everything_back(void **state)
 {
     (void)state;
@@ -1174,6 +1199,7 @@ int main(void)
         cmocka_unit_test(zeros_that_leave_no_hole_are_written),
         cmocka_unit_test(fenced_or_closing_client_drops_the_connection),
         cmocka_unit_test(late_error_of_a_long_read_drops_the_connection),
+        cmocka_unit_test(only_the_read_that_is_being_sent_takes_a_second_window),
         cmocka_unit_test(client_that_vanishes_gives_everything_back),
         cmocka_unit_test(who_never_asked_for_anything_makes_room),
         cmocka_unit_test(who_has_just_come_has_a_second_to_ask),

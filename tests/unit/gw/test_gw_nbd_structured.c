@@ -134,7 +134,7 @@ static void late_error_of_a_long_read_is_its_last_chunk(void **state)
     run(&r, 50);
     for (uint64_t i = 0; i < 8; i++)
         hear_data(p, 1, i * (128 << 10), 128 << 10, false);
-    assert_int_equal(r.pending_count, 8);
+    assert_int_equal(r.pending_count, 16);
     rig_answer(&r, 3, -ENODATA);
     run(&r, 50);
     assert_int_equal(heard(p), 0); /* the others have not come back yet */
