@@ -702,10 +702,10 @@ static void part_take_near(struct client_part *p)
 {
     if (p->confirm != NULL && p->legs_left > 0)
         return;
-    const bool had_failed_crc = p->has_failed_crc;
+    const bool was_fully_checked = !part_accepts_stored_crcs(p);
     const int status = part_judge_answer(p);
-    /* After its first mismatch the replica is asked once more, so that it checks and repairs its copy. */
-    p->has_had_shortcut = had_failed_crc || !p->has_failed_crc || !RULE(second_try_of_near_copy);
+    /* A replica whose stored CRC-32C does not match is asked once more, so that it repairs its copy. */
+    p->has_had_shortcut = was_fully_checked || !p->has_failed_crc || !RULE(second_try_of_near_copy);
     if (client_near_end(p, status))
         part_finish(p, 0);
     else
