@@ -70,6 +70,16 @@ static void a_block_in_the_wrong_place_does_not_match(void **state)
     assert_int_equal(crc, crc32c(0, whole, sizeof(whole)));
 }
 
+static void a_seed_is_the_crc_of_the_identity_without_its_layer(void **state)
+{
+    static const uint8_t identity[20] = {1, 2, 3, 0x84, 0,  0,    0,  0,  5,  6,
+                                         7, 8, 9, 10,   11, 0x8c, 13, 14, 15, 0x90};
+
+    (void)state;
+    assert_int_equal(crc32c_block_seed(0x7700000084030201, 0x8c0b0a0908070605, 0x900f0e0d),
+                     crc_plain(0, identity, sizeof(identity)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -77,6 +87,7 @@ int main(void)
         cmocka_unit_test(every_length_and_alignment_agrees_with_the_definition),
         cmocka_unit_test(a_crc_goes_on_where_it_stopped),
         cmocka_unit_test(a_block_in_the_wrong_place_does_not_match),
+        cmocka_unit_test(a_seed_is_the_crc_of_the_identity_without_its_layer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
