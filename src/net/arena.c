@@ -40,10 +40,11 @@ static uint32_t arena_find(const struct arena *a, uint32_t from, uint32_t end, b
 
 static void arena_mark(struct arena *a, uint32_t first, uint32_t pages, bool taken)
 {
-    for (uint32_t i = first; i < first + pages; i++) {
-        uint64_t bit = 1ull << (i % 64);
-        check(((a->taken[i / 64] & bit) != 0) != taken);
-        a->taken[i / 64] ^= bit;
+    for (const uint32_t end = first + pages; first < end; first = (first / 64 + 1) * 64) {
+        const uint64_t all = ~0ull, run = end - first < 64 ? ~(all << (end - first)) : all;
+        const uint64_t bits = run << first % 64;
+        check((a->taken[first / 64] & bits) == (taken ? 0 : bits));
+        a->taken[first / 64] ^= bits;
     }
 }
 
