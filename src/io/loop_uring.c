@@ -489,6 +489,7 @@ static int ring_create(struct uring_loop *l, uint32_t entries)
     if (err != 0)
         return err;
     l->must_enable = (params.flags & IORING_SETUP_SINGLE_ISSUER) != 0;
+    l->has_poll_first = l->must_enable; /* it is older than SINGLE_ISSUER */
     if (l->must_enable)
         params.flags |= IORING_SETUP_R_DISABLED;
     params.flags |= IORING_SETUP_CQSIZE;

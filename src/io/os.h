@@ -81,6 +81,7 @@ struct os_conn {
     struct list link;
     int fd;
     bool is_closing, is_local, has_tls;
+    bool expects_wait; /* over io_uring: see recv_complete() */
     struct loop_op *recv;
     struct loop_op *send;
     struct loop_addr peer;

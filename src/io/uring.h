@@ -48,6 +48,7 @@ struct uring_loop {
     bool is_wake_armed;
     bool has_uring_cmd; /* the kernel knows this operation */
     bool has_fallocate;
+    bool has_poll_first;
     bool is_urgent;       /* among the prepared is more than receives */
     uint32_t turns_alone; /* since the last system call */
     pthread_t thread;     /* of the last run */

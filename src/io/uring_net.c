@@ -77,6 +77,7 @@ void uring_net_prepare(struct io_uring_sqe *sqe, struct msghdr *msg, struct urin
         return;
     case URING_RECV:
         io_uring_prep_recv(sqe, s->fd, s->buf, s->len, 0);
+        sqe->ioprio = s->conn->expects_wait ? IORING_RECVSEND_POLL_FIRST : 0;
         return;
     case URING_SEND:
         send_prepare(sqe, msg, s);
@@ -161,6 +162,8 @@ static void recv_complete(struct uring_loop *l, struct loop_op *op, int res)
         uring_resume(l, op);
         return;
     }
+    /* A short receive has emptied the socket, so the next one skips the kernel's first attempt. */
+    c->expects_wait = l->has_poll_first && res > 0 && (size_t)res < uring_state(op)->len;
     c->recv = NULL;
     os_finish(&l->os, op, c->is_closing && res <= 0 ? -ECANCELED : res);
     conn_free_if_done(c);
