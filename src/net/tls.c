@@ -325,7 +325,7 @@ static void tls_has_sent(struct tls_conn *c, size_t len)
     c->send_at += len;
 }
 
-static void tls_write(struct tls_conn *c)
+static void tls_encrypt(struct tls_conn *c)
 {
     uint8_t gathered[RECORD];
 
@@ -339,6 +339,11 @@ static void tls_write(struct tls_conn *c)
             c->error = errno_of(result);
     }
     tls_flush(c);
+}
+
+static void tls_write(struct tls_conn *c)
+{
+    tls_encrypt(c);
     if (c->send_count == 0 && !c->tx_busy && c->error == 0)
         tls_end(&c->send, (int64_t)c->send_bytes);
 }
@@ -450,7 +455,11 @@ static void tls_send(struct stage *s, struct loop_op *op, const struct iovec *io
     c->send_count = iov_count;
     c->send_at = 0;
     c->send_bytes = 0;
-    loop_wake(c->loop, &c->task);
+    /* Encrypting at once puts the send before the turn's disk writes, so the peer starts earlier. */
+    if (c->state == TLS_OPEN && c->error == 0)
+        tls_encrypt(c);
+    if (!c->tx_busy)
+        loop_wake(c->loop, &c->task);
 }
 
 static void tls_close(struct stage *s)
