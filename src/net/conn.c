@@ -188,7 +188,7 @@ static void conn_send_batch(struct conn *c)
         conn_batch_ping(c, &b);
     c->ping = false;
     c->send_busy = true;
-    c->sent_ns = loop_now(conn_loop(c));
+    c->sent_ns = loop_turn_ns(conn_loop(c));
     c->send_since_ns = c->sent_ns;
     stage_send(&c->stage, &c->send, c->iov, b.count);
 }
@@ -534,7 +534,7 @@ static void conn_received(struct conn *c)
     c->recv_came = false;
     c->recv_busy = false;
     if (result > 0) {
-        c->heard_ns = c->received_ns = loop_now(conn_loop(c));
+        c->heard_ns = c->received_ns = loop_turn_ns(conn_loop(c));
         c->net->received[c->stage.rdma != NULL] += (uint64_t)result;
         if (c->recv_direct) {
             check(result <= (int64_t)c->rx_left);
