@@ -28,6 +28,13 @@ static uint64_t run_slot(uint64_t run)
     return (run & ~(MAP_HAS_ZEROS | MAP_HAS_CRCS2)) >> RUN_SLOT_SHIFT;
 }
 
+/* How many runs a search for `block` can skip. If run number `block` begins at that block, as after random writes all over an
+ * object, each run before it is one block. */
+static uint32_t runs_to_skip(const uint64_t *words, uint32_t runs, uint32_t block)
+{
+    return block < runs && run_first(words[block]) == block ? block : 0;
+}
+
 static uint32_t map_size(uint32_t runs, uint32_t blocks, bool has_crcs2)
 {
     return runs * (uint32_t)sizeof(uint64_t) + (blocks << has_crcs2) * (uint32_t)sizeof(uint32_t);
@@ -59,8 +66,8 @@ void map_read(const struct map *m, uint32_t runs, uint32_t first, uint32_t count
         return;
     const uint32_t *checksums = map_checksums(m, runs), end = first + count;
     const bool has_crcs2 = map_has_crcs2(m);
-    for (uint32_t i = 0, before = 0; i < runs && run_first(words[i]) < end;
-         before += run_count(words[i++])) {
+    for (uint32_t i = runs_to_skip(words, runs, first), before = i;
+         i < runs && run_first(words[i]) < end; before += run_count(words[i++])) {
         const uint64_t run = words[i];
         if (run_end(run) <= first)
             continue;
@@ -124,7 +131,8 @@ uint32_t map_count(const struct map *m, uint32_t runs, uint32_t first, uint32_t 
     const uint32_t end = first + count;
     uint32_t found = 0;
 
-    for (uint32_t i = 0; i < runs && run_first(words[i]) < end; i++) {
+    for (uint32_t i = runs_to_skip(words, runs, first); i < runs && run_first(words[i]) < end;
+         i++) {
         uint32_t from = run_first(words[i]), to = from + run_count(words[i]);
         if (to <= first || (only_zeros && run_slot(words[i]) != SLOT_ZEROS))
             continue;
@@ -238,7 +246,7 @@ struct map_block map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t
 {
     uint64_t *words = (uint64_t *)m;
     const uint64_t moved = block | slot << RUN_SLOT_SHIFT;
-    uint32_t i = 0, blocks_before = 0;
+    uint32_t i = runs_to_skip(words, runs, block), blocks_before = i;
 
     while (i < runs && run_first(words[i]) < block)
         blocks_before += run_count(words[i++]);
