@@ -133,7 +133,8 @@ static uint32_t find_place(const struct table *t, const void *items, uint32_t co
 
 /* Keys are given one after another, PGs in each pool. So where nothing was deleted an item is as
  * far from the first one as its key, or from the last one. */
-static uint32_t guess_place(const struct table *t, const void *items, uint32_t count, uint64_t key)
+static inline uint32_t guess_place(const struct table *t, const void *items, uint32_t count,
+                                   uint64_t key)
 {
     uint64_t place = key - item_key(t, items);
 
@@ -143,7 +144,9 @@ static uint32_t guess_place(const struct table *t, const void *items, uint32_t c
     return place < count ? (uint32_t)place : 0;
 }
 
-static const void *find(enum meta_table table, const void *items, uint32_t count, uint64_t key)
+/* Each I/O looks up a dozen items. Inlined, the size of an item and of its key are constants. */
+static inline __attribute__((always_inline)) const void *
+find(enum meta_table table, const void *items, uint32_t count, uint64_t key)
 {
     const struct table *t = &tables[table];
 
