@@ -16,6 +16,7 @@
 #include "lib/skerry.h"
 
 enum { DEPTH_MAX = 1024, OPEN_MS = 10000, IDLE_MS = 1000 };
+enum { OBJECT_BYTES = 128 << 10, OBJECTS_TO_CONNECT = 64, BLOCK_BYTES = 4096 };
 
 struct operation {
     struct load *load;
@@ -78,19 +79,31 @@ static void wait_for_all(struct load *l)
 static void first_done(void *arg, int result)
 {
     if (result < 0)
-        fail("the first write", result);
+        fail("a first operation", result);
     ((struct load *)arg)->busy--;
 }
 
-static void write_first(struct load *l, uint8_t *memory)
+static void run_untimed(struct load *l, uint8_t *memory, uint64_t offset, bool is_write)
 {
-    const struct iovec data = {memory, l->plan.size};
-    const int result = skerry_writev(l->image, &data, 1, 0, first_done, l);
+    const struct iovec data = {memory, offset == 0 || l->plan.size < BLOCK_BYTES ? l->plan.size
+                                                                                 : BLOCK_BYTES};
+    const int result = is_write ? skerry_writev(l->image, &data, 1, offset, first_done, l)
+                                : skerry_readv(l->image, &data, 1, offset, first_done, l);
 
     if (result < 0)
-        fail("the first write cannot begin", result);
+        fail("a first operation cannot begin", result);
     l->busy++;
     wait_for_all(l);
+}
+
+/* Takes the write lease, and connects to the OSDs that the load will use. */
+static void prepare(struct load *l, uint8_t *memory)
+{
+    const uint64_t end = skerry_image_size(l->image);
+
+    run_untimed(l, memory, 0, true);
+    for (uint64_t i = 1; i < OBJECTS_TO_CONNECT && i * OBJECT_BYTES + l->plan.size <= end; i++)
+        run_untimed(l, memory, i * OBJECT_BYTES, l->plan.is_write);
 }
 
 static void run(struct load *l, uint8_t *memory)
@@ -144,7 +157,7 @@ int main(int argc, char **argv)
         fail(image, result);
     uint8_t *memory = mem_alloc_aligned(l.plan.depth * l.plan.size, 4096);
     memset(memory, 0x5a, l.plan.depth * l.plan.size);
-    write_first(&l, memory);
+    prepare(&l, memory);
     if (!load_begin(&l.plan, skerry_image_size(l.image)))
         fail("the image is smaller than an operation", -EINVAL);
     run(&l, memory);

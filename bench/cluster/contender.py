@@ -41,18 +41,16 @@ class Contender:
                 self.attach_nvme(setup.pool)
         self.cluster.wait_for("the pools", self.cluster.is_settled)
 
-    def primaries_elsewhere(self) -> int:
-        """The number of PGs whose primary is not on the clients' host."""
-        return sum(osd["pgs_primary"] for osd in json.loads(self.cluster.cli("-o", "json", "osd", "list")) if osd["node"] != "n1")
+    def is_led_by_first_node(self, pool: str) -> bool:
+        osds = {osd["id"] for osd in json.loads(self.cluster.cli("-o", "json", "osd", "list")) if osd["node"] == "n1"}
+        return all(pg["primary"] in osds for pg in json.loads(self.cluster.cli("-o", "json", "pg", "list", "--pool", pool)))
 
     def add_pool(self, pool: str) -> None:
         if pool == "2+1":
             self.cluster.cli("pool", "create", IMAGES[pool], "--ec", pool, "--pgs", "64")
         if pool == "lead":
-            before = self.primaries_elsewhere()
-            self.cluster.cli("pool", "create", IMAGES[pool], "--replicas", "3", "--pgs", "64")
-            self.cluster.cli("pool", "set", IMAGES[pool], "--lead", "n1")
-            self.cluster.wait_for("--lead", lambda: self.cluster.is_settled() and self.primaries_elsewhere() <= before)
+            self.cluster.cli("pool", "create", IMAGES[pool], "--replicas", "3", "--pgs", "64", "--lead", "n1")
+            self.cluster.wait_for("--lead", lambda: self.is_led_by_first_node(IMAGES[pool]))
         self.cluster.wait_for("the pools", self.cluster.is_settled)
 
     def fill(self, image: str, pool: str) -> None:
@@ -80,9 +78,11 @@ class Contender:
         if row == used.ROW:
             return used.measure(self.cluster, partial(self.measure, setup), self.options.image_mib << 20)
         image, node, programs = IMAGES[setup.pool], self.cluster.nodes[0], f"{self.options.build}/bench"
+        library = ["env", f"LD_PRELOAD={self.build}/libskerry.so.1", f"{programs}/bench_lib_load",
+                   "--dir", node["dir"], "--image", image]
         program = self.nvme_load(setup.pool) if setup.client == "nvme" else {
-            "lib": ["env", f"LD_PRELOAD={self.build}/libskerry.so.1", f"{programs}/bench_lib_load",
-                    "--dir", node["dir"], "--image", image],
+            "lib": library,
+            "caller": [*library, "--loop", "caller"],
             "nbd": [f"{programs}/bench_gw_nbd_load", "--tcp", node["nbd"].removeprefix("nbd://"), "--export", image],
             "vhost": [f"{programs}/bench_gw_vhost_load", "--unix", f"{self.cluster.dir}/{image}.sock"],
         }[setup.client]

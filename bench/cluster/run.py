@@ -2,7 +2,8 @@
 
 A SETUP is CLIENT/NETWORK/POOL, where * matches anything. SETUP:ROW,ROW limits a setup to some rows.
 
-  CLIENT   lib (libskerry), nbd, vhost, nvme (compared with this build's NBD instead of a release)
+  CLIENT   lib (libskerry), caller (libskerry in its caller's loop), nbd, vhost,
+           nvme (compared with this build's NBD instead of a release)
   NETWORK  hosts (default settings, a network namespace for each node), nine (the same with three OSDs on each node),
            hosts-plain and nine-plain (those with `tls = off`), tls (`tls = always`, on loopback), plain (loopback)
   POOL     3 (replicas), lead (three replicas, with the primaries on the client's host; writes only), 2+1
@@ -39,6 +40,7 @@ ROOT = Path(__file__).resolve().parents[2]
 RELEASE = "d7b88dc7"
 DEFAULT_SETUPS = ["lib/hosts/3", "nbd/hosts/3", "nbd/nine/3"]
 VITASTOR_SETUPS = ["lib/nine*/3:write-1,write-32,write-128,read-32,read-128,seqwrite,seqread", "lib/nine*/lead:write-32,write-128",
+                   "caller/nine/3:write-1,write-32,read-32",
                    "lib/hosts*/3:write-1,write-32,read-1,read-32,seqwrite,seqread", "nbd/hosts/3:seqread", "lib/hosts/2+1:seqread"]
 ALL_ROWS = [*ROWS, rebuild.ROW]
 PATTERN_ORDER = ["read", "randread", "write", "randwrite"]  # random writes fragment an image, so they come last
@@ -188,7 +190,8 @@ def parse() -> Options:
         parser.error("--vitastor goes neither with --profile nor with the networks `tls` and `plain`")
     if os.geteuid() != 0 and (not options.files or any(has_hosts)):
         parser.error("loop devices and namespaces need root; without it, use --files /dev/shm and the network `tls` or `plain`")
-    needed = ["skerry", "libskerry.so.1"] if any(setup.client == "lib" for setup in options.selection) else ["skerry"]
+    clients = {setup.client for setup in options.selection}
+    needed = ["skerry", "libskerry.so.1"] if clients & {"lib", "caller"} else ["skerry"]
     for build, name in itertools.product((options.build, options.baseline or options.build), needed):
         if not os.path.exists(f"{build}/{name}"):
             parser.error(f"{build}/{name} is missing: run `ninja -C {build} all libskerry`")

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from clusters import ROWS
 
-CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
+CLIENTS = {"lib": "libskerry", "caller": "libskerry in its caller's loop", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
 POOLS = {"3": "three replicas", "lead": "three replicas, --lead", "2+1": "2+1"}
 
 
@@ -51,7 +51,7 @@ class Setup(NamedTuple):
     @property
     def is_variant(self) -> bool:
         """A variant changes a default to show what that default costs. No earlier release runs beside it."""
-        return self.pool == "lead" or self.network != self.group
+        return self.client == "caller" or self.pool == "lead" or self.network != self.group
 
 
 ALL = [Setup(client, network, pool) for network, pool, client in itertools.product(NETWORKS, POOLS, CLIENTS)]
