@@ -45,7 +45,7 @@ export const createPool = () => defineAction({
       placeholder: '1',
       hint: 'How many replicas or shards may share a failure domain, on different hosts.',
     },
-    { key: 'teams', label: 'Teams', flag: '--teams', placeholder: 'auto', hint: 'In how many teams each disk is: auto, off or a number.' },
+    { key: 'teams', label: 'Teams', flag: '--teams', placeholder: 'auto', hint: 'Teams per disk: auto, off or a number.' },
     { key: 'lead', label: 'Lead', flag: '--lead', placeholder: 'None', hint: 'Where primaries go: a node, a location or tag:WORD.' },
     { key: 'class', label: 'Disk class', flag: '--class', placeholder: 'Any', choices: diskClasses },
     QUOTA,
