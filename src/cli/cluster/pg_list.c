@@ -30,7 +30,7 @@ static int fetch_pgs(struct cli *c, json_t *pgs, struct problem *p)
 static void join_osds(json_t *pg, const char *key)
 {
     const json_t *osds = json_object_get(pg, key);
-    char text[2 * META_MEMBERS_MAX * sizeof(",4294967295")];
+    char text[sizeof(",4294967295") * 2 * META_MEMBERS_MAX];
     size_t len = 0;
 
     for (size_t i = 0; i < json_array_size(osds) && i < (size_t)2 * META_MEMBERS_MAX; i++) {
