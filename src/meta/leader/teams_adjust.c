@@ -11,14 +11,17 @@
 #include "base/pool.h"
 #include "meta/leader/teams.h"
 
+enum urgency { URGENCY_NONE, URGENCY_TOO_FULL, URGENCY_GAP };
+
 struct taker {
     struct teams *teams;
     const struct placement *p;
     uint32_t osd;
-    uint32_t *shared; /* by OSD: the PGs that it has in common with this one */
+    uint32_t *shared;     /* by OSD: the PGs that it has in common with this one */
+    enum urgency urgency; /* the highest that any piece can have now */
+    uint32_t weighed;     /* pieces, in this step */
+    uint32_t cursor;      /* the team that was looked at last */
 };
-
-enum urgency { URGENCY_NONE, URGENCY_TOO_FULL, URGENCY_GAP };
 
 struct piece {
     uint32_t team;
@@ -136,11 +139,12 @@ static struct piece cut_piece(const struct taker *t, uint32_t index, int at)
     return piece;
 }
 
-static void consider(const struct taker *t, uint32_t index, int at, struct piece *best)
+static void consider(struct taker *t, uint32_t index, int at, struct piece *best)
 {
     if (!may_join(&t->p->l, &t->p->pgs[t->teams->all[index].first], t->osd, at))
         return;
     const struct piece piece = cut_piece(t, index, at);
+    t->weighed += piece.pgs > 0;
     if (piece.pgs > 0 && is_better(&piece, best))
         *best = piece;
 }
@@ -157,6 +161,14 @@ static void count_shared(struct taker *t)
     }
 }
 
+/* A large change of a large cluster has very many steps, and each has very many good pieces. */
+static bool has_seen_enough(const struct taker *t, const struct piece *best)
+{
+    enum { PIECES_ENOUGH = 512 };
+
+    return t->weighed >= PIECES_ENOUGH && best->urgency == t->urgency && t->urgency != URGENCY_NONE;
+}
+
 /* An OSD within its band takes only what must go somewhere. One below it takes from any that can spare it. */
 static struct piece best_piece(struct taker *t)
 {
@@ -165,7 +177,9 @@ static struct piece best_piece(struct taker *t)
     struct piece best = {0};
 
     count_shared(t);
-    for (uint32_t index = 0; index < t->teams->count; index++) {
+    t->weighed = 0;
+    for (uint32_t n = 0; n < t->teams->count && !has_seen_enough(t, &best); n++) {
+        const uint32_t index = t->cursor = t->cursor + 1 < t->teams->count ? t->cursor + 1 : 0;
         if (t->teams->all[index].size == 0)
             continue;
         const struct placement_pg *g = &p->pgs[t->teams->all[index].first];
@@ -182,9 +196,10 @@ static struct piece best_piece(struct taker *t)
 
 /* ---- The steps ---- */
 
-/* NONE: all is done, or nobody can help. */
-static int32_t next_taker(const struct placement *p, const bool *is_stuck)
+/* Sets `osd` and `urgency`. False: all is done, or nobody can help. */
+static bool find_taker(struct taker *t, const bool *is_stuck)
 {
+    const struct placement *p = t->p;
     const struct layout *l = &p->l;
     uint64_t gaps = (uint64_t)l->pgs_count * l->wanted * UNIT;
     int32_t needy = NONE, helper = NONE;
@@ -198,7 +213,10 @@ static int32_t next_taker(const struct placement *p, const bool *is_stuck)
             (*best == NONE || over(p, i) < over(p, (uint32_t)*best)))
             *best = (int32_t)i;
     }
-    return needy != NONE || (gaps == 0 && !is_any_too_full) ? needy : helper;
+    t->urgency = gaps > 0 ? URGENCY_GAP : is_any_too_full ? URGENCY_TOO_FULL : URGENCY_NONE;
+    const int32_t osd = needy != NONE || t->urgency == URGENCY_NONE ? needy : helper;
+    t->osd = (uint32_t)osd;
+    return osd != NONE;
 }
 
 /* An OSD that finds no piece is left out for the rest of the round. False: nothing has moved. */
@@ -207,10 +225,9 @@ static bool run_round(struct taker *t)
     bool *is_stuck = mem_zalloc(t->p->l.osds_count + 1);
     bool has_moved = false;
 
-    for (int32_t osd = next_taker(t->p, is_stuck); osd != NONE; osd = next_taker(t->p, is_stuck)) {
-        t->osd = (uint32_t)osd;
+    while (find_taker(t, is_stuck)) {
         const struct piece piece = best_piece(t);
-        is_stuck[osd] = piece.pgs == 0;
+        is_stuck[t->osd] = piece.pgs == 0;
         has_moved |= piece.pgs > 0;
         teams_move(t->teams, piece.team, piece.pgs, t->osd, piece.leaver);
     }
@@ -222,8 +239,10 @@ static bool run_round(struct taker *t)
 void teams_adjust(struct placement *p)
 {
     struct teams teams;
-    struct taker t = {
-        .teams = &teams, .p = p, .shared = mem_zalloc((p->l.osds_count + 1) * sizeof(*t.shared))};
+    struct taker t = {.teams = &teams,
+                      .cursor = UINT32_MAX - 1, /* so the first comes next */
+                      .p = p,
+                      .shared = mem_zalloc((p->l.osds_count + 1) * sizeof(*t.shared))};
 
     teams_init(&teams, p);
     while (run_round(&t))
