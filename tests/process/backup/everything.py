@@ -70,7 +70,7 @@ until(lambda: time.strftime("%FT%TZ", time.gmtime()) > first["time"])
 old("backup", "run", "off")
 packs = store.s3.list_object_versions(Bucket="backups", Prefix="site/packs/")["Versions"]
 assert packs and all(is_refused(store.s3.delete_object, Bucket="backups", Key=row["Key"], VersionId=row["VersionId"]) for row in packs)
-assert "match their source: 5" in old("backup", "verify", "off", "--source")["result"]
+assert "match their source: 6" in old("backup", "verify", "off", "--source")["result"]
 assert store.key["secret"] not in str(old("meta", "dump")) + str(old("backup", "target", "list"))
 
 if store.site:
