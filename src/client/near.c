@@ -11,7 +11,8 @@
  * Local ("near") reads, which bypass the primary (C17 in README.md, which has the argument).
  *
  * The client that holds an image's write lease (the *pen*) reads from the replica on its own node,
- * so that no data crosses the network. In an erasure-coded pool, it asks only the shard that has
+ * so that no data crosses the network. If the pool has several replicas in each site, one in the
+ * client's site will do too. In an erasure-coded pool, it asks only the shard that has
  * the data. This is a shortcut, tried once, or twice if the checksums did not match: after any other
  * failure, the data is read from the primary. A volume has no write lease, so the primary confirms
  * its local reads (confirm.c).
@@ -104,6 +105,33 @@ static bool pen_stays(struct client *c, const struct client_handle *h)
 /* ---- Reading ---- */
 
 /* Disks that rotate gain more by sharing the work than the network costs. */
+static bool may_be_read(const struct map_osd *osd)
+{
+    return osd->up && strcmp(osd->class, "hdd") != 0;
+}
+
+/* A member in our failure domain, if the primary is in another one. PGs take turns among them. */
+static const struct map_osd *member_in_site(const struct client_part *p, const struct map_pg *pg)
+{
+    const struct client *c = p->client;
+    const struct map_pool *pool = map_pool(c->map, (uint32_t)(pg->id >> 32));
+    const struct map_node *home = pool->per_domain > 1 ? map_node(c->map, c->config.home) : NULL;
+    const struct map_osd *members[META_MEMBERS_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; home != NULL && i < pg->set_count; i++) {
+        const struct map_osd *osd = map_osd(c->map, pg->set[i]);
+        const struct map_node *node = osd != NULL ? map_node(c->map, osd->node) : NULL;
+        if (node == NULL || !map_domain_is_same(node->location, home->location, pool->domain))
+            continue;
+        if (osd->id == p->route.primary)
+            return NULL;
+        if (may_be_read(osd))
+            members[count++] = osd;
+    }
+    return count > 0 ? members[(uint32_t)pg->id % count] : NULL;
+}
+
 static const struct map_osd *near_member(const struct client_part *p)
 {
     const struct client *c = p->client;
@@ -116,10 +144,10 @@ static const struct map_osd *near_member(const struct client_part *p)
             continue;
         if (osd->id == p->route.primary)
             return NULL;
-        if (osd->up && strcmp(osd->class, "hdd") != 0)
+        if (may_be_read(osd))
             near = osd;
     }
-    return near;
+    return near != NULL ? near : member_in_site(p, pg);
 }
 
 static bool near_may_help(const struct client_part *p)

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -160,6 +161,40 @@ static void a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check(
     assert_int_equal(reading.result, 0);
     assert_memory_equal(buf, disk, WIRE_BLOCK);
     world_deinit(&w);
+}
+
+/* Our node has no replica. OSD 3 is in our site, and OSD 2 where `primary` says. */
+static uint32_t read_on_two_sites(uint8_t per_domain, const char *primary)
+{
+    struct world w;
+
+    begin_without_pen(&w);
+    w.pool.domain = MAP_DOMAIN_PARTS;
+    w.pool.per_domain = per_domain;
+    snprintf(w.nodes[0].location, META_NAME_MAX, "east/a");
+    snprintf(w.nodes[1].location, META_NAME_MAX, "%s", primary);
+    snprintf(w.nodes[2].location, META_NAME_MAX, "east/c");
+    for (uint32_t i = 0; i < WORLD_PGS; i++) {
+        w.pgs[i].set_count = 2;
+        w.pgs[i].set[0] = PRIMARY;
+        w.pgs[i].set[1] = 3;
+    }
+    world_publish(&w);
+    world_take_pen(&w, 0);
+    assert_int_equal(read_block(&w), PRIMARY);
+    if (place_of(&w, WIRE_OSD_PEN) != WORLD_CALLS)
+        world_answer(&w, place_of(&w, WIRE_OSD_PEN), 0, true);
+    const uint32_t osd = read_block(&w);
+    world_deinit(&w);
+    return osd;
+}
+
+static void a_replica_in_the_readers_site_is_read_if_the_primary_is_elsewhere(void **state)
+{
+    (void)state;
+    assert_int_equal(read_on_two_sites(2, "west/b"), 3);
+    assert_int_equal(read_on_two_sites(2, "east/b"), PRIMARY);
+    assert_int_equal(read_on_two_sites(1, "west/b"), PRIMARY);
 }
 
 static void a_promise_ends_with_its_epoch(void **state)
@@ -446,6 +481,7 @@ int main(void)
         cmocka_unit_test(the_near_copy_is_read_while_the_pen_stays),
         cmocka_unit_test(stored_checksums_are_accepted_only_from_their_level_on),
         cmocka_unit_test(a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check),
+        cmocka_unit_test(a_replica_in_the_readers_site_is_read_if_the_primary_is_elsewhere),
         cmocka_unit_test(a_promise_ends_with_its_epoch),
         cmocka_unit_test(what_we_are_writing_is_read_from_the_primary),
         cmocka_unit_test(a_read_that_a_write_has_overtaken_is_repeated),
