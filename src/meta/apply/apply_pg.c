@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "meta/apply/apply_sites.h"
 #include "meta/level.h"
 #include "meta/space.h"
 #include "meta/state/state_internal.h"
@@ -414,6 +415,7 @@ static bool pg_activate(struct meta_state *s, struct map_pg *g, const struct met
     for (uint8_t i = 0; i < g->set_count; i++)
         stale_remove(g, g->set[i]);
     g->activated = g->epoch;
+    g->site_turns = 0;
     g->active = true;
     return true;
 }
@@ -558,9 +560,26 @@ static bool pg_change(struct meta_state *s, struct map_pg *g, const struct meta_
     return false;
 }
 
+/* R18: a primary does not cut its PG off from the preferred site. A member there leads instead. */
+static bool pg_turn_to_site(struct meta_state *s, struct apply_sites *sites, struct map_pg *g,
+                            const struct meta_pg_change *c)
+{
+    const uint32_t successor = RULE(one_site) ? apply_sites_successor(s, sites, g, c) : 0;
+
+    if (successor == 0 ||
+        !(c->kind == META_PG_SHRINK ? shrink_fits(s, g, c) : activate_fits(s, g, c)))
+        return false;
+    MARK(pg_turns_to_the_preferred_site);
+    g->site_turns++;
+    apply_pg_give(s, g, successor);
+    return true;
+}
+
 /* The result's id counts the changes that fitted. */
 void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    struct apply_sites sites = {.has_sites = false};
+
     if (c->list_count == 0) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no change is named");
         return;
@@ -571,11 +590,12 @@ void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct 
             continue;
         if (c->changes[i].kind == META_PG_DOUBT)
             apply_doubts_of_split(s, &c->changes[i], pg_doubt);
-        if (!pg_change(s, &g, &c->changes[i]))
+        if (!pg_turn_to_site(s, &sites, &g, &c->changes[i]) && !pg_change(s, &g, &c->changes[i]))
             continue;
         state_pg_put(s, &g);
         r->id++;
     }
+    sites_deinit(&sites.sites);
 }
 
 /* OSDs that are known to exist: few, and named by PG after PG. */

@@ -43,8 +43,18 @@ void duties_init(struct duties *d, uint32_t self, uint32_t down_after_ms, uint32
                          .voter_dead_ns = voter_dead_ms * NS_PER_MS};
 }
 
+static void forget_sites(struct duties *d)
+{
+    for (uint32_t i = 0; i < d->sites_count; i++)
+        sites_deinit(&d->sites[i]);
+    free(d->sites);
+    d->sites = NULL;
+    d->sites_count = 0;
+}
+
 void duties_deinit(struct duties *d)
 {
+    forget_sites(d);
     free(d->nodes);
     free(d->osds);
     free(d->targets);
@@ -751,6 +761,92 @@ static bool list_leads(struct duties *d, uint64_t now, const struct map *map,
     return out->changes_count > before;
 }
 
+/* ---- Two sites ---- */
+
+static void note_sites(struct duties *d, const struct map *map)
+{
+    struct sites s;
+
+    if (map->revision == d->sites_revision)
+        return;
+    d->sites_revision = map->revision;
+    forget_sites(d);
+    for (const struct map_pool *p = map->pools; p < map->pools + map->pools_count; p++) {
+        if (!sites_init(&s, map, p))
+            continue;
+        for (uint32_t i = 0; i < p->pg_count; i++)
+            sites_count_pg(&s, map_pg(map, (uint64_t)p->id << 32 | i));
+        d->sites = mem_realloc(d->sites, (d->sites_count + 1) * sizeof(s));
+        d->sites[d->sites_count++] = s;
+    }
+}
+
+/* NULL: the pool has no sites. */
+static const struct sites *sites_of_pool(const struct duties *d, uint32_t pool)
+{
+    for (uint32_t i = 0; i < d->sites_count; i++) {
+        if (d->sites[i].pool == pool)
+            return &d->sites[i];
+    }
+    return NULL;
+}
+
+static uint32_t site_of_node(const struct sites *s, const struct map *map, uint32_t node)
+{
+    const struct map_node *n = map_node(map, node);
+
+    return n != NULL ? sites_find(s, n->location) : SITE_NONE;
+}
+
+/* Half of the silence after which its OSDs would be marked down has passed. */
+static bool is_fading(const struct duties *d, uint64_t now, uint32_t node)
+{
+    return node >= d->nodes_size || now - d->nodes[node].seen_ns > d->down_after_ns / 2;
+}
+
+/* Some of its OSDs are up by the map, and none of their nodes is heard or known to have exited. */
+static bool is_site_fading(const struct duties *d, uint64_t now, const struct map *map,
+                           const struct sites *s, uint32_t site)
+{
+    bool found = false;
+
+    for (const struct map_osd *o = map->osds; o < map->osds + map->osds_count; o++) {
+        if (sites_of_osd(s, o->id) != site)
+            continue;
+        if (!is_fading(d, now, o->node))
+            return false;
+        found = found || (o->node < d->nodes_size && !d->nodes[o->node].gone);
+    }
+    return found;
+}
+
+/*
+ * From the other site, the loss of the link looks like the loss of the preferred site. A witness can
+ * tell them apart, so it takes over before any OSD is marked down (R18).
+ */
+static void run_sites(struct duties *d, uint64_t now, const struct map *map,
+                      const struct raft_core_status *raft, struct duties_out *out)
+{
+    if (out->hand_to != 0 || now - d->handed_ns < ns_hand_over || !RULE(witness_judges))
+        return;
+    for (const struct sites *s = d->sites; s < d->sites + d->sites_count; s++) {
+        const uint32_t preferred = sites_preferred(s), own = site_of_node(s, map, d->self);
+        if (own == preferred || own == SITE_NONE || !is_site_fading(d, now, map, s, preferred))
+            continue;
+        for (uint32_t i = 0; i < raft->members_count; i++) {
+            const struct map_node *n = map_node(map, raft->members[i].id);
+            if (raft->members[i].role != RAFT_CORE_VOTER || n == NULL || n->leaving ||
+                sites_find(s, n->location) != SITE_NONE || !duties_node_is_alive(d, n->id, now) ||
+                is_fading(d, now, n->id))
+                continue;
+            MARK(leader_hands_over_to_the_witness);
+            out->hand_to = n->id;
+            d->handed_ns = now;
+            return;
+        }
+    }
+}
+
 /* ---- Nodes that do not reach each other ---- */
 
 static bool misses(const struct duties *d, uint32_t node, uint32_t other)
@@ -787,16 +883,22 @@ static uint32_t cuts_of(const struct map *map, const uint32_t *cuts, uint32_t os
     return cuts[map_osd(map, osd)->node];
 }
 
-/* The member whose node has the fewest cuts, if those are fewer than the primary's; 0: it stays. */
+/* The member whose node has the fewest cuts, if those are fewer than the primary's; 0: it stays. A PG
+ * leaves the preferred site only for a member without any: another one would have to give it back. */
 static uint32_t less_cut(const struct duties *d, const struct map *map, const uint32_t *cuts,
                          const struct map_pg *g)
 {
+    const struct sites *s = sites_of_pool(d, (uint32_t)(g->id >> 32));
+    const bool is_preferred = s != NULL && sites_of_osd(s, g->primary) == sites_preferred(s);
     uint32_t best = g->primary;
 
     for (uint8_t i = 0; i < g->set_count; i++) {
-        if (may_lead(d, map, g, g->set[i]) &&
-            cuts_of(map, cuts, g->set[i]) < cuts_of(map, cuts, best))
-            best = g->set[i];
+        const uint32_t osd = g->set[i];
+        if (!may_lead(d, map, g, osd) || cuts_of(map, cuts, osd) >= cuts_of(map, cuts, best))
+            continue;
+        if (!is_preferred || sites_of_osd(s, osd) == sites_preferred(s) ||
+            cuts_of(map, cuts, osd) == 0)
+            best = osd;
     }
     return best == g->primary ? 0 : best;
 }
@@ -991,10 +1093,21 @@ static bool is_leaving(const struct map *map, uint32_t node)
     return n == NULL || n->leaving;
 }
 
-/* Of the live nodes one that stays; of those that which has the fewest cuts, of those that which owns
- * the fewest, and of those the first. 0: nobody is alive. `cuts` may be NULL. */
+/* How badly a node is connected to a volume's data: by its site first, with a witness last, and then
+ * by its cuts. `cuts` and `s` may be NULL. */
+static uint64_t distance_of(const struct map *map, const uint32_t *cuts, const struct sites *s,
+                            uint32_t node)
+{
+    const uint32_t site = s != NULL ? site_of_node(s, map, node) : SITE_NONE;
+    const uint64_t rank = site == SITE_NONE ? 2 : site != sites_preferred(s);
+
+    return rank << 32 | (cuts != NULL ? cuts[node] : 0);
+}
+
+/* Of the live nodes one that stays; of those the nearest, of those that which owns the fewest, and of
+ * those the first. 0: nobody is alive. */
 static uint32_t least_owner(struct duties *d, uint64_t now, const struct map *map,
-                            const uint32_t *cuts)
+                            const uint32_t *cuts, const struct sites *s)
 {
     uint32_t *owned = mem_zalloc((META_NODES_MAX + 1) * sizeof(*owned));
     uint32_t best = 0;
@@ -1007,8 +1120,8 @@ static uint32_t least_owner(struct duties *d, uint64_t now, const struct map *ma
         uint32_t id = map->nodes[i].id;
         if (!duties_node_is_alive(d, id, now) || d->nodes[id].gone)
             continue;
-        bool is_cut_alike = cuts == NULL || cuts[id] == cuts[best];
-        bool is_better = is_cut_alike ? owned[id] < owned[best] : cuts[id] < cuts[best];
+        const uint64_t its = distance_of(map, cuts, s, id), least = distance_of(map, cuts, s, best);
+        bool is_better = its == least ? owned[id] < owned[best] : its < least;
         if (best != 0 && map->nodes[i].leaving != is_leaving(map, best))
             is_better = !map->nodes[i].leaving;
         if (best == 0 || is_better)
@@ -1043,13 +1156,24 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
     if (map->volumes_count == 0)
         return;
     uint32_t *cuts = count_cuts(d, now);
-    const uint32_t node = least_owner(d, now, map, cuts);
+    const struct sites *s = NULL; /* for which `node` was chosen */
+    uint32_t node = least_owner(d, now, map, cuts, s);
 
     note_worse_connected(d, now, cuts, node);
     for (uint32_t i = 0; i < map->volumes_count && node != 0 && out->own.volume == 0; i++) {
         const struct map_volume *v = &map->volumes[i];
-        if (is_owner_lost(d, now, v->owner) || stays_cut_off(&d->nodes[v->owner], now) ||
-            (is_leaving(map, v->owner) && !is_leaving(map, node)))
+        const bool is_lost = is_owner_lost(d, now, v->owner);
+        const bool is_cut_off = !is_lost && stays_cut_off(&d->nodes[v->owner], now);
+        if (!is_lost && !is_cut_off && !is_leaving(map, v->owner))
+            continue;
+        const struct map_image *image = d->sites_count > 0 ? map_image(map, v->image) : NULL;
+        const struct sites *its = image != NULL ? sites_of_pool(d, image->pool) : NULL;
+        if (its != s) {
+            s = its;
+            node = least_owner(d, now, map, cuts, s);
+        }
+        if (is_lost || (is_leaving(map, v->owner) && !is_leaving(map, node)) ||
+            (is_cut_off && distance_of(map, cuts, s, node) < distance_of(map, cuts, s, v->owner)))
             out->own = (struct duty_own){v->id, v->owner, node};
     }
     free(cuts);
@@ -1262,6 +1386,7 @@ void duties_run(struct duties *d, uint64_t now, const struct map *map,
     duties_watch(d, now, map);
     note_nodes(d, now, map);
     note_osds(d, now, map);
+    note_sites(d, map);
     run_refusals(d, now, out);
     run_down(d, now, map, out);
     run_volumes(d, now, map, out);
@@ -1281,6 +1406,7 @@ void duties_run(struct duties *d, uint64_t now, const struct map *map,
             list_forgets(d, now, map, out);
     }
     run_strays(d, now, raft, out);
+    run_sites(d, now, map, raft, out);
     run_members(d, now, map, raft, out);
     run_level(d, now, map, out);
 }

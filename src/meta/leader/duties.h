@@ -15,6 +15,8 @@
  *               that owns the fewest
  *   cuts        where nodes do not reach each other, but reach us, PGs are led by members that
  *               reach more of them, so that nobody waits who reaches one side only
+ *   sites       a pool on two sites keeps its primaries and volumes on the preferred one while they do
+ *               not reach each other (meta/sites.h). Only a witness declares that site down
  *   primaries   each OSD leads as many PGs as want it first: handed over slowly, when all PGs have
  *               been complete and nothing else has changed for 10 s. But at once, after 1 s, if an
  *               OSD leads none, or more than twice as many: so it is after a start of all nodes.
@@ -37,6 +39,7 @@
 #include "meta/command.h"
 #include "meta/leader/members.h"
 #include "meta/reach.h"
+#include "meta/sites.h"
 #include "raft/core.h"
 
 enum {
@@ -111,8 +114,11 @@ struct duties {
     uint64_t quiet_ns; /* since when it has been so */
     bool in_haste;     /* primaries were lopsided since, and are not even yet */
     uint64_t switched_ns;
-    uint64_t handed_ns; /* when the lead was last offered to who reaches more */
-    uint64_t cut_ns;    /* when nodes last did not reach each other; 0: never */
+    uint64_t handed_ns;  /* when the lead was last offered to who reaches more */
+    uint64_t cut_ns;     /* when nodes last did not reach each other; 0: never */
+    struct sites *sites; /* of the pools that have sites, as of this revision: */
+    uint32_t sites_count;
+    uint64_t sites_revision;
     struct duty_switch recent[DUTIES_RECENT];
     uint32_t recent_next;
     struct members_node *members; /* of the last run */

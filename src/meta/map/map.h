@@ -172,6 +172,7 @@ struct map_pg {
     uint8_t target_count; /* where placement wants it */
     uint8_t stale_count;
     uint8_t holders_count; /* 0: it is not coded */
+    uint8_t site_turns; /* handovers to the preferred site since the last ACTIVATE (meta/sites.h) */
     uint32_t set[META_MEMBERS_MAX];
     uint32_t target[META_MEMBERS_MAX];
     uint32_t holders[META_MEMBERS_MAX]; /* by position: who has it in S, or had it last (E2) */

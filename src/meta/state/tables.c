@@ -118,6 +118,7 @@ static const struct column pg_columns[] = {
     {"split", COLUMN_INTEGER, PG(split), .level = META_LEVEL_SPLIT},
     {"holders", COLUMN_OSDS, PG(holders), .count = offsetof(struct map_pg, holders_count),
      .level = META_LEVEL_CODES},
+    {"site_turns", COLUMN_INTEGER, PG(site_turns), .level = META_LEVEL_PLACEMENT},
 };
 
 static const struct column image_columns[] = {

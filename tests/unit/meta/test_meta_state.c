@@ -880,6 +880,7 @@ static void only_written_off_members_are_left_behind_below_min_size(void **unuse
     assert_int_equal(send_change(&w, &alone), 0);
     w.state->cluster.feature_level = META_LEVEL_READ_ONLY;
     assert_int_equal(send_change(&w, &alone), 1);
+    w.state->cluster.feature_level = META_LEVEL_LAST; /* the tables are still of this level */
     assert_true(pg_now(&w).active && pg_now(&w).stale_count == 2);
     world_close(&w);
 }
