@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "tests/sim/operators/outages.h"
 
 static const struct {
     const char *name;
@@ -90,6 +91,11 @@ static const struct {
     [KNOB_SHUTDOWN] =
         {"shutdown", 0, 6,
          "in the end the nodes stop one by one, and one or its disk is dead (shutdowns.h)"},
+    [KNOB_LAYOUT] = {"layout", 0, LAYOUTS - 1,
+                     "0 each node is a domain; 1 two sites and a witness; 2 a code on three racks"},
+    [KNOB_TEAMS] = {"teams", 0, 1, "the operator regroups the clients' pool into other teams"},
+    [KNOB_LEAD] = {"lead", 0, 1, "the operator sets and changes the lead of the clients' pool"},
+    [KNOB_OUTAGE] = {"outage", 0, OUTAGES - 1, "what befalls a layout in the end (outages.h)"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };
 

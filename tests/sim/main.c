@@ -324,6 +324,7 @@ static int campaign_file(const struct options *o)
     }
     while (count < COUNT_OF(seeds) && fgets(line, sizeof(line), f) != NULL) {
         own[count] = o->run;
+        own[count].is_recorded = true;
         count += regress_take(line, &seeds[count], &own[count]);
     }
     fclose(f);

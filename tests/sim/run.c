@@ -15,6 +15,7 @@
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/mutants.h"
 #include "tests/sim/operators/doubts.h"
+#include "tests/sim/operators/outages.h"
 #include "tests/sim/operators/shutdowns.h"
 #include "tests/sim/cluster/services.h"
 #include "tests/sim/story.h"
@@ -230,6 +231,7 @@ static struct cluster_options run_cluster_options(struct run *r)
         .confirms_all = run_knob(r, KNOB_CONFIRMS, r->result->seed % 7 == 6) != 0,
         .relays = (uint32_t)run_knob(r, KNOB_LOOPS, draw_loops(r->result->seed)) - 1,
         .nodes = r->nodes_count,
+        .has_sites = r->layouts.kind != LAYOUT_FLAT,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,
         .voter_dead_ms = r->weights[FAULT_WIPE] != 0 ? VOTER_DEAD_MS : 0,
@@ -258,11 +260,14 @@ static bool run_setup(struct run *r)
         run_fail(r, "the cluster did not come up");
         return false;
     }
-    const bool is_for_all = r->coded.k != 0 || pool.object_size != CLUSTER_OBJECT;
+    const bool is_for_all =
+        r->coded.k != 0 || pool.object_size != CLUSTER_OBJECT || options.has_sites;
     coded_shape_pool(r, &pool);
     if (is_for_all && pool.pg_count == 0)
         pool.pg_count = POOL_PGS;
-    if (pool.pg_count != 0) {
+    if (options.has_sites && !layouts_setup(r, &pool))
+        return false;
+    if (pool.pg_count != 0 || options.has_sites) {
         if (!cluster_command(&r->cluster, 0, &pool, &result)) {
             run_fail(r, "the pool was not created: %.100s", result.message);
             return false;
@@ -342,9 +347,9 @@ static void run_under_faults(struct run *r)
 }
 
 /* Also without those that are drained still: but the operator takes them back. */
-static bool run_is_whole(struct run *r)
+bool run_is_whole(struct run *r)
 {
-    return cluster_is_whole(&r->cluster) && shares_nodes_are_settled(r);
+    return cluster_is_whole(&r->cluster) && shares_nodes_are_settled(r) && layouts_are_settled(r);
 }
 
 static void run_wait_idle(struct run *r, const char *what)
@@ -775,6 +780,8 @@ static void run_to_its_end(struct run *r)
         core = core && !faults_disk_is_lost(r, i) && r->next_disk[i] == DISK_STAYS;
     if (!run_failed(r) && core)
         core_run(r);
+    if (!run_failed(r) && !is_beyond)
+        outages_run(r);
     const bool in_recovery = run_knob(r, KNOB_LAST, prng_chance(&r->tides, 1, 2)) != 0;
     if (run_failed(r) || is_beyond)
         return;
@@ -814,6 +821,7 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
     prng_init(&r->tides, mix64(seed ^ 0x7469646573ull));
     workers_init(r);
     run_invite(r);
+    layouts_init(r);
     coded_init(r);
     fabric_begin(r);
     upgrade_init(r);

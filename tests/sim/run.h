@@ -51,6 +51,7 @@
 #include "tests/sim/marks.h"
 #include "tests/sim/operators/converts.h"
 #include "tests/sim/operators/copiers.h"
+#include "tests/sim/operators/layouts.h"
 #include "tests/sim/operators/paging.h"
 #include "tests/sim/operators/shares.h"
 #include "tests/sim/operators/splits.h"
@@ -116,6 +117,8 @@ enum fault_kind {
     FAULT_RESTART,   /* a node is stopped in order, and started again */
     FAULT_LOG,       /* Raft's log, term or snapshot is damaged on a node that is down */
     FAULT_ROOM, /* the file system below an OSD's file is full: the OSD fails, and comes back */
+    FAULT_LINK, /* two sites do not reach each other, and both reach the third */
+    FAULT_SITE, /* all nodes of a site crash, or are cut off from the rest */
     FAULT_KINDS
 };
 
@@ -183,6 +186,10 @@ enum knob {
     KNOB_SCATTER,
     KNOB_PAGE_ROT_MS,
     KNOB_SHUTDOWN,
+    KNOB_LAYOUT,
+    KNOB_TEAMS,
+    KNOB_LEAD,
+    KNOB_OUTAGE,
     KNOBS
 };
 
@@ -197,6 +204,7 @@ struct run_options {
     uint64_t seconds; /* under faults, at least */
     uint32_t mutant;  /* the rule that is left out (mutants.h); 0: none */
     bool beyond;      /* more is lost than may be: it must not lie, and need not go on */
+    bool is_recorded; /* it has found a bug once, and so draws no layout, teams or lead */
     bool trace;       /* what happens, on stderr */
     uint32_t story;   /* the register whose story is told; REGISTERS: of none */
     bool listed_only; /* only these faults begin, and the seed is no longer than `seconds` */
@@ -395,6 +403,7 @@ struct run {
     struct paging paging;
     struct shares shares, classes, leavers;
     struct splits splits;
+    struct layouts layouts;
     bool damaging; /* a copy is made another one (copies.c) */
     bool exceeded; /* more was lost than may be */
     bool
@@ -424,6 +433,8 @@ void run_fail(struct run *r, const char *format, ...) __attribute__((format(prin
 void run_note(struct run *r, const char *what, uint64_t a, uint64_t b);
 /* Time passes; everybody who watches sees it. */
 void run_until(struct run *r, uint64_t ns);
+/* Every PG is where it is to stay, and no operator has anything left to do. */
+bool run_is_whole(struct run *r);
 /* What was set by hand, or else what the seed chose. */
 uint64_t run_knob(const struct run *r, enum knob knob, uint64_t chosen);
 

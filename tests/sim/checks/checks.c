@@ -430,25 +430,33 @@ static void check_heartbeat(struct run *r, const struct meta *m)
         run_fail(r, "node %u cannot read the heartbeat of node %u", m->beat_to, m->config.node);
 }
 
-/* Counted without map_coverage(), which is what this checks. Each node has a location of its own. */
-static uint32_t count_covered(const struct osd_pg *pg, uint32_t without, uint32_t with)
+/* Counted without map_coverage(), which is what this checks. With sites, a node counts only if its site has a place left. */
+static uint32_t count_covered(const struct run *r, const struct osd_pg *pg, uint32_t without,
+                              uint32_t with)
 {
     const struct map *map = pg->osd->map;
-    const bool by_disk = map_pool(map, (uint32_t)(pg->id >> 32))->domain == MAP_DOMAIN_OSD;
-    struct osd_group domains = {0};
+    const struct map_pool *pool = map_pool(map, (uint32_t)(pg->id >> 32));
+    struct osd_group domains[CLUSTER_SITES] = {0};
+    const bool by_site = pool->domain == MAP_DOMAIN_PARTS;
+    uint32_t count = 0;
 
     for (uint32_t i = 0; i < pg->view.set_count; i++) {
         const struct map_osd *o = map_osd(map, pg->view.set[i] == without ? with : pg->view.set[i]);
-        if (o != NULL && o->up)
-            osd_group_add(&domains, by_disk ? o->id : o->node);
+        if (o == NULL || !o->up)
+            continue;
+        struct osd_group *g = &domains[by_site ? layouts_site_of(r, o->id) : 0];
+        if (!by_site || g->count < LAYOUT_PER_SITE)
+            osd_group_add(g, pool->domain == MAP_DOMAIN_OSD ? o->id : o->node);
     }
-    return domains.count < pg->replicas ? domains.count : pg->replicas;
+    for (uint32_t site = 0; site < CLUSTER_SITES; site++)
+        count += domains[site].count;
+    return count < pg->replicas ? count : pg->replicas;
 }
 
 static void check_departure(struct run *r, const struct osd_departure *d)
 {
-    const uint32_t before = count_covered(d->pg, 0, 0);
-    const uint32_t after = count_covered(d->pg, d->osd, d->successor);
+    const uint32_t before = count_covered(r, d->pg, 0, 0);
+    const uint32_t after = count_covered(r, d->pg, d->osd, d->successor);
 
     if (after < before)
         run_fail(r, "pg %llx drops osd.%u, and covers %u failure domains instead of %u",
@@ -846,6 +854,8 @@ void checks_step(struct run *r)
     if (r->checks_count % 50 == 0)
         check_memory(r);
     r->checks_count++;
-    if (r->checks_count % 10 == 0)
+    if (r->checks_count % 10 == 0) {
         check_ages(r);
+        layouts_check_targets(r);
+    }
 }

@@ -27,6 +27,10 @@ void coded_init(struct run *r)
     r->coded = kinds[kind];
     if (r->converts != NULL && r->coded.k == 0)
         r->coded = kinds[1 + seed % 2];
+    if (r->layouts.kind == LAYOUT_SITES)
+        r->coded = kinds[0];
+    if (r->layouts.kind == LAYOUT_RACKS && r->coded.m != 2)
+        r->coded = kinds[2 + seed % 2];
     if (r->coded.k + r->coded.m > CLUSTER_FOUNDERS)
         r->disks_count = 2;
 }

@@ -20,6 +20,31 @@ static const char raft_dir[] = "/node/raft";
 static const char *const paths[] = {"/osd", "/second"}; /* of the devices of a node */
 static const char *const log_paths[] = {"/osd.log", "/second.log"};
 
+const char *cluster_site_name(uint32_t site)
+{
+    static const char *const names[CLUSTER_SITES] = {"east", "west", "third"};
+
+    return names[site];
+}
+
+bool cluster_is_witness(const struct cluster *c, uint32_t index)
+{
+    return c->options.has_witness && index == CLUSTER_WITNESS;
+}
+
+static void node_locate(struct cluster *c, uint32_t index)
+{
+    struct cluster_node *n = &c->nodes[index];
+    char name[sizeof(n->name)];
+
+    memcpy(name, n->name, sizeof(name));
+    if (c->options.has_sites)
+        snprintf(n->location, sizeof(n->location), "%s/%s",
+                 cluster_site_name(index % CLUSTER_SITES), name);
+    else
+        memcpy(n->location, name, sizeof(name));
+}
+
 /* ---- Wiring of one node ---- */
 
 static struct net *node_route(void *arg, net_endpoint target)
@@ -399,7 +424,7 @@ void cluster_start_node(struct cluster *c, uint32_t index)
     meta.node_life = n->life;
     meta.voter_dead_ms = c->options.voter_dead_ms;
     meta.node_name = c->nodes[index].name;
-    meta.location = meta.node_name;
+    meta.location = n->location;
     meta.fatal = node_fatal;
     meta.arg = n;
     sim_host_addr(n->host, CLUSTER_PORT, &meta.advertise);
@@ -553,7 +578,7 @@ static bool setup_node_row(struct cluster *c, uint32_t index)
     struct meta_command add = {
         .kind = META_NODE_ADD,
         .name = c->nodes[index].name,
-        .location = c->nodes[index].name,
+        .location = c->nodes[index].location,
         .join_id = {1, (uint8_t)index},
     };
 
@@ -651,6 +676,7 @@ bool cluster_create(struct cluster *c, struct sim *sim, const struct cluster_opt
         c->nodes[i].id = i + 1;
         c->nodes[i].level = options->level;
         snprintf(c->nodes[i].name, sizeof(c->nodes[i].name), "n%u", i + 1);
+        node_locate(c, i);
         c->nodes[i].host = sim_host_create(sim, i + 1);
     }
     if (!setup_first_node(c))
@@ -722,6 +748,7 @@ void cluster_wipe_node(struct cluster *c, uint32_t index)
     n->peers_count = 0;
     n->wipes++;
     snprintf(n->name, sizeof(n->name), "n%u.%u", index + 1, n->wipes);
+    node_locate(c, index);
 }
 
 static void join_on_done(struct meta_call *call)
@@ -753,7 +780,7 @@ bool cluster_node_may_start(struct cluster *c, uint32_t index)
             {
                 .kind = META_NODE_ADD,
                 .name = n->name,
-                .location = n->name,
+                .location = n->location,
                 .join_id = {1, (uint8_t)index, (uint8_t)n->wipes},
             },
         .deadline_ns = loop_now(other->control_loop) + 5 * NS_PER_S,
@@ -831,9 +858,9 @@ uint32_t cluster_find_osd(const struct cluster *c, uint32_t id)
     return i;
 }
 
-static bool pg_is_home(const struct map_pg *pg)
+static bool pg_is_home(const struct map *map, const struct map_pg *pg)
 {
-    const uint32_t members = pg->holders_count != 0 ? pg->holders_count : CLUSTER_FOUNDERS;
+    const uint32_t members = map_pool(map, (uint32_t)(pg->id >> 32))->replicas;
     bool home = pg->active && pg->set_count == members && pg->stale_count == 0 &&
                 pg->target_count == pg->set_count;
 
@@ -857,14 +884,19 @@ static uint64_t share_by_size(const struct map *map, uint32_t id, uint32_t share
 static bool pgs_are_spread(const struct cluster *c, const struct map *map)
 {
     uint32_t share = map->pgs_count / 3 * CLUSTER_NODES / cluster_osds(c);
+    const bool of_all = c->options.osds > 1 || c->options.has_witness;
 
-    for (uint32_t k = c->options.osds > 1 ? 0 : CLUSTER_FOUNDERS; k < cluster_osds(c); k++) {
+    for (uint32_t k = of_all ? 0 : CLUSTER_FOUNDERS; k < cluster_osds(c); k++) {
         uint32_t count = 0;
         for (uint32_t i = 0; i < map->pgs_count; i++)
             count += map_pg_has(&map->pgs[i], c->osds[k].id);
-        if (cluster_has_node(c, k % CLUSTER_NODES) &&
-            count <= share_by_size(map, c->osds[k].id, share))
+        if (cluster_is_witness(c, k % CLUSTER_NODES)) {
+            if (count > 0)
+                return false;
+        } else if (cluster_has_node(c, k % CLUSTER_NODES) &&
+                   count <= share_by_size(map, c->osds[k].id, share)) {
             return false;
+        }
     }
     return true;
 }
@@ -881,7 +913,7 @@ bool cluster_is_whole(struct cluster *c)
         if (map == NULL || map->pgs_count == 0 || !o->object->registered)
             return false;
         for (uint32_t k = 0; k < map->pgs_count; k++) {
-            if (!pg_is_home(&map->pgs[k]))
+            if (!pg_is_home(map, &map->pgs[k]))
                 return false;
         }
         if (!pgs_are_spread(c, map))
@@ -1018,10 +1050,18 @@ static void move_on_done(struct meta_call *call)
     container_of(call, struct cluster_node, move_call)->moving = false;
 }
 
-/* No other copy would be on the same node. */
+static uint32_t site_of_place(uint32_t place)
+{
+    return place % CLUSTER_NODES % CLUSTER_SITES;
+}
+
+/* No other copy would be on the same node, and the copy would stay in its site. */
 static bool may_take_place(const struct cluster *c, const struct map_pg *pg, uint32_t place,
                            uint32_t osd)
 {
+    if (c->options.has_sites &&
+        site_of_place(osd) != site_of_place(cluster_find_osd(c, pg->target[place])))
+        return false;
     for (uint32_t i = 0; i < pg->target_count; i++) {
         if (pg->target[i] == c->osds[osd].id)
             return false;

@@ -20,6 +20,9 @@ enum {
     CLUSTER_NODES = 5,
     CLUSTER_NODES_USUAL = 4,
     CLUSTER_OSDS = 2 * CLUSTER_NODES, /* the first of each node, then the second of each */
+    CLUSTER_SITES =
+        3, /* with `has_sites`: node i is in site i % 3, so the last site has only one */
+    CLUSTER_WITNESS = 2,
     CLUSTER_PORT = 7400,
     CLUSTER_SCRUB_S = 30,
     CLUSTER_OBJECT = 128 << 10,
@@ -104,7 +107,7 @@ struct cluster_node {
     bool joining;       /* join_call is under way, at the node with this index: */
     uint32_t join_at;
     struct meta_call join_call;
-    char name[16];
+    char name[16], location[32];
     bool running;
     bool stopped;  /* it stopped by itself: `fatal` was called */
     bool may_stop; /* of its own accord: its disk was put back, or some reads failed in a row */
@@ -168,7 +171,9 @@ struct cluster_options {
     bool checks_pins;
     bool log_device_pages; /* log devices have space for some index pages */
     bool encrypts;
-    bool rdma; /* nodes have RDMA devices, and use them */
+    bool has_sites;   /* locations are SITE/NODE; otherwise each is its node's name */
+    bool has_witness; /* the OSDs of node CLUSTER_WITNESS are out for good */
+    bool rdma;        /* nodes have RDMA devices, and use them */
     bool
         keeps_lost; /* lost OSDs are not removed: if they had the last copy, that would give its data up */
     bool bare; /* no pool comes by itself, and none is waited for; nothing is discarded */
@@ -210,6 +215,10 @@ void cluster_crash_node(struct cluster *c, uint32_t index, bool power_loss);
 /* Submit a command at a node and wait, in virtual time. */
 bool cluster_command(struct cluster *c, uint32_t index, const struct meta_command *command,
                      struct meta_result *result);
+
+/* The first part of the locations in that site. */
+const char *cluster_site_name(uint32_t site);
+bool cluster_is_witness(const struct cluster *c, uint32_t index);
 
 /* It was started, and may have crashed since. */
 bool cluster_has_node(const struct cluster *c, uint32_t index);

@@ -29,6 +29,8 @@ static const unsigned takes[FAULT_KINDS] = {
     [FAULT_LOG] = TAKES_LOG | TAKES_PROCESS,
     [FAULT_WIPE] = TAKES_LOG | TAKES_PROCESS,
     [FAULT_ROOM] = TAKES_PROCESS,
+    [FAULT_LINK] = TAKES_TIME,
+    [FAULT_SITE] = TAKES_PROCESS,
 };
 
 bool atlas_takes_data(enum fault_kind kind)

@@ -46,6 +46,8 @@ static const char *const names[FAULT_KINDS] = {
     [FAULT_LOG] = "damaged_logs",
     [FAULT_WIPE] = "wiped_nodes",
     [FAULT_ROOM] = "full_file_systems",
+    [FAULT_LINK] = "site_links",
+    [FAULT_SITE] = "site_losses",
 };
 
 const char *fault_name(enum fault_kind kind)
@@ -66,6 +68,8 @@ uint32_t faults_any_disk(const struct run *r, struct prng *p)
     uint32_t node = faults_any_node(r, p);
     bool second = r->cluster.options.osds > 1 && prng_chance(p, 1, 2);
 
+    if (cluster_is_witness(&r->cluster, node)) /* a new disk there would get data */
+        node++;
     return node + (second ? CLUSTER_NODES : 0);
 }
 
@@ -365,6 +369,7 @@ static void (*const kinds[FAULT_KINDS])(struct run *r) = {
     [FAULT_FULL] = fault_full,         [FAULT_HOLD] = begin_hold,
     [FAULT_RESTART] = begin_restart,   [FAULT_LOG] = fault_log,
     [FAULT_WIPE] = fault_wipe,         [FAULT_ROOM] = fault_room,
+    [FAULT_LINK] = fault_link,         [FAULT_SITE] = fault_site,
 };
 
 void faults_init(struct run *r)
@@ -391,6 +396,11 @@ void faults_init(struct run *r)
     bool five = run_knob(r, KNOB_FIVE, prng_chance(&full, 1, 8)) != 0;
     r->weights[FAULT_RESTART] = prng_chance(&full, 1, 3) ? 4 : 0;
     r->weights[FAULT_ROOM] = prng_chance(&full, 1, 5) ? 3 : 0;
+    if (r->layouts.kind != LAYOUT_FLAT) {
+        five = true;
+        r->weights[FAULT_LINK] = 8;
+        r->weights[FAULT_SITE] = 4;
+    }
     r->nodes_count = five ? CLUSTER_NODES : CLUSTER_NODES_USUAL;
     r->weights[FAULT_CUT]++; /* no seed is without any */
     r->weights[FAULT_DEPOSE] += 2;
@@ -541,6 +551,7 @@ void faults_due(struct run *r)
         faults_depose(r);
     shares_step(r);
     splits_step(r);
+    layouts_step(r);
     r->wiped = r->wiped && !cluster_raft_is_whole(&r->cluster);
     faults_judge(r);
 }
@@ -560,6 +571,7 @@ void faults_heal(struct run *r)
 {
     shares_heal(r);
     splits_heal(r);
+    layouts_heal(r);
     r->again_ns = r->depose_ns = r->depose_next_ns = r->dead_ns = 0;
     r->cut_ns = r->slow_net_ns = r->move_ns = r->lie_ns = 1;
     for (uint32_t i = 0; i < r->nodes_count; i++) {

@@ -3,6 +3,7 @@
  *   faults.c           which fault begins when; processes, the network; what is due
  *   faults_disk.c      disks
  *   faults_operator.c  clocks, primaries and placement
+ *   faults_site.c      whole sites, and the links between them
  *   faults_trigger.c   what marks trigger, and what is beyond tolerance
  *
  * fault_X() begins a fault, maybe in vain; its randomness is from sim_prng().
@@ -61,6 +62,14 @@ void fault_depose(struct run *r);
 void faults_depose(struct run *r);
 void fault_move(struct run *r);
 void faults_move_some(struct run *r);
+
+/* ---- faults_site.c ---- */
+
+void fault_link(struct run *r);
+void fault_site(struct run *r);
+/* `ways` is as in faults_cut_pair(). */
+void faults_cut_sites(struct run *r, uint32_t site, uint32_t other, uint32_t ways);
+void faults_isolate_site(struct run *r, uint32_t site);
 
 /* ---- faults_trigger.c ---- */
 

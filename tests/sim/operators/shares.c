@@ -45,18 +45,17 @@ static uint32_t choose_node(struct run *r, const struct shares *s, const struct 
 }
 
 /* One OSD at a time has less than its share. */
-static const struct map_osd *choose_osd(struct shares *s, const struct map *map)
+static const struct map_osd *choose_osd(struct run *r, struct shares *s, const struct map *map)
 {
     for (uint32_t i = 0; i < map->osds_count; i++) {
-        if (map->osds[i].held_back != 0)
+        if (map->osds[i].held_back != 0 && !layouts_is_on_witness(r, map->osds[i].id))
             return &map->osds[i];
     }
-    return s->is_over ? NULL : &map->osds[prng_below(&s->prng, map->osds_count)];
+    if (s->is_over)
+        return NULL;
+    const struct map_osd *osd = &map->osds[prng_below(&s->prng, map->osds_count)];
+    return layouts_is_on_witness(r, osd->id) ? NULL : osd;
 }
-
-/* What an operator does next; false: nothing. */
-typedef bool operator_next(struct run *r, struct shares *s, const struct map *map,
-                           struct meta_command *out);
 
 static struct meta_command share_command(struct run *r, const struct map_osd *osd,
                                          uint32_t held_back)
@@ -74,7 +73,7 @@ static bool next_share(struct run *r, struct shares *s, const struct map *map,
                        struct meta_command *out)
 {
     static const uint32_t choices[] = {0, HALF, MAP_OSD_OUT, MAP_OSD_OUT};
-    const struct map_osd *osd = choose_osd(s, map);
+    const struct map_osd *osd = choose_osd(r, s, map);
 
     if (osd == NULL)
         return false;
@@ -173,7 +172,7 @@ static bool next_node(struct run *r, struct shares *s, const struct map *map,
 }
 
 /* After healing, a node that hangs past the deadline is given up, and another one is asked. */
-static bool operator_waits(const struct run *r, struct shares *s)
+bool shares_operator_waits(const struct run *r, struct shares *s)
 {
     bool waits = false;
 
@@ -186,12 +185,12 @@ static bool operator_waits(const struct run *r, struct shares *s)
     return waits;
 }
 
-static void operator_step(struct run *r, struct shares *s, operator_next *next)
+void shares_operate(struct run *r, struct shares *s, operator_next *next)
 {
     struct meta_command command;
     const struct map *map;
 
-    if (!s->is_on || operator_waits(r, s) || sim_now(r->sim) < s->next_ns)
+    if (!s->is_on || shares_operator_waits(r, s) || sim_now(r->sim) < s->next_ns)
         return;
     uint32_t node = choose_node(r, s, &map);
     if (node == CLUSTER_NODES || !next(r, s, map, &command))
@@ -222,12 +221,12 @@ void shares_take_out(struct run *r, uint32_t osd)
 {
     r->shares.is_on = true;
     r->shares.victim = osd;
-    operator_step(r, &r->shares, next_victim);
+    shares_operate(r, &r->shares, next_victim);
 }
 
 void shares_step(struct run *r)
 {
-    operator_step(r, &r->shares, next_share);
-    operator_step(r, &r->classes, next_class);
-    operator_step(r, &r->leavers, next_node);
+    shares_operate(r, &r->shares, next_share);
+    shares_operate(r, &r->classes, next_class);
+    shares_operate(r, &r->leavers, next_node);
 }

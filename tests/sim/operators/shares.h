@@ -28,6 +28,14 @@ struct shares {
     struct shares_request requests[CLUSTER_NODES];
 };
 
+/* What an operator does next; false: nothing. */
+typedef bool operator_next(struct run *r, struct shares *s, const struct map *map,
+                           struct meta_command *out);
+
+/* Now and then submits the operator's next command at some node. */
+void shares_operate(struct run *r, struct shares *s, operator_next *next);
+bool shares_operator_waits(const struct run *r, struct shares *s);
+
 void shares_init(struct run *r);
 /* What the operator does; call it now and then. */
 void shares_step(struct run *r);

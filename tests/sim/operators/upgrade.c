@@ -15,7 +15,8 @@ void upgrade_init(struct run *r)
     prng_init(&u->prng, mix64(r->result->seed ^ 0x75706772616465ull));
     u->is_on = run_knob(r, KNOB_UPGRADE, prng_chance(&u->prng, 1, 4)) != 0 && r->coded.k == 0 &&
                r->machines == NULL && r->sessions == NULL && r->multipath == NULL &&
-               r->rivals == NULL; /* level 1 has no pens or locks */
+               r->rivals == NULL &&
+               r->layouts.kind == LAYOUT_FLAT; /* level 1 has no pens, locks or sites */
     u->all_ns = (15 + prng_below(&u->prng, 30)) * NS_PER_S;
     u->level = u->is_on ? META_LEVEL_FIRST : META_LEVEL_LAST;
     u->regrets = nobody;
