@@ -1164,15 +1164,17 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
         const struct map_volume *v = &map->volumes[i];
         const bool is_lost = is_owner_lost(d, now, v->owner);
         const bool is_cut_off = !is_lost && stays_cut_off(&d->nodes[v->owner], now);
-        if (!is_lost && !is_cut_off && !is_leaving(map, v->owner))
-            continue;
         const struct map_image *image = d->sites_count > 0 ? map_image(map, v->image) : NULL;
         const struct sites *its = image != NULL ? sites_of_pool(d, image->pool) : NULL;
+        const bool is_on_witness = its != NULL && site_of_node(its, map, v->owner) == SITE_NONE;
+        if (!is_lost && !is_cut_off && !is_on_witness && !is_leaving(map, v->owner))
+            continue;
         if (its != s) {
             s = its;
             node = least_owner(d, now, map, cuts, s);
         }
         if (is_lost || (is_leaving(map, v->owner) && !is_leaving(map, node)) ||
+            (is_on_witness && site_of_node(s, map, node) != SITE_NONE) ||
             (is_cut_off && distance_of(map, cuts, s, node) < distance_of(map, cuts, s, v->owner)))
             out->own = (struct duty_own){v->id, v->owner, node};
     }

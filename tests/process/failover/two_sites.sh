@@ -114,6 +114,7 @@ link_fails() {
     io w1 "read -P 2" &
     local reader=$!
     expect_check witness PG_DEGRADED .
+    expect_check witness NODE_UNREACHABLE .
     show_status witness "the link is down"
     sleep 3
     kill -0 $reader 2>/dev/null || fail "a read in the west did not wait for the link"

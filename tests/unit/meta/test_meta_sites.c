@@ -239,8 +239,9 @@ static const struct duties_out *lead_until_decision(uint32_t self, uint32_t hear
         raft.members[id - 1] = (struct raft_core_member){.id = id, .role = RAFT_CORE_VOTER};
     duties_init(&d, self, DOWN_MS, 30000);
     duties_lead(&d, true);
-    out.hand_to = out.down_count = 0;
-    for (uint32_t ms = 0; ms < 2 * DOWN_MS && out.hand_to == 0 && out.down_count == 0; ms += 100) {
+    out.hand_to = out.down_count = out.own.volume = 0;
+    for (uint32_t ms = 0; ms < 2 * DOWN_MS && (out.hand_to | out.down_count | out.own.volume) == 0;
+         ms += 100) {
         now += 100 * NS_PER_MS;
         for (uint32_t id = EAST_1; id <= WITNESS; id++) {
             const struct meta_osd_state osd = {id, 1, false};
@@ -268,6 +269,20 @@ static void any_other_silence_is_judged_by_the_leader_itself(void **state)
     assert_int_equal(lead_until_decision(EAST_1, EAST | 1 << WITNESS)->down_count, 2);
     assert_int_equal(lead_until_decision(WITNESS, WEST | 1 << WITNESS)->down_count, 2);
     assert_int_equal(lead_until_decision(WEST_1, WEST | 1 << WITNESS | 1 << EAST_1)->down_count, 1);
+}
+
+static void a_volume_leaves_the_witness_for_the_preferred_site(void **state)
+{
+    const struct meta_command create = {
+        .kind = META_VOLUME_CREATE, .name = "home", .pool = 1, .volume_kind = MAP_VOLUME_FILES};
+    const struct meta_command own = {.kind = META_VOLUME_OWN, .volume = 1, .node = WITNESS};
+
+    (void)state;
+    set_lead("west");
+    assert_int_equal(apply(&w, &create)->code, 0);
+    assert_int_equal(apply(&w, &own)->code, 0);
+    assert_int_equal(lead_until_decision(EAST_1, BOTH | 1 << WITNESS)->own.node, WEST_1);
+    assert_int_equal(lead_until_decision(WITNESS, 1 << WITNESS)->own.volume, 0);
 }
 
 /* Each site has `each` nodes, and the witness has joined last. */
@@ -317,6 +332,7 @@ int main(void)
         TEST(a_preferred_site_that_never_activates_loses_the_pg),
         TEST(a_leader_that_loses_the_preferred_site_hands_over_to_the_witness),
         TEST(any_other_silence_is_judged_by_the_leader_itself),
+        TEST(a_volume_leaves_the_witness_for_the_preferred_site),
         cmocka_unit_test(the_witness_votes_and_both_sites_have_as_many_voters),
     };
 
