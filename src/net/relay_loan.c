@@ -39,7 +39,7 @@ struct relay_loan {
     struct loop_msg recall;
     struct list all_link;
 
-    _Alignas(RELAY_CACHE_LINE) struct rpc_call proxy; /* the relay's */
+    struct rpc_call proxy; /* the relay's */
 };
 
 /* ---- Batches ---- */

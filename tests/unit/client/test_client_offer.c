@@ -66,7 +66,7 @@ static void a_lone_request_is_never_offered(void **state)
 
     (void)state;
     begin(&w);
-    world_start(&w, &op, CLIENT_WRITE, 0, 16 * WORLD_OBJECT, disk);
+    world_start(&w, &op, CLIENT_WRITE, 0, 16ull * WORLD_OBJECT, disk);
     assert_int_equal(w.calls_count, 16);
     assert_int_equal(relay.offers, 0);
     world_check_write(w.calls[15]);
@@ -104,7 +104,7 @@ static void a_write_that_no_relay_takes_gets_its_checksums_here(void **state)
     (void)state;
     begin_busy(&w);
     relay.accepts = false;
-    world_start(&w, &op, CLIENT_WRITE, 100, 2 * WIRE_BLOCK, disk);
+    world_start(&w, &op, CLIENT_WRITE, 100, 2ull * WIRE_BLOCK, disk);
     assert_int_equal(relay.offers, 1);
     world_check_write(w.calls[3]);
     world_deinit(&w);

@@ -112,7 +112,7 @@ static void begin(struct relay_config relays)
         assert_int_equal(net_create(&config, &w.nets[i]), 0);
     }
     relays_open(w.nets[0], &relays);
-    pass(RELAY_PERIOD_MS * 2);
+    pass(2ull * RELAY_PERIOD_MS);
 }
 
 static int end(void **state)
@@ -401,7 +401,7 @@ static void a_sibling_that_lends_its_own_calls_gets_none(void **state)
     relays_open(w.nets[1], &(struct relay_config){.count = 1, .is_eager = true});
     start_on(1, &j, 1, KIND_ECHO);
     assert_false(echo(1));
-    pass(3 * RELAY_PERIOD_MS);
+    pass(3ull * RELAY_PERIOD_MS);
     assert_true(echo(1));
 }
 
