@@ -94,12 +94,12 @@ static const struct advice {
     [REASON_TOO_FEW_MATCHING_DISKS] =
         {.action = "add such disks, or see classes and tags in skerry osd list "
                    "(osd set changes them)"},
-    [REASON_TOO_FEW_FOR_REPLICAS] = {.action =
-                                         "add disks on more hosts, or ask for fewer replicas with "
-                                         "--replicas"},
-    [REASON_TOO_FEW_FOR_SHARDS] = {.action =
-                                       "add disks or hosts, or choose an erasure code with fewer "
-                                       "shards"},
+    [REASON_TOO_FEW_FOR_REPLICAS] =
+        {.action = "add disks on more hosts, or ask for fewer replicas with "
+                   "--replicas. With --domain, --per-domain lets several share a rack or site"},
+    [REASON_TOO_FEW_FOR_SHARDS] =
+        {.action = "add disks or hosts, or choose an erasure code with fewer "
+                   "shards. With --domain, --per-domain lets several share a rack"},
     [REASON_NOT_EMPTY] =
         {.action = "empty it first: delete a pool's images and volumes, or drain a node or "
                    "disk"},
