@@ -339,12 +339,14 @@ static void draw_order(struct shutdown *d)
     }
 }
 
-/* The node that stopped first is seldom the one: no PG depends on it. */
+/* The node that stopped first is seldom the one: no PG depends on it. Nor is a witness, whose new disk would get data. */
 static uint32_t draw_dead_node(struct shutdown *d)
 {
     struct prng *p = &d->scene.prng;
+    const uint32_t node =
+        d->nodes[prng_chance(p, 1, 8) ? 0 : 1 + prng_below(p, d->nodes_count - 1)];
 
-    return d->nodes[prng_chance(p, 1, 8) ? 0 : 1 + prng_below(p, d->nodes_count - 1)];
+    return cluster_is_witness(&d->scene.run->cluster, node) ? node + 1 : node;
 }
 
 bool shutdowns_run(struct run *r)
