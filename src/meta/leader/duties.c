@@ -34,6 +34,7 @@ static const uint64_t ns_hand_over = 5 * NS_PER_S;   /* after the reign began, o
 static const uint64_t ns_cut = 30 * NS_PER_S;    /* without a cut, and primaries even out again */
 static const uint64_t ns_cut_gap = 2 * NS_PER_S; /* a PG that was given back is left there */
 static const uint64_t ns_lasting_cut = 8 * NS_PER_S; /* outlasts META_MISSED_MS */
+static const uint64_t ns_yield = 30 * NS_PER_S;      /* a lead that has handed over waits so long */
 static const uint64_t ns_forget = 3600 * NS_PER_S;
 
 void duties_init(struct duties *d, uint32_t self, uint32_t down_after_ms, uint32_t voter_dead_ms)
@@ -737,13 +738,32 @@ static uint32_t list_switches(struct duties *d, uint64_t now, const struct map *
 /* A lead member for a PG whose primary is none, if possible the one that the target names first. 0: the primary stays. */
 static uint32_t lead_member(const struct duties *d, const struct map *map, const struct map_pg *g)
 {
-    if (!g->active || is_lead(map, g, g->primary))
+    if (is_lead(map, g, g->primary))
         return 0;
     for (uint8_t i = 0; i < g->target_count; i++) {
-        if (is_lead(map, g, g->target[i]) && may_lead(d, map, g, g->target[i]))
-            return g->target[i];
+        const uint32_t osd = g->target[i];
+        const bool is_in_doubt = map_pg_stale(g, osd) != NULL; /* it would hand the PG back */
+        if (is_lead(map, g, osd) && may_lead(d, map, g, osd) && !is_in_doubt)
+            return map_pg_is_served(map, g) ? osd : 0;
     }
     return 0;
+}
+
+/*
+ * A lead OSD that loses PGs while nothing else changes has handed them over itself, perhaps because it
+ * is slow. Their new primaries need time to find that too, and to drop it.
+ */
+static void note_yielding_leads(struct duties *d, uint64_t now, const struct map *map)
+{
+    uint32_t led = 0;
+
+    for (const struct map_pg *g = map->pgs; g < map->pgs + map->pgs_count; g++)
+        led += is_lead(map, g, g->primary);
+    if (d->quiet_ns == now)
+        d->yielded_ns = 0;
+    else if (led < d->led_by_leads)
+        d->yielded_ns = now;
+    d->led_by_leads = led;
 }
 
 /* This does not wait for other PGs to be complete, since a pool's lead should also hold while some other host is down. */
@@ -977,6 +997,9 @@ static void run_primaries(struct duties *d, uint64_t now, const struct map *map,
         d->quiet_ns = now;
         d->in_haste = false;
     }
+    note_yielding_leads(d, now, map);
+    if (d->yielded_ns != 0 && now - d->yielded_ns < ns_yield)
+        return;
     if (now - d->quiet_ns < ns_quiet_lopsided || now - d->switched_ns < ns_switch_pause ||
         d->changes_busy || (d->cut_ns != 0 && now - d->cut_ns < ns_cut))
         return;

@@ -114,9 +114,11 @@ struct duties {
     uint64_t quiet_ns; /* since when it has been so */
     bool in_haste;     /* primaries were lopsided since, and are not even yet */
     uint64_t switched_ns;
-    uint64_t handed_ns;  /* when the lead was last offered to who reaches more */
-    uint64_t cut_ns;     /* when nodes last did not reach each other; 0: never */
-    struct sites *sites; /* of the pools that have sites, as of this revision: */
+    uint32_t led_by_leads; /* PGs whose primary was a lead OSD at the last scan */
+    uint64_t yielded_ns;   /* when such a primary last handed over in this quiet time; 0: never */
+    uint64_t handed_ns;    /* when the lead was last offered to who reaches more */
+    uint64_t cut_ns;       /* when nodes last did not reach each other; 0: never */
+    struct sites *sites;   /* of the pools that have sites, as of this revision: */
     uint32_t sites_count;
     uint64_t sites_revision;
     struct duty_switch recent[DUTIES_RECENT];

@@ -660,6 +660,44 @@ static void primaries_go_to_the_lead_also_while_another_host_is_away(void **unus
     world_close(&w);
 }
 
+static void a_pg_that_cannot_serve_is_not_handed_to_the_lead(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 3);
+    add_pgs(&w);
+    snprintf(w.pool.lead, sizeof(w.pool.lead), "host2");
+    for (uint32_t k = 0; k < PGS; k++)
+        w.pgs[k].primary = 2;
+    w.pgs[0].primary = 1;
+    w.pgs[0].set[2] = 99; /* a member that is not up */
+    assert_int_equal(switch_primaries(&w, 3000), 0);
+
+    w.pgs[0].set_count = 2;
+    w.pgs[0].stale[0].osd = 2;
+    w.pgs[0].stale_count = 1;
+    assert_int_equal(switch_primaries(&w, 3000), 0);
+    w.pgs[0].stale_count = 0;
+    assert_int_equal(switch_primaries(&w, 3000), 1);
+    world_close(&w);
+}
+
+/* A slow primary hands over, and its successor needs ten seconds to find it slow too. */
+static void a_lead_that_has_handed_over_does_not_get_its_pgs_back_at_once(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 3);
+    add_pgs(&w);
+    snprintf(w.pool.lead, sizeof(w.pool.lead), "host2");
+    switch_primaries(&w, 15000);
+    for (uint32_t k = 0; k < PGS; k++)
+        w.pgs[k].primary = 1;
+    assert_int_equal(switch_primaries(&w, 25000), 0);
+    assert_int_equal(switch_primaries(&w, 10000), PGS);
+    world_close(&w);
+}
+
 static void primaries_stay_until_ten_seconds_after_the_last_change(void **unused)
 {
     (void)unused;
@@ -1999,6 +2037,8 @@ int main(void)
         cmocka_unit_test(a_refusal_is_about_the_life_that_was_registered_then),
         cmocka_unit_test(a_refusal_that_somebody_reports_counts_at_once_for_that_life),
         cmocka_unit_test(primaries_go_to_the_lead_also_while_another_host_is_away),
+        cmocka_unit_test(a_pg_that_cannot_serve_is_not_handed_to_the_lead),
+        cmocka_unit_test(a_lead_that_has_handed_over_does_not_get_its_pgs_back_at_once),
         cmocka_unit_test(primaries_go_home_slowly_and_only_when_all_is_whole),
         cmocka_unit_test(primaries_stay_until_ten_seconds_after_the_last_change),
         cmocka_unit_test(an_osd_that_leads_far_too_many_hands_them_over_at_once),
