@@ -245,10 +245,10 @@ bool pool_rule_allows_change(const struct map_pool *old, struct pool_offer old_o
 {
     const bool is_narrower = strcmp(p->class, old->class) != 0 || strcmp(p->tags, old->tags) != 0 ||
                              p->per_domain < old->per_domain;
-    /* Copies can be fewer for a while. A shard without a domain would never be made again. */
-    const bool moves_shards =
-        p->data_shards != 0 && p->domain != old->domain && offer.places < old_offer.places;
-    const bool asks_more = p->replicas > old->replicas || is_narrower || moves_shards ||
+    /* Earlier releases let a pool with one replica in each domain have too few domains for a while. */
+    const bool loses_places = (p->data_shards != 0 || p->per_domain > 1) &&
+                              p->domain != old->domain && offer.places < old_offer.places;
+    const bool asks_more = p->replicas > old->replicas || is_narrower || loses_places ||
                            p->per_domain > old->per_domain;
 
     if ((p->converts_to != 0 || p->converts_from != 0) &&

@@ -1,5 +1,6 @@
 /* Commands that set a pool's teams, per_domain and lead. */
 
+#include "meta/pool_rule.h"
 #include "tests/unit/meta/meta_state_world.h"
 
 #include <stdio.h>
@@ -93,6 +94,21 @@ static void a_rule_that_cannot_be_met_is_refused(void **unused)
     world_close(&w);
 }
 
+static void wider_domains_must_have_the_places_if_members_share_them(void **unused)
+{
+    (void)unused;
+    struct map_pool old = {.replicas = 4, .domain = MAP_DOMAIN_PARTS + 1}, wider = old;
+    const struct pool_offer before = {.places = 4, .domains = 2};
+    const struct pool_offer after = {.places = 2, .domains = 1};
+    struct meta_result r = {0};
+
+    wider.domain = MAP_DOMAIN_PARTS;
+    assert_true(pool_rule_allows_change(&old, before, &wider, after, &r)); /* as in release 0.4 */
+    old.per_domain = wider.per_domain = 2;
+    assert_false(pool_rule_allows_change(&old, before, &wider, after, &r));
+    assert_int_equal(r.reason, REASON_TOO_FEW_FOR_REPLICAS);
+}
+
 static void a_lead_needs_a_disk_and_follows_its_node(void **unused)
 {
     (void)unused;
@@ -179,6 +195,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_rule_that_cannot_be_met_is_refused),
+        cmocka_unit_test(wider_domains_must_have_the_places_if_members_share_them),
         cmocka_unit_test(a_lead_needs_a_disk_and_follows_its_node),
         cmocka_unit_test(naming_teams_regroups_until_the_leader_has_planned_those),
         cmocka_unit_test(only_a_new_clusters_default_pool_gets_teams),
