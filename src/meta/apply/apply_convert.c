@@ -509,6 +509,10 @@ static void pool_replace(struct meta_state *s, const struct map_pool *from, stru
         memcpy(to->lead, from->lead, sizeof(to->lead));
         to->domain = from->domain;
         to->quota = from->quota;
+        if (from->teams != MAP_TEAMS_OFF && from->teams != to->teams) {
+            to->teams = from->teams;
+            to->regroups = true;
+        }
     }
     to->converts_to = to->converts_from = 0;
     apply_pool_drop(s, from);

@@ -123,6 +123,33 @@ static void what_would_be_lost_at_the_end_is_refused(void **arg)
     world_close(&t.w);
 }
 
+static void teams_that_are_set_during_a_conversion_are_kept(void **arg)
+{
+    const struct meta_pool_define change = {.pool = 1,
+                                            .domain = META_KEPT,
+                                            .quota = META_QUOTA_KEPT,
+                                            .class = META_TEXT_KEPT,
+                                            .tags = META_TEXT_KEPT,
+                                            .lead = META_TEXT_KEPT,
+                                            .per_domain = META_KEPT,
+                                            .teams = 3};
+    struct story t;
+    struct map_pool p;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(
+        apply(&t.w, &(struct meta_command){.kind = META_POOL_DEFINE, .pool_define = change}), 0);
+    assert_int_equal(freeze(&t), 0);
+    aim(&t);
+    assert_int_equal(swap(&t), 0);
+    assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_END}), 0);
+    assert_true(state_pool_by_name(t.w.state, "default", &p));
+    assert_int_equal(p.teams, 3);
+    assert_true(p.regroups);
+    world_close(&t.w);
+}
+
 static void a_copy_that_has_lost_a_disk_is_made_anew(void **arg)
 {
     struct story t;
@@ -373,6 +400,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_image_that_was_writable_for_a_moment_is_not_switched),
         cmocka_unit_test(what_would_be_lost_at_the_end_is_refused),
+        cmocka_unit_test(teams_that_are_set_during_a_conversion_are_kept),
         cmocka_unit_test(no_snapshot_is_left_behind),
         cmocka_unit_test(a_copy_that_has_lost_a_disk_is_made_anew),
         cmocka_unit_test(a_volume_moves_in_a_later_epoch_and_not_after_a_thaw),
