@@ -384,7 +384,7 @@ bool withhold_search_step(struct withhold_search *s)
     run_trial(s);
     if (s->trials == 1)
         keep_trial(s);
-    if (s->goal == WITHHOLD_RELIEVE ? relieve_next(s) : release_next(s))
+    if (s->goal == WITHHOLD_RELIEVE ? relieve_next(s) : release_next(s) && s->trials < TRIALS_MAX)
         return true;
     drop_common_steps(s);
     return false;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/pool.h"
 #include "volume/relief.h"
 
 #define MIB (1ull << 20)
@@ -187,6 +188,49 @@ static void space_that_a_pool_gains_by_leaving_a_disk_is_foreseen(void **state)
     assert_int_equal(room.relieved, 0);
 }
 
+/*
+ * Pool n lies on the disks n and n + 1, and on a large last one. Each disk that takes steps back
+ * fills the next, so the search would need a trial for each disk.
+ */
+static void a_release_that_does_not_settle_ends_without_a_result(void **state)
+{
+    (void)state;
+    enum { CHAIN = 140, PGS_EACH = 48, BYTES = 1000 };
+    struct withhold_model m = {.disks = mem_zalloc((CHAIN + 1) * sizeof(*m.disks)),
+                               .steps = mem_zalloc((CHAIN + 1) * sizeof(*m.steps)),
+                               .disks_count = CHAIN + 1,
+                               .pools = mem_zalloc(CHAIN * sizeof(*m.pools)),
+                               .pools_count = CHAIN - 1};
+
+    for (uint32_t d = 0; d <= CHAIN; d++) {
+        m.disks[d] = (struct withhold_disk){
+            .id = d + 1, .capacity = d < CHAIN ? 48500 : UINT32_MAX, .is_current = true};
+        m.steps[d] = d < CHAIN ? 16 : 0;
+    }
+    m.disks[0].other = 20 * BYTES;
+    for (uint32_t n = 0; n < m.pools_count; n++) {
+        struct withhold_pool *p = &m.pools[n];
+        *p = (struct withhold_pool){.rule = {.replicas = 1},
+                                    .osds = mem_zalloc(m.disks_count * sizeof(*p->osds)),
+                                    .held = mem_zalloc(m.disks_count * sizeof(*p->held)),
+                                    .used = mem_zalloc(m.disks_count * sizeof(*p->used)),
+                                    .pg_bytes = BYTES,
+                                    .pgs = mem_zalloc(PGS_EACH * sizeof(*p->pgs)),
+                                    .pgs_count = PGS_EACH};
+        for (uint32_t d = 0; d <= CHAIN; d++)
+            p->osds[d] = (struct placement_osd){
+                .id = d + 1, .domain = d, .weight = d == n || d == n + 1 || d == CHAIN};
+    }
+    struct withhold_search *s = withhold_search_open(&m, WITHHOLD_RELEASE);
+    uint32_t trials = 1;
+    while (withhold_search_step(s))
+        trials++;
+    assert_in_range(trials, CHAIN / 2, CHAIN - 1);
+    assert_null(withhold_search_result(s));
+    withhold_search_close(s);
+    withhold_model_free(&m);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -198,6 +242,7 @@ int main(void)
         TEST(a_full_log_counts_like_full_blocks),
         TEST(a_refusal_counts_unless_a_pg_is_about_to_leave),
         TEST(a_stale_or_missing_report_moves_nothing),
+        TEST(a_release_that_does_not_settle_ends_without_a_result),
         TEST(space_that_a_pool_gains_by_leaving_a_disk_is_foreseen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
