@@ -247,7 +247,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
         lower(&out->small_left, o->small_left / pgs[i] * p->pg_count);
         lower(&later, left_later(o) / pgs[i] * whole);
     }
-    if (copies > 0 && space_is_withheld(map))
+    if (copies > 0 && space_is_withheld(map) && map_config(map, SETTING_PAUSE_RECOVERY) == 0)
         moved = left_at_targets(t, map, p, pgs, out->used / copies);
     free(pgs);
     if (copies > 0) {

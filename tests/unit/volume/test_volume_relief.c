@@ -188,6 +188,20 @@ static void space_that_a_pool_gains_by_leaving_a_disk_is_foreseen(void **state)
     assert_int_equal(room.relieved, 0);
 }
 
+static void no_space_is_foreseen_while_recovery_is_paused(void **state)
+{
+    (void)state;
+    struct room_of_pool room;
+
+    drain_last_disk();
+    report(4, 4 * PG_MIB, 600);
+    world.osds[3].withheld = WITHHOLD_STEPS_EMPTY;
+    world.map.config.is_set |= 1ull << SETTING_PAUSE_RECOVERY;
+    world.map.config.of[SETTING_PAUSE_RECOVERY] = 1;
+    assert_true(room_of_pool(&world.table, &world.map, POOL, &room));
+    assert_int_equal(room.relieved, 0);
+}
+
 /*
  * Pool n lies on the disks n and n + 1, and on a large last one. Each disk that takes steps back
  * fills the next, so the search would need a trial for each disk.
@@ -244,6 +258,7 @@ int main(void)
         TEST(a_stale_or_missing_report_moves_nothing),
         TEST(a_release_that_does_not_settle_ends_without_a_result),
         TEST(space_that_a_pool_gains_by_leaving_a_disk_is_foreseen),
+        TEST(no_space_is_foreseen_while_recovery_is_paused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
