@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 
 #include "base/text.h"
 #include "io/cgroup.h"
@@ -18,6 +19,15 @@ uint32_t loops_cpus_allowed(void)
     return sched_getaffinity(0, sizeof(ours), &ours) == 0 ? (uint32_t)CPU_COUNT(&ours) : 1;
 }
 
+/* A program that uses libskerry may have only 1,024 descriptors, and needs most of them itself. */
+static uint32_t connections_allowed(void)
+{
+    struct rlimit files;
+
+    return getrlimit(RLIMIT_NOFILE, &files) == 0 ? (uint32_t)MIN(files.rlim_cur / 4, UINT32_MAX)
+                                                 : 0;
+}
+
 int loops_choose_relays(struct relay_config *out, struct problem *p)
 {
     const char *text = getenv("SKERRY_LOOPS");
@@ -30,7 +40,8 @@ int loops_choose_relays(struct relay_config *out, struct problem *p)
         return problem_set(p, PROBLEM_USAGE, "usage",
                            "SKERRY_LOOPS must be a number from 1 to %d, or auto, not \"%.60s\"",
                            RELAYS_MAX + 1, text);
-    *out =
-        (struct relay_config){.count = loops > 1 ? (uint32_t)loops - 1 : 0, .is_eager = is_given};
+    *out = (struct relay_config){.count = loops > 1 ? (uint32_t)loops - 1 : 0,
+                                 .is_eager = is_given,
+                                 .connections_max = connections_allowed()};
     return 0;
 }

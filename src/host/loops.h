@@ -7,7 +7,7 @@
 #include "net/relay.h"
 
 /*
- * Sets `count` and `is_eager`. If SKERRY_LOOPS is a number, so many loops are used whenever the queue
+ * Sets the limits, and `is_eager`. If SKERRY_LOOPS is a number, so many loops are used whenever the queue
  * is deep. Otherwise the load decides, up to half of the CPUs that this process may use. Reads the
  * cgroup's files. Returns -1 with the problem if the variable is malformed.
  */

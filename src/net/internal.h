@@ -316,6 +316,7 @@ void presence_remove(const struct conn *c);
 /* What net/relay.c knows of a peer. */
 struct peer_lending {
     uint32_t ticket;             /* owner: chooses its relay; 0: none yet */
+    uint32_t relays;             /* owner: a bit for each relay that may be connected to it */
     uint64_t paused_until_ns;    /* owner: after a loan was declined */
     struct loop_addr owner_addr; /* relay: where the owner has reached it */
 };

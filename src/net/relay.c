@@ -19,10 +19,11 @@
 struct relays {
     struct net *owner;
     struct relay_config config;
-    uint32_t count;     /* in use in this period */
-    uint32_t addresses; /* different ones, among the peers that have a ticket */
-    uint64_t period_ns; /* when it began */
-    int64_t work_ns;    /* of the owner's loop at that time */
+    uint32_t count;       /* in use in this period */
+    uint32_t addresses;   /* different ones, among the peers that have a ticket */
+    uint32_t connections; /* the bits in peer_lending.relays of all peers */
+    uint64_t period_ns;   /* when it began */
+    int64_t work_ns;      /* of the owner's loop at that time */
     struct relay *list[RELAYS_MAX];
 };
 
@@ -159,6 +160,29 @@ static uint32_t ticket_of(struct relays *all, struct peer *p)
     return p->lending.ticket;
 }
 
+/*
+ * Whenever the number of relays changes, most peers get another one, and the old connection stays open
+ * for a while. At the limit, a peer keeps a relay that it has had. Returns false if it has none (N8).
+ */
+static bool relay_choose(struct relays *all, struct peer *p, uint32_t *index)
+{
+    const uint32_t max = all->config.connections_max;
+
+    *index = ticket_of(all, p) % all->count;
+    if ((p->lending.relays & 1u << *index) != 0)
+        return true;
+    if (max == 0 || all->connections < max) {
+        all->connections++;
+        p->lending.relays |= 1u << *index;
+        return true;
+    }
+    for (*index = all->count; (*index)-- > 0;) {
+        if ((p->lending.relays & 1u << *index) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* Calls within the process need no socket, and those over RDMA are not copied. So neither is lent. */
 static bool peer_suits(const struct peer *p, uint64_t now)
 {
@@ -179,9 +203,9 @@ bool relay_offer(struct net *owner, struct rpc_call *c, const struct relay_work 
         return false;
 
     struct peer *p = peer_get(owner, c->to);
-    if (!peer_suits(p, now) || p->calls >= NET_CALLS_MAX)
+    uint32_t index;
+    if (!peer_suits(p, now) || p->calls >= NET_CALLS_MAX || !relay_choose(all, p, &index))
         return false;
-    const uint32_t index = ticket_of(all, p) % all->count;
     struct relay *r = all->list[index] != NULL ? all->list[index] : relay_start(all, index);
     if (r == NULL || now < atomic_load_explicit(&r->net->lends_until_ns, memory_order_relaxed))
         return false;

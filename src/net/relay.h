@@ -1,7 +1,7 @@
 /*
  * Network loops (*relays*): other loops of this process that make calls for a busy net, the *owner*.
  * A relay has connections of its own, so it takes over the socket, TLS and the caller's checksums.
- * Each peer is served by one relay. README.md has the rules, N1 to N7.
+ * Each peer is served by one relay. README.md has the rules, N1 to N8.
  *
  * A lent call keeps the whole contract of rpc.h, and done() runs on the owner's loop.
  *
@@ -17,8 +17,9 @@
 enum { RELAYS_MAX = 15 };
 
 struct relay_config {
-    uint32_t count; /* at most so many are used; 0: none */
-    bool is_eager;  /* all are used for every offer, however idle the owner's loop is */
+    uint32_t count;           /* at most so many are used; 0: none */
+    bool is_eager;            /* all are used for every offer, however idle the owner's loop is */
+    uint32_t connections_max; /* of all relays together; 0: no limit */
 
     /* Returns the net that serves as this relay, when it is first needed. That net resolves
      * addresses by itself. If this is NULL, each relay gets a child loop (io/loop_child.h). */

@@ -1,6 +1,6 @@
 /*
  * Calls that are lent to network loops (net/relay.h), in the simulator. The owner has two siblings as
- * relays, or children, and calls the OSDs of one server. The rules are N1 to N7 of net/README.md.
+ * relays, or children, and calls the OSDs of one server. The rules are N1 to N8 of net/README.md.
  */
 
 #include <errno.h>
@@ -442,20 +442,50 @@ static bool lends_at(uint64_t percent)
     return is_lent;
 }
 
-static void a_loop_lends_only_while_it_is_busy(void **state)
+static void begin_with_cpu_clock(struct relay_config relays)
 {
     static struct loop_backend with_cpu_clock;
 
-    (void)state;
-    begin((struct relay_config){.count = 1, .sibling = sibling});
+    begin(relays);
+    cpu_ns = cpu_read_ns = cpu_percent = 0;
     with_cpu_clock = *w.loops[0]->backend;
     with_cpu_clock.cpu_ns = owner_cpu_ns;
     w.loops[0]->backend = &with_cpu_clock;
+}
+
+static void a_loop_lends_only_while_it_is_busy(void **state)
+{
+    (void)state;
+    begin_with_cpu_clock((struct relay_config){.count = 1, .sibling = sibling});
     assert_false(lends_at(60));
     assert_int_equal(figures(1).tcp, 0);
     assert_true(lends_at(90));
     assert_true(lends_at(60));
     assert_false(lends_at(20));
+}
+
+/* With two relays, this OSD would move to the second. */
+static void at_the_connection_limit_a_peer_keeps_its_relay(void **state)
+{
+    (void)state;
+    begin_with_cpu_clock(
+        (struct relay_config){.count = SIBLINGS, .connections_max = 1, .sibling = sibling});
+    assert_true(lends_at(75));
+    assert_true(lends_at(100));
+    assert_int_equal(figures(1).tcp, 1);
+    assert_int_equal(figures(2).tcp, 0);
+}
+
+static void at_the_connection_limit_a_new_peer_gets_no_relay(void **state)
+{
+    (void)state;
+    begin((struct relay_config){
+        .count = 1, .is_eager = true, .connections_max = 1, .sibling = sibling});
+    connect_both(1);
+    connect_both(2);
+    assert_true(echo(1));
+    assert_false(echo(2));
+    assert_int_equal(figures(1).tcp, 1);
 }
 
 static void relays_are_added_for_full_threads_and_dropped_when_idle(void **state)
@@ -488,6 +518,8 @@ int main(void)
         RELAY_TEST(a_sibling_that_lends_its_own_calls_gets_none),
         RELAY_TEST(halting_the_owner_halts_its_children),
         RELAY_TEST(a_loop_lends_only_while_it_is_busy),
+        RELAY_TEST(at_the_connection_limit_a_peer_keeps_its_relay),
+        RELAY_TEST(at_the_connection_limit_a_new_peer_gets_no_relay),
         cmocka_unit_test(relays_are_added_for_full_threads_and_dropped_when_idle),
     };
 
