@@ -2,7 +2,10 @@
  * The search for new steps (withhold.h).
  *
  * The first trial uses the current steps, and is the baseline. To relieve disks, each further trial
- * adds one step to all that are too full, and the cheapest trial wins. To release disks, the second
+ * adds one step to all that are too full, and the cheapest trial wins. If none is cheaper, the search
+ * begins again with steps for only the fullest: that suits a cluster in which most disks are too full.
+ *
+ * To release disks, the second
  * trial gives them their whole share, and each further one takes back half of the rest from those
  * that would then be too full.
  */
@@ -17,9 +20,9 @@
 
 enum {
     FULL = 1000,
-    FILL_MAX = 100 * FULL,
+    FILL_MAX = 20 * FULL,
     GAP_MIN = 30, /* between a disk and one that is much emptier */
-    TRIALS_MAX = 128,
+    TRIALS_MAX = 96,
 };
 
 struct cost {
@@ -31,6 +34,7 @@ struct withhold_search {
     const struct withhold_model *model;
     enum withhold_goal goal;
     uint32_t trials;
+    bool is_narrow; /* only the fullest disks get steps */
     /* The last trial. All arrays but pgs[] are by disk. */
     uint16_t *steps;
     struct placement_pg **pgs; /* by pool */
@@ -39,6 +43,7 @@ struct withhold_search {
     /* The best trial. */
     uint16_t *best_steps;
     struct cost best_cost;
+    uint64_t *best_bytes;
     /* Scratch space. */
     uint32_t *counts;
     bool *gets_step;
@@ -129,7 +134,7 @@ static void predict_cost(struct withhold_search *s)
         for (uint32_t d = 0; d < m->disks_count; d++) {
             const uint64_t over = fill_of(s, d) > WITHHOLD_HIGH ? fill_of(s, d) - WITHHOLD_HIGH : 0;
             if (s->counts[d] > 0)
-                s->cost.crowding += over * over * s->counts[d] * FULL / members;
+                s->cost.crowding += over * over * over * s->counts[d] / members;
         }
     }
 }
@@ -161,6 +166,7 @@ static void run_trial(struct withhold_search *s)
 static void keep_trial(struct withhold_search *s)
 {
     memcpy(s->best_steps, s->steps, s->model->disks_count * sizeof(*s->steps));
+    memcpy(s->best_bytes, s->bytes, s->model->disks_count * sizeof(*s->bytes));
     s->best_cost = s->cost;
 }
 
@@ -277,11 +283,36 @@ static bool mark_full_disks(struct withhold_search *s)
     for (uint32_t i = 0; i < m->pools_count; i++) {
         if (!mark_sources(s, i, to, list_destinations(s, &m->pools[i], to)))
             continue;
-        mark_peers(s, &m->pools[i], &to[0]);
+        if (!s->is_narrow)
+            mark_peers(s, &m->pools[i], &to[0]);
         has_marked = true;
     }
     free(to);
     return has_marked;
+}
+
+static void keep_fullest_marks(struct withhold_search *s)
+{
+    uint32_t most = 0;
+
+    for (uint32_t d = 0; d < s->model->disks_count; d++) {
+        if (s->gets_step[d] && fill_of(s, d) > most)
+            most = fill_of(s, d);
+    }
+    most = most < FULL ? most : FULL;
+    for (uint32_t d = 0; d < s->model->disks_count; d++)
+        s->gets_step[d] &= fill_of(s, d) + GAP_MIN / 3 >= most;
+}
+
+/* Begins the narrow search, unless that is over too, or the broad one has a result. */
+static bool begin_again(struct withhold_search *s)
+{
+    if (s->is_narrow || s->trials == 1 || withhold_search_result(s) != NULL)
+        return false;
+    s->is_narrow = true;
+    s->trials = 0;
+    memcpy(s->steps, s->model->steps, s->model->disks_count * sizeof(*s->steps));
+    return true;
 }
 
 static bool relieve_next(struct withhold_search *s)
@@ -289,7 +320,9 @@ static bool relieve_next(struct withhold_search *s)
     if (cost_is_lower(s->cost, s->best_cost))
         keep_trial(s);
     if (s->trials == TRIALS_MAX || !mark_full_disks(s))
-        return false;
+        return begin_again(s);
+    if (s->is_narrow)
+        keep_fullest_marks(s);
     for (uint32_t d = 0; d < s->model->disks_count; d++)
         s->steps[d] += s->gets_step[d];
     return true;
@@ -306,7 +339,7 @@ static bool may_lose_steps(const struct withhold_search *s, uint32_t disk)
 static bool release_next(struct withhold_search *s)
 {
     const struct withhold_model *m = s->model;
-    bool has_changed = false;
+    bool has_changed = false, fills_a_disk = false;
 
     for (uint32_t d = 0; d < m->disks_count; d++) {
         const uint16_t before = s->steps[d];
@@ -315,8 +348,9 @@ static bool release_next(struct withhold_search *s)
         else if (fill_of(s, d) >= WITHHOLD_LOW)
             s->steps[d] = (uint16_t)((before + m->steps[d] + 1) / 2);
         has_changed |= s->steps[d] != before;
+        fills_a_disk |= fill_of(s, d) >= WITHHOLD_LOW && s->bytes[d] > s->best_bytes[d];
     }
-    if (!has_changed && !cost_is_lower(s->best_cost, s->cost))
+    if (!has_changed && !fills_a_disk && !cost_is_lower(s->best_cost, s->cost))
         keep_trial(s);
     return has_changed;
 }
@@ -363,6 +397,7 @@ struct withhold_search *withhold_search_open(const struct withhold_model *m,
         .pgs = mem_zalloc((m->pools_count + 1) * sizeof(struct placement_pg *)),
         .bytes = mem_zalloc(disks * sizeof(*s->bytes)),
         .best_steps = mem_zalloc(disks * sizeof(*s->best_steps)),
+        .best_bytes = mem_zalloc(disks * sizeof(*s->best_bytes)),
         .counts = mem_zalloc(disks * sizeof(*s->counts)),
         .gets_step = mem_zalloc(disks),
     };
@@ -405,6 +440,7 @@ void withhold_search_close(struct withhold_search *s)
     free(s->pgs);
     free(s->bytes);
     free(s->best_steps);
+    free(s->best_bytes);
     free(s->counts);
     free(s->gets_step);
     free(s);

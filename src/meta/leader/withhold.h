@@ -14,7 +14,8 @@
  *       much emptier disk. Nothing moves between disks that are about equally full.
  *   W2  More steps are accepted only if they lower the *cost*: first the bytes that do not fit,
  *       then how far the disks of each pool's PGs are over WITHHOLD_HIGH.
- *   W3  A disk loses steps only if it then stays below WITHHOLD_LOW, and the cost does not rise.
+ *   W3  A disk loses steps only if it then stays below WITHHOLD_LOW, no disk above that gains
+ *       data, and the cost does not rise.
  *
  * Each decision lowers the cost, or else the sum of all steps. So while the data stays the same,
  * decisions end and no earlier state returns.
