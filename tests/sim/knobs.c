@@ -88,6 +88,8 @@ static const struct {
     [KNOB_GROWTH] = {"growth", 0, 1, "disks grow"},
     [KNOB_PAGE_ROT_MS] = {"page_rot_ms", 0, 600000,
                           "mean time between attempts to corrupt an index page; 0: none"},
+    [KNOB_CROWDING] = {"crowding", 0, 1,
+                       "with files: in the end a disk stays full, and pools leave it"},
     [KNOB_SHUTDOWN] =
         {"shutdown", 0, 6,
          "in the end the nodes stop one by one, and one or its disk is dead (shutdowns.h)"},

@@ -14,6 +14,7 @@
 #include "tests/sim/checks/core.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/mutants.h"
+#include "tests/sim/operators/crowding.h"
 #include "tests/sim/operators/doubts.h"
 #include "tests/sim/operators/outages.h"
 #include "tests/sim/operators/shutdowns.h"
@@ -467,6 +468,7 @@ static void run_heal(struct run *r)
     r->result->active_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
     run_wait_whole(r, "healing");
     r->result->whole_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
+    crowding_await_release(r);
     if (r->has_defrag)
         run_end_defrag(r);
     run_wait_idle(r, "an operation");
@@ -659,6 +661,22 @@ static void run_lose_blocks(struct run *r)
     run_for(r, 5 * NS_PER_S);
 }
 
+/* Every register must read as before, although its PG has moved away and back. */
+static void run_crowding(struct run *r)
+{
+    if (!crowding_run(r) || run_failed(r))
+        return;
+    run_for(r, LET_GO_MS * NS_PER_MS);
+    run_wait_whole(r, "a disk was full");
+    workers_audit(r, 0);
+    run_wait_idle(r, "a read");
+    run_wait_quiet(r);
+    run_reclaim_leaks(r);
+    run_check_registers(r);
+    if (!run_failed(r))
+        audit_cluster(r);
+}
+
 /* After the audit, so that its restarts hide nothing from that. */
 static void run_doubts(struct run *r)
 {
@@ -836,6 +854,8 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         faults_trigger_end(r);
         run_to_its_end(r);
         run_check(r);
+        if (!run_failed(r) && !r->exceeded)
+            run_crowding(r);
         if (!run_failed(r) && !r->exceeded)
             run_doubts(r);
         if (!run_failed(r) && !r->exceeded)

@@ -190,6 +190,7 @@ enum knob {
     KNOB_TEAMS,
     KNOB_LEAD,
     KNOB_OUTAGE,
+    KNOB_CROWDING,
     KNOBS
 };
 

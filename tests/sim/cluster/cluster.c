@@ -880,20 +880,22 @@ static uint64_t share_by_size(const struct map *map, uint32_t id, uint32_t share
     return own != NULL && largest > CLUSTER_OSD_BYTES ? share * own->size / largest : share;
 }
 
-/* Who joined has a part of the PGs, and not for the time being; so has each disk of several. */
+/* Who joined has a part of the PGs, and not for the time being; so has each disk of several,
+ * unless its share is withheld. */
 static bool pgs_are_spread(const struct cluster *c, const struct map *map)
 {
     uint32_t share = map->pgs_count / 3 * CLUSTER_NODES / cluster_osds(c);
     const bool of_all = c->options.osds > 1 || c->options.has_witness;
 
     for (uint32_t k = of_all ? 0 : CLUSTER_FOUNDERS; k < cluster_osds(c); k++) {
+        const struct map_osd *o = map_osd(map, c->osds[k].id);
         uint32_t count = 0;
         for (uint32_t i = 0; i < map->pgs_count; i++)
             count += map_pg_has(&map->pgs[i], c->osds[k].id);
         if (cluster_is_witness(c, k % CLUSTER_NODES)) {
             if (count > 0)
                 return false;
-        } else if (cluster_has_node(c, k % CLUSTER_NODES) &&
+        } else if (cluster_has_node(c, k % CLUSTER_NODES) && (o == NULL || o->withheld == 0) &&
                    count <= share_by_size(map, c->osds[k].id, share)) {
             return false;
         }
