@@ -147,5 +147,6 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
   endforeach()
   target_sources(test_osd_paged_cluster_mutants PRIVATE tests/sim/cluster/cluster.c tests/sim/cluster/view.c)
   target_link_libraries(test_gw_nvme_mutants PRIVATE skerry_gw)
+  target_sources(test_net_relay_mutants PRIVATE src/net/relay_loan.c) # or the linker takes that of skerry_net
   add_test(NAME mutants_by_rule COMMAND ${CMAKE_SOURCE_DIR}/tests/sim/by_rule.sh ${CMAKE_BINARY_DIR})
 endif()
