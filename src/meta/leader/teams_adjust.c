@@ -166,7 +166,7 @@ static bool has_seen_enough(const struct taker *t, const struct piece *best)
 {
     enum { PIECES_ENOUGH = 512 };
 
-    return t->weighed >= PIECES_ENOUGH && best->urgency == t->urgency && t->urgency != URGENCY_NONE;
+    return t->weighed >= PIECES_ENOUGH && best->urgency == t->urgency;
 }
 
 /* An OSD within its band takes only what must go somewhere. One below it takes from any that can spare it. */
