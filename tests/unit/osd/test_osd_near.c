@@ -276,6 +276,7 @@ static void end_read_at_disk(uint32_t i)
 static void a_large_read_waits_for_the_window_and_a_small_one_does_not(void **state)
 {
     (void)state;
+    pages.is_cold = false; /* a read that waits for a page is not in the window */
     const struct request *first = read_beyond_the_window();
     const struct request *second = read_near_bytes(0, WIRE_NEAR_LEN_MAX);
     assert_int_equal(status_of(read_near(0)), 0);
