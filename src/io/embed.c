@@ -54,3 +54,8 @@ void loop_nudge(struct loop *l)
 {
     check(eventfd_write(os_loop(l)->wake_fd, 1) == 0);
 }
+
+void loop_clear_nudge(struct loop *l)
+{
+    luv_wake_take(luv_loop(l));
+}

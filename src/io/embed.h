@@ -30,7 +30,10 @@ void loop_resume(struct loop *l);
 /* Runs what was added since loop_resume(), and hands all started operations to the kernel. */
 void loop_pause(struct loop *l);
 
-/* Makes the descriptor of a paused loop readable. */
+/* Makes the descriptor readable until the next loop_resume(). Any thread may call this. */
 void loop_nudge(struct loop *l);
+
+/* Undoes loop_nudge(). That may hide other work too, so loop_pause() must follow. */
+void loop_clear_nudge(struct loop *l);
 
 #endif /* IO_EMBED_H */

@@ -29,13 +29,16 @@ static void poll_clear(int fd)
     check(read(fd, &count, sizeof(count)) == sizeof(count) || errno == EAGAIN);
 }
 
-static void on_wake(uv_poll_t *poll, int status, int events)
+void luv_wake_take(struct luv_loop *l)
 {
-    struct luv_loop *l = container_of(poll, struct luv_loop, wake);
-
-    check(status == 0 && events == UV_READABLE);
     poll_clear(l->os.wake_fd);
     luv_works_reap(l);
+}
+
+static void on_wake(uv_poll_t *poll, int status, int events)
+{
+    check(status == 0 && events == UV_READABLE);
+    luv_wake_take(container_of(poll, struct luv_loop, wake));
 }
 
 static void on_timer(uv_poll_t *poll, int status, int events)

@@ -114,6 +114,9 @@ static inline struct luv_state *luv_state(struct loop_op *op)
 
 void luv_works_init(struct luv_loop *l, uint32_t entries);
 
+/* Clears wake_fd, and takes the results of the pool's threads. It never blocks. */
+void luv_wake_take(struct luv_loop *l);
+
 /* Makes timer_fd readable when the next timer is due, or earlier. */
 void luv_timer_set(struct luv_loop *l);
 

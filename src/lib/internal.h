@@ -73,6 +73,9 @@ void lib_runner_announce(struct skerry *s);
  * then stays readable. */
 void lib_runner_resume(struct skerry *s);
 bool lib_runner_pause(struct skerry *s);
+/* Between those two, keep `fd` readable while the application's callbacks run. */
+void lib_runner_begin_callbacks(struct skerry *s);
+void lib_runner_end_callbacks(struct skerry *s);
 
 /* Waits until the loop posts the semaphore, and destroys it. */
 void lib_wait(struct skerry *s, sem_t *done);

@@ -46,6 +46,20 @@ void lib_runner_resume(struct skerry *s)
     pthread_mutex_unlock(&s->loop_lock);
 }
 
+/* A loop that is not paused reports no messages or timers. Yet a callback may start a request and
+ * poll for it, and so may another thread meanwhile. */
+void lib_runner_begin_callbacks(struct skerry *s)
+{
+    loop_nudge(s->thread.loop);
+}
+
+void lib_runner_end_callbacks(struct skerry *s)
+{
+    pthread_mutex_lock(&s->loop_lock);
+    loop_clear_nudge(s->thread.loop);
+    pthread_mutex_unlock(&s->loop_lock);
+}
+
 bool lib_runner_pause(struct skerry *s)
 {
     pthread_mutex_lock(&s->loop_lock);

@@ -80,6 +80,8 @@ int skerry_run(struct skerry *s)
     while ((link = list_pop(&s->ready)) != NULL)
         list_push(&ready, link);
     pthread_mutex_unlock(&s->lock);
+    if (is_embedded && !list_empty(&ready))
+        lib_runner_begin_callbacks(s);
     while ((link = list_pop(&ready)) != NULL) {
         struct request *r = container_of(link, struct request, link);
         void (*done)(void *arg, int result) = r->done;
@@ -95,6 +97,8 @@ int skerry_run(struct skerry *s)
         done(arg, result);
         count++;
     }
+    if (is_embedded && count > 0)
+        lib_runner_end_callbacks(s);
     if (is_embedded)
         lib_runner_pause(s);
     return count;

@@ -245,6 +245,34 @@ static void check_waiting_call(struct skerry *s, struct skerry_image *i, const c
     MUST(skerry_run(s) == 1 && result == 0);
 }
 
+struct nested_wait {
+    struct skerry *s;
+    struct skerry_image *image;
+    int result;
+};
+
+static void on_done_wait(void *arg, int result)
+{
+    struct nested_wait *n = arg;
+    struct pollfd fd = {.fd = skerry_fd(n->s), .events = POLLIN};
+
+    MUST(result == 0 && skerry_readv(n->image, NULL, 0, 0, on_done, &n->result) == 0);
+    MUST(open_flags != SKERRY_CALLER_LOOP || poll(&fd, 1, 0) == 1);
+    while (n->result == running)
+        wait_ready(n->s);
+}
+
+/* A callback may run the program's event loop again, to wait for a request that it has started. */
+static void check_nested_wait(struct skerry *s, struct skerry_image *i)
+{
+    struct nested_wait n = {s, i, running};
+
+    MUST(skerry_readv(i, NULL, 0, 0, on_done_wait, &n) == 0);
+    while (n.result == running)
+        wait_ready(s);
+    MUST(n.result == 0);
+}
+
 static void check_end(struct skerry_image *i)
 {
     static char data[MIB];
@@ -273,6 +301,7 @@ static void check_all(const char *dir, struct skerry *s, struct skerry_image *i,
     check_writers(dir, s, i, image);
     check_close(s, image);
     check_waiting_call(s, i, image);
+    check_nested_wait(s, i);
     check_end(i);
 }
 

@@ -74,6 +74,18 @@ static void an_idle_loop_is_silent_until_it_is_nudged(void **state)
     assert_int_equal(poll(&loop_fd, 1, 10), 0);
 }
 
+static void a_cleared_nudge_leaves_the_loop_silent(void **state)
+{
+    (void)state;
+    loop_resume(loop);
+    loop_nudge(loop);
+    assert_int_equal(poll(&loop_fd, 1, 0), 1);
+    loop_clear_nudge(loop);
+    loop_clear_nudge(loop); /* another thread's loop_resume() may have been first */
+    loop_pause(loop);
+    assert_int_equal(poll(&loop_fd, 1, 10), 0);
+}
+
 static void a_timer_fires_after_an_earlier_one_was_stopped(void **state)
 {
     struct loop_timer early, late;
@@ -196,6 +208,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         EMBEDDED(an_idle_loop_is_silent_until_it_is_nudged),
+        EMBEDDED(a_cleared_nudge_leaves_the_loop_silent),
         EMBEDDED(a_timer_fires_after_an_earlier_one_was_stopped),
         EMBEDDED(no_message_from_another_thread_is_missed),
         EMBEDDED(a_loop_that_is_never_idle_returns_and_stays_readable),
