@@ -31,7 +31,8 @@ struct relay {
     /* The relay's thread. */
     _Alignas(RELAY_CACHE_LINE) struct relay_batch back;
     uint64_t published_ns;
-    _Atomic int64_t work_ns; /* loop_work_ns() at that time; the owner reads it */
+    int64_t loop_work_ns;    /* at that time */
+    _Atomic int64_t work_ns; /* of its loop, while it was getting loans; the owner reads it */
 };
 
 void relay_init(struct relay *r, struct net *owner, struct net *net);

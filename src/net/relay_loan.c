@@ -21,6 +21,7 @@
 #include "base/mutant.h"
 #include "io/loop_child.h"
 #include "net/relay_internal.h"
+#include "net/relay_pace.h"
 
 #define PUBLISH_NS  (10 * NS_PER_MS) /* how often a relay tells its CPU time */
 #define DECLINED_NS (20 * NS_PER_MS) /* a relay gets so long to connect before the next loan */
@@ -117,16 +118,25 @@ static void loan_start(struct relay_loan *l)
     rpc_call_start(net, proxy);
 }
 
+/* What a sibling has done for itself, before its first loan or in a long gap, is not today's load. */
+static void relay_publish_work(struct relay *r, uint64_t now)
+{
+    const int64_t work_ns = loop_work_ns(r->back.from);
+
+    if (now < r->published_ns + RELAY_PERIOD_MS * NS_PER_MS)
+        atomic_fetch_add_explicit(&r->work_ns, work_ns - r->loop_work_ns, memory_order_relaxed);
+    r->loop_work_ns = work_ns;
+    r->published_ns = now;
+}
+
 static void relay_on_loans(struct loop_msg *msg)
 {
     struct relay_loan *l = container_of(msg, struct relay_loan, msg), *next;
     struct relay *r = l->relay;
     const uint64_t now = loop_turn_ns(r->back.from);
 
-    if (now >= r->published_ns + PUBLISH_NS) {
-        r->published_ns = now;
-        atomic_store_explicit(&r->work_ns, loop_work_ns(r->back.from), memory_order_relaxed);
-    }
+    if (now >= r->published_ns + PUBLISH_NS)
+        relay_publish_work(r, now);
     for (; l != NULL; l = next) {
         next = l->next;
         loan_start(l);

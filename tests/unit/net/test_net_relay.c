@@ -464,6 +464,43 @@ static void a_loop_lends_only_while_it_is_busy(void **state)
     assert_false(lends_at(20));
 }
 
+static uint64_t an_hour_of_cpu_ns(struct loop *l)
+{
+    (void)l;
+    return 3600 * NS_PER_S;
+}
+
+static void the_earlier_work_of_a_sibling_adds_no_relay(void **state)
+{
+    static struct loop_backend has_worked;
+
+    (void)state;
+    begin_with_cpu_clock((struct relay_config){.count = SIBLINGS, .sibling = sibling});
+    has_worked = *w.loops[1]->backend;
+    has_worked.cpu_ns = an_hour_of_cpu_ns;
+    w.loops[1]->backend = &has_worked;
+    assert_true(lends_at(75));
+    assert_int_equal(figures(2).tcp, 0);
+}
+
+static uint64_t always_busy_cpu_ns(struct loop *l)
+{
+    return loop_now(l);
+}
+
+static void a_full_relay_gets_another_one(void **state)
+{
+    static struct loop_backend always_busy;
+
+    (void)state;
+    begin_with_cpu_clock((struct relay_config){.count = SIBLINGS, .sibling = sibling});
+    always_busy = *w.loops[1]->backend;
+    always_busy.cpu_ns = always_busy_cpu_ns;
+    w.loops[1]->backend = &always_busy;
+    lends_at(75);
+    assert_int_equal(figures(2).tcp, 1);
+}
+
 /* With two relays, this OSD would move to the second. */
 static void at_the_connection_limit_a_peer_keeps_its_relay(void **state)
 {
@@ -518,6 +555,8 @@ int main(void)
         RELAY_TEST(a_sibling_that_lends_its_own_calls_gets_none),
         RELAY_TEST(halting_the_owner_halts_its_children),
         RELAY_TEST(a_loop_lends_only_while_it_is_busy),
+        RELAY_TEST(the_earlier_work_of_a_sibling_adds_no_relay),
+        RELAY_TEST(a_full_relay_gets_another_one),
         RELAY_TEST(at_the_connection_limit_a_peer_keeps_its_relay),
         RELAY_TEST(at_the_connection_limit_a_new_peer_gets_no_relay),
         cmocka_unit_test(relays_are_added_for_full_threads_and_dropped_when_idle),
