@@ -52,6 +52,7 @@ int osd_change_start(struct osd_sub *s)
     if (c == NULL)
         return result != 0 ? result : -EBUSY;
     struct store_read *r = &c->sr;
+    store_read_clear(r);
     r->buf = arena_get(&coder->pages, s->sw.len / STORE_BLOCK);
     if (r->buf == NULL) {
         pool_put(&coder->changes, c);
@@ -64,11 +65,7 @@ int osd_change_start(struct osd_sub *s)
     r->id = s->sw.id;
     r->offset = s->sw.offset;
     r->len = s->sw.len;
-    r->prompts_defrag = false;
-    r->crcs = NULL;
-    r->prepared = false;
     r->newest = true;
-    r->below = NULL;
     r->done = change_on_read;
     store_read_start(s->osd->store, r);
     return 0;

@@ -141,6 +141,7 @@ static void gather_on_answer(struct rpc_call *call)
 static void gather_ask_self(struct osd_stripe *s, uint32_t position)
 {
     s->own_position = position;
+    store_read_clear(&s->own);
     s->own.buf = s->shards[position];
     s->own.crcs = s->crcs[position];
     s->own.prompts_defrag = true;

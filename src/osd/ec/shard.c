@@ -311,6 +311,7 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
     osd_pin_resident(o, &r->pin, &top);
     if (req->kind == WIRE_SHARD_SUM)
         served_take_all_rows(r, &top);
+    store_read_clear(&r->sr);
     r->sr.buf = rpc_reply_buffer(req, r->view.rows.count * STORE_BLOCK);
     r->sr.crcs = r->crcs;
     r->sr.prompts_defrag = req->kind == WIRE_SHARD_READ;
