@@ -5,9 +5,8 @@
  * adds one step to all that are too full, and the cheapest trial wins. If none is cheaper, the search
  * begins again with steps for only the fullest: that suits a cluster in which most disks are too full.
  *
- * To release disks, the second
- * trial gives them their whole share, and each further one takes back half of the rest from those
- * that would then be too full.
+ * To release disks, the second trial gives them their whole share, and each further one takes back
+ * half of the rest from those that would then be too full.
  */
 
 #include "meta/leader/withhold.h"
@@ -38,8 +37,11 @@ struct withhold_search {
     /* The last trial. All arrays but pgs[] are by disk. */
     uint16_t *steps;
     struct placement_pg **pgs; /* by pool */
-    uint64_t *bytes;
+    uint64_t *bytes, *crowding;
     struct cost cost;
+    /* The first trial. */
+    uint64_t *first_bytes, *first_crowding;
+    struct cost first_cost;
     /* The best trial. */
     uint16_t *best_steps;
     struct cost best_cost;
@@ -127,14 +129,17 @@ static void predict_cost(struct withhold_search *s)
     for (uint32_t d = 0; d < m->disks_count; d++) {
         if (fill_of(s, d) > FULL)
             s->cost.overflow += s->bytes[d] - m->disks[d].capacity;
+        s->crowding[d] = 0;
     }
     for (uint32_t i = 0; i < m->pools_count; i++) {
         const uint64_t members = (uint64_t)m->pools[i].pgs_count * m->pools[i].rule.replicas;
         count_pgs(s, i);
         for (uint32_t d = 0; d < m->disks_count; d++) {
             const uint64_t over = fill_of(s, d) > WITHHOLD_HIGH ? fill_of(s, d) - WITHHOLD_HIGH : 0;
-            if (s->counts[d] > 0)
-                s->cost.crowding += over * over * over * s->counts[d] / members;
+            const uint64_t part =
+                s->counts[d] > 0 ? over * over * over * s->counts[d] / members : 0;
+            s->crowding[d] += part;
+            s->cost.crowding += part;
         }
     }
 }
@@ -168,6 +173,14 @@ static void keep_trial(struct withhold_search *s)
     memcpy(s->best_steps, s->steps, s->model->disks_count * sizeof(*s->steps));
     memcpy(s->best_bytes, s->bytes, s->model->disks_count * sizeof(*s->bytes));
     s->best_cost = s->cost;
+}
+
+static void keep_first_trial(struct withhold_search *s)
+{
+    memcpy(s->first_bytes, s->bytes, s->model->disks_count * sizeof(*s->bytes));
+    memcpy(s->first_crowding, s->crowding, s->model->disks_count * sizeof(*s->crowding));
+    s->first_cost = s->cost;
+    keep_trial(s);
 }
 
 /* ---- Relieving disks ---- */
@@ -315,9 +328,25 @@ static bool begin_again(struct withhold_search *s)
     return true;
 }
 
+/* Would the trial still be better than the first if the data grew or shrank a little (W2)? */
+static bool gains_clearly(const struct withhold_search *s)
+{
+    uint64_t added = 0;
+
+    if (s->cost.overflow < s->first_cost.overflow)
+        return true;
+    for (uint32_t d = 0; d < s->model->disks_count; d++) {
+        if (s->bytes[d] > s->first_bytes[d] && fill_of(s, d) > WITHHOLD_BRIM)
+            return false;
+        if (s->crowding[d] > s->first_crowding[d])
+            added += s->crowding[d] - s->first_crowding[d];
+    }
+    return s->cost.crowding + added / 2 < s->first_cost.crowding;
+}
+
 static bool relieve_next(struct withhold_search *s)
 {
-    if (cost_is_lower(s->cost, s->best_cost))
+    if (cost_is_lower(s->cost, s->best_cost) && gains_clearly(s))
         keep_trial(s);
     if (s->trials == TRIALS_MAX || !mark_full_disks(s))
         return begin_again(s);
@@ -396,6 +425,9 @@ struct withhold_search *withhold_search_open(const struct withhold_model *m,
         .steps = mem_zalloc(disks * sizeof(*s->steps)),
         .pgs = mem_zalloc((m->pools_count + 1) * sizeof(struct placement_pg *)),
         .bytes = mem_zalloc(disks * sizeof(*s->bytes)),
+        .crowding = mem_zalloc(disks * sizeof(*s->crowding)),
+        .first_crowding = mem_zalloc(disks * sizeof(*s->first_crowding)),
+        .first_bytes = mem_zalloc(disks * sizeof(*s->first_bytes)),
         .best_steps = mem_zalloc(disks * sizeof(*s->best_steps)),
         .best_bytes = mem_zalloc(disks * sizeof(*s->best_bytes)),
         .counts = mem_zalloc(disks * sizeof(*s->counts)),
@@ -418,7 +450,7 @@ bool withhold_search_step(struct withhold_search *s)
     check(s->trials < TRIALS_MAX);
     run_trial(s);
     if (s->trials == 1)
-        keep_trial(s);
+        keep_first_trial(s);
     if (s->goal == WITHHOLD_RELIEVE ? relieve_next(s) : release_next(s) && s->trials < TRIALS_MAX)
         return true;
     drop_common_steps(s);
@@ -439,6 +471,9 @@ void withhold_search_close(struct withhold_search *s)
     free(s->steps);
     free(s->pgs);
     free(s->bytes);
+    free(s->crowding);
+    free(s->first_crowding);
+    free(s->first_bytes);
     free(s->best_steps);
     free(s->best_bytes);
     free(s->counts);

@@ -13,7 +13,9 @@
  *   W1  A disk gets a step only if it would be over WITHHOLD_HIGH, and a pool that uses it has a
  *       much emptier disk. Nothing moves between disks that are about equally full.
  *   W2  More steps are accepted only if they lower the *cost*: first the bytes that do not fit,
- *       then how far the disks of each pool's PGs are over WITHHOLD_HIGH.
+ *       then how far the disks of each pool's PGs are over WITHHOLD_HIGH. Unless more bytes
+ *       fit, they must fill no disk beyond WITHHOLD_BRIM, and gain half as much again as they add
+ *       elsewhere. Otherwise small swings of the data would move PGs back and forth.
  *   W3  A disk loses steps only if it then stays below WITHHOLD_LOW, no disk above that gains
  *       data, and the cost does not rise.
  *
@@ -30,6 +32,7 @@ enum {
     WITHHOLD_STEPS_EMPTY = 32, /* a disk with so many more than its substitutes gets no PG */
     WITHHOLD_STEPS_MAX = 96,
     /* In thousandths of a disk. Moves may leave a fifth free for the trash (meta/space.h). */
+    WITHHOLD_BRIM = 950,
     WITHHOLD_HIGH = 800,
     WITHHOLD_LOW = 700,
 };
