@@ -70,6 +70,8 @@ def detailed_reasons_choose_the_advice_and_stay_out_of_json():
         ("pool create wide --ec 2+1", 1, "refused", "too_few_disks", "fewer shards"),
         ("pool create wide --replicas 1 --tag absent", 1, "refused", "too_few_disks", "classes and tags"),
     ]:
+        if LEVEL < 5 and "--lead" in command:
+            continue
         error = json.loads(cli("-o json " + command, status))["error"]
         expect(error, code, reason)
         assert LEVEL < 5 or advice in error["action"], error
