@@ -13,7 +13,9 @@
 #include "admin/api/dependents.h"
 #include "admin/api/drain.h"
 #include "admin/api/stop_keys.h"
+#include "admin/health/probes.h"
 #include "admin/json.h"
+#include "base/check.h"
 #include "base/plural.h"
 #include "base/pool.h"
 #include "admin/api/host.h"
@@ -152,6 +154,7 @@ struct stop {
     const struct map *map;
     bool *osds, *nodes; /* would stop, at the place of the map's */
     uint32_t pgs, blocked, bare, last, voters, voters_left;
+    uint32_t voters_connected; /* the most of those left that one of them reaches, with itself */
 };
 
 static bool stop_osd(const struct stop *s, uint32_t id)
@@ -213,11 +216,24 @@ static json_t *list_last_copies(const struct stop *s)
     return names;
 }
 
-/* Marks what one of the names means: "3" may be an OSD and a node. False: there is no such thing. */
+static uint32_t count_connected(const struct probes *probes, const uint32_t *nodes, uint32_t count)
+{
+    uint32_t most = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t reached = 0;
+        for (uint32_t k = 0; k < count; k++)
+            reached += !probes_link_is_broken(probes, nodes[i], nodes[k]);
+        most = reached > most ? reached : most;
+    }
+    return most;
+}
+
 /* A voter that was removed from the cluster ends, if it has not yet. */
 static void count_voters(struct stop *s, struct admin *a)
 {
     struct raft_core_status raft;
+    uint32_t left[COUNT_OF(raft.members)] = {0};
 
     meta_group(a->config.meta, &raft);
     for (uint32_t i = 0; i < raft.members_count; i++) {
@@ -226,9 +242,11 @@ static void count_voters(struct stop *s, struct admin *a)
         const struct map_node *n = map_node(s->map, raft.members[i].id);
         bool would_stop = n != NULL && s->nodes[n - s->map->nodes];
         s->voters++;
-        s->voters_left += n != NULL && !would_stop && !raft.members[i].is_stuck &&
-                          a->config.node_is_up(a->config.arg, raft.members[i].id);
+        if (n != NULL && !would_stop && !raft.members[i].is_stuck &&
+            a->config.node_is_up(a->config.arg, n->id))
+            left[s->voters_left++] = n->id;
     }
+    s->voters_connected = count_connected(a->config.probes, left, s->voters_left);
 }
 
 static void say_stop(const struct stop *s, char *why, size_t size)
@@ -236,6 +254,11 @@ static void say_stop(const struct stop *s, char *why, size_t size)
     if (2 * s->voters_left <= s->voters)
         snprintf(why, size, "%u of %u voters would be left: no changes could be made",
                  s->voters_left, s->voters);
+    else if (2 * s->voters_connected <= s->voters)
+        snprintf(why, size,
+                 "only %u of %u voters would reach each other (see NODE_UNREACHABLE): no changes "
+                 "could be made",
+                 s->voters_connected, s->voters);
     else if (s->blocked > 0)
         snprintf(why, size, "%u %s would accept no writes", COUNTED(s->blocked, "placement group"));
     else if (s->bare > 0)
@@ -308,7 +331,7 @@ static void admin_ok_to_stop(struct admin_op *op)
         admin_answer_not_found(op, "osd");
         return;
     }
-    const bool cluster_ok = s.blocked == 0 && 2 * s.voters_left > s.voters;
+    const bool cluster_ok = s.blocked == 0 && 2 * s.voters_connected > s.voters;
     const size_t count = json_array_size(hosts);
     const bool is_muted =
         status_muted_until(s.map, "NVME_ONE_PATH", count, loop_wall_ms(a->config.loop)) != 0;

@@ -305,6 +305,19 @@ const char *probes_dir_of(const struct probes *p, uint32_t node)
     return node <= NET_NODES_MAX && p->peers[node] != NULL ? p->peers[node]->report.dir : "";
 }
 
+bool probes_link_is_broken(const struct probes *p, uint32_t node, uint32_t other)
+{
+    for (uint32_t i = 0; p != NULL && i < p->reports_count; i++) {
+        const struct peer_report *from = p->reports[i];
+        for (const struct faulty_link *l = from->links; l < from->links + from->links_count; l++) {
+            if (l->fault == LINK_UNREACHABLE &&
+                ((from->node == node && l->to == other) || (from->node == other && l->to == node)))
+                return true;
+        }
+    }
+    return false;
+}
+
 bool probes_handle(struct probes *p, struct rpc_request *req)
 {
     const uint64_t node = net_endpoint_id(req->from);

@@ -64,6 +64,9 @@ void probes_close(struct probes *p); /* the loop is dead */
 /* The directory that a node last reported, however long ago. Empty: it is not known. */
 const char *probes_dir_of(const struct probes *p, uint32_t node);
 
+/* Has either node reported that it cannot reach the other? `p` may be NULL. */
+bool probes_link_is_broken(const struct probes *p, uint32_t node, uint32_t other);
+
 bool probes_handle(struct probes *p, struct rpc_request *req); /* false: it is not a probe */
 /* For the net's resolve(): whose address a connection to `e` takes. */
 net_endpoint probes_target(net_endpoint e);

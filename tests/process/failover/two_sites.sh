@@ -64,6 +64,7 @@ expect_on() { until_true 60 is_on "$@" || { ask "$1" pg list >&2; fail "the PGs 
 owner_is_in_east() {
     ask e1 meta dump | jq -e '[.node[] | select(.location | startswith("east/")) | .id] as $east | all(.volume[]; .owner | IN($east[]))' >/dev/null
 }
+needs_witness() { [ "$(ask "$1" -o json osd ok-to-stop witness | jq .cluster_ok)" = false ]; }
 # fio_end counts killed nodes, and a site has two.
 end_load() {
     fio_end 2 >"$dir/load.out"
@@ -116,6 +117,10 @@ link_fails() {
     expect_check witness PG_DEGRADED .
     expect_check witness NODE_UNREACHABLE .
     show_status witness "the link is down"
+    for host in witness e1; do
+        until_true 30 needs_witness $host || fail "$host lets the witness stop, which would end quorum"
+    done
+    ask witness osd ok-to-stop w1 >/dev/null || fail "a host of the site that waits may not stop"
     sleep 3
     kill -0 $reader 2>/dev/null || fail "a read in the west did not wait for the link"
     heal_link
