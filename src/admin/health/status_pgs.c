@@ -363,7 +363,8 @@ void status_check_redundancy(const struct map *m, struct status_report *r)
         status_say(c->message, "%u of %u %s %s missing a replica or shard", r->pgs_degraded,
                    COUNTED(r->pgs, "placement group"), plural(r->pgs_degraded, "is", "are"));
         status_say_narrow(m, STATUS_PG_DEGRADED, c);
-        status_advise_recovery(m, r, c, "wait: recovery is in progress");
+        status_advise_recovery(
+            m, r, c, "wait for recovery; a broken link that prevents it is reported shortly");
     }
     if (r->pgs_misplaced > 0) {
         struct status_check *c = status_add(r, "PG_MISPLACED", STATUS_WARN);

@@ -355,7 +355,8 @@ static void who_misses_a_copy_is_told_what_to_wait_for(void **state)
     world_init(&w);
     w.osds[2].failed = true;
     assert_non_null(world_judge(&w, "OSD_FAILED"));
-    assert_string_equal(world_judge(&w, "PG_DEGRADED")->action, "wait: recovery is in progress");
+    assert_string_equal(world_judge(&w, "PG_DEGRADED")->action,
+                        "wait for recovery; a broken link that prevents it is reported shortly");
 }
 
 /* A node was removed, and nobody has taken its place. */
