@@ -3,6 +3,7 @@
 #include "tests/unit/meta/meta_state_world.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "meta/leader/duties.h"
 
@@ -84,25 +85,10 @@ static void set_lead(const char *lead)
     assert_int_equal(apply(&w, &c)->code, 0);
 }
 
-static int setup(void **state)
+static void add_hosts(void)
 {
     static const char *const locations[] = {"east/a", "east/b", "west/c", "west/d", "third/e"};
-    const struct meta_command pool = {.kind = META_POOL_DEFINE,
-                                      .pool_define = {.name = "stretched",
-                                                      .object_size = 131072,
-                                                      .replicas = 4,
-                                                      .min_size = 2,
-                                                      .pg_count = PGS,
-                                                      .domain = MAP_DOMAIN_PARTS,
-                                                      .class = "",
-                                                      .tags = "",
-                                                      .lead = "",
-                                                      .per_domain = 2,
-                                                      .teams = META_KEPT}};
 
-    (void)state;
-    world_open(&w);
-    init(&w, META_REPLICAS_MAX);
     for (uint32_t id = EAST_1; id <= WITNESS; id++) {
         const char *location = locations[id - 1];
         const struct meta_command set = {
@@ -112,7 +98,28 @@ static int setup(void **state)
         if (id != WITNESS)
             assert_int_equal(osd_up(&w, add_osd(&w, id, (uint8_t)id), id, 1), 0);
     }
-    assert_int_equal(apply(&w, &pool)->code, 0);
+}
+
+static const struct meta_command stretched = {.kind = META_POOL_DEFINE,
+                                              .pool_define = {.name = "stretched",
+                                                              .object_size = 131072,
+                                                              .replicas = 4,
+                                                              .min_size = 2,
+                                                              .pg_count = PGS,
+                                                              .domain = MAP_DOMAIN_PARTS,
+                                                              .class = "",
+                                                              .tags = "",
+                                                              .lead = "",
+                                                              .per_domain = 2,
+                                                              .teams = META_KEPT}};
+
+static int setup(void **state)
+{
+    (void)state;
+    world_open(&w);
+    init(&w, META_REPLICAS_MAX);
+    add_hosts();
+    assert_int_equal(apply(&w, &stretched)->code, 0);
     serve(0, EAST_1);
     serve(1, WEST_1);
     return 0;
@@ -138,6 +145,43 @@ static void both_sides_of_a_broken_link_end_on_the_first_site(void **state)
     propose(1, META_PG_ACTIVATE, EAST);
     assert_int_equal(members_of(0), EAST);
     assert_int_equal(members_of(1), EAST);
+}
+
+static void reload_state(void)
+{
+    void *snapshot;
+    size_t len;
+
+    assert_int_equal(meta_state_serialize(w.state, &snapshot, &len), 0);
+    assert_int_equal(meta_state_restore(w.state, (struct slice){snapshot, len}), 0);
+    free(snapshot);
+}
+
+static void pgs_from_before_the_upgrade_count_their_turns_across_a_restart(void **state)
+{
+    const struct meta_command found = {
+        .kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = META_REPLICAS_MAX};
+    struct meta_command stretch = stretched;
+
+    (void)state;
+    world_open(&w);
+    assert_int_equal(apply(&w, &found)->code, 0);
+    raise_level(&w, META_LEVEL_PLACEMENT - 1);
+    add_hosts();
+    assert_int_equal(create_pool(&w, 4, 2, PGS), 0);
+    serve(0, EAST_1);
+    serve(1, WEST_1);
+    reload_state();
+
+    raise_level(&w, META_LEVEL_PLACEMENT);
+    stretch.pool_define.pool = 1;
+    assert_int_equal(apply(&w, &stretch)->code, 0);
+    propose(1, META_PG_SHRINK, WEST);
+    reload_state();
+    assert_true(is_led_from(1, EAST));
+    assert_int_equal(pg_at(0).site_turns, 0);
+    assert_int_equal(pg_at(1).site_turns, 1);
+    world_close(&w);
 }
 
 static void the_lead_site_is_preferred(void **state)
@@ -322,6 +366,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(both_sides_of_a_broken_link_end_on_the_first_site),
+        cmocka_unit_test(pgs_from_before_the_upgrade_count_their_turns_across_a_restart),
         TEST(the_lead_site_is_preferred),
         TEST(an_activation_cannot_leave_the_preferred_site_either),
         TEST(dropping_one_member_of_the_preferred_site_is_left_to_the_other),
