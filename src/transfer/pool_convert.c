@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "admin/admin.h"
+#include "admin/health/status.h"
 #include "admin/in_use.h"
 #include "base/layer.h"
 #include "base/plural.h"
@@ -440,6 +441,20 @@ static int await_space(struct job *j, const char *image, bool is_volume, struct 
 
 /* ---- The job ---- */
 
+/* The new pool gets the default min_size, which a lost domain may leave it short of. */
+static void warn_of_domain_loss(const struct job *j)
+{
+    struct map_pool after = j->from;
+    char warning[STATUS_TEXT_MAX];
+
+    after.replicas = j->wanted.replicas;
+    after.data_shards = j->wanted.data_shards;
+    after.min_size = j->wanted.min_size;
+    after.min_size_wanted = 0;
+    if (status_say_domain_loss(convert_map(&j->k), &after, warning))
+        fprintf(stderr, "warning: after the conversion, %s\n", warning);
+}
+
 static int begin(struct job *j, struct problem *p)
 {
     const uint32_t spare =
@@ -482,6 +497,7 @@ static int begin(struct job *j, struct problem *p)
     print(j, "Failure domains that may be lost at once: %u now, %u afterwards.\n",
           (j->from.replicas - map_pool_parts(&j->from)) / map_pool_per_domain(&j->from),
           spare / map_pool_per_domain(&j->from));
+    warn_of_domain_loss(j);
     if (j->options->is_dry)
         return 0;
     j->wanted.pool = j->from.id;

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A 4+2 pool on three racks, with two shards in each: advice, ok-to-stop, the loss of a rack, drains, and `pg list`.
+# A 4+2 pool on three racks, with two shards in each: advice, ok-to-stop, the loss of a rack, drains, a conversion, and `pg list`.
 # Rack a has nodes n1, n2 and n7; rack b has n3 and n4; rack c has n5 and n6. Node nK has osd.K.
 #
 #   tests/process/pools/racks.sh BUILD_DIR
@@ -77,13 +77,23 @@ same "from the shards that were rebuilt or moved"
 node_restart 4
 node_restart 5
 
+# ---- A conversion keeps per_domain, and warns if a rack would be needed ----
+
+convert=("$skerry" --dir "$(of 0 dir)" pool convert racks)
+expect_pgs "$has_two_in_each_rack"
+refused 2 invalid_code "${convert[@]}" -o json --ec 5+1
+refused 0 "pool set racks --min-size 3" "${convert[@]}" --ec 3+2
+expect '.ec == "3+2" and .per_domain == 2 and .warning != null' pool show racks
+expect_pgs 'length == 8 and all(.state == "whole" and .on_target)'
+same "after the conversion"
+
 # ---- The list's pages, table and errors ----
 
 page() { curl -s --unix-socket "$(of 0 admin)" "http://node/api/v1/pgs?$1"; }
 pool=$(cli -o json pool show racks | jq .id)
 page "limit=2&after=$pool.2" | jq -e --arg p "$pool" 'map(.id) == [$p + ".3", $p + ".4"]' >/dev/null || fail "the wrong page"
 page "after=$pool" | jq -e '.error.code == "invalid_query"' >/dev/null || fail "a malformed id is accepted"
-cli pg list | has "^$pool\.7  *racks  *[a-z]*  *[0-9]  [-0-9,]\{11\} " || { cli pg list; fail "the table lacks a row"; }
+cli pg list | has "^$pool\.7  *racks  *[a-z]*  *[0-9]  [-0-9,]\{9\} " || { cli pg list; fail "the table lacks a row"; }
 refused 3 pool_not_found "${ask[@]}" -o json pg list --pool none
 refused 3 osd_not_found "${ask[@]}" -o json pg list --osd osd.99
 refused 2 degraded "${ask[@]}" pg list --state broken
