@@ -372,7 +372,7 @@ void apply_node_rename(struct meta_state *s, const struct meta_command *c, struc
         meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a host named %.64s already", c->name);
         return;
     }
-    apply_pools_follow_rename(s, n.map.name, c->name);
+    const struct map_node before = n.map;
     if (strcmp(n.map.location, n.map.name) == 0) {
         memset(n.map.location, 0, sizeof(n.map.location));
         str_copy(n.map.location, sizeof(n.map.location), c->name);
@@ -380,6 +380,7 @@ void apply_node_rename(struct meta_state *s, const struct meta_command *c, struc
     memset(n.map.name, 0, sizeof(n.map.name));
     str_copy(n.map.name, sizeof(n.map.name), c->name);
     state_node_put(s, &n);
+    apply_pools_follow_rename(s, before.name, c->name);
 }
 
 /* Whoever runs under its number is refused from then on. Who has counted the votes that are left

@@ -251,10 +251,23 @@ void apply_pool_regrouped(struct meta_state *s, const struct meta_command *c, st
     state_pool_put(s, &p);
 }
 
+static bool is_location(struct meta_state *s, const char *name)
+{
+    struct state_node n;
+
+    for (uint32_t id = 1; id <= s->cluster.node_last; id++) {
+        if (state_node_get(s, id, &n) && map_node_is_in(&n.map, name))
+            return true;
+    }
+    return false;
+}
+
 void apply_pools_follow_rename(struct meta_state *s, const char *was, const char *name)
 {
     struct map_pool p;
 
+    if (is_location(s, was))
+        return;
     for (uint32_t id = 1; id <= s->cluster.pool_last; id++) {
         if (!state_pool_get(s, id, &p) || strcmp(p.lead, was) != 0)
             continue;

@@ -693,6 +693,7 @@ bool map_pool_is_picky(const struct map_pool *p);
 bool map_pool_takes(const struct map_pool *p, const struct map_osd *o);
 /* A pool's `lead` is a node's name, a location or its first parts, or MAP_LEAD_TAG and a tag. */
 bool map_lead_is_valid(const char *lead);
+bool map_node_is_in(const struct map_node *n, const char *location); /* or in a part of it */
 /* Should this OSD, of node `n`, lead the pool's PGs? `n` may be NULL. */
 bool map_osd_is_lead(const struct map_pool *p, const struct map_osd *o, const struct map_node *n);
 

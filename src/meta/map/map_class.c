@@ -126,15 +126,21 @@ bool map_lead_is_valid(const char *lead)
     return tag != NULL ? map_class_is_valid(tag) : name_is_valid(lead);
 }
 
+bool map_node_is_in(const struct map_node *n, const char *location)
+{
+    const size_t len = strlen(location);
+
+    return strncmp(n->location, location, len) == 0 &&
+           (n->location[len] == '\0' || n->location[len] == '/');
+}
+
 bool map_osd_is_lead(const struct map_pool *p, const struct map_osd *o, const struct map_node *n)
 {
     const char *tag = tag_of_lead(p->lead);
-    const size_t len = strlen(p->lead);
 
-    if (len == 0 || n == NULL)
+    if (p->lead[0] == '\0' || n == NULL)
         return false;
     if (tag != NULL)
         return has_tag(o->tags, tag, strlen(tag));
-    return strcmp(n->name, p->lead) == 0 || (strncmp(n->location, p->lead, len) == 0 &&
-                                             (n->location[len] == '\0' || n->location[len] == '/'));
+    return strcmp(n->name, p->lead) == 0 || map_node_is_in(n, p->lead);
 }

@@ -575,7 +575,8 @@ void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint3
 void apply_pool_add(struct meta_state *s, const struct meta_pool_define *c, struct meta_result *r);
 /* A new cluster's disks may have made the default pool before its level rose. It gets teams (apply_pool.c). */
 void apply_first_pool_is_new(struct meta_state *s);
-/* A node has a new name: the pools that it leads keep it as their lead (apply_pool.c). */
+/* A node has a new name: the pools that it leads keep it as their lead, unless the old name is
+ * also a location (apply_pool.c). */
 void apply_pools_follow_rename(struct meta_state *s, const char *was, const char *name);
 
 /* It has no images, and goes with its PGs (apply_pool.c). */

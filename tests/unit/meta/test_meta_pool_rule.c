@@ -137,6 +137,11 @@ static void a_lead_needs_a_disk_and_follows_its_node(void **unused)
     assert_int_equal(apply(&w, &tag)->code, 0);
     assert_int_equal(set_lead(&w, "tag:fast"), 0);
     assert_int_equal(set_lead(&w, "a"), 0);
+    const struct meta_command like_site = {.kind = META_NODE_RENAME, .node = 1, .name = "a"};
+    const struct meta_command back = {.kind = META_NODE_RENAME, .node = 1, .name = "a1"};
+    assert_int_equal(apply(&w, &like_site)->code, 0);
+    assert_int_equal(apply(&w, &back)->code, 0);
+    assert_string_equal(pool_now(&w).lead, "a");
     assert_int_equal(set_lead(&w, "a/2"), 0);
     assert_int_equal(set_lead(&w, ""), 0);
     assert_string_equal(pool_now(&w).lead, "");
