@@ -60,7 +60,7 @@ replace() {
     local pid i
     pid=$(node_pid "$(of "$1" dir)")
     kill -TERM "$pid"
-    until_true 20 test ! -e "/proc/$pid/fd/0" || fail "node $1 does not stop"
+    until_true 20 has_no_files "$pid" || fail "node $1 does not stop"
     node_restart "$1" "$2"
     for i in 0 1 2; do
         until_true 60 is_whole $i || fail "not whole by node $i, 60 s after node $1 was replaced"
