@@ -3,7 +3,7 @@
 #
 #   tests/process/admin/bench.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
-need jq qemu-io nbdcopy
+need curl jq qemu-io nbdcopy
 
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
@@ -43,11 +43,17 @@ refused 6 "cuts off whoever writes to b2" "$skerry" bench b2 --as-writer --dir "
 bench b2 --as-writer --verify --yes --time 1 | jq -e '.near_reads > 0 and .errors == 0 and .verify.bad == 0' >/dev/null || fail "--as-writer"
 [ "$(cli -o json image show b2 | jq .epoch)" = $((epoch + 1)) ] || fail "--as-writer has not taken the pen"
 
+bytes_served() {
+    for i in 0 1 2; do curl -s "$(of $i metrics)"; done | awk '/^skerry_osd_operation_bytes_total/ { sum += $2 } END { printf "%d", sum }'
+}
+has_served() { [ "$(bytes_served)" -gt $((before + (1 << 20))) ]; }
+
 # Whoever is fenced is told errors, and ends.
+before=$(bytes_served)
 "$skerry" bench --dir "$(of 1 dir)" -o json b2 --pattern randwrite --yes --time 30 >"$dir/fenced.json" &
 pid=$!
 pids+=($pid)
-sleep 1
+until_true 20 has_served || fail "the bench does not write"
 cli image fence b2 >/dev/null || fail "fence"
 rc=0
 wait $pid || rc=$?
@@ -55,10 +61,11 @@ wait $pid || rc=$?
     fail "a bench that was fenced ended with $rc"
 
 # Interrupted, it says what it has so far.
+before=$(bytes_served)
 "$skerry" bench --dir "$(of 1 dir)" -o json b1 --time 30 >"$dir/cut.json" &
 pid=$!
 pids+=($pid)
-sleep 1
+until_true 20 has_served || fail "the bench does not read"
 kill -TERM $pid
 rc=0
 wait $pid || rc=$?

@@ -17,7 +17,7 @@ io "write -P 1 0 4k"
 cp --sparse=always "$(disk_of 0)" "$dir/old-disk"
 io "write -P 2 0 4k"
 node_kill 1
-has_left() { "${ask[@]}" meta dump | jq -e 'all(.pg[]; (.in_sync | length) == 2)'; }
+has_left() { "${ask[@]}" meta dump | jq -e 'all(.pg[]; .active and (.in_sync | length) == 2)'; }
 until_true 30 has_left || fail "a dead disk stays in its placement groups"
 node_kill 0
 node_kill 2
