@@ -1,18 +1,26 @@
 #!/usr/bin/env python3
-"""What snapshots cost: taking, listing and deleting many, reading through them, and what writers feel.
+"""What snapshots cost: taking, listing, deleting and merging them, reading through them, and what writers feel.
 
-    bench/cluster/snapshots.py BUILD_DIR [PART...]      PART: chain layers huge stall many (default: all)
+    bench/cluster/snapshots.py BUILD_DIR [PART...] [--baseline OTHER_BUILD] [--patience SECONDS]
 
-Starts a demo of three nodes with its files in $TMPDIR, and prints a table in Markdown; the last line is JSON. Requests go
-to the admin API without the command line, whose start takes longer than they do. Of what is measured several times the
-median is told, and rounds that are compared take turns.
+PART: chain layers huge stall many replicas coded beside whole empty small (default: all).
+
+Starts a demo of three nodes for each part, with its files in $TMPDIR, and prints a table in Markdown; the last line is JSON.
+Requests go to the admin API without the command line, whose start takes longer than they do. Of what is measured several
+times the median is told, and rounds that are compared take turns. Bytes written are those that the kernel counts for the
+nodes' processes, so $TMPDIR must be on a disk.
+
+--baseline   a second directory with `skerry`, such as an earlier release: it runs each part too, and gets its own column
+--patience   how long merges may take (default: 120); after that, their figures are left out
 
 Exits 1 if a block is wrong.
 """
 
+import argparse
 import http.client
 import itertools
 import json
+import math
 import os
 import random
 import shutil
@@ -36,6 +44,10 @@ CHAIN_BLOCKS = 1024
 LAYERS = 10
 WRITERS = 4
 FOLD_S = 30
+RANDOM_WRITES = 20000
+ROUNDS = 3
+SMALL_IMAGES = 200
+WHOLE_BYTES = 128 << 20
 BLOCK = 4096
 GIB = 1 << 30
 
@@ -62,15 +74,17 @@ class Api(http.client.HTTPConnection):
 
 
 class Demo:
-    def __init__(self, build: str) -> None:
+    def __init__(self, build: str, patience_s: float) -> None:
         self.build = build
+        self.patience_s = patience_s
         self.dir = tempfile.mkdtemp(prefix="skerry-snapshots-")
         self.process = subprocess.Popen([f"{build}/skerry", "demo", "--dir", f"{self.dir}/demo", "--size", "4G"],
                                         stdout=subprocess.PIPE, text=True)
         assert self.process.stdout is not None
         if "ready\n" not in iter(self.process.stdout.readline, ""):
             sys.exit("the demo did not start")
-        self.node = json.loads(Path(self.dir, "demo", "demo.json").read_text(encoding="utf-8"))["nodes"][0]
+        self.nodes = json.loads(Path(self.dir, "demo", "demo.json").read_text(encoding="utf-8"))["nodes"]
+        self.node = self.nodes[0]
         self.api = Api(self.node["admin"])
 
     def image(self, name: str, size: int) -> None:
@@ -79,9 +93,31 @@ class Demo:
     def snapshot(self, image: str, name: str) -> None:
         self.api.ask("POST", "snapshots", {"name": name, "images": [image]})
 
-    def bench(self, image: str, *options: str) -> Any:
-        command = [f"{self.build}/skerry", "--dir", self.node["dir"], "-o", "json", "bench", image, "--yes", *options]
+    def delete(self, snapshot: str) -> None:
+        self.api.ask("DELETE", "snapshots/" + quote(snapshot, safe=""))
+
+    def cli(self, *words: str) -> Any:
+        command = [f"{self.build}/skerry", "--dir", self.node["dir"], "-o", "json", *words]
         return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
+
+    def bench(self, image: str, *options: str) -> Any:
+        return self.cli("bench", image, "--yes", *options)
+
+    def merge(self, *snapshots: str) -> float:
+        """Deletes them. Returns the seconds until no merge is left, or NaN if that takes too long."""
+        begin = time.monotonic()
+        for snapshot in snapshots:
+            self.delete(snapshot)
+        while any(job["kind"] == "merge" for job in self.api.ask("GET", "jobs")):
+            if time.monotonic() - begin > self.patience_s:
+                return math.nan
+            time.sleep(0.02)
+        return time.monotonic() - begin
+
+    def bytes_written(self) -> int:
+        """By all nodes, to their disks and their Raft logs."""
+        lines = [line for node in self.nodes for line in Path(f"/proc/{node['pid']}/io").read_text(encoding="utf-8").splitlines()]
+        return sum(int(line.split()[1]) for line in lines if line.startswith("write_bytes:"))
 
     def stop(self) -> None:
         self.process.send_signal(signal.SIGINT)
@@ -147,12 +183,11 @@ def many(demo: Demo) -> dict[str, float]:
     listed = [took(lambda: demo.api.ask("GET", "snapshots")) for _ in range(5)]
     begin = time.monotonic()
     for i in range(MANY):
-        demo.api.ask("DELETE", "snapshots/" + quote(f"many@s{i}", safe=""))
+        demo.delete(f"many@s{i}")
     deleted = time.monotonic() - begin
-    before, begin = layers_of(demo), time.monotonic()
-    while layers_of(demo) > 1 and time.monotonic() - begin < FOLD_S:
+    while layers_of(demo) > 0 and time.monotonic() - begin < FOLD_S:
         time.sleep(0.2)
-    folds = (before - layers_of(demo)) / (time.monotonic() - begin)
+    folds = (MANY - layers_of(demo)) / (time.monotonic() - begin)
     wrong = sum(disk.read(i * 10 * BLOCK, BLOCK) != bytes([1 + i % 255]) * BLOCK for i in range(MANY))
     if wrong:
         sys.exit(f"{wrong} blocks are wrong after the snapshots were deleted")
@@ -246,7 +281,94 @@ def stall(demo: Demo) -> dict[str, float]:
     return {"without_ms": statistics.median(without), "median_ms": statistics.median(found), "longest_ms": max(found)}
 
 
-PARTS: dict[str, Callable[[Demo], dict[str, float]]] = {"chain": chain, "layers": layers, "huge": huge, "stall": stall, "many": many}
+def write_randomly(demo: Demo, image: str, pool: str, writes: int) -> float:
+    """Writes single blocks above a snapshot that has data, and returns the seconds. Nearly each is in an object of its own."""
+    demo.cli("image", "create", image, "100G", "--pool", pool)
+    demo.bench(image, "--pattern", "randwrite", "--ops", "100")
+    demo.snapshot(image, "s")
+    return writes / float(demo.bench(image, "--pattern", "randwrite", "--depth", "32", "--ops", str(writes))["iops"])
+
+
+def merge_against_write(demo: Demo, pool: str) -> dict[str, float]:
+    rounds = []
+    for i in range(ROUNDS):
+        write_s = write_randomly(demo, f"{pool}{i}", pool, RANDOM_WRITES)
+        merge_s = demo.merge(f"{pool}{i}@s")
+        if math.isnan(merge_s):
+            return {"write_s": write_s}
+        rounds.append({"write_s": write_s, "merge_s": merge_s, "ratio": merge_s / write_s})
+    return sorted(rounds, key=lambda found: found["ratio"])[ROUNDS // 2]
+
+
+def replicas(demo: Demo) -> dict[str, float]:
+    return merge_against_write(demo, "default")
+
+
+def coded(demo: Demo) -> dict[str, float]:
+    demo.cli("pool", "create", "coded", "--ec", "2+1")
+    return merge_against_write(demo, "coded")
+
+
+def beside(demo: Demo) -> dict[str, float]:
+    """A writer of another image, before and during a merge that outlasts it."""
+    demo.image("other", GIB)
+    write_randomly(demo, "merged", "default", 5 * RANDOM_WRITES)
+    load = ("other", "--pattern", "randwrite", "--time", "2")
+    alone = demo.bench(*load)["latency_us"]["median"]
+    demo.delete("merged@s")
+    during = demo.bench(*load)["latency_us"]["median"]
+    is_merging = any(job["kind"] == "merge" for job in demo.api.ask("GET", "jobs"))
+    return {"alone_us": alone, "during_us": during if is_merging else math.nan}
+
+
+def merge_filled_image(demo: Demo, has_lower_data: bool) -> dict[str, float]:
+    demo.image("filled", WHOLE_BYTES)
+    if has_lower_data:
+        demo.bench("filled", "--fill")
+    demo.snapshot("filled", "s")
+    demo.bench("filled", "--fill")
+    before = demo.bytes_written()
+    if before < WHOLE_BYTES:
+        sys.exit("the kernel does not count writes to $TMPDIR")
+    merge_s = demo.merge("filled@s")
+    written = (demo.bytes_written() - before) / len(demo.nodes) / WHOLE_BYTES
+    return {} if math.isnan(merge_s) else {"merge_s": merge_s, "written": written}
+
+
+def whole(demo: Demo) -> dict[str, float]:
+    return merge_filled_image(demo, has_lower_data=True)
+
+
+def empty(demo: Demo) -> dict[str, float]:
+    return merge_filled_image(demo, has_lower_data=False)
+
+
+def small(demo: Demo) -> dict[str, float]:
+    """Each snapshot has four random blocks, and so has each image after its last one."""
+    dice, take_ms, snapshots = random.Random(1), 0.0, []
+    images: dict[str, dict[int, bytes]] = {f"vm{i}": {} for i in range(SMALL_IMAGES)}
+    for image, blocks in images.items():
+        demo.image(image, 64 << 20)
+        disk = Disk(demo.node, image)
+        for n in range(MANY // SMALL_IMAGES + 1):
+            if n > 0:
+                take_ms += took(lambda: demo.snapshot(image, f"s{n}"))
+                snapshots.append((n, f"{image}@s{n}"))
+            for block in dice.sample(range((64 << 20) // BLOCK), 4):
+                blocks[block] = bytes([n + 1]) * BLOCK
+                disk.write(block * BLOCK, blocks[block])
+        disk.close()
+    merge_s = demo.merge(*(name for _, name in sorted(snapshots)))
+    for image, blocks in images.items():
+        disk = Disk(demo.node, image)
+        if any(disk.read(block * BLOCK, BLOCK) != data for block, data in blocks.items()):
+            sys.exit(f"a block of {image} is wrong after its snapshots were deleted")
+        disk.close()
+    return {"take_s": take_ms / 1000, "merge_s": merge_s}
+
+
+PARTS: dict[str, Callable[[Demo], dict[str, float]]] = {
+    part.__name__: part for part in (chain, layers, huge, stall, many, replicas, coded, beside, whole, empty, small)}
 ROWS = [
     ("huge", "snapshot_ms", "a snapshot of a 1 TiB image", "ms"),
     ("huge", "clone_ms", "a clone of it", "ms"),
@@ -259,24 +381,58 @@ ROWS = [
     ("many", "last_ms", "one of its last", "ms"),
     ("many", "list_ms", "listing them", "ms"),
     ("many", "delete_all_s", "deleting them one by one", "s"),
-    ("many", "folds", f"merging them in the background, during the first {FOLD_S} s", "per second"),
+    ("many", "folds", f"merging them, in the first {FOLD_S} s from the first deletion", "per second"),
+    ("small", "take_s", f"taking {MANY:,} small snapshots of {SMALL_IMAGES} images", "s"),
+    ("small", "merge_s", "deleting them, until all are merged", "s"),
+    ("replicas", "write_s", f"{RANDOM_WRITES:,} random writes at depth 32 after a snapshot, three replicas", "s"),
+    ("replicas", "merge_s", "merging them", "s"),
+    ("replicas", "ratio", "… time to merge ÷ time to write", ""),
+    ("coded", "write_s", "the same writes, 2+1", "s"),
+    ("coded", "merge_s", "merging them", "s"),
+    ("coded", "ratio", "… time to merge ÷ time to write", ""),
+    ("beside", "alone_us", "a 4 KiB write", "µs"),
+    ("beside", "during_us", "… during another image's merge", "µs"),
+    ("whole", "merge_s", f"merging {WHOLE_BYTES >> 20} MiB of whole objects", "s"),
+    ("whole", "written", "… bytes written ÷ bytes merged, for each replica", ""),
+    ("empty", "merge_s", "the same, if the snapshot is empty", "s"),
+    ("empty", "written", "… bytes written ÷ bytes merged, for each replica", ""),
 ]
 
 
-def main() -> None:
-    if len(sys.argv) < 2 or any(part not in PARTS for part in sys.argv[2:]):
-        sys.exit(__doc__)
-    demo = Demo(os.path.abspath(sys.argv[1]))
+def measure(build: str, part: str, patience_s: float) -> dict[str, float]:
+    demo = Demo(os.path.abspath(build), patience_s)
     try:
-        found = {part: PARTS[part](demo) for part in sys.argv[2:] or PARTS}
+        return {key: value for key, value in PARTS[part](demo).items() if not math.isnan(value)}
     finally:
         demo.stop()
-    print("| operation | cost |\n|---|---|")
+
+
+def cell(value: float | None, unit: str) -> str:
+    if value is None:
+        return "not measured"
+    return f"{value:.{0 if value >= 100 else 1 if value >= 1 and unit else 2}f} {unit}".strip()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("build")
+    parser.add_argument("parts", nargs="*")
+    parser.add_argument("--baseline")
+    parser.add_argument("--patience", type=float, default=120)
+    options = parser.parse_intermixed_args()
+    if any(part not in PARTS for part in options.parts):
+        sys.exit(__doc__)
+    found: dict[str, dict[str, float]] = {}
+    baseline: dict[str, dict[str, float]] = {}
+    for part in options.parts or PARTS:
+        found[part] = measure(options.build, part, options.patience)
+        if options.baseline:
+            baseline[part] = measure(options.baseline, part, options.patience)
+    print("| operation | cost | baseline |\n|---|---|---|" if baseline else "| operation | cost |\n|---|---|")
     for part, key, what, unit in ROWS:
         if part in found:
-            value = found[part][key]
-            print(f"| {what} | {value:.{0 if value >= 100 else 1}f} {unit} |")
-    print(json.dumps({"bench": "snapshots", **found}))
+            print(f"| {what} | {' | '.join(cell(side[part].get(key), unit) for side in (found, baseline) if side)} |")
+    print(json.dumps({"bench": "snapshots", **found, **({"baseline": baseline} if baseline else {})}))
     if "chain" in found and found["chain"]["wrong"]:
         sys.exit(f"{found['chain']['wrong']} blocks of the chain of snapshots are wrong")
 
