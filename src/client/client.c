@@ -258,6 +258,7 @@ static void client_map_step(struct task *task)
         client_part_see_map(container_of(pos, struct client_part, link));
     client_fence_see_map(c);
     client_folds_see_map(c);
+    client_fold_batch_see_map(c);
     client_pens_see_map(c);
     client_paths_wake(c);
     client_holds_wake(c);
@@ -455,6 +456,7 @@ void client_close(struct client *c)
     while (!list_empty(&c->fences))
         client_fence_free(container_of(c->fences.next, struct client_fence, link));
     client_snapshots_free(c);
+    client_fold_batch_free(c);
     client_usages_free(c);
     client_pens_close(c);
     client_caches_close(c);

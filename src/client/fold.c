@@ -13,6 +13,8 @@
  * has an object of it left. A layer that is being flattened (osd/layers/flatten.c) is detached from
  * its parent when every PG has copied the inherited data. The node with the primary of the pool's
  * first PG does the asking. It is harmless if two nodes do.
+ *
+ * From feature level 5, this file handles only flattens, and fold_batch.c has the merges.
  */
 
 enum { FOLD_ASK_S = 3, FOLD_ASK_EACH_MS = 100, FOLD_AGAIN_MS = 200 };
@@ -106,7 +108,7 @@ void client_folds_see_map(struct client *c)
     if (c->fold.is_busy || c->config.node == 0 || map == NULL)
         return;
     const bool flattens = map_config(map, SETTING_PAUSE_FLATTEN) == 0;
-    const bool merges = map_config(map, SETTING_PAUSE_MERGE) == 0;
+    const bool merges = map_config(map, SETTING_PAUSE_MERGE) == 0 && map->level < META_LEVEL_MERGES;
     for (uint32_t i = 0; i < map->layers_count; i++) { /* the next one, or the first */
         const struct map_layer *other = &map->layers[i];
         bool is_next = l == NULL || (l->id <= c->fold.layer && other->id > c->fold.layer);

@@ -327,7 +327,8 @@ struct client {
         struct loop_timer timer;
         bool is_busy;
         uint32_t layer;
-        char event[160]; /* for when it was flattened */
+        char event[160];          /* for when it was flattened */
+        struct fold_batch *batch; /* NULL: no map has had a layer */
     } fold;
     struct list pens;
     struct list paths;
@@ -508,6 +509,10 @@ void client_fence_free(struct client_fence *f); /* what it has allocated */
 /* fold.c */
 void client_folds_open(struct client *c);
 void client_folds_see_map(struct client *c);
+
+/* fold_batch.c */
+void client_fold_batch_see_map(struct client *c);
+void client_fold_batch_free(struct client *c);
 
 /* snapshot.c */
 void client_snapshots_free(struct client *c);

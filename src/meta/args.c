@@ -93,6 +93,27 @@ static void osds_withhold_validate(const struct meta_command *c, struct meta_res
     }
 }
 
+/* ---- merges_advance ---- */
+
+static const struct meta_arg merge_step_fields[] = {
+    ARG(merge_step, upper),
+    ARG(merge_step, lower),
+    ARG(merge_step, finding),
+};
+
+static const struct meta_arg merges_advance_fields[] = {
+    ARG_LIST(merges_advance, steps, merge_step_fields, META_MERGE_STEPS_MAX),
+};
+
+static void merges_advance_validate(const struct meta_command *c, struct meta_result *r)
+{
+    for (uint32_t i = 0; i < c->merges_advance.steps_count; i++) {
+        const uint32_t finding = c->merges_advance.steps[i].finding;
+        if (finding < META_MERGE_LOWER_USED || finding > META_MERGE_UPPER_EMPTY)
+            meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid step of a merge");
+    }
+}
+
 /* ---- nvme_attach, attachment_reseal ---- */
 
 static const struct meta_arg nvme_attach_fields[] = {

@@ -196,6 +196,26 @@ struct meta_pool_regrouped {
     uint32_t pool, teams;
 };
 
+/* What the primaries have reported about a merge (apply/apply_layer.c). These numbers are stored. */
+enum meta_merge_finding {
+    META_MERGE_LOWER_USED = 1,
+    META_MERGE_LOWER_EMPTY,
+    META_MERGE_UPPER_EMPTY,
+};
+
+struct meta_merge_step {
+    uint32_t upper, lower; /* the numbers of the layers */
+    uint32_t finding;      /* enum meta_merge_finding */
+};
+
+enum { META_MERGE_STEPS_MAX = 256 };
+
+/* Skips the steps that are outdated. The result's id counts the others. */
+struct meta_merges_advance {
+    const struct meta_merge_step *steps;
+    uint32_t steps_count;
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -246,6 +266,7 @@ struct meta_pool_regrouped {
     X(META_POOL_DEFINE, pool_define, META_LEVEL_PLACEMENT) \
     X(META_POOL_REGROUPED, pool_regrouped, META_LEVEL_PLACEMENT) \
     X(META_OSDS_WITHHOLD, osds_withhold, META_LEVEL_PLACEMENT) \
+    X(META_MERGES_ADVANCE, merges_advance, META_LEVEL_MERGES) \
     /* end of the list */
 /* clang-format on */
 

@@ -121,6 +121,7 @@ enum {
     META_LEVEL_STORED_CRCS = 5, /* an OSD leaves the CRC-32C of a read to its client */
     META_LEVEL_PREFETCH = 5,    /* a primary tells its members which index page a write needs */
     META_LEVEL_PLACEMENT = 5,   /* teams, free space, several replicas in a domain, lead disks */
+    META_LEVEL_MERGES = 5,      /* merges advance in batches, and skip empty lower layers */
     META_LEVEL_LAST = 5
 };
 

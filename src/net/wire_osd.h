@@ -85,6 +85,13 @@
  * Body of OSD_USAGE (feature level 2): a u64 for each layer, as the store names it. The answer's data
  * is how many blocks each of them has on this OSD, a u64 each.
  *
+ * Body of OSD_MERGES (feature level 5): how far are these merges, in these PGs?
+ *    0 u32 pool    4 u32 how many PGs the pool has    8 u32 how many merges follow, at least one
+ *   12 for each merge: u32 number of the upper layer, u32 number of the lower layer
+ *      to the end: a u32 number for each PG, at least one
+ * The answer's body has a byte for each merge: enum wire_merge_report. -EAGAIN: the pool has another
+ * number of PGs here.
+ *
  * Status
  *   0
  *   -EAGAIN       not now, or not here: look at the newest map and try again
@@ -118,6 +125,7 @@ enum {
     WIRE_OSD_ROWS = 9,
     WIRE_OSD_OBJECTS = 10,
     WIRE_OSD_PEN = 11,
+    WIRE_OSD_MERGES = 12,
     WIRE_OSD_CLIENT_LAST = 19
 };
 
@@ -220,6 +228,80 @@ static inline void wire_osd_fence_get(const uint8_t *p, struct wire_osd_fence *f
     f->first = get_u32(p + 12);
     f->count = get_u32(p + 16);
     f->attempt = get_u32(p + 20);
+}
+
+enum {
+    WIRE_MERGES_SIZE = 12,
+    WIRE_MERGE_SIZE = 8,
+    WIRE_MERGES_PG_SIZE = 4,
+    WIRE_MERGES_MAX = 256, /* in one question: the answer needs no buffer */
+};
+
+enum wire_merge_report {
+    WIRE_MERGE_PENDING,     /* none of the others is known */
+    WIRE_MERGE_LOWER_USED,  /* the lower layer may have data */
+    WIRE_MERGE_LOWER_EMPTY, /* it has none in any of the PGs */
+    WIRE_MERGE_UPPER_EMPTY, /* the upper layer has none left in any of the PGs */
+    WIRE_MERGE_LAST = WIRE_MERGE_UPPER_EMPTY
+};
+
+struct wire_merge {
+    uint32_t upper, lower;
+};
+
+/* A decoded question, which points into its body. */
+struct wire_osd_merges {
+    uint32_t pool, pg_count;
+    uint32_t merges_count, pgs_count;
+    const uint8_t *body;
+};
+
+static inline size_t wire_osd_merges_size(uint32_t merges_count, uint32_t pgs_count)
+{
+    return WIRE_MERGES_SIZE + (size_t)merges_count * WIRE_MERGE_SIZE +
+           (size_t)pgs_count * WIRE_MERGES_PG_SIZE;
+}
+
+/* Writes all but the numbers of the PGs. */
+static inline void wire_osd_merges_put(uint8_t *p, uint32_t pool, uint32_t pg_count,
+                                       const struct wire_merge *merges, uint32_t merges_count)
+{
+    put_u32(p, pool);
+    put_u32(p + 4, pg_count);
+    put_u32(p + 8, merges_count);
+    for (uint32_t i = 0; i < merges_count; i++) {
+        put_u32(p + wire_osd_merges_size(i, 0), merges[i].upper);
+        put_u32(p + wire_osd_merges_size(i, 0) + 4, merges[i].lower);
+    }
+}
+
+/* Returns false if the body is malformed. */
+static inline bool wire_osd_merges_get(struct slice body, struct wire_osd_merges *q)
+{
+    if (body.len < WIRE_MERGES_SIZE || body.len % WIRE_MERGES_PG_SIZE != 0)
+        return false;
+    q->body = body.base;
+    q->pool = get_u32(q->body);
+    q->pg_count = get_u32(q->body + 4);
+    q->merges_count = get_u32(q->body + 8);
+    if (q->merges_count == 0 || q->merges_count > WIRE_MERGES_MAX ||
+        body.len < wire_osd_merges_size(q->merges_count, 1))
+        return false;
+    q->pgs_count =
+        (uint32_t)((body.len - wire_osd_merges_size(q->merges_count, 0)) / WIRE_MERGES_PG_SIZE);
+    return true;
+}
+
+static inline struct wire_merge wire_merges_item(const struct wire_osd_merges *q, uint32_t index)
+{
+    const uint8_t *p = q->body + wire_osd_merges_size(index, 0);
+
+    return (struct wire_merge){get_u32(p), get_u32(p + 4)};
+}
+
+static inline uint32_t wire_merges_pg(const struct wire_osd_merges *q, uint32_t index)
+{
+    return get_u32(q->body + wire_osd_merges_size(q->merges_count, index));
 }
 
 /* Flags of struct wire_osd_room, from feature level 5. */

@@ -32,6 +32,7 @@ static const struct rule {
     [WIRE_OSD_PEN] = {NEED_IMAGE, WIRE_PEN_SIZE, "osd_pen"},
     [WIRE_OSD_ROOM] = {NEED_NODE, 0, "osd_room"},
     [WIRE_OSD_USAGE] = {NEED_NODE, 0, "osd_usage"},
+    [WIRE_OSD_MERGES] = {NEED_NODE, 0, "osd_merges"},
 };
 
 static const struct rule *rule_of(uint16_t kind)

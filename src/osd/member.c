@@ -271,8 +271,10 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
         const struct wire_sub_write *m = &s->message;
         if (!m->is_of_activation)
             osd_pg_hear(pg, m->stable, m->tombstone_floor);
-        if (m->client != 0)
+        if (m->client != 0) { /* merges and flattens are not clients */
+            pace_request(&o->pace);
             osd_floor(o, pg->id, m->client, m->client_floor);
+        }
         result = pg->code.k != 0 ? sub_judge_shard(s) : sub_judge(s);
     }
     if (result == 1 && sub_is_change(s)) {

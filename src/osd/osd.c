@@ -533,7 +533,6 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
     }
     switch (req->kind) {
     case WIRE_SUB_WRITE:
-        pace_request(&o->pace);
         osd_sub_handle(o, pg, req);
         return;
     case WIRE_QUERY:
@@ -612,6 +611,8 @@ static void osd_handle_client(struct osd *o, struct rpc_request *req)
         osd_holes_handle(o, req);
     else if (req->kind == WIRE_OSD_PEN)
         osd_pen_handle(o, req);
+    else if (req->kind == WIRE_OSD_MERGES)
+        osd_merges_handle(o, req);
     else if (pg == NULL)
         rpc_reply_status(req, -EAGAIN);
     else if (is_read)

@@ -228,6 +228,7 @@ struct osd_write {
     uint32_t merges_left;
     bool lacks_edge[2];
     uint32_t block_offset, block_len; /* io's range in whole blocks */
+    struct code_rows whole_rows;      /* osd_own_write.rows */
     uint32_t room;                    /* its part of osd.queued_bytes */
     uint8_t *data;                    /* the request's, or merge */
     uint8_t *merge;
@@ -490,6 +491,7 @@ struct osd_pg {
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     /* When, in a pause of recovery, S was first found to lack a block since then. */
     uint64_t unreadable_ns;
+    uint32_t folds_count;       /* objects that are being merged (fold.c) */
     struct layer_set folded;    /* layers that nothing is left of (fold.c) */
     struct layer_set flattened; /* … that lack nothing (flatten.c) */
 
@@ -836,6 +838,8 @@ uint64_t osd_pg_push_number(struct osd_pg *pg);
  * another primary) waits for that. A member that comes and goes makes four epochs in 10 s at most.
  */
 bool osd_pg_is_calm(const struct osd_pg *pg);
+/* This OSD or another member has served clients in the last second or two (recovery/yield.c). */
+bool osd_pg_has_clients(const struct osd_pg *pg);
 /* The OSD is left out because it is slow. */
 bool osd_is_left_out(const struct osd *o, uint32_t osd);
 struct osd_peer *osd_peer(struct osd *o, uint32_t id); /* until another one is asked for */
@@ -1023,6 +1027,9 @@ void osd_write_handle(struct osd_pg *pg, struct rpc_request *req);
 struct osd_own_write {
     struct store_id id;
     uint32_t offset, len;
+    /* Optional, with erasure coding: exactly these rows are replaced. They lie within the range,
+     * whose other blocks are ignored. */
+    struct code_rows rows;
     uint8_t *data;
     const uint32_t *crcs;
     bool covers;    /* the zeros hide what is below */

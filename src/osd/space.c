@@ -59,6 +59,17 @@ bool osd_pg_has_space(const struct osd_pg *pg, enum osd_tier tier)
     return others_allow(pg, osd_tiers_at(tier)) && osd_disk_has_space(pg->osd, tier);
 }
 
+bool osd_pg_can_lend(const struct osd_pg *pg, uint32_t bytes)
+{
+    for (uint32_t i = 0; i < pg->view.set_count; i++) {
+        const struct osd_disk_space *member = space_of(pg->osd, pg->view.set[i]);
+        if (member->window != 0 && bytes > member->window / 2)
+            return false;
+    }
+    return osd_pg_has_space(pg, OSD_TIER_CLIENT) &&
+           bytes <= store_space(pg->osd->store).free_bytes / 4;
+}
+
 /* Shards free overwritten blocks only when W has passed (E4), so a burst can exhaust a disk for a moment. */
 static bool blocks_may_return(const struct osd_pg *pg)
 {
@@ -229,7 +240,8 @@ int osd_space_admit(struct osd_pg *pg, const struct rpc_request *req, const stru
 int osd_space_admit_own(struct osd_write *w, bool has_space)
 {
     const bool only_frees = w->zero && !w->covers &&
-                            (w->pg->code.k == 0 || osd_stripe_only_frees(w->pg, &w->id, &w->io));
+                            (w->pg->code.k == 0 || w->whole_rows.count > 0 ||
+                             osd_stripe_only_frees(w->pg, &w->id, &w->io));
 
     w->space.need = only_frees ? osd_tiers_at(OSD_TIER_NONE)
                                : need_of(w->pg, &w->id, &w->io, w->zero, OSD_TIER_TRANSIENT);

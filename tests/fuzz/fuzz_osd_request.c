@@ -441,7 +441,7 @@ static const uint16_t kinds[] = {
     WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
-    WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,   WIRE_PREFETCH,
+    WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,   WIRE_PREFETCH,    WIRE_OSD_MERGES,
 };
 
 static bool is_near(uint16_t kind)
@@ -522,6 +522,14 @@ static uint32_t make_hold(uint8_t *p)
     return WIRE_HOLD_SIZE;
 }
 
+static uint32_t make_merges(uint8_t *p)
+{
+    const struct wire_merge merges[] = {{IMAGE + 2, 0}, {IMAGE + 4, IMAGE + 3}};
+
+    wire_osd_merges_put(p, 1, 1, merges, COUNT_OF(merges));
+    return (uint32_t)wire_osd_merges_size(COUNT_OF(merges), 1);
+}
+
 static uint32_t make_list(uint16_t kind, uint8_t *p)
 {
     const bool has_range = inputs % 2 != 0;
@@ -578,7 +586,7 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM;
     }
     if (kind <= WIRE_OSD_CLIENT_LAST)
-        return make_client(kind, p);
+        return kind == WIRE_OSD_MERGES ? make_merges(p) : make_client(kind, p);
     if (kind == WIRE_SUB_WRITE)
         return make_sub_write(p, data_len);
     if (kind == WIRE_PUSH)

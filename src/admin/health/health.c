@@ -385,8 +385,8 @@ const struct health_code health_codes[] = {
     {"JOB_BEHIND", STATUS_WARN,
      "Merging a deleted snapshot takes longer than the interval of its image's schedule, and at "
      "least five minutes. Deleted snapshots pile up, and their space stays in use.",
-     "Each disk merges one snapshot at a time. Many busy images, or random writes on HDDs, can "
-     "exceed that.",
+     "A merge writes the data again, and yields to clients. Fully busy disks, or random writes on "
+     "HDDs, can outrun it.",
      "Take snapshots less often, or run `skerry jobs pause schedule` until `skerry jobs` shows no "
      "more merges."},
     {"SNAPSHOTS_LATE", STATUS_WARN,

@@ -2,9 +2,9 @@
  * Lists two kinds of background job: flattening a clone, and merging layers after a snapshot's
  * deletion. A layer is the data written to an image between two snapshots.
  *
- * Each OSD works on one layer at a time, for either kind of job (osd/layers/). So all these jobs
- * share one figure of progress, except for those that have an obstacle. An OSD reports an obstacle
- * for a layer if its attempts at that layer make no progress.
+ * Layers take turns on each OSD, for either kind of job (osd/layers/). So all these jobs share one
+ * figure of progress, except for those that have an obstacle. An OSD reports an obstacle for a layer
+ * if its attempts at that layer make no progress.
  */
 
 #include "admin/jobs/job.h"
@@ -16,7 +16,7 @@
 #include "meta/level.h"
 
 enum {
-    COMMIT_MS = 400,           /* finished layers are committed one by one (client/fold.c) */
+    COMMIT_MS = 400,           /* of a layer that is committed by itself (client/fold.c) */
     BEHIND_MS_MIN = 5 * 60000, /* a burst of deletions may take this long */
 };
 
@@ -66,7 +66,9 @@ static void set_progress(const struct listing *s, const struct map_layer *l, str
     if (job->obstacle != NULL)
         return;
     job->progress = probes->layer_steps + 1;
-    job->queue_ms = (uint64_t)(s->flattens + s->merges) * COMMIT_MS;
+    job->queue_ms = (uint64_t)s->flattens * COMMIT_MS;
+    if (s->view->map->level < META_LEVEL_MERGES)
+        job->queue_ms += (uint64_t)s->merges * COMMIT_MS;
 }
 
 /* ---- Flattens ---- */

@@ -10,12 +10,17 @@
  * child it is deleted. With one, the two are merged (the child *folds*: osd/layers/fold.c). With
  * more, it stays. apply_layers_tidy() decides this after each change, so snapshots and images may
  * be deleted in any order.
+ *
+ * From feature level 5, a merge first waits to hear whether its lower layer has any data. If not,
+ * that layer is deleted, and nothing is copied. The root's first layer cannot be deleted, since
+ * clones and hidden parents are recognised by it. If that one is empty, it stays under its child.
  */
 
 #include <errno.h>
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
 #include "meta/convert.h"
@@ -70,9 +75,12 @@ static bool layer_tidy(struct meta_state *s, uint64_t root, uint32_t number)
         state_layer_delete(s, number);
     } else if ((count == 1 || (count > 1 && MUTANT(fold_of_two))) &&
                state_layer_get(s, (uint32_t)above[0], &child) && child.flattens == 0 &&
+               child.lower != MAP_LOWER_EMPTY &&
                ((!layer_is_folding(s, root, number) && !layer_is_folding(s, root, child.id)) ||
                 MUTANT(folds_meet))) {
         child.folds = true;
+        if (s->cluster.feature_level >= META_LEVEL_MERGES)
+            child.lower = MAP_LOWER_UNCHECKED;
         state_layer_put(s, &child);
     }
     free(above);
@@ -528,44 +536,110 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
 
 /* ---- Folds ---- */
 
-/* All of it is in the layer below now, which takes its place. */
-void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+/* The layers next to the one that is left have waited for the end of its merge. */
+static void tidy_around(struct meta_state *s, uint64_t root, uint32_t number)
 {
-    struct map_layer l = {0}, other;
+    struct map_layer l;
+
+    apply_layers_tidy(s, root, number);
+    if (number != 0 && state_layer_get(s, number, &l))
+        apply_layers_tidy(s, root, l.parent);
+}
+
+/* All of it is in the layer below now, which takes its place. */
+static void merge_drop_upper(struct meta_state *s, const struct map_layer *l)
+{
+    struct map_layer other;
     struct map_snapshot t;
     struct map_image i;
     uint32_t count;
+    uint64_t *above = state_layers_on(s, l->root, l->id, &count);
 
-    if (c->layer > UINT32_MAX || !state_layer_get(s, (uint32_t)c->layer, &l) || !l.folds) {
-        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being merged",
-                    (unsigned long long)c->layer);
-        return;
-    }
-    uint64_t *above = state_layers_on(s, l.root, l.id, &count);
     for (uint32_t n = 0; n < count; n++) {
         if (state_layer_get(s, (uint32_t)above[n], &other)) {
-            other.parent = l.parent;
+            other.parent = l->parent;
             state_layer_put(s, &other);
         }
     }
     free(above);
-    if (state_snapshot_by_layer(s, l.id, &t)) {
-        t.layer = l.parent;
+    if (state_snapshot_by_layer(s, l->id, &t)) {
+        t.layer = l->parent;
         state_snapshot_put(s, &t);
     }
-    if (l.image != 0 && state_image_get(s, l.image, &i)) {
-        i.head = l.parent;
+    if (l->image != 0 && state_image_get(s, l->image, &i)) {
+        i.head = l->parent;
         state_image_put(s, &i);
-        if (l.parent != 0 && state_layer_get(s, l.parent, &other)) {
-            other.image = l.image;
+        if (l->parent != 0 && state_layer_get(s, l->parent, &other)) {
+            other.image = l->image;
             state_layer_put(s, &other);
         }
     }
-    state_layer_delete(s, l.id);
-    apply_layers_tidy(s, l.root, l.parent);
-    /* Those next to it have waited for the end of this fold. */
-    if (l.parent != 0 && state_layer_get(s, l.parent, &other))
-        apply_layers_tidy(s, l.root, other.parent);
+    state_layer_delete(s, l->id);
+    tidy_around(s, l->root, l->parent);
+}
+
+/* A flatten may have filled the lower layer since the primaries looked. A finished one leaves no parent. */
+static bool lower_may_be_flattened(const struct map_layer *lower)
+{
+    return (lower->flattens != 0 || lower->parent == MAP_NO_LAYER) && RULE(flattened_layer_stays);
+}
+
+static void merge_check_lower(struct meta_state *s, struct map_layer *l, bool is_empty)
+{
+    struct map_layer lower = {0};
+    const bool is_first = !state_layer_get(s, l->parent, &lower);
+
+    l->lower = MAP_LOWER_USED;
+    if (!is_empty || lower_may_be_flattened(&lower)) {
+        state_layer_put(s, l);
+        return;
+    }
+    MARK_IF(is_first, empty_first_layer_is_not_merged_into);
+    MARK_IF(!is_first, empty_lower_layer_is_dropped);
+    l->folds = false;
+    if (is_first) {
+        l->lower = MAP_LOWER_EMPTY;
+    } else {
+        l->parent = lower.parent;
+        state_layer_delete(s, lower.id);
+    }
+    state_layer_put(s, l);
+    tidy_around(s, l->root, l->id);
+}
+
+/* Returns false if the step is outdated. */
+static bool merge_advance(struct meta_state *s, const struct meta_merge_step *step)
+{
+    const bool is_of_upper = step->finding == META_MERGE_UPPER_EMPTY;
+    struct map_layer l;
+
+    if (!state_layer_get(s, step->upper, &l) || !l.folds ||
+        (l.parent != step->lower && RULE(step_names_lower_layer)) ||
+        (map_layer_moves_down(&l) != is_of_upper && RULE(step_fits_its_phase)))
+        return false;
+    if (is_of_upper)
+        merge_drop_upper(s, &l);
+    else
+        merge_check_lower(s, &l, step->finding == META_MERGE_LOWER_EMPTY);
+    return true;
+}
+
+void apply_merges_advance(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    for (uint32_t n = 0; n < c->merges_advance.steps_count; n++)
+        r->id += merge_advance(s, &c->merges_advance.steps[n]);
+}
+
+void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_layer l;
+
+    if (c->layer <= UINT32_MAX && state_layer_get(s, (uint32_t)c->layer, &l) &&
+        map_layer_moves_down(&l))
+        merge_drop_upper(s, &l);
+    else
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being merged",
+                    (unsigned long long)c->layer);
 }
 
 /* ---- Images that go ---- */

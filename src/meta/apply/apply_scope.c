@@ -391,6 +391,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_ATTACHMENT_RESEAL] = nodes_only,
     [META_DISKS_RECORD] = nodes_only,
     [META_OSDS_WITHHOLD] = nodes_only,
+    [META_MERGES_ADVANCE] = nodes_only,
     [META_POOL_DEFINE] = nodes_only,
     [META_POOL_REGROUPED] = nodes_only,
 };

@@ -289,6 +289,13 @@ struct map_note {
     uint8_t demoted;                  /* map_backup.h; 0: it is not */
 };
 
+/* What a layer's merge has found out about its parent, the lower layer. */
+enum map_lower {
+    MAP_LOWER_USED,      /* it may have data */
+    MAP_LOWER_UNCHECKED, /* the merge waits to hear whether it has any, and nothing is written to it */
+    MAP_LOWER_EMPTY,     /* it has none, but stays since it is the first layer: there is no merge */
+};
+
 /* What was written to an image between two snapshots. Its number is one that no image has. */
 struct map_layer {
     uint32_t id;
@@ -301,9 +308,16 @@ struct map_layer {
     /* As of `root`, which may be deleted when nothing needs the first layer any more: */
     uint32_t pool;
     bool is_volume;
+    uint8_t lower; /* enum map_lower */
 };
 
 #define MAP_NO_LAYER UINT32_MAX
+
+/* Whether its objects are being moved into its parent. */
+static inline bool map_layer_moves_down(const struct map_layer *l)
+{
+    return l->folds && l->lower == MAP_LOWER_USED;
+}
 
 struct map_snapshot {
     uint32_t id;

@@ -225,6 +225,7 @@ static const struct column layer_columns[] = {
     {"flattens_ms", COLUMN_INTEGER, LAYER(flattens_ms)},
     {"pool", COLUMN_INTEGER, LAYER(pool)},
     {"is_volume", COLUMN_BOOL, LAYER(is_volume)},
+    {"lower", COLUMN_INTEGER, LAYER(lower), .max = MAP_LOWER_EMPTY, .level = META_LEVEL_MERGES},
 };
 
 static const struct column snapshot_columns[] = {

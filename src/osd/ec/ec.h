@@ -21,6 +21,8 @@ uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t
 
 /* From all shards. Another result: -EAGAIN. */
 bool osd_stripe_read(struct osd_pg *pg, struct store_read *r);
+/* The same for only these rows, which lie within the range. Its other blocks are left as they are. */
+bool osd_stripe_read_rows(struct osd_pg *pg, struct store_read *r, struct code_rows rows);
 /* As store_read_start(), of the whole object. False: too much is under way. */
 static inline bool osd_read_blocks(struct osd_pg *pg, struct store_read *r)
 {

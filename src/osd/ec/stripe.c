@@ -35,6 +35,13 @@ struct osd_stripe *osd_stripe_get_for_client(struct osd_pg *pg, uint64_t object,
     return osd_stripe_get(pg, object, rows);
 }
 
+static bool stripe_has_block(const struct osd_stripe *s, uint32_t block)
+{
+    const uint32_t row = code_row_of(&s->code, block);
+
+    return row >= s->view.rows.first && row < s->view.rows.first + s->view.rows.count;
+}
+
 /* ---- Reads ---- */
 
 static void read_on_gathered(struct osd_stripe *s)
@@ -43,6 +50,8 @@ static void read_on_gathered(struct osd_stripe *s)
     const uint32_t first = r->offset / STORE_BLOCK;
 
     for (uint32_t i = 0; s->result == 0 && i < r->len / STORE_BLOCK; i++) {
+        if (!stripe_has_block(s, first + i))
+            continue;
         const uint32_t position = code_position_of(&s->code, first + i);
         const uint32_t row = code_row_of(&s->code, first + i);
         memcpy((uint8_t *)r->buf + (size_t)i * STORE_BLOCK, osd_stripe_at(s, position, row),
@@ -68,13 +77,10 @@ static uint32_t read_needs(const struct osd_stripe *s, uint32_t row)
     return positions;
 }
 
-bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
+static bool read_start(struct osd_pg *pg, struct store_read *r, struct code_rows rows,
+                       uint32_t wanted)
 {
-    struct code_rows of[CODE_SHARDS_MAX];
-    const struct code_rows rows =
-        code_rows_of(&pg->code, r->offset / STORE_BLOCK, r->len / STORE_BLOCK, of);
     struct osd_stripe *s = osd_stripe_get_for_client(pg, r->id.object, rows);
-    uint32_t wanted = 0;
 
     if (s == NULL)
         return false;
@@ -83,13 +89,28 @@ bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
         osd_stripe_put(s);
         return false;
     }
-    for (uint32_t p = 0; p < pg->code.k; p++)
-        wanted |= (uint32_t)(of[p].count > 0) << p;
     s->needs = read_needs;
     s->done = read_on_gathered;
     s->owner = r;
     osd_stripe_gather(s, r->id.image, wanted, 0);
     return true;
+}
+
+bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
+{
+    struct code_rows of[CODE_SHARDS_MAX];
+    const struct code_rows rows =
+        code_rows_of(&pg->code, r->offset / STORE_BLOCK, r->len / STORE_BLOCK, of);
+    uint32_t wanted = 0;
+
+    for (uint32_t p = 0; p < pg->code.k; p++)
+        wanted |= (uint32_t)(of[p].count > 0) << p;
+    return read_start(pg, r, rows, wanted);
+}
+
+bool osd_stripe_read_rows(struct osd_pg *pg, struct store_read *r, struct code_rows rows)
+{
+    return read_start(pg, r, rows, code_data_positions(&pg->code));
 }
 
 /* ---- Writes: what is needed ---- */
@@ -213,11 +234,12 @@ int osd_stripe_open(struct osd_write *w)
 {
     const struct code *code = &w->pg->code;
     struct code_rows of[CODE_SHARDS_MAX];
-    const struct code_rows rows = osd_stripe_rows(w->pg, &w->io, of);
+    const bool is_whole = w->whole_rows.count > 0;
+    const struct code_rows rows = is_whole ? w->whole_rows : osd_stripe_rows(w->pg, &w->io, of);
 
     if (osd_pg_writes_await_shard(w->pg) || osd_held_blocks(w->osd, &w->id))
         return -EAGAIN;
-    w->deletes = w->zero && !w->covers && io_spans_object(w->osd, &w->id, &w->io);
+    w->deletes = w->zero && !w->covers && !is_whole && io_spans_object(w->osd, &w->id, &w->io);
     if (!w->deletes && osd_shard_is_misplaced(w->pg, &w->id)) {
         osd_compare_suspect(w->pg, &w->id);
         return -EAGAIN;
@@ -228,10 +250,10 @@ int osd_stripe_open(struct osd_write *w)
     if (!osd_view_see_own(s->pg->osd, &s->view, &w->id, store_layer_number(w->id.image) != 0))
         return -EAGAIN;
     for (uint32_t p = 0; p < code->n; p++)
-        s->legs[p].rows = p < code->k ? of[p] : rows;
+        s->legs[p].rows = p < code->k && !is_whole ? of[p] : rows;
     s->done = write_on_gathered;
     s->owner = w;
-    s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
+    s->wanted = w->deletes || is_whole ? 0 : io_leaves(&w->io, code, rows);
     s->is_measured = w->space.is_exact && !w->zero;
     if (s->is_measured)
         s->wanted = code_data_positions(code);
@@ -420,8 +442,10 @@ void osd_stripe_change(struct osd_write *w)
         write_change_parity(w);
         return;
     }
-    for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++)
-        write_block(w, block);
+    for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++) {
+        if (stripe_has_block(s, block))
+            write_block(w, block);
+    }
     write_fill(w);
     if (write_empties_rows(w)) {
         MARK(zeros_empty_rows);

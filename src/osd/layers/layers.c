@@ -27,15 +27,16 @@ uint64_t osd_layer_below(const void *osd, uint64_t image)
     return map_layer_below(((const struct osd *)osd)->map, image);
 }
 
-/* Nothing new is made in a layer that folds. */
+/* Nothing new is made in a layer whose objects move down. Before that, the lower one may yet be dropped. */
 struct store_id osd_layer_to_write(const struct osd *o, const struct wire_osd_io *io)
 {
     struct store_id id = {io->head, io->object};
     const struct map_layer *l = map_layer(o->map, store_layer_number(io->head));
     struct store_object object;
 
-    if (l != NULL && l->folds && RULE(nothing_new_in_folds) &&
-        (!store_lookup(o->store, &id, &object) || object.deleted))
+    if (l != NULL &&
+        (map_layer_moves_down(l) || (l->folds && MUTANT(unchecked_layer_is_written))) &&
+        RULE(nothing_new_in_folds) && (!store_lookup(o->store, &id, &object) || object.deleted))
         id.image = store_layer(l->root, l->parent);
     return id;
 }

@@ -80,6 +80,10 @@ bool osd_pg_has_folded(const struct osd_pg *pg, uint32_t layer);
 /* Something is brought down in this PG, or looked for. */
 bool osd_folds_are_in(const struct osd_pg *pg);
 
+/* ---- fold_report.c ---- */
+
+void osd_merges_handle(struct osd *o, struct rpc_request *req);
+
 /* ---- flatten.c ---- */
 
 void osd_flattens_open(struct osd *o);

@@ -24,16 +24,21 @@ void osd_load_report_take(struct osd *o, uint32_t from, struct wire_load_report 
     osd_peer(o, from)->has_clients = report.has_clients;
 }
 
-static bool yield_sees_clients(const struct osd_recovery *r)
+bool osd_pg_has_clients(const struct osd_pg *pg)
 {
-    const struct map_pg *view = &r->pg->view;
-    struct osd *o = r->pg->osd;
+    const struct map_pg *view = &pg->view;
+    struct osd *o = pg->osd;
 
     for (uint32_t i = 0; i < view->set_count; i++) {
         if (view->set[i] != o->config.id && osd_peer(o, view->set[i])->has_clients)
             return true;
     }
-    return pace_has_clients(&o->pace) || osd_peer(o, r->member)->has_clients;
+    return pace_has_clients(&o->pace);
+}
+
+static bool yield_sees_clients(const struct osd_recovery *r)
+{
+    return osd_pg_has_clients(r->pg) || osd_peer(r->pg->osd, r->member)->has_clients;
 }
 
 static uint64_t yield_backlog(const struct osd_recovery *r)

@@ -229,14 +229,20 @@ static bool layer_is_named(const struct map *map, uint64_t root, uint32_t layer)
     return is_named;
 }
 
-/* One that no image or snapshot names is there for those above it, and there are at least two. */
+/* One that no image or snapshot names is there for those above it, and there are at least two.
+ * Only an empty first layer stays under one. */
 static void check_layer(struct run *r, const struct map *map, uint64_t root, uint32_t layer)
 {
     uint32_t above = 0;
+    bool is_empty = false;
 
-    for (uint32_t i = 0; i < map->layers_count; i++)
-        above += map->layers[i].root == root && map->layers[i].parent == layer;
-    if (above < 2 && !layer_is_named(map, root, layer))
+    for (uint32_t i = 0; i < map->layers_count; i++) {
+        if (map->layers[i].root != root || map->layers[i].parent != layer)
+            continue;
+        above++;
+        is_empty = layer == 0 && map->layers[i].lower == MAP_LOWER_EMPTY;
+    }
+    if (above < 2 && !is_empty && !layer_is_named(map, root, layer))
         run_fail(r, "layer %u of image %llu has %u on top, and nothing names it", layer,
                  (unsigned long long)root, above);
 }

@@ -1,4 +1,4 @@
-/* Who asks whether a layer has become one with the one below (client/fold.c). */
+/* Who asks whether a layer has become one with the one below (client/fold.c, fold_batch.c). */
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "client/internal.h"
+#include "meta/level.h"
 #include "tests/unit/client/client_world.h"
 
 enum { OTHER_IMAGE = WORLD_IMAGE + 1, OTHER_LAYER = 20, LAYER = 30, NODE = 2 };
@@ -115,12 +116,158 @@ static void a_flatten_that_is_paused_is_not_asked_about(void **state)
     world_deinit(&f.w);
 }
 
+/* ---- In batches ---- */
+
+enum { MERGES = WIRE_MERGES_MAX + 2 };
+
+static struct map_layer merging[MERGES];
+
+/* This node has OSD 1, which leads PGs 0 and 3. */
+static void batch_begin(struct world *w, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        merging[i] = (struct map_layer){.id = 101 + 2 * i,
+                                        .root = WORLD_IMAGE,
+                                        .parent = 100 + 2 * i,
+                                        .pool = 1,
+                                        .folds = true};
+    w->client->config.node = 1;
+    w->map.level = META_LEVEL_MERGES;
+    w->map.layers = merging;
+    w->map.layers_count = count;
+    world_publish(w);
+}
+
+static struct wire_osd_merges question(const struct world *w, uint32_t index)
+{
+    struct wire_osd_merges q;
+
+    assert_true(index < w->calls_count);
+    assert_int_equal(w->calls[index]->kind, WIRE_OSD_MERGES);
+    assert_true(wire_osd_merges_get(w->calls[index]->body, &q));
+    return q;
+}
+
+/* `reports` NULL: the oldest question times out. */
+static void reply(struct world *w, const uint8_t *reports)
+{
+    const uint32_t count = question(w, 0).merges_count;
+    struct rpc_call *call = world_take_call(w, 0);
+
+    call->status = reports != NULL ? 0 : -ETIMEDOUT;
+    call->reply_body = (struct slice){reports, reports != NULL ? count : 0};
+    call->done(call);
+    world_run(w);
+}
+
+static void expect_step(const struct world *w, uint32_t index, uint32_t merge, uint32_t finding)
+{
+    const struct meta_merge_step *step = &w->fence_call->command.merges_advance.steps[index];
+
+    assert_int_equal(step->upper, merging[merge].id);
+    assert_int_equal(step->lower, merging[merge].parent);
+    assert_int_equal(step->finding, finding);
+}
+
+static void one_entry_commits_what_all_primaries_report(void **state)
+{
+    enum {
+        NO = WIRE_MERGE_PENDING,
+        USED = WIRE_MERGE_LOWER_USED,
+        LOWER = WIRE_MERGE_LOWER_EMPTY,
+        UPPER = WIRE_MERGE_UPPER_EMPTY
+    };
+    struct world w;
+    (void)state;
+
+    world_init(&w);
+    batch_begin(&w, 6);
+    assert_int_equal(w.calls_count, WORLD_OSDS);
+    const struct wire_osd_merges q = question(&w, 0);
+    assert_int_equal(q.pg_count, WORLD_PGS);
+    assert_int_equal(q.pgs_count, 2);
+    assert_int_equal(wire_merges_pg(&q, 1), 3);
+    reply(&w, (const uint8_t[]){UPPER, UPPER, LOWER, LOWER, LOWER, UPPER});
+    reply(&w, (const uint8_t[]){UPPER, NO, LOWER, USED, UPPER, 200});
+    reply(&w, (const uint8_t[]){UPPER, UPPER, LOWER, NO, LOWER, UPPER});
+    assert_non_null(w.fence_call);
+    assert_int_equal(w.fence_call->command.merges_advance.steps_count, 3);
+    expect_step(&w, 0, 0, META_MERGE_UPPER_EMPTY);
+    expect_step(&w, 1, 2, META_MERGE_LOWER_EMPTY);
+    expect_step(&w, 2, 3, META_MERGE_LOWER_USED);
+    world_deinit(&w);
+}
+
+static void no_layer_is_empty_while_a_pg_is_silent(void **state)
+{
+    static const uint8_t empty[] = {WIRE_MERGE_UPPER_EMPTY, WIRE_MERGE_LOWER_EMPTY};
+    struct world w;
+    (void)state;
+
+    world_init(&w);
+    batch_begin(&w, 2);
+    reply(&w, empty);
+    reply(&w, NULL);
+    w.pgs[3].primary = 0;
+    reply(&w, empty);
+    assert_null(w.fence_call);
+    world_pass(&w, 10);
+    for (int i = 0; i < WORLD_OSDS; i++)
+        reply(&w, empty);
+    assert_null(w.fence_call);
+    world_deinit(&w);
+}
+
+static void merges_behind_a_full_batch_of_stuck_ones_are_asked_about(void **state)
+{
+    static const uint8_t pending[WIRE_MERGES_MAX];
+    struct world w;
+    (void)state;
+
+    world_init(&w);
+    batch_begin(&w, MERGES);
+    assert_int_equal(question(&w, 0).merges_count, WIRE_MERGES_MAX);
+    for (int i = 0; i < WORLD_OSDS; i++)
+        reply(&w, pending);
+    const struct wire_osd_merges q = question(&w, 0);
+    assert_int_equal(q.merges_count, 2);
+    assert_int_equal(wire_merges_item(&q, 1).upper, merging[MERGES - 1].id);
+    world_deinit(&w);
+}
+
+static void a_long_merge_is_asked_about_five_times_a_second(void **state)
+{
+    static const uint8_t pending[1];
+    struct world w;
+    uint32_t late = 0;
+    (void)state;
+
+    world_init(&w);
+    batch_begin(&w, 1);
+    for (uint32_t ms = 0; ms < 4000; ms++) {
+        for (; w.calls_count > 0; reply(&w, pending))
+            late += ms >= 3000;
+        world_pass(&w, 1);
+    }
+    assert_int_equal(late, 5 * WORLD_OSDS);
+    w.map.config.is_set |= (uint64_t)1 << SETTING_PAUSE_MERGE;
+    w.map.config.of[SETTING_PAUSE_MERGE] = 1;
+    world_publish(&w);
+    world_pass(&w, 1000);
+    assert_int_equal(w.calls_count, 0);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flatten_that_is_paused_is_not_asked_about),
         cmocka_unit_test(a_layer_is_asked_about_again_beside_those_of_other_nodes),
         cmocka_unit_test(what_takes_long_is_asked_about_less_often),
+        cmocka_unit_test(one_entry_commits_what_all_primaries_report),
+        cmocka_unit_test(no_layer_is_empty_while_a_pg_is_silent),
+        cmocka_unit_test(merges_behind_a_full_batch_of_stuck_ones_are_asked_about),
+        cmocka_unit_test(a_long_merge_is_asked_about_five_times_a_second),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -145,6 +145,17 @@ static inline int image_delete(struct world *w, const char *name)
     return apply(w, &(struct meta_command){.kind = META_IMAGE_DELETE, .name = name});
 }
 
+/* Returns whether the step was taken. */
+static inline bool merge_step(struct world *w, uint32_t upper, uint32_t lower, uint32_t finding)
+{
+    const struct meta_merge_step step = {upper, lower, finding};
+
+    assert_int_equal(
+        apply(w, &(struct meta_command){.kind = META_MERGES_ADVANCE, .merges_advance = {&step, 1}}),
+        0);
+    return w->result.id == 1;
+}
+
 /* Every fold ends, in any order; returns how many there were. */
 static inline uint32_t fold_all(struct world *w, uint64_t root)
 {
@@ -160,6 +171,8 @@ static inline uint32_t fold_all(struct world *w, uint64_t root)
             more = l.folds;
         }
         free(ids);
+        if (more && l.lower == MAP_LOWER_UNCHECKED)
+            assert_true(merge_step(w, l.id, l.parent, META_MERGE_LOWER_USED));
         if (more)
             assert_int_equal(command(w, META_LAYER_FOLDED, l.id, NULL), 0);
         folds += more;

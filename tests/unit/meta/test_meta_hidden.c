@@ -65,9 +65,12 @@ static void random_step(struct world *w, struct prng *prng, const char *name)
     const uint32_t id = 1 + (uint32_t)prng_below(prng, w->state->cluster.image_last);
     const uint64_t choice = prng_below(prng, 8);
     struct map_image i;
+    struct map_layer l;
     const bool is_image = state_image_get(w->state, id, &i) && map_image_is_device(&i);
 
-    if (is_image && (choice == 0 || w->state->cluster.image_last < 4)) {
+    if (state_layer_get(w->state, id, &l) && l.lower == MAP_LOWER_UNCHECKED) {
+        merge_step(w, id, l.parent, choice < 4 ? META_MERGE_LOWER_USED : META_MERGE_LOWER_EMPTY);
+    } else if (is_image && (choice == 0 || w->state->cluster.image_last < 4)) {
         take(w, name, i.name);
     } else if (is_image && choice == 1) {
         if (id % 2 == 1) /* its live clones then share a layer */

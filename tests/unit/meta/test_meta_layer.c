@@ -80,6 +80,148 @@ static void a_snapshot_that_goes_leaves_nothing(void **arg)
     world_close(&w);
 }
 
+static struct map_layer layer_row(struct world *w, uint32_t id)
+{
+    struct map_layer l;
+
+    assert_true(state_layer_get(w->state, id, &l));
+    return l;
+}
+
+/* An image with three snapshots. `ids` gets the layers above the first one, from the bottom up. */
+static void make_chain(struct world *w, uint32_t snapshots[3], uint32_t ids[3])
+{
+    static const char *const names[] = {"one", "two", "three"};
+
+    assert_int_equal(image_create(w, "a"), 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        snapshots[i] = take(w, names[i], "a");
+        ids[i] = image(w, "a").head;
+    }
+}
+
+static void an_empty_lower_layer_is_deleted_without_a_merge(void **arg)
+{
+    uint32_t snapshots[3], ids[3];
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    make_chain(&w, snapshots, ids);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[2], NULL), 0);
+    assert_int_equal(layer_row(&w, ids[2]).lower, MAP_LOWER_UNCHECKED);
+    assert_true(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_EMPTY));
+    assert_int_equal(layers(&w, image(&w, "a").id), 2);
+    assert_int_equal(image(&w, "a").head, ids[2]);
+    assert_int_equal(layer_row(&w, ids[2]).parent, ids[0]);
+    assert_false(layer_row(&w, ids[2]).folds);
+    world_close(&w);
+}
+
+static void an_empty_first_layer_stays_and_is_never_merged_into(void **arg)
+{
+    uint32_t snapshots[3], ids[3];
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    make_chain(&w, snapshots, ids);
+    const uint64_t root = image(&w, "a").id;
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[0], NULL), 0);
+    assert_true(merge_step(&w, ids[0], 0, META_MERGE_LOWER_EMPTY));
+    assert_int_equal(command(&w, META_IMAGE_CLONE, snapshots[2], "c"), 0);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[1], NULL), 0);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[2], NULL), 0);
+    assert_int_equal(fold_all(&w, root), 1);
+    assert_int_equal(image_delete(&w, "a"), -EBUSY); /* it is still the clone's parent */
+    assert_int_equal(image_delete(&w, "c"), 0);
+    assert_int_equal(fold_all(&w, root), 1);
+    assert_int_equal(image(&w, "a").head, ids[0]);
+    assert_int_equal(image_delete(&w, "a"), 0);
+    assert_int_equal(layers(&w, root), 0);
+    world_close(&w);
+}
+
+static void a_repeated_step_does_not_delete_the_next_lower_layer(void **arg)
+{
+    uint32_t snapshots[3], ids[3];
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    make_chain(&w, snapshots, ids);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[2], NULL), 0);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[1], NULL), 0);
+    assert_true(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_EMPTY));
+    assert_int_equal(layer_row(&w, ids[2]).lower, MAP_LOWER_UNCHECKED); /* the next merge */
+    assert_false(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_EMPTY));
+    assert_int_equal(layer_row(&w, ids[2]).parent, ids[0]);
+    world_close(&w);
+}
+
+/* Two nodes may have asked, and one disk may count objects that are not its PGs'. */
+static void a_lower_layer_that_receives_objects_is_not_deleted(void **arg)
+{
+    uint32_t snapshots[3], ids[3];
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    make_chain(&w, snapshots, ids);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[2], NULL), 0);
+    assert_false(merge_step(&w, ids[2], ids[1], META_MERGE_UPPER_EMPTY));
+    assert_int_equal(command(&w, META_LAYER_FOLDED, ids[2], NULL), -ESTALE);
+    assert_true(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_USED));
+    assert_false(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_EMPTY));
+    assert_true(merge_step(&w, ids[2], ids[1], META_MERGE_UPPER_EMPTY));
+    assert_int_equal(image(&w, "a").head, ids[1]);
+    world_close(&w);
+}
+
+static void a_lower_layer_that_a_flatten_has_filled_is_not_deleted(void **arg)
+{
+    (void)arg;
+    for (int is_finished = 0; is_finished <= 1; is_finished++) {
+        struct world w;
+        world_open(&w);
+        assert_int_equal(image_create(&w, "a"), 0);
+        assert_int_equal(command(&w, META_IMAGE_CLONE, take(&w, "s", "a"), "c"), 0);
+        const uint32_t lower = image(&w, "c").head;
+        assert_int_equal(command(&w, META_SNAPSHOT_DELETE, take(&w, "t", "c"), NULL), 0);
+        const uint32_t upper = image(&w, "c").head;
+        assert_int_equal(command(&w, META_IMAGE_FLATTEN, image(&w, "c").id, NULL), 0);
+        if (is_finished)
+            assert_int_equal(command(&w, META_LAYER_FLATTENED, lower, NULL), 0);
+        assert_true(merge_step(&w, upper, lower, META_MERGE_LOWER_EMPTY));
+        const struct map_layer l = layer_row(&w, upper);
+        assert_int_equal(l.parent, lower);
+        assert_true(map_layer_moves_down(&l));
+        world_close(&w);
+    }
+}
+
+static void a_merge_that_began_at_level_4_ends_at_level_5(void **arg)
+{
+    uint32_t snapshots[3], ids[3];
+    struct world w;
+
+    (void)arg;
+    world_open_at(&w, 4);
+    make_chain(&w, snapshots, ids);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[2], NULL), 0);
+    assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[0], NULL), 0);
+    assert_int_equal(layer_row(&w, ids[2]).lower, MAP_LOWER_USED);
+    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = 5}), 0);
+    assert_false(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_EMPTY));
+    const struct meta_merge_step steps[] = {{ids[0], 0, META_MERGE_UPPER_EMPTY},
+                                            {ids[2], ids[1], META_MERGE_UPPER_EMPTY}};
+    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_MERGES_ADVANCE,
+                                                      .merges_advance = {steps, 2}}),
+                     0);
+    assert_int_equal(layers(&w, image(&w, "a").id), 1);
+    world_close(&w);
+}
+
 static void a_layer_under_a_clone_stays(void **arg)
 {
     struct world w;
@@ -156,6 +298,19 @@ static void flatten(struct world *w, const char *name, bool lost)
         apply(w, &(struct meta_command){.kind = META_IMAGE_FLATTEN, .image = i.id, .lost = lost});
 }
 
+static void find_lower_layers_empty(struct world *w, uint64_t root)
+{
+    uint32_t count;
+    uint64_t *ids = state_layers_of(w->state, root, &count);
+    struct map_layer l;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (state_layer_get(w->state, (uint32_t)ids[i], &l) && l.parent != 0)
+            merge_step(w, l.id, l.parent, META_MERGE_LOWER_EMPTY);
+    }
+    free(ids);
+}
+
 /* What may be, by the words of apply_layer.c, after anything that was done. */
 static void tree_check(struct world *w, uint64_t root)
 {
@@ -199,7 +354,7 @@ static void names_go_in_any_order(void **arg)
         assert_int_equal(image_create(&w, "a"), 0);
         uint64_t root = image(&w, "a").id;
         for (uint32_t step = 0; step < 30; step++) {
-            uint32_t what = (uint32_t)prng_below(&p, 8);
+            uint32_t what = (uint32_t)prng_below(&p, 9);
             snprintf(name, sizeof(name), "n%u", step);
             if (what < 2 || count == 0) {
                 snapshots[count++] = take(&w, name, "a");
@@ -215,6 +370,8 @@ static void names_go_in_any_order(void **arg)
             } else if (what == 6) {
                 snprintf(name, sizeof(name), "n%u", (uint32_t)prng_below(&p, step + 1));
                 flatten(&w, name, prng_chance(&p, 1, 4));
+            } else if (what == 7) {
+                find_lower_layers_empty(&w, root);
             } else {
                 flatten_all(&w, root);
             }
@@ -312,6 +469,12 @@ int main(void)
         cmocka_unit_test(an_attempt_counts_for_itself_only),
         cmocka_unit_test(a_leading_underscore_needs_level_3),
         cmocka_unit_test(a_snapshot_that_goes_leaves_nothing),
+        cmocka_unit_test(an_empty_lower_layer_is_deleted_without_a_merge),
+        cmocka_unit_test(an_empty_first_layer_stays_and_is_never_merged_into),
+        cmocka_unit_test(a_repeated_step_does_not_delete_the_next_lower_layer),
+        cmocka_unit_test(a_lower_layer_that_receives_objects_is_not_deleted),
+        cmocka_unit_test(a_lower_layer_that_a_flatten_has_filled_is_not_deleted),
+        cmocka_unit_test(a_merge_that_began_at_level_4_ends_at_level_5),
         cmocka_unit_test(a_layer_under_a_clone_stays),
         cmocka_unit_test(a_rollback_drops_what_was_written_since),
         cmocka_unit_test(an_image_grows_and_gets_another_name),

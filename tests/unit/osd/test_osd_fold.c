@@ -2,6 +2,8 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "osd/layers/fold.h"
+
 enum { BELOW = 8, HEAD = 9 };
 
 static struct map_layer layers[2];
@@ -11,9 +13,9 @@ static void make_layers(uint32_t parent, bool folds)
     world->layer = store_layer(IMAGE, HEAD);
     world->version = osd_version(4, 1);
     world->present = 1;
-    layers[0] = (struct map_layer){.id = BELOW, .root = IMAGE};
+    layers[0] = (struct map_layer){.id = BELOW, .root = IMAGE, .pool = 1};
     layers[1] = (struct map_layer){
-        .id = HEAD, .root = IMAGE, .parent = parent, .image = IMAGE, .folds = folds};
+        .id = HEAD, .root = IMAGE, .parent = parent, .image = IMAGE, .folds = folds, .pool = 1};
     world->map.layers = layers;
     world->map.layers_count = 2;
     world->map.image_last = HEAD;
@@ -90,7 +92,26 @@ static void what_an_earlier_reign_has_read_is_not_written(void **state)
     assert_int_equal(world->writes_count, before);
 }
 
-/* Is nothing left of the layer? */
+static struct request *ask_about_merge(uint32_t lower, uint32_t pg_count)
+{
+    struct request *r = request(WIRE_OSD_MERGES, net_endpoint_make(NET_CLIENT, CLIENT), 0);
+
+    wire_osd_merges_put(r->body, 1, pg_count, &(struct wire_merge){HEAD, lower}, 1);
+    r->req.body.len = wire_osd_merges_size(1, 1); /* PG 0 */
+    world_handle(&r->req);
+    assert_true(r->answered);
+    return r;
+}
+
+static enum wire_merge_report merge_report(uint32_t lower)
+{
+    const struct request *r = ask_about_merge(lower, 1);
+
+    assert_int_equal(r->status, 0);
+    return r->answer[0];
+}
+
+/* Is nothing left of the layer? The questions of level 4 and of level 5 get the same answer. */
 static bool layer_is_done(void)
 {
     struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
@@ -101,6 +122,7 @@ static bool layer_is_done(void)
     world_handle(&r->req);
     assert_true(r->answered);
     assert_int_equal(r->status, 0);
+    assert_int_equal(merge_report(0), r->answer[0] ? WIRE_MERGE_UPPER_EMPTY : WIRE_MERGE_PENDING);
     return r->answer[0] == 1;
 }
 
@@ -243,6 +265,151 @@ static void a_fold_that_has_begun_goes_on_without_room(void **state)
     assert_int_equal(world->writes_count, 1);
 }
 
+/* ---- Empty lower layers ---- */
+
+static void await_check_of_lower_layer(void)
+{
+    layers[1].folds = true;
+    layers[1].lower = MAP_LOWER_UNCHECKED;
+    world_publish();
+}
+
+static void begin_with_an_unchecked_lower_layer(void)
+{
+    activate();
+    grant_leases();
+    make_layers(BELOW, false);
+    await_check_of_lower_layer();
+}
+
+static void nothing_is_written_to_an_unchecked_lower_layer(void **state)
+{
+    (void)state;
+    begin_with_an_unchecked_lower_layer();
+    keep_leases(1500);
+    assert_null(world->read);
+    assert_int_equal(merge_report(BELOW), WIRE_MERGE_LOWER_EMPTY);
+    world->version = 0;
+    client_write(1);
+    assert_int_equal(world->writes[0]->id.image, store_layer(IMAGE, HEAD));
+}
+
+static void a_lower_layer_with_an_object_is_used(void **state)
+{
+    (void)state;
+    begin_with_an_unchecked_lower_layer();
+    world->layer = store_layer(IMAGE, BELOW);
+    assert_int_equal(merge_report(BELOW), WIRE_MERGE_LOWER_USED);
+}
+
+static void a_lower_layer_that_may_have_unknown_objects_is_used(void **state)
+{
+    (void)state;
+    begin_with_an_unchecked_lower_layer();
+    pages.unknown = 1;
+    assert_int_equal(merge_report(BELOW), WIRE_MERGE_LOWER_USED);
+}
+
+static void a_lower_layer_with_a_write_in_flight_is_used(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    make_layers(BELOW, false);
+    world->image.head = BELOW;
+    world_publish();
+    client_write(1);
+    assert_int_equal(world->writes[0]->id.image, store_layer(IMAGE, BELOW));
+    world->image.head = HEAD;
+    await_check_of_lower_layer();
+    assert_int_equal(merge_report(BELOW), WIRE_MERGE_LOWER_USED);
+}
+
+/* The asker's map is newer: it has deleted BELOW already, and asks about the first layer. */
+static void a_report_is_only_about_the_lower_layer_that_was_named(void **state)
+{
+    (void)state;
+    begin_with_an_unchecked_lower_layer();
+    assert_int_equal(merge_report(0), WIRE_MERGE_PENDING);
+}
+
+static void no_report_is_made_for_another_number_of_pgs(void **state)
+{
+    (void)state;
+    begin_with_an_unchecked_lower_layer();
+    world->pool.pg_count = 2;
+    assert_int_equal(ask_about_merge(BELOW, 1)->status, -EAGAIN);
+}
+
+static void a_candidate_calls_no_layer_empty(void **state)
+{
+    (void)state;
+    make_layers(BELOW, false);
+    await_check_of_lower_layer();
+    assert_int_equal(merge_report(BELOW), WIRE_MERGE_PENDING);
+}
+
+/* ---- The window ---- */
+
+/* Fills the window, and ends all of its objects. Returns how many there were. */
+static uint32_t round_trip(struct fold_window *w, uint32_t bytes, uint64_t ms, bool has_clients)
+{
+    static uint64_t now_ns;
+    const struct fold_sample sample = {.bytes = bytes,
+                                       .started_ns = now_ns,
+                                       .ended_ns = now_ns + ms * NS_PER_MS,
+                                       .slowest_ns = ms * NS_PER_MS,
+                                       .is_merged = true,
+                                       .has_clients = has_clients};
+
+    while (fold_window_is_open(w, has_clients))
+        fold_window_enter(w, bytes);
+    const uint32_t count = w->objects;
+    while (w->objects > 0)
+        fold_window_leave(w, &sample);
+    now_ns = sample.ended_ns;
+    return count;
+}
+
+static uint32_t settled_window(struct fold_window *w, uint32_t bytes, uint64_t ms, bool has_clients)
+{
+    for (int i = 0; i < 20; i++)
+        round_trip(w, bytes, ms, has_clients);
+    return round_trip(w, bytes, ms, has_clients);
+}
+
+static void the_window_grows_to_its_limits_of_objects_and_memory(void **state)
+{
+    struct fold_window w = {0};
+
+    (void)state;
+    assert_int_equal(round_trip(&w, STORE_BLOCK, 1, false), FOLD_OBJECTS_MIN);
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 1, false), FOLD_OBJECTS_MAX);
+    assert_in_range(round_trip(&w, 128 << 10, 1, false), FOLD_OBJECTS_MIN, 5);
+    assert_int_equal(settled_window(&w, 128 << 10, 1, false), FOLD_WINDOW_BYTES_MAX / (128 << 10));
+}
+
+static void the_window_halves_once_for_each_slow_round_trip(void **state)
+{
+    struct fold_window w = {0};
+
+    (void)state;
+    assert_int_equal(settled_window(&w, 128 << 10, 1, false), 32);
+    assert_int_equal(round_trip(&w, 128 << 10, 300, false), 32);
+    assert_int_equal(round_trip(&w, 128 << 10, 300, false), 16);
+    assert_int_equal(settled_window(&w, 128 << 10, 300, false), FOLD_OBJECTS_MIN);
+}
+
+static void the_window_yields_to_clients(void **state)
+{
+    struct fold_window w = {0};
+
+    (void)state;
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 50, false), FOLD_OBJECTS_MAX);
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 1, true), FOLD_OBJECTS_BESIDE_CLIENTS);
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 50, true), FOLD_OBJECTS_MIN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -256,6 +423,16 @@ int main(void)
         TEST(zeros_go_on_hiding_what_is_below),
         TEST(a_full_log_folds_what_only_hides),
         TEST(a_fold_that_has_begun_goes_on_without_room),
+        TEST(nothing_is_written_to_an_unchecked_lower_layer),
+        TEST(a_lower_layer_with_an_object_is_used),
+        TEST(a_lower_layer_that_may_have_unknown_objects_is_used),
+        TEST(a_lower_layer_with_a_write_in_flight_is_used),
+        TEST(a_report_is_only_about_the_lower_layer_that_was_named),
+        TEST(no_report_is_made_for_another_number_of_pgs),
+        TEST(a_candidate_calls_no_layer_empty),
+        cmocka_unit_test(the_window_grows_to_its_limits_of_objects_and_memory),
+        cmocka_unit_test(the_window_halves_once_for_each_slow_round_trip),
+        cmocka_unit_test(the_window_yields_to_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,7 +76,8 @@ static void no_kind_is_served_for_a_foreign_image(void **state)
     begin();
     for (uint16_t kind = 0; kind < 100; kind++) {
         const bool names_image = kind <= WIRE_OSD_CLIENT_LAST && osd_gate_is_classified(kind) &&
-                                 kind != WIRE_OSD_ROOM && kind != WIRE_OSD_USAGE;
+                                 kind != WIRE_OSD_ROOM && kind != WIRE_OSD_USAGE &&
+                                 kind != WIRE_OSD_MERGES;
         EXPECT(names_image ? -ENOENT : -EACCES, HOST, kind,
                .io.image = names_image ? PARENT : IMAGE);
     }
