@@ -13,6 +13,8 @@
 enum {
     SUPER_CRC_AT = STORE_BLOCK - 4,
     SUPER_GROWN_AT = 392,
+    SUPER_FLAGS_AT = 1416,
+    SUPER_IS_PAGED = 1,
     SUPER_CIPHER_AT = 2048, /* 1,024 bytes are reserved for a cipher and wrapped keys */
     GROWTH_ZONE_PARTS = 50, /* one part of added space is a zone */
     RECORD_HAS_CRCS2 = 128,
@@ -30,7 +32,7 @@ enum {
 #define RUN_SETTLED  ((uint64_t)1 << 63)
 
 static_assert(104 + STORE_LOGDEV_PATH_MAX == 360, "the claimant follows the path");
-static_assert(SUPER_GROWN_AT + 8 * SUPER_GROWTHS_MAX <= SUPER_CIPHER_AT, "the sizes fit");
+static_assert(SUPER_GROWN_AT + 8 * SUPER_GROWTHS_MAX <= SUPER_FLAGS_AT, "the sizes fit");
 static_assert(BLOCK_CRC_AT + 4 == BLOCK_HEADER, "the crc ends the header");
 static_assert(PIECE_HEADER + 8 + 8 * RECORD_DROPS_MAX <= PAGED_BLOCK_PAYLOAD,
               "drops fit into a block");
@@ -165,11 +167,37 @@ static int superblock_decode_geometry(const uint8_t block[STORE_BLOCK], struct s
     return 0;
 }
 
+static void superblock_encode_upgraded(const struct superblock *sb, uint8_t block[STORE_BLOCK])
+{
+    put_u32(block + SUPER_FLAGS_AT, sb->is_paged ? SUPER_IS_PAGED : 0);
+    put_u32(block + SUPER_FLAGS_AT + 4, sb->behind_boot);
+    put_u64(block + SUPER_FLAGS_AT + 8, sb->log_first);
+}
+
+static int superblock_decode_upgraded(const uint8_t block[STORE_BLOCK], struct superblock *sb)
+{
+    const uint32_t flags = get_u32(block + SUPER_FLAGS_AT);
+
+    if ((flags & ~(uint32_t)SUPER_IS_PAGED) != 0)
+        return -ENOTSUP;
+    sb->is_paged = flags == SUPER_IS_PAGED;
+    sb->behind_boot = get_u32(block + SUPER_FLAGS_AT + 4);
+    sb->log_first = get_u64(block + SUPER_FLAGS_AT + 8);
+    if (sb->behind_boot == 0)
+        return sb->log_first == 0 ? 0 : -EINVAL;
+    return sb->is_paged && sb->behind_boot < sb->boot && sb->log_first > 0 &&
+                   sb->log_first < BLOCK_NUMBERS_MAX
+               ? 0
+               : -EINVAL;
+}
+
 /* The lowest that can say it, so that older programs read what they can. */
 static uint32_t superblock_version(const struct superblock *sb)
 {
-    if (sb->is_paged)
+    if (sb->is_upgraded)
         return SUPER_VERSION;
+    if (sb->is_paged)
+        return SUPER_VERSION_PAGED;
     if (sb->ring_first != 1)
         return SUPER_VERSION_SELF;
     return sb->logdev_nonce != 0 ? SUPER_VERSION_LOGDEV : SUPER_VERSION_FIRST;
@@ -194,6 +222,8 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
     put_u64(block + 96, sb->logdev_nonce);
     memcpy(block + 104, sb->logdev, strlen(sb->logdev));
     put_u32(block + 360, sb->claimant);
+    if (sb->is_upgraded)
+        superblock_encode_upgraded(sb, block);
     if (sb->is_paged) {
         superblock_encode_geometry(sb, block);
         key_slots_encode(&sb->slots, sb->rewraps, block + SUPER_CIPHER_AT);
@@ -221,8 +251,12 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
         .nonce = get_u64(block + 80),
         .boot = get_u32(block + 88),
         .claimant = get_u32(block + 360),
-        .is_paged = get_u32(block + 8) == SUPER_VERSION,
+        .is_paged = get_u32(block + 8) == SUPER_VERSION_PAGED,
+        .is_upgraded = get_u32(block + 8) == SUPER_VERSION,
     };
+    int result = out->is_upgraded ? superblock_decode_upgraded(block, out) : 0;
+    if (result < 0)
+        return result;
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);
     if (get_u32(block + 8) >= SUPER_VERSION_LOGDEV) {
@@ -241,7 +275,7 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
         return -EINVAL;
     if (!out->is_paged)
         return 0;
-    const int result = key_slots_decode(block + SUPER_CIPHER_AT, &out->slots, &out->rewraps);
+    result = key_slots_decode(block + SUPER_CIPHER_AT, &out->slots, &out->rewraps);
     return result < 0 ? result : superblock_decode_geometry(block, out);
 }
 

@@ -19,7 +19,8 @@ enum {
     SUPER_VERSION_FIRST = 2,
     SUPER_VERSION_LOGDEV = 3, /* of a store with a log device */
     SUPER_VERSION_SELF = 4,   /* … with room for one before its ring */
-    SUPER_VERSION = 5,        /* of a paged store */
+    SUPER_VERSION_PAGED = 5,
+    SUPER_VERSION = 6, /* of an upgraded store, paged or not */
     SUPER_GROWTHS_MAX = STORE_GROWTHS_MAX,
     SUPER_RANGES_MAX = SUPER_GROWTHS_MAX + SUPER_COPIES + 2,
 
@@ -116,6 +117,7 @@ struct superblock {
     uint32_t logdev_mark;  /* J5 (logdev.h) */
     uint32_t claimant;     /* the node that last took the disk over (claim.h); 0: none */
     char logdev[STORE_LOGDEV_PATH_MAX];
+    bool is_upgraded; /* it may hold the formats of feature level 5 */
 
     /*
      * The rest is zero unless the store is paged. Its ring is a window of `ring_blocks` in an area
@@ -129,6 +131,9 @@ struct superblock {
     bool is_paged;
     struct key_slots slots;
     uint32_t rewraps; /* how often the slots have changed */
+    /* Both are 0 unless a damaged log was discarded. */
+    uint32_t behind_boot; /* writes of the boots up to this one may be missing */
+    uint64_t log_first;   /* the first block of the log that replaced it */
 };
 
 /* The size at formatting, which fixes the places of the three superblocks. */

@@ -83,6 +83,7 @@ struct store_format {
     uint64_t logdev_nonce;
     uint64_t self_blocks;       /* that the disk keeps for a log device of its own; 0: none */
     bool is_paged;              /* needs feature level 4 */
+    bool is_upgraded;           /* needs feature level 5: see store_upgrade() */
     struct key_slots slots;     /* only a paged store can use them */
     const struct disk_key *key; /* of the slots; store_probe() leaves it NULL */
 };
@@ -227,6 +228,14 @@ void store_set_memory(struct store *s, uint64_t bytes);
 
 /* Makes it a paged store, in the background. Call it at feature level 4; repeating it is harmless. */
 void store_migrate(struct store *s);
+
+/*
+ * Raises the superblocks to version 6, which allows the formats of feature level 5 and which earlier
+ * releases refuse. It needs no space. Call it again until store_is_upgraded(): it does nothing while
+ * the superblocks are being written.
+ */
+void store_upgrade(struct store *s);
+bool store_is_upgraded(const struct store *s); /* durably, in every superblock */
 
 /*
  * Extends a store whose device has grown. 0: it has at least this size. -EINPROGRESS: call again. -ENOTSUP: it is

@@ -152,6 +152,7 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
         .ring_first = 1 + f->self_blocks,
         .nonce = loop_random_u64(loop),
         .logdev_nonce = with.logdev_nonce,
+        .is_upgraded = f->is_upgraded,
         .slots = f->slots,
     };
     memcpy(sb.logdev, with.logdev, sizeof(sb.logdev));
@@ -191,6 +192,7 @@ int store_probe(struct loop_file *file, struct store_format *out)
         .size = sb.blocks * STORE_BLOCK,
         .object_size = sb.object_size,
         .is_paged = sb.is_paged,
+        .is_upgraded = sb.is_upgraded,
         .boots = sb.boot,
         .claimant = sb.claimant,
         .logdev_nonce = sb.logdev_nonce,

@@ -16,7 +16,7 @@ static bool middle_is_data(const uint8_t *blocks, uint64_t device_blocks)
            superblock_formatted(&sb) < device_blocks;
 }
 
-/* A change of geometry or key slots keeps the boot number (T14), and is never undone. */
+/* A change of version, geometry or key slots keeps the boot number (T14), and is never undone. */
 static bool super_is_newer(const struct superblock *a, const struct superblock *b)
 {
     if (a->nonce != b->nonce || superblock_formatted(a) != superblock_formatted(b))
@@ -24,7 +24,8 @@ static bool super_is_newer(const struct superblock *a, const struct superblock *
     if (a->boot != b->boot)
         return a->boot > b->boot;
     return a->is_paged > b->is_paged || a->blocks > b->blocks || a->ring_spare > b->ring_spare ||
-           a->rewraps > b->rewraps;
+           a->rewraps > b->rewraps || a->is_upgraded > b->is_upgraded ||
+           a->behind_boot > b->behind_boot;
 }
 
 int scan_supers(const uint8_t *blocks, uint64_t device_blocks, struct superblock *out,

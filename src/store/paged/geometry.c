@@ -39,7 +39,7 @@ static void geometry_adopt(struct store *s)
 
     check(s->geometry->next.boot == old.boot);
     s->super = s->geometry->next;
-    if (s->super.rewraps != old.rewraps)
+    if (s->super.rewraps != old.rewraps || s->super.is_upgraded != old.is_upgraded)
         return;
     store_geometry_changed(s, &old);
     log_info("store", "new geometry osd=%u blocks=%llu log_blocks=%llu", old.osd,
@@ -50,7 +50,7 @@ void geometry_change(struct store *s, const struct superblock *next)
 {
     const uint64_t device_blocks = loop_file_size(s->file) / STORE_BLOCK;
 
-    check(geometry_may_change(s) && next->is_paged && superblock_window_is_valid(next));
+    check(geometry_may_change(s) && (!next->is_paged || superblock_window_is_valid(next)));
     check(next->blocks >= s->super.blocks && next->ring_blocks <= s->super.ring_blocks);
     check(ring_slot(next, s->tail_durable) == ring_slot(&s->super, s->tail_durable));
     check(ring_slot(next, s->head) == ring_slot(&s->super, s->head));
@@ -142,6 +142,23 @@ void geometry_step(struct store *s)
         geometry_adopt(s);
         geometry_free(s);
     }
+}
+
+/* ---- Version ---- */
+
+bool store_is_upgraded(const struct store *s)
+{
+    return s->super.is_upgraded;
+}
+
+void store_upgrade(struct store *s)
+{
+    if (s->super.is_upgraded || s->failed != 0 || !geometry_may_change(s))
+        return;
+
+    struct superblock next = s->super;
+    next.is_upgraded = true;
+    geometry_change(s, &next);
 }
 
 /* ---- Growth ---- */

@@ -154,7 +154,7 @@ static void a_superblock_keeps_every_rule(void **state)
     (void)state;
     assert_int_equal(super_with(8, 3, false), -EINVAL); /* it names no log device */
     assert_int_equal(super_with(8, 4, false), -EINVAL); /* it has no room for one */
-    assert_int_equal(super_with(8, 6, false), -ENOTSUP);
+    assert_int_equal(super_with(8, 7, false), -ENOTSUP);
     assert_int_equal(super_with(8, 1, false), -EINVAL);
     assert_int_equal(super_with(12, 3, false), -EINVAL);
     assert_int_equal(super_with(52, 0, false), -EINVAL);
@@ -654,6 +654,49 @@ static void a_paged_superblock_keeps_every_rule(void **state)
     }
 }
 
+static void an_upgraded_superblock_keeps_every_rule(void **state)
+{
+    static const struct field_rule rules[] = {
+        {1416, 1, 0},     {1416, 0, -EINVAL}, {1416, 3, -ENOTSUP},       {1420, 0, -EINVAL},
+        {1420, 8, 0},     {1420, 9, -EINVAL}, {1428, 1u << 31, -EINVAL}, {1424, 0, -EINVAL},
+        {8, 7, -ENOTSUP},
+    };
+    uint8_t block[STORE_BLOCK];
+    struct superblock sb = any_super();
+    (void)state;
+
+    sb.is_upgraded = true;
+    superblock_encode(&sb, block);
+    assert_int_equal(get_u32(block + 8), 6);
+    assert_true(superblock_decode(block, &sb) == 0 && sb.is_upgraded && !sb.is_paged);
+    for (size_t i = 0; i < COUNT_OF(rules); i++) {
+        sb = paged_super();
+        sb.is_upgraded = true;
+        sb.boot = 9;
+        sb.behind_boot = 3;
+        sb.log_first = 5000;
+        superblock_encode(&sb, block);
+        put_u32(block + rules[i].at, rules[i].value);
+        super_seal(block);
+        assert_int_equal(superblock_decode(block, &sb), rules[i].result);
+        assert_true(rules[i].result < 0 || (sb.is_paged && sb.log_first == 5000));
+    }
+}
+
+static void a_copy_that_missed_the_upgrade_does_not_count(void **state)
+{
+    struct superblock sb = any_super();
+    uint8_t blocks[SUPER_COPIES][STORE_BLOCK] = {{0}};
+    uint32_t copy;
+    (void)state;
+
+    superblock_encode(&sb, blocks[0]);
+    sb.is_upgraded = true;
+    superblock_encode(&sb, blocks[2]);
+    assert_int_equal(scan_supers((uint8_t *)blocks, sb.blocks, &sb, &copy), 0);
+    assert_true(copy == 2 && sb.is_upgraded);
+}
+
 static void the_window_and_the_growths_divide_the_device(void **state)
 {
     static const struct slot_range reserved[] = {{0, 1},     {1, 500},   {2301, 100}, {8192, 1},
@@ -790,6 +833,8 @@ int main(void)
         cmocka_unit_test(drops_name_records),
         cmocka_unit_test(a_paged_superblock_keeps_the_older_fields),
         cmocka_unit_test(a_paged_superblock_keeps_every_rule),
+        cmocka_unit_test(an_upgraded_superblock_keeps_every_rule),
+        cmocka_unit_test(a_copy_that_missed_the_upgrade_does_not_count),
         cmocka_unit_test(the_window_and_the_growths_divide_the_device),
         cmocka_unit_test(a_copy_that_missed_a_change_of_geometry_does_not_count),
         cmocka_unit_test(a_paged_block_keeps_every_rule),

@@ -13,7 +13,7 @@ struct shape {
     uint64_t seed, size, ring;
     const char *mutant; /* the rule that harm_without() has left out, or NULL */
     uint32_t blocks;    /* of each object */
-    bool is_paged, has_logdev;
+    bool is_paged, is_upgraded, has_logdev;
     bool is_unlimited; /* its memory */
     bool covers;       /* the blocks are zeros, which fill only the log */
 };
@@ -56,6 +56,7 @@ static struct rig *rig_format(struct shape shape)
     f.size = shape.size != 0 ? shape.size : WORLD_SIZE;
     f.ring_blocks = shape.ring;
     f.is_paged = shape.is_paged;
+    f.is_upgraded = shape.is_upgraded;
     f.self_blocks = shape.has_logdev ? 256 : 0;
     assert_int_equal(store_format(r->w.loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(r->w.loop, "."), 0);
@@ -610,6 +611,58 @@ static void the_head_stays_in_both_rings_until_the_change_is_durable(void **stat
     assert_true(harm_without("store_paged_geometry_early", harm_of_a_slow_change, shape) > 0);
 }
 
+/* ---- The upgrade ---- */
+
+static void rig_upgrade(struct rig *r)
+{
+    for (uint32_t round = 0; !store_is_upgraded(r->w.store); round++) {
+        assert_true(round < 2000);
+        store_upgrade(r->w.store);
+        rig_churn(r, 2, 2, r->count / 2);
+    }
+}
+
+/* After each crash, the disk also migrates. */
+static void an_upgrade_survives_a_crash_at_any_point(void **state)
+{
+    (void)state;
+    for (uint32_t kind = 0; kind < 4; kind++) {
+        struct rig *r = rig_new(
+            (struct shape){.blocks = 1, .is_paged = kind % 2 != 0, .has_logdev = kind / 2 != 0});
+        rig_fill(r, 20);
+        rig_watch(r, 16, 1);
+        rig_upgrade(r);
+        rig_note_crash(r);
+        assert_int_equal(rig_sweep(r), 0);
+    }
+}
+
+static bool is_changing(void *arg)
+{
+    return ((const struct store *)arg)->geometry != NULL;
+}
+
+static void a_full_disk_is_upgraded_before_or_during_its_migration(void **state)
+{
+    (void)state;
+    for (int is_migrating = 0; is_migrating < 2; is_migrating++) {
+        struct rig *r = rig_new((struct shape){.blocks = 32});
+        struct store_format found;
+        rig_fill(r, OBJECTS);
+        if (is_migrating) {
+            store_migrate(r->w.store);
+            assert_true(sim_run_until_true(r->w.sim, is_changing, r->w.store,
+                                           sim_now(r->w.sim) + NS_PER_S));
+        }
+        rig_upgrade(r);
+        rig_migrate(r);
+        world_crash(&r->w, true);
+        assert_true(world_probe(&r->w, &found) == 0 && found.is_paged && found.is_upgraded);
+        assert_true(rig_open(r) == 0 && rig_is_intact(r) && store_is_upgraded(r->w.store));
+        rig_free(r);
+    }
+}
+
 /* ---- Growth ---- */
 
 static uint32_t harm_of_growth(struct shape shape)
@@ -765,6 +818,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_disk_keeps_its_format_until_its_tree_would_fit),
         cmocka_unit_test(a_start_finds_the_log_in_a_large_new_window),
         cmocka_unit_test(the_head_stays_in_both_rings_until_the_change_is_durable),
+        cmocka_unit_test(an_upgrade_survives_a_crash_at_any_point),
+        cmocka_unit_test(a_full_disk_is_upgraded_before_or_during_its_migration),
         cmocka_unit_test(growth_survives_a_crash_at_any_point),
         cmocka_unit_test(a_full_disk_takes_more_after_it_has_grown),
         cmocka_unit_test(growth_and_a_new_incarnation_take_turns),

@@ -7,7 +7,7 @@
  * marked as used), and the ring (long lists of dedup records fill it).
  *
  * Some seeds have a paged store, or one that migrates at a random moment. Their budgets are mostly
- * tiny, and their PGs split and merge.
+ * tiny, and their PGs split and merge. Half of all seeds are upgraded at a random moment.
  */
 
 #ifndef TEST_STORE_LIVES_H
@@ -92,6 +92,7 @@ struct life {
     bool queues;  /* … or only those that are read */
     bool pages;   /* the store is paged, or will be */
     bool forgets; /* floors follow the requests closely, so most objects can be frozen */
+    uint64_t steps, upgrade_step;
     uint32_t fillers;
     uint32_t turn;
     struct {
@@ -1026,6 +1027,8 @@ static inline void life_steps(struct life *l)
 
     life_choose(l);
     for (uint32_t i = 0; i < steps && l->error[0] == 0; i++) {
+        if (l->steps++ >= l->upgrade_step)
+            store_upgrade(l->w.store);
         if (l->pages)
             life_page(l);
         uint64_t dice = prng_below(l->p, 100);
@@ -1097,6 +1100,7 @@ static inline void life_init(struct life *l, uint64_t seed)
 {
     *l = (struct life){.moves = (seed & LIVES_WITH_MOVES) != 0,
                        .queues = (seed & LIVES_QUEUE_MOVES) != 0};
+    l->upgrade_step = mix64(~seed) % 2 == 0 ? mix64(~seed) / 2 % 1000 : UINT64_MAX;
     bool lame = seed % 2 == 0; /* a disk on which much is in flight at once */
     world_create(&l->w, &(struct sim_config){.seed = seed,
                                              .disk_ns_min = lame ? 100 * 1000 : 0,

@@ -40,6 +40,7 @@ struct world {
     uint64_t memory;   /* 0: unlimited */
     uint32_t pg_count; /* of pool 0, which is set when the store opens; 0: it is not */
     bool is_paged;     /* it is formatted so */
+    bool is_upgraded;  /* likewise */
     bool is_encrypted; /* likewise, if it is paged */
     const struct disk_key *key;
     bool pins; /* the test pins for itself; otherwise misses block */
@@ -120,11 +121,13 @@ static inline void world_set_pgs(struct world *w, uint32_t pg_count)
     }
 }
 
-/* STORE_PAGED=bytes makes all stores paged ones with that budget. STORE_ENCRYPTED=1 encrypts the paged ones. */
+/* STORE_PAGED=bytes makes all stores paged ones with that budget. STORE_ENCRYPTED=1 encrypts the paged ones.
+ * STORE_UPGRADED=1 formats all with version 6. */
 static inline void world_create(struct world *w, const struct sim_config *config)
 {
     *w = (struct world){.sim = sim_create(config), .key = &world_key};
     w->is_encrypted = env_number("STORE_ENCRYPTED", 0) != 0;
+    w->is_upgraded = env_number("STORE_UPGRADED", 0) != 0;
     if (getenv("STORE_PAGED") != NULL)
         world_make_paged(w, env_number("STORE_PAGED", 0));
     w->host = sim_host_create(w->sim, 1);
@@ -152,6 +155,7 @@ static inline void world_format_store(struct world *w)
 
     f.self_blocks = w->self_blocks;
     f.is_paged = w->is_paged;
+    f.is_upgraded = w->is_upgraded;
     f.key = w->key;
     if (w->is_paged && w->is_encrypted)
         f.slots = world_slots("a");
