@@ -227,6 +227,11 @@ void store_drops_reported(struct store *s)
     (void)s;
 }
 
+void store_upgrade(struct store *s)
+{
+    (void)s;
+}
+
 void store_migrate(struct store *s)
 {
     (void)s;
