@@ -23,7 +23,7 @@ const struct setting settings[SETTINGS] = {
         {"recovery.copies_max", SETTING_COUNT, false, 64, 4, 64,
          "maximum concurrent object recoveries per disk; an object over 32 KiB counts as several"},
     [SETTING_RECOVERY_GROUPS_MAX] = {"recovery.groups_max", SETTING_COUNT, false, 8, 1, 8,
-                                     "maximum placement groups recovering at once per disk"},
+                                     "maximum placement groups that a disk copies at once"},
     [SETTING_RECOVERY_RATE_MAX] = {"recovery.rate_max", SETTING_RATE, true, 0, MIB, MIB << 20,
                                    "maximum recovery bandwidth per source disk; with `off`, only "
                                    "`recovery.slowdown` throttles it"},

@@ -36,6 +36,7 @@ void osd_accounts_init(struct osd *o)
 
 void osd_account_see_ack(struct osd_peer *peer, uint64_t took_ns, uint64_t now)
 {
+    peer->acked_ns = now;
     if (took_ns < PROMPT_MS * NS_PER_MS)
         peer->prompt_until_ns = now + PROOF_MS * NS_PER_MS;
 }

@@ -38,6 +38,7 @@ struct osd_lease_call {
     uint32_t queue_count, queue_size;
     bool is_behind; /* a period has begun, and messages had no room for all of the last one */
     bool busy;
+    bool is_behind_writes; /* the last request was late, but the member acknowledged writes */
     uint64_t sent_ns;
     uint64_t unanswered_ns[OSD_SILENT]; /* when the last ones in a row were sent; 0: answered */
     struct rpc_call call;
@@ -112,6 +113,16 @@ static void lease_note_silence(struct osd_lease_call *c)
     c->unanswered_ns[0] = c->sent_ns;
 }
 
+/* A member whose request memory is full leaves a request in the socket, behind our writes. */
+static void lease_note_delay(struct osd_lease_call *c)
+{
+    const uint64_t wait_ns = c->osd->lease_ns / OSD_LEASE_WAITS, now = loop_now(c->osd->loop);
+
+    c->is_behind_writes = now >= c->sent_ns + wait_ns &&
+                          osd_peer(c->osd, c->to)->acked_ns + wait_ns / 2 > now &&
+                          RULE(wait_for_lease_behind_writes);
+}
+
 /*
  * How many requests in a row it has not answered, each in a second, of those that were sent since
  * it is needed. At OSD_SILENT we do not reach it, whatever the leader says: soon its lease runs
@@ -175,6 +186,7 @@ static void lease_on_answer(struct rpc_call *call)
 
     c->busy = false;
     lease_note_silence(c);
+    lease_note_delay(c);
     if (c->unanswered_ns[OSD_SILENT - 1] != 0) {
         list_for_each (pos, &o->ours)
             osd_pg_wake(container_of(pos, struct osd_pg, ours_link));
@@ -320,7 +332,7 @@ static void lease_ask(struct osd_lease_call *c)
         .to_incarnation = osd_incarnation_of(o, c->to),
         .revision = o->map->revision,
         .body = wire_lease_encode(m, c->body),
-        .deadline_ns = c->sent_ns + o->lease_ns / OSD_LEASE_WAITS,
+        .deadline_ns = c->sent_ns + o->lease_ns / (c->is_behind_writes ? 1 : OSD_LEASE_WAITS),
         .body_buf = c->answer,
         .body_buf_size = sizeof(c->answer),
         .done = lease_on_answer,

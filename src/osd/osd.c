@@ -749,6 +749,8 @@ static void osd_tick_slow(struct osd *o, uint64_t now)
     for (uint32_t i = 0; i < o->peers_count && count < SLOW_COMPARED; i++) {
         if (o->peers[i].slow.count == 0 && o->peers[i].slow.mean_ns == 0)
             continue;
+        if (osd_peer_is_busy(o, i, now) && RULE(excuse_for_busy_disk))
+            o->peers[i].slow.periods = 0;
         ids[count] = i;
         gauges[count++] = &o->peers[i].slow;
     }
@@ -848,7 +850,8 @@ static void osd_tick_recovery(struct osd *o, uint64_t now)
         if (osd_recovery_is_copying(pg)) {
             copying = true;
             worst = &o->worst_copying;
-        } else if (pg->recovery != NULL || !pg->acting || osd_recovery_candidate(pg) == 0) {
+        } else if ((pg->recovery != NULL && !osd_recovery_is_queued(pg)) || !pg->acting ||
+                   osd_recovery_candidate(pg) == 0) {
             continue;
         }
         const uint32_t rank = osd_recovery_rank(pg);
@@ -891,6 +894,7 @@ static void osd_on_tick(struct loop_timer *t)
     if (osd_has_chores(o))
         osd_tick_soon(o);
     osd_tick_recovery(o, now);
+    osd_busy_tick(o, now);
     osd_tick_slow(o, now);
     osd_tick_device(o, now);
     osd_parking_tick(o, now);
@@ -1197,6 +1201,9 @@ int osd_open(const struct osd_config *config, struct osd **out)
     o->subwrite_ns =
         (config->subwrite_timeout_ms != 0 ? config->subwrite_timeout_ms : OSD_SUBWRITE_MS) *
         NS_PER_MS;
+    o->subwrite_max_ns = OSD_BUSY_WRITE_S * NS_PER_S;
+    if (o->subwrite_max_ns < o->subwrite_ns)
+        o->subwrite_max_ns = o->subwrite_ns;
     snprintf(o->name, sizeof(o->name), "osd.%u", config->id);
     osd_init_pools(o);
     task_init(&o->task, osd_step);

@@ -19,6 +19,7 @@
 #include "meta/map/needs.h"
 #include "meta/missed.h"
 #include "net/wire_osd.h"
+#include "osd/busy.h"
 #include "osd/ec/code.h"
 #include "osd/gate.h"
 #include "osd/listed.h"
@@ -46,14 +47,15 @@ enum {
     OSD_COPIES_PUSHED = 96,   /* of which recovery takes no more than these */
     OSD_COPIES_PER_PG = 4,    /* of the first kind, of one PG */
     OSD_SMALL_MAX = 128 << 10,
-    OSD_MERGES_MAX = 64,  /* writes that do not cover whole blocks, at once */
-    OSD_TRIMS = 1024,     /* objects of which parts of blocks were trimmed */
-    OSD_BAD_MAX = 8,      /* objects of a PG that are remembered as lost */
-    OSD_RETURN_S = 20,    /* … but not so soon after a member has left, who may have them */
-    OSD_CATCH_UP_S = 120, /* … and that is given longer if it is up */
-    OSD_ROTTEN_MAX = 256, /* objects that scrub found, to be mended */
-    OSD_SESSIONS_MAX = 8, /* PGs that are brought up to date at once, to be active */
-    OSD_LEASE_WAITS = 3,  /* of a lease's length one part is waited for an answer to a request */
+    OSD_MERGES_MAX = 64,   /* writes that do not cover whole blocks, at once */
+    OSD_TRIMS = 1024,      /* objects of which parts of blocks were trimmed */
+    OSD_BAD_MAX = 8,       /* objects of a PG that are remembered as lost */
+    OSD_RETURN_S = 20,     /* … but not so soon after a member has left, who may have them */
+    OSD_CATCH_UP_S = 120,  /* … and that is given longer if it is up */
+    OSD_ROTTEN_MAX = 256,  /* objects that scrub found, to be mended */
+    OSD_SESSIONS_MAX = 8,  /* PGs that are brought up to date at once, to be active */
+    OSD_BUSY_WRITE_S = 10, /* for which a write waits for a member that makes progress */
+    OSD_LEASE_WAITS = 3,   /* of a lease's length one part is waited for an answer to a request */
     OSD_LEASE_RENEWALS = 6,
     OSD_SILENT = 2, /* requests for leases without an answer, and a member is not reached */
     OSD_REGISTER_RETRY_MS = 500,
@@ -481,6 +483,7 @@ struct osd_pg {
         passed_over; /* a bit for each index of the target: it cannot advance, so others go first */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
     uint32_t vetted_epoch;           /* in which our copy was compared for a move (move_check.h) */
+    uint32_t unqueued_epoch;         /* in which a queued session outgrew its table (queue.c) */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;
@@ -523,8 +526,9 @@ struct osd_peer {
     uint32_t down_incarnation;                 /* in which the map shows it down; 0: it is up */
     uint64_t down_ns;                          /* … since then (stuck.c) */
     uint64_t prompt_until_ns, probed_until_ns; /* account.c */
-    uint32_t acks_owed;                        /* for our writes */
-    bool has_clients;                          /* by its last load report */
+    uint64_t acked_ns, busy_ns; /* its last progress of each kind (busy.h); 0: none */
+    uint32_t acks_owed;         /* for our writes */
+    bool has_clients;           /* by its last load report */
 };
 
 enum osd_rejoin_state {
@@ -581,6 +585,12 @@ struct osd_promise {
 
 enum { OSD_PROMISES_MAX = 256 };
 
+/* The sessions that have no copy slot, and are not counted in osd.sessions (recovery/queue.c). */
+struct osd_recovery_queue {
+    uint32_t sessions, opening;
+    uint64_t objects; /* in their tables */
+};
+
 struct osd {
     struct osd_config config;
     struct loop *loop;
@@ -602,6 +612,7 @@ struct osd {
     struct osd_rejoin rejoin;
     uint64_t boot_ns;
     uint64_t lease_ns, subwrite_ns;
+    uint64_t subwrite_max_ns; /* for a member that makes progress */
     uint64_t image_last_seen, images_count_seen;
     uint64_t pools_seen;  /* how many, and the last one's number */
     uint64_t splits_seen; /* stands for the PGs of pools that have split some */
@@ -639,6 +650,7 @@ struct osd {
     struct osd_peer *peers;                /* by OSD id */
     uint32_t peers_count;
     uint64_t slow_next_ns;
+    struct osd_busy busy;
     struct task task;
     struct loop_timer tick;
     uint64_t tick_ns;    /* when the next tick is due */
@@ -651,6 +663,7 @@ struct osd {
     struct list releases;
     struct list peerings_leaving;
     struct list recoveries, recoveries_leaving;
+    struct osd_recovery_queue recovery_queue;
     struct meta_call register_call;
     struct meta_call hung_call;
     struct meta_osd_state hung_state;

@@ -37,6 +37,8 @@
 enum {
     STORE_TRANSFERS_MAX = 2048,     /* data operations on the device; beyond, they wait in order */
     STORE_TRANSFERS_WRITING = 1536, /* of them: the rest is left to reads */
+    STORE_HDD_READS_MAX = 64,       /* at an HDD, since a write waits for all that are before it */
+    STORE_HDD_READS_MIN = 8,        /* of data, however many index pages are being read */
     STORE_GATHER = 16,              /* runs of slots that may go as one of them */
     /* A read passes over so many slots to save a transfer. On SATA, a longer gap takes more time than a command. */
     STORE_GAP_BLOCKS = 2,
@@ -401,7 +403,8 @@ struct store {
     uint64_t durable_said; /* what the last durable block says is durable */
     bool flush_running, flush_done;
     struct device_wait for_any, for_writes, for_logdev_pages;
-    uint64_t flush_head; /* the flush covers ring blocks up to here */
+    uint64_t completions; /* of operations, also of those that empty a log device */
+    uint64_t flush_head;  /* the flush covers ring blocks up to here */
     struct loop_op flush_op;
 
     /* Scrub (scrub.c): carried by every ring block. */

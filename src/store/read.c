@@ -248,6 +248,13 @@ static void read_merge(struct store_read *r, struct transfer *t)
     }
 }
 
+/* An HDD needs seconds for the transfers of a few fragmented reads, and would keep writes waiting. */
+static inline bool disk_has_enough_reads(const struct store *s)
+{
+    return s->slots.has_arm && s->for_any.ops - s->for_writes.ops >= STORE_HDD_READS_MAX &&
+           s->transfers_pool.used - s->transfers_writing >= STORE_HDD_READS_MIN;
+}
+
 /* Give the device as much as there are transfers for. */
 static void read_submit(struct store_read *r)
 {
@@ -260,7 +267,7 @@ static void read_submit(struct store_read *r)
             r->next++;
             continue;
         }
-        struct transfer *t = transfer_get(s, DEVICE_READS);
+        struct transfer *t = disk_has_enough_reads(s) ? NULL : transfer_get(s, DEVICE_READS);
         if (t == NULL) {
             if (list_empty(&r->starved_link))
                 list_push(&s->reads_starved, &r->starved_link);
@@ -464,7 +471,12 @@ void reads_submit_starved(struct store *s)
         if (s->failed != 0)
             r->next = r->len / STORE_BLOCK;
         read_submit(r);
-        if (l == last || !list_empty(&r->starved_link))
+        if (!list_empty(l)) { /* it keeps its place, so that reads end in order */
+            list_remove(l);
+            list_push_front(&s->reads_starved, l);
+            return;
+        }
+        if (l == last)
             return;
     }
 }

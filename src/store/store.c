@@ -322,6 +322,15 @@ struct store_space store_space(const struct store *s)
     };
 }
 
+/* The index of such a disk outgrows the usual budget. The manual advises ten times this space. */
+static bool store_index_lacks_ssd(const struct store *s, const struct store_status *st)
+{
+    const uint64_t large_bytes = 2000ull * 1000 * 1000 * 1000;
+
+    return s->slots.has_arm && st->is_paged && st->size_bytes >= large_bytes &&
+           st->logdev_zone_bytes < st->size_bytes / 1000;
+}
+
 void store_status(struct store *s, struct store_status *out)
 {
     const struct store_space space = store_space(s);
@@ -348,6 +357,7 @@ void store_status(struct store *s, struct store_status *out)
     out->unknown_ranges = unknown_count(s);
     budget_status(s, out);
     space_status(s, out);
+    out->index_lacks_ssd = store_index_lacks_ssd(s, out);
     migration_status(s, out);
     scrub_status(s, out);
     defrag_status(s, out);

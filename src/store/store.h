@@ -649,7 +649,8 @@ struct store_status {
     uint64_t retained_bytes;             /* of objects that no checkpoint can release */
     uint64_t hits_total, misses_total;   /* of pins, while store_may_miss() */
     uint64_t page_reads_total, page_writes_total, bad_pages_total, checkpoints_total;
-    uint64_t throttled_total;               /* writes that waited for a checkpoint */
+    uint64_t throttled_total; /* writes that waited for a checkpoint */
+    bool index_lacks_ssd;     /* a large HDD, and no log device has space for its pages */
     uint64_t page_bytes, logdev_page_bytes; /* all pages; those on the log device */
     uint64_t logdev_zone_bytes;             /* its space for pages */
     uint64_t doubtful_bytes;                /* counted as used since their row is invalid (T13) */
@@ -690,6 +691,15 @@ void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate);
 /* How long the device has answered nothing although it was asked something; 0: nothing was
  * asked. If it answers reads and no write, half of that time counts. */
 uint64_t store_unanswered_ns(const struct store *s);
+
+struct store_activity {
+    bool is_rotating;
+    uint32_t queued;      /* operations that its devices have yet to complete */
+    uint64_t completions; /* ever */
+    uint64_t written_ns;  /* the last completion; of a write, if writes are waiting */
+};
+
+struct store_activity store_activity(const struct store *s);
 
 /* Nothing of it is in flight: it may be closed although its loop runs. True in the end, once it has
  * failed. */

@@ -55,6 +55,7 @@ void device_answered(struct store *s, enum device_use use)
 {
     const uint64_t now = loop_turn_ns(s->loop);
 
+    s->completions++;
     device_wait_end(&s->for_any, now);
     if (use == DEVICE_WRITES)
         device_wait_end(&s->for_writes, now);
@@ -75,6 +76,21 @@ uint64_t store_unanswered_ns(const struct store *s)
     const uint64_t of_logdev = ring > pages ? ring : pages;
 
     return own > of_logdev ? own : of_logdev;
+}
+
+/* Behind a full log device, writes wait for a whole round. It is then the round that shows progress. */
+struct store_activity store_activity(const struct store *s)
+{
+    const struct logdev *j = s->logdev;
+    const bool has_round = j != NULL && (j->runs_busy > 0 || j->round_waits);
+    const struct device_wait *w = s->for_writes.ops > 0 ? &s->for_writes : &s->for_any;
+
+    return (struct store_activity){
+        .is_rotating = s->slots.has_arm,
+        .queued = s->for_any.ops + (has_round ? j->runs_busy : 0),
+        .completions = s->completions,
+        .written_ns = has_round ? loop_now(s->loop) - logdev_unanswered_ns(j) : w->answered_ns,
+    };
 }
 
 struct transfer *transfer_get(struct store *s, enum device_use use)

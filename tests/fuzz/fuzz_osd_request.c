@@ -160,6 +160,12 @@ bool store_split(struct store *s, uint64_t pg, uint32_t *place, uint32_t *looks,
     return true;
 }
 
+struct store_activity store_activity(const struct store *s)
+{
+    (void)s;
+    return (struct store_activity){0};
+}
+
 uint64_t store_unanswered_ns(const struct store *s)
 {
     (void)s;

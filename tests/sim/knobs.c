@@ -12,7 +12,8 @@ static const struct {
 } own_knobs[KNOBS] = {
     [KNOB_GAP_MS] = {"gap_ms", 20, 600000, "mean time between faults"},
     [KNOB_LEASE_MS] = {"lease_ms", 100, 60000, "L, of leases"},
-    [KNOB_SUBWRITE_MS] = {"subwrite_ms", 50, 60000, "a member this late in a write leaves S"},
+    [KNOB_SUBWRITE_MS] = {"subwrite_ms", 50, 60000,
+                          "a member without progress for so long leaves S"},
     [KNOB_PGS] = {"pgs", 1, 512, "the image is in a pool of its own with so many PGs"},
     [KNOB_SCRUB_S] = {"scrub_s", 1, 3600, "period of scrub"},
     [KNOB_SNAPSHOT] = {"snapshot_entries", 16, 1000000, "entries of Raft between snapshots"},
@@ -63,6 +64,7 @@ static const struct {
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 2, "each disk has a log device; 2: it is its own"},
     [KNOB_DEFRAG] = {"defrag", 0, 2,
                      "each disk moves all its objects, again and again; 2: those that are read"},
+    [KNOB_BUSY] = {"busy", 0, 1, "disks are HDDs that get overloaded, and copy one PG at a time"},
     [KNOB_CODED] = {"coded", 0, CODED_KINDS - 1,
                     "clients use a pool of 0 replicas, 1 the code 2+1, 2 2+2, 3 3+2, 4 5+1, 5 3+2 "
                     "as if it were wide"},

@@ -227,6 +227,7 @@ static struct cluster_options run_cluster_options(struct run *r)
         .rdma = run_knob(r, KNOB_RDMA, 0) != 0,
         .log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 1,
         .own_log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 2,
+        .has_hdds = r->has_busy_disks,
         .defrags_all = defrag == 1,
         .defrags_reads = defrag == 2,
         .confirms_all = run_knob(r, KNOB_CONFIRMS, r->result->seed % 7 == 6) != 0,
@@ -240,6 +241,16 @@ static struct cluster_options run_cluster_options(struct run *r)
 
     paging_init(r, &options);
     return options;
+}
+
+/* With so few PGs, sessions are queued only if there is a single copy slot. */
+static bool run_limit_recovery(struct run *r)
+{
+    const struct meta_command set = {
+        .kind = META_SETTING_SET, .name = "config.recovery.groups_max", .value = "1"};
+    struct meta_result result;
+
+    return !r->has_busy_disks || r->upgrade.is_on || cluster_command(&r->cluster, 0, &set, &result);
 }
 
 static bool run_setup(struct run *r)
@@ -257,7 +268,7 @@ static bool run_setup(struct run *r)
     };
     const struct cluster_options options = run_cluster_options(r);
 
-    if (!cluster_create(&r->cluster, r->sim, &options)) {
+    if (!cluster_create(&r->cluster, r->sim, &options) || !run_limit_recovery(r)) {
         run_fail(r, "the cluster did not come up");
         return false;
     }

@@ -169,6 +169,7 @@ enum knob {
     KNOB_NVME,
     KNOB_LOG_DEVICES,
     KNOB_DEFRAG,
+    KNOB_BUSY,
     KNOB_CODED,
     KNOB_CONVERTS,
     KNOB_COPIES,
@@ -361,6 +362,7 @@ struct run {
     uint32_t checks_count;
     const void *memory_end; /* of the heap, when it was last measured */
     bool has_defrag;
+    bool has_busy_disks;
     struct run_commit {
         struct store_id id;
         uint64_t version;

@@ -1,5 +1,7 @@
 #include "io/sim/internal.h"
 
+#include <string.h>
+
 /*
  * The simulator's timing model of a rotating disk: 7,200 rpm, 189 MB/s, and a mean seek of 8.3 ms.
  * Each file is spread over the whole platter. Of the 32 oldest operations, the disk serves the one
@@ -48,7 +50,7 @@ static uint64_t arm_arrival(const struct sim_arm *a, const struct sim_op *o, uin
 static void arm_start_next(struct sim_host *h)
 {
     struct sim_arm *a = &h->disk.arm;
-    const uint64_t now = h->sim->now;
+    const uint64_t now = h->sim->now + sim_disk_stuck_ns(h);
     struct sim_op *best = NULL;
     uint64_t first = UINT64_MAX;
     uint32_t seen = 0;
@@ -80,11 +82,22 @@ void sim_disk_rotate(struct sim_host *h, const struct loop_file *fast)
     h->disk.arm.is_there = true;
 }
 
+void sim_disk_rotate_only(struct sim_host *h, const char *path)
+{
+    sim_disk_rotate(h, NULL);
+    h->disk.arm.only = path + (path[0] == '/');
+}
+
+static bool arm_has_file(const struct sim_arm *a, const struct sim_file *f)
+{
+    return a->is_there && f->inode != a->fast && (a->only == NULL || strcmp(f->path, a->only) == 0);
+}
+
 void sim_arm_add(struct sim_op *o)
 {
     struct sim_host *h = o->loop->host;
 
-    if (!h->disk.arm.is_there || o->file->inode == h->disk.arm.fast)
+    if (!arm_has_file(&h->disk.arm, o->file))
         return;
     heap_remove(&h->sim->events, &o->event.node);
     o->is_on_arm = true;

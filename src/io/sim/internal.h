@@ -211,6 +211,7 @@ struct sim_fault {
 struct sim_arm {
     bool is_there;
     const struct sim_inode *fast; /* lies on another device */
+    const char *only;             /* the path of the one file that lies on it; NULL: all do */
     struct list queue;            /* oldest first */
     struct sim_op *busy;
     uint64_t at; /* where the head is, once that is done */

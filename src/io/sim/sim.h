@@ -153,9 +153,11 @@ void sim_disk_set_slow(struct sim_host *h, uint32_t num, uint32_t den, uint64_t 
  * with -EOPNOTSUPP. By default, files have a volatile cache and can discard.
  */
 void sim_disk_set_info(struct sim_host *h, const struct loop_file_info *info);
-/* From now on reads and writes take as long as on a rotating disk (arm.c), and are never slow or stuck. Not
+/* From now on reads and writes take as long as on a rotating disk (arm.c), and are never slow. Not
  * those of the file `fast`, which may be NULL. */
 void sim_disk_rotate(struct sim_host *h, const struct loop_file *fast);
+/* The same for this file alone. The caller keeps `path`. */
+void sim_disk_rotate_only(struct sim_host *h, const char *path);
 /* Flip a bit of the durable content; -ENOENT, -ERANGE. */
 int sim_disk_flip(struct sim_host *h, const char *path, uint64_t bit);
 /* From now on each read fails that touches these bytes. A disk has one such place. */

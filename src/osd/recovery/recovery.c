@@ -24,6 +24,7 @@
  * An OSD outside S counts for nothing: our state replaces what differs, newer or older.
  *
  * window.c takes over the lists if they are long, and inherit.c decides what our index has lost.
+ * A session that has no copy slot yet stops after its first copy (queue.c).
  */
 
 enum {
@@ -238,7 +239,8 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
 {
     struct osd_recovery *r = pg->recovery;
 
-    if (r == NULL || r->state == RECOVERY_JOINING)
+    if (r == NULL || r->state == RECOVERY_JOINING ||
+        (MUTANT(queued_session_ignores_writes) && r->queued.is_on))
         return;
     struct recovery_object *object = recovery_find(r, id);
     const enum window_zone zone = window_zone(r, id);
@@ -248,6 +250,7 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
         return;
     if (zone == WINDOW_MERGED && recovery_keeps_equal(r, object, grows)) {
         MARK(write_in_recovery_keeps_an_object_equal);
+        MARK_IF(r->queued.is_on, queued_joiner_gets_a_write);
         if (object == NULL)
             recovery_object_move(r, object = recovery_add(r, id), RECOVERY_OBJECT_EQUAL);
         recovery_object_move(r, object, RECOVERY_OBJECT_COPIED);
@@ -833,7 +836,8 @@ bool osd_recovery_is_copying(const struct osd_pg *pg)
 {
     const struct osd_recovery *r = pg->recovery;
 
-    return r != NULL && r->state == RECOVERY_COPYING && (r->copies > 0 || !list_empty(&r->todo));
+    return r != NULL && r->state == RECOVERY_COPYING && !r->queued.is_on &&
+           (r->copies > 0 || !list_empty(&r->todo));
 }
 
 /* As many as the window holds, half of them at least for those that need it most. A PG that
@@ -847,6 +851,8 @@ static bool recovery_may_copy(const struct osd_recovery *r, uint32_t weight)
         return true;
     if (recovery_is_paused(r->pg) || o->recovery_paid_ns > loop_now(o->loop) + RECOVERY_BURST_NS)
         return false;
+    if (r->queued.is_on) /* its only copy: the sessions that have slots keep the window full */
+        return true;
     if (osd_recovery_rank(r->pg) > o->worst_copying || recovery_is_move(r->pg))
         window /= 2;
     return o->recovery_copies + weight <= window || o->recovery_copies == 0;
@@ -963,13 +969,16 @@ static struct recovery_object *recovery_next(struct osd_recovery *r)
 
 static void recovery_copy_some(struct osd_recovery *r)
 {
-    enum osd_copy_kind kind = recovery_is_of_small(r->pg) ? OSD_COPY_RECOVERY : OSD_COPY_OWN;
+    enum osd_copy_kind kind =
+        recovery_is_of_small(r->pg) && !r->queued.is_on ? OSD_COPY_RECOVERY : OSD_COPY_OWN;
     uint32_t most = kind == OSD_COPY_OWN ? OSD_COPIES_PER_PG : OSD_COPIES_RECOVERY;
 
     if (most > r->copies_most)
         most = r->copies_most;
     if (r->window.failing_ns != 0) /* each copy blocks its object's writes until it times out */
         most = 1;
+    if (r->queued.is_on)
+        most = r->has_copied ? 0 : 1;
     for (struct recovery_object *object; r->copies < most && (object = recovery_next(r)) != NULL;) {
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
         if (bytes > 0 && !recovery_reserve(r)) /* deletions go first, and may make the space */
@@ -1254,6 +1263,7 @@ static void recovery_check(const struct osd_recovery *r)
     const struct recovery_window *w = &r->window;
 
     check(!r->given_up && r->activating == (pg->peering != NULL));
+    check(!r->queued.is_on || (!r->activating && r->bound != 0 && r->copies <= 1));
     check(r->copies <= r->left && r->left <= r->objects.count);
     check(r->copies <= r->weight && r->weight <= pg->osd->recovery_copies);
     /* R9: all writes need the member from when it has everything, and not before. */
@@ -1354,7 +1364,8 @@ static bool recovery_take_session(const struct osd_pg *pg)
         return false;
     list_for_each (pos, &pg->osd->recoveries) {
         const struct osd_recovery *r = container_of(pos, struct osd_recovery, link);
-        if (r->pg->pending_add == 0 && recovery_priority(r) == WIRE_RESERVE_ROUTINE &&
+        if (r->pg->pending_add == 0 && !r->queued.is_on &&
+            recovery_priority(r) == WIRE_RESERVE_ROUTINE &&
             osd_recovery_rank(r->pg) != RECOVERY_RANK_LAST)
             victim = r->pg;
     }
@@ -1363,6 +1374,19 @@ static bool recovery_take_session(const struct osd_pg *pg)
     osd_recovery_stop(victim);
     osd_pg_wake_writes(victim);
     return true;
+}
+
+/* A copy slot is free for this PG, or was made so. */
+static bool recovery_finds_slot(const struct osd_pg *pg, bool is_move)
+{
+    const struct osd *o = pg->osd;
+    const bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
+    const bool takes_fewer = !is_worst && o->moves_max < o->sessions_max;
+    uint32_t most = is_move || takes_fewer ? o->moves_max : o->sessions_max;
+
+    if (o->recovery_is_paused) /* those that stand still keep their sessions */
+        most = o->sessions_max + OSD_SESSIONS_MAX;
+    return o->sessions < most || (!is_move && recovery_take_session(pg));
 }
 
 static void recovery_start_next(struct osd_pg *pg)
@@ -1380,16 +1404,30 @@ static void recovery_start_next(struct osd_pg *pg)
     }
     const uint32_t position = osd_position_for(pg, member, 0);
     const bool is_move = joins_as_move(pg, member, position);
-    const bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
-    const bool takes_fewer = !is_worst && o->moves_max < o->sessions_max;
-    uint32_t most = is_move || takes_fewer ? o->moves_max : o->sessions_max;
-    if (o->recovery_is_paused) /* those that stand still keep their sessions */
-        most = o->sessions_max + OSD_SESSIONS_MAX;
-    const bool has_session = o->sessions < most || (!is_move && recovery_take_session(pg));
-    if (!has_session || (is_move && !osd_pg_is_calm(pg)))
+    const bool has_slot = recovery_finds_slot(pg, is_move);
+    if (is_move ? !has_slot || !osd_pg_is_calm(pg) : !has_slot && !queue_admits(pg, member))
         return;
     recovery_start(pg, member, position, false);
-    o->session_last = pg->id;
+    if (has_slot)
+        o->session_last = pg->id;
+    else
+        queue_enter(pg->recovery);
+}
+
+static void recovery_step_queued(struct osd_pg *pg)
+{
+    struct osd_recovery *r = pg->recovery;
+
+    if (r->state != RECOVERY_JOINING && !recovery_is_paused(pg) &&
+        recovery_finds_slot(pg, recovery_is_move(pg))) {
+        MARK(queued_session_gets_a_slot);
+        queue_leave(r);
+        pg->courted_epoch = pg->view.epoch;
+        pg->osd->session_last = pg->id;
+    } else if (!queue_step(r)) {
+        osd_recovery_stop(pg);
+        osd_pg_wake_writes(pg);
+    }
 }
 
 /* A move may take hours. What it has copied stays for its next turn. */
@@ -1412,6 +1450,8 @@ void osd_recovery_step(struct osd_pg *pg)
     }
     if (pg->recovery == NULL)
         recovery_start_next(pg);
+    else if (pg->recovery->queued.is_on)
+        recovery_step_queued(pg);
     struct osd_recovery *r = pg->recovery;
     if (r == NULL)
         return;
@@ -1438,6 +1478,7 @@ void osd_recovery_stop(struct osd_pg *pg)
     if (r == NULL)
         return;
     pg->recovery = NULL;
+    queue_leave(r);
     *(r->activating ? &pg->osd->joinings : &pg->osd->sessions) -= 1;
     pg->osd->recovery_copies -= r->weight; /* nobody hears of them any more */
     r->given_up = true;

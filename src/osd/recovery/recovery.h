@@ -166,6 +166,10 @@ uint32_t osd_recovery_rank(const struct osd_pg *pg);
 bool osd_recovery_is_copying(const struct osd_pg *pg);
 uint32_t osd_recovery_candidate(const struct osd_pg *pg); /* who is to join; 0: nobody */
 
+/* ---- queue.c ---- */
+
+bool osd_recovery_is_queued(const struct osd_pg *pg); /* its session waits for a copy slot */
+
 /* ---- yield.c ---- */
 
 /* Returns false below the feature level that has such reports. */

@@ -1,6 +1,6 @@
 /*
  * The state of a recovery *session*, in which a primary brings one OSD (the *joiner*) up to date in
- * one PG. recovery.c shares it with window.c, inherit.c and yield.c.
+ * one PG. recovery.c shares it with window.c, queue.c, inherit.c and yield.c.
  */
 
 #ifndef OSD_RECOVERY_SESSION_H
@@ -61,6 +61,12 @@ struct recovery_unknown {
     bool is_accepted, is_blocked;
 };
 
+/* A session without a copy slot, and its part of osd.recovery_queue. */
+struct recovery_queued {
+    bool is_on, is_opening;
+    uint64_t objects;
+};
+
 struct osd_recovery {
     struct osd_pg *pg;
     struct list link; /* in osd.recoveries, or .recoveries_leaving */
@@ -96,6 +102,7 @@ struct osd_recovery {
     struct osd_pin pin; /* of the first object in `todo` */
     struct recovery_window window;
     struct recovery_unknown unknown;
+    struct recovery_queued queued;
     uint8_t body[WIRE_RANGE_SIZE];
     uint8_t answer[OSD_LIST_CHUNK];
 };
@@ -119,6 +126,9 @@ void recovery_ask_theirs(struct osd_recovery *r);
 
 enum window_zone { WINDOW_MERGED, WINDOW_LISTED, WINDOW_AHEAD };
 
+uint64_t window_size(const struct osd *o); /* in objects */
+/* Drops equal objects from the table, as long as it has more than `keep` of them. */
+void window_prune(struct osd_recovery *r, uint64_t keep);
 enum window_zone window_zone(const struct osd_recovery *r, const struct store_id *id);
 void window_limit(struct osd_recovery *r); /* keeps the table small; call it at every step */
 /* Estimates our totals from what is listed so far. False: that is too little. */
@@ -128,6 +138,13 @@ bool window_step(struct osd_recovery *r); /* true: all that still differs is in 
 /* After a failure. True: try again, and copies pause for a moment. */
 bool window_tolerates(struct osd_recovery *r, int error);
 bool window_retries_read(struct osd_recovery *r, struct recovery_object *object);
+
+/* ---- queue.c ---- */
+
+bool queue_admits(const struct osd_pg *pg, uint32_t joiner);
+void queue_enter(struct osd_recovery *r); /* a new session gives its copy slot back */
+void queue_leave(struct osd_recovery *r); /* it takes one, if it was queued */
+bool queue_step(struct osd_recovery *r);  /* false: its table is too large, and it must end */
 
 /* ---- inherit.c ---- */
 

@@ -28,9 +28,9 @@ enum {
     BAD_READS_MAX = 400, /* of one object: longer than stuck.c waits */
 };
 
-static uint64_t window_size(const struct osd_recovery *r)
+uint64_t window_size(const struct osd *o)
 {
-    const uint32_t size = r->pg->osd->config.recovery_window;
+    const uint32_t size = o->config.recovery_window;
 
     return size != 0 ? size : WINDOW_OBJECTS;
 }
@@ -60,10 +60,10 @@ enum window_zone window_zone(const struct osd_recovery *r, const struct store_id
 /* ---- The limit ---- */
 
 /* A copied object that is not being written is equal, like those that are not in the table. */
-static void window_prune(struct osd_recovery *r)
+void window_prune(struct osd_recovery *r, uint64_t keep)
 {
     for (uint32_t i = 0; i < WRITTEN_SLACK && i < r->objects.count; i++) {
-        if (r->objects.count <= r->left + window_size(r) / 2)
+        if (r->objects.count <= r->left + keep)
             return;
         struct recovery_object *object = container_of(r->others.next, struct recovery_object, link);
         if (object->state == RECOVERY_OBJECT_RUNNING ||
@@ -77,7 +77,7 @@ static void window_prune(struct osd_recovery *r)
 void window_limit(struct osd_recovery *r)
 {
     /* Earlier releases list in no particular order. */
-    if (r->objects.count <= window_size(r) || r->pg->osd->map->level < META_LEVEL_PAGED)
+    if (r->objects.count <= window_size(r->pg->osd) || r->pg->osd->map->level < META_LEVEL_PAGED)
         return;
     if (r->state < RECOVERY_COPYING) {
         MARK(recovery_needs_a_window);
@@ -85,9 +85,9 @@ void window_limit(struct osd_recovery *r)
         recovery_remove_all(r);
         return;
     }
-    window_prune(r);
+    window_prune(r, window_size(r->pg->osd) / 2);
     /* Clients add objects faster than they are copied. The next session will find them by listing. */
-    if (r->left > 2 * window_size(r) + WRITTEN_SLACK)
+    if (r->left > 2 * window_size(r->pg->osd) + WRITTEN_SLACK)
         r->failed = true;
 }
 
@@ -126,7 +126,7 @@ bool window_extrapolate(struct osd_recovery *r)
 {
     struct recovery_window *w = &r->window;
 
-    if (!w->is_on || w->own_count < window_size(r) || w->own_count < WINDOW_BATCH)
+    if (!w->is_on || w->own_count < window_size(r->pg->osd) || w->own_count < WINDOW_BATCH)
         return false;
     const uint64_t mean = w->own_bytes / w->own_count;
     w->own_count = store_count(r->pg->osd->store, r->pg->id);
@@ -153,7 +153,7 @@ static void window_list_ours(struct osd_recovery *r)
     struct osd *o = r->pg->osd;
     struct store_object own;
 
-    for (uint32_t i = 0; i < WINDOW_BATCH && i < window_size(r); i++) {
+    for (uint32_t i = 0; i < WINDOW_BATCH && i < window_size(r->pg->osd); i++) {
         if (store_list(o->store, r->pg->id, r->bound, &w->own, &own, 1) == 0)
             break;
         w->own_count -= w->own_count > 0;
@@ -223,7 +223,7 @@ bool window_step(struct osd_recovery *r)
 
     if (!w->is_on || (w->own.ended && window_is_merged(w)))
         return true;
-    if (r->left >= window_size(r) && !list_empty(&r->todo))
+    if (r->left >= window_size(r->pg->osd) && !list_empty(&r->todo))
         return false;
     /* This also keeps all copies behind the first chunk, which fences earlier ones (I6). */
     if (w->items.len == 0 && !r->cursor.ended) {

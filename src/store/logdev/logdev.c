@@ -138,6 +138,7 @@ static void round_on_run(struct loop_op *op)
     struct logdev *j = run->logdev;
 
     j->round_ns = loop_now(j->loop);
+    j->store->completions++;
     j->runs_busy--;
     j->runs_blocks -= run->blocks;
     run->blocks = 0;

@@ -623,8 +623,9 @@ static uint32_t held_by_operations(const struct osd *o)
 
 static bool is_on_its_way_out(const struct osd *o)
 {
-    return o->queued_bytes > 0 || o->sessions + o->joinings > 0 || !list_empty(&o->releases) ||
-           !list_empty(&o->peerings_leaving) || !list_empty(&o->recoveries_leaving);
+    return o->queued_bytes > 0 || o->sessions + o->joinings + o->recovery_queue.sessions > 0 ||
+           !list_empty(&o->releases) || !list_empty(&o->peerings_leaving) ||
+           !list_empty(&o->recoveries_leaving);
 }
 
 bool checks_is_quiet(struct run *r)

@@ -318,6 +318,7 @@ void cluster_open_osd(struct cluster_osd *o)
         .id = o->id,
         .node = n->id,
         .path = o->path,
+        .class = options->has_hdds ? "hdd" : NULL,
         .key = &disk_key,
         .serving = node_osd_serving,
         .failed = node_osd_failed,

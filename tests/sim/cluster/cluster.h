@@ -171,6 +171,7 @@ struct cluster_options {
     bool checks_pins;
     bool log_device_pages; /* log devices have space for some index pages */
     bool encrypts;
+    bool has_hdds;    /* by their class; they are as fast as the others */
     bool has_sites;   /* locations are SITE/NODE; otherwise each is its node's name */
     bool has_witness; /* the OSDs of node CLUSTER_WITNESS are out for good */
     bool rdma;        /* nodes have RDMA devices, and use them */

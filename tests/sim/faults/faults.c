@@ -418,6 +418,9 @@ void faults_init(struct run *r)
             r->weights[k] =
                 k == FAULT_UNDO || k == FAULT_BACK || k >= FAULT_FULL ? r->weights[k] : 0;
     }
+    const bool draws_busy = r->result->seed > 20 && mix64(r->result->seed ^ 0x62757379ull) % 6 == 0;
+    r->has_busy_disks = run_knob(r, KNOB_BUSY, draws_busy) != 0;
+    r->weights[FAULT_SLOW_DISK] += r->has_busy_disks ? 8 : 0;
     faults_trigger_init(r);
     if (r->files != NULL) /* their owners look at clocks */
         r->weights[FAULT_CLOCK] += 2;

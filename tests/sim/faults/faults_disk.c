@@ -26,6 +26,12 @@ void fault_slow_disk(struct run *r)
     if (r->slow_disk_ns[i] != 0 || !atlas_allows(r, FAULT_SLOW_DISK))
         return;
     faults_begun(r, FAULT_SLOW_DISK, ns);
+    if (r->has_busy_disks && prng_chance(p, 2, 3)) { /* writes are late, but keep completing */
+        run_note(r, "overloaded disk of node, ms", i + 1, ns / NS_PER_MS);
+        sim_disk_set_slow(r->cluster.nodes[i].host, 1, 1, (500 + prng_below(p, 500)) * NS_PER_MS);
+        r->slow_disk_ns[i] = sim_now(r->sim) + ns;
+        return;
+    }
     if (prng_chance(p, 1, 3)) { /* all of it, and for so long that it is told from its peers */
         ns += 6 * NS_PER_S;
         run_note(r, "slow disk of node, always, ms", i + 1, ns / NS_PER_MS);

@@ -98,6 +98,7 @@ static struct world {
     uint64_t empty_layer; /* by its digest; 0: none */
     bool store_failed;
     bool store_moves;
+    struct store_activity activity;
     uint32_t objects_counted; /* by store_count() */
     bool reads_stay;          /* there may be more than one, and nobody answers them */
     uint32_t dedups_many;     /* so many records above anything, of versions 1, 2, ... */
@@ -387,6 +388,12 @@ void store_trim(struct store *s, uint64_t pg, uint64_t floor)
     (void)s, (void)pg;
     if (floor > world->trimmed)
         world->trimmed = floor;
+}
+
+struct store_activity store_activity(const struct store *s)
+{
+    (void)s;
+    return world->activity;
 }
 
 uint64_t store_unanswered_ns(const struct store *s)

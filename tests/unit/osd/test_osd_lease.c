@@ -237,6 +237,7 @@ static void a_read_that_waited_longer_than_the_lease_is_refused(void **state)
     client_write(1);
     struct request *r = client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK);
     world_run(3100);
+    world_run(30); /* the late sub-writes are sent again */
     assert_false(r->answered);
     answer_write(0);
     assert_null(world->read);

@@ -1,0 +1,67 @@
+#include "osd/busy.h"
+
+#include "meta/level.h"
+#include "osd/pg.h"
+
+enum {
+    QUEUE_MIN = 8, /* operations at the disk; one write alone has fewer */
+    /* A sound HDD completes so many operations in this time, even if each needs a long seek. */
+    PACE_COMPLETIONS = 8,
+    PACE_MS = 250,
+    LATELY_MS = 1500, /* three lease renewals, each of which brings a report */
+};
+
+static const uint64_t AGE_UNIT_NS = WIRE_LOAD_AGE_MS * NS_PER_MS;
+
+/* Our own disk is recorded like a peer's. */
+void osd_busy_tick(struct osd *o, uint64_t now)
+{
+    struct osd_busy *b = &o->busy;
+
+    if (!o->opened)
+        return;
+    const struct store_activity disk = store_activity(o->store);
+    if (disk.completions < b->completions + PACE_COMPLETIONS)
+        return;
+    const bool keeps_pace = now - b->since_ns <= PACE_MS * NS_PER_MS || !RULE(pace_of_busy_disk);
+    *b = (struct osd_busy){disk.completions, now};
+    if (disk.is_rotating && disk.queued >= QUEUE_MIN && keeps_pace)
+        osd_peer(o, o->config.id)->busy_ns = MUTANT(reads_are_progress) ? now : disk.written_ns;
+}
+
+/* Rounded up, so that a disk never seems to have worked later than it did. */
+uint8_t osd_busy_report_make(const struct osd *o)
+{
+    const uint32_t self = o->config.id;
+
+    if (o->map->level < META_LEVEL_BUSY || self >= o->peers_count || o->peers[self].busy_ns == 0)
+        return 0;
+    const uint64_t age = (loop_now(o->loop) - o->peers[self].busy_ns) / AGE_UNIT_NS + 1;
+    return age <= WIRE_LOAD_AGE_MAX ? (uint8_t)age : 0;
+}
+
+void osd_busy_report_take(struct osd *o, uint32_t from, uint8_t busy_age)
+{
+    const uint64_t now = loop_now(o->loop), age_ns = busy_age * AGE_UNIT_NS;
+
+    if (busy_age != 0 && now > age_ns && RULE(report_of_busy_disk))
+        osd_peer(o, from)->busy_ns = now - age_ns;
+}
+
+static bool is_recent(uint64_t then_ns, uint64_t span_ns, uint64_t now)
+{
+    return then_ns != 0 && now < then_ns + span_ns;
+}
+
+bool osd_peer_is_busy(const struct osd *o, uint32_t osd, uint64_t now)
+{
+    return is_recent(o->peers[osd].busy_ns, LATELY_MS * NS_PER_MS, now);
+}
+
+bool osd_peer_makes_progress(const struct osd *o, uint32_t osd, uint64_t now)
+{
+    const struct osd_peer *peer = &o->peers[osd];
+
+    return (is_recent(peer->acked_ns, o->subwrite_ns, now) && RULE(progress_by_acks)) ||
+           is_recent(peer->busy_ns, o->subwrite_ns, now);
+}

@@ -1,0 +1,33 @@
+/*
+ * Tells a busy disk from one that has stopped ("Busy disks" in README.md).
+ *
+ * A primary sees a member's *progress* in two ways: the member acknowledges some write, or it
+ * reports that its HDD is *busy*, that is, working through a queue at the pace of a sound disk. The
+ * report is for a primary that has few writes in that queue, and so gets few acknowledgements.
+ */
+
+#ifndef OSD_BUSY_H
+#define OSD_BUSY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct osd;
+
+/* The start of the running measurement of our own disk's pace. */
+struct osd_busy {
+    uint64_t completions, since_ns;
+};
+
+void osd_busy_tick(struct osd *o, uint64_t now);
+
+/* The `busy_age` of a load report (wire/report.h): ours, and one from another OSD. */
+uint8_t osd_busy_report_make(const struct osd *o);
+void osd_busy_report_take(struct osd *o, uint32_t from, uint8_t busy_age);
+
+/* The OSD has been busy lately, so its latency says nothing about its disk's health. */
+bool osd_peer_is_busy(const struct osd *o, uint32_t osd, uint64_t now);
+/* The OSD has made progress within the write timeout. */
+bool osd_peer_makes_progress(const struct osd *o, uint32_t osd, uint64_t now);
+
+#endif /* OSD_BUSY_H */

@@ -1,0 +1,91 @@
+/*
+ * Keeps a returning OSD from falling further behind in the PGs that wait for a copy slot.
+ *
+ * A primary copies in only a few PGs at once. In each of the others it opens a *queued* session,
+ * which compares the lists and copies one object, like the start of any session. From then on the
+ * joiner gets the writes to objects that are equal (R8), so the PG's backlog stays what it missed.
+ * The session copies the rest when it gets a slot. Until its first copy it is *opening*.
+ *
+ * This file limits the queued sessions, the opening ones, and the objects in all their tables. A PG
+ * beyond a limit waits for a slot without a session.
+ */
+
+#include "osd/recovery/session.h"
+
+#include "meta/level.h"
+
+enum { QUEUE_SESSIONS_MAX = 256, QUEUE_WINDOWS = 8 };
+
+static uint64_t queue_objects_max(const struct osd *o)
+{
+    return QUEUE_WINDOWS * window_size(o);
+}
+
+/* A joiner without a stale row has nothing to keep equal. Earlier releases allow no limit on a table. */
+bool queue_admits(const struct osd_pg *pg, uint32_t joiner)
+{
+    const struct osd *o = pg->osd;
+    const struct osd_recovery_queue *q = &o->recovery_queue;
+
+    if (osd_pg_stale_of(pg, joiner) == 0 || o->map->level < META_LEVEL_PAGED ||
+        o->recovery_is_paused || pg->unqueued_epoch == pg->view.epoch || !RULE(queued_sessions))
+        return false;
+    return q->sessions < QUEUE_SESSIONS_MAX && q->opening < o->sessions_max &&
+           q->objects < queue_objects_max(o) / 2;
+}
+
+void queue_enter(struct osd_recovery *r)
+{
+    struct osd *o = r->pg->osd;
+
+    MARK(session_is_queued);
+    r->queued = (struct recovery_queued){.is_on = true, .is_opening = true};
+    o->sessions--;
+    o->recovery_queue.sessions++;
+    o->recovery_queue.opening++;
+}
+
+void queue_leave(struct osd_recovery *r)
+{
+    struct osd *o = r->pg->osd;
+    struct osd_recovery_queue *q = &o->recovery_queue;
+
+    if (!r->queued.is_on)
+        return;
+    check(q->sessions > 0 && q->opening >= r->queued.is_opening && q->objects >= r->queued.objects);
+    o->sessions++;
+    q->sessions--;
+    q->opening -= r->queued.is_opening;
+    q->objects -= r->queued.objects;
+    r->queued = (struct recovery_queued){0};
+    r->backlog_least = UINT64_MAX; /* what clients have added meanwhile has not outrun any copy */
+}
+
+bool queue_step(struct osd_recovery *r)
+{
+    struct osd_pg *pg = r->pg;
+    struct osd_recovery_queue *q = &pg->osd->recovery_queue;
+
+    if (r->state == RECOVERY_JOINING)
+        return true;
+    if (r->has_copied) {
+        q->opening -= r->queued.is_opening;
+        r->queued.is_opening = false;
+        osd_unpin(&r->pin);
+        window_prune(r, 0);
+    }
+    q->objects = q->objects - r->queued.objects + r->objects.count;
+    r->queued.objects = r->objects.count;
+    /* Ahead of a window, writes are not tracked, so they would not reach the joiner either. */
+    if (!r->window.is_on &&
+        (q->objects <= queue_objects_max(pg->osd) || !RULE(limit_of_queued_tables)))
+        return true;
+    MARK(queued_session_outgrows_its_table);
+    pg->unqueued_epoch = pg->view.epoch;
+    return false;
+}
+
+bool osd_recovery_is_queued(const struct osd_pg *pg)
+{
+    return pg->recovery != NULL && pg->recovery->queued.is_on;
+}
