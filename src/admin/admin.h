@@ -40,6 +40,7 @@ struct admin_disk {
     uint32_t osd;
     uint64_t size_bytes, added_bytes;
     bool is_back;      /* it was an OSD of this cluster before, and still is the same */
+    bool index_on_hdd; /* the health check INDEX_ON_HDD will name it */
     uint64_t flush_ns; /* what a durable write took; 0: not tried */
 };
 

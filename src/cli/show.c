@@ -180,6 +180,13 @@ static void say_flush(const json_t *disk)
                is_apart ? "that log device" : "the disk itself");
 }
 
+static void warn_of_index_on_hdd(const json_t *disk)
+{
+    if (json_is_true(json_object_get(disk, "index_on_hdd")))
+        printf("Warning: this HDD has no SSD for its index, so random I/O will be slow as it fills "
+               "(skerry health explain INDEX_ON_HDD).\n");
+}
+
 int cli_disk_add(struct cli *c, struct problem *p)
 {
     json_t *reply;
@@ -192,6 +199,7 @@ int cli_disk_add(struct cli *c, struct problem *p)
                is_back ? " again, with its data" : "");
         cli_print_encryption(reply);
         say_flush(reply);
+        warn_of_index_on_hdd(reply);
     }
     if (!c->json && !cli_warn_if_drained(c, reply)) {
         printf(

@@ -107,10 +107,11 @@ struct node_osd {
     _Atomic uint32_t id; /* changes when the next disk takes the place of one that is gone */
     char path[NODEDIR_PATH_MAX];
     char class[DISK_CLASS_MAX];
-    struct disk_mark device; /* none: a file. Written before it serves */
-    bool has_ram_log;        /* a reboot would lose its log device. Likewise */
-    uint64_t host_memory;    /* or the limit of its container, when it was started */
-    uint64_t memory;         /* the budget with which its store is opened */
+    atomic_bool index_on_hdd; /* when it began to serve */
+    struct disk_mark device;  /* none: a file. Written before it serves */
+    bool has_ram_log;         /* a reboot would lose its log device. Likewise */
+    uint64_t host_memory;     /* or the limit of its container, when it was started */
+    uint64_t memory;          /* the budget with which its store is opened */
     struct node_thread thread;
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */

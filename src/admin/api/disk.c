@@ -100,14 +100,14 @@ static void admin_disk_added(struct admin_op *op)
     }
     char name[24];
     snprintf(name, sizeof(name), "osd.%u", d->osd);
-    admin_answer(op, 201,
-                 json_pack("{s:i, s:s, s:s, s:o, s:I, s:b, s:I, s:o?, s:s?}", "id", (int)d->osd,
-                           "name", name, "node", op->admin->config.node_name, "path",
-                           problem_text(d->path), "size_bytes", (json_int_t)d->size_bytes,
-                           "returned", d->is_back, "flush_us",
-                           (json_int_t)((d->flush_ns + 999) / 1000), "log",
-                           d->log[0] != '\0' ? problem_text(d->log) : NULL, "key_name",
-                           d->key_name[0] != '\0' ? d->key_name : NULL));
+    admin_answer(
+        op, 201,
+        json_pack("{s:i, s:s, s:s, s:o, s:I, s:b, s:I, s:o?, s:s?, s:b}", "id", (int)d->osd, "name",
+                  name, "node", op->admin->config.node_name, "path", problem_text(d->path),
+                  "size_bytes", (json_int_t)d->size_bytes, "returned", d->is_back, "flush_us",
+                  (json_int_t)((d->flush_ns + 999) / 1000), "log",
+                  d->log[0] != '\0' ? problem_text(d->log) : NULL, "key_name",
+                  d->key_name[0] != '\0' ? d->key_name : NULL, "index_on_hdd", d->index_on_hdd));
 }
 
 /* ---- Growing one ---- */

@@ -275,6 +275,14 @@ const struct health_code health_codes[] = {
      "keeps its whole index in memory.",
      "It has so many small objects that their index pages would not fit.",
      "Delete data, or add disks so that some of it moves away. The migration resumes by itself."},
+    {"INDEX_ON_HDD", STATUS_WARN,
+     "An HDD of 2 TB or more keeps its index on itself. Once that outgrows `disk.memory`, each "
+     "page read is a seek, and random writes can be over twenty times slower.",
+     "The disk has no log device on an SSD, or one smaller than 0.1 % of the disk. Virtual disks "
+     "are often mistaken for HDDs.",
+     "Stop the node, run `skerry store set-log DISK LOG` with an SSD partition or file of 1 % of "
+     "the disk's size, and start the node. If it is no HDD, run `skerry osd set OSD --class ssd`. "
+     "For sequential loads, mute this check."},
     {"OSD_SLOW", STATUS_WARN,
      "One OSD responds much more slowly than its peers. It is bypassed for 30 s where enough "
      "replicas remain, and for longer each time it recurs. Only nodes that wait for it report "

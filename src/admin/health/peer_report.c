@@ -12,7 +12,8 @@ enum {
     REPORT_FIELDS_OBSTACLES = 7,
     REPORT_FIELDS_RISKS = 8,
     REPORT_FIELDS_INDEX = 9,
-    REPORT_FIELDS = 10
+    REPORT_FIELDS_LISTEN = 10,
+    REPORT_FIELDS = 11
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
@@ -85,24 +86,32 @@ static void risks_get(struct unpack *u, struct host_risks *out)
     out->locked_osd = unpack_u32(u);
 }
 
+static void trouble_put(struct pack *p, const struct index_troubles *index, uint32_t kind)
+{
+    pack_u64(p, index->of[kind].count);
+    pack_u64(p, index->of[kind].osd);
+}
+
+static void trouble_get(struct unpack *u, struct index_troubles *out, uint32_t kind)
+{
+    out->of[kind].count = (uint32_t)unpack_u64(u, UINT8_MAX);
+    out->of[kind].osd = unpack_u32(u);
+}
+
 static void index_put(struct pack *p, const struct index_troubles *index)
 {
-    pack_array(p, 1 + 2 * INDEX_TROUBLES);
+    pack_array(p, 1 + 2 * INDEX_ON_HDD);
     pack_u64(p, index->wanted_mib);
-    for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
-        pack_u64(p, index->of[i].count);
-        pack_u64(p, index->of[i].osd);
-    }
+    for (uint32_t i = 0; i < INDEX_ON_HDD; i++)
+        trouble_put(p, index, i);
 }
 
 static void index_get(struct unpack *u, struct index_troubles *out)
 {
-    unpack_array_exact(u, 1 + 2 * INDEX_TROUBLES);
+    unpack_array_exact(u, 1 + 2 * INDEX_ON_HDD);
     out->wanted_mib = unpack_u32(u);
-    for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
-        out->of[i].count = (uint32_t)unpack_u64(u, UINT8_MAX);
-        out->of[i].osd = unpack_u32(u);
-    }
+    for (uint32_t i = 0; i < INDEX_ON_HDD; i++)
+        trouble_get(u, out, i);
 }
 
 static void listen_errors_put(struct pack *p, const uint8_t errors[LISTEN_KINDS])
@@ -141,6 +150,8 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     risks_put(&p, &r->risks);
     index_put(&p, &r->index);
     listen_errors_put(&p, r->listen_errors);
+    pack_array(&p, 2);
+    trouble_put(&p, &r->index, INDEX_ON_HDD);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -174,8 +185,12 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
         risks_get(&u, &r.risks);
     if (fields >= REPORT_FIELDS_INDEX)
         index_get(&u, &r.index);
-    if (fields >= REPORT_FIELDS)
+    if (fields >= REPORT_FIELDS_LISTEN)
         listen_errors_get(&u, r.listen_errors);
+    if (fields >= REPORT_FIELDS) {
+        unpack_array_exact(&u, 2);
+        trouble_get(&u, &r.index, INDEX_ON_HDD);
+    }
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

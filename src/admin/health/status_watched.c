@@ -356,6 +356,12 @@ static void check_indexes(const struct status_input *in, struct status_report *r
     if (c != NULL)
         str_copy(c->action, sizeof(c->action),
                  "delete data, or add disks; the migration then resumes by itself");
+    c = check_index(in, INDEX_ON_HDD, "INDEX_ON_HDD",
+                    "large HDDs have no SSD for their index, so random I/O will be slow", r);
+    if (c != NULL)
+        str_copy(c->action, sizeof(c->action),
+                 "give each a log device with 1 % of its size; see skerry health explain "
+                 "INDEX_ON_HDD");
 }
 
 /* ---- Volumes ---- */

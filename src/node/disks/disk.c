@@ -739,6 +739,7 @@ static int disk_add(struct disk_job *j)
     check(o != NULL);
     if (disk_wait(j, o) < 0)
         return -1;
+    j->d->index_on_hdd = atomic_load(&o->index_on_hdd);
     node_disk_records_await(j->job.node);
     return 0;
 }

@@ -118,9 +118,12 @@ static void osd_failed_on_control(struct loop_msg *msg)
 static void osd_on_serving(void *arg, uint32_t id, uint32_t incarnation)
 {
     struct node_osd *o = arg;
+    struct osd_status status;
     char sub[24];
     snprintf(sub, sizeof(sub), "osd.%u", id);
     log_info(sub, "serving path=%s incarnation=%u", o->path, incarnation);
+    osd_status(o->osd, &status);
+    atomic_store(&o->index_on_hdd, status.store.index_lacks_ssd);
     atomic_store(&o->serving_incarnation, incarnation);
     if (!atomic_exchange(&o->serving_posted, true))
         loop_post(o->node->control.loop, &o->msg_serving);

@@ -71,7 +71,8 @@ static struct admin_osd_index index_of(const struct osd_status *status)
         .has_trouble = {[INDEX_BELOW_MINIMUM] = status->memory_is_below_minimum,
                         [INDEX_THRASHING] = status->memory_is_too_small,
                         [INDEX_DAMAGED] = status->pgs_damaged > 0,
-                        [INDEX_CANNOT_MIGRATE] = st->cannot_migrate},
+                        [INDEX_CANNOT_MIGRATE] = st->cannot_migrate,
+                        [INDEX_ON_HDD] = st->index_lacks_ssd},
     };
 }
 
