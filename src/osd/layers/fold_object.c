@@ -206,6 +206,7 @@ static void fold_write_next(struct fold_object *f)
     const uint32_t first = f->next++;
     while (f->next < f->end && row_fate(f, f->next) == fate)
         f->next++;
+    MARK_IF(fate == ROW_ZEROED && f->pg->code.k != 0, fold_makes_holes_of_rows);
     const struct block_range blocks = blocks_of_rows(&f->pg->code, first, f->next);
     fold_write(
         f, FOLD_WRITING,
@@ -342,6 +343,7 @@ void fold_object_start(struct fold_object *f)
 void fold_object_refuse(struct fold_object *f,
                         void (*refuse)(struct osd_object *object, int status), int status)
 {
+    MARK(reign_ends_during_a_fold);
     if (RULE(end_of_folds))
         f->is_refused = true; /* its data may be outdated when this OSD leads again */
     if (f->use.object != NULL && !f->use.begun)

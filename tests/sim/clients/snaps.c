@@ -47,6 +47,7 @@ struct snaps {
     struct run *run;
     struct prng prng;
     bool stopping;
+    bool deletes_more; /* at once, so that merges overlap */
     uint32_t ending; /* the next of `endings` */
     enum snaps_state state;
     uint32_t node; /* index, where it is at work */
@@ -283,7 +284,8 @@ static void snaps_on_asked(struct meta_call *call)
     if (call->command.kind == META_IMAGE_CLONE && call->result.code != 0)
         s->snap->clone[0] = '\0';
     s->ending += snaps_ends(s) && call->result.code == 0;
-    snaps_wait(s, snaps_ends(s) ? 1 : 2000);
+    s->deletes_more = call->command.kind == META_SNAPSHOT_DELETE && prng_chance(&s->prng, 2, 3);
+    snaps_wait(s, snaps_ends(s) || s->deletes_more ? 1 : 2000);
 }
 
 /* The number of what is asked about; 0: this node does not know it yet. */
@@ -372,6 +374,22 @@ static enum meta_kind snaps_next_wish(struct snaps *s)
                                                                     : META_SNAPSHOT_DELETE;
 }
 
+/* Returns false if the burst of deletions is over. */
+static bool snaps_delete_another(struct snaps *s, struct cluster_node *n)
+{
+    const uint32_t first = s->count > 0 ? (uint32_t)prng_below(&s->prng, s->count) : 0;
+
+    s->deletes_more = false;
+    for (uint32_t i = 0; i < s->count && !s->stopping; i++) {
+        s->snap = &s->all[(first + i) % s->count];
+        if (s->snap->is_known && !s->snap->is_gone) {
+            snaps_ask(s, n, META_SNAPSHOT_DELETE);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void snaps_begin(struct snaps *s)
 {
     struct run *r = s->run;
@@ -383,6 +401,8 @@ static void snaps_begin(struct snaps *s)
         return;
     if (snaps_ends(s)) {
         snaps_end(s, n);
+    } else if (s->deletes_more && snaps_delete_another(s, n)) {
+        return;
     } else if (is_new) {
         snaps_take(s, n);
     } else if ((s->snap = snaps_choose(s)) != NULL) {

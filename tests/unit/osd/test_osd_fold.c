@@ -175,6 +175,26 @@ static void a_merge_whose_turns_achieve_nothing_is_reported_until_it_advances(vo
     assert_false(is_reported_stuck());
 }
 
+/* Each map begins a pass, as when other merges advance. */
+static void frequent_passes_neither_hasten_nor_hide_the_report_of_a_stuck_merge(void **state)
+{
+    (void)state;
+    world->read = fold_reads(0);
+    for (uint32_t tenths = 0; tenths < 80; tenths++) {
+        assert_true(tenths > 40 || !is_reported_stuck());
+        assert_non_null(world->read);
+        struct store_read *r = world->read;
+        world->read = NULL;
+        r->result = -ENOMEM;
+        r->done(r);
+        keep_leases(100);
+        world_forget_answered_calls();
+        world_publish();
+        world_run(5);
+    }
+    assert_true(is_reported_stuck());
+}
+
 static void a_layer_that_may_have_unknown_objects_is_not_done(void **state)
 {
     (void)state;
@@ -416,6 +436,7 @@ int main(void)
         TEST(an_object_is_brought_down_then_deleted),
         TEST(a_layer_is_done_when_nothing_is_left_of_it),
         TEST(a_merge_whose_turns_achieve_nothing_is_reported_until_it_advances),
+        TEST(frequent_passes_neither_hasten_nor_hide_the_report_of_a_stuck_merge),
         TEST(a_layer_that_may_have_unknown_objects_is_not_done),
         TEST(a_deletion_that_only_we_have_does_not_empty_a_layer),
         TEST(what_an_earlier_reign_has_read_is_not_written),
