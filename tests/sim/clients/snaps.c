@@ -48,7 +48,7 @@ struct snaps {
     struct prng prng;
     bool stopping;
     bool deletes_more; /* at once, so that merges overlap */
-    uint32_t ending; /* the next of `endings` */
+    uint32_t ending;   /* the next of `endings` */
     enum snaps_state state;
     uint32_t node; /* index, where it is at work */
     uint64_t next_ns;
