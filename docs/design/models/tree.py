@@ -18,7 +18,7 @@ from tree_keys import DATA_ROW, LANES, OBJECT, ODD, PGS_MAX, Pool, marker
 from tree_pages import PAGE_SIZE, Device, Extent, Key, Pager, PowerFailure, Root, Violation, require
 from tree_rows import Rows, account
 from tree_store import (BAD_PAGE, SHORT_RING, SUPERBLOCKS, UNKNOWN, Block, Found, Geometry, Object, Record, Store, apply, extents,
-                        is_over, lanes, pages_max)
+                        is_over, lanes, other_layer, pages_max, shared)
 
 MUTANTS = {  # the rule, and a seed
     "no_take": (1, 0), "purge_uncovers_entry": (1, 0),
@@ -41,9 +41,12 @@ MUTANTS = {  # the rule, and a seed
     "repaired_row_lacks_bases": (13, 5), "repaired_row_lacks_lost_slots": (13, 0),
     "migrate_early": (14, 8), "grow_early": (14, 0), "head_leaves_window": (14, 3),
     "lanes_not_reversed": (15, 2), "shared_lane_unfiltered": (15, 0),
+    "source_stays_in_tree": (16, 6), "source_in_flight": (16, 85), "freeze_linked": (16, 3), "start_forgets_links": (16, 0),
+    "shared_slot_is_freed": (16, 0), "shared_slot_marked_twice": (16, 0), "shared_slot_counts_once": (16, 0),
 }
 EVENTS = ("dropped record", "resumed checkpoint", "three levels", "full disk", "repair", "rebuild", "short ring", "growth",
-          "split undone", "listing", "trim", "interrupted start", "invalid row", "rescue", "start without placement")
+          "split undone", "listing", "trim", "interrupted start", "invalid row", "rescue", "start without placement",
+          "adoption", "start with shared slots")
 
 
 class World:
@@ -99,6 +102,17 @@ class World:
         old = self.truth(key)
         kinds = ("commit", "rollback") if old and old.prepared else ("write",) * 6 + ("prepare", "delete", "purge")
         self.submit(self.random.choice(kinds), key, has_dedup=self.random.random() < 0.3)
+
+    def merge(self) -> None:
+        """It may stop after its first step. Then clients and recovery go on with either layer."""
+        lower = self.random.choice(self.keys[::2])
+        self.version += 1
+        if record := self.store.adopt(lower, self.version):
+            self.events["adoption"] += 1
+            self.history[lower].append((self.store.head.number, record.base))
+            if self.random.random() < 0.5:
+                self.store.flush()
+                self.submit("delete", other_layer(lower))
 
     def raise_floors(self) -> None:
         """Nothing is logged, so a start finds the dedup records again."""
@@ -189,6 +203,7 @@ class World:
         has_rebuilt = self.store.checkpoint.published_in > self.store.end
         self.events.update({"dropped record": len(self.store.dropped), "resumed checkpoint": bool(self.store.frozen),
                             "rebuild": has_rebuilt, "invalid row": None in self.store.checkpoint.rows.values(),
+                            "start with shared slots": bool(self.store.linked),
                             "start without placement": bool(self.store.cut and not self.store.pool)})
         self.check(has_fresh_sums=not has_rebuilt and not self.store.doubtful)
         if self.random.random() < 0.5:
@@ -274,7 +289,8 @@ class World:
         pages = list(s.pager.walk(s.checkpoint.objects))
         entries, is_whole = s.pager.entries(s.checkpoint.objects)
         s.pager.bad = noticed
-        data, metadata = extents(objects.values()), [p.value for p, _ in pages] + s.checkpoint.row_pages()
+        require(set(shared(objects.values())) <= set(shared(s.ring.values())), "the tree has a shared slot")
+        data, metadata = list(set(extents(objects.values()))), [p.value for p, _ in pages] + s.checkpoint.row_pages()
         slots = {e.slot for e in data + metadata}
         require(self.retries.keys() <= s.dedups, "a retry would run twice")
         require(all(self.device.read(e.slot) == e for e in extents(o for k, o in objects.items() if k not in self.forfeited)),
@@ -306,7 +322,7 @@ class World:
         s.settle()
         require(self.exposed or s.doubtful or s.used == {e.slot for e in s.checkpoint.row_pages()}, "a slot has leaked")
 
-    def run(self) -> None:
+    def run(self, merges: int = 0, steps: int = 400) -> None:
         damage = self.random.choice((0, 0, 3))
         weights: dict[Callable[[], None], float] = {
             self.write: 40, self.step_readers: 12, self.split_pgs: 1, self.check: 1, self.lose_publication: 10,
@@ -317,10 +333,11 @@ class World:
             lambda: self.crash(rebuilds=True): damage / 4, lambda: self.store.step_row_repair(): 10 * damage, self.send_map: 3,
             self.raise_floors: self.random.choice((0, 3, 10)), self.trim: 1, self.device.drain: 1,
             lambda: self.store.step_checkpoint(keeps_objects=self.random.random() < 0.1): self.random.choice((3, 30, 80)),
-            lambda: self.store.flush(): 8, lambda: self.store.clean(): 1, lambda: self.store.begin_cleaning(): 3}
+            lambda: self.store.flush(): 8, lambda: self.store.clean(): 1, lambda: self.store.begin_cleaning(): 3,
+            self.merge: merges}
         for _ in range(self.random.choice((0, 60))):
             self.write()
-        for action in self.random.choices(list(weights), list(weights.values()), k=400):
+        for action in self.random.choices(list(weights), list(weights.values()), k=steps):
             action()
         self.check()
         self.delete_everything()
@@ -475,9 +492,27 @@ def migrate_while_cleaning(w: World) -> None:
     w.crash()
 
 
-HISTORIES = (crash_at_publication, publication_is_lost, leaf_returns_after_rebuild, leaf_returns_after_repair,
-             second_loss_during_repair, base_outlives_its_marker, rows_are_repaired_under_load, full_disk_migrates_and_grows,
-             migrate_while_cleaning, World.run, crash_after_each_copy)
+def merges_under_load(w: World) -> None:
+    w.run(merges=25, steps=200)
+
+
+def shared_slots_are_overwritten(w: World) -> None:
+    """Each overwrite takes a slot and frees none, and the disk is full by then."""
+    w.migrate()
+    for key in w.keys[1:8:2] * 5:
+        w.submit("write", key)
+    for key in w.keys[:8:2]:
+        if record := w.store.adopt(key, w.version):
+            w.history[key].append((w.store.head.number, record.base))
+    for key in w.keys[8:] * 2 + w.keys[1:8:2] * 5:
+        w.submit("write", key)
+    w.check()
+
+
+HISTORIES: tuple[Callable[[World], None], ...] = (
+    crash_at_publication, publication_is_lost, leaf_returns_after_rebuild, leaf_returns_after_repair, second_loss_during_repair,
+    base_outlives_its_marker, rows_are_repaired_under_load, full_disk_migrates_and_grows, migrate_while_cleaning, World.run,
+    crash_after_each_copy, merges_under_load, shared_slots_are_overwritten)
 
 
 def explore(seeds: range, mutant: str, events: Counter[str]) -> Optional[str]:

@@ -101,6 +101,14 @@ def extents(objects: Iterable[Optional[Object]]) -> list[Extent]:
     return [e for o in objects if o for e in (*o.blocks, o.prepared[1] if o.prepared else None) if e]
 
 
+def shared(objects: Iterable[Optional[Object]]) -> list[Extent]:
+    return [e for e, count in Counter(extents(objects)).items() if count > 1]
+
+
+def other_layer(key: Key) -> Key:
+    return (*key[:3], 1 - key[3])
+
+
 def charge(objects: Iterable[Optional[Object]]) -> int:
     """The size of their entries and markers."""
     return sum(2 + len(extents([o])) for o in objects if o)
@@ -130,6 +138,8 @@ class Store:
         self.takes: list[int] = []  # the blocks of TAKE and LOST records since the last cut
         self.dedups: set[Key] = set()
         self.trimmed: set[Key] = set()
+        self.linked: set[Key] = set()  # layers that may share slots (S15)
+        self.adopting: set[Key] = set()  # of them, those of an adoption that waits for its turn
         self.rewritten: set[Extent] = set()  # pages that the running checkpoint has read or dropped
         self.pinned: dict[Key, Object] = {}  # entries of the tree that are in use
         self.rescues: dict[Key, Object] = {}  # such entries of lost pages, until their TAKE
@@ -160,6 +170,8 @@ class Store:
         self.counters = self.checkpoint  # a rebuild corrects them
         self.serial = max((loss.serial for loss in self.unknown), default=0)
         self.end, self.dropped = self.head.number, self.replay(log)
+        if self.mutant != "start_forgets_links":
+            self.linked = set(filter(self.shares, self.ring))
         self.load_space(rebuilds)
         copy_kinds = () if self.mutant == "start_block_after_copies" else ("copy", "trim")
         has_changes = any(b.losses or (b.record and not (b.cut and b.record.kind in copy_kinds))
@@ -253,7 +265,8 @@ class Store:
         rows = dict(stored)
         account(rows, DATA_ROW, -1, extents(self.bases().values()))
         rows = {key: row for key, row in rows.items() if key not in doubtful}
-        account(rows, DATA_ROW, 1, extents(self.ring.values()))
+        in_ring = extents(self.ring.values())
+        account(rows, DATA_ROW, 1, in_ring if self.mutant == "shared_slot_marked_twice" else set(in_ring))
         account(rows, self.page_row, 1, [] if self.mutant == "space_pages_are_free" else self.checkpoint.row_pages())
         self.rows_at_start, self.doubtful = rows, doubtful
         self.used = {slot for row in rows.values() for slot in row.bits}
@@ -261,7 +274,7 @@ class Store:
         require(len(self.used) == sum(row.slots for row in rows.values()), "the rows contradict the log")
         for _, group in () if self.mutant == "bad_row_is_free" else doubtful:
             self.used |= set(range(self.geometry.size)[group * GROUP:][:GROUP]) - self.geometry.ring()
-        live = self.counters.slots - len(extents(self.bases().values())) + len(extents(self.ring.values()))
+        live = self.counters.slots - len(extents(self.bases().values())) + len(set(in_ring))
         require(len(self.used - self.pages) >= live, "the rows contradict the counters")
 
     # ---- Repairing invalid rows ----
@@ -338,7 +351,8 @@ class Store:
         self.latest[r.key] = number
         if r.base:
             self.newest_full[r.key] = number
-        return [e for e in extents([old]) if e not in extents([new])]
+        sharer = self.ring.get(other_layer(r.key)) if r.key in self.linked and self.mutant != "shared_slot_is_freed" else None
+        return [e for e in extents([old]) if e not in extents([new, sharer])]
 
     def acknowledge(self, b: Block) -> None:
         if b.record and b.record.kind in PURGES:
@@ -351,6 +365,7 @@ class Store:
             self.device.flush([self.geometry.place(b.number), *([b.record.data.slot] if b.record and b.record.data else [])])
             self.acknowledge(b)
         self.in_flight, self.durable = [], self.head
+        self.linked = set(filter(self.shares, self.linked)) | self.adopting
         released = {slot for mark, slot in self.freed if mark <= self.durable.mark}  # S1
         self.used -= released
         self.pages -= released
@@ -501,8 +516,11 @@ class Store:
 
     def admits(self, old: Optional[Object], new: Optional[Object]) -> bool:
         """Only growth is refused."""
-        data = self.used - self.pages - {slot for _, slot in self.freed}
-        if len(extents([new])) > len(extents([old])) and len(data) >= self.geometry.capacity and self.mutant != "data_takes_quota":
+        data = len(self.used - self.pages - {slot for _, slot in self.freed})
+        if self.linked and self.mutant != "shared_slot_counts_once":
+            data += len(shared(self.ring.values()))
+        more = len(extents([new])) - len(extents([old]))
+        if more > 0 and data + more > self.geometry.capacity and self.mutant != "data_takes_quota":
             return False
         growth = charge([new]) - charge([old])
         total = self.tree_charge() - charge(self.taken.values()) + charge(self.ring.values())
@@ -511,7 +529,7 @@ class Store:
 
     def make_space(self, is_purge: bool) -> bool:
         """False: retained objects fill the ring."""
-        retained = self.dedups | {key for key, o in self.ring.items() if o.prepared}
+        retained = self.dedups | self.linked | {key for key, o in self.ring.items() if o.prepared}
         if self.geometry.has_tree and self.pool and len(self.ring.keys() - retained | self.taken.keys()) >= MEMORY:
             self.finish_checkpoint()
         if len(self.used - self.pages) >= self.geometry.capacity + TURNOVER:
@@ -539,7 +557,7 @@ class Store:
                 return None
             old = None
         if old is None and r.kind != "purge":
-            r = r._replace(base=Object())
+            r = r._replace(base=r.base or Object())
         if not self.admits(old, apply(old, r)):
             return None
         if r.data:
@@ -552,6 +570,32 @@ class Store:
             r = r._replace(base=r.base or old, has_dedup=r.has_dedup or r.key in self.dedups)
         self.append(r)
         return r
+
+    # ---- Shared slots ----
+
+    def shares(self, key: Key) -> bool:
+        return bool(shared([self.ring.get(key), self.ring.get(other_layer(key))]))
+
+    def adopt(self, key: Key, version: int) -> Optional[Record]:
+        """The object names the slots of its other layer too, which stays as it is. None: it is refused."""
+        source = other_layer(key)
+        if not self.wait_for_space(is_purge=False):
+            return None
+        old, lent = self.get(key) or Object(), self.get(source)
+        if not isinstance(old, Object) or not isinstance(lent, Object) or old.prepared or lent.prepared or not any(lent.blocks):
+            return None
+        self.adopting = {key, source}
+        self.linked |= self.adopting
+        if source not in self.ring and self.mutant != "source_stays_in_tree":
+            self.take(source, lent)
+        elif source in self.ring and self.mutant != "source_in_flight":
+            self.await_records(source)
+        if key in self.ring:
+            self.await_records(key)
+        merged = Object(version, tuple(new or before for new, before in zip(lent.blocks, old.blocks)))
+        record = self.write(Record("adopt", key, base=merged, has_dedup=key in self.dedups))
+        self.adopting = set()
+        return record
 
     # ---- Checkpoints ----
 
@@ -571,7 +615,7 @@ class Store:
         self.full.pop(key, None)
 
     def may_freeze(self, key: Key) -> bool:
-        return (self.pool is not None
+        return (self.pool is not None and (key not in self.linked or self.mutant == "freeze_linked")
                 and (not self.ring[key].prepared or self.mutant == "freeze_prepared")
                 and (key not in self.dedups or self.mutant == "freeze_dedup") and key not in self.trimmed
                 and (self.fits(self.tree_charge() + charge([self.ring[key]])) or self.mutant == "tree_exceeds_quota"))
