@@ -162,7 +162,13 @@ struct work {
     bool deleted_visible;
     bool gone_visible; /* no look-up finds it: gone or trimmed, with deferred writes */
     bool counted_entry, counted_object, counted_tombstone;
+    bool is_linked; /* it may share slots with other layers (index/share.h) */
 };
+
+static inline bool work_is_idle(const struct work *x)
+{
+    return list_empty(&x->waiting) && list_empty(&x->records) && x->deferred == 0;
+}
 
 enum { WORK_SIZE = 256 };
 static_assert(sizeof(struct work) <= WORK_SIZE, "a power of two for the slab");
@@ -193,6 +199,7 @@ struct slot_run {
 /* Of a write, from when it is applied until it is answered. */
 struct room {
     uint32_t seed;                               /* sums_object_seed() */
+    bool is_linked;                              /* its object was, when it was applied */
     struct slot_run slots[STORE_BLOCKS_MAX];     /* where its data goes */
     struct slot_run freed[2 * STORE_BLOCKS_MAX]; /* what it replaces */
     uint32_t crcs2[STORE_BLOCKS_MAX];            /* of its data */
@@ -334,7 +341,8 @@ struct store {
     uint64_t live_limit;
     uint64_t
         retained_bytes; /* of full records that a checkpoint would copy, once deferred writes are applied */
-    uint64_t charge; /* what all objects would take in the tree (T10) */
+    uint64_t linked_bytes; /* the part of them that linked objects take (S15) */
+    uint64_t charge;       /* what all objects would take in the tree (T10) */
 
     /* The paged index. */
     struct tree_cache *tree_cache;
@@ -362,7 +370,8 @@ struct store {
     struct space *space;     /* paged/space.h */
     struct list page_writes; /* that wait for pages_submit() */
     struct freed_queue freed;
-    uint64_t slots_live;     /* in the index */
+    uint64_t slots_live;     /* in the index; a shared one counts for each layer (S15) */
+    uint64_t slots_shared;   /* by how many that exceeds the slots in the bitmap */
     uint64_t slots_capacity; /* that data may take; the rest is turnover */
 
     /* Operations. */
@@ -464,6 +473,9 @@ static inline bool object_is_hidden(const struct store *s, const struct object *
 struct object *object_find(struct store *s, const struct store_id *id); /* also hidden ones */
 struct object *object_get(struct store *s, const struct store_id *id,
                           uint64_t pg); /* made hidden */
+/* Goes through the resident layers of an object, hidden ones too. Begin with `after` NULL. */
+struct object *object_next_layer(struct store *s, const struct store_id *id,
+                                 const struct object *after);
 uint32_t object_handle(const struct store *s, const struct object *o);
 bool index_hides(struct store *s,
                  const struct store_id *id); /* its entry in the tree does not count */

@@ -32,12 +32,16 @@ static inline void store_lost_make(uint8_t data[STORE_BLOCK], const struct store
     data[56] = crc32c_block(id->image, id->object, block, data, STORE_BLOCK) == crc;
 }
 
+/* It may have been made for another layer of the object, whose slot a merge has handed on. */
 static inline bool store_is_lost(const uint8_t data[STORE_BLOCK], const struct store_id *id,
                                  uint32_t block, uint32_t crc)
 {
+    const struct store_id named = {get_u64(data + 32), id->object};
     uint8_t lost[STORE_BLOCK];
 
-    store_lost_make(lost, id, block, crc);
+    if (store_layer_root(named.image) != store_layer_root(id->image))
+        return false;
+    store_lost_make(lost, &named, block, crc);
     return memcmp(data, lost, STORE_BLOCK) == 0;
 }
 

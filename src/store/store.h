@@ -370,6 +370,12 @@ enum store_write_kind {
                        -ENOENT: it was never prepared */
     STORE_ROLLBACK, /* the prepared `version` is forgotten. 0 also if there is none; -ESTALE: it is
                        committed */
+    /*
+     * The blocks of `holes` become holes. All others that layer `from` of the same object has
+     * replace this layer's, without any transfer: both layers name the same slots (S15). `from`
+     * does not change. It needs as much space as a copy would. -EBUSY unless store_can_adopt().
+     */
+    STORE_ADOPT,
 };
 
 /* R10: request `seq` of the client, below STORE_SEQ_MAX, was executed as `version` on this
@@ -390,9 +396,12 @@ struct store_write {
         *data; /* page-aligned. WRITE: len bytes. REPLACE: the blocks of `present`, in order */
     const uint32_t *crcs; /* crc32c_block() of each block of data; trusted: whoever got the data has
                              verified it */
-    uint64_t present[STORE_BLOCKS_MAX / 64]; /* REPLACE: which blocks there are */
-    bool deleted;                            /* REPLACE, PREPARE */
-    bool zero;                               /* PREPARE: the range becomes holes; no data */
+    union {
+        uint64_t present[STORE_BLOCKS_MAX / 64]; /* REPLACE: which blocks there are */
+        uint64_t holes[STORE_BLOCKS_MAX / 64];   /* ADOPT */
+    };
+    bool deleted;          /* REPLACE, PREPARE */
+    bool zero;             /* PREPARE: the range becomes holes; no data */
     bool covers;           /* REPLACE, PREPARE: blocks of zeros take no slot, as after COVER */
     uint8_t shard;         /* REPLACE, PREPARE: kept with the object; 0: it is a whole copy */
     uint64_t client, seq;  /* WRITE, ZERO, COVER, DELETE, PREPARE: dedup record stored with it;
@@ -402,7 +411,10 @@ struct store_write {
     const struct store_dedup
         *dedups; /* REPLACE: its records above dedup_above become these. DEDUP: added */
     uint32_t dedups_count;
-    uint64_t dedup_above; /* REPLACE: own records with a version above this are dropped first */
+    union {
+        uint64_t dedup_above; /* REPLACE: own records with a higher version are dropped first */
+        uint64_t from;        /* ADOPT: the `image` of its source */
+    };
     void (*done)(struct store_write *w);
 
     /*
@@ -438,6 +450,20 @@ struct store_write {
 };
 
 void store_write_start(struct store *s, struct store_write *w);
+
+/*
+ * Whether a STORE_ADOPT of the pinned object may start in this turn of the loop. The store must be
+ * upgraded, and `from` a live replica. Neither layer may be unknown, have a prepared version, or have
+ * a write in flight, which includes the store's own copies and moves.
+ */
+bool store_can_adopt(struct store *s, const struct store_id *id, uint64_t from);
+
+/*
+ * Layers that share slots stay in the log until one of them is deleted. Returns whether that leaves
+ * enough of it to other writes, after so many more adoptions of so many blocks in all. This is advice:
+ * no ADOPT is refused for it.
+ */
+bool store_may_link(const struct store *s, uint32_t objects, uint32_t blocks);
 
 /* ---- Reads ---- */
 

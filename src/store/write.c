@@ -4,6 +4,7 @@
 #include "base/crc32c.h"
 #include "base/state.h"
 #include "store/index/lookup.h"
+#include "store/index/share.h"
 #include "store/paged/pages.h"
 
 /* Takes a write from its submission to its answer; internal.h has the picture. */
@@ -91,9 +92,40 @@ uint32_t write_dedups(const struct store_write *w)
     return w->client != 0 ? 1 : w->dedups_count;
 }
 
+/* Of an ADOPT. It is resident from the write's start until its record is acknowledged. */
+static struct object *adopt_source(const struct store_write *w)
+{
+    return object_find(w->store, &(struct store_id){w->from, w->id.object});
+}
+
+/* The blocks that an ADOPT brings. */
+static void adopt_read(const struct store_write *w, struct layout *out)
+{
+    object_read(lookup_object(w->store, &(struct store_id){w->from, w->id.object}), out);
+    for (uint32_t b = bitmap_next(w->holes, 0); b < out->count; b = bitmap_next(w->holes, b + 1))
+        out->slots[b] = 0;
+}
+
 struct growth {
     uint32_t blocks, slots;
 };
+
+/* As much as a copy: that reserves the slots which later overwrites of shared blocks need (S15). */
+static struct growth adopt_growth(const struct store_write *w, const struct object *o)
+{
+    struct layout own, adopted;
+    struct growth g = {0, 0};
+
+    own.count = 0;
+    if (o != NULL)
+        object_read(o, &own);
+    adopt_read(w, &adopted);
+    for (uint32_t b = 0; b < adopted.count; b++) {
+        g.blocks += adopted.slots[b] != 0 && layout_slot(&own, b) == 0;
+        g.slots += slot_is_real(adopted.slots[b]) && !slot_is_real(layout_slot(&own, b));
+    }
+    return g;
+}
 
 /* By how much the index grows at most. What an object will hold is not known yet if a deferred
  * write may remove blocks. */
@@ -103,6 +135,8 @@ static struct growth write_growth(const struct store_write *w, const struct obje
     const uint32_t first = w->offset / STORE_BLOCK;
     struct growth g = {w->blocks, w->data_blocks};
 
+    if (w->kind == STORE_ADOPT)
+        return adopt_growth(w, o);
     if (o == NULL || w->blocks == 0 || (x != NULL && x->deferred != x->deferred_plain))
         return g;
     if (w->kind == STORE_REPLACE) {
@@ -137,8 +171,9 @@ static inline uint32_t write_crcs2_blocks(const struct store_write *w, const str
 {
     if (!w->store->super.is_paged)
         return 0;
-    return blocks_for_crcs2(
-        o != NULL && w->data_blocks > 0 && !map_has_crcs2(o->map) ? blocks + o->blocks : blocks);
+    const bool brings_some = w->data_blocks > 0 || w->kind == STORE_ADOPT;
+    return blocks_for_crcs2(o != NULL && brings_some && !map_has_crcs2(o->map) ? blocks + o->blocks
+                                                                               : blocks);
 }
 
 /* By how much the object's full record grows at most. A write that removes blocks pays for the
@@ -166,6 +201,13 @@ static inline uint32_t write_take_bytes(const struct store *s, const struct obje
     return o->state != OBJECT_RING ? object_bytes(s, o) + RECORD_PLACEMENT : 0;
 }
 
+static inline uint32_t write_takes_bytes(const struct store *s, const struct store_write *w,
+                                         const struct object *o)
+{
+    return write_take_bytes(s, o) +
+           (w->kind == STORE_ADOPT ? write_take_bytes(s, adopt_source(w)) : 0);
+}
+
 /* How much space in the ring composing the write takes at most: what it changes, or the whole
  * object with it. Steps that wait together, or with other writes, become one full record. */
 static uint32_t write_record_bytes(const struct store *s, const struct store_write *w,
@@ -174,14 +216,15 @@ static uint32_t write_record_bytes(const struct store *s, const struct store_wri
     bool range = w->kind == STORE_ZERO || w->kind == STORE_PREPARE;
     uint32_t blocks = range ? w->len / STORE_BLOCK : w->blocks;
     bool full = o->full_needed || o->trimmed || w->kind == STORE_REPLACE ||
-                x->next_dedups + write_dedups(w) > RECORD_DEDUPS_MAX || x->steps_waiting > 0 ||
-                (write_is_step(w) && !list_empty(&x->waiting)) || object_precedes_cut(s, o);
+                w->kind == STORE_ADOPT || x->next_dedups + write_dedups(w) > RECORD_DEDUPS_MAX ||
+                x->steps_waiting > 0 || (write_is_step(w) && !list_empty(&x->waiting)) ||
+                object_precedes_cut(s, o);
 
     if (w->kind == STORE_PREPARE)
         blocks += PREPARED_BLOCKS;
     blocks += write_crcs2_blocks(w, o, blocks);
     return (uint32_t)OBJECT_BYTES + blocks * OBJECT_BLOCK_BYTES + write_dedups(w) * RECORD_DEDUP +
-           (full ? object_bytes(s, o) : 0) + write_take_bytes(s, o);
+           (full ? object_bytes(s, o) : 0) + write_takes_bytes(s, w, o);
 }
 
 /* The request's record of a write that pays with blocks stays in ring_bytes until these blocks are
@@ -193,7 +236,9 @@ static bool write_has_ring_room(const struct store *s, const struct store_write 
     uint32_t bytes = w->promised_bytes;
 
     if (s->super.is_paged) {
-        const uint32_t taken = write_take_bytes(s, o);
+        const uint32_t taken = write_takes_bytes(s, w, o);
+        if (w->kind == STORE_ADOPT) /* no checkpoint releases the bases of linked objects */
+            return ring_admits(s, write_record_bytes(s, w, o, x), bytes + taken, 0);
         if (bytes == 0 && taken != 0) /* a dedup record keeps the base in the ring */
             bytes = write_dedups(w) * RECORD_DEDUP;
         return ring_admits(s, write_record_bytes(s, w, o, x), bytes, taken);
@@ -215,7 +260,7 @@ uint64_t write_log_limit(uint64_t limit)
 
 static bool write_exceeds(const struct store_write *w, uint64_t bytes, uint64_t limit)
 {
-    const bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER ||
+    const bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER || w->kind == STORE_ADOPT ||
                        (w->kind == STORE_PREPARE && w->blocks > 0);
 
     return w->store->promised_bytes + bytes > (grows ? write_log_limit(limit) : limit);
@@ -270,6 +315,20 @@ static int write_admit(struct store *s, struct store_write *w, const struct obje
     return 0;
 }
 
+/* Comes before write_admit(), which needs the source and the number of blocks. */
+static int adopt_admit(struct store *s, struct store_write *w)
+{
+    struct layout adopted;
+
+    check(w->dedups_count == 0);
+    if (!store_can_adopt(s, &w->id, w->from))
+        return s->failed != 0 ? -EIO : -EBUSY;
+    adopt_read(w, &adopted);
+    for (uint32_t b = 0; b < adopted.count; b++)
+        w->blocks += adopted.slots[b] != 0;
+    return 0;
+}
+
 /* When its turn has come: does it fit what is? An error changes nothing. */
 static int write_order(struct store_write *w, const struct object *o, const struct work *x)
 {
@@ -292,6 +351,7 @@ static int write_order(struct store_write *w, const struct object *o, const stru
     case STORE_REPLACE:
     case STORE_DEDUP:
     case STORE_PURGE:
+    case STORE_ADOPT: /* neither layer has changed since its start (S17) */
         break;
     }
     return 0;
@@ -316,6 +376,11 @@ static void write_free_slot(struct store *s, struct store_write *w, uint32_t b,
 
     if (!slot_is_real(slot))
         return;
+    if (room->is_linked && share_has_slot(s, w->object, b, slot)) {
+        s->slots_shared--;
+        if (!MUTANT(store_share_slot_is_freed))
+            return;
+    }
     sums_remove(&s->sums, slot, old.crc ^ room->seed ^ sums_block_seed(b), old.crc2);
     if (MUTANT(store_reuse_now)) {
         slots_mark(&s->slots, slot, false);
@@ -434,6 +499,23 @@ static void write_place_zeros(struct store *s, struct store_write *w, struct lay
             write_free_block(s, w, l, b);
         layout_set(l, b, MUTANT(store_cover_clears) ? 0 : SLOT_ZEROS,
                    crc32c_block(w->id.image, w->id.object, b, zeros, STORE_BLOCK), 0);
+    }
+}
+
+/* A repeated ADOPT finds some slots in place. */
+static void write_place_adopted(struct store *s, struct store_write *w, struct layout *l)
+{
+    struct layout adopted;
+
+    for (uint32_t b = bitmap_next(w->holes, 0); b < l->count; b = bitmap_next(w->holes, b + 1))
+        write_clear(s, w, l, b, 1);
+    adopt_read(w, &adopted);
+    for (uint32_t b = 0; b < adopted.count; b++) {
+        if (adopted.slots[b] == 0 || adopted.slots[b] == layout_slot(l, b))
+            continue;
+        write_free_block(s, w, l, b);
+        layout_set(l, b, adopted.slots[b], adopted.crcs[b], adopted.crcs2[b]);
+        s->slots_shared += slot_is_real(adopted.slots[b]) && !MUTANT(store_share_uncounted);
     }
 }
 
@@ -609,6 +691,9 @@ static void write_map_anew(struct store *s, struct store_write *w, struct object
         write_clear(s, w, &l, 0, STORE_BLOCKS_MAX);
         write_place_at(w, w->present, &l);
         break;
+    case STORE_ADOPT:
+        write_place_adopted(s, w, &l);
+        break;
     case STORE_DEDUP:
     case STORE_PURGE:
     case STORE_PREPARE:
@@ -643,7 +728,8 @@ static void write_change_object(struct store *s, struct store_write *w, struct o
     }
     o->gone = false;
     o->trimmed = false;
-    o->full_needed = o->full_needed || was_gone || w->kind == STORE_REPLACE;
+    o->full_needed =
+        o->full_needed || was_gone || w->kind == STORE_REPLACE || w->kind == STORE_ADOPT;
     if (w->kind == STORE_REPLACE)
         write_rollback(s, w, o, x);
     if (w->kind == STORE_REPLACE || w->kind == STORE_PREPARE)
@@ -741,6 +827,15 @@ static void write_count_dedups(const struct store_write *w, struct work *x)
         x->ring_dedups = x->next_dedups;
 }
 
+/* Brings an object that has work from the tree into the ring (T1). */
+static inline void write_take(struct store *s, struct object *o)
+{
+    if (o->state == OBJECT_RING)
+        return;
+    object_work(s, o)->base = object_copy(s, o);
+    changes_take(s, o);
+}
+
 /* Before the index changes … */
 static inline void write_enter(struct store *s, struct store_write *w, struct object *o,
                                struct work *x)
@@ -750,15 +845,15 @@ static inline void write_enter(struct store *s, struct store_write *w, struct ob
     s->queued_count++;
     struct room *room = w->room = pool_get(&s->rooms_pool);
     room->seed = sums_object_seed(&o->id);
+    room->is_linked = x->is_linked;
     w->queued_bytes = write_record_bytes(s, w, o, x);
     s->queued_bytes += w->queued_bytes;
     s->writing_blocks += w->data_blocks;
     s->checkpoint.futile = 0;
     s->budget.trickle -= s->budget.trickle > 0;
-    if (o->state != OBJECT_RING) {
-        x->base = object_copy(s, o);
-        changes_take(s, o);
-    }
+    write_take(s, o);
+    if (w->kind == STORE_ADOPT && !MUTANT(store_share_paged_source_stays))
+        write_take(s, adopt_source(w));
 }
 
 /* … and after. */
@@ -794,7 +889,7 @@ static void write_apply(struct store *s, struct store_write *w, struct object *o
 
 static void write_check(const struct store_write *w)
 {
-    check(w->done != NULL && w->kind >= STORE_WRITE && w->kind <= STORE_ROLLBACK);
+    check(w->done != NULL && w->kind >= STORE_WRITE && w->kind <= STORE_ADOPT);
     if (w->kind == STORE_WRITE || w->kind == STORE_ZERO || w->kind == STORE_COVER ||
         w->kind == STORE_PREPARE) {
         check(w->len > 0 || w->kind == STORE_PREPARE);
@@ -874,11 +969,13 @@ static inline bool write_lacks_resources(const struct store *s, const struct sto
              s->deferred_blocked || s->writing_blocks + w->data_blocks > BUDGET_WRITING_BLOCKS));
 }
 
-static bool write_must_wait(const struct store *s, const struct store_write *w,
-                            const struct object *o, const struct work *x)
+static bool write_must_wait(struct store *s, const struct store_write *w, const struct object *o,
+                            const struct work *x)
 {
     bool after = x->deferred > 0 && !MUTANT(store_overtake);
 
+    if (x->is_linked && !MUTANT(store_share_overtake)) /* S17 */
+        after = after || share_has_queued(s, o) || share_has_deferred(s, o);
     return after || write_lacks_resources(s, w) || !write_has_ring_room(s, w, o, x) ||
            (w->data_blocks > 0 && !list_empty(&s->deferred));
 }
@@ -894,6 +991,16 @@ void write_finish(struct store *s, struct store_write *w, int result)
     list_push(&s->finished, &w->link);
 }
 
+static void adopt_link(struct store *s, const struct store_write *w, struct object *o)
+{
+    struct object *source = adopt_source(w);
+
+    if (source == NULL)
+        source = object_load(s, cache_find(s, &(struct store_id){w->from, w->id.object}), w->pg);
+    share_link(s, source);
+    share_link(s, o);
+}
+
 void store_write_start(struct store *s, struct store_write *w)
 {
     int result = s->may_miss ? cache_admit(s, w) : 0;
@@ -904,6 +1011,8 @@ void store_write_start(struct store *s, struct store_write *w)
     s->counters.writes_total++;
     store_wake(s);
 
+    if (result == 0 && w->kind == STORE_ADOPT)
+        result = adopt_admit(s, w);
     const struct object *found = o == NULL && s->may_miss ? cache_find(s, &w->id) : o;
     if (result == 0)
         result = write_admit(s, w, found);
@@ -914,6 +1023,8 @@ void store_write_start(struct store *s, struct store_write *w)
     if (o == NULL)
         o = found != NULL ? object_load(s, found, w->pg) : object_get(s, &w->id, w->pg);
     struct work *x = object_work_make(s, o);
+    if (w->kind == STORE_ADOPT)
+        adopt_link(s, w, o);
     bool wait = write_must_wait(s, w, o, x);
     result = wait ? 0 : write_order(w, o, x);
     if (result != 0) {
@@ -1019,6 +1130,9 @@ void writes_run_deferred(struct store *s)
         }
         s->deferred_blocked = !has_room;
         if (lacks || !has_room)
+            return;
+        /* S17. The other layer's deferred writes stand behind this one, and the batch with its record wakes the store. */
+        if (x->is_linked && share_has_queued(s, o) && !MUTANT(store_share_deferred_overtake))
             return;
         write_undefer(s, w, o, x, 0);
     }

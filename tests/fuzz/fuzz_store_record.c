@@ -190,7 +190,7 @@ static void index_check(const struct store *s)
 {
     uint64_t reserved = s->super.ring_blocks + SUPER_COPIES;
 
-    check(s->slots.count - s->slots.free == reserved + s->slots_live);
+    check(s->slots.count - s->slots.free == reserved + s->slots_live - s->slots_shared);
     check(s->ring_bytes >= s->live_bytes);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "store/index/lookup.h"
+#include "store/index/share.h"
 #include "store/paged/trees.h"
 
 /*
@@ -348,11 +349,6 @@ struct work *object_work_make(struct store *s, struct object *o)
     return x;
 }
 
-static bool work_is_idle(const struct work *x)
-{
-    return list_empty(&x->waiting) && list_empty(&x->records) && x->deferred == 0;
-}
-
 bool object_is_at_rest(const struct store *s, const struct object *o)
 {
     const struct work *x = object_work(s, o);
@@ -376,13 +372,19 @@ static bool work_is_over(const struct object *o, const struct work *x)
            x->ring_dedups == x->next_dedups && x->ring_dedups <= UINT8_MAX;
 }
 
+static bool work_stays_linked(struct store *s, struct object *o, const struct work *x)
+{
+    share_review(s, o);
+    return x->is_linked;
+}
+
 /* A purged object stays while records of it are not acked or a write waits for it. */
 void object_rest(struct store *s, struct object *o)
 {
     struct work *x = object_work(s, o);
 
     if (x != NULL) {
-        if (!work_is_idle(x))
+        if (!work_is_idle(x) || (x->is_linked && work_stays_linked(s, o, x)))
             return;
         if (o->gone) {
             check(o->blocks == 0 && x->dedups_count == 0 && x->prepared == NULL);
@@ -430,8 +432,10 @@ uint32_t object_bytes(const struct store *s, const struct object *o)
 static inline void work_retain(struct store *s, const struct object *o, struct work *x,
                                uint32_t bytes)
 {
-    if (x->dedups_count + x->promised_dedups == 0 && x->prepared == NULL &&
-        x->deferred == x->deferred_states && !o->is_stranded)
+    if (x->is_linked)
+        s->linked_bytes = s->linked_bytes + bytes - x->bytes_retained;
+    else if (x->dedups_count + x->promised_dedups == 0 && x->prepared == NULL &&
+             x->deferred == x->deferred_states && !o->is_stranded)
         bytes = 0;
     s->retained_bytes = s->retained_bytes + bytes - x->bytes_retained;
     x->bytes_retained = bytes;
@@ -635,15 +639,21 @@ void index_deinit(struct store *s)
     changes_deinit(s);
 }
 
-bool object_exists(struct store *s, const struct store_id *id)
+struct object *object_next_layer(struct store *s, const struct store_id *id,
+                                 const struct object *after)
 {
     const uint64_t root = store_layer_root(id->image);
-    const struct object *o = object_at(s, *object_bucket(s, id));
+    struct object *o = object_at(s, after != NULL ? after->by_id : *object_bucket(s, id));
 
     while (o != NULL && (o->id.object != id->object || store_layer_root(o->id.image) != root ||
                          o->state == OBJECT_SHADOW))
         o = object_at(s, o->by_id);
-    return o != NULL;
+    return o;
+}
+
+bool object_exists(struct store *s, const struct store_id *id)
+{
+    return object_next_layer(s, id, NULL) != NULL;
 }
 
 void object_trim(struct store *s, struct object *o)

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "store/index/lookup.h"
+#include "store/index/share.h"
 #include "store/paged/geometry.h"
 
 /*
@@ -182,6 +183,7 @@ static void draft_add_write(struct draft *d, const struct store_write *w)
         break;
     case STORE_ROLLBACK:
     case STORE_DEDUP:
+    case STORE_ADOPT: /* its data is durable already (S16) */
         break;
     }
     if (w->kind != STORE_DEDUP && !w->is_void)
@@ -212,6 +214,7 @@ static void draft_step(struct draft *d, const struct work *x, const struct store
     case STORE_REPLACE:
     case STORE_DEDUP:
     case STORE_PURGE:
+    case STORE_ADOPT:
         never("no step");
     }
     memset(d->touched, 0, sizeof(d->touched));
@@ -500,13 +503,28 @@ static void object_has_full(struct store *s, struct object *o, struct work *x, u
     object_account_ring(s, x);
 }
 
-/* False: it does not fit, and nothing has changed. */
+static bool compose_take(struct composer *c, struct object *o, struct work *x);
+
+/* The source of an ADOPT leaves the tree before the log names its slots (T16). False: it does not fit. */
+static bool compose_source_take(struct composer *c, const struct object *o)
+{
+    for (struct object *other = NULL; (other = share_next(c->s, o, other)) != NULL;) {
+        struct work *x = object_work(c->s, other);
+        if (x->base != NULL && !compose_take(c, other, x))
+            return false;
+    }
+    return true;
+}
+
+/* False: it does not fit, and nothing of this object has changed. */
 static bool compose_record(struct composer *c, struct object *o, bool copy)
 {
     struct store *s = c->s;
     struct work *x = object_work(s, o);
     struct draft d;
 
+    if (x->is_linked && !list_empty(&x->waiting) && !compose_source_take(c, o))
+        return false;
     draft_init(&d, s, o, x, copy);
     uint32_t len = draft_write(&d, s, x);
     if (!composer_fits(c, len) || s->records_pool.used == s->records_pool.count)
@@ -702,9 +720,13 @@ static void compose_notes(struct composer *c, struct list *notes)
     }
 }
 
-/* After a cut, the record is a full one, whose old blocks are only settled if nothing is in flight (S7). */
+/* The record of an ADOPT, or the first after a cut, is a full one. Its old blocks are only settled if nothing is in flight (S7). */
 static bool compose_must_wait(const struct store *s, const struct object *o, const struct work *x)
 {
+    if (x->is_linked && !list_empty(&x->records) &&
+        container_of(x->waiting.next, struct store_write, object_link)->kind == STORE_ADOPT &&
+        !MUTANT(store_share_unsettled))
+        return true;
     if (s->checkpoint.cut != 0)
         return !list_empty(&x->records) && object_precedes_cut(s, o);
     return !list_empty(&x->in_wanted);

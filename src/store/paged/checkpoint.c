@@ -230,7 +230,7 @@ static bool checkpoint_freeze_or_copy(struct store *s, struct object *o)
         dedup_drop_above(s, o, 0, true);
     o->is_stranded = !o->trimmed && !object_fits_into_tree(s, o);
     if (!s->checkpoint.keeps_objects && !o->is_stranded && !o->trimmed && x->prepared == NULL &&
-        dedups_applied(x) == 0) {
+        dedups_applied(x) == 0 && (!x->is_linked || MUTANT(store_share_paged_freeze_linked))) {
         changes_freeze(s, o);
         return true;
     }

@@ -2,7 +2,7 @@
  * A checkpoint moves objects from the log (the *ring*) into the on-disk B+tree. Writes continue
  * meanwhile. It begins at a log block, its *cut*, and *freezes* objects that have not changed since
  * then: it makes them immutable until the tree has them. It then writes the new pages, and
- * *publishes* them with a log block that points to them. T1 to T15 are rules in
+ * *publishes* them with a log block that points to them. T1 to T16 are rules in
  * docs/design/paged-index.md.
  *
  *     IDLE --the queue is empty: cut--> FREEZING --> OBJECTS --> SPACE --> CATALOG --> PAGE --> FLUSHING

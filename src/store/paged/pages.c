@@ -23,7 +23,7 @@ bool pages_are_ready(const struct store *s)
 {
     /* Without slots that are on their way back, waiting would not help. */
     return s->slots.free + s->slots.zone_free >= s->slots.kept ||
-           space_data_slots(s->space) <= s->slots_live + s->space->doubtful;
+           space_data_slots(s->space) <= s->slots_live - s->slots_shared + s->space->doubtful;
 }
 
 static uint64_t charge_without_catalog(const struct store *s, uint64_t charge)

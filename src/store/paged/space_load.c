@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "store/index/lookup.h"
+#include "store/index/share.h"
 #include "store/paged/space_internal.h"
 
 /*
@@ -103,10 +104,11 @@ int space_mark_ring(struct store *s)
 {
     struct layout l;
 
-    for (const struct object *o = object_at(s, s->age_first); o != NULL;
-         o = object_at(s, o->age_next)) {
+    s->slots_shared = 0; /* a rebuild marks the ring again */
+    for (struct object *o = object_at(s, s->age_first); o != NULL; o = object_at(s, o->age_next)) {
         const struct work *x = object_work(s, o);
         object_read(o, &l);
+        share_recover(s, o, &l);
         if (!mark_ring_layout(s, &o->id, &l))
             return -EBADMSG;
         if (x == NULL || x->prepared == NULL)
@@ -187,8 +189,9 @@ static void load_mark_rest(struct space_load *l)
         if (space_ref(sp, id)->is_doubtful && !MUTANT(store_paged_bad_row_is_free))
             mark_doubtful(sp->tables[id.table].device->slots, id.number);
     }
-    l->has_conflict |= space_data_slots(sp) < sp->s->slots_live;
-    sp->doubtful = l->has_conflict ? 0 : space_data_slots(sp) - sp->s->slots_live;
+    const uint64_t named = sp->s->slots_live - sp->s->slots_shared;
+    l->has_conflict |= space_data_slots(sp) < named;
+    sp->doubtful = l->has_conflict ? 0 : space_data_slots(sp) - named;
     space_set_limits(sp);
 }
 

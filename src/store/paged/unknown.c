@@ -458,16 +458,24 @@ static void rescue_start(struct store *s, const struct object *o, const void *ar
     store_write_start(s, &r->write);
 }
 
-/* Until its TAKE is composed, the object of a write depends on its page too. */
+static void rescue_untaken(struct store *s, const struct object *o,
+                           const struct unknown_range *page)
+{
+    if (!object_is_hidden(s, o) && (o->state == OBJECT_CLEAN || object_work(s, o)->base != NULL))
+        rescue_start(s, o, page);
+}
+
+/* Until its TAKE is composed, the object of a write depends on its page too, and so does an ADOPT's source. */
 static void rescue_written(struct store *s, const struct list *writes,
                            const struct unknown_range *page)
 {
     list_for_each (l, writes) {
         const struct store_write *w = container_of(l, struct store_write, link);
-        const struct object *o = w->object;
-        if (w->done != rescue_on_done && !object_is_hidden(s, o) &&
-            (o->state == OBJECT_CLEAN || object_work(s, o)->base != NULL))
-            rescue_start(s, o, page);
+        if (w->done != rescue_on_done)
+            rescue_untaken(s, w->object, page);
+        if (w->kind == STORE_ADOPT && w->record == NULL &&
+            !MUTANT(store_share_paged_source_is_lost))
+            rescue_untaken(s, object_find(s, &(struct store_id){w->from, w->id.object}), page);
     }
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "store/index/lookup.h"
+#include "store/index/share.h"
 #include "store/paged/key.h"
 #include "store/paged/pages.h"
 
@@ -17,6 +18,7 @@ struct audit {
     uint64_t in_pgs;
     uint64_t entries_hash, markers_hash;
     uint64_t hidden, bases;
+    uint64_t shared_slots, linked_bytes;
     uint64_t live_bytes, ring_bytes, retained_bytes, dedups;
     const char *error;
 };
@@ -116,6 +118,32 @@ static inline void audit_tree(struct audit *a, enum tree_id id)
     audit_require(a, result == 0, "a page is bad");
 }
 
+/* Strikes from `l` the slots that a lower layer names too. Returns whether it shares any with any layer. */
+static inline bool audit_shared(struct audit *a, const struct object *o, struct layout *l)
+{
+    const struct work *x = object_work(a->s, o);
+    struct layout own, theirs;
+    bool shares = false;
+
+    object_read(o, &own);
+    for (const struct object *other = NULL;
+         (other = object_next_layer(a->s, &o->id, other)) != NULL;) {
+        object_read(other, &theirs);
+        for (uint32_t b = 0; b < own.count && other != o; b++) {
+            if (!slot_is_real(own.slots[b]) || own.slots[b] != layout_slot(&theirs, b))
+                continue;
+            shares = true;
+            if (other->id.image < o->id.image && l->slots[b] != SLOT_ZEROS) {
+                l->slots[b] = SLOT_ZEROS;
+                a->shared_slots++;
+            }
+        }
+    }
+    audit_require(a, !shares || (x != NULL && x->is_linked && o->state == OBJECT_RING),
+                  "an object that shares a slot is not linked, or not in the ring");
+    return shares;
+}
+
 static inline void audit_resident(struct audit *a, const struct object *o)
 {
     const struct work *x = object_work(a->s, o);
@@ -126,11 +154,17 @@ static inline void audit_resident(struct audit *a, const struct object *o)
     if (o->state == OBJECT_SHADOW)
         return;
     object_read(o, &l);
+    const bool shares = audit_shared(a, o, &l), is_linked = x != NULL && x->is_linked;
+    audit_require(a,
+                  shares || !is_linked || !list_empty(&a->s->records) ||
+                      !list_empty(&a->s->writes) || !list_empty(&a->s->deferred),
+                  "an object stays linked for nothing");
+    a->linked_bytes += is_linked ? bytes : 0;
     audit_object(a, &l, o->deleted, o->version);
     if (o->gone || o->trimmed)
         a->charge -= audit_charge(&l);
     a->live_bytes += bytes;
-    if (o->is_stranded || (x != NULL && (x->dedups_count > 0 || x->prepared != NULL)))
+    if (o->is_stranded || is_linked || (x != NULL && (x->dedups_count > 0 || x->prepared != NULL)))
         a->retained_bytes += bytes;
     if (x == NULL) {
         a->ring_bytes += OBJECT_BYTES +
@@ -164,6 +198,7 @@ static inline void audit_at_rest(struct audit *a, uint64_t ballast)
     audit_require(a, a->live_bytes + notes == s->live_bytes, "live_bytes has drifted");
     audit_require(a, a->ring_bytes + notes == s->ring_bytes, "ring_bytes has drifted");
     audit_require(a, a->retained_bytes + notes == s->retained_bytes, "retained_bytes has drifted");
+    audit_require(a, a->linked_bytes == s->linked_bytes, "linked_bytes has drifted");
     audit_require(a,
                   (s->queued_bytes | s->promised_bytes | s->promised_slots | s->queued_count |
                    s->writing_blocks) == 0,
@@ -197,7 +232,9 @@ static inline const char *store_audit(struct store *s, uint64_t ballast)
         in_pgs += store_count(s, pg);
     store_status(s, &status);
     audit_require(&a, a.entries_hash == a.markers_hash, "entries and markers differ");
-    audit_require(&a, a.data_slots == s->slots_live, "data slots are miscounted");
+    audit_require(
+        &a, a.data_slots + a.shared_slots == s->slots_live && a.shared_slots == s->slots_shared,
+        "data slots are miscounted");
     audit_require(&a,
                   a.objects == status.objects && a.tombstones == status.tombstones &&
                       a.dedups == status.dedups,

@@ -7,7 +7,7 @@
  * these starts are looked at in the same way while they are at it: the power may go twice.
  *
  * By default a sample, SEED=n another one. SWEEP=sequences: all sequences, of the choices a sample.
- * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. ONLY_PAGED=1: only the paged stores.
+ * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. ONLY_PAGED=1: only the paged and the layered stores.
  */
 
 #include "test_store_ledger.h"
@@ -23,10 +23,12 @@ enum { SPARSE = 8 };
 enum { SPARSE = 1 };
 #endif
 
-static const struct letter {
+struct letter {
     const char *name;
     struct step step;
-} alphabet[] = {
+};
+
+static const struct letter of_objects[] = {
     {"write", {.kind = STEP_WRITE, .first = 1, .count = 1}},
     {"write over", {.kind = STEP_WRITE, .first = 0, .count = 2}},
     {"write another", {.kind = STEP_WRITE, .item = 1, .first = 1, .count = 1}},
@@ -45,11 +47,23 @@ static const struct letter {
     {"restart", {.kind = STEP_RESTART}},
 };
 
-enum { LETTERS = COUNT_OF(alphabet) };
+/* Item 2 is the upper layer of item 0. */
+static const struct letter of_layers[] = {
+    {"adopt", {.kind = STEP_ADOPT}},
+    {"adopt with a hole", {.kind = STEP_ADOPT, .holes = 2}},
+    {"write the lower", {.kind = STEP_WRITE, .first = 1, .count = 2}},
+    {"write the upper", {.kind = STEP_WRITE, .item = 2, .first = 0, .count = 2}},
+    {"delete the upper", {.kind = STEP_DELETE, .item = 2, .quiet = true}},
+    {"purge the lower", {.kind = STEP_PURGE}},
+    {"long list", {.kind = STEP_REPLACE, .item = 1, .present = 7, .list = 700}},
+    {"restart", {.kind = STEP_RESTART}},
+};
 
 /* What the sequences begin with: a device, and what is promised of it. */
 struct base {
     const char *name;
+    const struct letter *alphabet;
+    uint32_t letters_count;
     struct sim_image *image;
     struct ledger ledger;
     uint32_t pg_count; /* not 0: each sequence has a checkpoint, or a migration */
@@ -185,7 +199,8 @@ static void crash_on_call(void *arg, enum sim_disk_op op)
  * One after the other: only the last one's crashes are looked at, the others are those of shorter
  * sequences. Or together: all are in flight at once, and a restart cuts them off.
  */
-static void sequence_run(struct crash *c, const uint32_t *letters, uint32_t len, bool together)
+static void sequence_run(struct crash *c, const struct letter *alphabet, const uint32_t *letters,
+                         uint32_t len, bool together)
 {
     static const uint64_t pauses[] = {0, 60, 300, 700}; /* us */
     struct ledger *l = &c->l;
@@ -219,6 +234,7 @@ static void sequence_run(struct crash *c, const uint32_t *letters, uint32_t len,
 static void sequence(struct crash *c, const struct base *base, const uint32_t *letters,
                      uint32_t len, bool together)
 {
+    const struct letter *alphabet = base->alphabet;
     struct ledger *l = &c->l;
 
     c->broken = false;
@@ -230,7 +246,7 @@ static void sequence(struct crash *c, const struct base *base, const uint32_t *l
     c->w.pg_count = base->pg_count;
     c->w.memory = WORLD_TINY_MEMORY;
     assert_int_equal(world_open(&c->w), 0);
-    sequence_run(c, letters, len, together);
+    sequence_run(c, alphabet, letters, len, together);
     if (l->error[0] != 0)
         fail_msg("%s store, %s%s%s%s%s%s: %s", base->name, together ? "together: " : "",
                  alphabet[letters[0]].name, len > 1 ? ", " : "",
@@ -245,13 +261,13 @@ static void sequences(struct crash *c, const struct base *base, uint32_t len, bo
     uint64_t count = 1;
 
     for (uint32_t k = 0; k < len; k++)
-        count *= LETTERS;
+        count *= base->letters_count;
     for (uint64_t n = prng_below(&c->p, step); n < count;
          n += 1 + prng_below(&c->p, 2 * step - 1)) {
         uint32_t letters[SEQUENCE_MAX] = {0};
         uint64_t rest = n;
-        for (uint32_t k = 0; k < len; k++, rest /= LETTERS)
-            letters[k] = (uint32_t)(rest % LETTERS);
+        for (uint32_t k = 0; k < len; k++, rest /= base->letters_count)
+            letters[k] = (uint32_t)(rest % base->letters_count);
         sequence(c, base, letters, len, together);
     }
 }
@@ -266,11 +282,15 @@ enum base_kind {
     BASE_MIGRATES,
     BASE_IN_TREE,
     BASE_TAKEN,
+    BASE_LAYERS,        /* in the tree */
+    BASE_SHARED,        /* the lower one has adopted the slots of the upper one */
+    BASE_SHARED_CLEANS, /* likewise, in the old format */
     BASES
 };
 
-static const char *const base_names[BASES] = {"fresh",     "wrapping",  "soon cleaning", "cleaning",
-                                              "migrating", "paged out", "taken"};
+static const char *const base_names[BASES] = {
+    "fresh",     "wrapping", "soon cleaning", "cleaning", "migrating",
+    "paged out", "taken",    "layered",       "sharing",  "sharing and cleaning"};
 
 /* All objects go into the tree. */
 static void base_page_out(struct ledger *l, bool takes_one)
@@ -283,6 +303,13 @@ static void base_page_out(struct ledger *l, bool takes_one)
     ledger_wait(l);
 }
 
+static void base_share(struct ledger *l)
+{
+    ledger_step(l, &(struct step){.kind = STEP_ADOPT});
+    ledger_wait(l);
+    assert_int_equal(l->w->store->slots_shared, 3);
+}
+
 /* Three objects with something in them, and the second one written to so many times, a block of
  * the ring each. Returns how many of them it took until cleaning copied something. */
 static uint32_t base_make(struct base *base, enum base_kind kind, uint32_t writes)
@@ -290,26 +317,37 @@ static uint32_t base_make(struct base *base, enum base_kind kind, uint32_t write
     struct world w;
     struct ledger *l = &base->ledger;
     uint32_t cleans_after = 0;
+    const bool is_layered = kind >= BASE_LAYERS;
+    const bool is_in_tree = kind >= BASE_IN_TREE && kind != BASE_SHARED_CLEANS;
 
-    *base = (struct base){.name = base_names[kind], .pg_count = kind >= BASE_MIGRATES ? 2 : 0};
+    *base = (struct base){.name = base_names[kind],
+                          .alphabet = is_layered ? of_layers : of_objects,
+                          .letters_count = is_layered ? COUNT_OF(of_layers) : COUNT_OF(of_objects),
+                          .pg_count = is_in_tree || kind == BASE_MIGRATES ? 2 : 0};
     world_create(&w, &(struct sim_config){.seed = 90});
     w.pg_count = base->pg_count;
-    w.is_paged = kind >= BASE_IN_TREE || (w.is_encrypted && kind != BASE_MIGRATES);
+    w.is_upgraded = w.is_upgraded || is_layered;
+    w.is_paged = is_in_tree || (w.is_encrypted && kind != BASE_MIGRATES);
     world_format_store(&w);
     world_shrink_ring(&w, RING_BLOCKS_MIN);
     ledger_init(l, &w);
+    l->is_layered = is_layered;
     assert_int_equal(world_open(&w), 0);
     for (uint32_t item = 0; item < 3; item++)
         ledger_step(l, &(struct step){.kind = STEP_REPLACE, .item = item, .present = 7, .list = 2});
     ledger_wait(l);
+    if (kind == BASE_SHARED_CLEANS)
+        base_share(l);
     for (uint32_t i = 0; i < writes; i++) {
         ledger_step(l, &(struct step){.kind = STEP_WRITE, .item = 1, .count = 1, .quiet = true});
         ledger_wait(l);
         if (cleans_after == 0 && world_status(&w).cleaned_total > 0)
             cleans_after = i + 1;
     }
-    if (kind >= BASE_IN_TREE)
+    if (is_in_tree)
         base_page_out(l, kind == BASE_TAKEN);
+    if (kind == BASE_SHARED)
+        base_share(l);
     world_settle(&w);
     assert_string_equal(l->error, "");
     base->image = sim_image_take(w.host, WORLD_PATH);
@@ -330,10 +368,10 @@ static void base_make_kind(struct base *base, enum base_kind kind)
 {
     uint32_t writes = kind == BASE_WRAPS ? RING_BLOCKS_MIN - 6 : 0;
 
-    if (kind == BASE_CLEANS_SOON || kind == BASE_CLEANS) {
+    if (kind == BASE_CLEANS_SOON || kind == BASE_CLEANS || kind == BASE_SHARED_CLEANS) {
         writes = base_make(base, kind, 4 * RING_BLOCKS_MIN);
         assert_true(writes > 50);
-        writes -= kind == BASE_CLEANS ? 2 : 12;
+        writes -= kind == BASE_CLEANS_SOON ? 12 : 2;
         base_deinit(base);
     }
     base_make(base, kind, writes);
@@ -364,6 +402,7 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
         base_make_kind(&base, kind);
         for (uint32_t len = 1; len <= SEQUENCE_MAX; len++) {
             uint64_t step = c->full || len == 1 ? 1 : len == 2 ? 11 * SPARSE : 180 * SPARSE;
+            step = kind >= BASE_LAYERS ? (step + 3) / 4 : step; /* its alphabet is half as long */
             step *= is_long && !c->full ? 3 + SPARSE / 2 : 1;
             sequences(c, &base, len, false, step);
             sequences(c, &base, len, true, step);
@@ -379,7 +418,7 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
            (long long)(time(NULL) - begin));
     assert_true(first_kind > 0 || (c->states > 10000 / SPARSE && c->seconds > 1000 / SPARSE));
     assert_true(c->checkpoints > 80 / (2 * SPARSE - 1) && c->resumed > 400 / SPARSE);
-    assert_true(c->copies > 20 / SPARSE);
+    assert_true(c->copies > 20 / SPARSE && c->l.adoptions > 8 / SPARSE);
     world_deinit(&c->w);
     ledger_deinit(&c->l);
     probe_deinit(&c->probe);

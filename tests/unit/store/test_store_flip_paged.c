@@ -550,6 +550,46 @@ static void an_object_whose_write_waits_survives_its_page(void **state)
     assert_false(model_verify(m, e));
 }
 
+/* The source gets a write of its own, which holds back the resolution until its TAKE is durable. */
+static void the_source_of_a_deferred_adoption_survives_its_page(void **state)
+{
+    struct campaign *c = *state;
+    const struct target *t = target_of(c, ENTRY_LEAF);
+    struct model *m = campaign_open(c, NULL);
+    struct expected *e = target_victim(c, t, 0);
+    struct store *s = m->w.store;
+    struct op op = {.w = {.kind = STORE_ADOPT,
+                          .id = e[0].id,
+                          .from = e[1].id.image,
+                          .pg = model_pg(m, &e->id),
+                          .version = ++m->clock,
+                          .done = op_on_written}};
+    struct model_pin p;
+
+    while (!store_is_upgraded(s)) {
+        store_upgrade(s);
+        world_settle(&m->w);
+    }
+    assert_int_equal(model_pin(m, &p, &e->id), 0);
+    cache_set_limit(s, 0);
+    world_settle(&m->w);
+    target_flip(c, t);
+    s->budget.is_throttled = true;
+    store_write_start(s, &op.w);
+    store_unpin(s, &p.pin);
+    assert_false(list_empty(&s->deferred));
+    store_set_blocking(s, true);
+    assert_true(store_is_unknown(s, &target_victim(c, t, 1)->id));
+    assert_int_equal(object_work(s, object_find(s, &e[1].id))->deferred, 1);
+    model_wait(m, &op.done);
+    assert_int_equal(op.w.result, 0);
+    e[0].version = op.w.version;
+    e[0].value = e[1].value;
+    resolve(m, op.w.pg, store_unknown(s, op.w.pg));
+    model_restart(m);
+    assert_false(model_verify(m, &e[0]) || model_verify(m, &e[1]));
+}
+
 static void each_half_of_a_split_resolves_for_itself(void **state)
 {
     struct campaign *c = *state;
@@ -605,6 +645,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(cached_objects_survive_their_page),
         cmocka_unit_test(a_page_that_a_rebuild_finds_bad_is_unknown_too),
         cmocka_unit_test(an_object_whose_write_waits_survives_its_page),
+        cmocka_unit_test(the_source_of_a_deferred_adoption_survives_its_page),
         cmocka_unit_test(each_half_of_a_split_resolves_for_itself),
         cmocka_unit_test(an_inherited_range_hides_only_what_is_missing),
         cmocka_unit_test(a_listing_that_meets_bad_markers_falls_back_on_entries),

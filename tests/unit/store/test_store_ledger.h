@@ -62,6 +62,7 @@ enum step_kind {
     STEP_PREPARE,
     STEP_COMMIT,
     STEP_ROLLBACK,
+    STEP_ADOPT,      /* from the item's other layer, if the store can now; see ledger.is_layered */
     STEP_TRIM,       /* of the item's PG, up to its version */
     STEP_FLOOR,      /* of a client */
     STEP_READ,       /* the whole object */
@@ -79,6 +80,7 @@ struct step {
     uint32_t first, count; /* WRITE, ZERO, COVER, PREPARE: blocks */
     uint64_t present;      /* REPLACE */
     uint64_t zeros;        /* … of which these are zeros that take no slot */
+    uint64_t holes;        /* ADOPT */
     uint32_t list;         /* REPLACE, DEDUP: dedup records */
     bool lower;            /* REPLACE: with a version below; PREPARE: the same one again */
     bool zero, deletes;    /* PREPARE */
@@ -103,11 +105,12 @@ struct ledger {
     uint64_t version, value, seq;
     uint64_t floors[LEDGER_CLIENTS + 1];
     uint64_t trimmed[2];
+    bool is_layered;   /* items 2 and 3 are the upper layers of items 0 and 1 */
     bool device_fails; /* then -EIO is an answer */
     bool device_lost;  /* what it said it has: then -EBADMSG is one, of a read and of a start */
     bool refused;      /* … the latter was */
     uint64_t losses;   /* … the former, so many times */
-    uint64_t writes_acked, writes_refused;
+    uint64_t writes_acked, writes_refused, adoptions;
     char error[200];
 };
 
@@ -120,6 +123,27 @@ struct ledger {
 static inline uint64_t item_object(uint32_t item)
 {
     return item + 1;
+}
+
+static inline struct store_id ledger_id(const struct ledger *l, uint32_t item)
+{
+    if (!l->is_layered)
+        return (struct store_id){1, item_object(item)};
+    return (struct store_id){store_layer(1, item / 2), item_object(item % 2)};
+}
+
+static inline uint32_t item_other_layer(uint32_t item)
+{
+    return item ^ 2;
+}
+
+/* Lets `op` go to the item's layer, and returns its object. */
+static inline uint64_t ledger_select(const struct ledger *l, struct op *op, uint32_t item)
+{
+    const struct store_id id = ledger_id(l, item);
+
+    op->layer = store_layer_number(id.image);
+    return id.object;
 }
 
 static inline uint64_t item_pg(uint32_t item)
@@ -183,6 +207,7 @@ static inline void ledger_copy(struct ledger *to, const struct ledger *from)
             *item_push(a) = b->shapes[k];
         a->acked = b->acked;
     }
+    to->is_layered = from->is_layered;
     to->version = from->version;
     to->value = from->value;
     to->seq = from->seq;
@@ -235,7 +260,7 @@ static inline bool dedup_is_known(const struct shape *s, const struct store_dedu
 static inline bool dedups_match(struct ledger *l, struct store *s, uint32_t item,
                                 const struct shape *shape)
 {
-    struct store_id id = {1, item_object(item)};
+    struct store_id id = ledger_id(l, item);
     uint32_t needed = 0, seen = 0;
     uint32_t count = store_dedup_list(s, &id, 0, l->found, RECORD_DEDUPS_MAX);
 
@@ -256,10 +281,10 @@ static inline bool dedups_match(struct ledger *l, struct store *s, uint32_t item
     return seen == needed;
 }
 
-static inline bool blocks_match(struct store *s, uint32_t item, const struct shape *shape,
+static inline bool blocks_match(struct store *s, const struct shape *shape,
                                 const struct store_object *o)
 {
-    struct store_id id = {1, item_object(item)};
+    struct store_id id = o->id;
     uint8_t block[STORE_BLOCK];
 
     for (uint32_t b = 0; b < LEDGER_BLOCKS; b++) {
@@ -279,14 +304,14 @@ static inline bool blocks_match(struct store *s, uint32_t item, const struct sha
 static inline bool shape_matches(struct ledger *l, struct store *s, uint32_t item,
                                  const struct shape *shape)
 {
-    struct store_id id = {1, item_object(item)};
+    struct store_id id = ledger_id(l, item);
     struct store_object o;
 
     if (!store_lookup_committed(s, &id, &o))
         return !shape->there || shape_is_trimmable(l, item, shape);
     return shape->there && o.version == shape->version && o.deleted == shape->deleted &&
            o.prepared == shape->pending.version && o.pg == world_pg(l->w, id.object) &&
-           blocks_match(s, item, shape, &o) && dedups_match(l, s, item, shape);
+           blocks_match(s, shape, &o) && dedups_match(l, s, item, shape);
 }
 
 /* The state that the object is in, from the last acked one on; -1: none of them. */
@@ -316,7 +341,7 @@ static inline int op_read_prepared(struct op *op, uint64_t object)
     op->done = false;
     memset(op->data, 0x5a, LEDGER_BLOCKS * STORE_BLOCK);
     op->r = (struct store_read){
-        .id = {1, object},
+        .id = {store_layer(1, op->layer), object},
         .len = LEDGER_BLOCKS * STORE_BLOCK,
         .buf = op->data,
         .crcs = op->crcs,
@@ -338,10 +363,10 @@ static inline void ledger_read_prepared(struct ledger *l, struct op *op, uint32_
                                         const struct shape *shape)
 {
     struct shape committed = *shape;
-    int got = op_read_prepared(op, item_object(item));
+    int got = op_read_prepared(op, ledger_select(l, op, item));
 
     if (got == -EIO && l->device_fails)
-        got = op_read_prepared(op, item_object(item)); /* only once */
+        got = op_read_prepared(op, ledger_select(l, op, item)); /* only once */
     if (ledger_has_failed(l, op->world))
         return;
     if (shape->pending.version == 0) {
@@ -366,9 +391,9 @@ static inline void ledger_read(struct ledger *l, struct world *w, uint32_t item,
     struct world *own = op->world;
 
     op->world = w;
-    int got = op_read(op, item_object(item), 0, LEDGER_BLOCKS);
+    int got = op_read(op, ledger_select(l, op, item), 0, LEDGER_BLOCKS);
     if (got == -EIO && l->device_fails)
-        got = op_read(op, item_object(item), 0, LEDGER_BLOCKS); /* only once */
+        got = op_read(op, ledger_select(l, op, item), 0, LEDGER_BLOCKS); /* only once */
     if ((got == -EBADMSG && l->device_lost) || ledger_has_failed(l, w))
         l->losses++;
     else if (got != (shape->there ? 0 : -ENOENT) &&
@@ -398,8 +423,8 @@ static inline bool ledger_check(struct ledger *l, struct world *w, bool adopt)
             break;
         if (k < 0) {
             struct store_object o = {0};
-            bool there =
-                store_lookup_committed(w->store, &(struct store_id){1, item_object(i)}, &o);
+            const struct store_id id = ledger_id(l, i);
+            bool there = store_lookup_committed(w->store, &id, &o);
             ledger_fault(l, "object %u is in no state from %u to %u (%s, version %llu)", i,
                          it->acked, it->count - 1, there ? "there" : "not there",
                          (unsigned long long)o.version);
@@ -580,6 +605,23 @@ static inline void job_rollback(struct job *j, struct shape *shape)
         *shape = (struct shape){0};
 }
 
+static inline void job_adopt(struct job *j, struct shape *shape, const struct step *st)
+{
+    struct ledger *l = j->ledger;
+    const struct shape *source = item_newest(&l->items[item_other_layer(j->item)]);
+
+    j->op->w.from = ledger_id(l, item_other_layer(j->item)).image;
+    j->op->w.holes[0] = st->holes;
+    for (uint32_t b = 0; b < LEDGER_BLOCKS; b++) {
+        if ((st->holes >> b & 1) != 0)
+            shape->values[b] = 0;
+        else if (source->values[b] != 0)
+            shape->values[b] = source->values[b];
+    }
+    shape->deleted = false;
+    l->adoptions++;
+}
+
 static inline enum store_write_kind step_write_kind(enum step_kind kind)
 {
     static const enum store_write_kind kinds[STEP_KINDS] = {
@@ -588,6 +630,7 @@ static inline enum store_write_kind step_write_kind(enum step_kind kind)
         [STEP_PREPARE] = STORE_PREPARE,   [STEP_COMMIT] = STORE_COMMIT,
         [STEP_ROLLBACK] = STORE_ROLLBACK, [STEP_REPLACE] = STORE_REPLACE,
         [STEP_DEDUP] = STORE_DEDUP,       [STEP_PURGE] = STORE_PURGE,
+        [STEP_ADOPT] = STORE_ADOPT,
     };
 
     return kinds[kind];
@@ -611,6 +654,8 @@ static inline void job_change(struct job *j, struct shape *shape, const struct s
         job_replace(j, shape, st);
     else if (st->kind == STEP_DELETE)
         job_delete(j, shape, st);
+    else if (st->kind == STEP_ADOPT)
+        job_adopt(j, shape, st);
     else
         job_range(j, shape, st);
 }
@@ -618,7 +663,8 @@ static inline void job_change(struct job *j, struct shape *shape, const struct s
 /* Fill in the write, and what it makes of the state before it. */
 static inline void job_generate(struct job *j, struct shape *shape, const struct step *st)
 {
-    op_prepare(j->op, step_write_kind(st->kind), item_object(j->item), ++j->ledger->version);
+    op_prepare(j->op, step_write_kind(st->kind), ledger_select(j->ledger, j->op, j->item),
+               ++j->ledger->version);
     j->expected = 0;
     if (st->kind == STEP_PREPARE) {
         job_prepare(j, shape, st);
@@ -683,17 +729,20 @@ static inline void shape_drop_floored(const struct ledger *l, struct shape *s)
 static inline void ledger_start_write(struct ledger *l, const struct step *st)
 {
     struct item *it = &l->items[st->item];
+    const struct store_id id = ledger_id(l, st->item);
     struct job *j = ledger_job(l);
     struct store_object o;
 
     if (j == NULL && ledger_wait(l))
         j = ledger_job(l);
-    if (j == NULL)
+    if (j == NULL ||
+        (st->kind == STEP_ADOPT &&
+         !store_can_adopt(l->w->store, &id, ledger_id(l, item_other_layer(st->item)).image)))
         return;
     /* A tombstone that was forgotten: what comes now begins from nothing, though a restart may
      * still find it. */
     if (shape_is_trimmable(l, st->item, item_newest(it)) &&
-        !store_lookup_committed(l->w->store, &(struct store_id){1, item_object(st->item)}, &o))
+        !store_lookup_committed(l->w->store, &id, &o))
         *item_push(it) = (struct shape){0};
     struct shape *shape = item_push(it);
     shape_drop_floored(l, shape);
@@ -720,7 +769,7 @@ static inline void ledger_start_read(struct ledger *l, const struct step *st)
     j->busy = true;
     j->reading = true;
     j->op->r = (struct store_read){
-        .id = {1, item_object(st->item)},
+        .id = ledger_id(l, st->item),
         .len = LEDGER_BLOCKS * STORE_BLOCK,
         .buf = j->op->data,
         .crcs = j->op->crcs,
@@ -770,7 +819,7 @@ static inline void ledger_trim(struct ledger *l, uint32_t item)
 
     if (version > *trimmed)
         *trimmed = version;
-    store_trim(l->w->store, world_pg(l->w, item_object(item)), *trimmed);
+    store_trim(l->w->store, world_pg(l->w, ledger_id(l, item).object), *trimmed);
 }
 
 static inline void ledger_floor(struct ledger *l, uint32_t item)
@@ -809,6 +858,7 @@ static inline void ledger_step(struct ledger *l, const struct step *st)
     case STEP_PREPARE:
     case STEP_COMMIT:
     case STEP_ROLLBACK:
+    case STEP_ADOPT:
         ledger_start_write(l, st);
         break;
     case STEP_TRIM:

@@ -8,6 +8,7 @@
  *
  * Some seeds have a paged store, or one that migrates at a random moment. Their budgets are mostly
  * tiny, and their PGs split and merge. Half of all seeds are upgraded at a random moment.
+ * In some, the objects are layers of a few, and adopt each other's slots.
  */
 
 #ifndef TEST_STORE_LIVES_H
@@ -27,6 +28,7 @@ enum {
     FILLERS = 40,     /* objects without slots, which spread the others over several leaves */
     FILLER_BLOCKS = 96,
     PGS_MAX = 8,
+    LAYERS = 3, /* of an object, with LIVES_LAYERED */
 };
 
 /* Requests first .. first + count - 1 of a client, executed as `version`. */
@@ -93,11 +95,13 @@ struct life {
     bool pages;   /* the store is paged, or will be */
     bool forgets; /* floors follow the requests closely, so most objects can be frozen */
     uint64_t steps, upgrade_step;
+    uint32_t layers; /* of each object; they are neighbours in `models` */
     uint32_t fillers;
     uint32_t turn;
     struct {
         uint64_t writes, reads, cleaned, laps, dropped, discarded, moved;
         uint64_t checkpoints, resumed, misses, throttled, migrations, splits;
+        uint64_t adoptions, shared_starts;
     } total;
     char error[200];
 };
@@ -488,6 +492,43 @@ static inline void slot_rollback(struct life *l, struct slot *s, struct state *s
     }
 }
 
+/* ---- Layers ---- */
+
+/* NULL: the object does something else now. */
+static inline struct model *any_source(struct life *l, uint32_t object)
+{
+    if (l->layers == 1 || prng_chance(l->p, 1, 2))
+        return NULL;
+    const uint32_t other = (object + 1 + (uint32_t)prng_below(l->p, LAYERS - 1)) % LAYERS;
+    const uint32_t from = object - object % LAYERS + other;
+    if (from >= OBJECTS ||
+        !store_can_adopt(l->w.store, &l->models[object].id, l->models[from].id.image))
+        return NULL;
+    return &l->models[from];
+}
+
+static inline void slot_adopt(struct life *l, struct slot *s, struct state *state,
+                              struct model *from)
+{
+    struct store_write *w = &s->op->w;
+    const struct state *source = model_newest(from);
+
+    w->from = from->id.image;
+    w->holes[0] = prng_chance(l->p, 1, 3) ? prng_below(l->p, 1 << BLOCKS) : 0;
+    for (uint32_t b = 0; b < BLOCKS; b++) {
+        if (bitmap_has(w->holes, b))
+            state->values[b] = 0;
+        else if (source->values[b] != 0)
+            state->values[b] = source->values[b];
+    }
+    state->there = true;
+    state->deleted = false;
+    state->version = w->version;
+    l->total.adoptions++;
+}
+
+/* ---- Any write ---- */
+
 static inline enum store_write_kind any_kind(struct life *l, const struct state *state)
 {
     uint64_t dice = prng_below(l->p, 100);
@@ -519,6 +560,10 @@ static inline void slot_generate(struct life *l, struct slot *s, struct state *s
     s->expected = 0;
     if (l->flood && prng_chance(l->p, 5, 6))
         kind = STORE_REPLACE;
+    struct model *source = any_source(l, s->object);
+    if (source != NULL)
+        kind = STORE_ADOPT;
+    s->op->layer = store_layer_number(l->models[s->object].id.image);
     op_prepare(s->op, kind, object, ++l->version);
     if (kind == STORE_REPLACE && prng_chance(l->p, 1, 3))
         s->op->w.version = 1 + prng_below(l->p, l->version);
@@ -559,6 +604,9 @@ static inline void slot_generate(struct life *l, struct slot *s, struct state *s
     case STORE_ROLLBACK:
         slot_rollback(l, s, state);
         break;
+    case STORE_ADOPT:
+        slot_adopt(l, s, state, source);
+        break;
     }
     if (kind <= STORE_REPLACE)
         state->version = s->op->w.version;
@@ -571,7 +619,8 @@ static inline bool has_steps(const struct life *l, uint32_t object)
 {
     for (uint32_t i = 0; i < OPS; i++) {
         const struct slot *s = &l->slots[i];
-        if (s->busy && !s->reading && s->object == object && s->op->w.kind >= STORE_PREPARE)
+        if (s->busy && !s->reading && s->object == object && s->op->w.kind >= STORE_PREPARE &&
+            s->op->w.kind <= STORE_ROLLBACK)
             return true;
     }
     return false;
@@ -855,6 +904,7 @@ static inline void life_open_paged(struct life *l)
     life_check_books(l);
     for (; l->fillers < FILLERS && l->error[0] == 0; l->fillers++) {
         struct op *op = l->slots[0].op;
+        op->layer = 0;
         op_prepare_range(op, STORE_COVER, OBJECTS + 1 + l->fillers, 1, 0, FILLER_BLOCKS, 0);
         assert_int_equal(op_run(op), 0);
     }
@@ -880,13 +930,17 @@ static inline void life_settle(struct life *l)
         fault(l, "checkpoints do not end");
     struct store_status st = world_status(&l->w);
     uint64_t live = model_live_blocks(l);
-    if (l->error[0] == 0 && st.used_bytes / STORE_BLOCK != live + l->ballast)
+    const uint64_t used =
+        live - l->w.store->slots_shared + l->ballast; /* the audit recounts those */
+    if (l->error[0] == 0 && st.used_bytes / STORE_BLOCK != used)
         fault(l, "%llu slots are in use, %llu live",
-              (unsigned long long)st.used_bytes / STORE_BLOCK,
-              (unsigned long long)(live + l->ballast));
-    if (l->error[0] == 0 && store_image_blocks(l->w.store, 1) != live)
-        fault(l, "the image is said to have %llu blocks, it has %llu",
-              (unsigned long long)store_image_blocks(l->w.store, 1), (unsigned long long)live);
+              (unsigned long long)st.used_bytes / STORE_BLOCK, (unsigned long long)used);
+    uint64_t said = 0;
+    for (uint32_t layer = 0; layer < l->layers; layer++)
+        said += store_image_blocks(l->w.store, store_layer(1, layer));
+    if (l->error[0] == 0 && said != live)
+        fault(l, "the image is said to have %llu blocks, it has %llu", (unsigned long long)said,
+              (unsigned long long)live);
     if (l->error[0] == 0)
         life_check_books(l);
     for (uint32_t i = 0; i < OBJECTS; i++) {
@@ -903,7 +957,7 @@ static inline void life_squeeze(struct life *l)
 
     l->ballast = 0;
     for (uint64_t slot = s->slots.count;
-         slot-- > 0 && slots_for_data(&s->slots) + s->slots_live > left;) {
+         slot-- > 0 && slots_for_data(&s->slots) + s->slots_live - s->slots_shared > left;) {
         if (slots_is_used(&s->slots, slot))
             continue;
         slots_mark(&s->slots, slot, true);
@@ -973,6 +1027,7 @@ static inline bool life_open(struct life *l)
         return false;
     if (l->boots % 3 == 2)
         store_set_rotating(w->store, !w->store->slots.has_arm);
+    l->total.shared_starts += w->store->slots_shared > 0;
     life_squeeze(l);
     life_discard(l);
     if (l->pages)
@@ -1089,11 +1144,13 @@ enum { LIVES_WITH_LOGDEV = 1 << 30 }; /* from this seed on, the store has a log 
 enum { LIVES_WITH_MOVES = 1 << 29 };  /* a bit of the seed */
 enum { LIVES_PAGED = 1 << 28 };       /* likewise */
 enum { LIVES_QUEUE_MOVES = 1 << 27 }; /* likewise, with LIVES_WITH_MOVES */
+enum { LIVES_LAYERED = 1 << 26 };     /* a bit of the seed */
 
-/* For a series of seeds: about every second one is paged. */
+/* For a series of seeds: about every second one is paged, and every third has layers. */
 static inline uint64_t lives_either_format(uint64_t seed)
 {
-    return mix64(seed) % 2 == 0 ? seed | LIVES_PAGED : seed;
+    return seed | (mix64(seed) % 2 == 0 ? LIVES_PAGED : 0u) |
+           (mix64(seed) % 3 == 0 ? LIVES_LAYERED : 0u);
 }
 
 static inline void life_init(struct life *l, uint64_t seed)
@@ -1105,6 +1162,8 @@ static inline void life_init(struct life *l, uint64_t seed)
     world_create(&l->w, &(struct sim_config){.seed = seed,
                                              .disk_ns_min = lame ? 100 * 1000 : 0,
                                              .disk_ns_max = lame ? 4 * NS_PER_MS : 0});
+    l->layers = (seed & LIVES_LAYERED) != 0 ? LAYERS : 1;
+    l->w.is_upgraded = l->w.is_upgraded || (l->layers > 1 && l->upgrade_step == UINT64_MAX);
     l->w.discards = seed / 4 % 2 == 0;
     life_choose_disk(l, seed);
     l->p = sim_prng(l->w.sim);
@@ -1118,7 +1177,7 @@ static inline void life_init(struct life *l, uint64_t seed)
     if (prng_chance(l->p, 2, 3))
         sim_disk_set_slow(l->w.host, 1, prng_chance(l->p, 1, 2) ? 2 : 8, 5 * NS_PER_MS);
     for (uint32_t i = 0; i < OBJECTS; i++) {
-        l->models[i].id = (struct store_id){1, i + 1};
+        l->models[i].id = (struct store_id){store_layer(1, i % l->layers), 1 + i / l->layers};
         model_push(&l->models[i]);
     }
     for (uint32_t i = 0; i < OPS; i++) {

@@ -171,6 +171,23 @@ static const struct left_out {
      .program = "test_store_defrag"},
     {"store_move_unflushed", "S13", "the data of a move counts as durable at once",
      .program = "test_store_defrag"},
+    {"store_share_slot_is_freed", "S15", "a slot is freed though another layer names it",
+     .is_in_lives = true},
+    {"store_share_uncounted", "S15", "adopted slots do not count as shared", .is_in_lives = true},
+    {"store_share_start_forgets_links", "S15", "a start links no layers", .is_in_lives = true},
+    {"store_share_source_in_flight", "S16", "slots are adopted before their data is durable",
+     .is_in_lives = true},
+    {"store_share_unsettled", "S16", "an ADOPT's record does not wait for a copy in flight",
+     .program = "test_store_adopt"},
+    {"store_share_overtake", "S17", "a write passes one of a linked layer",
+     .program = "test_store_adopt"},
+    {"store_share_deferred_overtake", "S17",
+     "deferred writes of linked layers are applied together", .program = "test_store_adopt"},
+    {"store_share_paged_source_stays", "T16", "the source of an ADOPT stays in the tree",
+     .is_in_lives = true},
+    {"store_share_paged_freeze_linked", "T16", "a linked object is frozen", .is_in_lives = true},
+    {"store_share_paged_source_is_lost", "T12, T16",
+     "the source of a deferred ADOPT is lost with its page", .program = "test_store_flip_paged"},
     {"store_paged_no_take", "T1", "the base is logged as a FULL", .is_in_lives = true},
     {"store_paged_no_shadow", "T1", "a purge uncovers the entry", .is_in_lives = true},
     {"store_paged_tail_passes_take", "T2", "a TAKE does not hold the log's tail",
@@ -293,6 +310,7 @@ static void child_program(const struct left_out *m)
 static void child_run(const struct left_out *m, int to)
 {
     const bool is_paged = strstr(m->name, "_paged_") != NULL;
+    const bool is_layered = strstr(m->name, "_share_") != NULL;
 
     if (getenv("VERBOSE") == NULL &&
         (freopen("/dev/null", "w", stderr) == NULL || freopen("/dev/null", "w", stdout) == NULL))
@@ -306,7 +324,7 @@ static void child_run(const struct left_out *m, int to)
         child_program(m);
     if (m->test != NULL)
         child_test(m);
-    child_lives(is_paged ? LIVES_PAGED : 0, to);
+    child_lives((is_paged ? LIVES_PAGED : 0u) | (is_layered ? LIVES_LAYERED : 0u), to);
 }
 
 static double seconds(void)

@@ -5,7 +5,7 @@
  * The ring is the smallest there may be, and long lists of dedup records fill it: it goes round
  * while cleaning makes room. SWEEP=full: several workloads, more choices at each crash.
  *
- * A shorter workload migrates the store, and makes checkpoints.
+ * A shorter workload migrates the store, and makes checkpoints. In another such one, layers adopt slots.
  */
 
 #include "test_store_ledger.h"
@@ -14,6 +14,8 @@ enum {
     STEPS = 253,
     PAGED_STEPS = 100,
     CHECKPOINT_EVERY = 11,
+    ADOPTION_EVERY = 7,
+    PLAN_KINDS = 3,
     LIFE = 46,
     LIST_MAX = 2400,
     FILLS = 15
@@ -22,7 +24,7 @@ enum {
 struct plan {
     uint64_t seed;
     uint32_t count;
-    bool is_paged;
+    bool is_paged, is_layered;
     struct step steps[STEPS];
 };
 
@@ -63,6 +65,7 @@ static void plan_make(struct plan *plan, uint64_t seed, bool is_paged)
     prng_init(&p, seed);
     plan->seed = seed;
     plan->is_paged = is_paged;
+    plan->is_layered = false;
     plan->count = is_paged && !sweep_is_full() ? PAGED_STEPS : STEPS;
     for (uint32_t i = 0; i < STEPS; i++) {
         struct step *st = &plan->steps[i];
@@ -88,11 +91,36 @@ static void plan_make(struct plan *plan, uint64_t seed, bool is_paged)
     }
 }
 
+/* Most steps go to the two layers of one object, which are often at rest and adopt from each other. */
+static void plan_add_layers(struct plan *plan)
+{
+    plan->is_layered = true;
+    for (uint32_t i = 0; i < STEPS; i++) {
+        struct step *st = &plan->steps[i];
+        if (i >= LIFE / 2)
+            st->item *= 2;
+        if (st->kind == STEP_CHECKPOINT || st->kind == STEP_CRASH || st->kind == STEP_RESTART)
+            continue;
+        if (i % ADOPTION_EVERY == 0)
+            st->kind = STEP_WAIT;
+        else if (i % ADOPTION_EVERY == 1)
+            *st = (struct step){.kind = STEP_ADOPT, .item = st->item & 2, .holes = st->zeros};
+    }
+}
+
+static void plan_make_nth(struct plan *plan, uint64_t n)
+{
+    plan_make(plan, 1 + n / PLAN_KINDS, n % PLAN_KINDS > 0);
+    if (n % PLAN_KINDS == 2)
+        plan_add_layers(plan);
+}
+
 /* A store with a small ring that is nearly full, open. */
 static void sweep_init(struct world *w, struct ledger *l, const struct plan *plan)
 {
     world_create(w, &(struct sim_config){.seed = 77});
     w->discards = true;
+    w->is_upgraded = w->is_upgraded || plan->is_layered;
     if (plan->is_paged) {
         w->memory = WORLD_TINY_MEMORY;
         w->pg_count = 2;
@@ -100,6 +128,7 @@ static void sweep_init(struct world *w, struct ledger *l, const struct plan *pla
     world_format_store(w);
     world_shrink_ring(w, RING_BLOCKS_MIN);
     ledger_init(l, w);
+    l->is_layered = plan->is_layered;
     assert_int_equal(world_open(w), 0);
     for (uint32_t i = 0; i < (plan->is_paged && !sweep_is_full() ? 1 : FILLS); i++) {
         ledger_step(
@@ -258,6 +287,7 @@ static uint64_t sweep_count(const struct plan *plan, uint64_t *laps, uint64_t *c
     ledger_wait(&l);
     *copies += world_status(&w).cleaned_total;
     assert_true(!plan->is_paged || w.store->checkpoint.roots[TREE_OBJECTS].height > 0);
+    assert_true(!plan->is_layered || l.adoptions > 2);
     *laps = w.store->head / w.store->super.ring_blocks;
     if (l.error[0] != 0)
         fail_msg("%s", l.error);
@@ -268,13 +298,13 @@ static uint64_t sweep_count(const struct plan *plan, uint64_t *laps, uint64_t *c
 
 static void whichever_device_call_fails_nothing_answered_is_lost(void **state)
 {
-    uint64_t plans = sweep_is_full() ? 10 : 2, calls = 0, laps, copies;
+    uint64_t plans = sweep_is_full() ? 5 * PLAN_KINDS : PLAN_KINDS, calls = 0, laps, copies;
     struct failures f[COUNT_OF(meanings)] = {0};
     (void)state;
 
     for (uint64_t k = 0; k < plans; k++) {
         struct plan plan;
-        plan_make(&plan, 1 + k / 2, k % 2 == 1);
+        plan_make_nth(&plan, k);
         uint64_t count = sweep_count(&plan, &laps, &copies);
         assert_true((laps > 0 || plan.is_paged) && copies > 0);
         for (uint64_t i = 0; i < count * COUNT_OF(meanings); i++) {
@@ -366,13 +396,14 @@ static void watcher_on_call(void *arg, enum sim_disk_op op)
 
 static void whenever_the_process_or_the_power_goes_all_is_as_promised(void **state)
 {
-    uint64_t plans = sweep_is_full() ? 10 : 2, calls = 0, states = 0, pages = 0;
+    uint64_t plans = sweep_is_full() ? 5 * PLAN_KINDS : PLAN_KINDS, calls = 0, states = 0,
+             pages = 0;
     (void)state;
 
     for (uint64_t k = 0; k < plans; k++) {
         struct plan plan;
         struct watcher *x = mem_zalloc(sizeof(*x));
-        plan_make(&plan, 1 + k / 2, k % 2 == 1);
+        plan_make_nth(&plan, k);
         prng_init(&x->p, 500 + k);
         x->rounds = sweep_is_full() ? 20 : 1;
         probe_init(&x->probe, 78);

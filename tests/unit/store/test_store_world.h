@@ -107,7 +107,7 @@ static inline uint64_t world_pg(const struct world *w, uint64_t object)
 
 static inline uint64_t world_on_split(void *arg, const struct store_id *id, uint64_t pg)
 {
-    return id->image == 1 ? world_pg(arg, id->object) : pg;
+    return store_layer_root(id->image) == 1 ? world_pg(arg, id->object) : pg;
 }
 
 /* Splits pool 0 or undoes that, up to 16 PGs. */
@@ -357,6 +357,7 @@ struct op {
     uint32_t crcs[STORE_BLOCKS_MAX];
     uint8_t *data;
     bool done;
+    uint32_t layer; /* of image 1, that it writes and reads */
     struct world *world;
 };
 
@@ -408,7 +409,7 @@ static inline void op_prepare(struct op *op, enum store_write_kind kind, uint64_
     op->done = false;
     op->w = (struct store_write){
         .kind = kind,
-        .id = {1, object},
+        .id = {store_layer(1, op->layer), object},
         .pg = world_pg(op->world, object),
         .version = version,
         .data = op->data,
@@ -441,7 +442,7 @@ static inline void op_read_start(struct op *op, uint64_t object, uint32_t first,
     op->done = false;
     memset(op->data, 0x5a, (size_t)count * STORE_BLOCK);
     op->r = (struct store_read){
-        .id = {1, object},
+        .id = {store_layer(1, op->layer), object},
         .offset = first * STORE_BLOCK,
         .len = count * STORE_BLOCK,
         .buf = op->data,
