@@ -124,6 +124,7 @@ enum {
     META_LEVEL_MERGES = 5,      /* merges advance in batches, and skip empty lower layers */
     META_LEVEL_STORE = 5,       /* disks have superblocks of version 6 (store_upgrade()) */
     META_LEVEL_BUSY = 5,        /* an OSD reports that its HDD is busy */
+    META_LEVEL_ADOPT = 5,       /* replicas merge layers without copying data */
     META_LEVEL_LAST = 5
 };
 

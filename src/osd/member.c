@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "osd/ec/ec.h"
+#include "osd/layers/layers.h"
 #include "osd/listed.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
@@ -25,6 +26,8 @@
  *   previous < the object's version   the primary may have lost ours: refuse, and say so
  *   previous <= W, and no object      it may have lost a deletion: the same
  *   otherwise                         an earlier one is missing: refuse, it will be sent again
+ *
+ * An adoption that would be applied is also judged by its source (layers/adopt.c).
  *
  * A shard only prepares the version. It does so for an activation too, or takes one back (settle.c), unless
  * a later round has asked what it has.
@@ -105,8 +108,17 @@ static bool sub_fits(const struct osd_pg *pg, const struct wire_sub_write *m)
     if (pg->code.k == 0)
         return m->shard == 0 && !m->is_of_activation && m->len > 0 && m->kind != WIRE_SUB_BACK;
     return m->shard > 0 && m->shard <= pg->code.n && m->version > 0 && m->kind != WIRE_SUB_COVER &&
-           (m->kind != WIRE_SUB_DELETE || m->len == 0) &&
+           m->kind != WIRE_SUB_ADOPT && (m->kind != WIRE_SUB_DELETE || m->len == 0) &&
            (m->kind != WIRE_SUB_BACK || (m->is_of_activation && m->client == 0));
+}
+
+static bool sub_parse_adoption(struct osd_sub *s)
+{
+    const struct wire_sub_write *m = &s->message;
+
+    wire_adoption_layout(wire_decoder(s->req->body.base), &s->adoption);
+    return m->client == 0 && s->adoption.from != m->id.image &&
+           store_layer_root(s->adoption.from) == store_layer_root(m->id.image);
 }
 
 static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct osd_sub *s)
@@ -115,11 +127,13 @@ static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct os
         [WIRE_SUB_DATA] = STORE_WRITE,    [WIRE_SUB_ZERO] = STORE_ZERO,
         [WIRE_SUB_DELETE] = STORE_DELETE, [WIRE_SUB_COVER] = STORE_COVER,
         [WIRE_SUB_BACK] = STORE_ROLLBACK, [WIRE_SUB_CHANGE] = STORE_WRITE,
+        [WIRE_SUB_ADOPT] = STORE_ADOPT,
     };
     struct wire_sub_write *m = &s->message;
 
     if (!wire_sub_write_decode(req->body, m, s->crcs) || !sub_fits(pg, m) ||
-        req->data_len != wire_sub_write_blocks(m) * STORE_BLOCK)
+        req->data_len != wire_sub_write_blocks(m) * STORE_BLOCK ||
+        (m->kind == WIRE_SUB_ADOPT && !sub_parse_adoption(s)))
         return -EINVAL;
     s->sw = (struct store_write){
         .kind = kinds[m->kind],
@@ -276,6 +290,12 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
             osd_floor(o, pg->id, m->client, m->client_floor);
         }
         result = pg->code.k != 0 ? sub_judge_shard(s) : sub_judge(s);
+    }
+    if (result == 1 && s->message.kind == WIRE_SUB_ADOPT) {
+        const int refusal = osd_adoption_judge(pg, &s->sw.id, &s->adoption);
+        result = refusal == 0 ? 1 : refusal;
+        if (refusal == 0)
+            osd_adoption_describe(o, &s->adoption, &s->sw);
     }
     if (result == 1 && sub_is_change(s)) {
         const int started = osd_change_start(s);

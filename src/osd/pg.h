@@ -193,16 +193,23 @@ struct osd_leg {
     struct osd_write *write;
     uint32_t osd;
     bool acked, in_flight, refused, is_full;
-    bool is_owed;      /* it counts in osd_peer.acks_owed */
-    bool lacks_rows;   /* to add a change of parity to */
-    bool is_misplaced; /* its shard is of another position */
-    bool has_newer;    /* than what the write goes on top of */
-    bool is_unknown;   /* its index has lost the object */
-    bool has_nothing;  /* although that is not above W */
-    uint32_t bytes;    /* in flight */
+    bool is_owed;          /* it counts in osd_peer.acks_owed */
+    bool lacks_rows;       /* to add a change of parity to */
+    bool is_misplaced;     /* its shard is of another position */
+    bool has_newer;        /* than what the write goes on top of */
+    bool has_newer_source; /* than an adoption names */
+    bool is_unknown;       /* its index has lost the object */
+    bool has_nothing;      /* although that is not above W */
+    uint32_t bytes;        /* in flight */
     uint64_t sent_ns, took_ns;
     uint64_t retry_ns; /* 0: at once */
     struct rpc_call call;
+};
+
+/* What a merge writes to the lower object in place of data (layers/adopt.c). */
+struct osd_adoption {
+    struct wire_adoption source;
+    uint32_t new_bytes; /* by which the lower object grows */
 };
 
 struct osd_write {
@@ -234,7 +241,8 @@ struct osd_write {
     uint32_t room;                    /* its part of osd.queued_bytes */
     uint8_t *data;                    /* the request's, or merge */
     uint8_t *merge;
-    struct osd_stripe *stripe; /* of a coded PG, from its turn on */
+    const struct osd_adoption *adoption; /* osd_own_write.adoption */
+    struct osd_stripe *stripe;           /* of a coded PG, from its turn on */
     uint64_t version, previous;
     uint64_t started_ns, sent_ns;
     uint64_t turn_ns, local_ns; /* when it got its version; what our own store took */
@@ -302,7 +310,10 @@ struct osd_sub {
         struct osd_listing listing;
     };
     struct wire_sub_write message;
-    uint32_t crcs[STORE_BLOCKS_MAX];
+    union {
+        uint32_t crcs[STORE_BLOCKS_MAX];
+        struct wire_adoption adoption;
+    };
 };
 
 /* ---- Copies of objects (recovery/recovery.h) ---- */
@@ -1045,6 +1056,9 @@ struct osd_own_write {
     struct code_rows rows;
     uint8_t *data;
     const uint32_t *crcs;
+    /* Optional, in place of data or zeros. It must come from osd_adoption_plan() in this turn of the
+     * loop, and stay until done(). */
+    const struct osd_adoption *adoption;
     bool covers;    /* the zeros hide what is below */
     bool has_space; /* the caller has checked that; otherwise it may end with -ENOSPC */
     void (*done)(void *arg, int status); /* it has ended, and lets its data go */

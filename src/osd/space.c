@@ -59,6 +59,14 @@ bool osd_pg_has_space(const struct osd_pg *pg, enum osd_tier tier)
     return others_allow(pg, osd_tiers_at(tier)) && osd_disk_has_space(pg->osd, tier);
 }
 
+bool osd_pg_has_log_space(const struct osd_pg *pg)
+{
+    const struct osd_tiers new_records = {OSD_TIER_NONE, OSD_TIER_CLIENT};
+
+    return others_allow(pg, new_records) &&
+           osd_tiers_allow(osd_disk_tiers_now(pg->osd), new_records);
+}
+
 bool osd_pg_can_lend(const struct osd_pg *pg, uint32_t bytes)
 {
     for (uint32_t i = 0; i < pg->view.set_count; i++) {
@@ -243,8 +251,13 @@ int osd_space_admit_own(struct osd_write *w, bool has_space)
                             (w->pg->code.k == 0 || w->whole_rows.count > 0 ||
                              osd_stripe_only_frees(w->pg, &w->id, &w->io));
 
-    w->space.need = only_frees ? osd_tiers_at(OSD_TIER_NONE)
-                               : need_of(w->pg, &w->id, &w->io, w->zero, OSD_TIER_TRANSIENT);
+    if (w->adoption != NULL)
+        w->space.need = (struct osd_tiers){
+            w->adoption->new_bytes > 0 ? OSD_TIER_TRANSIENT : OSD_TIER_NONE, OSD_TIER_TRANSIENT};
+    else if (only_frees)
+        w->space.need = osd_tiers_at(OSD_TIER_NONE);
+    else
+        w->space.need = need_of(w->pg, &w->id, &w->io, w->zero, OSD_TIER_TRANSIENT);
     return has_space ? 0 : admit_need(w->pg, w->space.need);
 }
 
@@ -292,8 +305,9 @@ int osd_space_confirm(struct osd_write *w)
 {
     const struct store_space own = store_space(w->osd->store);
     const bool takes_blocks = w->space.need.blocks != OSD_TIER_NONE;
-    const uint32_t bytes =
-        w->stripe != NULL ? w->stripe->view.rows.count * STORE_BLOCK : w->block_len;
+    const uint32_t bytes = w->stripe != NULL     ? w->stripe->view.rows.count * STORE_BLOCK
+                           : w->adoption != NULL ? w->adoption->new_bytes
+                                                 : w->block_len;
 
     /* Other primaries may have filled our disk meanwhile. */
     if ((takes_blocks && own.free_bytes < bytes) ||
@@ -308,11 +322,9 @@ int osd_space_confirm(struct osd_write *w)
 
 static bool tombstones_fill_a_log(const struct osd_pg *pg)
 {
-    const struct osd_tiers new_records = {OSD_TIER_NONE, OSD_TIER_CLIENT};
     struct store_status st;
 
-    if (osd_pg_is_read_only(pg) || (others_allow(pg, new_records) &&
-                                    osd_tiers_allow(osd_disk_tiers_now(pg->osd), new_records)))
+    if (osd_pg_is_read_only(pg) || osd_pg_has_log_space(pg))
         return false;
     store_status(pg->osd->store, &st);
     return st.tombstones * st.log_small_bytes > st.log_bytes / TOMBSTONES_PART;

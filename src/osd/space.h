@@ -94,6 +94,8 @@ void osd_usage_handle(struct osd *o, struct rpc_request *req);
 
 /* On every member, by their last reports. */
 bool osd_pg_has_space(const struct osd_pg *pg, enum osd_tier tier);
+/* Likewise, whether their logs still admit the new records of clients. */
+bool osd_pg_has_log_space(const struct osd_pg *pg);
 /* Whether background work that holds so many bytes for a moment may take more, without touching a reserve. */
 bool osd_pg_can_lend(const struct osd_pg *pg, uint32_t bytes);
 /* 0; -ENOSPC; -EBUSY: that is not certain yet. */

@@ -54,7 +54,7 @@ void store_write_start(struct store *s, struct store_write *w)
     check(writes_count < WAITING_MAX);
     check(w->offset <= STORE_OBJECT_MAX && w->len <= STORE_OBJECT_MAX - w->offset);
     if (w->kind == STORE_WRITE || w->kind == STORE_ZERO || w->kind == STORE_COVER ||
-        w->kind == STORE_PREPARE)
+        w->kind == STORE_PREPARE || w->kind == STORE_ADOPT)
         object_version = w->version;
     writes[writes_count++] = w;
 }
@@ -485,6 +485,15 @@ static uint32_t make_sub_write(uint8_t *p, uint32_t *data_len)
     put_u32(p + 76, STORE_BLOCK);
     put_u32(p + 80, inputs % 8 == 4 && shard == 3 ? WIRE_SUB_CHANGE : 1 + inputs % 4);
     p[84] = shard;
+    if (inputs % 16 == 5) {
+        put_u64(p + 48, 0);
+        put_u32(p + 80, WIRE_SUB_ADOPT);
+        wire_adoption_layout(wire_encoder(p),
+                             &(struct wire_adoption){store_layer(IMAGE, 1), object_version, {0}});
+        pages.can_adopt = true;
+        *data_len = 0;
+        return WIRE_SUB_WRITE_SIZE + WIRE_ADOPTION_SIZE;
+    }
     if (inputs % 4 != 0) { /* zeros of any kind come without data */
         *data_len = 0;
         return WIRE_SUB_WRITE_SIZE;

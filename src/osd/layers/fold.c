@@ -146,6 +146,9 @@ static bool may_start(const struct osd_pg *pg)
         return false;
     if (w->objects < FOLD_OBJECTS_MIN)
         return osd_pg_has_space(pg, OSD_TIER_REPAIR);
+    if (osd_pg_adopts(pg) &&
+        !store_may_link(pg->osd->store, w->objects + 1, w->bytes / STORE_BLOCK))
+        return false; /* they would have to copy */
     return osd_pg_can_lend(pg, w->bytes);
 }
 

@@ -4,6 +4,7 @@
  *   fold.c          schedules: which layers and objects, and when a PG has finished a layer
  *   fold_window.c   how many objects are merged at once
  *   fold_object.c   merges one object
+ *   adopt.c         decides whether replicas can do that without copying data
  *   fold_report.c   reports on many layers at once, to the node that commits their merges
  */
 
@@ -15,7 +16,14 @@
 
 /* ---- fold_object.c ---- */
 
-enum fold_state { FOLD_WAITING, FOLD_READING, FOLD_WRITING, FOLD_DELETING, FOLD_ENDING };
+enum fold_state {
+    FOLD_WAITING,
+    FOLD_READING,
+    FOLD_ADOPTING,
+    FOLD_WRITING,
+    FOLD_DELETING,
+    FOLD_ENDING
+};
 
 struct fold_object {
     /* Set by the caller. */
@@ -42,7 +50,8 @@ struct fold_object {
     uint32_t next, end; /* rows */
     uint64_t present[STORE_BLOCKS_MAX / 64];
     uint8_t *data;
-    uint32_t data_first, data_end; /* blocks */
+    uint32_t data_first, data_end; /* blocks: those of its rows, also if they are not read */
+    struct osd_adoption adoption;
     struct store_read read;
     uint32_t crcs[STORE_BLOCKS_MAX];
 };

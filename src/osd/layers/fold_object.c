@@ -1,7 +1,10 @@
 /*
- * Merges one object into the layer below, by copying it. Other writes to the object are locked out:
+ * Merges one object into the layer below. Other writes to the object are locked out. Replicas *adopt*
+ * its slots where they can (adopt.c), and otherwise it is copied:
  *
  *   WAITING --> READING --> WRITING, one run of rows after the other --> DELETING --> ENDING
+ *      |           |                                                        ^
+ *      +-----------+------> ADOPTING ---------------------------------------+
  *
  * Each state may also lead to ENDING. A *row* is a block of a replica, or a stripe of one block on
  * each shard. A layer has all of a row or nothing of it (E15), so the write reads nothing.
@@ -10,7 +13,8 @@
  * already copied to the lower one. So a merge may stop at any point, and the PG's next primary
  * continues it. Meanwhile clients write to the layer that still has the object (osd_head_id()).
  *
- * Zeros that only hid lower data (layers.c) become holes where nothing is below them any more.
+ * Zeros that only hid lower data (layers.c) become holes where nothing is below them any more. So do
+ * zeros that were written as data. An adoption is preceded by a read only if a checksum suggests those.
  */
 
 #include "osd/layers/fold.h"
@@ -22,8 +26,9 @@
 #include "osd/scrub/scrub.h"
 
 static const uint32_t fold_moves[] = {
-    [FOLD_WAITING] = TO(FOLD_READING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
-    [FOLD_READING] = TO(FOLD_WRITING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
+    [FOLD_WAITING] = TO(FOLD_READING) | TO(FOLD_ADOPTING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
+    [FOLD_READING] = TO(FOLD_ADOPTING) | TO(FOLD_WRITING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
+    [FOLD_ADOPTING] = TO(FOLD_DELETING) | TO(FOLD_ENDING),
     [FOLD_WRITING] = TO(FOLD_WRITING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
     [FOLD_DELETING] = TO(FOLD_ENDING),
     [FOLD_ENDING] = 0,
@@ -118,19 +123,45 @@ static bool layer_has(const struct fold_object *f, uint64_t image, uint32_t row)
 
 enum row_fate { ROW_SKIPPED, ROW_ZEROED, ROW_COVERED, ROW_WRITTEN };
 
+/* Whether zeros in this row would still hide something after the merge. */
+static bool row_has_data_below(const struct fold_object *f, uint32_t row)
+{
+    for (uint64_t image = f->to.image; (image = osd_layer_below(f->pg->osd, image)) != 0;) {
+        if (layer_has(f, image, row) && RULE(fold_hides))
+            return true;
+    }
+    return false;
+}
+
 static enum row_fate row_fate(const struct fold_object *f, uint32_t row)
 {
-    uint64_t image = f->to.image;
-
     if (!osd_has_block(f->present, row))
         return ROW_SKIPPED;
     if (!row_is_zero(f, row))
         return ROW_WRITTEN;
-    while ((image = osd_layer_below(f->pg->osd, image)) != 0) {
-        if (layer_has(f, image, row) && RULE(fold_hides))
-            return ROW_COVERED;
-    }
+    if (row_has_data_below(f, row))
+        return ROW_COVERED;
     return layer_has(f, f->to.image, row) ? ROW_ZEROED : ROW_SKIPPED;
+}
+
+/* Of a replica: the zeros that hide nothing any more. Returns false if only reading can tell. */
+static bool find_holes(const struct fold_object *f, uint64_t holes[STORE_BLOCKS_MAX / 64])
+{
+    struct store *store = f->pg->osd->store;
+    uint64_t zeros[STORE_BLOCKS_MAX / 64];
+    uint32_t crc;
+
+    store_zeros(store, &f->from, zeros);
+    for (uint32_t b = f->next; b < f->end; b++) {
+        if (!store_block_crc(store, &f->from, b, &crc) || osd_takes_slot(&f->from, false, b, crc) ||
+            row_has_data_below(f, b))
+            continue;
+        if (!osd_has_block(zeros, b) && f->data == NULL)
+            return false;
+        if (osd_has_block(zeros, b) || row_is_zero(f, b))
+            holes[b / 64] |= (uint64_t)1 << b % 64;
+    }
+    return true;
 }
 
 /* ---- Completions ---- */
@@ -183,13 +214,28 @@ static void fold_write(struct fold_object *f, enum fold_state state, struct osd_
 
 static void fold_delete(struct fold_object *f)
 {
-    const uint32_t blocks = f->data != NULL ? f->data_end - f->data_first : 1;
+    const uint32_t blocks = f->data_end > f->data_first ? f->data_end - f->data_first : 1;
 
     MARK(layer_is_folded_at_an_object);
     fold_write(f, FOLD_DELETING,
                &(struct osd_own_write){.id = f->from,
                                        .offset = f->data_first * STORE_BLOCK,
                                        .len = blocks * STORE_BLOCK});
+}
+
+/* Returns false if it has started nothing. */
+static bool fold_adopt(struct fold_object *f)
+{
+    f->adoption = (struct osd_adoption){.source.from = f->from.image};
+    if (!osd_pg_adopts(f->pg) || !find_holes(f, f->adoption.source.holes) ||
+        !osd_adoption_plan(f->pg, &f->to, &f->adoption))
+        return false;
+    MARK_IF(f->data != NULL, adoption_follows_a_read);
+    f->next = f->end;
+    fold_write(f, FOLD_ADOPTING,
+               &(struct osd_own_write){
+                   .id = f->to, .len = f->data_end * STORE_BLOCK, .adoption = &f->adoption});
+    return true;
 }
 
 /* Writes the next run of rows that have the same fate. After the last, it deletes the upper object. */
@@ -221,24 +267,17 @@ static void fold_write_next(struct fold_object *f)
 
 static void fold_read(struct fold_object *f, struct code_rows rows)
 {
-    const struct block_range blocks =
-        blocks_of_rows(&f->pg->code, rows.first, rows.first + rows.count);
-
-    f->next = rows.first;
-    f->end = rows.first + rows.count;
-    f->data_first = blocks.first;
-    f->data_end = blocks.end;
-    f->data = arena_get(f->memory, blocks.end - blocks.first);
+    f->data = arena_get(f->memory, f->data_end - f->data_first);
     if (f->data == NULL) {
         fold_end(f, -EBUSY);
         return;
     }
     store_read_clear(&f->read);
     f->read.id = f->from;
-    f->read.offset = blocks.first * STORE_BLOCK;
-    f->read.len = (blocks.end - blocks.first) * STORE_BLOCK;
+    f->read.offset = f->data_first * STORE_BLOCK;
+    f->read.len = (f->data_end - f->data_first) * STORE_BLOCK;
     f->read.buf = f->data;
-    f->read.crcs = f->crcs + blocks.first;
+    f->read.crcs = f->crcs + f->data_first;
     f->read.done = fold_on_read;
     fold_move(f, FOLD_READING);
     f->is_waiting = true;
@@ -264,10 +303,17 @@ static void fold_begin(struct fold_object *f)
     const struct code_rows rows = rows_of_object(&f->pg->code, object.present);
     f->may_grow = osd_pg_has_space(f->pg, OSD_TIER_TRANSIENT);
     memcpy(f->present, object.present, sizeof(f->present));
-    if (rows.count > 0)
-        fold_read(f, rows);
-    else
+    if (rows.count == 0) {
         fold_delete(f);
+        return;
+    }
+    f->next = rows.first;
+    f->end = rows.first + rows.count;
+    const struct block_range blocks = blocks_of_rows(&f->pg->code, f->next, f->end);
+    f->data_first = blocks.first;
+    f->data_end = blocks.end;
+    if (!fold_adopt(f))
+        fold_read(f, rows);
 }
 
 static void fold_check(const struct fold_object *f)
@@ -280,7 +326,8 @@ static void fold_check(const struct fold_object *f)
     case FOLD_WRITING:
         check(f->use.object != NULL && f->use.begun && f->data != NULL && f->next <= f->end);
         break;
-    case FOLD_DELETING: /* every row has been copied */
+    case FOLD_ADOPTING:
+    case FOLD_DELETING: /* no row is left to copy */
         check(f->use.object != NULL && f->use.begun && f->next == f->end);
         break;
     case FOLD_ENDING:
@@ -304,13 +351,21 @@ static void fold_step(struct task *task)
         else if (f->use.begun)
             fold_begin(f);
         return;
+    case FOLD_ADOPTING:
+        MARK_IF(f->result == 0, layers_share_their_slots);
+        MARK_IF(is_over, reign_ends_during_an_adoption);
+        if (is_over || (f->result != 0 && RULE(deletion_needs_adoption)))
+            fold_end(f, f->result != 0 ? f->result : -EAGAIN);
+        else
+            fold_delete(f);
+        return;
     case FOLD_READING:
     case FOLD_WRITING:
         if (f->state == FOLD_READING && osd_is_unreadable(f->result) && !is_over)
             osd_repair_start(f->pg, &f->from);
         if (f->result != 0 || is_over)
             fold_end(f, f->result != 0 ? f->result : -EAGAIN);
-        else
+        else if (f->state != FOLD_READING || !fold_adopt(f))
             fold_write_next(f);
         return;
     case FOLD_DELETING:

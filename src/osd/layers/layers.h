@@ -65,6 +65,22 @@ void osd_layer_note_turn(struct osd *o, struct layer_turns *turns, uint32_t laye
 /* For an object that is being copied, and that last advanced at that time. */
 void osd_layer_check_hang(struct osd *o, uint32_t layer, uint64_t advanced_ns);
 
+/* ---- adopt.c ---- */
+
+/* Whether the PG's merges adopt where they can. */
+bool osd_pg_adopts(const struct osd_pg *pg);
+/* At the primary, with the object locked: completes `a`, whose `from` and `holes` are set. Returns
+ * false if the object must be copied. */
+bool osd_adoption_plan(const struct osd_pg *pg, const struct store_id *to, struct osd_adoption *a);
+/*
+ * At a member: 0 if its store can apply the adoption now. -EUCLEAN: its source is unknown. -EALREADY:
+ * it is newer. -ENOENT: it is absent, though every member should have it. Otherwise -EAGAIN.
+ */
+int osd_adoption_judge(const struct osd_pg *pg, const struct store_id *to,
+                       const struct wire_adoption *a);
+/* Turns a write of the lower object, which is about to start, into the adoption. */
+void osd_adoption_describe(struct osd *o, const struct wire_adoption *a, struct store_write *w);
+
 /* ---- fold.c ---- */
 
 void osd_folds_open(struct osd *o);

@@ -177,6 +177,14 @@ void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg)
     loop_wake(o->loop, &o->task);
 }
 
+void osd_repair_inherit(struct osd *o, const struct store_id *id, uint64_t from)
+{
+    const struct osd_rotten *source = rotten_find(o, &(struct store_id){from, id->object});
+
+    if (source != NULL && RULE(rot_follows_adoption))
+        osd_repair_note(o, id, source->pg);
+}
+
 /* ---- One repair ---- */
 
 static void repair_on_done(struct osd_copy *c)

@@ -6,6 +6,9 @@
  * reply is empty, or a space report (report.h) if the disk is nearly full. Its status is -EUCLEAN if
  * the member's index has lost the object.
  *
+ * The kind ADOPT, from feature level 5, has no data, and its body ends with a struct wire_adoption. Its
+ * range spans the source's blocks. Its status is -EALREADY if the member has a newer source.
+ *
  * PREFETCH, from a primary to a member, from feature level 5: a write of this object is about to
  * come, so load its index entry (osd/prefetch.h). It has no reply.
  */
@@ -15,7 +18,8 @@
 
 #include "osd/wire/report.h"
 
-enum { WIRE_SUB_WRITE_SIZE = 88 }; /* without the checksums */
+enum { WIRE_SUB_WRITE_SIZE = 88 }; /* without the checksums or the adoption */
+enum { WIRE_ADOPTION_SIZE = 48 };
 
 enum {
     WIRE_SUB_DATA = 1,
@@ -24,6 +28,7 @@ enum {
     WIRE_SUB_COVER,  /* zeros that hide a layer below */
     WIRE_SUB_BACK,   /* a shard forgets this version, which it has prepared */
     WIRE_SUB_CHANGE, /* as DATA, but it is added to the rows that a parity shard has (E7) */
+    WIRE_SUB_ADOPT,  /* a replica takes the blocks of another layer of the object (R19) */
 };
 
 struct wire_sub_write {
@@ -62,6 +67,23 @@ WIRE_INLINE void wire_sub_write_layout(struct wire_codec c, struct wire_sub_writ
     wire_zeros(c, 86, 2);
 }
 
+/* As STORE_ADOPT. */
+struct wire_adoption {
+    uint64_t from, version; /* the source's layer, and the version that it must have */
+    uint64_t holes[STORE_BLOCKS_MAX / 64];
+};
+
+/* `c` is that of the whole body. */
+static inline void wire_adoption_layout(struct wire_codec c, struct wire_adoption *a)
+{
+    const struct wire_codec part = wire_part(c, WIRE_SUB_WRITE_SIZE);
+
+    wire_u64(part, 0, &a->from);
+    wire_u64(part, 8, &a->version);
+    for (size_t i = 0; i < COUNT_OF(a->holes); i++)
+        wire_u64(part, 16 + 8 * i, &a->holes[i]);
+}
+
 /* The number of blocks in the frame's data, and of checksums in the body. */
 static inline uint32_t wire_sub_write_blocks(const struct wire_sub_write *m)
 {
@@ -70,10 +92,12 @@ static inline uint32_t wire_sub_write_blocks(const struct wire_sub_write *m)
 
 static inline uint32_t wire_sub_write_size(const struct wire_sub_write *m)
 {
+    if (m->kind == WIRE_SUB_ADOPT)
+        return WIRE_SUB_WRITE_SIZE + WIRE_ADOPTION_SIZE;
     return WIRE_SUB_WRITE_SIZE + WIRE_CRC_SIZE * wire_sub_write_blocks(m);
 }
 
-/* Returns the body's length. */
+/* Returns the body's length. For an ADOPT, wire_adoption_layout() has to follow, here and below. */
 WIRE_INLINE uint32_t wire_sub_write_encode(struct wire_sub_write m, uint32_t *crcs, uint8_t *out)
 {
     wire_sub_write_layout(wire_encoder(out), &m);
@@ -87,7 +111,7 @@ WIRE_INLINE bool wire_sub_write_decode(struct slice body, struct wire_sub_write 
     if (body.len < WIRE_SUB_WRITE_SIZE)
         return false;
     wire_sub_write_layout(wire_decoder(body.base), m);
-    if (m->kind < WIRE_SUB_DATA || m->kind > WIRE_SUB_CHANGE || m->len % STORE_BLOCK != 0 ||
+    if (m->kind < WIRE_SUB_DATA || m->kind > WIRE_SUB_ADOPT || m->len % STORE_BLOCK != 0 ||
         m->offset % STORE_BLOCK != 0 || m->len > STORE_OBJECT_MAX ||
         m->offset > STORE_OBJECT_MAX - m->len || body.len != wire_sub_write_size(m))
         return false;

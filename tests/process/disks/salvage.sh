@@ -85,7 +85,8 @@ until_true 60 is_whole 0 || fail "the node does not come back"
 flip 0d "small file 7."
 refused 1 "skerry volume salvage single" "$skerry" --dir "$(of 0 dir)" volume check single
 until_true 30 warns_of single || fail "health does not name the volume"
-cli snapshot delete volume:single@empty >/dev/null # its merge gets stuck on the lost block
+cli jobs pause merge >/dev/null
+cli snapshot delete volume:single@empty >/dev/null
 until_true 30 is_merging || fail "no merge begins"
 cli volume salvage single --dry-run | tee "$dir/dry.out"
 grep -qF 'path "/\"small\" 7"' "$dir/dry.out" || fail "the dry run does not name the file"
@@ -98,14 +99,15 @@ until_true 30 is_full || fail "the quota does not count"
 refused 1 "has no space for its new database" "$skerry" --dir "$(of 0 dir)" volume salvage single
 cli pool set single --quota none >/dev/null
 
-is_merging >/dev/null || fail "the merge is not stuck"
+is_merging >/dev/null || fail "the merge is not pending"
 cli -o json volume salvage single >"$dir/files.json"
 jq -e '.salvaged and .unreadable_blocks == 1 and (.losses | length <= 4 and all(.kind == "file"))' "$dir/files.json" >/dev/null ||
     fail "more than a page is lost: $(cat "$dir/files.json")"
 jq -r '.losses[].path' "$dir/files.json" | while read -r path; do rm "$expected$path"; done
 has_files single "$expected" || fail "the other files are not as they were"
 cli volume check single
-until_true 60 has_merged || fail "the merge stays stuck"
+cli jobs resume merge >/dev/null
+until_true 60 has_merged || fail "the merge does not end"
 until_true 30 warns_of "" || fail "the warning stays"
 [ "$(cli -o json volume salvage single | jq -c '[.damaged, .earlier_losses]')" = "$(jq -c '[false, .losses]' "$dir/files.json")" ] ||
     fail "a second run does not repeat the report"

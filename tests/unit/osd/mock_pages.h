@@ -24,6 +24,7 @@ static struct mock_pages {
     uint32_t wakes_count, loads;
     bool is_cold, is_held, scan_is_loaded, is_migrating, has_migrated, logs_stable;
     bool there_is_inexact;
+    bool can_adopt, has_many_links;
     bool holds_pins; /* unlike is_held, it lets scans go on */
 } pages;
 
@@ -220,6 +221,20 @@ int store_grow(struct store *s, uint64_t bytes)
 {
     (void)s, (void)bytes;
     return -ENOTSUP;
+}
+
+bool store_can_adopt(struct store *s, const struct store_id *id, uint64_t from)
+{
+    (void)s;
+    check(from != id->image && store_layer_root(from) == store_layer_root(id->image));
+    pages_check_pin(id);
+    return pages.can_adopt;
+}
+
+bool store_may_link(const struct store *s, uint32_t objects, uint32_t blocks)
+{
+    (void)s, (void)objects, (void)blocks;
+    return !pages.has_many_links;
 }
 
 void store_drops_reported(struct store *s)

@@ -81,6 +81,7 @@ static struct world {
     uint64_t dedup_client, dedup_seq;
     uint64_t log_free; /* of 1 MiB */
     uint64_t log_reserve;
+    uint64_t used_bytes;       /* of 1 GiB */
     uint64_t present;          /* blocks, while it has a version */
     uint32_t crcs[2];          /* … of the first ones, if they matter */
     bool rotates;              /* as the store was told */
@@ -148,6 +149,8 @@ void store_write_start(struct store *s, struct store_write *w)
     world->writes[world->writes_count++] = w;
     if (w->kind != STORE_DEDUP)
         world->version = w->version;
+    if (w->kind == STORE_ADOPT)
+        world->layer = 0; /* both layers have the object now */
     if (w->kind == STORE_PREPARE)
         world->shard = w->shard;
     world->prepared = w->kind == STORE_PREPARE ? w->version : 0;
@@ -426,8 +429,8 @@ void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
 struct store_space store_space(const struct store *s)
 {
     (void)s;
-    return (struct store_space){1ull << 30, 1ull << 30, 1ull << 20, world->log_free,
-                                world->log_free + world->log_reserve};
+    return (struct store_space){1ull << 30, (1ull << 30) - world->used_bytes, 1ull << 20,
+                                world->log_free, world->log_free + world->log_reserve};
 }
 
 void store_status(struct store *s, struct store_status *out)

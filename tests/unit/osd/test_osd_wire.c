@@ -203,6 +203,28 @@ static void sub_write_keeps_its_bytes(void **state)
     }
 }
 
+static void an_adoption_keeps_its_bytes(void **state)
+{
+    const struct slice body =
+        load("0700000000000000 0500000000000000 0900000006000000 0300000004000000"
+             "0800000006000000 0000000000000000 0000000000000000 0000000000000000"
+             "0000000000000000 0000000000000200 0700000000000000 0700000009000000"
+             "0200000005000000 0600000000000000 0000000000000000 0000000000000000"
+             "0000000000000080");
+    struct wire_sub_write m;
+    struct wire_adoption a;
+
+    (void)state;
+    assert_true(wire_sub_write_decode(body, &m, NULL) && m.kind == WIRE_SUB_ADOPT);
+    wire_adoption_layout(wire_decoder(body.base), &a);
+    assert_true(a.from == 0x900000007 && a.version == 0x500000002);
+    assert_true(a.holes[0] == 6 && a.holes[3] == (uint64_t)1 << 63);
+    const uint32_t len = wire_sub_write_encode(m, NULL, encoded);
+    wire_adoption_layout(wire_encoder(encoded), &a);
+    assert_is_recorded((struct slice){encoded, len});
+    assert_only_its_length(wire_sub_write_decode(cut, &m, NULL));
+}
+
 static void a_sub_write_needs_a_known_kind_and_whole_blocks_of_one_object(void **state)
 {
     const struct slice body = load(sub_writes[1].hex); /* zeros */
@@ -210,7 +232,7 @@ static void a_sub_write_needs_a_known_kind_and_whole_blocks_of_one_object(void *
 
     (void)state;
     assert_refused_with(80, 0, wire_sub_write_decode(body, &m, NULL));
-    assert_refused_with(80, 7, wire_sub_write_decode(body, &m, NULL));
+    assert_refused_with(80, 8, wire_sub_write_decode(body, &m, NULL));
     assert_refused_with(72, 1, wire_sub_write_decode(body, &m, NULL));
     assert_refused_with(76, 1, wire_sub_write_decode(body, &m, NULL));
     assert_refused_with(74, 0x10, wire_sub_write_decode(body, &m, NULL));
@@ -870,6 +892,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sub_write_keeps_its_bytes),
+        cmocka_unit_test(an_adoption_keeps_its_bytes),
         cmocka_unit_test(a_sub_write_needs_a_known_kind_and_whole_blocks_of_one_object),
         cmocka_unit_test(reports_keep_their_bytes),
         cmocka_unit_test(lease_keeps_its_bytes),
