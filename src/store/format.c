@@ -19,6 +19,7 @@ enum {
     GROWTH_ZONE_PARTS = 50, /* one part of added space is a zone */
     RECORD_HAS_CRCS2 = 128,
     BLOCK_CRC_AT = BLOCK_HEADER - 4,
+    RUN_INDEX_SHIFT = 8, /* in the flags of a block */
     PIECE_FIRST = 1,
     PIECE_LAST = 2,
     FLOOR_SHIFT = 48, /* in the word of a seq */
@@ -302,8 +303,8 @@ static uint32_t block_crc(const uint8_t block[STORE_BLOCK])
 
 static void block_encode_paged(uint8_t block[STORE_BLOCK], const struct block_head *h)
 {
-    put_u32(block + 4, BLOCK_VERSION);
-    put_u32(block + 80, h->flags);
+    put_u32(block + 4, h->has_runs ? BLOCK_VERSION : BLOCK_VERSION_PAGED);
+    put_u32(block + 80, h->flags | h->run_index << RUN_INDEX_SHIFT);
     put_u64(block + 88, h->cut);
     tree_address_put(block + 96, &h->checkpoint);
     put_u32(block + 116, h->group_index);
@@ -312,17 +313,24 @@ static void block_encode_paged(uint8_t block[STORE_BLOCK], const struct block_he
 
 static int block_decode_paged(const uint8_t block[STORE_BLOCK], struct block_head *h)
 {
-    h->flags = get_u32(block + 80);
+    const uint32_t run_length = parity_run_length(h->has_runs);
+
+    h->flags = block[80];
+    h->run_index = get_u32(block + 80) >> RUN_INDEX_SHIFT;
     h->cut = get_u64(block + 88);
     h->checkpoint = tree_address_get(block + 96);
     h->group_index = get_u32(block + 116);
     h->published = get_u64(block + 120);
-    if (h->cut > h->seq || h->published > h->seq || h->group_index > PARITY_GROUP_MAX ||
-        h->group_index >= h->seq)
+    if (h->cut > h->seq || h->published > h->seq || h->run_index >= run_length ||
+        h->group_index > parity_group_max(h->has_runs) + h->run_index || h->group_index >= h->seq)
         return -EINVAL;
-    if (h->flags == BLOCK_PARITY)
-        return h->used == 0 && h->group_index > 0 ? 0 : -EINVAL;
-    return (h->flags & ~(uint32_t)(BLOCK_COPIES | BLOCK_CONTINUES)) == 0 ? 0 : -EINVAL;
+    if (!block_is_parity(h))
+        return (h->flags & ~(uint32_t)(BLOCK_COPIES | BLOCK_CONTINUES)) == 0 && h->run_index == 0
+                   ? 0
+                   : -EINVAL;
+
+    const uint32_t flags = BLOCK_PARITY | (h->run_index + 1 < run_length ? BLOCK_CONTINUES : 0u);
+    return h->flags == flags && h->used == 0 && h->group_index > h->run_index ? 0 : -EINVAL;
 }
 
 void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
@@ -332,8 +340,7 @@ void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
     check(h->used <= block_payload(h->is_paged) && h->tail <= h->seq && h->durable < h->seq);
     check(h->cut <= h->seq && h->published <= h->seq);
 
-    if (h->flags !=
-        BLOCK_PARITY) /* with a bound that it can see, the compiler clears whole words */
+    if (!block_is_parity(h)) /* with a bound that it can see, the compiler clears whole words */
         memset(block + end, 0, (STORE_BLOCK - end) % STORE_BLOCK);
     put_u32(block, BLOCK_MAGIC);
     put_u32(block + 4, h->zeros ? BLOCK_VERSION_ZEROS : BLOCK_VERSION_FIRST);
@@ -377,7 +384,8 @@ int block_open(const uint8_t block[STORE_BLOCK], uint64_t nonce, struct block_he
         .used = get_u32(block + 76),
         .crc = get_u32(block + BLOCK_CRC_AT),
         .zeros = get_u32(block + 4) >= BLOCK_VERSION_ZEROS,
-        .is_paged = get_u32(block + 4) == BLOCK_VERSION,
+        .is_paged = get_u32(block + 4) >= BLOCK_VERSION_PAGED,
+        .has_runs = get_u32(block + 4) == BLOCK_VERSION,
     };
     if (get_u32(block + 4) < BLOCK_VERSION_FIRST || out->seq == 0 || out->tail == 0 ||
         out->tail > out->seq || out->durable >= out->seq ||

@@ -28,7 +28,9 @@ enum {
     RING_PART_MIN = 72, /* blocks on either side, where a window wraps around its area */
     BLOCK_VERSION_FIRST = 2,
     BLOCK_VERSION_ZEROS = 3, /* of blocks that have runs of zeros, or follow such a block */
-    BLOCK_VERSION = 4,       /* of a paged store */
+    BLOCK_VERSION_PAGED = 4,
+    BLOCK_VERSION =
+        5, /* of a paged store that is upgraded: groups end with runs of parity blocks */
     BLOCK_HEADER = 88,
     BLOCK_PAYLOAD = STORE_BLOCK - BLOCK_HEADER,
     PIECE_HEADER = 8,
@@ -40,7 +42,9 @@ enum {
     PARITY_BYTES = STORE_BLOCK - PAGED_BLOCK_HEADER,
     PAGED_BLOCK_PAYLOAD = PARITY_BYTES - PAGED_BLOCK_HEADER,
     PAGED_BLOCK_ROOM = PAGED_BLOCK_PAYLOAD - PIECE_HEADER,
-    PARITY_GROUP_MAX = 256, /* blocks that one parity block covers */
+    PARITY_RUN = 16,
+    PARITY_GROUP_MAX = 1024,    /* blocks that one run covers */
+    PARITY_OLD_GROUP_MAX = 256, /* … and the single parity block of version 4 */
 
     RECORD_HEADER = 40,
     RECORD_RUN = 8,
@@ -145,6 +149,12 @@ static inline uint64_t superblock_formatted(const struct superblock *sb)
 /* The size after a growth. Its last block keeps the superblock that was written then. */
 uint64_t superblock_grown_to(const struct superblock *sb, uint32_t growth);
 
+/* What the blocks of the ring carry. So those of a log that was discarded are no blocks (S20). */
+static inline uint64_t ring_nonce(const struct superblock *sb)
+{
+    return sb->nonce + sb->behind_boot;
+}
+
 static inline uint64_t ring_area(const struct superblock *sb)
 {
     return sb->ring_blocks + sb->ring_spare;
@@ -206,9 +216,9 @@ void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out); /* 
 #define BLOCK_NUMBERS_MAX ((uint64_t)1 << 63)
 
 enum block_flags {
-    BLOCK_PARITY = 1,    /* no pieces, but the XOR of its group (parity.h) */
+    BLOCK_PARITY = 1,    /* no pieces, but an XOR of blocks of its group (parity.h) */
     BLOCK_COPIES = 2,    /* its batch has only copies (T9) */
-    BLOCK_CONTINUES = 4, /* the next block belongs to the same batch */
+    BLOCK_CONTINUES = 4, /* it counts only together with the next block */
 };
 
 struct block_head {
@@ -228,12 +238,29 @@ struct block_head {
 
     bool
         is_paged; /* version 4, which implies `zeros` and has the rest. Set it before piece_put(). */
+    bool has_runs; /* version 5, if it is paged */
     uint32_t flags;
-    uint32_t group_index; /* blocks of its parity group before it */
+    uint32_t group_index; /* blocks of its parity group before it, also those of the run */
+    uint32_t run_index;   /* of a parity block: those of its run before it */
     uint64_t cut;         /* of the running checkpoint (T3); 0: none */
     uint64_t published;   /* the first block that named `checkpoint` (T6) */
     struct tree_address checkpoint;
 };
+
+static inline bool block_is_parity(const struct block_head *h)
+{
+    return (h->flags & BLOCK_PARITY) != 0;
+}
+
+static inline uint32_t parity_run_length(bool has_runs)
+{
+    return has_runs ? PARITY_RUN : 1;
+}
+
+static inline uint32_t parity_group_max(bool has_runs)
+{
+    return has_runs ? PARITY_GROUP_MAX : PARITY_OLD_GROUP_MAX;
+}
 
 static inline uint32_t block_header(bool is_paged)
 {

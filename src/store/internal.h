@@ -327,8 +327,9 @@ struct store {
     struct list wanted;
     uint64_t maps_bytes;
     uint64_t clean_credit; /* bytes that may be copied without haste */
-    uint64_t clean_past;   /* a bad block of the ring, which the tail is to pass; 0: none */
-    bool cleaning;         /* in haste */
+    uint64_t
+        clean_past; /* a bad or outdated block of the ring, which the tail is to pass; 0: none */
+    bool cleaning;  /* in haste */
     bool copies_blocked;   /* a copy found no room in the ring */
     bool queue_blocked;    /* a record found no room in the ring */
     bool notes_blocked;    /* likewise a note */
@@ -425,8 +426,7 @@ struct store {
 
     struct claim claim;
 
-    struct stable *stable; /* NULL: none was ever set */
-    struct parity parity;
+    struct stable *stable;       /* NULL: none was ever set */
     struct geometry *geometry;   /* NULL unless it is changing */
     struct migration *migration; /* NULL unless one is under way */
 
@@ -442,6 +442,10 @@ struct store {
     struct pool gaps_pool;
 
     struct store_status counters;
+
+    uint64_t run_due_ns;  /* from then on, the next records end the open parity group */
+    uint64_t run_paid_ns; /* the runs that ended groups early are paid off by then */
+    struct parity parity;
 };
 
 /* slots.c */
@@ -672,6 +676,13 @@ void ring_ack(struct store *s);
 void ring_release_slots(struct store *s);
 void ring_flush(struct store *s);
 bool ring_wants_empty(struct store *s);
+void ring_begin_group(struct store *s); /* the next batch opens a parity group */
+/* Of the open group, if it ends with a run (S18). True: the next batch with records is to end it. */
+bool ring_run_is_due(const struct store *s);
+/* Whether that batch, or an empty one, which has `blocks` so far, gets the run. If so, the run is paid for. */
+bool ring_takes_run(struct store *s, uint32_t blocks, bool has_records);
+/* A block of the log was composed or found. One that is older than the store's version gets replaced. */
+void ring_note_version(struct store *s, const struct block_head *h);
 void ring_watch_idle(struct store *s);
 
 /* compose.c */

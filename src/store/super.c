@@ -99,7 +99,11 @@ static int format_write(struct loop_file *file, uint8_t *block, uint64_t place)
 static int format_blocks(struct loop_file *file, struct superblock *sb)
 {
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
-    struct block_head first = {.nonce = sb->nonce, .seq = 1, .tail = 1, .is_paged = sb->is_paged};
+    struct block_head first = {.nonce = sb->nonce,
+                               .seq = 1,
+                               .tail = 1,
+                               .is_paged = sb->is_paged,
+                               .has_runs = sb->is_upgraded};
 
     block_seal(block, &first);
     int result = format_write(file, block, ring_slot(sb, 1));

@@ -14,7 +14,7 @@
 
 enum {
     SIZE = 64 << 20,
-    BLOCKS_MAX = 8, /* of the log, besides the first */
+    BLOCKS_MAX = 8, /* of the log, besides the first; a parity run counts as one */
 };
 
 #define PATH "osd"
@@ -149,7 +149,7 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
     struct loop_file *file;
     struct superblock sb;
     struct block_head head;
-    uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
+    uint8_t *block = mem_alloc_aligned((size_t)PARITY_RUN * STORE_BLOCK, STORE_BLOCK);
     struct parity parity = {0};
     uint64_t seq = 0;
 
@@ -160,28 +160,32 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
     check(block_open(block, sb.nonce, &head) == 0);
     for (uint32_t i = 0; i < BLOCKS_MAX && size > 0; i++) {
         uint64_t control = take_u64(&data, &size);
+        const uint64_t n = head.seq + 1;
+        uint32_t count = 1;
         struct block_head h = {
             .nonce = sb.nonce,
-            .seq = i + 2,
+            .seq = n,
             .boot = 1,
             .prev_crc = head.crc,
             .mark = control >> 8 & 0xff,
-            .tail = 1 + (control >> 16) % (i + 2),
-            .durable = (control >> 24) % (i + 2),
+            .tail = 1 + (control >> 16) % n,
+            .durable = (control >> 24) % n,
             .is_paged = sb.is_paged,
+            .has_runs = sb.is_upgraded,
             .flags = control >> 32 & (BLOCK_COPIES | BLOCK_CONTINUES),
-            .cut = (control >> 40 & 0xff) % (i + 3),
+            .cut = (control >> 40 & 0xff) % (n + 1),
         };
         memset(block, 0, STORE_BLOCK);
         if (parity.count > 0 && (control & 1) != 0) {
-            parity_end_group(&parity, block, &head);
+            count = parity_end_group(&parity, block, &head);
         } else {
             block_fill(block, &h, &seq, &data, &size);
             parity_seal(&parity, block, &h);
             head = h;
         }
         block[STORE_BLOCK / 2] ^= sb.is_paged && (control & 14) == 2;
-        check(loop_write_now(file, block, STORE_BLOCK, (1 + h.seq) * STORE_BLOCK) == STORE_BLOCK);
+        const size_t len = (size_t)count * STORE_BLOCK;
+        check(loop_write_now(file, block, len, (1 + n) * STORE_BLOCK) == (int64_t)len);
     }
     check(loop_flush_now(file) == 0);
     loop_file_close(file);
@@ -191,8 +195,11 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct world w = {.sim = sim_create(&(struct sim_config){.seed = 1})};
-    struct store_format f = {
-        .osd = 1, .size = SIZE, .object_size = 128 << 10, .is_paged = size % 2 != 0};
+    struct store_format f = {.osd = 1,
+                             .size = SIZE,
+                             .object_size = 128 << 10,
+                             .is_paged = size % 2 != 0,
+                             .is_upgraded = size % 4 >= 2};
 
     w.host = sim_host_create(w.sim, 1);
     w.loop = sim_loop_create(w.host);

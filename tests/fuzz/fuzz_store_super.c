@@ -42,7 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                  .ring_first = 1,
                                  .ring_blocks = 600,
                                  .ring_spare = 1800,
-                                 .is_paged = true};
+                                 .is_paged = true,
+                                 .is_upgraded = size % 4 == 3};
         superblock_encode(&sb, block);
         for (size_t i = 0; i < size && 364 + i < STORE_BLOCK; i++)
             block[364 + i] ^= data[i];

@@ -9,7 +9,7 @@ REWRAP = "POST osds/{name}/rewrap"
 KEYS = "cluster", "first", "second"
 # A sector's stamp (Subject.payload), a database, a block of a store's log, and an entry of a log device.
 STAMP = rb"<w\d+\+\d{4,}>"
-PLAINTEXT = STAMP, rb"SQLite format 3", rb"SKRB\x04\0\0\0", rb"SKERRYLE"
+PLAINTEXT = STAMP, rb"SQLite format 3", rb"SKRB[\x04\x05]\0\0\0", rb"SKERRYLE"
 
 
 def plaintext_in(path):

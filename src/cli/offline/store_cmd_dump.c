@@ -96,7 +96,7 @@ static void dump_block_json(const struct dump *d, const struct inspect_block *b)
         store_cmd_put(o, "used", h->used);
         json_object_set_new(o, "crc", store_cmd_hex32(h->crc));
         json_object_set_new(o, "prev_crc", store_cmd_hex32(h->prev_crc));
-        json_object_set_new(o, "parity", json_boolean(h->flags == BLOCK_PARITY));
+        json_object_set_new(o, "parity", json_boolean(block_is_parity(h)));
         store_cmd_put(o, "cut", h->cut);
         store_cmd_put(o, "checkpoint_slot", h->checkpoint.slot);
     }
@@ -125,7 +125,7 @@ static void dump_on_block(void *arg, const struct inspect_block *b)
            h->scrub_at, h->scrub_since);
     if (h->is_paged)
         printf("  cut %" PRIu64 "  checkpoint in slot %" PRIu64 "%s\n", h->cut, h->checkpoint.slot,
-               h->flags == BLOCK_PARITY ? "  parity" : "");
+               block_is_parity(h) ? "  parity" : "");
 }
 
 static const char *kind_name(const struct record_head *h)

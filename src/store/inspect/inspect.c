@@ -357,10 +357,10 @@ static void check_super(struct inspect *in, uint32_t i)
                      "superblock %u of %d is of boot %u, the newest one of boot %u: a start was "
                      "interrupted between the two",
                      i + 1, SUPER_COPIES, sb->boot, best->boot);
-    else if (sb->is_paged != best->is_paged || sb->blocks != best->blocks ||
-             sb->ring_blocks != best->ring_blocks)
+    else if (sb->is_paged != best->is_paged || sb->is_upgraded != best->is_upgraded ||
+             sb->blocks != best->blocks || sb->ring_blocks != best->ring_blocks)
         inspect_find(in, INSPECT_SUPER_OLDER, copy->place,
-                     "superblock %u of %d has another format or size: a migration or growth was "
+                     "superblock %u of %d has another format or size: an upgrade or growth was "
                      "interrupted, and the next start makes them equal",
                      i + 1, SUPER_COPIES);
     else if (sb->rewraps != best->rewraps)
@@ -434,7 +434,7 @@ enum inspect_place_state inspect_place(struct inspect *in, uint64_t place, struc
     *block = inspect_ring(in, place);
     if (*block == NULL)
         return INSPECT_PLACE_UNREADABLE;
-    int result = block_open(*block, sb->nonce, h);
+    int result = block_open(*block, ring_nonce(sb), h);
     if (result == 0)
         return h->seq % sb->ring_blocks == place ? INSPECT_PLACE_VALID : INSPECT_PLACE_MISPLACED;
     if (result == -ENOTSUP)
@@ -442,7 +442,7 @@ enum inspect_place_state inspect_place(struct inspect *in, uint64_t place, struc
     block_doubt(*block, &d);
     if (d.is_zero)
         return INSPECT_PLACE_EMPTY;
-    return d.has_magic && d.nonce == sb->nonce ? INSPECT_PLACE_BROKEN : INSPECT_PLACE_OTHER;
+    return d.has_magic && d.nonce == ring_nonce(sb) ? INSPECT_PLACE_BROKEN : INSPECT_PLACE_OTHER;
 }
 
 static bool inspect_read_one(void *arg, uint64_t slot, uint8_t *block)
@@ -452,7 +452,7 @@ static bool inspect_read_one(void *arg, uint64_t slot, uint8_t *block)
 
 const uint8_t *inspect_log_block(struct inspect *in, uint64_t n, struct block_head *h)
 {
-    const struct ring_reader reader = {&in->report.super, inspect_read_one, in};
+    const struct ring_reader reader = {&in->report.super, inspect_read_one, in, &in->gap};
     const uint8_t *block;
 
     if (inspect_place(in, n % in->report.super.ring_blocks, h, &block) == INSPECT_PLACE_VALID &&
@@ -637,7 +637,7 @@ static void check_scrap(struct inspect *in)
 /* Blocks are missing. True: parity makes up for all of them. */
 static bool check_parity(struct inspect *in)
 {
-    const struct ring_reader reader = {&in->report.super, inspect_read_one, in};
+    const struct ring_reader reader = {&in->report.super, inspect_read_one, in, &in->gap};
     const bool is_whole = parity_scan_end(&reader, &in->scan, 0) == 0;
     const struct seen *last = scan_block(&in->scan, in->scan.end);
     struct block_head h;

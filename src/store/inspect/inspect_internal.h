@@ -31,6 +31,7 @@ struct inspect {
     uint64_t scrap_count;
     uint8_t *slots;               /* of one record */
     uint8_t rebuilt[STORE_BLOCK]; /* by inspect_log_block() */
+    struct parity_gap gap;
 };
 
 void inspect_find(struct inspect *in, enum inspect_code code, uint64_t place, const char *fmt, ...)

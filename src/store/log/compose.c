@@ -15,6 +15,8 @@
 enum {
     COMPOSE_PIECE_MIN = 128, /* less room than this at the end of a block stays empty */
     PUBLISH_BLOCKS = 4,      /* those of T6 and T7, and their parity */
+    /* While a parity run is due, a batch of this size takes no more writes. Usual records leave space for the run. */
+    BLOCKS_BEFORE_RUN = STORE_BATCH_BLOCKS - PARITY_RUN - 2,
 };
 
 struct composer {
@@ -32,12 +34,13 @@ struct composer {
 /* Adds what every block says of the store. */
 static void compose_seal(struct store *s, uint8_t *block, struct block_head *h)
 {
-    h->nonce = s->super.nonce;
+    h->nonce = ring_nonce(&s->super);
     h->boot = s->super.boot;
     h->prev_crc = s->head_crc;
     h->scrub_at = s->scrub_at;
     h->scrub_since = s->scrub_since;
     h->zeros = s->zeros_block >= h->tail;
+    h->has_runs = s->super.is_upgraded;
     h->cut = s->checkpoint.cut;
     h->published = s->checkpoint.published;
     h->checkpoint = s->checkpoint.address;
@@ -744,6 +747,8 @@ static void compose_queue(struct composer *c, uint32_t leave)
         struct store_write *w = container_of(s->queue.next, struct store_write, queue_link);
         struct object *o = w->object;
         struct work *x = object_work(s, o);
+        if (c->b->count >= BLOCKS_BEFORE_RUN && s->parity.has_runs && ring_run_is_due(s))
+            break;
         if (compose_must_wait(s, o, x)) {
             list_remove(&w->queue_link);
             list_push(&passed, &w->queue_link);
@@ -793,7 +798,7 @@ static void composer_reopen(struct composer *c, uint64_t first, uint32_t count)
         !list_empty(&s->batches))
         return;
     memmove(c->b->buf, c->b->buf + (size_t)(count - 1) * STORE_BLOCK, STORE_BLOCK);
-    check(block_open(c->b->buf, s->super.nonce, &c->head) == 0);
+    check(block_open(c->b->buf, ring_nonce(&s->super), &c->head) == 0);
     c->block = c->b->buf;
     c->b->first = s->head--;
     c->b->count = 1;
@@ -802,17 +807,36 @@ static void composer_reopen(struct composer *c, uint64_t first, uint32_t count)
     s->head_crc = c->head.prev_crc;
 }
 
-/* After the batch's last block is sealed. Without space, the group goes on. */
+/* Without space, the group goes on. */
+static bool compose_ends_group(struct composer *c)
+{
+    struct store *s = c->s;
+
+    if (s->parity.has_runs) {
+        const bool has_records = c->head.used > 0;
+        if (s->parity.count <= c->b->count)
+            ring_begin_group(s);
+        return (!has_records || ring_run_is_due(s)) && ring_takes_run(s, c->b->count, has_records);
+    }
+    ring_note_version(s, &c->head);
+    return s->parity.count >= (s->idle_due ? 1 : PARITY_OLD_GROUP) &&
+           c->b->count < compose_free(s, PUBLISH_BLOCKS);
+}
+
+/* After the batch's last block is sealed. */
 static void compose_parity(struct composer *c)
 {
     struct store *s = c->s;
 
-    if (s->parity.count < (s->idle_due ? 1 : PARITY_GROUP) ||
-        c->b->count >= compose_free(s, PUBLISH_BLOCKS))
+    if (!compose_ends_group(c))
         return;
-    check(c->b->count < STORE_BATCH_BLOCKS);
-    parity_end_group(&s->parity, c->b->buf + (size_t)c->b->count++ * STORE_BLOCK, &c->head);
+    check(c->b->count + parity_run_length(s->parity.has_runs) <= STORE_BATCH_BLOCKS);
+    const uint32_t length =
+        parity_end_group(&s->parity, c->b->buf + (size_t)c->b->count * STORE_BLOCK, &c->head);
+    c->b->count += length;
     s->head_crc = c->head.crc;
+    if (s->copied_last && s->parity.has_runs)
+        budget_copied(s, length, 0);
 }
 
 /* True: a batch went to the device. */

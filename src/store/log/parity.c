@@ -4,11 +4,16 @@
 
 #include "store/log/scan.h"
 
-/* A start continues a group of at most this size: the longest that a torn batch leaves open. */
-enum { PARITY_RESUME_MAX = PARITY_GROUP + STORE_BATCH_BLOCKS };
+/* A start continues a group of at most this size, so that the next batch can still end it. */
+static uint32_t resume_max(bool has_runs)
+{
+    return parity_group_max(has_runs) - STORE_START_RESERVE - 2 * STORE_BATCH_BLOCKS;
+}
 
-static_assert(PARITY_RESUME_MAX + STORE_START_RESERVE + STORE_BATCH_BLOCKS <= PARITY_GROUP_MAX,
-              "the next batch can end it");
+static_assert(PARITY_OLD_GROUP + STORE_START_RESERVE + 3 * STORE_BATCH_BLOCKS <=
+                      PARITY_OLD_GROUP_MAX &&
+                  PARITY_GROUP + STORE_START_RESERVE + 3 * STORE_BATCH_BLOCKS <= PARITY_GROUP_MAX,
+              "a start continues the longest group that a torn batch leaves open");
 
 /* Rounds `len` up to 64, which lets the compiler use vectors. */
 static void xor_into(uint8_t *restrict sum, const uint8_t *restrict bytes, uint32_t len)
@@ -21,135 +26,282 @@ static void xor_into(uint8_t *restrict sum, const uint8_t *restrict bytes, uint3
     }
 }
 
+static uint8_t *parity_sum_of(struct parity *p, uint64_t n)
+{
+    return p->sums[p->has_runs ? n % PARITY_RUN : 0];
+}
+
 static void parity_add(struct parity *p, const uint8_t *block, const struct block_head *h)
 {
-    xor_into(p->sum, block, PAGED_BLOCK_HEADER + h->used); /* zeros follow */
+    const uint32_t bytes = PAGED_BLOCK_HEADER + h->used; /* zeros follow */
+
+    xor_into(parity_sum_of(p, h->seq), block, bytes);
+    p->bytes = bytes > p->bytes ? bytes : p->bytes;
     p->count++;
+}
+
+static void parity_forget(struct parity *p)
+{
+    for (uint32_t i = 0; i < parity_run_length(p->has_runs) && p->count > 0; i++)
+        memset(p->sums[i], 0, p->bytes);
+    p->count = p->bytes = 0;
+}
+
+/* Seals a parity block whose sum lies in place. `h` is the header of the block before, and becomes its own. */
+static void parity_seal_next(uint8_t block[STORE_BLOCK], struct block_head *h)
+{
+    h->run_index = block_is_parity(h) ? h->run_index + 1 : 0;
+    h->flags = BLOCK_PARITY;
+    if (h->run_index + 1 < parity_run_length(h->has_runs))
+        h->flags |= BLOCK_CONTINUES;
+    h->seq++;
+    h->prev_crc = h->crc;
+    h->record = 0;
+    h->used = 0;
+    h->group_index++;
+    block_seal(block, h);
 }
 
 /* ---- Writing ---- */
 
 void parity_seal(struct parity *p, uint8_t block[STORE_BLOCK], struct block_head *h)
 {
-    if (p->count == PARITY_GROUP_MAX) /* the ring had no space for its parity */
-        *p = (struct parity){0};
+    if (!h->is_paged) {
+        block_seal(block, h);
+        return;
+    }
+    if (p->count == parity_group_max(p->has_runs)) /* the ring had no space for its parity */
+        parity_forget(p);
+    if (p->count == 0)
+        p->has_runs = h->has_runs;
+    h->has_runs = p->has_runs;
     h->group_index = p->count;
     block_seal(block, h);
-    if (h->is_paged)
-        parity_add(p, block, h);
+    parity_add(p, block, h);
 }
 
-void parity_end_group(struct parity *p, uint8_t block[STORE_BLOCK], struct block_head *h)
+uint32_t parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *h)
 {
-    check(h->is_paged && p->count == h->group_index + 1);
+    const uint32_t length = parity_run_length(p->has_runs);
 
-    h->seq++;
-    h->prev_crc = h->crc;
-    h->record = 0;
-    h->used = 0;
-    h->flags = BLOCK_PARITY;
-    h->group_index = p->count;
-    memcpy(block + PAGED_BLOCK_HEADER, p->sum, PARITY_BYTES);
-    block_seal(block, h);
-    *p = (struct parity){0};
+    check(h->is_paged && h->has_runs == p->has_runs && p->count == h->group_index + 1);
+
+    for (uint8_t *block = blocks; block < blocks + (size_t)length * STORE_BLOCK;
+         block += STORE_BLOCK) {
+        uint8_t *sum = block + PAGED_BLOCK_HEADER;
+        memcpy(sum, parity_sum_of(p, h->seq + 1), p->bytes);
+        memset(sum + p->bytes, 0, (PARITY_BYTES - p->bytes) % STORE_BLOCK); /* as in block_seal() */
+        parity_seal_next(block, h);
+    }
+    parity_forget(p);
+    return length;
 }
 
 void parity_resume(struct parity *p, const uint8_t block[STORE_BLOCK], const struct block_head *h,
                    uint64_t last)
 {
-    if (last - h->seq >= PARITY_RESUME_MAX)
-        return;
-    if (h->is_paged && h->flags != BLOCK_PARITY)
+    const bool is_member = h->is_paged && !block_is_parity(h) &&
+                           last - h->seq < resume_max(h->has_runs) &&
+                           !MUTANT(store_paged_start_forgets_group);
+
+    if (!is_member || h->has_runs != p->has_runs)
+        parity_forget(p);
+    p->has_runs = h->has_runs;
+    if (is_member)
         parity_add(p, block, h);
-    else
-        *p = (struct parity){0};
 }
 
 /* ---- Rebuilding ---- */
 
+/* Its members are the blocks first .. run - 1. */
+struct group {
+    uint64_t first, run;
+    uint32_t run_length; /* 0: the group was not found */
+};
+
+/* Leaves `h` alone if the block is bad. */
 static bool reader_get(const struct ring_reader *r, uint64_t n, uint8_t *block,
                        struct block_head *h)
 {
-    return r->read(r->arg, ring_slot(r->super, n), block) &&
-           block_open(block, r->super->nonce, h) == 0 && h->seq == n && h->is_paged;
+    struct block_head found;
+
+    if (!r->read(r->arg, ring_slot(r->super, n), block) ||
+        block_open(block, ring_nonce(r->super), &found) < 0 || found.seq != n || !found.is_paged)
+        return false;
+    *h = found;
+    return true;
 }
 
-/* Adds the blocks first .. end - 1. `block` is scratch space. */
-static bool reader_sum(const struct ring_reader *r, uint64_t first, uint64_t end, struct parity *p,
-                       uint8_t *block)
+/* `h` is one of its parity blocks, or its last member. Earlier members may name another first block, since a
+ * start continues only the part of a group that lies after the tail. */
+static struct group group_of(const struct block_head *h)
+{
+    return (struct group){
+        .first = h->seq - h->group_index,
+        .run = block_is_parity(h) ? h->seq - h->run_index : h->seq + 1,
+        .run_length = parity_run_length(h->has_runs),
+    };
+}
+
+/* Reads on from the block `h` to the run of its group, also past other bad blocks. */
+static struct group group_find(const struct ring_reader *r, struct block_head h, uint8_t *scratch)
+{
+    const uint64_t end = h.seq + PARITY_GROUP_MAX + PARITY_RUN;
+
+    for (uint64_t n = h.seq + 1; !block_is_parity(&h); n++) {
+        if (n == end || n - h.seq > PARITY_RUN + 1)
+            return (struct group){0};
+        reader_get(r, n, scratch, &h);
+    }
+    return group_of(&h);
+}
+
+/* The XOR of the blocks that share a parity block with `n`: what `n` holds, be it a member or that parity block. */
+static bool group_sum(const struct ring_reader *r, const struct group *g, uint64_t n, uint8_t *sum,
+                      uint8_t *scratch)
 {
     struct block_head h;
 
-    for (uint64_t n = first; n < end; n++) {
-        if (!reader_get(r, n, block, &h))
+    for (uint64_t other = g->first + (n - g->first) % g->run_length; other < g->run + g->run_length;
+         other += g->run_length) {
+        if (other == n)
+            continue;
+        if (!reader_get(r, other, scratch, &h))
             return false;
-        parity_add(p, block, &h);
+        xor_into(sum, other < g->run ? scratch : scratch + PAGED_BLOCK_HEADER, PARITY_BYTES);
     }
     return true;
 }
 
-static bool rebuild_member(const struct ring_reader *r, uint64_t n, uint8_t *block)
+/* Rebuilds the group's blocks first .. end - 1 as far as it can. `h` is the header of the block before them,
+ * or zeros, and follows along: that of a parity block derives from it. */
+static void gap_fill(const struct ring_reader *r, const struct group *g, uint64_t first,
+                     uint64_t end, struct block_head *h, uint8_t *scratch)
 {
-    struct parity p = {0};
+    for (uint64_t n = first > g->first ? first : g->first; n < end && g->run_length > 0; n++) {
+        uint8_t *block = r->gap->blocks[n % PARITY_RUN];
+        if (n >= g->run) {
+            if (h->seq + 1 == n && h->is_paged &&
+                group_sum(r, g, n, block + PAGED_BLOCK_HEADER, scratch))
+                parity_seal_next(block, h);
+        } else if (!group_sum(r, g, n, block, scratch) ||
+                   block_open(block, ring_nonce(r->super), h) < 0) {
+            *h = (struct block_head){0};
+        }
+    }
+}
+
+/*
+ * A block's own CRC proves little: the XOR of any three valid blocks has a valid one. The chain decides, from the
+ * block after the gap backwards. So it does no harm if the gap begins before the tail, or if the run is one that a crash has left behind.
+ */
+static void gap_prove(const struct ring_reader *r, uint64_t first, const struct block_head *after)
+{
+    struct parity_gap *gap = r->gap;
     struct block_head h;
 
-    for (;;) {
-        if (p.count == PARITY_GROUP_MAX || !reader_get(r, n + 1 + p.count, block, &h))
-            return false;
-        if (h.flags == BLOCK_PARITY)
+    gap->first = gap->end = after->seq;
+    for (uint32_t crc = after->prev_crc; gap->first > first; gap->first--, crc = h.prev_crc) {
+        const uint64_t n = gap->first - 1;
+        if (block_open(gap->blocks[n % PARITY_RUN], ring_nonce(r->super), &h) < 0 || h.seq != n ||
+            h.crc != crc)
             break;
-        parity_add(&p, block, &h);
     }
-    xor_into(p.sum, block + PAGED_BLOCK_HEADER, PARITY_BYTES);
-    if (h.seq - h.group_index > n || !reader_sum(r, h.seq - h.group_index, n, &p, block))
-        return false;
-    memcpy(block, p.sum, PARITY_BYTES);
-    memset(block + PARITY_BYTES, 0, STORE_BLOCK - PARITY_BYTES);
-    return true;
 }
 
-static bool rebuild_parity(const struct ring_reader *r, uint64_t n, uint8_t *block)
+/* The gap around the bad block `n` may hold the end of one group's run, and then blocks of the next group. */
+static void gap_rebuild(const struct ring_reader *r, uint64_t n)
 {
-    struct parity p = {0};
-    struct block_head h;
+    _Alignas(STORE_BLOCK) uint8_t scratch[STORE_BLOCK];
+    struct block_head before = {0}, after;
+    uint64_t first = n, end = n + 1;
 
-    if (!reader_get(r, n - 1, block, &h) || !reader_sum(r, h.seq - h.group_index, n, &p, block))
-        return false;
-    parity_end_group(&p, block, &h);
-    return true;
+    while (!reader_get(r, end, scratch, &after)) {
+        if (++end - n > PARITY_RUN)
+            return;
+    }
+    while (first > 1 && !reader_get(r, first - 1, scratch, &before) && end - first < PARITY_RUN)
+        first--;
+    memset(r->gap->blocks, 0, sizeof(r->gap->blocks));
+
+    const uint64_t boundary = after.seq - after.group_index;
+    if (first < boundary && before.seq != 0) {
+        const struct group earlier = group_of(&before);
+        gap_fill(r, &earlier, first, boundary, &before, scratch);
+    }
+    if (boundary < end) {
+        const struct group own = group_find(r, after, scratch);
+        gap_fill(r, &own, first > boundary ? first : boundary, end, &before, scratch);
+    }
+    gap_prove(r, first, &after);
 }
 
-/* The block's own CRC proves little: the XOR of any three valid blocks has a valid one. The chain decides. */
+static bool gap_has(const struct parity_gap *gap, uint64_t n)
+{
+    return gap->first <= n && n < gap->end;
+}
+
 bool parity_rebuild(const struct ring_reader *r, uint64_t n, uint8_t block[STORE_BLOCK],
                     struct block_head *h)
 {
-    _Alignas(STORE_BLOCK) uint8_t rebuilt[STORE_BLOCK];
-    struct block_head next;
+    if (r->super->is_paged && !gap_has(r->gap, n))
+        gap_rebuild(r, n);
+    if (!gap_has(r->gap, n))
+        return false;
+    memcpy(block, r->gap->blocks[n % PARITY_RUN], STORE_BLOCK);
+    return block_open(block, ring_nonce(r->super), h) == 0;
+}
 
-    if (!r->super->is_paged || !reader_get(r, n + 1, rebuilt, &next))
-        return false;
-    if (!(next.group_index == 0 ? rebuild_parity(r, n, rebuilt) : rebuild_member(r, n, rebuilt)))
-        return false;
-    if (block_open(rebuilt, r->super->nonce, h) < 0 || h->seq != n || h->crc != next.prev_crc)
-        return false;
-    memcpy(block, rebuilt, STORE_BLOCK);
+/* ---- The end of the log (S19) ---- */
+
+static bool scan_see_rebuilt(const struct ring_reader *r, struct scan *sc, uint64_t n,
+                             struct block_head *h)
+{
+    uint8_t block[STORE_BLOCK];
+
+    return parity_rebuild(r, n, block, h) && scan_see(sc, n % r->super->ring_blocks, block, h) == 1;
+}
+
+/*
+ * The gap reaches into the last batch. Nothing vouches for that, and an earlier start may have cut it off. So it is
+ * rebuilt only if it is what an idle store ends with, an empty block and a run.
+ */
+static bool scan_see_idle_end(const struct ring_reader *r, struct scan *sc)
+{
+    struct block_head h;
+
+    for (uint64_t n = sc->durable + 1; scan_block(sc, n) == NULL; n++) {
+        if (!scan_see_rebuilt(r, sc, n, &h) ||
+            (h.used != 0 && !MUTANT(store_paged_torn_batch_returns)))
+            return false;
+    }
     return true;
 }
 
 int parity_scan_end(const struct ring_reader *r, struct scan *sc, uint64_t floor)
 {
-    uint8_t block[STORE_BLOCK];
     struct block_head h;
-    uint64_t newest = 0; /* that was rebuilt */
+    uint64_t newest = 0; /* that was rebuilt, and is vouched for */
 
-    for (uint64_t n = sc->durable; scan_end_from(sc, floor) < 0; n--) {
+    if (scan_end_from(sc, floor) == 0)
+        return 0;
+    const uint64_t vouched = sc->durable;
+    const bool needs_last_batch =
+        scan_block(sc, vouched) == NULL && scan_block(sc, vouched + 1) == NULL;
+    if (needs_last_batch && !scan_see_idle_end(r, sc))
+        return -EBADMSG;
+    for (uint64_t n = vouched; scan_end_from(sc, floor) < 0; n--) {
         while (n > floor && scan_block(sc, n) != NULL)
             n--;
-        if (n <= floor || !parity_rebuild(r, n, block, &h) ||
-            scan_see(sc, n % r->super->ring_blocks, block, &h) != 1)
+        if (n <= floor || !scan_see_rebuilt(r, sc, n, &h))
             return -EBADMSG;
         newest = newest != 0 ? newest : n;
     }
+
+    const struct seen *last = scan_block(sc, sc->end);
+    if (needs_last_batch &&
+        (last->seq != vouched + 1 + PARITY_RUN || (last->flags & BLOCK_PARITY) == 0))
+        return -EBADMSG;
     /* Otherwise its group may be what an earlier crash left beyond the end. */
-    return scan_block(sc, sc->end)->durable >= newest ? 0 : -EBADMSG;
+    return last->durable >= newest ? 0 : -EBADMSG;
 }

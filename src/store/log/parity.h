@@ -1,11 +1,14 @@
 /*
- * Parity blocks in the circular log (the *ring*) of a paged store, so that one bad log block does
- * not lose the whole disk.
+ * Parity blocks in the circular log (the *ring*) of a paged store, so that bad log blocks do not lose
+ * the whole disk.
  *
- * A parity block holds the XOR of the blocks before it, its *group*. Like any other block, it has a
- * number and the CRC of its predecessor (the *chain*). It always ends a batch of log writes, so it
- * never splits a record, and its header repeats that of the previous block. So a parity block can
- * be rebuilt bit for bit too, and the chain is checked across it.
+ * A *group* of blocks ends with a *run* of parity blocks: 16 in an upgraded store, and one before that.
+ * Parity block p holds the XOR of the group's blocks whose numbers equal p modulo the run's length. The
+ * whole run is written however short the group is, so any 16 adjacent blocks can be rebuilt (S18).
+ *
+ * Like any other block, a parity block has a number and the CRC of its predecessor (the *chain*). A run
+ * always ends a batch of log writes, so it never splits a record, and its headers repeat that of the
+ * group's last block. So parity blocks can be rebuilt bit for bit too, and the chain is checked across them.
  */
 
 #ifndef STORE_LOG_PARITY_H
@@ -13,39 +16,60 @@
 
 #include "store/format.h"
 
-/* A group ends with the batch that brings it to this size, or when the store is idle. */
-enum { PARITY_GROUP = 32 };
+enum {
+    PARITY_OLD_GROUP = 32, /* a group with a single parity block ends at this size */
+    PARITY_GROUP = 512,    /* … and one with a run at this size, or at one part of the ring */
+    PARITY_GROUP_PARTS = 8,
+};
+
+static inline uint64_t parity_group_size(uint64_t ring_blocks)
+{
+    const uint64_t part = ring_blocks / PARITY_GROUP_PARTS;
+
+    return part < PARITY_GROUP ? part : PARITY_GROUP;
+}
 
 /* The group that no parity block covers yet. */
 struct parity {
-    uint8_t sum[PARITY_BYTES];
     uint32_t count;
+    uint32_t bytes; /* of its longest block: the sums are zero from there on */
+    bool has_runs;  /* as in the headers of its blocks */
+    uint8_t sums[PARITY_RUN][PARITY_BYTES];
 };
 
 /* ---- Writing ---- */
 
-/* block_seal(), which also adds a block of a paged store to the group. */
+/* block_seal(), which also adds a block of a paged store to the group. `h->has_runs` says whether the
+ * store is upgraded; a group that was begun before that keeps its version. */
 void parity_seal(struct parity *p, uint8_t block[STORE_BLOCK], struct block_head *h);
-/* Makes the parity block. `h` is the header that was sealed last, and becomes the new one. */
-void parity_end_group(struct parity *p, uint8_t block[STORE_BLOCK], struct block_head *h);
+/* Makes the run in `blocks`, and returns its length. `h` is the header that was sealed last, and
+ * becomes that of the run's last block. */
+uint32_t parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *h);
 /* A start passes each block of the log, which ends at `last`, so that the open group continues. */
 void parity_resume(struct parity *p, const uint8_t block[STORE_BLOCK], const struct block_head *h,
                    uint64_t last);
 
 /* ---- Rebuilding ---- */
 
+/* The adjacent bad blocks that were rebuilt last. Zeros: none. */
+struct parity_gap {
+    uint64_t first, end;                     /* those that fit the chain */
+    uint8_t blocks[PARITY_RUN][STORE_BLOCK]; /* by number, modulo the length */
+};
+
 struct ring_reader {
     const struct superblock *super;
     bool (*read)(void *arg, uint64_t slot, uint8_t *block); /* false: unreadable */
     void *arg;
+    struct parity_gap *gap;
 };
 
 struct scan;
 
-/* Rebuilds ring block `n` as the next one knows it. False: it is not covered, or its group has another bad block. */
+/* Rebuilds ring block `n` as the next good block knows it. False: no parity covers it, or too many others are bad. */
 bool parity_rebuild(const struct ring_reader *r, uint64_t n, uint8_t block[STORE_BLOCK],
                     struct block_head *h);
-/* scan_end_from(), which counts a missing block as present if the log vouches for it and it can be rebuilt. */
+/* scan_end_from(), which counts a missing block as present if the log vouches for it and it can be rebuilt (S19). */
 int parity_scan_end(const struct ring_reader *r, struct scan *sc, uint64_t floor);
 
 #endif /* STORE_LOG_PARITY_H */

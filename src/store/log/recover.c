@@ -93,6 +93,7 @@ struct recovery {
     uint32_t copy_found;
     uint32_t copies, copy_first; /* BOOT_FIRST: of so many copies, this one */
     struct scan scan;
+    struct parity_gap gap;
     uint32_t scans;        /* SCAN: so many came to nothing */
     uint64_t floor;        /* SCAN: blocks up to it are not looked at, but by REPLAY */
     uint64_t block;        /* SCAN, REPLAY: at this one */
@@ -547,17 +548,18 @@ static bool recover_read_now(void *arg, uint64_t slot, uint8_t *block)
     return loop_read_now(arg, block, STORE_BLOCK, slot * STORE_BLOCK) == STORE_BLOCK;
 }
 
-static struct ring_reader recover_reader(const struct store *s)
+static struct ring_reader recover_reader(struct recovery *r)
 {
-    return (struct ring_reader){&s->super, recover_read_now, s->file};
+    return (struct ring_reader){&r->s->super, recover_read_now, r->s->file, &r->gap};
 }
 
 /* Opens block `n` of the log. A bad one is rebuilt in memory, and the tail will be moved past it. */
-static int recover_open_block(struct store *s, uint64_t n, uint8_t *block, struct block_head *h)
+static int recover_open_block(struct recovery *r, uint64_t n, uint8_t *block, struct block_head *h)
 {
-    const struct ring_reader reader = recover_reader(s);
+    struct store *s = r->s;
+    const struct ring_reader reader = recover_reader(r);
 
-    if (block_open(block, s->super.nonce, h) == 0 && h->seq == n)
+    if (block_open(block, ring_nonce(&s->super), h) == 0 && h->seq == n)
         return 0;
     if (!parity_rebuild(&reader, n, block, h))
         return -EBADMSG;
@@ -573,7 +575,7 @@ static void recover_scan_end(struct recovery *r)
     struct store *s = r->s;
     /* All of a small ring was seen: then nothing is taken on trust. */
     uint64_t floor = r->block > r->floor + s->super.ring_blocks ? 0 : r->floor;
-    const struct ring_reader reader = recover_reader(s);
+    const struct ring_reader reader = recover_reader(r);
 
     if (parity_scan_end(&reader, &r->scan, floor) < 0) { /* S12 */
         recover_fail(r, -EBADMSG, "its log is damaged: blocks that were durable are missing");
@@ -622,7 +624,7 @@ static void recover_scan_sure(struct recovery *r)
     for (uint64_t n = r->first; n < r->next; n++) {
         struct block_head h;
         const uint8_t *block = r->buf + (size_t)(n - r->first) * STORE_BLOCK;
-        if (block_open(block, r->s->super.nonce, &h) < 0 || h.seq != n ||
+        if (block_open(block, ring_nonce(&r->s->super), &h) < 0 || h.seq != n ||
             scan_block(&r->scan, n) != NULL)
             continue;
         if (++r->scans == SCANS_MAX)
@@ -679,10 +681,11 @@ static int recover_note_fresh(struct recovery *r)
     for (; r->fresh < r->next; r->fresh++) {
         uint8_t *block = r->buf + (size_t)(r->fresh - r->first) * STORE_BLOCK;
         struct block_head h;
-        if (recover_open_block(r->s, r->fresh, block, &h) < 0 ||
+        if (recover_open_block(r, r->fresh, block, &h) < 0 ||
             replay_note_drops(&r->replay, block, &h) < 0)
             return -EBADMSG;
         parity_resume(&r->s->parity, block, &h, r->block_last);
+        ring_note_version(r->s, &h);
     }
     return 0;
 }
@@ -754,7 +757,7 @@ static int recover_replay_block(struct recovery *r)
 {
     const uint8_t *block = r->buf + (size_t)(r->block - r->first) * STORE_BLOCK;
     struct block_head h;
-    int result = block_open(block, r->s->super.nonce, &h);
+    int result = block_open(block, ring_nonce(&r->s->super), &h);
 
     if (result < 0 || h.seq != r->block ||
         (r->block > r->s->tail && h.prev_crc != r->prev_crc && r->at.offset == 0))

@@ -410,6 +410,85 @@ void ring_release_slots(struct store *s)
     }
 }
 
+/* ---- When a group gets its parity run (S18) ---- */
+
+enum {
+    /* A group may end before it is full, but on average only once in this time. So a trickle of writes costs little parity. */
+    RUN_PERIOD_NS = 1000 * 1000 * 1000,
+    RUN_CREDIT = 8,
+    RUN_DEFERRED_BLOCKS = 4 * RING_RECORD_BLOCKS, /* a record, and what it adds to both reserves */
+};
+
+/* When the next early run may be written. */
+static uint64_t ring_run_credit_ns(const struct store *s)
+{
+    return s->run_paid_ns - least_of(s->run_paid_ns, (uint64_t)(RUN_CREDIT - 1) * RUN_PERIOD_NS);
+}
+
+/* A run is optional. It takes nothing from T11's reserve, from the queue, or from what waits for space. */
+static bool ring_has_space_for_run(const struct store *s, uint32_t blocks)
+{
+    const bool is_awaited = !list_empty(&s->deferred) || s->notes_blocked;
+    const uint64_t needed = blocks + PARITY_RUN + clean_blocks(s->queued_bytes) +
+                            (is_awaited ? RUN_DEFERRED_BLOCKS : 0u);
+
+    if (MUTANT(store_paged_run_takes_reserve))
+        return ring_used(s) + blocks + PARITY_RUN <= s->ring_limit;
+    return ring_spare(s, s->ring_limit, 0) >= (int64_t)needed;
+}
+
+/* A durable block vouches for all records and the checkpoint, and has raised the mark past them. */
+static bool ring_has_said_all(const struct store *s)
+{
+    return s->durable_said >= s->head_records && s->mark_durable >= s->seq_last &&
+           s->durable_said >= s->checkpoint.published;
+}
+
+/* Only the run is missing, and an empty block could bring it. */
+static bool ring_awaits_run(const struct store *s)
+{
+    return s->parity.count > 0 && s->parity.has_runs && ring_has_space_for_run(s, 1);
+}
+
+static bool ring_has_run_credit(const struct store *s)
+{
+    return loop_turn_ns(s->loop) >= ring_run_credit_ns(s) || MUTANT(store_paged_runs_are_free);
+}
+
+bool ring_run_is_due(const struct store *s)
+{
+    return s->parity.count >= parity_group_size(s->ring_limit) ||
+           loop_turn_ns(s->loop) >= s->run_due_ns;
+}
+
+/* Nothing vouches for the empty block that carries a run. So it must have no news, which would be lost with it. */
+bool ring_takes_run(struct store *s, uint32_t blocks, bool has_records)
+{
+    const bool is_full = s->parity.count >= parity_group_size(s->ring_limit);
+    const uint64_t now = loop_turn_ns(s->loop);
+
+    if (blocks + PARITY_RUN > STORE_BATCH_BLOCKS || !ring_has_space_for_run(s, blocks) ||
+        (!has_records && !ring_has_said_all(s) && !MUTANT(store_paged_run_with_news)))
+        return false;
+    if (is_full)
+        return true;
+    if (!ring_has_run_credit(s))
+        return false;
+    s->run_paid_ns = (s->run_paid_ns > now ? s->run_paid_ns : now) + RUN_PERIOD_NS;
+    return true;
+}
+
+void ring_begin_group(struct store *s)
+{
+    s->run_due_ns = loop_turn_ns(s->loop) + RUN_PERIOD_NS;
+}
+
+void ring_note_version(struct store *s, const struct block_head *h)
+{
+    if (s->super.is_upgraded && h->is_paged && !h->has_runs)
+        s->clean_past = h->seq;
+}
+
 /* ---- Empty blocks (S11) ---- */
 
 /* What a block composed now could say that no durable one says. */
@@ -431,11 +510,11 @@ static bool ring_has_space_for_empty(const struct store *s)
     return ring_used(s) + clean_reserve(s->ring_bytes) < s->super.ring_blocks;
 }
 
-/* Some record is not vouched for, or some block has no parity. */
+/* Some record is not vouched for, or some block of version 4 has no parity. */
 static bool ring_is_exposed(const struct store *s)
 {
     return s->durable_said < s->head_records || s->mark_durable < s->seq_last ||
-           s->parity.count > 0;
+           (s->parity.count > 0 && !s->parity.has_runs);
 }
 
 static bool ring_has_reason_for_empty(struct store *s)
@@ -444,7 +523,9 @@ static bool ring_has_reason_for_empty(struct store *s)
         return true;
     if ((!list_empty(&s->deferred) || s->queue_blocked || s->cleaning) && ring_has_news(s))
         return !MUTANT(store_no_empty);
-    return s->idle_due && !MUTANT(store_no_idle) && (ring_is_exposed(s) || ring_has_news(s));
+    return s->idle_due && !MUTANT(store_no_idle) &&
+           (ring_is_exposed(s) || (ring_awaits_run(s) && ring_has_run_credit(s)) ||
+            ring_has_news(s));
 }
 
 /*
@@ -464,7 +545,7 @@ void ring_watch_idle(struct store *s)
 {
     bool quiet = list_empty(&s->batches) && list_empty(&s->queue);
 
-    if (!quiet || !ring_is_exposed(s))
+    if (!quiet || !(ring_is_exposed(s) || ring_awaits_run(s)))
         loop_timer_stop(s->loop, &s->idle_timer);
     else if (!loop_timer_is_running(&s->idle_timer))
         loop_timer_start(s->loop, &s->idle_timer, loop_now(s->loop) + STORE_IDLE_NS);

@@ -86,7 +86,7 @@ static struct seen *scan_place(struct scan *sc, uint64_t place)
 
 int scan_see(struct scan *sc, uint64_t place, const uint8_t *block, struct block_head *h)
 {
-    int result = block_open(block, sc->super->nonce, h);
+    int result = block_open(block, ring_nonce(sc->super), h);
 
     if (result == -EINVAL || (result == 0 && h->seq % sc->super->ring_blocks != place))
         return 0;

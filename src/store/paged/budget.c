@@ -16,6 +16,8 @@ enum {
     LOG_PERCENT = 45,
     BYTES_PER_RECORD = 1000,
     LOG_BLOCKS_MIN = 32,
+    RUNS_BLOCKS_MIN =
+        4 * PARITY_RUN, /* on top, so that an idle store's parity causes no checkpoint */
     RECORDS_MIN = 64,
     VARIABLE_PARTS = 4, /* however high the fixed costs are, one part of the budget comes on top */
     CACHE_PARTS = 16,   /* the caches always get one part of the rest */
@@ -198,8 +200,8 @@ void budget_reset(struct store *s)
 {
     struct budget *b = &s->budget;
 
-    b->blocks_max =
-        larger(configured_bytes(s) * LOG_PERCENT / 100 / STORE_BLOCK / 2, LOG_BLOCKS_MIN);
+    b->blocks_max = larger(configured_bytes(s) * LOG_PERCENT / 100 / STORE_BLOCK / 2,
+                           LOG_BLOCKS_MIN + (s->super.is_upgraded ? RUNS_BLOCKS_MIN : 0u));
     b->records_max = larger(configured_bytes(s) / BYTES_PER_RECORD / 2, RECORDS_MIN);
     b->first_block = larger(b->first_block, s->tail);
     b->review_head = 0;

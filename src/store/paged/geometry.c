@@ -33,14 +33,27 @@ bool geometry_holds_head(const struct store *s)
            s->head + STORE_BATCH_BLOCKS >= next->window_base + next->ring_blocks;
 }
 
+/* A checkpoint replaces the log, whose blocks have no parity runs. */
+static void geometry_upgraded(struct store *s)
+{
+    if (!s->super.is_paged)
+        return;
+    s->clean_past = s->head;
+    budget_reset(s);
+}
+
 static void geometry_adopt(struct store *s)
 {
     const struct superblock old = s->super;
 
     check(s->geometry->next.boot == old.boot);
     s->super = s->geometry->next;
-    if (s->super.rewraps != old.rewraps || s->super.is_upgraded != old.is_upgraded)
+    if (s->super.rewraps != old.rewraps)
         return;
+    if (s->super.is_upgraded != old.is_upgraded) {
+        geometry_upgraded(s);
+        return;
+    }
     store_geometry_changed(s, &old);
     log_info("store", "new geometry osd=%u blocks=%llu log_blocks=%llu", old.osd,
              (unsigned long long)s->super.blocks, (unsigned long long)s->super.ring_blocks);

@@ -24,7 +24,6 @@ enum {
     PAUSE_DOUBLINGS_MAX = 14,  /* of POLL_MS, after checkpoints that allowed no shorter ring */
     RING_STEPS = 16,           /* lengths tried between the final one and the current one */
     RETAINED_PERCENT_MAX = 35, /* of the new ring; from 37.5 on, writes are refused */
-    WINDOW_LEAD = PARITY_GROUP + STORE_BATCH_BLOCKS, /* before the tail: its parity group */
 };
 
 struct migration {
@@ -39,7 +38,10 @@ struct migration {
 bool migration_find_window(struct superblock *sb, uint64_t blocks, uint64_t tail, uint64_t head)
 {
     struct superblock next = *sb;
-    uint64_t lowest = 0, base = tail > WINDOW_LEAD ? tail - WINDOW_LEAD : 0;
+    /* The window also holds the tail's parity group. */
+    const uint64_t lead =
+        (sb->is_upgraded ? parity_group_size(blocks) : PARITY_OLD_GROUP) + STORE_BATCH_BLOCKS;
+    uint64_t lowest = 0, base = tail > lead ? tail - lead : 0;
 
     check(blocks < sb->ring_blocks && sb->window_base <= tail && tail <= head);
     if (sb->ring_spare >

@@ -49,7 +49,8 @@ static uint64_t log_scrub_find_bad(const struct log_scrub *ls)
 
     for (uint32_t i = ls->count; i-- > 0 && ls->next + i >= ls->s->tail_durable;) {
         const uint8_t *block = ls->buf + (size_t)i * STORE_BLOCK;
-        if (!has_come || block_open(block, ls->s->super.nonce, &h) != 0 || h.seq != ls->next + i)
+        if (!has_come || block_open(block, ring_nonce(&ls->s->super), &h) != 0 ||
+            h.seq != ls->next + i)
             return ls->next + i;
     }
     return 0;

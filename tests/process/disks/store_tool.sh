@@ -151,13 +151,14 @@ code 1 "$skerry" store verify "$dir/d1"
 says "byte $((byte - 100)): checksum"
 flip "$dir/d1" "$byte"
 
-# Parity makes up for one block of a group, but not for two.
+# Parity makes up for a block, but not if its parity block is damaged too.
 "$skerry" -o json store dump "$dir/d1" --ring >"$dir/ring"
-byte=$(jq -s 'map(select(.parity))[-2].byte - 4096 + 700' "$dir/ring")
+byte=$(jq -s 'map(select(.parity))[-32].byte - 4096 + 700' "$dir/ring") # the last block of the last group but one
+parity=$((byte + 16 * 4096))
 flip "$dir/d1" "$byte"
 code 0 "$skerry" store check "$dir/d1"
 says "log_rebuilt, at block $((byte / 4096)) of the device"
-flip "$dir/d1" $((byte + 4096))
+flip "$dir/d1" $parity
 code 1 "$skerry" store check "$dir/d1"
 says "log_block_lost, at block $((byte / 4096)) of the device"
 says 'damaged: no node serves this disk'
@@ -171,7 +172,7 @@ cli -o json status | jq -e '.checks[] | select(.code == "DISK_REFUSED") | .messa
     { cli status; fail "status does not say that the disk is refused"; }
 stop TERM
 flip "$dir/d1" "$byte"
-flip "$dir/d1" $((byte + 4096))
+flip "$dir/d1" $parity
 
 flip "$dir/d1" 20
 code 0 "$skerry" store check "$dir/d1"

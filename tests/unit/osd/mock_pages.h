@@ -23,7 +23,7 @@ static struct mock_pages {
     uint64_t budget;
     uint32_t wakes_count, loads;
     bool is_cold, is_held, scan_is_loaded, is_migrating, has_migrated, logs_stable;
-    bool there_is_inexact;
+    bool there_is_inexact, is_upgraded;
     bool can_adopt, has_many_links;
     bool holds_pins; /* unlike is_held, it lets scans go on */
 } pages;
@@ -245,6 +245,7 @@ void store_drops_reported(struct store *s)
 void store_upgrade(struct store *s)
 {
     (void)s;
+    pages.is_upgraded = true;
 }
 
 void store_migrate(struct store *s)

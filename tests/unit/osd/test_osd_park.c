@@ -350,6 +350,20 @@ static void a_store_migrates_only_when_the_level_has_risen(void **state)
     assert_true(pages.has_migrated);
 }
 
+static void a_store_that_has_migrated_is_upgraded_when_the_level_rises(void **state)
+{
+    (void)state;
+    world->map.level = META_LEVEL_STORE - 1;
+    for (uint32_t i = 0; i < 2; i++) {
+        pages.is_migrating = false;
+        world_publish();
+    }
+    assert_true(world->osd->memory.is_past_migration && !pages.is_upgraded);
+    world->map.level = META_LEVEL_STORE;
+    world_publish();
+    assert_true(pages.is_upgraded);
+}
+
 static uint32_t migrating_osd;
 
 static bool lock_migration(void *arg, bool is_wanted)
@@ -411,6 +425,7 @@ int main(void)
         TEST(the_disks_of_a_node_share_a_quarter_of_its_memory),
         TEST(only_lasting_misses_say_that_the_budget_is_too_small),
         TEST(a_store_migrates_only_when_the_level_has_risen),
+        TEST(a_store_that_has_migrated_is_upgraded_when_the_level_rises),
         TEST(the_disks_of_a_node_migrate_in_turn),
         TEST(a_new_image_lists_nothing),
     };

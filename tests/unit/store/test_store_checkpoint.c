@@ -94,6 +94,7 @@ static void init_large(struct world *w, const struct sim_config *config, uint64_
     world_create(w, config);
     world_make_paged(w, memory);
     f.is_paged = true;
+    f.is_upgraded = w->is_upgraded;
     f.size = (uint64_t)4 << 30;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);

@@ -257,7 +257,7 @@ static int block_with(uint32_t at, uint64_t value, bool wide)
 static void a_ring_block_keeps_every_rule(void **state)
 {
     (void)state;
-    assert_int_equal(block_with(4, 5, false), -ENOTSUP);
+    assert_int_equal(block_with(4, 6, false), -ENOTSUP);
     assert_int_equal(block_with(4, 3, false), 0);
     assert_int_equal(block_with(4, 1, false), -EINVAL);
     assert_int_equal(block_with(16, 0, true), -EINVAL);
@@ -756,6 +756,33 @@ static void a_paged_block_keeps_every_rule(void **state)
     }
 }
 
+static void a_block_of_a_parity_run_keeps_every_rule(void **state)
+{
+    static const struct field_rule rules[] = {
+        {80, 0x305, 0},        {80, 0x301, -EINVAL}, {80, 0xf01, 0},       {80, 0xf05, -EINVAL},
+        {80, 0x1001, -EINVAL}, {80, 0x304, -EINVAL}, {80, 0x307, -EINVAL}, {76, 8, -EINVAL},
+        {116, 3, -EINVAL},     {116, 4, 0},          {116, 1027, 0},       {116, 1028, -EINVAL},
+        {4, 4, -EINVAL},       {4, 6, -ENOTSUP},
+    };
+    struct block_head out, h = {.seq = 2000,
+                                .tail = 1,
+                                .is_paged = true,
+                                .has_runs = true,
+                                .flags = BLOCK_PARITY | BLOCK_CONTINUES,
+                                .group_index = 20,
+                                .run_index = 3};
+    uint8_t block[STORE_BLOCK] = {0};
+    (void)state;
+
+    for (size_t i = 0; i < COUNT_OF(rules); i++) {
+        block_seal(block, &h);
+        assert_true(get_u32(block + 4) == 5 && get_u32(block + 80) == 0x305);
+        put_u32(block + rules[i].at, rules[i].value);
+        block_reseal(block);
+        assert_int_equal(block_open(block, 0, &out), rules[i].result);
+    }
+}
+
 static int take_with(uint32_t flags, uint32_t dedups, bool settled)
 {
     struct record_head h = {RECORD_TAKE, flags, 1, 1, dedups, .has_crcs2 = true};
@@ -838,6 +865,7 @@ int main(void)
         cmocka_unit_test(the_window_and_the_growths_divide_the_device),
         cmocka_unit_test(a_copy_that_missed_a_change_of_geometry_does_not_count),
         cmocka_unit_test(a_paged_block_keeps_every_rule),
+        cmocka_unit_test(a_block_of_a_parity_run_keeps_every_rule),
         cmocka_unit_test(the_records_of_a_paged_store_keep_every_rule),
         cmocka_unit_test(the_second_checksum_is_half_of_crc_64_jones),
     };

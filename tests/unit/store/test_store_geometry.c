@@ -426,10 +426,10 @@ static void any_one_block_of_the_log_may_be_damaged(void **state)
 
     const struct store *s = r->w.store;
     struct sim_image *image = sim_image_take(r->w.host, WORLD_PATH);
-    assert_true(s->head - s->tail > PARITY_GROUP + 20);
+    assert_true(s->head - s->tail > PARITY_OLD_GROUP + 20);
     for (uint64_t n = s->tail; n <= s->head; n++) /* the last two are empty, and count as torn */
         assert_int_equal(start_with_flips(r, image, n, 1, 0), n + 2 <= s->head);
-    assert_int_equal(start_with_flips(r, image, s->tail, 2, PARITY_GROUP + 8), 2);
+    assert_int_equal(start_with_flips(r, image, s->tail, 2, PARITY_OLD_GROUP + 8), 2);
     assert_int_equal(start_with_flips(r, image, s->tail, 2, 2), -EBADMSG);
     sim_image_free(image);
     rig_free(r);

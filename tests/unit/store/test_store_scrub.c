@@ -47,6 +47,7 @@ static void scrub_world_of(struct world *w, uint64_t seed, uint64_t period_s, ui
     f.size = size;
     f.ring_blocks = size > WORLD_SIZE ? 2 * WORLD_RING : 0;
     f.is_paged = w->is_paged;
+    f.is_upgraded = w->is_upgraded;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
     assert_int_equal(world_open(w), 0);
