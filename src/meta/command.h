@@ -183,7 +183,10 @@ enum meta_pg_change_kind {
      * any such may be under way.
      */
     META_PG_DOUBT,
-    META_PG_CHANGE_LAST = META_PG_DOUBT
+    /* Likewise, from META_LEVEL_STORE: its disk has discarded a damaged log, and may lack any write up to
+     * osd_incarnation. It is a DOUBT about all versions of all PGs. */
+    META_PG_BEHIND,
+    META_PG_CHANGE_LAST = META_PG_BEHIND
 };
 
 struct meta_pg_change {
@@ -198,7 +201,7 @@ struct meta_pg_change {
      * the position leaves: that may not be the primary, nor one of an ACTIVATE's set. */
     uint8_t positions_count;
     uint32_t positions[META_MEMBERS_MAX];
-    uint32_t osd_incarnation; /* GROW, DOUBT */
+    uint32_t osd_incarnation; /* GROW, DOUBT, BEHIND */
     uint64_t version;         /* W: ACTIVATE, SHRINK; DOUBT */
 };
 

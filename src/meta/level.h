@@ -122,7 +122,7 @@ enum {
     META_LEVEL_PREFETCH = 5,    /* a primary tells its members which index page a write needs */
     META_LEVEL_PLACEMENT = 5,   /* teams, free space, several replicas in a domain, lead disks */
     META_LEVEL_MERGES = 5,      /* merges advance in batches, and skip empty lower layers */
-    META_LEVEL_STORE = 5,       /* disks have superblocks of version 6 (store_upgrade()) */
+    META_LEVEL_STORE = 5,       /* superblock 6, parity runs, and discarded logs */
     META_LEVEL_BUSY = 5,        /* an OSD reports that its HDD is busy */
     META_LEVEL_ADOPT = 5,       /* replicas merge layers without copying data */
     META_LEVEL_LAST = 5

@@ -124,6 +124,7 @@ struct node_osd {
     struct loop_timer look_timer;
     struct loop_msg msg_proceed;
     bool is_ours;
+    bool is_dispensable; /* by the same map: osd_is_dispensable() */
     /* Meanwhile, its own loop probes the devices. */
     struct loop_msg msg_probe;
     const char *hung; /* says which one does not respond; NULL: both do */
@@ -141,6 +142,7 @@ struct node_osd {
     /* Once in each of its lives. */
     struct loop_msg msg_failed;
     int error;
+    bool can_discard_log; /* with the error -EBADMSG */
     struct loop_timer broken_timer;
     struct meta_call call_failed; /* tells the cluster that its device failed */
     char why[PROBLEM_TEXT_MAX];   /* of the failure */

@@ -72,6 +72,12 @@ int osd_open(const struct osd_config *config, struct osd **out);
 /* Once, if it `waits`. With a `refusal`, it fails with `error`, and has not touched its store.
  * `memory` is the budget until its first map. */
 void osd_proceed(struct osd *o, uint64_t memory, int error, const char *refusal);
+/* True: the OSD is down, and every PG works without what its disk holds. `m` must be current. */
+bool osd_is_dispensable(const struct map *m, uint32_t osd);
+/* Before osd_proceed(), and only if it is dispensable: a log that cannot be rebuilt is discarded (S20). */
+void osd_allow_log_discard(struct osd *o);
+/* After it has failed: its log is damaged, and that would help. */
+bool osd_can_discard_log(const struct osd *o);
 /* Its loop has stopped or is dead, or osd_is_over(). */
 void osd_close(struct osd *o);
 

@@ -620,6 +620,7 @@ struct osd {
     bool has_refused;                   /* any write, for lack of room */
     uint64_t register_next_ns;          /* not before */
     uint64_t drops_told, drops_telling; /* of opening.drops (doubt.c) */
+    bool is_behind_told;
     struct osd_rejoin rejoin;
     uint64_t boot_ns;
     uint64_t lease_ns, subwrite_ns;

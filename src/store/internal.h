@@ -310,6 +310,7 @@ struct store {
     struct loop_timer idle_timer;
     bool idle_due;
     bool is_started; /* the log has been read, or the start has failed */
+    bool reopens;    /* it has discarded the log, and another start follows */
     int failed;
     const char *failed_what;
     bool failed_told;
@@ -737,6 +738,7 @@ void recovery_free(struct store *s);
 uint64_t write_log_limit(uint64_t limit);
 
 /* scrub.c: once it is open; off unless configured */
+enum { SCRUB_SINCE_URGENT = 1 }; /* in place of a time: the next round is a short one */
 void scrub_start(struct store *s);
 void scrub_tell_bad(struct store *s, const struct store_id *id, uint64_t pg, uint32_t block,
                     int error);

@@ -85,10 +85,17 @@ static void store_answer_open(struct store *s)
     struct store_open *o = s->open;
 
     s->open = NULL;
+    if (s->reopens) {
+        store_close(s);
+        o->config.discards_log = false;
+        store_open_start(o);
+        return;
+    }
     o->result = s->failed;
     if (s->failed == 0) {
         o->drops = s->drops;
         o->drops_count = s->drops_count;
+        o->behind_boot = s->super.behind_boot;
         scrub_start(s);
         discard_start(s);
         store_wake(s); /* what the last block could not say is said when it stays quiet */
@@ -198,6 +205,7 @@ void store_open_start(struct store_open *o)
     s->config = o->config;
     s->open = o;
     o->store = s;
+    o->can_discard_log = false;
     task_init(&s->task, store_step);
     loop_timer_init(&s->idle_timer, store_on_idle);
     index_init(s);

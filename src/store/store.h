@@ -167,6 +167,7 @@ struct store_config {
     bool rebuilds_space;      /* the start recounts slots and objects from the leaves (T13) */
     bool moves_pages;         /* the start rewrites every page */
     bool avoids_logdev_pages; /* no new page goes to the log device */
+    bool discards_log;        /* if it is damaged: see store_open.behind_boot */
     bool checks_pins;         /* tests only: a missing pin aborts even if the object is in memory */
     bool defrags_all;         /* tests only: every object is moved, again and again, on any disk */
     bool defrags_reads;       /* tests only: likewise, every object that a client reads */
@@ -190,7 +191,7 @@ struct store_open {
     /* 0; -EBADMSG: the ring is corrupt (S12), and the store must not join as a member of S;
      * -EINVAL: no store, one of another cluster or disk, or too small a device; -ENOTSUP: a newer
      * version; -EBUSY or -EAGAIN: somebody else has it open; -ENOMEM; otherwise an error of the
-     * device. Nothing durable was changed, except perhaps the boot number. */
+     * device. Nothing durable was changed, except perhaps the boot number, or by discards_log. */
     int result;
     char error[160];      /* a sentence */
     struct store *store;  /* set by store_open_start(): if its loop dies before done(), close it */
@@ -199,6 +200,12 @@ struct store_open {
      * ordered by PG and version. Belongs to the store while it is open. */
     const struct store_drop *drops;
     uint64_t drops_count;
+    /*
+     * Not 0: this start or an earlier one has discarded a damaged log (S20). Objects that were written up
+     * to this boot may be older, missing or unreadable, or exist though they were deleted.
+     */
+    uint32_t behind_boot;
+    bool can_discard_log; /* with -EBADMSG: config.discards_log would apply */
     void *priv;
 };
 

@@ -534,6 +534,29 @@ static bool pg_doubt(struct meta_state *s, struct map_pg *g, const struct meta_p
     return true;
 }
 
+/* The OSD's map may be too old to list its PGs. Returns how many have changed. */
+static uint32_t pgs_doubt_all(struct meta_state *s, const struct meta_pg_change *behind)
+{
+    struct meta_pg_change c = *behind;
+    uint32_t count, changed = 0;
+    uint64_t *ids = state_pgs(s, &count);
+
+    c.version = 2; /* a member gets a row with the version below, and 0 would be none */
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        if (!state_pg_get(s, ids[i], &g))
+            continue;
+        const uint32_t epoch = g.epoch;
+        const bool is_named = map_pg_has(&g, c.set[0]) || map_pg_stale(&g, c.set[0]) != NULL;
+        if (pg_doubt(s, &g, &c) && (is_named || g.epoch != epoch)) {
+            state_pg_put(s, &g);
+            changed++;
+        }
+    }
+    free(ids);
+    return changed;
+}
+
 static bool pg_change(struct meta_state *s, struct map_pg *g, const struct meta_pg_change *c)
 {
     MARK_IF(c->kind == META_PG_ACTIVATE && c->epoch < g->epoch, late_activate);
@@ -556,6 +579,8 @@ static bool pg_change(struct meta_state *s, struct map_pg *g, const struct meta_
         return pg_expel(s, g, c);
     case META_PG_DOUBT:
         return pg_doubt(s, g, c);
+    case META_PG_BEHIND:
+        break;
     }
     return false;
 }
@@ -586,6 +611,11 @@ void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct 
     }
     for (uint32_t i = 0; i < c->list_count; i++) {
         struct map_pg g;
+        if (c->changes[i].kind == META_PG_BEHIND) {
+            if (s->cluster.feature_level >= META_LEVEL_STORE)
+                r->id += pgs_doubt_all(s, &c->changes[i]);
+            continue;
+        }
         if (!state_pg_get(s, c->changes[i].pg, &g) || apply_stop_forbids(s, &g, &c->changes[i]))
             continue;
         if (c->changes[i].kind == META_PG_DOUBT)

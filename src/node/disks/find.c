@@ -18,7 +18,7 @@
  *     cluster would eventually take that copy for the newest (S12).
  *
  * If an OSD fails again soon, the wait before it is reopened doubles each time. An OSD whose log is
- * damaged is never reopened.
+ * damaged is reopened only once the cluster works without it, and then discards that log.
  */
 
 #include "node/internal.h"
@@ -88,10 +88,13 @@ struct finder {
 
 /* ---- Who is missed ---- */
 
-static bool find_may_open(const struct node_osd *o, uint64_t now)
+static bool find_may_open(const struct node_osd *o, const struct map *m, uint64_t now)
 {
-    return o == NULL || (o->outcome == NODE_OSD_FAILED && o->error != -EBADMSG &&
-                         now >= o->started_ns + (FIND_REST_MS * NS_PER_MS << o->failures));
+    if (o == NULL)
+        return true;
+    return o->outcome == NODE_OSD_FAILED &&
+           now >= o->started_ns + (FIND_REST_MS * NS_PER_MS << o->failures) &&
+           (o->error != -EBADMSG || (o->can_discard_log && osd_is_dispensable(m, o->id)));
 }
 
 /* An older map may not know yet that an OSD came to this node. One that knows this start of the node
@@ -135,7 +138,7 @@ static int find_ask_on_control(void *arg)
     for (uint32_t i = 0; m != NULL && i < m->osds_count && f->missed_count < NODE_OSDS_MAX; i++) {
         const struct map_osd *row = &m->osds[i];
         const struct node_osd *o = node_osd_find(n, row->id);
-        if (row->node != n->identity.node || row->failed || !find_may_open(o, now))
+        if (row->node != n->identity.node || row->failed || !find_may_open(o, m, now))
             continue;
         struct missed *w = &f->missed[f->missed_count++];
         *w = (struct missed){.osd = row->id, .incarnation = row->incarnation};

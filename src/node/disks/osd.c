@@ -151,6 +151,7 @@ static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
     if (error != 0)
         log_error(sub, "%s path=%s", o->why, o->path);
     o->error = error;
+    o->can_discard_log = osd_can_discard_log(o->osd);
     osd_lock_migration(o, false);
     osd_status(o->osd, &status);
     o->refused = error == -ESTALE ? status.incarnation : 0;
@@ -224,6 +225,8 @@ static void osd_proceed_on_loop(struct loop_msg *msg)
 {
     struct node_osd *o = container_of(msg, struct node_osd, msg_proceed);
 
+    if (o->is_dispensable)
+        osd_allow_log_discard(o->osd);
     if (!o->is_ours)
         osd_proceed(o->osd, o->memory, 0, "the cluster does not list it as a disk of this node");
     else if (o->hung != NULL)
@@ -264,6 +267,7 @@ static void osd_on_look_timer(struct loop_timer *t)
     } else {
         const struct map_osd *row = map_osd(map, o->id);
         o->is_ours = row != NULL && row->node == o->node->identity.node;
+        o->is_dispensable = osd_is_dispensable(map, o->id);
         node_disk_master(o->node, &o->keys.master);
         o->memory = osd_memory_budget(map, o->node->identity.node, o->host_memory);
         loop_post(o->thread.loop, &o->msg_proceed);
@@ -517,6 +521,7 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
     check(o->is_closed);
     o->is_closed = false;
     o->is_ours = added != NULL;
+    o->is_dispensable = false;
     o->host_memory = cgroup_limit_memory(node_host_memory());
     str_copy(o->path, sizeof(o->path), path);
     node_thread_call(&n->control, osd_begin_on_control, o);

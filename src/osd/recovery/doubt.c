@@ -1,5 +1,7 @@
 #include "osd/recovery/recovery.h"
 
+#include "meta/missed.h"
+
 /*
  * What the store's start has dropped. If a crash tore a write, it was never answered. If a write
  * was acknowledged, and its data went bad within moments, it looks the same. The primary's W would
@@ -9,6 +11,9 @@
  *
  * What was written in a life before the last registered one is known there, or was mended. The
  * state judges that, because after a start our map may be old.
+ *
+ * A store that has discarded a damaged log may lack any write (S20). That is reported in the same way,
+ * for all PGs at once (META_PG_BEHIND), so each of our replicas is compared in full before it counts.
  */
 
 static void doubts_on_told(struct meta_call *c)
@@ -52,8 +57,82 @@ static void doubts_gather(struct osd *o, uint32_t registered)
     }
 }
 
+/* ---- A discarded log ---- */
+
+static bool pg_names(const struct map_pg *pg, uint32_t osd)
+{
+    bool is_named = map_pg_stale(pg, osd) != NULL;
+
+    for (uint32_t i = 0; i < pg->target_count; i++)
+        is_named |= pg->target[i] == osd;
+    for (uint32_t i = 0; i < pg->holders_count; i++)
+        is_named |= pg->holders[i] == osd;
+    return is_named;
+}
+
+bool osd_is_dispensable(const struct map *m, uint32_t osd)
+{
+    const struct map_osd *row = map_osd(m, osd);
+    struct missed_record missed;
+
+    if (row == NULL || row->up)
+        return false;
+    for (const struct map_pg *pg = m->pgs; pg < m->pgs + m->pgs_count; pg++) {
+        if (map_pg_has(pg, osd) ||
+            (!pg->active && pg_names(pg, osd) && !MUTANT(discard_while_needed)))
+            return false;
+    }
+    /* It may have the shards that stand-ins wait for, even if it has lost its position. */
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (missed_record_decode(&m->settings[i], &missed) && missed_is_open(m, &missed))
+            return false;
+    }
+    return true;
+}
+
+void osd_allow_log_discard(struct osd *o)
+{
+    o->opening.config.discards_log = true;
+}
+
+bool osd_can_discard_log(const struct osd *o)
+{
+    return o->opening.can_discard_log;
+}
+
+static void behind_on_told(struct meta_call *c)
+{
+    struct osd *o = container_of(c, struct osd, propose_call);
+
+    o->proposing = false;
+    o->is_behind_told = c->result.code == 0;
+    if (!o->is_behind_told)
+        o->register_next_ns = loop_now(o->loop) + OSD_REGISTER_RETRY_MS * NS_PER_MS;
+    loop_wake(o->loop, &o->task);
+}
+
+static bool behind_is_told(struct osd *o)
+{
+    if (o->opening.behind_boot == 0 || o->is_behind_told || MUTANT(behind_untold) ||
+        o->opening.behind_boot < map_osd(o->map, o->config.id)->incarnation)
+        return true;
+    if (o->proposing)
+        return false;
+    o->changes_count = 1;
+    o->changes[0] = (struct meta_pg_change){
+        .kind = META_PG_BEHIND,
+        .set_count = 1,
+        .set = {o->config.id},
+        .osd_incarnation = o->opening.behind_boot,
+    };
+    osd_send_changes(o, behind_on_told);
+    return false;
+}
+
 bool osd_doubts_are_told(struct osd *o)
 {
+    if (!behind_is_told(o))
+        return false;
     if (o->drops_told == o->opening.drops_count || MUTANT(drops_untold))
         return true;
     if (o->proposing)

@@ -30,6 +30,10 @@
  *   --> SPACE          only of a paged store: marks the slots of the tree and its objects
  *   --> START_BLOCK --> START_FLUSH --> (another START_BLOCK) --> open
  *
+ * If the log is damaged and may be discarded (S20), SCAN or REPLAY lead to
+ *
+ *   [CATALOG] --> NEW_LOG --> NEW_LOG_FLUSH --> BOOT_FIRST --> ... --> BOOT_REST_FLUSH --> another start
+ *
  * store_renew_start() gives an open store the boot number of another start without reading it
  * again: RENEW --> BOOT_FIRST --> ... --> BOOT_REST_FLUSH --> done. It needs nothing else, since
  * all that a start would find is in memory.
@@ -55,6 +59,8 @@ enum recovery_state {
     RECOVER_SPACE,
     RECOVER_START_BLOCK,
     RECOVER_START_FLUSH,
+    RECOVER_NEW_LOG,
+    RECOVER_NEW_LOG_FLUSH,
 };
 
 /*
@@ -107,6 +113,7 @@ struct recovery {
     struct piece_at at;   /* … in the block's payload */
     uint64_t drops_named; /* START_BLOCK: in blocks so far */
     bool verify_again;    /* VERIFY: what did not match was read once more */
+    bool discards_log;
     struct loop_timer timer;
     uint64_t begun_ns;
 };
@@ -540,6 +547,71 @@ static void recover_read_log(struct recovery *r)
         recover_scan_from(r, 1);
 }
 
+/* ---- S20: discarding a damaged log ---- */
+
+/*
+ * The first block of the new log names the checkpoint, and has no records. Its nonce is one that only the new
+ * superblocks give, so until they are written, the disk is as damaged as before.
+ */
+static void recover_write_new_log(struct recovery *r)
+{
+    struct store *s = r->s;
+
+    if (!recover_keeps_claim(r))
+        return;
+    s->super.behind_boot = s->super.boot;
+    s->super.log_first = r->scan.highest + 1;
+
+    struct block_head h = {
+        .nonce = ring_nonce(&s->super),
+        .seq = s->super.log_first,
+        .boot = s->super.boot,
+        .mark = s->mark_durable,
+        .tail = s->super.log_first,
+        .scrub_since =
+            SCRUB_SINCE_URGENT, /* a moved object has the right version, but may have lost its slots */
+        .is_paged = true,
+        .has_runs = true,
+        .published = s->checkpoint.address.slot != 0 ? s->super.log_first : 0,
+        .checkpoint = s->checkpoint.address,
+    };
+    block_seal(r->buf, &h);
+    r->state = RECOVER_NEW_LOG;
+    recover_write(r, s->file, ring_slot(&s->super, h.seq), r->buf);
+}
+
+static void recover_checkpoint(struct recovery *r);
+
+/* A log is discarded only if its checkpoint can be loaded. A replay has shown that already. */
+static void recover_log_is_damaged(struct recovery *r, const char *error)
+{
+    struct store *s = r->s;
+    const bool can_discard = s->super.is_paged && s->super.is_upgraded && r->scan.newest.seq != 0;
+
+    if (!can_discard || !s->config.discards_log || recover_disk_is_gone(r)) {
+        s->open->can_discard_log = can_discard;
+        recover_fail(r, -EBADMSG, error);
+        return;
+    }
+    log_warn("store", "%s; going back to its last checkpoint osd=%u", error, s->super.osd);
+    r->discards_log = true;
+    if (r->state > RECOVER_SCAN_SURE) {
+        recover_write_new_log(r);
+        return;
+    }
+    scan_adopt_newest(&r->scan, s);
+    recover_checkpoint(r);
+}
+
+/* The index in memory may be half built, so the store is closed and opened again. */
+static void recover_reopen(struct recovery *r)
+{
+    r->s->reopens = true;
+    store_opened(r->s, -EAGAIN, "");
+}
+
+/* ---- The end of the log, and its checkpoint ---- */
+
 static void recover_replay(struct recovery *r);
 
 /* Blocks the loop, but only after damage. */
@@ -578,7 +650,7 @@ static void recover_scan_end(struct recovery *r)
     const struct ring_reader reader = recover_reader(r);
 
     if (parity_scan_end(&reader, &r->scan, floor) < 0) { /* S12 */
-        recover_fail(r, -EBADMSG, "its log is damaged: blocks that were durable are missing");
+        recover_log_is_damaged(r, "its log is damaged: blocks that were durable are missing");
         return;
     }
     r->state = RECOVER_SCAN_SURE;
@@ -598,6 +670,10 @@ static void recover_catalog(struct recovery *r)
         return;
     }
     task_cancel(&r->task);
+    if (r->discards_log) {
+        recover_write_new_log(r);
+        return;
+    }
     replay_begin(&r->replay, s->tail, s->head, s->mark_durable);
     r->block = s->tail;
     r->block_last = s->head;
@@ -605,9 +681,8 @@ static void recover_catalog(struct recovery *r)
     recover_replay(r);
 }
 
-static void recover_log(struct recovery *r)
+static void recover_checkpoint(struct recovery *r)
 {
-    scan_adopt(&r->scan, r->s);
     if (trees_load_roots(r->s) < 0) {
         recover_fail(r, -EBADMSG, "its index is damaged: both copies of its checkpoint are bad");
         return;
@@ -633,7 +708,8 @@ static void recover_scan_sure(struct recovery *r)
             recover_scan_from(r, r->floor + 1);
         return;
     }
-    recover_log(r);
+    scan_adopt(&r->scan, r->s);
+    recover_checkpoint(r);
 }
 
 static void recover_scan(struct recovery *r)
@@ -783,9 +859,9 @@ static void recover_replay(struct recovery *r)
         }
         int result = recover_replay_block(r);
         if (result < 0) {
-            recover_fail(r, result,
-                         "its log is damaged: a block that was durable is missing, or a record has "
-                         "impossible contents");
+            recover_log_is_damaged(
+                r, "its log is damaged: a block that was durable is missing, or a record has "
+                   "impossible contents");
             return;
         }
         if (result == 0)
@@ -799,8 +875,8 @@ static void recover_replay(struct recovery *r)
 static void recover_read_more(struct recovery *r)
 {
     if (recover_note_fresh(r) < 0)
-        recover_fail(
-            r, -EBADMSG,
+        recover_log_is_damaged(
+            r,
             "its log is damaged: a block is missing, or a list of drops has impossible contents");
     else
         recover_replay(r);
@@ -870,6 +946,24 @@ static void recover_started(struct recovery *r)
 
 /* ---- The machine ---- */
 
+static void recover_first_super_written(struct recovery *r)
+{
+    if (MUTANT(store_super_at_once))
+        recover_other_supers(r);
+    else
+        recover_flush(r, RECOVER_BOOT_FIRST_FLUSH);
+}
+
+static void recover_booted(struct recovery *r)
+{
+    if (r->renew != NULL)
+        store_renewed(r->s, r->renew, 0);
+    else if (r->discards_log)
+        recover_reopen(r);
+    else
+        recover_read_log(r);
+}
+
 static void recover_check(const struct recovery *r)
 {
     const struct store *s = r->s;
@@ -893,7 +987,7 @@ static void recover_check(const struct recovery *r)
         check(s->super.boot > 0 && r->copy_first < r->copies);
         break;
     case RECOVER_PROBE:
-        check(r->scan.highest == s->super.window_base);
+        check(r->scan.highest == scan_first_known(&s->super));
         break;
     case RECOVER_SCAN:
     case RECOVER_REPLAY:
@@ -910,6 +1004,10 @@ static void recover_check(const struct recovery *r)
     case RECOVER_START_BLOCK:
     case RECOVER_START_FLUSH:
         check(s->head == s->head_durable + 1 && r->drops_named <= r->replay.dropped.count);
+        break;
+    case RECOVER_NEW_LOG:
+    case RECOVER_NEW_LOG_FLUSH:
+        check(r->discards_log && s->super.behind_boot == s->super.boot);
         break;
     }
 }
@@ -938,10 +1036,7 @@ static void recover_step(struct task *task)
         recover_renew(r);
         break;
     case RECOVER_BOOT_FIRST:
-        if (MUTANT(store_super_at_once))
-            recover_other_supers(r);
-        else
-            recover_flush(r, RECOVER_BOOT_FIRST_FLUSH);
+        recover_first_super_written(r);
         break;
     case RECOVER_BOOT_FIRST_FLUSH:
         recover_other_supers(r);
@@ -950,10 +1045,7 @@ static void recover_step(struct task *task)
         recover_flush(r, RECOVER_BOOT_REST_FLUSH);
         break;
     case RECOVER_BOOT_REST_FLUSH:
-        if (r->renew != NULL)
-            store_renewed(r->s, r->renew, 0);
-        else
-            recover_read_log(r);
+        recover_booted(r);
         break;
     case RECOVER_PROBE:
         recover_probed(r);
@@ -981,6 +1073,12 @@ static void recover_step(struct task *task)
         break;
     case RECOVER_START_FLUSH:
         recover_started(r);
+        break;
+    case RECOVER_NEW_LOG:
+        recover_flush(r, RECOVER_NEW_LOG_FLUSH);
+        break;
+    case RECOVER_NEW_LOG_FLUSH:
+        recover_raise_boot(r, r->copy_found);
         break;
     }
 }

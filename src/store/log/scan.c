@@ -62,7 +62,7 @@ static uint64_t scan_chunks(const struct scan *sc)
 
 int scan_init(struct scan *sc, const struct superblock *super)
 {
-    *sc = (struct scan){.super = super, .highest = super->window_base};
+    *sc = (struct scan){.super = super, .highest = scan_first_known(super)};
     sc->chunks = calloc(scan_chunks(sc), sizeof(*sc->chunks));
     return sc->chunks != NULL ? 0 : -ENOMEM;
 }
@@ -98,6 +98,12 @@ int scan_see(struct scan *sc, uint64_t place, const uint8_t *block, struct block
     *e = (struct seen){h->seq,      h->tail, h->mark,      h->durable,
                        h->scrub_at, h->crc,  h->prev_crc,  h->scrub_since,
                        h->flags,    h->cut,  h->published, h->checkpoint};
+    if (h->boot != sc->newest_boot && !MUTANT(store_paged_discard_to_highest)
+            ? h->boot > sc->newest_boot
+            : h->seq > sc->newest.seq) {
+        sc->newest = *e;
+        sc->newest_boot = h->boot;
+    }
     sc->highest = h->seq > sc->highest ? h->seq : sc->highest;
     sc->durable = h->durable > sc->durable ? h->durable : sc->durable;
     return 1;
@@ -151,12 +157,10 @@ int scan_end(struct scan *sc)
     return scan_end_from(sc, 0);
 }
 
-void scan_adopt(const struct scan *sc, struct store *s)
+static void seen_adopt(const struct seen *last, struct store *s)
 {
-    const struct seen *last = scan_block(sc, sc->end);
-
-    check(last != NULL);
-    s->head = s->head_durable = s->head_records = sc->end;
+    check(last != NULL && last->seq != 0);
+    s->head = s->head_durable = s->head_records = last->seq;
     s->head_crc = last->crc;
     s->tail = s->tail_durable = last->tail;
     s->mark_durable = last->mark;
@@ -166,4 +170,14 @@ void scan_adopt(const struct scan *sc, struct store *s)
     s->checkpoint.address = last->checkpoint;
     s->scrub_at = last->scrub_at;
     s->scrub_since = last->scrub_since;
+}
+
+void scan_adopt(const struct scan *sc, struct store *s)
+{
+    seen_adopt(scan_block(sc, sc->end), s);
+}
+
+void scan_adopt_newest(const struct scan *sc, struct store *s)
+{
+    seen_adopt(&sc->newest, s);
 }

@@ -38,7 +38,16 @@ struct scan {
     uint64_t durable;     /* the highest block that any one that was seen vouches for */
     /* Of the log, set by scan_end() or scan_end_from(); 0: no run of blocks is whole. */
     uint64_t end;
+    /* The block that was written last of all that were seen. A crash may have left higher numbers that never counted. */
+    struct seen newest;
+    uint32_t newest_boot;
 };
+
+/* The log has reached this block. Probes may miss one that has just begun there. */
+static inline uint64_t scan_first_known(const struct superblock *super)
+{
+    return super->window_base > super->log_first ? super->window_base : super->log_first;
+}
 
 /* `super` must outlive it. Takes memory for the parts of the ring in which blocks are seen.
  * -ENOMEM. */
@@ -82,5 +91,7 @@ int scan_end_from(struct scan *sc, uint64_t floor);
 
 /* What the last block says, into a store that is starting. Only with an end. */
 void scan_adopt(const struct scan *sc, struct store *s);
+/* Likewise of the newest block, for a log that is to be discarded. */
+void scan_adopt_newest(const struct scan *sc, struct store *s);
 
 #endif /* STORE_LOG_SCAN_H */

@@ -365,7 +365,7 @@ static void checkpoint_update(struct store *s, enum tree_id id)
         .lost = update_on_lost,
         .done = update_on_done,
         .cut = s->checkpoint.cut,
-        .rewrites_all = s->open != NULL && s->config.moves_pages,
+        .rewrites_all = s->open != NULL && (s->config.moves_pages || space_has_clashes(s)),
     };
     tree_update_start(s->trees[id], &s->checkpoint.update);
 }

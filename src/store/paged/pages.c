@@ -155,10 +155,15 @@ static void settle_written(struct space_device *d, uint64_t number)
 
 static uint32_t free_retired(struct space *sp, struct space_device *d, uint64_t number)
 {
-    struct row row;
+    struct row row, clashes;
     uint32_t count = 0;
 
     delta_read(&d->retired, number, &row);
+    if (delta_has(&d->clashes, number) && !MUTANT(store_paged_clash_is_freed)) {
+        delta_read(&d->clashes, number, &clashes);
+        for (uint64_t i = 0; i < ROW_WORDS; i++)
+            row.words[i] &= ~clashes.words[i];
+    }
     for (uint64_t i = 0; i < ROW_WORDS; i++) {
         for (uint64_t word = row.words[i]; word != 0; word &= word - 1, count++)
             slots_mark(d->slots, number * ROW_SLOTS + 64 * i + (uint64_t)__builtin_ctzll(word),
@@ -174,6 +179,7 @@ static void device_end_release(struct space_device *d)
 {
     delta_clear(&d->written);
     delta_clear(&d->retired);
+    delta_clear(&d->clashes);
     if (!d->slots->has_arm || d->slots->is_sparse || d->slots->zone_free == 0)
         d->next[0] = d->next[1] = 0;
 }

@@ -194,6 +194,7 @@ void space_free(struct store *s)
     for (struct space_device *d = sp->devices; d < sp->devices + DEVICES; d++) {
         delta_clear(&d->written);
         delta_clear(&d->retired);
+        delta_clear(&d->clashes);
     }
     for (struct row_table *t = sp->tables; t < sp->tables + TABLES; t++) {
         delta_clear(&t->changes);

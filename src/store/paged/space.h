@@ -53,6 +53,7 @@ void space_load_start(struct store *s, struct space_op *op);
 int space_load_now(struct store *s, void (*bad_row)(void *arg, uint64_t slot), void *arg);
 /* After that: a checkpoint must be published before the store serves. With config.moves_pages, it must rewrite every page. */
 bool space_needs_checkpoint(const struct store *s);
+bool space_has_clashes(const struct store *s); /* then that checkpoint must move every page (S20) */
 
 /* ---- Scrub ---- */
 

@@ -21,6 +21,8 @@ struct space_device {
     uint64_t first; /* its slot 0, as a page's address names it */
     /* The pages that a checkpoint exchanges are in no sum until T7. During a start, `written` has those of pages_found(). */
     struct delta written, retired;
+    /* Slots that both a page and an entry name, after a log was discarded. They count as data (space_load.c). */
+    struct delta clashes;
     uint64_t release_next; /* row */
     uint64_t next[2];      /* where to look for a first copy's slot, and a mirror's */
     int64_t

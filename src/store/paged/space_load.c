@@ -42,7 +42,7 @@ struct space_load {
     uint64_t rows_count, rows_next;
     struct load_read reads[LOAD_READS];
     struct tree_seek seek; /* while space.is_rebuilt */
-    bool has_conflict;
+    bool has_conflict, has_doubt;
 };
 
 /* ---- The catalog and the ring ---- */
@@ -122,11 +122,45 @@ int space_mark_ring(struct store *s)
 
 /* ---- Marking rows ---- */
 
+/*
+ * A checkpoint may put a page into a slot that one of its entries still names, if a TAKE has overridden that entry (T5).
+ * So they clash if the log with the TAKE was discarded (S20), until the next checkpoint is published.
+ */
+static bool space_may_have_clashes(const struct store *s)
+{
+    return s->super.log_first != 0 && s->checkpoint.published == s->super.log_first;
+}
+
+/*
+ * A rebuild has marked the data first. The entry keeps such a slot, and fails its checksum there; the checkpoint that
+ * follows moves all pages. Takes these slots out of the group's `words`, and returns their number.
+ */
+static uint32_t leave_clashes_to_data(struct space_device *d, uint64_t group, uint64_t *words)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < SLOTS_GROUP; i++) {
+        const uint64_t slot = group * SLOTS_GROUP + i;
+        if (!bitmap_has(words, i) || slot >= d->slots->count || !slots_is_used(d->slots, slot))
+            continue;
+        words[i / 64] &= ~((uint64_t)1 << i % 64);
+        delta_add(&d->clashes, 1, slot, 0, 0);
+        count++;
+    }
+    return count;
+}
+
+bool space_has_clashes(const struct store *s)
+{
+    return s->space->devices[DEVICE_DISK].clashes.count > 0;
+}
+
 /* False: it contradicts itself, or what is marked already. */
-static bool mark_row(struct space *sp, const struct row_table *t, uint64_t number,
-                     const struct row *row)
+static bool mark_row(struct space *sp, const struct row_table *t, uint64_t number, struct row *row)
 {
     struct space_device *d = t->device;
+    const bool may_clash =
+        t == &sp->tables[TABLE_DISK_PAGES] && sp->is_rebuilt && space_may_have_clashes(sp->s);
 
     if (!row_is_consistent(row))
         return false;
@@ -135,12 +169,14 @@ static bool mark_row(struct space *sp, const struct row_table *t, uint64_t numbe
         const struct group_sum *sum = &row->sums[g];
         if (sum->slots == 0)
             continue;
-        if (group >= d->sums->groups_count ||
-            !slots_use_group(d->slots, group, &row->words[g * SLOTS_GROUP_WORDS], sum->slots))
+        uint64_t *words = &row->words[g * SLOTS_GROUP_WORDS];
+        const uint32_t count =
+            sum->slots - (may_clash ? leave_clashes_to_data(d, group, words) : 0);
+        if (group >= d->sums->groups_count || !slots_use_group(d->slots, group, words, count))
             return false;
         group_sum_merge(&d->sums->groups[group], 1, sum);
         if (t->kind == ROW_PAGES)
-            pages_count(sp, d, sum->slots);
+            pages_count(sp, d, count);
     }
     return true;
 }
@@ -186,6 +222,7 @@ static void load_mark_rest(struct space_load *l)
         }
     }
     for (struct row_id id = {0}; space_find_row(sp, &id); id.number++) {
+        l->has_doubt |= space_ref(sp, id)->is_doubtful;
         if (space_ref(sp, id)->is_doubtful && !MUTANT(store_paged_bad_row_is_free))
             mark_doubtful(sp->tables[id.table].device->slots, id.number);
     }
@@ -295,7 +332,8 @@ static const char *load_rebuild_reason(const struct space_load *l)
     if (l->has_conflict)
         return "since it contradicts the log";
     if (doubtful > s->slots_capacity / DOUBTFUL_PARTS ||
-        (doubtful > 0 && s->slots_live > s->slots_capacity))
+        (doubtful > 0 && s->slots_live > s->slots_capacity) ||
+        (l->has_doubt && space_may_have_clashes(s)))
         return "since part of it is damaged";
     return NULL;
 }

@@ -84,6 +84,7 @@ int space_rebuild_step(struct space *sp, struct tree_seek *seek)
 void space_rebuild_row(const struct space *sp, uint64_t number, struct row *out)
 {
     const struct store *s = sp->s;
+    struct row clashes;
 
     check(sp->is_rebuilt && s->open != NULL && s->freed.count == 0);
     memset(out, 0, sizeof(*out));
@@ -94,4 +95,7 @@ void space_rebuild_row(const struct space *sp, uint64_t number, struct row *out)
     }
     delta_apply(&sp->devices[DEVICE_DISK].retired, number, out); /* now as the start left it */
     delta_apply(&sp->tables[TABLE_DATA].changes, number, out);
+    delta_read(&sp->devices[DEVICE_DISK].clashes, number, &clashes); /* they went with the pages */
+    for (size_t i = 0; i < ROW_WORDS; i++)
+        out->words[i] |= clashes.words[i];
 }

@@ -390,7 +390,9 @@ void scrub_start(struct store *s)
     scrub_set_pace(sc);
     task_init(&sc->task, scrub_step);
     loop_timer_init(&sc->timer, scrub_on_timer);
-    if (s->scrub_since == 0 || s->scrub_at >= sc->parts)
+    if (s->scrub_since == SCRUB_SINCE_URGENT)
+        scrub_begin_round(sc, sc->round_ms - sc->round_ms / 8);
+    else if (s->scrub_since == 0 || s->scrub_at >= sc->parts)
         scrub_begin_round(sc, loop_random_u64(s->loop) % (sc->round_ms - sc->round_ms / 8));
     else
         scrub_resume(sc);

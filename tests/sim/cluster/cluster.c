@@ -344,7 +344,8 @@ void cluster_open_osd(struct cluster_osd *o)
     o->object->opening.store->config.defrags_all = options->defrags_all;
     o->object->opening.store->config.defrags_reads = options->defrags_reads;
     o->object->opening.store->config.rebuilds_space = o->rebuilds_space;
-    o->rebuilds_space = false;
+    o->object->opening.store->config.discards_log = o->discards_log;
+    o->rebuilds_space = o->discards_log = false;
 }
 
 /* What `skerry init` and `skerry join` leave behind, durably. */

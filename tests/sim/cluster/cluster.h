@@ -81,7 +81,7 @@ struct cluster_osd {
     /* Its disk is lost: it failed or was refused, and the process lives. */
     bool may_lose; /* that is to happen: it may */
     bool lost;
-    bool rebuilds_space; /* at its next start */
+    bool rebuilds_space, discards_log; /* at its next start */
     enum cluster_swap swap;
     bool swap_calling;
     struct meta_call fail_call, swap_call;

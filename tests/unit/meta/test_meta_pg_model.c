@@ -195,6 +195,8 @@ static bool model_change(struct model *m, const struct map_pg *row, const struct
         }
         m->epoch += m->up[first] != 0 || !m->active;
         return true;
+    case META_PG_BEHIND: /* concerns all PGs: test_meta_state */
+        break;
     }
     return false;
 }

@@ -838,6 +838,40 @@ static void a_row_that_promises_what_was_dropped_goes(void **unused)
     world_close(&w);
 }
 
+static uint64_t send_behind(struct world *w, uint32_t osd)
+{
+    const struct meta_pg_change c = {
+        .kind = META_PG_BEHIND, .set_count = 1, .set = {osd}, .osd_incarnation = 1};
+
+    return send_change(w, &c);
+}
+
+static void a_disk_that_has_discarded_its_log_is_compared_in_full(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_with_pg(&w);
+    activate_all(&w);
+    uint32_t primary = pg_now(&w).primary, other = primary == 1 ? 2 : 1,
+             third = 6 - primary - other;
+    struct meta_pg_change c = change_of(&w, META_PG_SHRINK, 2, primary, other, 0);
+    c.version = (1ull << 32) + 20;
+    assert_int_equal(send_change(&w, &c), 1);
+    assert_int_equal(pg_now(&w).stale_count, 1);
+    w.state->cluster.feature_level = META_LEVEL_STORE - 1;
+    assert_int_equal(send_behind(&w, third), 0);
+    w.state->cluster.feature_level = META_LEVEL_STORE;
+    assert_int_not_equal(send_behind(&w, third), 0);
+    assert_int_equal(pg_now(&w).stale_count, 0);
+
+    assert_int_equal(osd_up(&w, primary, primary, 2), 0);
+    assert_int_equal(send_behind(&w, primary), 0); /* a later incarnation is registered */
+    assert_int_not_equal(send_behind(&w, other), 0);
+    const struct map_pg pg = pg_now(&w);
+    assert_true(pg.stale_count == 1 && map_pg_stale(&pg, other)->version == 1);
+    world_close(&w);
+}
+
 /* They were made when the copy was looked at in the life before. */
 static void what_counts_on_a_life_before_a_doubt_comes_too_late(void **unused)
 {
@@ -2264,6 +2298,7 @@ int main(void)
         cmocka_unit_test(a_switch_hands_over_to_a_member_that_is_up),
         cmocka_unit_test(who_leaves_having_dropped_what_counts_gets_no_row),
         cmocka_unit_test(a_row_that_promises_what_was_dropped_goes),
+        cmocka_unit_test(a_disk_that_has_discarded_its_log_is_compared_in_full),
         cmocka_unit_test(what_counts_on_a_life_before_a_doubt_comes_too_late),
         cmocka_unit_test(only_written_off_members_are_left_behind_below_min_size),
         cmocka_unit_test(who_is_expelled_has_no_row),

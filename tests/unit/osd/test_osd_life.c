@@ -55,6 +55,66 @@ static void the_state_is_told_in_which_life_each_dropped_write_was_made(void **s
     }
 }
 
+static void answer_proposal_with(int code)
+{
+    struct meta_call *call = world->proposal;
+
+    world->proposal = NULL;
+    call->result.code = code;
+    call->done(call);
+    world_run(600);
+}
+
+/* The report of its dropped writes is under way, and its second incarnation is registered. */
+static void a_discarded_log_is_reported_before_the_osd_registers(void **state)
+{
+    (void)state;
+    expect_proposal(META_PG_DOUBT, SELF);
+    world->opening->behind_boot = 2;
+    answer_proposal_with(0);
+    for (uint32_t tries = 0; tries < 2; tries++) {
+        expect_proposal(META_PG_BEHIND, SELF);
+        assert_int_equal(world->proposal->command.changes[0].osd_incarnation, 2);
+        assert_int_equal(world->incarnation_to_be_up, 0);
+        answer_proposal_with(tries == 0 ? -ETIMEDOUT : 0);
+    }
+    assert_null(world->proposal);
+    assert_int_equal(world->incarnation_to_be_up, 3);
+}
+
+static void a_log_that_was_discarded_before_the_last_incarnation_is_not_reported(void **state)
+{
+    (void)state;
+    expect_proposal(META_PG_DOUBT, SELF);
+    world->opening->behind_boot = 1;
+    answer_proposal_with(0);
+    assert_null(world->proposal);
+    assert_int_equal(world->incarnation_to_be_up, 3);
+}
+
+static void only_a_disk_that_no_pg_needs_may_discard_its_log(void **state)
+{
+    struct map_pg pg = {.id = PG_ID, .active = true, .set_count = 2, .set = {2, 3}};
+    struct map m = world->map;
+    (void)state;
+
+    m.pgs = &pg;
+    m.pgs_count = 1;
+    assert_false(osd_is_dispensable(&m, SELF)); /* it is up */
+    world->osds[SELF - 1].up = false;
+    pg.stale[pg.stale_count++] = (struct map_stale){SELF, 7};
+    assert_true(osd_is_dispensable(&m, SELF));
+    pg.active = false;
+    assert_false(osd_is_dispensable(&m, SELF));
+    pg.stale_count = 0;
+    assert_true(osd_is_dispensable(&m, SELF));
+    pg.holders[pg.holders_count++] = SELF;
+    assert_false(osd_is_dispensable(&m, SELF));
+    pg.active = true;
+    pg.set[pg.set_count++] = SELF;
+    assert_false(osd_is_dispensable(&m, SELF));
+}
+
 /* The first map that it sees is from after that. */
 static void start_after_its_pool_went(void)
 {
@@ -490,6 +550,12 @@ int main(void)
                                         setup_restarted_with_an_old_map, teardown),
         cmocka_unit_test_setup_teardown(who_was_removed_ends_and_who_is_not_in_the_map_yet_waits,
                                         setup_restarted, teardown),
+        cmocka_unit_test_setup_teardown(a_discarded_log_is_reported_before_the_osd_registers,
+                                        setup_restarted, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_log_that_was_discarded_before_the_last_incarnation_is_not_reported, setup_restarted,
+            teardown),
+        TEST(only_a_disk_that_no_pg_needs_may_discard_its_log),
         TEST(what_is_left_of_a_pool_that_went_meanwhile_is_dropped),
         TEST(what_is_of_a_pool_and_an_image_that_nobody_knows_stays),
         TEST(an_older_incarnation_is_refused),

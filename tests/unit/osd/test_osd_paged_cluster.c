@@ -400,6 +400,47 @@ static void a_member_catches_up_through_a_window_while_clients_write(void **stat
     assert_members_are_equal();
 }
 
+/* The writes and deletions since its checkpoint are lost, although its stale row covers them. */
+static void catch_up_after_discarding_the_log(uint32_t data_shards)
+{
+    enum { RECENT = 60, LOST_BLOCKS = 2 * PARITY_RUN };
+
+    begin_with((struct setup){3, data_shards, 2, .memory = 8 << 20});
+    const uint32_t node = secondary();
+    struct cluster_osd *osd = &w.cluster.osds[node];
+    page_out(node);
+    for (uint32_t i = 0; i < RECENT; i++)
+        each(i % 4 == 0 ? CLIENT_ZERO : CLIENT_WRITE, 7 * i, 1, 1);
+    run_for(3);
+    const struct superblock sb = store_of(node)->super;
+    const uint64_t tail = store_of(node)->tail;
+    assert_true(store_of(node)->head > tail + RECENT && !osd_is_dispensable(the_map(), osd->id));
+    stop(node);
+    AWAIT(osd_is_dispensable(the_map(), osd->id));
+    for (uint64_t n = tail; n < tail + LOST_BLOCKS; n++)
+        assert_true(view_flip_slot(osd, ring_slot(&sb, n), 1000));
+    osd->discards_log = true;
+    cluster_start_node(&w.cluster, node);
+    AWAIT(is_member(node));
+    assert_int_not_equal(store_of(node)->super.behind_boot, 0);
+    assert_in_range(store_of(node)->counters.writes_total, RECENT * 3 / 4, 2 * RECENT);
+    assert_members_are_equal();
+    stop(primary());
+    assert_int_equal(count_errors(), 0);
+}
+
+static void a_replica_that_has_discarded_its_log_gets_only_the_newer_objects(void **state)
+{
+    (void)state;
+    catch_up_after_discarding_the_log(0);
+}
+
+static void a_shard_that_has_discarded_its_log_gets_only_the_newer_objects(void **state)
+{
+    (void)state;
+    catch_up_after_discarding_the_log(2);
+}
+
 static void a_member_catches_up_while_a_client_creates_objects(void **state)
 {
     static uint8_t block[STORE_BLOCK] = {1};
@@ -758,7 +799,7 @@ static void a_damaged_second_checksum_is_repaired(void **state)
     expect_repair_by_read(STORE_BLOCK, 0);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_cold_write_waits_for_one_page_read),
@@ -767,6 +808,8 @@ int main(void)
         TEST(before_the_upgrade_a_cold_write_to_shards_waits_for_two),
         TEST(peering_after_a_full_stop_reads_only_recent_pages),
         TEST(a_member_catches_up_through_a_window_while_clients_write),
+        TEST(a_replica_that_has_discarded_its_log_gets_only_the_newer_objects),
+        TEST(a_shard_that_has_discarded_its_log_gets_only_the_newer_objects),
         TEST(a_member_catches_up_while_a_client_creates_objects),
         TEST(a_full_comparison_copies_only_what_differs),
         TEST(a_full_member_gets_the_deletions_beyond_its_window),
@@ -787,6 +830,8 @@ int main(void)
         TEST(a_damaged_second_checksum_is_repaired),
     };
 
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     log_set(NULL, LOG_INFO, "paged");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -266,6 +266,10 @@ static const struct left_out {
     {"store_paged_runs_are_free", "S18", "each pause gets a run", .program = "test_store_parity"},
     {"store_paged_torn_batch_returns", "S19", "records that nothing vouches for are rebuilt",
      .program = "test_store_parity"},
+    {"store_paged_discard_to_highest", "S20", "a block that never counted names the checkpoint",
+     .program = "test_store_behind"},
+    {"store_paged_clash_is_freed", "S20", "a slot that an entry names is freed with a page",
+     .program = "test_store_behind"},
     {"store_tree_stale_reads", "T8", "a read from before a publication counts",
      .program = "test_store_tree"},
 };

@@ -44,7 +44,7 @@ struct world {
     bool is_encrypted; /* likewise, if it is paged */
     const struct disk_key *key;
     bool pins; /* the test pins for itself; otherwise misses block */
-    bool discards;
+    bool discards, discards_log;
     uint32_t node;                       /* 0: claims are ignored */
     uint32_t self_blocks;                /* it is formatted as its own log device */
     uint64_t scrub_period_s, scrub_rate; /* 0: no scrub */
@@ -252,6 +252,7 @@ static inline void world_open_start(struct world *w)
                    .scrub_rate = w->scrub_rate,
                    .scrub_bad = w->scrub_bad,
                    .discard = w->discards ? STORE_DISCARD_AUTO : STORE_DISCARD_OFF,
+                   .discards_log = w->discards_log,
                    .memory = w->memory,
                    .checks_pins = w->pins},
         .done = world_on_opened,
