@@ -449,7 +449,8 @@ static void print_verdict(const struct store_cmd *sc, uint64_t bad)
         printf("\ndamaged: no node serves this disk as it is. It may hold the only copy of some "
                "data, which this tool cannot tell. Keep it unchanged, start its node, and look for "
                "blocked placement groups in skerry status. If there are any, save the images with "
-               "skerry store export. Otherwise replace the disk: skerry osd replace\n");
+               "skerry store export. Otherwise replace the disk, unless the node has brought it "
+               "up to date after a minute: skerry osd replace\n");
     else if (rep->verdict == INSPECT_LOSES)
         printf("\ndamaged: a node serves this disk, but drops %" PRIu64
                " records, and some of these writes were acknowledged: make sure that the cluster "

@@ -46,7 +46,7 @@ discarded=$(behind_boot)
 [ "$discarded" -gt 0 ] || fail "the log is not discarded"
 io 2 read 2
 node_kill 2
-"$skerry" store export vm "$(disk_of 2)" --output "$dir/vm" >/dev/null || fail "the disk lacks the image"
+"$skerry" store export vm "$(disk_of 2)" --dir "$(of 2 dir)" --output "$dir/vm" >/dev/null || fail "the disk lacks the image"
 seq -f "read -P 2 %.0f 4k" 0 131072 $((99 * 131072)) | qemu-io -r -f raw "$dir/vm" >"$dir/io.out"
 ! grep -q failed "$dir/io.out" || fail "the disk has older data"
 comes_back
@@ -57,5 +57,6 @@ damage 3 40
 node_restart 2
 until_true 30 is_refused || fail "a disk with the only replica is not refused"
 sleep 8 # several of the node's looks for its disks
-is_refused >/dev/null && [ "$(behind_boot)" -eq "$discarded" ] || fail "the only replica has gone back to older data"
+is_refused >/dev/null || fail "the disk is no longer refused"
+[ "$(behind_boot)" -eq "$discarded" ] || fail "the only replica has gone back to older data"
 io 2 read 3
