@@ -4,6 +4,7 @@
     parity.py [SEEDS]
 
 A run has four blocks here, not sixteen. The log does not wrap, and a block's body is one number: that of a write, or 0.
+There are no marks and no checkpoints, and a discard is always allowed.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import Callable, NamedTuple, Optional
 
 RUN, GROUP = 4, 10
 MUTANTS = ("adjacent_parity", "short_run", "run_does_not_vouch", "stale_run_is_used", "torn_run_counts", "start_forgets_group",
-           "gap_ends_log", "discard_before_mark", "old_log_returns")
+           "gap_ends_log", "discard_keeps_nonce", "old_log_returns")
 EVENTS = ("rebuilt", "rebuilt at the end", "refused", "discarded", "interrupted discard", "torn run")
 
 
@@ -38,6 +39,7 @@ class Block(NamedTuple):
     parity: int = 0  # 1 + its place in the parity run; 0: it has records
     left: int = 0  # blocks of its parity run after it
     body: int = 0
+    nonce: int = 0  # the boot that last discarded a log
 
     def checksum(self) -> int:
         return hash(self) & 0xffffffff
@@ -80,7 +82,8 @@ class World:
 
     def append(self, body: int, ends_group: bool = False) -> None:
         head = self.log[-1]
-        last = Block(head.number + 1, head.checksum(), self.boot, head.tail, self.durable, len(self.group), body=body)
+        last = Block(head.number + 1, head.checksum(), self.boot, head.tail, self.durable, len(self.group), body=body,
+                     nonce=head.nonce)
         self.log.append(last)
         self.group.append(last)
         if ends_group or len(self.group) >= GROUP:
@@ -99,6 +102,8 @@ class World:
             self.acknowledged |= {b.body for b in self.log if b.body and not b.parity}
 
     def rest(self) -> None:
+        self.flush()
+        self.append(0)
         self.flush()
         self.append(0, ends_group=True)
         self.flush()
@@ -140,12 +145,16 @@ class World:
         return found if is_whole else blocks
 
     def read_log(self) -> Optional[list[Block]]:
-        """None: it is damaged (S12), or its discard was interrupted."""
-        blocks = {n: b for n, b in self.disk.items() if b.boot > self.behind_boot or self.mutant == "old_log_returns"}
+        """None: it is damaged (S12)."""
+        blocks = {n: b for n, b in self.disk.items()
+                  if b.nonce == self.behind_boot or (b.nonce < self.behind_boot and self.mutant == "old_log_returns")}
+        found = set(blocks)
         vouched = max((b.durable for b in blocks.values()), default=0)
         for n in range(max((b.tail for b in blocks.values()), default=1), vouched + 1):
             if n not in blocks:
                 blocks = self.rebuild_gap(blocks, n)
+        if any(b.body and not b.parity for n, b in blocks.items() if n > vouched and n not in found):
+            return None  # an earlier start may have cut these records off
         for end in sorted(blocks.values(), reverse=True):
             if (not end.left or self.mutant == "torn_run_counts") and all(
                     n in blocks and blocks[n].checksum() == blocks[n + 1].previous for n in reversed(range(end.tail, end.number))):
@@ -154,16 +163,14 @@ class World:
         return None
 
     def discard_log(self) -> None:
-        """The power may fail between its two steps."""
-        first = Block(max(self.disk, default=0) + 1, boot=self.boot)
-        steps = ["block", "mark"] if self.mutant == "discard_before_mark" else ["mark", "block"]
+        """The superblock commits it. The power may fail before that."""
+        number = max(self.disk, default=0) + 1
+        nonce = self.behind_boot if self.mutant == "discard_keeps_nonce" else self.boot
+        self.disk[number] = Block(number, boot=self.boot, tail=number, nonce=nonce)
         if self.random.random() < 0.4:
             self.events["interrupted discard"] += 1
-            steps.pop()
-        if "mark" in steps:
-            self.behind_boot = self.boot - 1
-        if "block" in steps:
-            self.disk[first.number] = first._replace(tail=first.number)
+            return
+        self.behind_boot = self.boot
         self.events["discarded"] += 1
 
     def start(self, must_open: bool) -> None:
@@ -177,7 +184,7 @@ class World:
             self.acknowledged.clear()
         bodies = {b.body for b in log if b.body and not b.parity}
         require(self.acknowledged <= bodies, "older data is served as current")
-        require(log[0].boot > self.behind_boot, "a discarded log is back")
+        require(log[0].nonce == self.behind_boot, "a discarded log is back")
         self.log, self.durable, self.registered = log, log[-1].number, self.boot
         ended = max((b.number for b in log if b.parity), default=0)
         self.group = [] if self.mutant == "start_forgets_group" else [b for b in log if b.number > ended]

@@ -24,9 +24,14 @@ offline() {
     note
     demo_stop
     new_program late
-    [ "$old_level" -lt 4 ] || return 0
-    refused 2 'its format is 5' "$old" store check "$dir/demo/n1/disk"
-    refused 2 'its format is 5' "$old" store check "$dir/own"
+    refused 2 'its format is 6' "$old" store check "$dir/demo/n1/disk"
+    refused 2 'its format is 6' "$old" store check "$dir/own"
+}
+have_superblock_6() { # all disks: plain or encrypted, and with any log device
+    local disk
+    for disk in "$dir"/demo/n?/osd/*; do
+        [ "$(od -An -tu4 -j8 -N4 "$disk")" -eq 6 ] || return 1
+    done
 }
 new_program() { # COMMAND: with the new nodes
     local volume
@@ -37,6 +42,7 @@ new_program() { # COMMAND: with the new nodes
     [ "$old_level" = 1 ] || same_without_a_node
     if [ "$1" = late ]; then
         migrate_disks || fail "the disks of the release do not migrate"
+        until_true 30 have_superblock_6 || fail "the disks of the release are not upgraded"
         split_groups || fail "the placement groups of the release are not split"
         sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
         same 2 "after they were split"
