@@ -5,6 +5,7 @@
  *   bench_store_large FILE age GB MB                      makes the same by writing and overwriting it all
  *   bench_store_large FILE run MB [CHECKPOINTS [DEPTH]]   measures either, with this budget
  *   bench_store_large FILE write MB [CHECKPOINTS [DEPTH]] measures only its writes
+ *   bench_store_large FILE walk|count MB                  times a walk of the index, or the count of its sums, on an HDD
  *
  * GB and MB are decimal. Each phase of a run is a process of its own, which ends in a crash. With 0
  * checkpoints it skips the two long ones: writing, and the start after it. The CPU time of a write
@@ -21,7 +22,8 @@
 #include "base/text.h"
 #include "bench/store/large/load.h"
 #include "io/allocator.h"
-#include "store/internal.h"
+#include "store/index/lookup.h"
+#include "store/index/walk.h"
 
 enum {
     MB = 1000 * 1000,
@@ -31,7 +33,9 @@ enum {
     WARM_OBJECTS = 1000,
     WARM_WRITES = 200000,
     LIST_BATCH = 64,
-    SCRUB_RATE = 200 * MB
+    SCRUB_RATE = 200 * MB,
+    HDD_RATE = 200 * MB,
+    HDD_SEEKS = 200 /* a second */
 };
 
 static struct {
@@ -92,6 +96,7 @@ static struct traffic take_traffic(void)
         t.read[i] -= before.read[i];
         t.written[i] -= before.written[i];
     }
+    t.read_transfers -= before.read_transfers;
     before = *disk_traffic();
     return t;
 }
@@ -295,6 +300,50 @@ static void phase_delete_snapshot(void)
            ratio(reads + take_traffic().read[AREA_PAGES], CHANGES), "");
 }
 
+/* Each transfer pays for a seek, even if it continues the last one. */
+static void report_hdd_time(const char *name)
+{
+    const struct traffic t = take_traffic();
+    const uint64_t bytes = total(t.read) * STORE_BLOCK;
+
+    report(name, (ratio(t.read_transfers, HDD_SEEKS) + ratio(bytes, HDD_RATE)) / 60, "minutes");
+    report("  transfers", ratio(t.read_transfers, 1000), "thousand");
+    report("  read", ratio(bytes, MB), "MB");
+}
+
+static void on_walked(struct object_walk *w)
+{
+    (void)w;
+}
+
+static void phase_walk(void)
+{
+    struct object_walk walk;
+    uint64_t objects = 0;
+
+    start();
+    store_set_rotating(b.store, true);
+    for (object_walk_init(&walk, b.store, on_walked); !walk.has_ended;) {
+        objects += object_walk_next(&walk) != NULL;
+        while (walk.is_waiting)
+            disk_turn();
+    }
+    check(objects >= status().objects);
+    report("objects", ratio(objects, 1000), "thousand");
+    report_hdd_time("walk: time of an HDD");
+}
+
+static void phase_count(void)
+{
+    start();
+    while (!store_is_upgraded(b.store) || status().is_uncounted) {
+        store_upgrade(b.store);
+        disk_turn();
+    }
+    report_hdd_time("counting the sums: time of an HDD");
+    load_checkpoint();
+}
+
 static bool run_phase(void (*phase)(void))
 {
     const pid_t child = fork();
@@ -342,7 +391,7 @@ static void age(void)
 static _Noreturn void usage(void)
 {
     fprintf(stderr, "usage: bench_store_large FILE compute GB | age GB MB | "
-                    "run|write MB [CHECKPOINTS [DEPTH]]\n");
+                    "run|write MB [CHECKPOINTS [DEPTH]] | walk|count MB\n");
     exit(2);
 }
 
@@ -360,7 +409,10 @@ int main(int argc, char **argv)
     const bool computes = argc == 4 && strcmp(argv[2], "compute") == 0;
     const bool ages = argc == 5 && strcmp(argv[2], "age") == 0;
     const bool only_writes = argc >= 4 && strcmp(argv[2], "write") == 0;
-    const bool runs = argc >= 4 && argc <= 6 && (only_writes || strcmp(argv[2], "run") == 0);
+    const bool walks = argc == 4 && strcmp(argv[2], "walk") == 0;
+    const bool counts = argc == 4 && strcmp(argv[2], "count") == 0;
+    const bool runs =
+        argc >= 4 && argc <= 6 && (only_writes || walks || counts || strcmp(argv[2], "run") == 0);
 
     if (!computes && !ages && !runs)
         usage();
@@ -380,6 +432,8 @@ int main(int argc, char **argv)
     }
     if (ages)
         return !run_phase(age);
+    if (walks || counts)
+        return !run_phase(walks ? phase_walk : phase_count);
     if (only_writes)
         return !run_phase(phase_write);
     if (b.checkpoints > 0 && !(run_phase(phase_write) && run_phase(phase_restart)))

@@ -9,6 +9,7 @@
 #include "store/index/lookup.h"
 #include "store/paged/stable.h"
 #include "store/paged/geometry.h"
+#include "store/paged/lane_count.h"
 #include "store/paged/pages.h"
 #include "store/paged/space.h"
 #include "store/log/scan.h"
@@ -98,6 +99,7 @@ static void store_answer_open(struct store *s)
         o->behind_boot = s->super.behind_boot;
         scrub_start(s);
         discard_start(s);
+        lane_count_start(s);
         store_wake(s); /* what the last block could not say is said when it stays quiet */
     } else {
         if (o->error[0] == '\0')
@@ -285,6 +287,7 @@ void store_close(struct store *s)
     log_scrub_free(s);
     discard_free(s);
     defrag_free(s);
+    lane_count_free(s);
     claim_free(s);
     migration_free(s);
     geometry_free(s);
@@ -360,7 +363,8 @@ void store_status(struct store *s, struct store_status *out)
     out->dedups = s->dedups_count;
     out->is_paged = s->super.is_paged;
     out->is_checkpointing = s->checkpoint.state != CHECKPOINT_IDLE;
-    out->page_reads_total = tree_cache_status(s->tree_cache)->reads_total;
+    out->is_uncounted = s->placement->is_uncounted;
+    out->page_reads_total += tree_cache_status(s->tree_cache)->reads_total;
     out->page_writes_total += tree_cache_status(s->tree_cache)->writes_total;
     out->unknown_ranges = unknown_count(s);
     budget_status(s, out);

@@ -564,6 +564,49 @@ void store_zeros(struct store *s, const struct store_id *id, uint64_t zeros[STOR
 /* The crc of one present block. */
 bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block, uint32_t *crc);
 
+/* ---- Sums (T17). A PG's keys are divided into *lanes*, which count from 0 and are the same on all disks. ---- */
+
+enum { STORE_PG_LANES_MAX = 8192 };
+
+/* A set of a PG's lanes. */
+struct store_lanes {
+    uint64_t words[STORE_PG_LANES_MAX / 64];
+};
+
+static inline bool store_lanes_have(const struct store_lanes *set, uint32_t lane)
+{
+    return (set->words[lane / 64] >> lane % 64 & 1) != 0;
+}
+
+static inline void store_lanes_add(struct store_lanes *set, uint32_t lane)
+{
+    set->words[lane / 64] |= (uint64_t)1 << lane % 64;
+}
+
+/* Of a lane's objects in their newest versions, as a listing would show them now. */
+struct store_lane_sum {
+    uint64_t slots;
+    /* Of their IDs, versions, blocks and checksums. Tombstones and dedup records do not count. */
+    uint64_t digest;
+    bool is_known; /* otherwise all else is zero */
+    bool has_prepared;
+};
+
+uint32_t store_pg_lanes(struct store *s, uint64_t pg); /* 0 until store_set_pool() */
+/* False: none of its lanes that have paged-out objects has a known sum. */
+bool store_has_sums(struct store *s, uint64_t pg);
+/* Whether the object, which need not exist, belongs in one of these lanes. */
+bool store_lanes_hold(struct store *s, uint64_t pg, const struct store_lanes *set,
+                      const struct store_id *id);
+/* The sums from lane `first` on, from memory alone. Returns how many. A call does limited work, so
+ * that may be fewer than there are, even 0: continue in another turn of the loop. */
+uint32_t store_lane_sums(struct store *s, uint64_t pg, uint32_t first, struct store_lane_sum *out,
+                         uint32_t out_max);
+/* Makes the digests of different shards comparable. An object of another `shard` still differs. */
+uint64_t store_digest_without_shard(uint64_t digest, uint32_t shard);
+
+/* ---- Listings ---- */
+
 /*
  * Lists the objects of `pg` with version > above, in the order of their keys
  * (new objects may be missed or seen). Start with a zeroed cursor. Returns how many were put into
@@ -588,11 +631,15 @@ struct store_cursor {
     uint64_t image;     /* set by the caller: only this layer, at the cost of its objects; 0: all */
     struct task *wake;  /* set by the caller; NULL: it polls */
     bool only_prepared; /* set by the caller: only objects with a prepared version; reads no page */
+    bool only_resident; /* set by the caller: only objects in the in-memory index; likewise */
     bool is_waiting;    /* set by each call */
     uint16_t skip;      /* set by the caller: begin about so many 65,536ths into the PG */
     uint64_t graves;    /* set by the caller: tombstones below this version are not noted */
     const struct store_range
         *within; /* set by the caller: only these keys, and no notes; NULL: all */
+    /* Set by the caller, without `image`; may be NULL. In these lanes it lists only what a sum lacks:
+     * tombstones, and objects with dedup records or a prepared version. Other objects are not noted either. */
+    const struct store_lanes *equal_lanes;
     bool (*is_gone)(const void *arg, uint64_t image); /* set by the caller; NULL: none is */
     const void *arg;
     uint32_t looked; /* private: since a call returned 0 */
@@ -653,6 +700,7 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
 void store_trim(struct store *s, uint64_t pg, uint64_t floor);
 /* How many objects it has, tombstones too. With more than 8,192 PGs in the pool, it may be too high. */
 uint32_t store_count(struct store *s, uint64_t pg);
+bool store_has_paged_out(struct store *s, uint64_t pg); /* some are only in the on-disk tree */
 /* The PGs that have objects or unknown ranges here, in no order. Begin with `place` 0. False: there are no more. */
 bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg);
 
@@ -691,6 +739,7 @@ struct store_status {
     uint64_t log_repairs_total, scrub_mismatches_total;
     uint64_t bad_rows_total, rebuilds_total; /* of the space map (T13) */
     bool is_paged, is_migrating, cannot_migrate, is_checkpointing;
+    bool is_uncounted; /* the lanes of paged-out objects have no sums yet (T17) */
     /* Scrub: 0 where it is off. */
     uint32_t scrub_permille;   /* of this round */
     uint64_t scrub_started_s;  /* when it began, seconds since 1970 */

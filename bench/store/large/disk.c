@@ -73,7 +73,12 @@ static void disk_get(uint64_t slot, uint8_t *block)
     uint8_t is_written;
 
     if (area != AREA_DATA) {
-        file_read(block, STORE_BLOCK, block_offset(slot));
+        const off_t offset = (off_t)block_offset(slot);
+        if (lseek(disk.fd, offset, SEEK_DATA) ==
+            offset) /* reading holes would fill the page cache */
+            file_read(block, STORE_BLOCK, block_offset(slot));
+        else
+            memset(block, 0, STORE_BLOCK);
         if (area == AREA_PAGES && get_u64(block) == 0)
             aged_page(&disk.shape, slot, block);
         return;
@@ -102,6 +107,7 @@ void disk_put(uint64_t slot, const uint8_t *block)
 static int64_t on_read_now(struct loop_file *f, void *buf, size_t len, uint64_t offset)
 {
     (void)f;
+    disk.traffic.read_transfers++;
     for (size_t at = 0; at < len; at += STORE_BLOCK) {
         const uint64_t slot = (offset + at) / STORE_BLOCK;
         disk_get(slot, (uint8_t *)buf + at);

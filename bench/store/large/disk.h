@@ -15,6 +15,7 @@ enum area { AREA_LOG, AREA_PAGES, AREA_DATA, AREAS };
 
 struct traffic {
     uint64_t read[AREAS], written[AREAS]; /* blocks */
+    uint64_t read_transfers;
 };
 
 /* With a size, it creates the file and formats an empty store. NULL: see errno. */

@@ -16,8 +16,8 @@
  * and an empty *marker*, which is sorted by layer, so that one layer can be listed cheaply.
  *
  * The caller may restrict the cursor to one layer (`image`), to a range of keys (`within`), or to
- * objects with a prepared, uncommitted version (`only_prepared`). The cursor's `position` is the
- * layer and object that it passed last.
+ * objects with a prepared, uncommitted version (`only_prepared`). It may leave out the live objects
+ * of some lanes (`equal_lanes`). The cursor's `position` is the layer and object that it passed last.
  *
  * Of the objects that are too old to be listed, the cursor takes two *notes*: the highest version
  * (`below`), and the highest version in a layer that still exists (`there`). Tombstones older than
@@ -124,6 +124,12 @@ static void listing_seek(struct listing *l)
     l->scan = order_seek(l->order, &start);
     l->query.from = key_max(from, listing_lane_key(l, lanes.first));
     l->query.end = key_min(l->resident_end, listing_lane_key(l, lanes.end));
+    if (c->equal_lanes != NULL) {
+        check(c->image == 0);
+        l->query.equal_lanes = c->equal_lanes;
+        l->query.first_lane = lanes.first;
+        l->query.lanes_count = lanes.end - lanes.first;
+    }
 }
 
 /* The version from which objects matter, if those up to `bound` do not. Version 0 is listed with bound 0. */
@@ -138,7 +144,8 @@ static bool listing_has_tree(const struct listing *l)
 {
     const struct store_cursor *c = l->cursor;
 
-    if (!l->store->may_miss || l->pg->pool->groups_count == 0 || c->only_prepared)
+    if (!l->store->may_miss || l->pg->pool->groups_count == 0 || c->only_prepared ||
+        c->only_resident)
         return false;
     if (c->image == 0)
         return true;
@@ -186,8 +193,13 @@ static bool listing_judge(struct listing *l, const struct object *o)
 
     if (object_is_hidden(l->store, o) || (c->image != 0 && o->id.image != c->image))
         return false;
-    if ((x != NULL && x->prepared != NULL) || version > l->above ||
-        (version == 0 && !c->only_prepared))
+    if ((x != NULL && x->prepared != NULL) || (version == 0 && !c->only_prepared))
+        return true;
+    if (c->equal_lanes != NULL && (!is_deleted || MUTANT(store_equal_lane_hides_tombstones)) &&
+        store_lanes_hold(l->store, l->pg->id, c->equal_lanes, &o->id))
+        return version > l->above && x != NULL && x->dedups_count > 0 &&
+               !MUTANT(store_equal_lane_hides_records);
+    if (version > l->above)
         return true;
     if (l->takes_notes && (version >= c->graves || !is_deleted))
         cursor_note(c, &o->id, version);
@@ -208,6 +220,9 @@ static int listing_note_newest(struct listing *l, bool skips_gone)
         .graves = c->graves,
         .is_gone = skips_gone ? c->is_gone : NULL,
         .arg = skips_gone ? c->arg : NULL,
+        .first_lane = l->query.first_lane,
+        .lanes_count = l->query.lanes_count,
+        .equal_lanes = c->equal_lanes,
     };
     struct seek_answer newest = {0};
 

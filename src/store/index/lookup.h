@@ -15,6 +15,7 @@
 #include "store/paged/catalog.h"
 #include "store/paged/seek.h"
 #include "store/paged/unknown.h"
+#include "store/index/lane_sum.h"
 #include "store/index/pgs.h"
 #include "store/index/placement.h"
 

@@ -221,6 +221,13 @@ uint32_t store_count(struct store *s, uint64_t pg_id)
     return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
+bool store_has_paged_out(struct store *s, uint64_t pg_id)
+{
+    const struct pg *pg = pgs_find(s, pg_id);
+
+    return pg != NULL && placement_count(pg->pool, pg_id) > 0;
+}
+
 /* ---- Splits ---- */
 
 /* Unsorted objects come first, since they may be sorted in meanwhile. *place - 1 of them are left. */

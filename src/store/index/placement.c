@@ -226,20 +226,24 @@ struct lane_group *placement_get_group(struct store *s, struct pool_use *pool, u
     return pool->groups[index];
 }
 
-void placement_tally(struct store *s, const struct store_id *id, enum tally_kind which, int sign)
+void placement_tally(struct store *s, const struct store_id *id, enum tally_kind which,
+                     struct lane_sum sum, int sign)
 {
     struct pool_use *pool = pool_of(s, id);
     const uint64_t place = placement_place(s, pool, id);
     const uint32_t lane = lanes_lane(&pool->lanes, place);
+    struct lane_group *group = placement_get_group(s, pool, lane / CATALOG_LANES);
 
-    placement_get_group(s, pool, lane / CATALOG_LANES)->entries[which][lane % CATALOG_LANES] +=
-        (uint32_t)sign;
+    group->entries[which][lane % CATALOG_LANES] += (uint32_t)sign;
+    lane_sum_add(&group->sums[which][lane % CATALOG_LANES], sum, sign);
     if (which == TALLY_PAGED_OUT && sign > 0)
         pgs_get(s, lanes_pg(&pool->lanes, place));
 }
 
 void placement_recount_begin(struct store *s)
 {
+    lane_sums_forget(s, TALLY_PAGED_OUT);
+    s->placement->is_uncounted = false;
     list_for_each (l, &s->placement->all_pools) {
         const struct pool_use *pool = container_of(l, struct pool_use, in_all);
         for (uint32_t i = 0; i < pool->groups_count; i++) {
@@ -248,12 +252,13 @@ void placement_recount_begin(struct store *s)
                 group->recounted |= (uint64_t)(group->entries[TALLY_STORED][k] > 0) << k;
                 group->entries[TALLY_STORED][k] -= group->entries[TALLY_PAGED_OUT][k];
                 group->entries[TALLY_PAGED_OUT][k] = 0;
+                group->tainted = 0;
             }
         }
     }
 }
 
-static const struct lane_group *group_of(const struct pool_use *pool, uint32_t lane)
+struct lane_group *placement_find_group(const struct pool_use *pool, uint32_t lane)
 {
     return lane / CATALOG_LANES < pool->groups_count ? pool->groups[lane / CATALOG_LANES] : NULL;
 }
@@ -266,7 +271,7 @@ uint64_t placement_count(const struct pool_use *pool, uint64_t pg)
         return 0;
     const struct lane_range range = lanes_of_pg(&pool->lanes, pg);
     for (uint32_t lane = range.first; lane < range.end; lane++) {
-        const struct lane_group *group = group_of(pool, lane);
+        const struct lane_group *group = placement_find_group(pool, lane);
         if (group != NULL)
             count += group->entries[TALLY_PAGED_OUT][lane % CATALOG_LANES];
         else
@@ -280,7 +285,7 @@ bool placement_may_have_entries(const struct pool_use *pool, uint64_t pg)
     const struct lane_range range = lanes_of_pg(&pool->lanes, pg);
 
     for (uint32_t lane = range.first; lane < range.end; lane++) {
-        const struct lane_group *group = group_of(pool, lane);
+        const struct lane_group *group = placement_find_group(pool, lane);
         const uint32_t k = lane % CATALOG_LANES;
         if (group != NULL &&
             (group->entries[TALLY_STORED][k] > 0 || bitmap_has(&group->recounted, k)))

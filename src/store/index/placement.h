@@ -16,6 +16,8 @@ enum { PLACEMENT_BYTES = 16 };
 
 struct lane_group {
     uint32_t entries[TALLY_KINDS][CATALOG_LANES];
+    struct lane_sum sums[TALLY_KINDS][CATALOG_LANES]; /* lane_sum.h */
+    uint64_t tainted;   /* a bit for each lane whose sums may include lost entries */
     uint64_t recounted; /* a bit for each lane that had entries before a rebuild */
 };
 
@@ -33,7 +35,9 @@ struct placement {
     struct hash pools;
     struct list all_pools;
     uint64_t bytes;
-    uint64_t lanes; /* of all pools */
+    uint64_t lanes;           /* of all pools */
+    bool is_uncounted;        /* the catalog lacked sums, so those in memory are only differences */
+    struct lane_count *count; /* paged/lane_count.h; NULL unless it is under way */
 };
 
 void placement_init(struct store *s);
@@ -71,7 +75,9 @@ int placement_replay(struct store *s, const struct store_id *id, const uint8_t i
 /* ---- Counters ---- */
 
 struct lane_group *placement_get_group(struct store *s, struct pool_use *pool, uint32_t index);
-void placement_tally(struct store *s, const struct store_id *id, enum tally_kind which, int sign);
+struct lane_group *placement_find_group(const struct pool_use *pool, uint32_t lane); /* or NULL */
+void placement_tally(struct store *s, const struct store_id *id, enum tally_kind which,
+                     struct lane_sum sum, int sign);
 void placement_recount_begin(struct store *s);
 /* Paged-out entries in the PG's lanes, including those of other PGs that share its lane. */
 uint64_t placement_count(const struct pool_use *pool, uint64_t pg);

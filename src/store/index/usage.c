@@ -202,24 +202,25 @@ void usage_load(struct store *s, uint64_t id, struct tally t, int sign)
     s->slots_live += factor * t.slots;
 }
 
-static struct tally tally_of(uint32_t slots, enum usage_kind kind)
+static struct tally tally_of(uint64_t slots, enum usage_kind kind)
 {
     return (struct tally){1, kind == USAGE_OBJECT, kind == USAGE_TOMBSTONE, slots};
 }
 
 void usage_paged_out(struct store *s, const struct object *o, int sign)
 {
-    const struct tally t = tally_of(object_slots(o), usage_kind_of(o->deleted, o->version));
+    const struct lane_sum sum = lane_sum_of_object(o);
+    const struct tally t = tally_of(sum.slots, usage_kind_of(o->deleted, o->version));
 
     image_tally(s, o->id.image, TALLY_PAGED_OUT, t, sign);
-    placement_tally(s, &o->id, TALLY_PAGED_OUT, sign);
+    placement_tally(s, &o->id, TALLY_PAGED_OUT, sum, sign);
 }
 
-void usage_stored(struct store *s, const struct store_id *id, uint32_t slots, enum usage_kind kind,
-                  int sign)
+void usage_stored(struct store *s, const struct store_id *id, struct lane_sum sum,
+                  enum usage_kind kind, int sign)
 {
-    image_tally(s, id->image, TALLY_STORED, tally_of(slots, kind), sign);
-    placement_tally(s, id, TALLY_STORED, sign);
+    image_tally(s, id->image, TALLY_STORED, tally_of(sum.slots, kind), sign);
+    placement_tally(s, id, TALLY_STORED, sum, sign);
 }
 
 uint64_t usage_stored_slots(const struct store *s)
@@ -259,11 +260,12 @@ void usage_recount_begin(struct store *s)
     placement_recount_begin(s);
 }
 
-void usage_recount(struct store *s, const struct store_id *id, uint32_t slots, enum usage_kind kind)
+void usage_recount(struct store *s, const struct store_id *id, struct lane_sum sum,
+                   enum usage_kind kind)
 {
-    usage_load(s, id->image, tally_of(slots, kind), 1);
-    placement_tally(s, id, TALLY_STORED, 1);
-    placement_tally(s, id, TALLY_PAGED_OUT, 1);
+    usage_load(s, id->image, tally_of(sum.slots, kind), 1);
+    placement_tally(s, id, TALLY_STORED, sum, 1);
+    placement_tally(s, id, TALLY_PAGED_OUT, sum, 1);
 }
 
 /* ---- Questions ---- */

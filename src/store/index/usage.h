@@ -73,8 +73,8 @@ void usage_prepared(struct store *s, uint64_t image, uint32_t slots, int sign);
 /* 1: it leaves the index; -1: it returns. The totals stay. */
 void usage_paged_out(struct store *s, const struct object *o, int sign);
 /* -1: a base from before the cut; 1: a frozen object. */
-void usage_stored(struct store *s, const struct store_id *id, uint32_t slots, enum usage_kind kind,
-                  int sign);
+void usage_stored(struct store *s, const struct store_id *id, struct lane_sum sum,
+                  enum usage_kind kind, int sign);
 /* Counts entries as stored, as paged out and in all totals, but not in their lanes. */
 void usage_load(struct store *s, uint64_t id, struct tally t, int sign);
 uint64_t usage_stored_slots(const struct store *s);
@@ -83,7 +83,7 @@ void usage_published(struct store *s);
 
 /* A rebuild (T13) forgets all that is paged out, and then counts each entry that the index does not hide. */
 void usage_recount_begin(struct store *s);
-void usage_recount(struct store *s, const struct store_id *id, uint32_t slots,
+void usage_recount(struct store *s, const struct store_id *id, struct lane_sum sum,
                    enum usage_kind kind);
 
 #endif /* STORE_INDEX_USAGE_H */

@@ -1,12 +1,16 @@
 /*
  * A background walk over all objects that have blocks, for scrub and defragmentation. Its memory does not depend on their number.
  * An object may be missed if it is created, or its PG is split, meanwhile.
+ *
+ * It lists one PG after another. But if the index is on an HDD, it sweeps the leaves in disk order (paged/sweep.h), and then lists
+ * only the resident objects. Then an object may be outdated, or come twice, and a checkpoint may move one behind the walk.
  */
 
 #ifndef STORE_INDEX_WALK_H
 #define STORE_INDEX_WALK_H
 
 #include "store/internal.h"
+#include "store/paged/sweep.h"
 
 struct object_walk {
     struct store *s;
@@ -16,16 +20,23 @@ struct object_walk {
     bool has_ended;
 
     /* Private. */
-    bool has_pg, has_pin;
+    bool has_begun, has_swept, has_pg, has_pin;
     uint32_t place;
     struct task task;
     struct store_pin pin;
+    struct sweep *sweep; /* NULL: it lists */
+    uint64_t generation; /* of the tree, at the beginning */
+    struct swept_page leaf;
+    uint32_t items_left; /* of that leaf */
+    struct object entry; /* the last of them */
 };
 
 void object_walk_init(struct object_walk *w, struct store *s, void (*done)(struct object_walk *w));
 void object_walk_deinit(
     struct object_walk *w); /* without a pin, unless the store is being closed */
 void object_walk_rewind(struct object_walk *w);
+/* At its end: a checkpoint may have hidden objects from it. */
+bool object_walk_is_overtaken(const struct object_walk *w);
 
 /* Releases the pin, and takes one step. The object is valid until the next call or turn of the loop. NULL: there was none in this
  * step; see `is_waiting` and `has_ended`. */

@@ -9,6 +9,7 @@
 
 #include "store/inspect/inspect_internal.h"
 #include "store/index/lookup.h"
+#include "store/paged/full_scan.h"
 #include "store/paged/pages.h"
 #include "store/paged/trees.h"
 
@@ -171,19 +172,18 @@ static uint64_t paged_out_slots(const struct store *s)
 
 static void check_tree(struct inspect *in)
 {
-    struct tree_seek seek = {.end = tree_key_end, .is_blocking = true, .is_background = true};
-    const struct tree_page *page;
-    struct tree_pointer pointer;
+    struct full_scan *scan = full_scan_new(in->s, NULL);
+    const struct tree_page *leaf;
+    struct tree_address address;
     uint64_t slots = 0;
 
-    for (;;) {
-        const int result = tree_next_page(in->s->trees[TREE_OBJECTS], &seek, &pointer, &page);
-        if (result != 1 && result != -EBADMSG)
-            break;
-        in->report.pages_checked++;
-        if (result == 1 && pointer.level == 0)
-            slots += check_leaf(in, pointer.address.slot, page);
+    for (int result; (result = full_scan_next(scan, &address, &leaf)) > 0;) {
+        if (result == FULL_SCAN_LEAF)
+            slots += check_leaf(in, address.slot, leaf);
+        else
+            in->report.pages_checked++;
     }
+    full_scan_free(scan);
     if (slots > paged_out_slots(in->s))
         inspect_find(in, INSPECT_ENTRY_CONTRADICTS, INSPECT_NO_PLACE,
                      "the objects in the tree have %" PRIu64

@@ -23,8 +23,8 @@ enum {
     CACHE_PARTS = 16,   /* the caches always get one part of the rest */
     SPARE_PARTS = 8, /* one is left to recovery, dedup records and the allocator's fragmentation */
     OBJECT_COST =
-        sizeof(struct object) + 96, /* with its bucket, its place in a PG, and two changes */
-    BACKGROUND_BYTES = 5 << 18,     /* the buffers of scrub, and those of defragmentation */
+        sizeof(struct object) + 112, /* with its bucket, its place in a PG, and two changes */
+    BACKGROUND_BYTES = 5 << 18,      /* the buffers of scrub, and those of defragmentation */
     MALLOC_OVERHEAD = 16,
     REVIEW_PARTS = 128, /* of the log: so often it is reviewed while no checkpoint runs */
     REVIEW_BLOCKS_MAX = 16,
@@ -196,12 +196,21 @@ void budget_review(struct store *s)
         budget_pace(s, load);
 }
 
+/* A start reads the sums of lanes too, so they shorten the log, by half at most. */
+static void budget_limit_log(struct store *s)
+{
+    const uint64_t bytes = configured_bytes(s) * LOG_PERCENT / 100;
+    const uint64_t sums = least_of(catalog_sums_bytes(s), bytes / 2);
+    const uint64_t least = LOG_BLOCKS_MIN + (s->super.is_upgraded ? RUNS_BLOCKS_MIN : 0u);
+
+    s->budget.blocks_max = larger((bytes - sums) / STORE_BLOCK / 2, least);
+}
+
 void budget_reset(struct store *s)
 {
     struct budget *b = &s->budget;
 
-    b->blocks_max = larger(configured_bytes(s) * LOG_PERCENT / 100 / STORE_BLOCK / 2,
-                           LOG_BLOCKS_MIN + (s->super.is_upgraded ? RUNS_BLOCKS_MIN : 0u));
+    budget_limit_log(s);
     b->records_max = larger(configured_bytes(s) / BYTES_PER_RECORD / 2, RECORDS_MIN);
     b->first_block = larger(b->first_block, s->tail);
     b->review_head = 0;
@@ -263,6 +272,7 @@ void budget_end(struct store *s)
 
     b->slack = ring_slack(s);
     b->review_head = 0;
+    budget_limit_log(s);
     budget_divide(s);
     if (b->needs_trim)
         allocator_request_trim();

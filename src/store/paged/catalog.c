@@ -5,6 +5,7 @@
 
 #include "store/index/lookup.h"
 #include "store/log/replay.h"
+#include "store/paged/pages.h"
 
 struct encoded_row {
     struct tree_key key;
@@ -16,10 +17,12 @@ struct snapshot {
     struct encoded_row **rows; /* by key */
     size_t count, capacity, next;
     uint64_t bytes;
+    uint64_t sums_bytes; /* of the items of kind KEY_SUM */
 };
 
 struct catalog {
     struct snapshot previous, current;
+    uint64_t groups_without_sums; /* while it is loaded */
 };
 
 static void snapshot_push(struct snapshot *snapshot, const struct tree_item *item)
@@ -36,6 +39,8 @@ static void snapshot_push(struct snapshot *snapshot, const struct tree_item *ite
     }
     snapshot->rows[snapshot->count++] = row;
     snapshot->bytes += sizeof(struct encoded_row *) + sizeof(*row) + row->len;
+    if (key_kind(&item->key) == KEY_SUM)
+        snapshot->sums_bytes += tree_item_size(item);
 }
 
 static void snapshot_clear(struct snapshot *snapshot)
@@ -63,6 +68,11 @@ uint64_t catalog_bytes(const struct store *s)
     return s->catalog->previous.bytes + s->catalog->current.bytes;
 }
 
+uint64_t catalog_sums_bytes(const struct store *s)
+{
+    return s->catalog->current.sums_bytes;
+}
+
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -80,6 +90,16 @@ uint64_t catalog_charge(const struct store *s)
            smaller(objects, lanes) * 4;
 }
 
+/* A bit for each lane that the next tree has entries in. */
+static uint64_t lanes_in_use(const struct lane_group *group)
+{
+    uint64_t lanes = 0;
+
+    for (uint32_t k = 0; group != NULL && k < CATALOG_LANES; k++)
+        lanes |= (uint64_t)(group->entries[TALLY_STORED][k] != 0) << k;
+    return lanes;
+}
+
 /* ---- Loading ---- */
 
 static void load_lanes(struct store *s, const struct catalog_row *row)
@@ -89,6 +109,23 @@ static void load_lanes(struct store *s, const struct catalog_row *row)
 
     for (enum tally_kind which = 0; which < TALLY_KINDS; which++)
         memcpy(group->entries[which], row->lane.entries, sizeof(row->lane.entries));
+    s->catalog->groups_without_sums++;
+}
+
+/* Returns false if the row is of lanes that have no entries. */
+static bool load_sums(struct store *s, const struct catalog_row *row)
+{
+    const struct pool_use *pool = placement_find_pool(s, row->sums.pool);
+    struct lane_group *group =
+        pool != NULL ? placement_find_group(pool, row->sums.group * CATALOG_LANES) : NULL;
+
+    if (group == NULL || (row->sums.known & ~lanes_in_use(group)) != 0)
+        return false;
+    for (enum tally_kind which = 0; which < TALLY_KINDS; which++)
+        memcpy(group->sums[which], row->sums.lanes, sizeof(row->sums.lanes));
+    group->tainted |= lanes_in_use(group) & ~row->sums.known;
+    s->catalog->groups_without_sums--;
+    return true;
 }
 
 int catalog_load_row(struct store *s, const struct tree_item *item)
@@ -109,6 +146,10 @@ int catalog_load_row(struct store *s, const struct tree_item *item)
         break;
     case KEY_LANE:
         load_lanes(s, &row);
+        break;
+    case KEY_SUM:
+        if (!load_sums(s, &row))
+            return -EBADMSG;
         break;
     case KEY_UNKNOWN:
         unknown_add(s, &row.range);
@@ -132,6 +173,7 @@ int catalog_load_row(struct store *s, const struct tree_item *item)
 
 int catalog_loaded(struct store *s)
 {
+    s->placement->is_uncounted = s->catalog->groups_without_sums > 0;
     list_for_each (l, &s->placement->all_pools) {
         const struct pool_use *pool = container_of(l, struct pool_use, in_all);
         if (pool->groups_count > 0 && !pool->is_set)
@@ -169,19 +211,47 @@ static void seal_root(struct store *s, const struct root_use *root)
                                                              root->pool->lanes.pool, root->kind}});
 }
 
-static void seal_pool(struct store *s, const struct pool_use *pool)
+/* The sums are not charged to admission, or an upgrade could overfill a disk's quota (T10). If they
+ * do not fit, none is stored, and the next start counts them again. */
+static bool sums_may_be_stored(const struct store *s)
+{
+    uint64_t bytes = 0;
+
+    if (!store_is_upgraded(s) ||
+        (s->placement->is_uncounted && !MUTANT(store_sum_is_stored_uncounted)))
+        return false;
+    list_for_each (l, &s->placement->all_pools) {
+        const struct pool_use *pool = container_of(l, struct pool_use, in_all);
+        for (uint32_t i = 0; i < pool->groups_count; i++) {
+            const uint64_t lanes = (uint64_t)__builtin_popcountll(lanes_in_use(pool->groups[i]));
+            bytes += lanes > 0 ? TREE_ITEM_HEADER + 8 + lanes * sizeof(struct lane_sum) : 0;
+        }
+    }
+    return s->checkpoint.next_roots[TREE_OBJECTS].charge + 2 * bytes <= pages_charge_max(s);
+}
+
+static void seal_sums(struct store *s, const struct pool_use *pool, uint32_t index)
+{
+    const struct lane_group *group = pool->groups[index];
+    struct catalog_row row = {
+        KEY_SUM, .sums = {pool->lanes.pool, index, .known = lanes_in_use(group) & ~group->tainted}};
+
+    memcpy(row.sums.lanes, group->sums[TALLY_STORED], sizeof(row.sums.lanes));
+    seal_row(s, &row);
+}
+
+static void seal_pool(struct store *s, const struct pool_use *pool, bool has_sums)
 {
     const size_t before = s->catalog->current.count;
 
     for (uint32_t i = 0; i < pool->groups_count; i++) {
-        if (pool->groups[i] == NULL)
+        if (lanes_in_use(pool->groups[i]) == 0)
             continue;
-        const uint32_t *entries = pool->groups[i]->entries[TALLY_STORED];
         struct catalog_row row = {KEY_LANE, .lane = {.pool = pool->lanes.pool, .group = i}};
-        if (memcmp(row.lane.entries, entries, sizeof(row.lane.entries)) == 0)
-            continue;
-        memcpy(row.lane.entries, entries, sizeof(row.lane.entries));
+        memcpy(row.lane.entries, pool->groups[i]->entries[TALLY_STORED], sizeof(row.lane.entries));
         seal_row(s, &row);
+        if (has_sums)
+            seal_sums(s, pool, i);
     }
     if (s->catalog->current.count > before)
         seal_row(s, &(struct catalog_row){KEY_POOL, .pool = pool->lanes});
@@ -212,6 +282,7 @@ void catalog_seal(struct store *s)
 {
     struct catalog *c = s->catalog;
     const struct unknown_range *range = NULL;
+    const bool has_sums = sums_may_be_stored(s);
 
     check(c->previous.rows == NULL);
     c->previous = c->current;
@@ -220,7 +291,7 @@ void catalog_seal(struct store *s)
     list_for_each (l, &s->usage->all_roots)
         seal_root(s, container_of(l, struct root_use, in_all));
     list_for_each (l, &s->placement->all_pools)
-        seal_pool(s, container_of(l, struct pool_use, in_all));
+        seal_pool(s, container_of(l, struct pool_use, in_all), has_sums);
     while ((range = unknown_next(s, range)) != NULL && !MUTANT(store_paged_loss_is_forgotten))
         seal_row(s, &(struct catalog_row){KEY_UNKNOWN, .range = *range});
     seal_drops(s);

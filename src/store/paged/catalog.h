@@ -1,7 +1,8 @@
 /*
  * Loads and stores the *catalog*, the second B+tree of a paged store. The catalog holds the
- * placement parameters of pools and images, the usage counters, the key ranges of lost index pages
- * (*unknown ranges*), and the writes that a startup has dropped. catalog_row.h has the formats.
+ * placement parameters of pools and images, the usage counters, the sums of lanes, the key ranges of
+ * lost index pages (*unknown ranges*), and the writes that a startup has dropped. catalog_row.h has
+ * the formats.
  *
  * A checkpoint encodes all rows at one point in time, and writes those that differ from the
  * published ones.
@@ -15,8 +16,9 @@
 
 void catalog_init(struct store *s);
 void catalog_free(struct store *s);
-uint64_t catalog_bytes(const struct store *s); /* of memory */
-/* T10: the most that its items would take if all objects were frozen now. */
+uint64_t catalog_bytes(const struct store *s);      /* of memory */
+uint64_t catalog_sums_bytes(const struct store *s); /* of its items with the sums of lanes */
+/* T10: the most that its other items would take if all objects were frozen now. */
 uint64_t catalog_charge(const struct store *s);
 
 /* A start gives it each row in key order, and then calls catalog_loaded(). Both return 0 or -EBADMSG. */

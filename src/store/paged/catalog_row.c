@@ -28,6 +28,28 @@ static void lanes_decode(const uint8_t *value, uint32_t entries[CATALOG_LANES])
         entries[i] = (bitmap >> i & 1) != 0 ? get_u32(value + 8 + 4 * count++) : 0;
 }
 
+static size_t sums_encode(const struct catalog_row *row, uint8_t *value)
+{
+    size_t len = 8;
+
+    put_u64(value, row->sums.known);
+    for (uint64_t left = row->sums.known; left != 0; left &= left - 1, len += 16) {
+        put_u64(value + len, row->sums.lanes[__builtin_ctzll(left)].slots);
+        put_u64(value + len + 8, row->sums.lanes[__builtin_ctzll(left)].digest);
+    }
+    return len;
+}
+
+static void sums_decode(const uint8_t *value, struct catalog_row *row)
+{
+    const uint8_t *at = value + 8;
+
+    row->sums.known = get_u64(value);
+    memset(row->sums.lanes, 0, sizeof(row->sums.lanes));
+    for (uint64_t left = row->sums.known; left != 0; left &= left - 1, at += 16)
+        row->sums.lanes[__builtin_ctzll(left)] = (struct lane_sum){get_u64(at), get_u64(at + 8)};
+}
+
 static size_t range_encode(const struct unknown_range *r, struct tree_key *key, uint8_t *value)
 {
     tree_key_put(key, 1, 8, r->serial);
@@ -75,6 +97,10 @@ static size_t row_encode(const struct catalog_row *row, struct tree_key *key, ui
         tree_key_put(key, 1, 4, row->lane.pool);
         tree_key_put(key, 5, 3, row->lane.group);
         return lanes_encode(row->lane.entries, value);
+    case KEY_SUM:
+        tree_key_put(key, 1, 4, row->sums.pool);
+        tree_key_put(key, 5, 3, row->sums.group);
+        return sums_encode(row, value);
     case KEY_UNKNOWN:
     case KEY_RESOLVED:
         return range_encode(&row->range, key, value);
@@ -128,6 +154,11 @@ static bool row_decode(const struct tree_key *key, const uint8_t *value, struct 
         row->lane.group = (uint32_t)tree_key_get(key, 5, 3);
         lanes_decode(value, row->lane.entries);
         return row->lane.group < CATALOG_PGS_MAX / CATALOG_LANES;
+    case KEY_SUM:
+        row->sums.pool = id;
+        row->sums.group = (uint32_t)tree_key_get(key, 5, 3);
+        sums_decode(value, row);
+        return row->sums.group < CATALOG_PGS_MAX / CATALOG_LANES;
     case KEY_UNKNOWN:
     case KEY_RESOLVED:
         return range_decode(key, value, &row->range);

@@ -11,6 +11,7 @@
  *   9, likewise                                    none. Only in a LOST record: resolves ranges up to that serial
  *   10, pool (4)                                   turn, PG count, run shift (4 each)
  *   11, PG, version (8 each), boot (4)             none: a dropped write that has not been reported
+ *   12, pool (4), lane / 64 (3)                    bitmap of its lanes whose sums are known (8), their slots and digests (8 each)
  */
 
 #ifndef STORE_PAGED_CATALOG_ROW_H
@@ -20,12 +21,16 @@
 
 enum {
     CATALOG_LANES = 64, /* in a row */
-    CATALOG_VALUE_MAX = 8 + 4 * CATALOG_LANES,
+    CATALOG_VALUE_MAX = 8 + 16 * CATALOG_LANES,
     CATALOG_PGS_MAX = 1 << 17, /* in a pool: as many as the largest cluster has */
 };
 
 struct tally {
     uint64_t entries, objects, tombstones, slots;
+};
+
+struct lane_sum {
+    uint64_t slots, digest;
 };
 
 /* Objects with a key in this range and a place with this remainder. Modulus 0: it is of markers. */
@@ -50,6 +55,11 @@ struct catalog_row {
             uint32_t pool, group;
             uint32_t entries[CATALOG_LANES];
         } lane;
+        struct {
+            uint32_t pool, group;
+            uint64_t known;
+            struct lane_sum lanes[CATALOG_LANES];
+        } sums;
         struct unknown_range range; /* KEY_UNKNOWN, KEY_RESOLVED */
         struct lanes pool;
         struct store_drop drop;

@@ -13,6 +13,7 @@ enum { PREFETCH_AHEAD = 4 };     /* changes; an object's map is fetched at half 
 
 /* What the accounts need of a base or frozen state. Its object stays in the index until the release. */
 struct change {
+    uint64_t digest;
     uint32_t handle;
     uint16_t charge;
   uint16_t slots : 9;
@@ -78,14 +79,17 @@ uint64_t changes_bytes(const struct changes *c)
 static const struct change *change_add(struct change_list *list, uint32_t handle,
                                        const struct object *state)
 {
+    const struct lane_sum sum = lane_sum_of_object(state);
+
     if (list->count == list->capacity) {
         list->capacity += list->capacity / 4 + 16;
         list->items = mem_realloc(list->items, list->capacity * sizeof(*list->items));
     }
     list->items[list->count] = (struct change){
+        .digest = sum.digest,
         .handle = handle,
         .charge = (uint16_t)object_charge(state),
-        .slots = object_slots(state) & 0x1ff,
+        .slots = sum.slots & 0x1ff,
         .deleted = state->deleted,
         .has_version = state->version != 0,
     };
@@ -135,7 +139,8 @@ static void change_schedule(struct store *s, const struct change *change, int si
     const struct keyed_change keyed = {placement_entry_key(s, id), change->handle,
                                        sign > 0 ? TREE_PUT : TREE_REMOVE};
 
-    usage_stored(s, id, change->slots, usage_kind_of(change->deleted, change->has_version), sign);
+    usage_stored(s, id, (struct lane_sum){change->slots, change->digest},
+                 usage_kind_of(change->deleted, change->has_version), sign);
     s->changes.charge += (uint64_t)((int64_t)sign * change->charge);
     if (sign > 0 || !MUTANT(store_paged_taken_entry_stays))
         keyed_push(&s->changes, &keyed);

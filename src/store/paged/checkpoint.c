@@ -7,6 +7,7 @@
 #include "base/state.h"
 #include "store/index/lookup.h"
 #include "store/paged/key.h"
+#include "store/paged/lane_count.h"
 #include "store/paged/pages.h"
 
 enum {
@@ -150,7 +151,7 @@ void checkpoint_recount_begin(struct store *s)
 void checkpoint_recount(struct store *s, const struct tree_item *item)
 {
     const struct store_id id = key_id(&item->key);
-    uint32_t first = 0, end = 0, blocks = 0, slots = 0;
+    uint32_t first = 0, end = 0, blocks = 0;
     struct layout l;
 
     if (key_kind(&item->key) != KEY_ENTRY)
@@ -164,10 +165,9 @@ void checkpoint_recount(struct store *s, const struct tree_item *item)
             continue;
         first = blocks++ == 0 ? b : first;
         end = b + 1;
-        slots += slot_is_real(l.slots[b]);
     }
     checkpoint_set_charge(s, s->charge + entry_charge(blocks, end - first));
-    usage_recount(s, &id, slots, usage_kind_of(e.deleted, e.version));
+    usage_recount(s, &id, lane_sum_of_entry(&id, &e, &l), usage_kind_of(e.deleted, e.version));
 }
 
 /* ---- The cut ---- */
@@ -330,6 +330,12 @@ static void update_on_page(struct tree_update *u, const struct tree_address *add
                   address, sign);
 }
 
+static void update_on_retired(struct tree_update *u, const struct tree_address *address,
+                              const struct tree_page *page)
+{
+    lane_count_retire(update_store(u), address, page);
+}
+
 static void update_on_lost(struct tree_update *u, const struct tree_pointer *page)
 {
     struct store *s = update_store(u);
@@ -362,6 +368,7 @@ static void checkpoint_update(struct store *s, enum tree_id id)
         .next = id == TREE_OBJECTS ? update_next_object : update_next_row,
         .allocate = update_allocate,
         .page = update_on_page,
+        .retires = id == TREE_OBJECTS ? update_on_retired : NULL,
         .lost = update_on_lost,
         .done = update_on_done,
         .cut = s->checkpoint.cut,
@@ -490,6 +497,7 @@ static void checkpoint_release(struct store *s)
         checkpoint_move(c, CHECKPOINT_IDLE);
         s->counters.checkpoints_total++;
         budget_end(s);
+        lane_count_checkpoint_ended(s);
         store_wake(s);
     }
 }

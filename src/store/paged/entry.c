@@ -4,7 +4,7 @@
 
 enum { AT_FLAGS = 8, AT_SHARD, AT_FIRST, AT_SPAN };
 enum { FLAG_DELETED = 1, FLAG_CRCS2 = 2 };
-enum { CRC_BYTES = 4, OBJECTS_MIRRORED_FROM = 2 };
+enum { CRC_BYTES = 4 };
 
 static_assert((int)ENTRY_VALUE_MAX <= (int)TREE_VALUE_MAX, "the longest entry fits into a leaf");
 

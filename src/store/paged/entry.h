@@ -24,6 +24,8 @@ enum {
     ENTRY_VALUE_MAX = ENTRY_HEADER + 2 * STORE_BLOCKS_MAX / 8 + STORE_BLOCKS_MAX * ENTRY_BLOCK_MAX,
 };
 
+enum { OBJECTS_MIRRORED_FROM = 2 }; /* the lowest level of the object tree that has mirrors */
+
 struct entry {
     uint64_t version;
     uint8_t shard;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "io/filter.h"
 #include "store/internal.h"
+#include "store/paged/lane_count.h"
 
 static_assert((int)STORE_BATCH_BLOCKS <= RING_PART_MIN, "a batch takes at most two transfers");
 
@@ -48,6 +49,7 @@ static void geometry_adopt(struct store *s)
 
     check(s->geometry->next.boot == old.boot);
     s->super = s->geometry->next;
+    lane_count_start(s);
     if (s->super.rewraps != old.rewraps)
         return;
     if (s->super.is_upgraded != old.is_upgraded) {

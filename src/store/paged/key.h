@@ -28,6 +28,7 @@ enum key_kind {
     KEY_RESOLVED,
     KEY_POOL,
     KEY_DROP,
+    KEY_SUM,
 };
 
 enum {

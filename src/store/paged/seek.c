@@ -26,6 +26,9 @@ struct search {
     void *value; /* a copy of the answer's */
     int result;  /* -EAGAIN while it runs */
     uint32_t rejected;
+    struct store_lanes *equal_lanes; /* a copy of the query's */
+    uint64_t generation;             /* of the tree, in which it has come as far as seek.from */
+    struct seek_answer newest;       /* of the runs of lanes before that */
 };
 
 struct waiter {
@@ -157,7 +160,7 @@ static bool search_accepts(struct tree_seek *seek, const struct tree_item *item)
     return false;
 }
 
-static int search_run(struct search *h)
+static int search_range(struct search *h)
 {
     struct store *s = h->store;
     struct seek_answer *a = &h->answer;
@@ -176,11 +179,73 @@ static int search_run(struct search *h)
     }
 }
 
+/* Limits the seek to the run of equal lanes, or of others, at its position. Returns true if that is the last. */
+static bool search_enter_run(struct search *h)
+{
+    const struct seek_query *q = &h->query;
+    uint32_t lane = key_lane(&h->seek.from) - q->first_lane;
+
+    check(lane < q->lanes_count);
+    h->seek.wants_tombstones = store_lanes_have(q->equal_lanes, lane);
+    while (lane < q->lanes_count &&
+           store_lanes_have(q->equal_lanes, lane) == h->seek.wants_tombstones)
+        lane++;
+    const struct tree_key end = key_of_lane(key_pool(&q->from), q->first_lane + lane);
+    const bool is_last = !tree_key_less(&end, &q->end);
+    h->seek.end = is_last ? q->end : end;
+    return is_last;
+}
+
+/* Searches one run after another. Like any seek, it starts over after a publication. */
+static int search_runs(struct search *h)
+{
+    struct tree *t = h->store->trees[TREE_OBJECTS];
+
+    if (h->generation != tree_generation(t)) {
+        tree_cancel(t, &h->seek);
+        h->generation = tree_generation(t);
+        h->seek.from = h->query.from;
+        h->seek.version_min = h->query.version_min;
+        h->answer = h->newest = (struct seek_answer){0};
+        h->rejected = 0;
+    }
+    for (bool is_last = false; !is_last; h->seek.from = h->seek.end) {
+        is_last = search_enter_run(h);
+        const int result = search_range(h);
+        if (result < 0 || (result == 1 && h->query.version_max == 0))
+            return result;
+        if (result == 1)
+            h->newest = h->answer;
+        if (result == 1 && h->seek.version_min <= h->answer.version)
+            h->seek.version_min = h->answer.version + 1;
+    }
+    h->newest.is_truncated = h->answer.is_truncated;
+    h->answer = h->newest;
+    return h->answer.version != 0;
+}
+
+static int search_run(struct search *h)
+{
+    const bool has_runs =
+        h->query.equal_lanes != NULL && tree_key_less(&h->query.from, &h->query.end);
+
+    return has_runs ? search_runs(h) : search_range(h);
+}
+
 /* ---- Searches ---- */
 
 static uint64_t query_hash(const struct seek_query *q)
 {
     return crc32c(0, &q->from, sizeof(q->from));
+}
+
+static bool query_equals(const struct seek_query *a, const struct seek_query *b)
+{
+    if (memcmp(a, b, offsetof(struct seek_query, equal_lanes)) != 0)
+        return false;
+    if (a->equal_lanes == NULL || b->equal_lanes == NULL)
+        return a->equal_lanes == b->equal_lanes;
+    return memcmp(a->equal_lanes, b->equal_lanes, sizeof(*a->equal_lanes)) == 0;
 }
 
 static void search_free(struct seeks *k, struct search *h)
@@ -190,6 +255,7 @@ static void search_free(struct seeks *k, struct search *h)
     task_cancel(&h->task);
     hash_remove(&k->searches, &h->by_query);
     list_remove(&h->link);
+    free(h->equal_lanes);
     free(h->value);
     free(h);
 }
@@ -229,7 +295,7 @@ static struct search *search_find(struct seeks *k, const struct seek_query *q)
     for (struct hash_link *l = hash_find(&k->searches, query_hash(q)); l != NULL;
          l = hash_next(l)) {
         struct search *h = container_of(l, struct search, by_query);
-        if (memcmp(&h->query, q, sizeof(*q)) != 0)
+        if (!query_equals(&h->query, q))
             continue;
         if (h->result == 1 && q->version_max != 0 &&
             !search_may_note(h, &h->answer.item.key, h->answer.version)) {
@@ -269,6 +335,11 @@ static struct search *search_start(struct seeks *k, const struct seek_query *q)
     if (h->result != -EAGAIN)
         return h;
     k->spare = NULL;
+    if (q->equal_lanes != NULL) {
+        h->equal_lanes = mem_zalloc(sizeof(*h->equal_lanes));
+        *h->equal_lanes = *q->equal_lanes;
+        h->query.equal_lanes = h->equal_lanes;
+    }
     hash_insert(&k->searches, &h->by_query, query_hash(q));
     list_push(&k->running, &h->link);
     if (++k->running_count > k->running_peak)

@@ -22,6 +22,10 @@ struct seek_query {
     const void *arg;
     uint32_t read_ahead;
     uint32_t is_background;
+    /* Optional, for the entries of one PG: in these lanes it finds only tombstones. They count from
+     * `first_lane`. A search compares and copies the set, and keeps no pointer to it. */
+    uint32_t first_lane, lanes_count;
+    const struct store_lanes *equal_lanes;
 };
 
 struct seek_answer {

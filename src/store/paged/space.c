@@ -210,7 +210,7 @@ void space_free(struct store *s)
 uint64_t space_fixed_bytes(const struct store *s)
 {
     const struct space *sp = s->space;
-    uint64_t bytes = 0;
+    uint64_t bytes = sp->sweep_bytes;
 
     for (const struct space_device *d = sp->devices; d < sp->devices + DEVICES; d++)
         bytes += slots_bytes(d->slots) + d->sums->groups_count * sizeof(struct group_sum);

@@ -71,6 +71,7 @@ struct space {
     bool is_rebuilt;                   /* the stored rows are void */
     bool wants_repair;                 /* a row has become invalid since the last one began */
 
+    uint64_t sweep_bytes; /* the memory of all sweeps */
     struct space_repair *repair;
     struct space_load *load;
     struct space_update *update;
@@ -148,9 +149,10 @@ void space_load_free(struct space *sp);
 /* False: a slot is used already. */
 bool space_mark_layout(struct store *s, const struct store_id *id, const struct layout *l);
 
-/* space_rebuild.c: T13. The step returns 0, -EAGAIN until seek->wake is woken, or an error. */
-void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *wake);
-int space_rebuild_step(struct space *sp, struct tree_seek *seek);
+/* space_rebuild.c: T13. The step returns 0, -EAGAIN until the scan wakes its task, or an error. */
+struct full_scan;
+void space_rebuild_begin(struct space *sp);
+int space_rebuild_step(struct space *sp, struct full_scan *scan);
 /* A data row for the checkpoint that follows. */
 void space_rebuild_row(const struct space *sp, uint64_t number, struct row *out);
 

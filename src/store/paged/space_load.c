@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "store/index/lookup.h"
 #include "store/index/share.h"
+#include "store/paged/full_scan.h"
 #include "store/paged/space_internal.h"
 
 /*
@@ -41,7 +42,7 @@ struct space_load {
     struct stored_row *rows;
     uint64_t rows_count, rows_next;
     struct load_read reads[LOAD_READS];
-    struct tree_seek seek; /* while space.is_rebuilt */
+    struct full_scan *scan; /* while space.is_rebuilt */
     bool has_conflict, has_doubt;
 };
 
@@ -376,14 +377,14 @@ static void load_step_reading(struct space_load *l)
     log_info("store", "rebuilding the space map from the whole index, %s osd=%u", reason,
              s->super.osd);
     space_reset_slots(l->sp);
-    space_rebuild_begin(l->sp, &l->seek, &l->task);
-    l->seek.is_blocking = s->loop == NULL;
+    space_rebuild_begin(l->sp);
+    l->scan = full_scan_new(s, &l->task);
     lookup_wake(s, &l->task);
 }
 
 static void load_step_rebuilding(struct space_load *l)
 {
-    int result = space_rebuild_step(l->sp, &l->seek);
+    int result = space_rebuild_step(l->sp, l->scan);
 
     if (result == -EAGAIN)
         return;
@@ -454,6 +455,7 @@ void space_load_free(struct space *sp)
     task_cancel(&l->task);
     for (uint32_t i = 0; i < LOAD_READS; i++)
         free(l->reads[i].pages);
+    full_scan_free(l->scan);
     free(l->rows);
     free(l);
 }

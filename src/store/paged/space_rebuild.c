@@ -2,6 +2,7 @@
 
 #include "store/index/lookup.h"
 #include "store/paged/entry.h"
+#include "store/paged/full_scan.h"
 #include "store/paged/key.h"
 #include "store/paged/space_internal.h"
 
@@ -16,9 +17,7 @@
  * old states, that TAKE records have saved since the checkpoint began.
  */
 
-enum { REBUILD_READ_AHEAD = 32 };
-
-void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *wake)
+void space_rebuild_begin(struct space *sp)
 {
     struct delta *changes = &sp->tables[TABLE_DATA].changes;
 
@@ -33,8 +32,6 @@ void space_rebuild_begin(struct space *sp, struct tree_seek *seek, struct task *
     if (!MUTANT(store_paged_rebuild_without_bases))
         delta_merge(changes, -1, &sp->taken);
     checkpoint_recount_begin(sp->s);
-    *seek = (struct tree_seek){
-        .end = tree_key_end, .wake = wake, .read_ahead = REBUILD_READ_AHEAD, .is_background = true};
 }
 
 /* False: a slot is used twice. */
@@ -65,19 +62,19 @@ static int rebuild_end(struct space *sp)
 }
 
 /* A bad page keeps its slot until the checkpoint drops it. Whatever it pointed to is free. */
-int space_rebuild_step(struct space *sp, struct tree_seek *seek)
+int space_rebuild_step(struct space *sp, struct full_scan *scan)
 {
     for (;;) {
-        struct tree_pointer pointer;
-        const struct tree_page *page = NULL;
-        const int result = tree_next_page(sp->s->trees[TREE_OBJECTS], seek, &pointer, &page);
-        if (result != 1 && result != -EBADMSG)
-            return result == 0 ? rebuild_end(sp) : result;
-        if (!pages_address_is_possible(sp, &pointer.address))
+        struct tree_address address;
+        const struct tree_page *leaf = NULL;
+        const int result = full_scan_next(scan, &address, &leaf);
+        if (result <= 0)
+            return result == FULL_SCAN_END ? rebuild_end(sp) : result;
+        if (result == FULL_SCAN_LEAF ? !rebuild_leaf(sp, leaf)
+                                     : !pages_address_is_possible(sp, &address))
             return -EBADMSG;
-        pages_note_in_rows(sp, &pointer.address, 1);
-        if (result == 1 && pointer.level == 0 && !rebuild_leaf(sp, page))
-            return -EBADMSG;
+        if (result == FULL_SCAN_PAGE)
+            pages_note_in_rows(sp, &address, 1);
     }
 }
 

@@ -139,6 +139,7 @@ void unknown_add(struct store *s, const struct unknown_range *range)
     list_push_front(before, &added->link);
     if (range->modulus != 0) {
         u->entry_ranges++;
+        lane_sums_taint(s, range);
         pgs_get(s, (uint64_t)range->pool << 32 | range->remainder);
     }
     cache_enable(s);

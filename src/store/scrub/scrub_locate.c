@@ -15,12 +15,16 @@
  * without reading a leaf.
  *
  *     OBJECT_PAGES --> CATALOG_PAGES --> ROW_PAGES --> CHECKPOINT_PAGE --> OBJECTS --> ENDED
+ *
+ * On an HDD, a checkpoint can move a leaf behind the walk (index/walk.h). So the objects are then
+ * walked again, for the groups in which nothing was found. What is left waits for the next round.
  */
 
 enum {
     LOCATE_STEP = 512, /* pages or objects that one step looks at */
     READ_BLOCKS = 32,
     PAGE_READS = 2,
+    WALKS_MAX = 3,
 };
 
 enum locate_state {
@@ -37,6 +41,8 @@ struct locate {
     struct task *wake;
     uint64_t *groups;
     uint64_t groups_count;
+    bool *is_explained; /* for each of them: something bad was found in it */
+    uint32_t walks;
     uint8_t *buf;
     enum locate_state state;
     bool is_reading, has_read;
@@ -53,7 +59,8 @@ struct locate {
     /* Suspect blocks that are left of the object, [1] of its prepared version. */
     uint64_t wanted[2][STORE_BLOCKS_MAX / 64];
     struct store_read read;
-    bool is_careful; /* a read has failed: one block at a time, so that each is named */
+    uint64_t slots[READ_BLOCKS]; /* of that read */
+    bool is_careful;             /* a read has failed: one block at a time, so that each is named */
 };
 
 static int group_compare(const void *a, const void *b)
@@ -63,12 +70,36 @@ static int group_compare(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static bool is_suspect(const struct locate *l, uint64_t slot)
+static const uint64_t *suspect_of(const struct locate *l, uint64_t slot)
 {
     const uint64_t group = slot / SLOTS_GROUP;
 
-    return slot_is_real(slot) &&
-           bsearch(&group, l->groups, l->groups_count, sizeof(group), group_compare) != NULL;
+    return bsearch(&group, l->groups, l->groups_count, sizeof(group), group_compare);
+}
+
+static bool is_suspect(const struct locate *l, uint64_t slot)
+{
+    return slot_is_real(slot) && suspect_of(l, slot) != NULL;
+}
+
+static void suspect_explain(struct locate *l, uint64_t slot)
+{
+    if (is_suspect(l, slot))
+        l->is_explained[suspect_of(l, slot) - l->groups] = true;
+}
+
+/* Returns false if none is left. */
+static bool suspects_keep_unexplained(struct locate *l)
+{
+    uint64_t kept = 0;
+
+    for (uint64_t i = 0; i < l->groups_count; i++) {
+        if (!l->is_explained[i] && l->groups[i] * SLOTS_GROUP < PAGES_LOGDEV_FIRST)
+            l->groups[kept++] = l->groups[i];
+        l->is_explained[i] = false;
+    }
+    l->groups_count = kept;
+    return kept > 0;
 }
 
 static void locate_enter(struct locate *l, enum locate_state state)
@@ -133,6 +164,7 @@ static void page_report(struct locate *l, uint64_t slot)
              slot >= PAGES_LOGDEV_FIRST ? "log" : "disk",
              (unsigned long long)(slot % PAGES_LOGDEV_FIRST));
     s->counters.scrub_bad_total++;
+    suspect_explain(l, slot);
     if (locate_tree(l) != NULL)
         tree_report_damage(locate_tree(l), &l->page);
     else if (l->state == LOCATE_ROW_PAGES)
@@ -216,10 +248,18 @@ static uint32_t object_read_next(struct locate *l, const struct object *o)
     const uint32_t first = bitmap_next(l->wanted[is_prepared], 0);
     const uint32_t most =
         l->is_careful ? 1 : (uint32_t)least_of(READ_BLOCKS, STORE_BLOCKS_MAX - first);
+    const struct work *x = object_work(l->s, o);
     uint32_t count = 1;
+    struct layout layout;
 
     while (count < most && bitmap_has(l->wanted[is_prepared], first + count))
         count++;
+    if (is_prepared && x != NULL && x->prepared != NULL)
+        prepared_read(o, x->prepared, &layout);
+    else
+        object_read(o, &layout);
+    for (uint32_t i = 0; i < count; i++)
+        l->slots[i] = layout_slot(&layout, first + i);
     l->read = (struct store_read){.id = o->id,
                                   .offset = first * STORE_BLOCK,
                                   .len = count * STORE_BLOCK,
@@ -243,8 +283,10 @@ static void object_take_read(struct locate *l)
         return;
     for (uint32_t b = first; b < (is_bad ? r->bad_block + 1 : first + count); b++)
         l->wanted[r->newest][b / 64] &= ~((uint64_t)1 << (b % 64));
-    if (is_bad)
-        scrub_tell_bad(l->s, &r->id, l->walk.cursor.pg, r->bad_block, r->result);
+    if (!is_bad)
+        return;
+    suspect_explain(l, l->slots[r->bad_block - first]);
+    scrub_tell_bad(l->s, &r->id, l->walk.cursor.pg, r->bad_block, r->result);
 }
 
 static void object_consider(struct locate *l, const struct object *o)
@@ -273,7 +315,12 @@ static bool objects_advance(struct locate *l, uint32_t *blocks)
     o = object_walk_next(&l->walk);
     if (o != NULL)
         object_consider(l, o);
-    if (l->walk.has_ended)
+    if (!l->walk.has_ended)
+        return true;
+    if (object_walk_is_overtaken(&l->walk) && ++l->walks < WALKS_MAX &&
+        suspects_keep_unexplained(l))
+        object_walk_rewind(&l->walk);
+    else
         locate_enter(l, LOCATE_ENDED);
     return true;
 }
@@ -311,6 +358,7 @@ struct locate *locate_new(struct store *s, struct task *wake, uint64_t *groups, 
     l->wake = wake;
     l->groups = groups;
     l->groups_count = count;
+    l->is_explained = mem_zalloc(count * sizeof(*l->is_explained));
     l->buf = mem_alloc_aligned((size_t)READ_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     object_walk_init(&l->walk, s, locate_on_walked);
     locate_enter(l, s->super.is_paged ? LOCATE_OBJECT_PAGES : LOCATE_OBJECTS);
@@ -323,6 +371,7 @@ void locate_free(struct locate *l)
         return;
     object_walk_deinit(&l->walk);
     free(l->groups);
+    free(l->is_explained);
     free(l->buf);
     free(l);
 }

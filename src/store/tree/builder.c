@@ -122,6 +122,8 @@ int builder_open(struct builder *b, struct branch *branch)
     branch->draft = draft_make(p->level);
     if (rc == 0)
         draft_load(branch->draft, page, &p->end);
+    if (b->update->retires != NULL)
+        b->update->retires(b->update, &p->address, rc == 0 ? page : NULL);
     tree_cancel(b->tree, &b->seek);
     tree_retire(b->tree, &p->address);
     b->update->page(b->update, &p->address, -1);

@@ -220,6 +220,11 @@ bool tree_page_fits(const struct tree_page *p, const struct tree_pointer *self)
            (p->used == self->used && tree_key_compare(tree_page_key(p, 0), &self->first) == 0);
 }
 
+uint64_t tree_page_cut(const struct tree_page *p)
+{
+    return get_u64(p->bytes + HEADER_CUT);
+}
+
 struct tree_item tree_page_item(const struct tree_page *p, uint32_t index)
 {
     check(p->level == 0 && index < p->count);

@@ -166,6 +166,7 @@ static inline const struct tree_key *tree_page_key(const struct tree_page *p, ui
     return (const struct tree_key *)(p->bytes + p->offsets[index]);
 }
 
+uint64_t tree_page_cut(const struct tree_page *p); /* of the checkpoint that wrote it */
 struct tree_item tree_page_item(const struct tree_page *p, uint32_t index);
 struct tree_summary tree_page_summary(const struct tree_page *p, const struct tree_format *f,
                                       uint32_t index);

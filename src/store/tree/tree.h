@@ -197,6 +197,9 @@ struct tree_update {
     /* +1: a page of the new tree. -1: one that only the old tree has, bad and lost ones included, but
      * not their descendants. No page gets both. */
     void (*page)(struct tree_update *u, const struct tree_address *address, int sign);
+    /* Optional: the contents of each page that gets -1, or NULL if it is bad or lost. */
+    void (*retires)(struct tree_update *u, const struct tree_address *address,
+                    const struct tree_page *page);
     /* It drops a bad page that was not marked as lost. Not in key order. */
     void (*lost)(struct tree_update *u, const struct tree_pointer *page);
     void (*done)(struct tree_update *u); /* all pages are written, but not flushed */

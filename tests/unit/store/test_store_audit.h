@@ -3,6 +3,7 @@
 #ifndef TEST_STORE_AUDIT_H
 #define TEST_STORE_AUDIT_H
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "store/index/lookup.h"
@@ -205,6 +206,94 @@ static inline void audit_at_rest(struct audit *a, uint64_t ballast)
                   "space is reserved for no write");
 }
 
+/* ---- Sums of lanes (T17), from the leaves and from what look-ups show ---- */
+
+struct audit_lanes {
+    struct store *s;
+    uint64_t pg;
+    uint32_t count;
+    struct store_lane_sum sums[STORE_PG_LANES_MAX]; /* less all objects so far */
+    bool has_stray;                                 /* an object outside the lanes */
+};
+
+static inline void audit_lanes_take(struct audit_lanes *a, const struct store_id *id,
+                                    struct entry e, const struct layout *l)
+{
+    const struct pool_use *pool = placement_find_pool(a->s, (uint32_t)(a->pg >> 32));
+    const uint32_t lane = placement_lane(a->s, pool, id) - lanes_of_pg(&pool->lanes, a->pg).first;
+    const struct lane_sum sum = lane_sum_of_entry(id, &e, l);
+
+    if (lane >= a->count) {
+        a->has_stray = true;
+        return;
+    }
+    a->sums[lane].slots -= sum.slots;
+    a->sums[lane].digest -= e.deleted ? 0 : sum.digest;
+}
+
+static inline void audit_lanes_resident(struct audit_lanes *a, const struct object *o)
+{
+    const struct work *x = object_work(a->s, o);
+    struct store_object shown;
+    struct layout l;
+
+    if (o->state == OBJECT_SHADOW || object_is_hidden(a->s, o) || object_pg(a->s, o) != a->pg)
+        return;
+    object_show(a->s, o, &shown);
+    if (x != NULL && x->prepared != NULL)
+        prepared_read(o, x->prepared, &l);
+    else
+        object_read(o, &l);
+    audit_lanes_take(a, &o->id, (struct entry){shown.version, shown.shard, shown.deleted}, &l);
+}
+
+static inline void audit_lanes_stored(struct audit_lanes *a)
+{
+    const uint32_t pool = (uint32_t)(a->pg >> 32);
+    const struct lane_range lanes = lanes_of_pg(&placement_find_pool(a->s, pool)->lanes, a->pg);
+    struct tree_seek seek = {.from = key_of_lane(pool, lanes.first),
+                             .end = key_of_lane(pool, lanes.end),
+                             .is_blocking = true,
+                             .is_background = true};
+    struct tree_item item;
+    struct layout l;
+
+    for (int result; (result = tree_next(a->s->trees[TREE_OBJECTS], &seek, &item)) == 1 ||
+                     result == -EBADMSG;) {
+        const struct store_id id = result == 1 ? key_id(&item.key) : (struct store_id){0};
+        if (result == 1 && !index_hides(a->s, &id))
+            audit_lanes_take(a, &id, entry_decode(item.value, &l), &l);
+    }
+}
+
+/* Returns how many lanes of the PG are known, or -1 if one of those is wrong. */
+static inline int store_audit_lanes(struct store *s, uint64_t pg)
+{
+    static struct audit_lanes a;
+    int known = 0;
+
+    a.s = s;
+    a.pg = pg;
+    a.has_stray = false;
+    a.count = store_pg_lanes(s, pg);
+    if (a.count == 0)
+        return 0;
+    for (uint32_t lane = 0; lane < a.count;)
+        lane += store_lane_sums(s, pg, lane, &a.sums[lane], a.count - lane);
+    audit_lanes_stored(&a);
+    for (uint64_t i = 0; i < s->buckets_count; i++) {
+        for (const struct object *o = object_at(s, s->buckets[i]); o != NULL;
+             o = object_at(s, o->by_id))
+            audit_lanes_resident(&a, o);
+    }
+    for (const struct store_lane_sum *sum = a.sums; sum < a.sums + a.count; sum++) {
+        if (sum->is_known && (a.has_stray || sum->slots != 0 || sum->digest != 0))
+            return -1;
+        known += sum->is_known;
+    }
+    return known;
+}
+
 /*
  * Returns the first mismatch, or NULL. It holds at any moment; leaks are only found while no write, move or
  * checkpoint runs. `ballast`: slots that the test has marked as used.
@@ -228,8 +317,10 @@ static inline const char *store_audit(struct store *s, uint64_t ballast)
              o = object_at(s, o->by_id))
             audit_resident(&a, o);
     }
-    for (uint32_t place = 0; store_next_pg(s, &place, &pg);)
+    for (uint32_t place = 0; store_next_pg(s, &place, &pg);) {
         in_pgs += store_count(s, pg);
+        audit_require(&a, store_audit_lanes(s, pg) >= 0, "the sum of a lane is wrong");
+    }
     store_status(s, &status);
     audit_require(&a, a.entries_hash == a.markers_hash, "entries and markers differ");
     audit_require(

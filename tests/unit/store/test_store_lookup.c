@@ -68,6 +68,10 @@ static void list_at_random(struct model *m)
     l.cursor.within = prng_chance(p, 1, 5) ? &range : NULL;
     assert_true(store_key_of(m->w.store, l.pg, &id, &range.first));
     assert_true(store_key_of(m->w.store, l.pg, &model_pick(m)->id, &range.end));
+    struct store_lanes equal;
+    for (uint64_t i = 0, flips = prng_below(p, 4); i < COUNT_OF(equal.words); i++)
+        equal.words[i] = flips == 0 ? prng_next(p) : (prng_chance(p, 1, 4) ? 0 : UINT64_MAX);
+    l.cursor.equal_lanes = l.cursor.image == 0 && prng_chance(p, 1, 2) ? &equal : NULL;
     model_list(m, l);
 }
 

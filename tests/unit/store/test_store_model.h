@@ -374,6 +374,13 @@ struct model_listing {
     void (*disturb)(struct model *m); /* between two calls */
 };
 
+static inline bool model_is_left_out(struct model *m, const struct model_listing *l,
+                                     const struct expected *e)
+{
+    return l->cursor.equal_lanes != NULL && !e->is_deleted &&
+           store_lanes_hold(m->w.store, l->pg, l->cursor.equal_lanes, &e->id);
+}
+
 static inline bool model_lists(struct model *m, const struct model_listing *l,
                                const struct expected *e)
 {
@@ -382,6 +389,8 @@ static inline bool model_lists(struct model *m, const struct model_listing *l,
 
     if (e->version <= l->above || model_pg(m, &e->id) != l->pg ||
         (l->cursor.image != 0 && l->cursor.image != e->id.image))
+        return false;
+    if (model_is_left_out(m, l, e))
         return false;
     assert_true(store_key_of(m->w.store, l->pg, &e->id, &key));
     return within == NULL || (memcmp(&key, &within->first, sizeof(key)) >= 0 &&
@@ -396,7 +405,7 @@ static inline void model_check_notes(struct model *m, const struct model_listing
 
     for (const struct expected *e = m->objects; e < m->objects + m->count; e++) {
         if (e->version > l->above || model_pg(m, &e->id) != l->pg ||
-            (e->is_deleted && e->version < c->graves))
+            (e->is_deleted && e->version < c->graves) || model_is_left_out(m, l, e))
             continue;
         const bool is_there = e->id.image != m->gone_image;
         has_below = has_below || (e->version == c->below && e->id.image == c->below_image);
