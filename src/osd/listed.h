@@ -18,6 +18,14 @@
 /* The request for the chunk at the cursor. */
 struct osd_list_question osd_list_question_at(const struct store_cursor *cursor, uint64_t above);
 
+/* Leaves out the equal ones of a PG's `lanes`, which may be 0. */
+static inline void osd_list_question_skip(struct osd_list_question *q, uint32_t lanes,
+                                          const struct store_lanes *equal)
+{
+    q->lanes = (uint16_t)lanes;
+    q->equal = *equal;
+}
+
 static inline void osd_listed_skip(struct slice *list, size_t size)
 {
     *list = (struct slice){(const uint8_t *)list->base + size, list->len - size};

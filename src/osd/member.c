@@ -557,6 +557,7 @@ static int list_fill(struct osd_sub *s)
     bool more;
 
     if ((epoch < s->pg->promised && RULE(fence)) || !osd_pg_is_sorted(s->pg) || o->failed ||
+        (q->lanes != 0 && q->lanes != store_pg_lanes(o->store, s->pg->id)) ||
         (q->has_range && (epoch != s->pg->view.epoch || !osd_pg_is_complete(s->pg))))
         return -EAGAIN;
     if (q->goes_on && o->copies[OSD_COPY_FETCH] == OSD_COPIES_FETCH) /* it is no short one */
@@ -604,6 +605,7 @@ static void list_begin(struct osd_sub *s)
     memcpy(l->cursor.position, l->question.position, sizeof(l->cursor.position));
     l->cursor.started = l->question.goes_on;
     l->cursor.within = l->question.has_range ? &l->question.range : NULL;
+    l->cursor.equal_lanes = l->question.lanes != 0 ? &l->question.equal : NULL;
     l->cursor.wake = &s->task;
     task_init(&s->task, list_step);
     loop_timer_init(&l->timer, list_on_overdue);
@@ -635,7 +637,8 @@ void osd_list_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     }
     if (q.joins) /* a sub-write of an earlier session may still come */
         osd_pg_hear(pg, q.stable, 0);
-    if (q.joins && q.above == 0 && q.number > pg->push_last && req->epoch == pg->view.epoch &&
+    if (q.joins && q.above == 0 && (q.lanes == 0 || MUTANT(equal_lane_discards_unknown)) &&
+        q.number > pg->push_last && req->epoch == pg->view.epoch &&
         !osd_pg_in_set(pg, o->config.id) && osd_pg_stale_of(pg, o->config.id) == 0)
         osd_unknown_discard(pg); /* we will get whatever we lack */
     const uint64_t number = RULE(fence_by_list) ? q.number : 0;

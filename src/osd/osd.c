@@ -10,6 +10,7 @@
 #include "osd/ec/ec.h"
 #include "osd/ec/shards.h"
 #include "osd/keep.h"
+#include "osd/lane_match.h"
 #include "osd/layers/layers.h"
 #include "osd/prefetch.h"
 #include "osd/recovery/recovery.h"
@@ -559,6 +560,9 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
         return;
     case WIRE_HOLD:
         osd_hold_handle(pg, req);
+        return;
+    case WIRE_SUMS:
+        osd_sums_handle(pg, req);
         return;
     case WIRE_COMPARE:
         osd_compare_handle(o, pg, req);

@@ -19,6 +19,7 @@
 #include "osd/wire/list.h"
 #include "osd/wire/scrub.h"
 #include "osd/wire/shard.h"
+#include "osd/wire/sums.h"
 #include "osd/wire/write.h"
 
 enum {
@@ -36,6 +37,7 @@ enum {
     WIRE_HOLD = 35,       /* wire/scrub.h */
     WIRE_INHERIT = 36,    /* wire/list.h */
     WIRE_PREFETCH = 37,   /* wire/write.h */
+    WIRE_SUMS = 38,       /* wire/sums.h */
 };
 
 #endif /* OSD_WIRE_H */

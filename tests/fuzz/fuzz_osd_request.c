@@ -18,7 +18,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size);
 
-enum { PG_EPOCH = 5, WAITING_MAX = 64, INPUTS_PER_OSD = 64, IMAGE = 7, BODY_MAX = 4096 };
+enum { PG_EPOCH = 5, WAITING_MAX = 64, INPUTS_PER_OSD = 64, IMAGE = 7, BODY_MAX = 4352 };
 
 #define PG_PRIMARY (1ull << 32) /* this OSD alone is in it */
 #define PG_MEMBER  (2ull << 32) /* another OSD leads it */
@@ -448,6 +448,7 @@ static const uint16_t kinds[] = {
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
     WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,   WIRE_PREFETCH,    WIRE_OSD_MERGES,
+    WIRE_SUMS,
 };
 
 static bool is_near(uint16_t kind)
@@ -548,9 +549,13 @@ static uint32_t make_merges(uint8_t *p)
 static uint32_t make_list(uint16_t kind, uint8_t *p)
 {
     const bool has_range = inputs % 2 != 0;
-    const struct osd_list_question q = {
-        .goes_on = has_range, .has_range = has_range, .range = {.end = {{2}}}};
+    const struct osd_list_question q = {.goes_on = has_range,
+                                        .has_range = has_range,
+                                        .range = {.end = {{2}}},
+                                        .lanes = inputs % 4 == 0 ? 64 : 0};
 
+    if (kind == WIRE_SUMS)
+        return (uint32_t)wire_sums_encode(&(struct wire_sums){.lanes = 64, .count = 3}, p).len;
     if (kind == WIRE_LIST)
         return (uint32_t)osd_list_question_encode(&q, p).len;
     return (uint32_t)wire_inherit_encode((struct wire_inherit){q.range}, p).len;
@@ -614,7 +619,7 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return (uint32_t)wire_prefetch_encode((struct store_id){IMAGE, 0}, p).len;
     if (kind == WIRE_QUERY)
         return 0;
-    if (kind == WIRE_LIST || kind == WIRE_INHERIT)
+    if (kind == WIRE_LIST || kind == WIRE_INHERIT || kind == WIRE_SUMS)
         return make_list(kind, p);
     if (kind == WIRE_FETCH)
         return WIRE_FETCH_SIZE;

@@ -7,7 +7,7 @@
 #include "meta/level.h"
 #include "meta/space.h"
 #include "osd/listed.h"
-#include "osd/recovery/recovery.h"
+#include "osd/recovery/session.h"
 #include "osd/scrub/scrub.h"
 
 /*
@@ -26,6 +26,16 @@
  * is not looked at (R8). A round that fails begins again at ASKING, unless its ACTIVATE was sent:
  * then S' must not change any more, and only the view ends the wait.
  *
+ * After `recover`, nobody has a W since the last activation, so the lists may have most of the PG. Once ours
+ * grows long, ASKING begins again and takes three steps (R20):
+ *
+ *   PROBING     as usual, but the lists are empty: they fence, and tell each member's newest version
+ *   MATCHING    those who would now be the participants compare their sums with ours
+ *   FILTERING   they list again, without the live objects of the lanes in which all of them are equal
+ *
+ * What is left out counts for no member's `there`, since finding it would read every changed leaf. It is the same on all, so it
+ * shows no lapse. The equal lanes hold only for these members, so no other is asked meanwhile, and if one fails, the round does.
+ *
  * A coded PG needs k participants, or returners that make up for them (returns.c). Its COPYING lets
  * versions go on or back instead (settle.c).
  *
@@ -40,6 +50,8 @@ enum peering_state {
     PEERING_JOINING,
     PEERING_ACTIVATING,
 };
+
+enum lists_state { LISTS_WHOLE, LISTS_PROBING, LISTS_MATCHING, LISTS_FILTERING };
 
 enum peer_state { PEER_IDLE, PEER_QUERIED, PEER_LISTING, PEER_LISTED };
 
@@ -57,6 +69,8 @@ enum {
     PEERING_SLOWER = 4,          /* times as long as enough others took, a list is waited for */
     PEERING_AGAIN_S = 8,         /* beside a joiner, members that were silent are asked again */
     PEERING_BUSY_S = 120,        /* so long a member may be busy with the lists of other PGs */
+    PEERING_LONG_PARTS = 32,   /* a list of one such part of recovery's window is worth the sums */
+    PEERING_SUMS_FAILURES = 3, /* then the lists are whole */
 };
 
 struct peer {
@@ -82,7 +96,9 @@ struct peer {
     uint32_t life_then; /* by the map; 0: it was down */
     struct store_cursor cursor;
     struct rpc_call call;
-    uint8_t body[WIRE_LIST_SIZE];
+    struct osd_lane_match *match; /* NULL: it never had one */
+    bool is_matched;              /* its sums count in this round */
+    uint8_t body[WIRE_LIST_SIZE_MAX];
     uint8_t *answer; /* OSD_LIST_CHUNK */
     uint8_t *list;   /* its objects, as in LIST's answers, one behind the other */
     size_t list_len, list_capacity;
@@ -130,6 +146,10 @@ struct osd_peering {
     uint64_t stable;     /* the highest W of the participants */
     uint64_t below;      /* lists begin above this, if it is lower than a member's W */
     uint64_t held_above; /* versions above it may be held: in flight, though below W (E19) */
+    enum lists_state lists;
+    uint32_t sums_failures;
+    uint32_t lanes;           /* of the PG, with LISTS_FILTERING; otherwise 0 */
+    struct store_lanes equal; /* of those */
     uint32_t peers_count;
     struct peer peers[META_MEMBERS_MAX];
     struct hash objects;
@@ -252,6 +272,13 @@ static bool peering_holds(const struct osd_peering *p, const struct osd_seen *se
            osd_missed_witnesses(p->pg->osd, p->pg->id, seen->version) != 0;
 }
 
+/* The live objects of such a lane are the same on all, and some participants may not list them. */
+static bool peering_finds_equal(const struct osd_peering *p, const struct store_id *id)
+{
+    return p->lists == LISTS_FILTERING &&
+           store_lanes_hold(p->pg->osd->store, p->pg->id, &p->equal, id);
+}
+
 /* How far it has come. */
 static void peer_read_list(struct peer *peer)
 {
@@ -263,14 +290,16 @@ static void peer_read_list(struct peer *peer)
     while (osd_listed_next(peer_list(peer), &at, &l)) {
         const bool is_grave = l.is_deleted && l.version <= p->stable && l.version < graves;
         bool is_held = false;
+        if (l.version > peer->newest)
+            peer->newest = l.version;
+        if (!l.is_deleted && peering_finds_equal(p, &l.id))
+            continue;
         if (p->pg->code.k != 0 && !is_grave) {
             const struct osd_seen seen = shard_seen(&l);
             is_held = peering_holds(p, &seen);
             if (seen.committed <= p->stable && !seen.was_deleted && RULE(there_below_prepared))
                 peer_note_there(peer, seen.committed, l.id.image);
         }
-        if (l.version > peer->newest)
-            peer->newest = l.version;
         if (l.version <= p->stable && !is_grave && !is_held)
             peer_note_there(peer, l.version, l.id.image);
     }
@@ -314,6 +343,21 @@ static void peering_enter_lists(struct osd_peering *p, const struct osd_agreemen
             if (!osd_agreement_holds(agreement, &l.id) || (wants_stable && l.version <= p->stable))
                 peering_enter(p, i, &l);
         }
+    }
+}
+
+/* A live object of an equal lane was listed only by those who have dedup records of it. All have that version. */
+static void peering_enter_unlisted(struct osd_peering *p, struct peer_object *object)
+{
+    if (object->newest <= p->stable || object->is_deleted ||
+        !peering_finds_equal(p, &object->by_id.id))
+        return;
+    for (uint32_t i = 0; i < p->peers_count; i++) {
+        if (!p->peers[i].chosen || object->versions[i] != 0 || MUTANT(equal_lane_lacks_unlisted))
+            continue;
+        MARK(object_of_an_equal_lane_is_listed_by_some);
+        peering_enter(p, i,
+                      &(struct osd_listed){.id = object->by_id.id, .version = object->newest});
     }
 }
 
@@ -489,6 +533,7 @@ static void peering_build(struct osd_peering *p)
     for (struct list *pos = p->all.next, *next; pos != &p->all; pos = next) {
         struct peer_object *object = container_of(pos, struct peer_object, link);
         next = pos->next;
+        peering_enter_unlisted(p, object);
         if (!MUTANT(no_reconcile) && object_differs(p, object)) {
             list_remove(&object->link);
             list_push(&p->todo, &object->link);
@@ -556,6 +601,16 @@ static void peer_take_chunk(struct peer *peer, struct slice answer)
         peer->state = PEER_LISTED;
 }
 
+static void peer_take_sums(struct peer *peer, struct slice answer)
+{
+    const struct osd_peering *p = peer->peering;
+
+    if (p->lists == LISTS_MATCHING && osd_match_take(peer->match, p->pg, answer))
+        peer->moved_ns = loop_now(p->pg->osd->loop);
+    else
+        peer_retry(peer);
+}
+
 static void peer_on_answer(struct rpc_call *call)
 {
     struct peer *peer = container_of(call, struct peer, call);
@@ -577,6 +632,8 @@ static void peer_on_answer(struct rpc_call *call)
             peer->moved_ns = now;
     } else if (call->status != 0 || !osd_pg_knows_split(p->pg, call)) {
         peer_retry(peer);
+    } else if (call->kind == WIRE_SUMS) {
+        peer_take_sums(peer, call->reply_body);
     } else if (peer->state == PEER_QUERIED && wire_query_reply_decode(call->reply_body, &reply)) {
         peer->stable = reply.stable;
         peer->state = PEER_LISTING;
@@ -624,6 +681,8 @@ static void peer_send_query(struct peer *peer)
 
 static uint64_t peer_lists_above(const struct peer *peer)
 {
+    if (peer->peering->lists == LISTS_PROBING)
+        return UINT64_MAX - 1;
     return peer->stable < peer->peering->below ? peer->stable : peer->peering->below;
 }
 
@@ -633,6 +692,7 @@ static void peer_send_list(struct peer *peer)
     struct osd_list_question q = osd_list_question_at(&peer->cursor, peer_lists_above(peer));
 
     q.number = p->round != 0 ? p->round : osd_pg_push_number(p->pg);
+    osd_list_question_skip(&q, p->lanes, &p->equal);
     peer_call(peer, WIRE_LIST, osd_list_question_encode(&q, peer->body));
 }
 
@@ -655,7 +715,7 @@ static void peer_list_self(struct peer *peer)
     uint32_t len = osd_list_encode(pg, peer_lists_above(peer), osd_version(pg->view.epoch, 0),
                                    &peer->cursor, peer->answer, OSD_LIST_CHUNK, &more);
     peer_take_chunk(peer, (struct slice){peer->answer, len});
-    if (more && !peer->cursor.is_waiting)
+    if (more ? !peer->cursor.is_waiting : peer->peering->lists == LISTS_FILTERING)
         osd_pg_walk_on(pg);
 }
 
@@ -665,7 +725,8 @@ static void peering_ask(struct osd_peering *p, uint64_t now)
 
     for (uint32_t i = 0; i < p->peers_count; i++) {
         struct peer *peer = &p->peers[i];
-        if (peer->in_flight || peer->state == PEER_LISTED || now < peer->retry_ns)
+        if (peer->in_flight || peer->state == PEER_LISTED || now < peer->retry_ns ||
+            (p->lists == LISTS_FILTERING && !peer->is_matched))
             continue;
         if (peer->osd == o->config.id)
             peer_list_self(peer);
@@ -689,10 +750,13 @@ static void peering_restart(struct osd_peering *p)
     p->joiners_count = p->joiners_done = 0;
     p->failed = p->found_doubt = false;
     p->round = p->pg->code.k != 0 ? osd_pg_push_number(p->pg) : 0;
+    p->lists = LISTS_WHOLE;
+    p->lanes = 0;
     peering_drop_objects(p);
     for (uint32_t i = 0; i < p->peers_count; i++) {
         struct peer *peer = &p->peers[i];
         peer_retry(peer);
+        peer->is_matched = false;
         peer->chunks_most = 0;
         peer->moved_ns = 0;
         peer->deaf_rounds = peer->is_deaf ? peer->deaf_rounds + 1 : 0;
@@ -1471,7 +1535,8 @@ static bool peering_bars_leftovers(struct osd_peering *p)
         list_for_each (pos, heads[i]) {
             const struct peer_object *object = container_of(pos, struct peer_object, link);
             if (object->newest <= next || object->newest > p->stable || object->is_deleted ||
-                osd_image_is_gone(p->pg->osd, object->by_id.id.image))
+                osd_image_is_gone(p->pg->osd, object->by_id.id.image) ||
+                peering_finds_equal(p, &object->by_id.id))
                 continue;
             MARK(participant_has_a_leftover);
             if (!peering_is_late(p))
@@ -1569,25 +1634,161 @@ static bool peering_yields_to_intact(struct osd_peering *p)
     return false;
 }
 
+/* ---- Sums, after `recover` ---- */
+
+/* Only lists that begin at the last activation are long. Held versions (E19) need whole ones. */
+static bool peer_suits_sums(const struct peer *peer)
+{
+    const struct osd_peering *p = peer->peering;
+
+    return peer->stable == osd_version(p->pg->view.activated, 0) && peer->stable <= p->held_above;
+}
+
+static bool peering_wants_sums(const struct osd_peering *p)
+{
+    const struct osd *o = p->pg->osd;
+    const struct peer *self = peering_peer(p, o->config.id);
+
+    return p->lists == LISTS_WHOLE && p->sums_failures < PEERING_SUMS_FAILURES &&
+           self->list_len / WIRE_LIST_ITEM > window_size(o) / PEERING_LONG_PARTS &&
+           peer_suits_sums(self) && osd_sums_pay(p->pg);
+}
+
+static void peering_fail_sums(struct osd_peering *p, bool is_final)
+{
+    p->sums_failures = is_final ? PEERING_SUMS_FAILURES : p->sums_failures + 1;
+    peering_restart(p);
+}
+
+static void peering_begin_matching(struct osd_peering *p, uint64_t now)
+{
+    p->lists = LISTS_MATCHING;
+    p->joiners_count = 0;
+    for (struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        peer->is_matched = peer->state == PEER_LISTED;
+        if (!peer->is_matched) {
+            peer_retry(peer); /* so that no late answer counts */
+            continue;
+        }
+        if (!peer_suits_sums(peer)) {
+            peering_fail_sums(p, true);
+            return;
+        }
+        if (peer->match == NULL)
+            peer->match = mem_zalloc(sizeof(*peer->match));
+        osd_match_init(peer->match, p->pg, OSD_MATCH_NOW, peer_position(peer));
+        peer->moved_ns = now;
+    }
+    osd_pg_wake(p->pg);
+}
+
+/* Each peer keeps `newest` from its probe, which stands for the objects that it now leaves out. */
+static void peering_begin_filtering(struct osd_peering *p, uint64_t now)
+{
+    MARK(activation_skips_equal_lanes);
+    p->lists = LISTS_FILTERING;
+    p->lanes = store_pg_lanes(p->pg->osd->store, p->pg->id);
+    for (struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (!peer->is_matched)
+            continue;
+        peer->state = PEER_LISTING;
+        peer->cursor = osd_pg_cursor(p->pg);
+        peer->cursor.wake = &p->pg->task;
+        peer->cursor.equal_lanes = &p->equal;
+        peer->list_len = peer->chunks = peer->chunks_most = 0;
+        peer->newest = RULE(newest_of_probe) ? peer->newest : 0;
+        peer->there = 0;
+        peer->moved_ns = now;
+    }
+    osd_pg_wake(p->pg);
+}
+
+static void peering_match(struct osd_peering *p, uint64_t now)
+{
+    const uint32_t lanes = store_pg_lanes(p->pg->osd->store, p->pg->id);
+    uint32_t equal_count = lanes;
+    bool is_done = true;
+    struct slice body;
+
+    memset(&p->equal, UINT8_MAX, sizeof(p->equal));
+    for (struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (!peer->is_matched || peer->osd == p->pg->osd->config.id)
+            continue;
+        const enum osd_match_next next = peer->in_flight || now < peer->retry_ns
+                                             ? OSD_MATCH_WAIT
+                                             : osd_match_step(peer->match, p->pg, &body);
+        if (next == OSD_MATCH_ASK)
+            peer_call(peer, WIRE_SUMS, body);
+        else if (next == OSD_MATCH_DONE)
+            equal_count = osd_match_intersect(peer->match, &p->equal);
+        is_done &= next == OSD_MATCH_DONE;
+        if (next == OSD_MATCH_DONE)
+            peer->moved_ns = now;
+    }
+    if (is_done && 2 * equal_count <= lanes) /* long lists must survive a peer's failure */
+        peering_fail_sums(p, true);
+    else if (is_done)
+        peering_begin_filtering(p, now);
+}
+
+/* True: all whose sums count have listed. */
+static bool peering_step_sums(struct osd_peering *p, uint64_t now)
+{
+    bool has_listed = p->lists == LISTS_FILTERING;
+
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        const bool is_awaited = peer->osd != p->pg->osd->config.id &&
+                                (p->lists == LISTS_MATCHING || peer->state != PEER_LISTED);
+        const bool is_silent = is_awaited && now >= peer->moved_ns + PEERING_ROTATE_MS * NS_PER_MS;
+        if (peer->is_matched && (peer->state < PEER_LISTING || peer->has_unknown || is_silent)) {
+            peering_fail_sums(p, false);
+            return false;
+        }
+        has_listed &= !peer->is_matched || peer->state == PEER_LISTED;
+    }
+    if (p->lists == LISTS_MATCHING)
+        peering_match(p, now);
+    else if (!has_listed)
+        peering_ask(p, now);
+    return has_listed;
+}
+
+/* True: those who have listed may go on. */
+static bool peering_gathers_lists(struct osd_peering *p, uint64_t now)
+{
+    if (p->lists >= LISTS_MATCHING && !peering_step_sums(p, now))
+        return false;
+    peering_ask(p, now);
+    if (peering_wants_sums(p)) {
+        peering_restart(p);
+        p->lists = LISTS_PROBING;
+        return false;
+    }
+    if (peering_waits_for_lists(p, now))
+        return false;
+    const bool patient = now < p->asked_ns + PEERING_PATIENCE_MS * NS_PER_MS;
+    if (peering_self_listed(p) && (peering_all_listed(p) || !patient) &&
+        (peering_has_enough(p, 0) || peering_choose_joiners(p, now)) &&
+        !peering_waits_in_doubt(p, now))
+        return true;
+    p->joiners_count = 0;
+    peering_rotate(p, now);
+    if (p->lists == LISTS_FILTERING) /* it waits for others, who are not asked in this round */
+        peering_fail_sums(p, false);
+    return false;
+}
+
 static void peering_step_asking(struct osd_peering *p, uint64_t now)
 {
     p->is_read_only = false;
-    if (peering_pauses_in_doubt(p, now))
+    if (peering_pauses_in_doubt(p, now) || !peering_gathers_lists(p, now))
         return;
-    peering_ask(p, now);
-    if (peering_waits_for_lists(p, now))
-        return;
-    bool patient = now < p->asked_ns + PEERING_PATIENCE_MS * NS_PER_MS;
-    bool enough = peering_has_enough(p, 0);
-
-    if (!peering_self_listed(p) || (!peering_all_listed(p) && patient) ||
-        (!enough && !peering_choose_joiners(p, now)) || peering_waits_in_doubt(p, now)) {
-        p->joiners_count = 0;
-        peering_rotate(p, now);
+    if (p->lists == LISTS_PROBING) {
+        peering_begin_matching(p, now);
         return;
     }
     MARK_IF(!peering_all_listed(p), activation_leaves_out_who_is_silent);
-    MARK_IF(!enough, activation_needs_joiners);
+    MARK_IF(!peering_has_enough(p, 0), activation_needs_joiners);
     peering_build(p);
     const bool is_barred = peering_bars_who_lapsed(p, now);
     peering_watch_map(p, is_barred && peering_is_late(p), now);
@@ -1778,7 +1979,8 @@ static uint32_t peering_check_participants(const struct osd_peering *p)
         if (!peer->chosen)
             continue;
         check(peer->state == PEER_LISTED && !peer->in_flight);
-        check(peer->stable <= p->stable); /* R8: the highest W counts */
+        check(p->lists == LISTS_WHOLE || peer->is_matched); /* R20 */
+        check(peer->stable <= p->stable);                   /* R8: the highest W counts */
         has_self = has_self || peer->osd == p->pg->osd->config.id;
         chosen++;
     }
@@ -1944,6 +2146,7 @@ static void peering_free(struct osd_peering *p)
     for (uint32_t i = 0; i < p->peers_count; i++) {
         free(p->peers[i].answer);
         free(p->peers[i].list);
+        free(p->peers[i].match);
     }
     free(p);
 }

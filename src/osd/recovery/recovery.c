@@ -23,7 +23,7 @@
  *
  * An OSD outside S counts for nothing: our state replaces what differs, newer or older.
  *
- * window.c takes over the lists if they are long, and inherit.c decides what our index has lost.
+ * window.c takes over the lists if they are long or sums can replace them, and inherit.c decides what our index has lost.
  * A session that has no copy slot yet stops after its first copy (queue.c).
  */
 
@@ -39,7 +39,7 @@ enum {
 
 static const uint32_t recovery_moves[] = {
     [RECOVERY_VETTING] = TO(RECOVERY_THEIRS),
-    [RECOVERY_THEIRS] = TO(RECOVERY_OURS),
+    [RECOVERY_THEIRS] = TO(RECOVERY_OURS) | TO(RECOVERY_COPYING),
     [RECOVERY_OURS] = TO(RECOVERY_BELOW) | TO(RECOVERY_COPYING),
     [RECOVERY_BELOW] = TO(RECOVERY_COPYING),
     [RECOVERY_COPYING] = TO(RECOVERY_JOINING),
@@ -367,6 +367,13 @@ static bool recovery_take_theirs(struct osd_recovery *r, struct slice answer)
         else if (!r->window.is_on && !osd_image_is_gone(r->pg->osd, l.id.image))
             recovery_enter_theirs(r, &l);
     }
+    /* Without a row there is no lapse to find, and the first chunk has fenced earlier pushes (I6). */
+    if (r->bound == 0 && !r->pg->needs_exact_size && osd_sums_pay(r->pg)) {
+        r->window.their_count += chunk.has_more;
+        window_begin_by_sums(r);
+        recovery_move(r, RECOVERY_COPYING);
+        return true;
+    }
     if (chunk.has_more)
         return true;
     if (r->state == RECOVERY_BELOW) {
@@ -385,7 +392,9 @@ static bool recovery_take(struct osd_recovery *r, struct slice answer)
         r->unknown.sent++;
         return true;
     }
-    return r->state == RECOVERY_VETTING ? osd_vet_take(&r->vet, answer)
+    if (r->window.is_matching)
+        return window_take_sums(r, answer);
+    return r->state == RECOVERY_VETTING ? osd_vet_take(&r->vet, r->pg, answer)
                                         : recovery_take_theirs(r, answer);
 }
 
@@ -475,6 +484,7 @@ void recovery_ask_theirs(struct osd_recovery *r)
     struct osd_list_question q = osd_list_question_at(&r->cursor, r->above);
 
     q.joins = true;
+    osd_list_question_skip(&q, r->window.match.lanes, &r->window.match.equal);
     if (q.above == 0 && r->bound != 0 && r->pg->osd->map->level >= META_LEVEL_PAGED)
         q.above = 1; /* 0 promises it all that it lacks */
     if (!q.goes_on) {
@@ -1193,7 +1203,8 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
 
 static bool recovery_step_copying(struct osd_recovery *r)
 {
-    recovery_copy_some(r);
+    if (window_allows_copies(r))
+        recovery_copy_some(r);
     yield_note_backlog(r);
     if (r->failed || !window_step(r) || r->copies > 0 || !list_empty(&r->todo))
         return false;
@@ -1286,6 +1297,8 @@ static void recovery_check(const struct osd_recovery *r)
     case RECOVERY_COPYING:
         check(w->is_on || (list_empty(&w->waiting) && !w->only_deletes));
         check(!osd_key_is_before(&w->listed, &w->merged));
+        check(w->match.lanes == 0 || (w->is_on && r->bound == 0));
+        check(!w->is_matching || (r->copies == 0 && !r->has_copied));
         break;
     case RECOVERY_JOINING: /* R9: GROW is proposed only for a member that lacks nothing */
         check(!r->activating && r->left == 0 && list_empty(&r->todo));

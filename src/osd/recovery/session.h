@@ -51,6 +51,8 @@ struct recovery_window {
     struct store_cursor own;
     struct slice items;  /* the rest of the joiner's last chunk */
     struct list waiting; /* our objects after `merged` */
+    bool is_matching;    /* the sums are being compared, in place of a first pass */
+    struct osd_lane_match match;
 };
 
 /* Our unknown ranges. The session ends if they change. */
@@ -103,7 +105,7 @@ struct osd_recovery {
     struct recovery_window window;
     struct recovery_unknown unknown;
     struct recovery_queued queued;
-    uint8_t body[WIRE_RANGE_SIZE];
+    uint8_t body[WIRE_LIST_SIZE_MAX];
     uint8_t answer[OSD_LIST_CHUNK];
 };
 
@@ -134,6 +136,9 @@ void window_limit(struct osd_recovery *r); /* keeps the table small; call it at 
 /* Estimates our totals from what is listed so far. False: that is too little. */
 bool window_extrapolate(struct osd_recovery *r);
 void window_begin(struct osd_recovery *r);
+void window_begin_by_sums(struct osd_recovery *r);
+bool window_take_sums(struct osd_recovery *r, struct slice answer); /* false: it is malformed */
+bool window_allows_copies(const struct osd_recovery *r);
 bool window_step(struct osd_recovery *r); /* true: all that still differs is in the table */
 /* After a failure. True: try again, and copies pause for a moment. */
 bool window_tolerates(struct osd_recovery *r, int error);

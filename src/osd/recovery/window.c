@@ -9,6 +9,10 @@
  *   up to `listed`    our objects wait for the joiner's list, and whatever is written differs
  *   beyond            writes are not tracked, since our listing will find them
  *
+ * A joiner without a stale row needs no first pass if we have the sums of our lanes (lane_match.h).
+ * They give the totals, and both lists leave out the live objects of the lanes that are equal. Our
+ * listing will not find those, so writes to such a lane are tracked from the moment it is found equal.
+ *
  * Only efficiency depends on the order of the joiner's list: an object that is in one list alone is
  * copied, or looked up in our store.
  */
@@ -41,7 +45,7 @@ static bool window_key(const struct osd_recovery *r, const struct store_id *id,
     return store_key_of(r->pg->osd->store, r->pg->id, id, key);
 }
 
-enum window_zone window_zone(const struct osd_recovery *r, const struct store_id *id)
+static enum window_zone window_zone_of_key(const struct osd_recovery *r, const struct store_id *id)
 {
     const struct recovery_window *w = &r->window;
     struct store_key key;
@@ -55,6 +59,18 @@ enum window_zone window_zone(const struct osd_recovery *r, const struct store_id
     if (osd_key_is_before(&w->listed, &key))
         return WINDOW_AHEAD;
     return osd_key_is_before(&w->merged, &key) ? WINDOW_LISTED : WINDOW_MERGED;
+}
+
+enum window_zone window_zone(const struct osd_recovery *r, const struct store_id *id)
+{
+    const struct osd_lane_match *m = &r->window.match;
+    const enum window_zone zone = window_zone_of_key(r, id);
+
+    if (zone != WINDOW_AHEAD || m->equal_count == 0 || MUTANT(equal_lane_is_ahead) ||
+        !store_lanes_hold(r->pg->osd->store, r->pg->id, &m->equal, id))
+        return zone;
+    MARK(write_ahead_of_the_window_is_in_an_equal_lane);
+    return WINDOW_LISTED;
 }
 
 /* ---- The limit ---- */
@@ -147,6 +163,72 @@ void window_begin(struct osd_recovery *r)
     w->first_pass_ns = loop_now(r->pg->osd->loop) - r->begun_ns;
 }
 
+void window_begin_by_sums(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+
+    recovery_remove_all(r);
+    window_begin(r);
+    w->is_on = w->is_matching = true;
+    w->own_count = store_count(r->pg->osd->store, r->pg->id);
+    w->own.equal_lanes = &w->match.equal;
+    osd_match_init(&w->match, r->pg, OSD_MATCH_NOW, r->position);
+}
+
+bool window_take_sums(struct osd_recovery *r, struct slice answer)
+{
+    if (!osd_match_take(&r->window.match, r->pg, answer))
+        return false;
+    recovery_note_unlisted_writes(r);
+    return true;
+}
+
+/* Lanes are slices of a hash, so those whose sums we lack are taken to be of the mean size. */
+static void window_end_matching(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+    const struct osd_lane_match *m = &w->match;
+
+    MARK_IF(m->equal_slots > 0, joiner_has_equal_lanes);
+    if (m->known_count == 0) {
+        r->failed = r->pg->needs_exact_size = true;
+        return;
+    }
+    const uint64_t slots = m->slots + m->slots * (m->lanes - m->known_count) / m->known_count;
+    w->is_matching = false;
+    w->is_sampled = m->is_inexact;
+    w->own_bytes = slots * STORE_BLOCK;
+    if (slots > 0)
+        w->own_count -= (uint64_t)((double)w->own_count * (double)m->equal_slots / (double)slots);
+    r->bytes_there = m->common_slots * STORE_BLOCK;
+    r->bytes_left = w->own_bytes - r->bytes_there;
+}
+
+static void window_match(struct osd_recovery *r)
+{
+    struct slice body;
+
+    if (r->in_flight)
+        return;
+    switch (osd_match_step(&r->window.match, r->pg, &body)) {
+    case OSD_MATCH_ASK:
+        recovery_ask(r, r->member, WIRE_SUMS, body);
+        return;
+    case OSD_MATCH_WAIT:
+        return;
+    case OSD_MATCH_DONE:
+        window_end_matching(r);
+        osd_pg_walk_on(r->pg);
+        return;
+    }
+}
+
+/* The first chunk of the second pass fences earlier pushes (I6), so none of ours may be under way. */
+bool window_allows_copies(const struct osd_recovery *r)
+{
+    return !r->window.is_on || r->cursor.started;
+}
+
 static void window_list_ours(struct osd_recovery *r)
 {
     struct recovery_window *w = &r->window;
@@ -202,7 +284,7 @@ static bool window_take_theirs(struct osd_recovery *r)
     for (size_t size = 0, count = 0; osd_listed_next(w->items, &size, &l); size = 0) {
         /* Disks may disagree on the keys of an image that is gone. */
         const bool is_gone = osd_image_is_gone(r->pg->osd, l.id.image);
-        if (!is_gone && window_zone(r, &l.id) == WINDOW_AHEAD)
+        if (!is_gone && window_zone_of_key(r, &l.id) == WINDOW_AHEAD)
             return true;
         if (++count > RECOVERY_LIST_PER_STEP)
             return false;
@@ -223,9 +305,12 @@ bool window_step(struct osd_recovery *r)
 
     if (!w->is_on || (w->own.ended && window_is_merged(w)))
         return true;
-    if (r->left >= window_size(r->pg->osd) && !list_empty(&r->todo))
+    if (w->is_matching) {
+        window_match(r);
         return false;
-    /* This also keeps all copies behind the first chunk, which fences earlier ones (I6). */
+    }
+    if (r->left >= window_size(r->pg->osd) && !list_empty(&r->todo) && window_allows_copies(r))
+        return false;
     if (w->items.len == 0 && !r->cursor.ended) {
         if (!r->in_flight)
             recovery_ask_theirs(r);

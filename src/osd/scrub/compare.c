@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "osd/ec/ec.h"
+#include "osd/lane_match.h"
 #include "osd/recovery/recovery.h"
 
 /*
@@ -12,7 +13,8 @@
  * what a device changed, not what it never wrote, nor a log whose end was lost without a trace.
  * Then a copy is sound, and old. So every member of S goes through its objects once a period and
  * tells another what it has: the primary tells all members, a member tells the primary. Only
- * versions and digests travel, which are in memory. What is being changed is left out.
+ * versions and digests travel, which are in the index. What is being changed is left out, and so are
+ * the lanes whose sums are equal (lane_match.h).
  *
  * The primary looks at what differs once more, with the object locked. Then nothing is in flight,
  * and all members of S must have the same (R2). If they do not, one is right and the others are
@@ -63,6 +65,16 @@ struct telling {
     struct osd_told told;
 };
 
+/* Matching: the lanes of that PG, with each listener in turn, before anything is told. */
+struct matching {
+    enum { MATCHING_DUE, MATCHING_RUNS, MATCHING_DONE } state;
+    uint32_t osd;         /* the present listener; they go by rising ID */
+    uint32_t equal_count; /* of `equal`: with all before it */
+    uint64_t saved_ns;    /* that telling of those lanes would have taken */
+    struct store_lanes equal;
+    struct osd_lane_match match;
+};
+
 /* Judging: one object, locked. */
 enum judge_state { JUDGE_IDLE, JUDGE_LOCKING, JUDGE_ASKING, JUDGE_MENDING };
 
@@ -83,6 +95,7 @@ struct osd_compare {
     uint64_t next_ns;
     uint64_t at; /* id of the PG that is gone through; 0: begin with any */
     struct store_cursor cursor;
+    struct matching matching;
     struct telling telling;
     struct judging judging;
     uint64_t untold; /* the layer of the last undecided object, until the cluster is told; or 0 */
@@ -183,15 +196,15 @@ static void leg_take_answer(struct compare_leg *leg, bool single)
     leg->digest = reply.digest;
 }
 
-static void leg_send(struct compare_leg *leg, const struct osd_pg *pg, struct slice body,
-                     void (*done)(struct rpc_call *call))
+static void leg_send(struct compare_leg *leg, const struct osd_pg *pg, uint16_t kind,
+                     struct slice body, void (*done)(struct rpc_call *call))
 {
     struct osd *o = pg->osd;
 
     leg->in_flight = true;
     leg->call = (struct rpc_call){
         .to = net_endpoint_make(NET_OSD, leg->osd),
-        .kind = WIRE_COMPARE,
+        .kind = kind,
         .pg = pg->id,
         .epoch = pg->view.epoch,
         .to_incarnation = osd_incarnation_of(o, leg->osd),
@@ -246,6 +259,12 @@ struct slice osd_told_body(struct osd_told *t)
     return wire_compare_encode(&t->request, t->body);
 }
 
+static bool telling_reaches(const struct osd_pg *pg, uint32_t osd)
+{
+    return osd != pg->osd->config.id && (pg->mine || osd == pg->view.primary) &&
+           osd_is_up(pg->osd, osd);
+}
+
 static void telling_send(struct osd_compare *c, struct osd_pg *pg)
 {
     struct telling *t = &c->telling;
@@ -255,8 +274,7 @@ static void telling_send(struct osd_compare *c, struct osd_pg *pg)
     t->legs_count = 0;
     for (uint32_t i = 0; i < pg->view.set_count; i++) {
         uint32_t osd = pg->view.set[i];
-        if (osd == c->osd->config.id || (!pg->mine && osd != pg->view.primary) ||
-            !osd_is_up(c->osd, osd))
+        if (!telling_reaches(pg, osd))
             continue;
         struct compare_leg *leg = &t->legs[t->legs_count++];
         leg->compare = c;
@@ -264,7 +282,7 @@ static void telling_send(struct osd_compare *c, struct osd_pg *pg)
         t->waits++;
     }
     for (uint32_t i = 0; i < t->legs_count; i++)
-        leg_send(&t->legs[i], pg, body, telling_on_answer);
+        leg_send(&t->legs[i], pg, WIRE_COMPARE, body, telling_on_answer);
 }
 
 /* The next PG by id; from the last one to the first: a round is over. */
@@ -274,6 +292,9 @@ static void compare_next_pg(struct osd_compare *c)
     const struct osd_pg *at = osd_pg_find(o, c->at);
     const struct list *link = at != NULL ? at->link.next : o->pgs_list.next;
 
+    c->next_ns += c->matching.saved_ns;
+    c->matching.saved_ns = 0;
+    c->matching.state = MATCHING_DUE;
     if (link == &o->pgs_list) {
         o->counters.compare_rounds_total++;
         c->at = 0;
@@ -313,17 +334,101 @@ static uint64_t compare_pause_ns(const struct osd_compare *c)
     return ms * NS_PER_MS;
 }
 
+static void matching_on_answer(struct rpc_call *call)
+{
+    struct osd_compare *c = container_of(call, struct compare_leg, call)->compare;
+    const struct osd_pg *pg = osd_pg_find(c->osd, c->at);
+
+    c->telling.waits--;
+    if (pg == NULL || call->status != 0 ||
+        !osd_match_take(&c->matching.match, pg, call->reply_body))
+        osd_match_fail(&c->matching.match);
+    loop_wake(c->osd->loop, &c->osd->task);
+}
+
+/* False: all listeners have had their turn. */
+static bool matching_next_listener(struct matching *m, const struct osd_pg *pg)
+{
+    const uint32_t last = m->osd;
+
+    m->osd = 0;
+    for (const uint32_t *osd = pg->view.set; osd < pg->view.set + pg->view.set_count; osd++) {
+        if (*osd > last && (m->osd == 0 || *osd < m->osd) && telling_reaches(pg, *osd))
+            m->osd = *osd;
+    }
+    if (m->osd != 0)
+        osd_match_init(&m->match, pg, OSD_MATCH_EVER, map_pg_position(&pg->view, m->osd));
+    return m->osd != 0;
+}
+
+/* The objects of equal lanes count as compared, and keep their share of the period. */
+static void matching_end(struct osd_compare *c, const struct osd_pg *pg)
+{
+    struct matching *m = &c->matching;
+    const uint64_t objects =
+        (uint64_t)store_count(c->osd->store, pg->id) * m->equal_count / m->match.lanes;
+
+    MARK_IF(m->equal_count > 0, scrub_skips_equal_lanes);
+    m->state = MATCHING_DONE;
+    m->saved_ns = objects / WIRE_COMPARE_MAX * compare_pause_ns(c);
+    c->osd->counters.compared_objects_total += objects;
+    c->cursor.equal_lanes = &m->equal;
+    c->cursor.ended = m->equal_count == m->match.lanes;
+}
+
+static void matching_step(struct osd_compare *c, const struct osd_pg *pg)
+{
+    struct matching *m = &c->matching;
+    struct compare_leg *leg = &c->telling.legs[0];
+    enum osd_match_next next;
+    struct slice body;
+
+    while ((next = osd_match_step(&m->match, pg, &body)) == OSD_MATCH_DONE) {
+        m->equal_count = osd_match_intersect(&m->match, &m->equal);
+        if (m->equal_count == 0) {
+            m->state = MATCHING_DONE;
+            return;
+        }
+        if (!matching_next_listener(m, pg)) {
+            matching_end(c, pg);
+            return;
+        }
+    }
+    if (next == OSD_MATCH_WAIT) {
+        osd_tick_by(c->osd, m->match.resume_ns);
+        return;
+    }
+    *leg = (struct compare_leg){.compare = c, .osd = m->osd};
+    c->telling.waits++;
+    leg_send(leg, pg, WIRE_SUMS, body, matching_on_answer);
+}
+
+static void matching_begin(struct matching *m, const struct osd_pg *pg)
+{
+    m->osd = 0;
+    m->state = osd_sums_pay(pg) && matching_next_listener(m, pg) ? MATCHING_RUNS : MATCHING_DONE;
+    memset(&m->equal, UINT8_MAX, sizeof(m->equal));
+}
+
 static void telling_step(struct osd_compare *c, uint64_t now)
 {
-    if (c->telling.waits > 0 || (now < c->next_ns && !c->cursor.is_waiting))
+    const bool continues = c->cursor.is_waiting || c->matching.state == MATCHING_RUNS;
+
+    if (c->telling.waits > 0 || (now < c->next_ns && !continues))
         return;
-    if (!c->cursor.is_waiting)
+    if (!continues)
         c->next_ns = now + compare_pause_ns(c);
     struct osd_pg *pg = c->at != 0 ? osd_pg_find(c->osd, c->at) : NULL;
     if (pg == NULL || c->cursor.ended || !pg_takes_part(pg)) {
         compare_next_pg(c);
         return;
     }
+    if (c->matching.state == MATCHING_DUE)
+        matching_begin(&c->matching, pg);
+    if (c->matching.state == MATCHING_RUNS)
+        matching_step(c, pg);
+    if (c->matching.state == MATCHING_RUNS || c->cursor.ended)
+        return;
     osd_told_fill(&c->telling.told, pg, &c->cursor);
     if (c->telling.told.request.count > 0 && !c->cursor.is_waiting)
         telling_send(c, pg);
@@ -412,7 +517,7 @@ static void judge_ask(struct osd_compare *c)
         j->waits++;
     }
     for (uint32_t i = 0; i < j->legs_count; i++)
-        leg_send(&j->legs[i], pg, body, judge_on_answer);
+        leg_send(&j->legs[i], pg, WIRE_COMPARE, body, judge_on_answer);
 }
 
 /* How many have the same as leg `k` (legs_count: we), or have something at all. */

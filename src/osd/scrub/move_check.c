@@ -15,6 +15,8 @@ bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg)
             (v->witness == 0 || osd_pg_is_target(pg, osd)))
             v->witness = osd;
     }
+    if (v->witness != 0 && osd_sums_pay(pg))
+        osd_match_init(&v->match, pg, OSD_MATCH_EVER, map_pg_position(&pg->view, v->witness));
     return v->witness != 0;
 }
 
@@ -40,9 +42,11 @@ static bool vet_take_list(struct osd_vet *v, struct slice answer)
     return true;
 }
 
-bool osd_vet_take(struct osd_vet *v, struct slice answer)
+bool osd_vet_take(struct osd_vet *v, const struct osd_pg *pg, struct slice answer)
 {
     v->waits_since_ns = 0;
+    if (!v->has_matched)
+        return osd_match_take(&v->match, pg, answer);
     return v->has_told_all ? vet_take_list(v, answer) : vet_take_verdicts(v, answer);
 }
 
@@ -86,6 +90,7 @@ static struct osd_vet_question vet_ask_for_list(struct osd_vet *v)
     struct osd_list_question q = osd_list_question_at(&v->cursor, 0);
 
     q.goes_on = true;
+    osd_list_question_skip(&q, v->match.lanes, &v->match.equal);
     return (struct osd_vet_question){WIRE_LIST, osd_list_question_encode(&q, v->body)};
 }
 
@@ -106,6 +111,27 @@ static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
     }
     *out = (struct osd_vet_question){WIRE_COMPARE, osd_told_body(&v->told)};
     return OSD_VET_ASK;
+}
+
+static enum osd_vet_next vet_match(struct osd_vet *v, struct osd_pg *pg,
+                                   struct osd_vet_question *out)
+{
+    const struct osd_lane_match *m = &v->match;
+
+    out->kind = WIRE_SUMS;
+    switch (osd_match_step(&v->match, pg, &out->body)) {
+    case OSD_MATCH_ASK:
+        return OSD_VET_ASK;
+    case OSD_MATCH_WAIT:
+        return OSD_VET_WAIT;
+    case OSD_MATCH_DONE:
+        break;
+    }
+    MARK_IF(m->equal_count > 0, move_check_skips_equal_lanes);
+    v->has_matched = true;
+    v->cursor.equal_lanes = m->lanes != 0 ? &m->equal : NULL;
+    v->has_told_all = v->cursor.ended = m->lanes != 0 && m->equal_count == m->lanes;
+    return OSD_VET_DONE;
 }
 
 void osd_vet_pause(struct osd_vet *v)
@@ -138,6 +164,9 @@ enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_
                  (uint32_t)(pg->id >> 32), (uint32_t)pg->id);
         return OSD_VET_DONE;
     }
+    const enum osd_vet_next next = v->has_matched ? OSD_VET_DONE : vet_match(v, pg, out);
+    if (next != OSD_VET_DONE)
+        return next;
     if (!vet_hand_over(v, pg))
         return OSD_VET_WAIT;
     if (!v->has_told_all) {

@@ -71,14 +71,26 @@ bool wire_inherit_decode(struct slice body, struct wire_inherit *m)
 
 /* ---- LIST ---- */
 
+enum { LIST_LANES_AT = 30 };
+
+static size_t question_size(const struct osd_list_question *q)
+{
+    if (q->has_range)
+        return WIRE_LIST_RANGE_SIZE;
+    return WIRE_LIST_SIZE + ((size_t)q->lanes + 63) / 64 * 8;
+}
+
 /* Returns false if the request is malformed. */
 WIRE_INLINE bool question_layout(struct wire_codec c, struct osd_list_question *q)
 {
-    if (!wire_bool(c, 24, 4, &q->goes_on) || !wire_bool(c, 28, 4, &q->joins))
+    if (!wire_bool(c, 24, 4, &q->goes_on) || !wire_bool(c, 28, 2, &q->joins))
         return false;
     wire_u64(c, 0, &q->above);
     wire_u64(c, 8, q->goes_on ? &q->position[0] : &q->number);
     wire_u64(c, 16, q->goes_on ? &q->position[1] : &q->stable);
+    wire_u16(c, LIST_LANES_AT, &q->lanes);
+    for (size_t i = 0; 64 * i < q->lanes; i++)
+        wire_u64(c, WIRE_LIST_SIZE + 8 * i, &q->equal.words[i]);
     return !q->has_range ||
            (range_layout(wire_part(c, WIRE_LIST_SIZE), &q->range) && q->goes_on && !q->joins);
 }
@@ -87,14 +99,19 @@ struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t
 {
     struct osd_list_question m = *q;
 
+    check(!q->has_range || q->lanes == 0);
     question_layout(wire_encoder(out), &m);
-    return (struct slice){out, q->has_range ? WIRE_LIST_RANGE_SIZE : WIRE_LIST_SIZE};
+    return (struct slice){out, question_size(q)};
 }
 
 bool osd_list_question_decode(struct slice body, struct osd_list_question *out)
 {
-    *out = (struct osd_list_question){.has_range = body.len == WIRE_LIST_RANGE_SIZE};
-    return (body.len == WIRE_LIST_SIZE || out->has_range) &&
+    *out = (struct osd_list_question){0};
+    if (body.len < WIRE_LIST_SIZE)
+        return false;
+    wire_u16(wire_decoder(body.base), LIST_LANES_AT, &out->lanes);
+    out->has_range = out->lanes == 0 && body.len == WIRE_LIST_RANGE_SIZE;
+    return out->lanes <= STORE_PG_LANES_MAX && body.len == question_size(out) &&
            question_layout(wire_decoder(body.base), out);
 }
 

@@ -22,6 +22,7 @@ enum {
     WIRE_LIST_SIZE = 32,
     WIRE_RANGE_SIZE = 56,
     WIRE_LIST_RANGE_SIZE = WIRE_LIST_SIZE + WIRE_RANGE_SIZE,
+    WIRE_LIST_SIZE_MAX = WIRE_LIST_SIZE + STORE_PG_LANES_MAX / 8,
     WIRE_LIST_HEAD = 40, /* of a chunk */
     WIRE_LIST_ITEM = 32,
     WIRE_LIST_PREPARED = 16,
@@ -76,6 +77,10 @@ struct osd_list_question {
      * member whose replica is complete in this epoch. It needs `goes_on`, and excludes `joins`. */
     bool has_range;
     struct store_range range;
+    /* From feature level 5, without a range: the live objects of the lanes in `equal` are left out, as
+     * by store_cursor.equal_lanes. -EAGAIN unless the receiver's PG has `lanes` lanes. 0: none is. */
+    uint16_t lanes;
+    struct store_lanes equal;
 };
 
 struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t *out);

@@ -248,6 +248,45 @@ void store_upgrade(struct store *s)
     pages.is_upgraded = true;
 }
 
+/* The mock has no sums, so its lists are whole. */
+bool store_has_sums(struct store *s, uint64_t pg)
+{
+    (void)s, (void)pg;
+    return false;
+}
+
+bool store_has_paged_out(struct store *s, uint64_t pg)
+{
+    (void)s, (void)pg;
+    return false;
+}
+
+uint32_t store_pg_lanes(struct store *s, uint64_t pg)
+{
+    (void)s, (void)pg;
+    return 64;
+}
+
+bool store_lanes_hold(struct store *s, uint64_t pg, const struct store_lanes *set,
+                      const struct store_id *id)
+{
+    (void)s, (void)pg;
+    return store_lanes_have(set, id->object % 64);
+}
+
+uint32_t store_lane_sums(struct store *s, uint64_t pg, uint32_t first, struct store_lane_sum *out,
+                         uint32_t out_max)
+{
+    (void)s, (void)pg, (void)first;
+    memset(out, 0, out_max * sizeof(*out));
+    return out_max;
+}
+
+uint64_t store_digest_without_shard(uint64_t digest, uint32_t shard)
+{
+    return digest - shard;
+}
+
 void store_migrate(struct store *s)
 {
     (void)s;

@@ -11,7 +11,7 @@
 #include "meta/level.h"
 #include "meta/loss.h"
 #include "osd/recovery/session.h"
-#include "store/internal.h"
+#include "store/index/lane_sum.h"
 #include "store/paged/cache.h"
 #include "tests/sim/cluster/view.h"
 
@@ -73,8 +73,10 @@ static void step(uint64_t deadline_ns)
         struct osd *o = w.cluster.osds[i].object;
         const struct osd_pg *pg = o != NULL ? osd_pg_find(o, w.pg) : NULL;
         const struct osd_recovery *r = pg != NULL ? pg->recovery : NULL;
-        if (r != NULL && r->state == RECOVERY_COPYING && r->objects.count > w.table_max)
-            w.table_max = r->objects.count;
+        /* Running copies have a limit of their own. */
+        const uint64_t waiting =
+            r != NULL && r->state == RECOVERY_COPYING ? r->objects.count - r->copies : 0;
+        w.table_max = waiting > w.table_max ? waiting : w.table_max;
     }
 }
 
@@ -138,16 +140,17 @@ static void on_op(struct client_op *op)
     w.pending--;
 }
 
-struct tally {
+struct outcome {
     uint32_t errors, zeros, others; /* all that is not the last value */
 };
 
 /* On `count` objects, `stride` apart. */
-static struct tally each(enum client_op_kind kind, uint32_t first, uint32_t count, uint32_t stride)
+static struct outcome each(enum client_op_kind kind, uint32_t first, uint32_t count,
+                           uint32_t stride)
 {
     static uint8_t blocks[DEPTH][STORE_BLOCK];
     struct client_op ops[DEPTH];
-    struct tally t = {0};
+    struct outcome t = {0};
 
     for (uint32_t done = 0; done < count; done += DEPTH) {
         const uint32_t batch = w.pending = count - done < DEPTH ? count - done : DEPTH;
@@ -178,7 +181,7 @@ static struct tally each(enum client_op_kind kind, uint32_t first, uint32_t coun
 /* Nothing may be wrong without an error. */
 static uint32_t count_errors(void)
 {
-    const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
+    const struct outcome t = each(CLIENT_READ, 0, OBJECTS, 1);
 
     assert_int_equal(t.zeros + t.others, 0);
     return t.errors;
@@ -186,9 +189,10 @@ static uint32_t count_errors(void)
 
 struct setup {
     uint32_t replicas, data_shards, min_size;
-    uint32_t level;   /* 0: the newest */
-    uint64_t memory;  /* of each store */
-    uint64_t disk_ns; /* of each operation; 0: random */
+    uint32_t level;     /* 0: the newest */
+    uint64_t memory;    /* of each store */
+    uint64_t disk_ns;   /* of each operation; 0: random */
+    uint64_t osd_bytes; /* 0: few */
 };
 
 static void begin_with(struct setup setup)
@@ -197,6 +201,7 @@ static void begin_with(struct setup setup)
                                             .bare = true,
                                             .level = setup.level,
                                             .memory = setup.memory,
+                                            .osd_bytes = setup.osd_bytes,
                                             .checks_pins = true,
                                             .recovery_window = WINDOW};
 
@@ -470,12 +475,8 @@ static void a_member_catches_up_while_a_client_creates_objects(void **state)
     assert_members_are_equal();
 }
 
-static void a_full_comparison_copies_only_what_differs(void **state)
+static void forget_row(uint32_t node)
 {
-    (void)state;
-    begin(3, 0, 2);
-    const uint32_t node = secondary();
-    stop(node);
     struct meta_pg_change forget = {.kind = META_PG_FORGET_STALE,
                                     .pg = w.pg,
                                     .epoch = the_pg()->epoch,
@@ -484,6 +485,15 @@ static void a_full_comparison_copies_only_what_differs(void **state)
     assert_int_equal(
         command((struct meta_command){.kind = META_PG_CHANGE, .list_count = 1, .changes = &forget}),
         1);
+}
+
+static void a_full_comparison_copies_only_what_differs(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    forget_row(node);
     each(CLIENT_WRITE, 1, 10, 2);
     each(CLIENT_ZERO, 0, 100, 6);
     run_for(10); /* the tombstones are trimmed */
@@ -542,10 +552,10 @@ static void a_window_survives_a_stall_of_the_joiner(void **state)
     assert_members_are_equal();
 }
 
-static void a_rebuild_samples_its_size_unless_that_is_refused(void **state)
+static void without_sums_a_rebuild_samples_its_size_unless_that_is_refused(void **state)
 {
     (void)state;
-    begin(2, 0, 1);
+    begin_with((struct setup){2, 0, 1, .level = META_LEVEL_LANE_SUMS - 1, .memory = 64 << 10});
     const uint32_t node = secondary();
     stop(node);
     take_out(node);
@@ -560,6 +570,303 @@ static void a_rebuild_samples_its_size_unless_that_is_refused(void **state)
     assert_false(session()->window.is_sampled);
     AWAIT(the_pg()->set_count == 2);
     assert_members_are_equal();
+}
+
+/* ---- Sums (R20) ---- */
+
+static struct osd *osd_of(uint32_t node)
+{
+    return w.cluster.osds[node].object;
+}
+
+static uint64_t page_reads(void)
+{
+    uint64_t reads = 0;
+
+    for (uint32_t node = 1; node < NODES; node++)
+        reads +=
+            osd_of(node) != NULL ? tree_cache_status(store_of(node)->tree_cache)->reads_total : 0;
+    return reads;
+}
+
+/* All objects are paged out, and only object 0 is cached. */
+static void begin_cold(uint32_t replicas, uint32_t data_shards)
+{
+    begin_with((struct setup){replicas, data_shards, replicas - 1, .memory = 8 << 20,
+                              .osd_bytes = 1 << 30});
+    run_for(10); /* the dedup records expire */
+    make_cold(0);
+}
+
+static void on_planted(struct store_write *write)
+{
+    assert_int_equal(write->result, 0);
+    w.pending--;
+}
+
+/* Behind the OSD's back. */
+static void plant(uint32_t node, struct store_write write)
+{
+    write.pg = w.pg;
+    write.done = on_planted;
+    w.pending = 1;
+    store_set_blocking(store_of(node), true);
+    store_write_start(store_of(node), &write);
+    store_set_blocking(store_of(node), false);
+    AWAIT(w.pending == 0);
+}
+
+static void plant_zeros(uint32_t node, uint64_t object, uint32_t counter)
+{
+    plant(node, (struct store_write){STORE_COVER,
+                                     {w.image_id, object},
+                                     .version = osd_version(the_pg()->activated, counter),
+                                     .len = STORE_BLOCK});
+}
+
+/* The same objects on all members, beyond those of the client. */
+static void plant_many(uint32_t count)
+{
+    for (uint32_t i = 0; i < 3 * count; i++)
+        plant_zeros(1 + i % 3, OBJECTS + i / 3, 1);
+    make_cold(0);
+}
+
+/* Object 0 is written all the time. */
+static void compare_all(void)
+{
+    uint64_t rounds[NODES];
+
+    for (uint32_t node = 1; node < NODES; node++) {
+        osd_of(node)->scrub_period_s = 1;
+        rounds[node] = osd_of(node)->counters.compare_rounds_total;
+    }
+    for (uint32_t node = 1, writes = 0; node < NODES; node++) {
+        while (osd_of(node)->counters.compare_rounds_total < rounds[node] + 2) {
+            assert_true(writes++ < 2000);
+            each(CLIENT_WRITE, 0, 1, 1);
+            sim_run_until(w.sim, sim_now(w.sim) + 20 * NS_PER_MS);
+        }
+    }
+}
+
+static void comparing_equal_replicas_reads_no_page(void **state)
+{
+    (void)state;
+    begin_cold(3, 0);
+    const uint64_t before = page_reads();
+    compare_all();
+    assert_true(osd_of(primary())->counters.compared_objects_total >= OBJECTS);
+    assert_int_equal(page_reads(), before);
+}
+
+static void a_missing_object_is_found_with_sums_and_without(void **state)
+{
+    (void)state;
+    begin_cold(3, 0);
+    for (uint32_t round = 0; round < 2; round++) {
+        plant(secondary(), (struct store_write){STORE_PURGE, .id = {w.image_id, VICTIM + round}});
+        page_out(secondary());
+        if (round == 1)
+            lane_sums_taint(
+                store_of(primary()),
+                &(struct unknown_range){.end = tree_key_end, .pool = (uint32_t)(w.pg >> 32)});
+        compare_all();
+        AWAIT(osd_of(primary())->counters.mended_objects_total == round + 1);
+        assert_members_are_equal();
+    }
+}
+
+static void a_move_reads_no_page_to_check_and_size_its_pg(void **state)
+{
+    (void)state;
+    begin_cold(2, 0);
+    const uint32_t node = secondary();
+    const uint64_t before = page_reads();
+    take_out(node);
+    AWAIT(session() != NULL && session()->window.is_matching);
+    assert_int_equal(page_reads(), before);
+    AWAIT(!session()->window.is_matching);
+    assert_false(session()->window.is_sampled);
+    assert_int_equal(session()->window.own_bytes, OBJECTS * STORE_BLOCK);
+    assert_int_equal(session()->bytes_there, 0);
+    AWAIT(!is_member(node));
+    assert_members_are_equal();
+}
+
+/* It has all but the objects below 100, which were written or deleted meanwhile. */
+static uint32_t return_without_a_row(uint32_t data_shards, void (*before_stop)(uint32_t node))
+{
+    begin_cold(3, data_shards);
+    const uint32_t node = secondary();
+    if (before_stop != NULL)
+        before_stop(node);
+    stop(node);
+    forget_row(node);
+    each(CLIENT_WRITE, 0, 50, 2);
+    each(CLIENT_ZERO, 1, 50, 2);
+    cluster_start_node(&w.cluster, node);
+    AWAIT(session() != NULL && session()->window.is_matching);
+    return node;
+}
+
+static void write_while_lanes_are_matched(uint32_t data_shards)
+{
+    const uint32_t node = return_without_a_row(data_shards, NULL);
+
+    each(CLIENT_WRITE, 100, 400, 1);
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+}
+
+static void a_joiner_gets_the_writes_to_its_equal_lanes(void **state)
+{
+    (void)state;
+    write_while_lanes_are_matched(0);
+}
+
+static void a_joining_shard_gets_the_writes_to_its_equal_lanes(void **state)
+{
+    (void)state;
+    write_while_lanes_are_matched(2);
+}
+
+static void return_nearly_equal(uint32_t data_shards)
+{
+    const uint32_t node = return_without_a_row(data_shards, NULL);
+
+    AWAIT(!session()->window.is_matching);
+    assert_int_equal(session()->window.match.equal_count, LANES_MIN - 100);
+    assert_int_equal(session()->bytes_left, 0);
+    assert_int_equal(session()->bytes_there, (OBJECTS - 50) * STORE_BLOCK);
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+    assert_int_equal(osd_of(primary())->counters.recovered_objects_total, 100);
+}
+
+static void a_joiner_reserves_and_lists_only_what_it_lacks(void **state)
+{
+    (void)state;
+    return_nearly_equal(0);
+}
+
+static void a_joining_shard_reserves_and_lists_only_what_it_lacks(void **state)
+{
+    (void)state;
+    return_nearly_equal(2);
+}
+
+static struct store_id damaged;
+
+/* In the first half of the PG, but beyond what the first chunk of a list reads ahead. */
+static void corrupt_early_leaf(uint32_t node)
+{
+    struct store_cursor cursor = {.pg = w.pg, .skip = 3 << 13};
+    struct store_object found;
+
+    plant_many(6 * OBJECTS);
+    store_set_blocking(store_of(node), true);
+    assert_int_equal(store_list(store_of(node), w.pg, 0, &cursor, &found, 1), 1);
+    store_set_blocking(store_of(node), false);
+    damaged = found.id;
+    corrupt_leaf(node, damaged.object);
+}
+
+static void a_page_that_a_joiner_loses_after_the_match_is_restored(void **state)
+{
+    struct store_pin pin = {0};
+
+    (void)state;
+    const uint32_t node = return_without_a_row(0, corrupt_early_leaf);
+    AWAIT(session()->window.match.known_count > LANES_MIN / 2);
+    assert_true(session()->window.is_matching && store_unknown(store_of(node), w.pg) == 0);
+    pin.id = damaged;
+    store_set_blocking(store_of(node), true);
+    assert_int_equal(store_pin(store_of(node), &pin), -EBADMSG);
+    store_unpin(store_of(node), &pin);
+    store_set_blocking(store_of(node), false);
+    AWAIT(is_member(node) && store_unknown(store_of(node), w.pg) == 0);
+    assert_true(view_lookup(store_of(node), &damaged, &(struct store_object){0}));
+    assert_members_are_equal();
+}
+
+/* As after `recover`, no disk has a W. Returns the pages that the activation has read. */
+static uint64_t restart_without_stable(void)
+{
+    const uint32_t epoch = the_pg()->epoch;
+
+    for (uint32_t node = 1; node < NODES; node++) {
+        osd_of(node)->stable_next_ns = UINT64_MAX;
+        osd_stable_forget(osd_pg_find(osd_of(node), w.pg));
+    }
+    run_for(10);
+    for (uint32_t node = 1; node < NODES; node++)
+        cluster_crash_node(&w.cluster, node, true);
+    for (uint32_t node = 1; node < NODES; node++)
+        cluster_start_node(&w.cluster, node);
+    for (uint32_t node = 1; node < NODES; node++)
+        AWAIT(osd_of(node) != NULL && store_of(node) != NULL);
+    for (uint32_t node = 1; node < NODES; node++)
+        AWAIT(store_of(node)->open == NULL);
+    const uint64_t reads_of_starts = page_reads();
+    AWAIT(the_pg()->activated > epoch);
+    assert_int_equal(the_pg()->set_count, 3);
+    return page_reads() - reads_of_starts;
+}
+
+static void peering_without_a_stable_version_lists_only_what_differs(void **state)
+{
+    uint64_t reads[2];
+
+    for (uint32_t i = 0; i < 2; i++) {
+        if (i > 0)
+            teardown(state);
+        begin_with((struct setup){3, 0, 2, META_LEVEL_LANE_SUMS - i, .memory = 8 << 20,
+                                  .osd_bytes = 1 << 30});
+        plant_many(9 * OBJECTS);
+        reads[i] = restart_without_stable();
+        assert_int_equal(count_errors(), 0);
+    }
+    print_message("%llu pages, and %llu without sums\n", (unsigned long long)reads[0],
+                  (unsigned long long)reads[1]);
+    assert_in_range(reads[0], 1, reads[1] / 4);
+}
+
+/* Each member has a write that was in flight, and is older than an object that all have. */
+static void peering_by_sums_completes_writes_in_flight(void **state)
+{
+    struct store_object o;
+
+    (void)state;
+    begin_cold(3, 0);
+    for (uint32_t node = 1; node < NODES; node++) {
+        plant_zeros(node, OBJECTS + node, 4000 + node);
+        plant_zeros(node, OBJECTS, 5000);
+    }
+    restart_without_stable();
+    for (uint32_t i = 0; i < 9; i++)
+        assert_true(view_lookup(store_of(1 + i / 3),
+                                &(struct store_id){w.image_id, OBJECTS + 1 + i % 3}, &o));
+    assert_members_are_equal();
+}
+
+static void a_dedup_record_on_one_shard_does_not_expel_it(void **state)
+{
+    const struct store_id id = {0, VICTIM};
+    struct store_write write = {STORE_DEDUP, id, .dedups_count = 1};
+    struct store_object o;
+
+    (void)state;
+    begin_cold(3, 2);
+    write.id.image = w.image_id;
+    assert_true(view_lookup(store_of(2), &write.id, &o));
+    write.dedups = &(struct store_dedup){
+        .client = the_map()->clients[0].id, .seq = 1 << 30, .version = o.version};
+    plant(2, write);
+    restart_without_stable();
+    for (uint32_t node = 1; node < NODES; node++)
+        assert_int_equal(osd_of(node)->counters.recovered_objects_total, 0);
+    assert_int_equal(count_errors(), 0);
 }
 
 static void a_pool_that_was_deleted_before_a_start_is_purged(void **state)
@@ -645,7 +952,7 @@ static void lost_objects_move_as_errors_until_the_loss_is_accepted(void **state)
 
     run_for(2); /* for the new primary's report */
     accept_loss();
-    const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
+    const struct outcome t = each(CLIENT_READ, 0, OBJECTS, 1);
     assert_int_equal(t.errors + t.others, 0);
     assert_in_range(t.zeros, lost - DEPTH, lost); /* the last ones written were still in memory */
     assert_int_equal(pool_loss_count(the_map(), (uint32_t)(w.pg >> 32)), 1);
@@ -705,7 +1012,7 @@ static void outdated_objects_are_kept_but_served_only_after_acceptance(void **st
     pg->unknown.retry_ns = 0;
     pg->recovery_retry_ns += 5 * NS_PER_S;
     AWAIT(!loss_is_reported());
-    const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
+    const struct outcome t = each(CLIENT_READ, 0, OBJECTS, 1);
     assert_true(t.others == 1 && t.errors + t.zeros == 0);
     assert_members_are_equal();
 }
@@ -814,7 +1121,18 @@ int main(int argc, char **argv)
         TEST(a_full_comparison_copies_only_what_differs),
         TEST(a_full_member_gets_the_deletions_beyond_its_window),
         TEST(a_window_survives_a_stall_of_the_joiner),
-        TEST(a_rebuild_samples_its_size_unless_that_is_refused),
+        TEST(without_sums_a_rebuild_samples_its_size_unless_that_is_refused),
+        TEST(comparing_equal_replicas_reads_no_page),
+        TEST(a_missing_object_is_found_with_sums_and_without),
+        TEST(a_move_reads_no_page_to_check_and_size_its_pg),
+        TEST(a_joiner_gets_the_writes_to_its_equal_lanes),
+        TEST(a_joining_shard_gets_the_writes_to_its_equal_lanes),
+        TEST(a_joiner_reserves_and_lists_only_what_it_lacks),
+        TEST(a_joining_shard_reserves_and_lists_only_what_it_lacks),
+        TEST(a_page_that_a_joiner_loses_after_the_match_is_restored),
+        TEST(peering_without_a_stable_version_lists_only_what_differs),
+        TEST(peering_by_sums_completes_writes_in_flight),
+        TEST(a_dedup_record_on_one_shard_does_not_expel_it),
         TEST(a_pool_that_was_deleted_before_a_start_is_purged),
         TEST(two_damaged_replicas_repair_each_other),
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),

@@ -810,6 +810,61 @@ static void hold_keeps_its_bytes(void **state)
     }
 }
 
+/* ---- SUMS, and a LIST that leaves lanes out ---- */
+
+static void sums_keeps_its_bytes(void **state)
+{
+    const struct slice body =
+        load("400000003e000000 0200000003000100 8877665544332211 2000000000000000"
+             "0000000000000000 ffffffffffffffff");
+    struct wire_sums m = {64, 62, 2, 3, true, {{0x1122334455667788, 32}, {0, WIRE_SUMS_UNKNOWN}}};
+
+    (void)state;
+    assert_is_recorded(wire_sums_encode(&m, encoded));
+    m = (struct wire_sums){0};
+    assert_true(wire_sums_decode(body, &m));
+    assert_is_recorded(wire_sums_encode(&m, encoded));
+    assert_only_its_length(wire_sums_decode(cut, &m));
+    assert_refused_with(1, 0x20, wire_sums_decode(body, &m));
+    assert_refused_with(4, 63, wire_sums_decode(body, &m));
+    assert_refused_with(12, 32, wire_sums_decode(body, &m));
+    assert_refused_with(14, 2, wire_sums_decode(body, &m));
+}
+
+static void the_reply_to_sums_keeps_its_bytes(void **state)
+{
+    const struct slice body =
+        load("0001000002000000 2000000000000000 0500000000000000 0000000000000000"
+             "0000000000000000 0000000000000080");
+    struct wire_sums_reply m = {256, 2, 32, {5, 0, 0, 1ull << 63}};
+
+    (void)state;
+    assert_is_recorded(wire_sums_reply_encode(m, encoded));
+    m = (struct wire_sums_reply){0};
+    assert_true(wire_sums_reply_decode(body, &m));
+    assert_is_recorded(wire_sums_reply_encode(m, encoded));
+    assert_only_its_length(wire_sums_reply_decode(cut, &m));
+    assert_refused_with(0, 1, wire_sums_reply_decode(body, &m));
+    assert_refused_with(5, 1, wire_sums_reply_decode(body, &m));
+}
+
+static void a_list_with_equal_lanes_keeps_its_bytes(void **state)
+{
+    const struct slice body =
+        load("0700000000000000 0200000000000000 0a00000000000000 0100000000008000"
+             "0500000000000000 0000000000000080");
+    struct osd_list_question m = {
+        .above = 7, .goes_on = true, .position = {2, 10}, .lanes = 128, .equal = {{5, 1ull << 63}}};
+
+    (void)state;
+    assert_is_recorded(osd_list_question_encode(&m, encoded));
+    assert_true(osd_list_question_decode(body, &m));
+    assert_is_recorded(osd_list_question_encode(&m, encoded));
+    assert_refused_with(30, 0, osd_list_question_decode(body, &m));
+    assert_refused_with(30, 64, osd_list_question_decode(body, &m));
+    assert_only_its_length(osd_list_question_decode(cut, &m));
+}
+
 /* ---- PREFETCH ---- */
 
 static void prefetch_keeps_its_bytes(void **state)
@@ -912,6 +967,9 @@ int main(void)
         cmocka_unit_test(compare_keeps_its_bytes),
         cmocka_unit_test(the_reply_to_compare_keeps_its_bytes),
         cmocka_unit_test(hold_keeps_its_bytes),
+        cmocka_unit_test(sums_keeps_its_bytes),
+        cmocka_unit_test(the_reply_to_sums_keeps_its_bytes),
+        cmocka_unit_test(a_list_with_equal_lanes_keeps_its_bytes),
         cmocka_unit_test(prefetch_keeps_its_bytes),
         cmocka_unit_test(shard_read_and_shard_sum_keep_their_bytes),
         cmocka_unit_test(a_shard_read_needs_rows_of_one_object_and_descending_layers),
