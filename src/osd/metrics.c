@@ -85,8 +85,8 @@ static const struct metric_field fields[] = {
     {"osd_defrag_queued_objects", METRIC_GAUGE, OF(store.defrag_queued),
      .help = "Objects on an SSD that clients found fragmented, and that wait to be moved."},
     {"osd_defrag_dropped_objects_total", METRIC_COUNTER, OF(store.defrag_dropped_total),
-     .help = "Queued objects that stayed in place, for lack of contiguous space or of space in the "
-             "queue."},
+     .help = "Queued objects that stayed in place, because the queue was full or "
+             "defragmentation was turned off."},
     {"osd_defrag_allowance_bytes", METRIC_GAUGE, OF(store.defrag_allowance_bytes),
      .help = "Bytes that `disk.defrag_wear` still lets an SSD rewrite; 0 on other disks."},
     {"osd_read_transfers_total", METRIC_COUNTER, OF(store.read_transfers_total),

@@ -618,8 +618,8 @@ void dedup_free_clients(struct store *s);
 
 /* write.c */
 uint32_t write_dedups(const struct store_write *w); /* records it brings */
-/* An object at rest gets these slots, which are taken and have its data (S13). Of `w` the caller sets only done(), and then wakes the store. False:
- * it would have to wait, and nothing has changed. */
+/* An object at rest gets these slots, which are taken and have its data (S13). Blocks with slot 0 in `to` stay where they are (S21).
+ * Of `w` the caller sets only done(), and then wakes the store. False: it would have to wait, and nothing has changed. */
 bool write_relocate(struct store *s, struct store_write *w, const struct object *found,
                     const struct layout *to);
 void writes_run_deferred(struct store *s);

@@ -452,6 +452,7 @@ struct store_write {
     bool data_written, data_durable;
     bool fua;     /* its data is durable when it is written */
     bool is_void; /* COMMIT, ROLLBACK: there is nothing to do */
+    bool is_move; /* REPLACE: only the blocks of `present` get other slots */
     void *room;   /* struct room: where its data goes, and what it replaces */
     void *priv;
 };
@@ -711,6 +712,13 @@ struct store_space {
 };
 struct store_space store_space(const struct store *s);
 
+/* Why flash cannot rejoin the objects that wait for it. */
+enum store_defrag_obstacle {
+    STORE_DEFRAG_UNHINDERED,
+    STORE_DEFRAG_NO_SPACE,     /* too little is free, or clearing has made no long runs of it */
+    STORE_DEFRAG_NO_ALLOWANCE, /* the wear budget has not sufficed for a day */
+};
+
 struct store_status {
     uint64_t size_bytes, data_bytes, used_bytes,
         free_bytes; /* slots; used includes what waits to be reusable */
@@ -750,6 +758,7 @@ struct store_status {
     uint64_t defrag_bytes_total;
     uint64_t defrag_queued, defrag_dropped_total; /* objects on flash */
     uint64_t defrag_allowance_bytes;              /* what is left of its wear budget */
+    enum store_defrag_obstacle defrag_obstacle;
     bool is_defragmenting; /* not while it rests, or waits for may_defrag() */
     bool is_moving;        /* it has something on its way to or from the device */
     const char *logdev;    /* where its log device is, while the store is open; NULL: it has none */

@@ -927,6 +927,7 @@ static void write_init(struct store *s, struct store_write *w)
     w->slots_next = 0;
     w->freed_count = 0;
     w->is_void = false;
+    w->is_move = false;
     w->data_written = false;
     w->data_durable = false;
 }
@@ -1049,7 +1050,7 @@ bool write_relocate(struct store *s, struct store_write *w, const struct object 
     if (o == NULL)
         o = object_load(s, found, object_pg(s, found));
     struct work *x = object_work_make(s, o);
-    struct layout from;
+    struct layout l;
 
     check(object_is_at_rest(s, o));
     *w = (struct store_write){.kind = STORE_REPLACE, .id = o->id, .done = w->done};
@@ -1060,10 +1061,19 @@ bool write_relocate(struct store *s, struct store_write *w, const struct object 
     }
     w->object = o;
     write_enter(s, w, o, x);
-    object_read(o, &from);
-    write_clear(s, w, &from, 0, STORE_BLOCKS_MAX);
+    w->is_move = true;
+    object_read(o, &l);
+    for (uint32_t b = 0; b < to->count; b++) {
+        if (to->slots[b] != 0 || MUTANT(store_move_frees_unmoved))
+            write_free_block(s, w, &l, b);
+        if (to->slots[b] == 0)
+            continue;
+        check(slot_is_real(to->slots[b]) && slot_is_real(layout_slot(&l, b)));
+        l.slots[b] = to->slots[b];
+        bitmap_set(w->present, b, 1);
+    }
     sums_add_layout(&s->sums, &o->id, to);
-    object_write(s, o, to);
+    object_write(s, o, &l);
     o->full_needed = true;
     write_queue(s, w, o, x);
     w->fua = MUTANT(store_move_unflushed);

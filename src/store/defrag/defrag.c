@@ -2,6 +2,8 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "base/prng.h"
+#include "store/defrag/defrag_clear.h"
 #include "store/defrag/defrag_plan.h"
 #include "store/defrag/defrag_queue.h"
 #include "store/index/walk.h"
@@ -24,6 +26,10 @@
  *     RESTING --a read--> LOOKING --> PINNING --> READING, and on as above
  *        ^                  |
  *        +--nothing queued, or no allowance
+ *
+ * If a queued object finds no long runs, the queue waits while one pass like an HDD's clears some
+ * groups (defrag_clear.h). If that is not possible, the task *stalls*: it rests, no read wakes it,
+ * and it tries the queue again each minute.
  *
  * The index points to the new slots only after their data was read back, and only if the object has
  * not changed since it was read (rule S13 in ../README.md). So no read waits for a move, and a
@@ -48,9 +54,11 @@ enum {
     DEFRAG_DRAIN_MS = 2,    /* between polls of the log device */
     DEFRAG_ALONE_MS = 1000, /* without others: then it does not keep to its share */
     DEFRAG_FREE_PARTS = 16, /* one part of the disk must be free */
-    /* Queued objects in a row that found no space. Each doubles a pause of 1 ms, in which slots may return. */
-    DEFRAG_MISSES_MAX = 10,
-    DEFRAG_DEAF_S = 60, /* then the queue is dropped, and reads are ignored for so long */
+    DEFRAG_MISSES_MAX = 16, /* each doubles a pause of 1 ms */
+    DEFRAG_STALL_S = 60,
+    DEFRAG_RETURN_MS = 100, /* after a pass on flash, for its last slots to return */
+    /* Blocks written for each slot of a window: at worst, a move for its block and one that fills it. */
+    DEFRAG_CLEAR_COST = 4,
     DEFRAG_DAY_S = 24 * 3600,
     /* A smaller disk is only a part of a drive, and gets the allowance of this size. */
     DEFRAG_SIZE_MIN_GIB = 64,
@@ -64,6 +72,12 @@ enum defrag_state {
     DEFRAG_READING,
     DEFRAG_WRITING,
     DEFRAG_VERIFYING,
+};
+
+enum defrag_move {
+    MOVE_WALKED,  /* a whole object that a pass on an HDD has met */
+    MOVE_QUEUED,  /* a whole object that a client has read */
+    MOVE_EVICTED, /* those blocks of an object that lie in the window */
 };
 
 struct defrag_run {
@@ -91,21 +105,28 @@ struct defrag {
     uint64_t walk_ns; /* for which this pass has waited for pages of the index */
 
     struct defrag_queue queue;
-    uint64_t deaf_until_ns;
+    struct defrag_clear clear;
+    bool is_clearing, is_stalled;
+    bool lacks_space;             /* since the last queued object was moved */
+    uint64_t starved_ns;          /* when the queue first waited for the allowance; 0: it has not */
+    uint64_t clear_ns;            /* no pass begins earlier */
     uint64_t worn_bytes, worn_ns; /* how much of the allowance was missing, and when */
+    uint64_t prepaid_blocks; /* of the log and the index: charged for moves, and not written yet */
+    uint64_t metadata_seen, writes_seen; /* at the last step: such blocks, and writes of others */
 
     struct store_id bad[DEFRAG_BAD_MAX]; /* a drive may take seconds for each try */
     uint32_t bad_count;
-    uint32_t misses; /* of queued objects, in a row */
+    uint32_t misses; /* queued objects in a row that a busy store has refused */
 
     /* The object at work. */
     struct store_id id;
     uint64_t version;
-    struct layout from, to;
-    uint32_t block;     /* all before it are read */
-    uint32_t taken;     /* slots of `to`, while the index does not have them */
+    struct layout from;
+    struct layout to; /* slot 0: the block stays. Until new slots are taken, it has the old ones */
+    uint32_t block;   /* all before it are read */
+    uint32_t taken;   /* slots of `to`, while the index does not have them */
     bool is_unreadable; /* part of `to` could not be read back */
-    bool is_queued;     /* it came from the queue */
+    enum defrag_move move;
     uint8_t *buf;
     struct store_read read;
     struct defrag_run runs[STORE_BLOCKS_MAX];
@@ -131,10 +152,16 @@ static bool defrag_suits(const struct store *s)
             (!s->slots.is_sparse && (s->slots.has_arm || s->defrag_wear_percent != 0)));
 }
 
+static bool defrag_has_space(const struct store *s)
+{
+    return defrag_is_forced(s) || s->slots.free > s->slots.count / DEFRAG_FREE_PARTS;
+}
+
+/* Flash that lacks space keeps its queue, and so knows that it is blocked. */
 static bool defrag_may_go_on(const struct store *s)
 {
     return defrag_suits(s) && (s->defrag == NULL || s->defrag->bad_count < DEFRAG_BAD_MAX) &&
-           (defrag_is_forced(s) || s->slots.free > s->slots.count / DEFRAG_FREE_PARTS);
+           (defrag_has_space(s) || !defrag_walks(s));
 }
 
 /* ---- Wear ---- */
@@ -172,9 +199,34 @@ static void defrag_wear(struct defrag *d, uint64_t bytes)
     d->worn_ns = loop_now(d->s->loop);
 }
 
+/* Besides its data, a move pays in advance for a block of the log and a leaf of the index. */
+static uint32_t defrag_move_overhead(const struct store *s)
+{
+    return 1u + s->super.is_paged;
+}
+
+/* While nobody else writes, parity and the other pages of checkpoints are due to moves too. */
+static void defrag_charge_metadata(struct defrag *d)
+{
+    const struct store *s = d->s;
+    const uint64_t metadata =
+        s->head + s->counters.page_writes_total +
+        (s->tree_cache != NULL ? tree_cache_status(s->tree_cache)->writes_total : 0);
+    const uint64_t written = metadata - d->metadata_seen;
+    const uint64_t prepaid = least_of(written, d->prepaid_blocks);
+
+    if (s->counters.writes_total == d->writes_seen)
+        defrag_wear(d, (written - prepaid) * STORE_BLOCK);
+    d->prepaid_blocks -= prepaid;
+    d->metadata_seen = metadata;
+    d->writes_seen = s->counters.writes_total;
+}
+
 static bool defrag_can_afford_move(const struct store *s)
 {
-    return defrag_is_forced(s) || defrag_allowance(s) > STORE_OBJECT_MAX + STORE_BLOCK;
+    return defrag_is_forced(s) ||
+           defrag_allowance(s) >
+               (uint64_t)(STORE_BLOCKS_MAX + defrag_move_overhead(s)) * STORE_BLOCK;
 }
 
 /* The second half of the allowance is kept for the objects that gain most. */
@@ -196,11 +248,17 @@ static void defrag_sleep(struct defrag *d, enum defrag_state next, uint64_t ns)
                      loop_now(s->loop) + (defrag_is_forced(s) ? least_of(ns, 2 * NS_PER_MS) : ns));
 }
 
-static void defrag_rest(struct defrag *d)
+static uint64_t defrag_rest_ns(const struct defrag *d)
 {
     const uint64_t look_ms =
         d->s->objects_count / DEFRAG_LOOK * DEFRAG_LOOK_MS + d->walk_ns / NS_PER_MS;
     const uint64_t rest_s = look_ms * DEFRAG_REST_LOOKS / 1000;
+
+    return (rest_s > DEFRAG_REST_S ? rest_s : DEFRAG_REST_S) * NS_PER_S;
+}
+
+static void defrag_rest(struct defrag *d)
+{
     const uint64_t moved = d->s->counters.defrag_bytes_total - d->bytes_told;
 
     if (moved > 0 && defrag_walks(d->s) && !defrag_is_forced(d->s))
@@ -208,7 +266,28 @@ static void defrag_rest(struct defrag *d)
                  (unsigned long long)moved);
     d->bytes_told += moved;
     object_walk_unpin(&d->walk);
-    defrag_sleep(d, DEFRAG_RESTING, (rest_s > DEFRAG_REST_S ? rest_s : DEFRAG_REST_S) * NS_PER_S);
+    d->is_clearing = false;
+    defrag_sleep(d, DEFRAG_RESTING, d->is_stalled ? DEFRAG_STALL_S * NS_PER_S : defrag_rest_ns(d));
+}
+
+static void defrag_forget_obstacles(struct defrag *d)
+{
+    d->is_stalled = d->lacks_space = false;
+    d->starved_ns = 0;
+}
+
+static void defrag_stall_for_space(struct defrag *d)
+{
+    d->is_stalled = d->lacks_space = true;
+    defrag_rest(d);
+}
+
+static void defrag_stall_for_allowance(struct defrag *d)
+{
+    if (d->starved_ns == 0)
+        d->starved_ns = loop_now(d->s->loop);
+    d->is_stalled = true;
+    defrag_rest(d);
 }
 
 /* What is left is done after the rest, also if nobody writes. */
@@ -216,6 +295,7 @@ static void defrag_break_off(struct defrag *d)
 {
     d->writes_then = UINT64_MAX;
     defrag_queue_drop_all(&d->queue);
+    defrag_forget_obstacles(d);
     defrag_rest(d);
 }
 
@@ -223,13 +303,8 @@ static void defrag_break_off(struct defrag *d)
 static void defrag_miss(struct defrag *d)
 {
     defrag_queue_add(&d->queue, &d->id);
-    if (++d->misses < DEFRAG_MISSES_MAX) {
-        defrag_sleep(d, DEFRAG_LOOKING, NS_PER_MS << d->misses);
-        return;
-    }
-    d->misses = 0;
-    d->deaf_until_ns = loop_now(d->s->loop) + DEFRAG_DEAF_S * NS_PER_S;
-    defrag_break_off(d);
+    d->misses += d->misses < DEFRAG_MISSES_MAX;
+    defrag_sleep(d, DEFRAG_LOOKING, NS_PER_MS << d->misses);
 }
 
 static void defrag_await(struct defrag *d)
@@ -264,6 +339,51 @@ static uint64_t defrag_take_pause_ns(struct defrag *d)
     return (is_busy && !defrag_is_forced(s)) || !list_empty(&s->deferred)
                ? DEFRAG_BUSY_MS * NS_PER_MS
                : 0;
+}
+
+/* ---- Clearing ---- */
+
+/* Each pass walks the whole index, so it waits for an allowance that is worth it. */
+static void defrag_begin_clearing(struct defrag *d, uint32_t object_slots)
+{
+    const struct store *s = d->s;
+    const uint64_t group_bytes = (uint64_t)DEFRAG_CLEAR_COST * SLOTS_GROUP * STORE_BLOCK;
+    const bool may_gain =
+        loop_now(s->loop) >= d->clear_ns && d->writes_then != s->counters.writes_total;
+    const uint32_t width =
+        may_gain ? defrag_clear_width(&s->slots, d->queue.objects * object_slots) : 0;
+    const uint64_t allowance = defrag_allowance(s);
+
+    if (width == 0) {
+        defrag_stall_for_space(d);
+    } else if (allowance < least_of(width * group_bytes, defrag_daily_bytes(s) / 2)) {
+        defrag_stall_for_allowance(d);
+    } else {
+        defrag_clear_begin(&d->clear, &s->slots,
+                           (uint32_t)least_of(width, allowance / group_bytes));
+        d->is_clearing = true;
+        d->walk_ns = 0;
+        object_walk_rewind(&d->walk);
+        defrag_sleep(d, DEFRAG_LOOKING, 0);
+    }
+}
+
+static void defrag_end_pass(struct defrag *d)
+{
+    object_walk_unpin(&d->walk);
+    defrag_sleep(d, DEFRAG_PLANNING,
+                 (d->is_clearing ? DEFRAG_RETURN_MS : DEFRAG_SETTLE_MS) * NS_PER_MS);
+}
+
+/* After a pass without gain, the next one waits for a rest and for a write. */
+static void defrag_judge_clearing(struct defrag *d)
+{
+    if (!defrag_clear_has_gained(&d->clear, &d->s->slots)) {
+        d->clear_ns = loop_now(d->s->loop) + defrag_rest_ns(d);
+        d->writes_then = d->s->counters.writes_total;
+    }
+    d->is_clearing = false;
+    defrag_sleep(d, DEFRAG_LOOKING, 0);
 }
 
 /* ---- One object ---- */
@@ -325,6 +445,7 @@ static void defrag_log(struct defrag *d)
     if (o != NULL && is_intact && !d->is_held && write_relocate(s, &d->write, o, &d->to)) {
         s->counters.defrag_bytes_total += (uint64_t)d->taken * STORE_BLOCK;
         d->misses = 0;
+        d->lacks_space = d->lacks_space && d->move != MOVE_QUEUED;
         d->state = DEFRAG_LOOKING;
         defrag_await(d);
     } else {
@@ -332,7 +453,7 @@ static void defrag_log(struct defrag *d)
             if (slot_is_real(d->to.slots[b]))
                 slots_mark(&s->slots, d->to.slots[b], false);
         }
-        if (d->is_queued && o != NULL && is_intact)
+        if (d->move == MOVE_QUEUED && o != NULL && is_intact)
             defrag_miss(d);
         else
             defrag_sleep(d, DEFRAG_LOOKING, 0);
@@ -424,10 +545,16 @@ static bool defrag_place(struct defrag *d)
 {
     struct slots *sl = &d->s->slots;
 
-    d->to = d->from;
-    if (d->is_queued && defrag_plan_rejoin(sl, &d->to))
-        return true;
-    return (!d->is_queued || defrag_is_forced(d->s)) && defrag_plan_place(&d->plan, sl, &d->to);
+    switch (d->move) {
+    case MOVE_WALKED:
+        return defrag_plan_place(&d->plan, sl, &d->to);
+    case MOVE_QUEUED:
+        return defrag_clear_rejoin(&d->clear, sl, &d->to) || defrag_plan_rejoin(sl, &d->to) ||
+               (defrag_is_forced(d->s) && defrag_plan_place(&d->plan, sl, &d->to));
+    case MOVE_EVICTED:
+        return defrag_clear_evict(&d->clear, sl, &d->to);
+    }
+    never("not a kind of move");
 }
 
 static void defrag_write(struct defrag *d)
@@ -435,12 +562,17 @@ static void defrag_write(struct defrag *d)
     if (defrag_place(d)) {
         d->state = DEFRAG_WRITING;
         defrag_each_run(d, defrag_write_run);
-        if (d->is_queued) /* with a block of the log, and also if the move becomes void */
-            defrag_wear(d, (uint64_t)(d->taken + 1) * STORE_BLOCK);
-    } else if (d->is_queued) {
-        defrag_miss(d);
-    } else {
+        if (d->move != MOVE_WALKED) { /* also if the move becomes void */
+            defrag_wear(d, (uint64_t)(d->taken + defrag_move_overhead(d->s)) * STORE_BLOCK);
+            d->prepaid_blocks += defrag_move_overhead(d->s);
+        }
+    } else if (d->move == MOVE_WALKED || defrag_is_forced(d->s)) {
         defrag_break_off(d);
+    } else if (d->move == MOVE_QUEUED) {
+        defrag_queue_add(&d->queue, &d->id);
+        defrag_begin_clearing(d, defrag_layout_slots(&d->to));
+    } else {
+        defrag_end_pass(d);
     }
 }
 
@@ -449,16 +581,27 @@ static void defrag_on_read(struct store_read *r)
     defrag_came(container_of(r, struct defrag, read));
 }
 
-/* Runs that lie close behind each other take no seek, and count as one. */
-static uint32_t defrag_read_end(const struct layout *l, uint32_t first, uint32_t runs_max)
+/* The first block from `b` on that moves, or their end. */
+static uint32_t defrag_next_moving(const struct defrag *d, uint32_t b)
 {
+    while (b < d->to.count && d->to.slots[b] == 0)
+        b++;
+    return b;
+}
+
+/* A read ends before a block that stays. Runs that lie close behind each other take no seek, and count as one. */
+static uint32_t defrag_read_end(const struct defrag *d, uint32_t first)
+{
+    const struct layout *l = &d->from;
+    const uint32_t runs_max = d->move == MOVE_WALKED ? DEFRAG_RUNS : DEFRAG_RUNS_FLASH;
     uint64_t last = 0;
     uint32_t runs = 0;
 
     for (uint32_t b = first; b < l->count; b++) {
         if (!slot_is_real(l->slots[b]))
             continue;
-        if ((last == 0 || l->slots[b] - last > DEFRAG_NEAR) && ++runs > runs_max)
+        if (d->to.slots[b] == 0 ||
+            ((last == 0 || l->slots[b] - last > DEFRAG_NEAR) && ++runs > runs_max))
             return b;
         last = l->slots[b];
     }
@@ -467,12 +610,12 @@ static uint32_t defrag_read_end(const struct layout *l, uint32_t first, uint32_t
 
 static void defrag_read(struct defrag *d)
 {
-    const uint32_t first = d->block;
+    const uint32_t first = d->block, end = defrag_read_end(d, first);
 
-    d->block = defrag_read_end(&d->from, first, d->is_queued ? DEFRAG_RUNS_FLASH : DEFRAG_RUNS);
+    d->block = defrag_next_moving(d, end);
     d->read = (struct store_read){.id = d->id,
                                   .offset = first * STORE_BLOCK,
-                                  .len = (d->block - first) * STORE_BLOCK,
+                                  .len = (end - first) * STORE_BLOCK,
                                   .buf = d->buf + (size_t)first * STORE_BLOCK,
                                   .done = defrag_on_read};
     d->s->own_reads++;
@@ -526,7 +669,18 @@ static void defrag_follow_walk(struct defrag *d, enum defrag_state next, uint64_
         defrag_sleep(d, next, pause_ns);
 }
 
-static bool defrag_wants(const struct defrag *d, const struct object *o)
+/* In tests, every other move of a pass takes only some blocks. */
+static void defrag_select_at_random(const struct defrag *d, uint64_t blocks[STORE_BLOCKS_MAX / 64])
+{
+    const uint64_t bits = mix64(loop_now(d->s->loop));
+
+    for (uint32_t i = 0; d->move == MOVE_WALKED && bits % 2 == 0 && i < STORE_BLOCKS_MAX / 64; i++)
+        blocks[i] = mix64(bits + i);
+}
+
+/* False: the object is not worth a move. Otherwise `blocks` has a bit for each block that may move. */
+static bool defrag_select(const struct defrag *d, const struct object *o,
+                          uint64_t blocks[STORE_BLOCKS_MAX / 64])
 {
     const struct store *s = d->s;
 
@@ -536,43 +690,62 @@ static bool defrag_wants(const struct defrag *d, const struct object *o)
     }
     if (!object_is_at_rest(s, o))
         return false;
-    if (defrag_is_forced(s))
-        return object_slots(o) > 0;
-    return d->is_queued ? defrag_is_worth_wear(s, o, 0, STORE_BLOCKS_MAX)
-                        : defrag_plan_wants(&d->plan, &s->slots, o);
+    if (d->move == MOVE_EVICTED)
+        return defrag_clear_select(&d->clear, o, blocks);
+    bitmap_set(blocks, 0, STORE_BLOCKS_MAX);
+    if (defrag_is_forced(s)) {
+        defrag_select_at_random(d, blocks);
+        return true;
+    }
+    return d->move == MOVE_QUEUED ? defrag_is_worth_wear(s, o, 0, STORE_BLOCKS_MAX)
+                                  : defrag_plan_wants(&d->plan, &s->slots, o);
 }
 
-static void defrag_choose(struct defrag *d, const struct object *o)
+/* Makes it the object at work. False: none of its blocks is to move. */
+static bool defrag_choose(struct defrag *d, const struct object *o)
 {
+    uint64_t blocks[STORE_BLOCKS_MAX / 64] = {0};
+
+    if (o == NULL || !defrag_select(d, o, blocks))
+        return false;
     d->id = o->id;
     d->version = o->version;
     object_read(o, &d->from);
-    d->block = 0;
+    d->to = d->from;
+    for (uint32_t b = 0; b < d->to.count; b++) {
+        if (!slot_is_real(d->to.slots[b]) || !bitmap_has(blocks, b))
+            d->to.slots[b] = 0;
+    }
+    d->block = defrag_next_moving(d, 0);
     d->read.result = 0;
+    return d->block < d->to.count;
 }
 
 /* ---- The queue ---- */
 
 static void defrag_pop(struct defrag *d)
 {
-    if (!defrag_can_afford_move(d->s) || !defrag_queue_pop(&d->queue, &d->id)) {
+    d->is_stalled = false;
+    if (d->queue.objects > 0 && !defrag_has_space(d->s)) {
+        defrag_stall_for_space(d);
+    } else if (d->queue.objects > 0 && !defrag_can_afford_move(d->s)) {
+        defrag_stall_for_allowance(d);
+    } else if (defrag_queue_pop(&d->queue, &d->id)) {
+        d->move = MOVE_QUEUED;
+        object_walk_pin_other(&d->walk, &d->id);
+        defrag_follow_walk(d, DEFRAG_PINNING, 0);
+    } else {
+        defrag_forget_obstacles(d);
         defrag_rest(d);
-        return;
     }
-    d->is_queued = true;
-    object_walk_pin_other(&d->walk, &d->id);
-    defrag_follow_walk(d, DEFRAG_PINNING, 0);
 }
 
 static void defrag_step_pinning(struct defrag *d)
 {
-    const struct object *o = object_walk_pinned(&d->walk);
-
-    if (o == NULL || !defrag_wants(d, o)) {
+    if (!defrag_choose(d, object_walk_pinned(&d->walk))) {
         defrag_sleep(d, DEFRAG_LOOKING, defrag_take_pause_ns(d));
         return;
     }
-    defrag_choose(d, o);
     d->state = DEFRAG_READING;
     defrag_step_reading(d);
 }
@@ -588,16 +761,18 @@ static void defrag_look(struct defrag *d)
         defrag_sleep(d, DEFRAG_LOOKING, pause_ns);
         return;
     }
-    d->is_queued = false;
+    if (d->is_clearing && (!defrag_can_afford_move(d->s) || !defrag_has_space(d->s))) {
+        defrag_end_pass(d);
+        return;
+    }
+    d->move = d->is_clearing ? MOVE_EVICTED : MOVE_WALKED;
     for (uint32_t looks = 0; looks < DEFRAG_LOOK && !d->walk.is_waiting; looks++) {
         if (d->walk.has_ended) {
-            defrag_sleep(d, DEFRAG_PLANNING, DEFRAG_SETTLE_MS * NS_PER_MS);
+            defrag_end_pass(d);
             return;
         }
-        const struct object *o = object_walk_next(&d->walk);
-        if (o == NULL || !defrag_wants(d, o))
+        if (!defrag_choose(d, object_walk_next(&d->walk)))
             continue;
-        defrag_choose(d, o);
         object_walk_pin(&d->walk);
         defrag_follow_walk(d, DEFRAG_READING, 0);
         return;
@@ -625,6 +800,7 @@ static void defrag_begin_pass(struct defrag *d)
 static void defrag_end_rest(struct defrag *d)
 {
     defrag_queue_drop_all(&d->queue); /* its class may have changed */
+    defrag_forget_obstacles(d);
     if (d->writes_then == d->s->counters.writes_total) {
         defrag_rest(d);
         return;
@@ -642,6 +818,7 @@ static void defrag_step(struct task *task)
     check(d->awaited == 0 && (d->taken > 0) == has_copy);
     if (d->s->failed != 0)
         return;
+    defrag_charge_metadata(d);
     d->is_held = d->s->config.may_defrag != NULL && !d->s->config.may_defrag(d->s->config.arg);
     if (!has_copy && !defrag_may_go_on(d->s)) {
         defrag_break_off(d);
@@ -651,7 +828,11 @@ static void defrag_step(struct task *task)
         defrag_sleep(d, d->state, DEFRAG_HELD_MS * NS_PER_MS);
         return;
     }
-    if (d->state <= DEFRAG_LOOKING && !defrag_walks(d->s)) {
+    if (d->is_clearing && d->state <= DEFRAG_LOOKING && defrag_walks(d->s)) {
+        defrag_break_off(d); /* its class has changed */
+        return;
+    }
+    if (d->state <= DEFRAG_LOOKING && !defrag_walks(d->s) && !d->is_clearing) {
         defrag_pop(d);
         return;
     }
@@ -660,7 +841,10 @@ static void defrag_step(struct task *task)
         defrag_end_rest(d);
         return;
     case DEFRAG_PLANNING:
-        defrag_begin_pass(d);
+        if (d->is_clearing)
+            defrag_judge_clearing(d);
+        else
+            defrag_begin_pass(d);
         return;
     case DEFRAG_LOOKING:
         defrag_look(d);
@@ -698,7 +882,7 @@ static struct defrag *defrag_new(struct store *s)
     task_init(&d->task, defrag_step);
     object_walk_init(&d->walk, s, defrag_on_walked);
     loop_timer_init(&d->timer, defrag_on_timer);
-    d->writes_then = UINT64_MAX;
+    d->writes_then = d->writes_seen = UINT64_MAX;
     defrag_sleep(d, DEFRAG_RESTING, DEFRAG_REST_S * NS_PER_S);
     return d;
 }
@@ -717,6 +901,7 @@ void store_defrag_set(struct store *s, uint32_t percent)
     if (s->defrag == NULL || !is_change)
         return;
     s->defrag->writes_then = UINT64_MAX;
+    s->defrag->clear_ns = 0;
     if (loop_timer_is_running(&s->defrag->timer))
         defrag_sleep(s->defrag, s->defrag->state, 0);
 }
@@ -724,8 +909,7 @@ void store_defrag_set(struct store *s, uint32_t percent)
 /* If its timer has run out, the step is about to come anyway. */
 static void defrag_wake_for_queue(struct defrag *d)
 {
-    if (d->state == DEFRAG_RESTING && d->queue.objects > 0 && loop_timer_is_running(&d->timer) &&
-        defrag_can_afford_move(d->s))
+    if (d->state == DEFRAG_RESTING && d->queue.objects > 0 && loop_timer_is_running(&d->timer))
         defrag_sleep(d, DEFRAG_LOOKING, 0);
 }
 
@@ -747,7 +931,6 @@ static bool defrag_heeds_read(const struct store *s, const struct object *o, uin
     if (defrag_is_forced(s))
         return !defrag_walks(s) && defrag_may_go_on(s);
     return o->runs >= DEFRAG_READ_BLOCKS && !defrag_walks(s) && defrag_may_go_on(s) &&
-           (s->defrag == NULL || loop_turn_ns(s->loop) >= s->defrag->deaf_until_ns) &&
            defrag_is_worth_wear(s, o, first, count);
 }
 
@@ -758,7 +941,8 @@ void defrag_note_read(struct store *s, const struct object *o, uint32_t first, u
     if (s->defrag == NULL)
         s->defrag = defrag_new(s);
     defrag_queue_add(&s->defrag->queue, &o->id);
-    defrag_wake_for_queue(s->defrag);
+    if (!s->defrag->is_stalled)
+        defrag_wake_for_queue(s->defrag);
 }
 
 void defrag_free(struct store *s)
@@ -780,6 +964,15 @@ const struct layout *defrag_held(const struct store *s)
     return s->defrag != NULL && s->defrag->taken > 0 ? &s->defrag->to : NULL;
 }
 
+static enum store_defrag_obstacle defrag_obstacle(const struct defrag *d)
+{
+    if (!defrag_suits(d->s) || defrag_walks(d->s))
+        return STORE_DEFRAG_UNHINDERED;
+    if (d->starved_ns != 0 && loop_now(d->s->loop) - d->starved_ns >= DEFRAG_DAY_S * NS_PER_S)
+        return STORE_DEFRAG_NO_ALLOWANCE;
+    return d->lacks_space ? STORE_DEFRAG_NO_SPACE : STORE_DEFRAG_UNHINDERED;
+}
+
 void defrag_status(const struct store *s, struct store_status *out)
 {
     const struct defrag *d = s->defrag;
@@ -789,6 +982,7 @@ void defrag_status(const struct store *s, struct store_status *out)
         return;
     out->defrag_queued = d->queue.objects;
     out->defrag_dropped_total = d->queue.dropped_total;
+    out->defrag_obstacle = defrag_obstacle(d);
     out->is_defragmenting = d->state != DEFRAG_RESTING && s->failed == 0 && !d->is_held;
     out->is_moving = (d->awaited > 0 && !d->walk.is_waiting) || (d->taken > 0 && s->failed == 0);
     out->used_bytes -= (uint64_t)d->taken * STORE_BLOCK;

@@ -4,9 +4,8 @@ enum {
     WINDOWS_MIN = 16,
     WINDOWS_MAX = 256,
     WINDOW_GROUPS_MIN = 16,
-    HOLES_MIN = SLOTS_GROUP / 8,          /* free slots that are worth emptying a group */
-    EMPTY_MIN = SLOTS_GROUP - SLOTS_RANK, /* free slots of one that counts as empty */
-    GROUPS_FINE = 2,                      /* that any object may lie in: it is put into no more */
+    HOLES_MIN = SLOTS_GROUP / 8, /* free slots that are worth emptying a group */
+    GROUPS_FINE = 2,             /* that any object may lie in: it is put into no more */
     BLOCKS_A_GROUP = 32, /* … and one more for so many blocks, as a larger one costs more to move */
     BREAKS_FINE = 2,     /* likewise on flash: one overwritten block makes so many */
     BLOCKS_A_BREAK = 16,
@@ -15,13 +14,36 @@ enum {
     SPARE_PARTS = 4,
 };
 
-static uint32_t layout_slots(const struct layout *l)
+uint32_t defrag_layout_slots(const struct layout *l)
 {
     uint32_t count = 0;
 
     for (uint32_t b = 0; b < l->count; b++)
         count += slot_is_real(l->slots[b]);
     return count;
+}
+
+bool defrag_layout_assign(struct slots *sl, struct layout *l, const struct slot_run *runs,
+                          uint32_t count)
+{
+    uint32_t slots = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        slots += slot_run_count(runs[i]);
+    if (slots < defrag_layout_slots(l)) {
+        for (uint32_t i = 0; i < count; i++) {
+            const uint64_t first = slot_run_first(runs[i]);
+            slots_mark_free(sl, first, first + slot_run_count(runs[i]));
+        }
+        return false;
+    }
+    for (uint32_t i = 0, b = 0; i < count; i++) {
+        for (uint32_t k = 0; k < slot_run_count(runs[i]); b++) {
+            if (slot_is_real(l->slots[b]))
+                l->slots[b] = slot_run_first(runs[i]) + k++;
+        }
+    }
+    return true;
 }
 
 /* ---- HDDs ---- */
@@ -36,7 +58,7 @@ static uint64_t holes_between(const struct slots *sl, uint64_t first, uint64_t e
     uint64_t holes = 0;
 
     for (uint64_t g = first; g < end; g++)
-        holes += sl->groups[g] >= HOLES_MIN && sl->groups[g] < EMPTY_MIN ? sl->groups[g] : 0;
+        holes += sl->groups[g] >= HOLES_MIN && sl->groups[g] < DEFRAG_EMPTY_MIN ? sl->groups[g] : 0;
     return holes;
 }
 
@@ -68,7 +90,7 @@ void defrag_plan_pass(struct defrag_plan *p, const struct slots *sl)
 {
     p->window = p->window_end = p->empty_groups = 0;
     for (uint64_t g = 0; g < slots_groups_count(sl); g++)
-        p->empty_groups += sl->groups[g] >= EMPTY_MIN;
+        p->empty_groups += sl->groups[g] >= DEFRAG_EMPTY_MIN;
     if (p->empty_groups * SLOTS_GROUP < sl->free / 2)
         plan_choose_window(p, sl);
     if (plan_has_in_window(p, p->next / SLOTS_GROUP))
@@ -132,7 +154,7 @@ static bool plan_find_emptiest(const struct defrag_plan *p, const struct slots *
 
 bool defrag_plan_place(struct defrag_plan *p, struct slots *sl, struct layout *l)
 {
-    const uint32_t count = layout_slots(l);
+    const uint32_t count = defrag_layout_slots(l);
     uint64_t further = 0;
 
     if (slots_for_data(sl) < count)
@@ -186,10 +208,15 @@ static uint32_t layout_breaks(const struct layout *l)
     return breaks;
 }
 
+static uint32_t breaks_fine(uint32_t blocks)
+{
+    return BREAKS_FINE + blocks / BLOCKS_A_BREAK;
+}
+
 bool defrag_plan_is_scattered(const struct object *o, uint32_t first, uint32_t count,
                               bool is_frugal)
 {
-    const uint32_t fine = BREAKS_FINE + (uint32_t)o->blocks / BLOCKS_A_BREAK;
+    const uint32_t fine = breaks_fine(o->blocks);
 
     if (o->runs <= fine + 1 || object_breaks(o, first, count) <= BREAKS_FINE)
         return false;
@@ -197,13 +224,16 @@ bool defrag_plan_is_scattered(const struct object *o, uint32_t first, uint32_t c
     return breaks > fine && (!is_frugal || breaks >= object_slots(o) / 2);
 }
 
-/* Returns how many runs it has taken for `count` slots. 0: it would need more than `most`. */
-static uint32_t plan_take_runs(struct slots *sl, uint32_t count, struct slot_run *runs,
-                               uint32_t most)
+bool defrag_plan_rejoin(struct slots *sl, struct layout *l)
 {
-    uint32_t taken = 0, left = count;
+    struct slot_run runs[STORE_BLOCKS_MAX / GAIN_MIN + 1];
+    uint32_t left = defrag_layout_slots(l), taken = 0;
+    const uint64_t breaks_max = least_of(layout_breaks(l) / GAIN_MIN, breaks_fine(left));
 
-    while (left > 0 && taken < most) {
+    if (slots_for_data(sl) < left ||
+        slots_free_in_groups(sl, SLOTS_GROUP / 2) < sl->free / SPARE_PARTS)
+        return false;
+    while (left > 0 && taken <= breaks_max) {
         uint64_t first;
         const uint32_t len = slots_take_long(sl, left, &first);
         if (len == 0)
@@ -211,27 +241,5 @@ static uint32_t plan_take_runs(struct slots *sl, uint32_t count, struct slot_run
         runs[taken++] = slot_run_make(first, len);
         left -= len;
     }
-    for (; left > 0 && taken > 0; taken--) {
-        const uint64_t first = slot_run_first(runs[taken - 1]);
-        slots_mark_free(sl, first, first + slot_run_count(runs[taken - 1]));
-    }
-    return taken;
-}
-
-bool defrag_plan_rejoin(struct slots *sl, struct layout *l)
-{
-    struct slot_run runs[STORE_BLOCKS_MAX / GAIN_MIN + 1];
-    const uint32_t count = layout_slots(l);
-
-    if (slots_for_data(sl) < count ||
-        slots_free_in_groups(sl, SLOTS_GROUP / 2) < sl->free / SPARE_PARTS)
-        return false;
-    const uint32_t taken = plan_take_runs(sl, count, runs, layout_breaks(l) / GAIN_MIN + 1);
-    for (uint32_t i = 0, b = 0; i < taken; i++) {
-        for (uint32_t k = 0; k < slot_run_count(runs[i]); b++) {
-            if (slot_is_real(l->slots[b]))
-                l->slots[b] = slot_run_first(runs[i]) + k++;
-        }
-    }
-    return taken > 0;
+    return defrag_layout_assign(sl, l, runs, taken);
 }

@@ -13,8 +13,7 @@
  *
  * On flash, distance costs nothing, but each *break* costs a transfer. A break is a block that does
  * not directly follow the object's previous block on the disk. An object goes where a large write
- * would go, if that removes most of its breaks. Free space is not compacted, since only a walk of
- * the whole index finds the owners of a group's slots.
+ * would go, if that removes most of its breaks. Where no such place is left, defrag_clear.h makes one.
  */
 
 #ifndef STORE_DEFRAG_DEFRAG_PLAN_H
@@ -22,11 +21,20 @@
 
 #include "store/internal.h"
 
+enum {
+    DEFRAG_EMPTY_MIN = SLOTS_GROUP - SLOTS_RANK
+}; /* free slots of a group that counts as empty */
+
 struct defrag_plan {
     uint64_t window, window_end; /* groups; equal: there is none */
     uint64_t empty_groups;       /* when the pass began */
     uint64_t next, end;          /* slots that are left of the group that is being filled */
 };
+
+uint32_t defrag_layout_slots(const struct layout *l); /* the real ones */
+/* Gives the real blocks of `l` the slots of these taken runs. False: they are too few, and are free again. */
+bool defrag_layout_assign(struct slots *sl, struct layout *l, const struct slot_run *runs,
+                          uint32_t count);
 
 /* ---- HDDs ---- */
 

@@ -170,7 +170,9 @@ static void draft_add_write(struct draft *d, const struct store_write *w)
         bitmap_set(d->touched, w->offset / STORE_BLOCK, w->len / STORE_BLOCK);
         break;
     case STORE_REPLACE:
-        bitmap_set(d->touched, 0, STORE_BLOCKS_MAX);
+        for (uint32_t i = 0; i < COUNT_OF(d->touched); i++) /* unmoved blocks stay settled (S21) */
+            d->touched[i] |=
+                w->is_move && !MUTANT(store_move_unsettles) ? w->present[i] : UINT64_MAX;
         break;
     case STORE_DELETE:
     case STORE_PURGE:

@@ -108,12 +108,18 @@ static void an_object_is_joined_and_keeps_its_holes_and_zeros(void **state)
 }
 
 /* … each so many. No object has them, so they never move. */
-static void take_all_slots_but(struct slots *sl, uint32_t each)
+static void take_group_but(struct slots *sl, uint64_t group, uint32_t each)
 {
-    for (uint64_t slot = 0; slot < sl->count; slot++) {
+    for (uint64_t slot = group * SLOTS_GROUP; slot < (group + 1) * SLOTS_GROUP; slot++) {
         if (slot % each != 0 && !slots_is_used(sl, slot))
             slots_mark(sl, slot, true);
     }
+}
+
+static void take_all_slots_but(struct slots *sl, uint32_t each)
+{
+    for (uint64_t group = 0; group < sl->count / SLOTS_GROUP; group++)
+        take_group_but(sl, group, each);
 }
 
 static void passes_end_if_no_group_becomes_empty(void **state)
@@ -363,6 +369,181 @@ static void a_move_that_loses_its_power_is_whole_or_has_not_happened(void **stat
     assert_true(outcomes[0] > 0 && outcomes[1] > 0);
 }
 
+/* ---- Clearing on flash ---- */
+
+enum { CROWDED_GROUPS = 16, IN_WINDOW = 12 /* blocks */ };
+
+static void client_reads(struct world *w)
+{
+    defrag_note_read(w->store, world_object(w, 1), 0, WIDE);
+}
+
+/* No pass can make a long run. Groups 1 and 2 are the emptiest, and have two of each six blocks of the queued object. */
+static void begin_crowded(struct world *w, uint32_t each)
+{
+    begin(w, CROWDED_GROUPS);
+    write_scattered(w, 1, WIDE);
+    if (w->is_paged)
+        world_checkpoint(w);
+    world_settle(w);
+    store_set_rotating(w->store, false);
+    for (uint64_t group = 0; group < CROWDED_GROUPS; group++)
+        take_group_but(&w->store->slots, group, group == 1 || group == 2 ? each - 1 : each);
+    store_defrag_set_wear(w->store, 5);
+    store_defrag_set(w->store, PERCENT);
+    client_reads(w);
+}
+
+static uint64_t slot_of(struct world *w, uint32_t block)
+{
+    struct layout l;
+
+    object_read(world_object(w, 1), &l);
+    return l.slots[block];
+}
+
+static void assert_all_blocks_read(struct world *w)
+{
+    uint64_t value;
+
+    for (uint32_t b = 0; b < WIDE; b++) {
+        assert_int_equal(world_read(w, 1, b, &value), 0);
+        assert_int_equal(value, b + 1);
+    }
+}
+
+static void a_pass_reads_and_moves_only_the_blocks_in_its_window(void **state)
+{
+    struct layout before;
+    struct world w;
+    (void)state;
+
+    begin_crowded(&w, 4);
+    object_read(world_object(&w, 1), &before);
+    const struct store_status status = world_status(&w);
+    world_run(&w, 10 * NS_PER_S);
+    assert_int_equal(moved_blocks(&w), IN_WINDOW);
+    assert_int_equal(world_status(&w).used_bytes, status.used_bytes);
+    /* The whole object is read before and after the pass, and finds no place. */
+    assert_in_range(world_status(&w).read_transfers_total - status.read_transfers_total, 1,
+                    2 * WIDE + IN_WINDOW);
+    assert_int_equal(world_restart(&w, true), 0);
+    for (uint32_t b = 0; b < WIDE; b++)
+        assert_int_equal(slot_of(&w, b) != before.slots[b], b % GROUPS_APART < 2);
+    assert_all_blocks_read(&w);
+    world_audit(&w);
+    world_deinit(&w);
+}
+
+static void a_cancelled_partial_move_frees_only_its_own_slots(void **state)
+{
+    enum { HELD, WRITTEN, DROPPED, CASES };
+    (void)state;
+
+    for (int c = HELD; c < CASES; c++) {
+        struct world w;
+        begin_crowded(&w, 4);
+        const uint64_t used = world_status(&w).used_bytes;
+        if (c == DROPPED)
+            sim_disk_lie(w.host, WORLD_PATH, SIM_LIE_WRITE_DROPPED, 0);
+        run_until_it_writes(&w);
+        w.store->config.may_defrag = c == HELD ? never_may : NULL;
+        if (c == WRITTEN)
+            assert_int_equal(world_write(&w, 1, 100, 2, 1, 3), 0);
+        world_run(&w, 10 * NS_PER_S);
+        assert_int_equal(moved_blocks(&w), 0);
+        assert_int_equal(world_status(&w).crc_errors_total, c == DROPPED);
+        assert_int_equal(world_status(&w).used_bytes, used);
+        assert_all_blocks_read(&w);
+        world_deinit(&w);
+    }
+}
+
+static void a_start_verifies_only_the_blocks_that_a_move_has_written(void **state)
+{
+    enum { MOVES = 0, STAYS = 2 };
+    (void)state;
+
+    for (uint32_t bad = MOVES; bad <= STAYS; bad += STAYS) {
+        struct world w;
+        begin_crowded(&w, 4);
+        const uint64_t old = slot_of(&w, MOVES);
+        assert_true(sim_run_until_true(w.sim, is_logged, w.store, sim_now(w.sim) + NS_PER_S));
+        assert_int_equal(sim_disk_flip(w.host, WORLD_PATH, slot_of(&w, bad) * STORE_BLOCK * 8), 0);
+        assert_int_equal(world_restart(&w, true), 0);
+        assert_int_equal(slot_of(&w, MOVES) == old, bad == MOVES);
+        if (bad == MOVES)
+            assert_all_blocks_read(&w);
+        world_deinit(&w);
+    }
+}
+
+/* A client reads each second. A pass is busy for at least one of the steps. */
+static uint32_t count_busy_steps(struct world *w, uint32_t seconds)
+{
+    uint32_t busy = 0;
+
+    for (uint32_t step = 0; step < 10 * seconds; step++) {
+        if (step % 10 == 0)
+            client_reads(w);
+        world_run(w, 100 * NS_PER_MS);
+        busy += world_status(w).is_defragmenting;
+    }
+    return busy;
+}
+
+static void a_pass_without_gain_is_repeated_only_after_a_rest_and_a_write(void **state)
+{
+    enum { SECONDS = 150 };
+    struct world w;
+    (void)state;
+
+    begin_crowded(&w, 4);
+    world_run(&w, 10 * NS_PER_S);
+    assert_int_equal(world_write(&w, 2, 1, 0, 1, 1), 0);
+    const uint64_t reads = world_status(&w).reads_total;
+    assert_int_equal(count_busy_steps(&w, SECONDS), 0);
+    assert_in_range(world_status(&w).reads_total - reads, 1, SECONDS / 60 + 1);
+
+    world_run(&w, HOUR_S * NS_PER_S); /* the second pass */
+    world_run(&w, HOUR_S * NS_PER_S);
+    assert_int_equal(count_busy_steps(&w, SECONDS), 0);
+    assert_int_equal(world_write(&w, 2, 2, 0, 1, 1), 0);
+    assert_in_range(count_busy_steps(&w, SECONDS), 1, 3);
+    world_deinit(&w);
+}
+
+static void a_lack_of_space_is_reported_until_the_object_is_rejoined(void **state)
+{
+    /* A pass gains nothing; there is no space for a window; hardly anything is free. */
+    static const uint32_t eaches[] = {4, 12, 20};
+    (void)state;
+
+    for (size_t c = 0; c < COUNT_OF(eaches); c++) {
+        struct world w;
+        begin_crowded(&w, eaches[c]);
+        assert_int_equal(world_status(&w).defrag_obstacle, STORE_DEFRAG_UNHINDERED);
+        world_run(&w, 10 * NS_PER_S);
+        assert_int_equal(world_status(&w).defrag_obstacle, STORE_DEFRAG_NO_SPACE);
+        assert_true(world_status(&w).defrag_queued == 1 && (moved_blocks(&w) > 0) == (c == 0));
+        store_defrag_set_wear(w.store, 0);
+        assert_int_equal(world_status(&w).defrag_obstacle, STORE_DEFRAG_UNHINDERED);
+        store_defrag_set_wear(w.store, 5);
+        world_run(&w, 10 * NS_PER_S);
+        assert_int_equal(world_status(&w).defrag_obstacle, STORE_DEFRAG_NO_SPACE);
+
+        for (uint64_t slot = 12 * SLOTS_GROUP; slot < 15 * SLOTS_GROUP; slot++) {
+            if (slots_is_used(&w.store->slots, slot))
+                slots_mark(&w.store->slots, slot, false);
+        }
+        world_run(&w, 61 * NS_PER_S);
+        assert_int_equal(world_status(&w).defrag_obstacle, STORE_DEFRAG_UNHINDERED);
+        assert_int_equal(world_object(&w, 1)->runs, 1);
+        assert_all_blocks_read(&w);
+        world_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +558,11 @@ int main(void)
         cmocka_unit_test(a_bad_block_is_reported_and_not_copied),
         cmocka_unit_test(a_read_never_waits_for_a_move),
         cmocka_unit_test(a_move_that_loses_its_power_is_whole_or_has_not_happened),
+        cmocka_unit_test(a_pass_reads_and_moves_only_the_blocks_in_its_window),
+        cmocka_unit_test(a_cancelled_partial_move_frees_only_its_own_slots),
+        cmocka_unit_test(a_start_verifies_only_the_blocks_that_a_move_has_written),
+        cmocka_unit_test(a_pass_without_gain_is_repeated_only_after_a_rest_and_a_write),
+        cmocka_unit_test(a_lack_of_space_is_reported_until_the_object_is_rejoined),
     };
     const struct CMUnitTest random_tests[] = {
         cmocka_unit_test(whatever_happens_to_moves_each_object_is_as_it_was_written),

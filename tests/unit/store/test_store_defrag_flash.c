@@ -231,7 +231,8 @@ static void an_object_that_a_client_finds_scattered_is_rejoined_once(void **stat
     assert_true(read_object(&f, 1, WIDE, true) > WIDE / 2);
     rest(&f, NS_PER_S);
     assert_in_range(before.defrag_allowance_bytes - world_status(&f.w).defrag_allowance_bytes,
-                    (uint64_t)WIDE / 2 * STORE_BLOCK, (uint64_t)(WIDE + 1) * STORE_BLOCK);
+                    (uint64_t)WIDE / 2 * STORE_BLOCK,
+                    (uint64_t)(WIDE + 1 + f.w.is_paged) * STORE_BLOCK);
     assert_int_equal(read_object(&f, 1, WIDE, true), 1);
     rest(&f, DAY_S * NS_PER_S);
     const struct store_status after = world_status(&f.w);
@@ -438,12 +439,43 @@ static void the_allowance_ends_is_kept_for_the_worst_objects_and_refills(void **
     end(&f);
 }
 
+static void an_allowance_that_falls_short_for_a_day_is_reported(void **state)
+{
+    enum { HOURLY = 32 }; /* objects, of which 27 can be moved */
+    struct flash f;
+    (void)state;
+
+    begin(&f, 24);
+    store_defrag_set(f.w.store, 100);
+    store_defrag_set_wear(f.w.store, 1);
+    for (uint64_t object = 1; object <= 2 * HOURLY; object++)
+        write_used(&f, object, STORE_BLOCKS_MAX, 0);
+    while (world_status(&f.w).defrag_allowance_bytes > HOURLY / 8 * STORE_OBJECT_MAX) {
+        overwrite_odd(&f, (struct store_id){IMAGE, 1}, 80);
+        read_object(&f, 1, STORE_BLOCKS_MAX, true);
+        rest(&f, NS_PER_S);
+    }
+    for (uint64_t hour = 0; hour <= 24; hour++) {
+        assert_true(hour == 24 || world_status(&f.w).defrag_obstacle == STORE_DEFRAG_UNHINDERED);
+        for (uint64_t i = 1; i <= HOURLY; i++) {
+            overwrite_odd(&f, (struct store_id){IMAGE, hour % 2 * HOURLY + i}, 80);
+            read_object(&f, hour % 2 * HOURLY + i, STORE_BLOCKS_MAX, true);
+        }
+        rest(&f, DAY_S / 24 * NS_PER_S);
+    }
+    assert_int_equal(world_status(&f.w).defrag_obstacle, STORE_DEFRAG_NO_ALLOWANCE);
+    store_defrag_set_wear(f.w.store, 3);
+    rest(&f, MINUTE_S * NS_PER_S);
+    assert_int_equal(world_status(&f.w).defrag_obstacle, STORE_DEFRAG_UNHINDERED);
+    end(&f);
+}
+
 /* ---- Aged disks ---- */
 
 /* Fills so many per cent of it, and overwrites as many blocks at random. Returns the objects. */
-static uint64_t begin_aged(struct flash *f, uint32_t percent)
+static uint64_t begin_aged(struct flash *f, uint64_t groups, uint32_t percent)
 {
-    begin(f, 24);
+    begin(f, groups);
     if (f->w.is_paged)
         store_set_memory(f->w.store, 16 << 20);
     const uint64_t objects = f->w.store->slots_capacity * percent / 100 / WIDE;
@@ -468,36 +500,83 @@ static uint64_t read_pass(struct flash *f, uint64_t objects, bool is_client)
     return transfers;
 }
 
-static void an_aged_disk_rejoins_what_its_free_runs_hold_and_leaves_some_to_writes(void **state)
+static void an_aged_disk_rejoins_what_is_read_and_leaves_runs_to_writes(void **state)
 {
     enum { LARGE_WRITES = 50 };
     static const struct {
         uint32_t full, read; /* per cent of the disk, and of its objects */
         bool fits;
-    } cases[] = {{60, 100, true}, {85, 5, true}, {95, 100, false}};
+        uint64_t
+            write_transfers; /* From 95 %, no space is left for a window that is wider than needed. */
+    } cases[] = {{60, 100, true, 6}, {85, 5, true, 6}, {95, 10, true, 8}, {99, 100, false, 8}};
     (void)state;
 
     for (size_t c = 0; c < COUNT_OF(cases); c++) {
         struct flash f;
-        const uint64_t objects = begin_aged(&f, cases[c].full),
+        const uint64_t objects = begin_aged(&f, 24, cases[c].full),
                        read = objects * cases[c].read / 100;
         assert_true(read_pass(&f, read, true) > 20 * read);
         rest(&f, MINUTE_S * NS_PER_S);
         const struct store_status rested = world_status(&f.w);
-        assert_true(!rested.is_defragmenting && rested.defrag_queued == 0);
-        assert_in_range(moved_blocks(&f) / WIDE, cases[c].fits ? read : objects / 50, read);
-        assert_int_equal(rested.defrag_dropped_total, read - moved_blocks(&f) / WIDE);
+        assert_true(!rested.is_defragmenting && rested.defrag_dropped_total == 0);
+        assert_int_equal(rested.defrag_queued == 0, cases[c].fits);
+        assert_int_equal(rested.defrag_obstacle == STORE_DEFRAG_UNHINDERED, cases[c].fits);
         assert_in_range(read_pass(&f, read, false), read, (cases[c].fits ? 3 : WIDE) * read);
 
         for (uint64_t i = 1; i <= LARGE_WRITES; i++)
             start_write(&f, (struct store_id){IMAGE, objects - i}, 0, WIDE);
         drain(&f);
         assert_in_range(world_status(&f.w).data_transfers_total - rested.data_transfers_total, 1,
-                        6ull * LARGE_WRITES);
+                        cases[c].write_transfers * LARGE_WRITES);
         world_settle(&f.w);
         world_audit(&f.w);
         end(&f);
     }
+}
+
+/* Data that was moved, the log, and the index. */
+static uint64_t written_bytes(struct flash *f)
+{
+    return (moved_blocks(f) + f->w.store->head + world_status(&f->w).page_writes_total) *
+           STORE_BLOCK;
+}
+
+static void clearing_outlasts_writers_and_crashes_within_its_allowance(void **state)
+{
+    enum { CRASHES = 3, WRITES = 40, SCRUB_S = 2 };
+    enum { LAST_BYTES = 64 * STORE_BLOCK }; /* of the log, which the next step charges */
+    struct flash f;
+    (void)state;
+
+    const uint64_t objects = begin_aged(&f, 12, 80);
+    struct prng *p = sim_prng(f.w.sim);
+    for (uint32_t crash = 0; crash < CRASHES; crash++) {
+        store_defrag_set(f.w.store, 100);
+        store_scrub_set(f.w.store, SCRUB_S, UINT32_MAX);
+        read_pass(&f, objects, true);
+        for (uint32_t i = 0; i < WRITES; i++) {
+            start_write(&f, (struct store_id){IMAGE, prng_below(p, objects)}, i % WIDE, 1);
+            drain(&f);
+            rest(&f, prng_below(p, 50 * NS_PER_MS));
+        }
+        const struct store_status status = world_status(&f.w);
+        assert_true(status.is_defragmenting && moved_blocks(&f) > 0);
+        assert_true(status.scrub_blocks_total > 0 && status.scrub_mismatches_total == 0);
+        restart(&f);
+        assert_int_equal(f.w.open.drops_count, 0);
+    }
+    const uint64_t allowance = world_status(&f.w).defrag_allowance_bytes;
+    const uint64_t written = written_bytes(&f), begin_ns = sim_now(f.w.sim);
+    read_pass(&f, objects, true);
+    while (world_status(&f.w).is_defragmenting)
+        rest(&f, NS_PER_S);
+    const uint64_t charged = allowance - world_status(&f.w).defrag_allowance_bytes;
+    const uint64_t refill = (sim_now(f.w.sim) - begin_ns) / NS_PER_S * (allowance / DAY_S);
+    assert_in_range(written_bytes(&f) - written, 1, charged + refill + LAST_BYTES);
+    assert_in_range(read_pass(&f, objects, false), objects, 2 * objects);
+    world_settle(&f.w);
+    world_audit(&f.w);
+    end(&f);
 }
 
 /* ---- Crashes ---- */
@@ -569,6 +648,7 @@ int main(void)
     const struct CMUnitTest once[] = {
         cmocka_unit_test(the_queue_keeps_its_order_and_forgets_the_oldest),
         cmocka_unit_test(the_allowance_ends_is_kept_for_the_worst_objects_and_refills),
+        cmocka_unit_test(an_allowance_that_falls_short_for_a_day_is_reported),
     };
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_overwrites_have_left_of_a_run_is_one_transfer),
@@ -580,7 +660,8 @@ int main(void)
         cmocka_unit_test(an_object_is_judged_again_when_its_turn_comes),
         cmocka_unit_test(a_move_reads_only_its_own_part_of_a_paged_index),
         cmocka_unit_test(a_writer_goes_first),
-        cmocka_unit_test(an_aged_disk_rejoins_what_its_free_runs_hold_and_leaves_some_to_writes),
+        cmocka_unit_test(an_aged_disk_rejoins_what_is_read_and_leaves_runs_to_writes),
+        cmocka_unit_test(clearing_outlasts_writers_and_crashes_within_its_allowance),
         cmocka_unit_test(a_move_of_two_layers_that_loses_its_power_changes_no_data),
     };
 
