@@ -24,11 +24,11 @@
 
 enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
 
-static bool holes_are_known(struct osd *o, uint64_t id)
+static bool holes_are_known(struct osd *o, uint64_t id, uint64_t image)
 {
     const struct osd_pg *pg = osd_pg_find(o, id);
 
-    return pg != NULL && osd_pg_acting(pg) && store_unknown(o->store, id) == 0 &&
+    return pg != NULL && osd_pg_acting(pg) && !store_unknown_in(o->store, id, image) &&
            (osd_leased(pg) || !RULE(lease_for_holes));
 }
 
@@ -121,7 +121,7 @@ static void holes_plan(struct osd *o, const struct wire_osd_holes *h, struct hol
                   store_image_blocks(o->store, q->head) == 0;
     for (uint32_t i = 0; i < holes_columns(q); i++) {
         const uint64_t pg = map_pg_of(q->pool, q->image, q->first + i);
-        if (!holes_are_known(o, pg))
+        if (!holes_are_known(o, pg, q->head))
             continue;
         q->known[i / 64] |= 1ull << (i % 64);
         q->reigns = mix64(q->reigns ^ ((uint64_t)i << 32 | osd_pg_find(o, pg)->view.epoch));

@@ -326,9 +326,13 @@ bool store_is_unknown(struct store *s, const struct store_id *id);
 /* The serial number of the newest range that is not resolved for this PG; 0: there is none. */
 uint64_t store_unknown(struct store *s, uint64_t pg);
 
+/* Whether such a range may hide objects of the image's family. It spares those that came to the tree later. */
+bool store_unknown_in(struct store *s, uint64_t pg, uint64_t image);
+
 struct store_range {
     struct store_key first, end;
-    uint64_t newest; /* no lost object had a higher version */
+    uint64_t newest;    /* no lost object had a higher version */
+    uint32_t last_root; /* … or a higher root image; 0: that is not known */
 };
 
 /* The PG's unresolved ranges, oldest first; they may overlap. Returns how many there are, and fills in at most out_max. */

@@ -551,7 +551,7 @@ static uint32_t make_list(uint16_t kind, uint8_t *p)
     const bool has_range = inputs % 2 != 0;
     const struct osd_list_question q = {.goes_on = has_range,
                                         .has_range = has_range,
-                                        .range = {.end = {{2}}},
+                                        .range = {.end = {{2}}, .last_root = has_range},
                                         .lanes = inputs % 4 == 0 ? 64 : 0};
 
     if (kind == WIRE_SUMS)

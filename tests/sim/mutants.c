@@ -758,6 +758,9 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_paged_cluster, a_newcomer_waits_while_a_former_member_may_return)),
     CASE("any_row_knows_a_range", "T12", "a stale row vouches for newer lost objects",
          TEST(test_osd_paged_cluster, outdated_objects_are_kept_but_served_only_after_acceptance)),
+    CASE("live_range_is_resolved", "T12",
+         "a range is resolved while an image may have lost objects",
+         TEST(test_osd_paged_cluster, a_loss_ends_with_its_images_and_spares_later_ones)),
     CASE("stale_object_is_kept", "T12", "a joiner brings in objects that nobody can check",
          TEST(test_osd_paged_cluster, outdated_objects_are_kept_but_served_only_after_acceptance)),
 };

@@ -423,7 +423,7 @@ void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req)
     struct objects_page own;
     int result = extents_admit(&e, req, &q);
 
-    if (result == 0 && store_unknown(pg->osd->store, pg->id) != 0)
+    if (result == 0 && store_unknown_in(pg->osd->store, pg->id, e.shown))
         result = osd_pg_meets_unknown(pg, &(struct store_id){e.shown, q.io.object});
     if (result != 0) {
         rpc_reply_status(req, result);

@@ -31,7 +31,7 @@ static enum wire_merge_report report_lower(struct osd *o, const struct wire_osd_
         const struct osd_pg *pg = led_pg(o, q, i);
         if (pg == NULL)
             return WIRE_MERGE_PENDING;
-        if ((store_unknown(o->store, pg->id) != 0 && RULE(unknown_lower_layer_is_used)) ||
+        if ((store_unknown_in(o->store, pg->id, lower) && RULE(unknown_lower_layer_is_used)) ||
             (fold_layer_is_written(pg, lower) && RULE(written_lower_layer_is_used)))
             return WIRE_MERGE_LOWER_USED;
     }

@@ -95,7 +95,9 @@ void osd_layer_note_result(struct osd *o, uint32_t layer, int result)
 
 bool osd_layer_check_listing(const struct osd_pg *pg, uint32_t layer)
 {
-    if (store_unknown(pg->osd->store, pg->id) == 0)
+    const struct map_layer *l = map_layer(pg->osd->map, layer);
+
+    if (!store_unknown_in(pg->osd->store, pg->id, l != NULL ? l->root : 0))
         return true;
     osd_layer_note_result(pg->osd, layer, -EBADMSG);
     return false;

@@ -13,6 +13,8 @@
 
 #include "osd/recovery/session.h"
 
+#include "meta/level.h"
+
 enum { RETURN_S = 3600 };
 
 static void inherit_block(struct osd_recovery *r)
@@ -77,7 +79,9 @@ bool inherit_step(struct osd_recovery *r)
     if (u->sent == u->ranges.count || u->is_older || u->is_accepted || !RULE(inheritance))
         return true;
     if (!r->in_flight) {
-        const struct wire_inherit m = {.range = u->ranges.items[u->sent]};
+        struct wire_inherit m = {.range = u->ranges.items[u->sent]};
+        if (r->pg->osd->map->level < META_LEVEL_LOSS_BOUND)
+            m.range.last_root = 0;
         recovery_ask(r, r->member, WIRE_INHERIT, wire_inherit_encode(m, r->body));
     }
     return false;

@@ -3,7 +3,8 @@
  * member stays in the in-sync set, and repairs one PG at a time. In a pass, it lists each range on
  * another member, the source, and copies the objects that are unknown here. If the source has
  * damage there too, or fails, the next member is tried. When all ranges are complete, they are
- * *resolved*: the store treats them as known again.
+ * *resolved*: the store treats them as known again. So are ranges that no member knows, once their
+ * images are deleted or their loss is accepted.
  *
  * No lock is needed. We refuse writes to an unknown object, so none is acknowledged during the
  * pass, which ends with the PG's epoch.
@@ -250,7 +251,9 @@ static void pass_conclude(struct pass *p)
     const bool is_whole = p->repaired == p->ranges.count;
     const bool is_lost = !is_whole && !p->has_hope && p->intact == 0;
     const bool is_accepted = osd_unknown_is_accepted(pg);
-    const bool is_over = is_whole || (is_lost && is_accepted && !pg_awaits_joiner(pg, serial));
+    const bool is_obsolete = is_lost && osd_ranges_are_obsolete(&p->ranges, pg);
+    const bool is_over =
+        is_whole || is_obsolete || (is_lost && is_accepted && !pg_awaits_joiner(pg, serial));
 
     if (is_over && (!is_accepted || pg_forget_rows(pg))) {
         MARK_IF(is_whole, unknown_range_is_repaired);

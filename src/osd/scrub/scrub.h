@@ -39,6 +39,8 @@ struct osd_ranges {
 uint64_t osd_pg_unknown(const struct osd_pg *pg); /* store_unknown() */
 struct osd_ranges osd_ranges_get(const struct osd_pg *pg);
 bool osd_ranges_overlap(const struct osd_ranges *r, const struct store_range *other);
+/* Every image that they may hide is gone, with all its layers. */
+bool osd_ranges_are_obsolete(const struct osd_ranges *r, const struct osd_pg *pg);
 /* The answer to whoever needs an unknown object. -EAGAIN: it may be restored; -ENODATA: it is lost. */
 int osd_pg_meets_unknown(struct osd_pg *pg, const struct store_id *id);
 bool osd_unknown_is_lost(const struct osd_pg *pg);     /* no member can repair it */

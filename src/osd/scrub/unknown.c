@@ -43,6 +43,33 @@ bool osd_ranges_overlap(const struct osd_ranges *r, const struct store_range *ot
 
 /* ---- When no member knows ---- */
 
+/* Clones and trashed images count: they keep their root. UINT64_MAX: the pool is empty. */
+static uint64_t pool_first_root(const struct map *m, uint32_t pool)
+{
+    uint64_t first = UINT64_MAX;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++)
+        first = i->pool == pool && i->root < first ? i->root : first;
+    for (const struct map_layer *l = m->layers; l < m->layers + m->layers_count; l++)
+        first = l->pool == pool && l->root < first ? l->root : first;
+    return first;
+}
+
+/* A map from before an image lacks it too, so a range without a bound is never obsolete. */
+bool osd_ranges_are_obsolete(const struct osd_ranges *r, const struct osd_pg *pg)
+{
+    const struct map *m = pg->osd->map;
+    const uint64_t first_root = pool_first_root(m, (uint32_t)(pg->id >> 32));
+
+    for (uint32_t i = 0; i < r->count; i++) {
+        const uint32_t last = r->items[i].last_root;
+        if (last == 0 || last > m->image_last ||
+            (last >= first_root && !MUTANT(live_range_is_resolved)))
+            return false;
+    }
+    return pg->osd->registered;
+}
+
 bool osd_unknown_is_lost(const struct osd_pg *pg)
 {
     return pg->unknown.lost != 0 && pg->unknown.lost == osd_pg_unknown(pg);

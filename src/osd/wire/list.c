@@ -58,15 +58,22 @@ WIRE_INLINE bool range_layout(struct wire_codec c, struct store_range *r)
     return osd_key_is_before(&r->first, &r->end);
 }
 
-struct slice wire_inherit_encode(struct wire_inherit m, uint8_t out[WIRE_RANGE_SIZE])
+struct slice wire_inherit_encode(struct wire_inherit m, uint8_t out[WIRE_INHERIT_MAX])
 {
     range_layout(wire_encoder(out), &m.range);
-    return (struct slice){out, WIRE_RANGE_SIZE};
+    if (m.range.last_root == 0)
+        return (struct slice){out, WIRE_RANGE_SIZE};
+    wire_u32(wire_encoder(out), WIRE_RANGE_SIZE, &m.range.last_root);
+    return (struct slice){out, WIRE_INHERIT_MAX};
 }
 
 bool wire_inherit_decode(struct slice body, struct wire_inherit *m)
 {
-    return body.len == WIRE_RANGE_SIZE && range_layout(wire_decoder(body.base), &m->range);
+    m->range.last_root = 0;
+    if (body.len == WIRE_INHERIT_MAX)
+        wire_u32(wire_decoder(body.base), WIRE_RANGE_SIZE, &m->range.last_root);
+    return (body.len == WIRE_RANGE_SIZE || m->range.last_root != 0) &&
+           range_layout(wire_decoder(body.base), &m->range);
 }
 
 /* ---- LIST ---- */

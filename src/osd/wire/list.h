@@ -5,7 +5,8 @@
  *   LIST     candidate or primary -> member or joiner: list your objects above a version. The reply
  *            is one chunk of the list
  *   INHERIT  primary -> joiner, from feature level 4: whatever you lack in this range of keys is
- *            unknown, not absent. The reply is empty, and comes once that is durable
+ *            unknown, not absent. The reply is empty, and comes once that is durable. From
+ *            level 5, the range's last root (4 bytes) follows it, unless that is 0
  *
  * A *joiner* is an OSD that is being recovered into S. An *unknown range* has the keys of a lost
  * index page. Decoders return false if the body is malformed.
@@ -21,12 +22,14 @@ enum {
     WIRE_QUERY_SIZE = 8, /* of its reply too */
     WIRE_LIST_SIZE = 32,
     WIRE_RANGE_SIZE = 56,
+    WIRE_INHERIT_MAX = WIRE_RANGE_SIZE + 4,
     WIRE_LIST_RANGE_SIZE = WIRE_LIST_SIZE + WIRE_RANGE_SIZE,
     WIRE_LIST_SIZE_MAX = WIRE_LIST_SIZE + STORE_PG_LANES_MAX / 8,
     WIRE_LIST_HEAD = 40, /* of a chunk */
     WIRE_LIST_ITEM = 32,
     WIRE_LIST_PREPARED = 16,
 };
+static_assert(WIRE_INHERIT_MAX <= WIRE_LIST_SIZE_MAX, "a recovery has one buffer for both");
 
 /* The flags of a chunk, of which only MORE is sent below feature level 4, and those of an item. */
 enum {
@@ -133,7 +136,7 @@ struct wire_inherit {
     struct store_range range; /* not empty */
 };
 
-struct slice wire_inherit_encode(struct wire_inherit m, uint8_t out[WIRE_RANGE_SIZE]);
+struct slice wire_inherit_encode(struct wire_inherit m, uint8_t out[WIRE_INHERIT_MAX]);
 bool wire_inherit_decode(struct slice body, struct wire_inherit *m);
 
 #endif /* OSD_WIRE_LIST_H */

@@ -27,7 +27,9 @@ struct pool_use {
     struct lanes lanes;
     struct lane_group **groups; /* NULL: it never had an entry */
     uint32_t groups_count;
-    bool is_set;     /* otherwise `lanes` has only its number, and all objects are in lane 0 */
+    uint32_t
+        last_root; /* no entry in the tree has a higher one. It never falls while the store is open */
+    bool is_set;   /* otherwise `lanes` has only its number, and all objects are in lane 0 */
     bool is_current; /* by store_set_pool(), and not only from the disk */
 };
 

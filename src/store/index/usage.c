@@ -180,6 +180,8 @@ static struct image_use *image_tally(struct store *s, uint64_t id, enum tally_ki
     if (image == NULL)
         image = image_create(s, usage_find_root(s, id), id);
     image->is_stored = true;
+    if (store_layer_root(id) > image->root->pool->last_root)
+        image->root->pool->last_root = (uint32_t)store_layer_root(id);
     image->tallies[which].entries += factor * t.entries;
     image->tallies[which].objects += factor * t.objects;
     image->tallies[which].tombstones += factor * t.tombstones;

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-enum { RANGE_NEWEST_AT = 2 * TREE_KEY };
+enum { RANGE_NEWEST_AT = 2 * TREE_KEY, RANGE_LAST_ROOT_AT = RANGE_NEWEST_AT + 8 };
 
 static size_t lanes_encode(const uint32_t entries[CATALOG_LANES], uint8_t *value)
 {
@@ -61,7 +61,10 @@ static size_t range_encode(const struct unknown_range *r, struct tree_key *key, 
     memcpy(value, &r->first, TREE_KEY);
     memcpy(value + TREE_KEY, &r->end, TREE_KEY);
     put_u64(value + RANGE_NEWEST_AT, r->newest);
-    return RANGE_NEWEST_AT + 8;
+    if (r->last_root == 0)
+        return RANGE_LAST_ROOT_AT;
+    put_u32(value + RANGE_LAST_ROOT_AT, r->last_root);
+    return RANGE_LAST_ROOT_AT + 4;
 }
 
 static bool range_decode(const struct tree_key *key, const uint8_t *value, struct unknown_range *r)
@@ -73,6 +76,7 @@ static bool range_decode(const struct tree_key *key, const uint8_t *value, struc
     memcpy(&r->first, value, TREE_KEY);
     memcpy(&r->end, value + TREE_KEY, TREE_KEY);
     r->newest = get_u64(value + RANGE_NEWEST_AT);
+    r->last_root = get_u32(value + RANGE_LAST_ROOT_AT);
     if (r->serial == 0 || r->serial > INT64_MAX || r->modulus > LANES_TURN_MAX)
         return false;
     return r->remainder < r->modulus || (key_kind(key) == KEY_UNKNOWN && r->remainder == 0);

@@ -7,7 +7,8 @@
  *   5, root (4)                                    pool (4), kind (1: 0 undecided, 1 image, 2 volume)
  *   6, image (8)                                   entries, objects, tombstones, slots (8 each)
  *   7, pool (4), lane / 64 (3)                     bitmap of its lanes that have entries (8), their counts (4 each)
- *   8, serial (8), pool, modulus, remainder (4 each)  first and end key of an unknown range, newest version (8)
+ *   8, serial (8), pool, modulus, remainder (4 each)  first and end key of an unknown range, newest version (8);
+ *                                                  on an upgraded store its last root (4), unless that is 0
  *   9, likewise                                    none. Only in a LOST record: resolves ranges up to that serial
  *   10, pool (4)                                   turn, PG count, run shift (4 each)
  *   11, PG, version (8 each), boot (4)             none: a dropped write that has not been reported
@@ -38,6 +39,7 @@ struct unknown_range {
     struct tree_key first, end;
     uint64_t serial, newest;
     uint32_t pool, modulus, remainder;
+    uint32_t last_root; /* objects of higher roots are not unknown; 0: there is no such bound */
 };
 
 struct catalog_row {

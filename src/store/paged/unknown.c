@@ -203,11 +203,19 @@ void unknown_published(struct store *s)
 
 /* ---- Questions ---- */
 
+static bool range_spares(const struct unknown_range *r, uint64_t image)
+{
+    return r->last_root != 0 &&
+           store_layer_root(image) + MUTANT(store_paged_bound_too_low) > r->last_root;
+}
+
 static bool range_hides(struct store *s, const struct unknown_range *r, const struct store_id *id,
                         uint32_t prefix)
 {
     const struct pool_use *pool = placement_find_pool(s, r->pool);
 
+    if (range_spares(r, id->image))
+        return false;
     if (pool == NULL || !pool->is_set || !placement_decide(s, pool, id))
         return true;
     const uint64_t place = placement_place(s, pool, id);
@@ -251,7 +259,8 @@ uint64_t unknown_count(const struct store *s)
     return s->unknown->entry_ranges;
 }
 
-uint64_t store_unknown(struct store *s, uint64_t pg)
+/* The serial of the PG's newest range that does not spare the image. None spares image 0. */
+static uint64_t unknown_newest_serial(struct store *s, uint64_t pg, uint64_t image)
 {
     uint64_t serial = 0;
 
@@ -259,10 +268,21 @@ uint64_t store_unknown(struct store *s, uint64_t pg)
         return 0;
     const struct unknown_range whole = range_of_pg(s, pg);
     for (const struct unknown_range *r = NULL; (r = unknown_next(s, r)) != NULL;) {
-        if (range_meets_places(r, &whole) && range_overlaps(r, &whole.first, &whole.end))
+        if (range_meets_places(r, &whole) && range_overlaps(r, &whole.first, &whole.end) &&
+            !range_spares(r, image))
             serial = r->serial;
     }
     return serial;
+}
+
+uint64_t store_unknown(struct store *s, uint64_t pg)
+{
+    return unknown_newest_serial(s, pg, 0);
+}
+
+bool store_unknown_in(struct store *s, uint64_t pg, uint64_t image)
+{
+    return unknown_newest_serial(s, pg, image) != 0;
 }
 
 uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *out,
@@ -276,8 +296,8 @@ uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *
         if (!range_meets_places(r, &whole) || !range_clip(&part, whole.first, whole.end))
             continue;
         if (count < out_max)
-            out[count] =
-                (struct store_range){key_export(part.first), key_export(part.end), part.newest};
+            out[count] = (struct store_range){key_export(part.first), key_export(part.end),
+                                              part.newest, part.last_root};
         count++;
     }
     return count;
@@ -418,6 +438,7 @@ void store_inherit_start(struct store *s, struct store_resolve *op)
         range_clip(&range, key_import(op->range.first), key_import(op->range.end));
 
     range.newest = op->range.newest;
+    range.last_root = store_is_upgraded(s) ? op->range.last_root : 0;
     op->result =
         s->super.is_paged && pool_is_set(s, range.pool) && range.modulus != 0 ? 0 : -ENOTSUP;
     struct report *r = report_create(KEY_UNKNOWN, &range, op);
@@ -488,6 +509,7 @@ static void lose_entries(struct store *s, const struct pool_use *pool,
         const uint64_t pg = (uint64_t)pool->lanes.pool << 32 | i;
         struct unknown_range range = range_of_pg(s, pg);
         range.newest = page->newest;
+        range.last_root = store_is_upgraded(s) ? pool->last_root : 0;
         if (range_clip(&range, page->first, page->end) && placement_may_have_entries(pool, pg))
             report_log(s, report_create(KEY_UNKNOWN, &range, NULL));
     }

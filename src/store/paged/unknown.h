@@ -4,7 +4,8 @@
  *
  * A bad page is declared *lost*: it counts as empty, and each PG that may have had entries in it
  * gets an *unknown range* of keys, until the PG is repaired. The page's markers (key.h) get an
- * unknown range too.
+ * unknown range too. A range of entries records the pool's highest root image in the tree, and spares
+ * higher ones.
  *
  * The ranges are logged in LOST records, which take effect in memory before they are durable. That
  * is safe, because they precede the record of any repair in the log. Only the last LOST record of a

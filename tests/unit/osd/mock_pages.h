@@ -147,6 +147,12 @@ uint64_t store_unknown(struct store *s, uint64_t pg)
     return pages.unknown;
 }
 
+bool store_unknown_in(struct store *s, uint64_t pg, uint64_t image)
+{
+    (void)image;
+    return store_unknown(s, pg) != 0;
+}
+
 uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *out,
                               uint32_t out_max)
 {

@@ -963,6 +963,108 @@ static void lost_objects_move_as_errors_until_the_loss_is_accepted(void **state)
     assert_true(count_errors() > 0 && loss_is_reported());
 }
 
+/* The client goes on with a new image. */
+static void switch_to_new_image(const char *name)
+{
+    client_handle_close(w.image);
+    memset(w.values, 0, sizeof(w.values));
+    w.image_id = command((struct meta_command){.kind = META_IMAGE_CREATE,
+                                               .name = name,
+                                               .size = 1ull << 30,
+                                               .pool = (uint32_t)(w.pg >> 32)});
+    run_for(1);
+    assert_int_equal(client_image_open(w.cluster.nodes[0].client, name, &w.image), 0);
+}
+
+static void on_snapshot(struct client_snapshot *s)
+{
+    assert_int_equal(s->result, 0);
+    w.pending--;
+}
+
+static void take_snapshot(const char *image)
+{
+    struct client_snapshot s = {.name = "s",
+                                .images = image,
+                                .deadline_ns =
+                                    loop_now(w.cluster.nodes[0].client_loop) + 20 * NS_PER_S,
+                                .done = on_snapshot};
+
+    w.pending = 1;
+    client_snapshot_start(w.cluster.nodes[0].client, &s);
+    AWAIT(w.pending == 0);
+}
+
+static void a_loss_ends_with_its_images_and_spares_later_ones(void **state)
+{
+    (void)state;
+    begin(1, 0, 1);
+    const uint32_t node = primary();
+    lose_leaf(node, VICTIM);
+    take_out(node); /* the next member inherits the bound */
+    AWAIT(!is_member(node) && loss_is_reported());
+
+    switch_to_new_image("new");
+    assert_int_equal(count_errors(), 0);
+    each(CLIENT_WRITE, 0, OBJECTS, 1);
+    take_snapshot("new");
+    each(CLIENT_WRITE, 0, OBJECTS, 1);
+    command(
+        (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = the_map()->snapshots[0].id});
+    AWAIT(map_image(the_map(), w.image_id)->head == 0);
+    assert_int_equal(count_errors(), 0);
+    assert_true(loss_is_reported());
+
+    lose_leaf(primary(), 3 * VICTIM); /* a second range, with a higher bound */
+    const uint32_t lost = count_errors();
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    run_for(20);
+    assert_true(lost > 0 && count_errors() == lost && loss_is_reported());
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "new"});
+    AWAIT(!loss_is_reported() && store_unknown(store_of(primary()), w.pg) == 0);
+}
+
+static void a_loss_on_all_replicas_ends_with_its_image_and_expels_nobody(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t epoch = the_pg()->epoch;
+    for (uint32_t node = 1; node < NODES; node++)
+        page_out(node);
+    for (uint32_t node = 1; node < NODES; node++) {
+        const struct store_id id = {w.image_id, VICTIM};
+        assert_true(view_flip_slot(&w.cluster.osds[node], view_leaf_of(store_of(node), &id), 1000));
+    }
+    assert_true(count_errors() > 0);
+    AWAIT(loss_is_reported());
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    switch_to_new_image("new");
+    each(CLIENT_WRITE, 0, OBJECTS, 1);
+    for (uint32_t node = 1; node < NODES; node++) {
+        AWAIT(store_unknown(store_of(node), w.pg) == 0);
+    }
+    AWAIT(!loss_is_reported());
+    assert_true(the_pg()->epoch == epoch && count_errors() == 0);
+}
+
+/* An OSD that starts with an old map must not take a younger image for deleted. */
+static void a_range_is_obsolete_only_by_a_map_that_knew_its_images(void **state)
+{
+    (void)state;
+    begin(1, 0, 1);
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    run_for(2);
+    const struct osd_pg *pg = osd_pg_find(w.cluster.osds[primary()].object, w.pg);
+    struct store_range range = {.last_root = (uint32_t)the_map()->image_last};
+    const struct osd_ranges ranges = {.items = &range, .count = 1};
+
+    assert_true(osd_ranges_are_obsolete(&ranges, pg));
+    range.last_root++;
+    assert_false(osd_ranges_are_obsolete(&ranges, pg));
+    range.last_root = 0;
+    assert_false(osd_ranges_are_obsolete(&ranges, pg));
+}
+
 static void the_last_member_is_repaired_by_one_that_returns(void **state)
 {
     (void)state;
@@ -1138,6 +1240,9 @@ int main(int argc, char **argv)
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),
         TEST(a_bad_block_of_the_only_source_costs_only_that_block),
         TEST(lost_objects_move_as_errors_until_the_loss_is_accepted),
+        TEST(a_loss_ends_with_its_images_and_spares_later_ones),
+        TEST(a_loss_on_all_replicas_ends_with_its_image_and_expels_nobody),
+        TEST(a_range_is_obsolete_only_by_a_map_that_knew_its_images),
         TEST(the_last_member_is_repaired_by_one_that_returns),
         TEST(a_newcomer_waits_while_a_former_member_may_return),
         TEST(outdated_objects_are_kept_but_served_only_after_acceptance),

@@ -563,8 +563,24 @@ static void inherit_keeps_its_bytes(void **state)
     assert_is_recorded(wire_inherit_encode(inherit, encoded));
     assert_true(wire_inherit_decode(body, &m));
     assert_is_recorded(wire_inherit_encode(m, encoded));
+    assert_int_equal(m.range.last_root, 0);
     assert_only_its_length(wire_inherit_decode(cut, &m));
     assert_refused_with(0, 0xff, wire_inherit_decode(body, &m)); /* the range is empty */
+}
+
+static void inherit_with_a_last_root_keeps_its_bytes(void **state)
+{
+    const struct slice body =
+        load("010000000100105c 0000000100000000 0000015c00000000 010000000100147c"
+             "0000000100000000 000001e000000000 3602000001000000 07000000");
+    struct wire_inherit m;
+
+    (void)state;
+    assert_true(wire_inherit_decode(body, &m));
+    assert_int_equal(m.range.last_root, 7);
+    assert_is_recorded(wire_inherit_encode(m, encoded));
+    assert_lengths(wire_inherit_decode(cut, &m), WIRE_RANGE_SIZE);
+    assert_refused_with(WIRE_RANGE_SIZE, 0, wire_inherit_decode(body, &m));
 }
 
 /* ---- FETCH, PUSH and RESERVE ---- */
@@ -959,6 +975,7 @@ int main(void)
         cmocka_unit_test(a_range_is_listed_only_by_position_and_not_for_a_joiner),
         cmocka_unit_test(the_reply_to_list_keeps_its_bytes),
         cmocka_unit_test(inherit_keeps_its_bytes),
+        cmocka_unit_test(inherit_with_a_last_root_keeps_its_bytes),
         cmocka_unit_test(fetch_keeps_its_bytes),
         cmocka_unit_test(the_reply_to_fetch_keeps_its_bytes),
         cmocka_unit_test(a_state_that_contradicts_itself_is_refused),

@@ -617,9 +617,10 @@ static void an_inherited_range_hides_only_what_is_missing(void **state)
     struct model *m = campaign_open(*state, NULL);
     struct expected *missing = &m->objects[0];
     const uint64_t pg = model_pg(m, &missing->id);
-    struct resolution r = {.op = {.pg = pg,
-                                  .range = {.end = key_export(tree_key_end), .newest = 77},
-                                  .done = resolution_on_done}};
+    struct resolution r = {
+        .op = {.pg = pg,
+               .range = {.end = key_export(tree_key_end), .newest = 77, .last_root = 1},
+               .done = resolution_on_done}};
     struct store_range range;
 
     model_write(m, missing, STORE_PURGE);
@@ -634,7 +635,57 @@ static void an_inherited_range_hides_only_what_is_missing(void **state)
     resolve(m, pg, store_unknown(m->w.store, pg) - 1);
     assert_int_equal(store_unknown_ranges(m->w.store, pg, &range, 1), 1);
     assert_int_equal(range.newest, 77);
+    assert_int_equal(range.last_root, 0); /* the store is not upgraded */
     repair_all_and_verify(m);
+}
+
+/* Of the first objects of an image that the model has never written to. */
+static uint32_t count_unknown(struct model *m, uint64_t image)
+{
+    const bool was_blocking = store_set_blocking(m->w.store, true);
+    uint32_t count = 0;
+    bool is_in_a_pg = false;
+
+    for (struct store_id id = {image, 0}; id.object < LANES_MIN; id.object += 7)
+        count += store_is_unknown(m->w.store, &id);
+    for (uint32_t i = 0; i < m->pg_count; i++)
+        is_in_a_pg |= store_unknown_in(m->w.store, (uint64_t)MODEL_POOL << 32 | i, image);
+    assert_int_equal(is_in_a_pg, count > 0);
+    store_set_blocking(m->w.store, was_blocking);
+    return count;
+}
+
+static void an_upgraded_store_spares_later_images_but_no_later_layers(void **state)
+{
+    enum { LOST, REPLAYED, IN_CATALOG, SPLIT, REBUILT, STAGES };
+    struct campaign *c = *state;
+
+    for (int upgrades = 0; upgrades <= 1; upgrades++) {
+        struct model *m = campaign_open(c, NULL);
+        if (upgrades)
+            store_upgrade(m->w.store);
+        world_settle(&m->w);
+        model_crash(m);
+        target_flip(c, target_of(c, INNER_PAGE));
+        assert_int_equal(model_open(m), 0);
+        const uint32_t lost = model_verify_all(m);
+        store_upgrade(m->w.store); /* too late for these ranges */
+        for (int stage = LOST; stage < STAGES; stage++) {
+            world_settle(&m->w);
+            if (stage == IN_CATALOG)
+                model_checkpoint(m);
+            if (stage == SPLIT)
+                model_set_pgs(m, 8, 8);
+            if (stage == REBUILT)
+                rebuild(m);
+            if (stage != LOST)
+                model_restart(m);
+            assert_int_equal(model_verify_all(m), lost);
+            assert_true(count_unknown(m, store_layer(MODEL_ROOTS, 9)) > 0);
+            assert_int_equal(count_unknown(m, MODEL_ROOTS + 1) == 0, upgrades);
+        }
+        repair_all_and_verify(m);
+    }
 }
 
 int main(int argc, char **argv)
@@ -648,6 +699,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_source_of_a_deferred_adoption_survives_its_page),
         cmocka_unit_test(each_half_of_a_split_resolves_for_itself),
         cmocka_unit_test(an_inherited_range_hides_only_what_is_missing),
+        cmocka_unit_test(an_upgraded_store_spares_later_images_but_no_later_layers),
         cmocka_unit_test(a_listing_that_meets_bad_markers_falls_back_on_entries),
         cmocka_unit_test(a_rebuild_restores_lost_markers),
         cmocka_unit_test(markers_that_a_rebuild_finds_bad_stay_unknown_until_the_next),

@@ -237,6 +237,8 @@ static const struct left_out {
      .program = "test_store_flip_paged"},
     {"store_paged_loss_is_forgotten", "T12", "the catalog does not store unknown ranges",
      .program = "test_store_flip_paged"},
+    {"store_paged_bound_too_low", "T12", "an unknown range spares the last image of its page",
+     .program = "test_store_flip_paged"},
     {"store_paged_resolve_all", "T12", "one PG resolves a range for all",
      .program = "test_store_flip_paged"},
     {"store_paged_pages_bypass_logdev", "T6", "pages go straight to the disk",
