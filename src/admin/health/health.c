@@ -283,6 +283,14 @@ const struct health_code health_codes[] = {
      "Stop the node, run `skerry store set-log DISK LOG` with an SSD partition or file of 1 % of "
      "the disk's size, and start the node. If it is no HDD, run `skerry osd set OSD --class ssd`. "
      "For sequential loads, mute this check."},
+    {"DEFRAG_BLOCKED", STATUS_WARN,
+     "An SSD cannot defragment the objects that clients have found fragmented, so large reads of "
+     "them stay slow. No data is at risk.",
+     "The disk has too little free space, or clearing made no contiguous space of it. Or "
+     "`disk.defrag_wear` has not sufficed for a day. The message says which.",
+     "For space, delete data or add disks. Otherwise raise `disk.defrag_wear` if the drives' "
+     "endurance allows. If large reads are fast enough, mute this check, or run `skerry config set "
+     "disk.defrag_wear off`."},
     {"OSD_SLOW", STATUS_WARN,
      "One OSD responds much more slowly than its peers. It is bypassed for 30 s where enough "
      "replicas remain, and for longer each time it recurs. Only nodes that wait for it report "

@@ -150,8 +150,9 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     risks_put(&p, &r->risks);
     index_put(&p, &r->index);
     listen_errors_put(&p, r->listen_errors);
-    pack_array(&p, 2);
-    trouble_put(&p, &r->index, INDEX_ON_HDD);
+    pack_array(&p, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
+    for (uint32_t i = INDEX_ON_HDD; i < INDEX_TROUBLES; i++)
+        trouble_put(&p, &r->index, i);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -188,8 +189,9 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
     if (fields >= REPORT_FIELDS_LISTEN)
         listen_errors_get(&u, r.listen_errors);
     if (fields >= REPORT_FIELDS) {
-        unpack_array_exact(&u, 2);
-        trouble_get(&u, &r.index, INDEX_ON_HDD);
+        unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
+        for (uint32_t i = INDEX_ON_HDD; i < INDEX_TROUBLES; i++)
+            trouble_get(&u, &r.index, i);
     }
     if (u.failed)
         return false;

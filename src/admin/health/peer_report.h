@@ -7,7 +7,7 @@
  *    [an OSD whose log device is in RAM, whether it lacks PR_SET_IO_FLUSHER, has tls = off, has peers without a key],
  *    [MiB of disk.memory that it asks for, and for each enum index_trouble before INDEX_ON_HDD: OSDs, the first one],
  *    [for each enum listen_kind: the errno with which its port cannot be opened, or 0],
- *    [OSDs with INDEX_ON_HDD, the first one]]
+ *    [for each later enum index_trouble: OSDs, the first one]]
  *
  * Release 0.3 sends only the first five.
  *
@@ -48,6 +48,8 @@ enum index_trouble {
     INDEX_DAMAGED,
     INDEX_CANNOT_MIGRATE,
     INDEX_ON_HDD, /* release 0.4 accepts no further one in the same array */
+    INDEX_DEFRAG_NO_SPACE,
+    INDEX_DEFRAG_NO_ALLOWANCE,
     INDEX_TROUBLES
 };
 

@@ -364,6 +364,24 @@ static void check_indexes(const struct status_input *in, struct status_report *r
                  "INDEX_ON_HDD");
 }
 
+static void check_defragmentation(const struct status_input *in, struct status_report *r)
+{
+    struct status_check *c =
+        check_index(in, INDEX_DEFRAG_NO_SPACE, "DEFRAG_BLOCKED",
+                    "SSDs lack the free space to defragment, so large reads stay slow", r);
+
+    if (c != NULL) {
+        str_copy(c->action, sizeof(c->action), "delete data, or add disks");
+        return;
+    }
+    c = check_index(in, INDEX_DEFRAG_NO_ALLOWANCE, "DEFRAG_BLOCKED",
+                    "the wear budget of SSDs is too small to defragment what clients read", r);
+    if (c != NULL)
+        str_copy(c->action, sizeof(c->action),
+                 "raise disk.defrag_wear, or mute this check; see skerry health explain "
+                 "DEFRAG_BLOCKED");
+}
+
 /* ---- Volumes ---- */
 
 static void check_volumes(const struct status_input *in, struct status_report *r)
@@ -429,6 +447,7 @@ void status_check_watched(const struct status_input *in, struct status_report *r
         check_log_devices(in, r);
         check_disk_memory(in, r);
         check_indexes(in, r);
+        check_defragmentation(in, r);
         check_volumes(in, r);
     }
     if (in->jobs != NULL)

@@ -72,7 +72,10 @@ static struct admin_osd_index index_of(const struct osd_status *status)
                         [INDEX_THRASHING] = status->memory_is_too_small,
                         [INDEX_DAMAGED] = status->pgs_damaged > 0,
                         [INDEX_CANNOT_MIGRATE] = st->cannot_migrate,
-                        [INDEX_ON_HDD] = st->index_lacks_ssd},
+                        [INDEX_ON_HDD] = st->index_lacks_ssd,
+                        [INDEX_DEFRAG_NO_SPACE] = st->defrag_obstacle == STORE_DEFRAG_NO_SPACE,
+                        [INDEX_DEFRAG_NO_ALLOWANCE] =
+                            st->defrag_obstacle == STORE_DEFRAG_NO_ALLOWANCE},
     };
 }
 

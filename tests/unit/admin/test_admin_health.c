@@ -74,6 +74,29 @@ static void disks_that_cannot_migrate_are_named_by_other_nodes(void **state)
     assert_non_null(strstr(r.checks[0].message, "osd.7 and 2 more on node.2"));
 }
 
+static void blocked_defragmentation_is_one_check_that_puts_space_first(void **state)
+{
+    static const struct map map;
+    static struct peer_report sent, received;
+    static struct probes probes = {.reports = {&probes.own, &received}, .reports_count = 2};
+    static struct status_report r;
+    static const enum index_trouble kinds[] = {INDEX_DEFRAG_NO_ALLOWANCE, INDEX_DEFRAG_NO_SPACE};
+    const struct status_input in = {.map = &map, .probes = &probes};
+    uint8_t buf[PEER_REPORT_MAX];
+
+    (void)state;
+    for (uint32_t i = 0; i < COUNT_OF(kinds); i++) {
+        sent.index.of[kinds[i]].count = 1 + i;
+        sent.index.of[kinds[i]].osd = 7;
+        assert_true(peer_report_get(peer_report_put(&sent, buf), 2, &received));
+        r.checks_count = 0;
+        status_check_watched(&in, &r);
+        assert_int_equal(r.checks_count, 1);
+        assert_string_equal(r.checks[0].code, "DEFRAG_BLOCKED");
+        assert_int_equal(r.checks[0].count, 1 + i);
+    }
+}
+
 static void only_the_first_release_is_known_by_not_telling_its_version(void **state)
 {
     const struct map_node node = {.id = 1, .name = "n1"};
@@ -95,6 +118,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_largest_report_fits_and_no_part_of_it_is_accepted),
         cmocka_unit_test(disks_that_cannot_migrate_are_named_by_other_nodes),
+        cmocka_unit_test(blocked_defragmentation_is_one_check_that_puts_space_first),
         cmocka_unit_test(only_the_first_release_is_known_by_not_telling_its_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
