@@ -417,6 +417,47 @@ static void a_flipped_bit_fails_each_layer_that_names_its_slot_and_no_other(void
     }
 }
 
+/* ---- Scrub ---- */
+
+static uint32_t bad_layers; /* a bit for each */
+
+static void scrub_note_layer(void *arg, const struct store_id *id, uint64_t pg, uint32_t block,
+                             int error)
+{
+    (void)arg, (void)pg, (void)block, (void)error;
+    bad_layers |= 1u << store_layer_number(id->image);
+}
+
+static uint32_t scrub_layers(struct layers *x)
+{
+    bad_layers = 0;
+    world_run(&x->w, 30 * NS_PER_S);
+    return bad_layers;
+}
+
+static void scrub_names_each_layer_of_a_bad_slot_until_that_layer_is_repaired(void **state)
+{
+    (void)state;
+
+    for (uint32_t is_paged = 0; is_paged < 2; is_paged++) {
+        struct layers x;
+        layers_init(&x, is_paged);
+        x.w.scrub_period_s = 10;
+        x.w.scrub_bad = scrub_note_layer;
+        ledger_restart(&x.l, true);
+        RUN(&x, .kind = STEP_ADOPT);
+        world_settle(&x.w);
+        const uint64_t slot = slot_of(&x, LOWER, 4);
+        assert_int_equal(sim_disk_flip(x.w.host, WORLD_PATH, slot * STORE_BLOCK * 8), 0);
+        assert_int_equal(scrub_layers(&x), 3);
+        RUN(&x, .kind = STEP_REPLACE, .item = UPPER, .present = UPPER_BLOCKS);
+        assert_int_equal(scrub_layers(&x), 1);
+        RUN(&x, .kind = STEP_ADOPT);
+        assert_int_equal(scrub_layers(&x), 0);
+        layers_deinit(&x);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -431,6 +472,7 @@ int main(void)
         cmocka_unit_test(rot_in_the_source_does_not_drop_an_adoption_that_followed_a_copy),
         cmocka_unit_test(an_adopted_placeholder_is_not_taken_for_a_torn_write),
         cmocka_unit_test(a_flipped_bit_fails_each_layer_that_names_its_slot_and_no_other),
+        cmocka_unit_test(scrub_names_each_layer_of_a_bad_slot_until_that_layer_is_repaired),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

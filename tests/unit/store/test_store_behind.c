@@ -194,6 +194,57 @@ static void the_checkpoint_is_that_of_the_latest_boot(void **state)
     rig_free(r);
 }
 
+/* ---- Shared slots ---- */
+
+static bool upper_has(struct rig *r, uint64_t object, uint64_t value)
+{
+    struct op *op = op_new(&r->w);
+
+    op->layer = 1;
+    const bool has = op_read(op, object, 0, 1) == 0 && block_is(op->data, value);
+    op_free(op);
+    return has;
+}
+
+/* At the cut, the merge of one object has ended, another's layers are linked, and a third's has not begun. */
+static void a_discarded_log_leaves_no_slot_to_two_layers(void **state)
+{
+    enum { MERGED, LINKED, LATER, COUNT };
+    struct rig *r = rig_with_tree((struct shape){0});
+    struct op *op = op_new(&r->w);
+    uint64_t tail, value;
+    (void)state;
+
+    op->layer = 1;
+    for (uint64_t object = 0; object < COUNT; object++) {
+        op_prepare_range(op, STORE_WRITE, object, 2, 0, 1, value_of(object, 3));
+        assert_int_equal(op_run(op), 0);
+    }
+    world_checkpoint(&r->w);
+    for (uint64_t object = 0; object < COUNT; object++) {
+        op->layer = 0;
+        op_prepare(op, STORE_ADOPT, object, 3);
+        op->w.from = store_layer(1, 1);
+        assert_int_equal(op_run(op), 0);
+        if (object == LINKED)
+            world_checkpoint(&r->w);
+        op->layer = 1;
+        op_prepare(op, STORE_DELETE, object, 4);
+        assert_int_equal(op_run(op), 0);
+    }
+    op_free(op);
+    const struct superblock sb = end_life(r, 40, &tail);
+    rig_zero_log(r, &sb, tail + 2, GAP);
+    discard(r);
+    assert_int_equal(r->w.store->slots_shared, 0);
+    assert_int_equal(world_status(&r->w).objects, COLD); /* without LINKED, with the upper LATER */
+    assert_true(world_read(&r->w, MERGED, 0, &value) == 0 && value == value_of(MERGED, 3));
+    assert_true(upper_has(r, LATER, value_of(LATER, 3)));
+    r->versions[MERGED] = 3;
+    assert_works(r);
+    rig_free(r);
+}
+
 /* ---- Crashes ---- */
 
 struct images {
@@ -326,6 +377,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_log_is_kept_if_its_checkpoint_is_lost_too),
         cmocka_unit_test(a_discarded_log_never_returns),
         cmocka_unit_test(the_checkpoint_is_that_of_the_latest_boot),
+        cmocka_unit_test(a_discarded_log_leaves_no_slot_to_two_layers),
         cmocka_unit_test(discarding_survives_a_crash_at_any_point),
         cmocka_unit_test(an_entry_keeps_a_slot_that_a_page_has_taken),
         cmocka_unit_test(moving_the_pages_that_clash_survives_a_crash_at_any_point),
