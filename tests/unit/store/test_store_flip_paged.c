@@ -168,6 +168,25 @@ static struct model *campaign_open(struct campaign *c, const struct target *dama
     return &c->m;
 }
 
+/* An upgrade makes a checkpoint, which moves pages. Returns the first page of that kind after it. */
+static struct target campaign_upgrade(struct campaign *c, enum target_kind kind)
+{
+    const uint32_t count = c->targets_count;
+    uint32_t i = count;
+
+    while (!store_is_upgraded(c->m.w.store)) {
+        store_upgrade(c->m.w.store);
+        world_settle(&c->m.w);
+    }
+    world_run(&c->m.w, 5 * NS_PER_S);
+    targets_add_tree(c, TREE_OBJECTS);
+    while (i < c->targets_count && c->targets[i].kind != kind)
+        i++;
+    assert_true(i < c->targets_count);
+    c->targets_count = count;
+    return c->targets[i];
+}
+
 /* ---- Repairs ---- */
 
 struct resolution {
@@ -554,8 +573,8 @@ static void an_object_whose_write_waits_survives_its_page(void **state)
 static void the_source_of_a_deferred_adoption_survives_its_page(void **state)
 {
     struct campaign *c = *state;
-    const struct target *t = target_of(c, ENTRY_LEAF);
     struct model *m = campaign_open(c, NULL);
+    const struct target leaf = campaign_upgrade(c, ENTRY_LEAF), *t = &leaf;
     struct expected *e = target_victim(c, t, 0);
     struct store *s = m->w.store;
     struct op op = {.w = {.kind = STORE_ADOPT,
@@ -566,10 +585,6 @@ static void the_source_of_a_deferred_adoption_survives_its_page(void **state)
                           .done = op_on_written}};
     struct model_pin p;
 
-    while (!store_is_upgraded(s)) {
-        store_upgrade(s);
-        world_settle(&m->w);
-    }
     assert_int_equal(model_pin(m, &p, &e->id), 0);
     cache_set_limit(s, 0);
     world_settle(&m->w);
@@ -662,13 +677,13 @@ static void an_upgraded_store_spares_later_images_but_no_later_layers(void **sta
 
     for (int upgrades = 0; upgrades <= 1; upgrades++) {
         struct model *m = campaign_open(c, NULL);
-        if (upgrades)
-            store_upgrade(m->w.store);
-        world_settle(&m->w);
+        const struct target page =
+            upgrades ? campaign_upgrade(c, INNER_PAGE) : *target_of(c, INNER_PAGE);
         model_crash(m);
-        target_flip(c, target_of(c, INNER_PAGE));
+        target_flip(c, &page);
         assert_int_equal(model_open(m), 0);
         const uint32_t lost = model_verify_all(m);
+        assert_true(lost > 0);
         store_upgrade(m->w.store); /* too late for these ranges */
         for (int stage = LOST; stage < STAGES; stage++) {
             world_settle(&m->w);
