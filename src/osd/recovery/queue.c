@@ -14,11 +14,29 @@
 
 #include "meta/level.h"
 
-enum { QUEUE_SESSIONS_MAX = 256, QUEUE_WINDOWS = 8 };
+enum {
+    QUEUE_SESSIONS_MIN = 32,
+    QUEUE_SESSIONS_MAX = 256,
+    QUEUE_WINDOWS = 8,
+    SESSION_OBJECTS = 256,     /* on average */
+    SESSION_BYTES = 100 << 10, /* with those */
+    BUDGET_PARTS = 16,         /* half of what the store leaves to others (paged/budget.c) */
+};
+
+static uint64_t queue_sessions_max(const struct osd *o)
+{
+    const uint64_t fit = o->memory.budget / BUDGET_PARTS / SESSION_BYTES;
+
+    if (o->memory.budget == 0 || fit > QUEUE_SESSIONS_MAX)
+        return QUEUE_SESSIONS_MAX;
+    return fit > QUEUE_SESSIONS_MIN ? fit : QUEUE_SESSIONS_MIN;
+}
 
 static uint64_t queue_objects_max(const struct osd *o)
 {
-    return QUEUE_WINDOWS * window_size(o);
+    const uint64_t fit = SESSION_OBJECTS * queue_sessions_max(o);
+
+    return fit < QUEUE_WINDOWS * window_size(o) ? fit : QUEUE_WINDOWS * window_size(o);
 }
 
 /* A joiner without a stale row has nothing to keep equal. Earlier releases allow no limit on a table. */
@@ -30,7 +48,7 @@ bool queue_admits(const struct osd_pg *pg, uint32_t joiner)
     if (osd_pg_stale_of(pg, joiner) == 0 || o->map->level < META_LEVEL_PAGED ||
         o->recovery_is_paused || pg->unqueued_epoch == pg->view.epoch || !RULE(queued_sessions))
         return false;
-    return q->sessions < QUEUE_SESSIONS_MAX && q->opening < o->sessions_max &&
+    return q->sessions < queue_sessions_max(o) && q->opening < o->sessions_max &&
            q->objects < queue_objects_max(o) / 2;
 }
 
