@@ -30,22 +30,43 @@ void osd_busy_tick(struct osd *o, uint64_t now)
 }
 
 /* Rounded up, so that a disk never seems to have worked later than it did. */
-uint8_t osd_busy_report_make(const struct osd *o)
+static uint64_t age_of(uint64_t span_ns)
+{
+    return span_ns / AGE_UNIT_NS + 1;
+}
+
+/* A hang is reported from half the write timeout on, so that a lease renewal brings it in time. */
+void osd_busy_report_make(const struct osd *o, struct wire_load_report *out)
 {
     const uint32_t self = o->config.id;
 
-    if (o->map->level < META_LEVEL_BUSY || self >= o->peers_count || o->peers[self].busy_ns == 0)
-        return 0;
-    const uint64_t age = (loop_now(o->loop) - o->peers[self].busy_ns) / AGE_UNIT_NS + 1;
-    return age <= WIRE_LOAD_AGE_MAX ? (uint8_t)age : 0;
+    out->busy_age = 0;
+    out->hangs = false;
+    if (o->map->level < META_LEVEL_BUSY || !o->opened)
+        return;
+    const uint64_t hung_ns = store_activity(o->store).hung_ns;
+    if (hung_ns >= o->subwrite_ns / 2) {
+        const uint64_t age = age_of(hung_ns);
+        out->hangs = true;
+        out->busy_age = (uint8_t)(age < WIRE_LOAD_AGE_MAX ? age : WIRE_LOAD_AGE_MAX);
+    } else if (self < o->peers_count && o->peers[self].busy_ns != 0) {
+        const uint64_t age = age_of(loop_now(o->loop) - o->peers[self].busy_ns);
+        out->busy_age = (uint8_t)(age <= WIRE_LOAD_AGE_MAX ? age : 0);
+    }
 }
 
-void osd_busy_report_take(struct osd *o, uint32_t from, uint8_t busy_age)
+void osd_busy_report_take(struct osd *o, uint32_t from, struct wire_load_report report)
 {
-    const uint64_t now = loop_now(o->loop), age_ns = busy_age * AGE_UNIT_NS;
+    struct osd_peer *peer = osd_peer(o, from);
+    const uint64_t now = loop_now(o->loop), age_ns = report.busy_age * AGE_UNIT_NS;
+    const uint64_t then_ns = now > age_ns ? now - age_ns : 1;
 
-    if (busy_age != 0 && now > age_ns && RULE(report_of_busy_disk))
-        osd_peer(o, from)->busy_ns = now - age_ns;
+    if (!report.hangs)
+        peer->hung_ns = 0;
+    else if (peer->hung_ns == 0 || report.busy_age < WIRE_LOAD_AGE_MAX)
+        peer->hung_ns = then_ns;
+    if (!report.hangs && report.busy_age != 0 && RULE(report_of_busy_disk))
+        peer->busy_ns = then_ns;
 }
 
 static bool is_recent(uint64_t then_ns, uint64_t span_ns, uint64_t now)
@@ -62,6 +83,9 @@ bool osd_peer_makes_progress(const struct osd *o, uint32_t osd, uint64_t now)
 {
     const struct osd_peer *peer = &o->peers[osd];
 
+    if (peer->hung_ns != 0 && !is_recent(peer->hung_ns, o->subwrite_ns, now) &&
+        RULE(report_of_hung_disk))
+        return false;
     return (is_recent(peer->acked_ns, o->subwrite_ns, now) && RULE(progress_by_acks)) ||
            is_recent(peer->busy_ns, o->subwrite_ns, now);
 }

@@ -4,6 +4,7 @@
  * A primary sees a member's *progress* in two ways: the member acknowledges some write, or it
  * reports that its HDD is *busy*, that is, working through a queue at the pace of a sound disk. The
  * report is for a primary that has few writes in that queue, and so gets few acknowledgements.
+ * Neither counts while the member reports that the disk behind its log device *hangs*.
  */
 
 #ifndef OSD_BUSY_H
@@ -11,6 +12,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "osd/wire/report.h"
 
 struct osd;
 
@@ -21,9 +24,9 @@ struct osd_busy {
 
 void osd_busy_tick(struct osd *o, uint64_t now);
 
-/* The `busy_age` of a load report (wire/report.h): ours, and one from another OSD. */
-uint8_t osd_busy_report_make(const struct osd *o);
-void osd_busy_report_take(struct osd *o, uint32_t from, uint8_t busy_age);
+/* `busy_age` and `hangs` of a load report: ours, and one from another OSD. */
+void osd_busy_report_make(const struct osd *o, struct wire_load_report *out);
+void osd_busy_report_take(struct osd *o, uint32_t from, struct wire_load_report report);
 
 /* The OSD has been busy lately, so its latency says nothing about its disk's health. */
 bool osd_peer_is_busy(const struct osd *o, uint32_t osd, uint64_t now);

@@ -538,8 +538,9 @@ struct osd_peer {
     uint64_t down_ns;                          /* … since then (stuck.c) */
     uint64_t prompt_until_ns, probed_until_ns; /* account.c */
     uint64_t acked_ns, busy_ns; /* its last progress of each kind (busy.h); 0: none */
-    uint32_t acks_owed;         /* for our writes */
-    bool has_clients;           /* by its last load report */
+    uint64_t hung_ns;   /* since when its disk completes nothing, by its last report; 0: it does */
+    uint32_t acks_owed; /* for our writes */
+    bool has_clients;   /* by its last load report */
 };
 
 enum osd_rejoin_state {

@@ -414,8 +414,9 @@ struct store {
     uint64_t durable_said; /* what the last durable block says is durable */
     bool flush_running, flush_done;
     struct device_wait for_any, for_writes, for_logdev_pages;
-    uint64_t completions; /* of operations, also of those that empty a log device */
-    uint64_t flush_head;  /* the flush covers ring blocks up to here */
+    struct device_wait for_disk; /* what a log device cannot answer: reads, and its rounds */
+    uint64_t completions;        /* of operations, also of those that empty a log device */
+    uint64_t flush_head;         /* the flush covers ring blocks up to here */
     struct loop_op flush_op;
 
     /* Scrub (scrub.c): carried by every ring block. */

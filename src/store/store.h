@@ -792,6 +792,7 @@ struct store_activity {
     uint32_t queued;      /* operations that its devices have yet to complete */
     uint64_t completions; /* ever */
     uint64_t written_ns;  /* the last completion; of a write, if writes are waiting */
+    uint64_t hung_ns; /* for so long, a disk behind a log device has had work and completed none */
 };
 
 struct store_activity store_activity(const struct store *s);

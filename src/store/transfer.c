@@ -31,8 +31,7 @@ void device_asked(struct store *s, enum device_use use, uint32_t ops)
     const uint64_t now = loop_turn_ns(s->loop);
 
     device_wait_begin(&s->for_any, ops, now);
-    if (use == DEVICE_WRITES)
-        device_wait_begin(&s->for_writes, ops, now);
+    device_wait_begin(use == DEVICE_WRITES ? &s->for_writes : &s->for_disk, ops, now);
 }
 
 void device_write(struct store *s, struct loop_op *op, const struct iovec *parts,
@@ -57,8 +56,7 @@ void device_answered(struct store *s, enum device_use use)
 
     s->completions++;
     device_wait_end(&s->for_any, now);
-    if (use == DEVICE_WRITES)
-        device_wait_end(&s->for_writes, now);
+    device_wait_end(use == DEVICE_WRITES ? &s->for_writes : &s->for_disk, now);
 }
 
 /* One device must not hide the other, nor reads the writes: a frozen file system, or a thin pool that is
@@ -90,6 +88,7 @@ struct store_activity store_activity(const struct store *s)
         .queued = s->for_any.ops + (has_round ? j->runs_busy : 0),
         .completions = s->completions,
         .written_ns = has_round ? loop_now(s->loop) - logdev_unanswered_ns(j) : w->answered_ns,
+        .hung_ns = j != NULL && !j->is_self ? wait_ns(&s->for_disk, loop_now(s->loop)) : 0,
     };
 }
 

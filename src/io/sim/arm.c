@@ -50,7 +50,8 @@ static uint64_t arm_arrival(const struct sim_arm *a, const struct sim_op *o, uin
 static void arm_start_next(struct sim_host *h)
 {
     struct sim_arm *a = &h->disk.arm;
-    const uint64_t now = h->sim->now + sim_disk_stuck_ns(h);
+    const uint64_t unstuck = h->sim->now + sim_disk_stuck_ns(h);
+    const uint64_t now = unstuck > a->stuck_until ? unstuck : a->stuck_until;
     struct sim_op *best = NULL;
     uint64_t first = UINT64_MAX;
     uint32_t seen = 0;
@@ -86,6 +87,11 @@ void sim_disk_rotate_only(struct sim_host *h, const char *path)
 {
     sim_disk_rotate(h, NULL);
     h->disk.arm.only = path + (path[0] == '/');
+}
+
+void sim_disk_stick_arm(struct sim_host *h, uint64_t ns)
+{
+    h->disk.arm.stuck_until = h->sim->now + ns;
 }
 
 static bool arm_has_file(const struct sim_arm *a, const struct sim_file *f)

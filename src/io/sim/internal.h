@@ -215,6 +215,7 @@ struct sim_arm {
     struct list queue;            /* oldest first */
     struct sim_op *busy;
     uint64_t at; /* where the head is, once that is done */
+    uint64_t stuck_until;
     uint32_t passed;
 };
 

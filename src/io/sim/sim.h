@@ -158,6 +158,8 @@ void sim_disk_set_info(struct sim_host *h, const struct loop_file_info *info);
 void sim_disk_rotate(struct sim_host *h, const struct loop_file *fast);
 /* The same for this file alone. The caller keeps `path`. */
 void sim_disk_rotate_only(struct sim_host *h, const char *path);
+/* As sim_disk_stick(), for the reads and writes of the rotating disk alone. */
+void sim_disk_stick_arm(struct sim_host *h, uint64_t ns);
 /* Flip a bit of the durable content; -ENOENT, -ERANGE. */
 int sim_disk_flip(struct sim_host *h, const char *path, uint64_t bit);
 /* From now on each read fails that touches these bytes. A disk has one such place. */

@@ -16,14 +16,14 @@ bool osd_load_report_make(const struct osd *o, struct wire_load_report *out)
     if (o->map->level < META_LEVEL_ALLOCATION) /* as the space report, which it follows */
         return false;
     out->has_clients = pace_has_clients(&o->pace);
-    out->busy_age = osd_busy_report_make(o);
+    osd_busy_report_make(o, out);
     return true;
 }
 
 void osd_load_report_take(struct osd *o, uint32_t from, struct wire_load_report report)
 {
     osd_peer(o, from)->has_clients = report.has_clients;
-    osd_busy_report_take(o, from, report.busy_age);
+    osd_busy_report_take(o, from, report);
 }
 
 bool osd_pg_has_clients(const struct osd_pg *pg)

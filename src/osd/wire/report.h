@@ -9,8 +9,8 @@
 #include "osd/wire/layout.h"
 
 enum { WIRE_SPACE_SIZE = 4, WIRE_LOAD_SIZE = 1 };
-enum { WIRE_LOAD_CLIENTS = 1, WIRE_LOAD_AGE_SHIFT = 1 };
-enum { WIRE_LOAD_AGE_MS = 16, WIRE_LOAD_AGE_MAX = UINT8_MAX >> WIRE_LOAD_AGE_SHIFT };
+enum { WIRE_LOAD_CLIENTS = 1, WIRE_LOAD_HANGS = 2, WIRE_LOAD_AGE_SHIFT = 2 };
+enum { WIRE_LOAD_AGE_MS = 32, WIRE_LOAD_AGE_MAX = UINT8_MAX >> WIRE_LOAD_AGE_SHIFT };
 
 struct wire_space_report {
     uint8_t blocks_tier; /* the first tier that has blocks left (osd/space.h) */
@@ -45,12 +45,14 @@ struct wire_load_report {
     bool has_clients; /* clients have used this disk lately, so recovery yields */
     /* From level 5: the disk was busy (osd/busy.h) at most so many WIRE_LOAD_AGE_MS ago. 0: it was not. */
     uint8_t busy_age;
+    bool hangs; /* then `busy_age` is that of its last completion, or WIRE_LOAD_AGE_MAX */
 };
 
 WIRE_INLINE void wire_load_report_layout(struct wire_codec c, struct wire_load_report *m)
 {
     wire_zeros(c, 0, 1);
     wire_flag(c, 0, WIRE_LOAD_CLIENTS, &m->has_clients);
+    wire_flag(c, 0, WIRE_LOAD_HANGS, &m->hangs);
     if (c.is_encoder)
         c.out[0] |= (uint8_t)(m->busy_age << WIRE_LOAD_AGE_SHIFT);
     else

@@ -139,6 +139,7 @@ static void round_on_run(struct loop_op *op)
 
     j->round_ns = loop_now(j->loop);
     j->store->completions++;
+    device_wait_end(&j->store->for_disk, j->round_ns);
     j->runs_busy--;
     j->runs_blocks -= run->blocks;
     run->blocks = 0;
@@ -150,10 +151,12 @@ static void round_on_durable(struct loop_op *op)
     struct logdev *j = container_of(op, struct logdev, round_op);
 
     j->round_waits = false;
-    if (j->round == ROUND_FLUSHING) /* nobody knows what one that failed has lost */
+    if (j->round == ROUND_FLUSHING) { /* nobody knows what one that failed has lost */
+        device_wait_end(&j->store->for_disk, loop_now(j->loop));
         logdev_came(j, op->result < 0 ? -EIO : 0, "flush");
-    else
+    } else {
         logdev_came_from_log(j, op->result);
+    }
 }
 
 void logdev_drain(struct logdev *j)
@@ -187,11 +190,14 @@ static void round_write_more(struct logdev *j)
         j->runs_busy++;
         j->runs_blocks += run->blocks;
         run->logdev = j;
+        device_wait_begin(&j->store->for_disk, 1, loop_turn_ns(j->loop));
         loop_op_init(&run->op, round_on_run);
         loop_writev(j->loop, &run->op, j->store->file, run->iov, count, run->slot * STORE_BLOCK);
     }
-    if (j->runs_busy == 0)
-        loop_flush(j->loop, round_await(j, ROUND_FLUSHING), j->store->file);
+    if (j->runs_busy > 0)
+        return;
+    device_wait_begin(&j->store->for_disk, 1, loop_turn_ns(j->loop));
+    loop_flush(j->loop, round_await(j, ROUND_FLUSHING), j->store->file);
 }
 
 static void round_begin_if_due(struct logdev *j)

@@ -40,7 +40,7 @@ static struct {
     struct request requests[OPS_MAX];
     uint32_t requests_count, pending;
     bool is_loaded;
-    uint64_t reads, writes, slowest_write_ns, queued_objects_max;
+    uint64_t reads, writes, slowest_write_ns, queued_objects_max, queued_sessions_max;
 } w;
 
 static uint8_t buffers[OPS_MAX][CLUSTER_OBJECT];
@@ -324,6 +324,32 @@ static void an_idle_hdd_that_hangs_is_dropped_after_the_write_timeout(void **sta
     assert_hang_drops_victim_in_time();
 }
 
+/* The log device goes on acknowledging writes to a cached object. The others need index pages from the HDD. */
+static void a_log_device_does_not_hide_that_its_hdd_hangs(void **state)
+{
+    enum { COLD = 8, PAUSE_MS = 100, COMMIT_MS = 100 };
+
+    (void)state;
+    begin((struct setup){
+        .pgs = 1, .objects = 2048, .blocks = 1, .memory = 64 << 10, .log_devices = true});
+    const uint32_t member = pg_row(0)->primary == w.cluster.osds[1].id ? 2 : 1;
+    request_start(request_make(0, CLIENT_WRITE, 1), 0, 0);
+    load_end();
+    const uint64_t hung_ns = sim_now(w.sim);
+    sim_disk_stick_arm(w.cluster.nodes[member].host, 10 * NS_PER_S);
+    for (uint32_t object = 1; object <= COLD; object++)
+        request_start(request_make(0, CLIENT_WRITE, 1), object, 0);
+    for (uint32_t ms = 0; map_pg_has(pg_row(0), w.cluster.osds[member].id); ms++) {
+        if (ms % PAUSE_MS == 0)
+            request_start(request_make(0, CLIENT_WRITE, 1), 0, 0);
+        if (ms == OSD_SUBWRITE_MS - PAUSE_MS / 2)
+            assert_in_range(w.pending, 1, COLD);
+        run_ms(1);
+    }
+    assert_in_range((sim_now(w.sim) - hung_ns) / NS_PER_MS, OSD_SUBWRITE_MS,
+                    OSD_SUBWRITE_MS + 2 * COMMIT_MS);
+}
+
 /* ---- A disk that returns ---- */
 
 static void assert_replicas_are_equal(void)
@@ -357,6 +383,8 @@ static bool victim_has_caught_up(void)
             copying += osd_recovery_is_copying(r->pg);
         }
         assert_true(copying <= o->sessions_max);
+        if (o->recovery_queue.sessions > w.queued_sessions_max)
+            w.queued_sessions_max = o->recovery_queue.sessions;
         w.queued_objects_max = objects > w.queued_objects_max ? objects : w.queued_objects_max;
     }
     return pgs_with_victim() == w.setup.pgs;
@@ -404,6 +432,14 @@ static void queued_sessions_share_a_limit_on_their_tables(void **state)
     assert_in_range(w.queued_objects_max, WINDOW, 8 * WINDOW + BETWEEN_STEPS);
 }
 
+static void a_small_memory_budget_allows_fewer_queued_sessions(void **state)
+{
+    (void)state;
+    begin((struct setup){.pgs = 256, .objects = 4096, .blocks = 1, .memory = 64 << 20});
+    reboot_under_load();
+    assert_int_equal(w.queued_sessions_max, 40);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -415,8 +451,10 @@ int main(void)
         TEST(hdds_stay_while_they_read_their_index),
         TEST(a_busy_hdd_that_hangs_is_dropped_after_the_write_timeout),
         TEST(an_idle_hdd_that_hangs_is_dropped_after_the_write_timeout),
+        TEST(a_log_device_does_not_hide_that_its_hdd_hangs),
         TEST(a_returning_hdd_copies_little_more_than_it_missed),
         TEST(queued_sessions_share_a_limit_on_their_tables),
+        TEST(a_small_memory_budget_allows_fewer_queued_sessions),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -264,10 +264,10 @@ static void reports_keep_their_bytes(void **state)
     assert_accepted_with(0, 0xfe, wire_load_report_decode(body, &report) && !report.has_clients);
 
     body = load("fb");
-    report = (struct wire_load_report){.has_clients = true, .busy_age = 125};
+    report = (struct wire_load_report){.has_clients = true, .hangs = true, .busy_age = 62};
     assert_is_recorded(wire_load_report_encode(report, encoded));
-    report.busy_age = 0;
-    assert_true(wire_load_report_decode(body, &report) && report.busy_age == 125);
+    report = (struct wire_load_report){0};
+    assert_true(wire_load_report_decode(body, &report) && report.hangs && report.busy_age == 62);
 }
 
 /* ---- LEASE and RELEASE ---- */
