@@ -196,7 +196,7 @@ static void window_end_matching(struct osd_recovery *r)
     }
     const uint64_t slots = m->slots + m->slots * (m->lanes - m->known_count) / m->known_count;
     w->is_matching = false;
-    w->is_sampled = m->is_inexact;
+    w->is_sampled = m->is_inexact || m->lanes == 1; /* other PGs may add to its size */
     w->own_bytes = slots * STORE_BLOCK;
     if (slots > 0)
         w->own_count -= (uint64_t)((double)w->own_count * (double)m->equal_slots / (double)slots);

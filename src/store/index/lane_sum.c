@@ -108,8 +108,7 @@ bool store_has_sums(struct store *s, uint64_t pg)
 {
     const struct lane_range lanes = lanes_of(s, pg);
 
-    return lanes.first < lanes.end && !lanes.is_shared && !s->placement->is_uncounted &&
-           store_unknown(s, pg) == 0;
+    return lanes.first < lanes.end && !s->placement->is_uncounted && store_unknown(s, pg) == 0;
 }
 
 bool store_lanes_hold(struct store *s, uint64_t pg, const struct store_lanes *set,
@@ -141,7 +140,8 @@ static bool residents_are_in(const struct store *s, const struct pg *pg, struct 
            (first == NULL || placement_lane(s, pg->pool, &first->id) >= lanes.first);
 }
 
-/* A lost entry stays counted. So a lane without paged-out entries has lost none, and its sum is zero. */
+/* A lost entry stays counted. So a lane without paged-out entries has lost none, and its sum is zero.
+ * The entries of other PGs that share the lane count too: they can make sums differ, but never equal. */
 static struct store_lane_sum sum_paged_out(const struct store *s, const struct pool_use *pool,
                                            uint32_t lane)
 {
@@ -205,7 +205,7 @@ uint32_t store_lane_sums(struct store *s, uint64_t pg_id, uint32_t first,
     if (first >= lanes.end - lanes.first ||
         (pg != NULL && pgs_sort(s, pg, STORE_LIST_STEP) > 0 && pg->unsorted_count > 0))
         return 0;
-    const bool may_know = !lanes.is_shared && s->failed == 0 && store_unknown(s, pg_id) == 0 &&
+    const bool may_know = s->failed == 0 && store_unknown(s, pg_id) == 0 &&
                           (pg == NULL || residents_are_in(s, pg, lanes));
     for (uint32_t lane = lanes.first + first, looked = 0;
          lane < lanes.end && count < out_max && looked < STORE_LIST_STEP; lane++) {

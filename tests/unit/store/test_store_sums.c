@@ -172,6 +172,29 @@ static void a_pg_has_no_sums_in_the_middle_of_a_split(void **state)
     model_deinit(&m);
 }
 
+static void pgs_that_share_a_lane_have_sums(void **state)
+{
+    struct model m = {.count = 120, .turn = 2 * LANES, .spacing = LANES / 2, .memory = AMPLE};
+    uint64_t pg;
+    (void)state;
+
+    model_init(&m, 10);
+    upgrade(&m);
+    model_fill(&m, STORE_WRITE);
+    for (uint32_t round = 0; round < 3; round++) {
+        change_some(&m, 20);
+        if (round == 1)
+            model_restart(&m);
+        uint32_t pgs = 0;
+        for (uint32_t place = 0; store_next_pg(m.w.store, &place, &pg); pgs++) {
+            assert_true(store_has_sums(m.w.store, pg));
+            assert_int_equal(store_audit_lanes(m.w.store, pg), 1);
+        }
+        assert_true(pgs >= 4);
+    }
+    model_deinit(&m);
+}
+
 static void lanes_that_lost_entries_have_no_sums_until_a_rebuild(void **state)
 {
     struct model m = {.count = 600, .turn = 2, .memory = AMPLE};
@@ -396,6 +419,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_hash_is_a_part_of_the_format),
         cmocka_unit_test(sums_follow_writes_checkpoints_splits_and_crashes),
         cmocka_unit_test(a_pg_has_no_sums_in_the_middle_of_a_split),
+        cmocka_unit_test(pgs_that_share_a_lane_have_sums),
         cmocka_unit_test(lanes_that_lost_entries_have_no_sums_until_a_rebuild),
         cmocka_unit_test(an_equal_lane_lists_only_tombstones_and_dedup_records),
         cmocka_unit_test(a_count_is_exact_beside_checkpoints_and_crashes),
