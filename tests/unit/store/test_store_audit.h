@@ -212,8 +212,8 @@ struct audit_lanes {
     struct store *s;
     uint64_t pg;
     uint32_t count;
-    struct store_lane_sum sums[STORE_PG_LANES_MAX]; /* less all objects so far */
-    bool has_stray;                                 /* an object outside the lanes */
+    struct store_lane_sum *sums; /* less all objects so far */
+    bool has_stray;              /* an object outside the lanes */
 };
 
 static inline void audit_lanes_take(struct audit_lanes *a, const struct store_id *id,
@@ -266,18 +266,17 @@ static inline void audit_lanes_stored(struct audit_lanes *a)
     }
 }
 
-/* Returns how many lanes of the PG are known, or -1 if one of those is wrong. */
+/* Returns how many lanes of the PG are known, or -1 if one of those is wrong. Its reads may make
+ * a watcher of the disk audit another store meanwhile. */
 static inline int store_audit_lanes(struct store *s, uint64_t pg)
 {
-    static struct audit_lanes a;
+    struct audit_lanes a = {s, pg, .count = store_pg_lanes(s, pg)};
+    bool is_wrong = false;
     int known = 0;
 
-    a.s = s;
-    a.pg = pg;
-    a.has_stray = false;
-    a.count = store_pg_lanes(s, pg);
     if (a.count == 0)
         return 0;
+    a.sums = mem_realloc(NULL, a.count * sizeof(*a.sums));
     for (uint32_t lane = 0; lane < a.count;)
         lane += store_lane_sums(s, pg, lane, &a.sums[lane], a.count - lane);
     audit_lanes_stored(&a);
@@ -287,11 +286,11 @@ static inline int store_audit_lanes(struct store *s, uint64_t pg)
             audit_lanes_resident(&a, o);
     }
     for (const struct store_lane_sum *sum = a.sums; sum < a.sums + a.count; sum++) {
-        if (sum->is_known && (a.has_stray || sum->slots != 0 || sum->digest != 0))
-            return -1;
+        is_wrong |= sum->is_known && (a.has_stray || sum->slots != 0 || sum->digest != 0);
         known += sum->is_known;
     }
-    return known;
+    free(a.sums);
+    return is_wrong ? -1 : known;
 }
 
 /*
