@@ -29,10 +29,11 @@ class Weather:
                 time.sleep(self.dice.uniform(0.5, 7))
 
     @contextlib.contextmanager
-    def outage(self, candidates):
+    def outage(self, candidates, just_before=lambda: None):
         """One of these nodes is dead throughout, and no other."""
         with self.lock:
             self.soak.advice.settle()
+            just_before()
             self.soak.monitor.until(lambda: self.nodes.take_down("kill", candidates), "a command does not end", 180)
             (node,) = self.nodes.down
             try:

@@ -97,13 +97,15 @@ def reweight_disk(soak, dice):
 
 
 @cluster_action("POST osds/{name}/lost")
-def lose_disk(soak, dice):
+def lose_disk(soak, dice, at_rebuild=lambda: None):
     with soak.ballast.steady(), soak.weather.lock:
         with soak.weather.outage(hosts_without_frail(soak, dice)) as node:
             name = dice.choice([osd["name"] for osd in disks(soak) if host_of(osd) == node])
             soak.monitor.until(lambda: not any(osd["up"] for osd in disks(soak) if osd["name"] == name), f"{name} stays up")
             assert not soak.admin("POST", f"osds/{name}/lost", {})["pgs_lost"], f"data is lost with {name} alone"
+            at_rebuild()
         soak.admin.add_disk(node, DISK_SIZE)
+        at_rebuild()
 
 
 @cluster_action("PATCH nodes/{name}")
