@@ -821,7 +821,7 @@ static bool compose_ends_group(struct composer *c)
         return (!has_records || ring_run_is_due(s)) && ring_takes_run(s, c->b->count, has_records);
     }
     ring_note_version(s, &c->head);
-    return s->parity.count >= (s->idle_due ? 1 : PARITY_OLD_GROUP) &&
+    return s->parity.count >= (s->idle_due || s->super.is_upgraded ? 1 : PARITY_OLD_GROUP) &&
            c->b->count < compose_free(s, PUBLISH_BLOCKS);
 }
 

@@ -34,12 +34,13 @@ bool geometry_holds_head(const struct store *s)
            s->head + STORE_BATCH_BLOCKS >= next->window_base + next->ring_blocks;
 }
 
-/* A checkpoint replaces the log, whose blocks have no parity runs. */
+/* A checkpoint replaces the log, whose blocks have no parity runs. If a group is open, the batch that ends it asks for that. */
 static void geometry_upgraded(struct store *s)
 {
     if (!s->super.is_paged)
         return;
-    s->clean_past = s->head;
+    if (s->parity.count == 0)
+        s->clean_past = s->head;
     budget_reset(s);
 }
 

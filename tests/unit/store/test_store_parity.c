@@ -280,6 +280,20 @@ static void the_log_of_an_earlier_release_gets_runs_after_the_upgrade(void **sta
     }
 }
 
+static void the_upgrade_of_a_busy_store_takes_one_checkpoint(void **state)
+{
+    struct rig *r = rig_new((struct shape){.ring = 2000, .is_old = true});
+    (void)state;
+
+    rig_churn(r, 40, 0, 40);
+    store_upgrade(r->w.store);
+    rig_churn(r, 100, 0, 40);
+    rig_rest(r);
+    assert_true(store_is_upgraded(r->w.store));
+    assert_int_equal(world_status(&r->w).checkpoints_total, 1);
+    rig_free(r);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +309,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(an_idle_store_stops_writing_and_keeps_its_reserve),
         cmocka_unit_test(a_run_never_takes_the_reserve_of_a_checkpoint),
         cmocka_unit_test(the_log_of_an_earlier_release_gets_runs_after_the_upgrade),
+        cmocka_unit_test(the_upgrade_of_a_busy_store_takes_one_checkpoint),
     };
 
     if (argc > 1)
