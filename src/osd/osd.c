@@ -1284,6 +1284,11 @@ void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg)
     loop_wake(o->loop, &o->task);
 }
 
+bool osd_seal_log(struct osd *o)
+{
+    return o->failed || !o->opened || store_seal_log(o->store);
+}
+
 void osd_close(struct osd *o)
 {
     loop_timer_stop(o->loop, &o->tick);

@@ -100,6 +100,8 @@ void osd_peer_lost(void *osd, net_endpoint e, uint32_t incarnation, int why);
 /* Stop in order: serve nothing from now on, and give leases back. `done_msg` is posted to `to` when
  * nothing is in flight. */
 void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg);
+/* After that: store_seal_log(). */
+bool osd_seal_log(struct osd *o);
 
 struct osd_status {
     uint32_t id, incarnation;

@@ -227,6 +227,10 @@ struct store_renew {
 };
 void store_renew_start(struct store *s, struct store_renew *n);
 
+/* Before an orderly stop: ends the log as an idle store would, but at once, so that parity covers all of it.
+ * Call it until it returns true. */
+bool store_seal_log(struct store *s);
+
 /* Free the memory. Call it when the loop has stopped or is dead, or if nothing is in flight. */
 void store_close(struct store *s);
 

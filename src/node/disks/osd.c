@@ -13,10 +13,12 @@
 #include "host/setup.h"
 #include "io/allocator.h"
 #include "io/cgroup.h"
+#include "io/wait.h"
 
 enum {
     OSD_GOES_MS = 1000,          /* a device that is pulled out is gone so soon after an error */
     OSD_MAP_MS = 5,              /* between two looks for a map that is on its way */
+    OSD_SEAL_MS = 300,           /* for the last parity of the logs, at a stop */
     OSD_QUIET_S = 600,           /* an OSD that has served for so long begins anew … */
     OSD_FAILURES_MAX = 10,       /* … to count its failures, up to that */
     OSD_LOCKED_FAILURES_MAX = 4, /* so a missing key is looked for every 16 s */
@@ -644,6 +646,26 @@ static void osds_tell_down(struct node *n)
         node_command(n, &command, NODE_STOP_COMMAND_MS, &result);
 }
 
+static int osd_seal_on_loop(void *arg)
+{
+    struct node_osd *o = arg;
+
+    return o->osd == NULL || osd_seal_log(o->osd);
+}
+
+/* A disk may now lie unused for long, and no scrub watches its log. */
+static void osds_seal_logs(struct node *n)
+{
+    for (uint32_t waited_ms = 0; waited_ms < OSD_SEAL_MS; waited_ms++) {
+        uint32_t sealed = 0;
+        for (uint32_t i = 0; i < n->osds_count; i++)
+            sealed += node_thread_call(&n->osds[i]->thread, osd_seal_on_loop, n->osds[i]) != 0;
+        if (sealed == n->osds_count)
+            return;
+        sleep_ms(1);
+    }
+}
+
 void node_osds_stop(struct node *n, uint32_t ms)
 {
     bool all = true;
@@ -656,10 +678,12 @@ void node_osds_stop(struct node *n, uint32_t ms)
         all = all && node_sem_wait(&n->osds[i]->stopped, ms);
         node_thread_call(&n->control, osd_unserve_on_control, n->osds[i]);
     }
-    if (all)
-        osds_tell_down(n);
-    else
+    if (!all) {
         log_warn("node", "stopped although an OSD still had work in flight");
+        return;
+    }
+    osds_tell_down(n);
+    osds_seal_logs(n);
 }
 
 void node_osds_halt(struct node *n)

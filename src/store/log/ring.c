@@ -541,6 +541,17 @@ bool ring_wants_empty(struct store *s)
             (ring_has_reason_for_empty(s) && ring_has_space_for_empty(s)));
 }
 
+bool store_seal_log(struct store *s)
+{
+    if (s->failed != 0)
+        return true;
+    s->run_paid_ns = 0;
+    s->idle_due = list_empty(&s->batches);
+    store_wake(s);
+    return list_empty(&s->batches) && !ring_awaits_run(s) &&
+           !(ring_is_exposed(s) && ring_has_space_for_empty(s));
+}
+
 void ring_watch_idle(struct store *s)
 {
     bool quiet = list_empty(&s->batches) && list_empty(&s->queue);

@@ -14,15 +14,16 @@ io() { # NODE read|write PATTERN: one request for each of 100 objects
     ! grep -q 'failed' "$dir/io.out" || fail "$2 of pattern $3 through node $1"
 }
 behind_boot() { od -An -tu4 -j1420 -N4 "$(disk_of 2)"; }
-# Writes a pattern, kills the third node, and zeroes the oldest blocks of its log.
+# Writes a pattern, stops the third node at once, and zeroes the blocks of its log that end with its last record.
 damage() { # PATTERN BLOCKS
     local byte
     io 0 write "$1"
-    sleep 2 # for the parity
-    node_kill 2
-    "$skerry" -o json store dump "$(disk_of 2)" --ring | jq 'select(.type == "block" and .standing == "needed").byte' >"$dir/needed"
+    node_stop 2
+    "$skerry" -o json store dump "$(disk_of 2)" --ring |
+        jq -s 'map(select(.type == "block" and .standing == "needed")) | sort_by(.seq) |
+            (map(select(.used > 0))[-1].seq) as $last | .[] | select(.seq <= $last).byte' >"$dir/needed"
     [ "$(wc -l <"$dir/needed")" -gt $(($2 + 20)) ] || fail "the log is too short"
-    for byte in $(head -n "$2" "$dir/needed"); do
+    for byte in $(tail -n "$2" "$dir/needed"); do
         dd if=/dev/zero of="$(disk_of 2)" bs=4096 seek=$((byte / 4096)) count=1 conv=notrunc,fsync status=none
     done
 }

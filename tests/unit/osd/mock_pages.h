@@ -248,6 +248,12 @@ void store_drops_reported(struct store *s)
     (void)s;
 }
 
+bool store_seal_log(struct store *s)
+{
+    (void)s;
+    return true;
+}
+
 void store_upgrade(struct store *s)
 {
     (void)s;

@@ -204,6 +204,31 @@ static void a_trickle_of_writes_gets_one_run_a_second(void **state)
     }
 }
 
+/* The trickle has used up the credit for runs. */
+static void a_sealed_log_has_parity_up_to_its_last_record(void **state)
+{
+    struct rig *r = rig_new((struct shape){.ring = 2000});
+    const struct superblock sb = r->w.store->super;
+    (void)state;
+
+    for (uint32_t i = 0; i < 20; i++) {
+        rig_write(r, i);
+        world_run(&r->w, 200 * NS_PER_MS);
+    }
+    rig_churn(r, 2 * PARITY_RUN, 0, 20);
+    const uint64_t last = r->w.store->head;
+    assert_true(r->w.store->parity.count > PARITY_RUN);
+    for (uint32_t waited_ms = 0; !store_seal_log(r->w.store); waited_ms++) {
+        assert_true(waited_ms * NS_PER_MS < STORE_IDLE_NS);
+        world_run(&r->w, NS_PER_MS);
+    }
+    world_crash(&r->w, true);
+    rig_zero_log(r, &sb, last + 1 - PARITY_RUN, PARITY_RUN);
+    assert_int_equal(world_open(&r->w), 0);
+    assert_true(rig_is_intact(r));
+    rig_free(r);
+}
+
 /* Dedup records keep objects in the ring, so that less and less space is left for runs. */
 static void an_idle_store_stops_writing_and_keeps_its_reserve(void **state)
 {
@@ -306,6 +331,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_batch_that_a_start_has_cut_off_does_not_return),
         cmocka_unit_test(parity_takes_3_percent_of_a_busy_log),
         cmocka_unit_test(a_trickle_of_writes_gets_one_run_a_second),
+        cmocka_unit_test(a_sealed_log_has_parity_up_to_its_last_record),
         cmocka_unit_test(an_idle_store_stops_writing_and_keeps_its_reserve),
         cmocka_unit_test(a_run_never_takes_the_reserve_of_a_checkpoint),
         cmocka_unit_test(the_log_of_an_earlier_release_gets_runs_after_the_upgrade),
