@@ -119,6 +119,7 @@ enum fault_kind {
     FAULT_ROOM, /* the file system below an OSD's file is full: the OSD fails, and comes back */
     FAULT_LINK, /* two sites do not reach each other, and both reach the third */
     FAULT_SITE, /* all nodes of a site crash, or are cut off from the rest */
+    FAULT_GAP,  /* adjacent blocks of a store's log go bad, and its node crashes */
     FAULT_KINDS
 };
 

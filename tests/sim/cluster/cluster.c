@@ -210,6 +210,10 @@ static void node_osd_failed(void *arg, uint32_t osd, int error, const char *why)
         node_disk_lost(o, error);
         return;
     }
+    if (o->gap_last != 0 && error == -EBADMSG && osd_can_discard_log(o->object)) {
+        o->gave_up = true;
+        return;
+    }
     if (o->is_cramped && error == -ENOSPC) {
         o->gave_up = true;
         if (o->object != NULL && o->object->incarnation != 0)

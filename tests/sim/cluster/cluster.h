@@ -75,9 +75,10 @@ struct cluster_osd {
     bool has_stopped;   /* in order (stops.h) */
     struct loop_msg stop_msg;
     struct sim_image *kept, *kept_log; /* of its devices, from some time ago; NULL: none */
-    uint64_t ballast; /* blocks that its store only seems to hold, for as long as it is open */
-    bool is_cramped;  /* its file finds no room for now: it may fail ... */
-    bool gave_up;     /* ... and did, until its node starts again */
+    uint64_t ballast;  /* blocks that its store only seems to hold, for as long as it is open */
+    bool is_cramped;   /* its file finds no room for now: it may fail ... */
+    bool gave_up;      /* ... and did, until its node starts again */
+    uint64_t gap_last; /* a bad block that its log still needs: a start may give up; 0: none */
     /* Its disk is lost: it failed or was refused, and the process lives. */
     bool may_lose; /* that is to happen: it may */
     bool lost;

@@ -256,6 +256,20 @@ uint32_t disks_rot_apart(struct cluster *c, struct prng *p, uint32_t most)
     return count;
 }
 
+bool disk_damage_log(struct cluster_osd *o, struct prng *p, uint64_t most)
+{
+    const struct store *s = o->object->store;
+
+    if (!s->super.is_paged || !s->super.is_upgraded || s->durable_said < s->tail)
+        return false;
+    const uint64_t first = s->tail + prng_below(p, s->durable_said + 1 - s->tail);
+    for (uint64_t n = first; n < first + most && n <= s->durable_said; n++) {
+        if (view_flip_slot(o, ring_slot(&s->super, n), (uint32_t)prng_below(p, 8ull * STORE_BLOCK)))
+            o->gap_last = n;
+    }
+    return o->gap_last != 0;
+}
+
 uint64_t disks_end_defrag(struct cluster *c)
 {
     uint64_t moved = 0;

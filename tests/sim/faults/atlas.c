@@ -31,6 +31,7 @@ static const unsigned takes[FAULT_KINDS] = {
     [FAULT_ROOM] = TAKES_PROCESS,
     [FAULT_LINK] = TAKES_TIME,
     [FAULT_SITE] = TAKES_PROCESS,
+    [FAULT_GAP] = TAKES_DISK | TAKES_PROCESS,
 };
 
 bool atlas_takes_data(enum fault_kind kind)

@@ -48,6 +48,7 @@ static const char *const names[FAULT_KINDS] = {
     [FAULT_ROOM] = "full_file_systems",
     [FAULT_LINK] = "site_links",
     [FAULT_SITE] = "site_losses",
+    [FAULT_GAP] = "log_gaps",
 };
 
 const char *fault_name(enum fault_kind kind)
@@ -370,6 +371,7 @@ static void (*const kinds[FAULT_KINDS])(struct run *r) = {
     [FAULT_RESTART] = begin_restart,   [FAULT_LOG] = fault_log,
     [FAULT_WIPE] = fault_wipe,         [FAULT_ROOM] = fault_room,
     [FAULT_LINK] = fault_link,         [FAULT_SITE] = fault_site,
+    [FAULT_GAP] = fault_gap,
 };
 
 void faults_init(struct run *r)
@@ -396,6 +398,7 @@ void faults_init(struct run *r)
     bool five = run_knob(r, KNOB_FIVE, prng_chance(&full, 1, 8)) != 0;
     r->weights[FAULT_RESTART] = prng_chance(&full, 1, 3) ? 4 : 0;
     r->weights[FAULT_ROOM] = prng_chance(&full, 1, 5) ? 3 : 0;
+    r->weights[FAULT_GAP] = r->result->seed > 20 && prng_chance(&full, 1, 8) ? 10 : 0;
     if (r->layouts.kind != LAYOUT_FLAT) {
         five = true;
         r->weights[FAULT_LINK] = 8;

@@ -46,6 +46,7 @@ void fault_raft_disk(struct run *r);
 void fault_log(struct run *r);
 void fault_wipe(struct run *r);
 void fault_blank(struct run *r);
+void fault_gap(struct run *r);
 void faults_prepare_disk(struct run *r, uint32_t i, uint64_t now);
 void faults_look_at_disks(struct run *r, uint32_t node, uint64_t now);
 void faults_look_at_raft(struct run *r, uint32_t i, uint64_t now);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "osd/pg.h"
+#include "store/internal.h"
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/faults/logs.h"
@@ -257,7 +258,7 @@ bool faults_disk_is_lost(const struct run *r, uint32_t i)
 {
     const struct cluster_osd *o = &r->cluster.osds[i];
 
-    return o->may_lose || o->lost || o->swap != SWAP_NONE;
+    return o->may_lose || o->lost || o->swap != SWAP_NONE || o->gap_last != 0;
 }
 
 static bool disk_may_go(const struct run *r, enum fault_kind kind, uint32_t i)
@@ -372,6 +373,50 @@ void fault_blank(struct run *r)
     r->next_disk[i] = old ? DISK_IS_OLD : DISK_IS_BLANK;
 }
 
+/* The next start rebuilds the gap, or a later one discards the log (S19, S20). No checker excuses the disk. */
+void fault_gap(struct run *r)
+{
+    struct prng *p = sim_prng(r->sim);
+    const uint32_t i = faults_any_disk(r, p);
+    struct cluster_osd *o = &r->cluster.osds[i];
+    const uint64_t outage = faults_outage_ns(p);
+
+    if (!disk_may_go(r, FAULT_GAP, i) || !cluster_is_whole(&r->cluster) || !disk_can_be_spared(o) ||
+        !disk_is_matched(o) || !disk_damage_log(o, p, 1 + prng_below(p, 3ull * PARITY_RUN)))
+        return;
+    faults_begun(r, FAULT_GAP, outage);
+    run_note(r, "a gap in the log of osd, up to block", o->id, o->gap_last);
+    faults_kill_node(r, faults_node_of(i), prng_chance(p, 1, 2), outage);
+}
+
+static bool disk_is_dispensable(struct run *r, const struct cluster_osd *o)
+{
+    const struct map *map = cluster_newest_map(&r->cluster);
+
+    return map != NULL && osd_is_dispensable(map, o->id);
+}
+
+/* As src/node/disks/find.c does, but with a restart of the node. */
+static void gap_look(struct run *r, uint32_t i, uint64_t now)
+{
+    struct cluster_osd *o = &r->cluster.osds[i];
+
+    if (o->gap_last == 0)
+        return;
+    if (o->gave_up && disk_is_dispensable(r, o))
+        faults_kill_node(r, faults_node_of(i), false, 100 * NS_PER_MS);
+    if (!disk_serves(o) || o->object->store->tail_durable <= o->gap_last)
+        return;
+    const bool is_discarded = o->object->store->super.log_first > o->gap_last;
+    MARK_IF(is_discarded, log_is_discarded);
+    MARK_IF(!is_discarded, gap_in_the_log_is_rebuilt);
+    if (is_discarded) /* moved objects have lost their slots */
+        r->rotten_ns = now + ROTTEN_S * NS_PER_S;
+    o->gap_last = 0;
+    cluster_forget_kept(o); /* an image may have the gap */
+    images_forget(r, i);
+}
+
 static void images_forget(struct run *r, uint32_t i)
 {
     for (uint32_t k = 0; k < 2; k++) {
@@ -397,6 +442,7 @@ void faults_prepare_disk(struct run *r, uint32_t i, uint64_t now)
         return;
     }
     o->may_lose = false; /* it did not come to that */
+    o->discards_log = o->gap_last != 0 && disk_is_dispensable(r, o);
     if (next == DISK_IS_BLANK)
         disk_blank(o);
     else if (next == DISK_IS_OLD)
@@ -454,6 +500,7 @@ void faults_look_at_disks(struct run *r, uint32_t node, uint64_t now)
         if (faults_is_due(&r->full_ns[i], now))
             disk_empty(&r->cluster.osds[i]);
         room_look(r, i, now);
+        gap_look(r, i, now);
         disk_look(r, i, now);
     }
 }
