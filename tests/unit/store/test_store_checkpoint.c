@@ -2,6 +2,7 @@
 
 #include "test_store_world.h"
 
+#include "store/paged/catalog.h"
 #include "store/paged/space_internal.h"
 
 enum { DEPTH = 16, OBJECT_BLOCKS = 32, CLIENT = 5 };
@@ -170,10 +171,13 @@ static void memory_and_log_stay_within_the_budget(void **state)
     assert_in_range(filled.memory_max, BUDGET / 2, BUDGET);
     assert_in_range(aged.memory_max, BUDGET / 2, BUDGET);
     assert_in_range(filled.log_max, 1, BUDGET * 45 / 100);
-    assert_in_range(aged.log_max, 1, BUDGET * 45 / 100);
+    /* An upgraded store's catalog has the sums of its lanes, and its log is shorter by as much. */
+    const uint64_t sums_bytes = catalog_sums_bytes(w.store);
+    assert_in_range(aged.log_max, 1, BUDGET * 45 / 100 - sums_bytes);
     assert_int_equal(world_restart(&w, true), 0);
     assert_in_range(world_status(&w).memory_bytes, 1, BUDGET);
-    assert_in_range(world_status(&w).page_reads_total, 1, 32); /* the catalog, and no leaf */
+    assert_in_range(world_status(&w).page_reads_total, 1,
+                    32 + sums_bytes / STORE_BLOCK); /* no leaf */
     finish(&w);
 }
 
