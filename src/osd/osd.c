@@ -1240,6 +1240,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .scrub_period_s = o->scrub_period_s,
                 .scrub_rate = config->scrub_rate,
                 .scrub_bad = osd_on_scrub_bad,
+                .has_repair_backlog = osd_has_repair_backlog,
                 .lost = osd_on_page_lost,
                 .is_gone = osd_image_is_gone,
                 .may_defrag = osd_may_defrag,

@@ -154,6 +154,8 @@ struct store_config {
     /* Optional. Called once per round for each block that does not match its checksum (-EBADMSG) or
      * cannot be read (-EIO). The store continues; the caller has to mend the block. */
     void (*scrub_bad)(void *arg, const struct store_id *id, uint64_t pg, uint32_t block, int error);
+    /* Optional. While it says yes, scrub looks for no more bad blocks. */
+    bool (*has_repair_backlog)(void *arg);
     bool (*is_gone)(const void *arg, uint64_t image); /* for store_trim(); NULL: none is */
     /* Optional. While it says no, defragmentation begins nothing on the device. */
     bool (*may_defrag)(void *arg);

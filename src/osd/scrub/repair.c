@@ -31,6 +31,7 @@ enum {
     REPAIR_SHARD_ROUNDS = 6, /* … of shards, where each try asks them all */
     REPAIR_AT_ONCE = 2,      /* of what scrub found */
     REPAIR_TRIES = 60,
+    REPAIR_BACKLOG = OSD_ROTTEN_MAX / 4,
     REPAIR_SHARD_PAUSE_MS = 50,
     REPAIR_COMMIT_MS = 700, /* leases bring W sooner than this */
     REPAIR_FORGET_S = 10,
@@ -162,6 +163,35 @@ static bool rotten_is_here(struct osd *o, const struct osd_rotten *r)
     if (store_peek(o->store, &r->id) == -EAGAIN)
         return true;
     return can_look_up(o, &r->id) && store_lookup(o->store, &r->id, &own) && !own.deleted;
+}
+
+/* Recovery does not copy an object whose version is right, so its repair waits until we are in S. */
+static bool rotten_awaits_join(const struct osd_pg *pg)
+{
+    const uint32_t self = pg->osd->config.id;
+
+    return !osd_pg_in_set(pg, self) && osd_pg_is_target(pg, self);
+}
+
+/* What has failed a few times, or has long had no source, must not hold scrub up. */
+static bool rotten_has_prospects(struct osd *o, const struct osd_rotten *r)
+{
+    const struct osd_pg *pg = osd_pg_find(o, r->pg);
+
+    return pg != NULL && r->tries < REPAIR_ROUNDS && r->waits < REPAIR_TRIES &&
+           (rotten_awaits_join(pg) || (osd_pg_in_set(pg, o->config.id) && pg->view.set_count > 1));
+}
+
+bool osd_has_repair_backlog(void *arg)
+{
+    struct osd *o = arg;
+    uint32_t count = 0;
+
+    if (o->rotten_count < REPAIR_BACKLOG)
+        return false;
+    for (uint32_t i = 0; i < o->rotten_count; i++)
+        count += !o->registered || rotten_has_prospects(o, &o->rotten[i]);
+    return count >= REPAIR_BACKLOG;
 }
 
 /* What finds no room comes again with the next round of scrub. */
@@ -414,6 +444,6 @@ void osd_repairs_step(struct osd *o)
             r->is_told = osd_repair_tell_loss(o, &r->id);
         const bool has_begun = may_try && rotten_try(pg, r);
         r->tries += has_begun;
-        r->waits = has_begun ? 0 : r->waits + 1;
+        r->waits = has_begun || rotten_awaits_join(pg) ? 0 : r->waits + 1;
     }
 }

@@ -16,6 +16,8 @@ bool osd_is_unreadable(int result);
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
 /* Scrub found a bad block in it: it is repaired in the background. */
 void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg);
+/* Of a struct osd: so many repairs are due that scrub should wait for them. */
+bool osd_has_repair_backlog(void *arg);
 /* The object adopts the slots of its layer `from`, and with them any bad block that is known there. */
 void osd_repair_inherit(struct osd *o, const struct store_id *id, uint64_t from);
 void osd_repairs_step(struct osd *o);

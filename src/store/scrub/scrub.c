@@ -43,7 +43,8 @@ enum {
     SCRUB_PARTS_MIN = 1024,
     SCRUB_PARTS_MAX = 1 << 28,
     SCRUB_HASTE = 4,
-    SCRUB_PART = 64, /* it is polite until it is this part of a round behind */
+    SCRUB_URGENT_PARTS = 8, /* an urgent round takes one part of the usual time */
+    SCRUB_PART = 64,        /* it is polite until it is this part of a round behind */
     SCRUB_SAY_MS = 10 * 60 * 1000,
     SCRUB_SAY_MS_MIN = 5000, /* it costs seeks */
 };
@@ -66,6 +67,7 @@ struct scrub {
     uint64_t say_ms;    /* the next time to look whether the position was written down */
     uint64_t said_head; /* … the last block at the time before */
     uint64_t said_at;
+    bool is_urgent; /* this round follows a discarded log (S20) */
 
     uint64_t next_group; /* for space_group() */
     struct space_group group;
@@ -124,10 +126,17 @@ static void scrub_begin_round(struct scrub *sc, uint64_t past_ms)
     sc->goal = 0;
 }
 
+/* An urgent round counts as begun long ago, which also holds after a restart. */
+static uint64_t scrub_urgent_past_ms(const struct scrub *sc)
+{
+    return sc->round_ms - sc->round_ms / SCRUB_URGENT_PARTS;
+}
+
 static void scrub_end_round(struct scrub *sc)
 {
     struct store *s = sc->s;
 
+    sc->is_urgent = false;
     s->counters.scrub_finished_s = scrub_wall_s(sc);
     s->counters.scrub_rounds_total++;
     scrub_begin_round(sc, 0);
@@ -239,6 +248,14 @@ static bool scrub_has_suspects(const struct scrub *sc)
     return sc->locate != NULL || sc->suspects_count > 0;
 }
 
+/* A search can find bad blocks much faster than they are repaired. */
+static bool scrub_awaits_repairs(const struct scrub *sc)
+{
+    const struct store_config *c = &sc->s->config;
+
+    return scrub_has_suspects(sc) && c->has_repair_backlog != NULL && c->has_repair_backlog(c->arg);
+}
+
 static enum scrub_progress scrub_search(struct scrub *sc, uint32_t *blocks)
 {
     if (sc->locate == NULL) {
@@ -348,7 +365,7 @@ static void scrub_step(struct task *task)
     if (now < sc->read_ns)
         loop_timer_start(s->loop, &sc->timer, sc->read_ns);
     else if ((scrub_is_sweeping(sc) || scrub_has_suspects(sc) || space_is_repairing(s)) &&
-             scrub_is_polite(sc))
+             (scrub_is_polite(sc) || scrub_awaits_repairs(sc)))
         loop_timer_start(s->loop, &sc->timer, now + SCRUB_BUSY_MS * NS_PER_MS);
     else if (scrub_work(sc))
         loop_timer_start(s->loop, &sc->timer, now + SCRUB_STEP_MS * NS_PER_MS);
@@ -390,8 +407,9 @@ void scrub_start(struct store *s)
     scrub_set_pace(sc);
     task_init(&sc->task, scrub_step);
     loop_timer_init(&sc->timer, scrub_on_timer);
-    if (s->scrub_since == SCRUB_SINCE_URGENT)
-        scrub_begin_round(sc, sc->round_ms - sc->round_ms / 8);
+    sc->is_urgent = s->scrub_since == SCRUB_SINCE_URGENT;
+    if (sc->is_urgent)
+        scrub_begin_round(sc, scrub_urgent_past_ms(sc));
     else if (s->scrub_since == 0 || s->scrub_at >= sc->parts)
         scrub_begin_round(sc, loop_random_u64(s->loop) % (sc->round_ms - sc->round_ms / 8));
     else
@@ -418,6 +436,8 @@ void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
     scrub_set_pace(sc);
     if (is_same)
         return;
+    if (sc->is_urgent) /* an OSD learns the cluster's period only after its store is open */
+        s->scrub_since = (uint32_t)(scrub_wall_s(sc) - scrub_urgent_past_ms(sc) / 1000);
     scrub_resume(sc);
     if (loop_now(s->loop) < sc->pause_ns)
         scrub_pause(sc);

@@ -7,9 +7,11 @@
 
 #include <cmocka.h>
 
+#include "base/crc32c.h"
 #include "meta/index_loss.h"
 #include "meta/level.h"
 #include "meta/loss.h"
+#include "meta/record_kind.h"
 #include "osd/recovery/session.h"
 #include "store/index/lane_sum.h"
 #include "store/paged/cache.h"
@@ -405,27 +407,34 @@ static void a_member_catches_up_through_a_window_while_clients_write(void **stat
     assert_members_are_equal();
 }
 
+/* Stops the node, and starts it with a log that it has to discard. */
+static void restart_with_a_gap(uint32_t node)
+{
+    enum { LOST_BLOCKS = 2 * PARITY_RUN };
+    struct cluster_osd *osd = &w.cluster.osds[node];
+    const struct store *s = store_of(node);
+
+    assert_true(s->durable_said > s->tail + LOST_BLOCKS && !osd_is_dispensable(the_map(), osd->id));
+    for (uint64_t n = s->tail; n < s->tail + LOST_BLOCKS; n++)
+        assert_true(view_flip_slot(osd, ring_slot(&s->super, n), 1000));
+    stop(node);
+    AWAIT(osd_is_dispensable(the_map(), osd->id));
+    osd->discards_log = true;
+    cluster_start_node(&w.cluster, node);
+}
+
 /* The writes and deletions since its checkpoint are lost, although its stale row covers them. */
 static void catch_up_after_discarding_the_log(uint32_t data_shards)
 {
-    enum { RECENT = 60, LOST_BLOCKS = 2 * PARITY_RUN };
+    enum { RECENT = 60 };
 
     begin_with((struct setup){3, data_shards, 2, .memory = 8 << 20});
     const uint32_t node = secondary();
-    struct cluster_osd *osd = &w.cluster.osds[node];
     page_out(node);
     for (uint32_t i = 0; i < RECENT; i++)
         each(i % 4 == 0 ? CLIENT_ZERO : CLIENT_WRITE, 7 * i, 1, 1);
     run_for(3);
-    const struct superblock sb = store_of(node)->super;
-    const uint64_t tail = store_of(node)->tail;
-    assert_true(store_of(node)->head > tail + RECENT && !osd_is_dispensable(the_map(), osd->id));
-    stop(node);
-    AWAIT(osd_is_dispensable(the_map(), osd->id));
-    for (uint64_t n = tail; n < tail + LOST_BLOCKS; n++)
-        assert_true(view_flip_slot(osd, ring_slot(&sb, n), 1000));
-    osd->discards_log = true;
-    cluster_start_node(&w.cluster, node);
+    restart_with_a_gap(node);
     AWAIT(is_member(node));
     assert_int_not_equal(store_of(node)->super.behind_boot, 0);
     assert_in_range(store_of(node)->counters.writes_total, RECENT * 3 / 4, 2 * RECENT);
@@ -444,6 +453,47 @@ static void a_shard_that_has_discarded_its_log_gets_only_the_newer_objects(void 
 {
     (void)state;
     catch_up_after_discarding_the_log(2);
+}
+
+static void pause_recovery(const char *value)
+{
+    command((struct meta_command){
+        .kind = META_SETTING_SET, .name = PAUSE_SETTING_PREFIX "recovery", .value = value});
+}
+
+/* As if all objects had been moved since the checkpoint, and their slots reused. Scrub meets them before the disk is a member. */
+static void one_scrub_round_repairs_all_that_a_discarded_log_has_spoiled(void **state)
+{
+    enum { PERIOD_S = 800 };
+    struct layout l;
+
+    (void)state;
+    static_assert(OBJECTS > 2 * OSD_ROTTEN_MAX, "they do not fit into the list of repairs");
+    begin_with((struct setup){3, 0, 2, .memory = 8 << 20});
+    const uint32_t node = secondary();
+    page_out(node);
+    for (uint32_t i = 0; i < 4 * PARITY_RUN; i++)
+        each(CLIENT_WRITE, 0, 1, 1);
+    run_for(3);
+    for (struct store_id id = {w.image_id, 1}; id.object < OBJECTS; id.object++) {
+        assert_true(view_layout(store_of(node), &id, true, &l));
+        assert_true(view_flip_slot(&w.cluster.osds[node], l.slots[0], 1000));
+    }
+    pause_recovery("1");
+    w.cluster.options.scrub_s = PERIOD_S;
+    restart_with_a_gap(node);
+    run_for(PERIOD_S / 4);
+    assert_false(is_member(node));
+    pause_recovery("");
+    AWAIT(store_of(node)->counters.scrub_rounds_total == 1 &&
+          w.cluster.osds[node].object->rotten_count == 0);
+    assert_true(w.cluster.osds[node].object->counters.repaired_objects_total > 2 * OSD_ROTTEN_MAX);
+    for (struct store_id id = {w.image_id, 0}; id.object < OBJECTS; id.object++) {
+        uint8_t block[STORE_BLOCK];
+        assert_true(view_layout(store_of(node), &id, true, &l));
+        view_read_slot(&w.cluster.osds[node], l.slots[0], block);
+        assert_int_equal(crc32c_block(id.image, id.object, 0, block, STORE_BLOCK), l.crcs[0]);
+    }
 }
 
 static void a_member_catches_up_while_a_client_creates_objects(void **state)
@@ -1219,6 +1269,7 @@ int main(int argc, char **argv)
         TEST(a_member_catches_up_through_a_window_while_clients_write),
         TEST(a_replica_that_has_discarded_its_log_gets_only_the_newer_objects),
         TEST(a_shard_that_has_discarded_its_log_gets_only_the_newer_objects),
+        TEST(one_scrub_round_repairs_all_that_a_discarded_log_has_spoiled),
         TEST(a_member_catches_up_while_a_client_creates_objects),
         TEST(a_full_comparison_copies_only_what_differs),
         TEST(a_full_member_gets_the_deletions_beyond_its_window),

@@ -194,6 +194,21 @@ static void the_checkpoint_is_that_of_the_latest_boot(void **state)
     rig_free(r);
 }
 
+/* The store opens with a default period, and then hears the cluster's. */
+static void the_first_scrub_round_is_short_whatever_the_period_becomes(void **state)
+{
+    enum { PERIOD_S = 800 };
+    struct rig *r = rig_with_gap((struct shape){0}, 40, GAP);
+    (void)state;
+
+    r->w.scrub_period_s = PERIOD_S / 10;
+    discard(r);
+    store_scrub_set(r->w.store, PERIOD_S, 0);
+    world_run(&r->w, PERIOD_S / 3 * NS_PER_S);
+    assert_int_equal(world_status(&r->w).scrub_rounds_total, 1);
+    rig_free(r);
+}
+
 /* ---- Shared slots ---- */
 
 static bool upper_has(struct rig *r, uint64_t object, uint64_t value)
@@ -312,6 +327,7 @@ static void discarding_survives_a_crash_at_any_point(void **state)
 {
     (void)state;
     sweep_discard(rig_with_gap((struct shape){0}, 40, GAP));
+    sweep_discard(rig_with_gap((struct shape){.self_blocks = 256, .is_encrypted = true}, 40, GAP));
 }
 
 /* ---- Pages in the slots of entries ---- */
@@ -377,6 +393,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_log_is_kept_if_its_checkpoint_is_lost_too),
         cmocka_unit_test(a_discarded_log_never_returns),
         cmocka_unit_test(the_checkpoint_is_that_of_the_latest_boot),
+        cmocka_unit_test(the_first_scrub_round_is_short_whatever_the_period_becomes),
         cmocka_unit_test(a_discarded_log_leaves_no_slot_to_two_layers),
         cmocka_unit_test(discarding_survives_a_crash_at_any_point),
         cmocka_unit_test(an_entry_keeps_a_slot_that_a_page_has_taken),
