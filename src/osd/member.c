@@ -284,7 +284,7 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     if (result == 0) {
         const struct wire_sub_write *m = &s->message;
         if (!m->is_of_activation)
-            osd_pg_hear(pg, m->stable, m->tombstone_floor);
+            osd_pg_hear_with_write(pg, m->stable, m->tombstone_floor);
         if (m->client != 0) { /* merges and flattens are not clients */
             pace_request(&o->pace);
             osd_floor(o, pg->id, m->client, m->client_floor);

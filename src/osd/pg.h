@@ -438,6 +438,7 @@ struct osd_pg {
     uint32_t promised;                       /* R3: nothing of a lower epoch is started or acked */
     uint64_t stable;                         /* W as heard; osd_pg_known() adds what Raft says */
     uint32_t complete;   /* the epoch in which the primary has said that our copy is (C17) */
+    uint32_t subs_heard; /* counts sub-writes, so that only some of them trim */
     uint64_t floor;      /* of tombstones, as the primary has said last */
     uint64_t trim_limit; /* … and what a restart would know to be stable (stable.c) */
     uint64_t push_last;  /* number of the last push applied, in this incarnation */
@@ -823,6 +824,7 @@ uint64_t osd_pg_settled(const struct osd_pg *pg); /* whichever of the two applie
 uint64_t osd_pg_tombstone_floor(const struct osd_pg *pg);
 uint64_t osd_pg_known_floor(const struct osd_pg *pg); /* the same, also where we do not lead */
 void osd_pg_hear(struct osd_pg *pg, uint64_t stable, uint64_t floor);
+void osd_pg_hear_with_write(struct osd_pg *pg, uint64_t stable, uint64_t floor);
 /* Members that writes to this object need (id NULL: that leases need), without ourselves. */
 uint32_t osd_pg_need(const struct osd_pg *pg, const struct store_id *id,
                      uint32_t need[OSD_MEMBERS_MAX]);

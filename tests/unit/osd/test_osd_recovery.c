@@ -1141,6 +1141,25 @@ static void a_member_trims_in_haste_up_to_the_activation_or_what_it_has_heard(vo
     assert_int_equal(osd_pg_known_floor(pg), osd_version(7, 3));
 }
 
+static void few_sub_writes_trim_unless_the_floor_falls(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    uint32_t trims = 0;
+
+    pg->trim_limit = UINT64_MAX;
+    for (uint32_t i = 1; i <= 64; i++) {
+        osd_pg_hear_with_write(pg, osd_version(7, i), osd_version(7, i));
+        trims += world->trimmed == osd_version(7, i);
+    }
+    assert_int_equal(trims, 4);
+    osd_pg_hear_with_write(pg, osd_version(7, 65), osd_version(7, 65));
+    world->trimmed = 0;
+    osd_pg_hear_with_write(pg, osd_version(7, 66), osd_version(7, 2));
+    assert_int_equal(world->trimmed, osd_version(7, 2));
+}
+
 /* One copy is too many, and OSDs 2 and 3 are not wanted. */
 static void who_shares_a_host_leaves_first(void **state)
 {
@@ -1222,6 +1241,7 @@ int main(void)
         TEST(nothing_is_dropped_while_somebody_brings_us_up_to_date),
         TEST(who_dropped_something_is_brought_up_to_date_with_all_of_it),
         TEST(a_tombstone_outlives_its_image),
+        TEST(few_sub_writes_trim_unless_the_floor_falls),
         TEST(a_member_trims_in_haste_up_to_the_activation_or_what_it_has_heard),
         TEST(a_member_that_has_nothing_as_new_as_its_row_is_compared_too),
         TEST(the_newest_object_of_an_image_that_goes_leaves_a_tombstone),
