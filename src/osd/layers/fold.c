@@ -4,7 +4,8 @@
  * A *pass* gives each merging layer a *turn*, oldest first. A turn *walks* through each PG that has
  * not finished the layer, and starts to merge every object that it lists (fold_object.c). It waits
  * only for the window (fold_window.c), so objects of many PGs and layers are in flight together. An
- * object that fails is met again in a later pass, and holds up no other.
+ * object that fails is met again in a later pass, and holds up no other. A long pass is cut short
+ * once an older layer has advanced, since only another walk can finish that layer.
  *
  * A PG has finished a layer when one walk, within one reign, finds no object of the layer and no
  * write to it. No new object is created in that layer, since every later primary knows of the merge.
@@ -20,6 +21,7 @@ enum {
     LOOKS_MAX = 256, /* layers, PGs and objects in one step */
     REST_MS = 1000,  /* after a pass that has achieved nothing */
     DRAIN_MS = 20,   /* after any other, the wait for its last objects */
+    LONG_PASS_MS = 1000,
     /* The window may overshoot by an object, objects grow after they are listed, and memory fragments. */
     MEMORY_BYTES = 2 * FOLD_WINDOW_BYTES_MAX,
 };
@@ -50,11 +52,13 @@ struct osd_folder {
     struct fold_walk walk;
     /* Of the current or last pass: */
     uint64_t revision; /* of the map with which it began */
-    uint64_t ended_ns;
+    uint64_t began_ns, ended_ns;
     bool has_layers;
-    bool has_advanced; /* an object has left its layer since it began */
+    uint32_t advanced; /* the oldest layer that an object has left since it began; 0: none */
     bool is_counted;   /* its unfinished turns count towards being stuck */
     uint64_t counted_ns;
+    bool is_behind;
+    uint64_t judged_revision; /* of the map that `is_behind` is from */
     struct layer_turns turns;
     struct fold_window window;
     struct pool slots;
@@ -94,7 +98,8 @@ static void slot_on_done(struct fold_object *f)
         osd_layer_note_step(o, &fr->turns, layer);
     osd_layer_note_result(o, layer, f->result);
     if (f->result == 0 || f->result == -ENOENT) {
-        fr->has_advanced = true;
+        if (fr->advanced == 0 || layer < fr->advanced)
+            fr->advanced = layer;
         loop_wake(o->loop, &o->task);
     } else {
         osd_tick_soon(o); /* the next object may well fail too */
@@ -302,7 +307,54 @@ static void turn_step(struct osd *o)
         turn_end(o);
 }
 
+/* ---- Falling behind ---- */
+
+static bool lies_above_a_merge(const struct map *map, const struct map_layer *l)
+{
+    do
+        l = map_layer(map, l->parent);
+    while (l != NULL && !l->folds);
+    return l != NULL;
+}
+
+/* Merges are *behind* from when one image has two of them, until none is left. */
+static bool merges_are_behind(const struct map *map, bool were_behind)
+{
+    for (const struct map_layer *l = map->layers; l < map->layers + map->layers_count; l++) {
+        if (l->folds && (were_behind || lies_above_a_merge(map, l)))
+            return true;
+    }
+    return false;
+}
+
+static uint32_t count_client_writes(const struct osd *o)
+{
+    uint32_t count = 0;
+
+    list_for_each (pg, &o->pgs_list) {
+        list_for_each (pos, &container_of(pg, struct osd_pg, link)->writes)
+            count += container_of(pos, struct osd_write, link)->own_done == NULL;
+    }
+    return count;
+}
+
+static void judge_backlog(struct osd *o)
+{
+    struct osd_folder *fr = o->folder;
+
+    if (fr->judged_revision != o->map->revision)
+        fr->is_behind = merges_are_behind(o->map, fr->is_behind);
+    fr->judged_revision = o->map->revision;
+    fr->window.rival_writes = fr->is_behind ? count_client_writes(o) : 0;
+}
+
 /* ---- A pass: all layers ---- */
+
+static bool pass_delays_a_layer(const struct osd_folder *fr, uint64_t now)
+{
+    return fr->advanced != 0 && fr->advanced < store_layer_number(fr->turn.layer) &&
+           now >= fr->began_ns + LONG_PASS_MS * NS_PER_MS;
+}
 
 static bool pass_is_due(struct osd *o, uint64_t now)
 {
@@ -312,7 +364,7 @@ static bool pass_is_due(struct osd *o, uint64_t now)
         return true;
     if (!fr->has_layers)
         return false;
-    const uint64_t rest_ms = !fr->has_advanced ? REST_MS : fr->window.objects > 0 ? DRAIN_MS : 0;
+    const uint64_t rest_ms = fr->advanced == 0 ? REST_MS : fr->window.objects > 0 ? DRAIN_MS : 0;
     const uint64_t due_ns = fr->ended_ns + rest_ms * NS_PER_MS;
     if (now < due_ns)
         osd_tick_by(o, due_ns);
@@ -326,7 +378,9 @@ static void pass_begin(struct osd *o, uint64_t now)
     if (!fr->has_layers && fr->window.objects == 0)
         fr->window = (struct fold_window){0}; /* what it has learnt may be hours old */
     fr->revision = o->map->revision;
-    fr->has_layers = fr->has_advanced = false;
+    fr->began_ns = now;
+    fr->has_layers = false;
+    fr->advanced = 0;
     fr->is_counted = now >= fr->counted_ns + REST_MS * NS_PER_MS;
     if (fr->is_counted)
         fr->counted_ns = now;
@@ -337,7 +391,10 @@ void osd_folds_step(struct osd *o)
 {
     struct osd_folder *fr = o->folder;
 
-    if (o->map == NULL || !o->registered || (o->map->layers_count == 0 && !fr->has_layers))
+    if (o->map == NULL || !o->registered)
+        return;
+    judge_backlog(o);
+    if (o->map->layers_count == 0 && !fr->has_layers)
         return;
     if (map_config(o->map, SETTING_PAUSE_MERGE) != 0) {
         turn_begin(o, UINT32_MAX);
@@ -351,7 +408,9 @@ void osd_folds_step(struct osd *o)
     if (layer != 0 && map_layer(o->map, layer) == NULL)
         turn_begin(o, layer);
     for (uint32_t looks = 0; fr->turn.layer != 0 && looks < LOOKS_MAX; looks++) {
-        if (fr->walk.pg == NULL)
+        if (fr->walk.pg == NULL && pass_delays_a_layer(fr, now))
+            pass_begin(o, now);
+        else if (fr->walk.pg == NULL)
             turn_step(o);
         else if (!walk_step(o))
             return;

@@ -76,7 +76,8 @@ enum {
 struct fold_window {
     uint32_t objects, bytes; /* in flight */
     uint32_t bytes_max;
-    uint64_t halved_ns; /* 0: never */
+    uint64_t halved_ns;    /* 0: never */
+    uint32_t rival_writes; /* set by the caller: clients' writes in flight to keep pace with */
 };
 
 /* How the merge of one object went. */

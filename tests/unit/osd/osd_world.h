@@ -116,6 +116,8 @@ static struct world {
     /* A listing says so often that it has looked at enough and found nothing: how often in one turn
      * of the loop? */
     uint32_t list_gaps, list_calls_in_turn, list_calls_most;
+    /* If set, it lists single layers. */
+    uint32_t (*list_layer)(struct store_cursor *cursor, struct store_object *out);
     struct task turn;
     struct request requests[REQUESTS_MAX];
     size_t requests_count;
@@ -232,6 +234,8 @@ uint32_t store_list(struct store *s, uint64_t pg, uint64_t above, struct store_c
     enum { BEFORE_A_MISS = 99 };
 
     (void)s, (void)out_max;
+    if (world->list_layer != NULL && cursor->image != 0)
+        return world->list_layer(cursor, out);
     if (cursor->position[0] == BEFORE_A_MISS)
         cursor->started = false;
     cursor->is_waiting = !cursor->started && !cursor->ended && !cursor->only_prepared &&

@@ -369,6 +369,107 @@ static void a_candidate_calls_no_layer_empty(void **state)
     assert_int_equal(merge_report(BELOW), WIRE_MERGE_PENDING);
 }
 
+/* ---- Merges that pile up ---- */
+
+enum { OLDEST = 5, MIDDLE = 7, CLIENT_WRITES = 8 };
+
+static struct map_layer chain[HEAD - OLDEST + 1];
+static uint32_t left_in_oldest;
+static bool middle_is_listed;
+
+/* Each lies on the one before. The oldest is being merged. */
+static void make_chain(uint32_t (*list)(struct store_cursor *c, struct store_object *out))
+{
+    activate();
+    grant_leases();
+    for (uint32_t id = OLDEST; id <= HEAD; id++)
+        chain[id - OLDEST] = (struct map_layer){.id = id,
+                                                .root = IMAGE,
+                                                .parent = id > OLDEST ? id - 1 : 0,
+                                                .image = id == HEAD ? IMAGE : 0,
+                                                .folds = id == OLDEST,
+                                                .pool = 1};
+    world->version = osd_version(4, 1);
+    world->present = 1;
+    world->reads_stay = true;
+    world->list_layer = list;
+    world->map.layers = chain;
+    world->map.layers_count = COUNT_OF(chain);
+    world->map.image_last = world->image.head = HEAD;
+}
+
+static uint32_t list_without_end(struct store_cursor *c, struct store_object *out)
+{
+    world_object(&(struct store_id){c->image, ++c->position[1]}, out);
+    return 1;
+}
+
+static uint32_t objects_merged_at_once(void)
+{
+    world_publish();
+    keep_leases(50);
+    return osd_pg_find(world->osd, PG_ID)->folds_count;
+}
+
+static void merges_that_pile_up_keep_pace_with_a_deep_queue(void **state)
+{
+    (void)state;
+    make_chain(list_without_end);
+    world_publish();
+    for (uint32_t seq = 1; seq <= CLIENT_WRITES; seq++)
+        client_write(seq);
+    assert_int_equal(objects_merged_at_once(), FOLD_OBJECTS_MIN);
+    chain[MIDDLE - OLDEST].folds = true;
+    assert_int_equal(objects_merged_at_once(), 2 * CLIENT_WRITES);
+    chain[MIDDLE - OLDEST].folds = false; /* others may be waiting for the merge that is left */
+    client_write(CLIENT_WRITES + 1);
+    assert_int_equal(objects_merged_at_once(), 2 * (CLIENT_WRITES + 1));
+}
+
+static void merges_yield_again_once_they_have_caught_up(void **state)
+{
+    (void)state;
+    make_chain(NULL);
+    chain[MIDDLE - OLDEST].folds = true;
+    assert_int_equal(objects_merged_at_once(), 0);
+    chain[0].folds = chain[MIDDLE - OLDEST].folds = false;
+    assert_int_equal(objects_merged_at_once(), 0);
+    for (uint32_t seq = 1; seq <= CLIENT_WRITES; seq++)
+        client_write(seq);
+    world->list_layer = list_without_end;
+    chain[1].folds = true;
+    assert_int_equal(objects_merged_at_once(), FOLD_OBJECTS_MIN);
+}
+
+/* The head's listing never ends. */
+static uint32_t list_slowly(struct store_cursor *c, struct store_object *out)
+{
+    const uint32_t layer = store_layer_number(c->image);
+
+    if (layer == OLDEST && left_in_oldest > 0) {
+        left_in_oldest--;
+        return list_without_end(c, out);
+    }
+    c->ended = layer == OLDEST || (layer == MIDDLE && middle_is_listed);
+    c->is_waiting = !c->ended;
+    return 0;
+}
+
+static void an_emptied_layer_does_not_wait_for_all_younger_ones(void **state)
+{
+    (void)state;
+    make_chain(list_slowly);
+    world->is_sparse = true; /* so each object has left its layer by the time it is locked */
+    left_in_oldest = 2;
+    chain[MIDDLE - OLDEST].folds = chain[HEAD - OLDEST].folds = true;
+    world_publish();
+    keep_leases(1500);
+    assert_int_equal(left_in_oldest, 0);
+    middle_is_listed = true;
+    assert_int_equal(objects_merged_at_once(), 0);
+    assert_true(osd_pg_has_folded(osd_pg_find(world->osd, PG_ID), OLDEST));
+}
+
 /* ---- The window ---- */
 
 /* Fills the window, and ends all of its objects. Returns how many there were. */
@@ -430,6 +531,15 @@ static void the_window_yields_to_clients(void **state)
     assert_int_equal(settled_window(&w, STORE_BLOCK, 50, true), FOLD_OBJECTS_MIN);
 }
 
+static void a_window_that_keeps_pace_stays_within_its_limits(void **state)
+{
+    struct fold_window w = {.rival_writes = 1000};
+
+    (void)state;
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 300, true), FOLD_OBJECTS_MAX);
+    assert_int_equal(settled_window(&w, 128 << 10, 300, true), FOLD_WINDOW_BYTES_MAX / (128 << 10));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -451,9 +561,13 @@ int main(void)
         TEST(a_report_is_only_about_the_lower_layer_that_was_named),
         TEST(no_report_is_made_for_another_number_of_pgs),
         TEST(a_candidate_calls_no_layer_empty),
+        TEST(merges_that_pile_up_keep_pace_with_a_deep_queue),
+        TEST(merges_yield_again_once_they_have_caught_up),
+        TEST(an_emptied_layer_does_not_wait_for_all_younger_ones),
         cmocka_unit_test(the_window_grows_to_its_limits_of_objects_and_memory),
         cmocka_unit_test(the_window_halves_once_for_each_slow_round_trip),
         cmocka_unit_test(the_window_yields_to_clients),
+        cmocka_unit_test(a_window_that_keeps_pace_stays_within_its_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
