@@ -31,6 +31,7 @@ fi
 . "$here/scenarios.sh"
 . "$here/defrag.sh"
 . "$here/memory.sh"
+. "$here/merges.sh"
 . "$here/weather.sh"
 shift
 export SKERRY_LOOPS=${SKERRY_LOOPS:-4}

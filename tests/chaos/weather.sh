@@ -130,15 +130,20 @@ scenario_weather() {
     load_machine_with_cache cached
     if [ "$memory" = auto ]; then load_client vol; else load_client vol --blocks 8192 --stride 131072 --depth 64; fi
     load_nbd $((1 + RANDOM % nodes)) served
+    take_snapshots
     end=$((SECONDS + minutes * 60))
     while [ $SECONDS -lt $end ]; do
         sleep $((1 + RANDOM % 4))
         sample_lookups
+        start_merge at_fault
         one "${choices[RANDOM % ${#choices[@]}]}"
         revive
+        start_merge at_recovery
+        take_snapshots
     done
     heal
     load_off
+    judge_merges
     [[ $kinds != *defrag* ]] || judge_moves
     ! grep "are lost" "$dir/cached-server.log" >&2 || fail "the cache has lost writes"
     for kind in "${!by_kind[@]}"; do line="$line${line:+, }\"$kind\": ${by_kind[$kind]}"; done
