@@ -258,7 +258,7 @@ uint64_t write_log_limit(uint64_t limit)
     return limit - limit / 16;
 }
 
-static bool write_exceeds(const struct store_write *w, uint64_t bytes, uint64_t limit)
+static inline bool write_exceeds(const struct store_write *w, uint64_t bytes, uint64_t limit)
 {
     const bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER || w->kind == STORE_ADOPT ||
                        (w->kind == STORE_PREPARE && w->blocks > 0);

@@ -15,7 +15,7 @@ static_assert(PARITY_OLD_GROUP + STORE_START_RESERVE + 3 * STORE_BATCH_BLOCKS <=
                   PARITY_GROUP + STORE_START_RESERVE + 3 * STORE_BATCH_BLOCKS <= PARITY_GROUP_MAX,
               "a start continues the longest group that a torn batch leaves open");
 
-/* Rounds `len` up to 64, which lets the compiler use vectors. */
+/* `len` is a multiple of 64, which lets the compiler use vectors. */
 static void xor_into(uint8_t *restrict sum, const uint8_t *restrict bytes, uint32_t len)
 {
     static_assert(PARITY_BYTES % 64 == 0, "the last stretch is whole");
@@ -26,25 +26,29 @@ static void xor_into(uint8_t *restrict sum, const uint8_t *restrict bytes, uint3
     }
 }
 
-static uint8_t *parity_sum_of(struct parity *p, uint64_t n)
+static struct parity_sum *parity_sum_of(struct parity *p, uint64_t n)
 {
-    return p->sums[p->has_runs ? n % PARITY_RUN : 0];
+    return &p->sums[p->has_runs ? n % PARITY_RUN : 0];
 }
 
 static void parity_add(struct parity *p, const uint8_t *block, const struct block_head *h)
 {
-    const uint32_t bytes = PAGED_BLOCK_HEADER + h->used; /* zeros follow */
+    struct parity_sum *sum = parity_sum_of(p, h->seq);
+    const uint32_t len = (PAGED_BLOCK_HEADER + h->used + 63) / 64 * 64; /* zeros follow */
 
-    xor_into(parity_sum_of(p, h->seq), block, bytes);
-    p->bytes = bytes > p->bytes ? bytes : p->bytes;
+    xor_into(sum->bytes, block, len < sum->len ? len : sum->len);
+    if (len > sum->len) {
+        memcpy(sum->bytes + sum->len, block + sum->len, len - sum->len);
+        sum->len = len;
+    }
     p->count++;
 }
 
 static void parity_forget(struct parity *p)
 {
-    for (uint32_t i = 0; i < parity_run_length(p->has_runs) && p->count > 0; i++)
-        memset(p->sums[i], 0, p->bytes);
-    p->count = p->bytes = 0;
+    for (uint32_t i = 0; i < PARITY_RUN; i++)
+        p->sums[i].len = 0;
+    p->count = 0;
 }
 
 /* Seals a parity block whose sum lies in place. `h` is the header of the block before, and becomes its own. */
@@ -88,9 +92,11 @@ uint32_t parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *
 
     for (uint8_t *block = blocks; block < blocks + (size_t)length * STORE_BLOCK;
          block += STORE_BLOCK) {
-        uint8_t *sum = block + PAGED_BLOCK_HEADER;
-        memcpy(sum, parity_sum_of(p, h->seq + 1), p->bytes);
-        memset(sum + p->bytes, 0, (PARITY_BYTES - p->bytes) % STORE_BLOCK); /* as in block_seal() */
+        const struct parity_sum *sum = parity_sum_of(p, h->seq + 1);
+        uint8_t *payload = block + PAGED_BLOCK_HEADER;
+        memcpy(payload, sum->bytes, sum->len);
+        /* The modulus is a bound for the compiler, as in block_seal(). */
+        memset(payload + sum->len, 0, (PARITY_BYTES - sum->len) % STORE_BLOCK);
         parity_seal_next(block, h);
     }
     parity_forget(p);

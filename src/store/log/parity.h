@@ -29,12 +29,16 @@ static inline uint64_t parity_group_size(uint64_t ring_blocks)
     return part < PARITY_GROUP ? part : PARITY_GROUP;
 }
 
+struct parity_sum {
+    uint32_t len; /* of the longest block in it. The bytes beyond count as zeros */
+    uint8_t bytes[PARITY_BYTES];
+};
+
 /* The group that no parity block covers yet. */
 struct parity {
     uint32_t count;
-    uint32_t bytes; /* of its longest block: the sums are zero from there on */
-    bool has_runs;  /* as in the headers of its blocks */
-    uint8_t sums[PARITY_RUN][PARITY_BYTES];
+    bool has_runs; /* as in the headers of its blocks */
+    struct parity_sum sums[PARITY_RUN];
 };
 
 /* ---- Writing ---- */
