@@ -110,6 +110,7 @@ struct path {
     uint32_t guests_count;
     struct prng prng;
     struct path_kind kind;
+    uint64_t blocks_written;
     bool in_order, is_coded;
     uint32_t started, done;
     struct path_slot slots[DEPTH_MAX * (CLUSTER_GUESTS_MAX + 1)];
@@ -278,6 +279,9 @@ static void slot_start(struct path_slot *s)
     uint64_t place = (p->in_order ? p->started : prng_below(&p->prng, places)) % places;
 
     p->started++;
+    /* Equal blocks would give a parity of zeros, which the store handles in another way. */
+    for (uint32_t at = 0; at < p->kind.size && p->kind.is_write; at += STORE_BLOCK)
+        put_u64(s->buf + at, ++p->blocks_written);
     s->op = (struct client_op){
         .kind = p->kind.is_write ? CLIENT_WRITE : CLIENT_READ,
         .handle = p->images[place % p->images_count],
@@ -533,8 +537,7 @@ int main(int argc, char **argv)
     prng_init(&p->prng, SEED);
     for (uint32_t i = 0; i < DEPTH_MAX * p->scale.osds; i++) {
         p->slots[i] = (struct path_slot){.path = p, .buf = mem_alloc_aligned(BIGGEST, 4096)};
-        for (uint32_t at = 0; at < BIGGEST; at++) /* blocks differ, or parity would be zeros */
-            p->slots[i].buf[at] = (uint8_t)(i + 1 + at / STORE_BLOCK);
+        memset(p->slots[i].buf, 1, BIGGEST);
     }
     path_begin(p, sim);
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
