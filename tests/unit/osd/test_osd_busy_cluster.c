@@ -277,7 +277,7 @@ static void hdds_stay_while_their_log_devices_are_full(void **state)
 static void the_only_overloaded_hdd_is_not_left_out_as_slow(void **state)
 {
     (void)state;
-    read_fragments_beside_writes((struct setup){.has_one_hdd = true}, 32);
+    read_fragments_beside_writes((struct setup){.has_one_hdd = true}, 128);
 }
 
 static void hdds_stay_while_they_read_their_index(void **state)

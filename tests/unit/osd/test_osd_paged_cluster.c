@@ -370,10 +370,11 @@ static void before_the_upgrade_a_cold_write_to_shards_waits_for_two(void **state
 
 /* ---- Peering and recovery ---- */
 
+/* Without sums, which would spare the same reads. */
 static void peering_after_a_full_stop_reads_only_recent_pages(void **state)
 {
     (void)state;
-    begin(3, 0, 2);
+    begin_with((struct setup){3, 0, 2, .level = META_LEVEL_LANE_SUMS - 1, .memory = 64 << 10});
     const uint32_t epoch = the_pg()->epoch;
     for (uint32_t i = 1; i < NODES; i++)
         page_out(i);
