@@ -61,7 +61,6 @@ struct osd_folder {
     uint64_t judged_revision; /* of the map that `is_behind` is from */
     struct layer_turns turns;
     struct fold_window window;
-    struct pool slots;
     struct list busy;
     struct arena memory;
 };
@@ -106,15 +105,14 @@ static void slot_on_done(struct fold_object *f)
     }
     f->pg->folds_count--;
     list_remove(&slot->link);
-    pool_put(&fr->slots, slot);
+    free(slot);
 }
 
 static void slot_start(struct osd_pg *pg, const struct store_object *object)
 {
     struct osd_folder *fr = pg->osd->folder;
-    struct fold_slot *slot = pool_get(&fr->slots);
+    struct fold_slot *slot = mem_zalloc(sizeof(*slot));
 
-    check(slot != NULL);
     list_init(&slot->link);
     list_push(&fr->busy, &slot->link);
     slot->bytes = fold_object_bytes(pg, object);
@@ -450,7 +448,6 @@ void osd_folds_open(struct osd *o)
 {
     struct osd_folder *fr = o->folder = mem_zalloc(sizeof(*fr));
 
-    pool_init(&fr->slots, FOLD_OBJECTS_MAX, sizeof(struct fold_slot), 64);
     list_init(&fr->busy);
     arena_init(&fr->memory, arena_pages(MEMORY_BYTES));
 }
@@ -458,6 +455,7 @@ void osd_folds_open(struct osd *o)
 void osd_folds_close(struct osd *o)
 {
     arena_deinit(&o->folder->memory);
-    pool_deinit(&o->folder->slots);
+    for (struct list *l; (l = list_pop(&o->folder->busy)) != NULL;)
+        free(container_of(l, struct fold_slot, link));
     free(o->folder);
 }

@@ -69,6 +69,8 @@ enum {
     FOLD_OBJECTS_MIN = 4, /* at once, however slow they are */
     FOLD_OBJECTS_MAX = 64,
     FOLD_OBJECTS_BESIDE_CLIENTS = 16,
+    FOLD_OBJECTS_BEHIND = 256,
+    FOLD_OBJECTS_PER_RIVAL = 4,
     FOLD_WINDOW_BYTES_MAX = 4 << 20,
 };
 

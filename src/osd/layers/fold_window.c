@@ -7,8 +7,9 @@
  * tolerated latency are lower.
  *
  * A client with a deep queue makes every write slow by itself, and would outrun a window that
- * yields. Each of its writes may add an object, whose merge takes two writes. So merges that are
- * behind keep two objects in flight for each such write, however slow they are.
+ * yields. Each of its writes may add an object, whose merge takes two writes. Layers that pile up
+ * are merged in pairs, so an object may move twice. Merges that are behind therefore keep four
+ * objects in flight for each such write, however slow they are.
  *
  * The window counts bytes as well as objects. That bounds memory, and keeps a window that grew on
  * small objects from admitting as many large ones.
@@ -20,22 +21,21 @@ enum {
     SLOW_MS = 100,
     SLOW_BESIDE_CLIENTS_MS = 20,
     CAUTIOUS_GROWTH = 8, /* once it has halved, it grows by an eighth in each round trip */
-    WRITES_PER_OBJECT = 2,
 };
 
 bool fold_window_is_open(const struct fold_window *w, bool has_clients)
 {
     if (w->objects < FOLD_OBJECTS_MIN)
         return true;
-    if (w->objects < WRITES_PER_OBJECT * w->rival_writes)
-        return w->objects < FOLD_OBJECTS_MAX && w->bytes < FOLD_WINDOW_BYTES_MAX;
+    if (w->objects < FOLD_OBJECTS_PER_RIVAL * w->rival_writes)
+        return w->objects < FOLD_OBJECTS_BEHIND && w->bytes < FOLD_WINDOW_BYTES_MAX;
     return w->objects < (has_clients ? FOLD_OBJECTS_BESIDE_CLIENTS : FOLD_OBJECTS_MAX) &&
            w->bytes < w->bytes_max;
 }
 
 void fold_window_enter(struct fold_window *w, uint32_t bytes)
 {
-    check(w->objects < FOLD_OBJECTS_MAX);
+    check(w->objects < FOLD_OBJECTS_BEHIND);
     w->objects++;
     w->bytes += bytes;
 }

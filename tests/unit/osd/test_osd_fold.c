@@ -420,10 +420,10 @@ static void merges_that_pile_up_keep_pace_with_a_deep_queue(void **state)
         client_write(seq);
     assert_int_equal(objects_merged_at_once(), FOLD_OBJECTS_MIN);
     chain[MIDDLE - OLDEST].folds = true;
-    assert_int_equal(objects_merged_at_once(), 2 * CLIENT_WRITES);
+    assert_int_equal(objects_merged_at_once(), FOLD_OBJECTS_PER_RIVAL * CLIENT_WRITES);
     chain[MIDDLE - OLDEST].folds = false; /* others may be waiting for the merge that is left */
     client_write(CLIENT_WRITES + 1);
-    assert_int_equal(objects_merged_at_once(), 2 * (CLIENT_WRITES + 1));
+    assert_int_equal(objects_merged_at_once(), FOLD_OBJECTS_PER_RIVAL * (CLIENT_WRITES + 1));
 }
 
 static void merges_yield_again_once_they_have_caught_up(void **state)
@@ -536,7 +536,7 @@ static void a_window_that_keeps_pace_stays_within_its_limits(void **state)
     struct fold_window w = {.rival_writes = 1000};
 
     (void)state;
-    assert_int_equal(settled_window(&w, STORE_BLOCK, 300, true), FOLD_OBJECTS_MAX);
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 300, true), FOLD_OBJECTS_BEHIND);
     assert_int_equal(settled_window(&w, 128 << 10, 300, true), FOLD_WINDOW_BYTES_MAX / (128 << 10));
 }
 
