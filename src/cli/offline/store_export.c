@@ -322,9 +322,12 @@ static int open_disks(struct export *e, struct cli *c, struct problem *p)
         struct store_cmd *sc = &e->disks[e->disks_count++];
         if (store_cmd_open(sc, c, c->args[i], p) < 0)
             return -1;
-        if (!sc->report.has_state)
-            return problem_set(p, PROBLEM_FAILED, "damaged", "the log of %.200s cannot be read",
-                               c->args[i]);
+        if (!sc->report.has_state) {
+            problem_set(p, PROBLEM_FAILED, "damaged", "the log of %.200s cannot be read",
+                        c->args[i]);
+            problem_action(p, "export from the other disks; skerry store check shows the damage");
+            return -1;
+        }
         if (memcmp(sc->report.super.cluster, e->map->cluster, 16) != 0)
             return problem_set(p, PROBLEM_USAGE, "another_cluster",
                                "%.200s and the node directory belong to different clusters",
