@@ -20,7 +20,8 @@ PAGE_HEAD = """# Benchmarks
 
 ![The rates of the tables below](rates.svg)
 
-This page covers block I/O ([method and profile](method.md)). Others have [the comparison with Vitastor](vitastor.md), [files and objects](files-and-objects.md),
+This page covers block I/O ([method and profile](method.md)). Others have [the comparison with Vitastor](vitastor.md),
+[files and objects](files-and-objects.md),
 [failover, erasure coding and snapshots](features.md), [large clusters](scale.md) and [one disk](store.md).
 """
 COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]

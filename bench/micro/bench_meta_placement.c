@@ -392,7 +392,7 @@ static struct rebuild lose(const struct world *from, uint32_t id)
         if (!has(was, id))
             continue;
         lost++;
-        for (uint8_t i = 0; i < REPLICAS; i++) {
+        for (uint32_t i = 0; i < REPLICAS; i++) {
             written[w.pgs[k].osds[i]] += !has(was, w.pgs[k].osds[i]);
             read[was->osds[i]] += was->osds[0] == id ? (i > 0) / (REPLICAS - 1.0) : i == 0;
         }

@@ -108,8 +108,11 @@ static uint64_t total(const uint64_t blocks[AREAS])
 
 static struct traffic start(void)
 {
-    b.store = load_open(b.loop, b.memory, b.depth, &b.incarnation);
+    struct store *store = load_open(b.loop, b.memory, b.depth, &b.incarnation);
+
     prng_init(&b.prng, b.incarnation);
+    check(store != NULL);
+    b.store = store;
     return take_traffic();
 }
 

@@ -19,6 +19,7 @@ struct relay_batch {
     void (*arrive)(struct loop_msg *msg); /* runs on `to`, with the first loan's message */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): each thread has its own cache lines */
 struct relay {
     struct net *net; /* on the relay's loop */
 

@@ -21,11 +21,11 @@
 #include "net/wire_osd.h"
 
 struct room_of_osd {
+    struct wire_osd_room now;
+    struct wire_room_pool pools[WIRE_ROOM_POOLS_MAX];
+    uint32_t pools_count;
     bool is_known;
     bool is_current; /* it has answered its last poll */
-    struct wire_osd_room now;
-    uint32_t pools_count;
-    struct wire_room_pool pools[WIRE_ROOM_POOLS_MAX];
 };
 
 struct room_table {

@@ -342,11 +342,12 @@ static void admin_pool_plan(struct admin_op *op)
     const uint32_t moves = plan_count_moves(m, &changed);
     const bool knows_size = room_of_pool(&op->osds->room, m, pool->id, &room);
     const uint64_t each = knows_size ? room.stored / pool->pg_count / map_pool_parts(pool) : 0;
+    const uint64_t bytes = each * moves;
     admin_answer(op, 200,
                  json_pack("{s:s, s:I, s:I, s:o}", "name", pool->name, "pg_replicas",
                            (json_int_t)pool->pg_count * changed.replicas, "moving_pg_replicas",
                            (json_int_t)moves, "moving_bytes",
-                           knows_size ? json_integer((json_int_t)(each * moves)) : json_null()));
+                           knows_size ? json_integer((json_int_t)bytes) : json_null()));
 }
 
 /* It was created or changed. */

@@ -104,7 +104,7 @@ static void enlarge(struct forming *f, struct draft *d, uint32_t pgs)
 static void add_team(struct forming *f, const struct placement_pg *members, uint32_t size)
 {
     if (f->drafts_count == f->drafts_size) {
-        f->drafts_size = f->drafts_size == 0 ? 64 : 2 * f->drafts_size;
+        f->drafts_size *= 2;
         f->drafts = mem_realloc(f->drafts, f->drafts_size * sizeof(*f->drafts));
     }
     struct draft *d = &f->drafts[f->drafts_count];
@@ -421,12 +421,15 @@ static void init_groups(struct forming *f)
 
 void teams_form(struct placement *p)
 {
+    enum { DRAFTS_FIRST = 64 };
     const struct layout *l = &p->l;
     const size_t n = (size_t)l->osds_count + 1;
     const uint32_t groups = l->hosts_count + l->domains_count + 2;
     struct forming f = {.p = p,
                         .l = l,
                         .pgs_left = l->pgs_count,
+                        .drafts = mem_zalloc(DRAFTS_FIRST * sizeof(*f.drafts)),
+                        .drafts_size = DRAFTS_FIRST,
                         .groups = mem_zalloc(groups * sizeof(*f.groups)),
                         .groups_count = groups,
                         .load = mem_zalloc(n * sizeof(*f.load)),

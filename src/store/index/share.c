@@ -157,10 +157,8 @@ void share_recover(struct store *s, struct object *o, struct layout *l)
 
 static bool source_is_at_rest(const struct store *s, const struct object *o)
 {
-    const struct work *x = object_work(s, o);
-
-    if (MUTANT(store_share_source_in_flight) && x != NULL)
-        return x->deferred == 0 && x->prepared == NULL;
+    if (MUTANT(store_share_source_in_flight) && o->work != 0)
+        return object_work(s, o)->deferred == 0 && object_work(s, o)->prepared == NULL;
     return object_is_at_rest(s, o);
 }
 

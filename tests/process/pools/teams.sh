@@ -10,7 +10,7 @@ demo_start --size 256M
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 pgs() { cli -o json meta dump | jq -e --argjson node "${2:-0}" "(.osd | map(select(.node == \$node).id)) as \$own | .pg | $1"; }
 has_teams() { is_whole 0 && is_placed 0 && pgs "map(.in_sync) | unique | length | $1"; }
-is_led_by() { pgs 'all(.active and (.primary | IN($own[])))' "$1"; }
+is_led_by() { pgs "all(.active and (.primary | IN(\$own[])))" "$1"; }
 moving() { cli -o json pool set default "$@" | jq .moving_pg_replicas; }
 
 [ "$(cli -o json pool show default | jq -r .teams)" = auto ] || fail "a new pool has no teams"
@@ -35,7 +35,7 @@ lead=$(cli -o json node list | jq -r '.[] | select(.id == 3).name')
 [ "$(moving --lead "$lead")" = 0 ] || fail "a lead among three hosts moves data"
 until_true 30 is_led_by 3 || fail "the primaries do not go to the lead"
 node_kill 2
-until_true 30 pgs 'all(.active and (.primary | IN($own[]) | not))' 3 || fail "nobody stands in for the lead"
+until_true 30 pgs "all(.active and (.primary | IN(\$own[]) | not))" 3 || fail "nobody stands in for the lead"
 node_restart 2
 until_true 90 is_led_by 3 || fail "the primaries do not return to the lead"
 wait "$fio_pid" || { cat "$dir/fio.out" >&2; fail "fio ended with an error"; }

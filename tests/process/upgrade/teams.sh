@@ -44,7 +44,7 @@ run_node "$skerry" n2 off
 until_true 60 cli pool set p --teams auto --dry-run || fail "teams cannot be planned after the upgrade"
 until_true 60 is_settled || fail "the pool does not become whole"
 sleep 3 # the leader plans a second after a change
-[ "$(targets)" = "$before" ] && [ "$(cli pool show p | jq -r .teams)" = off ] || fail "the upgrade has changed the pool"
+[[ $(targets) = "$before" && $(cli pool show p | jq -r .teams) = off ]] || fail "the upgrade has changed the pool"
 
 cli pool set p --teams auto | jq -e '.moving_bytes > 0 and .moving_bytes <= 6291456' >/dev/null || fail "it does not say what will move"
 until_true 60 has_teams 2 || fail "the pool gets no teams"

@@ -147,7 +147,7 @@ static size_t fill_rings(void)
 
 static void rings_share_bounded_memory_and_early_ones_give_way(void **state)
 {
-    const size_t most = REPLY_RINGS_BYTES + 2 * CLIENTS * (size_t)getpagesize();
+    const size_t most = REPLY_RINGS_BYTES + (size_t)getpagesize() * 2 * CLIENTS;
 
     (void)state;
     for (uint32_t i = 1; i <= REPLY_RINGS_BYTES / REPLY_RING_SIZE; i++)

@@ -77,13 +77,13 @@ static struct world {
     uint64_t object;
     uint64_t prepared;  /* its version, if that is only prepared */
     uint64_t committed; /* ... and then the one below it */
-    uint8_t shard;      /* 1 + the position that it was written for */
     uint64_t dedup_client, dedup_seq;
     uint64_t log_free; /* of 1 MiB */
     uint64_t log_reserve;
     uint64_t used_bytes;       /* of 1 GiB */
     uint64_t present;          /* blocks, while it has a version */
     uint32_t crcs[2];          /* … of the first ones, if they matter */
+    uint8_t shard;             /* 1 + the position that it was written for */
     bool rotates;              /* as the store was told */
     uint64_t client_revision;  /* of the map by which the client asks */
     uint64_t answers_revision; /* of the map by which others answer; 0: the newest */

@@ -134,7 +134,7 @@ static struct request *request_make(uint32_t node, enum client_op_kind kind, uin
     *r = (struct request){.node = node,
                           .op = {.kind = kind,
                                  .handle = w.images[node],
-                                 .len = blocks * STORE_BLOCK,
+                                 .len = (uint64_t)blocks * STORE_BLOCK,
                                  .buf = buffers[w.requests_count++],
                                  .done = request_on_done}};
     return r;
