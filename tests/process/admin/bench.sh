@@ -44,7 +44,7 @@ bench b2 --as-writer --verify --yes --time 1 | jq -e '.near_reads > 0 and .error
 [ "$(cli -o json image show b2 | jq .epoch)" = $((epoch + 1)) ] || fail "--as-writer has not taken the pen"
 
 bytes_served() {
-    for i in 0 1 2; do curl -s "$(of $i metrics)"; done | awk '/^skerry_osd_operation_bytes_total/ { sum += $2 } END { printf "%d", sum }'
+    for i in 0 1 2; do curl -s "$(of $i metrics)" || true; done | awk '/^skerry_osd_operation_bytes_total/ { sum += $2 } END { printf "%d", sum }'
 }
 has_served() { [ "$(bytes_served)" -gt $((before + (1 << 20))) ]; }
 
@@ -112,10 +112,11 @@ refused 7 "no answer for 30 s" timeout 60 "$skerry" bench away --time 2 --dir "$
 never_begins=$!
 pids+=("$never_begins")
 sleep 2
-timeout 60 "$skerry" bench --dir "$(of 1 dir)" -o json b1 --time 2 >"$dir/alone.json" &
+before=$(bytes_served)
+timeout 60 "$skerry" bench --dir "$(of 1 dir)" -o json b1 --time 10 >"$dir/alone.json" &
 pid=$!
 pids+=($pid)
-sleep 1
+until_true 20 has_served || fail "the bench does not begin"
 for i in 0 1; do node_kill $i; done
 rc=0
 wait $pid || rc=$?

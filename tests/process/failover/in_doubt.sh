@@ -16,6 +16,7 @@ doubt() { "${ask[@]}" -o json status | jq -e '.checks[] | select(.code == "PG_IN
 io "write -P 1 0 4k"
 cp --sparse=always "$(disk_of 0)" "$dir/old-disk"
 io "write -P 2 0 4k"
+io "write -P 2 0 4k" # tells the members that the first is acknowledged, in case their primary is killed next
 node_kill 1
 has_left() { "${ask[@]}" meta dump | jq -e 'all(.pg[]; .active and (.in_sync | length) == 2)'; }
 until_true 30 has_left || fail "a dead disk stays in its placement groups"
