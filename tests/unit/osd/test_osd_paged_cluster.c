@@ -488,7 +488,8 @@ static void one_scrub_round_repairs_all_that_a_discarded_log_has_spoiled(void **
     pause_recovery("");
     AWAIT(store_of(node)->counters.scrub_rounds_total == 1 &&
           w.cluster.osds[node].object->rotten_count == 0);
-    assert_true(w.cluster.osds[node].object->counters.repaired_objects_total > 2 * OSD_ROTTEN_MAX);
+    assert_true(w.cluster.osds[node].object->counters.repaired_objects_total >
+                2ull * OSD_ROTTEN_MAX);
     for (struct store_id id = {w.image_id, 0}; id.object < OBJECTS; id.object++) {
         uint8_t block[STORE_BLOCK];
         assert_true(view_layout(store_of(node), &id, true, &l));
@@ -1066,7 +1067,7 @@ static void a_loss_ends_with_its_images_and_spares_later_ones(void **state)
     assert_int_equal(count_errors(), 0);
     assert_true(loss_is_reported());
 
-    lose_leaf(primary(), 3 * VICTIM); /* a second range, with a higher bound */
+    lose_leaf(primary(), 3ull * VICTIM); /* a second range, with a higher bound */
     const uint32_t lost = count_errors();
     command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
     run_for(20);

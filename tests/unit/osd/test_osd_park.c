@@ -180,7 +180,7 @@ static void a_member_drops_prefetches_beyond_its_limit_and_keeps_no_pin(void **s
     (void)state;
     follow_osd_2();
     hold_pages();
-    for (uint64_t object = 0; object < 2 * OSD_PREFETCH_LOADS_MAX; object++)
+    for (uint64_t object = 0; object < 2ull * OSD_PREFETCH_LOADS_MAX; object++)
         assert_int_equal(prefetch_from(net_endpoint_make(NET_OSD, 2), 6, object), 0);
     assert_int_equal(pages.loads, OSD_PREFETCH_LOADS_MAX);
     release_pages();

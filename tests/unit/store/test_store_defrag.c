@@ -532,7 +532,7 @@ static void a_lack_of_space_is_reported_until_the_object_is_rejoined(void **stat
         world_run(&w, 10 * NS_PER_S);
         assert_int_equal(world_status(&w).defrag_obstacle, STORE_DEFRAG_NO_SPACE);
 
-        for (uint64_t slot = 12 * SLOTS_GROUP; slot < 15 * SLOTS_GROUP; slot++) {
+        for (uint64_t slot = 12ull * SLOTS_GROUP; slot < 15ull * SLOTS_GROUP; slot++) {
             if (slots_is_used(&w.store->slots, slot))
                 slots_mark(&w.store->slots, slot, false);
         }

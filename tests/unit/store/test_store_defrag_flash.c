@@ -448,9 +448,9 @@ static void an_allowance_that_falls_short_for_a_day_is_reported(void **state)
     begin(&f, 24);
     store_defrag_set(f.w.store, 100);
     store_defrag_set_wear(f.w.store, 1);
-    for (uint64_t object = 1; object <= 2 * HOURLY; object++)
+    for (uint64_t object = 1; object <= 2ull * HOURLY; object++)
         write_used(&f, object, STORE_BLOCKS_MAX, 0);
-    while (world_status(&f.w).defrag_allowance_bytes > HOURLY / 8 * STORE_OBJECT_MAX) {
+    while (world_status(&f.w).defrag_allowance_bytes > (uint64_t)HOURLY / 8 * STORE_OBJECT_MAX) {
         overwrite_odd(&f, (struct store_id){IMAGE, 1}, 80);
         read_object(&f, 1, STORE_BLOCKS_MAX, true);
         rest(&f, NS_PER_S);

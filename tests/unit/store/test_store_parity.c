@@ -91,7 +91,7 @@ static void a_gap_is_rebuilt_in_a_ring_that_a_start_only_probes(void **state)
 static void separate_gaps_in_a_group_are_rebuilt_unless_they_share_a_parity_block(void **state)
 {
     (void)state;
-    for (uint64_t distance = 2 * PARITY_RUN; distance <= 2 * PARITY_RUN + 4; distance += 4) {
+    for (uint64_t distance = 2ull * PARITY_RUN; distance <= 2 * PARITY_RUN + 4; distance += 4) {
         struct rig *r = rig_new((struct shape){0});
         const struct superblock sb = r->w.store->super;
         rig_rest(r);

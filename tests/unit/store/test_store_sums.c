@@ -124,7 +124,7 @@ static void the_hash_is_a_part_of_the_format(void **state)
     assert_int_equal(lane_sum_of_entry(&id, &(struct entry){7, .deleted = true}, &l).digest, 0);
     assert_int_equal(lane_sum_of_entry(&id, &(struct entry){0}, &l).digest, 0);
 
-    for (uint8_t shard = 1; shard <= STORE_SHARD_MAX; shard++) {
+    for (uint8_t shard = 1; shard <= (uint8_t)STORE_SHARD_MAX; shard++) {
         layout_set(&l, 1, 700, shard, 1);
         const uint64_t digest = lane_sum_of_entry(&id, &(struct entry){7, shard, false}, &l).digest;
         assert_int_equal(store_digest_without_shard(digest, shard), 0x7c772ed26f81c350);

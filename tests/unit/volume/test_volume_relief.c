@@ -65,7 +65,7 @@ static int set_up(void **state)
         snprintf(world.nodes[id - 1].location, META_NAME_MAX, "host%u", id);
         world.osds[id - 1] =
             (struct map_osd){.id = id, .node = id, .up = true, .incarnation = 1, .weight = 100};
-        report(id, 4 * PG_MIB, 0);
+        report(id, 4ull * PG_MIB, 0);
     }
     world.table = (struct room_table){world.said, OSDS + 1};
     return 0;
@@ -110,7 +110,7 @@ static void a_quiet_cluster_needs_no_model(void **state)
 {
     (void)state;
     assert_false(relief_may_be_needed(&world.table, &world.map));
-    report(1, 4 * PG_MIB, 450);
+    report(1, 4ull * PG_MIB, 450);
     assert_true(steps_of(1) > 0);
 }
 
@@ -118,7 +118,7 @@ static void a_move_counts_before_it_begins_and_only_once(void **state)
 {
     (void)state;
     drain_last_disk();
-    report(1, 4 * PG_MIB, 250);
+    report(1, 4ull * PG_MIB, 250);
     assert_true(steps_of(1) > 0);
     report(1, 4 * PG_MIB + 190, 150); /* nearly all has arrived */
     assert_int_equal(steps_of(1), 0);
@@ -127,7 +127,7 @@ static void a_move_counts_before_it_begins_and_only_once(void **state)
 static void pgs_that_are_being_purged_do_not_count(void **state)
 {
     (void)state;
-    report(1, 9 * PG_MIB, 0);
+    report(1, 9ull * PG_MIB, 0);
     assert_true(steps_of(1) > 0);
     world.said[1].now.flags = WIRE_ROOM_PURGES_MOVED;
     assert_int_equal(steps_of(1), 0);
@@ -136,7 +136,7 @@ static void pgs_that_are_being_purged_do_not_count(void **state)
 static void deleted_images_do_not_count(void **state)
 {
     (void)state;
-    report(1, 4 * PG_MIB, 500);
+    report(1, 4ull * PG_MIB, 500);
     world.said[1].now.freeing = 500 * MIB;
     assert_int_equal(steps_of(1), 0);
 }
@@ -162,7 +162,7 @@ static void a_refusal_counts_unless_a_pg_is_about_to_leave(void **state)
 static void a_stale_or_missing_report_moves_nothing(void **state)
 {
     (void)state;
-    report(1, 4 * PG_MIB, 550);
+    report(1, 4ull * PG_MIB, 550);
     world.said[1].is_current = false;
     assert_int_equal(steps_of(1), 0);
     world.said[1].is_current = true;
@@ -178,7 +178,7 @@ static void space_that_a_pool_gains_by_leaving_a_disk_is_foreseen(void **state)
     struct room_of_pool room;
 
     drain_last_disk();
-    report(4, 4 * PG_MIB, 600);
+    report(4, 4ull * PG_MIB, 600);
     world.osds[3].withheld = WITHHOLD_STEPS_EMPTY;
     assert_true(room_of_pool(&world.table, &world.map, POOL, &room));
     assert_int_equal(room.left, 0);
@@ -194,7 +194,7 @@ static void no_space_is_foreseen_while_recovery_is_paused(void **state)
     struct room_of_pool room;
 
     drain_last_disk();
-    report(4, 4 * PG_MIB, 600);
+    report(4, 4ull * PG_MIB, 600);
     world.osds[3].withheld = WITHHOLD_STEPS_EMPTY;
     world.map.config.is_set |= 1ull << SETTING_PAUSE_RECOVERY;
     world.map.config.of[SETTING_PAUSE_RECOVERY] = 1;
@@ -221,7 +221,7 @@ static void a_release_that_does_not_settle_ends_without_a_result(void **state)
             .id = d + 1, .capacity = d < CHAIN ? 48500 : UINT32_MAX, .is_current = true};
         m.steps[d] = d < CHAIN ? 16 : 0;
     }
-    m.disks[0].other = 20 * BYTES;
+    m.disks[0].other = 20ull * BYTES;
     for (uint32_t n = 0; n < m.pools_count; n++) {
         struct withhold_pool *p = &m.pools[n];
         *p = (struct withhold_pool){.rule = {.replicas = 1},
