@@ -864,14 +864,27 @@ uint32_t cluster_find_osd(const struct cluster *c, uint32_t id)
     return i;
 }
 
-static bool pg_is_home(const struct map *map, const struct map_pg *pg)
+/* A move that only evens out gives up no block, so one that is lost holds it up for good (stuck.c). */
+static bool move_needs_a_lost_block(const struct cluster *c, const struct map_pg *pg)
+{
+    for (uint32_t i = 0; i < cluster_osds(c) && c->unreadable_layer != 0; i++) {
+        const struct cluster_osd *o = &c->osds[i];
+        if (o->id != pg->primary || o->object == NULL)
+            continue;
+        const struct osd_pg *own = osd_pg_find(o->object, pg->id);
+        return own != NULL && own->stuck.last_ns != 0;
+    }
+    return false;
+}
+
+static bool pg_is_home(const struct cluster *c, const struct map *map, const struct map_pg *pg)
 {
     const uint32_t members = map_pool(map, (uint32_t)(pg->id >> 32))->replicas;
     bool home = pg->active && pg->set_count == members && pg->stale_count == 0 &&
                 pg->target_count == pg->set_count;
 
     for (uint32_t i = 0; home && i < pg->target_count; i++)
-        home = map_pg_has(pg, pg->target[i]);
+        home = map_pg_has(pg, pg->target[i]) || move_needs_a_lost_block(c, pg);
     return home;
 }
 
@@ -921,7 +934,7 @@ bool cluster_is_whole(struct cluster *c)
         if (map == NULL || map->pgs_count == 0 || !o->object->registered)
             return false;
         for (uint32_t k = 0; k < map->pgs_count; k++) {
-            if (!pg_is_home(map, &map->pgs[k]))
+            if (!pg_is_home(c, map, &map->pgs[k]))
                 return false;
         }
         if (!pgs_are_spread(c, map))
