@@ -55,7 +55,7 @@ refused 8 "older than the disks" "$skerry" store export spread "${disks[@]}" --d
 # More blocks of a log are lost than its parity covers: what the disk says counts for nothing beside another one.
 cp --sparse=always "$(of 1 dir)/disk" "$dir/damaged"
 middle=$("$skerry" -o json store check "$dir/damaged" | jq '.log | 1 + ((.tail + .end) / 2 | floor) % .blocks')
-dd if=/dev/urandom of="$dir/damaged" bs=4k seek="$middle" count=3 conv=notrunc status=none
+dd if=/dev/urandom of="$dir/damaged" bs=4k seek="$middle" count=17 conv=notrunc status=none
 refused 8 "damaged is damaged" "$skerry" store export kept "$dir/damaged" --dir "$home" --output "$dir/holes"
 "$skerry" store export kept "$dir/damaged" "$home/disk" --dir "$home" --output "$dir/mended" >"$dir/export.out" ||
     fail "store export of a damaged disk and a sound one"
