@@ -339,7 +339,7 @@ static uint8_t draw_set(struct world *w, uint32_t keep_of, uint32_t *set)
 static void step_change(struct world *w)
 {
     struct model *m = &w->m;
-    struct meta_pg_change c = {.kind = (enum meta_pg_change_kind)(1 + draw(w, META_PG_CHANGE_LAST)),
+    struct meta_pg_change c = {.kind = (enum meta_pg_change_kind)(1 + draw(w, META_PG_BEHIND - 1)),
                                .pg = PG_ID,
                                .epoch = m->epoch,
                                .primary = m->primary,
@@ -392,7 +392,7 @@ static void every_random_history_is_what_the_model_says(void **unused)
             fitted[kind] += w.m.fitted[kind];
         meta_state_close(w.state);
     }
-    for (uint32_t kind = 1; kind < COUNT_OF(fitted); kind++)
+    for (uint32_t kind = 1; kind < META_PG_BEHIND; kind++)
         assert_true(fitted[kind] > 100); /* each kind was really tried */
 }
 
