@@ -7,6 +7,7 @@
 need jq fallocate
 
 cli() { "$skerry" --admin "$dir/n.sock" "$@"; }
+bench() { "$skerry" bench --dir "$dir/n" "$@"; }
 is_served() { cli -o json status | jq -e .writable; }
 is_blocked() { cli -o json status | jq -e '.checks[] | select(.code == "DEFRAG_BLOCKED")'; }
 is_not_blocked() { is_served && ! is_blocked; }
@@ -20,11 +21,11 @@ until_true 20 cli disk add "$dir/disk" || fail "disk add"
 cli osd set osd.1 --class ssd >/dev/null
 until_true 60 is_served || fail "not served"
 cli image create vm 68M >/dev/null
-cli bench vm --yes --fill >/dev/null
-cli bench vm --yes --pattern randwrite --depth 32 --ops 30000 >/dev/null
+bench vm --yes --fill >/dev/null
+bench vm --yes --pattern randwrite --depth 32 --ops 30000 >/dev/null
 is_not_blocked >/dev/null || fail "it is reported before anybody has read"
 
-cli bench vm --pattern read --size 128K --depth 8 --ops 544 >/dev/null
+bench vm --pattern read --size 128K --depth 8 --ops 544 >/dev/null
 until_true 60 is_blocked || fail "it is not reported"
 cli image delete vm --yes --now >/dev/null
 until_true 120 is_not_blocked || fail "the report outlasts its cause"
