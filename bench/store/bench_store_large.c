@@ -108,11 +108,8 @@ static uint64_t total(const uint64_t blocks[AREAS])
 
 static struct traffic start(void)
 {
-    struct store *store = load_open(b.loop, b.memory, b.depth, &b.incarnation);
-
+    b.store = load_open(b.loop, b.memory, b.depth, &b.incarnation);
     prng_init(&b.prng, b.incarnation);
-    check(store != NULL);
-    b.store = store;
     return take_traffic();
 }
 
@@ -169,6 +166,7 @@ static void phase_write(void)
     measure_warm_writes();
     load_checkpoint();
     take_traffic();
+    check(b.store != NULL);
     while (b.store->checkpoint.cut == 0)
         write_for_a_turn();
     struct traffic t = take_traffic();
