@@ -1076,7 +1076,7 @@ static uint32_t site_of_place(uint32_t place)
     return place % CLUSTER_NODES % CLUSTER_SITES;
 }
 
-/* No other copy would be on the same node, and the copy would stay in its site. */
+/* No other copy would be on the same node, also on a disk that was swapped, and the copy would stay in its site. */
 static bool may_take_place(const struct cluster *c, const struct map_pg *pg, uint32_t place,
                            uint32_t osd)
 {
@@ -1084,12 +1084,9 @@ static bool may_take_place(const struct cluster *c, const struct map_pg *pg, uin
         site_of_place(osd) != site_of_place(cluster_find_osd(c, pg->target[place])))
         return false;
     for (uint32_t i = 0; i < pg->target_count; i++) {
-        if (pg->target[i] == c->osds[osd].id)
+        const uint32_t node = cluster_find_osd(c, pg->target[i]) % CLUSTER_NODES;
+        if (pg->target[i] == c->osds[osd].id || (i != place && node == osd % CLUSTER_NODES))
             return false;
-        for (uint32_t k = osd % CLUSTER_NODES; k < CLUSTER_OSDS; k += CLUSTER_NODES) {
-            if (i != place && pg->target[i] == c->osds[k].id)
-                return false;
-        }
     }
     return true;
 }
