@@ -99,8 +99,8 @@ target_link_libraries(latency PRIVATE skerry_lib)
 add_executable(vhost_client tests/process/attach/vhost_client.c)
 set_target_properties(vhost_client PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/process)
 target_link_libraries(vhost_client PRIVATE skerry_base)
-# Its fences order memory that it shares with another process, which ThreadSanitizer does not follow anyway.
-target_compile_options(vhost_client PRIVATE $<$<C_COMPILER_ID:GNU>:-Wno-tsan>)
+# Its fences order memory that it shares with another process, which ThreadSanitizer cannot follow.
+target_compile_options(vhost_client PRIVATE -fno-sanitize=thread)
 add_executable(backup_tool tests/process/backup/backup_tool.c)
 set_target_properties(backup_tool PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/process)
 target_link_libraries(backup_tool PRIVATE skerry_backup)
