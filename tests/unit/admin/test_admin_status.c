@@ -262,7 +262,7 @@ static void a_disk_can_be_replaced_while_a_host_is_missing(void **state)
 static void room_on_hosts_that_have_a_copy_already_does_not_count(void **state)
 {
     (void)state;
-    struct room_of_osd rooms[5] = {{0}};
+    struct room_of_osd rooms[5] = {0};
     const struct room_table table = {rooms, COUNT_OF(rooms)};
     const bool leaving[4] = {true};
     struct drain_block block;
@@ -1003,7 +1003,7 @@ static void a_problem_that_quotes_strange_bytes_is_still_told(void **state)
 static void pools_are_not_promised_the_same_room(void **state)
 {
     (void)state;
-    struct room_of_osd rooms[5] = {{0}};
+    struct room_of_osd rooms[5] = {0};
     const struct room_table table = {rooms, COUNT_OF(rooms)};
     const bool leaving[4] = {true};
     struct drain_block block;
@@ -1027,7 +1027,7 @@ static void pools_are_not_promised_the_same_room(void **state)
 static void a_drain_counts_the_space_that_other_pools_can_vacate(void **state)
 {
     (void)state;
-    struct room_of_osd rooms[6] = {{0}};
+    struct room_of_osd rooms[6] = {0};
     const struct room_table table = {rooms, COUNT_OF(rooms)};
     const bool leaving[5] = {true};
     struct drain_block block;
@@ -1074,7 +1074,7 @@ static void two_shards_in_one_rack_are_told(void **state)
 static void a_host_that_the_pool_takes_no_more_is_emptied_to_the_others(void **state)
 {
     (void)state;
-    struct room_of_osd rooms[5] = {{0}};
+    struct room_of_osd rooms[5] = {0};
     const struct room_table table = {rooms, COUNT_OF(rooms)};
     const bool leaving[4] = {[3] = true};
     struct drain_block block;
