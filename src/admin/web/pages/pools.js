@@ -18,7 +18,7 @@ function state(pool) {
 }
 
 /** @param {api.Pool} pool */
-function scheme({ ec, replicas, domain, per_domain, teams, lead, class: diskClass }) {
+function scheme({ ec, replicas, domain, per_domain = 1, teams, lead, class: diskClass }) {
   const domains = { host: 'hosts', osd: 'disks' }[domain] ?? 'locations';
   return [
     ec ? `EC ${ec}` : plural(replicas, 'replica'),
