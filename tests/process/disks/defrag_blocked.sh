@@ -16,16 +16,16 @@ is_not_blocked() { is_served && ! is_blocked; }
 printf '\n[disk]\ndiscard = off\n' >>"$dir/n/node.conf"
 "$skerry" node --dir "$dir/n" --admin "$dir/n.sock" --nbd off --nfs off --s3 off --http off >>"$dir/n.log" 2>&1 &
 pids+=($!)
-fallocate -l 96M "$dir/disk" # a fifth of it is too little to clear a region
+fallocate -l 96M "$dir/disk" # what the image leaves of it is too little to clear a region
 until_true 20 cli disk add "$dir/disk" || fail "disk add"
 cli osd set osd.1 --class ssd >/dev/null
 until_true 60 is_served || fail "not served"
-cli image create vm 68M >/dev/null
+cli image create vm 72M >/dev/null
 bench vm --yes --fill >/dev/null
 bench vm --yes --pattern randwrite --depth 32 --ops 30000 >/dev/null
 is_not_blocked >/dev/null || fail "it is reported before anybody has read"
 
-bench vm --pattern read --size 128K --depth 8 --ops 544 >/dev/null
+bench vm --pattern read --size 128K --depth 8 --ops 576 >/dev/null
 until_true 60 is_blocked || fail "it is not reported"
 cli image delete vm --yes --now >/dev/null
 until_true 120 is_not_blocked || fail "the report outlasts its cause"
