@@ -26,6 +26,7 @@ from nfs_load import HOST, PAUSE_S, stop_early
 
 CLIENTS = 4
 KEYS = 12  # of each client
+CALLS_MIN = 60  # of each client, even if a slow machine needs longer than SECONDS for them
 ANSWER_S = 60
 READ_S = float(os.environ.get("READ_TIMEOUT", ANSWER_S))  # then it is sent again
 PART = 5 << 20
@@ -112,7 +113,7 @@ class Worker(threading.Thread):
     def run(self):
         steps = [self.put] * 6 + [self.read, self.list, self.share] * 3 + [self.copy, self.remove, self.remove_all] * 2
         try:
-            while time.monotonic() < self.end:
+            while time.monotonic() < self.end or self.client.calls < CALLS_MIN:
                 self.random.choice(steps + [self.upload])()
                 time.sleep(PAUSE_S)
         except Exception as error:  # told by main()

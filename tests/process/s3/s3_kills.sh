@@ -23,7 +23,6 @@ killed() {
     node_kill "$victim"
     wait "$pid" || rc=$?
     [ $rc = 0 ] || { cat "$dir/load.out" >&2; fail "the load ended with $rc"; }
-    jq -e '.calls > 200' "$dir/load.out" >/dev/null || fail "too little load: $(cat "$dir/load.out")"
     jq -e '.longest_ms < 5000' "$dir/load.out" >/dev/null || fail "clients waited too long: $(cat "$dir/load.out")"
     "$skerry" --admin "$(of $other admin)" volume check s3 >"$dir/check.out" || fail "the volume is not whole"
     node_restart "$victim"
