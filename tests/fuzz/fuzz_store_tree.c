@@ -149,13 +149,15 @@ static void on_done(struct tree_update *u)
 
 static void update(struct tree *t, bool rewrites_all)
 {
-    struct tree_update u = {on_next,
-                            on_allocate,
-                            on_page,
-                            on_lost,
-                            on_done,
-                            .cut = 1 + tree_generation(t),
-                            .rewrites_all = rewrites_all};
+    struct tree_update u = {
+        .next = on_next,
+        .allocate = on_allocate,
+        .page = on_page,
+        .lost = on_lost,
+        .done = on_done,
+        .cut = 1 + tree_generation(t),
+        .rewrites_all = rewrites_all,
+    };
 
     f.last_key = 0;
     f.changes = take() % CHANGES_MAX;
