@@ -311,6 +311,8 @@ struct client_op {
     bool is_trim;   /* ZERO: only to free room. What is read there until it is written again may be
                      zeros, or what was there */
     bool only_changes; /* EXTENTS: `has_data` matters only where it has changed, which is cheaper */
+    /* EXTENTS: an object with any data may be called all data and changed, if that saves an HDD seeks. */
+    bool may_be_coarse;
     bool may_cache; /* WRITE: the caller flushes what has to be durable. FLUSH: of such a caller. It
                       ends with -EIO if such writes were lost, until a handle with the pen flushes again */
     void *buf;      /* READ, WRITE; any alignment (page-aligned is faster). EXTENTS: see below */
@@ -334,12 +336,13 @@ struct client_op {
     uint32_t parts_left;
     uint64_t cut; /* bytes already given to parts, or known to hold nothing */
     uint32_t state, queue;
-    uint32_t work; /* of work_max; EXTENTS: parts that were cut */
+    uint32_t work; /* of work_max; EXTENTS: objects that cutting has passed */
     uint32_t turn; /* EXTENTS: from one object to the next one of its PG */
     uint64_t
         empty_end; /* EXTENTS: by the answers so far, all before this offset is empty and unchanged */
-    uint32_t passed; /* ZERO: objects, if its last turn had its fill of parts; else 0 */
-    uint64_t order;  /* of its start */
+    uint64_t scout_revision; /* EXTENTS: of the map whose primaries are asked; 0: PGs are */
+    uint32_t passed;         /* ZERO: objects, if its last turn had its fill of parts; else 0 */
+    uint64_t order;          /* of its start */
     uint64_t started_ns;
 };
 

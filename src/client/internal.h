@@ -574,6 +574,8 @@ void client_extents_cut(struct client_op *op, struct client_part *p);
 void client_extents_ask(struct client_part *p); /* fills in the call */
 /* 0: all is known; -EINPROGRESS: the part is about the rest now; -EBADMSG */
 int client_extents_take(struct client_part *p);
+/* All parts are done. True: they were scouts, and the op has to be cut once more. */
+bool client_extents_begin_again(struct client_op *op);
 void client_extents_end(struct client_op *op);
 
 /* rows.c */

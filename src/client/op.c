@@ -12,6 +12,8 @@
  *        +--refused at once-------------+                    |
  *     FLUSHING --earlier writes of the image are done--------+
  *
+ * An extent query whose scouts have met something goes from RUNNING back to QUEUED (extents.c).
+ *
  * Ops wait in the queues of their image (enum client_queue), and each queue is cut into parts in order of arrival. So a
  * write that waits for a client id does not hold up reads, and zeros of terabytes
  * hold up neither.
@@ -20,7 +22,7 @@
 static const uint32_t op_moves[] = {
     [CLIENT_OP_HELD] = TO(CLIENT_OP_QUEUED) | TO(CLIENT_OP_FLUSHING) | TO(CLIENT_OP_RUNNING),
     [CLIENT_OP_QUEUED] = TO(CLIENT_OP_RUNNING),
-    [CLIENT_OP_RUNNING] = TO(CLIENT_OP_DONE),
+    [CLIENT_OP_RUNNING] = TO(CLIENT_OP_DONE) | TO(CLIENT_OP_QUEUED),
     [CLIENT_OP_FLUSHING] = TO(CLIENT_OP_DONE),
     [CLIENT_OP_DONE] = 0,
 };
@@ -84,6 +86,25 @@ static void op_finish(struct client_op *op)
         op->done(op);
 }
 
+static void op_enqueue(struct client_op *op)
+{
+    list_push(&client_backlog_of(op)->ops, &op->link);
+    client_backlog_wake(op);
+}
+
+static void op_see_last_part(struct client_op *op)
+{
+    if (op->kind != CLIENT_EXTENTS || op->result != 0 || !client_extents_begin_again(op)) {
+        op_finish(op);
+    } else if (op->is_cancelled) {
+        op->result = -EINTR;
+        op_finish(op);
+    } else {
+        op_move(op, CLIENT_OP_QUEUED);
+        op_enqueue(op);
+    }
+}
+
 static void op_step(struct task *task)
 {
     struct client_op *op = container_of(task, struct client_op, task);
@@ -91,7 +112,7 @@ static void op_step(struct task *task)
     switch ((enum client_op_state)op->state) {
     case CLIENT_OP_RUNNING:
         if (op->parts_left == 0)
-            op_finish(op);
+            op_see_last_part(op);
         return;
     case CLIENT_OP_FLUSHING:
         if (op_is_flushed(op))
@@ -177,12 +198,6 @@ static void cut_end_turn(struct client_lane *l, struct client_op *op)
     list_remove(&b->turn_link);
     if (!list_empty(&b->ops))
         list_push(&l->turns[op->queue], &b->turn_link);
-}
-
-static void op_enqueue(struct client_op *op)
-{
-    list_push(&client_backlog_of(op)->ops, &op->link);
-    client_backlog_wake(op);
 }
 
 /* False: no operation of this queue can go on now. */
@@ -374,6 +389,7 @@ void client_op_start(struct client *c, struct client_op *op)
     op->parts_left = 0;
     op->cut = 0;
     op->work = op->passed = 0;
+    op->scout_revision = 0;
     op->order = ++c->order_last;
     op->started_ns = loop_turn_ns(c->loop);
     task_init(&op->task, op_step);

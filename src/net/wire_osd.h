@@ -68,6 +68,10 @@
  * something may be there; it may have changed. What was cleared is known as surely as by a READ.
  * An answer without data, to a question with a reach, counts objects that are empty and unchanged.
  * With the flag WIRE_OSD_CHANGES (feature level 4), they may be only unchanged.
+ * With WIRE_OSD_COARSE (feature level 5), all bits of an object may be set if its entry would cost a seek.
+ * With WIRE_OSD_ALL_PGS (feature level 5), the stride is 1, and the question is about those of the objects
+ * that the OSD leads, in any PG, by the map of the header's revision. The answer has no data. It counts
+ * objects in a row, of which those are all empty and unchanged; 0 if the OSD cannot tell.
  *
  * Body of OSD_OBJECTS (feature level 2): which objects of this PG may have changed?
  *    0 as of OSD_EXTENTS, of any object of the PG; count and stride are 0
@@ -142,6 +146,8 @@ enum {
     WIRE_OSD_CHANGES = 32,
     WIRE_OSD_DIGEST = 64,
     WIRE_OSD_STORED_CRCS = 128,
+    WIRE_OSD_COARSE = 256,
+    WIRE_OSD_ALL_PGS = 512,
     WIRE_DIGEST_SIZE = 8,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,

@@ -795,6 +795,7 @@ uint64_t store_unanswered_ns(const struct store *s);
 
 struct store_activity {
     bool is_rotating;
+    bool index_seeks;     /* it rotates, and has index pages that are not on a log device */
     uint32_t queued;      /* operations that its devices have yet to complete */
     uint64_t completions; /* ever */
     uint64_t written_ns;  /* the last completion; of a write, if writes are waiting */
@@ -825,9 +826,12 @@ struct store_run {
     /* Optional, with is_one_layer. Then `count` stays and `lookups` is ignored: a bit is set for each
      * object that is unknown, or exists from the first call to the last, and perhaps for others. */
     uint64_t *bits;
+    /* Optional, without `bits`. Then `stride` is 1, whatever the period, and the answer may be 0 in place of
+     * any that is lower than this. */
+    uint32_t count_min;
 
     /* Private; zero at first. */
-    uint64_t generation, layer;
+    uint64_t generation, layer, nearest;
     uint32_t step, period, restarts;
 };
 bool store_find_empty_run(struct store *s, struct store_run *run);

@@ -1,6 +1,7 @@
 #include <errno.h>
 
 #include "store/internal.h"
+#include "store/paged/space.h"
 
 /*
  * Data on its way to and from the device, in runs of slots. The pool is the limit: if it is empty,
@@ -85,6 +86,7 @@ struct store_activity store_activity(const struct store *s)
 
     return (struct store_activity){
         .is_rotating = s->slots.has_arm,
+        .index_seeks = s->slots.has_arm && space_has_disk_pages(s),
         .queued = s->for_any.ops + (has_round ? j->runs_busy : 0),
         .completions = s->completions,
         .written_ns = has_round ? loop_now(s->loop) - logdev_unanswered_ns(j) : w->answered_ns,

@@ -155,6 +155,7 @@ static struct nbd_piece *request_cut(struct nbd_request *r)
     p->op.offset = r->cmd.offset + r->cut;
     p->op.since = r->conn->terms.since;
     p->op.only_changes = r->conn->terms.contexts == 1u << NBD_CHANGES;
+    p->op.may_be_coarse = r->conn->terms.contexts == 1u << NBD_ALLOCATION;
     p->op.buf = p->buf;
     p->op.done = request_on_op;
     p->len = request_piece_len(r);

@@ -8,7 +8,8 @@
  * covers only its start, and the client asks for the remainder.
  *
  * QEMU asks for one extent at a time, with a range up to the end of the image. For such requests,
- * we examine twice the length of the previous extent, but at least LEN_MIN.
+ * we examine twice the length of the previous extent, but at least LEN_MIN. After a hole that the
+ * backend has followed beyond that, LEN_MIN is enough: it would follow the next one too.
  */
 
 enum {
@@ -89,7 +90,7 @@ int nbd_status_answer(struct nbd_request *r, struct iovec iov[NBD_CONTEXTS])
         nbd_chunk_put_status(out, r->cmd.cookie, context, count, is_last);
         iov[chunks++] = (struct iovec){out, header + 8 * (size_t)count};
         if (wants_one)
-            c->status_len = 2 * (uint64_t)get_be32(out + header);
+            c->status_len = p->op.len > p->len ? 0 : 2 * (uint64_t)get_be32(out + header);
     }
     return chunks;
 }

@@ -26,10 +26,14 @@
  * A store whose index is not all in memory first scans *markers*, the index keys that list objects
  * by layer, and loads only the objects that have one. For a diff, it scans the layers above the
  * common one. An object that was lost with an index page may hold anything.
+ *
+ * On an HDD each load is a seek or two. So a client that can do with less, such as NBD's
+ * base:allocation, is told there that an object with a marker is all data, unless it is cached.
  */
 
-enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
-enum { MISSES_MAX = 64 };    /* objects that one question loads */
+enum { LOOKUPS_MAX = 4096 };      /* of one question: others wait meanwhile */
+enum { MISSES_MAX = 64 };         /* objects that one question loads */
+enum { GAP_LOOKUPS_MAX = 16384 }; /* of a question about all PGs, which replaces many */
 enum { BOOKMARKS = 8192 };
 
 struct extents {
@@ -227,14 +231,19 @@ static void survey_load(const struct extents *e, const struct wire_osd_extents *
     osd_parked_load(o->resumed, ids, count);
 }
 
+static struct layer_range layers_of(const struct extents *e, const struct wire_osd_extents *q)
+{
+    return (struct layer_range){{e->shown, e->since},
+                                (q->io.flags & WIRE_OSD_CHANGES) != 0 ? e->common : 0};
+}
+
 /* NULL: not yet. A scan that takes too long is given up, and a few objects are loaded instead. */
 static struct extents_survey *survey_in_pages(const struct extents *e,
                                               const struct wire_osd_extents *q)
 {
     struct osd *o = e->pg->osd;
     const bool is_overdue = osd_parked_is_overdue(o->resumed);
-    const struct layer_range layers = {{e->shown, e->since},
-                                       (q->io.flags & WIRE_OSD_CHANGES) != 0 ? e->common : 0};
+    const struct layer_range layers = layers_of(e, q);
     struct extents_survey *s = osd_parked_state(
         o->resumed, layer_range_hash(o, layers) ^ map_pool_period(e->pool), sizeof(*s));
 
@@ -258,6 +267,8 @@ static struct extents_survey *survey_in_pages(const struct extents *e,
             memset(s->marked, UINT8_MAX, sizeof(s->marked));
         else if (!layer_scan_step(o, &s->scan))
             return NULL;
+        else if ((q->io.flags & WIRE_OSD_COARSE) != 0 && store_activity(o->store).index_seeks)
+            return s;
         survey_load(e, q, s);
         s->state = SURVEY_LOADING;
         return osd_parked_missing(o->resumed) == NULL ? s : NULL;
@@ -266,6 +277,60 @@ static struct extents_survey *survey_in_pages(const struct extents *e,
     if (missing != NULL)
         s->count = (uint32_t)((missing->object - q->io.object) / q->stride);
     return s;
+}
+
+/* ---- How far all of our PGs are empty ---- */
+
+/* We may speak for each PG of the pool that the client's map gives us. */
+static bool leads_all(const struct extents *e, uint64_t revision)
+{
+    struct osd *o = e->pg->osd;
+    const struct map *m = o->map;
+    const struct map_pg *row = map_pg(m, (uint64_t)e->pool->id << 32);
+
+    if (revision != m->revision || row == NULL || e->pg->view.primary != o->config.id)
+        return false;
+    for (; row < m->pgs + m->pgs_count && row->id >> 32 == e->pool->id; row++) {
+        if (row->primary != o->config.id)
+            continue;
+        const struct osd_pg *pg = osd_pg_find(o, row->id);
+        if (pg == NULL || pg->view.epoch != row->epoch || !osd_pg_acting(pg) || !osd_leased(pg))
+            return false;
+    }
+    return true;
+}
+
+/* An object that we only have a replica of ends the gap too, as its primary would. False: not yet. */
+static bool gap_find(const struct extents *e, const struct wire_osd_extents *q, uint64_t revision,
+                     uint32_t *count)
+{
+    struct osd *o = e->pg->osd;
+    struct osd_parked *parked = o->resumed;
+    const struct layer_range layers = layers_of(e, q);
+    struct store_run run = {.first.object = q->io.object,
+                            .stride = 1,
+                            .count = q->reach,
+                            .count_min = q->count,
+                            .lookups = GAP_LOOKUPS_MAX};
+
+    *count = 0;
+    if (!leads_all(e, revision) || q->io.object > UINT64_MAX - q->reach ||
+        (parked != NULL && osd_parked_is_overdue(parked)))
+        return true;
+    if (parked == NULL) {
+        run.first.image = e->shown;
+        *count = store_find_empty_run(o->store, &run) ? run.count : 0;
+        return true;
+    }
+    struct layer_scan *scan = osd_parked_state(parked, layer_range_hash(o, layers), sizeof(*scan));
+    if (scan->run.wake == NULL) {
+        run.wake = &parked->task;
+        *scan = (struct layer_scan){layers, run};
+    }
+    if (!layer_scan_step(o, scan))
+        return false;
+    *count = scan->run.count;
+    return true;
 }
 
 /* ---- The answer ---- */
@@ -295,6 +360,14 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
     }
     extents_find_common(&e);
     struct osd_parked *parked = pg->osd->resumed;
+    if ((q.io.flags & WIRE_OSD_ALL_PGS) != 0) {
+        uint32_t empty;
+        if (gap_find(&e, &q, req->revision, &empty))
+            extents_reply(req, empty, NULL, 0);
+        else
+            parked->is_suspended = true;
+        return;
+    }
     const struct extents_survey *s =
         parked != NULL ? survey_in_pages(&e, &q) : survey_in_memory(&e, &q, &own);
     if (s == NULL) {

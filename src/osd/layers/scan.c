@@ -48,7 +48,8 @@ bool layer_scan_step(struct osd *o, struct layer_scan *scan)
                                   .lookups = run->lookups,
                                   .is_one_layer = true,
                                   .wake = run->wake,
-                                  .bits = run->bits};
+                                  .bits = run->bits,
+                                  .count_min = run->count_min};
     } while (run->first.image != 0);
     return true;
 }

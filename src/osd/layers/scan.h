@@ -27,7 +27,8 @@ uint64_t layer_range_hash(const struct osd *o, struct layer_range range);
 
 /*
  * The caller sets `layers`, and of `run` the first object, stride, count, wake and either bits or
- * lookups. The result is that of store_find_empty_run() for all these layers together.
+ * lookups, perhaps with count_min. The result is that of store_find_empty_run() for all these
+ * layers together.
  */
 struct layer_scan {
     struct layer_range layers;

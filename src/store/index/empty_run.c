@@ -11,6 +11,11 @@
  * *markers*, the keys of the on-disk tree that list a layer's objects by *lane*, a slice of the
  * pool's placement hash (paged/key.h). The lanes of a run's objects repeat, so a layer takes one
  * seek for each lane, plus one for each object that is found.
+ *
+ * A run of consecutive objects touches all lanes. It seeks only in those that have markers of the
+ * layer, and so learns where the layer's next marker is, however far away. A published tree never
+ * changes, so later runs in that gap need no seek at all. The marker of a purged object still ends
+ * a gap, until the next checkpoint.
  */
 
 enum {
@@ -119,13 +124,55 @@ static int run_seek(struct store *s, const struct image_use *image, struct store
     return 0;
 }
 
-/* The lowest layer from run->layer on that has entries. */
-static const struct image_use *run_layer(const struct root_use *root, const struct store_run *run)
+/* Looks for the first marker from the run's start on, in lane run->step or the next that has any. 0 or as seek_ask(). */
+static int run_seek_gap(struct store *s, struct image_use *image, struct store_run *run)
 {
-    const struct image_use *lowest = NULL;
+    const struct store_id first = run_object(run, image->by_id.key, 0);
+    struct marker_gap *gap = &image->gap;
+
+    if (unknown_hides_markers(s, first.image))
+        return -EBADMSG;
+    if (gap->generation == run->generation && gap->first <= first.object &&
+        first.object <= gap->end) {
+        run_mark(run, gap->end - first.object);
+        run->step = UINT32_MAX;
+        return 0;
+    }
+    const struct tree_key from = key_of_marker(run->step, &first);
+    const struct seek_query query = {.from = from, .end = tree_key_after(&from, KEY_PREFIX_LAYER)};
+    struct seek_answer answer;
+
+    if (run->step == 0)
+        run->nearest = UINT64_MAX;
+    const int result = seek_ask(s, &query, run->wake, &answer);
+    if (result == 0)
+        *gap = (struct marker_gap){run->generation, first.object, run->nearest};
+    if (result != 1)
+        return result;
+    const uint64_t found = key_id(&answer.item.key).object;
+    run->step = key_lane(&answer.item.key);
+    if (found < first.object)
+        return 0;
+    run->step++;
+    if (found < run->nearest)
+        run->nearest = found;
+    if (found - first.object < run->count_min)
+        run->count = 0;
+    return 0;
+}
+
+static bool run_has_step(const struct store_run *run)
+{
+    return run->count_min != 0 ? run->count > 0 && run->step != UINT32_MAX : run->step < run->count;
+}
+
+/* The lowest layer from run->layer on that has entries. */
+static struct image_use *run_layer(const struct root_use *root, const struct store_run *run)
+{
+    struct image_use *lowest = NULL;
 
     list_for_each (l, &root->images) {
-        const struct image_use *image = container_of(l, struct image_use, in_root);
+        struct image_use *image = container_of(l, struct image_use, in_root);
         const uint64_t id = image->by_id.key;
         if (id >= run->layer && image->is_stored &&
             (!run->is_one_layer || id == run->first.image) &&
@@ -141,18 +188,19 @@ static int run_scan_tree(struct store *s, const struct root_use *root, struct st
 
     if (run->period == 0)
         run->period = run_period(s, root->pool, run);
-    for (const struct image_use *image; run->count > 0 && (image = run_layer(root, run)) != NULL;) {
+    for (struct image_use *image; run->count > 0 && (image = run_layer(root, run)) != NULL;) {
         if (image->by_id.key != run->layer)
             run->step = 0;
         run->layer = image->by_id.key;
-        if (run->step != UINT32_MAX && run->step >= run->count) /* the count has fallen since */
-            run->step %= run->period;
-        while (run->step < run->count) {
+        if (run->count_min == 0 && run->step != UINT32_MAX && run->step >= run->count)
+            run->step %= run->period; /* the count has fallen since */
+        while (run_has_step(run)) {
             if (++seeks > SEEKS_MAX && run->wake != NULL && !s->is_blocking) {
                 loop_wake(s->loop, run->wake);
                 return -EAGAIN;
             }
-            const int result = run_seek(s, image, run);
+            const int result =
+                run->count_min != 0 ? run_seek_gap(s, image, run) : run_seek(s, image, run);
             if (result < 0 && result != -EINTR)
                 return result;
         }
@@ -169,6 +217,7 @@ bool store_find_empty_run(struct store *s, struct store_run *run)
     const uint64_t generation = 1 + (t != NULL ? tree_generation(t) : 0);
 
     check(run->stride > 0 && (run->bits == NULL || run->is_one_layer));
+    check(run->count_min == 0 || (run->stride == 1 && run->bits == NULL));
     if (run->bits == NULL || run->generation != generation)
         run_scan_resident(s, run);
     /* A publication may have put new objects behind the scan. */

@@ -40,6 +40,10 @@ struct image_use {
     uint64_t objects, slots; /* resident or paged out */
     struct tally tallies[TALLY_KINDS];
     bool is_stored; /* the published tree, or the next one, has an entry of it */
+    /* The tree of this generation has no marker of it from `first` to before `end` (empty_run.c). */
+    struct marker_gap {
+        uint64_t generation, first, end;
+    } gap;
 };
 
 struct usage {

@@ -244,6 +244,11 @@ static uint64_t device_page_bytes(const struct space_device *d)
     return d->pages > 0 ? (uint64_t)d->pages * STORE_BLOCK : 0;
 }
 
+bool space_has_disk_pages(const struct store *s)
+{
+    return s->space != NULL && s->space->devices[DEVICE_DISK].pages > 0;
+}
+
 void space_status(const struct store *s, struct store_status *out)
 {
     const struct space *sp = s->space;

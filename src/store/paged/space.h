@@ -22,6 +22,8 @@ void space_free(struct store *s);                  /* also without space_init() 
 uint64_t space_fixed_bytes(const struct store *s); /* memory that follows the disk's size */
 uint64_t space_delta_bytes(const struct store *s); /* memory that checkpoints release */
 void space_status(const struct store *s, struct store_status *out); /* used_bytes too */
+/* Some index page is on the disk itself, and not on its log device. */
+bool space_has_disk_pages(const struct store *s);
 
 /* ---- Checkpoints. Replay calls the first three in the log's order. ---- */
 

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Client hosts of both releases read from nodes of both. OSDs of release 0.4 refuse a client host's read that has the
-# flag WIRE_OSD_STORED_CRCS, so a new client must not set it before the cluster is upgraded.
+# flag WIRE_OSD_STORED_CRCS, or its extent query with WIRE_OSD_ALL_PGS. So a new client must not set them before the
+# cluster is upgraded.
 #
 #   tests/process/upgrade/stored_crcs.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh

@@ -157,6 +157,115 @@ static void an_empty_range_grows_as_far_as_every_pg_says(void **state)
     world_deinit(&w);
 }
 
+enum { MANY_PGS = 32, SCOUTED = 16 };
+
+static void start_among_many(struct world *w, struct client_op *op, uint32_t level)
+{
+    static struct map_pg pgs[MANY_PGS];
+
+    for (uint32_t i = 0; i < MANY_PGS; i++) {
+        pgs[i] = w->pgs[0];
+        pgs[i].id += i;
+        pgs[i].primary =
+            (uint32_t)((i + MANY_PGS - mix64(WORLD_IMAGE) % MANY_PGS) % MANY_PGS / 2 % WORLD_OSDS +
+                       1);
+    }
+    w->map.pgs = pgs;
+    w->map.pgs_count = w->pool.pg_count = MANY_PGS;
+    w->map.level = level;
+    world_publish(w);
+    *op = (struct client_op){.kind = CLIENT_EXTENTS,
+                             .handle = w->disk,
+                             .len = (uint64_t)SCOUTED * WORLD_OBJECT,
+                             .reach = WORLD_SIZE,
+                             .may_be_coarse = true,
+                             .buf = buf,
+                             .done = world_on_done};
+    client_op_start(w->client, op);
+    world_run(w);
+}
+
+/* Each primary is asked once, from its first object on. */
+static void start_scouts(struct world *w, struct client_op *op)
+{
+    start_among_many(w, op, META_LEVEL_GAPS);
+    assert_int_equal(w->calls_count, WORLD_OSDS);
+    for (uint32_t i = 0; i < WORLD_OSDS; i++) {
+        struct wire_osd_extents q;
+        wire_osd_extents_get(w->calls[i]->body.base, &q);
+        assert_int_equal(w->calls[i]->to, net_endpoint_make(NET_OSD, i + 1));
+        assert_int_equal(q.io.flags, WIRE_OSD_ALL_PGS | WIRE_OSD_COARSE);
+        assert_int_equal(q.io.object, 2 * i);
+        assert_int_equal(q.count, SCOUTED - 2 * i);
+        assert_int_equal(q.reach, OBJECTS - 2 * i);
+    }
+}
+
+static void a_hole_costs_one_request_for_each_primary(void **state)
+{
+    struct world w;
+    struct client_op op;
+
+    (void)state;
+    begin(&w);
+    start_scouts(&w, &op);
+    answer_empty(&w, OBJECTS);
+    answer_empty(&w, 40);
+    answer_empty(&w, 50);
+    assert_int_equal(w.done_count, 1);
+    assert_int_equal(w.calls_total, WORLD_OSDS);
+    const struct client_extent e = client_extents_next(&op, 0);
+    assert_false(e.has_data || e.has_changed);
+    assert_int_equal(e.len, 42 * WORLD_OBJECT);
+    assert_int_equal(op.len, e.len);
+    world_deinit(&w);
+}
+
+static void pgs_are_asked_unless_the_primaries_of_one_map_cover_the_range(void **state)
+{
+    enum { TOO_SHORT, OTHER_MAP, CANCELLED, CASES };
+    struct world w;
+    struct client_op op;
+
+    (void)state;
+    for (int why = 0; why < CASES; why++) {
+        begin(&w);
+        start_scouts(&w, &op);
+        answer_empty(&w, OBJECTS);
+        answer_empty(&w, OBJECTS - 2);
+        if (why == OTHER_MAP) {
+            world_publish(&w);
+            world_answer(&w, 0, -EAGAIN, true);
+            world_pass(&w, 20);
+        }
+        if (why == CANCELLED)
+            client_op_cancel(&op);
+        answer_empty(&w, why == OTHER_MAP ? OBJECTS - 4 : SCOUTED - 4 - 1);
+        assert_int_equal(w.calls_count, why == CANCELLED ? 0 : SCOUTED);
+        while (w.calls_count > 0)
+            answer_empty(&w, 1);
+        assert_int_equal(w.done_count, 1);
+        assert_int_equal(op.result, why == CANCELLED ? -EINTR : 0);
+        assert_int_equal(op.len, SCOUTED * WORLD_OBJECT);
+        world_deinit(&w);
+    }
+}
+
+static void osds_of_earlier_releases_get_no_new_flag(void **state)
+{
+    struct world w;
+    struct client_op op;
+    struct wire_osd_extents q;
+
+    (void)state;
+    begin(&w);
+    start_among_many(&w, &op, META_LEVEL_GAPS - 1);
+    assert_int_equal(w.calls_count, SCOUTED);
+    wire_osd_extents_get(w.calls[0]->body.base, &q);
+    assert_int_equal(q.io.flags, 0);
+    world_deinit(&w);
+}
+
 static void a_read_does_not_wait_behind_questions(void **state)
 {
     static uint8_t page[WIRE_BLOCK];
@@ -243,6 +352,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_pg_is_asked_once),
         cmocka_unit_test(an_empty_range_grows_as_far_as_every_pg_says),
+        cmocka_unit_test(a_hole_costs_one_request_for_each_primary),
+        cmocka_unit_test(pgs_are_asked_unless_the_primaries_of_one_map_cover_the_range),
+        cmocka_unit_test(osds_of_earlier_releases_get_no_new_flag),
         cmocka_unit_test(a_read_does_not_wait_behind_questions),
         cmocka_unit_test(any_range_may_be_asked_about),
         cmocka_unit_test(what_is_damaged_or_refused_is_asked_again),

@@ -188,6 +188,29 @@ static void answer_is_bounded(void **state)
     rig_deinit(&r);
 }
 
+static void only_allocation_alone_may_be_coarse(void **state)
+{
+    const char *const changes[] = {NULL, "qemu:dirty-bitmap:monday"};
+    struct rig r;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(changes); i++) {
+        rig_init(&r, 1, 0);
+        struct peer *p = peer_negotiating(&r);
+        say_contexts(p, SET_CONTEXTS, "base:allocation", changes[i]);
+        run(&r, 50);
+        p->heard_start = p->heard_end;
+        peer_go(&r, p);
+        say_command(p, NBD_BLOCK_STATUS, 1, 0, SIZE);
+        run(&r, 50);
+        assert_int_equal(r.pending_count, 1);
+        assert_int_equal(r.pending[0]->may_be_coarse, changes[i] == NULL);
+        rig_answer(&r, 0, 0);
+        run(&r, 50);
+        rig_deinit(&r);
+    }
+}
+
 enum { SECRET = 5 };
 
 static uint64_t image_of(struct nbd_backend *b, const char *name)
@@ -259,6 +282,7 @@ int main(void)
         cmocka_unit_test(nothing_is_told_that_was_not_chosen),
         cmocka_unit_test(status_is_what_the_blocks_are),
         cmocka_unit_test(answer_is_bounded),
+        cmocka_unit_test(only_allocation_alone_may_be_coarse),
         cmocka_unit_test(who_may_not_open_an_image_learns_nothing_of_its_snapshots),
         cmocka_unit_test(an_answer_that_is_cut_short_ends_with_a_block),
     };

@@ -28,6 +28,7 @@ static struct request *send_question(void)
 {
     struct request *r = request(WIRE_OSD_EXTENTS, net_endpoint_make(NET_CLIENT, CLIENT), 5);
 
+    r->req.revision = world->client_revision;
     question.io.image_epoch = world->image_epoch;
     wire_osd_extents_put(r->body, &question);
     r->req.body.len = WIRE_EXTENTS_SIZE;
@@ -321,6 +322,71 @@ static void questions_about_a_dense_image_share_a_slow_disk(void **state)
     }
 }
 
+/* What is said of the first of 500 objects, which alone has a block. */
+static uint32_t said_of_first(uint32_t flags, uint32_t loads)
+{
+    pages.loads = 0;
+    question.io.flags = flags;
+    question.count = question.reach = 500;
+    const struct request *r = ask();
+    assert_int_equal(get_u32(r->answer), 500);
+    assert_int_equal(get_u64(r->data + 8), 0);
+    assert_int_equal(pages.loads, loads);
+    return get_u32(r->data);
+}
+
+static void a_coarse_answer_costs_an_hdd_no_load(void **state)
+{
+    (void)state;
+    begin();
+    world->layer = store_layer(IMAGE, HEAD);
+    pages.is_cold = true;
+    assert_int_equal(said_of_first(WIRE_OSD_COARSE, 1), 1 << BLOCK); /* flash */
+    world->activity.index_seeks = true;
+    assert_int_equal(said_of_first(0, 1), 1 << BLOCK);
+    assert_int_equal(said_of_first(WIRE_OSD_COARSE, 0), UINT32_MAX);
+    pages.is_cold = false;
+    assert_int_equal(said_of_first(WIRE_OSD_COARSE, 0), 1 << BLOCK);
+}
+
+static uint32_t gap_of_all_pgs(void)
+{
+    question.io.flags = WIRE_OSD_ALL_PGS;
+    question.count = 32;
+    question.reach = 100000;
+    const struct request *r = ask();
+    assert_int_equal(r->status, 0);
+    assert_int_equal(r->req.reply_data_len, 0);
+    return get_u32(r->answer);
+}
+
+static void a_primary_speaks_for_all_its_pgs_or_for_none(void **state)
+{
+    (void)state;
+    begin();
+    world->client_revision = world->map.revision;
+    assert_int_equal(gap_of_all_pgs(), 0); /* the object is there */
+    world->version = 0;
+    assert_int_equal(gap_of_all_pgs(), 100000);
+    for (int other = -1; other <= 1; other += 2) {
+        world->client_revision = world->map.revision + (uint64_t)other;
+        assert_int_equal(gap_of_all_pgs(), 0);
+    }
+    world->client_revision = world->map.revision;
+
+    const struct map *known = world->osd->map;
+    struct map map = *known;
+    struct map_pg pgs[] = {world->pg, world->pg};
+    pgs[1].id++;
+    map.pgs = pgs;
+    map.pgs_count = COUNT_OF(pgs);
+    world->osd->map = &map;
+    assert_int_equal(gap_of_all_pgs(), 0); /* it does not serve the second */
+    pgs[1].primary++;
+    assert_int_equal(gap_of_all_pgs(), 100000);
+    world->osd->map = known;
+}
+
 static void an_unknown_object_may_be_anything(void **state)
 {
     (void)state;
@@ -346,6 +412,8 @@ int main(void)
         TEST(a_diff_loads_only_what_has_changed),
         TEST(a_slow_disk_describes_a_few_objects_before_the_client_times_out),
         TEST(questions_about_a_dense_image_share_a_slow_disk),
+        TEST(a_coarse_answer_costs_an_hdd_no_load),
+        TEST(a_primary_speaks_for_all_its_pgs_or_for_none),
         TEST(an_unknown_object_may_be_anything),
         TEST(objects_of_another_pg_may_be_anything),
         TEST(one_question_does_not_hold_up_others),

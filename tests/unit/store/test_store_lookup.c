@@ -116,6 +116,8 @@ static void live(struct model *m, uint64_t seed)
     assert_true(model_list_all(m, 0, 0) >= world_status(&m->w).objects);
     model_checkpoint(m);
     world_settle(&m->w);
+    for (uint32_t i = 0; i < 16; i++)
+        model_check_gaps(m, model_pick(m)->id, true);
     if (m->turn <= LANES_MIN) /* PGs that share a lane also share its count */
         world_audit(&m->w);
     model_deinit(m);

@@ -477,6 +477,29 @@ static inline void model_find_run(struct model *m, struct store_run *run)
         model_await_wake(m);
 }
 
+/* Consecutive objects of one layer, of all PGs. */
+static inline void model_check_gap(struct model *m, struct store_id first, bool is_exact)
+{
+    const uint32_t count = 20000, count_min = 1 + (uint32_t)(first.object % 3);
+    struct store_run run = {first, 1, count, .is_one_layer = true, .count_min = count_min};
+
+    model_find_run(m, &run);
+    bool may_end = !is_exact || run.count == count;
+    for (uint32_t i = 0; i <= run.count || i < count_min; i++) {
+        const struct expected *e = model_find(m, &(struct store_id){first.image, first.object + i});
+        assert_true(i >= run.count || e == NULL || !(model_requires(m, e) || e->is_unknown));
+        may_end = may_end || (i >= run.count && e != NULL && e->version != 0);
+    }
+    assert_true(may_end);
+}
+
+/* Forwards in a gap that is known by then, and back. A purged object ends one until the next checkpoint. */
+static inline void model_check_gaps(struct model *m, struct store_id first, bool is_exact)
+{
+    for (uint64_t i = 1; i <= 6; i++)
+        model_check_gap(m, (struct store_id){first.image, first.object + i % 6}, is_exact);
+}
+
 /* From this object on, as a bitmap of its layer and as a run of all layers. */
 static inline void model_check_holes(struct model *m, struct store_id first)
 {
@@ -503,6 +526,7 @@ static inline void model_check_holes(struct model *m, struct store_id first)
         }
         assert_true(may_exist || all.count != i);
     }
+    model_check_gaps(m, first, false);
 }
 
 #endif /* TEST_STORE_MODEL_H */
