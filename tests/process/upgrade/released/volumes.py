@@ -12,7 +12,7 @@ DATA_BYTES = 64 << 10
 
 
 class Disk:
-    """An attached volume. Like a host, it repeats a command on the next path if one is lost."""
+    """An attached volume. Like a host, it repeats a command on the next path if one is lost or busy."""
 
     def __init__(self, portals, subsystem, host):
         self.portals, self.names, self.path = itertools.cycle(portals), (subsystem, host), None
@@ -28,6 +28,8 @@ class Disk:
                     return done.data
             except OSError:
                 pass
+            except nvme_host.Refused as refusal:
+                assert refusal.args[0] == nvme_host.BUSY, refusal  # the node has not caught up yet
             assert time.monotonic() < deadline, "no path"
             self.close()
             time.sleep(0.1)
