@@ -5,15 +5,12 @@ Hosts A and B are attached to one image. Connections open, take the pen and send
 detaches A, and may attach it again. Gateways and the OSD follow the log with any delay, which covers frozen hosts.
 """
 
-import sys
 from typing import Iterator, NamedTuple, Optional
+
+from mutants import Violation, check_rules
 
 A, B, A_AGAIN = range(3)  # attachment numbers
 NEW, OPEN, TAKING, SENT, ADMITTED, DONE = range(6)  # phases of a connection
-
-
-class Violation(Exception):
-    pass
 
 
 class Row(NamedTuple):
@@ -105,7 +102,7 @@ def steps(w: World, mutant: str) -> Iterator[World]:
             yield world._replace(connections=w.connections[:i] + (changed,) + w.connections[i + 1:])
 
 
-def explore(mutant: str = "") -> int:
+def explore(mutant: str) -> int:
     """Returns the number of states."""
     pending = [World((Connection(A), Connection(A), Connection(B)))]
     seen = set(pending)
@@ -116,17 +113,9 @@ def explore(mutant: str = "") -> int:
     return len(seen)
 
 
-def main() -> None:
-    print(f"all rules: {explore()} states, no violation")
-    for mutant in ("state_trusts_gateway", "number_reused", "detach_keeps_epoch", "detach_fences_all",
-                   "drain_only_holder", "any_host_outdates", "nothing_outdates"):
-        try:
-            explore(mutant)
-        except Violation as violation:
-            print(f"{mutant}: {violation}")
-        else:
-            sys.exit(f"{mutant}: not caught")
+MUTANTS = ("state_trusts_gateway", "number_reused", "detach_keeps_epoch", "detach_fences_all",
+           "drain_only_holder", "any_host_outdates", "nothing_outdates")
 
 
 if __name__ == "__main__":
-    main()
+    check_rules(explore, MUTANTS)

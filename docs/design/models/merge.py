@@ -9,16 +9,13 @@ An object's layers are what every member has: replication is left to pg.py. So a
 """
 
 import itertools
-import sys
 from typing import Iterator, NamedTuple, Optional
+
+from mutants import Violation, check_rules
 
 OBJECTS = range(2)
 HEAD = 2
 USED, LOWER_EMPTY, UPPER_EMPTY, PENDING = range(4)  # reports
-
-
-class Violation(Exception):
-    pass
 
 
 class Row(NamedTuple):
@@ -137,7 +134,7 @@ def steps(w: World, mutant: str) -> Iterator[World]:
     yield from commit_steps(w, mutant)
 
 
-def explore(mutant: str = "") -> int:
+def explore(mutant: str) -> int:
     """Returns the number of states."""
     places = [(0, 1), (1, 1), (HEAD, 1)]  # object 0 begins in no layer
     pending = [World(frozenset(data), write) for write in (None, (0, 1, 1))
@@ -154,17 +151,9 @@ def explore(mutant: str = "") -> int:
     return len(seen)
 
 
-def main() -> None:
-    print(f"all rules: {explore()} states, no violation")
-    for mutant in ("new_objects_in_upper", "unchecked_layer_is_written", "writes_in_flight_ignored", "report_of_other_pgs",
-                   "report_of_any_lower_layer", "silent_pg_ignored", "step_of_any_lower_layer", "step_of_any_phase"):
-        try:
-            explore(mutant)
-        except Violation as violation:
-            print(f"{mutant}: {violation}")
-        else:
-            sys.exit(f"{mutant}: not caught")
+MUTANTS = ("new_objects_in_upper", "unchecked_layer_is_written", "writes_in_flight_ignored", "report_of_other_pgs",
+           "report_of_any_lower_layer", "silent_pg_ignored", "step_of_any_lower_layer", "step_of_any_phase")
 
 
 if __name__ == "__main__":
-    main()
+    check_rules(explore, MUTANTS)

@@ -12,15 +12,12 @@ Each controller carries one write, which may be delayed at any point. The leader
 standby may claim the path at any time. Gateways are not trusted to have a recent map: only the state and the OSD refuse.
 """
 
-import sys
 from typing import Iterator, NamedTuple, Optional
+
+from mutants import Violation, check_rules
 
 A, B = range(2)  # hosts
 STANDBY, DRAINING, ACTIVE, TAKING, SENT, ADMITTED, DONE = range(7)
-
-
-class Violation(Exception):
-    pass
 
 
 class Controller(NamedTuple):
@@ -112,7 +109,7 @@ def steps(w: World, mutant: str) -> set[World]:
     return found
 
 
-def explore(mutant: str = "") -> int:
+def explore(mutant: str) -> int:
     """Returns the number of states."""
     pending = [World((Controller(A, 0), Controller(A, 0), Controller(A, 1), Controller(B, 0)))]
     seen = set(pending)
@@ -128,16 +125,5 @@ MUTANTS = {"all_paths_active": 1, "promotion_keeps_epoch": 2, "same_node_goes_on
            "hosts_share_pen": 6}
 
 
-def main() -> None:
-    print(f"all rules: {explore()} states, no violation")
-    for mutant, rule in MUTANTS.items():
-        try:
-            explore(mutant)
-        except Violation as violation:
-            print(f"rule {rule}, {mutant}: {violation}")
-        else:
-            sys.exit(f"{mutant}: not caught")
-
-
 if __name__ == "__main__":
-    main()
+    check_rules(explore, MUTANTS)
