@@ -86,15 +86,6 @@ static const struct map_osd *primary_of(const struct map *m, uint32_t pool, uint
     return pg != NULL ? map_osd(m, pg->primary) : NULL;
 }
 
-static bool pool_is_ours(const struct client *c, const struct map_pool *pool)
-{
-    const struct map_osd *first = NULL;
-
-    for (uint32_t i = 0; i < pool->pg_count && first == NULL; i++)
-        first = primary_of(c->map, pool->id, i);
-    return first != NULL && first->node == c->config.node;
-}
-
 /* Fills in the merges of the next round, and returns their pool. NULL: the cycle is over. */
 static const struct map_pool *batch_choose(struct fold_batch *b)
 {
@@ -104,7 +95,7 @@ static const struct map_pool *batch_choose(struct fold_batch *b)
     if (map_config(m, SETTING_PAUSE_MERGE) != 0)
         return NULL;
     for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
-        if (pool->id < b->pool || !pool_is_ours(b->client, pool))
+        if (pool->id < b->pool || !map_pool_is_led_by(m, pool->id, b->client->config.node))
             continue;
         const uint32_t after = pool->id == b->pool ? b->layer : 0;
         for (uint32_t i = 0; i < m->layers_count && b->merges_count < WIRE_MERGES_MAX; i++) {

@@ -270,10 +270,14 @@ uint32_t map_name_place(const struct map *m, const char *name)
 
 bool map_pool_is_led_by(const struct map *m, uint32_t pool, uint32_t node)
 {
-    const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);
-    const struct map_osd *osd = pg != NULL ? map_osd(m, pg->primary) : NULL;
+    const struct map_pg *pg;
 
-    return osd != NULL && osd->node == node;
+    for (uint64_t id = (uint64_t)pool << 32; (pg = map_pg(m, id)) != NULL; id++) {
+        const struct map_osd *osd = map_osd(m, pg->primary);
+        if (osd != NULL)
+            return osd->node == node;
+    }
+    return false;
 }
 
 const struct map_image *map_image_by_name(const struct map *m, const char *name)

@@ -531,7 +531,7 @@ uint32_t map_pg_position(const struct map_pg *g, uint32_t osd);
 /* The OSD has a copy that counts, is to have one, or has an old one while others are missing. */
 bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd);
 const struct map_pg *map_pg(const struct map *m, uint64_t id);
-/* Does this node lead the first PG of the pool? Then it does what one node has to do for all. */
+/* Whether this node has the pool's first primary. Then it does what one node has to do for all. */
 bool map_pool_is_led_by(const struct map *m, uint32_t pool, uint32_t node);
 const struct map_image *map_image(const struct map *m, uint64_t id);
 /* A block device that is there for clients: no volume's image, and not in the trash. */
