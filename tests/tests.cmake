@@ -60,6 +60,8 @@ target_sources(test_osd_paged_cluster PRIVATE tests/sim/cluster/cluster.c tests/
 target_link_libraries(test_osd_paged_cluster PRIVATE skerry_client)
 target_sources(test_osd_busy_cluster PRIVATE tests/sim/cluster/cluster.c tests/sim/cluster/view.c)
 target_link_libraries(test_osd_busy_cluster PRIVATE skerry_client)
+target_sources(test_osd_fold_cluster PRIVATE tests/sim/cluster/cluster.c tests/sim/cluster/view.c)
+target_link_libraries(test_osd_fold_cluster PRIVATE skerry_client)
 if(IS_DIRECTORY /dev/shm) # files in memory take another way
   foreach(contract test_io_contract test_io_uv_contract)
     add_test(NAME ${contract}_in_memory COMMAND ${contract} WORKING_DIRECTORY /dev/shm)

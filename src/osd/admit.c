@@ -279,6 +279,8 @@ static int admit_once(struct osd_pg *pg, struct rpc_request *req, const struct w
 {
     if (admit_joins_its_first(pg, req, io))
         return 1;
+    if (osd_toll_takes_retry(pg, req, io))
+        return 1;
     if (admit_finds_its_record(pg,
                                io)) /* it cannot be refused any more, nor acknowledged by too few */
         return osd_pg_is_read_only(pg) ? -EAGAIN : admit_answers(req);

@@ -186,7 +186,7 @@ enum osd_write_state {
     OSD_WRITE_QUEUED,      /* its turn at the object */
     OSD_WRITE_MERGING,     /* the blocks it covers in part, from the store */
     OSD_WRITE_REPLICATING, /* its own store and every needed member */
-    OSD_WRITE_LEAVING,     /* answered: legs and store that still hold its memory */
+    OSD_WRITE_LEAVING,     /* decided: legs and store that still hold its memory; the toll */
 };
 
 struct osd_leg {
@@ -239,6 +239,7 @@ struct osd_write {
     uint32_t block_offset, block_len; /* io's range in whole blocks */
     struct code_rows whole_rows;      /* osd_own_write.rows */
     uint32_t room;                    /* its part of osd.queued_bytes */
+    uint32_t toll_weight;             /* 0: its answer waits for no merges (layers/fold_toll.c) */
     uint8_t *data;                    /* the request's, or merge */
     uint8_t *merge;
     const struct osd_adoption *adoption; /* osd_own_write.adoption */
@@ -254,6 +255,14 @@ struct osd_write {
     uint32_t body_len;
     uint8_t body[WIRE_SUB_WRITE_SIZE + 4 * STORE_BLOCKS_MAX];
     struct osd_leg legs[OSD_MEMBERS_MAX]; /* last: most of them are never touched */
+};
+
+/* See layers/fold_toll.c. */
+struct osd_toll {
+    bool is_on;
+    uint32_t credit;  /* merged objects that no write has used up */
+    uint32_t weight;  /* of all writes */
+    struct list line; /* osd_write.link: done, and not answered yet */
 };
 
 /* A request that had been executed, and was only answered now. */
@@ -478,6 +487,7 @@ struct osd_pg {
     struct list reads;
     struct list copies;
     struct osd_charge charged;
+    uint32_t toll_weight; /* of its writes */
     uint32_t push_counter;
     uint32_t leases_count;
     struct osd_lease leases[OSD_MEMBERS_MAX];
@@ -709,6 +719,8 @@ struct osd {
     struct osd_coder *coder;                 /* NULL: there is no coded PG */
     struct osd_trim *trims;                  /* each object has one place */
     bool has_trims;                          /* or had some */
+    uint32_t client_writes;                  /* in writes_pool */
+    struct osd_toll toll;
     struct osd_folder *folder;
     struct osd_flattener *flattener;
     struct osd_promise promises[OSD_PROMISES_MAX];

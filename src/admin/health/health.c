@@ -401,8 +401,8 @@ const struct health_code health_codes[] = {
     {"JOB_BEHIND", STATUS_WARN,
      "Merging a deleted snapshot takes longer than the interval of its image's schedule, and at "
      "least five minutes. Deleted snapshots pile up, and their space stays in use.",
-     "With erasure coding, a merge copies the data. Fully busy disks, or random writes on HDDs, "
-     "can outrun it.",
+     "With erasure coding, a merge copies the data. It yields to guests until the image has a "
+     "second merge, and then slows them down.",
      "Take snapshots less often, or run `skerry jobs pause schedule` until `skerry jobs` shows no "
      "more merges."},
     {"SNAPSHOTS_LATE", STATUS_WARN,

@@ -22,8 +22,7 @@ enum {
     REST_MS = 1000,  /* after a pass that has achieved nothing */
     DRAIN_MS = 20,   /* after any other, the wait for its last objects */
     LONG_PASS_MS = 1000,
-    /* The window may overshoot by an object, objects grow after they are listed, and memory fragments. */
-    MEMORY_BYTES = 2 * FOLD_WINDOW_BYTES_MAX,
+    STALL_MS = 2000, /* without a merged object, after which clients no longer wait for one */
 };
 
 struct fold_slot {
@@ -57,6 +56,7 @@ struct osd_folder {
     uint32_t advanced; /* the oldest layer that an object has left since it began; 0: none */
     bool is_counted;   /* its unfinished turns count towards being stuck */
     uint64_t counted_ns;
+    uint64_t merged_ns; /* the last object; 0: none */
     bool is_behind;
     uint64_t judged_revision; /* of the map that `is_behind` is from */
     struct layer_turns turns;
@@ -93,8 +93,11 @@ static void slot_on_done(struct fold_object *f)
                                                          .slowest_ns = f->slowest_ns,
                                                          .is_merged = f->result == 0,
                                                          .has_clients = osd_pg_has_clients(f->pg)});
-    if (f->result == 0)
+    if (f->result == 0) {
         osd_layer_note_step(o, &fr->turns, layer);
+        fold_toll_note_merged(o);
+        fr->merged_ns = loop_now(o->loop);
+    }
     osd_layer_note_result(o, layer, f->result);
     if (f->result == 0 || f->result == -ENOENT) {
         if (fr->advanced == 0 || layer < fr->advanced)
@@ -325,17 +328,6 @@ static bool merges_are_behind(const struct map *map, bool were_behind)
     return false;
 }
 
-static uint32_t count_client_writes(const struct osd *o)
-{
-    uint32_t count = 0;
-
-    list_for_each (pg, &o->pgs_list) {
-        list_for_each (pos, &container_of(pg, struct osd_pg, link)->writes)
-            count += container_of(pos, struct osd_write, link)->own_done == NULL;
-    }
-    return count;
-}
-
 static void judge_backlog(struct osd *o)
 {
     struct osd_folder *fr = o->folder;
@@ -343,7 +335,17 @@ static void judge_backlog(struct osd *o)
     if (fr->judged_revision != o->map->revision)
         fr->is_behind = merges_are_behind(o->map, fr->is_behind);
     fr->judged_revision = o->map->revision;
-    fr->window.rival_writes = fr->is_behind ? count_client_writes(o) : 0;
+    fr->window.rival_writes = fr->is_behind ? o->client_writes : 0;
+}
+
+/* Clients wait only for merges that this OSD is working on, and that advance. */
+static void judge_toll(struct osd *o)
+{
+    const struct osd_folder *fr = o->folder;
+    const bool has_work = fr->window.objects > 0 || fr->turn.layer != 0;
+
+    fold_toll_step(o, fr->is_behind && has_work && fr->merged_ns != 0 &&
+                          loop_now(o->loop) < fr->merged_ns + STALL_MS * NS_PER_MS);
 }
 
 /* ---- A pass: all layers ---- */
@@ -385,13 +387,10 @@ static void pass_begin(struct osd *o, uint64_t now)
     turn_begin(o, 0);
 }
 
-void osd_folds_step(struct osd *o)
+static void pass_step(struct osd *o)
 {
     struct osd_folder *fr = o->folder;
 
-    if (o->map == NULL || !o->registered)
-        return;
-    judge_backlog(o);
     if (o->map->layers_count == 0 && !fr->has_layers)
         return;
     if (map_config(o->map, SETTING_PAUSE_MERGE) != 0) {
@@ -417,11 +416,25 @@ void osd_folds_step(struct osd *o)
         osd_walk_on(o);
 }
 
+void osd_folds_step(struct osd *o)
+{
+    struct osd_folder *fr = o->folder;
+
+    if (o->map == NULL || !o->registered)
+        return;
+    judge_backlog(o);
+    pass_step(o);
+    judge_toll(o);
+    if (!fr->has_layers && fr->window.objects == 0 && fr->memory.pages != 0)
+        arena_deinit(&fr->memory);
+}
+
 /* ---- What others ask ---- */
 
 void osd_folds_refuse(struct osd_pg *pg, void (*refuse)(struct osd_object *object, int status),
                       int status)
 {
+    fold_toll_step(pg->osd, false); /* the OSD may be stopping, and take no further step */
     list_for_each (pos, &pg->osd->folder->busy) {
         struct fold_object *f = &container_of(pos, struct fold_slot, link)->object;
         if (f->pg == pg)
@@ -446,10 +459,9 @@ bool osd_folds_are_quiet(const struct osd *o)
 
 void osd_folds_open(struct osd *o)
 {
-    struct osd_folder *fr = o->folder = mem_zalloc(sizeof(*fr));
-
-    list_init(&fr->busy);
-    arena_init(&fr->memory, arena_pages(MEMORY_BYTES));
+    o->folder = mem_zalloc(sizeof(*o->folder));
+    list_init(&o->folder->busy);
+    list_init(&o->toll.line);
 }
 
 void osd_folds_close(struct osd *o)

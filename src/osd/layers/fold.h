@@ -3,6 +3,7 @@
  *
  *   fold.c          schedules: which layers and objects, and when a PG has finished a layer
  *   fold_window.c   how many objects are merged at once
+ *   fold_toll.c     slows clients down while merges are behind
  *   fold_object.c   merges one object
  *   adopt.c         decides whether replicas can do that without copying data
  *   fold_report.c   reports on many layers at once, to the node that commits their merges
@@ -26,10 +27,10 @@ enum fold_state {
 };
 
 struct fold_object {
-    /* Set by the caller. */
+    /* Set by the caller, who zeroes the rest. */
     struct osd_pg *pg;
     struct store_id from; /* in the upper layer */
-    struct arena *memory; /* for its data */
+    struct arena *memory; /* for its data; if it is zeroed, the first copy allocates it */
     void (*done)(struct fold_object *f);
 
     /*
@@ -92,6 +93,17 @@ struct fold_sample {
 bool fold_window_is_open(const struct fold_window *w, bool has_clients);
 void fold_window_enter(struct fold_window *w, uint32_t bytes);
 void fold_window_leave(struct fold_window *w, const struct fold_sample *sample);
+
+/* ---- fold_toll.c ---- */
+
+enum {
+    FOLD_TOLL_OBJECTS = 3, /* are merged for each one that a client creates */
+    FOLD_TOLL_WAIT_S = 10, /* for an answer, at most */
+};
+
+void fold_toll_note_merged(struct osd *o);
+/* Lets the answers go that are due: all of them unless `is_on`. */
+void fold_toll_step(struct osd *o, bool is_on);
 
 /* ---- fold.c ---- */
 

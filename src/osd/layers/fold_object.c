@@ -25,6 +25,11 @@
 #include "osd/ec/ec.h"
 #include "osd/scrub/scrub.h"
 
+enum {
+    /* The window may overshoot by an object, objects grow after they are listed, and memory fragments. */
+    MEMORY_BYTES = 2 * FOLD_WINDOW_BYTES_MAX,
+};
+
 static const uint32_t fold_moves[] = {
     [FOLD_WAITING] = TO(FOLD_READING) | TO(FOLD_ADOPTING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
     [FOLD_READING] = TO(FOLD_ADOPTING) | TO(FOLD_WRITING) | TO(FOLD_DELETING) | TO(FOLD_ENDING),
@@ -267,6 +272,8 @@ static void fold_write_next(struct fold_object *f)
 
 static void fold_read(struct fold_object *f, struct code_rows rows)
 {
+    if (f->memory->pages == 0)
+        arena_init(f->memory, arena_pages(MEMORY_BYTES));
     f->data = arena_get(f->memory, f->data_end - f->data_first);
     if (f->data == NULL) {
         fold_end(f, -EBUSY);
@@ -382,8 +389,6 @@ void fold_object_start(struct fold_object *f)
 {
     struct osd *o = f->pg->osd;
 
-    memset(&f->result, 0,
-           offsetof(struct fold_object, read) - offsetof(struct fold_object, result));
     f->to = (struct store_id){osd_layer_below(o, f->from.image), f->from.object};
     f->advanced_ns = loop_now(o->loop);
     task_init(&f->task, fold_step);

@@ -9,7 +9,8 @@
  * A client with a deep queue makes every write slow by itself, and would outrun a window that
  * yields. Each of its writes may add an object, whose merge takes two writes. Layers that pile up
  * are merged in pairs, so an object may move twice. Merges that are behind therefore keep four
- * objects in flight for each such write, however slow they are.
+ * objects in flight for each such write, however slow they are. Where that is not enough, clients
+ * wait (fold_toll.c).
  *
  * The window counts bytes as well as objects. That bounds memory, and keeps a window that grew on
  * small objects from admitting as many large ones.

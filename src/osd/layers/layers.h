@@ -96,6 +96,16 @@ bool osd_pg_has_folded(const struct osd_pg *pg, uint32_t layer);
 /* Something is brought down in this PG, or looked for. */
 bool osd_folds_are_in(const struct osd_pg *pg);
 
+/* ---- fold_toll.c ---- */
+
+/* For a client's write that has arrived. False: too many wait for merges, so it must come again. */
+bool osd_toll_admit(struct osd_write *w);
+void osd_toll_release(struct osd_write *w); /* when it is freed */
+/* For a write that could be answered. True: it is woken once it may be. */
+bool osd_toll_delays(struct osd_write *w);
+/* True: the answer to this write is being delayed, and now goes to `req`. */
+bool osd_toll_takes_retry(struct osd_pg *pg, struct rpc_request *req, const struct wire_osd_io *io);
+
 /* ---- fold_report.c ---- */
 
 void osd_merges_handle(struct osd *o, struct rpc_request *req);

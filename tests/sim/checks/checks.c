@@ -23,7 +23,6 @@ enum {
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
     /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
     MEMORY_MIB_MAX = 384, /* for each OSD */
-    MERGE_MIB = 8,        /* … and what it reserves for the objects that merges copy */
     NFS_MIB = 40,         /* reserved by an NFS gateway */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
     CONVERT_MIB = 64,     /* buffers of a conversion or copy, which any node may be running */
@@ -606,7 +605,7 @@ static void check_memory(struct run *r)
         used > disks ? (used - disks) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
-    const uint64_t per_osd = MEMORY_MIB_MAX + MERGE_MIB + (r->coded.k != 0 ? CODER_MIB : 0u) +
+    const uint64_t per_osd = MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) +
                              (r->sessions != NULL ? NFS_MIB : 0u) +
                              (r->cluster.options.encrypts ? CRYPT_MIB : 0u) +
                              (r->converts != NULL || r->copiers != NULL ? CONVERT_MIB : 0u);

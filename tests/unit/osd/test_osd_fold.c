@@ -470,6 +470,124 @@ static void an_emptied_layer_does_not_wait_for_all_younger_ones(void **state)
     assert_true(osd_pg_has_folded(osd_pg_find(world->osd, PG_ID), OLDEST));
 }
 
+/* ---- The toll ---- */
+
+static uint32_t list_on_demand(struct store_cursor *c, struct store_object *out)
+{
+    c->is_waiting = left_in_oldest == 0;
+    left_in_oldest -= !c->is_waiting;
+    return c->is_waiting ? 0 : list_without_end(c, out);
+}
+
+static void merge_objects(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        left_in_oldest = 1;
+        world_publish();
+        world_run(1);
+        answer_write(world->writes_count - 1);
+    }
+}
+
+/* Only the oldest layer has objects, and one of them has been merged. Returns a write that all members have. */
+static struct request *write_beside_merges(bool are_behind)
+{
+    make_chain(list_on_demand);
+    world->layer = store_layer(IMAGE, OLDEST);
+    world->present = 0; /* so a merge is one write */
+    chain[MIDDLE - OLDEST].folds = are_behind;
+    merge_objects(1);
+    struct request *r = client_write(1);
+    answer_write(world->writes_count - 1);
+    return r;
+}
+
+static void a_new_object_waits_for_merges_that_are_behind(void **state)
+{
+    (void)state;
+    const struct request *r = write_beside_merges(true);
+
+    merge_objects(FOLD_TOLL_OBJECTS - 2);
+    assert_false(r->answered);
+    merge_objects(1);
+    assert_true(r->answered && r->status == 0);
+
+    merge_objects(FOLD_TOLL_OBJECTS); /* in advance */
+    r = client_write(2);
+    answer_write(world->writes_count - 1);
+    assert_true(r->answered);
+}
+
+static void no_write_waits_for_merges_that_are_not_behind(void **state)
+{
+    (void)state;
+    assert_true(write_beside_merges(false)->answered);
+}
+
+static void an_overwrite_waits_for_no_merge(void **state)
+{
+    (void)state;
+    const struct request *creation = write_beside_merges(true);
+
+    world->layer = store_layer(IMAGE, HEAD);
+    const struct request *overwrite = client_write(2);
+    answer_write(world->writes_count - 1);
+    assert_true(overwrite->answered && !creation->answered);
+    keep_leases(2500);
+}
+
+static void a_retry_takes_the_place_of_a_write_that_waits_for_merges(void **state)
+{
+    (void)state;
+    const struct request *first = write_beside_merges(true);
+
+    world->dedup_client = CLIENT;
+    world->dedup_seq = 1;
+    const struct request *retry = client_write(1);
+    assert_true(first->answered && !retry->answered);
+    merge_objects(FOLD_TOLL_OBJECTS - 1);
+    assert_true(retry->answered && retry->status == 0);
+}
+
+static void no_write_waits_for_merges_that_are_stuck(void **state)
+{
+    (void)state;
+    const struct request *r = write_beside_merges(true);
+
+    keep_leases(1500);
+    assert_false(r->answered);
+    keep_leases(1000);
+    assert_true(r->answered && r->status == 0);
+}
+
+static void the_wait_for_slow_merges_has_a_limit(void **state)
+{
+    (void)state;
+    const struct request *last = write_beside_merges(true);
+
+    for (uint32_t seq = 2; seq <= CLIENT_WRITES; seq++) {
+        last = client_write(seq);
+        answer_write(world->writes_count - 1);
+    }
+    for (uint32_t s = 0; s < FOLD_TOLL_WAIT_S; s++) {
+        assert_false(last->answered);
+        keep_leases(1000);
+        world_forget_answered_calls();
+        merge_objects(1);
+    }
+    assert_true(last->answered && last->status == 0);
+}
+
+static void the_end_of_a_reign_ends_the_wait_for_merges(void **state)
+{
+    (void)state;
+    const struct request *r = write_beside_merges(true);
+
+    follow_osd_2();
+    world_run(1);
+    assert_true(r->answered && r->status == 0);
+}
+
 /* ---- The window ---- */
 
 /* Fills the window, and ends all of its objects. Returns how many there were. */
@@ -564,6 +682,13 @@ int main(void)
         TEST(merges_that_pile_up_keep_pace_with_a_deep_queue),
         TEST(merges_yield_again_once_they_have_caught_up),
         TEST(an_emptied_layer_does_not_wait_for_all_younger_ones),
+        TEST(a_new_object_waits_for_merges_that_are_behind),
+        TEST(no_write_waits_for_merges_that_are_not_behind),
+        TEST(an_overwrite_waits_for_no_merge),
+        TEST(a_retry_takes_the_place_of_a_write_that_waits_for_merges),
+        TEST(no_write_waits_for_merges_that_are_stuck),
+        TEST(the_wait_for_slow_merges_has_a_limit),
+        TEST(the_end_of_a_reign_ends_the_wait_for_merges),
         cmocka_unit_test(the_window_grows_to_its_limits_of_objects_and_memory),
         cmocka_unit_test(the_window_halves_once_for_each_slow_round_trip),
         cmocka_unit_test(the_window_yields_to_clients),
