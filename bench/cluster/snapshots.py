@@ -44,6 +44,7 @@ CHAIN_BLOCKS = 1024
 LAYERS = 10
 WRITERS = 4
 FOLD_S = 30
+IDLE_S = 3  # after which disks no longer yield to their last client
 RANDOM_WRITES = 20000
 ROUNDS = 3
 SMALL_IMAGES = 200
@@ -103,12 +104,16 @@ class Demo:
     def bench(self, image: str, *options: str) -> Any:
         return self.cli("bench", image, "--yes", *options)
 
+    def is_merging(self) -> bool:
+        """Listing the jobs would read the bucket volume, and merges would yield to that."""
+        return any(layer["folds"] for layer in self.api.ask("GET", "meta")["layer"])
+
     def merge(self, *snapshots: str) -> float:
         """Deletes them. Returns the seconds until no merge is left, or NaN if that takes too long."""
         begin = time.monotonic()
         for snapshot in snapshots:
             self.delete(snapshot)
-        while any(job["kind"] == "merge" for job in self.api.ask("GET", "jobs")):
+        while self.is_merging():
             if time.monotonic() - begin > self.patience_s:
                 return math.nan
             time.sleep(0.02)
@@ -293,6 +298,7 @@ def merge_against_write(demo: Demo, pool: str) -> dict[str, float]:
     rounds = []
     for i in range(ROUNDS):
         write_s = write_randomly(demo, f"{pool}{i}", pool, RANDOM_WRITES)
+        time.sleep(IDLE_S)
         merge_s = demo.merge(f"{pool}{i}@s")
         if math.isnan(merge_s):
             return {"write_s": write_s}
@@ -317,8 +323,7 @@ def beside(demo: Demo) -> dict[str, float]:
     alone = demo.bench(*load)["latency_us"]["median"]
     demo.delete("merged@s")
     during = demo.bench(*load)["latency_us"]["median"]
-    is_merging = any(job["kind"] == "merge" for job in demo.api.ask("GET", "jobs"))
-    return {"alone_us": alone, "during_us": during if is_merging else math.nan}
+    return {"alone_us": alone, "during_us": during if demo.is_merging() else math.nan}
 
 
 def merge_filled_image(demo: Demo, has_lower_data: bool) -> dict[str, float]:
@@ -385,10 +390,10 @@ ROWS = [
     ("small", "take_s", f"taking {MANY:,} small snapshots of {SMALL_IMAGES} images", "s"),
     ("small", "merge_s", "deleting them, until all are merged", "s"),
     ("replicas", "write_s", f"{RANDOM_WRITES:,} random writes at depth 32 after a snapshot, three replicas", "s"),
-    ("replicas", "merge_s", "merging them", "s"),
+    ("replicas", "merge_s", "merging them on idle disks", "s"),
     ("replicas", "ratio", "… time to merge ÷ time to write", ""),
     ("coded", "write_s", "the same writes, 2+1", "s"),
-    ("coded", "merge_s", "merging them", "s"),
+    ("coded", "merge_s", "merging them on idle disks", "s"),
     ("coded", "ratio", "… time to merge ÷ time to write", ""),
     ("beside", "alone_us", "a 4 KiB write", "µs"),
     ("beside", "during_us", "… during another image's merge", "µs"),
