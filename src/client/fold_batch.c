@@ -29,7 +29,7 @@ enum {
     COMMIT_S = 3,
     PAUSE_MS_MIN = 5,
     PAUSE_MS_MAX = 200,
-    PAUSE_PART = 8, /* of the time since the last finding */
+    PAUSE_PART = 32, /* of the time since the last finding */
 };
 
 static_assert((int)WIRE_MERGES_MAX <= (int)META_MERGE_STEPS_MAX, "one entry commits a round");

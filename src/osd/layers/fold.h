@@ -68,9 +68,8 @@ void fold_object_refuse(struct fold_object *f,
 
 enum {
     FOLD_OBJECTS_MIN = 4, /* at once, however slow they are */
-    FOLD_OBJECTS_MAX = 64,
+    FOLD_OBJECTS_MAX = 256,
     FOLD_OBJECTS_BESIDE_CLIENTS = 16,
-    FOLD_OBJECTS_BEHIND = 256,
     FOLD_OBJECTS_PER_RIVAL = 4,
     FOLD_WINDOW_BYTES_MAX = 4 << 20,
 };

@@ -22,9 +22,9 @@
 #include "base/share.h"
 
 enum {
-    WEIGHT_MAX = 4 << 20,  /* a third of the memory for clients' requests */
-    WEIGHT_MIN = 32 << 10, /* of a write: so they are at most a quarter of OSD_WRITES_MAX */
-    CREDIT_MAX = FOLD_OBJECTS_BEHIND, /* a full window may end at once */
+    WEIGHT_MAX = 4 << 20,          /* a third of the memory for clients' requests */
+    WEIGHT_MIN = 32 << 10,         /* of a write: so they are at most a quarter of OSD_WRITES_MAX */
+    CREDIT_MAX = FOLD_OBJECTS_MAX, /* a full window may end at once */
 };
 
 bool osd_toll_admit(struct osd_write *w)

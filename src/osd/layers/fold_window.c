@@ -29,14 +29,14 @@ bool fold_window_is_open(const struct fold_window *w, bool has_clients)
     if (w->objects < FOLD_OBJECTS_MIN)
         return true;
     if (w->objects < FOLD_OBJECTS_PER_RIVAL * w->rival_writes)
-        return w->objects < FOLD_OBJECTS_BEHIND && w->bytes < FOLD_WINDOW_BYTES_MAX;
+        return w->objects < FOLD_OBJECTS_MAX && w->bytes < FOLD_WINDOW_BYTES_MAX;
     return w->objects < (has_clients ? FOLD_OBJECTS_BESIDE_CLIENTS : FOLD_OBJECTS_MAX) &&
            w->bytes < w->bytes_max;
 }
 
 void fold_window_enter(struct fold_window *w, uint32_t bytes)
 {
-    check(w->objects < FOLD_OBJECTS_BEHIND);
+    check(w->objects < FOLD_OBJECTS_MAX);
     w->objects++;
     w->bytes += bytes;
 }

@@ -244,9 +244,9 @@ static void a_long_merge_is_asked_about_five_times_a_second(void **state)
 
     world_init(&w);
     batch_begin(&w, 1);
-    for (uint32_t ms = 0; ms < 4000; ms++) {
+    for (uint32_t ms = 0; ms < 8000; ms++) {
         for (; w.calls_count > 0; reply(&w, pending))
-            late += ms >= 3000;
+            late += ms >= 7000;
         world_pass(&w, 1);
     }
     assert_int_equal(late, 5 * WORLD_OSDS);

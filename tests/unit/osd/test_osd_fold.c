@@ -624,7 +624,8 @@ static void the_window_grows_to_its_limits_of_objects_and_memory(void **state)
     (void)state;
     assert_int_equal(round_trip(&w, STORE_BLOCK, 1, false), FOLD_OBJECTS_MIN);
     assert_int_equal(settled_window(&w, STORE_BLOCK, 1, false), FOLD_OBJECTS_MAX);
-    assert_in_range(round_trip(&w, 128 << 10, 1, false), FOLD_OBJECTS_MIN, 5);
+    assert_in_range(round_trip(&w, 128 << 10, 1, false), FOLD_OBJECTS_MIN,
+                    2 * FOLD_OBJECTS_MAX * STORE_BLOCK / (128 << 10) + 1);
     assert_int_equal(settled_window(&w, 128 << 10, 1, false), FOLD_WINDOW_BYTES_MAX / (128 << 10));
 }
 
@@ -654,7 +655,7 @@ static void a_window_that_keeps_pace_stays_within_its_limits(void **state)
     struct fold_window w = {.rival_writes = 1000};
 
     (void)state;
-    assert_int_equal(settled_window(&w, STORE_BLOCK, 300, true), FOLD_OBJECTS_BEHIND);
+    assert_int_equal(settled_window(&w, STORE_BLOCK, 300, true), FOLD_OBJECTS_MAX);
     assert_int_equal(settled_window(&w, 128 << 10, 300, true), FOLD_WINDOW_BYTES_MAX / (128 << 10));
 }
 
