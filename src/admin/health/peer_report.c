@@ -86,32 +86,35 @@ static void risks_get(struct unpack *u, struct host_risks *out)
     out->locked_osd = unpack_u32(u);
 }
 
-static void trouble_put(struct pack *p, const struct index_troubles *index, uint32_t kind)
+static void troubles_put(struct pack *p, const struct index_troubles *index, uint32_t first,
+                         uint32_t end)
 {
-    pack_u64(p, index->of[kind].count);
-    pack_u64(p, index->of[kind].osd);
+    for (uint32_t kind = first; kind < end; kind++) {
+        pack_u64(p, index->of[kind].count);
+        pack_u64(p, index->of[kind].osd);
+    }
 }
 
-static void trouble_get(struct unpack *u, struct index_troubles *out, uint32_t kind)
+static void troubles_get(struct unpack *u, struct index_troubles *out, uint32_t first, uint32_t end)
 {
-    out->of[kind].count = (uint32_t)unpack_u64(u, UINT8_MAX);
-    out->of[kind].osd = unpack_u32(u);
+    for (uint32_t kind = first; kind < end; kind++) {
+        out->of[kind].count = (uint32_t)unpack_u64(u, UINT8_MAX);
+        out->of[kind].osd = unpack_u32(u);
+    }
 }
 
 static void index_put(struct pack *p, const struct index_troubles *index)
 {
     pack_array(p, 1 + 2 * INDEX_ON_HDD);
     pack_u64(p, index->wanted_mib);
-    for (uint32_t i = 0; i < INDEX_ON_HDD; i++)
-        trouble_put(p, index, i);
+    troubles_put(p, index, 0, INDEX_ON_HDD);
 }
 
 static void index_get(struct unpack *u, struct index_troubles *out)
 {
     unpack_array_exact(u, 1 + 2 * INDEX_ON_HDD);
     out->wanted_mib = unpack_u32(u);
-    for (uint32_t i = 0; i < INDEX_ON_HDD; i++)
-        trouble_get(u, out, i);
+    troubles_get(u, out, 0, INDEX_ON_HDD);
 }
 
 static void listen_errors_put(struct pack *p, const uint8_t errors[LISTEN_KINDS])
@@ -151,8 +154,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     index_put(&p, &r->index);
     listen_errors_put(&p, r->listen_errors);
     pack_array(&p, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
-    for (uint32_t i = INDEX_ON_HDD; i < INDEX_TROUBLES; i++)
-        trouble_put(&p, &r->index, i);
+    troubles_put(&p, &r->index, INDEX_ON_HDD, INDEX_TROUBLES);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -190,8 +192,7 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
         listen_errors_get(&u, r.listen_errors);
     if (fields >= REPORT_FIELDS) {
         unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
-        for (uint32_t i = INDEX_ON_HDD; i < INDEX_TROUBLES; i++)
-            trouble_get(&u, &r.index, i);
+        troubles_get(&u, &r.index, INDEX_ON_HDD, INDEX_TROUBLES);
     }
     if (u.failed)
         return false;

@@ -291,9 +291,9 @@ static void check_log_devices(const struct status_input *in, struct status_repor
 
 /* ---- Indexes of disks ---- */
 
-/* The caller adds the action. NULL: no disk has this trouble. */
-static struct status_check *check_index(const struct status_input *in, enum index_trouble kind,
-                                        const char *code, const char *what, struct status_report *r)
+/* False: no disk has this trouble. */
+static bool check_index(const struct status_input *in, enum index_trouble kind, const char *code,
+                        const char *what, const char *action, struct status_report *r)
 {
     char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
     uint32_t count = 0;
@@ -312,74 +312,61 @@ static struct status_check *check_index(const struct status_input *in, enum inde
         count += disks;
     }
     if (count == 0)
-        return NULL;
+        return false;
     struct status_check *c = status_add(r, code, STATUS_WARN);
     c->count = count;
     snprintf(c->message, sizeof(c->message), "%.70s: %s", what, list);
-    return c;
+    str_copy(c->action, sizeof(c->action), action);
+    return true;
 }
 
 static void check_disk_memory(const struct status_input *in, struct status_report *r)
 {
-    struct status_check *c =
-        check_index(in, INDEX_BELOW_MINIMUM, "DISK_MEMORY_LOW",
-                    "disk.memory is below the minimum of these disks, so they exceed it", r);
+    char action[sizeof(r->checks[0].action)];
     uint32_t mib = 0;
 
-    if (c == NULL)
-        c = check_index(in, INDEX_THRASHING, "DISK_MEMORY_LOW",
-                        "disk.memory is too small for the load on these disks", r);
-    if (c == NULL)
-        return;
     for (uint32_t i = 0; i < in->probes->reports_count; i++) {
         if (in->probes->reports[i]->index.wanted_mib > mib)
             mib = in->probes->reports[i]->index.wanted_mib;
     }
-    snprintf(c->action, sizeof(c->action),
+    snprintf(action, sizeof(action),
              "if every host has that much RAM for each disk, run skerry config set disk.memory "
              "%uM; otherwise see skerry health explain DISK_MEMORY_LOW",
              mib);
+    if (!check_index(in, INDEX_BELOW_MINIMUM, "DISK_MEMORY_LOW",
+                     "disk.memory is below the minimum of these disks, so they exceed it", action,
+                     r))
+        check_index(in, INDEX_THRASHING, "DISK_MEMORY_LOW",
+                    "disk.memory is too small for the load on these disks", action, r);
 }
 
 static void check_indexes(const struct status_input *in, struct status_report *r)
 {
-    struct status_check *c =
-        check_index(in, INDEX_DAMAGED, "INDEX_DAMAGED",
-                    "part of a disk's index is unreadable, and not repaired yet", r);
-
-    if (c != NULL)
-        str_copy(c->action, sizeof(c->action),
-                 "start any node that is down; if this remains, see skerry health explain "
-                 "INDEX_DAMAGED");
-    c = check_index(in, INDEX_CANNOT_MIGRATE, "DISK_NOT_MIGRATED",
-                    "disks have too many objects to migrate, and ignore disk.memory", r);
-    if (c != NULL)
-        str_copy(c->action, sizeof(c->action),
-                 "delete data, or add disks; the migration then resumes by itself");
-    c = check_index(in, INDEX_ON_HDD, "INDEX_ON_HDD",
-                    "large HDDs have no SSD for their index, so random I/O will be slow", r);
-    if (c != NULL)
-        str_copy(c->action, sizeof(c->action),
-                 "give each a log device with 1 % of its size; see skerry health explain "
-                 "INDEX_ON_HDD");
+    check_index(in, INDEX_DAMAGED, "INDEX_DAMAGED",
+                "part of a disk's index is unreadable, and not repaired yet",
+                "start any node that is down; if this remains, see skerry health explain "
+                "INDEX_DAMAGED",
+                r);
+    check_index(in, INDEX_CANNOT_MIGRATE, "DISK_NOT_MIGRATED",
+                "disks have too many objects to migrate, and ignore disk.memory",
+                "delete data, or add disks; the migration then resumes by itself", r);
+    check_index(in, INDEX_ON_HDD, "INDEX_ON_HDD",
+                "large HDDs have no SSD for their index, so random I/O will be slow",
+                "give each a log device with 1 % of its size; see skerry health explain "
+                "INDEX_ON_HDD",
+                r);
 }
 
 static void check_defragmentation(const struct status_input *in, struct status_report *r)
 {
-    struct status_check *c =
-        check_index(in, INDEX_DEFRAG_NO_SPACE, "DEFRAG_BLOCKED",
-                    "SSDs lack the free space to defragment, so large reads stay slow", r);
-
-    if (c != NULL) {
-        str_copy(c->action, sizeof(c->action), "delete data, or add disks");
-        return;
-    }
-    c = check_index(in, INDEX_DEFRAG_NO_ALLOWANCE, "DEFRAG_BLOCKED",
-                    "the wear budget of SSDs is too small to defragment what clients read", r);
-    if (c != NULL)
-        str_copy(c->action, sizeof(c->action),
-                 "raise disk.defrag_wear, or mute this check; see skerry health explain "
-                 "DEFRAG_BLOCKED");
+    if (!check_index(in, INDEX_DEFRAG_NO_SPACE, "DEFRAG_BLOCKED",
+                     "SSDs lack the free space to defragment, so large reads stay slow",
+                     "delete data, or add disks", r))
+        check_index(in, INDEX_DEFRAG_NO_ALLOWANCE, "DEFRAG_BLOCKED",
+                    "the wear budget of SSDs is too small to defragment what clients read",
+                    "raise disk.defrag_wear, or mute this check; see skerry health explain "
+                    "DEFRAG_BLOCKED",
+                    r);
 }
 
 /* ---- Volumes ---- */
