@@ -15,6 +15,7 @@
 
 #include "base/crc32c.h"
 #include "base/place.h"
+#include "bench/store/failed.h"
 #include "io/sim/sim.h"
 #include "store/internal.h"
 
@@ -135,13 +136,6 @@ static double read_many(uint64_t count, bool is_client)
         await_all();
     }
     return (double)(status().read_transfers_total - before) / (double)count;
-}
-
-static void on_failed(void *arg, int error, const char *what)
-{
-    (void)arg;
-    fprintf(stderr, "the store failed: %s: %s\n", what, strerror(-error));
-    exit(1);
 }
 
 static void on_opened(struct store_open *o)

@@ -25,6 +25,7 @@
 #include "base/crc32c.h"
 #include "base/place.h"
 #include "base/pool.h"
+#include "bench/store/failed.h"
 #include "io/sim/sim.h"
 #include "store/store.h"
 
@@ -198,13 +199,6 @@ static double run(uint32_t blocks, uint32_t depth, uint64_t writes, uint64_t sec
         return (double)(bench.counted_to.answers - bench.counted_from.answers) * 1e9 /
                (double)(bench.counted_to.ns - bench.counted_from.ns);
     return (double)bench.begun * 1e9 / (double)(loop_now(bench.loop) - begin);
-}
-
-static void on_failed(void *arg, int error, const char *what)
-{
-    (void)arg;
-    fprintf(stderr, "the store failed: %s: %s\n", what, strerror(-error));
-    exit(1);
 }
 
 static void on_opened(struct store_open *o)
