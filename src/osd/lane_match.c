@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/bitmap.h"
 #include "meta/level.h"
 #include "osd/recovery/session.h"
 
@@ -138,7 +139,7 @@ static void match_confirm(const struct osd_pg *pg, const struct wire_sums *q,
     struct store_lane_sum own[WIRE_SUMS_MAX];
 
     for (uint32_t i = 0, known = 0; i < reply->count; i++) {
-        if ((reply->equal[i / 64] >> i % 64 & 1) == 0)
+        if (!bitmap_has(reply->equal, i))
             continue;
         if (i >= known)
             known = i + sums_read_own(pg, q->first + i, reply->count - i, &own[i]);
@@ -163,7 +164,7 @@ bool osd_match_take(struct osd_lane_match *m, const struct osd_pg *pg, struct sl
         m->known_count += is_known;
         m->is_inexact |= !is_known;
         slots += is_known ? q.items[i].slots : 0;
-        if ((reply.equal[i / 64] >> i % 64 & 1) == 0 || store_lanes_have(&m->equal, q.first + i))
+        if (!bitmap_has(reply.equal, i) || store_lanes_have(&m->equal, q.first + i))
             continue;
         store_lanes_add(&m->equal, q.first + i);
         m->equal_count++;

@@ -19,6 +19,7 @@
 #ifndef STORE_INTERNAL_H
 #define STORE_INTERNAL_H
 
+#include "base/bitmap.h"
 #include "base/heap.h"
 #include "base/mutant.h"
 #include "base/pool.h"
@@ -572,11 +573,6 @@ static inline void *array_extend(void *array, size_t old_size, size_t size)
     uint8_t *longer = mem_realloc(array, size);
     memset(longer + old_size, 0, size - old_size);
     return longer;
-}
-
-static inline bool bitmap_has(const uint64_t *words, uint32_t i)
-{
-    return (words[i / 64] >> (i % 64) & 1) != 0;
 }
 
 /* One more than the last bit that is set. */

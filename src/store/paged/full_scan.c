@@ -128,7 +128,7 @@ static void scan_verify_group(struct full_scan *f)
         f->returned = f->count;
         return;
     }
-    f->verified[device][group / 64] |= (uint64_t)1 << group % 64;
+    bitmap_set(f->verified[device], (uint32_t)group, 1);
     f->leaves_left -= f->count;
 }
 
@@ -172,7 +172,7 @@ static int scan_return(struct full_scan *f, struct tree_address *address,
 static bool scan_has_verified(const struct full_scan *f, const struct tree_address *a)
 {
     return pages_address_is_possible(f->s->space, a) &&
-           (f->verified[device_of(a->slot)][group_of(a->slot) / 64] >> group_of(a->slot) % 64 & 1);
+           bitmap_has(f->verified[device_of(a->slot)], (uint32_t)group_of(a->slot));
 }
 
 static int scan_find(struct full_scan *f)
