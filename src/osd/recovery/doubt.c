@@ -61,13 +61,8 @@ static void doubts_gather(struct osd *o, uint32_t registered)
 
 static bool pg_names(const struct map_pg *pg, uint32_t osd)
 {
-    bool is_named = map_pg_stale(pg, osd) != NULL;
-
-    for (uint32_t i = 0; i < pg->target_count; i++)
-        is_named |= pg->target[i] == osd;
-    for (uint32_t i = 0; i < pg->holders_count; i++)
-        is_named |= pg->holders[i] == osd;
-    return is_named;
+    return map_pg_stale(pg, osd) != NULL || map_pg_is_target(pg, osd) ||
+           map_pg_position(pg, osd) < pg->holders_count;
 }
 
 bool osd_is_dispensable(const struct map *m, uint32_t osd)
