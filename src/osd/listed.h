@@ -23,7 +23,7 @@ static inline void osd_list_question_skip(struct osd_list_question *q, uint32_t 
                                           const struct store_lanes *equal)
 {
     q->lanes = (uint16_t)lanes;
-    q->equal = *equal;
+    q->equal = equal;
 }
 
 static inline void osd_listed_skip(struct slice *list, size_t size)

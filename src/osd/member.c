@@ -554,6 +554,7 @@ static int list_fill(struct osd_sub *s)
     struct osd_listing *l = &s->listing;
     const struct osd_list_question *q = &l->question;
     const uint32_t epoch = s->req->epoch;
+    struct store_lanes equal;
     bool more;
 
     if ((epoch < s->pg->promised && RULE(fence)) || !osd_pg_is_sorted(s->pg) || o->failed ||
@@ -562,8 +563,13 @@ static int list_fill(struct osd_sub *s)
         return -EAGAIN;
     if (q->goes_on && o->copies[OSD_COPY_FETCH] == OSD_COPIES_FETCH) /* it is no short one */
         return -EBUSY;
+    if (q->lanes != 0) {
+        osd_list_question_lanes(s->req->body, &equal);
+        l->cursor.equal_lanes = &equal;
+    }
     const uint32_t len = osd_list_encode(s->pg, q->above, q->joins ? 0 : osd_version(epoch, 0),
                                          &l->cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
+    l->cursor.equal_lanes = NULL;
     struct osd_listed first;
     size_t at = WIRE_LIST_HEAD;
     const bool has_news = osd_listed_next((struct slice){o->list_scratch, len}, &at, &first) &&
@@ -605,7 +611,6 @@ static void list_begin(struct osd_sub *s)
     memcpy(l->cursor.position, l->question.position, sizeof(l->cursor.position));
     l->cursor.started = l->question.goes_on;
     l->cursor.within = l->question.has_range ? &l->question.range : NULL;
-    l->cursor.equal_lanes = l->question.lanes != 0 ? &l->question.equal : NULL;
     l->cursor.wake = &s->task;
     task_init(&s->task, list_step);
     loop_timer_init(&l->timer, list_on_overdue);

@@ -552,7 +552,8 @@ static uint32_t make_list(uint16_t kind, uint8_t *p)
     const struct osd_list_question q = {.goes_on = has_range,
                                         .has_range = has_range,
                                         .range = {.end = {{2}}, .last_root = has_range},
-                                        .lanes = inputs % 4 == 0 ? 64 : 0};
+                                        .lanes = inputs % 4 == 0 ? 64 : 0,
+                                        .equal = &(struct store_lanes){0}};
 
     if (kind == WIRE_SUMS)
         return (uint32_t)wire_sums_encode(&(struct wire_sums){.lanes = 64, .count = 3}, p).len;

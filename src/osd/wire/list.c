@@ -96,8 +96,6 @@ WIRE_INLINE bool question_layout(struct wire_codec c, struct osd_list_question *
     wire_u64(c, 8, q->goes_on ? &q->position[0] : &q->number);
     wire_u64(c, 16, q->goes_on ? &q->position[1] : &q->stable);
     wire_u16(c, LIST_LANES_AT, &q->lanes);
-    for (size_t i = 0; 64 * i < q->lanes; i++)
-        wire_u64(c, WIRE_LIST_SIZE + 8 * i, &q->equal.words[i]);
     return !q->has_range ||
            (range_layout(wire_part(c, WIRE_LIST_SIZE), &q->range) && q->goes_on && !q->joins);
 }
@@ -108,6 +106,8 @@ struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t
 
     check(!q->has_range || q->lanes == 0);
     question_layout(wire_encoder(out), &m);
+    for (size_t i = 0; 64 * i < q->lanes; i++)
+        put_u64(out + WIRE_LIST_SIZE + 8 * i, q->equal->words[i]);
     return (struct slice){out, question_size(q)};
 }
 
@@ -120,6 +120,14 @@ bool osd_list_question_decode(struct slice body, struct osd_list_question *out)
     out->has_range = out->lanes == 0 && body.len == WIRE_LIST_RANGE_SIZE;
     return out->lanes <= STORE_PG_LANES_MAX && body.len == question_size(out) &&
            question_layout(wire_decoder(body.base), out);
+}
+
+void osd_list_question_lanes(struct slice body, struct store_lanes *out)
+{
+    check(body.len <= WIRE_LIST_SIZE_MAX);
+    *out = (struct store_lanes){0};
+    for (size_t i = 0; WIRE_LIST_SIZE + 8 * i < body.len; i++)
+        wire_u64(wire_decoder(body.base), WIRE_LIST_SIZE + 8 * i, &out->words[i]);
 }
 
 /* ---- An item of LIST's reply: a fixed part, one more if it is prepared, and its dedup records ---- */

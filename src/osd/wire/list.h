@@ -83,11 +83,13 @@ struct osd_list_question {
     /* From feature level 5, without a range: the live objects of the lanes in `equal` are left out, as
      * by store_cursor.equal_lanes. -EAGAIN unless the receiver's PG has `lanes` lanes. 0: none is. */
     uint16_t lanes;
-    struct store_lanes equal;
+    const struct store_lanes *equal; /* only to encode; see osd_list_question_lanes() */
 };
 
 struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t *out);
 bool osd_list_question_decode(struct slice body, struct osd_list_question *out);
+/* The equal lanes of a body that has been decoded. */
+void osd_list_question_lanes(struct slice body, struct store_lanes *out);
 
 struct osd_list_chunk {
     uint32_t count;        /* of items */

@@ -869,12 +869,17 @@ static void a_list_with_equal_lanes_keeps_its_bytes(void **state)
     const struct slice body =
         load("0700000000000000 0200000000000000 0a00000000000000 0100000000008000"
              "0500000000000000 0000000000000080");
+    struct store_lanes equal = {{5, 1ull << 63}};
     struct osd_list_question m = {
-        .above = 7, .goes_on = true, .position = {2, 10}, .lanes = 128, .equal = {{5, 1ull << 63}}};
+        .above = 7, .goes_on = true, .position = {2, 10}, .lanes = 128, .equal = &equal};
 
     (void)state;
     assert_is_recorded(osd_list_question_encode(&m, encoded));
     assert_true(osd_list_question_decode(body, &m));
+    memset(&equal, UINT8_MAX, sizeof(equal));
+    osd_list_question_lanes(body, &equal);
+    assert_int_equal(equal.words[2], 0);
+    m.equal = &equal;
     assert_is_recorded(osd_list_question_encode(&m, encoded));
     assert_refused_with(30, 0, osd_list_question_decode(body, &m));
     assert_refused_with(30, 64, osd_list_question_decode(body, &m));
