@@ -47,15 +47,16 @@ enum {
     OSD_COPIES_PUSHED = 96,   /* of which recovery takes no more than these */
     OSD_COPIES_PER_PG = 4,    /* of the first kind, of one PG */
     OSD_SMALL_MAX = 128 << 10,
-    OSD_MERGES_MAX = 64,   /* writes that do not cover whole blocks, at once */
-    OSD_TRIMS = 1024,      /* objects of which parts of blocks were trimmed */
-    OSD_BAD_MAX = 8,       /* objects of a PG that are remembered as lost */
-    OSD_RETURN_S = 20,     /* … but not so soon after a member has left, who may have them */
-    OSD_CATCH_UP_S = 120,  /* … and that is given longer if it is up */
-    OSD_ROTTEN_MAX = 256,  /* objects that scrub found, to be mended */
-    OSD_SESSIONS_MAX = 8,  /* PGs that are brought up to date at once, to be active */
-    OSD_BUSY_WRITE_S = 10, /* for which a write waits for a member that makes progress */
-    OSD_LEASE_WAITS = 3,   /* of a lease's length one part is waited for an answer to a request */
+    OSD_MERGES_MAX = 64,       /* writes that do not cover whole blocks, at once */
+    OSD_TRIMS = 1024,          /* objects of which parts of blocks were trimmed */
+    OSD_BAD_MAX = 8,           /* objects of a PG that are remembered as lost */
+    OSD_RETURN_S = 20,         /* … but not so soon after a member has left, who may have them */
+    OSD_CATCH_UP_S = 120,      /* … and that is given longer if it is up */
+    OSD_ROTTEN_MAX = 256,      /* objects that scrub found, to be mended */
+    OSD_SESSIONS_MAX = 8,      /* PGs that are brought up to date at once, to be active */
+    OSD_LONG_LISTINGS_MAX = 8, /* activations that gather long lists at once */
+    OSD_BUSY_WRITE_S = 10,     /* for which a write waits for a member that makes progress */
+    OSD_LEASE_WAITS = 3, /* of a lease's length one part is waited for an answer to a request */
     OSD_LEASE_RENEWALS = 6,
     OSD_SILENT = 2, /* requests for leases without an answer, and a member is not reached */
     OSD_REGISTER_RETRY_MS = 500,
@@ -685,6 +686,7 @@ struct osd {
     bool leases_wanted;                               /* somebody is to be asked for some */
     struct osd_lease_call *lease_calls;
     struct list releases;
+    uint32_t long_listings; /* activations that have a turn to gather long lists */
     struct list peerings_leaving;
     struct list recoveries, recoveries_leaving;
     struct osd_recovery_queue recovery_queue;

@@ -34,7 +34,10 @@
  *   FILTERING   they list again, without the live objects of the lanes in which all of them are equal
  *
  * What is left out counts for no member's `there`, since finding it would read every changed leaf. It is the same on all, so it
- * shows no lapse. The equal lanes hold only for these members, so no other is asked meanwhile, and if one fails, the round does.
+ * shows no lapse. The equal lanes hold only for these members, so no other is asked meanwhile. They hold for any of them too,
+ * so one that fails lists again or is left out, as with whole lists.
+ *
+ * Lists are kept in memory until they are compared. So only a few PGs of an OSD have a *turn* to gather long ones.
  *
  * A coded PG needs k participants, or returners that make up for them (returns.c). Its COPYING lets
  * versions go on or back instead (settle.c).
@@ -70,6 +73,7 @@ enum {
     PEERING_AGAIN_S = 8,         /* beside a joiner, members that were silent are asked again */
     PEERING_BUSY_S = 120,        /* so long a member may be busy with the lists of other PGs */
     PEERING_LONG_PARTS = 32,   /* a list of one such part of recovery's window is worth the sums */
+    PEERING_TURN_PARTS = 4,    /* a list of more than one such part needs a turn */
     PEERING_SUMS_FAILURES = 3, /* then the lists are whole */
 };
 
@@ -147,6 +151,7 @@ struct osd_peering {
     uint64_t below;      /* lists begin above this, if it is lower than a member's W */
     uint64_t held_above; /* versions above it may be held: in flight, though below W (E19) */
     enum lists_state lists;
+    bool has_turn;
     uint32_t sums_failures;
     uint32_t lanes;           /* of the PG, with LISTS_FILTERING; otherwise 0 */
     struct store_lanes equal; /* of those */
@@ -504,6 +509,13 @@ static bool object_differs(struct osd_peering *p, struct peer_object *object)
     return differs;
 }
 
+static void peer_drop_list(struct peer *peer)
+{
+    free(peer->list);
+    peer->list = NULL;
+    peer->list_len = peer->list_capacity = 0;
+}
+
 static void peering_build(struct osd_peering *p)
 {
     struct osd_agreement agreement;
@@ -530,6 +542,8 @@ static void peering_build(struct osd_peering *p)
     }
     peering_enter_lists(p, &agreement);
     osd_agreement_deinit(&agreement);
+    for (uint32_t i = 0; i < p->peers_count; i++)
+        peer_drop_list(&p->peers[i]);
     for (struct list *pos = p->all.next, *next; pos != &p->all; pos = next) {
         struct peer_object *object = container_of(pos, struct peer_object, link);
         next = pos->next;
@@ -554,7 +568,8 @@ static void peer_retry(struct peer *peer)
     uint64_t ms = pg->view.split == pg->view.epoch ? 10 : 100;
 
     peer->state = PEER_IDLE;
-    peer->list_len = peer->chunks = 0;
+    peer_drop_list(peer);
+    peer->chunks = 0;
     peer->has_unknown = false;
     peer->retry_ns = loop_now(pg->osd->loop) + ms * NS_PER_MS;
 }
@@ -719,6 +734,27 @@ static void peer_list_self(struct peer *peer)
         osd_pg_walk_on(pg);
 }
 
+/* Takes a turn if the list needs one. True: none is free. */
+static bool peer_awaits_turn(struct peer *peer)
+{
+    struct osd_peering *p = peer->peering;
+    struct osd *o = p->pg->osd;
+
+    if (p->has_turn || peer->list_len / WIRE_LIST_ITEM <= window_size(o) / PEERING_TURN_PARTS)
+        return false;
+    if (o->long_listings == OSD_LONG_LISTINGS_MAX)
+        return true;
+    o->long_listings++;
+    p->has_turn = true;
+    return false;
+}
+
+static void peering_end_turn(struct osd_peering *p)
+{
+    p->pg->osd->long_listings -= p->has_turn;
+    p->has_turn = false;
+}
+
 static void peering_ask(struct osd_peering *p, uint64_t now)
 {
     struct osd *o = p->pg->osd;
@@ -728,7 +764,9 @@ static void peering_ask(struct osd_peering *p, uint64_t now)
         if (peer->in_flight || peer->state == PEER_LISTED || now < peer->retry_ns ||
             (p->lists == LISTS_FILTERING && !peer->is_matched))
             continue;
-        if (peer->osd == o->config.id)
+        if (peer_awaits_turn(peer))
+            peer->moved_ns = now;
+        else if (peer->osd == o->config.id)
             peer_list_self(peer);
         else if (peer->state == PEER_LISTING)
             peer_send_list(peer);
@@ -1682,7 +1720,20 @@ static void peering_begin_matching(struct osd_peering *p, uint64_t now)
     osd_pg_wake(p->pg);
 }
 
-/* Each peer keeps `newest` from its probe, which stands for the objects that it now leaves out. */
+/* It keeps `newest` from its probe, which stands for the objects that it now leaves out. */
+static void peer_begin_filtered(struct peer *peer)
+{
+    struct osd_peering *p = peer->peering;
+
+    peer->state = PEER_LISTING;
+    peer->cursor = osd_pg_cursor(p->pg);
+    peer->cursor.wake = &p->pg->task;
+    peer->cursor.equal_lanes = &p->equal;
+    peer->list_len = peer->chunks = 0;
+    peer->newest = RULE(newest_of_probe) ? peer->newest : 0;
+    peer->there = 0;
+}
+
 static void peering_begin_filtering(struct osd_peering *p, uint64_t now)
 {
     MARK(activation_skips_equal_lanes);
@@ -1691,13 +1742,8 @@ static void peering_begin_filtering(struct osd_peering *p, uint64_t now)
     for (struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
         if (!peer->is_matched)
             continue;
-        peer->state = PEER_LISTING;
-        peer->cursor = osd_pg_cursor(p->pg);
-        peer->cursor.wake = &p->pg->task;
-        peer->cursor.equal_lanes = &p->equal;
-        peer->list_len = peer->chunks = peer->chunks_most = 0;
-        peer->newest = RULE(newest_of_probe) ? peer->newest : 0;
-        peer->there = 0;
+        peer_begin_filtered(peer);
+        peer->chunks_most = 0;
         peer->moved_ns = now;
     }
     osd_pg_wake(p->pg);
@@ -1725,26 +1771,37 @@ static void peering_match(struct osd_peering *p, uint64_t now)
         if (next == OSD_MATCH_DONE)
             peer->moved_ns = now;
     }
-    if (is_done && 2 * equal_count <= lanes) /* long lists must survive a peer's failure */
+    if (is_done && equal_count == 0) /* whole lists are no longer, and let any member take part */
         peering_fail_sums(p, true);
     else if (is_done)
         peering_begin_filtering(p, now);
 }
 
-/* True: all whose sums count have listed. */
+static bool peer_is_silent(const struct peer *peer, uint64_t now)
+{
+    const struct osd_peering *p = peer->peering;
+
+    return peer->osd != p->pg->osd->config.id &&
+           (now >= peer->moved_ns + PEERING_ROTATE_MS * NS_PER_MS ||
+            !osd_is_up(p->pg->osd, peer->osd));
+}
+
+/* True: all whose sums count have listed, or are silent. */
 static bool peering_step_sums(struct osd_peering *p, uint64_t now)
 {
     bool has_listed = p->lists == LISTS_FILTERING;
 
-    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
-        const bool is_awaited = peer->osd != p->pg->osd->config.id &&
-                                (p->lists == LISTS_MATCHING || peer->state != PEER_LISTED);
-        const bool is_silent = is_awaited && now >= peer->moved_ns + PEERING_ROTATE_MS * NS_PER_MS;
-        if (peer->is_matched && (peer->state < PEER_LISTING || peer->has_unknown || is_silent)) {
+    for (struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (!peer->is_matched)
+            continue;
+        const bool has_failed = peer->state < PEER_LISTING, is_silent = peer_is_silent(peer, now);
+        if (peer->has_unknown || (p->lists == LISTS_MATCHING && (has_failed || is_silent))) {
             peering_fail_sums(p, false);
             return false;
         }
-        has_listed &= !peer->is_matched || peer->state == PEER_LISTED;
+        if (has_failed)
+            peer_begin_filtered(peer);
+        has_listed &= peer->state == PEER_LISTED || is_silent;
     }
     if (p->lists == LISTS_MATCHING)
         peering_match(p, now);
@@ -1781,7 +1838,10 @@ static bool peering_gathers_lists(struct osd_peering *p, uint64_t now)
 static void peering_step_asking(struct osd_peering *p, uint64_t now)
 {
     p->is_read_only = false;
-    if (peering_pauses_in_doubt(p, now) || !peering_gathers_lists(p, now))
+    const bool has_lists = !peering_pauses_in_doubt(p, now) && peering_gathers_lists(p, now);
+    if (has_lists || !peering_lists_grow(p, now)) /* it may wait for a member for days */
+        peering_end_turn(p);
+    if (!has_lists)
         return;
     if (p->lists == LISTS_PROBING) {
         peering_begin_matching(p, now);
@@ -1995,6 +2055,7 @@ static void peering_check(const struct osd_peering *p)
 
     check(!p->given_up && p->epoch == pg->view.epoch);
     check(p->joiners_done <= p->joiners_count);
+    check(!p->has_turn || p->state == PEERING_ASKING);
     check(pg->recovery == NULL || p->state == PEERING_JOINING);
     if (p->state >=
         PEERING_COPYING) { /* min_size rises only while all of the pool's PGs are active */
@@ -2159,6 +2220,7 @@ void osd_peering_stop(struct osd_pg *pg)
         return;
     pg->peering = NULL;
     p->given_up = true;
+    peering_end_turn(p);
     list_push(&pg->osd->peerings_leaving, &p->link);
     osd_copies_reset(pg, false);
     osd_recovery_stop(pg);
