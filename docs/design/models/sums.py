@@ -4,12 +4,15 @@
     sums.py [SEEDS]
 
 A leaf has one lane here, and an entry is its own hash. The model has no log: tree.py shows that bases and frozen objects add up.
+
+A second part explores a resumed recovery (R20). It must judge lapses, and find differences, as one that lists every lane does.
 """
 
 from __future__ import annotations
 
 import sys
 from collections import Counter
+from itertools import product
 from random import Random
 from typing import NamedTuple, Optional
 
@@ -133,6 +136,55 @@ def explore(seeds: int, mutant: str) -> tuple[int, Optional[str]]:
     return sweeps, None
 
 
+# ---- A resumed recovery ----
+
+ROW = 2  # the joiner's stale row
+RESUME_MUTANTS = ("newest_is_filtered", "ours_is_filtered", "first_match_stays", "no_look_below")
+Replica = tuple[int, ...]  # versions by key; 0: absent; negative: a tombstone. Keys 0 and 1 share a lane
+
+
+def newest_of(replica: Replica) -> int:
+    return max(abs(version) for version in replica)
+
+
+def equal_lanes(ours: Replica, theirs: Replica) -> set[int]:
+    return {0, 1} - {key // 2 for key, (a, b) in enumerate(zip(ours, theirs)) if max(a, 0) != max(b, 0)}
+
+
+def listed(replica: Replica, equal: set[int]) -> dict[int, int]:
+    return {key: abs(v) for key, v in enumerate(replica) if v < 0 or (v > 0 and key // 2 not in equal)}
+
+
+def recover(ours: Replica, theirs: Replica, later: Replica, has_sums: bool, mutant: str) -> tuple[str, set[int]]:
+    """Returns who has lapsed, or the keys that are copied. Our replica becomes `later` between the passes."""
+    equal = equal_lanes(ours, theirs) if has_sums else set()
+    has_missed = newest_of(ours) > ROW
+    own = listed(ours, equal if has_missed or mutant == "ours_is_filtered" else set()).values()
+    own_newest = max(own, default=0) if mutant == "ours_is_filtered" else newest_of(ours)
+    newest = max(listed(theirs, equal if mutant == "newest_is_filtered" else set()).values(), default=0)
+    own_there, there = (max((v for v in side if v <= ROW), default=0) for side in (own, listed(theirs, equal).values()))
+    if newest < own_there or own_newest < there:
+        return "joiner" if newest < own_there else "primary", set()
+    above = own_there if there > own_there and mutant != "no_look_below" else ROW
+    if has_sums and mutant != "first_match_stays":
+        equal = equal_lanes(later, theirs)
+    keys = {k for k, v in listed(later, equal).items() if v > ROW} | {k for k, v in listed(theirs, equal).items() if v > above}
+    return "", {key for key in keys if later[key] != theirs[key]}
+
+
+def explore_resumptions(mutant: str) -> Optional[str]:
+    replicas = list(product((0, 1, 2, 3, -2), (0, 1, 4), (0, 1, 2, 3, 4, -2)))
+    for ours, theirs in product(replicas, replicas):
+        if newest_of(theirs) <= ROW:  # it was not resumed
+            continue
+        for later in (ours, ours[:2] + (5,)):
+            lapsed, copied = recover(ours, theirs, later, True, mutant)
+            wanted = recover(ours, theirs, later, False, "")
+            if lapsed != wanted[0] or not copied >= wanted[1]:
+                return f"{ours}, then {later}, against {theirs}"
+    return None
+
+
 def main(seeds: int) -> int:
     sweeps, failure = explore(seeds, "")
     print(failure or f"{seeds} histories hold, with {sweeps} complete sweeps")
@@ -141,6 +193,10 @@ def main(seeds: int) -> int:
         failure = explore(1000, mutant)[1]
         print(f"{mutant:30}{failure or 'NOT DETECTED'}")
         has_passed = has_passed and failure is not None
+    for mutant in ("", *RESUME_MUTANTS):
+        failure = explore_resumptions(mutant)
+        print(f"{mutant or 'resumed recoveries':30}{failure or ('NOT DETECTED' if mutant else 'hold')}")
+        has_passed = has_passed and (failure is not None) == bool(mutant)
     return int(not has_passed)
 
 

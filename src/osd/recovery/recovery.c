@@ -610,8 +610,10 @@ static void recovery_admit_lapse(struct osd_recovery *r)
  */
 static void recovery_look_below(struct osd_recovery *r)
 {
-    const bool looks = r->above != 0 && r->there > r->cursor.there && !r->cursor.there_is_inexact &&
-                       RULE(list_below_row);
+    /* If equal lanes were left out, it may be inexact only for that reason. */
+    const bool is_hidden = r->cursor.there_is_inexact && r->cursor.equal_lanes == NULL;
+    const bool looks =
+        r->above != 0 && r->there > r->cursor.there && !is_hidden && RULE(list_below_row);
 
     if (looks)
         r->above = r->cursor.there;
@@ -712,6 +714,9 @@ static void recovery_list_ours(struct osd_recovery *r)
         }
         if (own.version > r->ours)
             r->ours = own.version;
+        /* Only an object above the row shows that we have not lapsed, whatever else is left out. */
+        if (r->window.match.lanes != 0 && r->ours > r->bound)
+            r->cursor.equal_lanes = &r->window.match.equal;
         const uint32_t bytes = recovery_allocated_bytes(o, &own);
         r->window.own_count++;
         r->window.own_bytes += bytes;
@@ -1297,7 +1302,7 @@ static void recovery_check(const struct osd_recovery *r)
     case RECOVERY_COPYING:
         check(w->is_on || (list_empty(&w->waiting) && !w->only_deletes));
         check(!osd_key_is_before(&w->listed, &w->merged));
-        check(w->match.lanes == 0 || (w->is_on && r->bound == 0));
+        check(w->match.lanes == 0 || w->is_on);
         check(!w->is_matching || (r->copies == 0 && !r->has_copied));
         break;
     case RECOVERY_JOINING: /* R9: GROW is proposed only for a member that lacks nothing */
@@ -1326,6 +1331,9 @@ static bool recovery_advance(struct osd_recovery *r)
             recovery_vet(r);
         return false;
     case RECOVERY_THEIRS:
+        if (!r->in_flight && !window_matches_first(r))
+            recovery_ask_theirs(r);
+        return false;
     case RECOVERY_BELOW:
         if (!r->in_flight)
             recovery_ask_theirs(r);

@@ -51,7 +51,7 @@ struct recovery_window {
     struct store_cursor own;
     struct slice items;  /* the rest of the joiner's last chunk */
     struct list waiting; /* our objects after `merged` */
-    bool is_matching;    /* the sums are being compared, in place of a first pass */
+    bool is_matching;    /* the sums are being compared */
     struct osd_lane_match match;
 };
 
@@ -137,6 +137,8 @@ void window_limit(struct osd_recovery *r); /* keeps the table small; call it at 
 bool window_extrapolate(struct osd_recovery *r);
 void window_begin(struct osd_recovery *r);
 void window_begin_by_sums(struct osd_recovery *r);
+/* Between the chunks of the joiner's first list. True: the sums are being compared, and the list must wait. */
+bool window_matches_first(struct osd_recovery *r);
 bool window_take_sums(struct osd_recovery *r, struct slice answer); /* false: it is malformed */
 bool window_allows_copies(const struct osd_recovery *r);
 bool window_step(struct osd_recovery *r); /* true: all that still differs is in the table */

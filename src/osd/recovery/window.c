@@ -13,6 +13,10 @@
  * They give the totals, and both lists leave out the live objects of the lanes that are equal. Our
  * listing will not find those, so writes to such a lane are tracked from the moment it is found equal.
  *
+ * A joiner with a row whose first list outgrows the window has resumed an interrupted recovery. The rest
+ * of the first pass then leaves out the equal lanes too. Writes are not tracked during that pass, so the
+ * second one compares the sums again.
+ *
  * Only efficiency depends on the order of the joiner's list: an object that is in one list alone is
  * copied, or looked up in our store.
  */
@@ -107,7 +111,7 @@ void window_limit(struct osd_recovery *r)
         r->failed = true;
 }
 
-/* ---- Errors. A new session would have to list everything again. ---- */
+/* ---- Errors. A new session would have to list what is left again. ---- */
 
 static void window_pause(struct osd_recovery *r)
 {
@@ -151,6 +155,16 @@ bool window_extrapolate(struct osd_recovery *r)
     return true;
 }
 
+static void window_begin_matching(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+
+    recovery_remove_all(r);
+    w->is_on = w->is_matching = true;
+    w->own.equal_lanes = &w->match.equal;
+    osd_match_init(&w->match, r->pg, OSD_MATCH_NOW, r->position);
+}
+
 void window_begin(struct osd_recovery *r)
 {
     struct recovery_window *w = &r->window;
@@ -161,18 +175,15 @@ void window_begin(struct osd_recovery *r)
     r->cursor = (struct store_cursor){.pg = r->pg->id};
     w->own = (struct store_cursor){.pg = r->pg->id, .wake = &r->pg->task};
     w->first_pass_ns = loop_now(r->pg->osd->loop) - r->begun_ns;
+    if (w->match.lanes != 0)
+        window_begin_matching(r);
 }
 
 void window_begin_by_sums(struct osd_recovery *r)
 {
-    struct recovery_window *w = &r->window;
-
-    recovery_remove_all(r);
     window_begin(r);
-    w->is_on = w->is_matching = true;
-    w->own_count = store_count(r->pg->osd->store, r->pg->id);
-    w->own.equal_lanes = &w->match.equal;
-    osd_match_init(&w->match, r->pg, OSD_MATCH_NOW, r->position);
+    window_begin_matching(r);
+    r->window.own_count = store_count(r->pg->osd->store, r->pg->id);
 }
 
 bool window_take_sums(struct osd_recovery *r, struct slice answer)
@@ -190,6 +201,11 @@ static void window_end_matching(struct osd_recovery *r)
     const struct osd_lane_match *m = &w->match;
 
     MARK_IF(m->equal_slots > 0, joiner_has_equal_lanes);
+    if (r->bound != 0) { /* its first pass gives the totals */
+        MARK_IF(m->equal_slots > 0, resumed_recovery_skips_equal_lanes);
+        w->is_matching = false;
+        return;
+    }
     if (m->known_count == 0) {
         r->failed = r->pg->needs_exact_size = true;
         return;
@@ -221,6 +237,22 @@ static void window_match(struct osd_recovery *r)
         osd_pg_walk_on(r->pg);
         return;
     }
+}
+
+/* With an object above its row, the joiner cannot seem to have lapsed, whatever else is left out. */
+bool window_matches_first(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+
+    if (w->is_on && w->match.lanes == 0 && w->their_count > window_size(r->pg->osd) &&
+        r->bound != 0 && r->newest > r->bound && osd_has_sums(r->pg)) {
+        w->their_count = 0;
+        window_begin_matching(r);
+    }
+    if (!w->is_matching)
+        return false;
+    window_match(r);
+    return true;
 }
 
 /* The first chunk of the second pass fences earlier pushes (I6), so none of ours may be under way. */

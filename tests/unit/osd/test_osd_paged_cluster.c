@@ -842,11 +842,9 @@ static void a_page_that_a_joiner_loses_after_the_match_is_restored(void **state)
     assert_members_are_equal();
 }
 
-/* As after `recover`, no disk has a W. Returns the pages that the activation has read. */
-static uint64_t restart_without_stable(void)
+/* As after `recover`, no disk has a W. */
+static void start_without_stable(void)
 {
-    const uint32_t epoch = the_pg()->epoch;
-
     for (uint32_t node = 1; node < NODES; node++) {
         osd_of(node)->stable_next_ns = UINT64_MAX;
         osd_stable_forget(osd_pg_find(osd_of(node), w.pg));
@@ -860,6 +858,14 @@ static uint64_t restart_without_stable(void)
         AWAIT(osd_of(node) != NULL && store_of(node) != NULL);
     for (uint32_t node = 1; node < NODES; node++)
         AWAIT(store_of(node)->open == NULL);
+}
+
+/* Returns the pages that the activation has read. */
+static uint64_t restart_without_stable(void)
+{
+    const uint32_t epoch = the_pg()->epoch;
+
+    start_without_stable();
     const uint64_t reads_of_starts = page_reads();
     AWAIT(the_pg()->activated > epoch);
     assert_int_equal(the_pg()->set_count, 3);
@@ -882,6 +888,92 @@ static void peering_without_a_stable_version_lists_only_what_differs(void **stat
     print_message("%llu pages, and %llu without sums\n", (unsigned long long)reads[0],
                   (unsigned long long)reads[1]);
     assert_in_range(reads[0], 1, reads[1] / 4);
+}
+
+/* The lanes from `first` on count as different. */
+static void taint_lanes(uint32_t node, uint32_t first)
+{
+    const uint32_t pool = (uint32_t)(w.pg >> 32);
+
+    lane_sums_taint(store_of(node), &(struct unknown_range){.first = key_of_lane(pool, first),
+                                                            .end = tree_key_end,
+                                                            .pool = pool});
+}
+
+static void begin_large(void)
+{
+    begin_with(
+        (struct setup){3, 0, 2, .memory = 8 << 20, .osd_bytes = 1 << 30, .disk_ns = NS_PER_MS});
+    plant_many(9 * OBJECTS);
+}
+
+/* Returns the pages that the starts have read. */
+static uint64_t start_with_equal_lanes(uint32_t count)
+{
+    start_without_stable();
+    for (uint32_t node = 1; node < NODES; node++)
+        taint_lanes(node, count);
+    return page_reads();
+}
+
+static void peering_skips_equal_lanes_however_few(void **state)
+{
+    uint64_t reads[2];
+
+    (void)state;
+    begin_large();
+    for (uint32_t i = 0; i < 2; i++) {
+        const uint32_t epoch = the_pg()->epoch;
+        if (i > 0) { /* so that all is above the last activation again */
+            teardown(state);
+            begin_large();
+        }
+        const uint64_t before = start_with_equal_lanes(i == 0 ? LANES_MIN / 4 : 0);
+        AWAIT(the_pg()->activated > epoch);
+        reads[i] = page_reads() - before;
+        assert_int_equal(the_pg()->set_count, 3);
+    }
+    print_message("%llu pages, and %llu if all lanes differ\n", (unsigned long long)reads[0],
+                  (unsigned long long)reads[1]);
+    assert_in_range(reads[0], 1, reads[1] * 7 / 8);
+}
+
+static void peering_keeps_its_filtered_lists_if_a_member_falls_silent(void **state)
+{
+    (void)state;
+    begin_large();
+    const uint32_t epoch = the_pg()->epoch;
+    const uint64_t before = start_with_equal_lanes(LANES_MIN / 4);
+    AWAIT(page_reads() > before + 60);
+    const uint32_t candidate = primary();
+    sim_loop_hold(w.cluster.osds[secondary()].loop, 20 * NS_PER_S);
+    run_for(2);
+    /* A second listing would find no page in memory. */
+    cache_set_limit(store_of(candidate), 0);
+    const uint64_t listed = tree_cache_status(store_of(candidate)->tree_cache)->reads_total;
+    AWAIT(the_pg()->activated > epoch);
+    assert_true(the_pg()->set_count == 2 && primary() == candidate);
+    assert_in_range(tree_cache_status(store_of(candidate)->tree_cache)->reads_total - listed, 0, 4);
+}
+
+static void long_lists_wait_for_a_turn_and_give_it_back(void **state)
+{
+    (void)state;
+    begin_large();
+    const uint32_t epoch = the_pg()->epoch;
+    const uint64_t before = start_with_equal_lanes(0);
+    for (uint32_t node = 1; node < NODES; node++)
+        osd_of(node)->long_listings += OSD_LONG_LISTINGS_MAX;
+    run_for(10);
+    const uint32_t waiting_epoch = the_pg()->epoch;
+    const uint64_t waiting = page_reads() - before;
+    run_for(10);
+    assert_true(the_pg()->activated <= epoch && page_reads() - before == waiting);
+    osd_of(primary())->long_listings--;
+    AWAIT(the_pg()->activated > epoch);
+    assert_true(the_pg()->epoch == waiting_epoch && the_pg()->set_count == 3);
+    assert_true(page_reads() - before > 2 * waiting);
+    assert_int_equal(osd_of(primary())->long_listings, OSD_LONG_LISTINGS_MAX - 1);
 }
 
 /* Each member has a write that was in flight, and is older than an object that all have. */
@@ -919,6 +1011,129 @@ static void a_dedup_record_on_one_shard_does_not_expel_it(void **state)
     for (uint32_t node = 1; node < NODES; node++)
         assert_int_equal(osd_of(node)->counters.recovered_objects_total, 0);
     assert_int_equal(count_errors(), 0);
+}
+
+/* Beyond those that each() knows. */
+static void write_new_objects(uint32_t count)
+{
+    static uint8_t block[STORE_BLOCK] = {1};
+    struct client_op ops[DEPTH];
+
+    for (uint64_t object = OBJECTS; object < OBJECTS + count;) {
+        w.pending = DEPTH;
+        for (uint32_t i = 0; i < DEPTH; i++) {
+            ops[i] = (struct client_op){.kind = CLIENT_WRITE,
+                                        .handle = w.image,
+                                        .offset = object++ * CLUSTER_OBJECT,
+                                        .len = STORE_BLOCK,
+                                        .buf = block,
+                                        .done = on_op};
+            client_op_start(w.cluster.nodes[0].client, &ops[i]);
+        }
+        AWAIT(w.pending == 0);
+    }
+}
+
+/* A member returns, and gets at least `count` objects. Its recovery then ends, and is paused. */
+static void interrupt_return(uint32_t node, uint64_t count)
+{
+    cluster_start_node(&w.cluster, node);
+    AWAIT(osd_of(primary())->counters.recovered_objects_total >= count);
+    session()->failed = true;
+    osd_of(primary())->recovery_is_paused = true;
+    pause_recovery("1");
+    run_for(10); /* the dedup records expire */
+    assert_true(session() == NULL && !is_member(node));
+}
+
+static void a_resumed_recovery_reads_no_pages_for_what_it_has_copied(void **state)
+{
+    enum { MISSED = 9 * OBJECTS };
+    uint64_t reads[2];
+
+    for (uint32_t i = 0; i < 2; i++) {
+        if (i > 0)
+            teardown(state);
+        begin_with((struct setup){3, 0, 2, META_LEVEL_LANE_SUMS - i, .memory = 8 << 20,
+                                  .osd_bytes = 1 << 30});
+        const uint32_t node = secondary();
+        stop(node);
+        write_new_objects(MISSED);
+        interrupt_return(node, MISSED * 7 / 8);
+        make_cold(0);
+        const uint64_t before = page_reads();
+        pause_recovery("");
+        AWAIT(is_member(node));
+        reads[i] = page_reads() - before;
+        assert_int_equal(store_count(store_of(node), w.pg), OBJECTS + MISSED);
+    }
+    print_message("%llu pages, and %llu without sums\n", (unsigned long long)reads[0],
+                  (unsigned long long)reads[1]);
+    /* An eighth is left. But each list begins before the sums are compared, and reads ahead. */
+    assert_in_range(reads[0], 1, reads[1] / 2);
+}
+
+/* It has missed the even objects, and got most of them. */
+static uint32_t begin_interrupted(uint32_t data_shards)
+{
+    begin(3, data_shards, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
+    interrupt_return(node, OBJECTS / 3);
+    page_out(node);
+    return node;
+}
+
+static void write_between_the_matches(uint32_t data_shards)
+{
+    const uint32_t node = begin_interrupted(data_shards);
+
+    pause_recovery("");
+    AWAIT(session() != NULL && session()->window.match.equal_count > LANES_MIN / 2);
+    sim_loop_hold(w.cluster.osds[node].loop, NS_PER_S);
+    each(CLIENT_WRITE, 0, 10 * WINDOW, 3);
+    assert_true(session()->state < RECOVERY_COPYING);
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+}
+
+static void a_resumed_recovery_copies_what_is_written_in_its_first_pass(void **state)
+{
+    (void)state;
+    write_between_the_matches(0);
+}
+
+static void a_resumed_recovery_rebuilds_what_is_written_in_its_first_pass(void **state)
+{
+    (void)state;
+    write_between_the_matches(2);
+}
+
+static void a_resumed_recovery_removes_a_leftover_below_the_row(void **state)
+{
+    struct store_object o = {.deleted = true};
+
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t node = secondary();
+    each(CLIENT_WRITE, 0, 2, 2); /* no object keeps these versions */
+    run_for(3);
+    stop(node);
+    each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
+    interrupt_return(node, OBJECTS / 3);
+    const struct store_id id = {w.image_id, 2 * OBJECTS};
+    const uint64_t row =
+        osd_pg_stale_of(osd_pg_find(osd_of(primary()), w.pg), osd_of(node)->config.id);
+    plant(node, (struct store_write){STORE_COVER, id, .version = row, .len = STORE_BLOCK});
+    page_out(node);
+    pause_recovery("");
+    AWAIT(session() != NULL && session()->window.match.lanes != 0);
+    assert_int_equal(session()->bound, row);
+    AWAIT(is_member(node));
+    view_lookup(store_of(node), &id, &o);
+    assert_true(o.deleted);
+    assert_members_are_equal();
 }
 
 static void a_pool_that_was_deleted_before_a_start_is_purged(void **state)
@@ -1286,8 +1501,15 @@ int main(int argc, char **argv)
         TEST(a_joining_shard_reserves_and_lists_only_what_it_lacks),
         TEST(a_page_that_a_joiner_loses_after_the_match_is_restored),
         TEST(peering_without_a_stable_version_lists_only_what_differs),
+        TEST(peering_skips_equal_lanes_however_few),
+        TEST(peering_keeps_its_filtered_lists_if_a_member_falls_silent),
+        TEST(long_lists_wait_for_a_turn_and_give_it_back),
         TEST(peering_by_sums_completes_writes_in_flight),
         TEST(a_dedup_record_on_one_shard_does_not_expel_it),
+        TEST(a_resumed_recovery_reads_no_pages_for_what_it_has_copied),
+        TEST(a_resumed_recovery_copies_what_is_written_in_its_first_pass),
+        TEST(a_resumed_recovery_rebuilds_what_is_written_in_its_first_pass),
+        TEST(a_resumed_recovery_removes_a_leftover_below_the_row),
         TEST(a_pool_that_was_deleted_before_a_start_is_purged),
         TEST(two_damaged_replicas_repair_each_other),
         TEST(two_damaged_shards_are_rebuilt_with_one_parity),
