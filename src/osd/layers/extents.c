@@ -362,10 +362,12 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
     struct osd_parked *parked = pg->osd->resumed;
     if ((q.io.flags & WIRE_OSD_ALL_PGS) != 0) {
         uint32_t empty;
-        if (gap_find(&e, &q, req->revision, &empty))
+        if (gap_find(&e, &q, req->revision, &empty)) {
+            MARK_IF(empty > 0, scout_finds_a_hole);
             extents_reply(req, empty, NULL, 0);
-        else
+        } else {
             parked->is_suspended = true;
+        }
         return;
     }
     const struct extents_survey *s =

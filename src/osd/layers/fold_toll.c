@@ -19,6 +19,7 @@
 
 #include <errno.h>
 
+#include "base/mark.h"
 #include "base/share.h"
 
 enum {
@@ -69,6 +70,7 @@ bool osd_toll_delays(struct osd_write *w)
     if (w->toll_weight == 0 || !t->is_on || w->refuse_status != 0 || w->previous != 0 ||
         (list_empty(&t->line) && toll_pay(t)))
         return false;
+    MARK(answer_waits_for_merges);
     list_push(&t->line, &w->link);
     return true;
 }
