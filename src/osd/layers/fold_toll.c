@@ -12,7 +12,8 @@
  * shrink its window (client/flow.c).
  *
  * A delayed write keeps its request and its memory, which merges and other clients need too. So writes
- * that may have to wait are limited by *weight* from their arrival, and PGs share that limit.
+ * that may have to wait are limited by *weight* from their arrival, and PGs share that limit. The
+ * last write may exceed it: if a large one had to fit, small ones would always take the room first.
  */
 
 #include "osd/layers/fold.h"
@@ -37,7 +38,7 @@ bool osd_toll_admit(struct osd_write *w)
         (store_lookup(w->osd->store, &w->id, &object) && !object.deleted))
         return true;
     const uint32_t weight = w->req->data_len > WEIGHT_MIN ? w->req->data_len : WEIGHT_MIN;
-    if (!share_allows(w->pg->toll_weight, weight, t->weight, WEIGHT_MAX))
+    if (!share_allows(w->pg->toll_weight, WEIGHT_MIN, t->weight, WEIGHT_MAX))
         return false;
     w->toll_weight = weight;
     w->pg->toll_weight += weight;

@@ -588,6 +588,31 @@ static void the_end_of_a_reign_ends_the_wait_for_merges(void **state)
     assert_true(r->answered && r->status == 0);
 }
 
+/* A deep queue takes room as soon as there is some, so a write that needed more would never get in. */
+static void a_large_write_is_admitted_whenever_a_small_one_is(void **state)
+{
+    struct rpc_request req = {.data_len = STORE_BLOCK};
+    static struct osd_write writes[OSD_WRITES_MAX];
+    uint32_t count = 0;
+
+    (void)state;
+    write_beside_merges(true);
+    do {
+        assert_true(count < COUNT_OF(writes));
+        writes[count] = (struct osd_write){.osd = world->osd,
+                                           .pg = osd_pg_find(world->osd, PG_ID),
+                                           .req = &req,
+                                           .id = {store_layer(IMAGE, HEAD), 0}};
+    } while (osd_toll_admit(&writes[count++]));
+    osd_toll_release(&writes[0]);
+    req.data_len = STORE_OBJECT_MAX;
+    assert_true(osd_toll_admit(&writes[0]));
+    assert_false(osd_toll_admit(&writes[count - 1]));
+    while (count > 0)
+        osd_toll_release(&writes[--count]);
+    keep_leases(2500);
+}
+
 /* ---- The window ---- */
 
 /* Fills the window, and ends all of its objects. Returns how many there were. */
@@ -690,6 +715,7 @@ int main(void)
         TEST(no_write_waits_for_merges_that_are_stuck),
         TEST(the_wait_for_slow_merges_has_a_limit),
         TEST(the_end_of_a_reign_ends_the_wait_for_merges),
+        TEST(a_large_write_is_admitted_whenever_a_small_one_is),
         cmocka_unit_test(the_window_grows_to_its_limits_of_objects_and_memory),
         cmocka_unit_test(the_window_halves_once_for_each_slow_round_trip),
         cmocka_unit_test(the_window_yields_to_clients),
