@@ -378,15 +378,15 @@ step_hanging() {
     start
     "$skerry" disk add "$disk" >/dev/null || fail "disk add of a disk that answers again"
 
-    # The same if the node serves it, and somebody writes.
+    # If the node serves it, a write that the kernel still holds keeps that OSD's thread. So the watchdog ends the node.
     "$skerry" image create vol 64M >/dev/null || fail "image create"
-    "$skerry" --dir "$home" bench --time 30 --yes vol >/dev/null 2>&1 &
+    "$skerry" --dir "$home" bench --pattern randwrite --time 30 --yes vol >/dev/null 2>&1 &
     pids+=($!)
     sleep 2
     kill -STOP "$server"
     sleep 1
     kill -TERM "$node"
-    until_true 12 has_stopped || fail "a disk that is served and hangs holds up the end of its node"
+    until_true 12 grep -q "it exits now" "$dir/node.log" || fail "a disk that is served and hangs holds up the end of its node"
     kill -CONT "$server"
     wait "$node" || fail "the node ended with $?"
     detach 111
