@@ -849,7 +849,8 @@ static void run_sites(struct duties *d, uint64_t now, const struct map *map,
 {
     if (out->hand_to != 0 || now - d->handed_ns < ns_hand_over || !RULE(witness_judges))
         return;
-    for (const struct sites *s = d->sites; s < d->sites + d->sites_count; s++) {
+    for (uint32_t k = 0; k < d->sites_count; k++) {
+        const struct sites *s = &d->sites[k];
         const uint32_t preferred = sites_preferred(s), own = site_of_node(s, map, d->self);
         if (own == preferred || own == SITE_NONE || !is_site_fading(d, now, map, s, preferred))
             continue;

@@ -321,7 +321,8 @@ static bool lies_above_a_merge(const struct map *map, const struct map_layer *l)
 /* Merges are *behind* from when one image has two of them, until none is left. */
 static bool merges_are_behind(const struct map *map, bool were_behind)
 {
-    for (const struct map_layer *l = map->layers; l < map->layers + map->layers_count; l++) {
+    for (uint32_t i = 0; i < map->layers_count; i++) {
+        const struct map_layer *l = &map->layers[i];
         if (l->folds && (were_behind || lies_above_a_merge(map, l)))
             return true;
     }
