@@ -377,6 +377,7 @@ static void publish(bool active)
         {.id = IMAGE + 1, .root = IMAGE + 1, .size = 1 << 20, .pool = 2, .pen = 9}};
     static struct map_client client = {.id = 9, .host = HOST_CLIENT_BASE};
     static struct map_host_key client_host = {.id = HOST_CLIENT_BASE};
+    static struct map_layer no_layers[1]; /* a real map's arrays are never null */
     static struct map map = {.nodes_count = 2,
                              .nodes = nodes,
                              .osds_count = 2,
@@ -388,6 +389,7 @@ static void publish(bool active)
                              .images_count = 2,
                              .images = images,
                              .image_last = IMAGE + 1,
+                             .layers = no_layers,
                              .clients_count = 1,
                              .clients = &client,
                              .hosts_count = 1,
