@@ -73,6 +73,8 @@ def snapshot_images_under_load(soak, dice):
 @tenant_action("DELETE snapshots/{name}")
 def delete_image_snapshots(soak, dice):
     with some(soak, dice, Image, lambda image: image.snapshots).use() as image:
+        if not image.snapshots:
+            raise Skip("the other operator has just deleted them")
         drop_snapshots(image, 0)
 
 
