@@ -1122,7 +1122,7 @@ static void a_resumed_recovery_removes_a_leftover_below_the_row(void **state)
     stop(node);
     each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
     interrupt_return(node, OBJECTS / 3);
-    const struct store_id id = {w.image_id, 2 * OBJECTS};
+    const struct store_id id = {w.image_id, (uint64_t)2 * OBJECTS};
     const uint64_t row =
         osd_pg_stale_of(osd_pg_find(osd_of(primary()), w.pg), osd_of(node)->config.id);
     plant(node, (struct store_write){STORE_COVER, id, .version = row, .len = STORE_BLOCK});
