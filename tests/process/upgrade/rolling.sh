@@ -63,7 +63,8 @@ replace() {
     until_true 20 has_no_files "$pid" || fail "node $1 does not stop"
     node_restart "$1" "$2"
     for i in 0 1 2; do
-        until_true 60 is_whole $i || fail "not whole by node $i, 60 s after node $1 was replaced"
+        until_true 60 is_whole $i ||
+            fail "not whole by node $i, 60 s after node $1 was replaced: $("$skerry" --admin "$(of $i admin)" -o json status)"
     done
     sleep 2 # under load
 }

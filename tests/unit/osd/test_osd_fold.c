@@ -597,6 +597,7 @@ static void a_large_write_is_admitted_whenever_a_small_one_is(void **state)
 
     (void)state;
     write_beside_merges(true);
+    pages.is_cold = false; /* these writes have no pins */
     do {
         assert_true(count < COUNT_OF(writes));
         writes[count] = (struct osd_write){.osd = world->osd,
