@@ -30,7 +30,9 @@ static const uint64_t ns_quiet = 10 * NS_PER_S;         /* then primaries may be
 static const uint64_t ns_quiet_lopsided = 1 * NS_PER_S; /* … where one OSD leads far too many */
 static const uint64_t ns_switch_pause = 1 * NS_PER_S;
 static const uint64_t ns_switch_gap = 10 * NS_PER_S; /* of one PG */
-static const uint64_t ns_hand_over = 5 * NS_PER_S;   /* after the reign began, or the last offer */
+static const uint64_t ns_witness_retry = NS_PER_S;
+static const uint64_t ns_witness_wait = 5 * NS_PER_S; /* by which it may delay a failover */
+static const uint64_t ns_hand_over = 5 * NS_PER_S;    /* after the reign began, or the last offer */
 static const uint64_t ns_cut = 30 * NS_PER_S;    /* without a cut, and primaries even out again */
 static const uint64_t ns_cut_gap = 2 * NS_PER_S; /* a PG that was given back is left there */
 static const uint64_t ns_lasting_cut = 8 * NS_PER_S; /* outlasts META_MISSED_MS */
@@ -301,7 +303,8 @@ static void note_osds(struct duties *d, uint64_t now, const struct map *map)
         d->nodes[i].refused_now = false;
 }
 
-static void run_down(struct duties *d, uint64_t now, const struct map *map, struct duties_out *out)
+static void run_down(struct duties *d, uint64_t now, const struct map *map, bool judges_silence,
+                     struct duties_out *out)
 {
     for (uint32_t i = 0; i < map->osds_count && out->down_count < DUTIES_DOWN_MAX; i++) {
         const struct map_osd *m = &map->osds[i];
@@ -312,7 +315,7 @@ static void run_down(struct duties *d, uint64_t now, const struct map *map, stru
             continue;
         bool dead = (n->gone && o->refused_incarnation == m->incarnation) ||
                     o->reported_incarnation == m->incarnation;
-        bool silent = m->up && now - o->seen_ns > d->down_after_ns;
+        bool silent = judges_silence && m->up && now - o->seen_ns > d->down_after_ns;
         MARK_IF(silent, osd_is_down_by_silence);
         MARK_IF(dead && m->up && n->gone, osd_is_dead_by_refusals);
         MARK_IF(dead && m->up && !n->gone, osd_is_dead_by_report);
@@ -840,15 +843,10 @@ static bool is_site_fading(const struct duties *d, uint64_t now, const struct ma
     return found;
 }
 
-/*
- * From the other site, the loss of the link looks like the loss of the preferred site. A witness can
- * tell them apart, so it takes over before any OSD is marked down (R18).
- */
-static void run_sites(struct duties *d, uint64_t now, const struct map *map,
-                      const struct raft_core_status *raft, struct duties_out *out)
+/* A witness that we hear while the preferred site of some pool fades, and is not ours; else 0. */
+static uint32_t find_witness(const struct duties *d, uint64_t now, const struct map *map,
+                             const struct raft_core_status *raft)
 {
-    if (out->hand_to != 0 || now - d->handed_ns < ns_hand_over || !RULE(witness_judges))
-        return;
     for (uint32_t k = 0; k < d->sites_count; k++) {
         const struct sites *s = &d->sites[k];
         const uint32_t preferred = sites_preferred(s), own = site_of_node(s, map, d->self);
@@ -856,16 +854,37 @@ static void run_sites(struct duties *d, uint64_t now, const struct map *map,
             continue;
         for (uint32_t i = 0; i < raft->members_count; i++) {
             const struct map_node *n = map_node(map, raft->members[i].id);
-            if (raft->members[i].role != RAFT_CORE_VOTER || n == NULL || n->leaving ||
-                sites_find(s, n->location) != SITE_NONE || !duties_node_is_alive(d, n->id, now) ||
-                is_fading(d, now, n->id))
-                continue;
-            MARK(leader_hands_over_to_the_witness);
-            out->hand_to = n->id;
-            d->handed_ns = now;
-            return;
+            if (raft->members[i].role == RAFT_CORE_VOTER && n != NULL && !n->leaving &&
+                sites_find(s, n->location) == SITE_NONE && duties_node_is_alive(d, n->id, now) &&
+                !is_fading(d, now, n->id))
+                return n->id;
         }
     }
+    return 0;
+}
+
+/*
+ * From the other site, the loss of the link looks like the loss of the preferred site. A witness can
+ * tell them apart, so it takes over before any OSD is marked down (R18). A hand-over can fail, so it is
+ * repeated. True: silence is left to the witness for now.
+ */
+static bool run_sites(struct duties *d, uint64_t now, const struct map *map,
+                      const struct raft_core_status *raft, struct duties_out *out)
+{
+    const uint32_t witness = RULE(witness_judges) ? find_witness(d, now, map, raft) : 0;
+
+    if (witness == 0) {
+        d->fading_ns = 0;
+        return false;
+    }
+    if (d->fading_ns == 0)
+        d->fading_ns = now;
+    if (now - d->handed_ns >= ns_witness_retry) {
+        MARK(leader_hands_over_to_the_witness);
+        out->hand_to = witness;
+        d->handed_ns = now;
+    }
+    return now - d->fading_ns < d->down_after_ns / 2 + ns_witness_wait;
 }
 
 /* ---- Nodes that do not reach each other ---- */
@@ -1414,7 +1433,8 @@ void duties_run(struct duties *d, uint64_t now, const struct map *map,
     note_osds(d, now, map);
     note_sites(d, map);
     run_refusals(d, now, out);
-    run_down(d, now, map, out);
+    const bool awaits_witness = run_sites(d, now, map, raft, out);
+    run_down(d, now, map, !awaits_witness, out);
     run_volumes(d, now, map, out);
     run_clients(d, map, out);
     run_attempts(d, now, map, out);
@@ -1432,7 +1452,6 @@ void duties_run(struct duties *d, uint64_t now, const struct map *map,
             list_forgets(d, now, map, out);
     }
     run_strays(d, now, raft, out);
-    run_sites(d, now, map, raft, out);
     run_members(d, now, map, raft, out);
     run_level(d, now, map, out);
 }

@@ -118,6 +118,7 @@ struct duties {
     uint64_t yielded_ns;   /* when such a primary last handed over in this quiet time; 0: never */
     uint64_t handed_ns;    /* when the lead was last offered to who reaches more */
     uint64_t cut_ns;       /* when nodes last did not reach each other; 0: never */
+    uint64_t fading_ns;    /* since when a witness has been due to take over; 0: none is */
     struct sites *sites;   /* of the pools that have sites, as of this revision: */
     uint32_t sites_count;
     uint64_t sites_revision;

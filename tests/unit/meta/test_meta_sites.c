@@ -270,8 +270,8 @@ static void a_preferred_site_that_never_activates_loses_the_pg(void **state)
 
 /* ---- The leader ---- */
 
-/* `self` leads, and hears only the nodes in `heard`. Returns its first decision about them. */
-static const struct duties_out *lead_until_decision(uint32_t self, uint32_t heard)
+/* `self` leads, and hears only the nodes in `heard`. Its first `failures` hand-overs fail. Returns its next decision. */
+static const struct duties_out *lead_despite(uint32_t self, uint32_t heard, uint32_t failures)
 {
     static struct duties_out out;
     struct raft_core_status raft = {.members_count = WITNESS};
@@ -284,7 +284,7 @@ static const struct duties_out *lead_until_decision(uint32_t self, uint32_t hear
     duties_init(&d, self, DOWN_MS, 30000);
     duties_lead(&d, true);
     out.hand_to = out.down_count = out.own.volume = 0;
-    for (uint32_t ms = 0; ms < 2 * DOWN_MS && (out.hand_to | out.down_count | out.own.volume) == 0;
+    for (uint32_t ms = 0; ms < 8 * DOWN_MS && (out.hand_to | out.down_count | out.own.volume) == 0;
          ms += 100) {
         now += 100 * NS_PER_MS;
         for (uint32_t id = EAST_1; id <= WITNESS; id++) {
@@ -293,10 +293,19 @@ static const struct duties_out *lead_until_decision(uint32_t self, uint32_t hear
                 duties_heartbeat(&d, now, map, id, 1, &osd, id != WITNESS);
         }
         duties_run(&d, now, map, &raft, &out);
+        if (out.hand_to != 0 && failures > 0) {
+            out.hand_to = 0;
+            failures--;
+        }
     }
     duties_deinit(&d);
     map_free(map);
     return &out;
+}
+
+static const struct duties_out *lead_until_decision(uint32_t self, uint32_t heard)
+{
+    return lead_despite(self, heard, 0);
 }
 
 static void a_leader_that_loses_the_preferred_site_hands_over_to_the_witness(void **state)
@@ -305,6 +314,20 @@ static void a_leader_that_loses_the_preferred_site_hands_over_to_the_witness(voi
     const struct duties_out *out = lead_until_decision(WEST_1, WEST | 1 << WITNESS);
     assert_int_equal(out->hand_to, WITNESS);
     assert_int_equal(out->down_count, 0);
+}
+
+static void a_failed_hand_over_is_repeated_before_a_site_is_marked_down(void **state)
+{
+    (void)state;
+    const struct duties_out *out = lead_despite(WEST_1, WEST | 1 << WITNESS, 3);
+    assert_int_equal(out->hand_to, WITNESS);
+    assert_int_equal(out->down_count, 0);
+}
+
+static void a_witness_that_never_takes_over_does_not_prevent_the_failover(void **state)
+{
+    (void)state;
+    assert_int_equal(lead_despite(WEST_1, WEST | 1 << WITNESS, UINT32_MAX)->down_count, 2);
 }
 
 static void any_other_silence_is_judged_by_the_leader_itself(void **state)
@@ -376,6 +399,8 @@ int main(void)
         TEST(the_preference_returns_when_all_pgs_are_complete),
         TEST(a_preferred_site_that_never_activates_loses_the_pg),
         TEST(a_leader_that_loses_the_preferred_site_hands_over_to_the_witness),
+        TEST(a_failed_hand_over_is_repeated_before_a_site_is_marked_down),
+        TEST(a_witness_that_never_takes_over_does_not_prevent_the_failover),
         TEST(any_other_silence_is_judged_by_the_leader_itself),
         TEST(a_volume_leaves_the_witness_for_the_preferred_site),
         cmocka_unit_test(the_witness_votes_and_both_sites_have_as_many_voters),
