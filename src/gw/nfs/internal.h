@@ -347,6 +347,7 @@ void nfs_writes_stop_waiting(struct nfs_conn *c); /* its socket is closed */
 /* mount.c */
 /* `found`: what nfs_export_find() has said of call.volume. */
 void nfs_mount_log_refusal(struct nfs_call *call, struct slice path, int found);
+void nfs_mount_log_old_version(struct nfs_call *call); /* its client has tried version 4.0 */
 void nfs_mount_run(struct nfs_call *call);
 void nfs_mount_take_result(struct nfs_call *call);
 /* -ENOENT, -EACCES, -EAGAIN: as nfs_backend.find_export(). */

@@ -135,6 +135,11 @@ void nfs_mount_log_refusal(struct nfs_call *call, struct slice path, int found)
     mount_log(call, path, mount_why_not_exported(call, found));
 }
 
+void nfs_mount_log_old_version(struct nfs_call *call)
+{
+    mount_log(call, (struct slice){"/", 1}, "NFSv4.0 is not supported, so mount with nfsvers=4.1");
+}
+
 /* ---- MNT ---- */
 
 /* "/volume/folder", with or without the first slash: the volume with the longest name that fits.

@@ -48,6 +48,7 @@ while read -r what argument <&3 && [ "$what" != end ]; do
     answer="done"
     case $what in
     calls) answer=$(calls) ;;
+    logged) answer=$(cat "$dir"/demo/n*.log | grep -cF "$argument" || true) ;;
     squash) squash "$argument" ;;
     cli) read -r -a words <<<"$argument" && cli "${words[@]}" >/dev/null ;;
     kill) node_kill "$argument" ;;

@@ -134,6 +134,37 @@ static void version_4_is_refused_only_if_it_is_known_to_be_off(void **state)
     ASK(ann, V4_DISCONNECTED);
 }
 
+static int advice_count;
+
+static void count_advice(struct log_sink *sink, const char *line, uint32_t len)
+{
+    (void)sink;
+    advice_count += memmem(line, len, "nfsvers=4.1", strlen("nfsvers=4.1")) != NULL;
+}
+
+static uint64_t simulated_us(struct log_sink *sink)
+{
+    (void)sink;
+    return sim_now(w->sim) / 1000;
+}
+
+static void a_mount_of_version_4_0_is_logged_with_the_option_to_use(void **state)
+{
+    struct log_sink sink = {count_advice, simulated_us};
+
+    (void)state;
+    log_set(&sink, LOG_WARN, "node.1");
+    v4_begin_sessionless(&ann.c);
+    ann.c.request[V4_COUNT_AT - 1] = 3; /* the minor version */
+    ASK(ann, NFS4ERR_MINOR_VERS_MISMATCH);
+    assert_int_equal(advice_count, 0);
+    ann.c.request[V4_COUNT_AT - 1] = 0;
+    for (int i = 0; i < 2 * NFS_REFUSALS_MAX; i++)
+        ASK(ann, NFS4ERR_MINOR_VERS_MISMATCH);
+    log_set(NULL, LOG_ERROR, NULL);
+    assert_int_equal(advice_count, NFS_REFUSALS_MAX);
+}
+
 /* ---- Locks ---- */
 
 static void a_lease_is_renewed_at_a_gateway_that_never_saw_the_lock(void **state)
@@ -418,6 +449,7 @@ int main(void)
         TEST(forged_sessions_and_misordered_requests_are_refused),
         TEST(a_flood_of_clients_ends_no_session_and_no_lock),
         TEST(version_4_is_refused_only_if_it_is_known_to_be_off),
+        TEST(a_mount_of_version_4_0_is_logged_with_the_option_to_use),
         TEST(a_lease_is_renewed_at_a_gateway_that_never_saw_the_lock),
         TEST(a_silent_client_loses_its_lock_to_another_and_cannot_write_under_it),
         TEST(a_rebooted_client_loses_its_locks_within_seconds),

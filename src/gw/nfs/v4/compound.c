@@ -451,6 +451,8 @@ void nfs4_compound_run(struct nfs_call *call)
     c->count_at = c->out->len;
     xdr_put_u32(c->out, 0);
     if (minor_version != NFS4_MINOR_VERSION) {
+        if (minor_version == 0) /* clients try higher ones first, and then go down */
+            nfs_mount_log_old_version(call);
         compound_answer(c, NFS4ERR_MINOR_VERS_MISMATCH);
     } else if (c->ops_count == 0) {
         compound_answer(c, NFS4_OK);

@@ -110,6 +110,13 @@ default_mount() {
         flock /mnt/home/default true && df /mnt/home && umount /mnt/home /mnt
 }
 
+# Docker calls the kernel as `mount -i` does.
+docker_mount() {
+    local options=addr=10.0.2.2,port=${ports[0]}
+    ! mount -i -t nfs -o "$options,nfsvers=4" :/home /mnt 2>/dev/null && [ "$(host logged nfsvers=4.1)" -gt 0 ] &&
+        mount -i -t nfs -o "$options,nfsvers=4.1" :/home /mnt && [ -d /mnt/names ] && umount /mnt
+}
+
 # The new gateway knows neither the session nor the open file, which is then opened a second time.
 lock_outlives_gateway() (
     exec 5>>/a/locked
@@ -137,6 +144,7 @@ restore_from_snapshot() {
 mounts || exit
 if [ "$version" != 3 ]; then
     step "a mount with default options" default_mount
+    step "a mount as Docker makes it" docker_mount
     step "a lock outlives its gateway" lock_outlives_gateway
     step "a broken lock stops writes" broken_lock_stops_writes
 fi
