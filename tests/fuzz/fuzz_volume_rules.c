@@ -57,7 +57,11 @@ static void evaluate(struct slice text, struct slice pairs)
     for (enum lifecycle_kind kind = LIFECYCLE_CURRENT; kind <= LIFECYCLE_UPLOAD; kind++) {
         const struct lifecycle_subject s = {
             .kind = kind, .key = q.key, .tags = pairs, .since_s = 1};
-        check(lifecycle_expiry(rules, &s, LIFECYCLE_DAY_S).at_s > 0);
+        const int64_t at_s = lifecycle_expiry(rules, &s, LIFECYCLE_DAY_S).at_s;
+        struct slice next;
+        const bool is_visited =
+            lifecycle_seek(rules, kind, s.key, &next) && slice_equals(next, s.key);
+        check(at_s > 0 && (at_s == INT64_MAX || is_visited));
     }
     json_decref(q.policy);
     json_decref(q.key_policy);

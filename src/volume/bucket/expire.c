@@ -1,7 +1,8 @@
 /*
  * Applies lifecycle rules. Once an hour a pass walks a bucket's objects, then its other versions,
- * then its uploads. The cursor is a row of `sweep`, committed with the deletions, so the next owner
- * resumes there. Buckets take turns, a step each, and requests are served between steps.
+ * then its uploads, but only under the prefixes that have a rule for them. The cursor is a row of
+ * `sweep`, committed with the deletions, so the next owner resumes there. Buckets take turns, a step
+ * each, and requests are served between steps.
  */
 
 #include "volume/bucket/internal.h"
@@ -112,6 +113,38 @@ static void cursor_set(struct sweep *s, struct slice key, int64_t rank)
     s->rank = rank;
 }
 
+static void cursor_end_phase(struct sweep *s)
+{
+    s->phase++;
+    cursor_set(s, (struct slice){0}, 0);
+}
+
+/* True: no rule of this phase is for the cursor's row, and the cursor has moved on to before the next that may have one. */
+static bool cursor_skip(struct sweep *s)
+{
+    static const uint32_t kinds[PHASES] = {1 << LIFECYCLE_CURRENT,
+                                           1 << LIFECYCLE_NONCURRENT | 1 << LIFECYCLE_LONE_MARKER,
+                                           1 << LIFECYCLE_UPLOAD};
+    struct slice first = {0}, next;
+    bool found = false;
+
+    for (enum lifecycle_kind kind = LIFECYCLE_CURRENT; kind <= LIFECYCLE_UPLOAD; kind++) {
+        if ((kinds[s->phase] >> kind & 1) &&
+            lifecycle_seek(s->rules, kind, s->request.key, &next) &&
+            (!found || slice_compare(next, first) < 0)) {
+            first = next;
+            found = true;
+        }
+    }
+    if (!found)
+        cursor_end_phase(s);
+    else if (!slice_equals(first, s->request.key))
+        cursor_set(s, first, INT64_MIN);
+    else
+        return false;
+    return true;
+}
+
 static int sweep_row(struct sweep *s)
 {
     static const enum bucket_query next[PHASES] = {BUCKET_SWEEP_OBJECT, BUCKET_SWEEP_VERSION,
@@ -125,8 +158,7 @@ static int sweep_row(struct sweep *s)
     if (rc == 0)
         rc = query_row(st, &found);
     if (rc != 0 || !found) {
-        s->phase++;
-        cursor_set(s, key, 0);
+        cursor_end_phase(s);
         return rc;
     }
     const int64_t made_ns = sqlite3_column_int64(st, 2);
@@ -134,9 +166,9 @@ static int sweep_row(struct sweep *s)
     if (rc == 0)
         cursor_set(s, key, sqlite3_column_int64(st, 1));
     sqlite3_reset(st);
-    s->examined++;
-    if (rc != 0)
+    if (rc != 0 || cursor_skip(s))
         return rc;
+    s->examined++;
     return s->phase == UPLOADS ? expire_upload(s, made_ns) : expire_version(s);
 }
 

@@ -297,3 +297,25 @@ struct lifecycle_expiry lifecycle_expiry(const struct lifecycle *l,
     }
     return first;
 }
+
+bool lifecycle_seek(const struct lifecycle *l, enum lifecycle_kind kind, struct slice key,
+                    struct slice *out)
+{
+    const struct lifecycle_subject oldest = {.kind = kind, .newer = UINT32_MAX};
+    bool found = false;
+
+    for (size_t i = 0; l != NULL && i < l->count; i++) {
+        const struct rule *r = &l->rules[i];
+        if (r->prefix.len > BUCKET_KEY_MAX || rule_expiry(r, &oldest, 1) == INT64_MAX)
+            continue;
+        if (slice_starts_with(key, r->prefix)) {
+            *out = key;
+            return true;
+        }
+        if (slice_compare(r->prefix, key) > 0 && (!found || slice_compare(r->prefix, *out) < 0)) {
+            *out = r->prefix;
+            found = true;
+        }
+    }
+    return found;
+}

@@ -44,4 +44,9 @@ struct lifecycle_expiry {
 struct lifecycle_expiry lifecycle_expiry(const struct lifecycle *l,
                                          const struct lifecycle_subject *s, int64_t day_s);
 
+/* The lowest key, from `key` on, under which a rule can let something of this kind expire: `key` itself, or
+ * a rule's prefix. False: there is none. */
+bool lifecycle_seek(const struct lifecycle *l, enum lifecycle_kind kind, struct slice key,
+                    struct slice *out);
+
 #endif /* VOLUME_BUCKET_LIFECYCLE_H */

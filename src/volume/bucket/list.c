@@ -26,14 +26,6 @@ struct lister {
     size_t searched; /* of SEARCH_BUDGET */
 };
 
-static int compare(struct slice a, struct slice b)
-{
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len > 0 ? memcmp(a.base, b.base, len) : 0;
-
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 /* Its bytes up to the end of the first delimiter behind the prefix; 0: there is none. */
 static size_t common_prefix(const struct bucket_request *req, struct slice name)
 {
@@ -69,7 +61,7 @@ static void begin(struct lister *l, uint64_t after_number)
     const struct bucket_request *req = l->c->req;
     size_t common = common_prefix(req, req->after);
 
-    if (compare(req->after, req->prefix) < 0) {
+    if (slice_compare(req->after, req->prefix) < 0) {
         begin_at(l, req->prefix);
     } else if (common > 0) {
         begin_behind(l, (struct slice){req->after.base, common});

@@ -34,6 +34,15 @@ static inline struct slice text_slice(const char *text)
     return (struct slice){text, text != NULL ? strlen(text) : 0};
 }
 
+/* As memcmp(): the order in which SQLite sorts keys. */
+static inline int slice_compare(struct slice a, struct slice b)
+{
+    size_t len = a.len < b.len ? a.len : b.len;
+    int order = len > 0 ? memcmp(a.base, b.base, len) : 0;
+
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
 static inline bool slice_starts_with(struct slice s, struct slice prefix)
 {
     return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.base, prefix.base, prefix.len) == 0);

@@ -243,8 +243,8 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_SWEEP_DROP] = "DELETE FROM sweep WHERE bucket = ?1",
     [BUCKET_SWEEP_LIST] = "SELECT ended, examined, removed, name FROM sweep"
                           " CROSS JOIN bucket ON number = sweep.bucket ORDER BY ended <> 0, name",
-    [BUCKET_SWEEP_OBJECT] = "SELECT key, 0, modified FROM object WHERE bucket = ?1 AND key > ?3"
-                            " ORDER BY key LIMIT 1",
+    [BUCKET_SWEEP_OBJECT] = "SELECT key, 0, modified FROM object WHERE bucket = ?1 AND key >= ?3"
+                            " AND (key > ?3 OR ?2 < 0) ORDER BY key LIMIT 1",
     [BUCKET_SWEEP_VERSION] = "SELECT key, rank, modified FROM version WHERE bucket = ?1"
                              " AND (key, rank) > (?3, ?2) ORDER BY key, rank LIMIT 1",
     [BUCKET_SWEEP_UPLOAD] = "SELECT key, number, begun FROM upload WHERE bucket = ?1"

@@ -206,7 +206,8 @@ static void the_next_owner_resumes_a_lifecycle_pass(void **state)
     for (int i = 0; i < 310; i++)
         assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice(i < 300 ? "a" : "z")), 0);
     set(w, BUCKET_LIFECYCLE,
-        json("{'Rules':[{'Status':'Enabled','Prefix':'z',", "'NoncurrentVersionExpiration':",
+        json("{'Rules':[{'Status':'Enabled','Prefix':'a','Expiration':{'Days':9}},",
+             "{'Status':'Enabled','Prefix':'z','NoncurrentVersionExpiration':",
              "{'NoncurrentDays':2,'NewerNoncurrentVersions':3}}]}"));
     for (int step = 0; step < 3; step++)
         assert_int_equal(objects_after_step(w, 2), 310); /* not before midnight */
@@ -214,6 +215,48 @@ static void the_next_owner_resumes_a_lifecycle_pass(void **state)
     next_owner(w);
     assert_int_equal(objects_after_step(w, 3), 304);
     world_close(w);
+}
+
+static void a_lifecycle_pass_reads_only_what_has_a_rule(void **state)
+{
+    static const char *const keys[] = {"a", "log", "log/", "log/1", "log0", "tmp/", "tmp/1", "z"};
+    static const struct {
+        const char *rules;
+        uint64_t examined, removed; /* each key has two versions and an upload */
+    } cases[] = {
+        {"'Prefix':'none/','Expiration':{'Days':1}", 0, 0},
+        {"'Prefix':'zz','Expiration':{'Days':1}", 0, 0},
+        {"'Prefix':'log/','Expiration':{'Days':1}", 2 + 6, 2},
+        {"'Prefix':'tmp/','NoncurrentVersionExpiration':{'NoncurrentDays':1}", 2, 2},
+        {"'Prefix':'log','AbortIncompleteMultipartUpload':{'DaysAfterInitiation':1}", 4, 4},
+        {"'Prefix':'z','Expiration':{'ExpiredObjectDeleteMarker':true}},{'Status':'Enabled',"
+         "'Prefix':'log/1','NoncurrentVersionExpiration':{'NoncurrentDays':1}},{'Status':'Enabled',"
+         "'Prefix':'log/','NoncurrentVersionExpiration':{'NoncurrentDays':9}",
+         3, 1},
+    };
+    char key[16];
+
+    (void)state;
+    for (size_t c = 0; c < COUNT_OF(cases); c++) {
+        struct world *w = with_bucket();
+        struct bucket_entry e;
+        set(w, BUCKET_VERSIONING, text_slice("Enabled"));
+        for (size_t i = 0; i < COUNT_OF(keys) + 300; i++) {
+            snprintf(key, sizeof(key), "m%zu", i);
+            const struct slice name = text_slice(i < COUNT_OF(keys) ? keys[i] : key);
+            assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = name), 0);
+            assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = name), 0);
+            assert_int_equal(ASK(w, .op = BUCKET_UPLOAD, .key = name), 0);
+        }
+        set(w, BUCKET_LIFECYCLE, json("{'Rules':[{'Status':'Enabled',", cases[c].rules, "}]}"));
+        objects_after_step(w, 3);
+        assert_int_equal(ASK(w, .op = BUCKET_SWEEPS), 0);
+        assert_true(bucket_entry_next(w->r.entries, &(size_t){0}, &e));
+        assert_int_not_equal(e.object.modified_ns, 0); /* the pass took one step */
+        assert_int_equal(e.objects, cases[c].examined);
+        assert_int_equal(e.object.size, cases[c].removed);
+        world_close(w);
+    }
 }
 
 static void listing_versions_reads_only_one_page(void **state)
@@ -288,6 +331,7 @@ int main(void)
         cmocka_unit_test(a_rewrite_in_place_does_not_undo_a_newer_change),
         cmocka_unit_test(a_copy_does_not_drop_tags_that_were_set_meanwhile),
         cmocka_unit_test(the_next_owner_resumes_a_lifecycle_pass),
+        cmocka_unit_test(a_lifecycle_pass_reads_only_what_has_a_rule),
         cmocka_unit_test(a_keys_policy_is_obeyed_and_an_unknown_one_allows_nothing),
         cmocka_unit_test(listing_versions_reads_only_one_page),
         cmocka_unit_test(the_search_for_shared_buckets_pauses),
