@@ -12,6 +12,7 @@
 #include "base/pool.h"
 #include "meta/level.h"
 #include "volume/bucket/pins.h"
+#include "volume/page_walk.h"
 #include "volume/query.h"
 #include "volume/reclaim.h"
 #include "volume/spill.h"
@@ -587,22 +588,6 @@ int db_check_result(enum map_volume_kind kind, struct slice reply)
     return -EPROTO;
 }
 
-/* SQLite's table `dbstat` decodes each page of each B-tree. Not every build has it. */
-static int db_parse_pages(struct db *db)
-{
-    sqlite3_stmt *st;
-    bool found = false;
-    int rc = sqlite3_prepare_v2(vfs_db(db->vfs),
-                                "SELECT 1 FROM dbstat WHERE pagetype = 'corrupted'", -1, &st, NULL);
-
-    if (rc == SQLITE_ERROR)
-        return 0;
-    if (rc == SQLITE_OK)
-        rc = query_row(st, &found);
-    sqlite3_finalize(st);
-    return db_error(db, found ? SQLITE_CORRUPT : rc);
-}
-
 int db_read_all(struct db *db, int (*yield)(void *arg), void *arg)
 {
     const struct vfs_range pages = vfs_pages(db->vfs);
@@ -613,7 +598,8 @@ int db_read_all(struct db *db, int (*yield)(void *arg), void *arg)
         result = yield(arg) != 0 ? -ECANCELED
                                  : db->disk.read(db->disk.arg, db->memory, at, (uint32_t)len);
     }
-    return result < 0 ? result : db_parse_pages(db);
+    const char *left = db->tables.buckets != NULL ? BUCKET_CHECK_PARSES : NULL;
+    return result < 0 ? result : db_error(db, page_walk_all(vfs_db(db->vfs), left));
 }
 
 /* ---- At leisure ---- */

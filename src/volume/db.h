@@ -67,7 +67,7 @@ int db_create_tables(struct sqlite3 *sqlite, enum map_volume_kind kind, int64_t 
 /* Whether a statement has met a lost or malformed page since the last call. */
 bool db_take_damage(struct db *db);
 
-/* Reads every page, also those that a check does not need. -ENODATA, -EIO: one is lost or malformed. */
+/* Reads every page, and parses those that a check does not. -ENODATA, -EIO: one is lost or malformed. */
 int db_read_all(struct db *db, int (*yield)(void *arg), void *arg);
 
 /* From now on it may store what the cluster's feature level allows (schema.h). */

@@ -5,7 +5,7 @@
 #ifndef VOLUME_TALLY_H
 #define VOLUME_TALLY_H
 
-#include "volume/query.h"
+#include "volume/page_walk.h"
 
 enum { TALLY_SUMS = 1024, TALLY_SPAN = 1 << 20 /* consecutive numbers that share a sum */ };
 
@@ -13,8 +13,11 @@ struct tally {
     uint64_t sums[TALLY_SUMS];
 };
 
-/* The query yields a number, a kind of reference, and a signed count. 0, or an error of SQLite. */
+/* Each three columns of the query are a number, a kind of reference, and a signed count. 0, or an error of SQLite. */
 int tally_take(struct tally *t, sqlite3 *db, const char *query);
+
+/* The same, on top of what it has. With `pages`, the query scans that table, and its pages are parsed while they are cached. */
+int tally_add(struct tally *t, sqlite3 *db, const char *query, struct page_walk *pages);
 
 /* True: for each of these numbers and each kind, the counts add up to zero. */
 bool tally_is_balanced(const struct tally *t, uint64_t first, uint64_t last);

@@ -417,7 +417,8 @@ int buckets_garbage_from(struct buckets *b, struct ages ages, uint64_t number,
                          struct dead_extent *out);
 int buckets_garbage_done(struct buckets *b, uint64_t number);
 
-/* Reads everything and changes nothing. */
+/* Reads everything and changes nothing. It also parses the pages of this table (page_walk.h). */
+#define BUCKET_CHECK_PARSES "object"
 enum { BUCKET_FAULTS_MAX = 32 };
 struct bucket_faults {
     uint64_t count; /* 0: all is well */

@@ -830,6 +830,19 @@ static void check_finds_what_is_wrong(void **state)
         {"UPDATE total SET number_last = 1", "a number that was never given"},
         {"UPDATE total SET content_last = 1", "a number that was never given"},
         {"UPDATE body SET refs = 3", "a body with a wrong count of references"},
+        {"UPDATE object SET id = 1000", "a number that was never given"},
+        {"INSERT INTO body VALUES (0, 0)", "a body with a wrong count of references"},
+        {"INSERT INTO content VALUES (0, 1, 0)", "a content with a wrong count of references"},
+        {"INSERT INTO inline VALUES (9, 'x')", "inline bytes of no segment"},
+        {"UPDATE object SET size = size + iif(key = CAST('key' AS BLOB), 1, -1)",
+         "an object whose size is not that of its body"},
+        {"UPDATE segment SET at = at - 1 WHERE at > 0", "a body with a gap"},
+        {"DELETE FROM segment WHERE at > 0", "an object whose size is not that of its body"},
+        {"DELETE FROM body", "a segment of no body"},
+        {"INSERT INTO version SELECT bucket, key, 0, 0, 1, 0, md5, 0, 0, 0, 0, 1, 1, user, NULL, "
+         "x''"
+         " FROM object",
+         "a version whose size is not that of its body"},
         {"UPDATE content SET refs = 2", "a content with a wrong count of references"},
     };
     struct world *w = world_with_all();

@@ -1,0 +1,214 @@
+/*
+ * Volumes that are larger than their cache: how many round trips, pages and bytes their operations take.
+ *
+ * OBJECTS=n: so many.
+ */
+
+#include "tests/unit/volume/volume_lossy.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "meta/level.h"
+#include "volume/db.h"
+#include "volume/layout.h"
+#include "volume/ticket.h"
+
+enum { BATCH = 16, OBJECT_BYTES = 200, REQUEST_BYTES = 1024 };
+
+struct world {
+    struct prng p;
+    struct lossy disk;
+    struct volume_disk volume;
+    struct db *db;
+    struct db_time now;
+    uint64_t objects, id;
+};
+
+struct call {
+    struct db_request db;
+    uint8_t bytes[REQUEST_BYTES];
+};
+
+static void world_open(struct world *w, uint64_t cache_bytes)
+{
+    if (w->db != NULL)
+        db_close(w->db);
+    assert_int_equal(db_open(&w->volume, MAP_VOLUME_BUCKETS, w->now, &w->db), 0);
+    assert_int_equal(db_upgrade(w->db, META_LEVEL_LAST), 0);
+    db_set_room(w->db, &(struct room_of_pool){.total = UINT64_MAX, .left = UINT64_MAX}, false);
+    db_set_cache(w->db, cache_bytes);
+    w->disk.reads = w->disk.blocks_read = w->disk.writes = w->disk.blocks_written = 0;
+}
+
+static uint64_t database_bytes(const struct world *w)
+{
+    return db_pages(w->db).end - db_pages(w->db).from;
+}
+
+/* Keys are scattered, and rows as large as those that a gateway stores. */
+static void call_init(struct world *w, struct call *c, enum bucket_op op, uint64_t number)
+{
+    const bool changes = op == BUCKET_PUT || op == BUCKET_MAKE || op == BUCKET_REMOVE;
+    uint8_t data[OBJECT_BYTES];
+    char key[64];
+
+    snprintf(key, sizeof(key), "data/%016llx%016llx", (unsigned long long)mix64(number),
+             (unsigned long long)mix64(~number));
+    for (size_t at = 0; at < sizeof(data); at += 8)
+        put_u64(data + at, mix64(number + at));
+    struct bucket_request req = {
+        .op = op, .user = text_slice("admin"), .bucket = text_slice("b"), .key = text_slice(key)};
+    if (op == BUCKET_PUT) {
+        req.bytes = (struct slice){data, sizeof(data)};
+        req.object = (struct bucket_object){.size = sizeof(data), .headers = {data, 48}};
+        memcpy(req.object.etag.md5, data, sizeof(req.object.etag.md5));
+    }
+    c->db = (struct db_request){
+        .request = {c->bytes, bucket_request_encode(&req, c->bytes, sizeof(c->bytes))},
+        .changes = changes,
+        .client = 1,
+        .id = ++w->id,
+        .floor = changes ? MAX(w->id, 2 * BATCH) - 2 * BATCH + 1 : 0,
+        .ticket = ticket_of_epoch(2) + w->id,
+        .ticket_now = ticket_of_epoch(2) + w->id};
+}
+
+static void execute(struct world *w, struct call *calls, uint32_t count)
+{
+    struct db_request *batch[BATCH];
+    uint32_t done = count;
+
+    for (uint32_t i = 0; i < count; i++)
+        batch[i] = &calls[i].db;
+    assert_int_equal(db_execute(w->db, batch, &done, w->now), 0);
+    assert_int_equal(done, count);
+}
+
+/* Its slices are not valid. */
+static struct bucket_reply reply_take(struct call *c)
+{
+    struct bucket_reply reply;
+
+    assert_int_equal(c->db.status, 0);
+    assert_int_equal(bucket_reply_decode((struct slice){c->db.reply, c->db.reply_len}, &reply), 0);
+    if (c->db.reply != c->db.room)
+        free(c->db.reply);
+    return reply;
+}
+
+static struct bucket_reply ask(struct world *w, enum bucket_op op, uint64_t number)
+{
+    struct call c;
+
+    call_init(w, &c, op, number);
+    execute(w, &c, 1);
+    return reply_take(&c);
+}
+
+static void put_more(struct world *w, uint64_t count)
+{
+    static struct call calls[BATCH];
+
+    for (uint64_t done = 0; done < count; done += BATCH) {
+        for (uint32_t i = 0; i < BATCH; i++)
+            call_init(w, &calls[i], BUCKET_PUT, w->objects++);
+        execute(w, calls, BATCH);
+        for (uint32_t i = 0; i < BATCH; i++)
+            assert_int_equal(reply_take(&calls[i]).status, 0);
+    }
+}
+
+static int world_setup(void **state)
+{
+    struct world *w = *state = mem_zalloc(sizeof(*w));
+
+    prng_init(&w->p, 1);
+    w->disk = (struct lossy){.p = &w->p, .calls_left = UINT64_MAX};
+    hash_init(&w->disk.blocks, 0);
+    w->volume = (struct volume_disk){
+        .read = lossy_read, .write = lossy_write, .arg = &w->disk, .object_size = 128 << 10};
+    w->now = (struct db_time){1700000000 * (int64_t)NS_PER_S, NS_PER_S};
+    world_open(w, 256 << 20);
+    assert_int_equal(ask(w, BUCKET_MAKE, 0).status, 0);
+    put_more(w, number_from("OBJECTS", 20000));
+    return 0;
+}
+
+static int world_teardown(void **state)
+{
+    struct world *w = *state;
+
+    db_close(w->db);
+    lossy_free(&w->disk);
+    free(w);
+    return 0;
+}
+
+/* A new owner, which has little in its WAL, and a tenth of the database in its cache. */
+static void open_cold(struct world *w)
+{
+    struct vfs *v;
+
+    db_close(w->db);
+    w->db = NULL;
+    assert_int_equal(vfs_open(&w->volume, &v), 0);
+    assert_int_equal(sqlite3_exec(vfs_db(v), "PRAGMA wal_checkpoint; PRAGMA application_id = 0",
+                                  NULL, NULL, NULL),
+                     SQLITE_OK);
+    const uint64_t bytes = vfs_pages(v).end - vfs_pages(v).from;
+    vfs_close(v);
+    world_open(w, bytes / 10);
+}
+
+/* ---- The check ---- */
+
+static int never_yield(void *arg)
+{
+    (void)arg;
+    return 0;
+}
+
+static void a_check_takes_one_read_for_ten_objects(void **state)
+{
+    struct world *w = *state;
+
+    open_cold(w);
+    assert_int_equal(db_read_all(w->db, never_yield, NULL), 0);
+    const struct bucket_reply reply = ask(w, BUCKET_CHECK, 0);
+    assert_true(reply.status == 0 && reply.entries.len == 0);
+    assert_int_equal(reply.number, w->objects);
+    print_message("%.3f reads for each object, which takes %llu bytes\n",
+                  (double)w->disk.reads / (double)w->objects,
+                  (unsigned long long)(database_bytes(w) / w->objects));
+    assert_in_range(w->disk.reads, 1, w->objects / 10);
+}
+
+/* Only a write would follow the list of free blocks. */
+static void a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable(void **state)
+{
+    enum { INDEX_LEAF = 10, FIRST_FREE_BLOCK = 1 };
+    struct world *w = *state;
+    uint64_t block = LAYOUT_DB_BEGIN / VFS_BLOCK + 200;
+    uint8_t saved[VFS_BLOCK], *page;
+
+    open_cold(w);
+    do {
+        page = lossy_at(&w->disk, block++);
+    } while (page[0] != INDEX_LEAF || memmem(page, VFS_BLOCK, "admin", 5) == NULL);
+    memcpy(saved, page, VFS_BLOCK);
+    memset(page + FIRST_FREE_BLOCK, 0xff, 2);
+    assert_int_equal(ask(w, BUCKET_CHECK, 0).status, -EIO);
+    assert_true(db_take_damage(w->db));
+    memcpy(page, saved, VFS_BLOCK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_check_takes_one_read_for_ten_objects),
+        cmocka_unit_test(a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable),
+    };
+    return cmocka_run_group_tests(tests, world_setup, world_teardown);
+}
