@@ -382,6 +382,32 @@ def what_a_client_insists_on_is_never_ignored():
                x_amz_request_payer="requester", x_amz_tagging="", x_amz_server_side_encryption_bucket_key_enabled="false"), 200)
 
 
+def a_header_is_judged_only_where_it_belongs():
+    """mc sends the first with a GET."""
+    of_copies = {"x_amz_tagging_directive": "ACCESS", "x_amz_metadata_directive": "x", "x_amz_source_expected_bucket_owner": ""}
+    of_buckets = {"x_amz_object_ownership": "x", "x_amz_bucket_object_lock_enabled": "x", "x_amz_bucket_namespace": "x"}
+    of_new_objects = {"x_amz_server_side_encryption_aws_kms_key_id": "x", "x_amz_object_lock_x": "x", "x_amz_grant_x": "x",
+                      "x_amz_server_side_encryption_bucket_key_enabled": "true"}
+    of_writes = {"x_amz_write_offset_bytes": "1", "content_range": "bytes 0-1/5", "x_amz_copy_source_if_match": '"1"',
+                 "x_amz_copy_source_range": "bytes=0-0", "x_amz_copy_source_x": "x"}
+    of_bodies = {"content_md5": "A" * 22 + "==", "x_amz_checksum_crc32": "AAAAAQ==", "x_amz_checksum_xxhash3": "x"}
+    of_others = of_copies | of_buckets | of_new_objects | of_writes | of_bodies
+    expect(ask("PUT", "/raw/g", b"data", **of_copies, **of_buckets), 200)
+    expect(ask("PUT", "/raw/g2", x_amz_copy_source="raw/g", **of_buckets, **of_bodies), 200)
+    assert expect(ask("GET", "/raw/g2", x_amz_if_match_size="7", **of_others), 200).body == b"data"
+    for method, target in ("HEAD", "/raw/g"), ("GET", "/raw"), ("GET", "/"), ("GET", "/raw/g?tagging="):
+        expect(ask(method, target, **of_others), 200)
+    upload = expect(ask("POST", "/raw/g2?uploads=", **of_copies, **of_buckets, **of_writes, **of_bodies), 200).find("UploadId")[0]
+    expect(ask("PUT", f"/raw/g2?partNumber=1&uploadId={upload}", b"x", **of_copies, **of_buckets, **of_new_objects), 200)
+    expect(ask("DELETE", f"/raw/g2?uploadId={upload}", **of_others), 204)
+    for headers, method, target, more in ((of_copies, "PUT", "/raw/g2", {"x_amz_copy_source": "raw/g"}),
+                                          (of_buckets, "PUT", "/raw-refused", {}), (of_new_objects, "POST", "/raw/g2?uploads=", {}),
+                                          (of_writes, "PUT", "/raw/g2", {}), (of_bodies, "PUT", "/raw/g2", {})):
+        for name, value in headers.items():
+            assert ask(method, target, **{name: value}, **more).status in (400, 403, 501), name
+    expect(ask("DELETE", "/raw/g2", **of_others), 204)
+
+
 def headers_come_back():
     expect(ask("PUT", "/raw/h", b"x", content_type="text/html", x_amz_meta_One="1", cache_control="no-cache",
                content_encoding="gzip"), 200)
@@ -690,7 +716,8 @@ def main():
                  a_body_has_one_end,
                  a_client_that_goes_away_leaves_nothing, who_has_gone_changes_nothing, who_went_away_gives_his_place_back,
                  nobody_harms_anybody_without_a_key, what_is_too_long_is_refused, the_longest_answer_fits,
-                 conditions_hold, what_a_client_insists_on_is_never_ignored, headers_come_back,
+                 conditions_hold, what_a_client_insists_on_is_never_ignored, a_header_is_judged_only_where_it_belongs,
+                 headers_come_back,
                  an_upload_is_what_its_parts_are, an_object_that_is_replaced_is_there_all_the_time, lists_go_on_where_they_ended,
                  settings_that_are_not_there_have_their_answers, many_who_are_idle_or_slow_harm_nobody):
         begun = time.monotonic()

@@ -6,109 +6,144 @@
  * Checks the optional headers and query parameters of an S3 request. One that restricts the
  * operation, or promises something about the object, is never silently ignored: we obey it, it asks
  * for what is true anyway, or we refuse the request.
+ *
+ * A header is judged only on the operations that it is for. Clients send others along, as mc sends
+ * x-amz-tagging-directive with a GET, and there they mean nothing.
  */
 
-enum rule {
-    OBEYED,   /* by the operations for which S3 has it */
-    HARMLESS, /* asks for something that is the case anyway, or for more than there is to tell */
-    ONLY,     /* refused unless it is one of `words` */
-    NOT_IN_CHANGES, /* refused if the request may change something */
-    NOT_OF_BUCKETS, /* the same, but objects obey it */
-    OF_COPIES,      /* obeyed there, refused elsewhere */
-    OF_PART_COPIES,
-    OF_OWNER, /* the owner of the buckets compares it; below feature level 3 it must name who asks */
+/* Sets of operations. */
+enum {
+    READS = 1 << 0,
+    CHANGES = 1 << 1,
+    BUCKET_CHANGES = 1 << 2,
+    WITH_BODY = 1 << 3,
+    PUT = 1 << 4, /* also by a form */
+    COPY = 1 << 5,
+    UPLOAD = 1 << 6,
+    PUT_PART = 1 << 7,
+    COPY_PART = 1 << 8,
+    MAKE_BUCKET = 1 << 9,
+    PUT_ACL = 1 << 10,
+
+    ALL = READS | CHANGES,
+    NEW_OBJECTS = PUT | COPY | UPLOAD,
+    COPIES = COPY | COPY_PART,
+    PUTS = PUT | PUT_PART,
 };
 
 struct asked {
-    const char *name; /* "...*": all that begin like this and are not above */
-    enum rule rule;
-    enum s3_error error;
-    const char *words; /* one behind the other, each with a space behind it */
+    const char *name;    /* "...*": all that begin like this and are not above */
+    unsigned judged_on;  /* these operations refuse it, */
+    enum s3_error error; /* … with this error */
+    const char *why;     /* … and this sentence, */
+    const char *words;   /* … unless it is one of these, each with a space behind it */
 };
+
+#define OBEYED .judged_on = 0 /* by the operations for which S3 has it */
+#define HARMLESS \
+    .judged_on = 0 /* asks for what is the case anyway, or for more than there is to tell */
+
+static const char other_owner[] = "The bucket does not belong to the expected owner.";
+static const char no_etags[] = "Only objects can be changed on the condition of an ETag.";
+static const char no_dates[] = "A change cannot have a date as its condition. Use If-Match.";
+static const char no_appends[] = "An object can only be written as a whole.";
+static const char no_source[] = "The request describes a copy, but has no x-amz-copy-source.";
+static const char no_kms[] =
+    "SSE-KMS is not supported. Use AES256 (SSE-S3), or a key of your own (SSE-C).";
 
 /* clang-format off */
 static const struct asked headers[] = {
-    {"x-amz-expected-bucket-owner", OF_OWNER, .error = S3_ACCESS_DENIED},
-    {"x-amz-source-expected-bucket-owner", OF_OWNER, .error = S3_ACCESS_DENIED},
+    {"x-amz-expected-bucket-owner", ALL, S3_ACCESS_DENIED, .why = other_owner},
+    {"x-amz-source-expected-bucket-owner", COPIES, S3_ACCESS_DENIED, .why = other_owner},
 
-    /* Conditions. Parts obey none: their object appears when the upload is completed. */
-    {"if-match", NOT_OF_BUCKETS, .error = S3_NOT_IMPLEMENTED},
-    {"if-none-match", NOT_OF_BUCKETS, .error = S3_NOT_IMPLEMENTED},
-    {"if-modified-since", NOT_IN_CHANGES, .error = S3_NOT_IMPLEMENTED},
-    {"if-unmodified-since", NOT_IN_CHANGES, .error = S3_NOT_IMPLEMENTED},
-    {"if-range", .rule = OBEYED},
-    {"range", .rule = OBEYED},
-    {"content-range", NOT_IN_CHANGES, .error = S3_NOT_IMPLEMENTED},
-    {"x-amz-if-*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-mp-object-size", .rule = OBEYED},
-    {"x-amz-write-offset-bytes", ONLY, S3_NOT_IMPLEMENTED, ""},
+    /* Conditions are for every change. Parts obey none: their object appears when the upload is completed. */
+    {"if-match", BUCKET_CHANGES, S3_NOT_IMPLEMENTED, .why = no_etags},
+    {"if-none-match", BUCKET_CHANGES, S3_NOT_IMPLEMENTED, .why = no_etags},
+    {"if-modified-since", CHANGES, S3_NOT_IMPLEMENTED, .why = no_dates},
+    {"if-unmodified-since", CHANGES, S3_NOT_IMPLEMENTED, .why = no_dates},
+    {"if-range", OBEYED},
+    {"range", OBEYED},
+    {"content-range", PUTS | COPIES, S3_NOT_IMPLEMENTED, .why = no_appends},
+    {"x-amz-if-*", CHANGES, S3_NOT_IMPLEMENTED,
+     .why = "The conditions x-amz-if-... are not supported. Use If-Match."},
+    {"x-amz-mp-object-size", OBEYED},
+    {"x-amz-write-offset-bytes", PUTS | COPIES, S3_NOT_IMPLEMENTED, .why = no_appends},
 
-    {"x-amz-copy-source", .rule = OBEYED},
-    {"x-amz-copy-source-if-match", OF_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-if-none-match", OF_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-if-modified-since", OF_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-if-unmodified-since", OF_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-range", OF_PART_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-server-side-encryption-customer-*", OF_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-metadata-directive", ONLY, S3_INVALID_ARGUMENT, "COPY REPLACE "},
-    {"x-amz-tagging-directive", ONLY, S3_INVALID_ARGUMENT, "COPY REPLACE "},
+    /* A copy that has lost its source would store an empty object. */
+    {"x-amz-copy-source", OBEYED},
+    {"x-amz-copy-source-if-match", PUTS, S3_INVALID_ARGUMENT, .why = no_source},
+    {"x-amz-copy-source-if-none-match", PUTS, S3_INVALID_ARGUMENT, .why = no_source},
+    {"x-amz-copy-source-if-modified-since", PUTS, S3_INVALID_ARGUMENT, .why = no_source},
+    {"x-amz-copy-source-if-unmodified-since", PUTS, S3_INVALID_ARGUMENT, .why = no_source},
+    {"x-amz-copy-source-range", PUTS | COPY, S3_INVALID_ARGUMENT,
+     .why = "x-amz-copy-source-range is only for UploadPartCopy."},
+    {"x-amz-copy-source-server-side-encryption-customer-*", PUTS, S3_INVALID_ARGUMENT, .why = no_source},
+    {"x-amz-copy-source-*", PUTS | COPIES, S3_NOT_IMPLEMENTED,
+     .why = "A header x-amz-copy-source-... is not supported."},
+    {"x-amz-metadata-directive", COPY, S3_INVALID_ARGUMENT,
+     "x-amz-metadata-directive must be COPY or REPLACE.", "COPY REPLACE "},
+    {"x-amz-tagging-directive", COPY, S3_INVALID_ARGUMENT,
+     "x-amz-tagging-directive must be COPY or REPLACE.", "COPY REPLACE "},
 
     /* What the data are. */
-    {"content-length", .rule = OBEYED},
-    {"content-md5", .rule = OBEYED},
-    {"x-amz-checksum-algorithm", .rule = OBEYED},
-    {"x-amz-checksum-type", .rule = OBEYED},
-    {"x-amz-checksum-mode", .rule = OBEYED},
-    {"x-amz-checksum-crc32", .rule = OBEYED},
-    {"x-amz-checksum-crc32c", .rule = OBEYED},
-    {"x-amz-checksum-crc64nvme", .rule = OBEYED},
-    {"x-amz-checksum-sha1", .rule = OBEYED},
-    {"x-amz-checksum-sha256", .rule = OBEYED},
-    {"x-amz-checksum-*", ONLY, S3_INVALID_REQUEST, ""}, /* nobody here can compare them */
-    {"x-amz-sdk-checksum-algorithm", .rule = OBEYED},
+    {"content-length", OBEYED},
+    {"content-md5", OBEYED},
+    {"x-amz-checksum-algorithm", OBEYED},
+    {"x-amz-checksum-type", OBEYED},
+    {"x-amz-checksum-mode", OBEYED},
+    {"x-amz-checksum-crc32", OBEYED},
+    {"x-amz-checksum-crc32c", OBEYED},
+    {"x-amz-checksum-crc64nvme", OBEYED},
+    {"x-amz-checksum-sha1", OBEYED},
+    {"x-amz-checksum-sha256", OBEYED},
+    {"x-amz-checksum-*", WITH_BODY, .error = S3_INVALID_REQUEST},
+    {"x-amz-sdk-checksum-algorithm", OBEYED},
 
-    {"x-amz-acl", .rule = OBEYED}, /* acl.c */
-    {"x-amz-grant-read", .rule = OBEYED},
-    {"x-amz-grant-write", .rule = OBEYED},
-    {"x-amz-grant-read-acp", .rule = OBEYED},
-    {"x-amz-grant-write-acp", .rule = OBEYED},
-    {"x-amz-grant-full-control", .rule = OBEYED},
-    {"x-amz-grant-*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-object-ownership", ONLY, S3_INVALID_ARGUMENT,
+    {"x-amz-acl", OBEYED}, /* acl.c */
+    {"x-amz-grant-read", OBEYED},
+    {"x-amz-grant-write", OBEYED},
+    {"x-amz-grant-read-acp", OBEYED},
+    {"x-amz-grant-write-acp", OBEYED},
+    {"x-amz-grant-full-control", OBEYED},
+    {"x-amz-grant-*", NEW_OBJECTS | MAKE_BUCKET | PUT_ACL, S3_NOT_IMPLEMENTED,
+     .why = "The grants are read, write, read-acp, write-acp and full-control."},
+    {"x-amz-object-ownership", MAKE_BUCKET, S3_INVALID_ARGUMENT,
+     "x-amz-object-ownership must be BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter.",
      "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter "},
-    {"x-amz-request-payer", .rule = HARMLESS},
-    {"x-amz-mfa", .rule = HARMLESS}, /* no bucket insists on it */
+    {"x-amz-request-payer", HARMLESS},
+    {"x-amz-mfa", HARMLESS}, /* no bucket insists on it */
 
     /* attrs.c, encryption.c. An object must not seem to have what it cannot have here. */
-    {"x-amz-bucket-object-lock-enabled", ONLY, S3_INVALID_ARGUMENT, "false False true True "},
-    {"x-amz-bucket-object-lock-token", .rule = HARMLESS},
-    {"x-amz-object-lock-mode", .rule = OBEYED},
-    {"x-amz-object-lock-retain-until-date", .rule = OBEYED},
-    {"x-amz-object-lock-legal-hold", .rule = OBEYED},
-    {"x-amz-object-lock-*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-bypass-governance-retention", .rule = OBEYED},
-    {"x-amz-server-side-encryption", ONLY, S3_NOT_IMPLEMENTED, "AES256 "},
-    {"x-amz-server-side-encryption-customer-*", .rule = OBEYED},
-    {"x-amz-server-side-encryption-bucket-key-enabled", ONLY, S3_NOT_IMPLEMENTED, "false False "},
-    {"x-amz-server-side-encryption*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-storage-class", .rule = OBEYED},
-    {"x-amz-tagging", .rule = OBEYED},
-    {"x-amz-bucket-namespace", ONLY, S3_NOT_IMPLEMENTED, "global "},
+    {"x-amz-bucket-object-lock-enabled", MAKE_BUCKET, S3_INVALID_ARGUMENT,
+     "x-amz-bucket-object-lock-enabled must be true or false.", "false False true True "},
+    {"x-amz-bucket-object-lock-token", HARMLESS},
+    {"x-amz-object-lock-mode", OBEYED},
+    {"x-amz-object-lock-retain-until-date", OBEYED},
+    {"x-amz-object-lock-legal-hold", OBEYED},
+    {"x-amz-object-lock-*", NEW_OBJECTS, S3_NOT_IMPLEMENTED,
+     .why = "Object lock has only a mode, a retain-until date and a legal hold."},
+    {"x-amz-bypass-governance-retention", OBEYED},
+    {"x-amz-server-side-encryption", NEW_OBJECTS, S3_NOT_IMPLEMENTED, no_kms, "AES256 "},
+    {"x-amz-server-side-encryption-customer-*", OBEYED},
+    {"x-amz-server-side-encryption-bucket-key-enabled", NEW_OBJECTS, S3_NOT_IMPLEMENTED, no_kms, "false False "},
+    {"x-amz-server-side-encryption*", NEW_OBJECTS, S3_NOT_IMPLEMENTED, .why = no_kms},
+    {"x-amz-storage-class", OBEYED},
+    {"x-amz-tagging", OBEYED},
+    {"x-amz-bucket-namespace", MAKE_BUCKET, S3_NOT_IMPLEMENTED, "The only namespace of buckets is global.", "global "},
 
     /* Kept with the object, as all of x-amz-meta-... is. */
-    {"cache-control", .rule = OBEYED},
-    {"content-disposition", .rule = OBEYED},
-    {"content-encoding", .rule = OBEYED},
-    {"content-language", .rule = OBEYED},
-    {"content-type", .rule = OBEYED},
-    {"expires", .rule = OBEYED},
-    {"x-amz-website-redirect-location", .rule = OBEYED},
+    {"cache-control", OBEYED},
+    {"content-disposition", OBEYED},
+    {"content-encoding", OBEYED},
+    {"content-language", OBEYED},
+    {"content-type", OBEYED},
+    {"expires", OBEYED},
+    {"x-amz-website-redirect-location", OBEYED},
 
-    {"x-amz-object-attributes", .rule = OBEYED},
-    {"x-amz-optional-object-attributes", .rule = HARMLESS}, /* no object is being restored */
-    {"x-amz-max-parts", .rule = OBEYED},
-    {"x-amz-part-number-marker", .rule = OBEYED},
+    {"x-amz-object-attributes", OBEYED},
+    {"x-amz-optional-object-attributes", HARMLESS}, /* no object is being restored */
+    {"x-amz-max-parts", OBEYED},
+    {"x-amz-part-number-marker", OBEYED},
 };
 /* clang-format on */
 
@@ -139,40 +174,51 @@ static bool may_change(const struct s3_request *r)
     return strcmp(r->method, "GET") != 0 && !r->is_head;
 }
 
-static bool is_granted(const struct s3_request *r, const struct asked *a, struct slice value)
+/* All those that the request's operation is in. */
+static unsigned sets_of(const struct s3_request *r)
 {
-    switch (a->rule) {
-    case OBEYED:
-    case HARMLESS:
-        break;
-    case ONLY:
-        return is_one_of(value, a->words);
-    case NOT_IN_CHANGES:
-        return !may_change(r);
-    case NOT_OF_BUCKETS:
-        return !may_change(r) || r->target.key.len > 0;
-    case OF_COPIES:
-        return r->op == &s3_op_copy || r->op == &s3_op_copy_part;
-    case OF_PART_COPIES:
-        return r->op == &s3_op_copy_part;
-    case OF_OWNER:
-        return r->key.knows_versions ? value.len > 0 && value.len <= BUCKET_USER_MAX
-                                     : s3_slice_is(value, r->key.user);
-    }
-    return true;
+    static const struct {
+        const struct s3_op *op;
+        unsigned set;
+    } single[] = {
+        {&s3_op_put, PUT},
+        {&s3_op_post, PUT},
+        {&s3_op_copy, COPY},
+        {&s3_op_upload, UPLOAD},
+        {&s3_op_put_part, PUT_PART},
+        {&s3_op_copy_part, COPY_PART},
+        {&s3_op_make_bucket, MAKE_BUCKET},
+        {&s3_op_put_acl, PUT_ACL},
+    };
+    unsigned sets = may_change(r) ? CHANGES : READS;
+
+    if (sets == CHANGES && r->target.key.len == 0)
+        sets |= BUCKET_CHANGES;
+    if (r->op->body != S3_BODY_NONE)
+        sets |= WITH_BODY;
+    for (size_t i = 0; i < COUNT_OF(single); i++)
+        sets |= single[i].op == r->op ? single[i].set : 0;
+    return sets;
 }
 
-static enum s3_step check_header(struct s3_request *r, const struct s3_pair *header)
+/* The owner of the buckets compares it. Below feature level 3 it must name who asks. */
+static bool may_be_owner(const struct s3_request *r, struct slice value)
 {
-    for (size_t i = 0; i < COUNT_OF(headers); i++) {
-        if (!is_named(headers[i].name, header->name))
+    return r->key.knows_versions ? value.len > 0 && value.len <= BUCKET_USER_MAX
+                                 : s3_slice_is(value, r->key.user);
+}
+
+static enum s3_step check_header(struct s3_request *r, unsigned sets, const struct s3_pair *header)
+{
+    const struct slice value = s3_slice_trim(header->value);
+
+    for (const struct asked *a = headers; a < headers + COUNT_OF(headers); a++) {
+        if (!is_named(a->name, header->name))
             continue;
-        if (is_granted(r, &headers[i], s3_slice_trim(header->value)))
+        if ((a->judged_on & sets) == 0 || (a->words != NULL && is_one_of(value, a->words)) ||
+            (a->why == other_owner && may_be_owner(r, value)))
             return S3_GO_ON;
-        return s3_refuse(r, headers[i].error,
-                         headers[i].error == S3_ACCESS_DENIED
-                             ? "The bucket does not belong to the expected owner."
-                             : headers[i].name);
+        return s3_refuse(r, a->error, a->why);
     }
     return S3_GO_ON;
 }
@@ -256,12 +302,14 @@ enum s3_step s3_asked_take_params(struct s3_request *r)
 
 enum s3_step s3_asked_check(struct s3_request *r)
 {
+    const unsigned sets = sets_of(r);
+
     for (uint32_t i = 0; i < r->target.params.count; i++) {
         if (check_param(r, &r->target.params.at[i]) == S3_REFUSED)
             return S3_REFUSED;
     }
     for (uint32_t i = 0; i < r->headers.count; i++) {
-        if (check_header(r, &r->headers.at[i]) == S3_REFUSED)
+        if (check_header(r, sets, &r->headers.at[i]) == S3_REFUSED)
             return S3_REFUSED;
     }
     return S3_GO_ON;

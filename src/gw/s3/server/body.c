@@ -15,6 +15,12 @@ static bool is_chunked(enum s3_payload payload)
     return payload != S3_PAYLOAD_UNSIGNED && payload != S3_PAYLOAD_HASHED;
 }
 
+/* An operation that takes no body has nothing to compare a checksum with. */
+static struct slice content_md5(const struct s3_request *r)
+{
+    return r->op->body != S3_BODY_NONE ? s3_header(&r->headers, "content-md5") : (struct slice){0};
+}
+
 /* The trailer can be one checksum, and nothing else. */
 static enum s3_step find_trailer_sum(struct s3_request *r)
 {
@@ -39,7 +45,7 @@ static enum s3_step check_named_sum(struct s3_request *r)
     struct slice named = s3_header(&r->headers, "x-amz-sdk-checksum-algorithm");
     enum s3_sum_kind kind;
 
-    if (named.base == NULL || r->op->body == S3_BODY_NONE || r->op == &s3_op_complete)
+    if (named.base == NULL || r->op == &s3_op_complete)
         return S3_GO_ON;
     if (!r->put.has_sum)
         return s3_refuse(r, S3_INVALID_REQUEST,
@@ -76,9 +82,9 @@ static enum s3_step begin_sums(struct s3_request *r)
 {
     struct s3_body *b = &r->body;
     uint8_t digest[S3_SUM_MAX];
-    struct slice md5 = s3_header(&r->headers, "content-md5");
+    const struct slice md5 = content_md5(r);
 
-    if (find_sum(r) == S3_REFUSED)
+    if (r->op->body != S3_BODY_NONE && find_sum(r) == S3_REFUSED)
         return S3_REFUSED;
     if (md5.base != NULL && !s3_sum_parse(S3_MD5, md5, digest))
         return s3_refuse(r, S3_INVALID_DIGEST, NULL);
@@ -219,7 +225,7 @@ static enum s3_error compare_sum(const struct s3_body *b, enum s3_sum_kind kind,
 static enum s3_error compare(struct s3_request *r)
 {
     struct s3_body *b = &r->body;
-    struct slice md5 = s3_header(&r->headers, "content-md5");
+    const struct slice md5 = content_md5(r);
 
     if (b->form != NULL && b->form->state != S3_FORM_END)
         return S3_MALFORMED_POST;
