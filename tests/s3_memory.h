@@ -254,6 +254,7 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
                              .knows_access = true,
                              .knows_versions = true,
                              .knows_rules = true,
+                             .knows_all_sums = true,
                              .master = {true, true, {1}}};
     prng_init(&m->prng, 1);
     task_init(&m->task, s3_memory_step);

@@ -215,7 +215,7 @@ struct s3_request {
         uint64_t begun_ms;   /* when its content was asked for */
         uint64_t filling_ms; /* when it was begun */
         bool is_fast;
-        bool has_sum; /* beside the MD5; body.has_sum: the client says it, too */
+        bool has_sum; /* beside the ETag; body.has_sum: the client says it, too */
         enum s3_sum_kind sum_kind;
         bool is_open_ended; /* `size` is only a limit, until the body has ended */
         bool is_committing;
@@ -583,6 +583,9 @@ enum s3_step s3_stored_from_headers(struct s3_request *r);
 void s3_stored_drop_sums(struct s3_request *r);
 struct slice s3_stored_find(struct slice stored, const char *name);
 bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *text);
+bool s3_may_store_sum(const struct s3_request *r, enum s3_sum_kind kind);
+/* The kind that x-amz-checksum-algorithm names, if an object can have it. */
+enum s3_step s3_sum_choose(struct s3_request *r, struct slice algorithm, enum s3_sum_kind *kind);
 
 extern const struct s3_op s3_op_list_buckets, s3_op_make_bucket, s3_op_head_bucket,
     s3_op_drop_bucket, s3_op_bucket_setting, s3_op_get_setting, s3_op_put_setting,

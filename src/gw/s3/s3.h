@@ -66,6 +66,7 @@ struct s3_key {
     bool knows_access;         /* its owners know enum bucket_access and enum bucket_setting */
     bool knows_versions;       /* … and the extension of requests */
     bool knows_rules;          /* … and META_LEVEL_S3_RULES */
+    bool knows_all_sums;       /* META_LEVEL_S3_SUMS */
     uint8_t default_ownership; /* s3_default_ownership() */
     bool is_read_only;
     char scope[META_NAME_MAX]; /* scope_covers() */

@@ -196,6 +196,57 @@ def an_upload_has_the_checksum_that_was_asked_for():
     assert done.find("ChecksumCRC64NVME") == [whole] and done.find("ChecksumType") == ["FULL_OBJECT"], done.body
 
 
+def digests_are_checksums_wherever_crcs_are():
+    def text(data):
+        return base64.b64encode(hashlib.new(name, data).digest()).decode()
+
+    def stored(target):
+        return expect(ask("HEAD", target, x_amz_checksum_mode="ENABLED"), 200 + 6 * ("partNumber" in target)).headers[header]
+
+    for name in "md5", "sha512":
+        header, element, data = "x-amz-checksum-" + name, "Checksum" + name.upper(), bytes(range(256)) * 100
+        expect(put_chunks(header, f"{header}:{text(b'abc')}".encode()), 200)
+        expect(put_chunks(header, f"{header}:{text(b'abd')}".encode()), 400, "BadDigest")
+        expect(ask("PUT", "/raw/d", data, **{header: text(b"")}), 400, "BadDigest")
+        expect(ask("PUT", f"/raw/d?{header}=" + urllib.parse.quote(text(b""), ""), data), 200)  # as SDKs presign
+        assert stored("/raw/d") is None
+        for how in {}, {"x_amz_server_side_encryption": "AES256"}:  # the second is rewritten
+            copied = expect(ask("PUT", "/raw/d2", x_amz_copy_source="raw/d", x_amz_checksum_algorithm=name, **how), 200)
+            assert copied.find(element) == [text(data)] == [stored("/raw/d2")], copied.body
+            assert hashlib.md5(data).hexdigest() in copied.find("ETag")[0]
+        assert expect(ask("PUT", "/raw/d", data, **{header: text(data)}), 200).headers[header] == text(data) == stored("/raw/d")
+
+        begin = {"x_amz_checksum_algorithm": name.upper()}
+        expect(ask("POST", "/raw/d3?uploads=", **begin, x_amz_checksum_type="FULL_OBJECT"), 400, "InvalidRequest")
+        upload = expect(ask("POST", "/raw/d3?uploads=", **begin), 200).find("UploadId")[0]
+        at, parts = f"/raw/d3?uploadId={upload}", [bytes(PART), data]
+        expect(ask("PUT", f"/raw/d3?partNumber=1&uploadId={upload}", parts[0], **{header: text(parts[0])}), 200)
+        expect(ask("PUT", f"/raw/d3?partNumber=2&uploadId={upload}", x_amz_copy_source="raw/d"), 200)
+        listed = expect(ask("GET", at), 200)
+        assert listed.find(element) == [text(part) for part in parts], listed.body
+        total = text(b"".join(hashlib.new(name, part).digest() for part in parts)) + "-2"
+        for sums, status, code in (([text(b""), text(data)], 400, "InvalidPart"), (["x", text(data)], 400, "InvalidPart"),
+                                   (listed.find(element), 200, None)):
+            body = "".join(f"<Part><PartNumber>{n}</PartNumber><ETag>{etag}</ETag><{element}>{one}</{element}></Part>"
+                           for n, etag, one in zip((1, 2), listed.find("ETag"), sums))
+            expect(ask("POST", at, f"<CompleteMultipartUpload>{body}</CompleteMultipartUpload>".encode(), **{header: total}),
+                   status, code)
+        assert stored("/raw/d3") == total and stored("/raw/d3?partNumber=2") == text(data)
+        expect(ask("PUT", "/raw/d2", x_amz_copy_source="raw/d3", x_amz_metadata_directive="REPLACE"), 200)
+        assert ask("GET", "/raw/d2?attributes=", x_amz_object_attributes="Checksum").find(element) == [total]
+
+
+def an_unknown_checksum_is_told_the_known_ones():
+    for answer in (ask("PUT", "/raw/d", b"x", x_amz_checksum_xxhash3="AAAAAAAAAAA="),
+                   put_chunks("x-amz-checksum-xxhash3", b"x-amz-checksum-xxhash3:AAAAAAAAAAA="),
+                   ask("POST", "/raw/d?uploads=", x_amz_checksum_algorithm="XXHASH3"),
+                   ask("PUT", "/raw/d2", x_amz_copy_source="raw/d", x_amz_checksum_algorithm="XXHASH3")):
+        named = re.findall(r"\b(?:CRC|MD|SHA)\w+", expect(answer, 400, "InvalidRequest").find("Message")[0])
+        assert len(named) == 7, named
+    for name in named:
+        expect(ask("PUT", "/raw/d2", x_amz_copy_source="raw/d", x_amz_checksum_algorithm=name), 200)
+
+
 def a_body_has_one_end():
     expect(ask("PUT", "/raw/other", b"another's " * 200), 200)  # what may be left in memory
     inner = head_of("GET", "/inner", {"host": HOST})
@@ -367,7 +418,7 @@ def what_a_client_insists_on_is_never_ignored():
             ("/raw/g", 400, "InvalidArgument", {"x_amz_copy_source_if_match": '"1"'}),
             ("/raw/g", 400, "InvalidArgument", {"x_amz_copy_source": "raw/c", "x_amz_copy_source_range": "bytes=0-0"}),
             ("/raw/g", 400, "InvalidArgument", {"x_amz_copy_source": "raw/c", "x_amz_metadata_directive": "replace"}),
-            ("/raw/g", 400, "InvalidRequest", {"x_amz_checksum_sha512": "AAAA"}),
+            ("/raw/g", 400, "InvalidRequest", {"x_amz_checksum_xxhash3": "AAAA"}),
             ("/raw/g", 400, "InvalidStorageClass", {"x_amz_storage_class": "GLACIER"}),
             ("/raw/g", 400, "InvalidArgument", {"x_amz_object_lock_mode": "COMPLIANCE"}),
             ("/raw/g", 400, "InvalidArgument", {"x_amz_grant_full_control": "name=1"}),
@@ -713,7 +764,7 @@ def main():
                  who_sends_before_asking_hears_why_he_is_refused, a_refusal_leaves_the_connection_open,
                  what_a_client_says_of_a_body_is_compared,
                  a_trailer_is_a_checksum, every_object_has_a_checksum, an_upload_has_the_checksum_that_was_asked_for,
-                 a_body_has_one_end,
+                 digests_are_checksums_wherever_crcs_are, an_unknown_checksum_is_told_the_known_ones, a_body_has_one_end,
                  a_client_that_goes_away_leaves_nothing, who_has_gone_changes_nothing, who_went_away_gives_his_place_back,
                  nobody_harms_anybody_without_a_key, what_is_too_long_is_refused, the_longest_answer_fits,
                  conditions_hold, what_a_client_insists_on_is_never_ignored, a_header_is_judged_only_where_it_belongs,

@@ -28,7 +28,7 @@ static void sum_of(enum s3_sum_kind kind, const void *data, size_t len, uint8_t 
     s3_sums_deinit(&sums);
 }
 
-/* By md5sum, sha1sum, sha256sum and the CRCs' check values, in base64. */
+/* By md5sum, sha1sum, sha256sum, sha512sum and the CRCs' check values, in base64. */
 static void sums_are_those_of_other_tools(void **state)
 {
     static const char *const right[S3_SUM_COUNT] = {
@@ -38,6 +38,8 @@ static void sums_are_those_of_other_tools(void **state)
         [S3_CRC64NVME] = "rosUhgp5mIg=",
         [S3_SHA1] = "98O8HYCOBHMq32eZZczDTKeuNEE=",
         [S3_SHA256] = "FeKw08M4keuw8e9gnsQZQgwg4yDOlMZfvIwzEkSOsiU=",
+        [S3_SHA512] = "2eZ2LdHI6vbWGzxhkvxAjU1tXxF20MKRabwk5xw/J0rS"
+                      "f81YEbMT1oH35V7ALXPUmclUVba1u1A6z1dPuo/+hQ==",
     };
     struct s3_sums sums;
     uint8_t digest[S3_SUM_MAX];
@@ -148,7 +150,8 @@ static void a_request_has_one_checksum_or_none(void **state)
 
     assert_true(s3_sum_kind_parse(str("crc64nvme"), &kind));
     assert_int_equal(kind, S3_CRC64NVME);
-    assert_false(s3_sum_kind_parse(str("MD5"), &kind));
+    assert_true(s3_sum_kind_parse(str("MD5"), &kind));
+    assert_false(s3_sum_kind_parse(str("XXHASH3"), &kind));
     assert_false(s3_sum_kind_parse(str("CRC"), &kind));
 }
 

@@ -70,6 +70,7 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
                            .master = b->master,
                            .knows_versions = map->level >= META_LEVEL_VERSIONS,
                            .knows_rules = map->level >= META_LEVEL_S3_RULES,
+                           .knows_all_sums = map->level >= META_LEVEL_S3_SUMS,
                            .volume = b->all.ids[0],
                            .volumes = b->all,
                            .for_new = b->for_new,

@@ -220,7 +220,8 @@ static enum s3_step next_buffer(struct s3_request *r, struct copy *c)
         return s3_client_has_closed(r) ? s3_refuse(r, S3_CLIENT_GONE, NULL) : S3_GO_ON;
     }
     s3_sums_end(&r->body.sums, S3_MD5, r->body.digests[S3_MD5]);
-    s3_sums_end(&r->body.sums, r->put.sum_kind, r->body.digests[r->put.sum_kind]);
+    if (r->put.sum_kind != S3_MD5)
+        s3_sums_end(&r->body.sums, r->put.sum_kind, r->body.digests[r->put.sum_kind]);
     name_both(r);
     return S3_GO_ON;
 }
@@ -260,10 +261,11 @@ static enum s3_step keep_sum(struct s3_request *r, bool with_headers)
     struct slice source = {r->stored, r->stored_len}, text;
     struct slice type = s3_stored_find(source, "x-amz-checksum-type");
     enum s3_sum_kind kind;
-    char sum[2][64] = {"", ""};
+    char sum[2][S3_SUM_TEXT_SIZE + sizeof("-10000")] = {"", ""};
 
-    bool has_sum = s3_stored_sum(source, &kind, &text) && s3_slice_copy(text, sum[0], 64);
-    bool has_type = type.base != NULL && s3_slice_copy(type, sum[1], 64);
+    bool has_sum =
+        s3_stored_sum(source, &kind, &text) && s3_slice_copy(text, sum[0], sizeof(sum[0]));
+    bool has_type = type.base != NULL && s3_slice_copy(type, sum[1], sizeof(sum[1]));
     r->stored_len = 0;
     if (with_headers && s3_stored_from_headers(r) == S3_REFUSED)
         return S3_REFUSED;
@@ -280,9 +282,7 @@ static enum s3_step read_algorithm(struct s3_request *r)
     struct copy *c = r->more;
 
     c->wants_sum = name.base != NULL;
-    return !c->wants_sum || s3_sum_kind_parse(name, &c->sum_kind)
-               ? S3_GO_ON
-               : s3_refuse(r, S3_INVALID_REQUEST, "This checksum algorithm is not known.");
+    return c->wants_sum ? s3_sum_choose(r, name, &c->sum_kind) : S3_GO_ON;
 }
 
 /* The source has another checksum than the copy is to have, or one of its parts. */

@@ -27,7 +27,7 @@ static bool has_customer_key(const struct s3_request *r, const struct customer_h
 }
 
 static enum s3_step read_customer_key(struct s3_request *r, const struct customer_headers *names,
-                                      uint8_t key[S3_CIPHER_KEY])
+                                      uint8_t key[S3_SUM_MAX])
 {
     uint8_t claimed[S3_SUM_MAX], md5[16];
 
@@ -53,7 +53,7 @@ static enum s3_step refuse_without_master(struct s3_request *r)
 enum s3_step s3_encrypt(struct s3_request *r, enum s3_cipher_mode mode,
                         const struct s3_cipher *like)
 {
-    uint8_t customer[S3_CIPHER_KEY];
+    uint8_t customer[S3_SUM_MAX];
 
     if (!r->key.knows_versions)
         return s3_refuse_below_level(r);
@@ -96,7 +96,7 @@ enum s3_step s3_unlock(struct s3_request *r, struct s3_cipher *c, bool is_source
 {
     const struct customer_headers *names = is_source ? &of_source : &own;
     const enum s3_cipher_mode mode = s3_cipher_mode(c);
-    uint8_t customer[S3_CIPHER_KEY];
+    uint8_t customer[S3_SUM_MAX];
 
     if (r->op->kind == S3_KIND_GET && s3_header(&r->headers, SSE).base != NULL)
         return s3_refuse(r, S3_INVALID_ARGUMENT, SSE " is only for uploads.");

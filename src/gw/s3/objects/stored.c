@@ -54,7 +54,7 @@ struct slice s3_stored_find(struct slice stored, const char *name)
 
 bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *text)
 {
-    for (enum s3_sum_kind k = S3_CRC32; k < S3_SUM_COUNT; k++) {
+    for (enum s3_sum_kind k = 0; k < S3_SUM_COUNT; k++) {
         *text = s3_stored_find(stored, s3_sum_info[k].header);
         if (text->base != NULL) {
             *kind = k;
@@ -62,6 +62,19 @@ bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *te
         }
     }
     return false;
+}
+
+/* A gateway of release 0.4 would drop these when it copies an object or completes an upload. */
+bool s3_may_store_sum(const struct s3_request *r, enum s3_sum_kind kind)
+{
+    return r->key.knows_all_sums || (kind != S3_MD5 && kind != S3_SHA512);
+}
+
+enum s3_step s3_sum_choose(struct s3_request *r, struct slice algorithm, enum s3_sum_kind *kind)
+{
+    if (!s3_sum_kind_parse(algorithm, kind))
+        return s3_refuse(r, S3_UNKNOWN_CHECKSUM, NULL);
+    return s3_may_store_sum(r, *kind) ? S3_GO_ON : s3_refuse_below_level(r);
 }
 
 static bool is_meta(struct slice name)

@@ -61,8 +61,8 @@ static enum s3_step store_algorithm(struct s3_request *r)
 
     if (algorithm.base == NULL)
         return S3_GO_ON;
-    if (!s3_sum_kind_parse(algorithm, &kind))
-        return s3_refuse(r, S3_INVALID_REQUEST, "This checksum algorithm is not known.");
+    if (s3_sum_choose(r, algorithm, &kind) == S3_REFUSED)
+        return S3_REFUSED;
     if (type.base == NULL)
         type = s3_slice(kind == S3_CRC64NVME ? "FULL_OBJECT" : "COMPOSITE");
     bool is_full = s3_slice_is(type, "FULL_OBJECT");
@@ -231,7 +231,7 @@ static enum s3_step compare_sum(struct s3_request *r, const struct complete *c, 
 {
     struct slice type = s3_header(&r->headers, type_header);
 
-    for (enum s3_sum_kind kind = S3_CRC32; kind < S3_SUM_COUNT; kind++) {
+    for (enum s3_sum_kind kind = 0; kind < S3_SUM_COUNT; kind++) {
         struct slice claimed = s3_header(&r->headers, s3_sum_info[kind].header);
         if (claimed.base == NULL)
             continue;

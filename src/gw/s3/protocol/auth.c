@@ -602,14 +602,14 @@ bool s3_auth_form_is_signed(const struct s3_pairs *fields, const char *secret)
     uint8_t key[32], digest[S3_SUM_MAX];
     struct s3_auth auth;
     struct claim c;
-    char right[65];
+    char right[S3_SUM_TEXT_SIZE];
 
     if (claim_read_form(&c, fields, &auth) != S3_OK || auth.is_anonymous)
         return false;
     if (c.credential.len > 0) {
         signing_key(secret, &c, key);
         hmac(key, sizeof(key), policy, digest);
-        hex_encode(digest, sizeof(digest), right, sizeof(right));
+        hex_encode(digest, s3_sum_info[S3_SHA256].len, right, sizeof(right));
     } else {
         check(gnutls_hmac_fast(GNUTLS_MAC_SHA1, secret, strlen(secret), policy.base, policy.len,
                                digest) == 0);

@@ -19,6 +19,7 @@
 #include <gnutls/gnutls.h>
 
 #include "gw/s3/protocol/auth.h"
+#include "gw/s3/protocol/sum.h"
 
 enum { S3_LINE_MAX = 256, S3_TRAILERS_MAX = 4 };
 
@@ -44,7 +45,7 @@ struct s3_chunked {
     char line[S3_LINE_MAX];
     uint32_t trailers_count; /* those that x-amz-trailer announces */
     struct {
-        char name[40], value[88];
+        char name[40], value[S3_SUM_TEXT_SIZE];
         bool is_there;
     } trailers[S3_TRAILERS_MAX];
     enum s3_error error; /* once there is one, it stays */

@@ -33,6 +33,9 @@ static const struct s3_error_text texts[S3_ERROR_COUNT] = {
     [S3_NOT_IMPLEMENTED] = {501, "NotImplemented", "This feature is not supported."},
 
     [S3_BAD_DIGEST] = {400, "BadDigest", "The data does not match the checksum in the request."},
+    [S3_UNKNOWN_CHECKSUM] = {400, "InvalidRequest",
+                             "This checksum algorithm is not supported. Use CRC32, CRC32C, "
+                             "CRC64NVME, MD5, SHA1, SHA256 or SHA512."},
     [S3_CONTENT_SHA256_MISMATCH] = {400, "XAmzContentSHA256Mismatch",
                                     "The data does not match the signed SHA-256."},
     [S3_ENTITY_TOO_LARGE] = {400, "EntityTooLarge", "The data is larger than allowed."},

@@ -7,12 +7,13 @@
 #include "base/crc32c.h"
 
 const struct s3_sum_info s3_sum_info[S3_SUM_COUNT] = {
-    [S3_MD5] = {"MD5", "content-md5", NULL, 16, false},
+    [S3_MD5] = {"MD5", "x-amz-checksum-md5", "ChecksumMD5", 16, false},
     [S3_CRC32] = {"CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4, true},
     [S3_CRC32C] = {"CRC32C", "x-amz-checksum-crc32c", "ChecksumCRC32C", 4, true},
     [S3_CRC64NVME] = {"CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8, true},
     [S3_SHA1] = {"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20, false},
     [S3_SHA256] = {"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32, false},
+    [S3_SHA512] = {"SHA512", "x-amz-checksum-sha512", "ChecksumSHA512", 64, false},
 };
 
 /* ---- Of data ---- */
@@ -21,6 +22,7 @@ static const gnutls_digest_algorithm_t hash_algorithms[S3_SUM_COUNT] = {
     [S3_MD5] = GNUTLS_DIG_MD5,
     [S3_SHA1] = GNUTLS_DIG_SHA1,
     [S3_SHA256] = GNUTLS_DIG_SHA256,
+    [S3_SHA512] = GNUTLS_DIG_SHA512,
 };
 
 static bool is_wanted(const struct s3_sums *s, enum s3_sum_kind kind)
@@ -150,7 +152,7 @@ bool s3_sum_parse(enum s3_sum_kind kind, struct slice text, uint8_t digest[S3_SU
 
 bool s3_sum_kind_parse(struct slice name, enum s3_sum_kind *out)
 {
-    for (enum s3_sum_kind kind = S3_MD5 + 1; kind < S3_SUM_COUNT; kind++) {
+    for (enum s3_sum_kind kind = 0; kind < S3_SUM_COUNT; kind++) {
         const char *own = s3_sum_info[kind].name;
         if (name.len == strlen(own) && strncasecmp(name.base, own, name.len) == 0) {
             *out = kind;
@@ -164,7 +166,7 @@ enum s3_error s3_sum_of_headers(const struct s3_pairs *headers, bool *has, enum 
                                 uint8_t digest[S3_SUM_MAX])
 {
     *has = false;
-    for (enum s3_sum_kind k = S3_MD5 + 1; k < S3_SUM_COUNT; k++) {
+    for (enum s3_sum_kind k = 0; k < S3_SUM_COUNT; k++) {
         struct slice text = s3_header(headers, s3_sum_info[k].header);
         if (text.base == NULL)
             continue;

@@ -13,21 +13,22 @@
 #include "gw/s3/protocol/http.h"
 
 enum s3_sum_kind {
-    S3_MD5, /* Content-MD5 and ETags; the others have x-amz-checksum-... headers */
+    S3_MD5, /* also of Content-MD5 and ETags */
     S3_CRC32,
     S3_CRC32C,
     S3_CRC64NVME,
     S3_SHA1,
     S3_SHA256,
+    S3_SHA512,
     S3_SUM_COUNT
 };
 
-enum { S3_SUM_MAX = 32, S3_SUM_TEXT_SIZE = 45 }; /* base64 of 32 bytes, and the terminator */
+enum { S3_SUM_MAX = 64, S3_SUM_TEXT_SIZE = 89 }; /* base64 of 64 bytes, and the terminator */
 
 struct s3_sum_info {
     const char *name;    /* CRC32: of x-amz-checksum-algorithm, and in ChecksumCRC32 */
-    const char *header;  /* x-amz-checksum-crc32; MD5: content-md5 */
-    const char *element; /* ChecksumCRC32, in XML; MD5: none, NULL */
+    const char *header;  /* x-amz-checksum-crc32 */
+    const char *element; /* ChecksumCRC32, in XML */
     uint32_t len;        /* of a digest, in bytes */
     bool can_join;       /* a CRC: s3_sum_join() */
 };
@@ -69,7 +70,7 @@ void s3_sum_put(enum s3_sum_kind kind, const uint8_t digest[S3_SUM_MAX],
                 char out[S3_SUM_TEXT_SIZE]);
 bool s3_sum_parse(enum s3_sum_kind kind, struct slice text, uint8_t digest[S3_SUM_MAX]);
 
-/* "CRC32", without case. False: there is none of this name. Never MD5. */
+/* "CRC32", without case. False: there is none of this name. */
 bool s3_sum_kind_parse(struct slice name, enum s3_sum_kind *out);
 
 /*

@@ -48,7 +48,7 @@ struct s3_xml_part {
     uint32_t number; /* 1 to BUCKET_PARTS_MAX, each higher than the one before */
     struct bucket_etag etag;
     bool has_sum;
-    enum s3_sum_kind sum_kind;
+    enum s3_sum_kind sum_kind; /* S3_SUM_COUNT: it is malformed, so no part has it */
     uint8_t sum[S3_SUM_MAX];
 };
 

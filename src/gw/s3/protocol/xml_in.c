@@ -82,17 +82,16 @@ static enum s3_error complete_set(struct s3_xml_in *in, const char *name)
             part->etag = s3_etag_of_nothing;
         return S3_OK;
     }
-    for (enum s3_sum_kind kind = S3_MD5 + 1; kind < S3_SUM_COUNT; kind++) {
+    for (enum s3_sum_kind kind = 0; kind < S3_SUM_COUNT; kind++) {
         if (strcmp(name, s3_sum_info[kind].element) != 0)
             continue;
         if (part->has_sum)
             return S3_MALFORMED_XML;
         part->has_sum = true;
-        part->sum_kind = s3_sum_parse(kind, text, part->sum) ? kind : S3_MD5; /* which none has */
+        part->sum_kind = s3_sum_parse(kind, text, part->sum) ? kind : S3_SUM_COUNT;
         return S3_OK;
     }
-    /* One that nobody here can compare. */
-    return strncmp(name, "Checksum", 8) == 0 ? S3_INVALID_REQUEST : S3_OK;
+    return strncmp(name, "Checksum", 8) == 0 ? S3_UNKNOWN_CHECKSUM : S3_OK;
 }
 
 static enum s3_error key_set(struct s3_xml_in *in, const char *name)

@@ -94,9 +94,11 @@ static const struct asked headers[] = {
     {"x-amz-checksum-crc32", OBEYED},
     {"x-amz-checksum-crc32c", OBEYED},
     {"x-amz-checksum-crc64nvme", OBEYED},
+    {"x-amz-checksum-md5", OBEYED},
     {"x-amz-checksum-sha1", OBEYED},
     {"x-amz-checksum-sha256", OBEYED},
-    {"x-amz-checksum-*", WITH_BODY, .error = S3_INVALID_REQUEST},
+    {"x-amz-checksum-sha512", OBEYED},
+    {"x-amz-checksum-*", WITH_BODY, .error = S3_UNKNOWN_CHECKSUM},
     {"x-amz-sdk-checksum-algorithm", OBEYED},
 
     {"x-amz-acl", OBEYED}, /* acl.c */
@@ -286,6 +288,7 @@ static bool has_header(const struct s3_request *r, const struct s3_pair *param)
 enum s3_step s3_asked_take_params(struct s3_request *r)
 {
     static const char *const of_data[] = {"x-amz-checksum-crc*", "x-amz-checksum-sha*",
+                                          "x-amz-checksum-md5", "x-amz-checksum-xxhash*",
                                           "x-amz-sdk-checksum-algorithm"};
     const struct s3_pairs *params = &r->target.params;
 

@@ -28,15 +28,16 @@ static enum s3_step find_trailer_sum(struct s3_request *r)
 
     if (announced.len == 0)
         return S3_GO_ON;
-    for (enum s3_sum_kind kind = S3_CRC32; !r->put.has_sum && kind < S3_SUM_COUNT; kind++) {
-        const char *header = s3_sum_info[kind].header;
-        if (announced.len == strlen(header) && s3_chunked_expects(&r->body.chunked, header)) {
+    if (r->put.has_sum || !r->body.is_chunked || memchr(announced.base, ',', announced.len) != NULL)
+        return s3_refuse(r, S3_INVALID_REQUEST, "x-amz-trailer must announce the only checksum.");
+    for (enum s3_sum_kind kind = 0; kind < S3_SUM_COUNT; kind++) {
+        if (s3_chunked_expects(&r->body.chunked, s3_sum_info[kind].header)) {
             r->put.has_sum = true;
             r->put.sum_kind = kind;
             return S3_GO_ON;
         }
     }
-    return s3_refuse(r, S3_INVALID_REQUEST, "x-amz-trailer must announce the only checksum.");
+    return s3_refuse(r, S3_UNKNOWN_CHECKSUM, NULL);
 }
 
 /* S3 asks for the checksum that is named here, which may have been lost on its way. */
@@ -89,6 +90,8 @@ static enum s3_step begin_sums(struct s3_request *r)
     if (md5.base != NULL && !s3_sum_parse(S3_MD5, md5, digest))
         return s3_refuse(r, S3_INVALID_DIGEST, NULL);
     b->has_sum = r->put.has_sum;
+    if (b->has_sum && r->op->body == S3_BODY_DATA && !s3_may_store_sum(r, r->put.sum_kind))
+        return s3_refuse_below_level(r);
     if (!b->has_sum && r->op->body == S3_BODY_DATA) {
         r->put.has_sum = true; /* as S3 does, so that whoever reads the object can compare */
         r->put.sum_kind = S3_CRC64NVME;
