@@ -588,12 +588,13 @@ bool s3_may_store_sum(const struct s3_request *r, enum s3_sum_kind kind);
 enum s3_step s3_sum_choose(struct s3_request *r, struct slice algorithm, enum s3_sum_kind *kind);
 
 extern const struct s3_op s3_op_list_buckets, s3_op_make_bucket, s3_op_head_bucket,
-    s3_op_drop_bucket, s3_op_bucket_setting, s3_op_get_setting, s3_op_put_setting,
-    s3_op_drop_setting, s3_op_get_attr, s3_op_put_attr, s3_op_drop_tags, s3_op_post, s3_op_put_acl,
-    s3_op_get_block, s3_op_put_block, s3_op_drop_block, s3_op_get_ownership, s3_op_put_ownership,
-    s3_op_drop_ownership, s3_op_policy_status, s3_op_list, s3_op_list_versions, s3_op_delete_many,
-    s3_op_get, s3_op_head, s3_op_attributes, s3_op_put, s3_op_copy, s3_op_delete, s3_op_upload,
-    s3_op_put_part, s3_op_copy_part, s3_op_complete, s3_op_abort, s3_op_list_parts,
-    s3_op_list_uploads, s3_op_get_cors, s3_op_put_cors, s3_op_drop_cors, s3_op_preflight;
+    s3_op_drop_bucket, s3_op_bucket_setting, s3_op_put_nothing, s3_op_get_setting,
+    s3_op_put_setting, s3_op_drop_setting, s3_op_get_attr, s3_op_put_attr, s3_op_drop_tags,
+    s3_op_post, s3_op_put_acl, s3_op_get_block, s3_op_put_block, s3_op_drop_block,
+    s3_op_get_ownership, s3_op_put_ownership, s3_op_drop_ownership, s3_op_policy_status, s3_op_list,
+    s3_op_list_versions, s3_op_delete_many, s3_op_get, s3_op_head, s3_op_attributes, s3_op_put,
+    s3_op_copy, s3_op_delete, s3_op_upload, s3_op_put_part, s3_op_copy_part, s3_op_complete,
+    s3_op_abort, s3_op_list_parts, s3_op_list_uploads, s3_op_get_cors, s3_op_put_cors,
+    s3_op_drop_cors, s3_op_preflight;
 
 #endif /* GW_S3_INTERNAL_H */

@@ -312,6 +312,13 @@ PROOFS = {
     "Token": Harmless("object lock needs none", "x"),
     "ConfirmRemoveSelfBucketAccess": Harmless("an owner can always change the policy", True),
     "TransitionDefaultMinimumObjectSize": Harmless("there are no transitions", "varies_by_storage_class"),
+    "SkipDestinationValidation": Harmless("there are no destinations", True),
+    "BucketLoggingStatus.LoggingEnabled": Refused("NotImplemented", {"TargetBucket": "asked", "TargetPrefix": "x"}),
+    "NotificationConfiguration.EventBridgeConfiguration": Refused("NotImplemented", {}),
+    **{f"NotificationConfiguration.{kind}Configuration": Refused("NotImplemented", {"Id": "x"})
+       for kind in ("Topic", "Queue", "CloudFunction")},
+    **{f"NotificationConfiguration.{kind}Configurations": Refused("NotImplemented", [{"Id": "x"}])
+       for kind in ("Topic", "Queue", "LambdaFunction")},
     "BucketNamespace": Refused("NotImplemented", "account-regional"),
     "StorageClass": Refused("InvalidStorageClass", "GLACIER"),
     "Tagging": Obeyed(kept("x-amz-tagging-count", "1"), "a=b", {"TaggingDirective": "REPLACE"}),

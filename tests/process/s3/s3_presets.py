@@ -99,6 +99,8 @@ def bucket_calls(b):
         yield NONE, "get_bucket_" + name, {}
     for name in "analytics", "inventory", "metrics", "intelligent_tiering":
         yield NONE, f"list_bucket_{name}_configurations", {}
+    yield NONE, "put_bucket_notification_configuration", {"NotificationConfiguration": {}}
+    yield NONE, "put_bucket_logging", {"BucketLoggingStatus": {}}
     yield NONE, "delete_bucket_replication", {}
     yield NONE, "delete_bucket_website", {}
     yield NONE, "put_bucket_acl", {"ACL": "private"}

@@ -586,6 +586,14 @@ def settings_that_are_not_there_have_their_answers():
             ("object-lock", 404, "ObjectLockConfigurationNotFoundError"), ("torrent", 501, "NotImplemented")):
         expect(ask("GET", f"/raw?{name}="), status, code)
         expect(ask("GET", f"/not-there?{name}="), 501 if status == 501 else 404, code if status == 501 else "NoSuchBucket")
+    for name in "notification", "logging":
+        none = expect(ask("GET", f"/raw?{name}="), 200).body
+        expect(ask("PUT", f"/raw?{name}=", none), 200)
+        expect(ask("PUT", f"/not-there?{name}=", none), 404, "NoSuchBucket")
+        expect(ask("PUT", f"/raw?{name}=", b"<Other/>"), 400, "MalformedXML")
+    queue = b"<QueueConfiguration><Queue>q</Queue><Event>a</Event><Event>b</Event></QueueConfiguration>"
+    expect(ask("PUT", "/raw?notification=", b"<NotificationConfiguration>%s</NotificationConfiguration>" % (queue * 2)), 501,
+           "NotImplemented")
     expect(ask("PUT", "/raw?versioning=", b"<VersioningConfiguration/>"), 400, "MalformedXML")
     expect(ask("GET", "/raw?events=b&events=a"), 501, "NotImplemented")
     expect(ask("PUT", "/raw", b"<CreateBucketConfiguration><Tags/></CreateBucketConfiguration>"), 200)

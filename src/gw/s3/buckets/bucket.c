@@ -130,8 +130,28 @@ static enum s3_step bucket_setting_run(struct s3_request *r)
     return r->state == NEW ? ask_once(r, BUCKET_HEAD) : answer_setting(r);
 }
 
+/* Notifications and logging have no DELETE: an empty document, the route's `element`, turns them off. */
+static enum s3_step put_nothing_run(struct s3_request *r)
+{
+    static const char repeating[] = "TopicConfiguration QueueConfiguration "
+                                    "CloudFunctionConfiguration Event FilterRule Grant";
+
+    if (r->state == ASKED)
+        return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 200);
+    r->body.tree = s3_xml_tree_repeating((struct slice){r->body.document, r->body.len},
+                                         r->route->element, repeating);
+    if (r->body.tree == NULL)
+        return s3_refuse(r, S3_MALFORMED_XML, NULL);
+    return json_object_size(r->body.tree) == 0
+               ? ask_once(r, BUCKET_HEAD)
+               : s3_refuse(r, S3_NOT_IMPLEMENTED,
+                           "This feature is not supported: its configuration must be empty.");
+}
+
 const struct s3_op s3_op_make_bucket = {
     .kind = S3_KIND_BUCKET, .body = S3_BODY_DOCUMENT, .admit = s3_acl_take_header, .run = make_run};
 const struct s3_op s3_op_head_bucket = {.kind = S3_KIND_BUCKET, .run = head_run};
 const struct s3_op s3_op_drop_bucket = {.kind = S3_KIND_BUCKET, .run = drop_run};
 const struct s3_op s3_op_bucket_setting = {.kind = S3_KIND_BUCKET, .run = bucket_setting_run};
+const struct s3_op s3_op_put_nothing = {
+    .kind = S3_KIND_BUCKET, .body = S3_BODY_DOCUMENT, .run = put_nothing_run};

@@ -79,6 +79,10 @@ static const struct s3_route routes[] = {
      .element = "IsTruncated", .value = "false"},
     {"GET", S3_OF_BUCKET, "intelligent-tiering", ACTION_GET_UNSUPPORTED, .op = &s3_op_bucket_setting,
      .root = "ListBucketIntelligentTieringConfigurationsOutput", .element = "IsTruncated", .value = "false"},
+    {"PUT", S3_OF_BUCKET, "logging", ACTION_GET_UNSUPPORTED, .op = &s3_op_put_nothing,
+     .element = "BucketLoggingStatus"},
+    {"PUT", S3_OF_BUCKET, "notification", ACTION_GET_UNSUPPORTED, .op = &s3_op_put_nothing,
+     .element = "NotificationConfiguration"},
     {"DELETE", S3_OF_BUCKET, "replication", ACTION_GET_UNSUPPORTED, .op = &s3_op_bucket_setting},
     {"DELETE", S3_OF_BUCKET, "website", ACTION_GET_UNSUPPORTED, .op = &s3_op_bucket_setting},
 
