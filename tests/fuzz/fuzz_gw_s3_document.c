@@ -92,6 +92,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     s3_form_init(&form, frame("multipart/form-data;", input, ""));
     struct slice body = frame(FIELD, input, "\r\n" FIELD "file\r\n\r\n");
     check(!as_form(&body) || !s3_auth_form_is_signed(&form.fields, "secret"));
+    body =
+        frame(FIELD "a\r\n\r\n${filename}${filename}${filename\r\n" FIELD "file; filename=", input,
+              "\r\n\r\n");
+    as_form(&body);
     as_file(input, 1 + size % 7);
     as_policy(input);
     return 0;

@@ -220,6 +220,18 @@ def a_form_drops_the_path_of_its_file(b, _):
 
 
 @case
+def every_field_of_a_form_gets_the_name_of_its_file(b, at):
+    fields = {"x-amz-meta-n": "${filename}, ${filename}${filename", "Content-Disposition": "inline; filename=${filename}"}
+    conditions = [{"x-amz-meta-n": "a.txt, a.txt${filename"}, ["starts-with", "$Content-Disposition", ""]]
+    form = s3.generate_presigned_post(b, "k", fields, conditions)["fields"]
+    assert [post(b, form, name) for name in ("b.txt", "d/a.txt")] == [403, 204]
+    got = s3.head_object(**at)
+    assert (got["Metadata"], got["ContentDisposition"]) == ({"n": "a.txt, a.txt${filename"}, "inline; filename=a.txt")
+    for field, count in ("key", 2), ("x-ignore-a", 30):
+        assert post(b, {**form, field: "${filename}" * count}, "n" * 1000) == 400
+
+
+@case
 def encryption_options_are_kept(b, at):
     blocked = "<BlockedEncryptionTypes><EncryptionType>{}</EncryptionType></BlockedEncryptionTypes>".format
     for option, code in ("<BucketKeyEnabled>true</BucketKeyEnabled>", "OK"), (blocked("SSE-C"), DENIED), (blocked("NONE"), "OK"):

@@ -19,7 +19,6 @@ struct post {
     enum { POST_FIELDS, POST_KEY, POST_CONTENT, POST_FILE } state;
     struct s3_form form;
     struct s3_form_limits limits;
-    char key[BUCKET_KEY_MAX];
 };
 
 static enum s3_step post_admit(struct s3_request *r)
@@ -39,27 +38,6 @@ static enum s3_step post_admit(struct s3_request *r)
 
 /* ---- Before the file ---- */
 
-/* The field gets the key with ${filename} replaced, since that is what the policy is about. */
-static enum s3_step take_key(struct s3_request *r, struct post *p, struct slice *field)
-{
-    const struct slice variable = s3_slice("${filename}");
-    size_t len = 0;
-
-    for (size_t at = 0; at < field->len;) {
-        const struct slice rest = {(const char *)field->base + at, field->len - at};
-        const bool is_variable = slice_starts_with(rest, variable);
-        const struct slice piece = is_variable ? p->form.filename : (struct slice){rest.base, 1};
-        if (piece.len > sizeof(p->key) - len)
-            return s3_refuse(r, S3_KEY_TOO_LONG, NULL);
-        if (piece.len > 0)
-            memcpy(p->key + len, piece.base, piece.len);
-        len += piece.len;
-        at += is_variable ? variable.len : 1;
-    }
-    r->meta.request.key = r->target.key = *field = (struct slice){p->key, len};
-    return S3_GO_ON;
-}
-
 /* Of the HTTP headers only those stay that describe the browser. No field can stand in for them. */
 static enum s3_step fields_become_headers(struct s3_request *r, struct post *p)
 {
@@ -72,15 +50,17 @@ static enum s3_step fields_become_headers(struct s3_request *r, struct post *p)
     }
     r->headers.count = kept;
     for (uint32_t i = 0; i < p->form.fields.count; i++) {
-        struct s3_pair *field = &p->form.fields.at[i];
+        const struct s3_pair *field = &p->form.fields.at[i];
         const struct slice name =
             wildcard_matches_word(field->name, "acl") ? s3_slice("x-amz-acl") : field->name;
-        if (wildcard_matches_word(name, "key") && take_key(r, p, &field->value) == S3_REFUSED)
-            return S3_REFUSED;
         if (!wildcard_matches_word(name, of_browser) &&
             !s3_pairs_add(&r->headers, name, field->value))
             return s3_refuse(r, S3_POST_FIELDS_TOO_LONG, NULL);
     }
+    const struct slice key = s3_header(&p->form.fields, "key");
+    if (key.len > BUCKET_KEY_MAX)
+        return s3_refuse(r, S3_KEY_TOO_LONG, NULL);
+    r->meta.request.key = r->target.key = key;
     return r->target.key.len > 0 && s3_slice_is_text(r->target.key)
                ? S3_GO_ON
                : s3_refuse(r, S3_INVALID_ARGUMENT,

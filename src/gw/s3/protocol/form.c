@@ -68,6 +68,29 @@ enum s3_error s3_form_init(struct s3_form *f, struct slice content_type)
 
 /* ---- Fields ---- */
 
+/* Before the policy is checked, since that is about the values that take effect. */
+static enum s3_error insert_filename(struct s3_form *f)
+{
+    const struct slice variable = text_slice("${filename}");
+    size_t len = 0;
+
+    for (uint32_t i = 0; i < f->fields.count; i++) {
+        const size_t start = len;
+        for (struct slice rest = f->fields.at[i].value; rest.len > 0;) {
+            const bool is_variable = slice_starts_with(rest, variable);
+            const struct slice taken = take(&rest, is_variable ? variable.len : 1),
+                               piece = is_variable ? f->filename : taken;
+            if (piece.len > sizeof(f->values) - len)
+                return S3_POST_FIELDS_TOO_LONG;
+            if (piece.len > 0)
+                memcpy(f->values + len, piece.base, piece.len);
+            len += piece.len;
+        }
+        f->fields.at[i].value = (struct slice){f->values + start, len - start};
+    }
+    return S3_OK;
+}
+
 static enum s3_error end_headers(struct s3_form *f, struct slice lines)
 {
     f->name = (struct slice){0};
@@ -79,6 +102,8 @@ static enum s3_error end_headers(struct s3_form *f, struct slice lines)
         }
     }
     f->state = is_named(f->name, "file") ? S3_FORM_FILE : S3_FORM_VALUE;
+    if (f->state == S3_FORM_FILE)
+        return insert_filename(f);
     return f->name.len > 0 ? S3_OK : S3_MALFORMED_POST;
 }
 

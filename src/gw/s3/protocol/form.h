@@ -16,9 +16,9 @@ enum { S3_FORM_HEAD_MAX = 20 << 10, S3_FORM_BOUNDARY_MAX = 70 };
 struct s3_form {
     enum { S3_FORM_VALUE, S3_FORM_HEADERS, S3_FORM_FILE, S3_FORM_END } state;
     struct s3_pairs fields;
-    struct slice filename;
 
     /* Private. */
+    struct slice filename;
     char delimiter[4 + S3_FORM_BOUNDARY_MAX];
     size_t delimiter_len;
     size_t matched;    /* bytes of the file that may be the start of the delimiter */
@@ -26,11 +26,13 @@ struct s3_form {
     struct slice name; /* of the field that is being read */
     size_t len, start; /* of `head`; where that field's headers or value begin */
     char head[S3_FORM_HEAD_MAX];
+    char values[S3_FORM_HEAD_MAX]; /* of `fields`, once the file has begun */
 };
 
 enum s3_error s3_form_init(struct s3_form *f, struct slice content_type);
 
-/* Takes bytes from `in` until the file begins: S3_FORM_FILE. */
+/* Takes bytes from `in` until the file begins: S3_FORM_FILE. Its name has then replaced
+ * ${filename} in all fields. */
 enum s3_error s3_form_read_fields(struct s3_form *f, struct slice *in);
 
 /* The next bytes of the file: perhaps none, and never more than `in` has. */
