@@ -8,6 +8,8 @@
 
 #include <errno.h>
 
+#include "volume/bucket/policy.h"
+
 static void ask_for_attrs(struct permit_question *q, const struct bucket_attrs *attrs)
 {
     q->request_tags = attrs->tags;
@@ -107,6 +109,15 @@ int bucket_may_request(struct bucket_call *c, const struct bucket_object_row *ob
     if (object != NULL && object->body == 0 && c->req->op == BUCKET_GET)
         return may_miss(c);
     return bucket_may(c, action_of(c->req), object);
+}
+
+int bucket_may_delete_some(struct bucket_call *c)
+{
+    struct permit_question q = question(c, &c->bucket, ACTION_DELETE, NULL);
+    const bool by_policy = policy_may_allow(&q);
+
+    q.policy = NULL; /* its Deny may be for other keys */
+    return has_expected_owner(c) && (by_policy || permit(&q)) ? 0 : -EACCES;
 }
 
 int bucket_may_copy(struct bucket_call *c, const struct bucket_row *bucket,

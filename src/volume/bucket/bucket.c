@@ -212,6 +212,10 @@ static int permit_only(struct bucket_call *c)
         int rc = bucket_find(c, c->req->bucket, &c->bucket);
         return rc == 0 && !slice_equals(c->req->expected_owner, c->bucket.user) ? -EACCES : rc;
     }
+    if (c->req->action == ACTION_DELETE && c->req->key.len == 0) { /* DeleteObjects */
+        const int rc = bucket_find(c, c->req->bucket, &c->bucket);
+        return rc != 0 ? rc : bucket_may_delete_some(c);
+    }
     if (c->req->upload != 0)
         return bucket_upload_open(c, &row);
     return c->req->action == ACTION_PUT_ACL || c->req->action == ACTION_PUT_TAGS

@@ -266,6 +266,7 @@ int bucket_may(struct bucket_call *c, enum bucket_action action,
                const struct bucket_object_row *object);
 int bucket_may_request(struct bucket_call *c, const struct bucket_object_row *object);
 int bucket_may_make(struct bucket_call *c); /* c->bucket, with the request's ACL and settings */
+int bucket_may_delete_some(struct bucket_call *c); /* the keys are not known yet */
 int bucket_may_copy(struct bucket_call *c, const struct bucket_row *bucket,
                     const struct bucket_object_row *source);
 /* … go on with an upload, which `upload` describes; NULL: there is none. */

@@ -322,6 +322,23 @@ enum policy_effect policy_evaluate(enum policy_kind kind, const struct permit_qu
     return allows ? POLICY_ALLOW : POLICY_SILENT;
 }
 
+bool policy_may_allow(const struct permit_question *q)
+{
+    json_t *s;
+
+    if ((q->bucket_access & BUCKET_RESTRICTS_POLICY) && policy_is_public(q->policy))
+        return false;
+    for (size_t i = 0; (s = statement_at(q->policy, i)) != NULL; i++) {
+        const struct element actions = element_of(s, "NotAction");
+        if (document_says(s, "Effect", "Allow") &&
+            principal_names(json_object_get(s, "Principal"), q->user) &&
+            (element_matches(actions, text_slice(action_name(q->action, false)), q->user, true) ||
+             element_matches(actions, text_slice(action_name(q->action, true)), q->user, true)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- Mistakes ---- */
 
 /* What follows ARN_S3. */

@@ -35,6 +35,9 @@ bool policy_tests_existence(json_t *policy); /* by CONDITION_OBJECT_EXISTS */
 
 enum policy_effect policy_evaluate(enum policy_kind kind, const struct permit_question *q);
 
+/* Does the bucket's policy allow the user this action, on any object or version and any condition? */
+bool policy_may_allow(const struct permit_question *q);
+
 /* ---- condition.c, for policy.c ---- */
 
 const char *condition_fault(json_t *condition); /* NULL: it is understood */

@@ -213,6 +213,29 @@ def a_write_grant_covers_all_objects(b, at):
 
 
 @case
+def an_unsigned_delete_of_many_is_judged_key_by_key(b, _):
+    keys = ["open/a", "open/kept", "other"]
+    many = {"Bucket": b, "Delete": {"Objects": [{"Key": key} for key in keys]}}
+    for key in keys:
+        s3.put_object(Bucket=b, Key=key)
+    refused(DENIED, anonymous.delete_objects, **many)
+    policy(b, rule("Allow", "*", "GetObject", b + "/*"), rule("Allow", "bob", "DeleteObject", b + "/*"))
+    refused(DENIED, anonymous.delete_objects, **many)
+    policy(b, rule("Allow", "*", "DeleteObject", b + "/open/*"), rule("Deny", "*", "DeleteObject", b + "/open/kept"))
+    refused(DENIED, anonymous.delete_objects, **many, ExpectedBucketOwner="bob")
+    s3.put_public_access_block(Bucket=b, PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
+    refused(DENIED, anonymous.delete_objects, **many)
+    s3.delete_public_access_block(Bucket=b)
+    got = anonymous.delete_objects(**many)
+    assert [row["Key"] for row in got["Deleted"]] == keys[:1], got
+    assert [(row["Key"], row["Code"]) for row in got["Errors"]] == [(key, DENIED) for key in keys[1:]], got
+    assert [o["Key"] for o in s3.list_objects_v2(Bucket=b)["Contents"]] == keys[1:]
+    s3.delete_bucket_policy(Bucket=b)
+    s3.put_bucket_acl(Bucket=b, ACL="public-read-write")
+    assert len(anonymous.delete_objects(**many)["Deleted"]) == 3
+
+
+@case
 def a_form_drops_the_path_of_its_file(b, _):
     for name in "../d/a.txt", "C:\\d\\b.txt":
         assert post(b, s3.generate_presigned_post(b, "u/${filename}")["fields"], name) == 204
