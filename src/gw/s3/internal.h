@@ -89,7 +89,14 @@ enum s3_phase {
     S3_PHASE_ANSWER
 };
 
-enum s3_gate { S3_GATE_NEW, S3_GATE_KEY, S3_GATE_PERMIT, S3_GATE_CORS, S3_GATE_OPEN };
+enum s3_gate {
+    S3_GATE_NEW,
+    S3_GATE_MINIO,
+    S3_GATE_KEY,
+    S3_GATE_PERMIT,
+    S3_GATE_CORS,
+    S3_GATE_OPEN
+};
 
 /* A piece of an object on its way to or from the backend. */
 struct s3_piece {
@@ -123,7 +130,7 @@ struct s3_request {
     enum s3_phase phase;
     enum s3_gate gate;
     const struct s3_op *op;
-    const struct s3_route *route;
+    const struct s3_route *route; /* NULL: it was refused early, or is a health check */
     const char *method;
     bool has_body; /* there is one to come, as the headers say */
     bool is_head, has_acl;
@@ -315,6 +322,7 @@ struct s3_server {
     uint64_t id;
     _Atomic uint64_t ids;
     _Atomic bool is_stopping, is_closing;
+    _Atomic bool has_minio_bucket; /* when minio.c last got an answer */
     _Atomic uint32_t connections;
     struct loop *stop_to; /* is set before stop_msg */
     struct loop_msg *_Atomic stop_msg;
@@ -448,6 +456,11 @@ void s3_audit_key(const struct s3_request *r, const struct s3_xml_key *k, enum s
 enum s3_step s3_gate_pass(struct s3_request *r);
 void s3_key_keep(struct s3_request *r, const struct s3_key *key); /* as r->key, with its policy */
 enum s3_step s3_key_check_expiry(struct s3_request *r); /* once the signature is verified */
+
+/* minio.c */
+bool s3_minio_has_path(const struct s3_request *r);
+enum s3_step s3_minio_ask(struct s3_request *r); /* always S3_WAIT */
+bool s3_minio_is_bucket(struct s3_request *r);   /* afterwards. True: the path is an object's */
 
 /* cors.c */
 
@@ -595,6 +608,6 @@ extern const struct s3_op s3_op_list_buckets, s3_op_make_bucket, s3_op_head_buck
     s3_op_list_versions, s3_op_delete_many, s3_op_get, s3_op_head, s3_op_attributes, s3_op_put,
     s3_op_copy, s3_op_delete, s3_op_upload, s3_op_put_part, s3_op_copy_part, s3_op_complete,
     s3_op_abort, s3_op_list_parts, s3_op_list_uploads, s3_op_get_cors, s3_op_put_cors,
-    s3_op_drop_cors, s3_op_preflight;
+    s3_op_drop_cors, s3_op_preflight, s3_op_minio_health;
 
 #endif /* GW_S3_INTERNAL_H */

@@ -27,8 +27,9 @@ struct s3_meta {
     uint64_t volume; /* s3_key.volume of who asks */
     struct bucket_request request;
     bool changes;
-    uint64_t ticket; /* volume_call.ticket */
-    uint32_t hops;   /* the caller's: how often it was sent on to another volume */
+    uint64_t ticket;      /* volume_call.ticket */
+    uint32_t hops;        /* the caller's: how often it was sent on to another volume */
+    uint32_t patience_ms; /* 0: for longer than any failover */
     uint8_t *memory; /* what the reply's slices point to, and what the backend needs meanwhile */
     uint32_t memory_size;
     void (*done)(struct s3_meta *m);

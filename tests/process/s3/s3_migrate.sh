@@ -53,6 +53,7 @@ mc cat new/locked/large | cmp - large || fail "an encrypted upload"
 { timeout 20 mc watch new/locked 2>&1 || true; } | has 'not supported' || fail "mc watch is not told that there are no events"
 
 mc -q cp --tags a=b --attr colour=red large new/photos/tagged
+timeout 20 mc ready new || fail "mc ready"
 mc mb old/back
 mc -q mirror --preserve new/photos old/back || fail "mc cannot copy out"
 mc cat old/back/tagged | cmp - large || fail "an object that was copied out"

@@ -236,6 +236,24 @@ def an_unsigned_delete_of_many_is_judged_key_by_key(b, _):
 
 
 @case
+def minios_health_paths_yield_to_a_bucket(*_):
+    def statuses():
+        return {status(method, "/minio/health/" + path, signed=False) for method in ("GET", "HEAD") for path in paths}
+
+    paths = "live", "ready", "cluster", "cluster/read"
+    assert statuses() == {200}
+    assert status("GET", "/minio/health/cluster?maintenance=true", signed=False) == 501
+    assert status("GET", "/minio/health/live") == status("GET", "/minio/health/other", signed=False) == 404
+    s3.create_bucket(Bucket="minio")
+    assert statuses() == {403}
+    s3.put_object(Bucket="minio", Key="health/live", Body=b"mine", ACL="public-read")
+    assert read(anonymous, Bucket="minio", Key="health/live") == b"mine"
+    s3.delete_object(Bucket="minio", Key="health/live")
+    s3.delete_bucket(Bucket="minio")
+    assert statuses() == {200}
+
+
+@case
 def a_form_drops_the_path_of_its_file(b, _):
     for name in "../d/a.txt", "C:\\d\\b.txt":
         assert post(b, s3.generate_presigned_post(b, "u/${filename}")["fields"], name) == 204

@@ -182,7 +182,8 @@ static void backend_ask(struct s3_backend *base, struct s3_meta *m)
         .changes = m->changes,
         .reply = m->memory + len,
         .reply_size = m->memory_size - (uint32_t)len,
-        .deadline_ns = loop_now(b->loop) + DEADLINE_MS * NS_PER_MS,
+        .deadline_ns =
+            loop_now(b->loop) + (m->patience_ms != 0 ? m->patience_ms : DEADLINE_MS) * NS_PER_MS,
         .done = backend_on_call,
     };
     volume_call_start(b->volumes, &m->call);

@@ -268,7 +268,7 @@ static enum MHD_Result pass_gate(struct s3_request *r)
 
     if (step == S3_WAIT)
         return sleep_until_woken(r);
-    if (step != S3_REFUSED)
+    if (step != S3_REFUSED && r->op != &s3_op_minio_health)
         s3_client_note(&visit_of(r->connection)->client, r);
     if (step == S3_REFUSED && r->has_body && !body_comes_anyway(r))
         return answer(r);

@@ -16,6 +16,9 @@
  *   NEW -> KEY -> PERMIT -> CORS -> OPEN
  *    |      |               ^ |
  *    +------+---------------+ +--> refused: a browser has to see that, too (cors.c)
+ *
+ * An unsigned request for a health path goes from NEW to MINIO (minio.c). From there it goes to OPEN,
+ * or on like a NEW one if the path is an object's.
  */
 
 static bool remember_key(void *arg, const char *access, char secret[S3_SECRET_SIZE])
@@ -76,6 +79,11 @@ static enum s3_step find_target(struct s3_request *r)
     enum s3_error error = s3_target_parse(
         &r->target, s3_slice(r->uri), s3_header(&r->headers, "host"), r->server->config.domains);
     return error != S3_OK ? s3_refuse(r, error, NULL) : S3_GO_ON;
+}
+
+static bool is_health_check(struct s3_request *r)
+{
+    return s3_minio_has_path(r) && check_auth(r, remember_key) == S3_OK && r->auth.is_anonymous;
 }
 
 /* A browser asks in its own name, even if it asks for a signed request. */
@@ -195,6 +203,16 @@ enum s3_step s3_gate_pass(struct s3_request *r)
     if (r->gate == S3_GATE_NEW) {
         if (find_target(r) == S3_REFUSED)
             return S3_REFUSED;
+        if (is_health_check(r)) {
+            r->gate = S3_GATE_MINIO;
+            return s3_minio_ask(r);
+        }
+    }
+    if (r->gate == S3_GATE_MINIO && !s3_minio_is_bucket(r)) {
+        r->op = &s3_op_minio_health;
+        r->gate = S3_GATE_OPEN;
+    }
+    if (r->gate <= S3_GATE_MINIO) {
         r->gate = look(r) == S3_REFUSED ? S3_GATE_CORS : S3_GATE_KEY;
         if (r->gate == S3_GATE_KEY) {
             s3_ask_key(r);
