@@ -273,6 +273,7 @@ int cli_s3_key_create(struct cli *c, struct problem *p);
 int cli_s3_master_key(struct cli *c, struct problem *p);
 int cli_bucket_show(struct cli *c, struct problem *p);
 int cli_bucket_set(struct cli *c, struct problem *p);
+int cli_bucket_delete(struct cli *c, struct problem *p);
 int cli_s3_key_import(struct cli *c, struct problem *p);
 int cli_s3_key_show(struct cli *c, struct problem *p);
 int cli_s3_key_list(struct cli *c, struct problem *p);

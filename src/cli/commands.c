@@ -266,6 +266,12 @@ static const struct cli_option s3_key_import_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option bucket_delete_options[] = {
+    {"--force", NULL, "delete its objects too; needs --yes"},
+    {"--yes", NULL, "confirm that the data may be destroyed"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option volume_delete_options[] = {
     {"--yes", NULL, "confirm that the data may be destroyed"},
     {FLAG_OF("POST volumes/{name}/delete", "--any-order")},
@@ -621,7 +627,7 @@ const struct cli_command cli_commands[] = {
      "metrics and recent log of each reachable node. It contains names and addresses, but no keys, "
      "tokens or user data.",
      cli_support_bundle},
-    {"jobs", "cancel", "NAME", 1, 1, NULL, "cancel a drain, flatten, image copy or CA rotation",
+    {"jobs", "cancel", "NAME", 1, 1, NULL, "cancel a background job, such as a drain or copy",
      "NAME is the first column of `skerry jobs`. A partial copy is deleted. A partly flattened "
      "clone keeps the space it has used.",
      cli_jobs_cancel},
@@ -1075,9 +1081,11 @@ const struct cli_command cli_commands[] = {
      "JSON is a file, or the text itself. The value `none` removes a setting. Versioning and "
      "object lock cannot be removed, and nobody can shorten compliance retention.",
      cli_bucket_set},
-    {"bucket", "delete", "NAME", 1, 1, ROUTE_OPTIONS("DELETE buckets/{name}"),
-     "delete an empty bucket", "Refused while it has objects. Unfinished uploads are aborted.",
-     cli_run_route},
+    {"bucket", "delete", "NAME", 1, 1, bucket_delete_options, "delete a bucket",
+     "Without --force it must have no objects. With it, a job deletes all versions and then the "
+     "bucket, which takes no uploads meanwhile. The job waits for versions under object lock; "
+     "`skerry jobs cancel NAME` ends it. Unfinished uploads are aborted.",
+     cli_bucket_delete},
     {"map", NULL, "IMAGE[@SNAPSHOT]", 1, 1, map_options, "map an image as a local block device",
      "Prints the device, /dev/nbdN, also linked as /dev/skerry/IMAGE. A separate daemon talks to "
      "all nodes and depends on none, not even the local one, whose directory it only reads. If the "

@@ -125,6 +125,7 @@ enum {
     META_LEVEL_STORE = 5,       /* superblock 6, parity runs, and discarded logs */
     META_LEVEL_BUSY = 5,        /* an OSD reports that its HDD is busy */
     META_LEVEL_S3_SUMS = 5,     /* S3 objects may have SHA-512 and MD5 checksums */
+    META_LEVEL_PURGE = 5,       /* a bucket is deleted with its objects */
     META_LEVEL_ADOPT = 5,       /* replicas merge layers without copying data */
     META_LEVEL_LANE_SUMS = 5,   /* OSDs compare the sums of lanes, and list only what differs */
     META_LEVEL_LOSS_BOUND = 5,  /* an inherited unknown range spares later images */

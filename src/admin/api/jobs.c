@@ -30,7 +30,7 @@ static void append_job(void *arg, const struct job *job)
 }
 
 /* The owner of one volume of buckets has answered. */
-static void take_lifecycle_passes(struct admin_op *op)
+static void take_passes(struct admin_op *op)
 {
     const struct map *m = op->admin->map;
     const struct map_volume *next = map_next_volume_of_buckets(m, op->u.ask.call.volume);
@@ -38,11 +38,12 @@ static void take_lifecycle_passes(struct admin_op *op)
     const bool clocks_differ = meta_agreed_ms(meta_access(c->meta), loop_now(c->loop)) == 0;
     struct bucket_reply reply;
 
-    if (admin_bucket_reply(op, &reply) >= 0)
-        job_kind_visit(
-            &job_kind_lifecycle,
-            &(struct job_view){.map = m, .sweeps = reply.entries, .clocks_differ = clocks_differ},
-            append_job, op);
+    if (admin_bucket_reply(op, &reply) >= 0) {
+        const struct job_view view = {
+            .map = m, .sweeps = reply.entries, .clocks_differ = clocks_differ};
+        job_kind_visit(&job_kind_lifecycle, &view, append_job, op);
+        job_kind_visit(&job_kind_bucket_deletion, &view, append_job, op);
+    }
     if (next != NULL && op->u.ask.call.result == 0)
         admin_ask_again(op, next->id);
     else
@@ -54,7 +55,7 @@ static void admin_jobs(struct admin_op *op)
     struct admin *a = op->admin;
 
     if (op->state == ADMIN_ASK) {
-        take_lifecycle_passes(op);
+        take_passes(op);
         return;
     }
     const struct map_volume *buckets = map_volume_of_buckets(a->map);

@@ -93,10 +93,7 @@ void admin_bucket_refusal(struct admin_op *op, const char *name, int error)
         problem_set(&p, PROBLEM_EXISTS, "bucket_not_empty", "bucket %.64s is not empty", name);
         problem_why(
             &p, "a bucket can only be deleted once it has no objects, versions or delete markers");
-        problem_action(
-            &p,
-            "delete its objects with an S3 client, for example: aws s3 rm --recursive s3://%.64s",
-            name);
+        problem_action(&p, "to destroy them all: skerry bucket delete %.64s --force --yes", name);
     } else if (error == -ENOSPC || error == -EDQUOT) {
         problem_set(&p, PROBLEM_FAILED, "no_room", "no more buckets can be created");
         problem_why(&p, "disks are full, or the limit of %d buckets is reached",
@@ -326,23 +323,45 @@ static void admin_bucket_create(struct admin_op *op)
         admin_answer(op, 201, json_incref(op->rows));
 }
 
-static void admin_bucket_delete(struct admin_op *op)
+/* BUCKET_DROP, BUCKET_PURGE or BUCKET_PURGE_STOP. */
+static void bucket_end(struct admin_op *op, enum bucket_op how)
 {
     const struct map_volume *v = map_volume_of_buckets(op->admin->map);
-    struct bucket_request request = {.op = BUCKET_DROP, .bucket = {op->name, strlen(op->name)}};
-    struct bucket_reply r;
+    struct bucket_request request = {.op = how, .bucket = {op->name, strlen(op->name)}};
+    struct bucket_reply r = {0};
     int result = op->state == ADMIN_ASK ? admin_bucket_reply(op, &r) : 0;
+    struct problem p;
 
     if (admin_bucket_follow(op))
         return;
-    if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO)
+    if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO) {
         admin_answer_not_found(op, "bucket");
-    else if (result < 0)
+    } else if (result < 0) {
         admin_bucket_refusal(op, op->name, result);
-    else if (op->state == ADMIN_ASK)
-        admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "deleted", true));
-    else
+    } else if (op->state == ADMIN_ASK) {
+        const bool is_deleted = how != BUCKET_PURGE_STOP && !r.more;
+        admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "deleted", is_deleted));
+    } else if (how != BUCKET_DROP && op->admin->map->level < META_LEVEL_PURGE) {
+        problem_before_upgrade(&p);
+        admin_answer_problem(op, &p);
+    } else {
         admin_bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
+    }
+}
+
+static void admin_bucket_delete(struct admin_op *op)
+{
+    bucket_end(op, BUCKET_DROP);
+}
+
+static void admin_bucket_purge(struct admin_op *op)
+{
+    bucket_end(op, BUCKET_PURGE);
+}
+
+static void admin_bucket_purge_stop(struct admin_op *op)
+{
+    bucket_end(op, BUCKET_PURGE_STOP);
 }
 
 /* ---- Routes ---- */
@@ -374,5 +393,15 @@ const struct route s3_routes[] = {
     {ROUTE(DELETE, "buckets/{name}", ROLE_OPERATOR, SCOPE_CLOSED, "deleted bucket"),
      .event_flags = EVENT_EVERYDAY, .id = "deleteBucket", .summary = "Delete a bucket",
      .returns = "Deleted", .start = admin_catch_up, .finish = admin_bucket_delete},
+
+    {ROUTE(POST, "buckets/{name}/deletion", ROLE_OPERATOR, SCOPE_CLOSED,
+           "forced the deletion of bucket"),
+     .id = "startBucketDeletion", .summary = "Delete a bucket with all its objects, as a job",
+     .returns = "Deleted", .start = admin_catch_up, .finish = admin_bucket_purge},
+
+    {ROUTE(DELETE, "buckets/{name}/deletion", ROLE_OPERATOR, SCOPE_CLOSED,
+           "cancelled the deletion of bucket"),
+     .id = "cancelBucketDeletion", .summary = "Cancel that job, and keep the objects that are left",
+     .returns = "Deleted", .start = admin_catch_up, .finish = admin_bucket_purge_stop},
     {0},
 };

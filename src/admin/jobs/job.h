@@ -25,6 +25,7 @@
     X(deletion)          \
     X(scrub)             \
     X(lifecycle)         \
+    X(bucket_deletion)   \
     X(backup)            \
     X(backup_list)       \
     X(restore)           \

@@ -35,6 +35,8 @@ static void list_passes(const struct job_view *view, struct job_list *list)
 
     list_failing_volumes(view, list);
     for (size_t at = 0; at < view->sweeps.len && bucket_entry_next(view->sweeps, &at, &e);) {
+        if (e.is_marker) /* bucket_deletion.c */
+            continue;
         snprintf(name, sizeof(name), "%.*s", (int)e.name.len, (const char *)e.name.base);
         struct job job = job_make(list, UINT32_MAX - list->count, name); /* no volume's ID */
         job.is_idle = e.object.modified_ns != 0;

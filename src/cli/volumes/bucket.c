@@ -1,5 +1,5 @@
 /*
- * `skerry bucket show` and `bucket set` print and change an S3 bucket's properties.
+ * `skerry bucket show`, `bucket set` and `bucket delete` print, change and delete an S3 bucket.
  * `skerry s3 master-key` prints the cluster's S3 master key.
  */
 
@@ -79,6 +79,30 @@ int cli_bucket_show(struct cli *c, struct problem *p)
 int cli_bucket_set(struct cli *c, struct problem *p)
 {
     return request(c, "PATCH buckets/{name}", p);
+}
+
+int cli_bucket_delete(struct cli *c, struct problem *p)
+{
+    const bool is_forced = cli_value(c, "--force") != NULL;
+    const char *name = c->args[0];
+    json_t *reply;
+
+    if (is_forced && cli_value(c, "--yes") == NULL) {
+        problem_set(p, PROBLEM_SAFETY, "needs_yes",
+                    "deleting bucket %.64s destroys its objects, with all their versions", name);
+        problem_action(p, "add --yes to confirm");
+        return -1;
+    }
+    if (cli_request(c, is_forced ? "POST buckets/{name}/deletion" : "DELETE buckets/{name}", name,
+                    NULL, &reply, p) < 0)
+        return -1;
+    const bool is_printed = cli_print_json(c, reply);
+    if (!is_printed && json_is_true(json_object_get(reply, "deleted")))
+        printf("Deleted bucket %s.\n", name);
+    else if (!is_printed)
+        printf("Bucket %s is being deleted.\nNext: skerry jobs shows the progress\n", name);
+    json_decref(reply);
+    return 0;
 }
 
 int cli_s3_master_key(struct cli *c, struct problem *p)

@@ -155,7 +155,9 @@ int bucket_may_continue(struct bucket_call *c, const struct bucket_object_row *u
     }
     if (upload == NULL && decide(&c->bucket, &q) != 0)
         q.action = ACTION_PUT; /* whoever could have started it may learn that it is gone */
-    return has_expected_owner(c) ? decide(&c->bucket, &q) : -EACCES;
+    if (!has_expected_owner(c) || decide(&c->bucket, &q) != 0)
+        return -EACCES;
+    return c->bucket.is_purged && upload != NULL && q.action == ACTION_PUT ? -EROFS : 0;
 }
 
 /* ---- New objects ---- */
@@ -227,6 +229,8 @@ int bucket_may_create(struct bucket_call *c)
         rc = may_add(c, ACTION_PUT_RETENTION);
     if (rc == 0 && attrs->hold != BUCKET_HOLD_UNSET)
         rc = may_add(c, ACTION_PUT_HOLD);
+    if (rc == 0 && c->bucket.is_purged)
+        rc = -EROFS;
     return rc != 0 ? rc : bucket_lock_check(c);
 }
 

@@ -231,7 +231,7 @@ static bool would_shed_quota(const struct bucket_call *c)
             c->bucket.settings[BUCKET_QUOTA_OBJECTS].len > 0);
 }
 
-static int drop(struct bucket_call *c)
+int bucket_drop(struct bucket_call *c)
 {
     int rc = bucket_call_open(c);
 
@@ -259,12 +259,19 @@ static int drop(struct bucket_call *c)
     return rc != 0 ? rc : bucket_loosen(c->b, BUCKET_LOOSE_BUCKET, c->bucket.number);
 }
 
+static int list_passes(struct bucket_call *c)
+{
+    const int rc = bucket_purges(c);
+
+    return rc != 0 ? rc : bucket_sweeps(c);
+}
+
 /* ---- a request ---- */
 
 static int (*const operations[BUCKET_OP_LAST + 1])(struct bucket_call *c) = {
     [BUCKET_MAKE] = make,
     [BUCKET_HEAD] = bucket_head,
-    [BUCKET_DROP] = drop,
+    [BUCKET_DROP] = bucket_drop,
     [BUCKET_ALL] = bucket_list,
     [BUCKET_BEGIN] = bucket_begin,
     [BUCKET_PUT] = bucket_put,
@@ -290,8 +297,10 @@ static int (*const operations[BUCKET_OP_LAST + 1])(struct bucket_call *c) = {
     [BUCKET_CONFIGURE] = bucket_configure,
     [BUCKET_CONFIGURATION] = bucket_configuration,
     [BUCKET_AMEND] = bucket_amend,
-    [BUCKET_SWEEPS] = bucket_sweeps,
+    [BUCKET_SWEEPS] = list_passes,
     [BUCKET_PIN] = bucket_pin,
+    [BUCKET_PURGE] = bucket_purge_start,
+    [BUCKET_PURGE_STOP] = bucket_purge_stop,
 };
 
 /* What was begun may be completed: its bytes are there. */

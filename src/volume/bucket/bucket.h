@@ -109,6 +109,7 @@ enum bucket_access {
  * attrs.until_ms. -EKEYREJECTED: the bucket wants it encrypted. -EOVERFLOW: over the bucket's quota.
  * -EIDRM: no such version. -EISDIR: the version is a delete marker. -ERANGE: a retention date in the
  * past. -E2BIG: compliance retention for longer than allowed.
+ * -EROFS: the bucket is being purged, and takes no uploads.
  * -EAGAIN: the cluster's time is not known yet, or the gateway's map is too old.
  */
 enum bucket_op {
@@ -162,7 +163,13 @@ enum bucket_op {
     BUCKET_SWEEPS,
     /* Feature level 4. body, begun_epoch. -ENOENT: some of its bytes may have been freed */
     BUCKET_PIN,
-    BUCKET_OP_LAST = BUCKET_PIN
+    /* Feature level 5, for the administrator. As DROP; but a bucket with objects is emptied in the
+     * background (reply.more), and dropped then. Meanwhile SWEEPS has an `is_marker` entry for it:
+     * `objects` are left, object.size were removed, object.id are locked; object.modified_ns is not 0
+     * while it waits for those */
+    BUCKET_PURGE,
+    BUCKET_PURGE_STOP, /* the bucket stays, with what is left */
+    BUCKET_OP_LAST = BUCKET_PURGE_STOP
 };
 
 enum bucket_setting {
@@ -180,7 +187,8 @@ enum bucket_setting {
     BUCKET_LOCATION,      /* text */
     BUCKET_ACL,           /* permit.h; set by MAKE and ACCESS */
     BUCKET_SETTING_COUNT,
-    BUCKET_ACCESS_BITS = 255 /* the owner's: see ACCESS */
+    BUCKET_PURGE_STATE = 254, /* purge.c */
+    BUCKET_ACCESS_BITS = 255  /* the owner's: see ACCESS */
 };
 
 /* Settings as pairs, whose names are one byte. */
@@ -396,8 +404,8 @@ void buckets_set_room(struct buckets *b, uint64_t left, bool is_full);
 
 /* The time on which most nodes agree, or 0: then nothing expires. And a day of lifecycle rules. */
 void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s);
-void buckets_set_compliance_max(struct buckets *b, int64_t ms); /* of new retention; 0: none */
-void buckets_pause_lifecycle(struct buckets *b, bool is_paused);
+void buckets_set_compliance_max(struct buckets *b, int64_t ms);  /* of new retention; 0: none */
+void buckets_pause_lifecycle(struct buckets *b, bool is_paused); /* and purges */
 
 /* A restore gives shards new numbers. The table `forward` keeps those that they first had. */
 struct map;
@@ -409,7 +417,7 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
                     uint8_t *memory);
 
 /* A bounded piece of what requests leave to be done later: rows of objects, uploads and buckets
- * that are gone, numbers that never came back, lifecycle rules. *has_more: there is more that could be done now. */
+ * that are gone, numbers that never came back, lifecycle rules, purges. *has_more: there is more that could be done now. */
 int buckets_clean(struct buckets *b, struct ages ages, bool *has_more);
 
 /* As fs_garbage_from(). A content whose length is not known ends at BUCKET_CONTENT_MAX. */

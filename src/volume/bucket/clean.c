@@ -118,5 +118,8 @@ int buckets_clean(struct buckets *b, struct ages ages, bool *has_more)
         if (rc == 0 && !*has_more)
             rc = clean_begun(b, ages, has_more);
     }
-    return rc != 0 || *has_more ? rc : bucket_sweep(b, ages, has_more);
+    if (rc != 0 || *has_more)
+        return rc;
+    rc = bucket_sweep(b, ages, has_more);
+    return rc != 0 ? rc : bucket_purge(b, has_more);
 }

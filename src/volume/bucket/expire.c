@@ -260,7 +260,7 @@ int bucket_sweep(struct buckets *b, struct ages ages, bool *has_more)
 int bucket_sweeps(struct bucket_call *c)
 {
     sqlite3_stmt *st = c->b->queries[BUCKET_SWEEP_LIST];
-    size_t len = 0;
+    size_t len = c->reply->entries.len;
     bool found;
     int rc;
 

@@ -80,6 +80,7 @@ enum bucket_query {
     BUCKET_VERSION_ANY,
     BUCKET_VERSION_LIST,
     BUCKET_VERSION_NEWER,
+    BUCKET_PURGE_LIST,
     BUCKET_FORWARD_GET,
     BUCKET_FORWARD_ADD,
     BUCKET_UNFINISHED_GET,
@@ -142,6 +143,11 @@ struct buckets {
         uint64_t revision; /* of the map */
         uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX], first_ids[MAP_BUCKET_VOLUMES_MAX];
     } restored; /* buckets_set_shards() */
+    struct {
+        uint64_t bucket; /* that had the last step */
+        /* No pass that waits has ended before this. 0: unknown; INT64_MAX: there is no purge. */
+        int64_t ended_ms;
+    } purge;
     uint64_t parsed_uses;
     struct bucket_parsed policies[BUCKET_PARSED_SLOTS], lifecycles[BUCKET_PARSED_SLOTS];
     struct bucket_parsed key_policies[BUCKET_PARSED_SLOTS]; /* `bucket` is a hash of the text */
@@ -217,6 +223,7 @@ struct bucket_row {
     int64_t made_ns;
     struct slice name, user;
     uint8_t access;
+    bool is_purged;
     struct slice settings[BUCKET_SETTING_COUNT];
 };
 
@@ -253,6 +260,7 @@ int bucket_call_open(
 int bucket_call_open_key(struct bucket_call *c); /* … of an operation with a key */
 int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out); /* -ENXIO */
 int bucket_head(struct bucket_call *c);
+int bucket_drop(struct bucket_call *c);
 
 /* ---- overwrite.c ---- */
 
@@ -272,8 +280,8 @@ int bucket_may_copy(struct bucket_call *c, const struct bucket_row *bucket,
 /* … go on with an upload, which `upload` describes; NULL: there is none. */
 int bucket_may_continue(struct bucket_call *c, const struct bucket_object_row *upload,
                         struct slice context);
-int bucket_may_create(
-    struct bucket_call *c); /* an object with the request's attrs; also -EOPNOTSUPP, -ENOTTY */
+/* … make an object with the request's attrs; also -EOPNOTSUPP, -ENOTTY, -EROFS */
+int bucket_may_create(struct bucket_call *c);
 struct slice bucket_owner_of_new(const struct bucket_call *c, const struct bucket_object_row *row);
 int bucket_access_set(struct bucket_call *c, uint8_t access); /* and the request's ACL */
 int bucket_access(struct bucket_call *c);
@@ -313,6 +321,13 @@ int bucket_sweep_restart(struct bucket_call *c, bool has_rules);
 int bucket_sweep(struct buckets *b, struct ages ages, bool *has_more);
 int bucket_sweeps(struct bucket_call *c);
 void bucket_expiry_tell(struct bucket_call *c, const struct bucket_object_row *row);
+
+/* ---- purge.c ---- */
+
+int bucket_purge_start(struct bucket_call *c);
+int bucket_purge_stop(struct bucket_call *c);
+int bucket_purges(struct bucket_call *c);            /* the first entries of SWEEPS */
+int bucket_purge(struct buckets *b, bool *has_more); /* one step; it never clears *has_more */
 
 /* ---- order.c: changes that come late ---- */
 

@@ -15,7 +15,8 @@
 
 static_assert(BUCKET_VERSIONING == 2 && BUCKET_LOCK == 3 && BUCKET_POLICY == 4 &&
                   BUCKET_LIFECYCLE == 5 && BUCKET_SETTING_COUNT == 12 &&
-                  BUCKET_ACCESS_BITS == 255 && (BUCKET_BLOCK | BUCKET_OWNER_ENFORCED) == 0xfe,
+                  BUCKET_PURGE_STATE == 254 && BUCKET_ACCESS_BITS == 255 &&
+                  (BUCKET_BLOCK | BUCKET_OWNER_ENFORCED) == 0xfe,
               "the statements say so");
 
 /* clang-format off */
@@ -55,6 +56,9 @@ static const char *const statements[] = {
     "INSERT INTO loss (kind, bucket) SELECT 'lifecycle', name FROM bucket"
     " WHERE " FACT(has_lost_changes) " AND number IN " HAS_RULES ";"
     "DELETE FROM sweep WHERE " FACT(has_lost_changes) " OR bucket NOT IN " HAS_RULES ";",
+
+    /* Nor must a purge that was cancelled there. */
+    "DELETE FROM setting WHERE kind = 254 AND " FACT(has_lost_changes) ";",
 };
 
 /* clang-format on */

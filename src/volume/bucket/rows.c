@@ -105,7 +105,8 @@ static const char leftovers[] =
     "at, len, content, offset, iif(content = 0 AND offset <> 0, (SELECT data FROM inline WHERE " \
     "number = offset), bytes)"
 
-static_assert(BUCKET_CORS == 1 && BUCKET_LOCATION == 10, "the queries say so");
+static_assert(BUCKET_CORS == 1 && BUCKET_LOCATION == 10 && BUCKET_PURGE_STATE == 254,
+              "the queries say so");
 
 static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_TOTAL_GET] = "SELECT number_last, content_last FROM total",
@@ -221,6 +222,11 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
         " FROM version WHERE bucket = ?1 AND (key, rank) > (?3, -?2) ORDER BY key, rank",
     [BUCKET_VERSION_NEWER] = "SELECT count(*) FROM (SELECT 1 FROM version WHERE bucket = ?1"
                              " AND key = ?4 AND rank < -?2 AND superseded <> 0 LIMIT ?3)",
+
+    /* In turn, from the one after the bucket ?1. */
+    [BUCKET_PURGE_LIST] = "SELECT value, name, objects FROM bucket CROSS JOIN setting"
+                          " ON setting.bucket = number AND kind = 254 WHERE length(value) > 0"
+                          " ORDER BY number <= ?1, number",
 
     [BUCKET_FORWARD_GET] = "SELECT volume FROM forward WHERE name = ?1",
     [BUCKET_FORWARD_ADD] = "INSERT INTO forward VALUES (?2, ?1)",

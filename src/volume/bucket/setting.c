@@ -117,6 +117,8 @@ int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
         const struct slice value = query_column_bytes(st, 1);
         if (kind == BUCKET_ACCESS_BITS && value.len > 0)
             bucket->access = *(const uint8_t *)value.base;
+        else if (kind == BUCKET_PURGE_STATE)
+            bucket->is_purged = value.len > 0;
         else if (kind < BUCKET_SETTING_COUNT && c->req->action == ACTION_NONE &&
                  c->req->user.len > 0)
             rc = -EAGAIN; /* its gateway has yet to learn of feature level 3 */

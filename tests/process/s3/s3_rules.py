@@ -254,6 +254,36 @@ def minios_health_paths_yield_to_a_bucket(*_):
 
 
 @case
+def a_forced_deletion_is_a_job_that_waits_for_locks(b, at):
+    def jobs():
+        return [(job["name"], job["state"]) for job in cli("jobs") if job["kind"] == "bucket_deletion"]
+
+    cli("bucket", "set", b, "--versioning", "enabled", "--object-lock", "on")
+    for n in range(6):
+        s3.put_object(Bucket=b, Key=f"other{n % 2}", Body=os.urandom(50_000))
+    s3.delete_object(Bucket=b, Key="other0")
+    s3.put_object(**at, Body=b"held", ObjectLockLegalHoldStatus="ON")
+    upload = with_part(s3, start(s3, at))
+    cli("bucket", "delete", b, fails="bucket_not_empty")
+    cli("bucket", "delete", b, "--force", fails="needs_yes")
+    assert cli("bucket", "delete", b, "--force", "--yes")["deleted"] is False
+    refused("InvalidBucketState", s3.put_object, **at)
+    refused("InvalidBucketState", s3.complete_multipart_upload, **upload)
+    eventually(lambda: jobs() == [(b, "held_up")])
+    assert cli("bucket", "show", b)["objects"] == 1 and read(s3, **at) == b"held"
+    cli("jobs", "cancel", b)
+    assert jobs() == []
+    s3.put_object(Bucket=b, Key="again")
+    s3.put_object_legal_hold(**at, LegalHold={"Status": "OFF"})
+    cli("bucket", "delete", b, "--force", "--yes")
+    eventually(lambda: outcome(s3.list_objects_v2, Bucket=b) == "NoSuchBucket")
+    assert jobs() == []
+    s3.create_bucket(Bucket=b)
+    assert cli("bucket", "delete", b, "--force", "--yes")["deleted"] is True
+    cli("volume", "check", "s3")
+
+
+@case
 def a_form_drops_the_path_of_its_file(b, _):
     for name in "../d/a.txt", "C:\\d\\b.txt":
         assert post(b, s3.generate_presigned_post(b, "u/${filename}")["fields"], name) == 204

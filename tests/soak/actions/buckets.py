@@ -19,6 +19,19 @@ def use_new_bucket(soak, dice):
         bucket.delete()
 
 
+@tenant_action("POST buckets/{name}/deletion", "DELETE buckets/{name}/deletion")
+def delete_full_bucket(soak, dice):
+    if soak.admin.level < 5:
+        raise Skip("the feature level is too low")
+    with Bucket(soak, dice.choice(MAIN_POOLS), "scratch", versioned=dice.random() < 0.5, largest=200 * KIB).create().use() as bucket:
+        with contextlib.suppress(Skip):
+            for _ in range(4):
+                bucket.put(bucket.some_key())
+        soak.admin("DELETE", f"buckets/{bucket.name}/deletion")  # there is none
+        bucket.verify()
+        bucket.delete_by_force()
+
+
 @tenant_action("PATCH buckets/{name}")
 def set_bucket_quota(soak, dice):
     with some(soak, dice, Bucket).use() as bucket:

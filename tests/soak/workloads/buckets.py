@@ -11,6 +11,7 @@ import botocore.config
 import botocore.exceptions as boto
 import s3_sign
 import urllib3
+from admin import Refused
 from journal import Skip
 from space import KIB, MIB, Extent
 from workloads import Busy, NoSpace, Subject, agree
@@ -70,6 +71,24 @@ class Bucket(Subject):
             for key, version in listed:
                 self.call("delete_object", Key=key, VersionId=version)
         self.admin("DELETE", f"buckets/{self.name}")
+        self.retire()
+
+    def delete_by_force(self):
+        """If a version is retained for long enough, the job is cancelled once, and must have spared it."""
+        path, versions = f"buckets/{self.name}/deletion", [(key, one) for key, all_of in self.objects.items() for one in all_of]
+        self.admin("POST", path)
+        for key, version in versions:
+            if version.retained_until > time.time() + 10:
+                time.sleep(2)
+                is_there = self.fetch(key, version, "NoSuchVersion NoSuchBucket", VersionId=version.id)
+                assert is_there or time.time() > version.retained_until - 1, f"{self.name}/{key} was deleted under retention"
+                try:
+                    self.admin("DELETE", path)
+                    self.admin("POST", path)
+                except Refused as refusal:
+                    assert refusal.status == 404 and time.time() > version.retained_until - 1, refusal
+                break
+        self.soak.monitor.until(lambda: not self.attempt("NoSuchBucket", "list_objects_v2"), f"{self.name} is not deleted", 150)
         self.retire()
 
     def versions(self):

@@ -334,6 +334,25 @@ static void a_damaged_wal_does_not_undo_a_policy_or_serve_freed_data(void **stat
     world_destroy(w);
 }
 
+static void a_damaged_wal_does_not_resume_a_cancelled_purge(void **state)
+{
+    struct world *w = world_filled();
+    struct model late = {.bucket = "plain", .key = "late"};
+
+    (void)state;
+    assert_true(ask(w, REQUEST(PURGE, NONE), "", "plain", NULL).more);
+    vfs_pack_wal(w->vfs);
+    world_checkpoint(w);
+    assert_int_equal(ask(w, REQUEST(PURGE_STOP, NONE), "", "plain", NULL).status, 0);
+    put(w, &late, 1, false);
+    world_keep(w);
+    world_damage(w, WAL_BLOCK, 1, LOST);
+    world_recover(w);
+    assert_true(is_reported(w, "recent_changes", NULL, NULL));
+    assert_int_equal(ask(w, REQUEST(SWEEPS, NONE), "", NULL, NULL).entries.len, 0);
+    world_destroy(w);
+}
+
 static void zeros_that_are_locked_or_beside_data_outlast_a_damaged_wal(void **state)
 {
     struct world *w = world_filled();
@@ -443,6 +462,7 @@ int main(void)
         cmocka_unit_test(so_does_a_malformed_one),
         cmocka_unit_test(data_that_lost_its_key_is_private_and_stays_locked),
         cmocka_unit_test(a_damaged_wal_does_not_undo_a_policy_or_serve_freed_data),
+        cmocka_unit_test(a_damaged_wal_does_not_resume_a_cancelled_purge),
         cmocka_unit_test(zeros_that_are_locked_or_beside_data_outlast_a_damaged_wal),
         cmocka_unit_test(buckets_whose_names_are_lost_twice_get_new_ones),
         cmocka_unit_test(any_flipped_bit_leaves_consistent_buckets),

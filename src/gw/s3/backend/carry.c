@@ -405,6 +405,8 @@ enum s3_error s3_status_error(int status)
         return S3_PRECONDITION_FAILED;
     case -ENOTEMPTY:
         return S3_BUCKET_NOT_EMPTY;
+    case -EROFS:
+        return S3_BUCKET_BEING_DELETED;
     case -ESTALE:
         return S3_OPERATION_ABORTED;
     case -EBADMSG:

@@ -80,6 +80,7 @@ static const struct s3_error_text texts[S3_ERROR_COUNT] = {
                                   "The bucket already exists and belongs to somebody else."},
     [S3_BUCKET_ALREADY_OWNED_BY_YOU] = {409, "BucketAlreadyOwnedByYou",
                                         "You already own this bucket."},
+    [S3_BUCKET_BEING_DELETED] = {409, "InvalidBucketState", "The bucket is being deleted."},
     [S3_BUCKET_NOT_EMPTY] = {409, "BucketNotEmpty", "The bucket is not empty."},
     [S3_INVALID_PART] = {400, "InvalidPart", "A part does not exist or has another ETag."},
     [S3_INVALID_PART_ORDER] = {400, "InvalidPartOrder",
