@@ -32,6 +32,7 @@ enum {
     DB_TAIL_AHEAD = 256 << 20, /* bytes that are zeroed ahead of a growing file, at most */
     DB_ROWS_MAX = 8192,        /* with more changed rows a transaction takes no further request */
     DB_FREED_S = 5,            /* until the disks have reported the space that was freed */
+    DB_WAL_ROOM = 16,          /* the WAL grows to this part of what the pool has left, at most */
     DB_ROOM_ROUNDS = 16,       /* of freeing, before a request may try to commit again */
 };
 
@@ -174,6 +175,8 @@ static int db_roll_back(struct db *db, int result)
     if (!sqlite3_get_autocommit(sqlite)) /* after some errors it is rolled back already */
         db->disk_error = db_error(db, sqlite3_exec(sqlite, "ROLLBACK", NULL, NULL, NULL));
     vfs_forget(db->vfs);
+    if (result == -EFBIG) /* it may fit into an empty WAL */
+        vfs_checkpoint(db->vfs);
     return result;
 }
 
@@ -666,6 +669,14 @@ static int clean_garbage(struct db *db, bool *has_more)
     return result;
 }
 
+static int clean_wal(struct db *db, bool *has_more)
+{
+    const int result = db_error(db, vfs_age_wal(db->vfs, db->now.steady_ns));
+
+    *has_more = false;
+    return result < 0 ? db_roll_back(db, result) : 0;
+}
+
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count)
 {
     if (db->tables.files != NULL)
@@ -701,7 +712,7 @@ int db_make_room(struct db *db, struct db_time now)
 int db_clean(struct db *db, struct db_time now, bool *has_more)
 {
     int (*const steps[])(struct db *, bool *) = {clean_replies, clean_tables, clean_spills,
-                                                 clean_garbage};
+                                                 clean_garbage, clean_wal};
 
     db->now = now;
     *has_more = false;
@@ -757,6 +768,7 @@ void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)
                       : replies < DB_REPLIES_MIN ? DB_REPLIES_MIN
                                                  : replies;
     tables_set_room(&db->tables, room, is_full);
+    vfs_set_wal_room(db->vfs, is_full ? 0 : room->left / DB_WAL_ROOM);
 }
 
 void db_set_policy(struct db *db, const struct fs_policy *policy)

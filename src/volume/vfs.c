@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -13,6 +14,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "io/loop.h"
 #include "volume/layout.h"
 #include "volume/wal.h"
 
@@ -24,6 +26,9 @@ enum {
     VFS_RUN_MIN = 6,  /* pages: more than one look-up reads */
     VFS_AHEAD = 64,   /* blocks, at most */
     VFS_PATH_MAX = 64,
+    VFS_CACHE_DEFAULT = 2000 << 10, /* SQLite's */
+    VFS_FRAMES_MIN = 1000,          /* between checkpoints */
+    VFS_FRAMES_MAX = 48 << 10,      /* leaves a quarter of VFS_WAL_MAX to the next transaction */
 };
 
 /*
@@ -76,6 +81,8 @@ struct vfs {
     uint8_t *buf; /* VFS_WRITE_MAX bytes */
     struct vfs_run runs[VFS_RUNS];
     uint64_t page_reads, cache_bytes;
+    uint64_t wal_room;    /* vfs_set_wal_room() */
+    uint64_t wal_long_ns; /* since when it is known to be long; 0: it is not */
     struct volume_write writes[VFS_WRITES_MAX];
 };
 
@@ -220,7 +227,9 @@ static int region_block(struct vfs_region *r, uint64_t number, bool all, struct 
         return 0;
 
     int result = 0;
-    bool is_stored = number * VFS_BLOCK < r->stored;
+    /* The first block must keep its records until the next header is durable (V8). */
+    const bool is_appended = all && r->packed != NULL && number > 0;
+    const bool is_stored = number * VFS_BLOCK < r->stored && !is_appended;
     if (is_stored && r->keeps) {
         const int loaded = region_load_chunk(r, number);
         *out = block_find(r, number);
@@ -388,18 +397,26 @@ static uint32_t region_gather(struct vfs_region *r)
     return count;
 }
 
+static int region_flush(struct vfs_region *r)
+{
+    int result = 0;
+
+    while (result == 0 && !list_empty(&r->dirty)) {
+        result = disk_write(r->vfs, region_gather(r));
+        for (uint32_t i = 0; i < VFS_RUNS && !r->keeps && RULE(fresh_pages); i++)
+            r->vfs->runs[i].count = 0;
+    }
+    return result;
+}
+
 /* The blocks, and then that they are there. */
 static int region_sync(struct vfs_region *r)
 {
     uint64_t stored = r->size;
+    const int result = region_flush(r);
 
-    while (!list_empty(&r->dirty)) {
-        int result = disk_write(r->vfs, region_gather(r));
-        for (uint32_t i = 0; i < VFS_RUNS && !r->keeps && RULE(fresh_pages); i++)
-            r->vfs->runs[i].count = 0;
-        if (result < 0)
-            return result;
-    }
+    if (result < 0)
+        return result;
     if (r->keeps) { /* to save headers: not for each block anew, nor when it gets shorter */
         stored = (stored + VFS_CHUNK - 1) / VFS_CHUNK * VFS_CHUNK;
         if (stored < r->stored)
@@ -456,9 +473,9 @@ static int file_read(sqlite3_file *file, void *buf, int len, sqlite3_int64 offse
     uint64_t left = from < region_file_size(r) ? region_file_size(r) - from : 0;
     uint32_t count = left < (uint64_t)len ? (uint32_t)left : (uint32_t)len;
 
-    if (r->packed != NULL && count > 0)
-        wal_read(r->packed, buf, from, count);
-    else if (region_read(r, buf, from, count) < 0)
+    const int result = r->packed != NULL && count > 0 ? wal_read(r->packed, buf, from, count)
+                                                      : region_read(r, buf, from, count);
+    if (result < 0)
         return SQLITE_IOERR_READ;
     memset((uint8_t *)buf + count, 0, (uint32_t)len - count);
     return count < (uint32_t)len ? SQLITE_IOERR_SHORT_READ : SQLITE_OK;
@@ -473,12 +490,20 @@ static int file_write(sqlite3_file *file, const void *data, int len, sqlite3_int
     /* SQLite writes the header only when the database has all frames. */
     if (r->keeps && offset == 0 && r->vfs->packs && r->packed == NULL)
         r->packed = wal_create(packed_store(r->vfs));
+    if (r->packed != NULL && offset == 0) {
+        region_cut(r, VFS_BLOCK);
+        r->vfs->wal_long_ns = 0;
+    }
     if (r->packed != NULL) {
         wal_write(r->packed, data, (uint64_t)offset, (uint32_t)len);
         return SQLITE_OK;
     }
-    return region_write(r, data, (uint64_t)offset, (uint32_t)len) < 0 ? SQLITE_IOERR_WRITE
-                                                                      : SQLITE_OK;
+    int result = region_write(r, data, (uint64_t)offset, (uint32_t)len);
+    /* A large checkpoint would hold a second copy of the WAL. */
+    if (result == 0 && r == &r->vfs->file && r->blocks.count >= VFS_WRITES_MAX &&
+        r->vfs->disk.write != NULL)
+        result = region_flush(r);
+    return result < 0 ? SQLITE_IOERR_WRITE : SQLITE_OK;
 }
 
 static int file_truncate(sqlite3_file *file, sqlite3_int64 size)
@@ -629,6 +654,60 @@ static int vfs_time(sqlite3_vfs *vfs, double *out)
     return SQLITE_ERROR;
 }
 
+/* ---- Checkpoints (V18) ---- */
+
+/* Only tests have a cache that is small enough to lower it. */
+static uint64_t frames_min(const struct vfs *v)
+{
+    return MIN(VFS_FRAMES_MIN, 4 * (v->cache_bytes / VFS_CACHED_PAGE));
+}
+
+static bool checkpoint_is_due(const struct vfs *v, uint64_t frames)
+{
+    const uint64_t bytes_max =
+        MIN(MIN(v->file.size, v->cache_bytes / 2), MIN(v->wal_room, VFS_WAL_PACKED_MAX));
+
+    if (frames < frames_min(v) || v->disk.write == NULL)
+        return false;
+    return v->wal.packed == NULL || wal_memory(v->wal.packed) >= bytes_max ||
+           frames >= MIN(2 * (v->file.size / VFS_BLOCK), VFS_FRAMES_MAX);
+}
+
+/* If it fails, the disk has, and vfs_error() says so. */
+void vfs_checkpoint(struct vfs *v)
+{
+    if (v->disk.write != NULL)
+        sqlite3_wal_checkpoint(v->db, "main");
+}
+
+static int vfs_on_commit(void *arg, struct sqlite3 *db, const char *name, int frames)
+{
+    (void)db;
+    (void)name;
+    if (checkpoint_is_due(arg, (uint64_t)frames))
+        vfs_checkpoint(arg);
+    return SQLITE_OK;
+}
+
+void vfs_set_wal_room(struct vfs *v, uint64_t bytes)
+{
+    v->wal_room = bytes;
+}
+
+/* The WAL on the disk starts over only with the next commit, so one is made that changes nothing. */
+int vfs_age_wal(struct vfs *v, uint64_t now_ns)
+{
+    if (v->wal.packed == NULL || v->wal_room == 0 ||
+        wal_size(v->wal.packed) / VFS_BLOCK < 2 * frames_min(v))
+        return 0;
+    if (v->wal_long_ns == 0)
+        v->wal_long_ns = now_ns;
+    if (now_ns < v->wal_long_ns + VFS_WAL_LONG_S * NS_PER_S)
+        return 0;
+    vfs_checkpoint(v);
+    return sqlite3_exec(v->db, "PRAGMA application_id = 0", NULL, NULL, NULL);
+}
+
 /* ---- Opening ---- */
 
 /* The last row that the statements gave, of one column. */
@@ -679,9 +758,10 @@ static int vfs_open_db(struct vfs *v)
         return v->error != 0 ? v->error : -EBADMSG;
 
     sqlite3_db_config(v->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    sqlite3_wal_hook(v->db, vfs_on_commit, v);
     snprintf(sql, sizeof(sql),
              "PRAGMA locking_mode=EXCLUSIVE; PRAGMA temp_store=MEMORY; PRAGMA synchronous=FULL;"
-             "PRAGMA secure_delete=ON; PRAGMA page_size=%d; PRAGMA wal_autocheckpoint=1000;"
+             "PRAGMA secure_delete=ON; PRAGMA page_size=%d;"
              "PRAGMA journal_size_limit=%d; %s"
              "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode=WAL",
              VFS_BLOCK, VFS_WAL_KEPT, v->file.size == 0 ? "PRAGMA journal_mode=MEMORY;" : "");
@@ -694,6 +774,7 @@ int vfs_open(const struct volume_disk *disk, struct vfs **out)
     struct vfs *v = mem_zalloc(sizeof(*v));
 
     v->disk = *disk;
+    v->cache_bytes = VFS_CACHE_DEFAULT;
     v->buf = mem_alloc_aligned(VFS_WRITE_MAX, VFS_BLOCK);
     for (uint32_t i = 0; i < VFS_RUNS; i++)
         v->runs[i].blocks = mem_alloc_aligned((size_t)VFS_AHEAD * VFS_BLOCK, VFS_BLOCK);

@@ -10,8 +10,8 @@
  * layout.h says where they lie on the disk.
  *
  * Threading: all calls come from one thread at a time, and block. Memory: the WAL, which is about 4
- * MiB, since a checkpoint follows every 1,000 pages. A large transaction makes it longer, up to
- * VFS_WAL_MAX, until the next transaction after a checkpoint; then VFS_WAL_KEPT is left.
+ * MiB, or more for a large database (README.md, V18). A large transaction makes it longer, up to
+ * VFS_WAL_MAX, until the next transaction after a checkpoint; then at most VFS_WAL_KEPT is left.
  */
 
 #ifndef VOLUME_VFS_H
@@ -30,6 +30,8 @@ enum {
     VFS_WRITE_MAX = 4 << 20, /* bytes of one call */
     VFS_WAL_MAX = 256 << 20, /* SQLITE_FULL: a transaction needs more */
     VFS_WAL_KEPT = 16 << 20,
+    VFS_WAL_PACKED_MAX = 64 << 20, /* then a checkpoint is due */
+    VFS_WAL_LONG_S = 60,
 };
 
 struct volume_write {
@@ -100,6 +102,13 @@ int vfs_probe(struct vfs *v);
 /* The WAL is packed from its next restart on, for good. Older programs would take it for empty, so a
  * commit that makes them refuse the database comes first. */
 void vfs_pack_wal(struct vfs *v);
+
+/* What the WAL may take of the pool in order to save checkpoints. Until it is set: nothing. */
+void vfs_set_wal_room(struct vfs *v, uint64_t bytes);
+/* These two are called outside a transaction. After the first, the next one has all of VFS_WAL_MAX.
+ * The second empties a WAL that has been long for VFS_WAL_LONG_S, and returns what SQLite says. */
+void vfs_checkpoint(struct vfs *v);
+int vfs_age_wal(struct vfs *v, uint64_t now_ns);
 
 /* Where the database is on the disk. Once a read-only disk is open, nothing else is read. */
 struct vfs_range {

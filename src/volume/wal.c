@@ -1,6 +1,7 @@
 #include "volume/wal.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -25,19 +26,30 @@ enum {
     RECORD_BITS = RECORD_BASE + 4,
     RECORD_HEADER = RECORD_BITS + PIECES / 8,
 
-    HINTS = 4093,
-    CAPACITY_MIN = 64 << 10,
+    HINTS = 65521,
+    CHAIN_MAX = 8, /* records that are applied to read a page; from there on, its image is kept */
+    FRAMES_MIN = 256,
+    TAIL_KEPT = 1 << 20,
 };
 static_assert(RECORD_HEADER == 44, "as wal.h says");
 
+/* A frame that is in the store. Frames are named by their index plus 1, and 0 is none. */
+struct frame {
+    uint32_t at; /* of its record */
+    uint32_t page, base;
+    uint32_t next;  /* in the chain that is being applied */
+    uint8_t *image; /* or NULL. It moves on to a later frame that has this one as its base */
+};
+
 struct wal {
     struct wal_store store;
-    uint8_t *bytes;
-    uint64_t size, capacity;
-    uint64_t dirty_from, dirty_end; /* end 0: nothing is dirty */
-    uint32_t packed_count;          /* frames in the store */
-    uint32_t *record_at;            /* the offset of each one's record, and of the next */
+    uint8_t header[HEADER_SIZE];
+    struct frame *frames; /* and one more, whose `at` is where the records end */
+    uint32_t frames_count, frames_capacity, images_count;
+    uint8_t *tail; /* the file from tail_at on, which is not in the store */
+    uint64_t tail_at, tail_capacity, size;
     uint32_t hints[HINTS]; /* by page number: its last frame. A wrong hint only costs space */
+    uint8_t scratch[VFS_BLOCK];
 };
 
 static uint32_t frames_within(uint64_t size)
@@ -45,117 +57,113 @@ static uint32_t frames_within(uint64_t size)
     return size < HEADER_SIZE ? 0 : (uint32_t)((size - HEADER_SIZE) / FRAME_SIZE);
 }
 
-static uint8_t *frame_at(const struct wal *w, uint32_t index)
+static uint64_t frame_offset(uint32_t index)
 {
-    return w->bytes + HEADER_SIZE + (size_t)index * FRAME_SIZE;
+    return HEADER_SIZE + (uint64_t)index * FRAME_SIZE;
 }
 
-static const uint8_t *base_page(const struct wal *w, uint32_t base)
+static void frame_add(struct wal *w, const uint8_t *record, uint32_t len)
 {
-    static const uint8_t zeros[VFS_BLOCK];
-
-    return base == 0 ? zeros : frame_at(w, base - 1) + FRAME_HEADER;
-}
-
-static void wal_resize(struct wal *w, uint64_t size)
-{
-    if (size >= w->capacity || size < w->size) {
-        w->capacity = size + size / 2 + CAPACITY_MIN;
-        w->bytes = mem_realloc(w->bytes, w->capacity);
-        w->record_at =
-            mem_realloc(w->record_at, (frames_within(w->capacity) + 1) * sizeof(*w->record_at));
+    if (w->frames_count + 1 == w->frames_capacity) {
+        w->frames_capacity *= 2;
+        w->frames = mem_realloc(w->frames, w->frames_capacity * sizeof(*w->frames));
     }
-    if (size > w->size)
-        memset(w->bytes + w->size, 0, size - w->size);
-    w->size = size;
+    struct frame *f = &w->frames[w->frames_count++];
+    f->page = get_u32(record);
+    f->base = get_u32(record + RECORD_BASE);
+    f[1] = (struct frame){.at = f->at + len};
 }
 
-/* ---- Packing ---- */
-
-static int header_pack(struct wal *w)
+/* The file ends at `size`, which is 0 or the start of a frame in the store. */
+static void frames_cut(struct wal *w, uint64_t size)
 {
-    uint8_t header[MAGIC_SIZE + HEADER_SIZE];
+    const uint32_t count = frames_within(size);
 
-    put_u64(header, WAL_MAGIC);
-    memcpy(header + MAGIC_SIZE, w->bytes, HEADER_SIZE);
-    memset(w->hints, 0, sizeof(w->hints));
-    return w->store.write(w->store.arg, header, 0, sizeof(header));
-}
-
-static int frame_pack(struct wal *w, uint32_t index)
-{
-    const uint8_t *frame = frame_at(w, index), *page = frame + FRAME_HEADER;
-    uint32_t *hint = &w->hints[get_u32(frame) % HINTS];
-    const uint32_t base = *hint <= index ? *hint : 0;
-    const uint8_t *before = base_page(w, base);
-    uint8_t record[RECORD_HEADER + VFS_BLOCK];
-    uint32_t len = RECORD_HEADER;
-
-    memcpy(record, frame, FRAME_HEADER);
-    put_u32(record + RECORD_BASE, base);
-    memset(record + RECORD_BITS, 0, PIECES / 8);
-    for (size_t i = 0; i < PIECES; i++) {
-        if (memcmp(page + i * PIECE_SIZE, before + i * PIECE_SIZE, PIECE_SIZE) == 0)
-            continue;
-        record[RECORD_BITS + i / 8] |= (uint8_t)(1U << i % 8);
-        memcpy(record + len, page + i * PIECE_SIZE, PIECE_SIZE);
-        len += PIECE_SIZE;
+    check(size == 0 || size == frame_offset(count));
+    while (w->frames_count > count) {
+        struct frame *f = &w->frames[--w->frames_count];
+        w->images_count -= f->image != NULL;
+        free(f->image);
+        f->image = NULL;
     }
-    *hint = index + 1;
-    w->record_at[index + 1] = w->record_at[index] + len;
-    return w->store.write(w->store.arg, record, w->record_at[index], len);
-}
-
-int wal_flush(struct wal *w)
-{
-    if (w->dirty_end == 0)
-        return 0;
-    int result = w->dirty_from < HEADER_SIZE ? header_pack(w) : 0;
-
-    check(frames_within(w->dirty_from) <= w->packed_count);
-    w->packed_count = frames_within(w->dirty_from);
-    while (result == 0 && w->packed_count < frames_within(w->dirty_end))
-        result = frame_pack(w, w->packed_count++);
-    wal_forget(w);
-    return result;
-}
-
-void wal_forget(struct wal *w)
-{
-    w->dirty_end = 0;
+    w->size = w->tail_at = size;
 }
 
 /* ---- Unpacking ---- */
 
-/* Appends the next frame. Returns 1; 0 at the end of the log; or -errno. */
-static int frame_unpack(struct wal *w)
+static bool record_has_piece(const uint8_t *record, size_t i)
 {
-    const uint32_t index = w->packed_count, at = w->record_at[index];
-    uint8_t record[RECORD_HEADER], pieces[VFS_BLOCK];
+    return (record[RECORD_BITS + i / 8] >> i % 8 & 1) != 0;
+}
+
+static int record_apply(struct wal *w, const struct frame *f, uint8_t *page)
+{
+    uint8_t record[RECORD_HEADER + VFS_BLOCK];
+    const int result = w->store.read(w->store.arg, record, f->at, f[1].at - f->at);
+
+    for (size_t i = 0, at = RECORD_HEADER; i < PIECES && result == 0; i++) {
+        if (record_has_piece(record, i)) {
+            memcpy(page + i * PIECE_SIZE, record + at, PIECE_SIZE);
+            at += PIECE_SIZE;
+        }
+    }
+    return result;
+}
+
+/* The page of a frame, or zeros for none. It is valid until the next call. */
+static int frame_unpack(struct wal *w, uint32_t frame, const uint8_t **out)
+{
+    uint32_t from = frame, first = 0, length = 0;
+    uint8_t *page = w->scratch;
+    int result = 0;
+
+    for (; from != 0 && w->frames[from - 1].image == NULL; from = w->frames[from - 1].base) {
+        w->frames[from - 1].next = first;
+        first = from;
+        length++;
+    }
+    if (from != 0) {
+        page = w->frames[from - 1].image;
+        w->frames[from - 1].image = NULL;
+    } else if (length >= CHAIN_MAX) {
+        page = mem_zalloc(VFS_BLOCK);
+        w->images_count++;
+    } else {
+        memset(page, 0, VFS_BLOCK);
+    }
+    for (uint32_t i = first; i != 0 && result == 0; i = w->frames[i - 1].next)
+        result = record_apply(w, &w->frames[i - 1], page);
+    if (page != w->scratch && result < 0) {
+        free(page);
+        w->images_count--;
+        return result;
+    }
+    if (page != w->scratch)
+        w->frames[frame - 1].image = page;
+    *out = page;
+    return result;
+}
+
+/* Appends the next frame. Returns 1; 0 at the end of the log; or -errno. */
+static int frame_load(struct wal *w)
+{
+    const uint32_t index = w->frames_count, at = w->frames[index].at;
+    uint8_t record[RECORD_HEADER];
     uint32_t len = 0;
     int result = w->store.read(w->store.arg, record, at, RECORD_HEADER);
 
     if (result < 0)
         return result;
-    const uint32_t base = get_u32(record + RECORD_BASE);
-    if (memcmp(record + FRAME_SALT, w->bytes + HEADER_SALT, SALT_SIZE) != 0 || base > index ||
-        get_u32(record) == 0 || w->size + FRAME_SIZE > VFS_WAL_MAX)
+    if (memcmp(record + FRAME_SALT, w->header + HEADER_SALT, SALT_SIZE) != 0 ||
+        get_u32(record + RECORD_BASE) > index || get_u32(record) == 0 ||
+        frame_offset(index + 1) > VFS_WAL_MAX)
         return 0;
     for (size_t i = 0; i < PIECES / 8; i++)
         len += (uint32_t)__builtin_popcount(record[RECORD_BITS + i]) * PIECE_SIZE;
-    result = w->store.read(w->store.arg, pieces, at + RECORD_HEADER, len);
+    result = w->store.read(w->store.arg, w->scratch, at + RECORD_HEADER, len);
     if (result < 0)
         return result;
-
-    wal_resize(w, w->size + FRAME_SIZE);
-    uint8_t *frame = frame_at(w, index), *page = frame + FRAME_HEADER;
-    memcpy(frame, record, FRAME_HEADER);
-    memcpy(page, base_page(w, base), VFS_BLOCK);
-    for (size_t i = 0, used = 0; i < PIECES; i++) {
-        if ((record[RECORD_BITS + i / 8] >> i % 8 & 1) != 0)
-            memcpy(page + i * PIECE_SIZE, pieces + used++ * PIECE_SIZE, PIECE_SIZE);
-    }
-    w->record_at[++w->packed_count] = at + RECORD_HEADER + len;
+    frame_add(w, record, RECORD_HEADER + len);
     return 1;
 }
 
@@ -168,16 +176,96 @@ int wal_load(struct wal_store store, struct wal **out)
     if (result < 0 || get_u64(header) != WAL_MAGIC)
         return result;
     struct wal *w = wal_create(store);
-    wal_resize(w, HEADER_SIZE);
-    memcpy(w->bytes, header + MAGIC_SIZE, HEADER_SIZE);
+    memcpy(w->header, header + MAGIC_SIZE, HEADER_SIZE);
     do {
-        result = frame_unpack(w);
+        result = frame_load(w);
     } while (result > 0);
+    w->size = w->tail_at = frame_offset(w->frames_count);
     if (result == 0)
         *out = w;
     else
         wal_free(w);
     return result;
+}
+
+/* ---- Packing ---- */
+
+static int header_pack(struct wal *w)
+{
+    uint8_t header[MAGIC_SIZE + HEADER_SIZE];
+
+    memcpy(w->header, w->tail, HEADER_SIZE);
+    put_u64(header, WAL_MAGIC);
+    memcpy(header + MAGIC_SIZE, w->header, HEADER_SIZE);
+    return w->store.write(w->store.arg, header, 0, sizeof(header));
+}
+
+/* Returns the record's length. */
+static uint32_t record_compose(uint8_t *record, const uint8_t *frame, uint32_t base,
+                               const uint8_t *before)
+{
+    const uint8_t *page = frame + FRAME_HEADER;
+    uint32_t len = RECORD_HEADER;
+
+    memcpy(record, frame, FRAME_HEADER);
+    put_u32(record + RECORD_BASE, base);
+    memset(record + RECORD_BITS, 0, PIECES / 8);
+    for (size_t i = 0; i < PIECES; i++) {
+        if (memcmp(page + i * PIECE_SIZE, before + i * PIECE_SIZE, PIECE_SIZE) == 0)
+            continue;
+        record[RECORD_BITS + i / 8] |= (uint8_t)(1U << i % 8);
+        memcpy(record + len, page + i * PIECE_SIZE, PIECE_SIZE);
+        len += PIECE_SIZE;
+    }
+    return len;
+}
+
+static int frame_pack(struct wal *w, const uint8_t *frame)
+{
+    const uint32_t index = w->frames_count, page = get_u32(frame);
+    uint32_t *hint = &w->hints[page % HINTS];
+    const uint32_t base =
+        *hint != 0 && *hint <= index && w->frames[*hint - 1].page == page ? *hint : 0;
+    uint8_t record[RECORD_HEADER + VFS_BLOCK];
+    const uint8_t *before = NULL;
+    int result = frame_unpack(w, base, &before);
+
+    if (result < 0)
+        return result;
+    const uint32_t len = record_compose(record, frame, base, before);
+    result = w->store.write(w->store.arg, record, w->frames[index].at, len);
+    if (result < 0)
+        return result;
+    frame_add(w, record, len);
+    *hint = index + 1;
+    if (base != 0 && w->frames[base - 1].image != NULL) {
+        w->frames[index].image = memcpy(w->frames[base - 1].image, frame + FRAME_HEADER, VFS_BLOCK);
+        w->frames[base - 1].image = NULL;
+    }
+    return 0;
+}
+
+int wal_flush(struct wal *w)
+{
+    if (w->size < HEADER_SIZE)
+        return 0;
+    int result = w->tail_at == 0 ? header_pack(w) : 0;
+
+    while (result == 0 && w->frames_count < frames_within(w->size))
+        result = frame_pack(w, w->tail + (frame_offset(w->frames_count) - w->tail_at));
+    w->tail_at = frame_offset(w->frames_count);
+    wal_forget(w);
+    return result;
+}
+
+void wal_forget(struct wal *w)
+{
+    w->size = w->tail_at;
+    if (w->tail_capacity <= TAIL_KEPT)
+        return;
+    free(w->tail);
+    w->tail = NULL;
+    w->tail_capacity = 0;
 }
 
 /* ---- The file that SQLite sees ---- */
@@ -187,8 +275,9 @@ struct wal *wal_create(struct wal_store store)
     struct wal *w = mem_zalloc(sizeof(*w));
 
     w->store = store;
-    wal_resize(w, 0);
-    w->record_at[0] = MAGIC_SIZE + HEADER_SIZE;
+    w->frames_capacity = FRAMES_MIN;
+    w->frames = mem_zalloc(FRAMES_MIN * sizeof(*w->frames));
+    w->frames[0].at = MAGIC_SIZE + HEADER_SIZE;
     return w;
 }
 
@@ -196,8 +285,9 @@ void wal_free(struct wal *w)
 {
     if (w == NULL)
         return;
-    free(w->bytes);
-    free(w->record_at);
+    frames_cut(w, 0);
+    free(w->frames);
+    free(w->tail);
     free(w);
 }
 
@@ -206,29 +296,66 @@ uint64_t wal_size(const struct wal *w)
     return w->size;
 }
 
-void wal_read(const struct wal *w, uint8_t *out, uint64_t offset, uint32_t len)
+uint64_t wal_memory(const struct wal *w)
+{
+    return w->frames[w->frames_count].at + (uint64_t)w->images_count * VFS_BLOCK;
+}
+
+/* Up to the end of the header, frame header or page that `offset` is in. Returns how many bytes, or -errno. */
+static int wal_read_part(struct wal *w, uint8_t *out, uint64_t offset, uint32_t len)
+{
+    const uint32_t index = frames_within(offset);
+    const uint8_t *page = NULL;
+
+    if (offset < HEADER_SIZE) {
+        len = MIN(len, HEADER_SIZE - (uint32_t)offset);
+        memcpy(out, w->header + offset, len);
+        return (int)len;
+    }
+    const uint32_t from = (uint32_t)(offset - frame_offset(index));
+    const bool is_page = from >= FRAME_HEADER;
+    len = MIN(len, (is_page ? FRAME_SIZE : FRAME_HEADER) - from);
+    const int result = is_page ? frame_unpack(w, index + 1, &page)
+                               : w->store.read(w->store.arg, out, w->frames[index].at + from, len);
+    if (result == 0 && is_page)
+        memcpy(out, page + (from - FRAME_HEADER), len);
+    return result < 0 ? result : (int)len;
+}
+
+int wal_read(struct wal *w, uint8_t *out, uint64_t offset, uint32_t len)
 {
     check(offset + len <= w->size);
-    memcpy(out, w->bytes + offset, len);
+    while (len > 0 && offset < w->tail_at) {
+        const int done = wal_read_part(w, out, offset, len);
+        if (done < 0)
+            return done;
+        out += done;
+        offset += (uint32_t)done;
+        len -= (uint32_t)done;
+    }
+    if (len > 0)
+        memcpy(out, w->tail + (offset - w->tail_at), len);
+    return 0;
 }
 
 void wal_write(struct wal *w, const uint8_t *data, uint64_t offset, uint32_t len)
 {
-    if (offset + len > w->size)
-        wal_resize(w, offset + len);
-    memcpy(w->bytes + offset, data, len);
-    if (w->dirty_end == 0 || offset < w->dirty_from)
-        w->dirty_from = offset;
-    if (offset + len > w->dirty_end)
-        w->dirty_end = offset + len;
+    if (offset < w->tail_at)
+        frames_cut(w, offset);
+    check(offset <= w->size);
+    const uint64_t end = offset + len - w->tail_at;
+    if (end > w->tail_capacity) {
+        w->tail_capacity = end + end / 2;
+        w->tail = mem_realloc(w->tail, w->tail_capacity);
+    }
+    memcpy(w->tail + (offset - w->tail_at), data, len);
+    w->size = MAX(w->size, offset + len);
 }
 
 uint64_t wal_truncate(struct wal *w, uint64_t size)
 {
-    wal_resize(w, size);
-    if (w->packed_count > frames_within(size))
-        w->packed_count = frames_within(size);
-    if (w->dirty_end > size)
-        w->dirty_end = w->dirty_from < size ? size : 0;
-    return w->record_at[w->packed_count];
+    if (size < w->tail_at)
+        frames_cut(w, size < HEADER_SIZE ? 0 : frame_offset(frames_within(size)));
+    w->size = MIN(w->size, size);
+    return w->frames[w->frames_count].at;
 }

@@ -1,7 +1,7 @@
 /*
  * The packed WAL. SQLite logs a whole page for a change of a few bytes, and a CREATE changes seven
- * pages. From feature level 3 on, the WAL as SQLite knows it exists only in memory. The disk gets
- * the parts of each frame that differ from an earlier frame, so a commit usually fits one block.
+ * pages. From feature level 3 on, the disk gets only the parts of each frame that differ from an
+ * earlier frame, so a commit usually fits one block. Frames are unpacked when SQLite reads them.
  *
  * On the disk, little-endian:
  *
@@ -22,7 +22,8 @@
 
 #include <stdint.h>
 
-/* Where the packed bytes are kept. Both return 0 or -errno. */
+/* Where the packed bytes are kept. Both return 0 or -errno. What was read or written once is read
+ * again and again, and must be the same. */
 struct wal_store {
     int (*read)(void *arg, uint8_t *out, uint64_t offset, uint32_t len);
     int (*write)(void *arg, const uint8_t *data, uint64_t offset, uint32_t len);
@@ -36,9 +37,14 @@ struct wal *wal_create(struct wal_store store); /* an empty one */
 int wal_load(struct wal_store store, struct wal **out);
 void wal_free(struct wal *w); /* may be NULL */
 
-/* The file that SQLite sees. Reads stay within its size. */
+uint64_t
+wal_memory(const struct wal *w); /* bytes: the packed ones, and pages that are kept unpacked */
+
+/* The file that SQLite sees. Reads and writes start within its size. A write over what was flushed
+ * starts at the header or a frame, and the file then ends with it. */
 uint64_t wal_size(const struct wal *w);
-void wal_read(const struct wal *w, uint8_t *out, uint64_t offset, uint32_t len);
+int wal_read(struct wal *w, uint8_t *out, uint64_t offset,
+             uint32_t len); /* 0, or the store's error */
 void wal_write(struct wal *w, const uint8_t *data, uint64_t offset, uint32_t len);
 uint64_t wal_truncate(struct wal *w, uint64_t size); /* returns how many packed bytes are left */
 

@@ -35,11 +35,11 @@ static int disk_write(void *arg, const uint8_t *data, uint64_t offset, uint32_t 
 
 static const struct wal_store store = {disk_read, disk_write, NULL};
 
-static uint8_t *contents_of(const struct wal *w)
+static uint8_t *contents_of(struct wal *w)
 {
     uint8_t *bytes = mem_zalloc(wal_size(w));
 
-    wal_read(w, bytes, 0, (uint32_t)wal_size(w));
+    check(wal_read(w, bytes, 0, (uint32_t)wal_size(w)) == 0);
     return bytes;
 }
 

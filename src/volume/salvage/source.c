@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/check.h"
 #include "base/pool.h"
 #include "meta/level.h"
 #include "volume/vfs.h"
@@ -200,7 +201,7 @@ static uint64_t log_unpack(struct source *s, struct raw_log *raw, bool *is_packe
     const uint64_t size = packed != NULL ? wal_size(packed) : raw->size;
     s->log = mem_zalloc(size + FRAME_SIZE);
     if (packed != NULL)
-        wal_read(packed, s->log, 0, (uint32_t)size);
+        check(wal_read(packed, s->log, 0, (uint32_t)size) == 0); /* raw_read() cannot fail */
     else
         memcpy(s->log, raw->bytes, size);
     wal_free(packed);

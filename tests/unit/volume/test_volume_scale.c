@@ -204,11 +204,71 @@ static void a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable(vo
     memcpy(page, saved, VFS_BLOCK);
 }
 
+/* ---- Checkpoints ---- */
+
+static double blocks_for_a_put(struct world *w, uint64_t cache_bytes)
+{
+    const uint64_t count = w->objects / 4 / BATCH * BATCH;
+
+    open_cold(w);
+    db_set_cache(w->db, cache_bytes);
+    put_more(w, count);
+    return (double)w->disk.blocks_written / (double)count;
+}
+
+static void a_large_cache_halves_what_random_puts_write(void **state)
+{
+    struct world *w = *state;
+    const double often = blocks_for_a_put(w, 2 << 20), rarely = blocks_for_a_put(w, 200 << 20);
+
+    print_message("%.2f blocks for each PUT, and %.2f with a small cache\n", rarely, often);
+    assert_true(rarely < 0.6 * often);
+}
+
+static void clean_after(struct world *w, uint64_t seconds)
+{
+    bool has_more;
+
+    w->now.steady_ns += seconds * NS_PER_S;
+    assert_int_equal(db_clean(w->db, w->now, &has_more), 0);
+}
+
+/* Blocks that the next owner reads to open it. */
+static uint64_t takeover_blocks(struct world *w)
+{
+    struct db *next;
+
+    w->disk.blocks_read = 0;
+    assert_int_equal(db_open(&w->volume, MAP_VOLUME_BUCKETS, w->now, &next), 0);
+    db_close(next);
+    return w->disk.blocks_read;
+}
+
+static void a_long_wal_is_emptied_after_a_minute(void **state)
+{
+    enum { CHUNK_BLOCKS = (1 << 20) / VFS_BLOCK };
+    struct world *w = *state;
+
+    open_cold(w);
+    db_set_cache(w->db, 200 << 20);
+    put_more(w, 1200);
+    clean_after(w, 1);
+    clean_after(w, VFS_WAL_LONG_S - 1);
+    assert_true(takeover_blocks(w) > 3 * CHUNK_BLOCKS);
+    clean_after(w, 1);
+    assert_true(takeover_blocks(w) < 2 * CHUNK_BLOCKS);
+    world_open(w, 200 << 20);
+    const struct bucket_reply reply = ask(w, BUCKET_CHECK, 0);
+    assert_true(reply.status == 0 && reply.entries.len == 0 && reply.number == w->objects);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_check_takes_one_read_for_ten_objects),
         cmocka_unit_test(a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable),
+        cmocka_unit_test(a_large_cache_halves_what_random_puts_write),
+        cmocka_unit_test(a_long_wal_is_emptied_after_a_minute),
     };
     return cmocka_run_group_tests(tests, world_setup, world_teardown);
 }

@@ -210,6 +210,47 @@ static void no_synced_transaction_is_lost_and_none_is_there_in_part(void **state
     assert_true(sum.crashes > count);
 }
 
+static int64_t number_of(struct sqlite3 *db, const char *sql)
+{
+    sqlite3_stmt *st;
+
+    assert_int_equal(sqlite3_prepare_v2(db, sql, -1, &st, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_step(st), SQLITE_ROW);
+    const int64_t number = sqlite3_column_int64(st, 0);
+    sqlite3_finalize(st);
+    return number;
+}
+
+/* The old WAL begins with a commit that lies in the sector of its header. */
+static void a_torn_restart_of_the_wal_undoes_nothing(void **state)
+{
+    (void)state;
+    for (uint64_t i = 1; i <= 100; i++) {
+        struct prng p;
+        struct lossy disk = {.calls_left = UINT64_MAX, .p = &p};
+        const struct volume_disk volume = {.read = lossy_read, .write = lossy_write, .arg = &disk};
+        struct vfs *v;
+        prng_init(&p, i);
+        hash_init(&disk.blocks, 0);
+        assert_int_equal(vfs_open(&volume, &v), 0);
+        vfs_pack_wal(v);
+        assert_true(run_sql(vfs_db(v), "CREATE TABLE t (v); INSERT INTO t VALUES (0)"));
+        vfs_checkpoint(v);
+        for (int k = 0; k < 20; k++)
+            assert_true(run_sql(vfs_db(v), "UPDATE t SET v = v + 1"));
+        vfs_checkpoint(v);
+        disk.calls_left = 0;
+        assert_false(run_sql(vfs_db(v), "UPDATE t SET v = 0"));
+        vfs_close(v);
+        disk.failed = false;
+        disk.calls_left = UINT64_MAX;
+        assert_int_equal(vfs_open(&volume, &v), 0);
+        assert_int_equal(number_of(vfs_db(v), "SELECT v FROM t"), 20);
+        vfs_close(v);
+        lossy_free(&disk);
+    }
+}
+
 /* It is refused, the next one is not, and nothing of it is written then. */
 static void a_transaction_has_a_limit_of_bytes(void **state)
 {
@@ -323,6 +364,7 @@ int main(void)
         cmocka_unit_test(a_packed_commit_of_seven_pages_takes_about_one_block),
         cmocka_unit_test(scans_are_read_ahead_and_look_ups_are_not),
         cmocka_unit_test(free_pages_go_back_to_the_pool),
+        cmocka_unit_test(a_torn_restart_of_the_wal_undoes_nothing),
         cmocka_unit_test(a_transaction_has_a_limit_of_bytes),
         cmocka_unit_test(no_synced_transaction_is_lost_and_none_is_there_in_part),
     };
