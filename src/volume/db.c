@@ -33,6 +33,7 @@ enum {
     DB_ROWS_MAX = 8192,        /* with more changed rows a transaction takes no further request */
     DB_FREED_S = 5,            /* until the disks have reported the space that was freed */
     DB_WAL_ROOM = 16,          /* the WAL grows to this part of what the pool has left, at most */
+    DB_TOUCH_MS = 1000,        /* for so long after a miss, changes read their rows beforehand */
     DB_ROOM_ROUNDS = 16,       /* of freeing, before a request may try to commit again */
 };
 
@@ -86,6 +87,8 @@ struct db {
     struct zero_need slow; /* was not met in this batch */
     uint64_t replies_max;
     uint64_t lease_ns, lease_end_ns; /* until then nobody else serves the volume (V3) */
+    uint64_t proofs;                 /* of ownership, so far */
+    uint64_t misses, touch_end_ns;   /* vfs_misses() at the last batch; see DB_TOUCH_MS */
     bool is_new_epoch;               /* no request was executed in it yet */
     bool has_met_damage;
     bool cleaning_fails; /* the last attempt to clean the tables did */
@@ -162,6 +165,21 @@ static int db_begin(struct db *db)
     return db_run(db, DB_BEGIN, 0, NULL);
 }
 
+/* Attempts leave one open that has only read, unless the last of them has missed a page. */
+static int db_begin_or_join(struct db *db)
+{
+    return sqlite3_get_autocommit(vfs_db(db->vfs)) ? db_begin(db) : 0;
+}
+
+static void db_reset_statements(struct db *db)
+{
+    sqlite3 *sqlite = vfs_db(db->vfs);
+
+    for (sqlite3_stmt *st = sqlite3_next_stmt(sqlite, NULL); st != NULL;
+         st = sqlite3_next_stmt(sqlite, st))
+        sqlite3_reset(st);
+}
+
 /* Nothing of the transaction is left. `result` says why. */
 static int db_roll_back(struct db *db, int result)
 {
@@ -169,9 +187,7 @@ static int db_roll_back(struct db *db, int result)
 
     if (db_is_lost(db))
         return result;
-    for (sqlite3_stmt *st = sqlite3_next_stmt(sqlite, NULL); st != NULL;
-         st = sqlite3_next_stmt(sqlite, st))
-        sqlite3_reset(st);
+    db_reset_statements(db);
     if (!sqlite3_get_autocommit(sqlite)) /* after some errors it is rolled back already */
         db->disk_error = db_error(db, sqlite3_exec(sqlite, "ROLLBACK", NULL, NULL, NULL));
     vfs_forget(db->vfs);
@@ -277,14 +293,23 @@ static int request_execute(struct db *db, struct db_request *r)
     return r->changes && RULE(kept_replies) ? done_add(db, r) : 0;
 }
 
-static int request_do(struct db *db, struct db_request *r)
+static void request_clear(struct db_request *r)
 {
-    int result = 0;
-
     r->status = 0;
     r->wants_cut = r->need.file = r->spill_file = 0;
     r->reply = NULL;
     r->reply_len = 0;
+    r->attempt.missed.len = 0;
+    r->is_settled = false;
+}
+
+static int request_do(struct db *db, struct db_request *r)
+{
+    int result = 0;
+
+    if (r->is_settled)
+        return 0;
+    request_clear(r);
     if (r->floor != 0)
         result = caller_note(db, r);
     if (result == 0 && r->status == 0 && r->changes)
@@ -301,6 +326,62 @@ static void reply_drop(struct db_request *r)
     r->reply = NULL;
 }
 
+/* ---- Attempts: without waiting for the disk, and without writing (V19) ---- */
+
+static void request_touch(struct db *db, const struct db_request *r)
+{
+    const int rc = r->changes ? query_run(db_bind(db, DB_DONE_GET, 2,
+                                                  (int64_t[]){(int64_t)r->client, (int64_t)r->id}))
+                              : 0;
+
+    if (rc == 0)
+        tables_touch(&db->tables, r->request, db->memory);
+}
+
+/* Answers a request that only reads, and touches the rows of any other. SQLite reports a miss as an I/O
+ * error, so no error counts here: the transaction meets a real one again. True: it is settled. */
+static bool request_attempt(struct db *db, struct db_request *r, bool only_reads)
+{
+    const struct tables_time now = {db->now.wall_ns, db_ages(db).now_ns};
+    size_t len = 0;
+    int rc = 0;
+
+    vfs_set_attempt(db->vfs, &r->attempt);
+    if (only_reads)
+        rc = tables_execute(&db->tables, r->request, now, db->memory, db->reply, &len);
+    else
+        request_touch(db, r);
+    vfs_set_attempt(db->vfs, NULL);
+    const bool has_failed = rc > 0 || db_request_is_parked(r);
+    if (has_failed && sqlite3_txn_state(vfs_db(db->vfs), NULL) != SQLITE_TXN_NONE)
+        db_reset_statements(db);
+    if (only_reads && rc == 0 && !has_failed)
+        reply_set(r, db->reply, len);
+    if (!r->may_park || r->attempt.count == VFS_FETCHES_MAX)
+        r->attempt.missed.len = 0;
+    if (r->proof == 0)
+        r->proof = db->proofs + 1;
+    r->is_settled = r->reply != NULL || db_request_is_parked(r);
+    return r->is_settled;
+}
+
+static void db_attempt_all(struct db *db, struct db_request *const *requests, uint32_t count)
+{
+    if (db->misses != vfs_misses(db->vfs))
+        db->touch_end_ns = db->now.steady_ns + DB_TOUCH_MS * NS_PER_MS;
+    db->misses = vfs_misses(db->vfs);
+    for (uint32_t i = 0; i < count; i++) {
+        struct db_request *r = requests[i];
+        request_clear(r);
+        if (!r->may_park)
+            continue;
+        const bool only_reads =
+            !r->changes && r->floor == 0 && tables_only_reads(&db->tables, r->request);
+        if ((only_reads || db->now.steady_ns < db->touch_end_ns) && db_begin_or_join(db) == 0)
+            request_attempt(db, r, only_reads);
+    }
+}
+
 /* ---- Transactions ---- */
 
 /* Those of the requests that fit into one, at least the first: *count. */
@@ -310,12 +391,14 @@ static int db_transact(struct db *db, struct db_request *const *requests, uint32
     const int64_t rows = sqlite3_total_changes64(sqlite) + DB_ROWS_MAX;
     uint32_t done = 0;
 
-    int result = db_begin(db);
+    int result = db_begin_or_join(db);
     while (result == 0 && done < *count && sqlite3_total_changes64(sqlite) <= rows)
         result = request_do(db, requests[done++]);
     result = db_commit(db, result);
-    for (uint32_t i = 0; i < done && result < 0; i++)
-        reply_drop(requests[i]);
+    for (uint32_t i = 0; i < done && result < 0; i++) {
+        if (!requests[i]->is_settled)
+            reply_drop(requests[i]);
+    }
     *count = done;
     return result;
 }
@@ -341,6 +424,8 @@ static int db_transact_each(struct db *db, struct db_request *const *requests, u
 
     for (uint32_t i = 0; i < count && result == 0; i++) {
         uint32_t one = 1;
+        if (requests[i]->is_settled)
+            continue;
         result = db_transact(db, &requests[i], &one);
         if (result < 0 && !db_is_lost(db))
             result = db_refuse(db, requests[i], result);
@@ -495,32 +580,42 @@ void db_see_new_epoch(struct db *db)
 
 /* ---- Requests, all together ---- */
 
-static int db_prove_ownership(struct db *db, bool has_written)
+/* Whether ownership has been proved since each of those came that are to be answered (V21). */
+static bool db_has_proved(const struct db *db, struct db_request *const *requests, uint32_t count)
 {
-    if (db->disk.write == NULL || (!has_written && db->now.steady_ns < db->lease_end_ns))
+    for (uint32_t i = 0; i < count; i++) {
+        const struct db_request *r = requests[i];
+        if (!db_request_is_parked(r) &&
+            (r->proof == 0 || (r->proof > db->proofs && RULE(proof_after_arrival))))
+            return false;
+    }
+    return true;
+}
+
+/* A lease is renewed in any case, because the loop answers only under it. */
+static int db_prove_ownership(struct db *db, bool has_written, bool has_proved)
+{
+    const bool is_known = db->lease_ns > 0 ? db->now.steady_ns < db->lease_end_ns : has_proved;
+
+    if (db->disk.write == NULL || (!has_written && is_known))
         return 0;
     const int result = has_written ? 0 : vfs_probe(db->vfs);
-    if (result == 0 && db->lease_ns > 0 && !db_is_lost(db))
+    if (result < 0 || db_is_lost(db))
+        return result;
+    db->proofs++;
+    if (db->lease_ns > 0)
         db->lease_end_ns = db->now.steady_ns + db->lease_ns;
-    return result;
+    return 0;
 }
 
 bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now)
 {
-    size_t len = 0;
-
-    if (now.steady_ns >= db->lease_end_ns || db->is_new_epoch || r->changes || r->floor != 0)
+    if (now.steady_ns >= db->lease_end_ns || db->is_new_epoch || r->changes || r->floor != 0 ||
+        !tables_is_lookup(&db->tables, r->request))
         return false;
     db->now = now;
-    const struct tables_time time = {now.wall_ns, db_ages(db).now_ns};
-    vfs_set_cached_only(db->vfs, true);
-    const bool is_done =
-        tables_is_lookup(&db->tables, r->request) &&
-        tables_execute(&db->tables, r->request, time, db->memory, db->reply, &len) == 0;
-    vfs_set_cached_only(db->vfs, false);
-    if (is_done)
-        reply_set(r, db->reply, len);
-    return is_done;
+    request_clear(r);
+    return request_attempt(db, r, true);
 }
 
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,
@@ -535,6 +630,8 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
     db->slow.file = 0;
     if (db_ages(db).now_ns - db->tenure->reclaim.freed_ns > DB_FREED_S * (int64_t)NS_PER_S)
         db->tables.freed_lately = 0;
+    const uint32_t offered = *count;
+    db_attempt_all(db, requests, offered);
     int result = db_transact(db, requests, count);
     if (result < 0 && !db_is_lost(db) && RULE(lone_refusal))
         result = db_transact_each(db, requests, *count);
@@ -544,10 +641,10 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
     if (result == 0 && has_written)
         db->tenure->reclaim.defers_commits = false;
     if (result == 0 && RULE(read_from_disk))
-        result = db_prove_ownership(db, has_written);
+        result = db_prove_ownership(db, has_written, db_has_proved(db, requests, *count));
     for (uint32_t i = 0; db->tables.has_trims && i < *count && result == 0; i++)
         result = db_screen_reply(db, requests[i]);
-    for (uint32_t i = 0; i < *count && result < 0; i++)
+    for (uint32_t i = result < 0 ? 0 : *count; i < offered; i++)
         reply_drop(requests[i]);
     return result;
 }

@@ -13,6 +13,9 @@
  * read. That fails once the next owner's fence is done. For files, either holds for DB_LEASE_MS
  * (README.md, V3).
  *
+ * Missing pages: a request that may be parked does not wait for them. It comes back unexecuted, and its
+ * caller fetches them and tries again (V19).
+ *
  * Ages (ages.h) are counted from db_open() on by a clock that never jumps.
  *
  * Threading: plain functions that block on the disk, one at a time. After an error, the volume is
@@ -39,6 +42,8 @@ struct db_request {
     bool asks_to_cut;            /* as in fs.h */
     uint64_t may_cut;
     struct slice request; /* fs_request_encode() or bucket_request_encode() */
+    bool may_park;
+    struct vfs_attempt attempt; /* if it has missed something, it is parked, and has no result */
     /* Valid after db_execute(). */
     int status;         /* 0; -EPROTO: it is no request; -ECANCELED: its client had done with it;
                            -EAGAIN: bytes that were cut off come first, ask again; or … */
@@ -49,7 +54,14 @@ struct db_request {
     /* Private. */
     struct zero_need need; /* these as in tables.h */
     uint64_t spill_file;
+    bool is_settled; /* before the transaction: it has its reply, or is parked */
+    uint64_t proof;  /* not 0: this proof of ownership, and all later ones, began after it came */
 };
+
+static inline bool db_request_is_parked(const struct db_request *r)
+{
+    return r->attempt.missed.len > 0;
+}
 
 struct db_time {
     int64_t wall_ns;    /* since 1970: what users see */
@@ -94,7 +106,7 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
                struct db_time now);
 
 /* Never blocks, so a loop may call it while no job runs. True: it was a look-up that needed no disk,
- * and has its reply. False: nothing was done. */
+ * and has its reply, or it is parked. False: nothing was done. */
 bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now);
 
 /* The reply that `from` got, whose status is 0. */

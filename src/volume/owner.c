@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "io/allocator.h"
@@ -17,6 +18,7 @@
 #include "volume/damage.h"
 #include "volume/db.h"
 #include "volume/disk.h"
+#include "volume/fetch.h"
 #include "volume/reader.h"
 #include "volume/relief.h"
 #include "volume/schedule.h"
@@ -53,7 +55,8 @@ enum owned_state {
 enum {
     OWNER_BATCH_MAX = 64,
     OWNER_REQUEST_UNIT = 8 << 10, /* bytes of a long request that count as one more */
-    OWNER_WAIT_MS = 10000, /* for one job; then the queued requests go back to their gateways */
+    OWNER_WAIT_MS =
+        10000, /* for a job or a page; then the waiting requests go back to their gateways */
     OWNER_TICKETS_MAX = 1 << 16, /* for one question */
     OWNER_FENCE_MS = 10000,
     OWNER_LEASE_WAIT_MS = DB_LEASE_MS * 11 / 10, /* clocks drift */
@@ -91,6 +94,8 @@ struct owner_request {
     struct admit admit;
     struct snapdir_call snapdir;
     struct reader_request reading;
+    uint64_t parked_ns;
+    bool fetch_has_failed;
     bool is_check;    /* of the live database */
     uint8_t body[12]; /* of the answer */
 };
@@ -110,6 +115,7 @@ struct owned {
     struct client_handle *image; /* in our epoch */
     struct cluster_disk disk;
     struct zeroer zeroer, spiller;
+    struct fetcher fetcher;
     struct db_tenure *tenure; /* while the database is closed; or NULL */
     struct db *db;            /* the worker's while a job runs */
 
@@ -153,6 +159,7 @@ struct owned {
     uint32_t renewals; /* one soon after the other */
 
     struct list queue, long_queue; /* of what may take long */
+    struct list parked;            /* until a page is fetched; the oldest first */
     struct owner_request *check;   /* waits for a moment without a job; or NULL */
     uint32_t batch_count, executed_count;
     struct db_request *batch[OWNER_BATCH_MAX];
@@ -415,6 +422,7 @@ static void request_answer(struct owned *v, struct owner_request *r, int status)
     struct rpc_request *rpc = r->rpc;
     uint32_t ms[2] = {UINT32_MAX, UINT32_MAX};
 
+    fetch_release(&r->db.attempt);
     status = snapdir_end(&r->snapdir, &r->db, status);
     if (r->twin != NULL) {
         if (status == 0)
@@ -466,6 +474,50 @@ static struct list *owned_queue(struct owned *v, const struct owner_request *r)
     return db_request_is_long(v->kind, r->db.request) ? &v->long_queue : &v->queue;
 }
 
+/* ---- Parked requests (V19) ---- */
+
+/* Parking must be like coming late. But WRITEs were ordered on arrival, and twins are sought in the queue. */
+static bool owned_may_park(const struct owned *v, const struct owner_request *r)
+{
+    return r->admit.part == ADMIT_NO_PART && !r->fetch_has_failed &&
+           fetcher_has_room(&v->fetcher) && !db_request_is_long(v->kind, r->db.request);
+}
+
+static void owned_park(struct owned *v, struct owner_request *r)
+{
+    MARK(request_is_parked_for_a_page);
+    r->parked_ns = loop_now(v->owners->loop);
+    list_push(&v->parked, &r->link);
+    fetcher_start(&v->fetcher, v->image, &r->db.attempt);
+}
+
+/* If a read has failed, the worker repeats it, and draws the conclusions. */
+static void owned_unpark(struct owned *v)
+{
+    const bool has_news = v->fetcher.has_news;
+
+    v->fetcher.has_news = false;
+    for (struct list *pos = v->parked.next, *next; pos != &v->parked; pos = next) {
+        struct owner_request *r = container_of(pos, struct owner_request, link);
+        const int result = fetch_result(&r->db.attempt);
+        next = pos->next;
+        if (result != -EINPROGRESS) {
+            r->fetch_has_failed = result < 0;
+            if (result < 0)
+                fetch_release(&r->db.attempt);
+            list_remove(pos);
+            list_push(&v->queue, pos);
+        } else if (loop_turn_ns(v->owners->loop) >= r->parked_ns + OWNER_WAIT_MS * NS_PER_MS) {
+            list_remove(pos);
+            request_answer(v, r, -EAGAIN);
+        } else if (!has_news) {
+            return;
+        }
+    }
+}
+
+/* ---- Batches ---- */
+
 /* Those that were not executed yet are the next. */
 static void owned_answer_batch(struct owned *v)
 {
@@ -476,12 +528,17 @@ static void owned_answer_batch(struct owned *v)
     }
     for (uint32_t i = 0; i < v->batch_count; i++) {
         struct owner_request *r = container_of(v->batch[i], struct owner_request, db);
-        if (v->result == 0 && owned_lets_cut(v, r))
+        if (v->result < 0) {
+            request_answer(v, r, -EAGAIN);
+        } else if (db_request_is_parked(&r->db)) {
+            owned_park(v, r);
+        } else if (owned_lets_cut(v, r)) {
             list_push_front(&v->queue, &r->link);
-        else
-            request_answer(v, r, v->result < 0 ? -EAGAIN : r->db.status);
+        } else {
+            v->answered_total++;
+            request_answer(v, r, r->db.status);
+        }
     }
-    v->answered_total += v->result == 0 ? v->batch_count : 0;
     v->batch_count = 0;
 }
 
@@ -489,7 +546,8 @@ static void owned_refuse_queue(struct owned *v)
 {
     struct list *link;
 
-    while ((link = list_pop(&v->queue)) != NULL || (link = list_pop(&v->long_queue)) != NULL)
+    while ((link = list_pop(&v->queue)) != NULL || (link = list_pop(&v->long_queue)) != NULL ||
+           (link = list_pop(&v->parked)) != NULL)
         request_answer(v, container_of(link, struct owner_request, link), -EAGAIN);
 }
 
@@ -656,6 +714,8 @@ static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job)
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->cache_bytes = cache_share_update(&v->cache, owners_cache_bytes(v->owners), now);
+    if (v->owners->config.cache_bytes != 0)
+        v->cache_bytes = v->owners->config.cache_bytes;
     v->has_job = true;
     v->job.run = run;
     v->job.done = owned_on_job;
@@ -720,6 +780,7 @@ static void owned_free(struct owned *v)
     writes_deinit(&v->writes);
     worker_destroy(v->worker);
     owned_end_tenure(v);
+    fetcher_deinit(&v->fetcher);
     free(v->written);
     v->disk.worker = NULL;
     cluster_disk_thaw(&v->disk);
@@ -888,14 +949,20 @@ static bool owned_has_requests(const struct owned *v)
     return !list_empty(&v->queue) || !list_empty(&v->long_queue);
 }
 
-/* Handing a look-up to the worker and back takes longer than doing it, and there it would wait for a commit. */
-static bool owned_answers_from_cache(struct owned *v, struct owner_request *r)
+/* Handing a look-up to the worker and back takes longer than doing it, and there it would wait for a commit.
+ * True: it was answered, or parked. */
+static bool owned_tries_cache(struct owned *v, struct owner_request *r)
 {
+    r->db.may_park = owned_may_park(v, r);
     if (v->has_job || v->result < 0 || r->admit.part == ADMIT_ENDS ||
         !db_execute_cached(v->db, &r->db, owners_time(v->owners)))
         return false;
-    v->answered_total++;
-    request_answer(v, r, 0);
+    if (db_request_is_parked(&r->db)) {
+        owned_park(v, r);
+    } else {
+        v->answered_total++;
+        request_answer(v, r, 0);
+    }
     return true;
 }
 
@@ -913,7 +980,7 @@ static void owned_take_batch(struct owned *v)
         if (link == NULL)
             return;
         struct owner_request *r = container_of(link, struct owner_request, link);
-        if (owned_answers_from_cache(v, r))
+        if (owned_tries_cache(v, r))
             continue;
         r->db.ticket_now = r->db.changes ? ++v->ticket_last : 0;
         v->batch[v->batch_count++] = &r->db;
@@ -942,7 +1009,7 @@ static void owned_step_renewing(struct owned *v)
 {
     struct client_handle *last = v->image;
 
-    if (!v->is_fenced)
+    if (!v->is_fenced || !fetcher_is_idle(&v->fetcher))
         return;
     if (!owned_take_epoch(v)) {
         owned_give_up(v, "its epoch could not be renewed");
@@ -1020,6 +1087,7 @@ static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
 
+    owned_unpark(v);
     if (v->has_job) {
         owned_await_job(v);
         return;
@@ -1056,6 +1124,7 @@ static void owned_check(const struct owned *v)
 {
     bool has_db = !v->has_job && v->db != NULL;
 
+    check(v->state == OWNED_SERVING || list_empty(&v->parked));
     switch (v->state) {
     case OWNED_WAITING:
     case OWNED_FENCING:
@@ -1099,7 +1168,7 @@ static void owned_step(struct task *task)
         owned_step_renewing(v);
         return;
     case OWNED_CLOSING:
-        if (v->has_job)
+        if (v->has_job || !fetcher_is_idle(&v->fetcher))
             return;
         client_handle_close(v->image);
         owned_wait(v);
@@ -1128,12 +1197,15 @@ static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind k
     list_init(&v->link);
     list_init(&v->queue);
     list_init(&v->long_queue);
+    list_init(&v->parked);
     writes_init(&v->writes, loop_now(o->loop));
     cache_share_init(&v->cache, o->config.index == 0 ? &o->cache : &o->news.first->cache);
     v->zeroer = v->spiller = (struct zeroer){
         .loop = o->loop, .client = o->config.client, .task = &v->task, .volume = volume};
     zeroer_init(&v->zeroer);
     zeroer_init(&v->spiller);
+    v->fetcher = (struct fetcher){.loop = o->loop, .client = o->config.client, .task = &v->task};
+    fetcher_init(&v->fetcher);
     v->disk.zeroer = &v->zeroer;
     v->disk.spiller = &v->spiller;
     task_init(&v->task, owned_step);
@@ -1300,7 +1372,7 @@ static void request_on_lent(struct loop_msg *msg)
         v->check = r;
     else if (is_check || !owned_admits(v, r, &head))
         request_answer(v, r, -EAGAIN);
-    else if (!owned_answers_from_cache(v, r))
+    else if (!owned_tries_cache(v, r))
         owned_enqueue(v, r);
     loop_wake(v->owners->loop, &v->task);
 }
@@ -1424,11 +1496,12 @@ void owners_metrics(const struct owners *o, struct list *rows)
         const struct map_volume *row = map_volume(o->map, v->volume);
         if (row == NULL)
             continue;
-        struct volume_figures f = {
-            .is_serving = v->state == OWNED_SERVING || v->state == OWNED_RENEWING,
-            .waiting = v->batch_count + count_of(&v->queue) + count_of(&v->long_queue),
-            .cache_bytes = v->cache_bytes,
-            .requests_total = v->answered_total};
+        struct volume_figures f = {.is_serving =
+                                       v->state == OWNED_SERVING || v->state == OWNED_RENEWING,
+                                   .waiting = v->batch_count + count_of(&v->queue) +
+                                              count_of(&v->long_queue) + count_of(&v->parked),
+                                   .cache_bytes = v->cache_bytes,
+                                   .requests_total = v->answered_total};
         metric_row_label(metric_row_add(rows, &volume_metrics, &f), "volume", row->name);
         struct fullness fullness;
         if (owned_fullness(v, &fullness))

@@ -39,6 +39,7 @@ struct owners_config {
     uint32_t node;
     struct net *net;      /* of this loop; the first one's takes the requests */
     uint64_t host_memory; /* bytes, for the setting volume.cache */
+    uint64_t cache_bytes; /* in tests: of each volume, whatever that says; or 0 */
 
     /* Which loop this is, and how many there are beside the first. Those are opened before the
      * first, which is told of them. */

@@ -135,6 +135,40 @@ bool tables_is_lookup(const struct tables *t, struct slice request)
            req.op == FS_READLINK || req.op == FS_READ_CHECK;
 }
 
+bool tables_only_reads(const struct tables *t, struct slice request)
+{
+    const int op = request.len > 0 ? *(const uint8_t *)request.base : 0; /* in both codecs */
+
+    if (t->files != NULL)
+        return op == FS_READDIR || tables_is_lookup(t, request);
+    return op == BUCKET_GET || op == BUCKET_HEAD || op == BUCKET_PIN || op == BUCKET_LIST ||
+           op == BUCKET_VERSIONS || op == BUCKET_UPLOADS || op == BUCKET_PARTS;
+}
+
+/* 0, or what SQLite said. */
+static int files_touch(struct fs *fs, uint64_t file, struct slice name, uint8_t *memory)
+{
+    const struct fs_request look = {
+        .op = name.len > 0 ? FS_LOOKUP : FS_GETATTR, .file = file, .name = name};
+    struct fs_reply reply;
+
+    return file != 0 ? fs_execute(fs, &look, &reply, memory) : 0;
+}
+
+void tables_touch(struct tables *t, struct slice request, uint8_t *memory)
+{
+    union {
+        struct fs_request files;
+        struct bucket_request buckets;
+    } req;
+
+    if (t->buckets != NULL && bucket_request_decode(request, &req.buckets) == 0)
+        buckets_touch(t->buckets, &req.buckets);
+    if (t->files != NULL && fs_request_decode(request, &req.files) == 0 &&
+        files_touch(t->files, req.files.file, req.files.name, memory) == 0)
+        files_touch(t->files, req.files.to_folder, req.files.to_name, memory);
+}
+
 size_t tables_refuse(const struct tables *t, int status, uint8_t *out)
 {
     return t->buckets != NULL

@@ -57,6 +57,12 @@ int tables_execute(struct tables *t, struct slice request, struct tables_time no
 /* It reads a few rows of a file system, and changes none. */
 bool tables_is_lookup(const struct tables *t, struct slice request);
 
+/* It changes no row, whatever it finds. */
+bool tables_only_reads(const struct tables *t, struct slice request);
+
+/* Reads the rows that a change names, so that their pages are cached. It ignores errors, and changes nothing. */
+void tables_touch(struct tables *t, struct slice request, uint8_t *memory);
+
 /* The reply to a request that cannot be done, for whatever reason. */
 size_t tables_refuse(const struct tables *t, int status, uint8_t *out);
 

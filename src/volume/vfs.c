@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/log.h"
+#include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
@@ -22,9 +23,10 @@ enum {
     VFS_CHUNK = 1 << 20,               /* the WAL is read, and its size written down, in these */
     VFS_CACHED_PAGE = VFS_BLOCK + 320, /* with SQLite's headers */
     VFS_RUNS = 4,
-    VFS_RUN_GAP = 16, /* pages of other tables lie between those of a scan */
-    VFS_RUN_MIN = 6,  /* pages: more than one look-up reads */
-    VFS_AHEAD = 64,   /* blocks, at most */
+    VFS_RUN_GAP = 16,     /* pages of other tables lie between those of a scan */
+    VFS_RUN_MIN = 6,      /* pages: more than one look-up reads */
+    VFS_AHEAD = 64,       /* blocks, at most */
+    VFS_FETCH_AHEAD = 16, /* the same, in an attempt */
     VFS_PATH_MAX = 64,
     VFS_CACHE_DEFAULT = 2000 << 10, /* SQLite's */
     VFS_FRAMES_MIN = 1000,          /* between checkpoints */
@@ -76,7 +78,9 @@ struct vfs {
     uint64_t writes_done;
     uint64_t generation, watermark; /* of the newest header */
     struct vfs_region file, wal;
-    bool is_cached_only;
+    struct vfs_attempt *attempt; /* or NULL */
+    uint64_t version;            /* rises with each write to the database */
+    uint64_t misses;
     bool packs;   /* the WAL, from its next restart on */
     uint8_t *buf; /* VFS_WRITE_MAX bytes */
     struct vfs_run runs[VFS_RUNS];
@@ -102,7 +106,7 @@ static int disk_try(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
 {
     if (v->error != 0)
         return v->error;
-    if (v->is_cached_only)
+    if (v->attempt != NULL)
         return -EAGAIN;
     int result = v->disk.read(v->disk.arg, buf, offset, len);
     return result == 0 || result == -ENODATA ? result : vfs_fail(v, result);
@@ -290,6 +294,27 @@ static struct vfs_run *run_find(struct vfs *v, uint64_t number)
     return oldest;
 }
 
+/* Reads the block from what was fetched, unless that is stale (V20), or notes it as missed. */
+static int attempt_read(struct vfs *v, uint64_t offset, const uint8_t **out)
+{
+    struct vfs_attempt *a = v->attempt;
+    uint32_t len = VFS_BLOCK;
+
+    for (uint32_t i = 0; i < a->count; i++) {
+        const struct vfs_fetch *f = a->fetched[i];
+        if (offset - f->offset < f->len && (f->version == v->version || !RULE(fresh_fetches))) {
+            *out = f->bytes + (offset - f->offset);
+            return 0;
+        }
+        MARK_IF(offset - f->offset < f->len, fetched_page_is_stale);
+        const bool is_scan = offset - (f->offset + f->len) < (uint64_t)VFS_RUN_GAP * VFS_BLOCK;
+        len = is_scan ? MIN(4 * f->len, VFS_FETCH_AHEAD * VFS_BLOCK) : VFS_BLOCK;
+    }
+    if (a->missed.len == 0)
+        a->missed = (struct vfs_fetch){.offset = offset, .version = v->version, .len = len};
+    return -EAGAIN;
+}
+
 /* A block of the database as the disk has it. SQLite asks for a page at a time, and each is a trip
  * over the network. So a scan is read ahead, further the longer it lasts; a look-up is not. */
 static int page_read(struct vfs_region *r, uint64_t number, const uint8_t **out)
@@ -297,8 +322,9 @@ static int page_read(struct vfs_region *r, uint64_t number, const uint8_t **out)
     struct vfs *v = r->vfs;
     const uint64_t offset = r->begin + number * VFS_BLOCK;
 
-    if (v->is_cached_only) /* the page is asked for again, and counts then */
-        return -EAGAIN;
+    v->misses++;
+    if (v->attempt != NULL)
+        return attempt_read(v, offset, out);
     struct vfs_run *run = run_find(v, number);
     run->used = ++v->page_reads;
     run->last = number;
@@ -403,6 +429,7 @@ static int region_flush(struct vfs_region *r)
 
     while (result == 0 && !list_empty(&r->dirty)) {
         result = disk_write(r->vfs, region_gather(r));
+        r->vfs->version += !r->keeps;
         for (uint32_t i = 0; i < VFS_RUNS && !r->keeps && RULE(fresh_pages); i++)
             r->vfs->runs[i].count = 0;
     }
@@ -821,9 +848,14 @@ void vfs_set_cache(struct vfs *v, uint64_t bytes)
         v->cache_bytes = bytes;
 }
 
-void vfs_set_cached_only(struct vfs *v, bool is_cached_only)
+void vfs_set_attempt(struct vfs *v, struct vfs_attempt *attempt)
 {
-    v->is_cached_only = is_cached_only;
+    v->attempt = attempt;
+}
+
+uint64_t vfs_misses(const struct vfs *v)
+{
+    return v->misses;
 }
 
 /* The headers' object ends in a hole, unless it is so small that they fill it. */

@@ -81,6 +81,23 @@ struct volume_disk {
     int (*spill)(void *arg, uint64_t awaited, struct zero_batch *batch);
 };
 
+/* Pages of the database that are read apart from the worker (fetch.h). */
+struct vfs_fetch {
+    uint64_t offset;
+    uint64_t version; /* of the database on the disk, when they were missed */
+    uint32_t len;
+    const uint8_t *bytes;
+};
+
+enum { VFS_FETCHES_MAX = 12 }; /* for one request: three B-trees of four levels */
+
+/* A request that is tried without waiting for the disk, and again when what it missed was fetched. */
+struct vfs_attempt {
+    uint32_t count;
+    struct vfs_fetch *fetched[VFS_FETCHES_MAX];
+    struct vfs_fetch missed; /* by the last try, without bytes. len 0: nothing */
+};
+
 /* Recovers what is there, or makes an empty database. 0; -errno of the disk; -EBADMSG: what is
  * there is no database of ours; -EUCLEAN: a salvage has not finished. */
 int vfs_open(const struct volume_disk *disk, struct vfs **out);
@@ -93,8 +110,12 @@ struct sqlite3 *vfs_db(struct vfs *v);
 /* Memory for cached pages. Until it is set, SQLite takes 2 MB. */
 void vfs_set_cache(struct vfs *v, uint64_t bytes);
 
-/* While it is set, a query that would wait for the disk fails instead. The connection goes on. */
-void vfs_set_cached_only(struct vfs *v, bool is_cached_only);
+/* Until it is set to NULL, a query that would wait for the disk fails instead, unless the attempt has fetched
+ * that page. SQLite then ends its transaction, which must not have written. The connection goes on. */
+void vfs_set_attempt(struct vfs *v, struct vfs_attempt *attempt);
+
+/* How often SQLite has lacked a page of the database, since vfs_open(). */
+uint64_t vfs_misses(const struct vfs *v);
 
 /* Reads from the object that vfs_open() reads first, where an OSD needs no device to answer. */
 int vfs_probe(struct vfs *v);

@@ -101,6 +101,8 @@ static const struct {
     [KNOB_LEAD] = {"lead", 0, 1, "the operator sets and changes the lead of the clients' pool"},
     [KNOB_OUTAGE] = {"outage", 0, OUTAGES - 1, "what befalls a layout in the end (outages.h)"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
+    [KNOB_VOLUME_PAGES] = {"volume_pages", 0, 1000,
+                           "in the cache of each volume; 0: as in production"},
 };
 
 enum { WEIGHT_MAX = 1000 };

@@ -205,8 +205,16 @@ static uint64_t draw_loops(uint64_t seed)
     return seed > 20 && draw < 3 ? 2 + draw : 1;
 }
 
+static uint64_t draw_volume_pages(uint64_t seed)
+{
+    const uint64_t draw = mix64(seed ^ 0x7061676573ull);
+
+    return draw % 2 == 0 ? 0 : 1 + draw / 2 % 12;
+}
+
 static struct cluster_options run_cluster_options(struct run *r)
 {
+    enum { CACHED_PAGE = 4500 }; /* bytes, with SQLite's headers */
     uint64_t snapshot = prng_chance(&r->tides, 1, 3) ? 64 + prng_below(&r->tides, 400) : 0;
     const bool draws_defrag = mix64(r->result->seed ^ 0x646566726167ull) % 6 == 0;
     const uint64_t defrag = run_knob(r, KNOB_DEFRAG, draws_defrag ? 2 : 0);
@@ -221,6 +229,8 @@ static struct cluster_options run_cluster_options(struct run *r)
         .services_close = services_close,
         .keeps_lost = r->options->beyond,
         .volumes = r->files != NULL,
+        .volume_cache =
+            run_knob(r, KNOB_VOLUME_PAGES, draw_volume_pages(r->result->seed)) * CACHED_PAGE,
         .nfs = r->sessions != NULL,
         .nvme = r->multipath != NULL,
         .gateways = r->movers != NULL,

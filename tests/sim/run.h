@@ -151,6 +151,7 @@ enum knob {
     KNOB_SILENT,
     KNOB_IMAGES,
     KNOB_FILES,
+    KNOB_VOLUME_PAGES,
     KNOB_FIVE,
     KNOB_UPGRADE,
     KNOB_DISKS,

@@ -416,6 +416,9 @@ void buckets_set_shards(struct buckets *b, const struct map *map);
 int buckets_execute(struct buckets *b, const struct bucket_request *req, struct bucket_reply *reply,
                     uint8_t *memory);
 
+/* Reads the objects that a request names, and their bodies, only for the cache's sake. */
+void buckets_touch(struct buckets *b, const struct bucket_request *req);
+
 /* A bounded piece of what requests leave to be done later: rows of objects, uploads and buckets
  * that are gone, numbers that never came back, lifecycle rules, purges. *has_more: there is more that could be done now. */
 int buckets_clean(struct buckets *b, struct ages ages, bool *has_more);

@@ -68,6 +68,32 @@ bool bucket_must_encrypt(const struct bucket_call *c)
     return c->bucket.settings[BUCKET_ENCRYPTION].len > 0 && c->req->attrs.cipher.len == 0;
 }
 
+static int object_touch(struct bucket_call *c, struct slice bucket, struct slice key,
+                        uint64_t version)
+{
+    struct bucket_object_row row = {0};
+    int rc = key.len > 0 ? bucket_find(c, bucket, &c->bucket) : -EINVAL;
+
+    if (rc == 0)
+        rc = bucket_version_get(c, &c->bucket, key, version, &row);
+    if (rc != 0 || row.body == 0)
+        return rc;
+    sqlite3_stmt *st = bucket_query(c->b, BUCKET_BODY_GET, 1, (int64_t[]){(int64_t)row.body});
+    bool found;
+    rc = query_row(st, &found);
+    sqlite3_reset(st);
+    return rc;
+}
+
+void buckets_touch(struct buckets *b, const struct bucket_request *req)
+{
+    struct bucket_reply reply;
+    struct bucket_call c = {.b = b, .req = req, .reply = &reply};
+
+    if (req->op != BUCKET_BEGIN && object_touch(&c, req->bucket, req->key, req->version) == 0)
+        object_touch(&c, req->source_bucket, req->source_key, req->source_version);
+}
+
 /* May an object of that size take the place of what is there? */
 static int object_judge(const struct bucket_call *c, const struct bucket_object_row *row,
                         uint64_t size)

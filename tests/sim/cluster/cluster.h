@@ -158,8 +158,9 @@ struct cluster_options {
     uint64_t scrub_s;          /* 0: no scrub */
     uint32_t snapshot_entries; /* of Raft */
     uint32_t recovery_window;
-    uint64_t memory;    /* of each store; 0: unlimited */
-    uint64_t osd_bytes; /* of an OSD's device; 0: a small one */
+    uint64_t memory;       /* of each store; 0: unlimited */
+    uint64_t volume_cache; /* bytes, of each volume; 0: as in production */
+    uint64_t osd_bytes;    /* of an OSD's device; 0: a small one */
     /* What else runs in a node's process (services.h); NULL: nothing. */
     void (*services_open)(struct cluster_node *n);
     void (*services_close)(struct cluster_node *n);

@@ -75,6 +75,7 @@ static void volumes_start(struct cluster_node *n)
         .meta = client.meta,
         .node = n->id,
         .net = n->volumes_net,
+        .cache_bytes = n->cluster->options.volume_cache,
     };
     check(owners_open(&owners, &n->owners) == 0);
 

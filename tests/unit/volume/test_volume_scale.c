@@ -262,6 +262,100 @@ static void a_long_wal_is_emptied_after_a_minute(void **state)
     assert_true(reply.status == 0 && reply.entries.len == 0 && reply.number == w->objects);
 }
 
+/* ---- Parking, with the test in place of the loop ---- */
+
+static void call_fetch(struct world *w, struct call *c)
+{
+    struct vfs_attempt *a = &c->db.attempt;
+    struct vfs_fetch *f = mem_zalloc(sizeof(*f) + a->missed.len);
+    uint8_t *bytes = (uint8_t *)(f + 1);
+
+    *f = a->missed;
+    f->bytes = bytes;
+    for (uint32_t at = 0; at < f->len; at += VFS_BLOCK)
+        memcpy(bytes + at, lossy_at(&w->disk, (f->offset + at) / VFS_BLOCK), VFS_BLOCK);
+    a->fetched[a->count++] = f;
+}
+
+/* Returns how often it was parked. */
+static uint32_t call_finish(struct world *w, struct call *c)
+{
+    for (execute(w, c, 1); db_request_is_parked(&c->db); execute(w, c, 1))
+        call_fetch(w, c);
+    for (uint32_t i = 0; i < c->db.attempt.count; i++)
+        free(c->db.attempt.fetched[i]);
+    return c->db.attempt.count;
+}
+
+static void call_park(struct world *w, struct call *c, enum bucket_op op, uint64_t number)
+{
+    call_init(w, c, op, number);
+    c->db.may_park = true;
+    execute(w, c, 1);
+    assert_true(db_request_is_parked(&c->db));
+    call_fetch(w, c);
+}
+
+static void a_parked_request_needs_one_proof_since_it_came(void **state)
+{
+    struct world *w = *state;
+    struct call early, late;
+
+    open_cold(w);
+    call_park(w, &early, BUCKET_GET, 1);
+    assert_int_equal(w->disk.reads, 0);
+    assert_int_equal(ask(w, BUCKET_HEAD, 0).status, 0);
+    call_park(w, &late, BUCKET_GET, 5000);
+    w->disk.reads = 0;
+    call_finish(w, &early);
+    assert_int_equal(w->disk.reads, 0);
+    call_finish(w, &late);
+    assert_int_equal(w->disk.reads, 1);
+    assert_true(reply_take(&early).status == 0 && reply_take(&late).status == 0);
+    assert_false(db_take_damage(w->db));
+}
+
+static void a_parked_change_is_not_made_and_undoes_no_other(void **state)
+{
+    struct world *w = *state;
+    static struct call calls[3];
+
+    open_cold(w);
+    const uint64_t id = ask(w, BUCKET_GET, 2).object.id;
+    call_init(w, &calls[0], BUCKET_PUT, 2);
+    call_init(w, &calls[1], BUCKET_REMOVE, 6000);
+    call_init(w, &calls[2], BUCKET_PUT, 2);
+    calls[1].db.may_park = true;
+    execute(w, calls, 3);
+    assert_true(db_request_is_parked(&calls[1].db));
+    assert_true(reply_take(&calls[0]).object.id > id);
+    assert_int_equal(reply_take(&calls[2]).object.id, ask(w, BUCKET_GET, 2).object.id);
+    assert_int_equal(ask(w, BUCKET_GET, 6000).status, 0);
+    call_finish(w, &calls[1]);
+    assert_int_equal(reply_take(&calls[1]).status, 0);
+    assert_int_equal(ask(w, BUCKET_GET, 6000).status, -ENOENT);
+    assert_int_equal(ask(w, BUCKET_PUT, 6000).status, 0);
+    assert_false(db_take_damage(w->db));
+}
+
+static void a_page_that_was_fetched_before_a_checkpoint_is_not_used(void **state)
+{
+    struct world *w = *state;
+    struct call parked;
+
+    open_cold(w);
+    call_park(w, &parked, BUCKET_GET, 3);
+    for (execute(w, &parked, 1); db_request_is_parked(&parked.db); execute(w, &parked, 1))
+        call_fetch(w, &parked);
+    const uint64_t before = reply_take(&parked).object.id; /* it has all its pages now */
+    db_set_cache(w->db, 20 << 10);
+    const uint64_t after = ask(w, BUCKET_PUT, 3).object.id;
+    put_more(w, 4 * BATCH);
+    call_finish(w, &parked);
+    assert_int_not_equal(before, after);
+    assert_int_equal(reply_take(&parked).object.id, after);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -269,6 +363,9 @@ int main(void)
         cmocka_unit_test(a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable),
         cmocka_unit_test(a_large_cache_halves_what_random_puts_write),
         cmocka_unit_test(a_long_wal_is_emptied_after_a_minute),
+        cmocka_unit_test(a_parked_request_needs_one_proof_since_it_came),
+        cmocka_unit_test(a_parked_change_is_not_made_and_undoes_no_other),
+        cmocka_unit_test(a_page_that_was_fetched_before_a_checkpoint_is_not_used),
     };
     return cmocka_run_group_tests(tests, world_setup, world_teardown);
 }

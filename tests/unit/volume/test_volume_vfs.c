@@ -330,10 +330,10 @@ static void scans_are_read_ahead_and_look_ups_are_not(void **state)
         assert_true(run_sql(vfs_db(v), sql));
     }
     assert_in_range(disk.blocks_read, 200, 400);
-    vfs_set_cached_only(v, true);
+    vfs_set_attempt(v, &(struct vfs_attempt){0});
     assert_false(run_sql(vfs_db(v), scan));
     assert_true(run_sql(vfs_db(v), sql)); /* a miss empties no cache */
-    vfs_set_cached_only(v, false);
+    vfs_set_attempt(v, NULL);
     vfs_set_cache(v, 16 << 20);
     disk.reads = 0;
     assert_true(run_sql(vfs_db(v), scan));

@@ -25,6 +25,7 @@
 #include "base/pool.h"
 #include "io/sim/sim.h"
 #include "volume/fs/fs.h"
+#include "volume/layout.h"
 #include "volume/owner.h"
 #include "volume/vfs.h"
 #include "volume/volume.h"
@@ -58,7 +59,7 @@ struct client {
 
 struct client_handle {
     struct list link;
-    uint32_t epoch;
+    uint32_t epoch, ops_count;
     bool may_hang;
 };
 
@@ -102,6 +103,7 @@ struct world {
     uint64_t freed_bytes, reads;
     uint64_t freed_files; /* a bit for each of the first 64 */
     struct outage outage;
+    int pages_result; /* of reading pages of the database; -EINPROGRESS: it hangs */
     uint32_t level;
     uint64_t hangs_from; /* not 0: handles that are opened now get no answer from this offset on */
     uint32_t epoch, owner; /* by the newest state; owner 0: nobody's */
@@ -118,6 +120,7 @@ struct world {
 
 static struct world *world_current; /* the net's */
 static bool world_lends;
+static uint64_t world_cache_bytes; /* of nodes that start from now on; 0: as in production */
 
 /* ---- OSDs ---- */
 
@@ -166,13 +169,19 @@ static void pending_on_timer(struct loop_timer *t)
     struct pending *p = container_of(t, struct pending, timer);
     struct client *c = p->client;
     struct client_op *op = p->op;
+    const bool is_read = op->kind == CLIENT_READ;
+    const int given = is_read && op->is_cancelled ? -EINTR
+                      : is_read && op->file == 0 && op->offset >= LAYOUT_DB_BEGIN
+                          ? c->world->pages_result
+                          : 0;
 
-    if (c->is_cut || outage_hits(&c->world->outage, op) ||
-        (op->handle->may_hang && op->offset + op->len >= c->world->hangs_from)) {
+    if (given != -EINTR &&
+        (given == -EINPROGRESS || c->is_cut || outage_hits(&c->world->outage, op) ||
+         (op->handle->may_hang && op->offset + op->len >= c->world->hangs_from))) {
         loop_timer_start(c->loop, t, world_moment(c));
         return;
     }
-    op->result = op->handle->epoch == c->world->epoch ? 0 : -EKEYREVOKED;
+    op->result = op->handle->epoch == c->world->epoch ? given : -EKEYREVOKED;
     const bool is_header = op->file == 0 && op->offset <= VFS_BLOCK;
     if (op->result == 0 && op->kind == CLIENT_WRITE && c->world->has_no_room &&
         !(is_header && c->world->takes_headers))
@@ -184,6 +193,7 @@ static void pending_on_timer(struct loop_timer *t)
         world_do(c->world, op);
     list_remove(&p->link);
     free(p);
+    op->handle->ops_count--;
     op->done(op);
 }
 
@@ -194,7 +204,7 @@ bool client_op_is_served(const struct client_op *op)
 
 void client_op_cancel(struct client_op *op)
 {
-    (void)op; /* as if it had been sent */
+    op->is_cancelled = true; /* only a read ends early */
 }
 
 void client_op_start(struct client *c, struct client_op *op)
@@ -203,6 +213,7 @@ void client_op_start(struct client *c, struct client_op *op)
 
     p->client = c;
     p->op = op;
+    op->handle->ops_count++;
     list_init(&p->link);
     list_push(&c->ops, &p->link);
     loop_timer_init(&p->timer, pending_on_timer);
@@ -265,6 +276,7 @@ int client_volume_open(struct client *c, uint32_t volume, struct client_handle *
 
 void client_handle_close(struct client_handle *i)
 {
+    assert_int_equal(i->ops_count, 0);
     list_remove(&i->link);
     free(i);
 }
@@ -489,8 +501,12 @@ static void party_start(struct world *w, uint32_t party)
         assert_int_equal(volumes_open(&config, &w->volumes), 0);
         assert_int_equal(volumes_open(&config, &w->others), 0);
     } else {
-        struct owners_config config = {
-            .loop = c->loop, .client = c, .meta = &c->meta, .node = party, .net = (struct net *)c};
+        struct owners_config config = {.loop = c->loop,
+                                       .client = c,
+                                       .meta = &c->meta,
+                                       .node = party,
+                                       .net = (struct net *)c,
+                                       .cache_bytes = world_cache_bytes};
         if (world_lends)
             node_start_lending(c, config);
         else
@@ -560,7 +576,7 @@ static struct world *world_create_of(enum map_volume_kind kind, uint64_t seed)
     return w;
 }
 
-static struct world *world_create(uint64_t seed)
+static inline struct world *world_create(uint64_t seed)
 {
     return world_create_of(MAP_VOLUME_FILES, seed);
 }
