@@ -45,12 +45,13 @@ enum load {
     FILLED, /* the root has MOST files of bench_volume_fill */
     FIND,   /* a random one of them */
     INSERT, /* a new name at a random place among them */
+    PICK,   /* FIND, and a READ of the whole file */
     LOADS
 };
 
 static const char *const names[LOADS] = {"mkdir",  "create",      "stat", "lookup", "unlink",
                                          "keep",   "readdirplus", "big",  "write",  "read",
-                                         "commit", "filled",      "find", "insert"};
+                                         "commit", "filled",      "find", "insert", "pick"};
 
 struct handle {
     unsigned len;
@@ -60,6 +61,7 @@ struct handle {
 struct job {
     long index, seen;
     int step;
+    struct handle found;
     READDIRPLUS3args listing;
 };
 
@@ -98,7 +100,7 @@ static void job_name(const struct job *j, char *name, size_t size)
 {
     long number = b.load == LOOKUP ? j->index % b.files_count : j->index;
 
-    if (b.load == FIND || b.load == INSERT)
+    if (b.load == FIND || b.load == INSERT || b.load == PICK)
         number = (long)prng_below(&b.prng, (uint64_t)b.files_count);
     if (b.load == MKDIR || b.load == BIG || b.load == INSERT)
         snprintf(name, size, "file-%07ld.%d.%ld", number, getpid(), b.serial++);
@@ -121,6 +123,8 @@ static int job_send(struct job *j)
         return CALL(write, WRITE, fh(&b.files[j->index]), 0, SMALL, UNSTABLE, {SMALL, b.data});
     if (b.load == CREATE && j->step == 2)
         return CALL(commit, COMMIT, fh(&b.files[j->index]), 0, 0);
+    if (b.load == PICK && j->step == 1)
+        return CALL(read, READ, fh(&j->found), 0, SMALL);
     switch ((int)b.load) {
     case MKDIR:
         return CALL(mkdir, MKDIR, {fh(&b.root), name}, mode);
@@ -128,6 +132,7 @@ static int job_send(struct job *j)
         return CALL(getattr, GETATTR, fh(&b.files[j->index % b.files_count]));
     case LOOKUP:
     case FIND:
+    case PICK:
         return CALL(lookup, LOOKUP, {fh(&b.folder), name});
     case UNLINK:
         return CALL(remove, REMOVE, {fh(&b.folder), name});
@@ -174,9 +179,22 @@ static void read_verify(long mib, const READ3resok *ok)
     check(memcmp(ok->data.data_val + MIB - 64, b.data + MIB - 64, 64) == 0);
 }
 
+static bool pick_take(struct job *j, void *result)
+{
+    if (j->step++ == 0) {
+        handle_take(&j->found,
+                    &(post_op_fh3){1, {((LOOKUP3res *)result)->LOOKUP3res_u.resok.object}});
+        return false;
+    }
+    check(((READ3res *)result)->READ3res_u.resok.eof);
+    return true;
+}
+
 /* True: the job is done. */
 static bool job_take(struct job *j, void *result)
 {
+    if (b.load == PICK)
+        return pick_take(j, result);
     if (b.load == MKDIR)
         handle_take(&b.folder, &((MKDIR3res *)result)->MKDIR3res_u.resok.obj);
     else if (b.load == BIG || (b.load == CREATE && j->step == 0))

@@ -168,7 +168,7 @@ def compare_sizes(args: argparse.Namespace) -> None:
         return 1e3 / mounts[i].run("find")[0]
 
     for cluster, files in zip(clusters, args.files):
-        subprocess.run([args.build / "bench/bench_volume_fill", cluster.nodes[0]["dir"], "b", str(files)], check=True)
+        subprocess.check_output([args.build / "bench/bench_volume_fill", cluster.nodes[0]["dir"], "b", str(files)])
         until("the files", lambda: cluster.volume()["files"] == files + 1)
     mounts = [cluster.mount(1) for cluster in clusters]
     for mount, files in zip(mounts, args.files):

@@ -4,6 +4,7 @@
  *   bench_gw_s3_load OPERATION BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS PORT...
  *
  * mb creates the bucket. put writes at most KEYS objects. get and overwrite pick among them at random;
+ * insert=MOST writes a new object beside a random one of them each time, MOST in all.
  * list reads 1,000 from a random start; warm reads every 24th object, to fill caches.
  * Keys are scattered, except under the prefix `serial`.
  * Access keys come from the environment, as for the AWS CLI. Every 64 KiB of an object has a stamp,
@@ -38,12 +39,12 @@ enum {
 
 static struct {
     enum { MAKE_BUCKET = 'm', PUT = 'p', GET = 'g', LIST = 'l' } op;
-    bool is_random, is_serial;
+    bool is_random, is_serial, inserts;
     const char *bucket, *prefix, *access;
     char date[20], scope[64];
     uint8_t key[32];
     uint16_t ports[PORTS_MAX];
-    uint64_t ports_count, size, keys, stride;
+    uint64_t ports_count, size, keys, stride, most;
     double end;
     _Atomic uint64_t next, done;
 } load;
@@ -92,6 +93,8 @@ static void send_head(int fd, unsigned port, uint64_t id, uint64_t len)
     if (load.op == LIST) /* in the first half, so that the page is full */
         snprintf(query, sizeof(query), "list-type=2&start-after=%s%%2F%016" PRIx64, load.prefix,
                  id / 2);
+    else if (load.inserts)
+        snprintf(key, sizeof(key), "/%s/%016" PRIx64 ".%x", load.prefix, id, (unsigned)load.next);
     else if (load.op != MAKE_BUCKET)
         snprintf(key, sizeof(key), "/%s/%016" PRIx64, load.prefix, id);
     snprintf(text, sizeof(text),
@@ -166,8 +169,8 @@ static void *work(void *unused)
 
     for (uint64_t at = 0; at < BUFFER && at < len; at += sizeof(at))
         put_u64(out + at, mix(at));
-    for (uint64_t n;
-         seconds() < load.end && ((n = load.next++) * load.stride < load.keys || load.is_random);
+    for (uint64_t n; seconds() < load.end && (n = load.next++) < load.most &&
+                     (n * load.stride < load.keys || load.is_random);
          load.done++) {
         const uint64_t node = n % load.ports_count, id = id_of_request(n, seed);
         if (fds[node] == 0)
@@ -212,9 +215,14 @@ int main(int argc, char **argv)
                 load.access != NULL && str_to_u64(argv[4], &load.size) &&
                 str_to_u64(argv[5], &count) && count <= CONNECTIONS_MAX &&
                 str_to_u64(argv[7], &load.keys),
-            "usage: mb|put|overwrite|get|warm|list BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS "
+            "usage: mb|put|insert=MOST|overwrite|get|warm|list BUCKET PREFIX SIZE CONNECTIONS "
+            "SECONDS KEYS "
             "PORT...");
-    const bool overwrites = strcmp(argv[1], "overwrite") == 0, warms = strcmp(argv[1], "warm") == 0;
+    load.most = UINT64_MAX;
+    load.inserts = strncmp(argv[1], "insert=", strlen("insert=")) == 0;
+    require(!load.inserts || str_to_u64(strchr(argv[1], '=') + 1, &load.most), "insert=MOST");
+    const bool overwrites = load.inserts || strcmp(argv[1], "overwrite") == 0,
+               warms = strcmp(argv[1], "warm") == 0;
     load.op = overwrites ? PUT : warms ? GET : (unsigned char)argv[1][0];
     load.is_random = overwrites || (load.op == GET && !warms) || load.op == LIST;
     load.stride = warms ? WARM_STRIDE : 1;

@@ -41,7 +41,7 @@ class Server:
             retry(lambda: self.load("mb", bucket, "-", 0, 1, 60, 1))
         retry(lambda: self.load("put", "filled", "serial", ARGS.size, 32, 600, 1 if ARGS.keys else self.filled))
         if ARGS.keys:
-            subprocess.check_call([ARGS.build / "bench/bench_volume_fill", self.nodes[0]["dir"], "s3", str(self.filled - 1)])
+            subprocess.check_output([ARGS.build / "bench/bench_volume_fill", self.nodes[0]["dir"], "s3", str(self.filled - 1)])
             if self.cli("bucket show filled")["objects"] != self.filled:
                 raise RuntimeError("the bucket was not filled")
 
