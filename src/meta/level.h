@@ -130,6 +130,7 @@ enum {
     META_LEVEL_LANE_SUMS = 5,   /* OSDs compare the sums of lanes, and list only what differs */
     META_LEVEL_LOSS_BOUND = 5,  /* an inherited unknown range spares later images */
     META_LEVEL_GAPS = 5,        /* extent queries: one for each primary, and coarse on HDDs */
+    META_LEVEL_WHOLE_ROWS = 5,  /* the inline row of a small object has the number of its body */
     META_LEVEL_LAST = 5
 };
 

@@ -10,6 +10,10 @@
 
 #include "base/check.h"
 #include "meta/level.h"
+#include "volume/ticket.h"
+
+/* From here on, the number of an inline row is that of the body which it holds whole (B14). */
+#define WHOLE_MIN (UINT64_C(1) << TICKET_EPOCH_SHIFT)
 
 int bucket_body_begin(struct buckets *b, uint64_t number)
 {
@@ -17,10 +21,11 @@ int bucket_body_begin(struct buckets *b, uint64_t number)
 }
 
 /* A table with rowids keeps 2 KiB in its leaf; `segment` would need an overflow page for them. */
-static int inline_add(struct buckets *b, struct bucket_segment *s)
+static int inline_add(struct buckets *b, struct bucket_segment *s, uint64_t number)
 {
-    sqlite3_stmt *st = b->queries[BUCKET_INLINE_ADD];
-    int rc = query_bind_bytes(st, 1, s->bytes);
+    sqlite3_stmt *st =
+        bucket_query(b, BUCKET_INLINE_ADD, 2, (int64_t[]){(int64_t)number, WHOLE_MIN});
+    int rc = query_bind_bytes(st, 3, s->bytes);
 
     if (rc == 0)
         rc = query_run(st);
@@ -29,11 +34,14 @@ static int inline_add(struct buckets *b, struct bucket_segment *s)
     return rc;
 }
 
-static int segment_add(struct buckets *b, uint64_t body, const struct bucket_segment *segment)
+static int segment_add(struct buckets *b, uint64_t body, const struct bucket_segment *segment,
+                       bool is_whole)
 {
     struct bucket_segment s = *segment;
     uint8_t nonce[sizeof(s.nonce)];
-    int rc = s.number == 0 && b->level >= META_LEVEL_VERSIONS ? inline_add(b, &s) : 0;
+    const uint64_t row =
+        is_whole && body >= WHOLE_MIN && b->level >= META_LEVEL_WHOLE_ROWS ? body : 0;
+    int rc = s.number == 0 && b->level >= META_LEVEL_VERSIONS ? inline_add(b, &s, row) : 0;
 
     if (rc != 0)
         return rc;
@@ -52,7 +60,7 @@ int bucket_body_put(struct buckets *b, uint64_t number, const struct bucket_requ
     int rc = bucket_body_begin(b, number);
 
     if (rc == 0 && s.len > 0)
-        rc = segment_add(b, number, &s);
+        rc = segment_add(b, number, &s, req->contents_count == 0);
     for (uint32_t i = 0; i < req->contents_count && rc == 0; i++) {
         const struct bucket_content *content = &req->contents[i];
         s = (struct bucket_segment){.at = s.at + s.len,
@@ -61,9 +69,27 @@ int bucket_body_put(struct buckets *b, uint64_t number, const struct bucket_requ
                                     .nonce = req->nonce};
         rc = bucket_content_add(b, content);
         if (rc == 0)
-            rc = segment_add(b, number, &s);
+            rc = segment_add(b, number, &s, false);
     }
     return rc;
+}
+
+int bucket_body_find_whole(struct bucket_call *c, uint64_t number, uint64_t size,
+                           struct bucket_segment *out)
+{
+    bool found;
+
+    *out = (struct bucket_segment){0};
+    if (size > BUCKET_INLINE_MAX || number < WHOLE_MIN)
+        return 0;
+    sqlite3_stmt *st = bucket_query(c->b, BUCKET_INLINE_GET, 1, (int64_t[]){(int64_t)number});
+    int rc = query_row(st, &found);
+    if (rc != 0 || !found)
+        return rc;
+    rc = bucket_call_keep(c, st, 0, BUCKET_INLINE_MAX, &out->bytes);
+    sqlite3_reset(st);
+    out->len = size;
+    return rc == 0 && out->bytes.len != size ? SQLITE_CORRUPT : rc;
 }
 
 int bucket_segment_read(sqlite3_stmt *st, struct bucket_segment *out)
@@ -99,7 +125,7 @@ static void segment_cut(struct bucket_segment *s, uint64_t from, uint64_t end)
 static int segment_share(struct buckets *b, uint64_t body, const struct bucket_segment *s)
 {
     struct bucket_use use;
-    int rc = segment_add(b, body, s);
+    int rc = segment_add(b, body, s, false);
 
     return rc != 0 || s->number == 0 ? rc : bucket_use(b, BUCKET_CONTENT, s->number, 1, &use);
 }

@@ -69,6 +69,7 @@ enum bucket_query {
     BUCKET_SETTING_ALL,
     BUCKET_BEGUN_RENEW,
     BUCKET_INLINE_ADD,
+    BUCKET_INLINE_GET,
     BUCKET_INLINE_DROP,
     BUCKET_BOUNDARY_ADD,
     BUCKET_BOUNDARY_LIST,
@@ -186,6 +187,7 @@ int bucket_content_forget(struct buckets *b, uint64_t number, int64_t stamp_ns);
 
 /* ---- body.c: the bytes of an object or a part ---- */
 
+struct bucket_call;
 int bucket_body_begin(struct buckets *b, uint64_t number);
 /* A body of what was checked. */
 int bucket_body_put(struct buckets *b, uint64_t number, const struct bucket_request *req);
@@ -194,13 +196,15 @@ int bucket_body_append(struct buckets *b, uint64_t number, uint64_t *at, uint64_
                        uint64_t offset, uint64_t len);
 int bucket_body_share(struct buckets *b, uint64_t number);
 int bucket_body_release(struct buckets *b, uint64_t number);
+/* The only segment of a small body, if that can be found without `segment` (B14); else its len is 0. */
+int bucket_body_find_whole(struct bucket_call *c, uint64_t number, uint64_t size,
+                           struct bucket_segment *out);
 int bucket_segment_read(sqlite3_stmt *st, struct bucket_segment *out);
 
 /* ---- hold.c: what keeps dead data from being freed ---- */
 
 enum { BUCKET_NO_WAIT = -1 }; /* as the stamp of garbage: it need not wait for the timer */
 
-struct bucket_call;
 struct pins *bucket_pins(const struct buckets *b); /* NULL: downloads rely on the timer */
 bool bucket_relies_on_pins(struct buckets *b, struct ages ages); /* and no download on the timer */
 int bucket_pins_since_set(struct buckets *b, int64_t since_ns);

@@ -324,6 +324,18 @@ static int list_segments(struct bucket_call *c, uint64_t body)
     return rc;
 }
 
+static int list_data(struct bucket_call *c, const struct bucket_object_row *row)
+{
+    struct bucket_segment whole;
+    const int rc = bucket_body_find_whole(c, row->body, row->object.size, &whole);
+
+    if (rc != 0 || whole.len == 0)
+        return rc != 0 ? rc : list_segments(c, row->body);
+    c->reply->segments =
+        (struct slice){c->memory, bucket_segment_put(c->memory, BUCKET_LIST_MAX, &whole)};
+    return 0;
+}
+
 static int list_boundaries(struct bucket_call *c, uint64_t body)
 {
     const int64_t values[] = {(int64_t)body, c->req->part, c->req->count};
@@ -387,5 +399,5 @@ int bucket_get(struct bucket_call *c)
     bucket_expiry_tell(c, &row);
     if (c->req->action != ACTION_NONE && c->req->part != 0)
         return list_boundaries(c, row.body);
-    return c->req->from < row.object.size ? list_segments(c, row.body) : 0;
+    return c->req->from < row.object.size ? list_data(c, &row) : 0;
 }

@@ -80,7 +80,8 @@ static const char *const repair_objects[] = {
     "  (SELECT number_last AS number FROM total UNION ALL SELECT max(number) FROM bucket UNION ALL"
     "   SELECT max(max(id, body)) FROM object UNION ALL SELECT max(max(id, body)) FROM version"
     "   UNION ALL SELECT max(number) FROM upload UNION ALL SELECT max(id) FROM part UNION ALL"
-    "   SELECT max(body) FROM segment UNION ALL SELECT max(number) FROM loose));"
+    "   SELECT max(body) FROM segment UNION ALL SELECT max(number) FROM loose"
+    "   UNION ALL SELECT max(number) FROM inline));"
     "INSERT OR IGNORE INTO gone VALUES (1, 0);"
     "UPDATE gone SET ticket = max(ticket, " FACT(ticket) ");",
 

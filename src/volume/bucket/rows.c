@@ -197,7 +197,10 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
 
     [BUCKET_SETTING_ALL] = "SELECT kind, value FROM setting WHERE bucket = ?1 AND kind > 1",
     [BUCKET_BEGUN_RENEW] = "UPDATE begun SET since = ?3 WHERE content >= ?1 AND content < ?2",
-    [BUCKET_INLINE_ADD] = "INSERT INTO inline (data) VALUES (?1)",
+    [BUCKET_INLINE_ADD] =
+        "INSERT INTO inline VALUES (iif(?1 <> 0, ?1,"
+        " (SELECT ifnull(max(number), 0) + 1 FROM inline WHERE number < ?2)), ?3)",
+    [BUCKET_INLINE_GET] = "SELECT data FROM inline WHERE number = ?1",
     [BUCKET_INLINE_DROP] = "DELETE FROM inline WHERE number = ?1",
 
     [BUCKET_BOUNDARY_ADD] = "INSERT INTO boundary VALUES (?1, ?2, ?3, ?4, ?5)",

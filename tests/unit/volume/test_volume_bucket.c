@@ -1,7 +1,9 @@
 /* What requests do to buckets, worked out by hand. */
 
 #include "base/check.h"
+#include "meta/level.h"
 #include "tests/unit/volume/volume_bucket_world.h"
+#include "volume/ticket.h"
 
 static struct slice text(const char *s)
 {
@@ -787,6 +789,58 @@ static void there_are_so_many_buckets_and_no_more(void **state)
     world_close(w);
 }
 
+/* A part that is copied from a range gets an inline row of its own. */
+static void complete_from(struct world *w, const char *key, const char *source)
+{
+    struct bucket_request copy = about(BUCKET_PART_COPY, key), end = about(BUCKET_COMPLETE, key);
+
+    assert_int_equal(simple(w, BUCKET_GET, source), 0);
+    copy.source_bucket = text("b");
+    copy.source_key = text(source);
+    copy.source_id = w->r.object.id;
+    copy.source_from = 1;
+    copy.source_len = w->r.object.size - 1;
+    copy.part = 1;
+    copy.upload = end.upload = upload(w, key);
+    assert_int_equal(ask(w, &copy), 0);
+    end.id = w->r.object.id;
+    end.chosen[0] = 1 << 1;
+    assert_int_equal(ask(w, &end), 0);
+}
+
+static void small_objects_of_earlier_levels_lie_beside_those_of_level_5(void **state)
+{
+    static const char *const keys[] = {"old", "level 4", "level 5", "later"};
+    static const uint32_t levels[] = {META_LEVEL_FIRST, 4, 5, 5};
+    struct world *w = world_with_bucket();
+    char key[16];
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
+        struct bucket_request req = put_of(keys[i], keys[i]);
+        req.ticket = ticket_of_epoch(2) + i;
+        assert_int_equal(buckets_upgrade(w->b, levels[i]), 0);
+        assert_int_equal(ask(w, &req), 0);
+        snprintf(key, sizeof(key), "%zu", i);
+        complete_from(w, key, keys[i]);
+    }
+    clean(w);
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
+        snprintf(key, sizeof(key), "%zu", i);
+        assert_bytes(w, keys[i], keys[i]);
+        assert_bytes(w, key, keys[i] + 1);
+    }
+    sql(w, "SAVEPOINT unread; DELETE FROM segment");
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
+        assert_int_equal(simple(w, BUCKET_GET, keys[i]), 0);
+        assert_int_equal(w->r.segments.len > 0, levels[i] == 5);
+    }
+    sql(w, "ROLLBACK TO unread");
+    assert_int_equal(simple(w, BUCKET_REMOVE, "level 5"), 0);
+    clean(w);
+    world_close(w);
+}
+
 /* ---- check ---- */
 
 /* A bucket with an object of two segments, a copy of it, and an upload with a part. */
@@ -905,6 +959,7 @@ int main(void)
         cmocka_unit_test(on_full_disks_objects_can_only_go),
         cmocka_unit_test(bytes_that_do_not_fit_are_refused_before_they_come),
         cmocka_unit_test(there_are_so_many_buckets_and_no_more),
+        cmocka_unit_test(small_objects_of_earlier_levels_lie_beside_those_of_level_5),
         cmocka_unit_test(check_finds_what_is_wrong),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -677,6 +677,8 @@ static void buckets_are_what_the_model_says(void **state)
     for (int i = 0; i < STEPS; i++) {
         if (i == STEPS / 2) /* from here on, old and new rows are mixed */
             assert_int_equal(buckets_upgrade(w->b, META_LEVEL_LAST), 0);
+        if (i == 3 * STEPS / 4) /* numbers as an owner gives them (B14) */
+            sql(w, "UPDATE total SET number_last = 2 << 39");
         one_step(w, s);
         if (prng_chance(&p, 1, 100))
             clean(w, m);

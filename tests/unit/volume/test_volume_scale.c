@@ -315,6 +315,24 @@ static void a_parked_request_needs_one_proof_since_it_came(void **state)
     assert_false(db_take_damage(w->db));
 }
 
+static void a_get_of_a_small_object_misses_two_pages(void **state)
+{
+    enum { COUNT = 2000 };
+    struct world *w = *state;
+    uint32_t fetches = 0;
+    struct call c;
+
+    open_cold(w);
+    for (uint32_t i = 0; i < 2 * COUNT; i++) {
+        call_init(w, &c, BUCKET_GET, prng_below(&w->p, w->objects));
+        c.db.may_park = true;
+        fetches += call_finish(w, &c) * (i >= COUNT);
+        assert_int_equal(reply_take(&c).object.size, OBJECT_BYTES);
+    }
+    print_message("%.2f fetches for each GET\n", (double)fetches / COUNT);
+    assert_in_range(fetches, COUNT, 21 * COUNT / 10);
+}
+
 static void a_parked_change_is_not_made_and_undoes_no_other(void **state)
 {
     struct world *w = *state;
@@ -364,6 +382,7 @@ int main(void)
         cmocka_unit_test(a_large_cache_halves_what_random_puts_write),
         cmocka_unit_test(a_long_wal_is_emptied_after_a_minute),
         cmocka_unit_test(a_parked_request_needs_one_proof_since_it_came),
+        cmocka_unit_test(a_get_of_a_small_object_misses_two_pages),
         cmocka_unit_test(a_parked_change_is_not_made_and_undoes_no_other),
         cmocka_unit_test(a_page_that_was_fetched_before_a_checkpoint_is_not_used),
     };
