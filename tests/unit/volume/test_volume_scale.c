@@ -262,6 +262,23 @@ static void a_long_wal_is_emptied_after_a_minute(void **state)
     assert_true(reply.status == 0 && reply.entries.len == 0 && reply.number == w->objects);
 }
 
+static void a_change_that_does_not_fit_behind_the_wal_is_made_after_a_checkpoint(void **state)
+{
+    struct world *w = *state;
+    struct vfs *v;
+    int rc = 0;
+
+    open_cold(w);
+    assert_int_equal(vfs_open(&w->volume, &v), 0);
+    sqlite3_wal_autocheckpoint(vfs_db(v), 0);
+    while (rc == SQLITE_OK)
+        rc = sqlite3_exec(vfs_db(v), "PRAGMA application_id = 0", NULL, NULL, NULL);
+    assert_int_equal(rc, SQLITE_FULL);
+    vfs_close(v);
+    world_open(w, 200 << 20);
+    put_more(w, BATCH);
+}
+
 /* ---- Parking, with the test in place of the loop ---- */
 
 static void call_fetch(struct world *w, struct call *c)
@@ -381,6 +398,7 @@ int main(void)
         cmocka_unit_test(a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable),
         cmocka_unit_test(a_large_cache_halves_what_random_puts_write),
         cmocka_unit_test(a_long_wal_is_emptied_after_a_minute),
+        cmocka_unit_test(a_change_that_does_not_fit_behind_the_wal_is_made_after_a_checkpoint),
         cmocka_unit_test(a_parked_request_needs_one_proof_since_it_came),
         cmocka_unit_test(a_get_of_a_small_object_misses_two_pages),
         cmocka_unit_test(a_parked_change_is_not_made_and_undoes_no_other),
