@@ -114,6 +114,19 @@ static void merges_advance_validate(const struct meta_command *c, struct meta_re
     }
 }
 
+/* ---- volume_move ---- */
+
+static const struct meta_arg volume_move_fields[] = {
+    ARG(volume_move, volume),
+    ARG(volume_move, node),
+};
+
+static void volume_move_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->volume_move.volume == 0 || c->volume_move.node == 0)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a move needs a volume and a node");
+}
+
 /* ---- nvme_attach, attachment_reseal ---- */
 
 static const struct meta_arg nvme_attach_fields[] = {

@@ -216,6 +216,11 @@ struct meta_merges_advance {
     uint32_t steps_count;
 };
 
+/* An operator gives a volume to a node, whoever has it. */
+struct meta_volume_move {
+    uint32_t volume, node;
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -267,6 +272,7 @@ struct meta_merges_advance {
     X(META_POOL_REGROUPED, pool_regrouped, META_LEVEL_PLACEMENT) \
     X(META_OSDS_WITHHOLD, osds_withhold, META_LEVEL_PLACEMENT) \
     X(META_MERGES_ADVANCE, merges_advance, META_LEVEL_MERGES) \
+    X(META_VOLUME_MOVE, volume_move, META_LEVEL_BALANCE) \
     /* end of the list */
 /* clang-format on */
 

@@ -122,6 +122,7 @@ enum {
     META_LEVEL_PREFETCH = 5,    /* a primary tells its members which index page a write needs */
     META_LEVEL_PLACEMENT = 5,   /* teams, free space, several replicas in a domain, lead disks */
     META_LEVEL_MERGES = 5,      /* merges advance in batches, and skip empty lower layers */
+    META_LEVEL_BALANCE = 5,     /* owners of volumes even out, and an operator can move one */
     META_LEVEL_STORE = 5,       /* superblock 6, parity runs, and discarded logs */
     META_LEVEL_BUSY = 5,        /* an OSD reports that its HDD is busy */
     META_LEVEL_S3_SUMS = 5,     /* S3 objects may have SHA-512 and MD5 checksums */

@@ -63,6 +63,9 @@ const struct setting settings[SETTINGS] = {
                                    100 * NS_PER_MS, HOUR, "clock offset that raises `CLOCK_SKEW`"},
     [SETTING_HEALTH_NEARFULL] = {"health.nearfull", SETTING_PERCENT, false, 85, 10, 99,
                                  "disk usage that raises `NEARFULL`"},
+    [SETTING_HEALTH_VOLUME_LOAD] =
+        {"health.volume_load", SETTING_TIME, false, 5 * MINUTE, 5 * NS_PER_S, DAY,
+         "how long a volume must be overloaded to raise `VOLUME_BUSY` or `VOLUME_CACHE_LOW`"},
     [SETTING_OPS_SLOW] = {"ops.slow", SETTING_TIME, false, 200 * NS_PER_MS, NS_PER_MS, MINUTE,
                           "latency above which `debug ops` records an operation"},
     [SETTING_LOG_LEVEL] = {"log.level", SETTING_LEVEL, false, LOG_INFO, LOG_DEBUG, LOG_ERROR,
@@ -104,6 +107,10 @@ const struct setting settings[SETTINGS] = {
          "maximum NVMe/TCP connections per node; a path takes up to five"},
     [SETTING_S3_CONNECTIONS_MAX] = {"s3.connections_max", SETTING_COUNT, false, 4096, 16, 4096,
                                     "maximum S3 connections per node; one address may use half"},
+    [SETTING_VOLUME_BALANCE] =
+        {"volume.balance", SETTING_TIME, true, 30 * NS_PER_S, NS_PER_S, DAY,
+         "interval in which one volume moves from a node that owns at least two more than another; "
+         "with `off`, only failures, drains and `volume move` change owners"},
     [SETTING_VOLUME_CACHE] = {"volume.cache", SETTING_PERCENT, false, 5, 1, 75,
                               "share of RAM in which a node caches metadata and small files of the "
                               "volumes and buckets it owns"},

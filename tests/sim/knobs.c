@@ -100,6 +100,8 @@ static const struct {
     [KNOB_TEAMS] = {"teams", 0, 1, "the operator regroups the clients' pool into other teams"},
     [KNOB_LEAD] = {"lead", 0, 1, "the operator sets and changes the lead of the clients' pool"},
     [KNOB_OUTAGE] = {"outage", 0, OUTAGES - 1, "what befalls a layout in the end (outages.h)"},
+    [KNOB_OWNERS] = {"owners", 0, 2,
+                     "1 the owners of volumes even out; 2 an operator moves one too"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
     [KNOB_VOLUME_PAGES] = {"volume_pages", 0, 1000,
                            "in the cache of each volume; 0: as in production"},

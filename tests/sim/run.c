@@ -17,6 +17,7 @@
 #include "tests/sim/operators/crowding.h"
 #include "tests/sim/operators/doubts.h"
 #include "tests/sim/operators/outages.h"
+#include "tests/sim/operators/owners.h"
 #include "tests/sim/operators/shutdowns.h"
 #include "tests/sim/cluster/services.h"
 #include "tests/sim/story.h"
@@ -307,10 +308,11 @@ static bool run_setup(struct run *r)
         return false;
     }
     const uint32_t pool_of_files = r->converts != NULL ? converts_setup(r->converts) : r->pool;
-    if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
-        !sessions_setup(r->sessions) || !multipath_setup(r->multipath) ||
-        !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents) ||
-        !machines_setup(r->machines) || !scatter_setup(r->scatter)) {
+    if (!movers_setup(r->movers) || pool_of_files == 0 || !owners_setup(r) ||
+        !files_setup(r->files, pool_of_files) || !sessions_setup(r->sessions) ||
+        !multipath_setup(r->multipath) || !converted_setup(r->converted, pool_of_files) ||
+        !residents_setup(r->residents) || !machines_setup(r->machines) ||
+        !scatter_setup(r->scatter)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -783,7 +785,7 @@ static void run_invite(struct run *r)
     if (run_knob(r, KNOB_RIVALS, 0) != 0)
         r->rivals = rivals_create(r);
     if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0 ||
-        r->sessions != NULL)
+        r->sessions != NULL || run_knob(r, KNOB_OWNERS, 0) != 0)
         r->files = files_create(r);
     if (r->files != NULL && r->converts == NULL) { /* both need the loop of the volumes */
         r->resizes = resizes_create(r);
@@ -875,6 +877,8 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         faults_trigger_end(r);
         run_to_its_end(r);
         run_check(r);
+        if (!run_failed(r) && !r->exceeded)
+            owners_run(r);
         if (!run_failed(r) && !r->exceeded)
             run_crowding(r);
         if (!run_failed(r) && !r->exceeded)

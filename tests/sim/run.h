@@ -194,6 +194,7 @@ enum knob {
     KNOB_LEAD,
     KNOB_OUTAGE,
     KNOB_CROWDING,
+    KNOB_OWNERS,
     KNOBS
 };
 
@@ -406,7 +407,7 @@ struct run {
     uint64_t stop_outage_ns[CLUSTER_NODES]; /* for so long who stops in order is gone then */
     struct upgrade upgrade;
     struct paging paging;
-    struct shares shares, classes, leavers;
+    struct shares shares, classes, leavers, owners;
     struct splits splits;
     struct layouts layouts;
     bool damaging; /* a copy is made another one (copies.c) */

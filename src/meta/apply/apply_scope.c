@@ -304,6 +304,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_VOLUME_CREATE] = nodes_only,
     [META_VOLUME_DELETE] = nodes_only,
     [META_VOLUME_OWN] = nodes_only,
+    [META_VOLUME_MOVE] = nodes_only,
     [META_EXPORT_SET] = nodes_only,
     [META_EXPORT_REMOVE] = nodes_only,
     [META_S3_KEY_CREATE] = nodes_only,

@@ -177,28 +177,50 @@ void apply_volume_change(struct meta_state *s, const struct meta_command *c, str
     r->id = v.id;
 }
 
+static bool volume_get(struct meta_state *s, uint32_t id, struct map_volume *out,
+                       struct meta_result *r)
+{
+    const bool found = state_volume_get(s, id, out);
+
+    if (!found)
+        meta_refuse(r, -ENOENT, REASON_VOLUME_MISSING, "there is no volume with number %u", id);
+    return found;
+}
+
+static void volume_give(struct meta_state *s, struct map_volume *v, uint32_t to, uint64_t moved_ms,
+                        struct meta_result *r)
+{
+    struct state_node node;
+
+    if (!state_node_get(s, to, &node)) {
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node with number %u", to);
+        return;
+    }
+    v->owner = to;
+    v->moved_ms = moved_ms;
+    state_volume_put(s, v);
+}
+
 /* By compare-and-set: a leader that decided on an old map takes a volume from nobody. */
 void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    struct state_node node;
     struct map_volume v;
 
-    if (!state_volume_get(s, c->volume, &v)) {
-        meta_refuse(r, -ENOENT, REASON_VOLUME_MISSING, "there is no volume with number %u",
-                    c->volume);
+    if (!volume_get(s, c->volume, &v, r))
         return;
-    }
-    if (v.owner != c->owner) {
+    if (v.owner != c->owner)
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "the volume's owner is node.%u, not node.%u",
                     v.owner, c->owner);
-        return;
-    }
-    if (!state_node_get(s, c->node, &node)) {
-        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node with number %u", c->node);
-        return;
-    }
-    v.owner = c->node;
-    state_volume_put(s, &v);
+    else
+        volume_give(s, &v, c->node, 0, r);
+}
+
+void apply_volume_move(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_volume v;
+
+    if (volume_get(s, c->volume_move.volume, &v, r))
+        volume_give(s, &v, c->volume_move.node, c->time_ms, r);
 }
 
 /* ---- Exports ---- */

@@ -58,6 +58,7 @@ static void forget_sites(struct duties *d)
 void duties_deinit(struct duties *d)
 {
     forget_sites(d);
+    balance_deinit(&d->balance);
     free(d->nodes);
     free(d->osds);
     free(d->targets);
@@ -1224,6 +1225,34 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
     free(cuts);
 }
 
+static bool is_node_up(const void *duties, uint32_t node, uint64_t now)
+{
+    const struct duties *d = duties;
+
+    return duties_node_is_alive(d, node, now) && !d->nodes[node].gone;
+}
+
+/* After run_volumes() and run_cuts(), whose moves come first. */
+static void run_balance(struct duties *d, uint64_t now, const struct map *map,
+                        struct duties_out *out)
+{
+    const struct balance_view view = {.map = map,
+                                      .now = now,
+                                      .wall_ms = d->wall_ms,
+                                      .is_up = is_node_up,
+                                      .arg = d,
+                                      .is_disturbed = out->own.volume != 0 || d->cut_ns == now,
+                                      .sites = d->sites,
+                                      .sites_count = d->sites_count};
+    uint32_t node = 0;
+
+    if (!balance_watch(&d->balance, &view) || !is_all_complete(map))
+        return;
+    const struct map_volume *v = balance_choose(&d->balance, &view, &node);
+    if (v != NULL)
+        out->own = (struct duty_own){v->id, v->owner, node};
+}
+
 /* ---- NVMe paths ---- */
 
 static void run_paths(struct duties *d, uint64_t now, const struct map *map, struct duties_out *out)
@@ -1446,6 +1475,7 @@ void duties_run(struct duties *d, uint64_t now, const struct map *map,
         out->settled_pool = pool_to_settle(map);
         run_placement(d, now, map, out);
         run_cuts(d, now, map, out);
+        run_balance(d, now, map, out);
         run_primaries(d, now, map, out);
         run_doubling(d, now, map, out);
         if (!d->changes_busy)

@@ -12,7 +12,7 @@
  *   placement   new targets when OSDs or pools change
  *   doubling    PGs are split, one after the other, where a pool is to have more (meta/leader/doubling.h)
  *   volumes     one without an owner, or whose owner's node is silent or gone, gets the live node
- *               that owns the fewest
+ *               that owns the fewest. Otherwise their counts even out slowly (meta/leader/balance.h)
  *   cuts        where nodes do not reach each other, but reach us, PGs are led by members that
  *               reach more of them, so that nobody waits who reaches one side only
  *   sites       a pool on two sites keeps its primaries and volumes on the preferred one while they do
@@ -37,6 +37,7 @@
 #define META_LEADER_DUTIES_H
 
 #include "meta/command.h"
+#include "meta/leader/balance.h"
 #include "meta/leader/members.h"
 #include "meta/reach.h"
 #include "meta/sites.h"
@@ -94,6 +95,7 @@ struct duties {
     bool refusals_ignored;
     uint32_t level;    /* the highest that this program knows: set after duties_init() */
     bool changes_busy; /* set before duties_run(): the last changes are still on their way */
+    uint64_t wall_ms;  /* likewise: the time since 1970 */
 
     /* Private. */
     bool leading;
@@ -122,6 +124,7 @@ struct duties {
     struct sites *sites;   /* of the pools that have sites, as of this revision: */
     uint32_t sites_count;
     uint64_t sites_revision;
+    struct balance balance;
     struct duty_switch recent[DUTIES_RECENT];
     uint32_t recent_next;
     struct members_node *members; /* of the last run */

@@ -370,6 +370,7 @@ struct map_volume {
     uint32_t owner;                /* the node that runs its database; 0: none yet */
     uint64_t bytes_max, files_max; /* 0: no limit */
     uint32_t first_id; /* of restored buckets: the number by which their shards know it; 0: `id` */
+    uint64_t moved_ms; /* since 1970: when an operator chose this owner; 0: the leader did */
 };
 
 /* Addresses that begin with the first `bits` of `ip`; the others are 0. IPv4 as ::ffff:a.b.c.d, so

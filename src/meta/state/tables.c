@@ -169,6 +169,7 @@ static const struct column volume_columns[] = {
     {"bytes_max", COLUMN_INTEGER, VOLUME(bytes_max), .level = META_LEVEL_TENANTS},
     {"files_max", COLUMN_INTEGER, VOLUME(files_max), .level = META_LEVEL_TENANTS},
     {"first_id", COLUMN_INTEGER, VOLUME(first_id), .level = META_LEVEL_BACKUP},
+    {"moved_ms", COLUMN_INTEGER, VOLUME(moved_ms), .level = META_LEVEL_BALANCE},
 };
 
 static const struct column export_columns[] = {

@@ -4,6 +4,7 @@
 
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/cluster/stops.h"
+#include "tests/sim/operators/owners.h"
 
 /*
  * The weather. Each seed has its own: which kinds of faults there are, and how often. A fault that
@@ -556,6 +557,7 @@ void faults_due(struct run *r)
     if (faults_is_due(&r->depose_ns, now))
         faults_depose(r);
     shares_step(r);
+    owners_operate(r);
     splits_step(r);
     layouts_step(r);
     r->wiped = r->wiped && !cluster_raft_is_whole(&r->cluster);
@@ -576,6 +578,7 @@ void faults_step(struct run *r)
 void faults_heal(struct run *r)
 {
     shares_heal(r);
+    r->owners.is_over = true;
     splits_heal(r);
     layouts_heal(r);
     r->again_ns = r->depose_ns = r->depose_next_ns = r->dead_ns = 0;

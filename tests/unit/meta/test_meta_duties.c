@@ -588,6 +588,29 @@ static void add_pgs(struct world *w)
     }
 }
 
+static void owners_even_out_only_while_all_pgs_are_complete_and_no_link_is_broken(void **unused)
+{
+    (void)unused;
+    struct map_volume volumes[] = {{.id = 1, .image = 1, .owner = 1},
+                                   {.id = 2, .image = 1, .owner = 1}};
+    struct world w;
+    world_open(&w, 3);
+    add_pgs(&w);
+    w.map.level = META_LEVEL_BALANCE;
+    w.map.volumes = volumes;
+    w.map.volumes_count = 2;
+    w.map.images = &(struct map_image){.id = 1, .pool = 1};
+    w.map.images_count = 1;
+    for (uint32_t ms = 0; w.out.own.volume == 0; ms += 100) {
+        w.pgs[0].active = ms >= 40000;
+        duties_missed(&w.d, 2, (const uint32_t[]){3}, ms >= 39000 && ms < 80000);
+        pass_ms(&w, 100);
+        assert_true(ms < 111000 && (w.out.own.volume == 0 || ms > 109000));
+    }
+    assert_int_equal(w.out.own.node, 2);
+    world_close(&w);
+}
+
 static void primaries_go_home_slowly_and_only_when_all_is_whole(void **unused)
 {
     (void)unused;
@@ -2045,6 +2068,7 @@ int main(void)
         cmocka_unit_test(what_was_begun_in_haste_is_ended_so),
         cmocka_unit_test(primaries_become_even_by_detours_too),
         cmocka_unit_test(a_switch_that_makes_nothing_more_even_is_not_made),
+        cmocka_unit_test(owners_even_out_only_while_all_pgs_are_complete_and_no_link_is_broken),
         cmocka_unit_test(who_reaches_more_nodes_leads),
         cmocka_unit_test(a_pg_that_is_given_back_stays_there_for_a_while),
         cmocka_unit_test(of_two_sides_the_larger_one_is_served),

@@ -1302,6 +1302,14 @@ static void a_volume_changes_hands_for_who_knows_its_owner(void **unused)
     assert_int_equal(apply(&w, &own)->code, 0);
     assert_true(state_volume_get(w.state, 1, &v));
     assert_int_equal(v.owner, 3);
+
+    struct meta_command move = {.kind = META_VOLUME_MOVE, .volume_move = {1, 9}, .time_ms = 77};
+    assert_refused(&w, &move, -ENOENT);
+    move.volume_move.node = 2;
+    assert_int_equal(apply(&w, &move)->code, 0);
+    assert_true(state_volume_get(w.state, 1, &v) && v.owner == 2 && v.moved_ms == 77);
+    assert_int_equal(apply(&w, &own)->code, 0);
+    assert_true(state_volume_get(w.state, 1, &v) && v.owner == 3 && v.moved_ms == 0);
     world_close(&w);
 }
 
