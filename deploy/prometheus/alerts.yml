@@ -223,6 +223,13 @@ groups:
         annotations:
           summary: "A volume is near its limit on size or files. `skerry status` names it: delete files, or raise the limit with `skerry volume set`."
 
+      - alert: SkerryVolumeIdsLow
+        expr: max by (cluster) (skerry_cluster_health_check{code="VOLUME_IDS_LOW"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A volume has used three quarters of its IDs, and can create nothing without them. See `skerry health explain VOLUME_IDS_LOW`."
+
       # The check clears for a moment whenever the job advances a little, or the leader changes.
       - alert: SkerryJobStalled
         expr: max by (cluster) (max_over_time(skerry_cluster_health_check{code="JOB_STALLED"}[5m])) > 0

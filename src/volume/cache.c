@@ -32,3 +32,11 @@ uint64_t cache_share_update(struct cache_share *s, uint64_t total, uint64_t now_
         bytes += total / 2 / atomic_load(&s->budget->busy);
     return bytes > CACHE_BYTES_MIN ? bytes : CACHE_BYTES_MIN;
 }
+
+uint64_t cache_total_for(const struct cache_share *s, uint64_t bytes)
+{
+    const uint64_t volumes = atomic_load(&s->budget->volumes);
+    const uint64_t busy = atomic_load(&s->budget->busy) + !s->is_busy;
+
+    return 2 * bytes * volumes / (volumes + busy) * busy;
+}

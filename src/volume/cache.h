@@ -31,4 +31,7 @@ void cache_share_deinit(struct cache_share *s);
 /* The volume's part of `total` bytes, as of now. */
 uint64_t cache_share_update(struct cache_share *s, uint64_t total, uint64_t now_ns);
 
+/* The total of which this volume would get `bytes`, while it is in use. */
+uint64_t cache_total_for(const struct cache_share *s, uint64_t bytes);
+
 #endif /* VOLUME_CACHE_H */

@@ -82,6 +82,7 @@ struct db {
     struct volume_disk disk;
     struct vfs *vfs;
     struct tables tables;
+    struct measure measure;
     struct db_tenure *tenure;
     struct db_time now;
     struct zero_need slow; /* was not met in this batch */
@@ -813,6 +814,7 @@ int db_clean(struct db *db, struct db_time now, bool *has_more)
 
     db->now = now;
     *has_more = false;
+    measure_update(&db->measure, vfs_db(db->vfs), db->tables.buckets != NULL);
     for (size_t i = 0; i < COUNT_OF(steps); i++) {
         if (db->tenure->reclaim.defers_commits && steps[i] != clean_spills &&
             steps[i] != clean_garbage)
@@ -877,6 +879,11 @@ void db_set_policy(struct db *db, const struct fs_policy *policy)
 struct fs_usage db_usage(const struct db *db)
 {
     return db->tables.usage;
+}
+
+struct measure db_measure(const struct db *db)
+{
+    return db->measure;
 }
 
 /* ---- Opening ---- */

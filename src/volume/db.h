@@ -27,6 +27,7 @@
 
 #include "meta/map/map.h"
 #include "volume/fs/fs.h"
+#include "volume/measure.h"
 #include "volume/room.h"
 #include "volume/tables.h"
 #include "volume/vfs.h"
@@ -146,5 +147,6 @@ void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full);
 
 void db_set_policy(struct db *db, const struct fs_policy *policy); /* as fs_set_policy() */
 struct fs_usage db_usage(const struct db *db);                     /* as of db_clean() */
+struct measure db_measure(const struct db *db);                    /* likewise */
 
 #endif /* VOLUME_DB_H */

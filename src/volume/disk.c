@@ -5,6 +5,7 @@
 
 #include "base/mark.h"
 #include "base/pool.h"
+#include "volume/layout.h"
 
 static void disk_on_op(struct client_op *op)
 {
@@ -14,6 +15,8 @@ static void disk_on_op(struct client_op *op)
         frozen_restore(d->frozen, op->buf, op->offset, op->len);
         op->result = d->frozen->error;
     }
+    if (op->kind == CLIENT_READ && op->offset >= LAYOUT_DB_BEGIN)
+        d->misses_total += op->len / VFS_BLOCK;
     /* A refusal may be as old as its write, which can have waited long for a PG since. */
     if (op->result == -ENOSPC && op->kind == CLIENT_WRITE)
         d->full_ns = op->started_ns;

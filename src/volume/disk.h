@@ -29,6 +29,7 @@ struct cluster_disk {
     struct client_handle *image; /* in its epoch all is done */
     /* When a write was last refused, to take of the room that is kept back; 0: never. */
     uint64_t full_ns;
+    uint64_t misses_total; /* pages of the database that were read; the loop's */
     /* NULL, or the view that this disk keeps if it can be written, and shows if not. The loop's. */
     struct frozen *frozen;
     struct zeroer *zeroer, *spiller; /* set by the caller, unless the disk is read-only */

@@ -149,6 +149,7 @@ struct owned {
 
     struct cache_share cache;
     uint64_t cache_bytes; /* for the job */
+    struct strain strain;
 
     uint64_t ticket_last; /* that was given out */
 
@@ -624,6 +625,8 @@ static void job_close(struct worker_job *job)
     v->result = 0;
 }
 
+static void owned_note_strain(struct owned *v);
+
 static void owned_on_job(struct worker_job *job)
 {
     struct owned *v = container_of(job, struct owned, job);
@@ -633,6 +636,7 @@ static void owned_on_job(struct worker_job *job)
         v->finding = FINDING_DAMAGED;
     v->usage = v->db != NULL ? db_usage(v->db) : (struct fs_usage){0};
     v->lifecycle_fails = v->db != NULL && db_lifecycle_fails(v->db);
+    owned_note_strain(v);
     loop_wake(v->owners->loop, &v->task);
 }
 
@@ -716,6 +720,7 @@ static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job)
     v->cache_bytes = cache_share_update(&v->cache, owners_cache_bytes(v->owners), now);
     if (v->owners->config.cache_bytes != 0)
         v->cache_bytes = v->owners->config.cache_bytes;
+    strain_begin_job(&v->strain, v->disk.misses_total);
     v->has_job = true;
     v->job.run = run;
     v->job.done = owned_on_job;
@@ -1459,6 +1464,36 @@ static uint32_t count_of(const struct list *queue)
     return count;
 }
 
+static uint32_t owned_waiting(const struct owned *v)
+{
+    return v->batch_count + count_of(&v->queue) + count_of(&v->long_queue) + count_of(&v->parked);
+}
+
+static void owned_note_strain(struct owned *v)
+{
+    const struct strain_job job = {
+        .begun_ns = v->now.steady_ns,
+        .ended_ns = loop_now(v->owners->loop),
+        .is_for_requests = v->job.run == job_execute,
+        .waiting = owned_waiting(v),
+        .requests_total = v->answered_total,
+        .misses_total = v->disk.misses_total,
+        .cache_bytes = v->cache_bytes,
+        .measure = v->db != NULL ? db_measure(v->db) : (struct measure){0},
+    };
+
+    strain_end_job(&v->strain, &job, map_config(v->owners->map, SETTING_HEALTH_VOLUME_LOAD));
+}
+
+void owners_add_strained_volumes(const struct owners *o, struct strained_volumes *all)
+{
+    list_for_each (pos, &o->volumes) {
+        const struct owned *v = container_of(pos, struct owned, link);
+        if (v->state == OWNED_SERVING || v->state == OWNED_RENEWING)
+            strained_volumes_consider(all, v->volume, &v->strain, &v->cache, o->config.host_memory);
+    }
+}
+
 /* False: it is no file system, or has not been measured yet. */
 static bool owned_fullness(const struct owned *v, struct fullness *out)
 {
@@ -1496,13 +1531,14 @@ void owners_metrics(const struct owners *o, struct list *rows)
         const struct map_volume *row = map_volume(o->map, v->volume);
         if (row == NULL)
             continue;
-        struct volume_figures f = {.is_serving =
-                                       v->state == OWNED_SERVING || v->state == OWNED_RENEWING,
-                                   .waiting = v->batch_count + count_of(&v->queue) +
-                                              count_of(&v->long_queue) + count_of(&v->parked),
-                                   .cache_bytes = v->cache_bytes,
-                                   .requests_total = v->answered_total};
+        struct volume_figures f = {
+            .is_serving = v->state == OWNED_SERVING || v->state == OWNED_RENEWING,
+            .waiting = owned_waiting(v),
+            .cache_bytes = v->cache_bytes,
+            .requests_total = v->answered_total,
+        };
         metric_row_label(metric_row_add(rows, &volume_metrics, &f), "volume", row->name);
+        strain_add_metrics(&v->strain, v->disk.misses_total, row->name, rows);
         struct fullness fullness;
         if (owned_fullness(v, &fullness))
             metric_row_label(metric_row_add(rows, &fullness_metrics, &fullness), "volume",

@@ -21,6 +21,7 @@
 #include "volume/fullness.h"
 #include "volume/places.h"
 #include "volume/room.h"
+#include "volume/strain.h"
 
 enum { OWNERS_LOOPS_MAX = PLACES_LOOPS_MAX };
 
@@ -64,6 +65,7 @@ extern const struct metric_table volume_metrics; /* a row for each volume that i
 /* On their loop. */
 void owners_metrics(const struct owners *o, struct list *rows);
 void owners_add_full_volumes(const struct owners *o, struct full_volumes *full);
+void owners_add_strained_volumes(const struct owners *o, struct strained_volumes *all);
 void owners_add_obstacles(const struct owners *o, struct obstacles *set);
 
 /* On the first loop: take no more requests. True: none is left, on any loop. */

@@ -356,6 +356,36 @@ const struct health_code health_codes[] = {
      "Data has grown, or the limit was lowered.",
      "Delete files, or raise the limit: `skerry volume set NAME --size SIZE`, or `--max-files N`. "
      "`skerry volume show NAME` shows the usage."},
+    {"VOLUME_CACHE_LOW", STATUS_WARN,
+     "A volume's database is larger than its share of the cache, and for five minutes "
+     "(`health.volume_load`) its requests have kept reading pages from the disks. The message "
+     "names each node's worst volume.",
+     "The volume has many files or objects, or small ones, which the database holds. Or its owner "
+     "has little RAM, or many other volumes.",
+     "`skerry config set volume.cache PERCENT` needs no restart. The advice gives a value that "
+     "holds the whole database; less is enough if only a part is in use. Otherwise give the volume "
+     "a node with more RAM or fewer volumes: `skerry config set volume.balance off`, then `skerry "
+     "volume move NAME NODE`. Or spread its data as for VOLUME_BUSY. If the speed is good enough, "
+     "mute this check."},
+    {"VOLUME_BUSY", STATUS_WARN,
+     "One thread on one node runs a volume's database, and for five minutes (`health.volume_load`) "
+     "32 or more requests have been waiting for it most of the time. More clients or gateways "
+     "would not make it faster.",
+     "Many clients change small files or objects in one volume. By default, all buckets are in one "
+     "volume. Slow disks or a slow network lower the limit.",
+     "Spread files over several volumes. For buckets, run `skerry config set s3.shards COUNT`, "
+     "with one shard for each node, and spread the load over new buckets: existing ones do not "
+     "move. `skerry bucket show NAME` names a bucket's volume. If the speed is good enough, mute "
+     "this check."},
+    {"VOLUME_IDS_LOW", STATUS_WARN,
+     "A volume has used at least 75 % of its 2^36 IDs. Once they are gone, new files, and S3 "
+     "uploads over 2 KiB, fail with \"no space\"; everything else still works.",
+     "Each new file, upload or part takes an ID, and deleting it does not return the ID. Clones, "
+     "restored backups and pool conversions keep the count.",
+     "Copy the files to a new volume, and delete the old one. For buckets, add shards with `skerry "
+     "config set s3.shards COUNT`, copy each bucket to a new one that `skerry bucket show` places "
+     "in another volume, and delete the old one. The warning ends once the volume has no buckets. "
+     "The metric `skerry_volume_ids_left` shows how long you have."},
     {"DRAIN_STUCK", STATUS_WARN,
      "A drain (`skerry osd drain`, `skerry osd out`, `skerry node drain`) has nowhere to put its "
      "data. What fits is moved; the rest stays and is still served. While the trash holds images, "

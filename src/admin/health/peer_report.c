@@ -13,7 +13,8 @@ enum {
     REPORT_FIELDS_RISKS = 8,
     REPORT_FIELDS_INDEX = 9,
     REPORT_FIELDS_LISTEN = 10,
-    REPORT_FIELDS = 11
+    REPORT_FIELDS_LATER_INDEX = 11,
+    REPORT_FIELDS = 12
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
@@ -131,6 +132,26 @@ static void listen_errors_get(struct unpack *u, uint8_t out[LISTEN_KINDS])
         out[i] = (uint8_t)unpack_u64(u, UINT8_MAX);
 }
 
+static void strained_put(struct pack *p, const struct strained_volumes *all)
+{
+    pack_array(p, 3 * STRAIN_KINDS);
+    for (uint32_t i = 0; i < STRAIN_KINDS; i++) {
+        pack_u64(p, all->of[i].count);
+        pack_u64(p, all->of[i].volume);
+        pack_u64(p, all->of[i].percent);
+    }
+}
+
+static void strained_get(struct unpack *u, struct strained_volumes *out)
+{
+    unpack_array_exact(u, 3 * STRAIN_KINDS);
+    for (uint32_t i = 0; i < STRAIN_KINDS; i++) {
+        out->of[i].count = (uint32_t)unpack_u64(u, STRAIN_COUNT_MAX);
+        out->of[i].volume = unpack_u32(u);
+        out->of[i].percent = (uint32_t)unpack_u64(u, STRAIN_PERCENT_MAX);
+    }
+}
+
 struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPORT_MAX])
 {
     struct pack p;
@@ -155,6 +176,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     listen_errors_put(&p, r->listen_errors);
     pack_array(&p, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
     troubles_put(&p, &r->index, INDEX_ON_HDD, INDEX_TROUBLES);
+    strained_put(&p, &r->strained);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -190,10 +212,12 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
         index_get(&u, &r.index);
     if (fields >= REPORT_FIELDS_LISTEN)
         listen_errors_get(&u, r.listen_errors);
-    if (fields >= REPORT_FIELDS) {
+    if (fields >= REPORT_FIELDS_LATER_INDEX) {
         unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
         troubles_get(&u, &r.index, INDEX_ON_HDD, INDEX_TROUBLES);
     }
+    if (fields >= REPORT_FIELDS)
+        strained_get(&u, &r.strained);
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

@@ -7,7 +7,8 @@
  *    [an OSD whose log device is in RAM, whether it lacks PR_SET_IO_FLUSHER, has tls = off, has peers without a key],
  *    [MiB of disk.memory that it asks for, and for each enum index_trouble before INDEX_ON_HDD: OSDs, the first one],
  *    [for each enum listen_kind: the errno with which its port cannot be opened, or 0],
- *    [for each later enum index_trouble: OSDs, the first one]]
+ *    [for each later enum index_trouble: OSDs, the first one],
+ *    [for each enum strain_kind: volumes, the worst one, its percent]]
  *
  * Release 0.3 sends only the first five.
  *
@@ -24,6 +25,7 @@
 #include "base/bytes.h"
 #include "meta/obstacles.h"
 #include "volume/fullness.h"
+#include "volume/strain.h"
 
 enum { PEER_REPORT_MAX = 512, PEER_REPORT_LINKS_MAX = 24, PEER_REPORT_DIR_MAX = 64 };
 
@@ -72,6 +74,7 @@ struct peer_report {
         uint32_t mtu;   /* of the sender's route */
     } links[PEER_REPORT_LINKS_MAX];
     struct full_volumes full_volumes; /* of those that it owns */
+    struct strained_volumes strained; /* likewise */
     struct obstacles obstacles;
     struct host_risks risks;
     struct index_troubles index;

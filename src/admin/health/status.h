@@ -33,7 +33,7 @@
 #include "meta/meta.h"
 #include "volume/room.h"
 
-enum { STATUS_CHECKS_MAX = 64, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
+enum { STATUS_CHECKS_MAX = 72, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
 
 struct status_check {
     const char *code;      /* of health_codes[] */
@@ -175,6 +175,9 @@ void status_find_causes(const struct status_input *in, struct status_report *r);
 void status_check_pauses(const struct status_input *in, struct status_report *r);
 void status_check_held_up_jobs(const struct map *m, struct status_report *r);
 void status_check_watched_jobs(const struct job_watch *w, struct status_report *r);
+
+/* status_strains.c. It needs `probes`. */
+void status_check_strains(const struct status_input *in, struct status_report *r);
 
 /* status_watched.c */
 void status_check_watched(const struct status_input *in, struct status_report *r);

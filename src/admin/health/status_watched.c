@@ -436,6 +436,7 @@ void status_check_watched(const struct status_input *in, struct status_report *r
         check_indexes(in, r);
         check_defragmentation(in, r);
         check_volumes(in, r);
+        status_check_strains(in, r);
     }
     if (in->jobs != NULL)
         status_check_watched_jobs(in->jobs, r);

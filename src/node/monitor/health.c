@@ -110,6 +110,7 @@ static void health_on_volumes(struct loop_msg *msg)
 
     h->asks_volumes = false;
     h->probes.own.full_volumes = h->full_volumes;
+    h->probes.own.strained = h->strained;
     h->volume_obstacles = h->found_obstacles;
 }
 
@@ -119,6 +120,7 @@ static void health_on_volumes_loop(struct loop_msg *msg)
     struct node *n = h->node;
 
     owners_add_full_volumes(n->volumes[h->volumes_loop].owners, &h->full_volumes);
+    owners_add_strained_volumes(n->volumes[h->volumes_loop].owners, &h->strained);
     owners_add_obstacles(n->volumes[h->volumes_loop].owners, &h->found_obstacles);
     if (++h->volumes_loop < n->volumes_count) {
         loop_post(n->volumes[h->volumes_loop].thread.loop, msg);
@@ -132,11 +134,13 @@ static void health_ask_volumes(struct node_health *h, const struct map *m)
 {
     if (m == NULL || m->level < META_LEVEL_FULLNESS || m->volumes_count == 0) {
         h->probes.own.full_volumes = (struct full_volumes){0};
+        h->probes.own.strained = (struct strained_volumes){0};
         h->volume_obstacles.count = 0;
     } else if (!h->asks_volumes) {
         h->asks_volumes = true;
         h->volumes_loop = 0;
         h->full_volumes = (struct full_volumes){0};
+        h->strained = (struct strained_volumes){0};
         h->found_obstacles.count = 0;
         h->volumes_msg.run = health_on_volumes_loop;
         loop_post(h->node->volumes[0].thread.loop, &h->volumes_msg);

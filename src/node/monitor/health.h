@@ -28,10 +28,11 @@ struct node_health {
     struct admin_osds osds;
     enum { HEALTH_QUERY_NONE, HEALTH_QUERY_ASKED, HEALTH_QUERY_ANSWERED } query; /* of `osds` */
     struct admin_say survey; /* of paths; under way while it has `nodes` */
-    /* The message visits each of the volumes' loops, and has the next three until it is back. */
+    /* The message visits each of the volumes' loops, and has the next four until it is back. */
     struct loop_msg volumes_msg;
     uint32_t volumes_loop;
     struct full_volumes full_volumes;
+    struct strained_volumes strained;
     struct obstacles found_obstacles;
     bool asks_volumes;
     struct obstacles volume_obstacles; /* those that its last round has found */

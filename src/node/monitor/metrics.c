@@ -111,29 +111,13 @@ static void process_read(struct node *n, struct list *rows)
 
 /* ---- All there are ---- */
 
-const struct metric_table *const node_metric_tables[] = {&info_metrics,
-                                                         &process_metrics,
-                                                         &cluster_metrics,
-                                                         &check_metrics,
-                                                         &pgs_metrics,
-                                                         &jobs_metrics,
-                                                         &backup_metrics,
-                                                         &room_metrics,
-                                                         &volume_metrics,
-                                                         &fullness_metrics,
-                                                         &raft_metrics,
-                                                         &meta_metrics,
-                                                         &osd_metrics,
-                                                         &nbd_metrics,
-                                                         &nvme_metrics,
-                                                         &nfs_metrics,
-                                                         &s3_metrics,
-                                                         &s3_kind_metrics,
-                                                         &client_metrics,
-                                                         &loop_metrics,
-                                                         &net_metrics,
-                                                         &metrics_metrics,
-                                                         NULL};
+const struct metric_table *const node_metric_tables[] = {
+    &info_metrics,   &process_metrics,  &cluster_metrics, &check_metrics,
+    &pgs_metrics,    &jobs_metrics,     &backup_metrics,  &room_metrics,
+    &volume_metrics, &fullness_metrics, &strain_metrics,  &raft_metrics,
+    &meta_metrics,   &osd_metrics,      &nbd_metrics,     &nvme_metrics,
+    &nfs_metrics,    &s3_metrics,       &s3_kind_metrics, &client_metrics,
+    &loop_metrics,   &net_metrics,      &metrics_metrics, NULL};
 
 void node_metrics_reference(void)
 {

@@ -480,6 +480,16 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryVolumeNearlyFull"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a volume runs out of IDs
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="VOLUME_IDS_LOW",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryVolumeIdsLow"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: a job makes no progress
     interval: 1m
     input_series:

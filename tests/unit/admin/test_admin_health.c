@@ -28,7 +28,9 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     memset(path, 0xff, sizeof(path) - 1);
     peer_report_set_dir(&r, path);
     while (r.links_count < PEER_REPORT_LINKS_MAX)
-        r.links[r.links_count++] = (struct faulty_link){4096, UINT8_MAX, UINT32_MAX};
+        r.links[r.links_count++] = (struct faulty_link){4096, LINK_DROPS_LARGE, UINT32_MAX};
+    for (uint32_t i = 0; i < STRAIN_KINDS; i++)
+        r.strained.of[i] = (struct strained){STRAIN_COUNT_MAX, UINT32_MAX - i, STRAIN_PERCENT_MAX};
     r.index.wanted_mib = UINT32_MAX;
     memset(r.listen_errors, UINT8_MAX, sizeof(r.listen_errors));
     for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
@@ -41,6 +43,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     assert_true(peer_report_get(bytes, 1, &back));
     assert_memory_equal(back.dir, "...?", 4);
     assert_memory_equal(&back.full_volumes, &r.full_volumes, sizeof(r.full_volumes));
+    assert_memory_equal(&back.strained, &r.strained, sizeof(r.strained));
     assert_memory_equal(&back.index, &r.index, sizeof(r.index));
     assert_memory_equal(back.listen_errors, r.listen_errors, sizeof(r.listen_errors));
     assert_memory_equal(back.links, r.links, sizeof(r.links));
@@ -97,6 +100,50 @@ static void blocked_defragmentation_is_one_check_that_puts_space_first(void **st
     }
 }
 
+static const struct status_check *check_of_strain(const struct map *map, enum strain_kind kind,
+                                                  struct strained first, struct strained second)
+{
+    static struct peer_report received;
+    static struct probes probes = {.reports = {&probes.own, &received}, .reports_count = 2};
+    static struct status_report r;
+    struct peer_report sent = {0};
+    uint8_t buf[PEER_REPORT_MAX];
+
+    probes.own.strained = (struct strained_volumes){0};
+    probes.own.strained.of[kind] = first;
+    sent.strained.of[kind] = second;
+    assert_true(peer_report_get(peer_report_put(&sent, buf), 2, &received));
+    r.checks_count = 0;
+    status_check_strains(&(struct status_input){.map = map, .probes = &probes}, &r);
+    assert_int_equal(r.checks_count, 1);
+    assert_non_null(health_code_find(r.checks[0].code));
+    return &r.checks[0];
+}
+
+static void the_advice_for_strained_volumes_suits_the_worst_of_them(void **state)
+{
+    struct map_volume volumes[] = {{.id = 1, .kind = MAP_VOLUME_BUCKETS, .name = "s3"},
+                                   {.id = 2, .kind = MAP_VOLUME_FILES, .name = "home"}};
+    struct map map = {.volumes = volumes, .volumes_count = 2, .nodes_count = 5};
+    const struct strained none = {0}, buckets = {1, 1, 90}, files = {2, 2, 12};
+
+    (void)state;
+    const struct status_check *c =
+        check_of_strain(&map, STRAIN_CACHE, (struct strained){1, 1, 7}, files);
+    assert_string_equal(c->code, "VOLUME_CACHE_LOW");
+    assert_int_equal(c->count, 3);
+    assert_non_null(strstr(c->action, "config set volume.cache 12%"));
+    assert_null(strstr(check_of_strain(&map, STRAIN_CACHE, buckets, files)->action, "config set"));
+    c = check_of_strain(&map, STRAIN_OWNER, none, buckets);
+    assert_string_equal(c->code, "VOLUME_BUSY");
+    assert_non_null(strstr(c->action, "config set s3.shards 5"));
+    assert_null(strstr(check_of_strain(&map, STRAIN_OWNER, none, files)->action, "s3.shards"));
+    map.config.is_set = UINT64_C(1) << SETTING_S3_SHARDS;
+    map.config.of[SETTING_S3_SHARDS] = 8;
+    assert_null(strstr(check_of_strain(&map, STRAIN_OWNER, none, buckets)->action, "s3.shards"));
+    assert_string_equal(check_of_strain(&map, STRAIN_IDS, none, buckets)->code, "VOLUME_IDS_LOW");
+}
+
 static void only_the_first_release_is_known_by_not_telling_its_version(void **state)
 {
     const struct map_node node = {.id = 1, .name = "n1"};
@@ -119,6 +166,7 @@ int main(void)
         cmocka_unit_test(the_largest_report_fits_and_no_part_of_it_is_accepted),
         cmocka_unit_test(disks_that_cannot_migrate_are_named_by_other_nodes),
         cmocka_unit_test(blocked_defragmentation_is_one_check_that_puts_space_first),
+        cmocka_unit_test(the_advice_for_strained_volumes_suits_the_worst_of_them),
         cmocka_unit_test(only_the_first_release_is_known_by_not_telling_its_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
