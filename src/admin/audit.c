@@ -14,7 +14,7 @@ static const char public_keys[] =
     "access|access_key|acl|address|allow|as|block_public|buckets|class|domain|ec|encryption|"
     "expires|fingerprint|from|holders|host|id|image|images|keep|key_name|label|labels|lead|log|"
     "mode|"
-    "name|names|network|next_fingerprint|object_lock|ownership|path|pool|pools|prefix|preset|"
+    "name|names|network|next_fingerprint|node|object_lock|ownership|path|pool|pools|prefix|preset|"
     "region|role|snapshot|squash|tags|teams|user|value|versioning|volume|who|writers";
 
 static struct audit_actor actor_of(bool is_remote, const struct http_peer *peer, const char *by)

@@ -94,7 +94,7 @@ void admin_audit_resolve(struct admin_op *op)
         image = subject_find_trashed(m, op->name, out->ref);
     else if (rule == SCOPE_SNAPSHOT)
         resolve_snapshot(m, op->name, out);
-    else if (rule == SCOPE_VOLUME)
+    else if (rule == SCOPE_VOLUME || (rule == SCOPE_CLOSED && route_is_in(op->route, "volumes")))
         resolve_volume(m, op->name, out);
     else if (rule == SCOPE_NEW_EXPORT)
         resolve_volume(m, body_text(op->body, "volume"), out);

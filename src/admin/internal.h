@@ -84,6 +84,11 @@ struct admin_op {
     bool is_one_step;              /* of that check */
     uint64_t image;                /* whose snapshot it is about: names may change meanwhile */
     const struct problem *missing; /* admin_submit_missing() */
+    struct {
+        uint32_t volume, node;
+        uint64_t revision; /* of its command */
+        uint64_t deadline_ms;
+    } move;
     struct admin_origin origin;
     struct meta_call note;
     void (*begin)(struct admin_op *op); /* once it is noted */
@@ -268,6 +273,9 @@ const struct map_image *admin_image_of_subject(const struct map *m, const char *
  * submitted for the image that the path names, or with MAP_VOLUME_PREFIX for the volume. */
 bool admin_check_properties(struct admin_op *op, struct problem *p);
 void admin_submit_properties(struct admin_op *op, const char *prefix);
+/* Asks its owner how much it holds, or for a check. finish() runs as after admin_ask(). */
+void admin_volume_ask(struct admin_op *op, const struct map_volume *v, bool check,
+                      uint64_t timeout_ms);
 void admin_volume_created(struct admin_op *op);
 char *admin_export_colon(struct admin_op *op); /* in op->name, after the volume; or NULL */
 /* False: op->name is not VOLUME:NETWORK. */

@@ -30,6 +30,7 @@ extern const struct route leave_routes[];
 extern const struct route list_routes[];
 extern const struct route mute_routes[];
 extern const struct route openapi_routes[];
+extern const struct route owner_routes[];
 extern const struct route pause_routes[];
 extern const struct route pg_routes[];
 extern const struct route pool_routes[];
@@ -45,25 +46,19 @@ extern const struct route user_routes[];
 extern const struct route volume_routes[];
 
 static const struct route *const tables[] = {
-    cluster_routes,     openapi_routes,
-    user_routes,        activity_routes,
-    events_routes,      jobs_routes,
-    pause_routes,       settings_routes,
-    mute_routes,        leave_routes,
-    token_routes,       pool_routes,
-    accept_loss_routes, pg_routes,
-    list_routes,        image_routes,
-    create_routes,      trash_routes,
-    delete_routes,      blank_routes,
-    flatten_routes,     attachment_routes,
-    allow_routes,       snapshot_routes,
-    volume_routes,      file_system_routes,
-    s3_key_routes,      s3_routes,
-    bucket_routes,      disk_routes,
-    authority_routes,   backup_target_routes,
-    backup_job_routes,  recovery_key_routes,
-    host_routes,        shutdown_routes,
-    dependents_routes,  backup_contents_routes,
+    cluster_routes,     openapi_routes,      user_routes,
+    activity_routes,    events_routes,       jobs_routes,
+    pause_routes,       settings_routes,     mute_routes,
+    leave_routes,       token_routes,        pool_routes,
+    accept_loss_routes, pg_routes,           list_routes,
+    image_routes,       create_routes,       trash_routes,
+    delete_routes,      blank_routes,        flatten_routes,
+    attachment_routes,  allow_routes,        snapshot_routes,
+    volume_routes,      owner_routes,        file_system_routes,
+    s3_key_routes,      s3_routes,           bucket_routes,
+    disk_routes,        authority_routes,    backup_target_routes,
+    backup_job_routes,  recovery_key_routes, host_routes,
+    shutdown_routes,    dependents_routes,   backup_contents_routes,
 };
 
 const char *const route_methods[ROUTE_METHODS] = {"GET", "POST", "PATCH", "DELETE"};

@@ -263,6 +263,7 @@ int cli_volume_list(struct cli *c, struct problem *p);
 int cli_volume_show(struct cli *c, struct problem *p);
 int cli_volume_set(struct cli *c, struct problem *p);
 int cli_volume_rename(struct cli *c, struct problem *p);
+int cli_volume_move(struct cli *c, struct problem *p);
 int cli_volume_locks(struct cli *c, struct problem *p);
 int cli_volume_check(struct cli *c, struct problem *p);
 int cli_volume_delete(struct cli *c, struct problem *p);

@@ -1023,6 +1023,11 @@ const struct cli_command cli_commands[] = {
      cli_volume_set},
     {"volume", "rename", "NAME NEW-NAME", 2, 2, NULL, "rename a volume",
      "Existing mounts keep working; new mounts use the new name.", cli_volume_rename},
+    {"volume", "move", "NAME NODE", 2, 2, NULL, "make another node the owner of a volume",
+     "No data moves. Its clients pause briefly, and the new owner starts with an empty cache. "
+     "Returns once that node serves the volume. The cluster does not even out owners for the next "
+     "hour; to keep your choice for longer, turn off the setting volume.balance.",
+     cli_volume_move},
     {"volume", "locks", "NAME", 1, 1, volume_locks_options,
      "list file locks, or break those of a dead host or process",
      "An NFSv3 client keeps its locks until it releases them or reboots. It is not told when they "

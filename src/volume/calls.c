@@ -259,6 +259,7 @@ static void call_step_sent(struct call *c)
         const uint8_t *body = rpc->reply_body.base;
         c->pub->reply_len = rpc->reply_data_len;
         c->pub->owner_epoch = get_u32(body);
+        c->pub->owner_node = (uint32_t)net_endpoint_id(rpc->to);
         bool is_of_write = rpc->reply_body.len >= 12;
         c->pub->copy_ms = is_of_write ? get_u32(body + 4) : UINT32_MAX;
         c->pub->known_ms = is_of_write ? get_u32(body + 8) : UINT32_MAX;

@@ -55,6 +55,7 @@ struct volume_call {
                    such volume; -ETIMEDOUT */
     uint32_t reply_len;
     uint64_t owner_epoch; /* of who answered: for verifiers that change with the owner */
+    uint32_t owner_node;  /* likewise */
     /* Of a WRITE that begins, UINT32_MAX for none: how long ago the connection began by which a
      * copy came that was done; for how long the owner knows of all copies. */
     uint32_t copy_ms, known_ms;

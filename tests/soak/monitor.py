@@ -84,14 +84,15 @@ class Monitor:
             return False
         begin = time.monotonic()
         try:
-            answers = [self.soak.admin.send(node, "GET", path) for path in ("status", "pools", "osds")]
+            answers = [self.soak.admin.send(node, "GET", path) for path in ("status", "pools", "osds", "volumes")]
         except BROKEN as error:
             assert self.nodes.disturbed(begin, node), f"n{node} does not report its status: {error!r}"
             return False
         if errors := [answer for status, answer in answers if status != 200]:
             assert self.nodes.disturbed(begin), f"n{node} does not report its status: {errors}"
             return False
-        self.status, pools, self.osds = (answer for _, answer in answers)
+        self.status, pools, self.osds, volumes = (answer for _, answer in answers)
+        self.nodes.note_owners(volumes)
         self.most_disks |= collections.Counter(osd["node"] for osd in self.osds)
         self.pools = {pool["name"]: pool for pool in pools}
         self.checks = {check["code"]: check for check in self.status["checks"]}

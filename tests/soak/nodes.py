@@ -25,6 +25,7 @@ class Nodes:
         self.down, self.spared, self.starved_at = {}, collections.Counter(), -math.inf
         self.back_at = dict.fromkeys(self.addresses, -math.inf)
         self.handover_end = -math.inf
+        self.soak, self.owners, self.moved_at = soak, {}, -math.inf
         self.returning = {}  # nodes that run again but do not serve yet, each with the ticks that this has taken
         # Only an early shutdown restarts the veteran, so its leaks add up.
         # The other has the only replica of the pool `frail`.
@@ -67,8 +68,17 @@ class Nodes:
         finally:
             self.handover_end = time.monotonic()
 
+    def note_owners(self, volumes):
+        """The leader also moves volumes by itself, to even them out."""
+        before, self.owners = self.owners, {volume["id"]: volume["owner"] for volume in volumes if volume["owner"]}
+        if any(before.get(volume, owner) != owner for volume, owner in self.owners.items()):
+            self.moved_at = time.monotonic()
+
     def owners_changed(self, since):
-        return self.disturbed(since) or self.handover_end + AFTERMATH_S > since
+        if self.disturbed(since) or self.handover_end + AFTERMATH_S > since:
+            return True
+        self.note_owners(self.soak.admin.get("volumes"))
+        return self.moved_at + AFTERMATH_S > since
 
     @contextlib.contextmanager
     def spare(self, node=None):

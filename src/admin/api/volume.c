@@ -41,17 +41,22 @@ static size_t volume_request(uint8_t kind, bool check, uint8_t *out)
                                       : fs_request_encode(&files, out, VOLUME_ASK_SIZE);
 }
 
+void admin_volume_ask(struct admin_op *op, const struct map_volume *v, bool check,
+                      uint64_t timeout_ms)
+{
+    size_t len = volume_request(v->kind, check, admin_memory(op, VOLUME_ASK_SIZE));
+    admin_ask(op, v->id, len, VOLUME_ASK_SIZE, check ? ADMIN_ASK_CHECK : ADMIN_ASK_READ,
+              timeout_ms);
+}
+
 static void volume_ask(struct admin_op *op, bool check, uint64_t timeout_ms)
 {
     const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
 
-    if (v == NULL) {
+    if (v == NULL)
         admin_answer_not_found(op, "volume");
-        return;
-    }
-    size_t len = volume_request(v->kind, check, admin_memory(op, VOLUME_ASK_SIZE));
-    admin_ask(op, v->id, len, VOLUME_ASK_SIZE, check ? ADMIN_ASK_CHECK : ADMIN_ASK_READ,
-              timeout_ms);
+    else
+        admin_volume_ask(op, v, check, timeout_ms);
 }
 
 /* An owner of release 0.1 says what is free as if nothing but its volume were there. */

@@ -1,6 +1,6 @@
 /*
- * `skerry volume create`, `set` and `rename`, and `volume locks`, which lists and breaks the file
- * locks of NFS clients.
+ * `skerry volume create`, `set`, `rename` and `move`, and `volume locks`, which lists and breaks the
+ * file locks of NFS clients.
  */
 
 #include <stdio.h>
@@ -114,6 +114,20 @@ int cli_volume_rename(struct cli *c, struct problem *p)
         return -1;
     if (!cli_print_json(c, reply))
         printf("Renamed volume %s to %s.\n", c->args[0], c->args[1]);
+    json_decref(reply);
+    return 0;
+}
+
+int cli_volume_move(struct cli *c, struct problem *p)
+{
+    json_t *reply = NULL;
+
+    if (cli_request(c, "POST volumes/{name}/move", c->args[0],
+                    json_pack("{s:s}", "node", c->args[1]), &reply, p) < 0)
+        return -1;
+    if (!cli_print_json(c, reply))
+        printf("Node %s now serves volume %s.\n", cli_text_of(reply, "owner"),
+               cli_text_of(reply, "name"));
     json_decref(reply);
     return 0;
 }

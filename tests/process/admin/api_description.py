@@ -40,6 +40,7 @@ CREATIONS = [
     ("POST", "volumes", {"name": "v"}),
     ("PATCH", "volumes/v", {"labels": "a=b"}),
     ("POST", "volumes/v/check"),
+    ("POST", "volumes/v/move", {"node": "one"}),
     ("POST", "volumes/v/check", {"id": 1}),
     ("PATCH", "volumes/v", {"size_bytes": 1 << 30}),
     ("PATCH", "volumes/v/root", {"mode": "777"}),

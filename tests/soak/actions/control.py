@@ -4,7 +4,8 @@ from actions import cluster_action, tenant_action
 from journal import Skip
 
 SETTINGS = {"scrub.period": "2m", "recovery.groups_max": "2", "rebalance.groups_max": "8", "recovery.copies_max": "16",
-            "read.near_max": "off", "volume.cache": "1%", "disk.reserve": "10%", "health.nearfull": "80%", "trash.keep": "1d"}
+            "read.near_max": "off", "volume.cache": "1%", "volume.balance": "2s",
+            "disk.reserve": "10%", "health.nearfull": "80%", "trash.keep": "1d"}
 
 
 @tenant_action("POST users", "DELETE users/{name}")

@@ -1,6 +1,10 @@
 """Actions on file systems and their exports."""
 
+import time
+
 from actions import some, tenant_action
+from admin import Refused
+from journal import Skip
 from space import KIB, MAIN_POOLS
 from workloads.locks import LockedVolume
 from workloads.volumes import Volume
@@ -59,6 +63,20 @@ def configure_volume(soak, dice):
 def check_volume(soak, dice):
     result = soak.admin("POST", f"{dice.choice((some(soak, dice, Volume).path, 'volumes/s3'))}/check")
     assert result["sound"], f"a volume is damaged: {result}"
+
+
+@tenant_action("POST volumes/{name}/move")
+def move_volume(soak, dice):
+    """Its clients go on. The other operator may drain or rename the node, and faults may take it down."""
+    path = dice.choice((some(soak, dice, Volume).path, some(soak, dice, LockedVolume).path, "volumes/s3"))
+    node, begin = f"n{soak.nodes.pick_current()}", time.monotonic()
+    try:
+        assert soak.admin("POST", f"{path}/move", {"node": node})["owner"] == node, f"{path} is not on {node}"
+    except Refused as refusal:
+        is_explained = soak.nodes.disturbed(begin) or soak.nodes.handover_end > begin
+        if refusal.code in ("node_not_ready", "node_not_found", "move_undone") and is_explained or refusal.code == "volume_not_ready":
+            raise Skip(str(refusal)) from None
+        raise
 
 
 @tenant_action("POST volumes/{name}/break-locks")
