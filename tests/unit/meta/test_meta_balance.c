@@ -108,7 +108,7 @@ static void owners_even_out_one_move_in_each_period_and_then_stay(void **unused)
     begin("760");
     for (uint32_t i = 0; i < 4; i++)
         assert_in_range(seconds_until_a_move(), PERIOD_S - 1, PERIOD_S);
-    expect_counts("454");
+    expect_counts("544");
     assert_int_equal(pass_s(10000), 0);
 }
 

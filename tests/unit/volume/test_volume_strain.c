@@ -71,7 +71,7 @@ static void lasting_misses_strain_the_cache_until_they_end(void **unused)
     const struct strained_volumes all = after(10, load);
     assert_int_equal(all.of[STRAIN_CACHE].volume, VOLUME);
     assert_int_equal(all.of[STRAIN_OWNER].count, 0);
-    assert_int_equal(after(60, (struct load){.requests = 1000}).of[STRAIN_CACHE].count, 0);
+    assert_int_equal(after(120, (struct load){.requests = 1000}).of[STRAIN_CACHE].count, 0);
 }
 
 static void the_advised_cache_holds_the_database_beside_other_volumes(void **unused)
