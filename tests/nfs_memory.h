@@ -56,7 +56,7 @@ struct nfs_memory {
     struct fs *fs;
     struct hash pieces;
     struct nfs_memory_done done[NFS_MEMORY_DONE]; /* a ring */
-    uint32_t done_next, repeated_count;
+    uint32_t done_next, repeated_count, requests_count;
     struct nfs_export export;
     uint8_t fs_memory[FS_REPLY_MAX];
     uint8_t request[FS_REQUEST_MAX], reply[FS_REPLY_MAX + 1024];
@@ -166,6 +166,7 @@ static size_t nfs_memory_execute(struct nfs_memory *m, struct slice request)
 
     check(fs_request_decode(request, &req) == 0);
     req.now_ns = req.stamp_ns = (int64_t)loop_wall_ms(m->loop) * 1000000;
+    m->requests_count++;
     nfs_memory_sql(m, "BEGIN");
     check(fs_execute(m->fs, &req, &reply, m->fs_memory) == 0);
     if (reply.trim_file != 0) {
@@ -203,6 +204,12 @@ static void nfs_memory_answer(struct nfs_memory *m, struct nfs_meta *a)
     size_t len = fs_request_encode(&a->request, m->request, sizeof(m->request));
     struct nfs_memory_done *d = nfs_memory_find_done(m, a);
 
+    /* Leases are renewed at every volume that a test pretends to export. */
+    if (a->volume != NFS_MEMORY_VOLUME && a->request.op == FS_LOCK_RENEW) {
+        a->result = -ENOENT;
+        a->done(a);
+        return;
+    }
     check(len > 0 && a->volume == NFS_MEMORY_VOLUME);
     if (d != NULL) {
         m->repeated_count++;

@@ -607,6 +607,7 @@ static void job_clean(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     db_set_room(v->db, &v->room, v->is_full);
+    db_set_policy(v->db, &v->policy);
     db_set_cache(v->db, v->cache_bytes);
     db_set_written(v->db, v->written, v->written_count);
     v->result = v->lacks_room ? db_make_room(v->db, v->now) : 0;

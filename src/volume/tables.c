@@ -131,8 +131,10 @@ bool tables_is_lookup(const struct tables *t, struct slice request)
         return false;
     if (req.op == FS_WRITE_CHECK)
         return fs_tail_is_known(t->files, req.file);
-    return req.op == FS_GETATTR || req.op == FS_LOOKUP || req.op == FS_ACCESS ||
-           req.op == FS_READLINK || req.op == FS_READ_CHECK;
+    if (req.op == FS_CLOSE)
+        return fs_close_is_lookup(t->files, &req);
+    return req.op == FS_OPEN || req.op == FS_GETATTR || req.op == FS_LOOKUP ||
+           req.op == FS_ACCESS || req.op == FS_READLINK || req.op == FS_READ_CHECK;
 }
 
 bool tables_only_reads(const struct tables *t, struct slice request)
@@ -200,7 +202,9 @@ int tables_clean(struct tables *t, struct ages ages, bool *has_more)
         return buckets_clean(t->buckets, ages, has_more);
     if (t->has_trims && fs_trim_next(t->files, &trim) == 0)
         t->has_trims = trim.file != 0;
-    const int rc = fs_tick(t->files, ages.now_ns);
+    int rc = fs_tick(t->files, ages.now_ns);
+    if (rc == 0)
+        rc = fs_opens_tend(t->files, ages.now_ns, has_more);
     return rc != 0 ? rc : fs_usage_get(t->files, &t->usage);
 }
 

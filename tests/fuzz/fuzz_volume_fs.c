@@ -88,6 +88,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size -= 2 + len;
     }
     check(fs_check(fs, &faults) == 0 && faults.count == 0);
+    for (int64_t leases = 1; leases <= 4; leases++) /* opens are stored, and then expire */
+        check(fs_opens_tend(fs, leases * FS_LEASE_S * 1000000000, &(bool){false}) == 0);
+    check(fs_check(fs, &faults) == 0 && faults.count == 0);
     fs_close(fs);
     check(sqlite3_close(db) == SQLITE_OK);
     return 0;

@@ -778,8 +778,9 @@ static void run_invite(struct run *r)
     }
     if (run_knob(r, KNOB_COPIES, 0) != 0)
         r->copiers = copiers_create(r);
-    if (run_knob(r, KNOB_NFS4, 0) != 0)
-        r->sessions = sessions_create(r);
+    const enum sessions_kind sessions = (enum sessions_kind)run_knob(r, KNOB_NFS4, 0);
+    if (sessions != 0)
+        r->sessions = sessions_create(r, sessions);
     if (run_knob(r, KNOB_NVME, 0) != 0)
         r->multipath = multipath_create(r);
     if (run_knob(r, KNOB_RIVALS, 0) != 0)

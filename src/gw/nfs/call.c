@@ -396,8 +396,8 @@ static enum nfs_error call_check(struct nfs_call *call)
     int found = nfs_export_find(call->conn, call->volume, &call->export);
     if (found == -EAGAIN)
         call->conn->must_end = true;
-    if (found == -EACCES && r->op == FS_LOCK_CLOSE)
-        return NFS_OK; /* a client that has lost its export may still give its locks up */
+    if (found == -EACCES && procedure == NFS_NULL && (r->op == FS_LOCK_CLOSE || r->op == FS_CLOSE))
+        return NFS_OK; /* a client that has lost its export may still give up files and locks */
     if (found != 0)
         return found == -ENOENT ? NFS_STALE : NFS_ACCES;
     if (a->error != NFS_OK)

@@ -66,7 +66,7 @@ static const char references[] =
     "SELECT file, iif(type = 2, folder, 0), 1 FROM entry INDEXED BY entry_cookie"
     " LEFT JOIN node USING (file)"
     " UNION ALL SELECT file, iif(type = 2, parent, 0),"
-    " CASE WHEN type = 2 THEN -(file != 1) WHEN links > 0 THEN -links ELSE 1 END FROM node"
+    " CASE WHEN type = 2 THEN -(file != 1) WHEN links >= 0 THEN -links ELSE 1 END FROM node"
     " UNION ALL SELECT parent, -1, 1 FROM node WHERE type = 2 AND file != 1"
     " UNION ALL SELECT file, -1, 2 - links FROM node WHERE type = 2";
 
@@ -136,7 +136,7 @@ static void check_links(struct checker *k, const struct fs_node *n)
     uint64_t file = n->attr.file;
     bool folder = n->attr.type == FS_FOLDER;
 
-    if (s->names == 0 && file != FS_ROOT)
+    if (s->names == 0 && file != FS_ROOT && n->attr.links > 0)
         fault(k, "an orphan: a file without a name", file);
     else if (folder && s->names != (file != FS_ROOT))
         fault(k, "a folder with several names", file);
@@ -144,6 +144,16 @@ static void check_links(struct checker *k, const struct fs_node *n)
         fault(k, "a folder whose recorded parent is not the folder that contains it", file);
     if (n->attr.links != (folder ? s->folders + 2 : s->names))
         fault(k, "a wrong number of links", file);
+}
+
+static int check_unlinked(struct checker *k, const struct fs_node *n)
+{
+    bool is_open = false;
+    const int rc = n->attr.type == FS_FILE ? fs_opens_have_row(k->fs, n->attr.file, &is_open) : 0;
+
+    if (rc == 0 && !is_open)
+        fault(k, "an orphan: a file without links that nobody has open", n->attr.file);
+    return rc;
 }
 
 static int check_file(struct checker *k, sqlite3_stmt *st)
@@ -161,7 +171,9 @@ static int check_file(struct checker *k, sqlite3_stmt *st)
         fault(k, "an impossible trim", n.attr.file);
     if (k->is_counted)
         check_links(k, &n);
-    return n.attr.type == FS_FOLDER ? check_way_up(k, &n) : 0;
+    if (n.attr.type == FS_FOLDER)
+        return check_way_up(k, &n);
+    return n.attr.links == 0 ? check_unlinked(k, &n) : 0;
 }
 
 static int count_window(struct checker *k)

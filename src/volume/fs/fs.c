@@ -40,6 +40,8 @@ static int (*const operations[FS_OP_LAST + 1])(struct fs_call *c) = {
     [FS_LOCK_BREAK] = fs_lock_break,
     [FS_LOCK_CLIENTS] = fs_lock_clients,
     [FS_LOCK_OBSERVE] = fs_lock_observe,
+    [FS_OPEN] = fs_open_file,
+    [FS_CLOSE] = fs_close_file,
 };
 
 int fs_call_open(struct fs_call *c, int which, uint64_t file)

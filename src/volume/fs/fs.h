@@ -109,8 +109,14 @@ enum fs_op {
     FS_LOCK_BREAK,
     FS_LOCK_CLIENTS,
     FS_LOCK_OBSERVE,
-    FS_OP_LAST = FS_LOCK_OBSERVE
+    /* From level 5. Both name an open by lock.client and the upper half of lock.open. */
+    FS_OPEN,  /* as FS_ACCESS, and the file is open if `cred` may have it for all that `count` says.
+                 cookie: stands for the open's owner. -ESTALE: it has no name, and count is not 0 */
+    FS_CLOSE, /* as FS_GETATTR, and the open ends */
+    FS_OP_LAST = FS_CLOSE
 };
+
+enum { FS_FOR_READING = 1, FS_FOR_WRITING = 2 }; /* `count` of FS_OPEN */
 
 enum fs_create_how { FS_UNCHECKED, FS_GUARDED, FS_EXCLUSIVE };
 
@@ -257,6 +263,11 @@ int fs_usage_get(struct fs *fs, struct fs_usage *out);
 
 /* Call it about once a second while requests are served: only that time counts for leases. */
 int fs_tick(struct fs *fs, int64_t stamp_ns);
+
+/* Call it as often, and again soon if it sets *has_more. It stores opens that last, and ends those of
+ * silent clients. The policy must be set. */
+int fs_opens_tend(struct fs *fs, int64_t stamp_ns, bool *has_more);
+bool fs_close_is_lookup(struct fs *fs, const struct fs_request *req); /* it changes no row */
 
 /* One request. A refusal is a reply, and changes nothing. What the reply's slices point to is in
  * `memory` (FS_REPLY_MAX bytes). */

@@ -10,6 +10,7 @@
 #define VOLUME_FS_INTERNAL_H
 
 #include "base/hash.h"
+#include "base/list.h"
 #include "volume/fs/fs.h"
 #include "volume/fs/leases.h"
 #include "volume/fs/lock_rows.h"
@@ -62,6 +63,16 @@ enum fs_query {
     FS_INLINE_GET,
     FS_INLINE_SET,
     FS_INLINE_DROP,
+    FS_QUERY_OF_LEVEL_5, /* lower levels lack the tables of the others */
+    FS_OPEN_SET = FS_QUERY_OF_LEVEL_5,
+    FS_OPEN_DROP,
+    FS_OPEN_DROP_CLIENT,
+    FS_OPEN_OF_FILE,
+    FS_OPEN_OF_LINEAGE,
+    FS_OPEN_OF_CLIENT,
+    FS_OPEN_FIRST_FILE,
+    FS_OPEN_NEXT_CLIENT,
+    FS_OPEN_COUNT,
     FS_QUERY_COUNT
 };
 
@@ -69,6 +80,14 @@ struct fs_tails {
     uint64_t file_last; /* later files were created in this epoch, and are clean */
     struct hash by_file;
     struct fs_tail *first;
+};
+
+struct fs_opens {
+    struct hash by_file; /* those that are young (opens.c) */
+    struct list young;
+    uint64_t *closed;    /* hashes of those that were closed lately; may be NULL */
+    uint64_t rows_bound; /* the table has no more rows than this, unless it is at the limit */
+    int64_t swept[2];    /* the last lineage and client whose lease was looked at */
 };
 
 struct fs_reservation {
@@ -89,6 +108,7 @@ struct fs {
     struct fs_policy policy;
     struct lock_rows locks;
     struct leases leases;
+    struct fs_opens opens;
     uint32_t reservations_count;
     struct fs_reservation reservations[FS_RESERVATIONS_MAX];
 };
@@ -229,6 +249,9 @@ bool fs_name_is_dots(struct slice name); /* "." or ".." */
 /* -ENOENT, as a rule. "." and ".." are there. */
 int fs_find(struct fs *fs, const struct fs_node *folder, struct slice name, struct fs_node *out);
 
+/* It has no name and is not open: its rows go, and its bytes are garbage. */
+int fs_node_destroy(struct fs *fs, struct fs_node *n, int64_t stamp_ns);
+
 int fs_lookup(struct fs_call *c);
 int fs_create(struct fs_call *c);
 int fs_make(struct fs_call *c); /* MKDIR, SYMLINK, MKNOD */
@@ -236,6 +259,17 @@ int fs_link(struct fs_call *c);
 int fs_remove(struct fs_call *c); /* RMDIR too */
 int fs_rename(struct fs_call *c);
 int fs_readdir(struct fs_call *c);
+
+/* ---- opens.c ---- */
+
+void fs_opens_init(struct fs_opens *o);
+void fs_opens_deinit(struct fs_opens *o);
+/* The file has no name any more. If it is open, a row says so afterwards. */
+int fs_opens_keep(struct fs *fs, uint64_t file, bool *is_open);
+int fs_opens_have_row(struct fs *fs, uint64_t file, bool *found); /* of any lineage */
+int fs_opens_end(struct fs *fs, const struct fs_request *req);
+int fs_open_file(struct fs_call *c);
+int fs_close_file(struct fs_call *c);
 
 /* ---- lock.c ---- */
 

@@ -353,7 +353,7 @@ int fs_lock_close(struct fs_call *c)
             rc = range.mode == LOCK_NONE ? lock_holder_drop(t, holder)
                                          : lock_holder_revoke(t, holder, c->req->file);
     } while (rc == 0);
-    return rc;
+    return rc != 0 ? rc : fs_opens_end(c->fs, c->req);
 }
 
 /* The request names no client, since that would renew the lease of its other locks. */

@@ -24,6 +24,7 @@
  *   FS_LOCK_LIST    cookie and offset: holder and `last` of the previous result, or 0; count: bytes
  *                   at most. Results: locks; `end`.
  *   FS_LOCK_CLOSE   file, client, open: deletes the holders of that open, up to its seqid. Level 4.
+ *                   From level 5 it also ends the open, as FS_CLOSE does.
  *   FS_LOCK_BREAK * cookie: revokes this holder, if it exists. files_total: how many ranges went.
  *                   Level 4.
  *   FS_LOCK_CLIENTS cookie: the client of the previous result, or 0; count: bytes at most. Results:

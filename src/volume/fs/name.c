@@ -71,34 +71,44 @@ static int may_take(const struct fs_cred *cred, const struct fs_node *folder,
     return 0;
 }
 
-/* A name of it is gone. With the last one it ends, and its bytes are garbage. */
-static int drop_link(struct fs_call *c, struct fs_node *n)
+int fs_node_destroy(struct fs *fs, struct fs_node *n, int64_t stamp_ns)
 {
     struct fs_totals t;
+    int rc = fs_holes_remove(fs, n, 0, n->attr.size);
 
-    if (n->attr.type != FS_FOLDER && n->attr.links > 1) {
-        n->attr.links--;
-        fs_node_touch(n, c->req->now_ns);
-        return fs_node_set(c->fs, n);
-    }
-    int rc = fs_holes_remove(c->fs, n, 0, n->attr.size);
     if (rc == 0)
-        rc = lock_file_drop(&c->fs->locks, n->attr.file);
+        rc = lock_file_drop(&fs->locks, n->attr.file);
     if (rc == 0)
-        rc = fs_totals_get(c->fs, &t);
+        rc = fs_totals_get(fs, &t);
     if (rc != 0)
         return rc;
     t.files--;
     t.bytes -= n->attr.used;
-    rc = fs_totals_set(c->fs, &t);
+    rc = fs_totals_set(fs, &t);
     if (rc == 0)
-        rc = fs_node_drop(c->fs, n->attr.file);
+        rc = fs_node_drop(fs, n->attr.file);
     if (rc == 0)
-        rc = fs_inline_resize(c->fs, n, 0);
+        rc = fs_inline_resize(fs, n, 0);
     if (rc != 0 || n->attr.type != FS_FILE)
         return rc;
     uint64_t end = n->attr.size > n->trim_end ? n->attr.size : n->trim_end;
-    return fs_garbage_add(c->fs, n->attr.file, end, c->req->stamp_ns);
+    return fs_garbage_add(fs, n->attr.file, end, stamp_ns);
+}
+
+/* A name of it is gone. It ends with the last one, unless it is open (F22). */
+static int drop_link(struct fs_call *c, struct fs_node *n)
+{
+    bool stays = n->attr.type != FS_FOLDER && n->attr.links > 1;
+    const int rc =
+        !stays && n->attr.type == FS_FILE ? fs_opens_keep(c->fs, n->attr.file, &stays) : 0;
+
+    if (rc != 0)
+        return rc;
+    if (!stays)
+        return fs_node_destroy(c->fs, n, c->req->stamp_ns);
+    n->attr.links--;
+    fs_node_touch(n, c->req->now_ns);
+    return fs_node_set(c->fs, n);
 }
 
 static int check_empty(struct fs_call *c, const struct fs_node *folder)
@@ -175,6 +185,8 @@ int fs_link(struct fs_call *c)
     fs_call_found(c, n);
     if (n->attr.type == FS_FOLDER)
         return -EISDIR;
+    if (n->attr.links == 0)
+        return -ENOENT;
     rc = fs_call_open_folder(c, 1, req->to_folder);
     if (rc == 0)
         rc = fs_find(c->fs, c->at[1], req->to_name, &there);

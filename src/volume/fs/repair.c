@@ -44,6 +44,13 @@ static const char *const statements[] = {
     "INSERT OR IGNORE INTO entry (folder, cookie, file, name)"
     " SELECT * FROM spare_entry WHERE " HAS_GAP("entry") ";",
 
+    /* A file that only its opens have kept is freed. It must not get a name again. */
+    "INSERT OR IGNORE INTO garbage (file, size, since) SELECT file, max(size, trim_end), 0 FROM node"
+    " WHERE type = 1 AND links = 0 AND file NOT IN (SELECT file FROM entry);"
+    "DELETE FROM inline WHERE file IN (SELECT file FROM node WHERE type = 1 AND links = 0)"
+    " AND file NOT IN (SELECT file FROM entry);"
+    "DELETE FROM node WHERE type = 1 AND links = 0 AND file NOT IN (SELECT file FROM entry);",
+
     /* Impossible rows are lost rows. */
     "DELETE FROM node WHERE type NOT BETWEEN 1 AND 7 OR size NOT BETWEEN 0 AND 1 << 44"
     " OR file NOT BETWEEN 1 AND " FILE_MAX " OR (file = 1 AND type <> 2);"

@@ -42,7 +42,14 @@ static const struct schema_step steps[] = {
 };
 
 /* Applied only at feature level 5, so that a volume of level 4 opens without space for a commit. */
-static const struct schema_step statd_step = {"lock_statd", "boot", lock_statd_schema};
+static const struct schema_step steps_of_level_5[] = {
+    {"lock_statd", "boot", lock_statd_schema},
+    {"open", "stateid",
+     "CREATE TABLE open (file INTEGER NOT NULL, client INTEGER NOT NULL, owner INTEGER NOT NULL,"
+     " stateid INTEGER NOT NULL, lineage INTEGER NOT NULL, PRIMARY KEY (file, client, owner))"
+     " WITHOUT ROWID;"
+     "CREATE INDEX open_client ON open (lineage, client);"},
+};
 
 #define ATTR_COLUMNS "type, mode, links, uid, gid, size, atime, mtime, ctime, holes, major, minor"
 #define NODE_COLUMNS ATTR_COLUMNS ", parent, cuts, trim_from, trim_end, verifier"
@@ -90,6 +97,17 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_INLINE_DROP] = "DELETE FROM inline WHERE file = ?1",
     [FS_TRIM_GET] = "SELECT file, trim_from, trim_end FROM node WHERE trim_end > 0"
                     " AND trim_end > trim_from LIMIT 1",
+    [FS_OPEN_SET] = "REPLACE INTO open VALUES (?1, ?2, ?3, ?4, ?5)",
+    [FS_OPEN_DROP] = "DELETE FROM open WHERE file = ?1 AND client = ?2"
+                     " AND (stateid = ?3 OR (?4 AND owner = ?5))",
+    [FS_OPEN_DROP_CLIENT] = "DELETE FROM open WHERE lineage = ?1 AND client = ?2 AND file = ?3",
+    [FS_OPEN_OF_FILE] = "SELECT 1 FROM open WHERE file = ?1",
+    [FS_OPEN_OF_LINEAGE] = "SELECT 1 FROM open WHERE file = ?1 AND +lineage = ?2",
+    [FS_OPEN_OF_CLIENT] = "SELECT 1 FROM open WHERE file = ?1 AND client = ?2",
+    [FS_OPEN_FIRST_FILE] = "SELECT file FROM open WHERE lineage = ?1 AND client = ?2",
+    [FS_OPEN_NEXT_CLIENT] = "SELECT lineage, client FROM open WHERE (lineage, client) > (?1, ?2)"
+                            " ORDER BY lineage, client",
+    [FS_OPEN_COUNT] = "SELECT count(*) FROM open",
 };
 
 sqlite3_stmt *fs_query(struct fs *fs, enum fs_query query, int count, const int64_t *values)
@@ -422,6 +440,17 @@ int fs_format(sqlite3 *db, int64_t now_ns, uint32_t root_mode)
     return rc;
 }
 
+static int level_5_prepare(struct fs *fs)
+{
+    int rc = schema_open(fs->db, steps_of_level_5, COUNT_OF(steps_of_level_5), &fs->level);
+
+    for (int i = FS_QUERY_OF_LEVEL_5; i < FS_QUERY_COUNT && rc == 0; i++) {
+        if (fs->queries[i] == NULL)
+            rc = queries_prepare(fs->db, &queries[i], 1, &fs->queries[i]);
+    }
+    return rc;
+}
+
 int fs_open(sqlite3 *db, struct fs **out)
 {
     uint32_t level;
@@ -436,7 +465,10 @@ int fs_open(sqlite3 *db, struct fs **out)
     fs->level = level;
     hash_init(&fs->tails.by_file, 0);
     leases_init(&fs->leases);
-    rc = queries_prepare(db, queries, FS_QUERY_COUNT, fs->queries);
+    fs_opens_init(&fs->opens);
+    rc = queries_prepare(db, queries, FS_QUERY_OF_LEVEL_5, fs->queries);
+    if (rc == SQLITE_OK && level >= META_LEVEL_OPEN_FILES)
+        rc = level_5_prepare(fs);
     if (rc == SQLITE_OK)
         rc = lock_rows_open(&fs->locks, db);
     if (rc != SQLITE_OK) {
@@ -449,9 +481,9 @@ int fs_open(sqlite3 *db, struct fs **out)
 
 int fs_upgrade(struct fs *fs, uint32_t cluster_level)
 {
-    const bool gains_statd =
-        fs->level < META_LEVEL_MONITORS && cluster_level >= META_LEVEL_MONITORS;
-    const int rc = gains_statd ? schema_open(fs->db, &statd_step, 1, &fs->level) : 0;
+    const bool gains_tables =
+        fs->level < META_LEVEL_OPEN_FILES && cluster_level >= META_LEVEL_OPEN_FILES;
+    const int rc = gains_tables ? level_5_prepare(fs) : 0;
 
     return rc != 0 ? rc : schema_upgrade(fs->db, cluster_level, &fs->level);
 }
@@ -463,6 +495,7 @@ void fs_close(struct fs *fs)
     queries_finalize(fs->queries, FS_QUERY_COUNT);
     lock_rows_close(&fs->locks);
     leases_deinit(&fs->leases);
+    fs_opens_deinit(&fs->opens);
     fs_tails_clear(fs);
     hash_deinit(&fs->tails.by_file);
     free(fs);

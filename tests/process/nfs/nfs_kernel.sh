@@ -49,6 +49,7 @@ while read -r what argument <&3 && [ "$what" != end ]; do
     case $what in
     calls) answer=$(calls) ;;
     logged) answer=$(cat "$dir"/demo/n*.log | grep -cF "$argument" || true) ;;
+    owner) answer=$(cli -o json volume show home | jq '.owner[1:] | tonumber - 1') ;;
     squash) squash "$argument" ;;
     cli) read -r -a words <<<"$argument" && cli "${words[@]}" >/dev/null ;;
     kill) node_kill "$argument" ;;

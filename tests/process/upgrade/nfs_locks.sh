@@ -1,6 +1,6 @@
 #!/bin/bash
-# An NFSv4.1 session and its locks outlive an upgrade from release 0.3. Releasing locks by CLOSE, breaking single ones and the
-# warning about full volumes begin when it ends.
+# An NFSv4.1 session and its locks outlive an upgrade from release 0.3. Releasing locks by CLOSE, breaking single ones, the
+# warning about full volumes and all of nfs_level5.py begin when it ends.
 #
 #   tests/process/upgrade/nfs_locks.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -20,6 +20,7 @@ upgrade() {
     until_true 90 says "$1" '.writable and .osds.up == 3' || fail "node $1 does not come back"
 }
 client() { python3 -B "$(dirname "$0")/nfs_locks.py" "$(of 0 nfs.port)" "$dir/client" "$@"; }
+level5() { python3 -B "$(dirname "$0")/nfs_level5.py" "$(of 0 nfs.port)" "$1"; }
 expect_locks() { # COUNT WHEN
     "${cli[@]}" volume locks home | jq -e "[.locks[].host] == [range($1) | \"test\"]" >/dev/null ||
         fail "$2: $("${cli[@]}" volume locks home)"
@@ -27,11 +28,14 @@ expect_locks() { # COUNT WHEN
 
 "${cli[@]}" volume create home --max-files 4 >/dev/null
 "${cli[@]}" export add home 127.0.0.1 --squash none --any-port >/dev/null
+"${cli[@]}" volume create later >/dev/null
+"${cli[@]}" export add later 127.0.0.1 --squash none --any-port >/dev/null
 client lock old
 
 upgrade 0
 expect_locks 1 "a lock of release 0.3"
 refused 3 "holds no locks" "${cli[@]}" volume locks home --break "Linux NFSv4.1 other/test" --yes
+level5 before
 client lock mixed
 client close mixed
 expect_locks 2 "beside old nodes"
@@ -51,4 +55,7 @@ expect_locks 1 "after a CLOSE"
 expect_locks 0 "after a break by the name that release 0.3 showed"
 until_true 30 says 0 'any(.checks[]; .code == "VOLUME_QUOTA")' || fail "no warning about the full volume"
 "$skerry" --dir "$(of 0 dir)" volume salvage home | has "is not damaged" || fail "a volume of release 0.3 counts as damaged"
+until_true 60 says 0 '.level >= 5' || fail "no level 5"
+level5 after
+"${cli[@]}" volume check later
 "${cli[@]}" volume check home

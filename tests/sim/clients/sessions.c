@@ -15,7 +15,8 @@ enum {
     LINGER_S = 30,  /* a connection that was left stays open for so long */
 };
 
-/* In this order, then again from LOCK. Some rounds skip UNLOCK and end with CLOSE, PROBE and OPEN. */
+/* In this order, then again from LOCK. Some rounds skip UNLOCK and end with CLOSE, PROBE and OPEN.
+ * With SESSIONS_REMOVE, those also have REMOVE and FIND. */
 enum stage {
     EXCHANGE,
     CREATE,
@@ -25,6 +26,8 @@ enum stage {
     WRITE,
     RENAME,
     UNLOCK,
+    REMOVE,
+    FIND,
     READ,
     CLOSE,
     PROBE,
@@ -45,7 +48,9 @@ struct sessions {
     struct sim_host *host;
     struct loop *loop;
     struct path *paths, *current;
+    enum sessions_kind kind;
     enum stage stage;
+    uint32_t removed_count, lost_count;
     bool is_sent, is_renamed, skips_unlock;
     uint64_t began_ns, next_ns;
     uint32_t offset;
@@ -108,7 +113,7 @@ static void request_build(struct sessions *s)
 {
     struct v4_client *c = &s->c;
 
-    if (s->stage == OPEN || s->stage == RENAME)
+    if (s->stage == OPEN || s->stage == RENAME || s->stage == REMOVE)
         v4_begin_in(c, "home");
     else
         v4_begin(c, s->stage > OPEN ? s->file : NULL);
@@ -139,6 +144,10 @@ static void request_build(struct sessions *s)
     case UNLOCK:
         v4_unlock(c, s->lock);
         break;
+    case REMOVE:
+        v4_named(c, NFS4_REMOVE, names[s->is_renamed]);
+        break;
+    case FIND:
     case READ:
         v4_read(c, s->open, s->offset, LEN);
         break;
@@ -181,8 +190,10 @@ static enum stage stage_next(struct sessions *s)
 {
     if (s->stage == RENAME) {
         s->skips_unlock = s->fill % 3 == 0;
-        return s->skips_unlock ? READ : UNLOCK;
+        return !s->skips_unlock ? UNLOCK : s->kind == SESSIONS_REMOVE ? REMOVE : READ;
     }
+    if (s->stage == UNLOCK)
+        return READ;
     if (s->stage == READ && s->run->stopping)
         return DONE;
     if (s->stage == READ)
@@ -204,9 +215,23 @@ static void take_success(struct sessions *s, struct xdr_in *in)
         s->is_renamed = !s->is_renamed;
     else if (s->stage == CLOSE)
         s->lock.seqid = 0;
+    else if (s->stage == REMOVE)
+        s->removed_count++;
+    else if (s->stage == PROBE && s->kind == SESSIONS_REMOVE)
+        run_fail(s->run, "a removed file outlives its CLOSE");
     else if (s->stage == READ && !v4_has_read(in, LEN, s->fill))
         run_fail(s->run, "an NFSv4.1 client does not read its last WRITE");
     stage_begin(s, stage_next(s));
+}
+
+/* An owner that fails forgets the opens of its last moment, so some files are lost when they are
+ * removed. One that was kept must stay. */
+static void take_stale(struct sessions *s)
+{
+    if (s->stage == FIND && ++s->lost_count > 2 + s->removed_count / 2)
+        run_fail(s->run, "%u of %u open files were lost when they were removed", s->lost_count,
+                 s->removed_count);
+    stage_begin(s, s->stage == FIND ? CLOSE : OPEN);
 }
 
 static void take_reply(struct sessions *s)
@@ -218,6 +243,11 @@ static void take_reply(struct sessions *s)
 
     if (status == NFS4_OK) {
         take_success(s, &in);
+        return;
+    }
+    if (status == NFS4ERR_STALE && s->kind == SESSIONS_REMOVE &&
+        (s->stage == FIND || s->stage == PROBE)) {
+        take_stale(s);
         return;
     }
     if (status == NFS_NOSPC || status == NFS_IO)
@@ -279,11 +309,12 @@ bool sessions_idle(const struct sessions *s)
     return s == NULL || s->stage == DONE;
 }
 
-struct sessions *sessions_create(struct run *r)
+struct sessions *sessions_create(struct run *r, enum sessions_kind kind)
 {
     struct sessions *s = mem_zalloc(sizeof(*s));
 
     s->run = r;
+    s->kind = kind;
     s->host = sim_host_create(r->sim, HOST);
     s->loop = sim_loop_create(s->host);
     prng_init(&s->prng, mix64(r->result->seed ^ 0x6e667334));

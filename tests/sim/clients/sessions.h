@@ -15,8 +15,14 @@
 struct run;
 struct sessions;
 
+/* The knob `nfs4`. */
+enum sessions_kind {
+    SESSIONS_PLAIN = 1,
+    SESSIONS_REMOVE, /* it removes its file before it closes it: the file stays until then (X9) */
+};
+
 /* The other functions accept NULL: the seed has no such client. */
-struct sessions *sessions_create(struct run *r);
+struct sessions *sessions_create(struct run *r, enum sessions_kind kind);
 void sessions_free(struct sessions *s);
 bool sessions_setup(struct sessions *s);      /* exports the volume of files.h */
 void sessions_step(struct sessions *s);       /* time passed */

@@ -9,7 +9,7 @@ from nfs4_client import ANONYMOUS
 from storm_nfs import opaque, u32, u64
 from workloads import Busy, NoSpace
 
-NOSPC, DELAY = 28, 10008
+NOSPC, STALE, DELAY = 28, 70, 10008
 NO_ATTRIBUTES = u32(0, 0)
 # A client reconnects from its old port. The kernel could give an ephemeral one to another client meanwhile.
 ports = itertools.cycle(range(10000, 30000))
@@ -97,6 +97,12 @@ class Nfs4(Nfs3):
 
     def create(self, folder, name):
         self.compound(folder, self.open_operation(name, u32(1, 1) + NO_ATTRIBUTES), u32(v4.CLOSE, 0) + v4.CURRENT)
+
+    def open_file(self, folder, name):
+        return self.compound(folder, self.open_operation(name, u32(0))).take(16)
+
+    def close_file(self, file, stateid):
+        self.compound(file, u32(v4.CLOSE, 0) + stateid)
 
     def lookup(self, folder, name):
         reply = self.compound(folder, u32(v4.LOOKUP) + opaque(name.encode()), u32(v4.GETFH))

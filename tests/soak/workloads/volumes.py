@@ -7,7 +7,7 @@ import time
 from space import KIB, MIB
 from workloads import NoSpace, Subject, agree
 from workloads.images import CLIENT
-from workloads.nfs_clients import Nfs3, Nfs4
+from workloads.nfs_clients import STALE, Nfs3, Nfs4, Status
 
 BLOCK, FILE_MAX, WRITE_MAX = 4 * KIB, 512 * KIB, 200 * KIB
 
@@ -24,7 +24,7 @@ class Volume(Subject):
         self.files, self.snapshots, self.shared = {}, {}, {}  # `shared` has an extent for each snapshot and origin
         self.size_limit, self.file_limit = size_limit, file_limit
         self.clients, self.mounted = [Nfs3(self), Nfs4(self)], None
-        self.client, self.writing_since = self.clients[0], None
+        self.client, self.writing_since, self.has_lost_open = self.clients[0], None, False
         self.written_at = dict.fromkeys(self.clients, time.monotonic())
 
     @property
@@ -159,6 +159,20 @@ class Volume(Subject):
         del self.files[name]
         self.done("remove")
 
+    def remove_while_open(self, name):
+        """An open that is a moment old is lost when the volume's database is closed, as for lack of space. That is rare."""
+        holder, file, data, begin = self.clients[1], self.handle(name), self.files[name].data, time.monotonic()
+        stateid = holder.open_file(self.root, name)
+        self.remove(name)
+        try:
+            agree(f"{self.name}/{name} after its removal", holder.read(file), data)
+            self.done("read of a removed file")
+            self.has_lost_open = False
+        except Status as error:
+            assert error.status == STALE and (self.soak.nodes.owners_changed(begin) or not self.has_lost_open), error
+            self.has_lost_open = True
+        holder.close_file(file, stateid)
+
     def read(self, name):
         agree(f"{self.name}/{name}", self.client.read(self.handle(name)), self.files[name].data)
         self.done("read")
@@ -180,7 +194,9 @@ class Volume(Subject):
 
     def step(self):
         self.client, name = self.dice.choice(self.clients), self.some_name()
-        (step,) = self.dice.choices((self.write_somewhere, self.read, self.resize, self.rename, self.remove), (12, 8, 2, 1, 1))
+        weights = {self.write_somewhere: 12, self.read: 8, self.resize: 2, self.rename: 1, self.remove: 0.5,
+                   self.remove_while_open: 0.5}
+        (step,) = self.dice.choices(list(weights), weights.values())
         step = step if name in self.files else self.make
         self.soak.journal.note(f"{self.name}: {step.__name__} {name}")
         step(name)

@@ -286,11 +286,103 @@ static void close_spares_what_its_lock_owner_holds_under_another_open(void **sta
     assert_int_equal(world_lock(w, &bob), NFS4ERR_DENIED);
 }
 
-static void closing_a_file_that_was_never_locked_asks_no_volume(void **state)
+/* ---- Removed files ---- */
+
+static uint32_t open_by_handle(struct user *u, uint32_t share)
+{
+    v4_begin(&u->c, u->file);
+    V4_OP(&u->c, NFS4_OPEN, 0, share, 0, 0, 0, 0, false, 4); /* CLAIM_FH */
+    const uint32_t status = world_ask(w, &u->c);
+    if (status == NFS4_OK)
+        u->open = nfs4_stateid_get(v4_result(&w->results, NFS4_OPEN));
+    return status;
+}
+
+static uint32_t close_as_linux(struct user *u, struct nfs4_stateid open)
+{
+    v4_begin(&u->c, u->file);
+    V4_OP(&u->c, NFS4_GETATTR, 1, 1 << FATTR4_SIZE);
+    v4_close(&u->c, open);
+    return world_ask(w, &u->c);
+}
+
+static void remove_file(void)
+{
+    v4_begin_in(&bob.c, "files");
+    v4_named(&bob.c, NFS4_REMOVE, "file");
+    ASK(bob, NFS4_OK);
+}
+
+static uint32_t read_file(struct user *u)
+{
+    v4_begin(&u->c, u->file);
+    v4_read(&u->c, u->open, 0, 10);
+    return world_ask(w, &u->c);
+}
+
+static void a_removed_file_stays_open_at_any_gateway_until_it_is_closed(void **state)
 {
     (void)state;
-    w->memory->backend.ask = NULL;
+    close_file(&bob, bob.open);
+    remove_file();
+    w->link = &w->links[1];
+    assert_int_equal(write_bytes(&ann, ann.open, 10), NFS4_OK);
+    assert_int_equal(open_by_handle(&bob, NFS4_SHARE_READ), NFS4ERR_STALE);
+    assert_int_equal(read_file(&ann), NFS4_OK);
+    assert_true(v4_has_read(&w->results, 10, 'x'));
+    assert_int_equal(close_as_linux(&ann, ann.open), NFS4_OK);
+    assert_int_equal(read_file(&ann), NFS4ERR_STALE);
+}
+
+static void an_idle_client_keeps_a_removed_file_and_a_silent_one_loses_it(void **state)
+{
+    bool has_more = false;
+
+    (void)state;
+    remove_file();
+    for (int second = 0; second < 4 * FS_LEASE_S; second++) {
+        const int64_t now_ns = (int64_t)(loop_wall_ms(w->server_loop) * NS_PER_MS);
+        assert_int_equal(fs_opens_tend(w->memory->fs, now_ns, &has_more), 0);
+        world_run(w, 1000);
+        v4_begin(&ann.c, NULL);
+        if (second % 30 == 0 && second <= 2 * FS_LEASE_S)
+            ASK(ann, NFS4_OK);
+        else
+            ann.c.sequence--;
+        if (second == 2 * FS_LEASE_S)
+            assert_int_equal(read_file(&ann), NFS4_OK);
+    }
+    assert_int_equal(read_file(&ann), NFS4ERR_STALE);
+}
+
+static void opening_and_closing_as_linux_does_cost_no_extra_request(void **state)
+{
+    (void)state;
+    assert_int_equal(close_as_linux(&ann, ann.open), NFS4_OK);
+    assert_int_equal(close_as_linux(&bob, bob.open), NFS4_OK);
+    w->memory->requests_count = 0;
+    assert_int_equal(open_by_handle(&ann, NFS4_SHARE_BOTH), NFS4_OK);
+    assert_int_equal(close_as_linux(&ann, ann.open), NFS4_OK);
+    assert_int_equal(w->memory->requests_count, 2); /* for the access and the attributes */
+    remove_file();
+    assert_int_equal(read_file(&ann), NFS4ERR_STALE);
+}
+
+static void refused_opens_and_closes_change_nothing(void **state)
+{
+    const struct nfs4_stateid first = ann.open;
+
+    (void)state;
+    close_file(&bob, bob.open);
+    w->memory->export.read_only = true;
+    assert_int_equal(open_by_handle(&bob, NFS4_SHARE_WRITE), NFS4ERR_ROFS);
+    w->memory->export.read_only = false;
+    assert_int_equal(open_by_handle(&ann, NFS4_SHARE_READ), NFS4_OK);
+    assert_int_equal(close_as_linux(&ann, first), NFS4ERR_OLD_STATEID);
+    remove_file();
+    assert_int_equal(read_file(&ann), NFS4_OK);
     close_file(&ann, ann.open);
+    assert_int_equal(read_file(&ann), NFS4ERR_STALE);
 }
 
 /* ---- Files ---- */
@@ -458,7 +550,10 @@ int main(void)
         TEST(close_releases_a_lock_that_was_taken_at_another_gateway),
         TEST(a_late_close_spares_the_locks_of_later_opens),
         TEST(close_spares_what_its_lock_owner_holds_under_another_open),
-        TEST(closing_a_file_that_was_never_locked_asks_no_volume),
+        TEST(a_removed_file_stays_open_at_any_gateway_until_it_is_closed),
+        TEST(an_idle_client_keeps_a_removed_file_and_a_silent_one_loses_it),
+        TEST(opening_and_closing_as_linux_does_cost_no_extra_request),
+        TEST(refused_opens_and_closes_change_nothing),
         TEST(a_refused_open_truncates_nothing),
         TEST(a_read_only_file_is_truncated_only_while_open_for_writing),
         TEST(one_request_may_read_and_write_several_times),

@@ -344,6 +344,25 @@ static void contradicting_rows_are_repaired(void **state)
     world_destroy(w);
 }
 
+static void removed_files_that_were_open_get_no_name_again(void **state)
+{
+    struct world *w = world_filled();
+
+    (void)state;
+    for (size_t i = FILES; i < FILES + 3; i++) {
+        ask(w, (struct fs_request){.op = FS_OPEN, .file = model[i].file, .lock.client = 1});
+        file_remove(w, i);
+    }
+    assert_int_equal(sql_number(w, "SELECT count(*) FROM node WHERE links = 0"), 3);
+    world_checkpoint(w);
+    world_keep(w);
+    world_damage(w, DB_BLOCK + page_find(w, "open", "leaf") - 1, 1, LOST);
+    world_recover(w);
+    assert_int_equal(w->lines_count, 0);
+    assert_int_equal(compare_with_model(w), 0);
+    world_destroy(w);
+}
+
 /* ---- The WAL ---- */
 
 enum { COMMITS = 40 };
@@ -568,6 +587,7 @@ int main(void)
         cmocka_unit_test(leaves_are_recognised_without_any_root),
         cmocka_unit_test(any_flipped_bit_leaves_a_consistent_volume),
         cmocka_unit_test(contradicting_rows_are_repaired),
+        cmocka_unit_test(removed_files_that_were_open_get_no_name_again),
         cmocka_unit_test(a_damaged_wal_ends_early_and_later_data_is_kept),
         cmocka_unit_test(the_start_of_a_checkpointed_wal_does_not_undo_its_end),
         cmocka_unit_test(a_file_of_zeros_outlasts_a_damaged_wal),

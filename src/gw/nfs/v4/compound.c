@@ -138,6 +138,8 @@ static bool request_is_recorded(const struct nfs4_compound *c)
 {
     const enum nfs_procedure procedure = (enum nfs_procedure)c->call->rpc.procedure;
 
+    if (c->call->args.request.op == FS_OPEN) /* a new owner has to hear of it again */
+        return false;
     if (procedure == NFS_LOOKUP || procedure == NFS_GETATTR || procedure == NFS_ACCESS)
         return c->index < c->last_change && !nfs4_is_in_snapshot(&c->current);
     return (operations[c->op.code].flags & CHANGES) != 0 || c->op.creates;

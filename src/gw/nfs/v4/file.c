@@ -33,7 +33,8 @@ static enum nfs4_status with_attrs(struct nfs4_compound *c, nfs4_step_fn *then)
 
     if (c->current.has_attr && !needs_space)
         return then(c);
-    nfs4_request(c, needs_space ? NFS_FSSTAT : NFS_GETATTR);
+    if (needs_space || c->op.code != NFS4_GETATTR || !nfs4_close_ahead(c))
+        nfs4_request(c, needs_space ? NFS_FSSTAT : NFS_GETATTR);
     return nfs4_execute(c, then, NULL);
 }
 

@@ -76,8 +76,8 @@ struct nfs4_client {
     uint64_t dismissed_ns; /* nfs4_expect_reconnect(), or 0 */
 
     struct loop_addr address;
-    bool may_hold_locks;
-    bool is_due; /* the volumes must renew its lease or, if it has restarted, revoke it */
+    bool may_hold_state; /* locks or open files */
+    bool is_due;         /* the volumes must renew its lease or, if it has restarted, revoke it */
     bool has_restarted;
 };
 
@@ -193,6 +193,9 @@ struct nfs4_compound {
     struct nfs_result result;
     struct fs_wcc directory; /* of an OPEN */
     bool has_created, has_resized;
+    uint64_t open_owner;                  /* of an OPEN: a hash */
+    uint64_t announced;                   /* … and the stateid that the volume was told, or 0 */
+    bool has_closed;                      /* a GETATTR has done the CLOSE that follows it */
     uint8_t root_handle[NFS_HANDLE_SIZE]; /* for an operation that names only a volume */
     char client_name[FS_LOCK_TEXT_KEPT];  /* for a LOCK */
     size_t client_name_len;
@@ -245,6 +248,8 @@ enum nfs4_status nfs4_require_regular(enum fs_type type);
 
 /* open.c */
 nfs4_step_fn nfs4_open, nfs4_open_downgrade, nfs4_close;
+/* For a GETATTR. True: the call is now a request that also does the CLOSE behind it. */
+bool nfs4_close_ahead(struct nfs4_compound *c);
 /* For a LOCK under the operation's open stateid: returns fs_lock.open. */
 uint64_t nfs4_open_note_lock(struct nfs4_compound *c);
 /* False: the operation's stateid is anonymous, or known to be open only for reading. */

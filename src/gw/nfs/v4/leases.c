@@ -1,7 +1,7 @@
 /*
  * Forwards the lease renewals of NFSv4.1 clients to the volumes.
  *
- * A client renews its lease at a gateway, but its locks are kept by the volumes' owners (the nodes
+ * A client renews its lease at a gateway, but its locks and opens are kept by the volumes' owners (the nodes
  * that run their databases). A gateway that has taken the client over from another cannot know
  * which volumes have its locks. So a periodic *round* tells every volume which clients were active
  * since the last round, among those that the volume is exported to. A client that reaches any
@@ -195,7 +195,7 @@ void nfs4_leases_note(struct nfs4_leases *l, struct nfs4_client *client)
 {
     struct loop *loop = l->v4->server->loop;
 
-    client->is_due = client->may_hold_locks;
+    client->is_due = client->may_hold_state;
     if (!client->is_due || l->is_running || l->is_stopped)
         return;
     l->is_running = true;

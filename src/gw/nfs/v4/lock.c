@@ -132,7 +132,7 @@ enum nfs4_status nfs4_lock(struct nfs4_compound *c)
     lock->open = nfs4_open_note_lock(c);
     lock->name = client_name(c, client);
     if (client != NULL)
-        client->may_hold_locks = true;
+        client->may_hold_state = true;
     return nfs4_execute(c, lock_put, lock_fail);
 }
 

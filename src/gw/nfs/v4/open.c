@@ -1,8 +1,11 @@
 /*
- * OPEN and CLOSE. An open grants nothing and is not stored in the volume (X4). The gateway caches it
- * because clients expect the same stateid, with the next seqid, when they open a file twice.
+ * OPEN and CLOSE. An open grants nothing (X4). The gateway caches it because clients expect the same
+ * stateid, with the next seqid, when they open a file twice.
  *
  *   CREATE or LOOKUP, if by name --> ACCESS --> SETATTR, if the size must change --> the result
+ *
+ * The volume is told of each open and of its end, so that it keeps a removed file (X9). That usually
+ * rides on the ACCESS, and on the GETATTR before the CLOSE.
  *
  * The upper half of a stateid's ID comes from the OPEN that made it, and the lower half ties that to
  * the client and the file.
@@ -54,18 +57,74 @@ static struct nfs4_stateid open_advance(const struct nfs4_compound *c, struct nf
     return open->stateid;
 }
 
-static struct nfs4_stateid open_record(struct nfs4_compound *c)
+static uint64_t client_visit(const struct nfs4_compound *c)
 {
     const struct nfs4_client *client = nfs4_client_find(c->v4, c->client);
-    const uint64_t visit = client != NULL ? client->visit : 0;
-    const uint64_t owner =
-        nfs_key_hash(c->v4->server, "skerry nfs open", c->op.owner) ^ file_key(c) ^ visit;
-    struct nfs4_open *open = nfs4_open_of_owner(c->v4, owner);
+
+    return client != NULL ? client->visit : 0;
+}
+
+static uint64_t owner_key(const struct nfs4_compound *c)
+{
+    return c->open_owner ^ file_key(c) ^ client_visit(c);
+}
+
+/* The ID that open_record() would return now. */
+static uint64_t open_id(const struct nfs4_compound *c)
+{
+    const struct nfs4_open *open = nfs4_open_of_owner(c->v4, owner_key(c));
+
+    return open != NULL ? open->stateid.id : stateid_make(c, nfs4_operation_id(c));
+}
+
+static struct nfs4_stateid open_record(struct nfs4_compound *c)
+{
+    struct nfs4_open *open = nfs4_open_of_owner(c->v4, owner_key(c));
 
     if (open == NULL)
-        open = nfs4_open_add(c->v4, stateid_make(c, nfs4_operation_id(c)), owner);
-    open->visit = visit;
+        open = nfs4_open_add(c->v4, open_id(c), owner_key(c));
+    open->visit = client_visit(c);
     return open_advance(c, open);
+}
+
+/* ---- Telling the volume (X9) ---- */
+
+static bool volume_keeps_opens(const struct nfs4_compound *c)
+{
+    struct nfs_backend *b = c->v4->server->backend;
+
+    return c->current.volume != NFS4_ROOT_TREE && !nfs4_is_in_snapshot(&c->current) &&
+           b->level(b) >= META_LEVEL_OPEN_FILES;
+}
+
+/* Makes the call an ACCESS that also opens the file, if the user may have it for `share`. */
+static void open_announce(struct nfs4_compound *c, uint32_t share)
+{
+    static_assert((int)NFS4_SHARE_READ == FS_FOR_READING && (int)NFS4_SHARE_WRITE == FS_FOR_WRITING,
+                  "the same bits");
+    struct nfs4_client *client = nfs4_client_find(c->v4, c->client);
+    struct fs_request *r = nfs4_request(c, NFS_ACCESS);
+
+    if (client != NULL)
+        client->may_hold_state = true;
+    c->announced = open_id(c);
+    r->op = FS_OPEN;
+    r->access = NFS4_MAY_ALL;
+    r->count = share;
+    r->cookie = c->open_owner;
+    r->lock = (struct fs_lock){.client = c->client, .open = c->announced};
+}
+
+/* Nobody closes an open that was refused, so nothing but the file's mode may still refuse it. */
+static bool open_may_announce_early(const struct nfs4_compound *c)
+{
+    struct nfs_export export;
+
+    if (!volume_keeps_opens(c) || c->index < c->last_change ||
+        nfs4_bitmap_has(&c->op.attrs, FATTR4_SIZE))
+        return false;
+    return (c->op.flags & NFS4_SHARE_WRITE) == 0 ||
+           (nfs_export_find(c->call->conn, c->current.volume, &export) == 0 && !export.read_only);
 }
 
 /* ---- OPEN ---- */
@@ -97,6 +156,23 @@ static enum nfs4_status open_put(struct nfs4_compound *c)
     return NFS4_OK;
 }
 
+static nfs4_step_fn open_finish;
+
+/* It was opened before it was removed. */
+static enum nfs4_status open_finish_if_stale(struct nfs4_compound *c)
+{
+    return c->status == NFS4ERR_STALE ? open_put(c) : c->status;
+}
+
+/* Another OPEN or CLOSE of the same owner may have changed the stateid since it was announced. */
+static enum nfs4_status open_finish(struct nfs4_compound *c)
+{
+    if (!volume_keeps_opens(c) || c->announced == open_id(c))
+        return open_put(c);
+    open_announce(c, 0);
+    return nfs4_execute(c, open_finish, open_finish_if_stale);
+}
+
 /* A new file gets any size; an existing one can only be emptied. */
 static enum nfs4_status open_resize(struct nfs4_compound *c)
 {
@@ -106,10 +182,10 @@ static enum nfs4_status open_resize(struct nfs4_compound *c)
     r->set_mask &= FS_SET_SIZE;
     c->has_resized = r->set_mask != 0 && c->has_created == (r->set.size != 0);
     if (!c->has_resized)
-        return open_put(c);
+        return open_finish(c);
     if (!c->has_created && (c->current.access & NFS4_MAY_MODIFY) == 0)
         return NFS4ERR_ACCESS;
-    return nfs4_execute(c, open_put, NULL);
+    return nfs4_execute(c, open_finish, NULL);
 }
 
 static enum nfs4_status open_check(struct nfs4_compound *c)
@@ -130,6 +206,14 @@ static enum nfs4_status open_check(struct nfs4_compound *c)
     return open_resize(c);
 }
 
+static enum nfs4_status open_existing(struct nfs4_compound *c)
+{
+    if (!open_may_announce_early(c))
+        return nfs4_with_access(c, open_check);
+    open_announce(c, c->op.flags & NFS4_SHARE_BOTH);
+    return nfs4_execute(c, open_check, NULL);
+}
+
 /* Whoever creates a file may open it, whatever its mode. */
 static enum nfs4_status open_enter(struct nfs4_compound *c)
 {
@@ -138,7 +222,7 @@ static enum nfs4_status open_enter(struct nfs4_compound *c)
         c->call->rpc.procedure == NFS_CREATE &&
         (c->op.how != FS_UNCHECKED || c->directory.ctime_ns != c->directory.after.ctime_ns);
     nfs4_enter_result(c);
-    return c->has_created ? open_resize(c) : nfs4_with_access(c, open_check);
+    return c->has_created ? open_resize(c) : open_existing(c);
 }
 
 static enum nfs4_status open_find(struct nfs4_compound *c, nfs4_step_fn *on_failure)
@@ -176,13 +260,15 @@ enum nfs4_status nfs4_open(struct nfs4_compound *c)
 {
     const struct nfs4_client *client = nfs4_client_find(c->v4, c->client);
 
-    /* A client that may hold locks may also have sent RECLAIM_COMPLETE to another gateway. */
-    if (client != NULL && !client->has_reclaimed && !client->may_hold_locks)
+    /* A client that may hold state may also have sent RECLAIM_COMPLETE to another gateway. */
+    if (client != NULL && !client->has_reclaimed && !client->may_hold_state)
         return NFS4ERR_GRACE;
     c->has_created = false;
     c->directory = (struct fs_wcc){.has_before = false};
+    c->open_owner = nfs_key_hash(c->v4->server, "skerry nfs open", c->op.owner);
+    c->announced = 0;
     if (c->op.is_by_handle)
-        return nfs4_with_access(c, open_check);
+        return open_existing(c);
     return c->op.creates ? open_create(c) : open_find(c, NULL);
 }
 
@@ -208,7 +294,7 @@ uint64_t nfs4_open_note_lock(struct nfs4_compound *c)
     return open_for_locks(c, open != NULL ? open->stateid.seqid : 1);
 }
 
-/* Most files are never locked, and closing them needs no request. `open` may be NULL. */
+/* Most files are never locked, and their CLOSE is only a look-up. `open` may be NULL. */
 static bool open_may_have_locks(const struct nfs4_compound *c, const struct nfs4_open *open)
 {
     const struct nfs4_client *client = nfs4_client_find(c->v4, c->client);
@@ -248,20 +334,52 @@ static enum nfs4_status close_put(struct nfs4_compound *c)
     return NFS4_OK;
 }
 
+static enum nfs4_status close_put_if_stale(struct nfs4_compound *c)
+{
+    return c->status == NFS4ERR_STALE ? close_put(c) : c->status;
+}
+
+static void close_request(struct nfs4_compound *c, enum nfs_procedure procedure, enum fs_op op)
+{
+    struct fs_request *r = nfs4_request(c, procedure);
+
+    r->op = op;
+    r->lock = (struct fs_lock){.client = c->client, .open = open_for_locks(c, UINT32_MAX)};
+}
+
+bool nfs4_close_ahead(struct nfs4_compound *c)
+{
+    struct xdr_in in = c->in;
+    struct nfs4_op next;
+
+    if (c->index + 1 == c->ops_count || c->index < c->last_change || !volume_keeps_opens(c) ||
+        nfs4_op_parse(&in, &next) != NFS4_OK || next.code != NFS4_CLOSE)
+        return false;
+    c->op.stateid = next.stateid;
+    struct nfs4_open *open = nfs4_open_find(c->v4, next.stateid.id);
+    if (open_check_stateid(c, open) != NFS4_OK || open_may_have_locks(c, open))
+        return false;
+    nfs4_open_forget(c->v4, open);
+    close_request(c, NFS_GETATTR, FS_CLOSE);
+    c->has_closed = true;
+    return true;
+}
+
 enum nfs4_status nfs4_close(struct nfs4_compound *c)
 {
+    if (c->has_closed) {
+        c->has_closed = false;
+        return close_put(c);
+    }
     struct nfs4_open *open = nfs4_open_find(c->v4, c->op.stateid.id);
     const enum nfs4_status status = open_check_stateid(c, open);
-
     if (status != NFS4_OK)
         return status;
-    const uint64_t locked = open_may_have_locks(c, open) ? open_for_locks(c, UINT32_MAX) : 0;
+    const bool has_locks = open_may_have_locks(c, open) && open_for_locks(c, UINT32_MAX) != 0;
     if (open != NULL)
         nfs4_open_forget(c->v4, open);
-    if (locked == 0)
+    if (!has_locks && !volume_keeps_opens(c))
         return close_put(c);
-    struct fs_request *r = nfs4_request(c, NFS_NULL);
-    r->op = FS_LOCK_CLOSE;
-    r->lock = (struct fs_lock){.client = c->client, .open = locked};
-    return nfs4_execute(c, close_put, NULL);
+    close_request(c, NFS_NULL, has_locks ? FS_LOCK_CLOSE : FS_CLOSE);
+    return nfs4_execute(c, close_put, close_put_if_stale);
 }

@@ -245,7 +245,7 @@ static bool slot_advance(struct nfs4_compound *c, struct nfs4_slot *slot,
         return false;
     if (slot->conn != 0 && step > 1)
         client->visit++;
-    client->may_hold_locks |= may_have_been_away;
+    client->may_hold_state |= may_have_been_away;
     c->is_new = slot->conn != 0 && step == 1 && slot->used_ns >= client->arrived_ns;
     *slot = (struct nfs4_slot){connection_id(c), c->call->started_ns, c->op.sequence};
     return true;

@@ -137,7 +137,7 @@ static struct nfs4_client *client_adopt(struct nfs4 *v4, uint64_t id)
     if (client->state == NFS4_DESTROYED)
         return NULL;
     client->state = NFS4_CONFIRMED;
-    client->is_adopted = client->may_hold_locks = true;
+    client->is_adopted = client->may_hold_state = true;
     client->visit++;
     return client;
 }

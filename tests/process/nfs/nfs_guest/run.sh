@@ -127,6 +127,25 @@ lock_outlives_gateway() (
     ! flock --nonblock /b/locked true && flock --unlock 5 && flock --nonblock /b/locked grep -q after /b/locked
 )
 
+used_kib() { df -k --output=used /b | tail -n 1; }
+
+# The program is in no cache when it goes on, and both its gateway and the volume's owner are new.
+replaced_program_runs_on() (
+    before=$(used_kib)
+    mkfifo /tmp/go && cp /bin/bash /b/program && /a/program -c true || exit
+    /a/program -c 'read -r </tmp/go; [[ abc =~ ^a.c$ ]] && printf "%(%Y)T\n" 0' &
+    exec 6</a/program
+    sleep 2
+    cp /bin/true /b/new && mv /b/new /b/program && /a/program -c false && rm /b/program || exit
+    for node in 0 "$(host owner)"; do
+        host kill "$node" >/dev/null
+        host start "$node" >/dev/null
+    done
+    echo 3 >/proc/sys/vm/drop_caches
+    [ "$(used_kib)" -gt "$before" ] && cmp - /bin/bash <&6 && exec 6<&- || exit
+    echo >/tmp/go && wait $! && [ "$(used_kib)" = "$before" ]
+)
+
 broken_lock_stops_writes() (
     exec 5>>/a/broken
     flock 5 && host cli volume locks home --break 127.0.0.1 --yes >/dev/null && flock --nonblock /b/broken true || exit
@@ -146,6 +165,7 @@ if [ "$version" != 3 ]; then
     step "a mount with default options" default_mount
     step "a mount as Docker makes it" docker_mount
     step "a lock outlives its gateway" lock_outlives_gateway
+    step "a replaced program runs on" replaced_program_runs_on
     step "a broken lock stops writes" broken_lock_stops_writes
 fi
 step "files are restored from .snapshot" restore_from_snapshot
