@@ -1,5 +1,5 @@
 /*
- * A small NFSv4.1 client for simulated networks: it builds requests, reads replies, and has
+ * A small NFSv4 client for simulated networks: it builds requests, reads replies, and has
  * connections that carry one request at a time and are polled.
  *
  * For tests/unit/gw/test_gw_nfs_v4.c, tests/fuzz/fuzz_gw_nfs_v4.c and tests/sim/clients/sessions.c.
@@ -23,6 +23,7 @@ struct v4_client {
     uint64_t id;
     uint8_t session[NFS4_SESSION_SIZE];
     uint32_t uid, sequence, ops_count;
+    bool speaks_4_2; /* else 4.1 */
     struct xdr_out out;
     uint8_t request[V4_RECORD_MAX];
 };
@@ -57,7 +58,7 @@ static inline void v4_begin_sessionless(struct v4_client *c)
     c->ops_count = 0;
     V4_WORDS(c, 0, c->sequence, 0, 2, ONC_NFS, 4, NFS4_COMPOUND);
     V4_WORDS(c, 1, 20, 0, 0, c->uid, c->uid, 0, 0, 0); /* AUTH_SYS */
-    V4_WORDS(c, 0, NFS4_MINOR_VERSION, 0);
+    V4_WORDS(c, 0, c->speaks_4_2 ? 2 : 1, 0);
 }
 
 /* With SEQUENCE, and with PUTFH unless `handle` is NULL. */
@@ -123,6 +124,34 @@ static inline void v4_write(struct v4_client *c, struct nfs4_stateid stateid, ui
     V4_OP(c, NFS4_WRITE);
     nfs4_stateid_put(&c->out, stateid);
     V4_WORDS(c, 0, offset, 0, len);
+    for (uint32_t at = 0; at < len; at += 4)
+        xdr_put_u32(&c->out, fill * 0x01010101U);
+}
+
+/* ALLOCATE or DEALLOCATE. */
+static inline void v4_on_range(struct v4_client *c, uint32_t opcode, struct nfs4_stateid stateid,
+                               uint64_t offset, uint64_t len)
+{
+    V4_OP(c, opcode);
+    nfs4_stateid_put(&c->out, stateid);
+    xdr_put_u64(&c->out, offset);
+    xdr_put_u64(&c->out, len);
+}
+
+static inline void v4_seek(struct v4_client *c, struct nfs4_stateid stateid, uint32_t offset,
+                           uint32_t what)
+{
+    V4_OP(c, NFS4_SEEK);
+    nfs4_stateid_put(&c->out, stateid);
+    V4_WORDS(c, 0, offset, what);
+}
+
+static inline void v4_set_xattr(struct v4_client *c, uint32_t option, const char *name,
+                                uint32_t len, uint8_t fill)
+{
+    V4_OP(c, NFS4_SETXATTR, option);
+    v4_text(c, name);
+    V4_WORDS(c, len);
     for (uint32_t at = 0; at < len; at += 4)
         xdr_put_u32(&c->out, fill * 0x01010101U);
 }

@@ -117,7 +117,9 @@ static void nfs_memory_move(struct nfs_memory *m, struct volume_io *io)
     uint64_t len;
 
     check(io->volume == NFS_MEMORY_VOLUME && (uintptr_t)io->buf % 4096 == 0);
-    for (uint64_t at = io->offset; at < end; at += len, buf += len) {
+    if (io->kind == CLIENT_ZERO)
+        nfs_memory_zero(m, io->file, io->offset, end);
+    for (uint64_t at = io->offset; at < end && io->kind != CLIENT_ZERO; at += len, buf += len) {
         uint8_t *data = nfs_memory_find(m, io->file, at, io->kind != CLIENT_READ);
         len = nfs_memory_to_end(at, end);
         if (io->kind != CLIENT_READ)

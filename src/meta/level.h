@@ -113,6 +113,7 @@ enum {
     META_LEVEL_TOKEN_LIST = 5,  /* join tokens are listed, and revoked by ID */
     META_LEVEL_MONITORS = 5,    /* NFSv3 lock holders are monitored from their volume's rows */
     META_LEVEL_OPEN_FILES = 5,  /* a removed file stays while an NFSv4 client has it open */
+    META_LEVEL_NFS42 = 5,       /* NFSv4.2: extended attributes; allocating and punching holes */
     META_LEVEL_TRIALS = 5,      /* each voter tries each backup target */
     META_LEVEL_FAILOVER = 5,    /* promotions fetch and record origins; refused followers end */
     META_LEVEL_UNREADABLE = 5,  /* a restore point lists the blocks that its run could not read */

@@ -100,8 +100,8 @@ const struct setting settings[SETTINGS] = {
          "whether NFS clients can read a volume's snapshots under `.snapshot`"},
     [SETTING_NFS_V4] =
         {"nfs.v4", SETTING_SWITCH, true, 1, 1, 1,
-         "whether NFSv4.1 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "
-         "that mounts keep their version. Turning it off breaks existing 4.1 mounts"},
+         "whether NFSv4 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "
+         "that mounts keep their version. Turning it off breaks existing NFSv4 mounts"},
     [SETTING_NVME_CONNECTIONS_MAX] =
         {"nvme.connections_max", SETTING_COUNT, false, 16384, 16, 16384,
          "maximum NVMe/TCP connections per node; a path takes up to five"},

@@ -16,10 +16,10 @@ static void screen_report(const struct writes *w, struct admit *a, const struct 
 
     if (writes_has_done(w, a->call, a->gateway, a->number)) {
         instead.op = FS_GETATTR; /* the times that the file has got since must stay (F16) */
-    } else if (report->text.len > 0 && RULE(fence_of_inline) &&
+    } else if ((report->text.len > 0 || report->zeroes) && RULE(fence_of_inline) &&
                !writes_is_allowed(w, a->gateway, a->number, report->count)) {
         MARK(late_inline_write_is_refused);
-        instead.op = FS_WRITTEN; /* refused like one that a truncation has overtaken (F21) */
+        instead.op = FS_WRITTEN; /* refused like one that a truncation has overtaken (F21, F26) */
         instead.cuts = UINT64_MAX;
     } else {
         return;
@@ -77,7 +77,7 @@ const struct write *admit_request(struct writes *w, const struct volumes_head *h
                    : NULL;
     }
     if (req.op == FS_WRITE_CHECK) {
-        if (req.len == 0 || req.len > WRITES_LEN_MAX)
+        if (req.len == 0 || req.len > (req.zeroes ? FS_SIZE_MAX : WRITES_LEN_MAX))
             return NULL;
         a->write = (struct write){.gateway = head->client,
                                   .number = head->write,

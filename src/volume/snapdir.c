@@ -157,8 +157,12 @@ static enum snapdir_route folder_answer(const struct map *map, uint64_t image,
     } else if (req->op == FS_LOOKUP && !name_is(req->name, ".")) {
         reply.status = -ENOENT;
         reply.has_attr = false;
-    } else if (req->op == FS_READLINK || req->op == FS_READ_CHECK) {
+    } else if (req->op == FS_READLINK || req->op == FS_READ_CHECK || req->op == FS_SEEK) {
         reply.status = -EINVAL;
+    } else if (req->op == FS_XATTR_GET) {
+        reply.status = FS_NO_XATTR;
+    } else if (req->op == FS_XATTR_LIST) {
+        reply.end = true;
     }
     reply_replace(r, &reply);
     free(l.bytes);
@@ -183,7 +187,8 @@ static const struct map_snapshot *folder_find(const struct map *map, uint64_t im
 static bool only_reads(enum fs_op op)
 {
     return op == FS_GETATTR || op == FS_LOOKUP || op == FS_ACCESS || op == FS_READLINK ||
-           op == FS_READDIR || op == FS_STATFS || op == FS_READ_CHECK;
+           op == FS_READDIR || op == FS_STATFS || op == FS_READ_CHECK || op == FS_SEEK ||
+           op == FS_XATTR_GET || op == FS_XATTR_LIST;
 }
 
 static bool takes_name(const struct fs_request *req)

@@ -134,7 +134,8 @@ bool tables_is_lookup(const struct tables *t, struct slice request)
     if (req.op == FS_CLOSE)
         return fs_close_is_lookup(t->files, &req);
     return req.op == FS_OPEN || req.op == FS_GETATTR || req.op == FS_LOOKUP ||
-           req.op == FS_ACCESS || req.op == FS_READLINK || req.op == FS_READ_CHECK;
+           req.op == FS_ACCESS || req.op == FS_READLINK || req.op == FS_READ_CHECK ||
+           req.op == FS_SEEK || req.op == FS_XATTR_GET || req.op == FS_XATTR_LIST;
 }
 
 bool tables_only_reads(const struct tables *t, struct slice request)

@@ -8,9 +8,9 @@
 #include "io/loop.h"
 
 /*
- * WRITEs are indexed by their file and the MiB in which they begin. None is longer than a MiB, so a
- * WRITE that overlaps a range begins in a MiB of that range or in the one before. Truncations
- * ("cuts") are indexed by their file.
+ * WRITEs are indexed by their file and the MiB in which they begin. None with data is longer than a MiB,
+ * so one that overlaps a range begins in a MiB of that range or in the one before. Truncations
+ * ("cuts") and longer WRITEs of zeros are *wide*, and are indexed by their file.
  *
  * Finished WRITEs are kept in blocks, in the order in which they ended. The oldest are dropped
  * first.
@@ -35,9 +35,20 @@ static uint64_t key_of_place(uint64_t file, uint64_t mib)
     return mix64(file) ^ mib;
 }
 
-static uint64_t key_of_cuts(uint64_t file)
+static uint64_t key_of_wide(uint64_t file)
 {
     return key_of_place(file, UINT64_MAX);
+}
+
+static bool is_wide(const struct write *write)
+{
+    return write->cuts || write->range.len > WRITES_LEN_MAX;
+}
+
+static uint64_t key_of_write(const struct write *write)
+{
+    return is_wide(write) ? key_of_wide(write->range.file)
+                          : key_of_place(write->range.file, write->range.offset / WRITES_LEN_MAX);
 }
 
 static uint64_t key_of_name(uint64_t gateway, uint64_t number)
@@ -100,18 +111,18 @@ static struct write *find_before_write(const struct writes *w, const struct writ
 
     for (uint64_t mib = first > 0 ? first - 1 : 0; mib <= last; mib++)
         found = find_before(w, key_of_place(range->file, mib), write, found);
-    return find_before(w, key_of_cuts(range->file), write, found);
+    return find_before(w, key_of_wide(range->file), write, found);
 }
 
-/* Cuts are rare: all are looked at. One does not wait for another. */
-static struct write *find_before_cut(const struct writes *w, const struct write *cut)
+/* Wide ones are rare: all are looked at. A cut does not wait for another. */
+static struct write *find_before_wide(const struct writes *w, const struct write *wide)
 {
     const struct list *lists[] = {&w->open, &w->waiting};
 
     for (int i = 0; i < 2; i++) {
         list_for_each (pos, lists[i]) {
             struct write *other = container_of(pos, struct write, link);
-            if (!other->cuts && is_before(other, cut))
+            if (!(other->cuts && wide->cuts) && is_before(other, wide))
                 return other;
         }
     }
@@ -140,7 +151,6 @@ static void forget_silent(struct writes *w, uint64_t now_ns)
 static struct write *add(struct writes *w, const struct write *write)
 {
     struct write *own = pool_get(&w->pool);
-    const struct write_range *range = &write->range;
 
     if (own == NULL)
         return NULL;
@@ -150,9 +160,7 @@ static struct write *add(struct writes *w, const struct write *write)
     own->questions = 0;
     own->turn = ++w->turn_last;
     list_init(&own->link);
-    hash_insert(&w->places, &own->by_place,
-                own->cuts ? key_of_cuts(range->file)
-                          : key_of_place(range->file, range->offset / WRITES_LEN_MAX));
+    hash_insert(&w->places, &own->by_place, key_of_write(own));
     hash_insert(&w->names, &own->by_name, key_of_name(own->gateway, own->number));
     return own;
 }
@@ -161,7 +169,7 @@ static struct write *add(struct writes *w, const struct write *write)
 static struct write *take_repeated(struct writes *w, const struct write *write)
 {
     const struct write_range *range = &write->range;
-    const uint64_t key = key_of_place(range->file, range->offset / WRITES_LEN_MAX);
+    const uint64_t key = key_of_write(write);
 
     for (struct hash_link *l = hash_find(&w->places, key); l != NULL; l = hash_next(l)) {
         struct write *old = container_of(l, struct write, by_place);
@@ -180,7 +188,7 @@ static struct write *take_repeated(struct writes *w, const struct write *write)
 
 const struct write *writes_begin(struct writes *w, const struct write *write, uint64_t now_ns)
 {
-    check(write->cuts || (write->range.len > 0 && write->range.len <= WRITES_LEN_MAX));
+    check(write->cuts || write->range.len > 0);
 
     forget_silent(w, now_ns);
     struct write *own = find_by_name(w, write);
@@ -193,7 +201,7 @@ const struct write *writes_begin(struct writes *w, const struct write *write, ui
         return is_in_the_way(container_of(oldest, struct write, link), now_ns);
     }
     if (!own->is_open) { /* else the answer was lost */
-        struct write *other = own->cuts ? find_before_cut(w, own) : find_before_write(w, own);
+        struct write *other = is_wide(own) ? find_before_wide(w, own) : find_before_write(w, own);
         own->is_open = other == NULL;
         own->asked_ns = now_ns;
         list_remove(&own->link);

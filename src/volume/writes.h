@@ -24,7 +24,7 @@
 #include "base/pool.h"
 
 enum {
-    WRITES_LEN_MAX = 1 << 20,  /* bytes of one */
+    WRITES_LEN_MAX = 1 << 20,  /* bytes of one, unless it zeroes */
     WRITES_OPEN_MAX = 16384,   /* and waiting */
     WRITES_WAIT_MS = 1000,     /* who has not asked again for so long loses his turn */
     WRITES_DONE_S = 120,       /* so long what was done is remembered … */

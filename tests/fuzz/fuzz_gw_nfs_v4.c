@@ -1,5 +1,5 @@
 /*
- * Any operations in a genuine NFSv4.1 session, on a real volume: each request is answered or its
+ * Any operations in a genuine NFSv4.1 or 4.2 session, on a real volume: each request is answered or its
  * connection ends, and no memory stays lent.
  *
  * Most input bytes become one small XDR word. The others stand for what a fuzzer cannot guess.
@@ -64,6 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct world *w = world_create();
 
     log_set_level(LOG_ERROR);
+    u.c.speaks_4_2 = size % 4 != 0;
     world_mount(w, &u.c, "host", 1);
     check(world_open(w, &u, "file", 0666) == NFS4_OK && world_lock(w, &u) == NFS4_OK);
     v4_begin_in(&u.c, "files");

@@ -150,13 +150,58 @@ static void note(const struct walk *w, json_t *list, const struct tree_node *n, 
     }
     memcpy(path, w->from->path, base);
     json_array_append_new(list, json_pack("{s:o, s:s}", "path",
-                                          escape_name(text_slice(path + (base == 0))), "why", why));
+                                          escape_name(text_slice(path + (base == 0 && len > 0))),
+                                          "why", why));
     free(path);
 }
 
 static uint64_t current_directory(const struct walk *w)
 {
     return w->top != NULL ? w->top->directory.copy : w->sink->top_directory;
+}
+
+/* ---- Extended attributes ---- */
+
+/* Returns as sink->set_xattr() does. */
+static int copy_listed_xattrs(const struct walk *w, const struct tree_node *n, struct slice names,
+                              struct problem *p)
+{
+    struct fs_request request = {.op = FS_XATTR_GET, .file = n->attr.file};
+    struct files_answer answer = {0};
+    int result = 0;
+
+    for (size_t at = 0; result >= 0 && fs_xattr_next(names, &at, &request.name);) {
+        int stored = point_volume_query_files(w->from->volume, &request, &answer, p);
+        if (stored == 0)
+            stored = w->sink->set_xattr(w->sink->arg, n, request.name, answer.reply.text, p);
+        result = stored != 0 ? stored : result;
+    }
+    free(answer.memory);
+    return result;
+}
+
+static int copy_xattrs(const struct walk *w, const struct tree_node *n, struct problem *p)
+{
+    struct fs_request request = {.op = FS_XATTR_LIST, .file = n->attr.file, .count = UINT32_MAX};
+    struct files_answer answer = {0};
+    bool is_incomplete = false;
+    int result = 0;
+
+    if (w->sink->set_xattr == NULL || (n->attr.type != FS_FILE && n->attr.type != FS_FOLDER))
+        return 0;
+    for (int pages = 0; result >= 0 && !answer.reply.end; pages++) {
+        result = pages < FS_XATTRS_MAX
+                     ? point_volume_query_files(w->from->volume, &request, &answer, p)
+                     : point_volume_damaged(w->from->volume, p);
+        if (result == 0)
+            result = copy_listed_xattrs(w, n, answer.reply.text, p);
+        is_incomplete |= result > 0;
+        request.cookie = answer.reply.offset;
+    }
+    free(answer.memory);
+    if (result >= 0 && is_incomplete)
+        note(w, w->sink->skipped, n, "the destination cannot store all its extended attributes");
+    return result < 0 ? -1 : 0;
 }
 
 /* ---- The files of a page ---- */
@@ -229,6 +274,8 @@ static int make_node(struct walk *w, struct tree_node *n, bool *has_chunks, stru
         note(w, sink->skipped, n, "this user may not create such a node");
         return 0;
     }
+    if (copy_xattrs(w, n, p) < 0)
+        return -1;
     if (n->attr.links > 1)
         seen_add(w, n);
     if (has_data && n->attr.size <= FS_INLINE_MAX && copy_inline(w, n, &is_inline, p) < 0)
@@ -286,7 +333,8 @@ static int enter(struct walk *w, struct tree_node *directory, struct problem *p)
 {
     if (seen_find(w, directory->attr.file) != NULL) /* the tree has a cycle */
         return point_volume_damaged(w->from->volume, p);
-    if (w->sink->make(w->sink->arg, current_directory(w), directory, "", p) < 0)
+    if (w->sink->make(w->sink->arg, current_directory(w), directory, "", p) < 0 ||
+        copy_xattrs(w, directory, p) < 0)
         return -1;
     check(directory->copy != 0);
     seen_add(w, directory);

@@ -46,6 +46,11 @@ struct tree_sink {
     /* Optional arrays, which get {"path", "why"} for each node that the sink has left out, and for
      * each file with zeros in place of lost data. Without `lost`, lost data is an error. */
     json_t *skipped, *lost;
+
+    /* Optional. Gives a file or directory an extended attribute, directly after make(). The name
+     * lacks the prefix "user.". Returns 1 if the destination cannot store it; that needs `skipped`. */
+    int (*set_xattr)(void *arg, const struct tree_node *node, struct slice name, struct slice value,
+                     struct problem *p);
 };
 
 /* Passes data to sink->write(), without its runs of zeros. */

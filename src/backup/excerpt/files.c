@@ -171,6 +171,15 @@ static int sink_link(void *arg, uint64_t directory, const struct tree_node *node
     return change(arg, &request, NULL, p);
 }
 
+static int sink_set_xattr(void *arg, const struct tree_node *node, struct slice name,
+                          struct slice value, struct problem *p)
+{
+    const struct fs_request request = {
+        .op = FS_XATTR_SET, .file = node->copy, .name = name, .text = value};
+
+    return change(arg, &request, NULL, p);
+}
+
 static int sink_finish(void *arg, const struct tree_node *node, struct problem *p)
 {
     const struct fs_request request = {.op = FS_SETATTR,
@@ -398,8 +407,13 @@ static int stage(struct restoring *r, struct problem *p)
         return name_is_taken(p);
     if (sweep(r, false, p) < 0 || look_up(r, r->staging, r->done, &attr, p) < 0)
         return -1;
-    const struct tree_sink sink = {sink_make,           sink_link, sink_write,
-                                   sink_finish,         r,         .top_directory = r->staging,
+    const struct tree_sink sink = {.make = sink_make,
+                                   .link = sink_link,
+                                   .write = sink_write,
+                                   .finish = sink_finish,
+                                   .set_xattr = sink_set_xattr,
+                                   .arg = r,
+                                   .top_directory = r->staging,
                                    .top_name = r->draft};
     const struct fs_request rename = {.op = FS_RENAME,
                                       .file = r->staging,

@@ -170,6 +170,20 @@ static int sink_write(void *arg, const struct tree_node *node, uint64_t offset, 
     return 0;
 }
 
+static int sink_set_xattr(void *arg, const struct tree_node *node, struct slice name,
+                          struct slice value, struct problem *p)
+{
+    struct local_tree *t = arg;
+    const bool is_directory = node->attr.type == FS_FOLDER;
+    char full_name[sizeof("user.") + FS_NAME_MAX];
+
+    if (!is_directory && open_file(t, node) < 0)
+        return write_failed(t, node->name, p);
+    snprintf(full_name, sizeof(full_name), "user.%.*s", (int)name.len, (const char *)name.base);
+    return fsetxattr(is_directory ? t->directory : t->file, full_name, value.base, value.len, 0) <
+           0;
+}
+
 static int sink_finish(void *arg, const struct tree_node *node, struct problem *p)
 {
     struct local_tree *t = arg;
@@ -231,6 +245,7 @@ int local_tree_open(struct local_tree *t, const char *path, struct tree_sink *si
     sink->link = sink_link;
     sink->write = sink_write;
     sink->finish = sink_finish;
+    sink->set_xattr = sink_set_xattr;
     sink->arg = t;
     sink->top_name = TOP_NAME;
     return 0;

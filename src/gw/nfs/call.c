@@ -231,7 +231,7 @@ static bool call_may_show_a_cut(const struct nfs_call *call)
     return call->buf[(end < call->count ? end : call->count) - 1] == 0;
 }
 
-void nfs_call_move(struct nfs_call *call, enum client_op_kind kind, uint32_t len)
+void nfs_call_move(struct nfs_call *call, enum client_op_kind kind, uint64_t len)
 {
     struct nfs_server *s = call->conn->server;
 
@@ -333,7 +333,7 @@ static void call_take_bytes(struct nfs_call *call)
 static bool call_is_write(const struct nfs_call *call)
 {
     return call->rpc.program == ONC_NFS && call->rpc.procedure == NFS_WRITE &&
-           call->args.data_len > 0;
+           (call->args.data_len > 0 || call->args.request.zeroes);
 }
 
 void nfs_call_take_result(struct nfs_call *call)

@@ -334,7 +334,7 @@ void nfs_call_answer_written(struct nfs_call *call);
 void nfs_call_refuse(struct nfs_call *call, enum nfs_error error);
 void nfs_call_lend_memory(struct nfs_call *call);                    /* to call.meta */
 void nfs_call_ask(struct nfs_call *call, enum nfs_call_state state); /* what call.meta says */
-void nfs_call_move(struct nfs_call *call, enum client_op_kind kind, uint32_t len);
+void nfs_call_move(struct nfs_call *call, enum client_op_kind kind, uint64_t len);
 void nfs_call_finished(struct nfs_call *call); /* a completion: records and wakes */
 
 /* write.c */

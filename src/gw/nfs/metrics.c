@@ -24,8 +24,7 @@ static const struct metric_field nfs_fields[] = {
      .help = "Accepted connections."},
     {"nfs_calls_in_flight", METRIC_GAUGE, OF(calls_in_flight), .help = "Calls in flight."},
     {"nfs_compounds_total", METRIC_COUNTER, OF(compounds_total),
-     .help =
-         "Completed NFSv4.1 compounds. Their operations also count as the matching NFSv3 calls."},
+     .help = "Completed NFSv4 compounds. Their operations also count as the matching NFSv3 calls."},
     {CALLS(NFS_GETATTR, "getattr"), .help = "Completed calls."},
     {CALLS(NFS_SETATTR, "setattr")},
     {CALLS(NFS_LOOKUP, "lookup")},

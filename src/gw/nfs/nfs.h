@@ -1,5 +1,5 @@
 /*
- * The NFS gateway: volumes over NFS versions 3 and 4.1, with MOUNT version 3 on the same TCP port.
+ * The NFS gateway: volumes over NFS versions 3, 4.1 and 4.2, with MOUNT version 3 on the same TCP port.
  *
  * Promise: what is answered is done and durable in the whole cluster, and every gateway sees it. A
  * handle is good at every gateway, for as long as its file exists. A call that changes names or

@@ -83,6 +83,8 @@ enum nfs_error nfs_error_of(int error)
         {FS_BAD_COOKIE, NFS_BAD_COOKIE},
         {FS_TOO_SMALL, NFS_TOOSMALL},
         {FS_REVOKED, NFS_BAD_STATEID},
+        {FS_NO_XATTR, NFS_NOXATTR},
+        {FS_XATTR_TOO_BIG, NFS_XATTR2BIG},
     };
 
     for (size_t i = 0; i < COUNT_OF(table); i++) {

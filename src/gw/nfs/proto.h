@@ -124,7 +124,9 @@ enum nfs_error {
     NFS_SERVERFAULT = 10006,
     NFS_BADTYPE = 10007,
     NFS_JUKEBOX = 10008,     /* not now: the client tries again */
-    NFS_BAD_STATEID = 10025, /* only in version 4.1 */
+    NFS_BAD_STATEID = 10025, /* this and the others are only in version 4 */
+    NFS_NOXATTR = 10095,
+    NFS_XATTR2BIG = 10096,
 };
 
 enum nfs_error nfs_error_of(int error); /* a struct fs_reply's status */

@@ -1,17 +1,19 @@
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/crc32c.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "gw/nfs/internal.h"
 #include "gw/nfs/v4/v4.h"
+#include "net/wire_osd.h"
 #include "volume/writes.h"
 
 /*
  * Executes an NFS WRITE. The gateway asks the volume's *owner* (the node that runs its database)
  * for permission, writes the data straight to the OSDs, and reports to the owner, which then
  * updates the file's size. The data of an inline file, which is stored in the database, travels
- * with the report instead.
+ * with the report instead. A DEALLOCATE is a WRITE of any length that zeroes.
  *
  *   WAITING --no overlapping WRITE here--> ASKING --allowed--> MOVING --> REPORTING --> ANSWERED
  *                                          ^                    |            |
@@ -41,8 +43,8 @@ static bool write_overlaps(const struct nfs_call *a, const struct nfs_call *b)
 {
     const uint64_t a_from = a->args.request.offset, b_from = b->args.request.offset;
 
-    return a->file == b->file && a->volume == b->volume && a_from < b_from + b->args.data_len &&
-           b_from < a_from + a->args.data_len;
+    return a->file == b->file && a->volume == b->volume && a_from < b_from + b->args.request.len &&
+           b_from < a_from + a->args.request.len;
 }
 
 /* Also for those that wait and came before: else a large one would wait as long as there are small
@@ -237,6 +239,24 @@ static void write_skip(struct nfs_call *call)
     write_report(call, call->has_moved ? FS_NOT_WRITTEN : FS_GETATTR);
 }
 
+/* Recorded holes are zeroed too, since a WRITE that was never reported may have left data in them. */
+static void write_zeros(struct nfs_call *call)
+{
+    struct fs_request *r = &call->meta.request;
+    const uint64_t blocks = (call->meta.reply.attr.size + WIRE_BLOCK - 1) / WIRE_BLOCK;
+    const uint64_t end = MIN(r->offset + r->len, blocks * WIRE_BLOCK);
+
+    call->cuts = call->meta.reply.cuts;
+    call->io.epoch = r->count = (uint32_t)call->meta.owner_epoch;
+    r->set.size = end;
+    if (end <= r->offset) {
+        write_report(call, FS_WRITTEN);
+        return;
+    }
+    call->has_moved = true;
+    nfs_call_move(call, CLIENT_ZERO, end - r->offset);
+}
+
 static void write_take_permission(struct nfs_call *call)
 {
     const struct nfs_meta *m = &call->meta;
@@ -253,6 +273,8 @@ static void write_take_permission(struct nfs_call *call)
         write_skip(call);
     } else if (write_may_be_late(call)) {
         write_give_up(call);
+    } else if (m->request.zeroes) {
+        write_zeros(call);
     } else if (m->reply.wants_bytes) {
         call->cuts = m->reply.cuts;
         call->meta.request.text = (struct slice){call->buf, call->args.data_len};

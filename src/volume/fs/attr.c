@@ -4,6 +4,7 @@
 #include "volume/fs/internal.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/mutant.h"
 #include "volume/volume.h"
@@ -86,6 +87,27 @@ static bool cut_leftovers(struct fs_node *n)
     n->trim_from = n->attr.size;
     n->cuts++;
     return true;
+}
+
+/* Size and holes after a write. */
+static int note_written(struct fs *fs, struct fs_node *n, uint64_t offset, uint64_t end)
+{
+    const uint64_t old = n->attr.size;
+    int rc = fs_holes_remove(fs, n, offset, end);
+
+    if (rc == 0 && end > old)
+        rc = fs_resize(fs, n, end);
+    return rc == 0 && offset > old ? fs_hole_add(fs, n, old, offset) : rc;
+}
+
+/* The last step of a change of the file's bytes. */
+static int note_modified(struct fs_call *c, struct fs_node *n)
+{
+    fs_node_modify(n, c->req->now_ns);
+    if (c->req->cred.uid != 0)
+        drop_setuid(&n->attr);
+    fs_call_found(c, n);
+    return fs_node_set(c->fs, n);
 }
 
 /* ---- SETATTR ---- */
@@ -190,13 +212,36 @@ int fs_setattr_of(struct fs *fs, const struct fs_request *req, struct fs_node *n
     return rc != 0 ? rc : fs_node_set(fs, n);
 }
 
+/* As a WRITE of what the range holds already, which beyond the end of the file is zeros. */
+static int allocate(struct fs_call *c, struct fs_node *n)
+{
+    const uint64_t from = c->req->offset, end = c->req->set.size;
+    int rc = io_check(&c->req->cred, &n->attr, FS_WRITE);
+
+    if (rc == 0 && (end > FS_SIZE_MAX || from >= end))
+        rc = end > FS_SIZE_MAX ? -EFBIG : -EINVAL;
+    if (rc == 0)
+        rc = fs_quota_check_allocation(c->fs, n, from, end);
+    if (rc == 0)
+        rc = fs_tail_check(c->fs, n, end);
+    if (rc == 0 && end > n->attr.size)
+        rc = fs_is_spilling(c->fs, n->attr.file) ? FS_MUST_SPILL : fs_inline_resize(c->fs, n, end);
+    if (rc != 0)
+        return rc;
+    if (end > n->attr.size)
+        cut_leftovers(n);
+    rc = note_written(c->fs, n, from, end);
+    return rc != 0 ? rc : note_modified(c, n);
+}
+
 int fs_setattr(struct fs_call *c)
 {
     int rc = fs_call_open(c, 0, c->req->file);
 
     if (rc != 0)
         return rc;
-    rc = fs_setattr_of(c->fs, c->req, c->at[0]);
+    rc = c->req->set_mask & FS_SET_ALLOCATED ? allocate(c, c->at[0])
+                                             : fs_setattr_of(c->fs, c->req, c->at[0]);
     fs_call_found(c, c->at[0]);
     return rc;
 }
@@ -303,6 +348,8 @@ int fs_write_check(struct fs_call *c)
         rc = io_check(&req->cred, &c->at[0]->attr, FS_WRITE);
     if (rc != 0 || req->len == 0 || check_range(req) != 0)
         return rc;
+    if (req->zeroes) /* it adds nothing, but needs the file in its objects */
+        return fs_inline_offer(c);
     rc = fs_quota_reserve(c->fs, req, c->at[0]);
     if (rc == 0)
         rc = fs_tail_check(c->fs, c->at[0], req->offset + req->len);
@@ -313,7 +360,7 @@ int fs_write_check(struct fs_call *c)
     return rc;
 }
 
-int fs_read_check(struct fs_call *c)
+static int may_read(struct fs_call *c)
 {
     int rc = open_found(c);
 
@@ -321,18 +368,34 @@ int fs_read_check(struct fs_call *c)
         rc = io_check(&c->req->cred, &c->at[0]->attr, FS_READ);
     if (rc == -EACCES) /* who may execute it has to read it */
         rc = io_check(&c->req->cred, &c->at[0]->attr, FS_SEARCH);
+    return rc;
+}
+
+int fs_read_check(struct fs_call *c)
+{
+    const int rc = may_read(c);
+
     return rc != 0 ? rc : fs_inline_read(c);
 }
 
-/* Size and holes after a write. */
-static int note_written(struct fs *fs, struct fs_node *n, uint64_t offset, uint64_t end)
+int fs_seek(struct fs_call *c)
 {
-    const uint64_t old = n->attr.size;
-    int rc = fs_holes_remove(fs, n, offset, end);
+    int rc = may_read(c);
 
-    if (rc == 0 && end > old)
-        rc = fs_resize(fs, n, end);
-    return rc == 0 && offset > old ? fs_hole_add(fs, n, old, offset) : rc;
+    if (rc == 0 && c->req->offset >= c->at[0]->attr.size)
+        rc = -ENXIO;
+    c->reply->offset = c->req->offset;
+    return rc != 0 ? rc : fs_holes_seek(c->fs, c->at[0], c->req->plus, &c->reply->offset);
+}
+
+static int note_zeroed(struct fs_call *c, struct fs_node *n)
+{
+    const uint64_t end = MIN(c->req->set.size, fs_used(n->attr.size));
+
+    if (c->req->offset >= end)
+        return 0;
+    const int rc = fs_hole_punch(c->fs, n, c->req->offset, end);
+    return rc != 0 ? rc : note_modified(c, n);
 }
 
 /* Rights were looked at before: by now the bytes are written, and the times have to say so. */
@@ -353,6 +416,8 @@ int fs_written(struct fs_call *c)
         return -EAGAIN;
     if (req->len == 0)
         return 0;
+    if (req->zeroes)
+        return note_zeroed(c, n);
     if (!fs_tail_is_clean(c->fs, n, req->offset)) /* it was allowed in an earlier epoch */
         return -EAGAIN;
     if (req->offset > n->attr.size && RULE(clean_holes) &&
@@ -365,13 +430,7 @@ int fs_written(struct fs_call *c)
     if (rc != 0)
         return rc;
     rc = note_written(c->fs, n, req->offset, req->offset + req->len);
-    fs_node_modify(n, req->now_ns);
-    if (req->cred.uid != 0)
-        drop_setuid(&n->attr);
-    if (rc == 0)
-        rc = fs_node_set(c->fs, n);
-    fs_call_found(c, n);
-    return rc;
+    return rc != 0 ? rc : note_modified(c, n);
 }
 
 /* Behind the end of the file something may lie up to `end`. A cut that is being zeroed may have
@@ -398,7 +457,8 @@ static int note_leftovers(struct fs *fs, struct fs_node *n, uint64_t from, uint6
 /* Bytes of the file may be others now, also in its holes. Caches and backups go by its ctime. */
 static int note_change(struct fs_call *c, struct fs_node *n)
 {
-    const int rc = fs_holes_remove(c->fs, n, c->req->offset, c->req->offset + c->req->len);
+    const struct fs_request *req = c->req;
+    const int rc = req->zeroes ? 0 : fs_holes_remove(c->fs, n, req->offset, req->offset + req->len);
 
     if (rc != 0)
         return rc;
@@ -409,7 +469,7 @@ static int note_change(struct fs_call *c, struct fs_node *n)
     return fs_node_set(c->fs, n);
 }
 
-/* Behind the end of the file nobody sees the bytes, but they take room. */
+/* Behind the end of the file nobody sees the bytes, but they take room, unless they are zeros. */
 int fs_not_written(struct fs_call *c)
 {
     const struct fs_request *req = c->req;
@@ -420,7 +480,7 @@ int fs_not_written(struct fs_call *c)
     if (rc == 0)
         rc = open_found(c);
     if (rc == -ESTALE)
-        return fs_garbage_add(c->fs, req->file, end, req->stamp_ns);
+        return req->zeroes ? 0 : fs_garbage_add(c->fs, req->file, end, req->stamp_ns);
     if (rc != 0)
         return rc;
     struct fs_node *n = c->at[0];
@@ -428,7 +488,7 @@ int fs_not_written(struct fs_call *c)
         return 0;
     if (req->len > 0 && req->offset < n->attr.size)
         rc = note_change(c, n);
-    if (rc == 0 && end > n->attr.size)
+    if (rc == 0 && end > n->attr.size && !req->zeroes)
         rc = note_leftovers(c->fs, n, req->offset, end);
     return rc;
 }

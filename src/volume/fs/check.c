@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 #include "volume/tally.h"
 
 enum {
@@ -218,6 +219,22 @@ static int stray_inline(struct checker *k, sqlite3_stmt *st)
     return 0;
 }
 
+static_assert(FS_XATTRS_MAX == 128 && FS_XATTR_VALUE_MAX == 4096 && FS_NAME_MAX == 255,
+              "the query says so");
+static const char xattrs[] =
+    "SELECT number / 128, length(name) + length(value), length(name) BETWEEN 1 AND 255"
+    " AND NOT instr(name, x'00') AND length(value) <= 4096"
+    " AND EXISTS (SELECT 1 FROM node WHERE file = number / 128 AND type <= 2) FROM xattr";
+
+static int check_xattr(struct checker *k, sqlite3_stmt *st)
+{
+    k->found.bytes += query_column(st, 1);
+    if (query_column(st, 2) == 0)
+        fault(k, "an extended attribute that is malformed, or belongs to no file",
+              query_column(st, 0));
+    return 0;
+}
+
 /* ---- the whole ---- */
 
 static int number_never_given(struct checker *k, sqlite3_stmt *st)
@@ -266,6 +283,8 @@ static int check_all(struct checker *k, const struct fs_totals *t)
                   number_never_given);
     if (rc == 0)
         rc = each(k, holes_and_locks, wrong_holes_or_locks);
+    if (rc == 0 && k->fs->level >= META_LEVEL_NFS42)
+        rc = each(k, xattrs, check_xattr);
     for (k->first = FS_ROOT; rc == 0 && k->first <= t->file_last;) {
         rc = check_window(k);
         if (rc == 0)

@@ -7,7 +7,8 @@
  *   52 i64 atime   60 i64 mtime   68 i64 ctime
  *
  * Request
- *    0 u8 op        1 u8 how       2 u8 flags (1 guard, 2 plus, 4 lock) 3 u8 number of groups
+ *    0 u8 op        1 u8 how       2 u8 flags (1 guard, 2 plus, 4 lock, 8 zeroes)
+ *    3 u8 number of groups
  *    4 u32 uid      8 u32 gid     12 u32[16] groups
  *   76 u32 set_mask               80 u64 file                       88 u64 to_folder
  *   96 i64 guard                 104 u8[8] verifier                112 u64 cookie
@@ -47,11 +48,12 @@ enum {
     REQUEST_HEADER = 160 + FS_ATTR_SIZE,
     REPLY_HEADER = 88,
     BEFORE_SIZE = 24,
-    SET_ALL = 2 * FS_SET_MTIME_NOW - 1,
+    SET_ALL = 2 * FS_SET_ALLOCATED - 1,
 
     HAS_GUARD = 1, /* flags of a request */
     PLUS = 2,
     HAS_LOCK = 4,
+    ZEROES = 8,
 
     HAS_ATTR = 1, /* flags of a reply */
     HAS_BEFORE = 2,
@@ -65,6 +67,7 @@ static_assert(REQUEST_HEADER + 2 * (FS_NAME_MAX + 1) + FS_LINK_MAX + 1 + 4 * FS_
               "fits");
 
 static_assert(FS_INLINE_MAX == FS_LINK_MAX + 1, "an inline file travels as text");
+static_assert(FS_XATTR_VALUE_MAX == FS_INLINE_MAX, "so does a value");
 
 void fs_attr_put(uint8_t out[FS_ATTR_SIZE], const struct fs_attr *a)
 {
@@ -187,7 +190,8 @@ size_t fs_request_encode(const struct fs_request *req, uint8_t *out, size_t size
     memset(out, 0, REQUEST_HEADER);
     out[0] = (uint8_t)req->op;
     out[1] = (uint8_t)req->how;
-    out[2] = (uint8_t)((req->has_guard ? HAS_GUARD : 0) | (req->plus ? PLUS : 0));
+    out[2] = (uint8_t)((req->has_guard ? HAS_GUARD : 0) | (req->plus ? PLUS : 0) |
+                       (req->zeroes ? ZEROES : 0));
     out[3] = (uint8_t)req->cred.groups_count;
     put_u32(out + 4, req->cred.uid);
     put_u32(out + 8, req->cred.gid);
@@ -222,7 +226,7 @@ size_t fs_request_encode(const struct fs_request *req, uint8_t *out, size_t size
 static bool request_header_is_valid(const uint8_t *p)
 {
     return p[0] >= FS_GETATTR && p[0] <= FS_OP_LAST && p[1] <= FS_EXCLUSIVE &&
-           p[2] <= (HAS_GUARD | PLUS | HAS_LOCK) && p[3] <= FS_GROUPS_MAX &&
+           p[2] <= (HAS_GUARD | PLUS | HAS_LOCK | ZEROES) && p[3] <= FS_GROUPS_MAX &&
            get_u32(p + 76) <= SET_ALL && get_u16(p + 152) <= FS_NAME_MAX + 1 &&
            get_u16(p + 154) <= FS_NAME_MAX + 1 && get_u16(p + 156) <= FS_LINK_MAX + 1 &&
            get_u16(p + 158) % 4 == 0 && get_u16(p + 158) <= 4 * FS_MORE_GROUPS_MAX &&
@@ -240,6 +244,7 @@ int fs_request_decode(struct slice bytes, struct fs_request *out)
         .how = (enum fs_create_how)p[1],
         .has_guard = p[2] & HAS_GUARD,
         .plus = p[2] & PLUS,
+        .zeroes = p[2] & ZEROES,
         .cred = {.uid = get_u32(p + 4), .gid = get_u32(p + 8), .groups_count = p[3]},
         .set_mask = get_u32(p + 76),
         .file = get_u64(p + 80),
@@ -269,6 +274,16 @@ int fs_request_decode(struct slice bytes, struct fs_request *out)
 }
 
 /* ---- reply ---- */
+
+bool fs_xattr_next(struct slice names, size_t *at, struct slice *out)
+{
+    if (*at >= names.len)
+        return false;
+    const char *name = (const char *)names.base + *at;
+    *out = (struct slice){name, strnlen(name, names.len - *at)};
+    *at += out->len + 1;
+    return *at <= names.len;
+}
 
 static uint32_t reply_flags(const struct fs_reply *r)
 {

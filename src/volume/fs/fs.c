@@ -42,6 +42,11 @@ static int (*const operations[FS_OP_LAST + 1])(struct fs_call *c) = {
     [FS_LOCK_OBSERVE] = fs_lock_observe,
     [FS_OPEN] = fs_open_file,
     [FS_CLOSE] = fs_close_file,
+    [FS_SEEK] = fs_seek,
+    [FS_XATTR_GET] = fs_xattr_get,
+    [FS_XATTR_SET] = fs_xattr_set,
+    [FS_XATTR_REMOVE] = fs_xattr_remove,
+    [FS_XATTR_LIST] = fs_xattr_list,
 };
 
 int fs_call_open(struct fs_call *c, int which, uint64_t file)

@@ -39,7 +39,10 @@ enum {
     FS_MORE_GROUPS_MAX = 256, /* that a gateway has looked up */
     FS_INLINE_MAX = 4096,     /* bytes of an inline file */
     FS_LINKS_MAX = 65000,     /* hard links to a file */
-    FS_REQUEST_MAX = 8 << 10, /* bytes of an encoded request; of an encoded reply: */
+    FS_XATTRS_MAX = 128, /* extended attributes of a file; their names are as long as a file's */
+    FS_XATTR_VALUE_MAX = 4096,
+    FS_XATTR_BYTES_MAX = 64 << 10, /* of a file's names and values together */
+    FS_REQUEST_MAX = 8 << 10,      /* bytes of an encoded request; of an encoded reply: */
     FS_REPLY_MAX = 256 << 10,
     FS_ROOT = 1,        /* the root folder's number */
     FS_GARBAGE_S = 120, /* after which no write to a removed file is under way */
@@ -113,7 +116,14 @@ enum fs_op {
     FS_OPEN,  /* as FS_ACCESS, and the file is open if `cred` may have it for all that `count` says.
                  cookie: stands for the open's owner. -ESTALE: it has no name, and count is not 0 */
     FS_CLOSE, /* as FS_GETATTR, and the open ends */
-    FS_OP_LAST = FS_CLOSE
+    FS_SEEK, /* file, offset; plus: for a hole, else for data. offset: the next, or the file's size.
+                -ENXIO: it is not within the file */
+    FS_XATTR_GET, /* file, name. text: the value */
+    FS_XATTR_SET, /* file, name, text. With FS_GUARDED it must be new, and with `plus` must not */
+    FS_XATTR_REMOVE, /* file, name */
+    FS_XATTR_LIST,   /* file, cookie; count: bytes of the names as XDR at most. text: names, for
+                        fs_xattr_next(); offset: the next cookie; end */
+    FS_OP_LAST = FS_XATTR_LIST
 };
 
 enum { FS_FOR_READING = 1, FS_FOR_WRITING = 2 }; /* `count` of FS_OPEN */
@@ -130,6 +140,9 @@ enum fs_set {
     FS_SET_MTIME = 32,
     FS_SET_ATIME_NOW = 64, /* … or to the request's time */
     FS_SET_MTIME_NOW = 128,
+    /* From level 5, in a SETATTR with only FS_SET_SIZE besides: the range from `offset` to set.size
+     * counts as written, and the file does not shrink. */
+    FS_SET_ALLOCATED = 256,
 };
 
 struct fs_request {
@@ -158,6 +171,9 @@ struct fs_request {
     bool plus;       /* READDIR: attributes too. STATFS of the root: bytes_freeing too */
     uint32_t access; /* ACCESS3_* bits */
     uint64_t offset, len;
+    /* From level 5: the WRITE is of any length, and punches a hole. It zeroes only within the file's
+     * blocks. FS_WRITTEN says in set.size up to where, and has the epoch as for inline data. */
+    bool zeroes;
     /* WRITTEN: what WRITE_CHECK's reply had; 0: not looked at. Status -EAGAIN: the file was cut
      * since then, and the bytes may be gone: check and write them again. */
     uint64_t cuts;
@@ -169,11 +185,13 @@ struct fs_request {
     uint64_t may_cut;
 };
 
-#define FS_NOT_SYNC   (-1002) /* the guard did not match: NFS3ERR_NOT_SYNC */
-#define FS_BAD_COOKIE (-1003) /* NFS3ERR_BAD_COOKIE */
-#define FS_TOO_SMALL  (-1004) /* READDIR: not one entry fits: NFS3ERR_TOOSMALL */
-#define FS_DIRTY_TAIL (-1005) /* never sent: see fs_tail_next() */
-#define FS_MUST_SPILL (-1006) /* never sent: see fs_inline_get() */
+#define FS_NOT_SYNC      (-1002) /* the guard did not match: NFS3ERR_NOT_SYNC */
+#define FS_BAD_COOKIE    (-1003) /* NFS3ERR_BAD_COOKIE */
+#define FS_TOO_SMALL     (-1004) /* READDIR: not one entry fits: NFS3ERR_TOOSMALL */
+#define FS_DIRTY_TAIL    (-1005) /* never sent: see fs_tail_next() */
+#define FS_MUST_SPILL    (-1006) /* never sent: see fs_inline_get() */
+#define FS_NO_XATTR      (-1007)
+#define FS_XATTR_TOO_BIG (-1008) /* a limit of extended attributes is reached */
 
 /* What a file or folder was before, and is after: exact, since both are of the same transaction. */
 struct fs_wcc {
@@ -197,7 +215,11 @@ struct fs_reply {
     };
     /* STATFS. If there was no room (-ENOSPC, or NOT_WRITTEN), bytes_free is what removed files still
      * take, and will give back soon. */
-    uint64_t bytes_total, bytes_free, files_total, files_free;
+    uint64_t bytes_free, files_total, files_free;
+    union { /* the same place on the wire */
+        uint64_t bytes_total;
+        uint64_t offset; /* SEEK, XATTR_LIST */
+    };
     /* trim_file is not 0: its bytes trim_from … trim_end - 1 were cut off and are still on the
      * disks. Whoever owns the volume zeroes them when this is durable, and calls fs_trim_done(). */
     uint64_t trim_file, trim_from;
@@ -229,6 +251,7 @@ bool fs_listing_add(struct fs_listing *l, const struct fs_entry *e); /* false: i
 
 /* False: there is none. `at` begins at 0. */
 bool fs_entry_next(struct slice entries, size_t *at, struct fs_entry *out);
+bool fs_xattr_next(struct slice names, size_t *at, struct slice *out); /* a zero follows each */
 
 struct sqlite3;
 struct fs; /* the prepared statements of a connection */

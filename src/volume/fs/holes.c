@@ -1,9 +1,10 @@
 /*
- * Tracks the holes of sparse files: ranges of whole blocks that were never written. Holes only
- * affect the space that a file is charged for; reads ignore them.
+ * Tracks the holes of sparse files: ranges of whole blocks that were never written, or were
+ * punched. They decide what a file is charged for, and what SEEK says; reads ignore them.
  *
  * A hole that is tiny for its file's size is not recorded, which bounds the rows of a file. So a
- * file may be charged for more space than its acknowledged writes take, but never less.
+ * file may be charged for more space than its acknowledged writes take, but never less, and SEEK errs
+ * only towards data.
  */
 
 #include "volume/fs/internal.h"
@@ -89,4 +90,42 @@ int fs_holes_remove(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t en
     if (rc == 0)
         rc = hole_put(fs, n, (struct hole){range.end, span.end});
     return rc != 0 ? rc : fs_totals_add(fs, n->attr.used - used);
+}
+
+/* It joins its neighbours, so punching piece by piece leaves one row. */
+int fs_hole_punch(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end)
+{
+    const struct hole range = {fs_used(from), fs_block_start(end)};
+    struct hole span;
+    uint64_t bytes = 0;
+
+    if (range.from >= range.end)
+        return 0;
+    int rc = holes_find(fs, n, (struct hole){range.from - (range.from > 0), range.end + 1}, &span,
+                        &bytes);
+    span = (struct hole){fs_used(span.from), fs_block_start(span.end)};
+    if (rc != 0 || !fs_hole_is_recorded(fs, span.end - span.from, n->attr.size))
+        return rc;
+    rc = fs_holes_remove(fs, n, span.from, span.end);
+    return rc != 0 ? rc : fs_hole_add(fs, n, span.from, span.end);
+}
+
+int fs_holes_seek(struct fs *fs, const struct fs_node *n, bool wants_hole, uint64_t *offset)
+{
+    bool found = false;
+    int rc = 0;
+
+    if (n->attr.used != fs_used(n->attr.size)) {
+        sqlite3_stmt *st =
+            fs_query(fs, FS_HOLES_FROM, 2, (int64_t[]){(int64_t)n->attr.file, (int64_t)*offset});
+        while ((rc = query_row(st, &found)) == 0 && found && !wants_hole &&
+               query_column(st, 0) <= *offset)
+            *offset = query_column(st, 1);
+        if (wants_hole && found && query_column(st, 0) > *offset)
+            *offset = query_column(st, 0);
+        sqlite3_reset(st);
+    }
+    if ((wants_hole && !found) || *offset > n->attr.size)
+        *offset = n->attr.size;
+    return rc;
 }

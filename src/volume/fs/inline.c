@@ -92,8 +92,8 @@ int fs_inline_offer(struct fs_call *c)
 
     if (rc != 0)
         return rc;
-    c->reply->wants_bytes = c->req->plus && !c->fs->is_full && write_fits(c, len) &&
-                            !fs_is_spilling(c->fs, c->at[0]->attr.file);
+    c->reply->wants_bytes = c->req->plus && !c->req->zeroes && !c->fs->is_full &&
+                            write_fits(c, len) && !fs_is_spilling(c->fs, c->at[0]->attr.file);
     return len > 0 && !c->reply->wants_bytes ? FS_MUST_SPILL : 0;
 }
 

@@ -73,6 +73,10 @@ enum fs_query {
     FS_OPEN_FIRST_FILE,
     FS_OPEN_NEXT_CLIENT,
     FS_OPEN_COUNT,
+    FS_XATTRS_FROM,
+    FS_XATTRS_DROP,
+    FS_XATTR_VALUE,
+    FS_XATTR_REPLACE,
     FS_QUERY_COUNT
 };
 
@@ -167,6 +171,10 @@ static inline uint64_t fs_block_start(uint64_t offset)
 bool fs_hole_is_recorded(const struct fs *fs, uint64_t len, uint64_t file_size);
 /* The file has just grown over this range without a write. */
 int fs_hole_add(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end);
+/* This range of the file was zeroed. */
+int fs_hole_punch(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end);
+/* The next hole or data from *offset on, or the file's size. */
+int fs_holes_seek(struct fs *fs, const struct fs_node *n, bool wants_hole, uint64_t *offset);
 /* Both concern every block that the range touches. */
 int fs_holes_remove(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end);
 int fs_holes_count(struct fs *fs, const struct fs_node *n, uint64_t from, uint64_t end,
@@ -176,6 +184,7 @@ int fs_holes_count(struct fs *fs, const struct fs_node *n, uint64_t from, uint64
 
 int fs_quota_check(struct fs *fs, uint64_t bytes, uint64_t files); /* may these be added? */
 int fs_quota_check_size(struct fs *fs, const struct fs_node *n, uint64_t size);
+int fs_quota_check_allocation(struct fs *fs, const struct fs_node *n, uint64_t from, uint64_t end);
 int fs_quota_reserve(struct fs *fs, const struct fs_request *req, const struct fs_node *n);
 /* Ends the reservation of this WRITE. Returns the bytes that others still have. */
 uint64_t fs_quota_release(struct fs *fs, const struct fs_request *req);
@@ -230,6 +239,7 @@ int fs_statfs(struct fs_call *c);
 int fs_check_call(struct fs_call *c);
 int fs_write_check(struct fs_call *c);
 int fs_read_check(struct fs_call *c);
+int fs_seek(struct fs_call *c);
 int fs_written(struct fs_call *c);
 int fs_not_written(struct fs_call *c);
 
@@ -270,6 +280,14 @@ int fs_opens_have_row(struct fs *fs, uint64_t file, bool *found); /* of any line
 int fs_opens_end(struct fs *fs, const struct fs_request *req);
 int fs_open_file(struct fs_call *c);
 int fs_close_file(struct fs_call *c);
+
+/* ---- xattr.c ---- */
+
+int fs_xattrs_drop(struct fs *fs, uint64_t file); /* all, and their bytes from the totals */
+int fs_xattr_get(struct fs_call *c);
+int fs_xattr_set(struct fs_call *c);
+int fs_xattr_remove(struct fs_call *c);
+int fs_xattr_list(struct fs_call *c);
 
 /* ---- lock.c ---- */
 

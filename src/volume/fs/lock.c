@@ -76,7 +76,8 @@ int fs_lock_admit(struct fs_call *c)
 {
     const struct fs_request *req = c->req;
     const bool needs_holder = req->op == FS_WRITE_CHECK || req->op == FS_READ_CHECK ||
-                              req->op == FS_SETATTR || req->op == FS_LOCK || req->op == FS_UNLOCK;
+                              req->op == FS_SEEK || req->op == FS_SETATTR || req->op == FS_LOCK ||
+                              req->op == FS_UNLOCK;
     struct fs_node n;
 
     leases_renew(&c->fs->leases, req->lock.client, req->stamp_ns);

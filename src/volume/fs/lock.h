@@ -34,8 +34,8 @@
  *                   confirmed. Revokes the holders of an earlier boot that this node had confirmed.
  *                   files_total: as FS_LOCK_RENEW. Level 5.
  *
- * FS_WRITE_CHECK, FS_READ_CHECK and FS_SETATTR may name a client and a holder, too. Any request that
- * names a client renews its lease.
+ * FS_WRITE_CHECK, FS_READ_CHECK, FS_SEEK and FS_SETATTR may name a client and a holder, too. Any request
+ * that names a client renews its lease.
  *
  * FS_REVOKED: the named holder does not exist, or belongs to another client or file.
  * -ENOLCK: a limit is reached, or the cluster is below feature level 3.

@@ -77,6 +77,8 @@ int fs_node_destroy(struct fs *fs, struct fs_node *n, int64_t stamp_ns)
     int rc = fs_holes_remove(fs, n, 0, n->attr.size);
 
     if (rc == 0)
+        rc = fs_xattrs_drop(fs, n->attr.file);
+    if (rc == 0)
         rc = lock_file_drop(&fs->locks, n->attr.file);
     if (rc == 0)
         rc = fs_totals_get(fs, &t);

@@ -69,16 +69,38 @@ uint64_t fs_quota_release(struct fs *fs, const struct fs_request *req)
     return reserved;
 }
 
+/* What the file gains if these blocks are written. */
+static int growth_of(struct fs *fs, const struct fs_node *n, uint64_t from, uint64_t end,
+                     uint64_t *bytes)
+{
+    const uint64_t file_end = fs_used(n->attr.size);
+    const int rc = fs_holes_count(fs, n, from, end, bytes);
+
+    *bytes += left_of(end, fs_hole_is_recorded(fs, left_of(from, file_end), end) ? from : file_end);
+    return rc;
+}
+
+/* The pool reserves nothing, but what it could not hold even now is refused. */
+int fs_quota_check_allocation(struct fs *fs, const struct fs_node *n, uint64_t from, uint64_t end)
+{
+    uint64_t bytes = 0;
+    const int rc = growth_of(fs, n, fs_block_start(from), fs_used(end), &bytes);
+
+    if (rc != 0 || bytes == 0)
+        return rc;
+    if (fs->is_full)
+        return -ENOSPC;
+    return bytes > fs->room.left ? -EDQUOT : fs_quota_check(fs, bytes, 0);
+}
+
 int fs_quota_reserve(struct fs *fs, const struct fs_request *req, const struct fs_node *n)
 {
     const uint64_t from = fs_block_start(req->offset), end = fs_used(req->offset + req->len);
-    const uint64_t file_end = fs_used(n->attr.size);
     uint64_t bytes = 0;
 
     if (fs->policy.bytes_max == 0)
         return 0;
-    int rc = fs_holes_count(fs, n, from, end, &bytes);
-    bytes += left_of(end, fs_hole_is_recorded(fs, left_of(from, file_end), end) ? from : file_end);
+    int rc = growth_of(fs, n, from, end, &bytes);
     if (rc != 0 || bytes == 0)
         return rc;
     rc = fs_quota_check(fs, fs_quota_release(fs, req) + bytes, 0);

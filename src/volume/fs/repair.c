@@ -10,7 +10,8 @@
 #include "volume/fs/fs.h"
 
 static_assert(FS_FILE == 1 && FS_FOLDER == 2 && FS_FIFO == 7 && FS_ROOT == 1 &&
-                  FS_INLINE_MAX == 4096 && FS_SIZE_MAX == UINT64_C(1) << 44,
+                  FS_XATTRS_MAX == 128 && FS_XATTR_VALUE_MAX == 4096 && FS_INLINE_MAX == 4096 &&
+                  FS_SIZE_MAX == UINT64_C(1) << 44,
               "the statements say so");
 
 /* clang-format off */
@@ -134,6 +135,19 @@ static const char *const statements[] = {
     "UPDATE entry SET cookie = (SELECT cookie_last FROM total) + file WHERE cookie < 3;"
     LIST_NAMES,
 
+    /* Nothing says which files had the lost extended attributes. */
+    "DELETE FROM xattr WHERE length(name) NOT BETWEEN 1 AND 255 OR instr(name, x'00')"
+    " OR length(value) > 4096;"
+    "INSERT INTO loss (kind) SELECT 'extended_attributes' WHERE changes() > 0 OR " HAS_GAP("xattr") ";"
+    "DELETE FROM xattr WHERE number / 128 NOT IN (SELECT file FROM node WHERE type <= 2);",
+
+    /* SEEK must not hide what lost changes have written into a hole. */
+    "UPDATE hole SET hole_from = max(hole_from, (SELECT ifnull(max("
+    "  data_end(span.file, max(start, hole_from), min(stop, hole_end))), 0) + 4095 FROM span"
+    "  WHERE span.file = hole.file AND start < hole_end AND stop > hole_from) / 4096 * 4096)"
+    " WHERE " FACT(has_lost_changes) ";"
+    "DELETE FROM hole WHERE hole_from >= hole_end;",
+
     /* Counts. Clients that have cached a directory see by its times that it may have changed. */
     "DELETE FROM hole WHERE file NOT IN " NODES ";"
     "UPDATE node SET links = (SELECT count(*) FROM named WHERE named.file = node.file),"
@@ -145,7 +159,8 @@ static const char *const statements[] = {
     "  WHERE folder = node.file AND sub.type = 2),"
     " ctime = max(ctime + 1, " FACT(now) ") WHERE type = 2;"
     "UPDATE total SET files = (SELECT count(*) FROM node),"
-    " bytes = (SELECT sum((size + 4095) / 4096 * 4096 - holes) FROM node),"
+    " bytes = (SELECT sum((size + 4095) / 4096 * 4096 - holes) FROM node)"
+    "  + (SELECT ifnull(sum(length(name) + length(value)), 0) FROM xattr),"
     " file_last = max(file_last, (SELECT max(file) FROM node)),"
     " cookie_last = max(cookie_last, (SELECT ifnull(max(cookie), 2) FROM entry));",
 

@@ -49,6 +49,8 @@ static const struct schema_step steps_of_level_5[] = {
      " stateid INTEGER NOT NULL, lineage INTEGER NOT NULL, PRIMARY KEY (file, client, owner))"
      " WITHOUT ROWID;"
      "CREATE INDEX open_client ON open (lineage, client);"},
+    {"xattr", "value",
+     "CREATE TABLE xattr (number INTEGER PRIMARY KEY, name BLOB NOT NULL, value BLOB NOT NULL);"},
 };
 
 #define ATTR_COLUMNS "type, mode, links, uid, gid, size, atime, mtime, ctime, holes, major, minor"
@@ -108,6 +110,11 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_OPEN_NEXT_CLIENT] = "SELECT lineage, client FROM open WHERE (lineage, client) > (?1, ?2)"
                             " ORDER BY lineage, client",
     [FS_OPEN_COUNT] = "SELECT count(*) FROM open",
+    [FS_XATTRS_FROM] = "SELECT number, name, length(value) FROM xattr"
+                       " WHERE number >= ?1 AND number < ?2 ORDER BY number",
+    [FS_XATTRS_DROP] = "DELETE FROM xattr WHERE number >= ?1 AND number < ?2",
+    [FS_XATTR_VALUE] = "SELECT value FROM xattr WHERE number = ?1",
+    [FS_XATTR_REPLACE] = "REPLACE INTO xattr VALUES (?1, ?2, ?3)",
 };
 
 sqlite3_stmt *fs_query(struct fs *fs, enum fs_query query, int count, const int64_t *values)
@@ -410,7 +417,8 @@ int fs_trim_holds(struct fs *fs, const struct fs_request *req, uint64_t *end)
     int rc = fs_node_get(fs, req->file, &n);
     if (rc != 0)
         return rc == -ESTALE ? 0 : rc;
-    const uint64_t reach = resizes ? req->set.size : writes ? req->offset + req->len : n.attr.size;
+    const bool grows = writes && !req->zeroes;
+    const uint64_t reach = resizes ? req->set.size : grows ? req->offset + req->len : n.attr.size;
     if (n.trim_end > n.trim_from && reach > n.trim_from && RULE(hold_during_cut))
         *end = reach;
     return 0;

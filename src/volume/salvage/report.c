@@ -26,6 +26,7 @@ static const struct {
     {"names", "Directories that may have lost names in these ranges."},
     {"attributes",
      "Lost their owner, mode and times, and now belong to root. Files may lack trailing zeros."},
+    {"extended_attributes", "Some files and directories may have lost extended attributes."},
     {"size", "Extended to the data that was written to them; they may lack trailing zeros."},
     {"zeros",
      "Kept, but all or part of them reads as zeros. Either they were written so, or their data was "

@@ -5,6 +5,7 @@ import os
 import stat
 import struct
 
+from nfs4_client import GETXATTR, LISTXATTRS, PUTFH, SETXATTR, Session, words
 from nfs_load import CREATE, GUARDED, LOOKUP, MKDIR, NFS, READ, REMOVE, SETATTR, Call, Client, opaque
 
 GETATTR, READLINK, SYMLINK, MKNOD, RMDIR, LINK, READDIRPLUS = 1, 5, 10, 11, 13, 15, 17
@@ -42,7 +43,7 @@ class Volume:
 
     def __init__(self, site, name):
         self.client = Client([site.node["nfs"]["port"]])
-        self.root = self.client.mount(name)
+        self.root, self.session = self.client.mount(name), None
 
     def call(self, procedure, arguments):
         return self.client.call(NFS, procedure, arguments)
@@ -90,6 +91,25 @@ class Volume:
 
     def link(self, path, new):
         self.call(LINK, opaque(self.handle(path)) + self.place(new))
+
+    def call_4_2(self, handle, operation):
+        self.session = self.session or Session(self.client, minor_version=2)
+        reply = self.client.do(self.session.call(self.session.sequence(0), words(PUTFH) + opaque(handle), operation))
+        reply.take(8 + 44 + 8 + 8)  # tag and count, SEQUENCE, PUTFH, opcode and status
+        return reply
+
+    def set_xattr(self, path, name, value):
+        self.call_4_2(self.handle(path), words(SETXATTR, 0) + opaque(name) + opaque(value))
+
+    def xattrs(self, path):
+        handle, found, cookie, is_end = self.handle(path), {}, bytes(8), False
+        while not is_end:
+            reply = self.call_4_2(handle, words(LISTXATTRS) + cookie + words(1 << 16))
+            cookie = reply.take(8)
+            for name in [reply.opaque() for _ in range(reply.u32())]:
+                found[name] = self.call_4_2(handle, words(GETXATTR) + opaque(name)).opaque()
+            is_end = reply.u32()
+        return found
 
     def remove(self, path):
         self.call(RMDIR if self.stat(path)["type"] == DIRECTORY else REMOVE, self.place(path))

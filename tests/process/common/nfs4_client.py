@@ -1,4 +1,4 @@
-"""A small NFSv4.1 client on the connections of nfs_load.py. Its session can be used through any of them."""
+"""A small NFSv4 client on the connections of nfs_load.py. Its session can be used through any of them."""
 import os
 import struct
 
@@ -6,6 +6,7 @@ from nfs_load import NFS, Call, opaque
 
 COMPOUND = 1
 PUTFH, WRITE, EXCHANGE_ID, CREATE_SESSION, SEQUENCE, RECLAIM_COMPLETE = 22, 38, 42, 43, 53, 58
+ALLOCATE, DEALLOCATE, SEEK, GETXATTR, SETXATTR, LISTXATTRS, REMOVEXATTR = 59, 62, 69, 72, 73, 74, 75
 SLOTS = 64
 ANONYMOUS = bytes(16)  # the stateid
 
@@ -14,27 +15,30 @@ def words(*values):
     return struct.pack(f">{len(values)}I", *values)
 
 
-def compound(*operations):
-    return opaque(b"") + words(1, len(operations)) + b"".join(operations)
+def compound(*operations, minor_version=1):
+    return opaque(b"") + words(minor_version, len(operations)) + b"".join(operations)
 
 
-def call(*operations):
-    return Call(NFS, COMPOUND, compound(*operations), version=4)
-
-
-def result_of(client, operation):
-    reply = client.do(call(operation))
-    reply.take(16)  # tag, count, opcode and status
-    return reply
+def call(*operations, minor_version=1):
+    return Call(NFS, COMPOUND, compound(*operations, minor_version=minor_version), version=4)
 
 
 class Session:
-    def __init__(self, client, owner=None):
-        self.client_id = result_of(client, words(EXCHANGE_ID, 0, 1) + opaque(owner or os.urandom(8)) + words(0, 0, 0)).take(8)
+    def __init__(self, client, owner=None, minor_version=1):
+        def result_of(operation):
+            reply = client.do(self.call(operation))
+            reply.take(16)  # tag, count, opcode and status
+            return reply
+
+        self.minor_version = minor_version
+        self.client_id = result_of(words(EXCHANGE_ID, 0, 1) + opaque(owner or os.urandom(8)) + words(0, 0, 0)).take(8)
         channel = words(0, 2 << 20, 2 << 20, 8192, 64, SLOTS, 0)
-        self.id = result_of(client, words(CREATE_SESSION) + self.client_id + words(1, 0) + 2 * channel + words(0, 0)).take(16)
+        self.id = result_of(words(CREATE_SESSION) + self.client_id + words(1, 0) + 2 * channel + words(0, 0)).take(16)
         self.sequences = [0] * SLOTS
-        client.do(call(self.sequence(0), words(RECLAIM_COMPLETE, 0)))
+        client.do(self.call(self.sequence(0), words(RECLAIM_COMPLETE, 0)))
+
+    def call(self, *operations):
+        return call(*operations, minor_version=self.minor_version)
 
     def sequence(self, slot):
         self.sequences[slot] += 1
@@ -42,4 +46,4 @@ class Session:
 
     def write_call(self, slot, file, offset, data):
         write = words(WRITE) + ANONYMOUS + struct.pack(">QI", offset, 2) + opaque(data)
-        return call(self.sequence(slot), words(PUTFH) + opaque(file), write)
+        return self.call(self.sequence(slot), words(PUTFH) + opaque(file), write)

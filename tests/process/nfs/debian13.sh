@@ -26,7 +26,7 @@ on 1 'rpcinfo -t 10.77.0.201 status 1'
 on 1 'rpcinfo -u 10.77.0.201 nlockmgr 4'
 on 1 'rpcinfo -p 10.77.0.201 | grep -E "100003 +4 +tcp"'
 on 1 'attach 10.77.0.1:/other /own && attach 10.77.0.201:/home /v4 && attach 10.77.0.3:/home /v3 -o vers=3'
-on 1 'grep " /v4 .*vers=4\.1.*,addr=10.77.0.201" /proc/mounts'
+on 1 'grep " /v4 .*vers=4\.2.*,addr=10.77.0.201" /proc/mounts'
 for pair in "3 4" "4 3"; do
     read -r a b <<<"$pair"
     on 1 "mkdir /v$a/new && cp /bin/bash /v$a/new && ln -s bash /v$a/new/link && mv /v$a/new /v$a/by$a"

@@ -2,9 +2,12 @@
 # Linux' own NFS client, in a guest, on a volume of a demo cluster: it mounts the volume through two nodes, and what it
 # does there is in nfs_guest/run.sh.
 #
-#   tests/process/nfs/nfs_kernel.sh BUILD_DIR [COUNT [STEPS [3|4.1]]]
+#   tests/process/nfs/nfs_kernel.sh BUILD_DIR [COUNT [STEPS [3|4.1|4.2]]]
 #
 # COUNT names are in the folder that is listed (default 20000). Of run.sh's steps, those are run that match STEPS.
+#
+# With version 4.2, SKERRY_SUITES=DIR adds two suites, which take much longer: DIR/fsx, and DIR/pjdfstest, a checkout that
+# has its program. Both programs must be linked statically.
 . "$(dirname "$0")/../lib.sh"
 here=$(cd "$(dirname "$0")" && pwd)
 
@@ -14,9 +17,17 @@ need jq cc tar curl python3
 "$here/../guest.sh" --prepare || exit
 
 mkdir "$dir/files"
-for program in posix matrix random_io names; do
+for program in posix matrix random_io names v42; do
     cc -O2 -static -std=gnu17 -o "$dir/files/$program" "$here/nfs_guest/$program.c"
 done
+if [ "${4:-}" = 4.2 ]; then # the guest lacks these programs, so they bring their libraries
+    need rsync getfattr setfattr
+    mkdir "$dir/files/lent"
+    for program in $(command -v rsync getfattr setfattr); do
+        ldd "$program" | grep -o '/[^ ]*' | xargs cp -t "$dir/files/lent" "$program"
+    done
+    [ -z "${SKERRY_SUITES:-}" ] || cp -r "$SKERRY_SUITES/fsx" "$SKERRY_SUITES/pjdfstest" "$dir/files"
+fi
 tar -C "$here/../../.." -cf "$dir/files/source.tar" --owner=0 --group=0 src/base src/store src/volume README.md
 echo "$count" >"$dir/files/count"
 echo "${3:-.}" >"$dir/files/steps"
@@ -32,7 +43,8 @@ echo "$(of 0 nfs.port)" "$(of 1 nfs.port)" >"$dir/files/ports"
 
 mkdir "$dir/fifo"
 mkfifo "$dir"/fifo/host.{in,out}
-"$here/../guest.sh" --seconds 900 --files "$dir/files" --host "$dir/fifo/host" "$here/nfs_guest/run.sh" &
+seconds=${SKERRY_SUITES:+7200}
+"$here/../guest.sh" --seconds "${seconds:-900}" --files "$dir/files" --host "$dir/fifo/host" "$here/nfs_guest/run.sh" &
 guest=$!
 pids+=("$guest")
 exec 3<>"$dir/fifo/host.out" 4<>"$dir/fifo/host.in"

@@ -14,8 +14,8 @@ here=$(dirname "$0")
 . "$here/gateways.sh"
 . "$here/guests.sh"
 "$here/../guest.sh" --prepare
-versions=(3 4.1)
-declare -A options=([3]=vers=3 [4.1]=defaults)
+versions=(3 4.2)
+declare -A options=([3]=vers=3 [4.2]=defaults)
 
 # The nodes know a user in 20 groups.
 printf 'root:x:0:0::/:\nann:x:2000:2000::/:\n' >"$dir/passwd"
@@ -61,7 +61,7 @@ on 1 'touch /tmp/stop; insert /other/db3 a & (insert /v3/db3 b) && wait $!; rm /
 on 1 '[ "$(sql /v3/db3 "SELECT count(*) FROM t")" = 60 ] && umount /other'
 
 # Each guest keeps a lock all the while, which excludes the other in both versions.
-on 2 'hold /v4.1/file4.1'
+on 2 'hold /v4.2/file4.2'
 inserts_go_on() {
     on "1 2" 'ip neigh flush all'
     for v in "${versions[@]}"; do on "1 2" "is_inserting \$me-$v"; done
@@ -76,11 +76,11 @@ for v in "${versions[@]}"; do
     on "1 2" "has_all_rows /v$v/db$v \$me-$v && sql /v$v/db$v 'PRAGMA integrity_check' | grep -x ok"
     on 2 "sql /v$v/db$v \"SELECT 'rows', who, count(*) FROM t GROUP BY who\""
     on 2 "is_locked /v$v/file3"
-    on 1 "is_locked /v$v/file4.1"
+    on 1 "is_locked /v$v/file4.2"
 done
 cli 1 volume locks home | has 'guest101 *10.77.0.101' || fail "the lock is not listed"
 cli 1 volume locks home --break 10.77.0.102 --yes
-on 1 'flock -n /v3/file4.1 true'
+on 1 'flock -n /v3/file4.2 true'
 
 # What a client sends when it boots.
 on 1 'sm-notify -f'

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""The NFS gateway under random NFSv4.1 requests, good and nearly good, beside the NFSv3 clients of storm_nfs.py.
+"""The NFS gateway under random NFSv4.1 and 4.2 requests, good and nearly good, beside the NFSv3 clients of storm_nfs.py.
 
     tests/process/storms/storm_nfs4.py BUILD_DIR [--seconds N] [--seed S] [--clients N]
 
-Every reply must parse as RFC 5662 says, to its last byte. The file `known` is changed by nobody.
+Every reply must parse as RFC 5662, 7862 and 8276 say, to its last byte. The file `known` is changed by nobody.
 """
 
 import sys
@@ -12,6 +12,7 @@ import nfs4_client
 import nfs_load
 import storm_nfs as v3
 import storm_socket
+from nfs4_client import ALLOCATE, DEALLOCATE, GETXATTR, LISTXATTRS, REMOVEXATTR, SEEK, SETXATTR
 from storm_nfs import CALL_MAX, DATA_MAX, SIZE_MAX, Reply, opaque, u32, u64
 from storm_socket import Line, Server, Wrong, around
 
@@ -22,7 +23,7 @@ RESTOREFH, SAVEFH, SECINFO, SETATTR = range(31, 35)
 BIND, EXCHANGE_ID, CREATE_SESSION, DESTROY_SESSION, FREE_STATEID = range(41, 46)
 VERIFY, WRITE, SECINFO_NO_NAME, SEQUENCE, TEST_STATEID = 37, 38, 52, 53, 55
 SERVERFAULT, DENIED, SEQ_MISORDERED = 10006, 10010, 10063
-ERRORS = (v3.ERRORS | set(range(10009, 10088))) - {SERVERFAULT, SEQ_MISORDERED}
+ERRORS = (v3.ERRORS | set(range(10009, 10088)) | {6, 10095, 10096}) - {SERVERFAULT, SEQ_MISORDERED}
 CURRENT = u32(1, 0, 0, 0)  # the stateid
 ALL_ONES = (1 << 64) - 1
 
@@ -44,12 +45,18 @@ def entries(reply):
     reply.flag()
 
 
+def names(reply):
+    for _ in range(reply.u32()):
+        text(reply)
+
+
 # A number stands for so many bytes.
 RESULTS = {ACCESS: (8,), CLOSE: (16,), COMMIT: (8,), CREATE: (20, words), GETATTR: (words, text), GETFH: (text,), LINK: (20,),
            LOCK: (16,), LOCKU: (16,), OPEN: (40, words, lambda reply: reply.u32() and reply.u32()), DOWNGRADE: (16,),
            READ: (4, text), READDIR: (8, entries), READLINK: (text,), REMOVE: (20,), RENAME: (40,), SECINFO: (words,),
            SETATTR: (words,), WRITE: (16,), BIND: (24,), EXCHANGE_ID: (28, text, text, 4), CREATE_SESSION: (80,),
-           SECINFO_NO_NAME: (words,), SEQUENCE: (36,), TEST_STATEID: (words,)}
+           SECINFO_NO_NAME: (words,), SEQUENCE: (36,), TEST_STATEID: (words,),
+           SEEK: (12,), GETXATTR: (text,), SETXATTR: (20,), LISTXATTRS: (8, names, 4), REMOVEXATTR: (20,)}
 
 
 def read_parts(reply, parts):
@@ -124,7 +131,10 @@ def some_operation(dice, opcode=None):
         READDIR: u64(dice.choice((0, 0, 3, ALL_ONES))) + u32(0, 0, size, size) + wanted, READLINK: b"", REMOVE: name,
         RENAME: name + opaque(dice.choice(v3.FILES)), RESTOREFH: b"", SAVEFH: b"", SECINFO: name, SETATTR: stateid + attributes,
         WRITE: stateid + offset + u32(0), FREE_STATEID: stateid, SECINFO_NO_NAME: u32(dice.randrange(3)),
-        TEST_STATEID: u32(2, 0, 7, 0, 1) + stateid, EXCHANGE_ID: owner + u32(0, 0, 0), DESTROY_SESSION: dice.randbytes(16)}
+        TEST_STATEID: u32(2, 0, 7, 0, 1) + stateid, EXCHANGE_ID: owner + u32(0, 0, 0), DESTROY_SESSION: dice.randbytes(16),
+        ALLOCATE: stateid + span, DEALLOCATE: stateid + span, SEEK: stateid + offset + u32(dice.randrange(3)),
+        GETXATTR: name, SETXATTR: u32(dice.randrange(4)) + name + opaque(bytes(min(size, 100000))), REMOVEXATTR: name,
+        LISTXATTRS: u64(dice.choice((0, 0, 3, ALL_ONES))) + u32(size)}
     opcode = opcode or dice.choice((*arguments, *(READ, WRITE, LOCK, GETATTR) * 4))
     data = u32(opcode) + arguments[opcode] + (opaque(v3.KNOWN[:size]) if opcode == WRITE else b"")
     if dice.random() < 0.02:
@@ -139,14 +149,15 @@ def some_request(dice, session, slot):
     operations += [some_operation(dice) for _ in range(dice.choice((1, 1, 2, 4)))]
     if dice.random() < 0.05 and len(operations[-1]) < CALL_MAX:
         operations += operations[-1:] * (dice.choice(around(64)) - len(operations))
-    return v3.record(dice, v3.call(slot, v3.NFS, nfs4_client.COMPOUND, nfs4_client.compound(*operations), v3.ROOT, version=4))
+    compound = nfs4_client.compound(*operations, minor_version=session.minor_version)
+    return v3.record(dice, v3.call(slot, v3.NFS, nfs4_client.COMPOUND, compound, v3.ROOT, version=4))
 
 
 def live(port, dice):
     if dice.random() < 0.2:
         return v3.live(port, dice)
     first = nfs_load.Client([port])
-    session = nfs4_client.Session(first)
+    session = nfs4_client.Session(first, minor_version=dice.choice((1, 2, 2)))
     first.socket.close()
     line, counts = Line(port, dice), {"answered": 0, "operations": 0}
     try:

@@ -23,13 +23,13 @@ def nlm(client, procedure, host, file, offset, length, exclusive=True, block=Fal
 
 
 class Nfs4:
-    def __init__(self, client):
-        self.client, self.session = client, nfs4_client.Session(client)
+    def __init__(self, client, minor_version=1):
+        self.client, self.session = client, nfs4_client.Session(client, minor_version=minor_version)
         self.owner = self.session.client_id + opaque(b"owner")
 
     def run(self, file, *operations):
         """Returns the COMPOUND's status, and the results from that of the first operation on."""
-        reply = self.client.exchange(nfs4_client.call(self.session.sequence(0), words(PUTFH) + opaque(file), *operations).record)
+        reply = self.client.exchange(self.session.call(self.session.sequence(0), words(PUTFH) + opaque(file), *operations).record)
         skipped = 12 + 44 + 8 + 8  # the COMPOUND's header, SEQUENCE, PUTFH, and the next opcode and status
         return struct.unpack_from(">I", reply, RPC_HEADER)[0], reply[RPC_HEADER + skipped:]
 

@@ -2,10 +2,10 @@
 import sys
 
 import lock_client
-from nfs4_client import words
-from nfs_load import CREATE, GUARDED, Client
+from nfs4_client import GETXATTR, SETXATTR, call, words
+from nfs_load import CREATE, GUARDED, Client, opaque
 
-CLOSE, GETATTR, STALE = 4, 9, 70
+CLOSE, GETATTR, STALE, MINOR_VERS_MISMATCH = 4, 9, 70, 10021
 
 port, when = sys.argv[1:]
 client = Client([int(port)])
@@ -18,3 +18,9 @@ client.remove(root, when)
 assert v4.run(file, words(GETATTR, 0))[0] == (0 if when == "after" else STALE)
 assert v4.run(file, words(CLOSE, 0) + opened[:16])[0] == 0
 assert v4.run(file, words(GETATTR, 0))[0] == STALE
+
+client.do(call(minor_version=2), (0 if when == "after" else MINOR_VERS_MISMATCH,))
+if when == "after":
+    v4 = lock_client.Nfs4(client, minor_version=2)
+    assert v4.run(root, words(SETXATTR, 0) + opaque(b"name") + opaque(b"value"))[0] == 0
+    assert v4.run(root, words(GETXATTR) + opaque(b"name")) == (0, opaque(b"value"))

@@ -11,18 +11,24 @@
 enum {
     HOST = 90,
     LEN = 700,
-    MOVE_MS = 2500, /* no client gives up on a connection sooner (volume/README.md, F15) */
-    LINGER_S = 30,  /* a connection that was left stays open for so long */
+    PUNCH_MAX = 64 << 20, /* so it is a wide WRITE, and a wide operation of the client */
+    MOVE_MS = 2500,       /* no client gives up on a connection sooner (volume/README.md, F15) */
+    LINGER_S = 30,        /* a connection that was left stays open for so long */
 };
 
 /* In this order, then again from LOCK. Some rounds skip UNLOCK and end with CLOSE, PROBE and OPEN.
- * With SESSIONS_REMOVE, those also have REMOVE and FIND. */
+ * With SESSIONS_REMOVE, those also have REMOVE and FIND. Only SESSIONS_4_2 has ALLOCATE to UNLABEL. */
 enum stage {
     EXCHANGE,
     CREATE,
     RECLAIM,
     OPEN,
     LOCK,
+    ALLOCATE,
+    PUNCH,
+    SEEK,
+    LABEL,
+    UNLABEL,
     WRITE,
     RENAME,
     UNLOCK,
@@ -133,6 +139,22 @@ static void request_build(struct sessions *s)
     case LOCK:
         v4_lock(c, s->open);
         break;
+    case ALLOCATE:
+        v4_on_range(c, NFS4_ALLOCATE, s->lock, s->offset, s->fill % 2 == 0 ? LEN : 20000);
+        break;
+    case PUNCH: /* a late copy would wipe the next WRITE, or make it a hole */
+        v4_on_range(c, NFS4_DEALLOCATE, s->lock, 0, s->fill % 4 < 2 ? PUNCH_MAX : 16384);
+        break;
+    case SEEK:
+        v4_seek(c, s->open, s->offset, NFS4_CONTENT_HOLE);
+        v4_read(c, s->open, s->offset, LEN);
+        break;
+    case LABEL: /* either fails if it is done twice */
+        v4_set_xattr(c, NFS4_XATTR_CREATE, "label", LEN, s->fill);
+        break;
+    case UNLABEL:
+        v4_named(c, NFS4_REMOVEXATTR, "label");
+        break;
     case WRITE:
         v4_write(c, s->lock, s->offset, LEN, ++s->fill);
         break;
@@ -149,6 +171,8 @@ static void request_build(struct sessions *s)
         break;
     case FIND:
     case READ:
+        if (s->kind == SESSIONS_4_2)
+            v4_seek(c, s->open, s->offset, NFS4_CONTENT_DATA);
         v4_read(c, s->open, s->offset, LEN);
         break;
     case CLOSE:
@@ -170,7 +194,8 @@ static void stage_begin(struct sessions *s, enum stage stage)
     s->began_ns = sim_now(s->run->sim);
     request_build(s);
     wait_ms(s, 0, 100);
-    if (stage >= OPEN && !s->run->stopping && prng_chance(&s->prng, 1, stage == WRITE ? 2 : 16))
+    if (stage >= OPEN && !s->run->stopping &&
+        prng_chance(&s->prng, 1, stage == WRITE || stage == PUNCH ? 2 : 16))
         send_stray_copy(s);
 }
 
@@ -192,6 +217,8 @@ static enum stage stage_next(struct sessions *s)
         s->skips_unlock = s->fill % 3 == 0;
         return !s->skips_unlock ? UNLOCK : s->kind == SESSIONS_REMOVE ? REMOVE : READ;
     }
+    if (s->stage == LOCK && s->kind != SESSIONS_4_2)
+        return WRITE;
     if (s->stage == UNLOCK)
         return READ;
     if (s->stage == READ && s->run->stopping)
@@ -199,6 +226,17 @@ static enum stage stage_next(struct sessions *s)
     if (s->stage == READ)
         return s->skips_unlock ? CLOSE : LOCK;
     return s->stage == PROBE ? OPEN : s->stage + 1;
+}
+
+/* SEEK finds what it has asked for just where the READ behind it begins. */
+static bool has_found(const struct sessions *s, struct xdr_in *in, uint8_t fill)
+{
+    if (s->kind == SESSIONS_4_2) {
+        xdr_get_bool(v4_result(in, NFS4_SEEK));
+        if (xdr_get_u64(in) != s->offset)
+            return false;
+    }
+    return v4_has_read(in, LEN, fill);
 }
 
 static void take_success(struct sessions *s, struct xdr_in *in)
@@ -219,7 +257,9 @@ static void take_success(struct sessions *s, struct xdr_in *in)
         s->removed_count++;
     else if (s->stage == PROBE && s->kind == SESSIONS_REMOVE)
         run_fail(s->run, "a removed file outlives its CLOSE");
-    else if (s->stage == READ && !v4_has_read(in, LEN, s->fill))
+    else if (s->stage == SEEK && !has_found(s, in, 0))
+        run_fail(s->run, "an NFSv4.2 client finds no hole where it has punched one");
+    else if (s->stage == READ && !has_found(s, in, s->fill))
         run_fail(s->run, "an NFSv4.1 client does not read its last WRITE");
     stage_begin(s, stage_next(s));
 }
@@ -315,6 +355,7 @@ struct sessions *sessions_create(struct run *r, enum sessions_kind kind)
 
     s->run = r;
     s->kind = kind;
+    s->c.speaks_4_2 = kind == SESSIONS_4_2;
     s->host = sim_host_create(r->sim, HOST);
     s->loop = sim_loop_create(s->host);
     prng_init(&s->prng, mix64(r->result->seed ^ 0x6e667334));

@@ -19,6 +19,7 @@ struct sessions;
 enum sessions_kind {
     SESSIONS_PLAIN = 1,
     SESSIONS_REMOVE, /* it removes its file before it closes it: the file stays until then (X9) */
+    SESSIONS_4_2, /* it allocates, punches and seeks, and sets and removes an extended attribute */
 };
 
 /* The other functions accept NULL: the seed has no such client. */

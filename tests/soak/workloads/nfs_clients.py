@@ -1,4 +1,4 @@
-"""One interface to the tests' NFSv3 and NFSv4.1 clients, whose retransmissions a subject watches."""
+"""One interface to the tests' NFSv3 and NFSv4.2 clients, whose retransmissions a subject watches."""
 
 import itertools
 
@@ -9,7 +9,7 @@ from nfs4_client import ANONYMOUS
 from storm_nfs import opaque, u32, u64
 from workloads import Busy, NoSpace
 
-NOSPC, STALE, DELAY = 28, 70, 10008
+NOSPC, STALE, DELAY, NOXATTR = 28, 70, 10008, 10095
 NO_ATTRIBUTES = u32(0, 0)
 # A client reconnects from its old port. The kernel could give an ephemeral one to another client meanwhile.
 ports = itertools.cycle(range(10000, 30000))
@@ -80,8 +80,8 @@ class Nfs4(Nfs3):
         """Returns the reply, at the result of the first operation."""
         def send():
             nonlocal call
-            self.session = self.session or nfs4_client.Session(self)
-            call = call or nfs4_client.call(self.session.sequence(0), u32(v4.PUTFH) + opaque(file), *operations)
+            self.session = self.session or nfs4_client.Session(self, minor_version=2)
+            call = call or self.session.call(self.session.sequence(0), u32(v4.PUTFH) + opaque(file), *operations)
             reply = self.answer(call)
             status, _, results, call = reply.u32(), reply.opaque(), reply.u32(), None
             self.session.sequences[0] -= results == 1  # SEQUENCE itself has failed
@@ -120,6 +120,30 @@ class Nfs4(Nfs3):
 
     def cut(self, file, size):
         self.compound(file, u32(v4.SETATTR) + ANONYMOUS + u32(1, 1 << 4) + opaque(u64(size)))
+
+    def allocate(self, file, offset, size):
+        self.compound(file, u32(v4.ALLOCATE) + ANONYMOUS + u64(offset) + u64(size))
+
+    def punch(self, file, offset, size):
+        self.compound(file, u32(v4.DEALLOCATE) + ANONYMOUS + u64(offset) + u64(size))
+
+    def next_data(self, file, offset):
+        reply = self.compound(file, u32(v4.SEEK) + ANONYMOUS + u64(offset) + u32(0))
+        reply.u32()
+        return reply.u64()
+
+    def set_label(self, file, value):
+        """A label is one extended attribute, or None."""
+        name = opaque(b"label")
+        self.compound(file, u32(v4.REMOVEXATTR) + name if value is None else u32(v4.SETXATTR, 0) + name + opaque(value))
+
+    def label(self, file):
+        try:
+            return self.compound(file, u32(v4.GETXATTR) + opaque(b"label")).opaque()
+        except Status as error:
+            if error.status != NOXATTR:
+                raise
+            return None
 
     def rename(self, folder, name, to):
         self.compound(folder, u32(v4.SAVEFH), u32(v4.RENAME) + opaque(name.encode()) + opaque(to.encode()))

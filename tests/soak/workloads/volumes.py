@@ -1,4 +1,4 @@
-"""File systems, over NFSv3 and NFSv4.1 in turn. The model is their files' bytes, their snapshots and their quotas."""
+"""File systems, over NFSv3 and NFSv4.2 in turn. The model is their files' bytes and labels, their snapshots and their quotas."""
 
 import collections
 import math
@@ -11,7 +11,7 @@ from workloads.nfs_clients import STALE, Nfs3, Nfs4, Status
 
 BLOCK, FILE_MAX, WRITE_MAX = 4 * KIB, 512 * KIB, 200 * KIB
 
-File = collections.namedtuple("File", "data extent")
+File = collections.namedtuple("File", "data extent label", defaults=[None])
 
 
 def written_bytes(data):
@@ -60,7 +60,7 @@ class Volume(Subject):
             client.close()
 
     def used_at_most(self):
-        return BLOCK + sum(math.ceil(len(file.data) / BLOCK) * BLOCK for file in self.files.values())
+        return BLOCK + sum(math.ceil(len(file.data) / BLOCK) * BLOCK + 2 * len(file.label or b"") for file in self.files.values())
 
     def refused(self, what, size, is_at_quota=False):
         if is_at_quota or self.used_at_most() + size + 2 * BLOCK > self.size_limit:
@@ -77,7 +77,7 @@ class Volume(Subject):
     def store(self, name, data):
         extent = self.files[name].extent
         extent.size = max(extent.size, len(data))
-        self.files[name] = File(data, extent)
+        self.files[name] = self.files[name]._replace(data=data)
 
     def make(self, name):
         is_at_quota = len(self.files) + 1 >= self.file_limit
@@ -95,10 +95,10 @@ class Volume(Subject):
         """A new owner cannot tell whether a connection's next WRITE is a late duplicate, so it has to be sent again."""
         return super().explains_disconnect() or (self.writing_since and self.soak.nodes.owners_changed(self.writing_since))
 
-    def send_write(self, name, offset, data):
+    def send_write(self, send, name, *arguments):
         self.writing_since, begin = self.written_at[self.client], time.monotonic()
         try:
-            self.client.write(self.handle(name), data, offset)
+            send(self.handle(name), *arguments)
             self.written_at[self.client] = begin
         finally:
             self.writing_since = None
@@ -108,7 +108,7 @@ class Volume(Subject):
         new = old[:offset].ljust(offset, b"\0") + data + old[offset + len(data):]
         self.soak.journal.note(f"{self.name}: write to {name} at {offset}")
         try:
-            self.send_write(name, offset, data)
+            self.send_write(self.client.write, name, data, offset)
         except NoSpace:
             self.refused("write", len(data))
             found = self.client.read(self.handle(name))
@@ -143,6 +143,49 @@ class Volume(Subject):
             return
         self.store(name, old[:size].ljust(size, b"\0"))
         self.done("truncate")
+
+    def some_range(self):
+        offset = self.dice.randrange(FILE_MAX)
+        return offset, self.dice.randrange(FILE_MAX - offset) + 1
+
+    def allocate(self, name):
+        self.client, (offset, size) = self.clients[1], self.some_range()
+        self.soak.journal.note(f"{self.name}: allocate {size} bytes of {name} at {offset}")
+        try:
+            self.client.allocate(self.handle(name), offset, size)
+        except NoSpace:
+            self.refused("allocate", offset + size)
+            return
+        self.store(name, self.files[name].data.ljust(offset + size, b"\0"))
+        self.done("allocate")
+
+    def punch(self, name):
+        self.client, (offset, size), old = self.clients[1], self.some_range(), self.files[name].data
+        new = old[:offset] + bytes(len(old[offset:offset + size])) + old[offset + size:]
+        self.soak.journal.note(f"{self.name}: punch {size} bytes of {name} at {offset}")
+        try:
+            self.send_write(self.client.punch, name, offset, size)
+        except NoSpace:
+            self.no_space("punch", 2 * BLOCK)
+            found = self.client.read(self.handle(name))
+            agree(f"{self.name}/{name} after a refused punch", found, old, new)
+            new = found
+        self.store(name, new)
+        if offset < len(new):
+            hole = new[offset:self.client.next_data(self.handle(name), offset)]
+            assert not any(hole), f"{self.name}/{name} has data in the hole at {offset}"
+        self.done("punch")
+
+    def relabel(self, name):
+        self.client, file = self.clients[1], self.files[name]
+        label = None if file.label and self.dice.random() < 0.3 else self.payload(self.dice.choice((10, BLOCK)))
+        try:
+            self.client.set_label(self.handle(name), label)
+        except NoSpace:
+            self.refused("extended attribute", BLOCK)
+            return
+        self.files[name] = file._replace(label=label)
+        self.done("extended attribute")
 
     def rename(self, name):
         self.soak.journal.note(f"{self.name}: rename {name} to {(to := self.some_name())}")
@@ -181,7 +224,9 @@ class Volume(Subject):
         names = self.clients[0].names(folder)
         assert names == set(files), f"{what} lists {sorted(names)} instead of {sorted(files)}"
         for name, file in files.items():
-            agree(f"{what}/{name}", self.client.read(self.client.lookup(folder, name)), file.data)
+            handle = self.client.lookup(folder, name)
+            agree(f"{what}/{name}", self.client.read(handle), file.data)
+            assert self.clients[1].label(handle) == file.label, f"{what}/{name} has a wrong extended attribute"
 
     def verify(self):
         self.verify_folder(self.name, self.root, self.files)
@@ -195,7 +240,7 @@ class Volume(Subject):
     def step(self):
         self.client, name = self.dice.choice(self.clients), self.some_name()
         weights = {self.write_somewhere: 12, self.read: 8, self.resize: 2, self.rename: 1, self.remove: 0.5,
-                   self.remove_while_open: 0.5}
+                   self.remove_while_open: 0.5, self.punch: 2, self.allocate: 1, self.relabel: 2}
         (step,) = self.dice.choices(list(weights), weights.values())
         step = step if name in self.files else self.make
         self.soak.journal.note(f"{self.name}: {step.__name__} {name}")

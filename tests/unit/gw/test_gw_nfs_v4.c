@@ -1,4 +1,4 @@
-/* NFSv4.1 in simulated time: sessions that move between gateways, leases, exports, and COMPOUNDs that Linux never sends. */
+/* NFSv4 in simulated time: sessions that move between gateways, leases, exports, and COMPOUNDs that Linux never sends. */
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,6 +22,7 @@ static int setup(void **state)
     (void)state;
     w = world_create();
     ann.c.uid = bob.c.uid = 0;
+    ann.c.speaks_4_2 = true; /* and Bob 4.1 */
     world_mount(w, &ann.c, "ann", 1);
     world_mount(w, &bob.c, "bob", 1);
     return world_open(w, &ann, "file", 0666) != NFS4_OK ||
@@ -467,6 +468,136 @@ static void each_operation_is_checked_against_the_export(void **state)
     assert_int_equal(write_bytes(&bob, bob.open, 30000), NFS4ERR_BADHANDLE);
 }
 
+/* ---- Version 4.2 ---- */
+
+static uint32_t level_4(struct nfs_backend *b)
+{
+    (void)b;
+    return META_LEVEL_NFS42 - 1;
+}
+
+static void version_4_2_waits_for_level_5_but_an_old_map_ends_no_session(void **state)
+{
+    (void)state;
+    w->memory->backend.level = level_4;
+    v4_exchange_id(&ann.c, "ann", 2);
+    ASK(ann, NFS4ERR_MINOR_VERS_MISMATCH);
+    v4_begin(&bob.c, NULL);
+    ASK(bob, NFS4_OK);
+    v4_begin(&ann.c, NULL);
+    ASK(ann, V4_DISCONNECTED);
+}
+
+static void version_4_1_gains_nothing_and_4_2_refuses_the_rest(void **state)
+{
+    static const uint32_t missing[] = {60, 61, 63, 64, 65, 66, 67, 68, 70, 71};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(missing); i++) {
+        v4_begin(&ann.c, ann.file);
+        V4_OP(&ann.c, missing[i]);
+        ASK(ann, NFS4ERR_NOTSUPP);
+    }
+    v4_begin(&bob.c, bob.file);
+    v4_named(&bob.c, NFS4_GETXATTR, "a");
+    ASK(bob, NFS4ERR_OP_ILLEGAL);
+    for (struct user *u = &ann; u != NULL; u = u == &ann ? &bob : NULL) {
+        u->c.uid = 1000;
+        v4_begin_in(&u->c, "files");
+        V4_OP(&u->c, NFS4_ACCESS, UINT32_MAX);
+        V4_OP(&u->c, NFS4_GETATTR, 3, 1 << FATTR4_SUPPORTED_ATTRS, 0, 0);
+        ASK(*u, NFS4_OK);
+        assert_int_equal(xdr_get_u32(v4_result(&w->results, NFS4_ACCESS)), u == &ann ? 511 : 63);
+        assert_int_equal(xdr_get_u32(&w->results), u == &ann ? 511 - 32 : 63 - 32);
+        xdr_get_fixed(v4_result(&w->results, NFS4_GETATTR), 24); /* up to the third word */
+        assert_int_equal(xdr_get_u32(&w->results) >> FATTR4_XATTR_SUPPORT % 32, u == &ann);
+    }
+}
+
+static void attributes_change_once_and_only_in_a_writable_export(void **state)
+{
+    (void)state;
+    v4_begin(&ann.c, ann.file);
+    v4_set_xattr(&ann.c, NFS4_XATTR_CREATE, "a/b", FS_XATTR_VALUE_MAX, 'v');
+    assert_same_reply_everywhere();
+    v4_begin(&ann.c, ann.file);
+    V4_OP(&ann.c, NFS4_LISTXATTRS, 0, 0, 24);
+    v4_named(&ann.c, NFS4_GETXATTR, "a/b");
+    V4_OP(&ann.c, NFS4_LISTXATTRS, 0, 0, 23);
+    ASK(ann, NFS4ERR_TOOSMALL);
+    assert_memory_equal(xdr_get_fixed(v4_result(&w->results, NFS4_LISTXATTRS), 24).base,
+                        "\0\0\0\0\0\0\0\1\0\0\0\1\0\0\0\3a/b\0\0\0\0\1", 24);
+    assert_int_equal(xdr_get_u32(v4_result(&w->results, NFS4_GETXATTR)), FS_XATTR_VALUE_MAX);
+    w->link = &w->links[0]; /* a connection may not skip a request */
+    ASK(ann, NFS4ERR_TOOSMALL);
+    v4_begin(&ann.c, ann.file);
+    v4_named(&ann.c, NFS4_REMOVEXATTR, "a/b");
+    assert_same_reply_everywhere();
+    v4_begin(&ann.c, ann.file);
+    v4_set_xattr(&ann.c, NFS4_XATTR_REPLACE, "a/b", 1, 'v');
+    ASK(ann, NFS4ERR_NOXATTR);
+    w->memory->export.read_only = true;
+    v4_begin(&ann.c, ann.file);
+    v4_set_xattr(&ann.c, NFS4_XATTR_EITHER, "a/b", 1, 'v');
+    ASK(ann, NFS4ERR_ROFS);
+}
+
+/* Linux would count the slot as used although SEQUENCE had failed, and then lose its session. */
+static void a_value_beyond_the_size_of_a_request_fails_in_setxattr(void **state)
+{
+    (void)state;
+    for (uint32_t len = FS_XATTR_VALUE_MAX + 1; len < 40000; len *= 3) {
+        v4_begin(&ann.c, ann.file);
+        v4_set_xattr(&ann.c, NFS4_XATTR_EITHER, "a", len, 'v');
+        ASK(ann, NFS4ERR_XATTR2BIG);
+    }
+}
+
+static void a_punched_range_reads_as_zeros_and_is_found_as_a_hole(void **state)
+{
+    (void)state;
+    v4_begin(&ann.c, ann.file);
+    v4_write(&ann.c, ann.open, 0, 20000, 'x');
+    v4_on_range(&ann.c, NFS4_DEALLOCATE, ann.open, 5000, UINT64_MAX);
+    v4_seek(&ann.c, ann.open, 1, NFS4_CONTENT_HOLE);
+    v4_seek(&ann.c, ann.open, 8192, NFS4_CONTENT_DATA);
+    v4_on_range(&ann.c, NFS4_ALLOCATE, ann.open, 16384, 8000);
+    v4_seek(&ann.c, ann.open, 8192, NFS4_CONTENT_DATA);
+    v4_read(&ann.c, ann.open, 0, 5000);
+    v4_read(&ann.c, ann.open, 5000, 1000);
+    v4_seek(&ann.c, ann.open, 24384, NFS4_CONTENT_HOLE);
+    ASK(ann, NFS4ERR_NXIO);
+    static const uint64_t found[][2] = {{false, 8192}, {true, 20000}, {false, 16384}};
+    for (size_t i = 0; i < COUNT_OF(found); i++) {
+        assert_int_equal(xdr_get_bool(v4_result(&w->results, NFS4_SEEK)), found[i][0]);
+        assert_int_equal(xdr_get_u64(&w->results), found[i][1]);
+    }
+    assert_true(v4_has_read(&w->results, 5000, 'x') && v4_has_read(&w->results, 1000, 0));
+}
+
+static void space_is_changed_only_in_files_and_under_a_valid_stateid(void **state)
+{
+    (void)state;
+    assert_int_equal(world_lock(w, &bob), NFS4_OK);
+    for (uint32_t op = NFS4_ALLOCATE; op <= NFS4_DEALLOCATE;
+         op += NFS4_DEALLOCATE - NFS4_ALLOCATE) {
+        v4_begin_in(&ann.c, "files");
+        v4_on_range(&ann.c, op, (struct nfs4_stateid){0}, 0, 1);
+        ASK(ann, NFS4ERR_WRONG_TYPE);
+        v4_begin(&ann.c, ann.file);
+        v4_on_range(&ann.c, op, bob.lock, 0, 1);
+        ASK(ann, NFS4ERR_BAD_STATEID);
+        v4_begin(&ann.c, ann.file);
+        v4_on_range(&ann.c, op, ann.open, UINT64_MAX, 2);
+        ASK(ann, NFS4ERR_FBIG);
+        w->memory->export.read_only = true;
+        v4_begin(&ann.c, ann.file);
+        v4_on_range(&ann.c, op, ann.open, 0, 1);
+        ASK(ann, NFS4ERR_ROFS);
+        w->memory->export.read_only = false;
+    }
+}
+
 /* ---- Directories ---- */
 
 /* One entry fits into each reply. `directory` NULL: the root. */
@@ -558,6 +689,12 @@ int main(void)
         TEST(a_read_only_file_is_truncated_only_while_open_for_writing),
         TEST(one_request_may_read_and_write_several_times),
         TEST(each_operation_is_checked_against_the_export),
+        TEST(version_4_2_waits_for_level_5_but_an_old_map_ends_no_session),
+        TEST(version_4_1_gains_nothing_and_4_2_refuses_the_rest),
+        TEST(attributes_change_once_and_only_in_a_writable_export),
+        TEST(a_value_beyond_the_size_of_a_request_fails_in_setxattr),
+        TEST(a_punched_range_reads_as_zeros_and_is_found_as_a_hole),
+        TEST(space_is_changed_only_in_files_and_under_a_valid_stateid),
         TEST(the_root_tree_shows_only_what_the_client_may_mount),
     };
 

@@ -363,6 +363,34 @@ static void removed_files_that_were_open_get_no_name_again(void **state)
     world_destroy(w);
 }
 
+static void extended_attributes_are_kept_or_reported(void **state)
+{
+    static const char value[FS_XATTR_VALUE_MAX] = "value";
+    struct world *w = world_filled();
+
+    (void)state;
+    for (size_t i = FILES / 2; i < FILES; i++)
+        assert_int_equal(ask(w, (struct fs_request){.op = FS_XATTR_SET,
+                                                    .file = model[i].file,
+                                                    .name = {"name", 4},
+                                                    .text = {value, i % 20 ? 200 : sizeof(value)}})
+                             .status,
+                         0);
+    world_checkpoint(w);
+    world_keep(w);
+    for (int is_leaf = 0; is_leaf < 2; is_leaf++) {
+        const uint32_t page = page_find(w, "xattr", is_leaf ? "leaf" : "internal");
+        world_reset(w);
+        world_damage(w, DB_BLOCK + page - 1, 1, LOST);
+        world_recover(w);
+        assert_true(is_reported(w, "extended_attributes", NULL, NULL));
+        assert_int_equal(sql_number(w, "SELECT count(*) FROM xattr"),
+                         FILES / 2 - (is_leaf ? w->pages[page].rows : 0));
+        assert_int_equal(compare_with_model(w), 0);
+    }
+    world_destroy(w);
+}
+
 /* ---- The WAL ---- */
 
 enum { COMMITS = 40 };
@@ -420,6 +448,25 @@ static void a_damaged_wal_ends_early_and_later_data_is_kept(void **state)
         assert_true(before > 0);
         world_destroy(w);
     }
+}
+
+static void what_a_damaged_wal_has_written_into_a_hole_is_data(void **state)
+{
+    struct world *w = world_filled();
+    const uint64_t file = make(w, FS_CREATE, FS_ROOT, "sparse");
+
+    (void)state;
+    ask(w, (struct fs_request){
+               .op = FS_SETATTR, .file = file, .set_mask = FS_SET_SIZE, .set.size = 1 << 20});
+    add_commits(w, true);
+    w->data[file] = DATA_BYTES;
+    world_keep(w);
+    world_damage(w, WAL_BLOCK + 1, 1, LOST);
+    world_recover(w);
+    assert_int_equal(ask(w, (struct fs_request){.op = FS_SEEK, .file = file, .plus = true}).offset,
+                     12288);
+    assert_int_equal(compare_with_model(w), 0);
+    world_destroy(w);
 }
 
 static void the_start_of_a_checkpointed_wal_does_not_undo_its_end(void **state)
@@ -588,6 +635,8 @@ int main(void)
         cmocka_unit_test(any_flipped_bit_leaves_a_consistent_volume),
         cmocka_unit_test(contradicting_rows_are_repaired),
         cmocka_unit_test(removed_files_that_were_open_get_no_name_again),
+        cmocka_unit_test(extended_attributes_are_kept_or_reported),
+        cmocka_unit_test(what_a_damaged_wal_has_written_into_a_hole_is_data),
         cmocka_unit_test(a_damaged_wal_ends_early_and_later_data_is_kept),
         cmocka_unit_test(the_start_of_a_checkpointed_wal_does_not_undo_its_end),
         cmocka_unit_test(a_file_of_zeros_outlasts_a_damaged_wal),

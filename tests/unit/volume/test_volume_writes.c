@@ -264,6 +264,45 @@ static void a_write_that_is_refused_after_waiting_for_a_hole_is_over(void **stat
     assert_null(cut(1, 5, 0));
 }
 
+static void a_long_write_of_zeros_waits_for_others_and_they_for_it(void **state)
+{
+    (void)state;
+    assert_null(begin(1, 1, 500ull * MIB, 1));
+    assert_non_null(begin(2, 1, MIB, 1000ull * MIB));
+    writes_end(&writes, 1, 1);
+    assert_null(begin(2, 1, MIB, 1000ull * MIB));
+    assert_non_null(begin(1, 2, 900ull * MIB, 1));
+    assert_non_null(begin(1, 3, 1000ull * MIB, 2 * MIB));
+    assert_null(begin(1, 4, 0, MIB));
+    assert_null(begin(1, 5, 1002ull * MIB, 2 * MIB));
+    writes_end(&writes, 1, 4);
+    writes_end(&writes, 1, 5);
+    assert_int_equal(cut(1, 5, 0)->gateway, 2);
+}
+
+/* Since its epoch has ended, others may have written where it would record a hole. */
+static void a_report_of_zeros_counts_only_in_the_epoch_that_allowed_it(void **state)
+{
+    const struct volumes_head head = {.client = 1, .write = 1};
+    const struct fs_request report = {
+        .op = FS_WRITTEN, .file = 5, .len = 9ull * MIB, .zeroes = true, .cuts = 1};
+    const struct write zeros = {.gateway = 1, .number = 1, .range = {5, 0, report.len}};
+    uint8_t bytes[FS_REQUEST_MAX];
+
+    (void)state;
+    assert_null(writes_begin(&writes, &zeros, 2000 * NS_PER_S));
+    writes_answer(&writes, &zeros, true);
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct slice request = {bytes, fs_request_encode(&report, bytes, sizeof(bytes))};
+        struct admit a = {0};
+        struct fs_request admitted;
+        assert_null(admit_request(&writes, &head, 1, 1, 2000 * NS_PER_S, &request, &a));
+        assert_int_equal(fs_request_decode(request, &admitted), 0);
+        assert_int_equal(admitted.cuts, is_late ? UINT64_MAX : 1);
+        writes_end_all(&writes);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -282,6 +321,8 @@ int main(void)
         TEST(a_copy_is_known_for_two_minutes),
         TEST(who_has_just_come_knows_nothing_of_before),
         TEST(what_is_forgotten_early_is_unknown),
+        TEST(a_long_write_of_zeros_waits_for_others_and_they_for_it),
+        TEST(a_report_of_zeros_counts_only_in_the_epoch_that_allowed_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

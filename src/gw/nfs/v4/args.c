@@ -1,4 +1,4 @@
-/* Decodes the arguments of NFSv4.1 operations from XDR into struct nfs4_op. */
+/* Decodes the arguments of NFSv4 operations from XDR into struct nfs4_op. */
 
 #include "gw/nfs/v4/proto.h"
 
@@ -7,6 +7,7 @@ enum { HANDLE_MAX = 128, TIME_SIZE = 12, MACHINE_NAME_MAX = 255 };
 struct parser {
     struct xdr_in *in;
     struct nfs4_op *op;
+    uint32_t minor_version;
     enum nfs4_status status;
 };
 
@@ -99,6 +100,7 @@ static void parse_bitmap(struct parser *p)
         p->op->attrs.words[i] = xdr_get_u32(&words);
     while (words.at < words.end)
         p->op->attrs.has_more |= xdr_get_u32(&words) != 0;
+    nfs4_bitmap_limit(&p->op->attrs, p->minor_version);
 }
 
 static void parse_attrs(struct parser *p)
@@ -182,6 +184,47 @@ static void parse_readdir(struct parser *p)
     parse_getattr(p);
     refuse_if(p, op->offset == 1 || op->offset == 2, NFS4ERR_BAD_COOKIE);
     refuse_if(p, op->offset != 0 && op->verifier != 0, NFS4ERR_NOT_SAME);
+}
+
+/* ---- Holes and extended attributes ---- */
+
+static void parse_allocate(struct parser *p)
+{
+    parse_stateid(p);
+    p->op->offset = xdr_get_u64(p->in);
+    p->op->len = xdr_get_u64(p->in);
+    refuse_if(p, p->op->len == 0, NFS4ERR_INVAL);
+    refuse_if(p, p->op->offset >= FS_SIZE_MAX, NFS4ERR_FBIG);
+}
+
+static void parse_seek(struct parser *p)
+{
+    parse_stateid(p);
+    p->op->offset = xdr_get_u64(p->in);
+    parse_flags(p);
+    refuse_if(p, p->op->flags > NFS4_CONTENT_HOLE, NFS4ERR_INVAL);
+}
+
+static void parse_key(struct parser *p)
+{
+    const struct slice name = p->op->name = get_text(p->in);
+
+    refuse_if(p, name.len == 0, NFS4ERR_INVAL);
+    refuse_if(p, name.len > FS_NAME_MAX, NFS4ERR_NAMETOOLONG);
+    refuse_if(p, memchr(name.base, 0, name.len) != NULL, NFS4ERR_BADCHAR);
+}
+
+/* A value that is too long may not be here in full. */
+static void parse_setxattr(struct parser *p)
+{
+    parse_flags(p);
+    parse_key(p);
+    const uint32_t len = xdr_get_u32(p->in);
+    if (len > FS_XATTR_VALUE_MAX)
+        p->status = NFS4ERR_XATTR2BIG;
+    else
+        p->op->bytes = xdr_get_fixed(p->in, len);
+    refuse_if(p, p->op->flags > NFS4_XATTR_REPLACE, NFS4ERR_INVAL);
 }
 
 /* ---- Opens and locks ---- */
@@ -431,14 +474,22 @@ static void (*const parsers[NFS4_OPCODES])(struct parser *p) = {
     [NFS4_TEST_STATEID] = parse_stateids,
     [NFS4_DESTROY_CLIENTID] = parse_client,
     [NFS4_RECLAIM_COMPLETE] = parse_flags,
+    [NFS4_ALLOCATE] = parse_allocate,
+    [NFS4_DEALLOCATE] = parse_allocate,
+    [NFS4_SEEK] = parse_seek,
+    [NFS4_GETXATTR] = parse_key,
+    [NFS4_SETXATTR] = parse_setxattr,
+    [NFS4_LISTXATTRS] = parse_range,
+    [NFS4_REMOVEXATTR] = parse_key,
 };
 
-enum nfs4_status nfs4_op_parse(struct xdr_in *in, struct nfs4_op *out)
+enum nfs4_status nfs4_op_parse(struct xdr_in *in, uint32_t minor_version, struct nfs4_op *out)
 {
-    struct parser p = {in, out, NFS4_OK};
+    struct parser p = {in, out, minor_version, NFS4_OK};
+    const uint32_t end = minor_version < 2 ? NFS4_ALLOCATE : NFS4_OPCODES;
 
     *out = (struct nfs4_op){.code = xdr_get_u32(in)};
-    if (out->code < NFS4_ACCESS || out->code >= NFS4_OPCODES) {
+    if (out->code < NFS4_ACCESS || out->code >= end) {
         out->code = NFS4_ILLEGAL;
         p.status = NFS4ERR_OP_ILLEGAL;
     } else if (parsers[out->code] == NULL) {

@@ -69,6 +69,7 @@ static const uint8_t kinds[BITS] = {
     [FATTR4_TIME_MODIFY_SET] = WRITABLE,
     [FATTR4_MOUNTED_ON_FILEID] = OF_NUMBER,
     [FATTR4_SUPPATTR_EXCLCREAT] = CONSTANT,
+    [FATTR4_XATTR_SUPPORT] = CONSTANT,
 };
 
 /* ---- Bitmaps ---- */
@@ -107,6 +108,14 @@ static bool bitmap_has_only(const struct nfs4_bitmap *b, unsigned kind)
     const struct nfs4_bitmap selected = bitmap_select(b, kind);
 
     return !b->has_more && memcmp(selected.words, b->words, sizeof(b->words)) == 0;
+}
+
+void nfs4_bitmap_limit(struct nfs4_bitmap *b, uint32_t minor_version)
+{
+    if (minor_version < 2 && nfs4_bitmap_has(b, FATTR4_XATTR_SUPPORT)) {
+        b->words[FATTR4_XATTR_SUPPORT / 32] &= ~(1U << FATTR4_XATTR_SUPPORT % 32);
+        b->has_more = true;
+    }
 }
 
 void nfs4_bitmap_put(struct xdr_out *out, const struct nfs4_bitmap *b)
@@ -153,15 +162,16 @@ static void put_id(struct xdr_out *out, uint32_t id)
     xdr_put_opaque(out, text, (size_t)snprintf(text, sizeof(text), "%u", id));
 }
 
-static void put_supported(struct xdr_out *out, unsigned kind)
+static void put_supported(struct xdr_out *out, unsigned kind, uint32_t minor_version)
 {
     static const struct nfs4_bitmap all = {.words = {UINT32_MAX, UINT32_MAX, UINT32_MAX}};
-    const struct nfs4_bitmap supported = bitmap_select(&all, kind);
+    struct nfs4_bitmap supported = bitmap_select(&all, kind);
 
+    nfs4_bitmap_limit(&supported, minor_version);
     nfs4_bitmap_put(out, &supported);
 }
 
-static void put_constant(struct xdr_out *out, uint32_t bit)
+static void put_constant(struct xdr_out *out, uint32_t bit, uint32_t minor_version)
 {
     /* Those that are not listed are zero: handles never expire, and there are no ACLs. */
     static const uint32_t words[BITS] = {
@@ -170,13 +180,13 @@ static void put_constant(struct xdr_out *out, uint32_t bit)
         [FATTR4_CANSETTIME] = true,       [FATTR4_CASE_PRESERVING] = true,
         [FATTR4_CHOWN_RESTRICTED] = true, [FATTR4_HOMOGENEOUS] = true,
         [FATTR4_MAXLINK] = FS_LINKS_MAX,  [FATTR4_MAXNAME] = FS_NAME_MAX,
-        [FATTR4_NO_TRUNC] = true,
+        [FATTR4_NO_TRUNC] = true,         [FATTR4_XATTR_SUPPORT] = true,
     };
 
     if (bit == FATTR4_SUPPORTED_ATTRS)
-        put_supported(out, READABLE | WRITABLE);
+        put_supported(out, READABLE | WRITABLE, minor_version);
     else if (bit == FATTR4_SUPPATTR_EXCLCREAT)
-        put_supported(out, WRITABLE);
+        put_supported(out, WRITABLE, minor_version);
     else if (bit == FATTR4_MAXFILESIZE)
         xdr_put_u64(out, FS_SIZE_MAX);
     else if (bit == FATTR4_MAXREAD || bit == FATTR4_MAXWRITE)
@@ -255,7 +265,7 @@ static void put_values(struct xdr_out *out, const struct nfs4_bitmap *b,
 {
     for (uint32_t bit = bitmap_next(b, 0); bit < BITS; bit = bitmap_next(b, bit + 1)) {
         if (kinds[bit] == CONSTANT)
-            put_constant(out, bit);
+            put_constant(out, bit, object->minor_version);
         else if (kinds[bit] == OF_SPACE)
             xdr_put_u64(out, value_of_space(bit, object->space));
         else if (bit == FATTR4_MOUNTED_ON_FILEID && object->file == FS_ROOT)

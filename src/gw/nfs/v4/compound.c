@@ -1,5 +1,5 @@
 /*
- * Executes an NFSv4.1 COMPOUND, from its RPC record to its reply. Its operations run in order until
+ * Executes an NFSv4 COMPOUND, from its RPC record to its reply. Its operations run in order until
  * one fails.
  *
  * Arguments and results are kept in struct nfs4_compound. call.buf holds only file data or a
@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "gw/nfs/v4/internal.h"
+#include "meta/level.h"
 
 enum {
     RESULT_HEADER = 8,  /* opcode and status */
@@ -23,6 +24,7 @@ enum {
     ON_FILE = 2,     /* needs a current file handle */
     ON_SAVED = 4,
     CHANGES = 8, /* its reply is recorded by the volume's owner */
+    WRITES = 16, /* it changes a file too, but has no recorded reply (X3) */
 };
 
 static const struct operation {
@@ -57,7 +59,7 @@ static const struct operation {
     [NFS4_SECINFO] = {nfs4_secinfo, ON_FILE},
     [NFS4_SETATTR] = {nfs4_setattr, ON_FILE | CHANGES},
     [NFS4_VERIFY] = {nfs4_verify, ON_FILE},
-    [NFS4_WRITE] = {nfs4_write, ON_FILE},
+    [NFS4_WRITE] = {nfs4_write, ON_FILE | WRITES},
     [NFS4_BACKCHANNEL_CTL] = {nfs4_done, 0},
     [NFS4_BIND_CONN_TO_SESSION] = {nfs4_bind_conn, SESSIONLESS},
     [NFS4_EXCHANGE_ID] = {nfs4_exchange_id, SESSIONLESS},
@@ -69,6 +71,13 @@ static const struct operation {
     [NFS4_TEST_STATEID] = {nfs4_test_stateid, 0},
     [NFS4_DESTROY_CLIENTID] = {nfs4_destroy_clientid, SESSIONLESS},
     [NFS4_RECLAIM_COMPLETE] = {nfs4_reclaim_complete, 0},
+    [NFS4_ALLOCATE] = {nfs4_allocate, ON_FILE | CHANGES},
+    [NFS4_DEALLOCATE] = {nfs4_deallocate, ON_FILE | WRITES},
+    [NFS4_SEEK] = {nfs4_seek, ON_FILE},
+    [NFS4_GETXATTR] = {nfs4_getxattr, ON_FILE},
+    [NFS4_SETXATTR] = {nfs4_setxattr, ON_FILE | CHANGES},
+    [NFS4_LISTXATTRS] = {nfs4_listxattrs, ON_FILE},
+    [NFS4_REMOVEXATTR] = {nfs4_removexattr, ON_FILE | CHANGES},
 };
 
 static uint32_t buffer_size(const struct nfs_call *call)
@@ -251,7 +260,7 @@ static void compound_answer(struct nfs4_compound *c, enum nfs4_status status)
 static enum nfs4_status op_parse(const struct nfs4_compound *c, struct xdr_in *in,
                                  struct nfs4_op *op)
 {
-    const enum nfs4_status status = nfs4_op_parse(in, op);
+    const enum nfs4_status status = nfs4_op_parse(in, c->minor_version, op);
 
     if (status != NFS4_OK || op->code != NFS4_WRITE || in->at == c->args + c->data_at)
         return status;
@@ -356,9 +365,9 @@ void nfs4_head_parse(struct xdr_in args, struct nfs4_head *out)
 
     *out = (struct nfs4_head){.procedure = NFS_NULL};
     xdr_get_opaque(&args, NFS4_OPAQUE_MAX);
-    xdr_get_u32(&args);
-    for (uint32_t left = xdr_get_u32(&args); left > 0 && nfs4_op_parse(&args, &op) == NFS4_OK;
-         left--) {
+    const uint32_t minor_version = xdr_get_u32(&args);
+    for (uint32_t left = xdr_get_u32(&args);
+         left > 0 && nfs4_op_parse(&args, minor_version, &op) == NFS4_OK; left--) {
         if (op.code == NFS4_PUTFH && op.bytes.len == NFS_HANDLE_SIZE &&
             get_u64(op.bytes.base) != NFS4_ROOT_TREE)
             out->handle = op.bytes;
@@ -422,13 +431,36 @@ static void compound_survey(struct nfs4_compound *c)
 {
     struct xdr_in in = c->in;
     struct nfs4_op op;
+    enum nfs4_status status = NFS4_OK;
 
-    for (uint32_t i = 0; i < c->ops_count && op_parse(c, &in, &op) == NFS4_OK; i++) {
+    for (uint32_t i = 0; i < c->ops_count && (status = op_parse(c, &in, &op)) == NFS4_OK; i++) {
         if (i == 0)
             c->checksum = crc32c(c->call->rpc.cred.uid, in.at, (size_t)(in.end - in.at));
-        if ((operations[op.code].flags & CHANGES) != 0 || op.creates || op.code == NFS4_WRITE)
+        if ((operations[op.code].flags & (CHANGES | WRITES)) != 0 || op.creates)
             c->last_change = i;
     }
+    /* The session allows such a request, so it is for SETXATTR to refuse, and not for SEQUENCE. */
+    if (status == NFS4ERR_XATTR2BIG && c->request_len == UINT32_MAX)
+        c->request_len = NFS_CALL_MAX;
+}
+
+static uint32_t minor_version_max(const struct nfs4_compound *c)
+{
+    struct nfs_backend *b = c->v4->server->backend;
+
+    return b->level(b) >= META_LEVEL_NFS42 ? 2 : 1;
+}
+
+/* Clients try the highest version first, so only 4.0 ends a mount. A session of version 4.2 shows that
+ * another gateway has a newer map, and an error would end it (X3). */
+static void compound_refuse_version(struct nfs4_compound *c)
+{
+    if (c->minor_version == 2 && xdr_get_u32(&c->in) == NFS4_SEQUENCE)
+        nfs4_disconnect(c);
+    else
+        compound_answer(c, NFS4ERR_MINOR_VERS_MISMATCH);
+    if (c->minor_version == 0)
+        nfs_mount_log_old_version(c->call);
 }
 
 void nfs4_compound_run(struct nfs_call *call)
@@ -440,7 +472,7 @@ void nfs4_compound_run(struct nfs_call *call)
         return;
     }
     const struct slice tag = xdr_get_opaque(&c->in, NFS4_OPAQUE_MAX);
-    const uint32_t minor_version = xdr_get_u32(&c->in);
+    c->minor_version = xdr_get_u32(&c->in);
     c->ops_count = xdr_get_u32(&c->in);
     if (c->in.is_bad) {
         nfs_call_answer_garbage(call);
@@ -452,10 +484,8 @@ void nfs4_compound_run(struct nfs_call *call)
     xdr_put_opaque(c->out, tag.base, tag.len);
     c->count_at = c->out->len;
     xdr_put_u32(c->out, 0);
-    if (minor_version != NFS4_MINOR_VERSION) {
-        if (minor_version == 0) /* clients try higher ones first, and then go down */
-            nfs_mount_log_old_version(call);
-        compound_answer(c, NFS4ERR_MINOR_VERS_MISMATCH);
+    if (c->minor_version != 1 && c->minor_version != minor_version_max(c)) {
+        compound_refuse_version(c);
     } else if (c->ops_count == 0) {
         compound_answer(c, NFS4_OK);
     } else {

@@ -1,4 +1,4 @@
-/* The NFSv4.1 operations on a file's attributes and data. */
+/* The NFSv4 operations on a file's attributes and data. */
 
 #include <errno.h>
 
@@ -16,8 +16,15 @@ enum nfs4_status nfs4_with_access(struct nfs4_compound *c, nfs4_step_fn *then)
 
 static enum nfs4_status access_put(struct nfs4_compound *c)
 {
-    xdr_put_u32(c->out, c->op.flags & NFS4_MAY_ALL);
-    xdr_put_u32(c->out, c->op.flags & c->current.access);
+    const uint32_t may = c->current.access;
+    const uint32_t may_xattrs = (may & NFS4_MAY_READ ? NFS4_MAY_READ_XATTR : 0) |
+                                (may & NFS4_MAY_MODIFY ? NFS4_MAY_WRITE_XATTR : 0) |
+                                NFS4_MAY_LIST_XATTRS;
+    const uint32_t known =
+        c->op.flags & (c->minor_version < 2 ? NFS4_MAY_ALL : 2 * NFS4_MAY_LIST_XATTRS - 1);
+
+    xdr_put_u32(c->out, known);
+    xdr_put_u32(c->out, known & (may | may_xattrs));
     return NFS4_OK;
 }
 
@@ -43,9 +50,10 @@ static struct nfs4_object current_object(const struct nfs4_compound *c)
     static const struct fs_reply no_space;
     const struct nfs4_file *f = &c->current;
 
-    return (struct nfs4_object){f->volume, f->file, &f->attr,
-                                f->volume == NFS4_ROOT_TREE ? &no_space : &c->call->meta.reply,
-                                f->handle};
+    return (struct nfs4_object){
+        f->volume, f->file,
+        &f->attr,  f->volume == NFS4_ROOT_TREE ? &no_space : &c->call->meta.reply,
+        f->handle, c->minor_version};
 }
 
 static enum nfs4_status getattr_put(struct nfs4_compound *c)
@@ -214,4 +222,59 @@ enum nfs4_status nfs4_commit(struct nfs4_compound *c)
 {
     nfs4_request(c, NFS_COMMIT);
     return nfs4_execute(c, commit_put, NULL);
+}
+
+/* ---- Holes (RFC 7862) ---- */
+
+static enum nfs4_status seek_put(struct nfs4_compound *c)
+{
+    const struct fs_reply *reply = c->result.reply;
+
+    xdr_put_u32(c->out, reply->offset >= reply->attr.size);
+    xdr_put_u64(c->out, reply->offset);
+    return NFS4_OK;
+}
+
+enum nfs4_status nfs4_seek(struct nfs4_compound *c)
+{
+    struct fs_request *r = nfs4_request(c, NFS_GETATTR);
+
+    r->op = FS_SEEK;
+    r->offset = c->op.offset;
+    r->plus = c->op.flags == NFS4_CONTENT_HOLE;
+    return io_execute(c, seek_put);
+}
+
+static enum nfs4_status space_fail(struct nfs4_compound *c)
+{
+    return io_fail(c) != c->status ? NFS4ERR_WRONG_TYPE : c->status;
+}
+
+static enum nfs4_status space_execute(struct nfs4_compound *c)
+{
+    const enum nfs4_status status = nfs4_use_stateid(c, &c->call->args.request);
+
+    return status != NFS4_OK ? status : nfs4_execute(c, nfs4_done, space_fail);
+}
+
+enum nfs4_status nfs4_allocate(struct nfs4_compound *c)
+{
+    if (c->op.len > FS_SIZE_MAX - c->op.offset)
+        return NFS4ERR_FBIG;
+    struct fs_request *r = nfs4_request(c, NFS_SETATTR);
+    r->set_mask = FS_SET_SIZE | FS_SET_ALLOCATED;
+    r->offset = c->op.offset;
+    r->set.size = c->op.offset + c->op.len;
+    return space_execute(c);
+}
+
+/* One WRITE, whose range does not depend on the file's size: every copy of it must have the same (X3). */
+enum nfs4_status nfs4_deallocate(struct nfs4_compound *c)
+{
+    struct fs_request *r = nfs4_request(c, NFS_WRITE);
+
+    r->zeroes = true;
+    r->offset = c->op.offset;
+    r->len = MIN(c->op.len, FS_SIZE_MAX - c->op.offset);
+    return space_execute(c);
 }

@@ -33,7 +33,10 @@ enum {
     NFS4_MAY_LOOKUP = 2,
     NFS4_MAY_MODIFY = 4,
     NFS4_MAY_EXECUTE = 32,
-    NFS4_MAY_ALL = 63,
+    NFS4_MAY_ALL = 63, /* that a volume knows; version 4.2 derives the others */
+    NFS4_MAY_READ_XATTR = 64,
+    NFS4_MAY_WRITE_XATTR = 128,
+    NFS4_MAY_LIST_XATTRS = 256,
 };
 
 #define NFS4_OPEN_STATE (UINT32_MAX - 1) /* nfs4_stateid.volume of an open */
@@ -166,7 +169,7 @@ struct nfs4_compound {
     struct nfs_call *call;
     struct xdr_in in;
     struct xdr_out *out;
-    uint32_t ops_count, index;
+    uint32_t minor_version, ops_count, index;
     uint32_t last_change; /* the index of the last operation that changes a volume, or 0 */
     uint32_t checksum;    /* of the arguments after the first operation */
     uint32_t request_len; /* UINT32_MAX: more than fits */
@@ -242,9 +245,12 @@ void nfs4_root_describe(const struct nfs4_compound *c, struct nfs4_file *directo
 
 /* file.c */
 nfs4_step_fn nfs4_access, nfs4_getattr, nfs4_verify, nfs4_setattr, nfs4_readlink, nfs4_read,
-    nfs4_write, nfs4_commit;
+    nfs4_write, nfs4_commit, nfs4_seek, nfs4_allocate, nfs4_deallocate;
 enum nfs4_status nfs4_with_access(struct nfs4_compound *c, nfs4_step_fn *then);
 enum nfs4_status nfs4_require_regular(enum fs_type type);
+
+/* xattr.c */
+nfs4_step_fn nfs4_getxattr, nfs4_setxattr, nfs4_listxattrs, nfs4_removexattr;
 
 /* open.c */
 nfs4_step_fn nfs4_open, nfs4_open_downgrade, nfs4_close;

@@ -196,8 +196,9 @@ enum {
 bool nfs4_put_entry(struct nfs4_compound *c, struct xdr_out *list, const struct fs_entry *entry)
 {
     uint8_t handle[NFS_HANDLE_SIZE];
-    const struct nfs4_object object = {c->current.volume, entry->file,
-                                       entry->has_attr ? &entry->attr : NULL, NULL, handle};
+    const struct nfs4_object object = {
+        c->current.volume, entry->file, entry->has_attr ? &entry->attr : NULL, NULL, handle,
+        c->minor_version};
     struct xdr_out longer = *list;
 
     if (entry->has_attr && nfs4_bitmap_has(&c->op.attrs, FATTR4_FILEHANDLE))

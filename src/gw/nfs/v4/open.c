@@ -353,7 +353,7 @@ bool nfs4_close_ahead(struct nfs4_compound *c)
     struct nfs4_op next;
 
     if (c->index + 1 == c->ops_count || c->index < c->last_change || !volume_keeps_opens(c) ||
-        nfs4_op_parse(&in, &next) != NFS4_OK || next.code != NFS4_CLOSE)
+        nfs4_op_parse(&in, c->minor_version, &next) != NFS4_OK || next.code != NFS4_CLOSE)
         return false;
     c->op.stateid = next.stateid;
     struct nfs4_open *open = nfs4_open_find(c->v4, next.stateid.id);

@@ -1,5 +1,6 @@
 /*
- * The bytes of NFS version 4.1 (RFC 8881, with the XDR of RFC 5662): operations and attributes.
+ * The bytes of NFS version 4.1 (RFC 8881, with the XDR of RFC 5662) and of what we have of version
+ * 4.2 (RFC 7862 and 8276): operations and attributes.
  *
  * Pure. Slices of what was parsed point into the call's bytes.
  */
@@ -10,7 +11,6 @@
 #include "gw/nfs/proto.h"
 
 enum {
-    NFS4_MINOR_VERSION = 1,
     NFS4_OPAQUE_MAX = 1024,
     NFS4_SESSION_SIZE = 16,
     NFS4_STATEID_SIZE = 16,
@@ -24,12 +24,14 @@ enum nfs4_status {
     NFS4_OK = 0,
     NFS4ERR_PERM = 1,
     NFS4ERR_NOENT = 2,
+    NFS4ERR_NXIO = 6,
     NFS4ERR_ACCESS = 13,
     NFS4ERR_EXIST = 17,
     NFS4ERR_XDEV = 18,
     NFS4ERR_NOTDIR = 20,
     NFS4ERR_ISDIR = 21,
     NFS4ERR_INVAL = 22,
+    NFS4ERR_FBIG = 27,
     NFS4ERR_NOSPC = 28,
     NFS4ERR_ROFS = 30,
     NFS4ERR_NAMETOOLONG = 63,
@@ -74,13 +76,16 @@ enum nfs4_status {
     NFS4ERR_ENCR_ALG_UNSUPP = 10079,
     NFS4ERR_NOT_ONLY_OP = 10081,
     NFS4ERR_WRONG_TYPE = 10083,
+    NFS4ERR_NOXATTR = 10095,
+    NFS4ERR_XATTR2BIG = 10096,
 
     /* Never sent. The operation goes on after nfs_call_execute(), or after something that it has started. */
     NFS4_EXECUTE = 20000,
     NFS4_PENDING,
 };
 
-/* The numbers in between are of version 4.0, delegations, pNFS, named attributes and Kerberos. */
+/* The numbers in between are of version 4.0, delegations, pNFS, named attributes and Kerberos;
+ * and in version 4.2 of copying, cloning, hints, READ_PLUS and WRITE_SAME. */
 enum nfs4_opcode {
     NFS4_ACCESS = 3,
     NFS4_CLOSE = 4,
@@ -122,6 +127,13 @@ enum nfs4_opcode {
     NFS4_TEST_STATEID = 55,
     NFS4_DESTROY_CLIENTID = 57,
     NFS4_RECLAIM_COMPLETE = 58,
+    NFS4_ALLOCATE = 59, /* version 4.2 begins here */
+    NFS4_DEALLOCATE = 62,
+    NFS4_SEEK = 69,
+    NFS4_GETXATTR = 72,
+    NFS4_SETXATTR = 73,
+    NFS4_LISTXATTRS = 74,
+    NFS4_REMOVEXATTR = 75,
     NFS4_OPCODES,
     NFS4_ILLEGAL = 10044,
 };
@@ -173,10 +185,13 @@ enum nfs4_attribute {
     FATTR4_TIME_MODIFY_SET = 54,
     FATTR4_MOUNTED_ON_FILEID = 55,
     FATTR4_SUPPATTR_EXCLCREAT = 75,
+    FATTR4_XATTR_SUPPORT = 82, /* only in version 4.2 */
 };
 
 enum { NFS4_SHARE_READ = 1, NFS4_SHARE_WRITE = 2, NFS4_SHARE_BOTH = 3 };
 enum { NFS4_READ_LOCK = 1, NFS4_WRITE_LOCK, NFS4_READ_LOCK_WAIT, NFS4_WRITE_LOCK_WAIT };
+enum { NFS4_CONTENT_DATA, NFS4_CONTENT_HOLE };
+enum { NFS4_XATTR_EITHER, NFS4_XATTR_CREATE, NFS4_XATTR_REPLACE };
 
 /* ---- args.c ---- */
 
@@ -201,13 +216,13 @@ struct nfs4_op {
     uint32_t code;
     struct slice name, to_name;
     struct slice owner; /* of a client ID, an open or a lock */
-    struct slice bytes; /* a handle, a session ID, a link's text, a list of stateids */
+    struct slice bytes; /* a handle, a session ID, a link's text, a value, a list of stateids */
     struct nfs4_stateid stateid;
     struct nfs4_bitmap attrs;
     struct slice values; /* of `attrs` */
     uint64_t client, verifier;
     uint64_t offset, len; /* READDIR: the cookie, and the size of the result at most */
-    uint32_t flags;       /* also access bits, a channel's direction, SECINFO's style */
+    uint32_t flags; /* also access bits, a channel's direction, what to seek, and other options */
     uint32_t type, major, minor;
     uint32_t sequence, slot;
     struct nfs4_channel fore, back;
@@ -219,7 +234,7 @@ struct nfs4_op {
 
 /* Returns the error if the arguments alone decide on one; nothing can be parsed after that. A
  * WRITE's `len` bytes of data are left in `in`. */
-enum nfs4_status nfs4_op_parse(struct xdr_in *in, struct nfs4_op *out);
+enum nfs4_status nfs4_op_parse(struct xdr_in *in, uint32_t minor_version, struct nfs4_op *out);
 
 struct nfs4_stateid nfs4_stateid_get(struct xdr_in *in);
 void nfs4_stateid_put(struct xdr_out *out, struct nfs4_stateid stateid);
@@ -232,6 +247,7 @@ struct nfs4_object {
     const struct fs_attr *attr;   /* NULL: only its number is known */
     const struct fs_reply *space; /* of FS_STATFS; NULL: those attributes are left out */
     const uint8_t *handle;
+    uint32_t minor_version;
 };
 
 static inline bool nfs4_bitmap_has(const struct nfs4_bitmap *b, uint32_t bit)
@@ -239,6 +255,8 @@ static inline bool nfs4_bitmap_has(const struct nfs4_bitmap *b, uint32_t bit)
     return (b->words[bit / 32] >> bit % 32 & 1) != 0;
 }
 
+/* Makes the bits that this version does not have count as unknown ones. */
+void nfs4_bitmap_limit(struct nfs4_bitmap *b, uint32_t minor_version);
 void nfs4_bitmap_put(struct xdr_out *out, const struct nfs4_bitmap *b);
 bool nfs4_attrs_are_readable(const struct nfs4_bitmap *b);
 bool nfs4_attrs_need_file(const struct nfs4_bitmap *b); /* more than its number */

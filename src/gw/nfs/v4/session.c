@@ -5,7 +5,8 @@
 #define EXCHANGE_NON_PNFS  0x00010000U
 #define EXCHANGE_UPDATE    0x40000000U
 #define EXCHANGE_CONFIRMED 0x80000000U
-#define EXCHANGE_FLAGS     0x40070103U /* all that a client may send */
+#define EXCHANGE_FLAGS     0x40070103U /* all that a client may send, … */
+#define EXCHANGE_FENCE_OPS 0x00000004U /* … and in version 4.2 this; we do not grant it */
 
 enum {
     SESSION_FLAGS = 7,
@@ -72,7 +73,7 @@ enum nfs4_status nfs4_exchange_id(struct nfs4_compound *c)
     const uint32_t uid = c->call->rpc.cred.uid;
     struct nfs4_client *client = nfs4_client_of_owner(c->v4, owner, NFS4_CONFIRMED);
 
-    if ((c->op.flags & ~EXCHANGE_FLAGS) != 0)
+    if ((c->op.flags & ~(EXCHANGE_FLAGS | (c->minor_version >= 2 ? EXCHANGE_FENCE_OPS : 0))) != 0)
         return NFS4ERR_INVAL;
     if ((c->op.flags & EXCHANGE_UPDATE) != 0)
         return exchange_update(c, client);

@@ -12,7 +12,7 @@ rpcbind -w
 
 showmount -e 10.0.2.2 | grep '^/home '
 mount 10.0.2.2:/home /mnt
-grep ' /mnt .*vers=4\.1' /proc/mounts
+grep ' /mnt .*vers=4\.2' /proc/mounts
 mkdir -p "/mnt/projects/$me"
 echo "hello from $me" >"/mnt/$me"
 for _ in $(seq 600); do

@@ -1,15 +1,17 @@
 /*
  * Random reads, writes and truncations of one file, each compared with a copy in memory.
  *
- *   random_io [--direct] SEED OPERATIONS PATH...
+ *   random_io [--holes] [--direct] SEED OPERATIONS PATH...
  *
  * With several paths to the same file, each is used for a while, then closed, and the next one
  * opened: what was written through one must be seen through the other. --direct: O_DIRECT, past the
- * client's cache. Exit 0: all was as it should be; 1: says what was not.
+ * client's cache. --holes: it also allocates, punches and seeks.
+ * Exit 0: all was as it should be; 1: says what was not.
  */
 
 #define _GNU_SOURCE
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,7 +25,7 @@ enum { SIZE_MAX_ = 1 << 20, LEN_MAX = 96 << 10, TURN = 40, PAGE = 4096 };
 
 static uint64_t seed, state;
 static long step;
-static bool is_direct;
+static bool is_direct, has_holes;
 static int fd;
 static size_t size; /* of the file */
 static uint8_t model[SIZE_MAX_];
@@ -120,9 +122,45 @@ static void random_map(void)
         fail("not unmapped", at);
 }
 
+static void random_fallocate(bool punches)
+{
+    size_t at = random_below(SIZE_MAX_), len = random_len(at, SIZE_MAX_);
+
+    if (fallocate(fd, punches ? FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE : 0, (off_t)at,
+                  (off_t)len) != 0)
+        fail("not punched or allocated", at);
+    if (punches)
+        memset(model + at, 0, len);
+    else
+        grow(at + len);
+}
+
+static void random_seek(void)
+{
+    size_t at = random_below((uint32_t)size + 1);
+    const off_t data = lseek(fd, (off_t)at, SEEK_DATA);
+
+    if (data < 0 && errno != ENXIO)
+        fail("no answer to a seek", at);
+    for (; at < (data < 0 ? size : (size_t)data); at++) {
+        if (model[at] != 0)
+            fail("data in a hole", at);
+    }
+}
+
 static void random_step(void)
 {
-    switch (random_below(8)) {
+    const uint32_t what = random_below(has_holes ? 12 : 8);
+
+    switch (what) {
+    case 8:
+    case 9:
+    case 10:
+        random_fallocate(what != 8);
+        break;
+    case 11:
+        random_seek();
+        break;
     case 0:
         random_truncate();
         break;
@@ -153,6 +191,9 @@ static void use(const char *path)
 
 int main(int argc, char **argv)
 {
+    has_holes = argc > 1 && strcmp(argv[1], "--holes") == 0;
+    argc -= has_holes;
+    argv += has_holes;
     is_direct = argc > 1 && strcmp(argv[1], "--direct") == 0;
     argc -= is_direct;
     argv += is_direct;

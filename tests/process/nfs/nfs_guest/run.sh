@@ -37,7 +37,7 @@ counted() {
 }
 
 attach() { # FOLDER PORT [OPTION...]
-    local folder=$1 port=$2 options=nfsvers=4.1
+    local folder=$1 port=$2 options=nfsvers=$version
     shift 2
     [ "$version" != 3 ] || options=vers=3,proto=tcp,mountproto=tcp,nolock,mountport=$port
     mkdir -p "$folder"
@@ -106,7 +106,7 @@ killed() { # INDEX
 # Neither rpcbind nor statd runs here.
 default_mount() {
     mount -o "port=${ports[0]}" 10.0.2.2:/ /mnt &&
-        grep -q ' /mnt .*vers=4\.1' /proc/mounts && [ "$(ls /mnt)" = home ] &&
+        grep -q ' /mnt .*vers=4\.2' /proc/mounts && [ "$(ls /mnt)" = home ] &&
         flock /mnt/home/default true && df /mnt/home && umount /mnt/home /mnt
 }
 
@@ -114,7 +114,7 @@ default_mount() {
 docker_mount() {
     local options=addr=10.0.2.2,port=${ports[0]}
     ! mount -i -t nfs -o "$options,nfsvers=4" :/home /mnt 2>/dev/null && [ "$(host logged nfsvers=4.1)" -gt 0 ] &&
-        mount -i -t nfs -o "$options,nfsvers=4.1" :/home /mnt && [ -d /mnt/names ] && umount /mnt
+        mount -i -t nfs -o "$options,nfsvers=$version" :/home /mnt && [ -d /mnt/names ] && umount /mnt
 }
 
 # The new gateway knows neither the session nor the open file, which is then opened a second time.
@@ -160,6 +160,54 @@ restore_from_snapshot() {
         ! touch /a/.snapshot/monday/kept/small 2>/dev/null
 }
 
+lent() { /x/lent/ld-linux-x86-64.so.2 --library-path /x/lent "/x/lent/$1" "${@:2}"; }
+xattrs_of() (cd "$1" && find . -print0 | sort -z | xargs -0 /x/lent/ld-linux-x86-64.so.2 --library-path /x/lent /x/lent/getfattr -d)
+kib_of() { du -k "$1" | cut -f 1; }
+
+# The mount's gateway and then the volume's owner are killed while it runs.
+through_failovers() {
+    local pid node
+    "$@" &
+    pid=$!
+    for node in 0 "$(host owner)"; do
+        sleep 1
+        host kill "$node" >/dev/null
+        host start "$node" >/dev/null
+    done
+    wait $pid
+}
+
+attributes_and_holes() { mkdir /a/v42 && /x/v42 /a/v42 /b/v42; }
+
+# rsync copies from the volume, since the guest's own file systems may lack extended attributes.
+copies_keep_attributes_and_holes() {
+    local copy
+    mkdir /a/rich && tar -xf /x/source.tar -C /a/rich src/volume/fs && echo end | dd of=/a/rich/sparse bs=1M seek=8 status=none &&
+        lent setfattr -n user.of -v folder /a/rich/src && lent setfattr -n user.of -v file /a/rich/sparse /a/rich/src/volume/fs/* &&
+        chmod 444 /a/rich/sparse && xattrs_of /b/rich >/tmp/xattrs && [ "$(grep -c '^user.of=' /tmp/xattrs)" -gt 20 ] || return
+    host cli snapshot create volume:home@rich >/dev/null
+    through_failovers lent rsync -aXS /a/rich/ /a/by-rsync/ && cp -a /a/.snapshot/rich/rich /a/by-cp || return
+    for copy in /b/by-rsync /b/by-cp; do
+        diff -r /b/rich $copy && xattrs_of $copy | cmp - /tmp/xattrs && [ "$(kib_of $copy/sparse)" -le 4 ] || return
+    done
+}
+
+disk_images() {
+    qemu-img create -q -o preallocation=falloc /a/full.raw 64M && [ "$(kib_of /b/full.raw)" = 65536 ] &&
+        qemu-img create -q /a/disk.raw 8G && dd if=/bin/bash of=/a/disk.raw bs=1M seek=5000 conv=notrunc status=none &&
+        through_failovers qemu-img convert -O qcow2 /a/disk.raw /a/disk.qcow2 && qemu-img convert /a/disk.qcow2 /a/back.raw &&
+        qemu-img compare -q /b/disk.raw /b/back.raw && [ "$(kib_of /b/back.raw)" -lt 2048 ] && rm /a/*.raw /a/disk.qcow2
+}
+
+# Linux renames a file that it has open instead of removing it, so one check of unlink/14 finds a link.
+pjdfstest() (
+    printf '#!/bin/sh\nmd5sum | cut -c -32\n' >/usr/bin/openssl && chmod +x /usr/bin/openssl && mkdir /a/pjdfstest && cd /a/pjdfstest || exit
+    for script in /x/pjdfstest/tests/*/*.t; do dash "$script" 2>&1 | sed "s|^|$script |"; done >/tmp/checks
+    grep -c ' \(not \)\?ok ' /tmp/checks
+    grep ' not ok ' /tmp/checks | grep -v '# TODO' | tee /tmp/failed
+    [ "$(grep -c ' ok ' /tmp/checks)" -gt 8000 ] && [ "$(wc -l </tmp/failed)" -le 1 ] && ! grep -qv 'unlink/14' /tmp/failed
+)
+
 mounts || exit
 if [ "$version" != 3 ]; then
     step "a mount with default options" default_mount
@@ -169,6 +217,19 @@ if [ "$version" != 3 ]; then
     step "a broken lock stops writes" broken_lock_stops_writes
 fi
 step "files are restored from .snapshot" restore_from_snapshot
+if [ "$version" = 4.2 ]; then
+    step "4.2: extended attributes and holes" attributes_and_holes
+    step "4.2: random I/O with holes, through two nodes" /x/random_io --holes "$RANDOM" 300 /a/holes /b/holes
+    step "4.2: the same past the cache, with failovers" through_failovers /x/random_io --holes --direct "$RANDOM" 600 /a/holes-2
+    step "4.2: rsync -aXS and cp -a" copies_keep_attributes_and_holes
+    step "4.2: qemu-img" disk_images
+fi
+if [ -x /x/fsx ]; then
+    step "suite: fsx" /x/fsx -q -S 0 -N 15000 -P /tmp /a/fsx-1
+    step "suite: fsx with small files" /x/fsx -q -S 0 -N 15000 -l 6000 -o 2000 -P /tmp /a/fsx-2
+    step "suite: fsx past the cache, with failovers" through_failovers /x/fsx -q -S 0 -N 15000 -Z -R -W -P /tmp /a/fsx-3
+    step "suite: pjdfstest" pjdfstest
+fi
 step "POSIX" /x/posix /a /b
 step "POSIX, each call with each kind of file" /x/matrix /b
 step "root is nobody" root_is_nobody
