@@ -75,9 +75,10 @@ static struct fetch *fetch_start(struct fetcher *f, struct client_handle *image,
     return x;
 }
 
-void fetcher_start(struct fetcher *f, struct client_handle *image, struct vfs_attempt *a)
+uint32_t fetcher_start(struct fetcher *f, struct client_handle *image, struct vfs_attempt *a)
 {
     struct fetch *x = fetcher_find(f, &a->missed);
+    const uint32_t pages = x == NULL ? a->missed.len / VFS_BLOCK : 0;
 
     check(a->missed.len > 0 && a->count < VFS_FETCHES_MAX);
     MARK_IF(x != NULL, requests_share_a_fetched_page);
@@ -86,6 +87,7 @@ void fetcher_start(struct fetcher *f, struct client_handle *image, struct vfs_at
     x->holders++;
     a->fetched[a->count++] = &x->pages;
     a->missed.len = 0;
+    return pages;
 }
 
 int fetch_result(const struct vfs_attempt *a)

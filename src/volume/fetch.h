@@ -33,8 +33,8 @@ void fetcher_deinit(struct fetcher *f); /* it is idle, or the loop is dead */
 bool fetcher_has_room(const struct fetcher *f);
 bool fetcher_is_idle(const struct fetcher *f); /* no read is in flight, so images may be closed */
 
-/* Adds what the attempt has missed to what it has fetched. */
-void fetcher_start(struct fetcher *f, struct client_handle *image, struct vfs_attempt *a);
+/* Adds what the attempt has missed to what it has fetched. Returns how many pages are read for that. */
+uint32_t fetcher_start(struct fetcher *f, struct client_handle *image, struct vfs_attempt *a);
 
 /* Of the last one: 0; -EINPROGRESS; or why it failed. Only with 0 may the attempt be made again. */
 int fetch_result(const struct vfs_attempt *a);

@@ -489,7 +489,8 @@ static void owned_park(struct owned *v, struct owner_request *r)
     MARK(request_is_parked_for_a_page);
     r->parked_ns = loop_now(v->owners->loop);
     list_push(&v->parked, &r->link);
-    fetcher_start(&v->fetcher, v->image, &r->db.attempt);
+    /* Counted now, when no job runs, or a cleaning job would be blamed for them (strain.h). */
+    v->disk.misses_total += fetcher_start(&v->fetcher, v->image, &r->db.attempt);
 }
 
 /* If a read has failed, the worker repeats it, and draws the conclusions. */

@@ -130,6 +130,21 @@ static int world_teardown(void **state)
     return 0;
 }
 
+static uint64_t misses_total(struct world *w)
+{
+    struct list rows;
+    uint64_t total = 0;
+
+    list_init(&rows);
+    owners_metrics(w->parties[w->owner].owners, &rows);
+    list_for_each (pos, &rows) {
+        const struct metric_row *row = container_of(pos, struct metric_row, link);
+        total += row->table == &strain_metrics ? row->figures[1] : 0;
+    }
+    metric_rows_free(&rows);
+    return total;
+}
+
 /* ---- Tests ---- */
 
 static void missing_pages_are_fetched_together(void **state)
@@ -137,12 +152,15 @@ static void missing_pages_are_fetched_together(void **state)
     enum { COUNT = 10 * DEPTH };
     struct world *w = *state;
 
+    world_pass(w, 1500); /* it has measured its database */
+    const uint64_t misses = misses_total(w);
     w->reads = 0;
     const uint64_t trips = run(w, READ, 0, COUNT, 1237);
     print_message("%u requests: %llu reads in %llu round trips\n", COUNT,
                   (unsigned long long)w->reads, (unsigned long long)trips);
     assert_in_range(w->reads, COUNT, 4 * COUNT);
     assert_in_range(trips, 1, COUNT / 5);
+    assert_in_range(misses_total(w) - misses, COUNT, 4 * COUNT);
 }
 
 /* Entry 0 is cached, and from now on pages do not come. Most askers wait for one. */
