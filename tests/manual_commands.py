@@ -3,9 +3,9 @@
 
     tests/manual_commands.py SKERRY REPOSITORY
 
-Looks at each `skerry ...` in a code block or in backquotes, and at backquoted commands that leave out the program's
-name but have an option, such as `pool set POOL --tag ssd`. The program's own table is `skerry help --reference`.
-No command is run.
+Looks at each `skerry ...` in a code block or in backquotes, at backquoted commands that leave out the program's name,
+such as `pool set POOL --tag ssd`, and at backquoted options that stand alone. It also checks the names of settings
+after `config`. The program's own tables are `skerry help --reference` and `--settings`. No other command is run.
 """
 
 import re
@@ -13,6 +13,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 Options = dict[str, bool]  # whether each takes a value
 Table = dict[tuple[str, ...], Options]  # by the command's words; () has the global options
@@ -20,14 +21,39 @@ Table = dict[tuple[str, ...], Options]  # by the command's words; () has the glo
 FENCE = re.compile(r"^( *)```.*?^\1```", re.DOTALL | re.MULTILINE)
 SPAN = re.compile(r"`([^`]+)`")
 # Where a shell expects a command: at the start, or after a prompt, an operator, a variable or a wrapper.
-START = r"(?:^|[#$|;&(]|--|\b(?:sudo|do|then|watch|ssh \S+|podman exec(?: -\w+)* \S+|podman run .* -v \S+(?= ))|\w=\S*|Next:)"
+START = r"(?:^|[#$|;&(]|--|\b(?:sudo|do|then|watch|ssh \S+|podman exec(?: -\w+)* \S+|podman run .* -v \S+(?= ))|\w=\S*(?= )|Next:)"
 CALL = re.compile(START + r" *(?:[\w./]*(?:build|bin)/)?(?<![\w-])(?<![=@])skerry +(?=[a-z-])")
 WORD = re.compile(r"""(?:"[^"]*"|'[^']*'|\$\([^)]*\)|(?<=\w)\|(?=\w)|[^\s|;&<>()#"'])+|\S""")
 ALIASES = {"ls": ["list"], "rm": ["delete", "remove"]}
+# The options of other programs that the documents name without their command.
+FOREIGN = {
+    "aws": "--sse",
+    "bench/ and tests/": "--disk-mib --image-mib --loop --only --profile --publish --vitastor --without",
+    "helm": "--no-hooks",
+    "nvme": "--ctrl-loss-tmo --dhchap-ctrl-secret --dhchap-secret --keep-alive-tmo",
+    "podman": "--cap-add --device --ipc --user",
+    "pvesm": "--bwlimit --content --disable --skerry-prefix",
+    "qemu-img": "--target-is-zero",
+    "rbd": "--export-format",
+    "rsync": "--checksum --delete --itemize-changes",
+}
 
 
-def read_table(skerry: str) -> Table:
-    text = subprocess.run([skerry, "help", "--reference"], check=True, capture_output=True, text=True).stdout
+class Program(NamedTuple):
+    table: Table
+    settings: set[str]
+
+
+def read_help(skerry: str, option: str) -> str:
+    return subprocess.run([skerry, "help", option], check=True, capture_output=True, text=True).stdout
+
+
+def read_program(skerry: str) -> Program:
+    settings = re.findall(r"^\| `([\w.]+)` \|", read_help(skerry, "--settings"), re.MULTILINE)
+    return Program(read_table(read_help(skerry, "--reference")), set(settings))
+
+
+def read_table(text: str) -> Table:
     options: Options = {"-h": False}
     table: Table = {(): options}
     for line in text.splitlines():
@@ -66,8 +92,11 @@ def is_placeholder(word: str) -> bool:
     return not re.fullmatch(r"[a-z][a-z0-9-]*", word)
 
 
-def faults(table: Table, text: str) -> Iterator[str]:
+def call_faults(program: Program, text: str) -> Iterator[str]:
+    table = program.table
     words = command_words(table, words_of(text))
+    if words and words[0].startswith("-"):
+        yield f"there is no global option {words[0]}"
     command = find_command(table, words)
     if not command:
         named = [word for word in words[:3] if not is_placeholder(word)]
@@ -78,6 +107,8 @@ def faults(table: Table, text: str) -> Iterator[str]:
     has_verbs = any(known[:-1] == command for known in table)
     if has_verbs and rest and not is_placeholder(rest[0]):
         yield f"there is no command {' '.join(command)} {rest[0]}"
+    if command[0] == "config" and rest and re.fullmatch(r"[a-z][\w.]*", rest[0]) and rest[0] not in program.settings:
+        yield f"there is no setting {rest[0]}"
     is_value = False
     for word in rest:
         name = word.split("=")[0]
@@ -86,36 +117,76 @@ def faults(table: Table, text: str) -> Iterator[str]:
         is_value = not is_value and table[command].get(word, False)
 
 
+def spans_of(text: str) -> list[str]:
+    return [" ".join(span.replace("\\|", "|").split()) for span in SPAN.findall(FENCE.sub("", text))]
+
+
+def is_short_call(table: Table, span: str) -> bool:
+    """A command without the program's name. `df -i` is another program, and `pool … has …` is a message."""
+    words = span.split()
+    if len(find_command(table, words)) > 1:
+        return True
+    if len(words) < 2 or "…" in words[1]:
+        return False
+    has_verbs = any(len(known) > 1 and known[0] == words[0] for known in table)
+    return has_verbs or ((words[0],) in table and any(word.startswith("--") for word in words))
+
+
 def calls(table: Table, text: str) -> Iterator[str]:
     """What follows the program's name in each call."""
     lines = [line for block in FENCE.finditer(text) for line in block.group().replace("\\\n", " ").splitlines()]
-    spans = [" ".join(span.replace("\\|", "|").split()) for span in SPAN.findall(FENCE.sub("", text))]
+    spans = spans_of(text)
     for line in lines + spans:
         for call in CALL.finditer(line.strip()):
             yield line.strip()[call.end():]
-    for span in spans:
-        if len(find_command(table, span.split())) > 1:
-            yield span
+    yield from (span for span in spans if is_short_call(table, span))
 
 
-def check_self(table: Table) -> None:
-    """A parser that finds nothing would pass any manual."""
-    for text, count in (("`skerry pool set POOL --tags a`", 1), ("`pool set POOL --tags a`", 1), ("`skerry pool frob`", 1),
-                        ("```\none# skerry --dir /d status --frob | skerry node frob\n```", 2),
-                        ("```\nsudo build/skerry image ls -o json --label -x | grep --color a # --b\n```", 0)):
-        found = [fault for call in calls(table, text) for fault in faults(table, call)]
-        assert len(found) == count, f"{text}: {found}"
+def lone_option_faults(table: Table, text: str) -> Iterator[str]:
+    known = {name for options in table.values() for name in options} | set(" ".join(FOREIGN.values()).split())
+    for span in spans_of(text):
+        if span.startswith("--"):
+            for name in re.findall(r"(?<!\S)--[a-z][\w-]*", span):
+                if name not in known:
+                    yield f"no command has the option {name}; if it is another program's, add it to FOREIGN"
+
+
+def faults(program: Program, text: str) -> Iterator[str]:
+    for call in calls(program.table, text):
+        yield from (f"{fault}: {call}" for fault in call_faults(program, call))
+    yield from lone_option_faults(program.table, text)
+
+
+def check_self(program: Program) -> None:
+    """A parser that finds nothing would pass any manual. Each text must have a fault for each of its mistakes."""
+    for text, mistakes in (
+        ("`skerry frob`", ["frob"]),
+        ("`skerry pool frob`", ["frob"]),
+        ("`pool frob POOL`", ["frob"]),
+        ("`skerry pool set POOL --tags a`", ["--tags"]),
+        ("`pool set POOL --tags a`", ["--tags"]),
+        ("`map --replicas 3`", ["--replicas"]),
+        ("`skerry --frob status`", ["--frob"]),
+        ("`--yes --frob`", ["--frob"]),
+        ("`config set disk.frob 1`", ["disk.frob"]),
+        ("```\none# skerry --dir /d status --frob | skerry node frob\n```", ["--frob", "frob"]),
+        ("```\nsudo build/skerry image ls -o json --label -x | grep --color a # --b\n```", []),
+        ("`df -i`, `pool … has …`, `--yes`, `--sse AES256`, `config set disk.memory 1G`", []),
+    ):
+        found = [fault.split(":")[0].split(";")[0].split()[-1] for fault in faults(program, text)]
+        assert found == mistakes, f"{text}: {found}"
 
 
 def main() -> None:
     if len(sys.argv) != 3:
         sys.exit("usage: manual_commands.py SKERRY REPOSITORY")
-    table, root = read_table(sys.argv[1]), Path(sys.argv[2])
-    check_self(table)
-    paths = [root / "README.md", root / "CONTRIBUTING.md", *sorted(root.glob("docs/**/*.md")), *sorted(root.glob("deploy/**/*.md"))]
-    found = [(path, call) for path in paths for call in calls(table, path.read_text(encoding="utf-8"))]
-    wrong = [f"{path}: {fault}: {call}" for path, call in found for fault in faults(table, call)]
-    print("\n".join(wrong) or f"{len(found)} commands exist")
+    program, root = read_program(sys.argv[1]), Path(sys.argv[2])
+    check_self(program)
+    patterns = ("README.md", "CONTRIBUTING.md", "SECURITY.md", "docs/**/*.md", "deploy/**/*.md")
+    texts = {path: path.read_text(encoding="utf-8") for pattern in patterns for path in sorted(root.glob(pattern))}
+    wrong = [f"{path}: {fault}" for path, text in texts.items() for fault in faults(program, text)]
+    count = sum(1 for text in texts.values() for _ in calls(program.table, text))
+    print("\n".join(wrong) or f"{count} commands exist")
     sys.exit(1 if wrong else 0)
 
 
