@@ -349,7 +349,7 @@ static bool request_attempt(struct db *db, struct db_request *r, bool only_reads
 
     vfs_set_attempt(db->vfs, &r->attempt);
     if (only_reads)
-        rc = tables_execute(&db->tables, r->request, now, db->memory, db->reply, &len);
+        rc = tables_attempt(&db->tables, r->request, now, db->memory, db->reply, &len);
     else
         request_touch(db, r);
     vfs_set_attempt(db->vfs, NULL);

@@ -131,9 +131,7 @@ bool tables_is_lookup(const struct tables *t, struct slice request)
         return false;
     if (req.op == FS_WRITE_CHECK)
         return fs_tail_is_known(t->files, req.file);
-    if (req.op == FS_CLOSE)
-        return fs_close_is_lookup(t->files, &req);
-    return req.op == FS_OPEN || req.op == FS_GETATTR || req.op == FS_LOOKUP ||
+    return req.op == FS_OPEN || req.op == FS_CLOSE || req.op == FS_GETATTR || req.op == FS_LOOKUP ||
            req.op == FS_ACCESS || req.op == FS_READLINK || req.op == FS_READ_CHECK ||
            req.op == FS_SEEK || req.op == FS_XATTR_GET || req.op == FS_XATTR_LIST;
 }
@@ -146,6 +144,17 @@ bool tables_only_reads(const struct tables *t, struct slice request)
         return op == FS_READDIR || tables_is_lookup(t, request);
     return op == BUCKET_GET || op == BUCKET_HEAD || op == BUCKET_PIN || op == BUCKET_LIST ||
            op == BUCKET_VERSIONS || op == BUCKET_UPLOADS || op == BUCKET_PARTS;
+}
+
+int tables_attempt(struct tables *t, struct slice request, struct tables_time now, uint8_t *memory,
+                   uint8_t *out, size_t *len)
+{
+    struct fs_request req;
+
+    if (t->files != NULL && *(const uint8_t *)request.base == FS_CLOSE &&
+        fs_request_decode(request, &req) == 0 && !fs_close_is_lookup(t->files, &req))
+        return -EAGAIN;
+    return tables_execute(t, request, now, memory, out, len);
 }
 
 /* 0, or what SQLite said. */

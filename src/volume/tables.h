@@ -54,11 +54,14 @@ void tables_set_tickets(struct tables *t, uint64_t ticket, uint64_t ticket_now);
 int tables_execute(struct tables *t, struct slice request, struct tables_time now, uint8_t *memory,
                    uint8_t *out, size_t *len);
 
-/* It reads a few rows of a file system, and changes none. */
+/* Whether it is for tables_attempt(). These read no page, so the loop may ask. A look-up needs only a
+ * few rows of a file system. */
+bool tables_only_reads(const struct tables *t, struct slice request);
 bool tables_is_lookup(const struct tables *t, struct slice request);
 
-/* It changes no row, whatever it finds. */
-bool tables_only_reads(const struct tables *t, struct slice request);
+/* As tables_execute(), but it changes no row. -EAGAIN: it would, as the CLOSE of a stored open does. */
+int tables_attempt(struct tables *t, struct slice request, struct tables_time now, uint8_t *memory,
+                   uint8_t *out, size_t *len);
 
 /* Reads the rows that a change names, so that their pages are cached. It ignores errors, and changes nothing. */
 void tables_touch(struct tables *t, struct slice request, uint8_t *memory);

@@ -199,6 +199,28 @@ static void a_cached_request_waits_for_no_page_of_another(void **state)
     finish_all(w, 0);
 }
 
+/* Whether a CLOSE only reads depends on a row, whose page may be missing too. */
+static void a_close_is_parked_like_any_request(void **state)
+{
+    const struct fs_request close = {.op = FS_CLOSE, .file = FS_ROOT, .lock.client = 1};
+    struct world *w = *state;
+    static struct question closing;
+
+    if (w->kind != MAP_VOLUME_FILES)
+        return;
+    run(w, READ, 0, 4 * DEPTH, 1237);
+    park_many(w);
+    question_start(w, &closing, &close, false);
+    world_pass(w, 10);
+    assert_false(closing.is_done);
+    start(w, &other, READ, 0);
+    assert_int_equal(finish(w, &other), 0);
+    w->pages_result = 0;
+    finish_all(w, 0);
+    question_wait(w, &closing);
+    assert_int_equal(closing.reply.status, 0);
+}
+
 static void requests_for_one_page_share_its_read(void **state)
 {
     struct world *w = *state;
@@ -279,6 +301,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(missing_pages_are_fetched_together),
         cmocka_unit_test(a_cached_request_waits_for_no_page_of_another),
+        cmocka_unit_test(a_close_is_parked_like_any_request),
         cmocka_unit_test(requests_for_one_page_share_its_read),
         cmocka_unit_test(reads_are_right_among_changes_and_checkpoints),
         cmocka_unit_test(a_lost_page_fails_only_requests_and_not_the_volume),
