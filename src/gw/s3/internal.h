@@ -243,6 +243,7 @@ struct s3_request {
         uint64_t body;                 /* that they belong to, if it is pinned */
         uint64_t segments_ms;          /* when they were asked for */
         uint64_t asked_ms;             /* … and the next ones, which may not come */
+        struct slice tags;             /* in `tags`, if the answer is to have them */
         bool is_asking, is_fresh;
         bool has_given;               /* bytes to the client, in this turn */
         uint32_t first, count, depth; /* pieces in use, in order; at most */

@@ -52,12 +52,13 @@ if mc rm --versions --force --bypass new/locked/large; then fail "a locked versi
 mc cat new/locked/large | cmp - large || fail "an encrypted upload"
 { timeout 20 mc watch new/locked 2>&1 || true; } | has 'not supported' || fail "mc watch is not told that there are no events"
 
-mc -q cp --tags a=b --attr colour=red large new/photos/tagged
+mc -q cp --tags 'a=b%20c%2B&d=' --attr colour=red large new/photos/tagged
 timeout 20 mc ready new || fail "mc ready"
 mc mb old/back
 mc -q mirror --preserve new/photos old/back || fail "mc cannot copy out"
 mc cat old/back/tagged | cmp - large || fail "an object that was copied out"
 mc stat old/back/tagged | has red || fail "metadata is lost on the way out"
+mc tag list --json old/back/tagged | jq -e '.tagset == {"a": "b c+", "d": ""}' || fail "tags are lost on the way out"
 
 mc mb new/state
 mc version enable new/state

@@ -11,7 +11,7 @@ import time
 import traceback
 import uuid
 from datetime import datetime, timedelta, timezone
-from urllib.parse import urlsplit
+from urllib.parse import parse_qsl, urlsplit
 
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
@@ -233,6 +233,21 @@ def an_unsigned_delete_of_many_is_judged_key_by_key(b, _):
     s3.delete_bucket_policy(Bucket=b)
     s3.put_bucket_acl(Bucket=b, ACL="public-read-write")
     assert len(anonymous.delete_objects(**many)["Deleted"]) == 3
+
+
+@case
+def a_download_has_its_tags_if_it_asks_and_may_read_them(b, at):
+    def told(method="GET", directive="ACCESS", **options):
+        answer = send(method, f"/{b}/k", headers={"x-amz-tagging-directive": directive}, **options).getresponse()
+        assert answer.status == 200
+        return dict(parse_qsl(answer.headers.get("x-amz-tagging", ""), keep_blank_values=True))
+
+    s3.put_object(**at, Body=os.urandom(100_000), ACL="public-read")
+    assert told() == {}
+    for tags in {f"{n}" + "€" * 100: "€" * 100 for n in range(10)}, {"a b": "c+d&e=/%", "f": ""}:
+        s3.put_object_tagging(**at, Tagging={"TagSet": [{"Key": key, "Value": value} for key, value in tags.items()]})
+        assert told() == told("HEAD") == tags
+    assert told(directive="COPY") == told(signed=False) == {}
 
 
 @case

@@ -150,6 +150,11 @@ void s3_answer_attrs(struct s3_request *r)
         snprintf(text, sizeof(text), "%u", f->tags_count);
         s3_answer_header(r, "x-amz-tagging-count", text);
     }
+    if (r->get.tags.len > 0) {
+        char tags[S3_TAGS_HEADER_SIZE];
+        s3_tags_to_header(r->get.tags, tags);
+        s3_answer_header(r, "x-amz-tagging", tags);
+    }
     s3_answer_encryption(r, &r->get.cipher);
 }
 

@@ -395,6 +395,17 @@ static enum s3_step get_begin(struct s3_request *r)
     return s3_object_ask(r);
 }
 
+/* MinIO's extension, by which mc preserves tags. The owner withholds those that may not be read. */
+static void keep_tags(struct s3_request *r)
+{
+    const struct slice tags = r->meta.reply.attrs.tags;
+
+    r->get.tags.len = 0;
+    if (r->meta.result == 0 && tags.len > 0 &&
+        s3_slice_is(s3_header(&r->headers, "x-amz-tagging-directive"), "ACCESS"))
+        r->get.tags = (struct slice){memcpy(r->tags, tags.base, tags.len), tags.len};
+}
+
 /* As s3_object_keep(). If a part was asked for, its checksum takes the place of the object's. */
 static enum s3_step keep_object_or_part(struct s3_request *r)
 {
@@ -407,6 +418,7 @@ static enum s3_step keep_object_or_part(struct s3_request *r)
         r->meta.result == 0 && bucket_entry_next(r->meta.reply.entries, &(size_t){0}, &part);
     if (r->get.is_part && s3_stored_sum(part.object.headers, &kind, &text))
         s3_slice_copy(text, sum, sizeof(sum));
+    keep_tags(r);
     if (s3_object_keep(r) == S3_REFUSED)
         return S3_REFUSED;
     if (!r->get.is_part && r->meta.request.part > 1)

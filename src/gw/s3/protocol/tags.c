@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/check.h"
+
 enum { KEY_CHARACTERS_MAX = 128, VALUE_CHARACTERS_MAX = 256 };
 
 static bool is_tag_text(struct slice utf8, size_t characters_max)
@@ -46,6 +48,22 @@ enum s3_error s3_tags_from_header(struct slice query, struct pairs *out)
 
     return s3_query_parse(&decoded, query) ? store(&decoded.params, S3_OBJECT_TAGS_MAX, out)
                                            : S3_INVALID_TAG;
+}
+
+void s3_tags_to_header(struct slice tags, char out[S3_TAGS_HEADER_SIZE])
+{
+    struct slice key, value;
+    size_t len = 0;
+
+    check(tags.len <= BUCKET_TAGS_MAX); /* the lengths in a pair leave room for the separators */
+    for (size_t at = 0; pairs_next(tags, &at, &key, &value);) {
+        if (len > 0)
+            out[len++] = '&';
+        len += s3_uri_encode(key, true, out + len, S3_TAGS_HEADER_SIZE - len);
+        out[len++] = '=';
+        len += s3_uri_encode(value, true, out + len, S3_TAGS_HEADER_SIZE - len);
+    }
+    out[len] = '\0';
 }
 
 enum s3_error s3_tags_from_tree(json_t *set, uint32_t count_max, struct pairs *out)

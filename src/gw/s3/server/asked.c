@@ -7,8 +7,8 @@
  * operation, or promises something about the object, is never silently ignored: we obey it, it asks
  * for what is true anyway, or we refuse the request.
  *
- * A header is judged only on the operations that it is for. Clients send others along, as mc sends
- * x-amz-tagging-directive with a GET, and there they mean nothing.
+ * A header is judged only on the operations that it is for. Clients send others along, and there they
+ * mean nothing, or something else: mc sends x-amz-tagging-directive with a GET (get.c).
  */
 
 /* Sets of operations. */
