@@ -358,6 +358,7 @@ int bucket_forget(struct bucket_call *c); /* there too */
 int bucket_object_open(struct bucket_call *c, struct bucket_object_row *out);
 /* COPY, PART_COPY. -ESTALE: it is another object by now, or none. */
 int bucket_source_open(struct bucket_call *c, struct bucket_object_row *out);
+int bucket_object_precheck(struct bucket_call *c); /* do the request's conditions hold for now? */
 /* May an object of now->size take the place of what is under the request's key? Then *there is
  * that (or id 0), and *now has its id and time. Or c->is_past. */
 int bucket_object_prepare(struct bucket_call *c, struct bucket_object_row *there,

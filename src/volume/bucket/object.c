@@ -116,6 +116,16 @@ static int object_judge(const struct bucket_call *c, const struct bucket_object_
 
 /* ---- changes ---- */
 
+int bucket_object_precheck(struct bucket_call *c)
+{
+    struct bucket_object_row there;
+
+    if (!c->req->if_absent && !c->req->if_match && !c->req->if_match_any)
+        return 0;
+    const int rc = bucket_version_get(c, &c->bucket, c->req->key, 0, &there);
+    return rc != 0 ? rc : object_judge(c, &there, 0);
+}
+
 int bucket_object_prepare(struct bucket_call *c, struct bucket_object_row *there,
                           struct bucket_object_row *now)
 {

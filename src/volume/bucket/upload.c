@@ -24,6 +24,8 @@ int bucket_upload(struct bucket_call *c)
 
     if (rc == 0)
         rc = bucket_may_create(c);
+    if (rc == 0)
+        rc = bucket_object_precheck(c);
     if (rc == 0 && bucket_must_encrypt(c))
         rc = -EKEYREJECTED;
     if (rc == 0)

@@ -395,6 +395,11 @@ def conditions_hold():
     assert expect(ask("GET", "/raw/c", range="bytes=5-"), 416, "InvalidRange").headers["content-range"] == "bytes */3"
     expect(ask("PUT", "/raw/nothing", b"", if_match='"aa"'), 404, "NoSuchKey")
     expect(ask("PUT", "/raw/c", b"", if_match='"aa"'), 412, "PreconditionFailed")
+    for condition in {"if_none_match": "*"}, {"if_match": etag}:  # where minio-go sends them
+        expect(ask("POST", "/raw/c?uploads=", **condition), 412, "PreconditionFailed")
+    for target, condition in ("/raw/nothing", {"if_none_match": "*"}), ("/raw/c", {"if_match": hashlib.md5(b"two").hexdigest()}):
+        upload = expect(ask("POST", target + "?uploads=", **condition), 200).find("UploadId")[0]
+        expect(ask("DELETE", f"{target}?uploadId={upload}"), 204)
     part = expect(ask("GET", "/raw/c", range="bytes=1-100"), 206)
     assert part.body == b"wo" and part.headers["content-range"] == "bytes 1-2/3"
     expect(ask("GET", "/raw/c", range="bytes=1-", if_range=etag), 200)

@@ -86,6 +86,7 @@ static void answer_stored(struct s3_request *r, const char *name)
         s3_answer_header(r, name, text);
 }
 
+/* S3 has conditions only for the completion, but minio-go sends them only here. */
 static enum s3_step upload_run(struct s3_request *r)
 {
     struct s3_xml_out out;
@@ -93,7 +94,7 @@ static enum s3_step upload_run(struct s3_request *r)
 
     if (r->state == NEW) {
         if (s3_stored_from_headers(r) == S3_REFUSED || store_algorithm(r) == S3_REFUSED ||
-            s3_attrs_take_headers(r) == S3_REFUSED)
+            s3_attrs_take_headers(r) == S3_REFUSED || s3_put_conditions(r) == S3_REFUSED)
             return S3_REFUSED;
         r->meta.request.object.headers = (struct slice){r->stored, r->stored_len};
         r->state = ASKED;
