@@ -323,7 +323,7 @@ static void admin_bucket_create(struct admin_op *op)
         admin_answer(op, 201, json_incref(op->rows));
 }
 
-/* BUCKET_DROP, BUCKET_PURGE or BUCKET_PURGE_STOP. */
+/* BUCKET_DROP, BUCKET_PURGE_STOP, or BUCKET_PURGE, which first asks for the bucket's number. */
 static void bucket_end(struct admin_op *op, enum bucket_op how)
 {
     const struct map_volume *v = map_volume_of_buckets(op->admin->map);
@@ -334,7 +334,12 @@ static void bucket_end(struct admin_op *op, enum bucket_op how)
 
     if (admin_bucket_follow(op))
         return;
-    if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO) {
+    /* A missing bucket is asked for too: this may be the repetition of the request that deleted it. */
+    if (v != NULL && op->state == ADMIN_ASK && !op->u.ask.call.changes &&
+        (result == 0 || result == -ENXIO)) {
+        request.id = r.object.id;
+        admin_bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
+    } else if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO) {
         admin_answer_not_found(op, "bucket");
     } else if (result < 0) {
         admin_bucket_refusal(op, op->name, result);
@@ -344,6 +349,9 @@ static void bucket_end(struct admin_op *op, enum bucket_op how)
     } else if (how != BUCKET_DROP && op->admin->map->level < META_LEVEL_PURGE) {
         problem_before_upgrade(&p);
         admin_answer_problem(op, &p);
+    } else if (how == BUCKET_PURGE) {
+        request.op = BUCKET_HEAD;
+        admin_bucket_ask(op, v, &request, ADMIN_ASK_READ);
     } else {
         admin_bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
     }

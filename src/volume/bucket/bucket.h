@@ -163,10 +163,10 @@ enum bucket_op {
     BUCKET_SWEEPS,
     /* Feature level 4. body, begun_epoch. -ENOENT: some of its bytes may have been freed */
     BUCKET_PIN,
-    /* Feature level 5, for the administrator. As DROP; but a bucket with objects is emptied in the
-     * background (reply.more), and dropped then. Meanwhile SWEEPS has an `is_marker` entry for it:
-     * `objects` are left, object.size were removed, object.id are locked; object.modified_ns is not 0
-     * while it waits for those */
+    /* Feature level 5, for the administrator. `id` is the object.id from HEAD. As DROP; but a bucket
+     * with objects is emptied in the background (reply.more), and dropped then. Meanwhile SWEEPS has
+     * an `is_marker` entry for it: `objects` are left, object.size were removed, object.id are
+     * locked; object.modified_ns is not 0 while it waits for those */
     BUCKET_PURGE,
     BUCKET_PURGE_STOP, /* the bucket stays, with what is left */
     BUCKET_OP_LAST = BUCKET_PURGE_STOP

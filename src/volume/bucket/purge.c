@@ -1,5 +1,5 @@
 /*
- * A *purge* deletes a bucket with all that it holds (../README.md, B14). Cleaning walks the bucket
+ * A *purge* deletes a bucket with all that it holds (../README.md, B15). Cleaning walks the bucket
  * in *passes*, a step at a time, and drops it once it is empty. A pass that has met locked versions
  * is repeated after an hour.
  *
@@ -80,6 +80,8 @@ int bucket_purge_start(struct bucket_call *c)
 {
     int rc = open_for_administrator(c);
 
+    if (rc == 0 && c->req->id != c->bucket.number)
+        rc = -ENXIO; /* it has come late, and is meant for an earlier bucket of this name */
     if (rc == 0)
         rc = bucket_drop(c);
     if (rc != -ENOTEMPTY)

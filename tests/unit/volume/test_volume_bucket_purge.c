@@ -53,6 +53,17 @@ static void fill(struct world *w, const char *name, int count)
     }
 }
 
+static int purge_number(struct world *w, const char *name, uint64_t number)
+{
+    return ask(
+        w, &(struct bucket_request){.op = BUCKET_PURGE, .bucket = text_slice(name), .id = number});
+}
+
+static int purge(struct world *w, const char *name)
+{
+    return purge_number(w, name, ADMIN(w, name, BUCKET_HEAD) == 0 ? w->r.object.id : 0);
+}
+
 static bool step(struct world *w)
 {
     bool has_more;
@@ -91,13 +102,44 @@ static void only_the_administrator_purges_and_only_at_its_level(void **state)
 
     (void)state;
     make(w, "b", false);
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), -EAGAIN);
+    assert_int_equal(purge(w, "b"), -EAGAIN);
     assert_int_equal(buckets_upgrade(w->b, META_LEVEL_PURGE), 0);
     assert_int_equal(ANN(w, "b", .op = BUCKET_PURGE), -EACCES);
     assert_int_equal(ANN(w, "b", .op = BUCKET_PURGE_STOP), -EACCES);
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), 0);
+    assert_int_equal(purge(w, "b"), 0);
     assert_false(w->r.more); /* it was empty */
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), -ENXIO);
+    assert_int_equal(purge(w, "b"), -ENXIO);
+    world_close(w);
+}
+
+static void a_late_purge_spares_the_next_bucket_of_its_name(void **state)
+{
+    struct world *w = world_at(META_LEVEL_LAST);
+
+    (void)state;
+    make(w, "b", false);
+    assert_int_equal(ADMIN(w, "b", BUCKET_HEAD), 0);
+    const uint64_t first = w->r.object.id;
+    assert_int_equal(purge(w, "b"), 0);
+    make(w, "b", false);
+    fill(w, "b", 1);
+    assert_int_equal(purge_number(w, "b", first), -ENXIO);
+    settle(w);
+    assert_int_equal(ANN(w, "b", .op = BUCKET_GET, .key = text_slice("k0")), 0);
+    world_close(w);
+}
+
+static void a_full_pool_does_not_hold_up_a_purge(void **state)
+{
+    struct world *w = world_at(META_LEVEL_LAST);
+
+    (void)state;
+    make(w, "b", true);
+    fill(w, "b", 300);
+    buckets_set_room(w->b, 0, true);
+    assert_int_equal(purge(w, "b"), 0);
+    settle(w);
+    assert_int_equal(ADMIN(w, "b", BUCKET_HEAD), -ENXIO);
     world_close(w);
 }
 
@@ -115,7 +157,7 @@ static void each_next_owner_goes_on_until_nothing_is_left(void **state)
     assert_int_equal(ANN(w, "b", .op = BUCKET_UPLOAD, .key = text_slice("u")), 0);
     const uint64_t upload = w->r.upload, source = put(w, "b", "source", (struct bucket_attrs){0});
     settle(w);
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), 0);
+    assert_int_equal(purge(w, "b"), 0);
     assert_true(w->r.more);
 
     static const enum bucket_op adding[] = {BUCKET_BEGIN, BUCKET_PUT, BUCKET_UPLOAD, BUCKET_COPY};
@@ -163,7 +205,7 @@ static void locked_versions_stay_and_never_come_to_light(void **state)
     put(w, "b", "held", none);
     put(w, "b", "held", held);
     fill(w, "b", 3);
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), 0);
+    assert_int_equal(purge(w, "b"), 0);
     settle(w);
     struct bucket_entry e = listed(w);
     assert_true(e.object.modified_ns != 0 && e.object.id == 3 && e.objects == 4 &&
@@ -187,7 +229,7 @@ static void locked_versions_stay_and_never_come_to_light(void **state)
                                                      .key = text_slice("held"),
                                                      .attrs.hold = BUCKET_HOLD_OFF}),
                      0);
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), 0); /* which does not wait for the hour */
+    assert_int_equal(purge(w, "b"), 0); /* which does not wait for the hour */
     settle(w);
     assert_int_equal(ADMIN(w, "b", BUCKET_HEAD), -ENXIO);
     world_close(w);
@@ -200,7 +242,7 @@ static void a_marker_that_appears_behind_the_pass_goes_too(void **state)
     (void)state;
     make(w, "b", true);
     fill(w, "b", 300);
-    assert_int_equal(ADMIN(w, "b", BUCKET_PURGE), 0);
+    assert_int_equal(purge(w, "b"), 0);
     assert_true(step(w));
     assert_int_equal(ANN(w, "b", .op = BUCKET_REMOVE, .key = text_slice("k99")), 0);
     settle(w);
@@ -219,8 +261,8 @@ static void purges_take_turns_and_can_be_paused_and_stopped(void **state)
     make(w, "small", false);
     fill(w, "large", 1000);
     fill(w, "small", 1);
-    assert_int_equal(ADMIN(w, "large", BUCKET_PURGE), 0);
-    assert_int_equal(ADMIN(w, "small", BUCKET_PURGE), 0);
+    assert_int_equal(purge(w, "large"), 0);
+    assert_int_equal(purge(w, "small"), 0);
     buckets_pause_lifecycle(w->b, true);
     assert_false(step(w));
     buckets_pause_lifecycle(w->b, false);
@@ -242,6 +284,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_administrator_purges_and_only_at_its_level),
+        cmocka_unit_test(a_late_purge_spares_the_next_bucket_of_its_name),
+        cmocka_unit_test(a_full_pool_does_not_hold_up_a_purge),
         cmocka_unit_test(each_next_owner_goes_on_until_nothing_is_left),
         cmocka_unit_test(locked_versions_stay_and_never_come_to_light),
         cmocka_unit_test(a_marker_that_appears_behind_the_pass_goes_too),

@@ -340,7 +340,9 @@ static void a_damaged_wal_does_not_resume_a_cancelled_purge(void **state)
     struct model late = {.bucket = "plain", .key = "late"};
 
     (void)state;
-    assert_true(ask(w, REQUEST(PURGE, NONE), "", "plain", NULL).more);
+    struct bucket_request purge = REQUEST(PURGE, NONE);
+    purge.id = ask(w, REQUEST(HEAD, NONE), "", "plain", NULL).object.id;
+    assert_true(ask(w, purge, "", "plain", NULL).more);
     vfs_pack_wal(w->vfs);
     world_checkpoint(w);
     assert_int_equal(ask(w, REQUEST(PURGE_STOP, NONE), "", "plain", NULL).status, 0);
