@@ -269,6 +269,7 @@ static const struct cli_option s3_key_import_options[] = {
 static const struct cli_option bucket_delete_options[] = {
     {"--force", NULL, "delete its objects too; needs --yes"},
     {"--yes", NULL, "confirm that the data may be destroyed"},
+    {"--cancel", NULL, "stop the job of --force, and keep the objects that are left"},
     {NULL, NULL, NULL},
 };
 
@@ -1088,8 +1089,8 @@ const struct cli_command cli_commands[] = {
      cli_bucket_set},
     {"bucket", "delete", "NAME", 1, 1, bucket_delete_options, "delete a bucket",
      "Without --force it must have no objects. With it, a job deletes all versions and then the "
-     "bucket, which takes no uploads meanwhile. The job waits for versions under object lock; "
-     "`skerry jobs cancel NAME` ends it. Unfinished uploads are aborted.",
+     "bucket, which takes no uploads meanwhile. The job waits for versions under object lock. "
+     "Unfinished uploads are aborted.",
      cli_bucket_delete},
     {"map", NULL, "IMAGE[@SNAPSHOT]", 1, 1, map_options, "map an image as a local block device",
      "Prints the device, /dev/nbdN, also linked as /dev/skerry/IMAGE. A separate daemon talks to "

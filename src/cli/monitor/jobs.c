@@ -89,6 +89,9 @@ static void add_exact_command(const json_t *job, char dst[PROBLEM_TEXT_MAX])
         snprintf(dst + len, left, ", or run skerry node drain %s --undo", cli_text_of(job, "name"));
     else if (kind == &job_kind_drain_osd)
         snprintf(dst + len, left, ", or run skerry osd in %s", cli_text_of(job, "name"));
+    else if (kind == &job_kind_bucket_deletion)
+        snprintf(dst + len, left, ", or run skerry bucket delete %s --cancel",
+                 cli_text_of(job, "name"));
 }
 
 /* Images, pools and nodes may have the same name. NULL with the problem. */

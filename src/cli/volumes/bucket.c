@@ -81,10 +81,15 @@ int cli_bucket_set(struct cli *c, struct problem *p)
     return request(c, "PATCH buckets/{name}", p);
 }
 
+/* Unlike `jobs cancel`, --cancel also waits for an owner that is too busy to list its jobs. */
 int cli_bucket_delete(struct cli *c, struct problem *p)
 {
-    const bool is_forced = cli_value(c, "--force") != NULL;
+    const bool cancels = cli_value(c, "--cancel") != NULL,
+               is_forced = !cancels && cli_value(c, "--force") != NULL;
     const char *name = c->args[0];
+    const char *route = cancels     ? "DELETE buckets/{name}/deletion"
+                        : is_forced ? "POST buckets/{name}/deletion"
+                                    : "DELETE buckets/{name}";
     json_t *reply;
 
     if (is_forced && cli_value(c, "--yes") == NULL) {
@@ -93,14 +98,18 @@ int cli_bucket_delete(struct cli *c, struct problem *p)
         problem_action(p, "add --yes to confirm");
         return -1;
     }
-    if (cli_request(c, is_forced ? "POST buckets/{name}/deletion" : "DELETE buckets/{name}", name,
-                    NULL, &reply, p) < 0)
+    if (cli_request(c, route, name, NULL, &reply, p) < 0)
         return -1;
-    const bool is_printed = cli_print_json(c, reply);
-    if (!is_printed && json_is_true(json_object_get(reply, "deleted")))
-        printf("Deleted bucket %s.\n", name);
-    else if (!is_printed)
-        printf("Bucket %s is being deleted.\nNext: skerry jobs shows the progress\n", name);
+    if (!cli_print_json(c, reply)) {
+        if (cancels)
+            printf("Bucket %s stays, with the objects that it still has.\n", name);
+        else if (json_is_true(json_object_get(reply, "deleted")))
+            printf("Deleted bucket %s.\n", name);
+        else
+            printf("Bucket %s is being deleted.\nNext: skerry jobs shows the progress, and "
+                   "skerry bucket delete %s --cancel stops it\n",
+                   name, name);
+    }
     json_decref(reply);
     return 0;
 }

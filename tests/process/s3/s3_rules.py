@@ -289,12 +289,17 @@ def a_forced_deletion_is_a_job_that_waits_for_locks(b, at):
     cli("jobs", "cancel", b)
     assert jobs() == []
     s3.put_object(Bucket=b, Key="again")
+    cli("bucket", "delete", b, "--force", "--yes")
+    cli("bucket", "delete", b, "--force", "--yes", "--cancel")
+    assert jobs() == []
+    s3.put_object(Bucket=b, Key="again")
     s3.put_object_legal_hold(**at, LegalHold={"Status": "OFF"})
     cli("bucket", "delete", b, "--force", "--yes")
     eventually(lambda: outcome(s3.list_objects_v2, Bucket=b) == "NoSuchBucket")
     assert jobs() == []
     s3.create_bucket(Bucket=b)
     assert cli("bucket", "delete", b, "--force", "--yes")["deleted"] is True
+    cli("bucket", "delete", b, "--force", "--yes", fails="not_found")
     cli("volume", "check", "s3")
 
 
