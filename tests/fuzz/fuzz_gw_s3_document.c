@@ -25,6 +25,20 @@ static struct slice frame(const char *start, struct slice input, const char *end
     return (struct slice){framed, (size_t)(p - framed)};
 }
 
+/* A header that is made of tags gives the same tags. */
+static void as_tags(struct slice text)
+{
+    static uint8_t bytes[2][BUCKET_TAGS_MAX];
+    static char header[S3_TAGS_HEADER_SIZE];
+    struct pairs tags = {bytes[0], 0, BUCKET_TAGS_MAX}, again = {bytes[1], 0, BUCKET_TAGS_MAX};
+
+    if (s3_tags_from_header(text, &tags) != S3_OK)
+        return;
+    s3_tags_to_header(pairs_slice(&tags), header);
+    check(s3_tags_from_header(text_slice(header), &again) == S3_OK &&
+          slice_equals(pairs_slice(&tags), pairs_slice(&again)));
+}
+
 static void as_tree(struct slice text)
 {
     json_t *tree = s3_xml_tree(text, "a");
@@ -88,7 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                   "</ID></Grantee></Grant></AccessControlList></a>"));
     s3_pairs_add(&headers, text_slice("x-amz-grant-read"), input);
     s3_grants_from_headers(&headers, &(struct pairs){stored, 0, sizeof(stored)});
-    s3_tags_from_header(input, &(struct pairs){stored, 0, sizeof(stored)});
+    as_tags(input);
     s3_form_init(&form, frame("multipart/form-data;", input, ""));
     struct slice body = frame(FIELD, input, "\r\n" FIELD "file\r\n\r\n");
     check(!as_form(&body) || !s3_auth_form_is_signed(&form.fields, "secret"));
