@@ -25,8 +25,8 @@ static const char insert[] =
     " LIMIT (SELECT count FROM step))"
     " INSERT INTO node (file, type, mode, links, uid, gid, size, atime, mtime, ctime, parent, cuts,"
     " trim_from, trim_end, major, minor, text)"
-    " SELECT i, 1, 420, 1, 0, 0, len, 1 << 60, 1 << 60, 1 << 60, 0, 1, 0, 0, 0, 0, x'' FROM n, "
-    "step;"
+    " SELECT i, 1, 420, 1, 0, 0, len, 1 << 60, 1 << 60, 1 << 60, 0, 1, 0, 0, 0, 0, x''"
+    " FROM n, step;"
     "INSERT INTO entry SELECT 1, CAST(printf('file-%07d', file - 2) AS BLOB), file, file + 1"
     " FROM node WHERE file > (SELECT file_last FROM total);"
     "INSERT INTO inline SELECT file, randomblob(size) FROM node"
@@ -36,9 +36,8 @@ static const char insert[] =
 
 /* Copy I has an id and an inline row that are I above the first one's, and the key and stamp that the load gives it. */
 static const char copy_object[] =
-    "CREATE TEMP TABLE IF NOT EXISTS o AS SELECT *, CAST(substr(key, 1, length(key) - 16) AS TEXT) "
-    "AS prefix"
-    " FROM object, inline;"
+    "CREATE TEMP TABLE IF NOT EXISTS o AS"
+    " SELECT *, CAST(substr(key, 1, length(key) - 16) AS TEXT) AS prefix FROM object, inline;"
     "CREATE TEMP TABLE n AS WITH RECURSIVE r(i) AS (SELECT sum(objects) FROM bucket"
     " UNION ALL SELECT i + 1 FROM r LIMIT (SELECT count FROM step)) SELECT i FROM r;"
     "INSERT INTO inline SELECT number + i, stamped(data, mix(i)) FROM o, n;"

@@ -4,7 +4,7 @@
  *   bench_gw_s3_load OPERATION BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS PORT...
  *
  * mb creates the bucket. put writes at most KEYS objects. get and overwrite pick among them at random;
- * insert=MOST writes a new object beside a random one of them each time, MOST in all.
+ * insert writes a new object beside a random one of them each time. OPERATION=MOST stops after so many.
  * list reads 1,000 from a random start; warm reads every 24th object, to fill caches.
  * Keys are scattered, except under the prefix `serial`.
  * Access keys come from the environment, as for the AWS CLI. Every 64 KiB of an object has a stamp,
@@ -215,12 +215,13 @@ int main(int argc, char **argv)
                 load.access != NULL && str_to_u64(argv[4], &load.size) &&
                 str_to_u64(argv[5], &count) && count <= CONNECTIONS_MAX &&
                 str_to_u64(argv[7], &load.keys),
-            "usage: mb|put|insert=MOST|overwrite|get|warm|list BUCKET PREFIX SIZE CONNECTIONS "
-            "SECONDS KEYS "
-            "PORT...");
+            "usage: mb|put|insert|overwrite|get|warm|list[=MOST] BUCKET PREFIX SIZE CONNECTIONS "
+            "SECONDS KEYS PORT...");
+    char *most = argv[1];
+    strsep(&most, "=");
     load.most = UINT64_MAX;
-    load.inserts = strncmp(argv[1], "insert=", strlen("insert=")) == 0;
-    require(!load.inserts || str_to_u64(strchr(argv[1], '=') + 1, &load.most), "insert=MOST");
+    require(most == NULL || str_to_u64(most, &load.most), "OPERATION=MOST");
+    load.inserts = strcmp(argv[1], "insert") == 0;
     const bool overwrites = load.inserts || strcmp(argv[1], "overwrite") == 0,
                warms = strcmp(argv[1], "warm") == 0;
     load.op = overwrites ? PUT : warms ? GET : (unsigned char)argv[1][0];
