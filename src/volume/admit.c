@@ -24,6 +24,7 @@ static void screen_report(const struct writes *w, struct admit *a, const struct 
     } else {
         return;
     }
+    a->asked = *request;
     *request = (struct slice){a->look, fs_request_encode(&instead, a->look, sizeof(a->look))};
     check(request->len > 0);
 }
@@ -31,7 +32,8 @@ static void screen_report(const struct writes *w, struct admit *a, const struct 
 static void take_part(struct admit *a, const struct volumes_head *head,
                       const struct fs_request *req, uint64_t now_ns)
 {
-    a->conn_ns = now_ns - head->age_ms * NS_PER_MS;
+    if (a->conn_ns == 0) /* else it was withdrawn, and its connection has aged since */
+        a->conn_ns = now_ns - head->age_ms * NS_PER_MS;
     a->part = req->op == FS_WRITE_CHECK ? ADMIT_BEGINS : ADMIT_ENDS;
     a->gateway = head->client;
     a->number = head->write;
@@ -92,6 +94,15 @@ const struct write *admit_request(struct writes *w, const struct volumes_head *h
     if (a->has_written)
         screen_report(w, a, &req, request);
     return NULL;
+}
+
+void admit_withdraw(struct writes *w, struct admit *a, struct slice *request)
+{
+    if (a->part == ADMIT_BEGINS || a->part == ADMIT_CUTS)
+        writes_answer(w, &a->write, false);
+    if (a->asked.len > 0)
+        *request = a->asked;
+    *a = (struct admit){.conn_ns = a->conn_ns};
 }
 
 /* The highest of either means "never", however long a connection has lasted. */

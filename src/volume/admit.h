@@ -23,14 +23,18 @@ struct admit {
     bool has_written; /* it ends well, if its report is taken */
     bool has_failed;
     bool is_once_only;
+    struct slice asked; /* the request, if `look` has replaced it */
     uint8_t look[ADMIT_LOOK_SIZE];
 };
 
 /* NULL: the request may be done; *request may have been replaced by another one. Otherwise the
- * returned WRITE is in its way, and it has to come again. `a` is zeroed. */
+ * returned WRITE is in its way, and it has to come again. `a` is zeroed, or was withdrawn. */
 const struct write *admit_request(struct writes *w, const struct volumes_head *head, uint32_t node,
                                   uint32_t incarnation, uint64_t now_ns, struct slice *request,
                                   struct admit *a);
+
+/* Undoes the admission of a request that was not executed, as if it had not come yet. */
+void admit_withdraw(struct writes *w, struct admit *a, struct slice *request);
 
 /* It is a CREATE that would resize this file. As above. */
 const struct write *admit_create(struct writes *w, uint64_t client, uint64_t id, uint64_t file,

@@ -332,15 +332,17 @@ static void owned_blame(struct owned *v, const struct write *other, uint64_t now
 
 /* False: a WRITE to the same bytes is under way. The request has to come again; if that WRITE does
  * not end, its epoch will. */
-static bool owned_admits(struct owned *v, struct owner_request *r, const struct volumes_head *head)
+static bool owned_admits(struct owned *v, struct owner_request *r)
 {
     const struct rpc_request *rpc = r->rpc;
     uint64_t now = loop_now(v->owners->loop);
+    struct volumes_head head;
 
     if (v->kind != MAP_VOLUME_FILES)
         return true;
+    volumes_head_get(rpc->body.base, &head);
     const struct write *other = admit_request(
-        &v->writes, head, rpc->from_node, rpc->from_incarnation, now, &r->db.request, &r->admit);
+        &v->writes, &head, rpc->from_node, rpc->from_incarnation, now, &r->db.request, &r->admit);
     if (other == NULL)
         return true;
     owned_blame(v, other, now);
@@ -477,23 +479,38 @@ static struct list *owned_queue(struct owned *v, const struct owner_request *r)
 
 /* ---- Parked requests (V19) ---- */
 
-/* Parking must be like coming late. But WRITEs were ordered on arrival, and twins are sought in the queue. */
+/* The twins of a long request are sought in its queue. */
 static bool owned_may_park(const struct owned *v, const struct owner_request *r)
 {
-    return r->admit.part == ADMIT_NO_PART && !r->fetch_has_failed &&
-           fetcher_has_room(&v->fetcher) && !db_request_is_long(v->kind, r->db.request);
+    return !r->fetch_has_failed && fetcher_has_room(&v->fetcher) &&
+           !db_request_is_long(v->kind, r->db.request);
 }
 
+/* Parking must be like coming late, so the request takes no part in any WRITE until it is back. */
 static void owned_park(struct owned *v, struct owner_request *r)
 {
     MARK(request_is_parked_for_a_page);
+    MARK_IF(r->admit.part != ADMIT_NO_PART, write_is_parked_for_a_page);
+    admit_withdraw(&v->writes, &r->admit, &r->db.request);
+    r->db.may_cut = 0;
     r->parked_ns = loop_now(v->owners->loop);
     list_push(&v->parked, &r->link);
     /* Counted now, when no job runs, or a cleaning job would be blamed for them (strain.h). */
     v->disk.misses_total += fetcher_start(&v->fetcher, v->image, &r->db.attempt);
 }
 
-/* If a read has failed, the worker repeats it, and draws the conclusions. */
+/* If its read has failed, the worker repeats that, and draws the conclusions. */
+static void owned_resume(struct owned *v, struct owner_request *r, int result)
+{
+    r->fetch_has_failed = result < 0;
+    if (result < 0)
+        fetch_release(&r->db.attempt);
+    if (owned_admits(v, r))
+        list_push(&v->queue, &r->link);
+    else
+        request_answer(v, r, -EAGAIN);
+}
+
 static void owned_unpark(struct owned *v)
 {
     const bool has_news = v->fetcher.has_news;
@@ -504,11 +521,8 @@ static void owned_unpark(struct owned *v)
         const int result = fetch_result(&r->db.attempt);
         next = pos->next;
         if (result != -EINPROGRESS) {
-            r->fetch_has_failed = result < 0;
-            if (result < 0)
-                fetch_release(&r->db.attempt);
             list_remove(pos);
-            list_push(&v->queue, pos);
+            owned_resume(v, r, result);
         } else if (loop_turn_ns(v->owners->loop) >= r->parked_ns + OWNER_WAIT_MS * NS_PER_MS) {
             list_remove(pos);
             request_answer(v, r, -EAGAIN);
@@ -1377,7 +1391,7 @@ static void request_on_lent(struct loop_msg *msg)
         return;
     if (is_check && v->check == NULL)
         v->check = r;
-    else if (is_check || !owned_admits(v, r, &head))
+    else if (is_check || !owned_admits(v, r))
         request_answer(v, r, -EAGAIN);
     else if (!owned_tries_cache(v, r))
         owned_enqueue(v, r);

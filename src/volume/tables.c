@@ -158,13 +158,29 @@ int tables_attempt(struct tables *t, struct slice request, struct tables_time no
 }
 
 /* 0, or what SQLite said. */
-static int files_touch(struct fs *fs, uint64_t file, struct slice name, uint8_t *memory)
+static int file_touch(struct fs *fs, uint64_t file, struct slice name, bool with_bytes,
+                      uint8_t *memory)
 {
-    const struct fs_request look = {
+    struct fs_request look = {
         .op = name.len > 0 ? FS_LOOKUP : FS_GETATTR, .file = file, .name = name};
     struct fs_reply reply;
 
-    return file != 0 ? fs_execute(fs, &look, &reply, memory) : 0;
+    if (file == 0)
+        return 0;
+    const int rc = fs_execute(fs, &look, &reply, memory);
+    if (rc != 0 || reply.status != 0 || !with_bytes)
+        return rc;
+    look = (struct fs_request){.op = FS_READ_CHECK, .file = reply.attr.file, .plus = true};
+    return fs_execute(fs, &look, &reply, memory);
+}
+
+static void files_touch(struct fs *fs, const struct fs_request *req, uint8_t *memory)
+{
+    const bool with_bytes = req->op == FS_WRITE_CHECK || req->op == FS_WRITTEN ||
+                            req->op == FS_REMOVE || (req->set_mask & FS_SET_SIZE) != 0;
+
+    if (file_touch(fs, req->file, req->name, with_bytes, memory) == 0)
+        file_touch(fs, req->to_folder, req->to_name, req->op == FS_RENAME, memory);
 }
 
 void tables_touch(struct tables *t, struct slice request, uint8_t *memory)
@@ -176,9 +192,8 @@ void tables_touch(struct tables *t, struct slice request, uint8_t *memory)
 
     if (t->buckets != NULL && bucket_request_decode(request, &req.buckets) == 0)
         buckets_touch(t->buckets, &req.buckets);
-    if (t->files != NULL && fs_request_decode(request, &req.files) == 0 &&
-        files_touch(t->files, req.files.file, req.files.name, memory) == 0)
-        files_touch(t->files, req.files.to_folder, req.files.to_name, memory);
+    if (t->files != NULL && fs_request_decode(request, &req.files) == 0)
+        files_touch(t->files, &req.files, memory);
 }
 
 size_t tables_refuse(const struct tables *t, int status, uint8_t *out)

@@ -296,6 +296,77 @@ static void a_request_is_not_parked_for_ever(void **state)
     finish_all(w, 0);
 }
 
+/* ---- WRITEs ---- */
+
+static struct question writers[3];
+
+/* Writer N makes WRITE number N, of the file's first bytes. Its report follows the answer to its question. */
+static void write_start(struct world *w, uint32_t n, enum fs_op op, uint64_t file)
+{
+    struct question *q = &writers[n];
+    struct fs_request r = {.op = op, .file = file, .len = 4, .cookie = n, .plus = true};
+
+    if (op == FS_WRITTEN) {
+        r.cuts = q->reply.cuts;
+        r.count = (uint32_t)q->call.owner_epoch;
+        r.text = text_slice("data");
+    }
+    question_prepare(w, q, fs_request_encode(&r, q->request, sizeof(q->request)), false);
+    q->call.repeats = op == FS_WRITTEN;
+    q->call.write = n;
+    volume_call_start(w->volumes, &q->call);
+}
+
+static void write_finish(struct world *w, uint32_t n)
+{
+    question_wait(w, &writers[n]);
+    assert_true(writers[n].call.result == 0 && writers[n].reply.status == 0);
+}
+
+/* Only entry 0 is sure to be cached, and from now on pages do not come. */
+static void age_and_hang(struct world *w, uint32_t first)
+{
+    run(w, MAKE, first, 10 * DEPTH, 1);
+    run(w, READ, 0, 4 * DEPTH, 1237);
+    start(w, &other, READ, 0);
+    assert_int_equal(finish(w, &other), 0);
+    w->pages_result = -EINPROGRESS;
+}
+
+static void assert_only_they_wait(struct world *w, uint32_t n)
+{
+    world_pass(w, 10);
+    start(w, &other, READ, 0);
+    world_pass(w, 2);
+    assert_true(other.q.is_done && !writers[n].is_done);
+    w->pages_result = 0;
+}
+
+static void writes_wait_for_their_pages_alone_and_then_take_turns(void **state)
+{
+    struct world *w = *state;
+    const struct fs_request create = {.op = FS_CREATE, .file = FS_ROOT, .name = text_slice("f")};
+
+    question_start(w, &other.q, &create, true);
+    question_wait(w, &other.q);
+    const uint64_t file = other.q.reply.attr.file;
+    age_and_hang(w, 2 * ENTRIES);
+    write_start(w, 1, FS_WRITE_CHECK, file);
+    write_start(w, 2, FS_WRITE_CHECK, file);
+    assert_only_they_wait(w, 1);
+    world_pass(w, 100);
+    assert_true(writers[1].is_done && !writers[2].is_done);
+    write_start(w, 1, FS_WRITTEN, file);
+    write_finish(w, 1);
+    write_finish(w, 2);
+
+    age_and_hang(w, 3 * ENTRIES);
+    write_start(w, 2, FS_WRITTEN, file);
+    assert_only_they_wait(w, 2);
+    write_finish(w, 2);
+    assert_int_equal(writers[2].reply.attr.size, 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -308,7 +379,11 @@ int main(void)
         cmocka_unit_test(parked_requests_follow_the_volume_to_its_next_owner),
         cmocka_unit_test(a_request_is_not_parked_for_ever),
     };
+    const struct CMUnitTest write_tests[] = {
+        cmocka_unit_test(writes_wait_for_their_pages_alone_and_then_take_turns),
+    };
 
     return cmocka_run_group_tests_name("buckets", tests, with_buckets, world_teardown) +
-           cmocka_run_group_tests_name("files", tests, with_files, world_teardown);
+           cmocka_run_group_tests_name("files", tests, with_files, world_teardown) +
+           cmocka_run_group_tests_name("writes", write_tests, with_files, world_teardown);
 }
