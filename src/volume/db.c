@@ -959,6 +959,8 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
 
     if (result == 0 && cluster_level >= META_LEVEL_PACKED_WAL)
         vfs_pack_wal(db->vfs);
+    if (cluster_level >= META_LEVEL_WHOLE_ROWS)
+        vfs_allow_long_wal(db->vfs);
     /* Buckets can be rolled back, and a rollback waits for no lease. */
     if (cluster_level >= META_LEVEL_OWNER_LEASE && db->tables.files != NULL)
         db->lease_ns = DB_LEASE_MS * NS_PER_MS;

@@ -81,7 +81,8 @@ struct vfs {
     struct vfs_attempt *attempt; /* or NULL */
     uint64_t version;            /* rises with each write to the database */
     uint64_t misses;
-    bool packs;   /* the WAL, from its next restart on */
+    bool packs; /* the WAL, from its next restart on */
+    bool allows_long_wal;
     uint8_t *buf; /* VFS_WRITE_MAX bytes */
     struct vfs_run runs[VFS_RUNS];
     uint64_t page_reads, cache_bytes;
@@ -307,8 +308,8 @@ static int attempt_read(struct vfs *v, uint64_t offset, const uint8_t **out)
             return 0;
         }
         MARK_IF(offset - f->offset < f->len, fetched_page_is_stale);
-        const bool is_scan = offset - (f->offset + f->len) < (uint64_t)VFS_RUN_GAP * VFS_BLOCK;
-        len = is_scan ? MIN(4 * f->len, VFS_FETCH_AHEAD * VFS_BLOCK) : VFS_BLOCK;
+        if (offset - (f->offset + f->len) < (uint64_t)VFS_RUN_GAP * VFS_BLOCK) /* a scan goes on */
+            len = MIN(4 * f->len, VFS_FETCH_AHEAD * VFS_BLOCK);
     }
     if (a->missed.len == 0)
         a->missed = (struct vfs_fetch){.offset = offset, .version = v->version, .len = len};
@@ -696,7 +697,7 @@ static bool checkpoint_is_due(const struct vfs *v, uint64_t frames)
 
     if (frames < frames_min(v) || v->disk.write == NULL)
         return false;
-    return v->wal.packed == NULL || wal_memory(v->wal.packed) >= bytes_max ||
+    return v->wal.packed == NULL || !v->allows_long_wal || wal_memory(v->wal.packed) >= bytes_max ||
            frames >= MIN(2 * (v->file.size / VFS_BLOCK), VFS_FRAMES_MAX);
 }
 
@@ -714,6 +715,11 @@ static int vfs_on_commit(void *arg, struct sqlite3 *db, const char *name, int fr
     if (checkpoint_is_due(arg, (uint64_t)frames))
         vfs_checkpoint(arg);
     return SQLITE_OK;
+}
+
+void vfs_allow_long_wal(struct vfs *v)
+{
+    v->allows_long_wal = true;
 }
 
 void vfs_set_wal_room(struct vfs *v, uint64_t bytes)

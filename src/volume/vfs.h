@@ -89,7 +89,8 @@ struct vfs_fetch {
     const uint8_t *bytes;
 };
 
-enum { VFS_FETCHES_MAX = 12 }; /* for one request: three B-trees of four levels */
+/* For one request: a listing of 1,000 scattered objects. Each fetch repeats its work so far. */
+enum { VFS_FETCHES_MAX = 64 };
 
 /* A request that is tried without waiting for the disk, and again when what it missed was fetched. */
 struct vfs_attempt {
@@ -124,7 +125,9 @@ int vfs_probe(struct vfs *v);
  * commit that makes them refuse the database comes first. */
 void vfs_pack_wal(struct vfs *v);
 
-/* What the WAL may take of the pool in order to save checkpoints. Until it is set: nothing. */
+/* From now on the WAL may grow in order to save checkpoints. Older programs would unpack all of it in memory. */
+void vfs_allow_long_wal(struct vfs *v);
+/* What it may take of the pool for that. Until it is set: nothing. */
 void vfs_set_wal_room(struct vfs *v, uint64_t bytes);
 /* These two are called outside a transaction. After the first, the next one has all of VFS_WAL_MAX.
  * The second empties a WAL that has been long for VFS_WAL_LONG_S, and returns what SQLite says. */

@@ -68,8 +68,19 @@ bool bucket_must_encrypt(const struct bucket_call *c)
     return c->bucket.settings[BUCKET_ENCRYPTION].len > 0 && c->req->attrs.cipher.len == 0;
 }
 
+static int row_touch(struct buckets *b, enum bucket_query query, int count, const int64_t *values)
+{
+    sqlite3_stmt *st = bucket_query(b, query, count, values);
+    bool found;
+    const int rc = query_row(st, &found);
+
+    sqlite3_reset(st);
+    return rc;
+}
+
+/* If the object may die, cleaning will soon want its first segment, and could only wait for that. */
 static int object_touch(struct bucket_call *c, struct slice bucket, struct slice key,
-                        uint64_t version)
+                        uint64_t version, bool is_replaced)
 {
     struct bucket_object_row row = {0};
     int rc = key.len > 0 ? bucket_find(c, bucket, &c->bucket) : -EINVAL;
@@ -78,20 +89,23 @@ static int object_touch(struct bucket_call *c, struct slice bucket, struct slice
         rc = bucket_version_get(c, &c->bucket, key, version, &row);
     if (rc != 0 || row.body == 0)
         return rc;
-    sqlite3_stmt *st = bucket_query(c->b, BUCKET_BODY_GET, 1, (int64_t[]){(int64_t)row.body});
-    bool found;
-    rc = query_row(st, &found);
-    sqlite3_reset(st);
+    const int64_t values[] = {(int64_t)row.body, 0};
+    rc = row_touch(c->b, BUCKET_BODY_GET, 1, values);
+    if (rc == 0 && is_replaced && (version != 0 || !bucket_has_versions(&c->bucket)))
+        rc = row_touch(c->b, BUCKET_SEGMENT_LIST, 2, values);
     return rc;
 }
 
 void buckets_touch(struct buckets *b, const struct bucket_request *req)
 {
+    const bool replaces =
+        req->op == BUCKET_PUT || req->op == BUCKET_COPY || req->op == BUCKET_REMOVE;
     struct bucket_reply reply;
     struct bucket_call c = {.b = b, .req = req, .reply = &reply};
 
-    if (req->op != BUCKET_BEGIN && object_touch(&c, req->bucket, req->key, req->version) == 0)
-        object_touch(&c, req->source_bucket, req->source_key, req->source_version);
+    if (req->op != BUCKET_BEGIN &&
+        object_touch(&c, req->bucket, req->key, req->version, replaces) == 0)
+        object_touch(&c, req->source_bucket, req->source_key, req->source_version, false);
 }
 
 /* May an object of that size take the place of what is there? */

@@ -24,6 +24,7 @@ struct world {
     struct db *db;
     struct db_time now;
     uint64_t objects, id;
+    uint32_t level;
 };
 
 struct call {
@@ -36,7 +37,7 @@ static void world_open(struct world *w, uint64_t cache_bytes)
     if (w->db != NULL)
         db_close(w->db);
     assert_int_equal(db_open(&w->volume, MAP_VOLUME_BUCKETS, w->now, &w->db), 0);
-    assert_int_equal(db_upgrade(w->db, META_LEVEL_LAST), 0);
+    assert_int_equal(db_upgrade(w->db, w->level), 0);
     db_set_room(w->db, &(struct room_of_pool){.total = UINT64_MAX, .left = UINT64_MAX}, false);
     db_set_cache(w->db, cache_bytes);
     w->disk.reads = w->disk.blocks_read = w->disk.writes = w->disk.blocks_written = 0;
@@ -60,6 +61,10 @@ static void call_init(struct world *w, struct call *c, enum bucket_op op, uint64
         put_u64(data + at, mix64(number + at));
     struct bucket_request req = {
         .op = op, .user = text_slice("admin"), .bucket = text_slice("b"), .key = text_slice(key)};
+    if (op == BUCKET_LIST) {
+        req.after = req.key;
+        req.count = 1000;
+    }
     if (op == BUCKET_PUT) {
         req.bytes = (struct slice){data, sizeof(data)};
         req.object = (struct bucket_object){.size = sizeof(data), .headers = {data, 48}};
@@ -125,6 +130,7 @@ static int world_setup(void **state)
     struct world *w = *state = mem_zalloc(sizeof(*w));
 
     prng_init(&w->p, 1);
+    w->level = META_LEVEL_LAST;
     w->disk = (struct lossy){.p = &w->p, .calls_left = UINT64_MAX};
     hash_init(&w->disk.blocks, 0);
     w->volume = (struct volume_disk){
@@ -262,6 +268,19 @@ static void a_long_wal_is_emptied_after_a_minute(void **state)
     assert_true(reply.status == 0 && reply.entries.len == 0 && reply.number == w->objects);
 }
 
+static void the_wal_stays_short_while_an_older_release_may_take_over(void **state)
+{
+    enum { CHUNK_BLOCKS = (1 << 20) / VFS_BLOCK };
+    struct world *w = *state;
+
+    w->level = META_LEVEL_WHOLE_ROWS - 1;
+    open_cold(w);
+    db_set_cache(w->db, 200 << 20);
+    put_more(w, 4000);
+    assert_true(takeover_blocks(w) < 6 * CHUNK_BLOCKS);
+    w->level = META_LEVEL_LAST;
+}
+
 static void a_change_that_does_not_fit_behind_the_wal_is_made_after_a_checkpoint(void **state)
 {
     struct world *w = *state;
@@ -350,6 +369,41 @@ static void a_get_of_a_small_object_misses_two_pages(void **state)
     assert_in_range(fetches, COUNT, 21 * COUNT / 10);
 }
 
+static void a_listing_of_scattered_keys_waits_for_no_page(void **state)
+{
+    struct world *w = *state;
+    struct call c;
+
+    open_cold(w);
+    call_park(w, &c, BUCKET_LIST, 4);
+    const uint32_t fetches = call_finish(w, &c);
+    print_message("%u fetches for a listing\n", fetches);
+    assert_true(reply_take(&c).more);
+    assert_int_equal(w->disk.reads, 1); /* the proof */
+}
+
+static void cleaning_finds_the_pages_of_deleted_objects_cached(void **state)
+{
+    enum { COUNT = 40 };
+    struct world *w = *state;
+    struct call c;
+
+    open_cold(w);
+    for (uint32_t i = 0; i < BUCKET_PIN_S + 2; i++)
+        clean_after(w, 1);
+    assert_int_equal(ask(w, BUCKET_GET, 4).status, 0);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        call_init(w, &c, BUCKET_REMOVE, 7 + 401 * i);
+        c.db.may_park = true;
+        call_finish(w, &c);
+        assert_int_equal(reply_take(&c).status, 0);
+    }
+    w->disk.reads = w->disk.writes = 0;
+    clean_after(w, 1);
+    assert_true(w->disk.writes > 0);
+    assert_in_range(w->disk.reads, 0, COUNT / 10);
+}
+
 static void a_parked_change_is_not_made_and_undoes_no_other(void **state)
 {
     struct world *w = *state;
@@ -398,9 +452,12 @@ int main(void)
         cmocka_unit_test(a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable),
         cmocka_unit_test(a_large_cache_halves_what_random_puts_write),
         cmocka_unit_test(a_long_wal_is_emptied_after_a_minute),
+        cmocka_unit_test(the_wal_stays_short_while_an_older_release_may_take_over),
         cmocka_unit_test(a_change_that_does_not_fit_behind_the_wal_is_made_after_a_checkpoint),
         cmocka_unit_test(a_parked_request_needs_one_proof_since_it_came),
         cmocka_unit_test(a_get_of_a_small_object_misses_two_pages),
+        cmocka_unit_test(a_listing_of_scattered_keys_waits_for_no_page),
+        cmocka_unit_test(cleaning_finds_the_pages_of_deleted_objects_cached),
         cmocka_unit_test(a_parked_change_is_not_made_and_undoes_no_other),
         cmocka_unit_test(a_page_that_was_fetched_before_a_checkpoint_is_not_used),
     };
