@@ -9,7 +9,8 @@
 #include "meta/record_kind.h"
 #include "meta/stop.h"
 
-enum { RELAPSE_S = 3600, DOUBLINGS_MAX = 6 };
+/* The longest wait exceeds RELAPSE_S by default, so a node that never lasts that long gets nothing. */
+enum { RELAPSE_S = 3600, DOUBLINGS_MAX = 7 };
 
 struct share {
     uint32_t volumes;
@@ -97,21 +98,22 @@ static struct share *count_shares(const struct balance *b, const struct balance_
     return shares;
 }
 
-static bool has_mark(const struct map *map, const char *prefix, uint32_t volume)
+static bool has_mark(const struct balance_view *view, const char *prefix, uint32_t volume)
 {
     char name[META_NAME_MAX];
 
     snprintf(name, sizeof(name), "%s%u", prefix, volume);
-    return map_setting(map, name) != NULL;
+    const struct map_setting *mark = map_setting(view->map, name);
+    return mark != NULL && mark->until_ms > view->wall_ms;
 }
 
 /* Otherwise the next owner would have to wait, or might fail to open the database. */
-static bool may_move(const struct map *map, const struct map_volume *v,
+static bool may_move(const struct balance_view *view, const struct map_volume *v,
                      const struct map_image *image)
 {
     return !map_image_is_held(image) && image->pending == 0 &&
-           !has_mark(map, VOLUME_DAMAGED_SETTING_PREFIX, v->id) &&
-           !has_mark(map, VOLUME_SALVAGE_SETTING_PREFIX, v->id);
+           !has_mark(view, VOLUME_DAMAGED_SETTING_PREFIX, v->id) &&
+           !has_mark(view, VOLUME_SALVAGE_SETTING_PREFIX, v->id);
 }
 
 static const struct sites *sites_of(const struct balance_view *view, uint32_t pool)
@@ -163,7 +165,7 @@ static const struct map_volume *find_move(const struct balance *b, const struct 
         const struct sites *s = sites_of(view, image->pool);
         const uint32_t to = s != NULL ? least_receiver(map, shares, s) : anywhere;
         if (to != 0 && shares[v->owner].volumes >= shares[to].volumes + 2 &&
-            may_move(map, v, image)) {
+            may_move(view, v, image)) {
             best = v;
             *node = to;
         }

@@ -1225,11 +1225,13 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
     free(cuts);
 }
 
+/* Being cut off costs a node its volumes, and so counts as a failure. */
 static bool is_node_up(const void *duties, uint32_t node, uint64_t now)
 {
     const struct duties *d = duties;
 
-    return duties_node_is_alive(d, node, now) && !d->nodes[node].gone;
+    return duties_node_is_alive(d, node, now) && !d->nodes[node].gone &&
+           !stays_cut_off(&d->nodes[node], now);
 }
 
 /* After run_volumes() and run_cuts(), whose moves come first. */

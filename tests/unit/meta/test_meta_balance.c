@@ -164,12 +164,22 @@ static void a_node_that_keeps_failing_waits_twice_as_long_each_time(void **unuse
     (void)unused;
     begin("20");
     for (uint32_t i = 0; i < 9; i++) {
-        assert_int_equal(seconds_until_a_move(), PERIOD_S << (i < 6 ? i : 6));
+        assert_int_equal(seconds_until_a_move(), PERIOD_S << (i < 7 ? i : 7));
         restart(2);
     }
     assert_int_equal(pass_s(3 * BALANCE_HOLD_S), 1);
     restart(2);
     assert_int_equal(seconds_until_a_move(), PERIOD_S);
+}
+
+static void a_node_that_never_lasts_an_hour_ends_up_with_nothing(void **unused)
+{
+    (void)unused;
+    begin("20");
+    for (uint32_t hour = 0; hour < 24; hour++) {
+        assert_int_equal(pass_s(3500), hour < 7);
+        restart(2);
+    }
 }
 
 static void a_move_by_hand_holds_all_for_an_hour_and_is_undone_last(void **unused)
@@ -195,11 +205,14 @@ static void a_volume_that_might_not_open_elsewhere_stays(void **unused)
     for (uint32_t i = 0; i < COUNT_OF(marks); i++) {
         begin("400");
         snprintf(w.mark.name, sizeof(w.mark.name), "%s", marks[i]);
+        w.mark.until_ms = w.view.wall_ms + UINT64_C(1001000);
         w.map.settings_count = 1;
         w.images[2].read_only = true;
         w.images[1].pending = 1;
         assert_int_equal(pass_s(1000), 1);
         assert_int_equal(w.volumes[0].owner, 2);
+        assert_int_equal(pass_s(1000), 1); /* the mark has expired */
+        assert_int_equal(w.volumes[3].owner, 3);
     }
 }
 
@@ -227,6 +240,7 @@ int main(void)
         cmocka_unit_test(nothing_moves_during_restarts_cuts_or_an_upgrade_or_if_it_is_off),
         cmocka_unit_test(a_node_that_is_down_drained_or_stopping_gets_nothing_and_stops_nobody),
         cmocka_unit_test(a_node_that_keeps_failing_waits_twice_as_long_each_time),
+        cmocka_unit_test(a_node_that_never_lasts_an_hour_ends_up_with_nothing),
         cmocka_unit_test(a_move_by_hand_holds_all_for_an_hour_and_is_undone_last),
         cmocka_unit_test(a_volume_that_might_not_open_elsewhere_stays),
         cmocka_unit_test(volumes_of_a_pool_on_two_sites_move_only_to_the_preferred_one),

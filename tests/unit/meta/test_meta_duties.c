@@ -588,19 +588,47 @@ static void add_pgs(struct world *w)
     }
 }
 
+static void add_uneven_volumes(struct world *w, struct map_volume volumes[2])
+{
+    static struct map_image image = {.id = 1, .pool = 1};
+
+    add_pgs(w);
+    for (uint32_t i = 0; i < 2; i++)
+        volumes[i] = (struct map_volume){.id = i + 1, .image = 1, .owner = 1};
+    w->map.level = META_LEVEL_BALANCE;
+    w->map.volumes = volumes;
+    w->map.volumes_count = 2;
+    w->map.images = &image;
+    w->map.images_count = 1;
+}
+
+static void a_link_that_keeps_breaking_does_not_make_a_volume_flap(void **unused)
+{
+    (void)unused;
+    struct map_volume volumes[2];
+    uint32_t moves = 0;
+    struct world w;
+    world_open(&w, 3);
+    add_uneven_volumes(&w, volumes);
+    for (uint32_t ms = 0; ms < 3600 * 1000; ms += 100) {
+        duties_missed(&w.d, 2, (const uint32_t[]){3}, ms % 60000 >= 45000);
+        pass_ms(&w, 100);
+        if (w.out.own.volume == 0)
+            continue;
+        volumes[w.out.own.volume - 1].owner = w.out.own.node;
+        moves++;
+    }
+    assert_int_equal(moves, 4); /* to each end of the link, and back */
+    world_close(&w);
+}
+
 static void owners_even_out_only_while_all_pgs_are_complete_and_no_link_is_broken(void **unused)
 {
     (void)unused;
-    struct map_volume volumes[] = {{.id = 1, .image = 1, .owner = 1},
-                                   {.id = 2, .image = 1, .owner = 1}};
+    struct map_volume volumes[2];
     struct world w;
     world_open(&w, 3);
-    add_pgs(&w);
-    w.map.level = META_LEVEL_BALANCE;
-    w.map.volumes = volumes;
-    w.map.volumes_count = 2;
-    w.map.images = &(struct map_image){.id = 1, .pool = 1};
-    w.map.images_count = 1;
+    add_uneven_volumes(&w, volumes);
     for (uint32_t ms = 0; w.out.own.volume == 0; ms += 100) {
         w.pgs[0].active = ms >= 40000;
         duties_missed(&w.d, 2, (const uint32_t[]){3}, ms >= 39000 && ms < 80000);
@@ -2068,6 +2096,7 @@ int main(void)
         cmocka_unit_test(what_was_begun_in_haste_is_ended_so),
         cmocka_unit_test(primaries_become_even_by_detours_too),
         cmocka_unit_test(a_switch_that_makes_nothing_more_even_is_not_made),
+        cmocka_unit_test(a_link_that_keeps_breaking_does_not_make_a_volume_flap),
         cmocka_unit_test(owners_even_out_only_while_all_pgs_are_complete_and_no_link_is_broken),
         cmocka_unit_test(who_reaches_more_nodes_leads),
         cmocka_unit_test(a_pg_that_is_given_back_stays_there_for_a_while),
