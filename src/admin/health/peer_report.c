@@ -1,6 +1,7 @@
 #include "admin/health/peer_report.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "meta/pack.h"
@@ -167,7 +168,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
         pack_array(&p, 3);
         pack_u64(&p, r->links[i].to);
         pack_u64(&p, r->links[i].fault);
-        pack_u64(&p, r->links[i].mtu);
+        pack_u64(&p, MIN(r->links[i].mtu, UINT16_MAX)); /* no IP packet is larger */
     }
     full_volumes_put(&p, &r->full_volumes);
     obstacles_put(&p, &r->obstacles);

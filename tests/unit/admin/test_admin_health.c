@@ -28,7 +28,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     memset(path, 0xff, sizeof(path) - 1);
     peer_report_set_dir(&r, path);
     while (r.links_count < PEER_REPORT_LINKS_MAX)
-        r.links[r.links_count++] = (struct faulty_link){4096, LINK_DROPS_LARGE, UINT32_MAX};
+        r.links[r.links_count++] = (struct faulty_link){4096, UINT8_MAX, UINT32_MAX};
     for (uint32_t i = 0; i < STRAIN_KINDS; i++)
         r.strained.of[i] = (struct strained){STRAIN_COUNT_MAX, UINT32_MAX - i, STRAIN_PERCENT_MAX};
     r.index.wanted_mib = UINT32_MAX;
@@ -46,6 +46,8 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     assert_memory_equal(&back.strained, &r.strained, sizeof(r.strained));
     assert_memory_equal(&back.index, &r.index, sizeof(r.index));
     assert_memory_equal(back.listen_errors, r.listen_errors, sizeof(r.listen_errors));
+    for (uint32_t i = 0; i < PEER_REPORT_LINKS_MAX; i++)
+        r.links[i].mtu = UINT16_MAX;
     assert_memory_equal(back.links, r.links, sizeof(r.links));
     assert_true(back.risks.ram_log_osd == UINT32_MAX && back.risks.lacks_io_flusher);
     assert_int_equal(back.risks.locked_osd, UINT32_MAX);
