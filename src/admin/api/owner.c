@@ -118,7 +118,8 @@ static void answer_not_served(struct admin_op *op, const struct map_volume *v)
     } else {
         problem_set(&p, PROBLEM_FAILED, "move_undone", "volume %.128s has left node %.128s again",
                     v->name, node);
-        problem_why(&p, "that node has failed or was drained, or somebody else moved the volume");
+        problem_why(&p, "that node has failed, has broken links or was drained, or somebody else "
+                        "moved the volume");
         problem_action(&p, "see skerry status, and try again");
     }
     admin_answer_problem(op, &p);
