@@ -9,7 +9,7 @@ enum {
     PERIODS = 5,
     MISSES_PER_S_MIN = 10,
     REQUESTS_PER_MISS_MAX = 10,
-    QUEUE_MIN = 32,
+    QUEUE_MIN = 128, /* two of the owner's largest batches */
     QUEUED_PERCENT_MIN = 80,
     IDS_PERCENT_MIN = 75,
     CACHE_HEADERS_PERCENT = 8, /* what SQLite adds to each page */

@@ -6,9 +6,9 @@
  *
  *   cache   The database is larger than the cache, which has had time to fill. Requests miss at least
  *           ten pages a second, and one for every ten requests. What cleaning reads does not count.
- *   owner   For four fifths of the time, the worker ran jobs that ended with 32 or more requests at the
- *           owner. Being busy is not enough, since batches grow with the load. A strained cache
- *           explains such a queue, and is then reported alone.
+ *   owner   For four fifths of the time, the worker ran jobs that ended with 128 or more requests at the
+ *           owner. With fewer, more load still makes the batches larger, and so the volume faster. A
+ *           strained cache explains such a queue, and is then reported alone.
  *   IDs     Three quarters are used.
  *
  * Pure. Threading: the volume's loop. A zeroed struct strain is ready for use.

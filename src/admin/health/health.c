@@ -369,7 +369,7 @@ const struct health_code health_codes[] = {
      "mute this check."},
     {"VOLUME_BUSY", STATUS_WARN,
      "One thread on one node runs a volume's database, and for five minutes (`health.volume_load`) "
-     "32 or more requests have been waiting for it most of the time. More clients or gateways "
+     "128 or more requests have been waiting for it most of the time. More clients or gateways "
      "would not make it faster.",
      "Many clients change small files or objects in one volume. By default, all buckets are in one "
      "volume. Slow disks or a slow network lower the limit.",

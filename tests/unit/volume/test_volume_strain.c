@@ -63,7 +63,7 @@ static struct strained_volumes after(uint32_t seconds, struct load load)
 
 static void lasting_misses_strain_the_cache_until_they_end(void **unused)
 {
-    const struct load load = {.requests = 1000, .misses = 2500, .waiting = 64, .busy_ms = 1000};
+    const struct load load = {.requests = 1000, .misses = 2500, .waiting = 200, .busy_ms = 1000};
 
     (void)unused;
     begin(400 * MIB);
@@ -114,9 +114,9 @@ static void warming_up_cleaning_and_rare_misses_do_not_strain_the_cache(void **u
 
 static void only_a_lasting_queue_strains_the_owner(void **unused)
 {
-    const struct load crowd = {.requests = 9000, .waiting = 100, .busy_ms = 950};
-    const struct load few = {.requests = 9000, .waiting = 8, .busy_ms = 1000};
-    const struct load bursts = {.requests = 9000, .waiting = 100, .busy_ms = 500};
+    const struct load crowd = {.requests = 9000, .waiting = 128, .busy_ms = 950};
+    const struct load few = {.requests = 9000, .waiting = 100, .busy_ms = 1000};
+    const struct load bursts = {.requests = 9000, .waiting = 500, .busy_ms = 500};
 
     (void)unused;
     begin(MIB);
