@@ -29,7 +29,7 @@ def cli(command):
     return json.loads(run.stdout)
 
 
-def until(condition, seconds=60):
+def until(condition, seconds=30):
     end = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < end, cli("status")["checks"]
@@ -56,35 +56,43 @@ def mount(volume):
 
 
 @contextlib.contextmanager
-def load(procedure, arguments, depth, pause_s=0):
-    """Keeps so many calls in flight."""
+def load(procedure, arguments, connections=1, depth=1, pause_s=0):
+    """Keeps at least `depth` calls in flight on each connection."""
     def run():
+        def send():
+            client.socket.sendall(b"".join(Call(NFS, procedure, arguments()).record for _ in range(depth)))
+
         client = Client([int(NFS_PORT)])
         client.connect()
-        client.socket.sendall(b"".join(Call(NFS, procedure, arguments()).record for _ in range(depth)))
-        while not done.wait(pause_s):
-            client.receive(struct.unpack(">I", client.receive(4))[0] & 0x7FFFFFFF)
-            client.socket.sendall(Call(NFS, procedure, arguments()).record)
-        client.socket.close()
+        with client.socket, client.socket.makefile("rb") as replies:
+            send()
+            while not done.wait(pause_s):
+                send()
+                for _ in range(depth):
+                    replies.read(struct.unpack(">I", replies.read(4))[0] & 0x7FFFFFFF)
 
-    done, thread = threading.Event(), threading.Thread(target=run, daemon=True)
-    thread.start()
+    done, threads = threading.Event(), [threading.Thread(target=run, daemon=True) for _ in range(connections)]
+    for thread in threads:
+        thread.start()
     try:
         yield
     finally:
         done.set()
-        thread.join()
+        for thread in threads:
+            thread.join()
 
 
 def cache():
     client, root = mount("home")
+    until(lambda: metric("database_bytes", "home"))
+    misses = metric("page_misses_total", "home")
     files = [client.make(CREATE, root, f"f{n}", GUARDED) for n in range(FILES)]
     for file in files:
         client.write(file, os.urandom(4000))
     until(lambda: metric("database_bytes", "home") > FILES * 4000)
-    assert metric("database_bytes", "home") < FILES * 5000 and metric("page_misses_total", "home") == 0
+    assert metric("database_bytes", "home") < FILES * 5000 and metric("page_misses_total", "home") == misses
     cli("config set volume.cache 1%")
-    with load(READ, lambda: opaque(random.choice(files)) + struct.pack(">QI", 0, 4096), 1, 0.002):
+    with load(READ, lambda: opaque(random.choice(files)) + struct.pack(">QI", 0, 4096), pause_s=0.002):
         action = until(lambda: checks().get("VOLUME_CACHE_LOW"))["action"]
         assert metric("page_misses_total", "home") > 100
         cli(re.search(r"skerry (config set volume.cache \d+%)", action)[1])
@@ -97,7 +105,7 @@ def cache():
 
 
 def owner(files):
-    with load(SETATTR, lambda: opaque(random.choice(files)) + MODE_ONLY + bytes(4), 256):
+    with load(SETATTR, lambda: opaque(random.choice(files)) + MODE_ONLY + bytes(4), connections=6, depth=128):
         assert "home" in until(lambda: checks().get("VOLUME_BUSY"))["message"]
     until(lambda: not checks())
 
@@ -112,7 +120,9 @@ def ids_of_files():
     for name in "abc":
         client.write(client.make(CREATE, root, name, GUARDED), name.encode() * 9000)
     client.remove(root, "c")
-    client.do(Call(NFS, CREATE, opaque(root) + opaque(b"d") + GUARDED + MODE_ONLY), statuses=(NOSPC,))
+    create = opaque(root) + opaque(b"d") + GUARDED + MODE_ONLY
+    # JUKEBOX until the removed file is freed. The status follows the six words of the RPC reply.
+    until(lambda: struct.unpack_from(">I", client.exchange(Call(NFS, CREATE, create).record), 24)[0] == NOSPC)
     cli("snapshot create volume:scratch@s")
     cli("volume clone scratch@s clone")
     until(lambda: metric("ids_left", "clone") == 0)
@@ -147,14 +157,17 @@ def ids_of_buckets():
 
     WORN.touch()
     key = cli("s3 key create ann")
-    until(lambda: metric("ids_left", "s3") == 3)
+    until(lambda: metric("ids_left", "s3") == 128)
     WORN.unlink()
     s3 = boto3.client("s3", endpoint_url=f"http://127.0.0.1:{S3_PORT}", region_name="us-east-1", aws_access_key_id=key["id"],
                       aws_secret_access_key=key["secret"], config=Config(retries={"total_max_attempts": 1}))
     until(lambda: succeeds(s3.create_bucket, Bucket="logs"))
     until(lambda: checks().get("VOLUME_IDS_LOW"))
     data = os.urandom(9000)
-    assert [bool(succeeds(s3.put_object, Bucket="logs", Key=name, Body=data)) for name in "abcd"] == [True, True, True, False]
+    for n in range(128):
+        s3.put_object(Bucket="logs", Key="abc"[n % 3], Body=data)
+    assert not succeeds(s3.put_object, Bucket="logs", Key="d", Body=data)
+    until(lambda: metric("ids_left", "s3") == 0)
     s3.put_object(Bucket="logs", Key="small", Body=b"needs no ID")
 
     cli("config set s3.shards 2")

@@ -54,13 +54,23 @@ kill -CONT "$(node_pid "$(of $((frozen - 1)) dir)")"
 jq -e '.error.code | IN("move_undone", "node_not_ready")' "$dir/frozen.out" >/dev/null || fail "a move to a node that hangs: $(cat "$dir/frozen.out")"
 until_true 60 is_whole 0 || fail "the cluster does not recover"
 
-# The operator's choice ends with a failover.
+# The operator's choice ends with a failover. That may be uneven: it avoids the node that has just hung.
 node_stop 2
 is_refused() { [ "$(cli volume move home n3 | jq -r .error.code)" = node_not_ready ]; }
 until_true 30 is_refused || fail "a move to a node that is down is not refused"
-until_true 30 counts_are "[3,3,0]" || fail "the volumes do not fail over"
+n3_owns_nothing() { cli volume list | jq -e 'all(.owner != "n3")'; }
+until_true 30 n3_owns_nothing || fail "the volumes do not fail over"
 node_restart 2
 until_true 60 counts_are "[2,2,2]" || fail "owners do not even out after a restart"
 cli volume check home >/dev/null || fail "the volume is damaged"
+
+cli config set s3.shards 1 >/dev/null
+until_true 30 cli volume move s3/1 n3 || fail "a shard does not move"
+cli node drain n3 --yes >"$dir/drain.out" 2>&1 &
+pids+=($!)
+until_true 30 n3_owns_nothing || fail "a drain leaves volumes behind"
+is_refused || fail "a move to a drained node is not refused"
+sleep 3
+n3_owns_nothing >/dev/null || fail "a drained node has received a volume"
 demo_stop
 echo "longest call during 12 moves: $(jq .longest_ms "$dir/nfs.out") ms over NFS, $(jq .longest_ms "$dir/s3.out") ms over S3"
