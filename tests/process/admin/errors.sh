@@ -1,5 +1,5 @@
 #!/bin/bash
-# Errors that docs/reference/errors.md lists and no other test meets (tests/errors.py).
+# Common errors that no other test meets. Those of docs/reference/errors.md need one (tests/errors.py).
 #
 #   tests/process/admin/errors.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
