@@ -16,7 +16,7 @@
  *   a retry                a write that was executed, or is in flight, is not begun again (R10)
  *   the image's epoch      it has not ended (R11)
  *   the image              clients may change it. This is not left to gateways
- *   the object             it was not lost with a page of our index (T12 in paged-index.md)
+ *   the object             it was not lost with a page of our index (T12 in store/paged)
  *   reads                  every member that is needed has granted a read lease (R7)
  *   writes                 the write changes something, and there is space for it (R13)
  *

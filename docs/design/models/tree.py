@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The paged index (../paged-index.md): random histories, with all rules and with each one left out.
+"""The paged index (src/store/paged/README.md): random histories, with all rules and with each one left out.
 
     tree.py                    some histories, and each mutant from a seed that exposes it
     tree.py FROM TO [MUTANT]   these seeds

@@ -1,4 +1,4 @@
-"""For tree.py: the store of ../paged-index.md. A generator yields wherever other work, or a crash, may intervene."""
+"""For tree.py: the store of src/store/paged/README.md. A generator yields wherever other work, or a crash, may intervene."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@
  *                               +-----------------+  the ring is still too long
  *
  * The first checkpoint of a full disk may exhaust the quota of index pages (rule T10 in
- * docs/design/paged-index.md). Each shortening of the ring adds to that quota. The migration stores
+ * src/store/paged/README.md). Each shortening of the ring adds to that quota. The migration stores
  * no progress of its own: after a restart, the superblock shows what remains to be done.
  */
 

@@ -10,7 +10,7 @@
  * A flush of pages on the disk takes turns with the flushes of the log. The kernel reports a failed
  * write-back to one flush only, so a concurrent one would report lost data as durable.
  *
- * An unreadable page is given up permanently (rules T12 and T13 in docs/design/paged-index.md). So
+ * An unreadable page is given up permanently (rules T12 and T13 in src/store/paged/README.md). So
  * a read error counts only between two successful *probes*, which are reads of other blocks. If the
  * device completes no probe, the store fails instead, and may serve again when the device is back.
  */

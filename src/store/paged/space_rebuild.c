@@ -8,7 +8,7 @@
 
 /*
  * Rebuilds the allocation map at startup by walking the object tree, when the stored space rows
- * (row.h) cannot be trusted (rule T13 in docs/design/paged-index.md). The walk skips entries that a
+ * (row.h) cannot be trusted (rule T13 in src/store/paged/README.md). The walk skips entries that a
  * TAKE record in the log overrides: their leaf may be lost, and the log describes them anyway.
  *
  * A second bitmap would exceed the memory budget. But no data moves until the next checkpoint is

@@ -10,7 +10,7 @@
 /*
  * Recomputes *invalid* space rows (row.h), the pages of the allocation map that a checkpoint could
  * not read. It walks the object tree while writes and checkpoints continue (rule T13 in
- * docs/design/paged-index.md).
+ * src/store/paged/README.md).
  *
  *     WALKING --every data slot is accounted for--> COMPLETE --a checkpoint reaches its rows--> WRITING
  *

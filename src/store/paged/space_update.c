@@ -11,7 +11,7 @@
  *     IDLE --a stored row--> READING --> WRITING --> IDLE
  *
  * A new row needs no read, and an empty one no write. A row that cannot be read is marked as
- * invalid, until space_repair.c recomputes it (rule T13 in docs/design/paged-index.md).
+ * invalid, until space_repair.c recomputes it (rule T13 in src/store/paged/README.md).
  */
 
 enum {
