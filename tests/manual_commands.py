@@ -28,6 +28,7 @@ ALIASES = {"ls": ["list"], "rm": ["delete", "remove"]}
 # The options of other programs that the documents name without their command.
 FOREIGN = {
     "aws": "--sse",
+    "mc": "--preserve",
     "bench/ and tests/": "--disk-mib --image-mib --loop --only --profile --publish --vitastor --without",
     "helm": "--no-hooks",
     "nvme": "--ctrl-loss-tmo --dhchap-ctrl-secret --dhchap-secret --keep-alive-tmo",
