@@ -128,7 +128,30 @@ static const char *split_port(char *text, const char **port)
     return text + (text[0] == '[');
 }
 
-/* NFSv4.1 needs no helper and no daemon, so the mount depends on nothing in this container. */
+/* Asks for the server's root with version 4.2, without mounting it. Only a refusal of that version, by
+ * this kernel or by a cluster that is not upgraded yet, means 4.1: a passing error must not cost
+ * a pod its extended attributes. */
+static const char *nfs_version(struct csi_call *c, const char *root, const char *options)
+{
+    const int fd = fsopen("nfs", FSOPEN_CLOEXEC);
+    char *rest = csi_format(c, "source=%s,vers=4.2,%s", root, options);
+    int result = fd;
+
+    csi_step(c, "asking %s for NFSv4.2", root);
+    while (result >= 0 && rest != NULL) {
+        char *value = strsep(&rest, ",");
+        const char *key = strsep(&value, "=");
+        result = fsconfig(fd, FSCONFIG_SET_STRING, key, value, 0);
+    }
+    if (result >= 0)
+        result = fsconfig(fd, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
+    const bool is_refused = result < 0 && (errno == EPROTONOSUPPORT || errno == EINVAL);
+    if (fd >= 0)
+        close(fd);
+    return is_refused ? "4.1" : "4.2";
+}
+
+/* NFSv4 needs no helper and no daemon, so the mount depends on nothing in this container. */
 int csi_mount_nfs(struct csi_call *c, const char *volume, const char *path, const char *options)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICSERV, .ai_socktype = SOCK_STREAM};
@@ -148,10 +171,13 @@ int csi_mount_nfs(struct csi_call *c, const char *volume, const char *path, cons
     const bool is_v6 = found->ai_family == AF_INET6;
     getnameinfo(found->ai_addr, found->ai_addrlen, ip, sizeof(ip), NULL, 0, NI_NUMERICHOST);
     freeaddrinfo(found);
-    return CSI_RUN(c, "mount", "--internal-only", "--no-mtab", "-t", "nfs", "-o",
-                   csi_format(c, "vers=4.1,proto=%s,hard,timeo=50,addr=%s,port=%s%s",
-                              is_v6 ? "tcp6" : "tcp", ip, port, options),
-                   csi_format(c, is_v6 ? "[%s]:/%s" : "%s:/%s", ip, volume), path);
+    const char *root = csi_format(c, is_v6 ? "[%s]:/" : "%s:/", ip);
+    const char *transport =
+        csi_format(c, "proto=%s,timeo=50,addr=%s,port=%s", is_v6 ? "tcp6" : "tcp", ip, port);
+    return CSI_RUN(
+        c, "mount", "--internal-only", "--no-mtab", "-t", "nfs", "-o",
+        csi_format(c, "vers=%s,hard,%s%s", nfs_version(c, root, transport), transport, options),
+        csi_format(c, "%s%s", root, volume), path);
 }
 
 int csi_unmount(struct csi_call *c, const char *path)
