@@ -79,9 +79,10 @@ XATTRS = {b"": {b"empty": b""}, b"/sub": {b"of a directory": b"\0"}, b"/large": 
 for path, xattrs in XATTRS.items():
     for name, value in xattrs.items():
         home.set_xattr(b"top" + path, name, value)
+LABELS = {b"%0255d" % number: b"%d" % number for number in range(128)}  # more than one listing holds
 home.create(b"labelled")
-for number in range(128):  # more than one listing holds
-    home.set_xattr(b"labelled", b"%0255d" % number, b"%d" % number)
+for name, value in LABELS.items():
+    home.set_xattr(b"labelled", name, value)
 home.change(b"top/large", 0o6750, 1000, 2000)
 home.change(b"top/sub", 0o2500, 7, 8, time=2_000_000_000)
 home.change(b"top", 0o555, 1000, 1000)
@@ -141,7 +142,7 @@ assert_same(home.tree(b"top-old"), top)
 assert_same(home.tree(b"top"), top)
 assert {path: home.xattrs(b"top-old" + path) for path in XATTRS} == XATTRS
 restore("labelled", "--as", "labelled-old")
-assert home.xattrs(b"labelled-old") == {b"%0255d" % number: b"%d" % number for number in range(128)}
+assert home.xattrs(b"labelled-old") == LABELS
 assert home.stat(b"top-old/sparse")["used"] < MIB and home.stat(b"top-old/large")["atime"] == home.stat(b"top/large")["atime"]
 assert home.stat(b"top-old/spilled")["links"] == 1
 assert restore("many", "--as", "/big/many")["counters"]["requests"] < 40
@@ -234,7 +235,8 @@ if os.geteuid() == 0:
     assert_same(local_tree(OUT / "top"), top)
     for path, xattrs in XATTRS.items():
         assert all(os.getxattr(bytes(OUT / "top") + path, b"user." + name) == value for name, value in xattrs.items())
-    assert b"skipped: labelled" in extract("volume:home", OUT / "labelled", "--path", "labelled", exit_code=8).stderr
+    # With their prefix, these names are too long for Linux.
+    assert b"skipped: labelled" in extract("volume:home", DIR / "labelled", "--path", "labelled", exit_code=8).stderr
 assert (OUT / "top/sparse").stat().st_blocks < 1000 and (OUT / "top/spilled").stat().st_nlink == 1
 extract("volume:home", OUT / "top", "--path", "top", exit_code=4)
 extract("volume:home", OUT / "one", "--path", "secret-name", "--point", first)

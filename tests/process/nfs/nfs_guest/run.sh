@@ -127,11 +127,11 @@ lock_outlives_gateway() (
     ! flock --nonblock /b/locked true && flock --unlock 5 && flock --nonblock /b/locked grep -q after /b/locked
 )
 
-used_kib() { df -k --output=used /b | tail -n 1; }
+files_used() { df --output=iused /b | tail -n 1; }
 
 # The program is in no cache when it goes on, and both its gateway and the volume's owner are new.
 replaced_program_runs_on() (
-    before=$(used_kib)
+    before=$(files_used)
     mkfifo /tmp/go && cp /bin/bash /b/program && /a/program -c true || exit
     /a/program -c 'read -r </tmp/go; [[ abc =~ ^a.c$ ]] && printf "%(%Y)T\n" 0' &
     exec 6</a/program
@@ -142,8 +142,8 @@ replaced_program_runs_on() (
         host start "$node" >/dev/null
     done
     echo 3 >/proc/sys/vm/drop_caches
-    [ "$(used_kib)" -gt "$before" ] && cmp - /bin/bash <&6 && exec 6<&- || exit
-    echo >/tmp/go && wait $! && [ "$(used_kib)" = "$before" ]
+    [ "$(files_used)" -gt "$before" ] && cmp - /bin/bash <&6 && exec 6<&- || exit
+    echo >/tmp/go && wait $! && [ "$(files_used)" = "$before" ]
 )
 
 broken_lock_stops_writes() (
@@ -164,20 +164,23 @@ lent() { /x/lent/ld-linux-x86-64.so.2 --library-path /x/lent "/x/lent/$1" "${@:2
 xattrs_of() (cd "$1" && find . -print0 | sort -z | xargs -0 /x/lent/ld-linux-x86-64.so.2 --library-path /x/lent /x/lent/getfattr -d)
 kib_of() { du -k "$1" | cut -f 1; }
 
-# The mount's gateway and then the volume's owner are killed while it runs.
+# The mount's gateway and then the volume's owner are killed while it runs. It is repeated until both are back.
 through_failovers() {
     local pid node
-    "$@" &
+    touch /tmp/failing
+    (while [ -e /tmp/failing ]; do "$@" || exit; done) &
     pid=$!
     for node in 0 "$(host owner)"; do
         sleep 1
         host kill "$node" >/dev/null
         host start "$node" >/dev/null
     done
+    rm /tmp/failing
     wait $pid
 }
 
 attributes_and_holes() { mkdir /a/v42 && /x/v42 /a/v42 /b/v42; }
+direct_io_with_holes() { /x/random_io --holes --direct "$RANDOM" 600 /a/holes-2 && rm /a/holes-2; }
 
 # rsync copies from the volume, since the guest's own file systems may lack extended attributes.
 copies_keep_attributes_and_holes() {
@@ -186,7 +189,7 @@ copies_keep_attributes_and_holes() {
         lent setfattr -n user.of -v folder /a/rich/src && lent setfattr -n user.of -v file /a/rich/sparse /a/rich/src/volume/fs/* &&
         chmod 444 /a/rich/sparse && xattrs_of /b/rich >/tmp/xattrs && [ "$(grep -c '^user.of=' /tmp/xattrs)" -gt 20 ] || return
     host cli snapshot create volume:home@rich >/dev/null
-    through_failovers lent rsync -aXS /a/rich/ /a/by-rsync/ && cp -a /a/.snapshot/rich/rich /a/by-cp || return
+    through_failovers lent rsync -aXS --ignore-times /a/rich/ /a/by-rsync/ && cp -a /a/.snapshot/rich/rich /a/by-cp || return
     for copy in /b/by-rsync /b/by-cp; do
         diff -r /b/rich $copy && xattrs_of $copy | cmp - /tmp/xattrs && [ "$(kib_of $copy/sparse)" -le 4 ] || return
     done
@@ -197,6 +200,12 @@ disk_images() {
         qemu-img create -q /a/disk.raw 8G && dd if=/bin/bash of=/a/disk.raw bs=1M seek=5000 conv=notrunc status=none &&
         through_failovers qemu-img convert -O qcow2 /a/disk.raw /a/disk.qcow2 && qemu-img convert /a/disk.qcow2 /a/back.raw &&
         qemu-img compare -q /b/disk.raw /b/back.raw && [ "$(kib_of /b/back.raw)" -lt 2048 ] && rm /a/*.raw /a/disk.qcow2
+}
+
+# fsx leaves out what a file system refuses, and still passes.
+fsx() {
+    /x/fsx -S 0 -N 15000 -P /tmp "$@" >/tmp/fsx 2>&1 || { tail -n 100 /tmp/fsx && return 1; }
+    grep 'Seed\|A-OK' /tmp/fsx && ! grep 'mode 0,\|PUNCH_HOLE' /tmp/fsx
 }
 
 # Linux renames a file that it has open instead of removing it, so one check of unlink/14 finds a link.
@@ -220,14 +229,14 @@ step "files are restored from .snapshot" restore_from_snapshot
 if [ "$version" = 4.2 ]; then
     step "4.2: extended attributes and holes" attributes_and_holes
     step "4.2: random I/O with holes, through two nodes" /x/random_io --holes "$RANDOM" 300 /a/holes /b/holes
-    step "4.2: the same past the cache, with failovers" through_failovers /x/random_io --holes --direct "$RANDOM" 600 /a/holes-2
+    step "4.2: the same past the cache, with failovers" through_failovers direct_io_with_holes
     step "4.2: rsync -aXS and cp -a" copies_keep_attributes_and_holes
     step "4.2: qemu-img" disk_images
 fi
 if [ -x /x/fsx ]; then
-    step "suite: fsx" /x/fsx -q -S 0 -N 15000 -P /tmp /a/fsx-1
-    step "suite: fsx with small files" /x/fsx -q -S 0 -N 15000 -l 6000 -o 2000 -P /tmp /a/fsx-2
-    step "suite: fsx past the cache, with failovers" through_failovers /x/fsx -q -S 0 -N 15000 -Z -R -W -P /tmp /a/fsx-3
+    step "suite: fsx" fsx /a/fsx-1
+    step "suite: fsx with small files" fsx -l 6000 -o 2000 /a/fsx-2
+    step "suite: fsx past the cache, with failovers" through_failovers fsx -Z -R -W /a/fsx-3
     step "suite: pjdfstest" pjdfstest
 fi
 step "POSIX" /x/posix /a /b
