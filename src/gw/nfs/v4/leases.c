@@ -1,8 +1,8 @@
 /*
  * Forwards the lease renewals of NFSv4.1 clients to the volumes.
  *
- * A client renews its lease at a gateway, but its locks and opens are kept by the volumes' owners (the nodes
- * that run their databases). A gateway that has taken the client over from another cannot know
+ * A client renews its lease at a gateway, but the volumes' owners (the nodes that run their databases)
+ * keep its locks and opens. A gateway that has taken the client over from another cannot know
  * which volumes have its locks. So a periodic *round* tells every volume which clients were active
  * since the last round, among those that the volume is exported to. A client that reaches any
  * gateway thus keeps its locks (README.md, X5).
