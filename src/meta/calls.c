@@ -323,12 +323,13 @@ static void call_judge(struct calls *c, struct meta_call *call)
 }
 
 /* Of our clock and the one in the middle, that which destroys less if it is the wrong one: an early time
- * has an image purged, a late one has settings forgotten. */
+ * has an image purged, a late one has settings forgotten. The leader ages a move by the middle one. */
 static uint64_t call_time_ms(struct calls *c, enum meta_kind kind)
 {
     const int64_t ahead_ms = c->ahead_ms != NULL ? c->ahead_ms(c->arg) : 0;
     const bool forgets = kind == META_SETTING_SET || kind == META_NODE_ADD;
-    const bool is_middle = ahead_ms < 0 ? kind == META_IMAGE_TRASH : forgets;
+    const bool is_middle =
+        kind == META_VOLUME_MOVE || (ahead_ms < 0 ? kind == META_IMAGE_TRASH : forgets);
 
     return loop_wall_ms(c->loop) - (is_middle ? (uint64_t)ahead_ms : 0);
 }

@@ -67,7 +67,7 @@ bool balance_watch(struct balance *b, const struct balance_view *view)
 
 /* ---- Choosing ---- */
 
-/* The clock of the node that took the request may be ahead. */
+/* A move may lie in the future, if the clocks were set back since. */
 static bool is_held_by_operator(const struct map *map, uint64_t wall_ms)
 {
     const uint64_t hold_ms = BALANCE_HOLD_S * UINT64_C(1000);

@@ -437,7 +437,8 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
         return;
     }
     m->duties.changes_busy = duty_is_busy(m, &m->change, now);
-    m->duties.wall_ms = loop_wall_ms(m->config.loop);
+    m->duties.wall_ms = /* by the clock in the middle, as moves are stamped */
+        loop_wall_ms(m->config.loop) - (uint64_t)clocks_ahead_ms(&m->clocks_verdict, &m->clock);
     duties_run(&m->duties, now, map, &status, out);
     if (out->next_ns < *next_ns)
         *next_ns = out->next_ns;
