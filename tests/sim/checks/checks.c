@@ -28,6 +28,7 @@ enum {
     CONVERT_MIB = 64,     /* buffers of a conversion or copy, which any node may be running */
     CRYPT_MIB = 18,       /* bounce buffers of an encrypted disk and its log device */
     VHOST_MIB = 64,       /* buffers of the one vhost-user server */
+    OWNERS_MIB = 160,     /* five more volumes of 16, each at its last owner and its next */
     LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
     QUEUED_BYTES_MAX = OSD_WRITES_MAX * STORE_OBJECT_MAX,
 };
@@ -609,8 +610,9 @@ static void check_memory(struct run *r)
                              (r->sessions != NULL ? NFS_MIB : 0u) +
                              (r->cluster.options.encrypts ? CRYPT_MIB : 0u) +
                              (r->converts != NULL || r->copiers != NULL ? CONVERT_MIB : 0u);
-    if (mib >
-        per_osd * r->nodes_count * r->cluster.options.osds + (r->machines != NULL ? VHOST_MIB : 0u))
+    const uint64_t once =
+        (r->machines != NULL ? VHOST_MIB : 0u) + (r->owners.is_on ? OWNERS_MIB : 0u);
+    if (mib > per_osd * r->nodes_count * r->cluster.options.osds + once)
         run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
 }
 
