@@ -154,6 +154,15 @@ class Buckets(Volume):
         rate_of(load)
         return 1e3 / rate
 
+    def add_and_watch(self, count: int) -> Figures:
+        """A checkpoint stops all requests of the volume."""
+        load, longest = self.start(f"insert={count}", "large", self.prefix, PUT_DEPTH, FOREVER, self.entries), 0.0
+        while load.poll() is None:
+            longest = max(longest, 1 / rate_of(self.start("get=1", "other", "one", 1, FOREVER, 1)))
+            time.sleep(0.1)
+        return {f"{count:,} new entries, {PUT_DEPTH} in flight: a second": rate_of(load),
+                "… the longest GET meanwhile, ms": longest * 1e3}
+
     def take_over(self) -> Figures:
         owner = self.owner()
         self.gateways = [node for node in self.gateways if node is not owner]
@@ -261,7 +270,7 @@ def other_rates(volume: Volume) -> Figures:
     return figures | {f"new entries a second, {depth} in flight": volume.add(depth, ARGS.seconds) for depth in (1, PUT_DEPTH)}
 
 
-def written(volume: Volume) -> Figures:
+def written(volume: Buckets) -> Figures:
     """From one checkpoint to another. One comes early when the cache shrinks, so this errs on the high side."""
     def checkpoint() -> None:
         volume.set_cache(SMALL_SHARE)
@@ -271,10 +280,9 @@ def written(volume: Volume) -> Figures:
     checkpoint()
     volume.warm()
     before = volume.cluster.written_bytes()
-    rate = volume.add(PUT_DEPTH, FOREVER, ARGS.puts)
+    figures = volume.add_and_watch(ARGS.puts)
     checkpoint()
-    return {f"{ARGS.puts:,} new entries, {PUT_DEPTH} in flight: a second": rate,
-            "… KB written to all disks for each": (volume.cluster.written_bytes() - before) / ARGS.puts / 1e3}
+    return figures | {"… KB written to all disks for each": (volume.cluster.written_bytes() - before) / ARGS.puts / 1e3}
 
 
 def compare(title: str, estimated_bytes: int, make: Callable[[Cluster], Volume]) -> None:
