@@ -698,7 +698,7 @@ static bool checkpoint_is_due(const struct vfs *v, uint64_t frames)
     if (frames < frames_min(v) || v->disk.write == NULL)
         return false;
     return v->wal.packed == NULL || !v->allows_long_wal || wal_memory(v->wal.packed) >= bytes_max ||
-           frames >= MIN(2 * (v->file.size / VFS_BLOCK), VFS_FRAMES_MAX);
+           frames >= MIN(3 * (v->file.size / VFS_BLOCK), VFS_FRAMES_MAX);
 }
 
 /* If it fails, the disk has, and vfs_error() says so. */

@@ -30,7 +30,7 @@ enum {
     VFS_WRITE_MAX = 4 << 20, /* bytes of one call */
     VFS_WAL_MAX = 256 << 20, /* SQLITE_FULL: a transaction needs more */
     VFS_WAL_KEPT = 16 << 20,
-    VFS_WAL_PACKED_MAX = 64 << 20, /* then a checkpoint is due */
+    VFS_WAL_PACKED_MAX = 96 << 20, /* then a checkpoint is due */
     VFS_WAL_LONG_S = 60,
 };
 
