@@ -134,6 +134,7 @@ enum {
     META_LEVEL_LOSS_BOUND = 5,  /* an inherited unknown range spares later images */
     META_LEVEL_GAPS = 5,        /* extent queries: one for each primary, and coarse on HDDs */
     META_LEVEL_WHOLE_ROWS = 5,  /* the inline row of a small object has the number of its body */
+    META_LEVEL_LONG_WAL = 5,    /* a large volume's checkpoints are rarer */
     META_LEVEL_LAST = 5
 };
 

@@ -959,7 +959,7 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
 
     if (result == 0 && cluster_level >= META_LEVEL_PACKED_WAL)
         vfs_pack_wal(db->vfs);
-    if (cluster_level >= META_LEVEL_WHOLE_ROWS)
+    if (cluster_level >= META_LEVEL_LONG_WAL)
         vfs_allow_long_wal(db->vfs);
     /* Buckets can be rolled back, and a rollback waits for no lease. */
     if (cluster_level >= META_LEVEL_OWNER_LEASE && db->tables.files != NULL)

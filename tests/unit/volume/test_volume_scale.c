@@ -273,7 +273,7 @@ static void the_wal_stays_short_while_an_older_release_may_take_over(void **stat
     enum { CHUNK_BLOCKS = (1 << 20) / VFS_BLOCK };
     struct world *w = *state;
 
-    w->level = META_LEVEL_WHOLE_ROWS - 1;
+    w->level = META_LEVEL_LONG_WAL - 1;
     open_cold(w);
     db_set_cache(w->db, 200 << 20);
     put_more(w, 4000);
