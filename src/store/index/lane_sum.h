@@ -1,6 +1,6 @@
 /*
  * The size and the digest of each *lane*, a slice of a pool's placement hash (paged/key.h). Replicas
- * compare these *sums* instead of listing their objects. See rule T17 in docs/design/paged-index.md.
+ * compare these *sums* instead of listing their objects. See rule T17 in src/store/paged/README.md.
  *
  * Like the counters of usage.h, sums are kept only for the entries of the tree. store_lane_sums()
  * adds the resident objects, so a write to one of those costs nothing here.

@@ -4,7 +4,7 @@
  * hash (paged/key.h).
  *
  * An entry's PG is always computed, never stored. So splitting a PG, or undoing a split, changes
- * only the pool's parameters (rule T15 in docs/design/paged-index.md).
+ * only the pool's parameters (rule T15 in src/store/paged/README.md).
  */
 
 #ifndef STORE_INDEX_PLACEMENT_H

@@ -3,7 +3,7 @@
  *
  * Each object is either *resident*, in the in-memory index, or *paged out*: only in the on-disk
  * tree. The *stored* counters describe the tree that the next checkpoint publishes. They include
- * entries that the index overrides with a newer state (rule T5 in docs/design/paged-index.md).
+ * entries that the index overrides with a newer state (rule T5 in src/store/paged/README.md).
  */
 
 #ifndef STORE_INDEX_USAGE_H

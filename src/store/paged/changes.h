@@ -1,6 +1,6 @@
 /*
  * Collects the changes that the next checkpoint makes to the on-disk object tree. T1 and T3 are
- * rules in docs/design/paged-index.md.
+ * rules in src/store/paged/README.md.
  *
  * The tree loses the entries that were *taken*: before a write changes an object of the tree, the
  * object's old state, its *base*, is logged in a TAKE record (T1). The tree gains the objects that

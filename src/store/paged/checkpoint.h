@@ -3,7 +3,7 @@
  * meanwhile. It begins at a log block, its *cut*, and *freezes* objects that have not changed since
  * then: it makes them immutable until the tree has them. It then writes the new pages, and
  * *publishes* them with a log block that points to them. T1 to T16 are rules in
- * docs/design/paged-index.md.
+ * src/store/paged/README.md.
  *
  *     IDLE --the queue is empty: cut--> FREEZING --> OBJECTS --> SPACE --> CATALOG --> PAGE --> FLUSHING
  *       ^                                  ^                                                       |

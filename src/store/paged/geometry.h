@@ -1,6 +1,6 @@
 /*
  * Changes the *geometry* of an open store, as its superblocks describe it: the format, the extent
- * of the log (the *ring*), the size, or the key slots (rule T14 in docs/design/paged-index.md).
+ * of the log (the *ring*), the size, or the key slots (rule T14 in src/store/paged/README.md).
  *
  * The superblocks are rewritten one at a time. A crash meanwhile may leave either geometry, so
  * until the last copy is durable, the store does only what is correct in both.

@@ -6,7 +6,7 @@
  * An object's *place* is its placement hash (base/place.h). A PG holds the objects whose place has
  * some remainder modulo m * 2^j, where m is odd and fixed for a pool. A *lane* is the place modulo
  * m, followed by its low bits in reverse order. So a PG is a range of lanes, a split halves that
- * range, and no key ever changes (rule T15 in docs/design/paged-index.md).
+ * range, and no key ever changes (rule T15 in src/store/paged/README.md).
  */
 
 #ifndef STORE_PAGED_KEY_H

@@ -2,7 +2,7 @@
  * Computes the sums of lanes (index/lane_sum.h) on a disk whose catalog lacks them, as that of an
  * earlier release does. It takes one sweep (sweep.h) in the background, and stores nothing until
  * that has ended. So it needs no space, and a crash only restarts it. See rule T18 in
- * docs/design/paged-index.md.
+ * src/store/paged/README.md.
  */
 
 #ifndef STORE_PAGED_LANE_COUNT_H

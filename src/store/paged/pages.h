@@ -3,7 +3,7 @@
  *
  * In order of preference, a page gets a slot on the log device after its ring, in a *zone* (an area
  * of the disk that is kept for pages), or among the data. Data must leave a quota of slots to
- * pages, so there is always one (rule T10 in docs/design/paged-index.md).
+ * pages, so there is always one (rule T10 in src/store/paged/README.md).
  */
 
 #ifndef STORE_PAGED_PAGES_H

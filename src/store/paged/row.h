@@ -12,7 +12,7 @@
  * The catalog (catalog.h) points to each row. The key is 3 for data or 4 for pages (1), and the row
  * number (8, big-endian). The value is the page's address, or empty if the row is *invalid*: a
  * checkpoint could not read it. A row that the catalog lacks has no slot in use. See rules T5 and
- * T13 in docs/design/paged-index.md.
+ * T13 in src/store/paged/README.md.
  */
 
 #ifndef STORE_PAGED_ROW_H

@@ -1,6 +1,6 @@
 /*
  * Tracks which slots (blocks of a device) are in use, across checkpoints and restarts. See rules T5
- * and T13 in docs/design/paged-index.md.
+ * and T13 in src/store/paged/README.md.
  *
  * The stored allocation map, whose pages are the *space rows* (row.h), describes the published
  * object tree. Objects that leave or enter that tree are recorded as deltas (delta.h), which the

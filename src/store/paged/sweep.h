@@ -1,6 +1,6 @@
 /*
  * A *sweep* reads the pages of the object tree in disk order (rule T18 in
- * docs/design/paged-index.md). The space rows (row.h) say which slots hold pages. A transfer takes
+ * src/store/paged/README.md). The space rows (row.h) say which slots hold pages. A transfer takes
  * all of them within 1 MiB, with the gaps, so an HDD streams where key order would make it seek.
  *
  * Checkpoints continue meanwhile. A page that stays in the tree is returned once, and so is its

@@ -1,6 +1,6 @@
 /*
  * Handles the loss of pages of the object tree. The objects that such a page may have described
- * must count as unknown, never as absent (rule T12 in docs/design/paged-index.md).
+ * must count as unknown, never as absent (rule T12 in src/store/paged/README.md).
  *
  * A bad page is declared *lost*: it counts as empty, and each PG that may have had entries in it
  * gets an *unknown range* of keys, until the PG is repaired. The page's markers (key.h) get an
