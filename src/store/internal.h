@@ -284,6 +284,7 @@ struct discard {
     uint64_t held;         /* … as many are marked as used for it */
     bool in_group;
     uint64_t group, at;    /* the next group; the next slot in the one before */
+    uint64_t old;          /* groups below this have been looked at since the start */
     uint64_t pass_ns;      /* when this pass began */
     uint64_t align, least; /* slots */
     uint64_t keep;         /* slots that must be free */

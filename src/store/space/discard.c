@@ -13,8 +13,8 @@
  *     PAUSE --timer--> LOOK --a free run in a group where slots were freed--> DISCARD --> PAUSE
  *
  * The store does not remember which slots were discarded, only in which groups something was freed
- * since (slots.c). At a start that is all of them: everything that was free before is checked once
- * more.
+ * since (slots.c). What was free at the start has mostly been discarded before, so each pass takes
+ * on only a few more of those groups.
  *
  * Why a crash does no harm. Only free slots are discarded, and S1 says when a slot is free: a
  * durable mark has reached the record that replaced its contents (or no record ever named it). So a
@@ -42,6 +42,7 @@ enum {
     DISCARD_BUSY_MS = 200,   /* … while others have work for the device */
     DISCARD_BUSY_OPS = 4,    /* more in flight than this */
     DISCARD_LOOK = 4096,     /* groups that one step looks at; one that it searches counts 256 */
+    DISCARD_OLD = 256,       /* groups (4 GiB) that a pass takes though nothing was freed there */
     DISCARD_PASS_MS = 60000, /* from the beginning of one pass over the device to the next */
     DISCARD_KEEP = 4 * STORE_BLOCKS_MAX, /* slots that stay free for writes meanwhile */
 };
@@ -88,7 +89,8 @@ static bool discard_next_group(struct discard *d, uint32_t *looked)
 
     for (; d->group * SLOTS_GROUP < sl->count && *looked < DISCARD_LOOK; d->group++) {
         (*looked)++;
-        if (!slots_take_freed(sl, d->group) || sl->groups[d->group] < d->least)
+        const bool is_old = d->group >= d->old && d->group < d->old + DISCARD_OLD;
+        if (!(slots_take_freed(sl, d->group) || is_old) || sl->groups[d->group] < d->least)
             continue;
         d->at = d->group * SLOTS_GROUP;
         d->in_group = true;
@@ -184,6 +186,7 @@ static void discard_look(struct discard *d)
         return;
     }
     d->group = 0;
+    d->old += DISCARD_OLD;
     loop_timer_start(s->loop, &d->timer, d->pass_ns + d->pass_ms * NS_PER_MS);
 }
 
@@ -305,6 +308,7 @@ void discard_start(struct store *s)
     d->pause_ms = DISCARD_PAUSE_MS;
     d->busy_ms = DISCARD_BUSY_MS;
     d->pass_ms = DISCARD_PASS_MS;
+    slots_forget_freed(&s->slots);
     task_init(&d->task, discard_step);
     loop_timer_init(&d->timer, discard_on_timer);
     discard_sleep(d, d->pause_ms);

@@ -256,6 +256,11 @@ bool slots_take_freed(struct slots *sl, uint64_t group)
     return freed;
 }
 
+void slots_forget_freed(struct slots *sl)
+{
+    memset(sl->freed, 0, slots_group_words(sl) * sizeof(uint64_t));
+}
+
 uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least)
 {
     uint64_t at = from;

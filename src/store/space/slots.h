@@ -71,6 +71,7 @@ uint64_t slots_free_in_groups(const struct slots *sl, uint32_t least);
 uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least);
 void slots_return(struct slots *sl, uint64_t slot);      /* it becomes free, and that is no news */
 bool slots_take_freed(struct slots *sl, uint64_t group); /* was any slot of it? it is forgotten */
+void slots_forget_freed(struct slots *sl);
 
 /* The added slots are free. */
 void slots_grow(struct slots *sl, uint64_t count);

@@ -67,6 +67,38 @@ static void what_is_freed_is_given_back_once(void **state)
     world_deinit(&w);
 }
 
+static void a_start_discards_a_large_disk_slowly_and_new_free_space_at_once(void **state)
+{
+    const uint64_t gib = (1 << 30) / STORE_BLOCK;
+    struct store_format f = world_format();
+    struct world w;
+    (void)state;
+
+    world_create(&w, &(struct sim_config){.seed = 9});
+    w.discards = true;
+    f.size = 18 * gib * STORE_BLOCK;
+    f.is_paged = w.is_paged;
+    assert_int_equal(store_format(w.loop, WORLD_PATH, &f, false), 0);
+    assert_int_equal(world_open(&w), 0);
+    world_run(&w, 50 * NS_PER_S);
+    const uint64_t first = discarded(&w);
+    assert_in_range(first, 3 * gib, 4 * gib);
+
+    /* The last group's turn is minutes away, unless a slot of it is freed. */
+    const uint64_t slot = w.store->slots.count - SLOTS_GROUP / 2;
+    slots_mark(&w.store->slots, slot, true);
+    slots_mark(&w.store->slots, slot, false);
+    world_run(&w, 60 * NS_PER_S);
+    assert_in_range(discarded(&w) - first, 4 * gib + SLOTS_GROUP / 2, 4 * gib + SLOTS_GROUP);
+
+    run_passes(&w, 4);
+    const uint64_t all = discarded(&w);
+    assert_in_range(all, w.store->slots.free, w.store->slots.free + SLOTS_GROUP);
+    run_passes(&w, 2);
+    assert_int_equal(discarded(&w), all);
+    world_deinit(&w);
+}
+
 static void what_is_in_use_stays(void **state)
 {
     struct world w;
@@ -221,6 +253,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_freed_is_given_back_once),
+        cmocka_unit_test(a_start_discards_a_large_disk_slowly_and_new_free_space_at_once),
         cmocka_unit_test(what_is_in_use_stays),
         cmocka_unit_test(runs_are_as_the_device_wants_them),
         cmocka_unit_test(a_pool_of_slots_that_is_nearly_empty_is_left_alone),
