@@ -83,6 +83,7 @@ struct device {
     struct ibv_pd *pd;
     struct loop_addr near; /* the node's address, or zeros */
     struct threads connects;
+    atomic_uint queues_count; /* completion queues so far, of all loops */
 };
 
 struct port {
@@ -385,6 +386,14 @@ static void device_pair_close(struct verbs_pair *base)
         pair_free(&p->end);
 }
 
+/* The queues take the interrupt vectors in turn, so that no single CPU serves them all. */
+static int device_next_vector(struct device *d)
+{
+    const int vectors = d->context->num_comp_vectors;
+
+    return vectors > 1 ? (int)(atomic_fetch_add(&d->queues_count, 1) % (unsigned)vectors) : 0;
+}
+
 static int pair_make(struct pair *p)
 {
     struct device *d = p->device;
@@ -397,7 +406,7 @@ static int pair_make(struct pair *p)
         return -errno;
     if (!set_nonblocking(p->channel->fd))
         return -errno;
-    p->cq = lib.create_cq(d->context, RESULTS_MAX, NULL, p->channel, 0);
+    p->cq = lib.create_cq(d->context, RESULTS_MAX, NULL, p->channel, device_next_vector(d));
     if (p->cq == NULL)
         return -errno;
     struct ibv_qp_init_attr init = {

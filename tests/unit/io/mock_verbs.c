@@ -62,6 +62,7 @@ struct ibv_context *ibv_open_device(struct ibv_device *device)
     struct ibv_context *context = create(sizeof(*context));
 
     context->device = device;
+    context->num_comp_vectors = MOCK_VECTORS;
     context->async_fd = eventfd(0, EFD_CLOEXEC);
     return context;
 }
@@ -133,7 +134,10 @@ struct ibv_cq *ibv_create_cq(struct ibv_context *context, int cqe, void *cq_cont
 {
     struct ibv_cq *cq = create(sizeof(*cq));
 
-    (void)context, (void)cqe, (void)cq_context, (void)comp_vector;
+    (void)context, (void)cqe, (void)cq_context;
+    if (comp_vector < 0 || comp_vector >= MOCK_VECTORS)
+        abort();
+    mock_verbs.queues_of_vector[comp_vector]++;
     cq->channel = channel;
     channel->refcnt++;
     return cq;

@@ -8,6 +8,8 @@
 
 #include <stdatomic.h>
 
+enum { MOCK_VECTORS = 3 };
+
 struct mock_verbs {
     /* The move to RTR takes this long for a peer with such a number, and then fails. So does the kernel's
      * when it cannot resolve the peer's address. */
@@ -15,6 +17,7 @@ struct mock_verbs {
     atomic_int objects;   /* contexts, protection domains, channels, CQs and QPs that exist */
     atomic_int resolving; /* calls that are waiting for an unreachable peer */
     atomic_int connected; /* QPs that have reached RTS */
+    atomic_int queues_of_vector[MOCK_VECTORS];
 };
 
 extern struct mock_verbs mock_verbs;

@@ -104,6 +104,23 @@ static void a_pair_may_be_closed_at_any_moment_of_its_connect(void **state)
     }
 }
 
+static void completion_queues_are_spread_over_the_interrupt_vectors(void **state)
+{
+    struct end ends[2 * MOCK_VECTORS];
+
+    (void)state;
+    for (size_t i = 0; i < MOCK_VECTORS; i++)
+        mock_verbs.queues_of_vector[i] = 0;
+    for (size_t i = 0; i < COUNT_OF(ends); i++) {
+        task_init(&ends[i].task, end_step);
+        assert_int_equal(verbs_pair_open(device, loop, &ends[i].task, &ends[i].pair), 0);
+    }
+    for (size_t i = 0; i < MOCK_VECTORS; i++)
+        assert_int_equal(mock_verbs.queues_of_vector[i], 2);
+    for (size_t i = 0; i < COUNT_OF(ends); i++)
+        verbs_pair_close(ends[i].pair);
+}
+
 static int open_device(void **state)
 {
     (void)state;
@@ -132,6 +149,7 @@ int main(void)
         TEST(closing_a_pair_does_not_wait_for_its_connect),
         TEST(a_loop_halts_while_a_pair_connects),
         TEST(a_pair_may_be_closed_at_any_moment_of_its_connect),
+        TEST(completion_queues_are_spread_over_the_interrupt_vectors),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
