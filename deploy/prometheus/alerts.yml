@@ -10,7 +10,11 @@ groups:
   - name: skerry-clients
     rules:
       - alert: SkerryNotWritable
-        expr: max by (cluster) (skerry_cluster_writable) == 0 or absent(skerry_cluster_writable)
+        # Also if no node of a cluster answers, or if Prometheus knows no node at all.
+        expr: >-
+          max by (cluster) (skerry_cluster_writable) == 0
+          or (max by (cluster) (up{job="skerry"}) unless max by (cluster) (skerry_cluster_writable))
+          or (absent(skerry_cluster_writable) unless on () up{job="skerry"})
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -84,6 +84,18 @@ tests:
       - {expr: *fires, eval_time: 5m}
       - {expr: *fires, eval_time: 30m, exp_samples: [{labels: '{alertname="SkerryNotWritable"}', value: 1}]}
 
+  - name: one of two clusters loses all its nodes, and then the other does
+    interval: 1m
+    input_series:
+      - {series: 'up{job="skerry",cluster="a",instance="a1"}', values: 1x9 0x50}
+      - {series: 'skerry_cluster_writable{cluster="a",instance="a1"}', values: 1x9 stale}
+      - {series: 'up{job="skerry",cluster="b",instance="b1"}', values: 1x29 0x30}
+      - {series: 'skerry_cluster_writable{cluster="b",instance="b1"}', values: 1x29 stale}
+    promql_expr_test:
+      - {expr: &critical 'count by (cluster) (ALERTS{alertstate="firing",severity="critical"})', eval_time: 9m}
+      - {expr: *critical, eval_time: 12m, exp_samples: [{labels: '{cluster="a"}', value: 1}]}
+      - {expr: *critical, eval_time: 40m, exp_samples: [{labels: '{cluster="a"}', value: 1}, {labels: '{cluster="b"}', value: 1}]}
+
   # ---- Clients ----
 
   - name: some data is not writable
