@@ -19,6 +19,7 @@ install_opennebula() { # ROOT
     install -D -m 644 -t "$home/lib" "$deploy"/opennebula/lib/*.rb
     install -m 644 -t "$home" "$deploy/opennebula/oned.conf"
     install -t "$home" "$deploy/opennebula/driver"
+    install -D -t "$1/usr/lib/skerry-opennebula" "$deploy/opennebula/device"
     install -D -m 440 "$deploy/opennebula/sudoers" "$1/etc/sudoers.d/skerry-opennebula"
     mkdir -p "$remotes"/{datastore,tm}/skerry
     for action in datastore/skerry/{clone,cp,export,mkfs,monitor,rm,stat,snap_{delete,flatten,revert}} \

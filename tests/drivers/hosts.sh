@@ -10,7 +10,7 @@ PATH=$PATH:/usr/sbin:/sbin
 collect_guest_files() {
     local k
     mkdir -p "$dir/files/lib"
-    cp "$skerry" "$here"/guest/* "$dir/root/etc/sudoers.d/skerry-opennebula" \
+    cp "$skerry" "$here"/guest/* "$dir"/root/{etc/sudoers.d/skerry-opennebula,usr/lib/skerry-opennebula/device} \
         "$here"/../../deploy/package/{skerry-map@.*,map-helper,59-skerry.rules} "$dir/files"
     sed -n 's/^global_filter.*/devices { & }/p' "$here/../../docs/how-to/host-guest-disks.md" >"$dir/files/lvmlocal.conf"
     strip --strip-debug "$dir/files/skerry"

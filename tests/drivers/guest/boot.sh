@@ -11,6 +11,7 @@ mv /x/virsh.sh /usr/bin/virsh
 printf '%s\n' skerry:x:200:200::/:/bin/false oneadmin:x:201:6::/tmp:/bin/sh >>/etc/passwd
 printf '%s required pam_permit.so\n' auth account session | tee /etc/pam.d/sudo >/etc/pam.d/other
 install -m 440 /x/skerry-opennebula /etc/sudoers
+install -D -t /usr/lib/skerry-opennebula /x/device
 mv "/x/$HOSTNAME" /var/lib/skerry
 ln -s busybox /usr/bin/gzip
 mv /x/lvmlocal.conf /etc/lvm

@@ -60,7 +60,7 @@ class DriversTest < Minitest::Test
     on A, "mkdir '/tmp/a;$(>ran)'"
     tm('delete', "#{A}:/tmp/a;$(>ran)", 31, 0)
     assert_empty on(A, 'ls /tmp').lines.grep(/ran/)
-    on A, 'sudo -n -l -u skerry skerry image list; ! sudo -n -l skerry map one-31 --socket /tmp/socket'
+    on A, 'sudo -n -l -u skerry skerry image list; ! sudo -n -l skerry map one-31 --attach'
   end
 
   def test_non_persistent_disk_is_resized_snapshotted_and_saved
