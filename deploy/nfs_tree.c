@@ -17,6 +17,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#ifdef LIBNFS_API_V2 /* libnfs 6 has swapped two arguments */
+#define BYTES(buffer, len) buffer, len
+#else
+#define BYTES(buffer, len) len, buffer
+#endif
+
 enum { PATH_SIZE = 4096, BUFFER = 1 << 20 };
 
 static struct nfs_context *nfs;
@@ -62,7 +68,7 @@ static void put_file(const char *from, const char *to, mode_t mode)
         fail("cannot create", to);
     while ((len = read(fd, buffer, BUFFER)) > 0) {
         for (ssize_t done = 0; done < len;) {
-            int written = nfs_write(nfs, file, (uint64_t)(len - done), buffer + done);
+            int written = nfs_write(nfs, file, BYTES(buffer + done, (size_t)(len - done)));
             if (written <= 0)
                 fail("cannot write", to);
             done += written;
@@ -130,7 +136,7 @@ static void get_file(const char *from, const char *to, mode_t mode)
         fail_here(to);
     if (nfs_open(nfs, from, O_RDONLY, &file) < 0)
         fail("cannot open", from);
-    while ((len = nfs_read(nfs, file, BUFFER, buffer)) > 0) {
+    while ((len = nfs_read(nfs, file, BYTES(buffer, BUFFER))) > 0) {
         if (write(fd, buffer, (size_t)len) != len)
             fail_here(to);
     }

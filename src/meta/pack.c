@@ -92,13 +92,17 @@ void pack_u64(struct pack *p, uint64_t value)
 
 void pack_str(struct pack *p, const char *s)
 {
-    msgpack_pack_str_with_body(PACKER(p), s, s == NULL ? 0 : strlen(s));
+    const size_t len = s == NULL ? 0 : strlen(s);
+
+    msgpack_pack_str(PACKER(p), len);
+    msgpack_pack_str_body(PACKER(p), s, len);
 }
 
 void pack_bin(struct pack *p, const void *data, size_t len)
 {
     check(len <= UINT32_MAX);
-    msgpack_pack_bin_with_body(PACKER(p), data, len);
+    msgpack_pack_bin(PACKER(p), len);
+    msgpack_pack_bin_body(PACKER(p), data, len);
 }
 
 void pack_array(struct pack *p, uint32_t count)

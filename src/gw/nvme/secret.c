@@ -17,7 +17,7 @@ static const char *secret_decode(const char *base64, size_t base64_len, struct d
     uint8_t raw[BASE64_DECODE_LENGTH(DHCHAP_SECRET_TEXT)];
     struct base64_decode_ctx decoder;
     const char *wrong = NULL;
-    size_t len = 0;
+    size_t len = sizeof(raw); /* Nettle 4 reads it as the size of the buffer */
 
     base64_decode_init(&decoder);
     if (!base64_decode_update(&decoder, &len, raw, base64_len, base64) ||

@@ -8,8 +8,12 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+#ifndef OPEN_TREE_CLONE /* before 2.36, glibc has neither the constants nor the calls of this API */
+#include <linux/mount.h>
+#endif
 
 #include "kube/csi/program.h"
 
@@ -104,11 +108,12 @@ int csi_mount_bind(struct csi_call *c, const char *from, const char *to, bool is
     csi_step(c, "mounting %s", to);
     if ((is_file ? mknod(to, S_IFREG | 0600, 0) : mkdir(to, 0750)) < 0 && errno != EEXIST)
         return csi_fail_errno(c, "create", to);
-    const int fd = open_tree(AT_FDCWD, from, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    const int fd = (int)syscall(SYS_open_tree, AT_FDCWD, from, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
     if (fd < 0)
         return csi_fail_errno(c, "bind-mount", from);
-    if ((is_read_only && mount_setattr(fd, "", AT_EMPTY_PATH, &read_only, sizeof(read_only)) < 0) ||
-        move_mount(fd, "", AT_FDCWD, to, MOVE_MOUNT_F_EMPTY_PATH) < 0)
+    if ((is_read_only &&
+         syscall(SYS_mount_setattr, fd, "", AT_EMPTY_PATH, &read_only, sizeof(read_only)) < 0) ||
+        syscall(SYS_move_mount, fd, "", AT_FDCWD, to, MOVE_MOUNT_F_EMPTY_PATH) < 0)
         result = csi_fail_errno(c, "mount", to);
     close(fd);
     return result;

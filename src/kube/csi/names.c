@@ -1,6 +1,6 @@
 #include "kube/csi/names.h"
 
-#include <nettle/sha2.h>
+#include <gnutls/crypto.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -16,12 +16,9 @@ static bool starts_with(const char *text, const char *prefix)
 
 static const uint8_t *digest_of(struct csi_call *c, const char *text)
 {
-    uint8_t *digest = csi_alloc(c, SHA256_DIGEST_SIZE);
-    struct sha256_ctx hash;
+    uint8_t *digest = csi_alloc(c, gnutls_hash_get_len(GNUTLS_DIG_SHA256));
 
-    sha256_init(&hash);
-    sha256_update(&hash, strlen(text), (const uint8_t *)text);
-    sha256_digest(&hash, SHA256_DIGEST_SIZE, digest);
+    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, text, strlen(text), digest) == 0);
     return digest;
 }
 

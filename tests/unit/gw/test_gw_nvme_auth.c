@@ -1,5 +1,7 @@
 /* What a host can do before it has authenticated, and what DH-HMAC-CHAP makes of bad input. */
 
+#include <dlfcn.h>
+#include <nettle/base64.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +10,16 @@
 #include <cmocka.h>
 
 #include "tests/nvme_auth_host.h"
+
+/* Every secret in these tests is decoded by the rule of Nettle 4, where *len begins as the size of the buffer. */
+int base64_decode_update(struct base64_decode_ctx *ctx, size_t *len, uint8_t *out, size_t text_len,
+                         const char *text)
+{
+    __typeof__(base64_decode_update) *decode = dlsym(RTLD_NEXT, "nettle_base64_decode_update");
+    const size_t size = *len;
+
+    return decode(ctx, len, out, text_len, text) && *len <= size;
+}
 
 static int setup(void **arg)
 {
