@@ -109,7 +109,7 @@ static bool is_member(uint32_t node)
     return map_pg_has(the_pg(), w.cluster.osds[node].id);
 }
 
-static void stop(uint32_t node)
+static void stop_one(uint32_t node)
 {
     cluster_crash_node(&w.cluster, node, false);
     AWAIT(!is_member(node) && the_pg()->active);
@@ -395,7 +395,7 @@ static void a_member_catches_up_through_a_window_while_clients_write(void **stat
     (void)state;
     begin(3, 0, 2);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
     each(CLIENT_ZERO, 0, OBJECTS / 5, 5);
     cluster_start_node(&w.cluster, node);
@@ -418,7 +418,7 @@ static void restart_with_a_gap(uint32_t node)
     assert_true(s->durable_said > s->tail + LOST_BLOCKS && !osd_is_dispensable(the_map(), osd->id));
     for (uint64_t n = s->tail; n < s->tail + LOST_BLOCKS; n++)
         assert_true(view_flip_slot(osd, ring_slot(&s->super, n), 1000));
-    stop(node);
+    stop_one(node);
     AWAIT(osd_is_dispensable(the_map(), osd->id));
     osd->discards_log = true;
     cluster_start_node(&w.cluster, node);
@@ -440,7 +440,7 @@ static void catch_up_after_discarding_the_log(uint32_t data_shards)
     assert_int_not_equal(store_of(node)->super.behind_boot, 0);
     assert_in_range(store_of(node)->counters.writes_total, RECENT * 3 / 4, 2 * RECENT);
     assert_members_are_equal();
-    stop(primary());
+    stop_one(primary());
     assert_int_equal(count_errors(), 0);
 }
 
@@ -506,7 +506,7 @@ static void a_member_catches_up_while_a_client_creates_objects(void **state)
     (void)state;
     begin(3, 0, 2);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, 0, OBJECTS, 1);
     cluster_start_node(&w.cluster, node);
     AWAIT(w.table_max > 0);
@@ -544,7 +544,7 @@ static void a_full_comparison_copies_only_what_differs(void **state)
     (void)state;
     begin(3, 0, 2);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     forget_row(node);
     each(CLIENT_WRITE, 1, 10, 2);
     each(CLIENT_ZERO, 0, 100, 6);
@@ -561,7 +561,7 @@ static void return_full(uint32_t written, uint32_t deleted)
 {
     each(CLIENT_ZERO, written, 100, 2);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, written, 100, 2);
     each(CLIENT_ZERO, deleted, 200, 2);
     cluster_start_node(&w.cluster, node);
@@ -590,7 +590,7 @@ static void a_window_survives_a_stall_of_the_joiner(void **state)
     (void)state;
     begin(3, 2, 2);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, 0, 200, 1);
     cluster_start_node(&w.cluster, node);
     AWAIT(session() != NULL && session()->window.is_on && session()->has_copied);
@@ -609,7 +609,7 @@ static void without_sums_a_rebuild_samples_its_size_unless_that_is_refused(void 
     (void)state;
     begin_with((struct setup){2, 0, 1, .level = META_LEVEL_LANE_SUMS - 1, .memory = 64 << 10});
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     take_out(node);
     AWAIT(session() != NULL && session()->has_copied);
     assert_true(session()->window.is_sampled);
@@ -753,7 +753,7 @@ static uint32_t return_without_a_row(uint32_t data_shards, void (*before_stop)(u
     const uint32_t node = secondary();
     if (before_stop != NULL)
         before_stop(node);
-    stop(node);
+    stop_one(node);
     forget_row(node);
     each(CLIENT_WRITE, 0, 50, 2);
     each(CLIENT_ZERO, 1, 50, 2);
@@ -1057,7 +1057,7 @@ static void a_resumed_recovery_reads_no_pages_for_what_it_has_copied(void **stat
         begin_with((struct setup){3, 0, 2, META_LEVEL_LANE_SUMS - i, .memory = 8 << 20,
                                   .osd_bytes = 1 << 30});
         const uint32_t node = secondary();
-        stop(node);
+        stop_one(node);
         write_new_objects(MISSED);
         interrupt_return(node, MISSED * 7 / 8);
         make_cold(0);
@@ -1078,7 +1078,7 @@ static uint32_t begin_interrupted(uint32_t data_shards)
 {
     begin(3, data_shards, 2);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
     interrupt_return(node, OBJECTS / 3);
     page_out(node);
@@ -1119,7 +1119,7 @@ static void a_resumed_recovery_removes_a_leftover_below_the_row(void **state)
     const uint32_t node = secondary();
     each(CLIENT_WRITE, 0, 2, 2); /* no object keeps these versions */
     run_for(3);
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
     interrupt_return(node, OBJECTS / 3);
     const struct store_id id = {w.image_id, (uint64_t)2 * OBJECTS};
@@ -1142,7 +1142,7 @@ static void a_pool_that_was_deleted_before_a_start_is_purged(void **state)
     begin(3, 0, 2);
     const uint32_t node = secondary();
     page_out(node);
-    stop(node);
+    stop_one(node);
     command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
     command((struct meta_command){.kind = META_POOL_DELETE, .name = "pool"});
     cluster_start_node(&w.cluster, node);
@@ -1178,7 +1178,7 @@ static void two_damaged_shards_are_rebuilt_with_one_parity(void **state)
     (void)state;
     begin(3, 2, 2);
     repair_two_members();
-    stop(secondary());
+    stop_one(secondary());
     assert_int_equal(count_errors(), 0);
 }
 
@@ -1337,7 +1337,7 @@ static void the_last_member_is_repaired_by_one_that_returns(void **state)
     (void)state;
     begin(2, 0, 1);
     const uint32_t node = secondary(), last = primary();
-    stop(node);
+    stop_one(node);
     lose_leaf(last, VICTIM);
     AWAIT(loss_is_reported());
     cluster_start_node(&w.cluster, node);
@@ -1351,7 +1351,7 @@ static void a_newcomer_waits_while_a_former_member_may_return(void **state)
     (void)state;
     begin(2, 0, 1);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     lose_leaf(primary(), VICTIM);
     take_out(node);
     run_for(20);
@@ -1364,7 +1364,7 @@ static void outdated_objects_are_kept_but_served_only_after_acceptance(void **st
     (void)state;
     begin(2, 0, 1);
     const uint32_t node = secondary();
-    stop(node);
+    stop_one(node);
     each(CLIENT_WRITE, VICTIM, 1, 1);
     each(CLIENT_WRITE, VICTIM + 1, DEPTH, 2); /* they release its dedup record, and the cache */
     lose_leaf(primary(), VICTIM);

@@ -9,7 +9,10 @@
 #include "raft/term.h"
 #include "raft/transport.h"
 
-#ifdef __SANITIZE_ADDRESS__
+#ifndef __has_feature /* which is how clang tells */
+#define __has_feature(name) 0
+#endif
+#if defined(__SANITIZE_ADDRESS__) || __has_feature(address_sanitizer)
 #include <sanitizer/lsan_interface.h>
 #define LEAKS_EXCUSED(statement) (__lsan_disable(), (statement), __lsan_enable())
 #else
