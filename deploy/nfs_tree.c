@@ -17,8 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#ifdef LIBNFS_API_V2 /* libnfs 6 has swapped two arguments */
-#define BYTES(buffer, len) buffer, len
+#ifdef LIBNFS_API_V2 /* libnfs 6 has swapped two arguments, and dropped a function */
+#define BYTES(buffer, len)                       buffer, len
+#define nfs_create(nfs, path, flags, mode, file) nfs_open2(nfs, path, (flags) | O_CREAT, mode, file)
 #else
 #define BYTES(buffer, len) len, buffer
 #endif
