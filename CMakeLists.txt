@@ -81,8 +81,8 @@ if(HAVE_VERBS) # libibverbs is loaded by who uses it (io/verbs_device.c), so onl
   set_property(SOURCE src/io/verbs_device.c PROPERTY COMPILE_DEFINITIONS SKERRY_VERBS)
 endif()
 skerry_library(net skerry_io PkgConfig::GNUTLS PkgConfig::HOGWEED)
-skerry_library(raft skerry_net Static::RAFT)
-skerry_library(meta skerry_raft PkgConfig::SQLITE Static::MSGPACK PkgConfig::JANSSON)
+skerry_library(raft skerry_net raft)
+skerry_library(meta skerry_raft PkgConfig::SQLITE msgpack PkgConfig::JANSSON)
 skerry_library(store skerry_io PkgConfig::GNUTLS)
 skerry_library(osd skerry_store skerry_meta)
 skerry_library(client skerry_meta)
@@ -146,14 +146,14 @@ add_library(libskerry SHARED EXCLUDE_FROM_ALL ${lib_sources})
 foreach(target skerry_shared libskerry)
   target_compile_options(${target} PRIVATE -fPIC -fvisibility=hidden ${library_lto})
   target_link_libraries(${target} PRIVATE PkgConfig::URING PkgConfig::UV PkgConfig::ISAL PkgConfig::GNUTLS PkgConfig::HOGWEED
-                        PkgConfig::JANSSON Static::MSGPACK Threads::Threads)
+                        PkgConfig::JANSSON msgpack Threads::Threads)
 endforeach()
 target_include_directories(skerry_shared SYSTEM PRIVATE # only for files that the linker leaves out
   $<TARGET_PROPERTY:PkgConfig::BLKID,INTERFACE_INCLUDE_DIRECTORIES> $<TARGET_PROPERTY:PkgConfig::SQLITE,INTERFACE_INCLUDE_DIRECTORIES>
   $<TARGET_PROPERTY:PkgConfig::CURL,INTERFACE_INCLUDE_DIRECTORIES>)
 target_link_libraries(libskerry PRIVATE skerry_shared)
 target_link_options(libskerry PRIVATE LINKER:--version-script=${CMAKE_SOURCE_DIR}/src/lib/symbols.map
-                    LINKER:--as-needed LINKER:-z,defs ${library_lto})
+                    LINKER:--as-needed LINKER:-z,defs LINKER:--hash-style=both ${library_lto})
 set_target_properties(libskerry PROPERTIES OUTPUT_NAME skerry VERSION 1.0 SOVERSION 1 PUBLIC_HEADER src/lib/skerry.h
                       LINK_DEPENDS ${CMAKE_SOURCE_DIR}/src/lib/symbols.map)
 add_executable(save EXCLUDE_FROM_ALL examples/save.c)

@@ -1,54 +1,63 @@
-# The libraries that Skerry links: docs/dependencies.md.
+# The libraries that Skerry links: docs/dependencies.md. Unless noted, a minimum is Debian 12's version, the oldest tested.
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
-pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
-pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET gnutls)
-pkg_check_modules(HOGWEED REQUIRED IMPORTED_TARGET hogweed gmp)
-pkg_check_modules(NETTLE REQUIRED IMPORTED_TARGET nettle>=3.8)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.44.2)
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
-pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
-pkg_check_modules(BLKID REQUIRED IMPORTED_TARGET blkid)
-pkg_check_modules(NL REQUIRED IMPORTED_TARGET libnl-genl-3.0)
-pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
-pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
+
+# skerry_require(NAME MODULE>=VERSION...) defines PkgConfig::NAME. All that are missing are reported together.
+set(missing "")
+macro(skerry_require name)
+  pkg_check_modules(${name} IMPORTED_TARGET ${ARGN})
+  if(NOT ${name}_FOUND)
+    list(APPEND missing ${ARGN})
+  endif()
+endmacro()
+
+skerry_require(URING liburing>=2.3)
+skerry_require(ISAL libisal>=2.30)
+skerry_require(GNUTLS gnutls>=3.7)
+skerry_require(HOGWEED hogweed>=3.8 gmp>=6.2)
+skerry_require(NETTLE nettle>=3.8)
+skerry_require(UV libuv>=1.44.2)
+skerry_require(SQLITE sqlite3>=3.40)
+skerry_require(JANSSON jansson>=2.14)
+skerry_require(MHD libmicrohttpd>=0.9.75)
+skerry_require(EXPAT expat>=2.5)
+skerry_require(CURL libcurl>=7.88)
+skerry_require(ZSTD libzstd>=1.5)
+skerry_require(BLKID blkid>=2.38)
+skerry_require(NL libnl-genl-3.0>=3.7)
+skerry_require(NGHTTP2 libnghttp2>=1.52)
+skerry_require(PROTOBUF_C libprotobuf-c>=1.4)
+pkg_search_module(MSGPACK msgpack-c>=3.1 msgpack>=3.1) # Fedora's version
+if(NOT MSGPACK_FOUND)
+  list(APPEND missing msgpack-c>=3.1)
+endif()
+if(missing)
+  list(JOIN missing ", " missing)
+  message(FATAL_ERROR "These libraries are missing or too old: ${missing}. See docs/dependencies.md.")
+endif()
 find_program(PROTOC protoc REQUIRED)
 include(CheckIncludeFile)
 check_include_file(infiniband/verbs.h HAVE_VERBS)
 
-# msgpack-c and libraft have different sonames on each distribution. They are linked statically, so one binary runs on all.
-
-pkg_search_module(MSGPACK REQUIRED msgpack-c msgpack)
-find_library(msgpack_archive lib${MSGPACK_LIBRARIES}.a HINTS ${MSGPACK_LIBRARY_DIRS} REQUIRED NO_CACHE)
+# msgpack-c has different sonames on Debian 12 and 13. It is linked statically where possible, so one binary runs on both.
+find_library(msgpack_library NAMES lib${MSGPACK_LIBRARIES}.a ${MSGPACK_LIBRARIES} NAMES_PER_DIR
+             HINTS ${MSGPACK_LIBRARY_DIRS} REQUIRED NO_CACHE)
 find_path(msgpack_headers msgpack.h HINTS ${MSGPACK_PREFIX}/include REQUIRED NO_CACHE) # Debian 13's .pc file has it wrong
-add_library(Static::MSGPACK STATIC IMPORTED)
-set_target_properties(Static::MSGPACK PROPERTIES IMPORTED_LOCATION ${msgpack_archive}
-                      INTERFACE_INCLUDE_DIRECTORIES ${msgpack_headers})
+add_library(msgpack UNKNOWN IMPORTED)
+set_target_properties(msgpack PROPERTIES IMPORTED_LOCATION ${msgpack_library} INTERFACE_INCLUDE_DIRECTORIES ${msgpack_headers})
 file(GLOB msgpack_license ${MSGPACK_PREFIX}/share/doc/lib${MSGPACK_MODULE_NAME}-dev/copyright)
 
-# Exactly this version: the rules in src/raft/guard.h were proved against it.
-pkg_check_modules(RAFT QUIET raft=0.15.0)
-if(RAFT_FOUND)
-  find_library(raft_archive libraft.a HINTS ${RAFT_LIBRARY_DIRS} REQUIRED NO_CACHE)
-else()
-  set(RAFT_PREFIX ${CMAKE_BINARY_DIR}/libraft/usr)
-  if(NOT EXISTS ${RAFT_PREFIX})
-    message(STATUS "Fetching libraft 0.15 from Debian 12")
-    string(REPLACE x86_64 amd64 architecture ${CMAKE_SYSTEM_PROCESSOR})
-    string(REPLACE aarch64 arm64 architecture ${architecture})
-    execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/fetch-libraft.sh ${architecture} ${CMAKE_BINARY_DIR}/libraft
-                    COMMAND_ERROR_IS_FATAL ANY)
-  endif()
-  set(raft_archive ${RAFT_PREFIX}/lib/${CMAKE_SYSTEM_PROCESSOR}-linux-gnu/libraft.a)
-  set(RAFT_INCLUDE_DIRS ${RAFT_PREFIX}/include)
+# Exactly this version of libraft: the rules in src/raft/guard.h were proved against it. We compile its core and its test
+# fixture with our flags, so that sanitizers see into it.
+set(raft_source ${CMAKE_BINARY_DIR}/raft-0.15.0)
+if(NOT EXISTS ${raft_source})
+  message(STATUS "Fetching libraft 0.15.0")
+  execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/fetch-libraft.sh ${raft_source} COMMAND_ERROR_IS_FATAL ANY)
 endif()
-add_library(Static::RAFT STATIC IMPORTED)
-set_target_properties(Static::RAFT PROPERTIES IMPORTED_LOCATION ${raft_archive})
-include_directories(SYSTEM ${RAFT_INCLUDE_DIRS}) # for every target, so that none sees another version's raft.h
-file(GLOB raft_license ${RAFT_PREFIX}/share/doc/libraft-dev/copyright)
+file(GLOB raft_sources ${raft_source}/src/*.c)
+list(FILTER raft_sources EXCLUDE REGEX "/(uv[a-z_]*|compress|syscall)\\.c$")
+add_library(raft STATIC ${raft_sources})
+# As in upstream's release build, with which the rules were proved: no assertions, and no strict aliasing.
+target_compile_options(raft PRIVATE -w -DNDEBUG -fno-strict-aliasing)
+include_directories(SYSTEM ${raft_source}/include) # for every target, so that none sees another version's raft.h

@@ -5,7 +5,7 @@
 #
 #   deploy/quickstart.sh [--keep-running] [--installed]
 #
-# Needs Debian 12, Debian 13 or Ubuntu 24.04 (untested), and root or sudo for the packages. Everything else
+# It installs missing packages with apt or dnf, as root or with sudo, and elsewhere lists them. Everything else
 # is below build/ and a temporary directory. Exit 0: every comparison held.
 #
 #   --keep-running   leave the cluster up; the last lines say how to use and how to stop it
@@ -96,7 +96,7 @@ SKERRY_ADMIN=$(of 0 admin)
 
 # Files of this machine, up to 300 MiB of them, as an ext4 image.
 mkdir "$work/files"
-{ find /usr/lib/gcc /usr/lib/*-linux-gnu /usr/bin /usr/include /usr/share /usr/lib -xdev -type f \
+{ find /usr/lib/gcc /usr/lib/*-linux-gnu /usr/lib64 /usr/bin /usr/include /usr/share /usr/lib -xdev -type f \
     -readable -size -65536k -printf '%s %p\n' 2>/dev/null || true; } | grep -v '[^[:print:]]' |
     awk -v left=$((300 << 20)) '!seen[$0]++ && $1 <= left { left -= $1; sub(/^[0-9]+ /, ""); print }' \
         >"$work/list"

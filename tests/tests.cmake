@@ -124,8 +124,8 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
        src/net/relay_loan.c)
   add_library(marked OBJECT ${marked_sources})
   target_compile_definitions(marked PRIVATE SKERRY_MARKS)
-  target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim Static::RAFT
-                        PkgConfig::SQLITE Static::MSGPACK PkgConfig::JANSSON)
+  target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim raft
+                        PkgConfig::SQLITE msgpack PkgConfig::JANSSON)
   add_executable(simulator ${simulator_sources} src/transfer/pool_convert_image.c src/transfer/image_copy_job.c)
   target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
   set_target_properties(simulator PROPERTIES OUTPUT_NAME run
@@ -148,7 +148,7 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
     target_compile_definitions(${name}_mutants PRIVATE SKERRY_MARKS)
     set_target_properties(${name}_mutants PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
     target_link_libraries(${name}_mutants PRIVATE marked_archive skerry_store skerry_net skerry_sim
-                          Static::RAFT PkgConfig::SQLITE Static::MSGPACK
+                          raft PkgConfig::SQLITE msgpack
                           PkgConfig::JANSSON PkgConfig::CMOCKA)
   endforeach()
   target_sources(test_osd_paged_cluster_mutants PRIVATE tests/sim/cluster/cluster.c tests/sim/cluster/view.c)

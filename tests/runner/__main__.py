@@ -21,6 +21,7 @@ def parse_arguments(table: Table) -> argparse.Namespace:
     parser.add_argument("--skip", action="append", default=[], metavar="NAME,...", help="leave these out")
     parser.add_argument("--list", action="store_true", help="only list the selected tests, with their stages and commands")
     parser.add_argument("--install", action="store_true", help="only install the packages that they need")
+    parser.add_argument("--build-dir", metavar="DIR", help="use DIR instead of build/ for the build without sanitizers")
     return parser.parse_intermixed_args()
 
 
@@ -58,6 +59,8 @@ def main() -> int:
     except TableError as error:
         print(f"error: {error}", file=sys.stderr)
         return 2
+    if arguments.build_dir:
+        table.builds["plain"].dir = arguments.build_dir
     if arguments.list:
         list_tests(table, tests)
         return 0

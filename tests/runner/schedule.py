@@ -75,7 +75,7 @@ class Schedule:
         targets = dict.fromkeys(target for test in self.tests if test.build == name for target in test.targets)
         if targets:
             script += " && exec " + shlex.join(["ninja", "-C", build.dir, "-k", "20", *targets])
-        return Job(f"{name} build", ["sh", "-c", script], LOGS / f"{build.dir}.log", 0, self.report.build_done)
+        return Job(f"{name} build", ["sh", "-c", script], LOGS / f"{Path(build.dir).name}.log", 0, self.report.build_done)
 
     def shell(self, test: Test, script: str) -> list[str]:
         return ["env", f"BUILD={self.builds[test.build].dir if test.build else ''}", "bash", "-c", script]
