@@ -521,6 +521,13 @@ static int expect(struct model *m, const struct fs_request *r)
     case FS_LOCK_BREAK:
     case FS_LOCK_CLIENTS:
     case FS_LOCK_OBSERVE:
+    case FS_OPEN:
+    case FS_CLOSE:
+    case FS_SEEK:
+    case FS_XATTR_GET:
+    case FS_XATTR_SET:
+    case FS_XATTR_REMOVE:
+    case FS_XATTR_LIST:
         break;
     }
     return do_file(m, r);
