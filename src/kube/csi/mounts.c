@@ -138,7 +138,7 @@ static const char *split_port(char *text, const char **port)
  * a pod its extended attributes. */
 static const char *nfs_version(struct csi_call *c, const char *root, const char *options)
 {
-    const int fd = fsopen("nfs", FSOPEN_CLOEXEC);
+    const int fd = (int)syscall(SYS_fsopen, "nfs", FSOPEN_CLOEXEC);
     char *rest = csi_format(c, "source=%s,vers=4.2,%s", root, options);
     int result = fd;
 
@@ -146,10 +146,10 @@ static const char *nfs_version(struct csi_call *c, const char *root, const char 
     while (result >= 0 && rest != NULL) {
         char *value = strsep(&rest, ",");
         const char *key = strsep(&value, "=");
-        result = fsconfig(fd, FSCONFIG_SET_STRING, key, value, 0);
+        result = (int)syscall(SYS_fsconfig, fd, FSCONFIG_SET_STRING, key, value, 0);
     }
     if (result >= 0)
-        result = fsconfig(fd, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
+        result = (int)syscall(SYS_fsconfig, fd, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
     const bool is_refused = result < 0 && (errno == EPROTONOSUPPORT || errno == EINVAL);
     if (fd >= 0)
         close(fd);
