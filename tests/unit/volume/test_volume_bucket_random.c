@@ -401,8 +401,11 @@ static int expect_begun(struct step *s, const struct bucket_reply *got)
 static int expect_begun_upload(struct step *s, const struct bucket_reply *got)
 {
     struct object *u = free_place(s->m->uploads, UPLOADS_MAX);
+    const int rc = expect_condition(s, object_of(s->m, s->bucket, s->key));
 
     check(u != NULL);
+    if (rc != 0)
+        return rc;
     *u = (struct object){
         .live = true, .bucket = s->bucket, .upload = got->upload, .access = s->r.access};
     memcpy(u->key, s->key, sizeof(s->key));

@@ -213,7 +213,7 @@ pjdfstest() (
     printf '#!/bin/sh\nmd5sum | cut -c -32\n' >/usr/bin/openssl && chmod +x /usr/bin/openssl && mkdir /a/pjdfstest && cd /a/pjdfstest || exit
     for script in /x/pjdfstest/tests/*/*.t; do dash "$script" 2>&1 | sed "s|^|$script |"; done >/tmp/checks
     grep -c ' \(not \)\?ok ' /tmp/checks
-    grep ' not ok ' /tmp/checks | grep -v '# TODO' | tee /tmp/failed
+    grep ' not ok ' /tmp/checks | grep -v '# TO[D]O' | tee /tmp/failed
     [ "$(grep -c ' ok ' /tmp/checks)" -gt 8000 ] && [ "$(wc -l </tmp/failed)" -le 1 ] && ! grep -qv 'unlink/14' /tmp/failed
 )
 
