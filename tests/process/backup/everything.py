@@ -7,10 +7,12 @@ import time
 
 import nbd
 from botocore.exceptions import ClientError
+from nfs_tree import Volume
 from sites import DIR, KIB, MIB, Site, Store, noise, step, until
 
 KEY = DIR / "key"
 FILES = {"small": noise(1, 100), "medium": noise(2, 70 * KIB), "large": noise(3, 3 * MIB + 1)}
+XATTRS = {b"": {b"of the root": b""}, b"small": {b"one": b"1", b"two": b"2"}, b"large": {b"longest": noise(6, 4 * KIB)}}
 store = Store()
 store.s3.create_bucket(Bucket="backups", ObjectLockEnabledForBucket=True)
 options = store.options()
@@ -24,6 +26,11 @@ def is_refused(call, **arguments):
     except ClientError as error:
         return error.response["ResponseMetadata"]["HTTPStatusCode"] == 403 or "WORM" in error.response["Error"]["Message"]
     return False
+
+
+def xattrs_of(site, name):
+    volume = Volume(site, name)
+    return {path: volume.xattrs(path) for path in XATTRS}
 
 
 def load():
@@ -63,6 +70,10 @@ first = until(lambda: old("backup", "list", "off"))[0]
 for name, data in FILES.items():
     old.put_file(f"home/{name}", data)
     s3.put_object(Bucket="sharded", Key=name, Body=data, ServerSideEncryption="AES256")
+home = Volume(old, "home")
+for path, xattrs in XATTRS.items():
+    for name, value in xattrs.items():
+        home.set_xattr(path, name, value)
 tomorrow = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
 versions = [s3.put_object(Bucket="locked", Key="k", Body=noise(n, 100 * KIB), ObjectLockMode="COMPLIANCE",
                           ObjectLockRetainUntilDate=tomorrow)["VersionId"] for n in range(2)]
@@ -85,7 +96,7 @@ step("a volume is restored beside its original; buckets are not")
 old("backup", "restore", "off", "volume:home", "--as", "home-old")
 assert old("volume", "show", "home-old")["exports"] == []
 old("export", "add", "home-old", "127.0.0.1", "--squash", "none", "--any-port")
-assert old.get_file("home-old/large") == FILES["large"]
+assert old.get_file("home-old/large") == FILES["large"] and xattrs_of(old, "home-old") == XATTRS
 old.refuses(4, "one set of buckets", "backup", "restore", "off", "volume:s3")
 master, exports, image = old("s3", "master-key")["key"], old("volume", "show", "home")["exports"], old.read("vm")
 ids = {row["id"] for row in old.state("volume") if row["name"] != "home-old"}
@@ -114,6 +125,7 @@ assert new("s3", "master-key")["key"] == master and new("config", "get", "trash.
 s3 = new.s3(key)
 for name, data in FILES.items():
     assert new.get_file(f"home/{name}") == data == s3.get_object(Bucket="sharded", Key=name)["Body"].read()
+assert xattrs_of(new, "home") == XATTRS
 for n, version in enumerate(versions):
     assert s3.get_object(Bucket="locked", Key="k", VersionId=version)["Body"].read() == noise(n, 100 * KIB)
     assert is_refused(s3.delete_object, Bucket="locked", Key="k", VersionId=version)

@@ -159,6 +159,15 @@ for path in "../x", "..", ".", "/", "n" * 256:
     assert refusal(2, "top/inline", "--as", path)["code"] == "invalid_value"
 assert not home.has(STAGING)
 
+step("a clone has the extended attributes of its snapshot, and changes only its own")
+home.set_xattr(b"top/sub", b"later", b"than the snapshot")
+site("volume", "clone", "home@s", "twin")
+site("export", "add", "twin", "127.0.0.1", "--squash", "none", "--any-port")
+twin = Volume(site, "twin")
+assert {path: twin.xattrs(b"top" + path) for path in XATTRS} == XATTRS
+twin.set_xattr(b"top", b"empty", b"no longer")
+assert twin.xattrs(b"top") == {b"empty": b"no longer"} and home.xattrs(b"top") == XATTRS[b""]
+
 step("a point that has carried the volume over says so")
 site("image", "create", "other", "1M")
 site("backup", "run", "off", "other")

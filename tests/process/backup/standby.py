@@ -1,5 +1,6 @@
 """A standby follows, is promoted in mid-transfer, and hands back with a failback that loses nothing."""
 
+from nfs_tree import Volume
 from sites import CHUNK, DIR, MIB, Site, Store, noise, step, until
 
 KEY, SIZE = DIR / "key", 25 * MIB
@@ -55,6 +56,7 @@ a("image", "delete", "gone", "--now", "--yes")
 a("image", "resize", "vm", SIZE - MIB - 512, "--shrink")
 a.write("vm", (MIB, noise(2, CHUNK)))
 a.put_file("home/one", noise(3, 200_000))
+Volume(a, "home").set_xattr(b"one", b"state", b"followed")
 a.s3(s3_key).put_object(Bucket="docs", Key="one", Body=noise(4, 200_000), ServerSideEncryption="AES256")
 point, previous = a("backup", "run", "off")["point"], a.read("vm")
 until(lambda: has_point(b, "off", point))
@@ -67,6 +69,7 @@ step("a promotion in mid-transfer yields exactly the previous point, without the
 b("backup", "target", "set", "off", "--rate", "1M")
 a.write("vm", (0, noise(5, SIZE - 2 * MIB)))
 a.put_file("home/diverged", b"lost with the site")
+Volume(a, "home").set_xattr(b"one", b"diverged", b"lost with the site")
 a("backup", "run", "off")
 until(lambda: b.target("off")["standby"]["moved_bytes"] > 10 * MIB)
 b.freeze_worker()
@@ -75,6 +78,7 @@ for row in store.files("backups", "off/"):
 b.refuses(4, "rename or delete", "standby", "promote", "off")
 assert b.read("vm") == previous and b.get_file("home/one") == noise(3, 200_000) and get(b, "one") == noise(4, 200_000)
 assert b.read("left") == noise("right", CHUNK) and b.read("right") == noise("left", CHUNK)
+assert Volume(b, "home").xattrs(b"one") == {b"state": b"followed"}
 
 step("the name that was taken follows later, and what was changed meanwhile stays")
 new_key = b("s3", "key", "create", "bob")
@@ -111,6 +115,7 @@ b("volume", "delete", "tmp", "--yes")
 
 step("a planned switch loses nothing")
 b.put_file("home/last", b"last words")
+Volume(b, "home").set_xattr(b"one", b"state", b"handed back")
 b.s3(s3_key).put_object(Bucket="docs", Key="one", Body=b"overwritten")
 b.write("vm", (2 * MIB, b"last write"))
 b.refuses(6, "--yes", "standby", "demote", "back")
@@ -128,6 +133,7 @@ b("backup", "target", "remove", "own", "--yes")
 a("standby", "promote", "back", "--point", final)
 assert a.read("vm") == b.read("vm") and not a("image", "show", "vm")["read_only"]
 assert a.get_file("home/last") == b"last words" and get(a, "one") == b"overwritten"
+assert Volume(a, "home").xattrs(b"one") == {b"state": b"handed back"}
 a.s3(s3_key).put_object(Bucket="docs", Key="one", Body=b"at home")
 assert get(a, "one") == b"at home"
 (kept,) = (row["name"] for row in a("snapshot", "list") if row["image"] == "vm")
