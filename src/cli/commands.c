@@ -639,8 +639,7 @@ const struct cli_command cli_commands[] = {
      cli_token_create},
     {"token", "list", "", 0, 0, NULL, "list unused join tokens",
      "A token that was created while its node was down or had no quorum appears once that is over. "
-     "Tokens that `ca rotate` or `host rekey` has ended stay listed until they expire. "
-     "Tokens that release 0.4 or earlier created are not listed.",
+     "Tokens that `ca rotate` or `host rekey` has ended stay listed until they expire.",
      cli_token_list},
     {"token", "revoke", "ID|TOKEN|-", 1, 1, NULL, "revoke a join token",
      "Applies to unused tokens from `token create`. The ID is in `token list` and the audit log. "

@@ -116,8 +116,8 @@ static void answer_not_served(struct admin_op *op, const struct map_volume *v)
                     node);
         problem_action(&p, "see skerry status and that node's log, or move the volume elsewhere");
     } else {
-        problem_set(&p, PROBLEM_FAILED, "move_undone", "volume %.128s has left node %.128s again",
-                    v->name, node);
+        problem_set(&p, PROBLEM_FAILED, "move_undone",
+                    "node %.128s could not take or keep volume %.128s", node, v->name);
         problem_why(&p, "that node has failed, has broken links or was drained, or somebody else "
                         "moved the volume");
         problem_action(&p, "see skerry status, and try again");

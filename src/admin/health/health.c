@@ -63,8 +63,7 @@ const struct health_code health_codes[] = {
      "One failure domain of a pool, such as a rack, holds so many voters that its loss would end "
      "quorum. Writes would then stop, although the data has replicas elsewhere.",
      "The nodes that are up are in fewer than three failure domains. Or the leader has not moved a "
-     "vote yet: a node that has failed repeatedly gets none for up to 16 minutes, and a leader of "
-     "release 0.4 spreads votes less well.",
+     "vote yet: a node that has failed repeatedly gets none for up to 16 minutes.",
      "Start any node that is down, and finish any upgrade. With two failure domains, join a node "
      "in a third; it needs no disk. To accept the risk, mute this check."},
     {"LISTEN_FAILED", STATUS_WARN,
@@ -252,7 +251,7 @@ const struct health_code health_codes[] = {
     {"LOG_DEVICE_IN_RAM", STATUS_WARN,
      "A disk's log device is backed by RAM, so a reboot would make the disk unreadable. One such "
      "disk is named for each node.",
-     "The log device was moved to a RAM disk or tmpfs, or an earlier release accepted it there.",
+     "The log device was moved to a RAM disk or tmpfs.",
      "Do not reboot. Stop the node, run `skerry store set-log DISK LOG` with a partition or folder "
      "on an SSD, or with `none`, and start the node."},
     {"DISK_MEMORY_LOW", STATUS_WARN,

@@ -137,7 +137,8 @@ void nfs_mount_log_refusal(struct nfs_call *call, struct slice path, int found)
 
 void nfs_mount_log_old_version(struct nfs_call *call)
 {
-    mount_log(call, (struct slice){"/", 1}, "NFSv4.0 is not supported, so mount with nfsvers=4.1");
+    mount_log(call, (struct slice){"/", 1},
+              "NFSv4.0 is not supported, so mount with 'nfsvers=4.1'");
 }
 
 /* ---- MNT ---- */
