@@ -18,7 +18,7 @@ need jq cc tar curl python3
 
 mkdir "$dir/files"
 for program in posix matrix random_io names v42; do
-    cc -O2 -static -std=gnu17 -o "$dir/files/$program" "$here/nfs_guest/$program.c"
+    cc -O2 -static -std=gnu17 -D_GNU_SOURCE= -o "$dir/files/$program" "$here/nfs_guest/$program.c"
 done
 if [ "${4:-}" = 4.2 ]; then # the guest lacks these programs, so they bring their libraries
     need rsync getfattr setfattr

@@ -10,7 +10,7 @@
                                     .guarded_ms = INT64_MAX,    \
                                     __VA_ARGS__})
 #define ADMIN(w, name, what) \
-    ask(w, &(struct bucket_request){.op = what, .bucket = text_slice(name)})
+    ask(w, &(struct bucket_request){.op = (what), .bucket = text_slice(name)})
 
 enum { DAY_S = 86400, HOUR_MS = 3600 * 1000, NOW_MS = 1000000000 };
 

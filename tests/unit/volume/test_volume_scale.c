@@ -75,7 +75,7 @@ static void call_init(struct world *w, struct call *c, enum bucket_op op, uint64
         .changes = changes,
         .client = 1,
         .id = ++w->id,
-        .floor = changes ? MAX(w->id, 2 * BATCH) - 2 * BATCH + 1 : 0,
+        .floor = changes ? MAX(w->id, 2UL * BATCH) - 2UL * BATCH + 1 : 0,
         .ticket = ticket_of_epoch(2) + w->id,
         .ticket_now = ticket_of_epoch(2) + w->id};
 }
@@ -260,9 +260,9 @@ static void a_long_wal_is_emptied_after_a_minute(void **state)
     put_more(w, 1200);
     clean_after(w, 1);
     clean_after(w, VFS_WAL_LONG_S - 1);
-    assert_true(takeover_blocks(w) > 3 * CHUNK_BLOCKS);
+    assert_true(takeover_blocks(w) > 3UL * CHUNK_BLOCKS);
     clean_after(w, 1);
-    assert_true(takeover_blocks(w) < 2 * CHUNK_BLOCKS);
+    assert_true(takeover_blocks(w) < 2UL * CHUNK_BLOCKS);
     world_open(w, 200 << 20);
     const struct bucket_reply reply = ask(w, BUCKET_CHECK, 0);
     assert_true(reply.status == 0 && reply.entries.len == 0 && reply.number == w->objects);
@@ -277,7 +277,7 @@ static void the_wal_stays_short_while_an_older_release_may_take_over(void **stat
     open_cold(w);
     db_set_cache(w->db, 200 << 20);
     put_more(w, 4000);
-    assert_true(takeover_blocks(w) < 6 * CHUNK_BLOCKS);
+    assert_true(takeover_blocks(w) < 6UL * CHUNK_BLOCKS);
     w->level = META_LEVEL_LAST;
 }
 
@@ -439,7 +439,7 @@ static void a_page_that_was_fetched_before_a_checkpoint_is_not_used(void **state
     const uint64_t before = reply_take(&parked).object.id; /* it has all its pages now */
     db_set_cache(w->db, 20 << 10);
     const uint64_t after = ask(w, BUCKET_PUT, 3).object.id;
-    put_more(w, 4 * BATCH);
+    put_more(w, 4UL * BATCH);
     call_finish(w, &parked);
     assert_int_not_equal(before, after);
     assert_int_equal(reply_take(&parked).object.id, after);

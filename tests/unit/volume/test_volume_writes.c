@@ -272,9 +272,9 @@ static void a_long_write_of_zeros_waits_for_others_and_they_for_it(void **state)
     writes_end(&writes, 1, 1);
     assert_null(begin(2, 1, MIB, 1000ull * MIB));
     assert_non_null(begin(1, 2, 900ull * MIB, 1));
-    assert_non_null(begin(1, 3, 1000ull * MIB, 2 * MIB));
+    assert_non_null(begin(1, 3, 1000ull * MIB, 2ull * MIB));
     assert_null(begin(1, 4, 0, MIB));
-    assert_null(begin(1, 5, 1002ull * MIB, 2 * MIB));
+    assert_null(begin(1, 5, 1002ull * MIB, 2ull * MIB));
     writes_end(&writes, 1, 4);
     writes_end(&writes, 1, 5);
     assert_int_equal(cut(1, 5, 0)->gateway, 2);

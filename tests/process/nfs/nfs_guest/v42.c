@@ -5,8 +5,6 @@
  *   v42 FOLDER SAME_FOLDER_THROUGH_ANOTHER_MOUNT
  */
 
-#define _GNU_SOURCE
-
 #include <linux/fs.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -14,7 +12,9 @@
 
 #include "must.h"
 
-enum { MIB = 1 << 20, PUNCH = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE };
+#define MIB ((off_t)1 << 20)
+
+enum { PUNCH = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, LIST_BYTES = 128 * 256 };
 
 static char other[256], bytes[1 << 16];
 
@@ -59,8 +59,8 @@ static void limits_of_attributes(void)
         snprintf(name, sizeof(name), "user.%0250d", count);
     while (setxattr("file", name, "v", 1, 0) == 0 && ++count < 1000);
     MUST(errno == E2BIG && count == 128);
-    MUST(listxattr(other, NULL, 0) == 128 * 256);
-    MUST(listxattr("file", bytes, 128 * 256) == 128 * 256);
+    MUST(listxattr(other, NULL, 0) == LIST_BYTES);
+    MUST(listxattr("file", bytes, LIST_BYTES) == LIST_BYTES);
 }
 
 static blkcnt_t kib_of(const char *path)
