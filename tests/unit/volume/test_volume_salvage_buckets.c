@@ -352,6 +352,7 @@ static void a_damaged_wal_does_not_resume_a_cancelled_purge(void **state)
     world_recover(w);
     assert_true(is_reported(w, "recent_changes", NULL, NULL));
     assert_int_equal(ask(w, REQUEST(SWEEPS, NONE), "", NULL, NULL).entries.len, 0);
+    world_close(w);
     world_destroy(w);
 }
 
