@@ -30,6 +30,7 @@ FOREIGN = {
     "aws": "--sse",
     "mc": "--preserve",
     "bench/ and tests/": "--disk-mib --image-mib --loop --only --profile --publish --vitastor --without",
+    "fallocate": "--keep-size --zero-range",
     "helm": "--no-hooks",
     "nvme": "--ctrl-loss-tmo --dhchap-ctrl-secret --dhchap-secret --keep-alive-tmo",
     "podman": "--cap-add --device --ipc --user",

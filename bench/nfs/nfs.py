@@ -3,14 +3,10 @@ import argparse
 import contextlib
 import ctypes
 import json
-import os
-import re
-import signal
 import socket
 import statistics
 import subprocess
 import time
-import urllib.request
 from pathlib import Path
 from typing import Any, Callable
 
@@ -89,10 +85,6 @@ class Cluster:
         port = self.nodes[node]["nfs"]["port"]
         return Mount(self.build, (port, port), "/b", [n["pid"] for n in self.nodes])
 
-    def owner_mib(self, metric: str) -> float:
-        text = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(self.nodes[0]["metrics"]).read()
-        return float(re.findall(rf"^skerry_{metric}\S* (\S+)$", text.decode(), re.M)[0]) / 2**20
-
 
 def start_ganesha(build: Path, work: Path) -> Mount:
     log, conf = work / "ganesha.log", work / "ganesha.conf"
@@ -149,44 +141,6 @@ def compare_with_ganesha(args: argparse.Namespace) -> None:
         print_row(load, depth, *cells)
 
 
-def compare_sizes(args: argparse.Namespace) -> None:
-    clusters = [Cluster(args.build, args.skerry, args.work / f"demo{i}") for i in range(2)]
-
-    def row(what: str, of: Callable[[int], float], rounds: int = 1) -> None:
-        samples = [(of(0), of(1)) for _ in range(rounds)]
-        small, large = (statistics.median(sample[i] for sample in samples) for i in (0, 1))
-        print_row(what, f"{small:,.0f}", f"{large:,.0f}", f"{large / small:.2f}")
-
-    def check_ms(i: int) -> float:
-        begin = time.monotonic()
-        assert clusters[i].cli("volume", "check", "b")["sound"]
-        return (time.monotonic() - begin) * 1e3
-
-    def takeover_ms(i: int) -> float:
-        mounts[i].pids = []
-        os.kill(clusters[i].nodes[0]["pid"], signal.SIGKILL)
-        return 1e3 / mounts[i].run("find")[0]
-
-    for cluster, files in zip(clusters, args.files):
-        subprocess.check_output([args.build / "bench/bench_volume_fill", cluster.nodes[0]["dir"], "b", str(files)])
-        until("the files", lambda: cluster.volume()["files"] == files + 1)
-    mounts = [cluster.mount(1) for cluster in clusters]
-    for mount, files in zip(mounts, args.files):
-        mount.run("filled", most=files)
-    print_head("", *(f"{files:,} files" for files in args.files), "ratio")
-    row("look-up, the first 2,000, µs", lambda i: 1e6 / mounts[i].run("find", 1, 30, 2000)[0])
-    for mount, files in zip(mounts, args.files):
-        mount.run("find", 32, 600, files // 10)  # meets nearly every page
-    for what, load in ("look-up", "find"), ("create", "insert"):
-        for depth in 1, 32:
-            row(f"{what}, warm, {depth} in flight, µs",
-                lambda i: 1e6 / mounts[i].run(load, depth, args.seconds, UNLIMITED)[0], args.rounds)
-    row("the volume's cache limit, MiB", lambda i: clusters[i].owner_mib(r'volume_cache_max_bytes\S*volume="b"'))
-    row("resident memory of the owner's node, MiB", lambda i: clusters[i].owner_mib("process_resident"))
-    row("`volume check`, ms", check_ms)
-    row("takeover: from SIGKILL to the next reply, ms", takeover_ms)
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/nfs/nfs.sh")
     parser.add_argument("build", type=Path)
@@ -194,10 +148,9 @@ def main() -> None:
     parser.add_argument("--skerry", type=Path, help="measure another program than the build's")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=1.5, help="of one load in one round")
-    parser.add_argument("--files", type=int, nargs=2, metavar=("FEW", "MANY"), help="compare volumes of these sizes")
     args = parser.parse_args()
     args.skerry = args.skerry or args.build / "skerry"
-    (compare_sizes if args.files else compare_with_ganesha)(args)
+    compare_with_ganesha(args)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,5 @@
 #!/bin/bash
 # NFS calls per second of Skerry (three nodes, three replicas) beside nfs-ganesha (one copy), on the disk of $TMPDIR.
-# With --files, two volumes of different sizes are compared instead.
 #
 #   bench/nfs/nfs.sh BUILD_DIR [--help] [OPTION...]
 #

@@ -5,7 +5,7 @@
  *
  * mb creates the bucket. put writes at most KEYS objects. get and overwrite pick among them at random;
  * insert writes a new object beside a random one of them each time. OPERATION=MOST stops after so many.
- * list reads 1,000 from a random start; warm reads every 24th object, to fill caches.
+ * list reads 1,000 from a random start.
  * Keys are scattered, except under the prefix `serial`.
  * Access keys come from the environment, as for the AWS CLI. Every 64 KiB of an object has a stamp,
  * which get checks for scattered keys. Prints operations and seconds; stops at the first error.
@@ -33,7 +33,6 @@ enum {
     BUFFER = 1 << 20,
     PORTS_MAX = 8,
     CONNECTIONS_MAX = 256,
-    WARM_STRIDE = 24,
     FIRST_PORT_ARG = 8
 };
 
@@ -44,7 +43,7 @@ static struct {
     char date[20], scope[64];
     uint8_t key[32];
     uint16_t ports[PORTS_MAX];
-    uint64_t ports_count, size, keys, stride, most;
+    uint64_t ports_count, size, keys, most;
     double end;
     _Atomic uint64_t next, done;
 } load;
@@ -66,7 +65,7 @@ static uint64_t mix(uint64_t x)
 
 static uint64_t id_of_request(uint64_t n, uint64_t seed)
 {
-    const uint64_t index = load.is_random ? (mix(seed + n) >> 8) % load.keys : n * load.stride;
+    const uint64_t index = load.is_random ? (mix(seed + n) >> 8) % load.keys : n;
 
     return load.is_serial ? index : mix(index);
 }
@@ -169,8 +168,8 @@ static void *work(void *unused)
 
     for (uint64_t at = 0; at < BUFFER && at < len; at += sizeof(at))
         put_u64(out + at, mix(at));
-    for (uint64_t n; seconds() < load.end && (n = load.next++) < load.most &&
-                     (n * load.stride < load.keys || load.is_random);
+    for (uint64_t n;
+         seconds() < load.end && (n = load.next++) < load.most && (n < load.keys || load.is_random);
          load.done++) {
         const uint64_t node = n % load.ports_count, id = id_of_request(n, seed);
         if (fds[node] == 0)
@@ -215,18 +214,16 @@ int main(int argc, char **argv)
                 load.access != NULL && str_to_u64(argv[4], &load.size) &&
                 str_to_u64(argv[5], &count) && count <= CONNECTIONS_MAX &&
                 str_to_u64(argv[7], &load.keys),
-            "usage: mb|put|insert|overwrite|get|warm|list[=MOST] BUCKET PREFIX SIZE CONNECTIONS "
+            "usage: mb|put|insert|overwrite|get|list[=MOST] BUCKET PREFIX SIZE CONNECTIONS "
             "SECONDS KEYS PORT...");
     char *most = argv[1];
     strsep(&most, "=");
     load.most = UINT64_MAX;
     require(most == NULL || str_to_u64(most, &load.most), "OPERATION=MOST");
     load.inserts = strcmp(argv[1], "insert") == 0;
-    const bool overwrites = load.inserts || strcmp(argv[1], "overwrite") == 0,
-               warms = strcmp(argv[1], "warm") == 0;
-    load.op = overwrites ? PUT : warms ? GET : (unsigned char)argv[1][0];
-    load.is_random = overwrites || (load.op == GET && !warms) || load.op == LIST;
-    load.stride = warms ? WARM_STRIDE : 1;
+    const bool overwrites = load.inserts || strcmp(argv[1], "overwrite") == 0;
+    load.op = overwrites ? PUT : (unsigned char)argv[1][0];
+    load.is_random = overwrites || load.op == GET || load.op == LIST;
     load.is_serial = strcmp(argv[3], "serial") == 0;
     load.bucket = argv[2];
     load.prefix = argv[3];

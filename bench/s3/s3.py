@@ -1,7 +1,6 @@
 """S3 rates of Skerry and of MinIO (from PATH), each as three processes with 2+1 erasure coding on one file system.
 
-The systems take turns in each row; medians are shown. With --keys, two Skerry clusters are compared instead, which
-hold that many small objects: starting with empty caches, and again after nearly all their metadata has been read.
+The systems take turns in each row; medians are shown.
 """
 
 import argparse
@@ -11,7 +10,6 @@ import statistics
 import subprocess
 import tempfile
 import time
-import urllib.request
 from collections import defaultdict
 from contextlib import ExitStack
 from dataclasses import dataclass, field
@@ -39,17 +37,7 @@ class Server:
     def fill(self) -> None:
         for bucket in "bench", "filled":
             retry(lambda: self.load("mb", bucket, "-", 0, 1, 60, 1))
-        retry(lambda: self.load("put", "filled", "serial", ARGS.size, 32, 600, 1 if ARGS.keys else self.filled))
-        if ARGS.keys:
-            subprocess.check_output([ARGS.build / "bench/bench_volume_fill", self.nodes[0]["dir"], "s3", str(self.filled - 1)])
-            if self.cli("bucket show filled")["objects"] != self.filled:
-                raise RuntimeError("the bucket was not filled")
-
-    def osd_reads(self) -> list[float]:
-        """Reads and their bytes, since the start."""
-        lines = [line for node in self.nodes for line in urllib.request.urlopen(node["metrics"]).read().decode().splitlines()]
-        return [sum(float(line.split()[-1]) for line in lines if line.startswith(name) and '"read"' in line)
-                for name in ("skerry_osd_operation_seconds_count", "skerry_osd_operation_bytes_total")]
+        retry(lambda: self.load("put", "filled", "serial", 64, 32, 600, self.filled))
 
     def load(self, *words: object) -> tuple[int, float]:
         keys = {"AWS_ACCESS_KEY_ID": self.access, "AWS_SECRET_ACCESS_KEY": self.secret}
@@ -58,17 +46,12 @@ class Server:
         return int(count), float(seconds)
 
     def rate(self, turn: int, op: str, size: int, connections: int) -> float:
-        if op == "list" or ARGS.keys:
+        if op == "list":
             bucket, prefix, keys = "filled", "serial", self.filled
         else:
             bucket, prefix, keys = "bench", f"{turn}-{size}-{connections}", 10**9 if op == "put" else self.written
-        before = self.osd_reads()
         self.written, seconds = self.load(op, bucket, prefix, size, connections, ARGS.seconds, keys)
         time.sleep(0.1)
-        if ARGS.keys:
-            reads, read_bytes = ((now - then) / self.written for now, then in zip(self.osd_reads(), before))
-            print(f"{op} among {keys:,}: {self.written / seconds:,.0f} a second, each with {reads:.2f} OSD reads and "
-                  f"{read_bytes:,.0f} bytes", flush=True)
         return self.written / seconds
 
 
@@ -108,21 +91,10 @@ def start_minio(stack: ExitStack, home: Path) -> Server:
 
 
 def compare(stack: ExitStack, home: Path) -> None:
-    if ARGS.keys:
-        servers = [start_skerry(stack, home / str(keys)) for keys in ARGS.keys]
-        servers[0].filled, servers[1].filled = ARGS.keys
-    else:
-        servers = [start_minio(stack, home), start_skerry(stack, home / "Skerry")]
+    servers = [start_minio(stack, home), start_skerry(stack, home / "Skerry")]
     for server in servers:
         server.fill()
-    if not ARGS.keys:
-        measure(servers, [row for row in ROWS if row[1] >= ARGS.min_size])
-        return
-    rows = [("get", ARGS.size, 32), ("list", 0, 1), ("overwrite", ARGS.size, 32)]
-    measure(servers, rows)
-    for server in servers:
-        server.load("warm", "filled", "serial", ARGS.size, 64, 3600, server.filled)
-    measure(servers, rows)
+    measure(servers, [row for row in ROWS if row[1] >= ARGS.min_size])
 
 
 def measure(servers: list[Server], rows: list[tuple[str, int, int]]) -> None:
@@ -142,8 +114,6 @@ parser.add_argument("build", type=Path)
 parser.add_argument("--rounds", type=int, default=3)
 parser.add_argument("--seconds", type=float, default=1.5, help="for each measurement")
 parser.add_argument("--replicas", action="store_true", help="give Skerry three replicas")
-parser.add_argument("--keys", type=int, nargs=2, metavar=("FEW", "MANY"))
-parser.add_argument("--size", type=int, default=64, help="bytes of each of those objects, up to 2,048")
 parser.add_argument("--min-size", type=int, default=0, help="skip the rows with smaller objects")
 ARGS = parser.parse_args()
 with tempfile.TemporaryDirectory() as folder, ExitStack() as processes:
