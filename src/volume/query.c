@@ -35,6 +35,14 @@ int query_row(sqlite3_stmt *st, bool *found)
     return rc == SQLITE_DONE ? 0 : rc;
 }
 
+int query_finds(sqlite3_stmt *st, bool *found)
+{
+    const int rc = query_row(st, found);
+
+    sqlite3_reset(st);
+    return rc;
+}
+
 int query_run(sqlite3_stmt *st)
 {
     int rc = sqlite3_step(st);

@@ -18,7 +18,8 @@ int query_bind_slices(sqlite3_stmt *st, int first, int count, const struct slice
 
 /* The first row, or *found is false and the statement reset. After a row: sqlite3_reset(). */
 int query_row(sqlite3_stmt *st, bool *found);
-int query_run(sqlite3_stmt *st); /* one that yields no rows */
+int query_finds(sqlite3_stmt *st, bool *found); /* only whether there is one */
+int query_run(sqlite3_stmt *st);                /* one that yields no rows */
 
 static inline uint64_t query_column(sqlite3_stmt *st, int i)
 {

@@ -68,16 +68,6 @@ bool bucket_must_encrypt(const struct bucket_call *c)
     return c->bucket.settings[BUCKET_ENCRYPTION].len > 0 && c->req->attrs.cipher.len == 0;
 }
 
-static int row_touch(struct buckets *b, enum bucket_query query, int count, const int64_t *values)
-{
-    sqlite3_stmt *st = bucket_query(b, query, count, values);
-    bool found;
-    const int rc = query_row(st, &found);
-
-    sqlite3_reset(st);
-    return rc;
-}
-
 /* If the object may die, cleaning will soon want its first segment, and could only wait for that. */
 static int object_touch(struct bucket_call *c, struct slice bucket, struct slice key,
                         uint64_t version, bool is_replaced)
@@ -90,9 +80,10 @@ static int object_touch(struct bucket_call *c, struct slice bucket, struct slice
     if (rc != 0 || row.body == 0)
         return rc;
     const int64_t values[] = {(int64_t)row.body, 0};
-    rc = row_touch(c->b, BUCKET_BODY_GET, 1, values);
+    bool found;
+    rc = query_finds(bucket_query(c->b, BUCKET_BODY_GET, 1, values), &found);
     if (rc == 0 && is_replaced && (version != 0 || !bucket_has_versions(&c->bucket)))
-        rc = row_touch(c->b, BUCKET_SEGMENT_LIST, 2, values);
+        rc = query_finds(bucket_query(c->b, BUCKET_SEGMENT_LIST, 2, values), &found);
     return rc;
 }
 

@@ -36,14 +36,6 @@ static bool has_table(const struct fs *fs)
     return fs->level >= META_LEVEL_OPEN_FILES;
 }
 
-static int query_finds(sqlite3_stmt *st, bool *found)
-{
-    const int rc = query_row(st, found);
-
-    sqlite3_reset(st);
-    return rc;
-}
-
 /* ---- Young opens ---- */
 
 static void young_forget(struct fs_opens *o, struct young *y)
