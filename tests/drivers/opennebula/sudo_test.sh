@@ -37,9 +37,13 @@ export DPKG_ROOT
 install -D -t "$DPKG_ROOT/usr/share/skerry-opennebula" "$package/sudoers-0.4"
 mkdir -p "$DPKG_ROOT"/{bin,etc/sudoers.d}
 
+# Like the original, the stand-in for sudo translates what it says.
 run_script() { # SCRIPT WHAT_SUDO_SAYS: prints the rules afterwards
-    printf '#!/bin/sh\necho %s\n' "$2" | install /dev/stdin "$DPKG_ROOT/bin/sudo"
-    PATH=$DPKG_ROOT/bin:$PATH "$package/DEBIAN/$1"
+    install /dev/stdin "$DPKG_ROOT/bin/sudo" <<SUDO
+#!/bin/sh
+[ "\$LC_ALL" = C ] && echo "$2" || echo "$2" | sed 's/ version/-Version/'
+SUDO
+    LC_ALL='' LANGUAGE=de PATH=$DPKG_ROOT/bin:$PATH "$package/DEBIAN/$1"
     find "$DPKG_ROOT/etc/sudoers.d" -type f ! -name '*.*' -exec cat {} +
 }
 
