@@ -97,6 +97,7 @@ install(DIRECTORY deploy/prometheus DESTINATION ${CMAKE_INSTALL_DATADIR}/skerry)
 install(FILES deploy/package/node.conf DESTINATION /etc/skerry COMPONENT config EXCLUDE_FROM_ALL)
 
 install(FILES ${made}/changelog.gz DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT debian EXCLUDE_FROM_ALL)
+install(FILES deploy/package/needrestart.conf DESTINATION /etc/needrestart/conf.d RENAME skerry.conf COMPONENT debian EXCLUDE_FROM_ALL)
 
 # ---- Both packages ----
 

@@ -80,7 +80,7 @@ packages_announce() { # WHAT PACKAGE...
     fi
 }
 
-# No package may start a service meanwhile.
+# No package may start a service meanwhile, and Ubuntu's needrestart may restart none.
 packages_install_apt() { # WHAT PACKAGE...
     local missing=() package policy=/usr/sbin/policy-rc.d ours="" rc=0
     for package in "${@:2}"; do
@@ -93,7 +93,7 @@ packages_install_apt() { # WHAT PACKAGE...
         ours=1
     fi
     { packages_as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq update &&
-        packages_as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Use-Pty=0 \
+        packages_as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -qq -y -o Dpkg::Use-Pty=0 \
             install --no-install-recommends "${missing[@]}" >/dev/null; } || rc=1
     [ -z "$ours" ] || packages_as_root rm -f $policy
     [ $rc = 0 ] || echo "error: apt-get could not install them" >&2

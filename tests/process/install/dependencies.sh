@@ -71,6 +71,21 @@ installs libsqlite3-dev ninja-build || fail "dnf installs nothing"
 installs libsqlite3-dev ninja-build || fail "what dnf has installed is missed"
 [ "$(sed 's/.* install //' "$dir/dnf.log" | paste -sd ,)" = "isa-l-devel ninja-build,ninja-build" ] || fail "dnf got: $(cat "$dir/dnf.log")"
 
+# apt may neither start a service nor, through needrestart, restart one.
+mkdir "$dir/apt"
+sed "s,/usr/sbin/policy-rc.d,$dir/policy," "$top/deploy/packages.sh" >"$dir/packages.sh"
+cat >"$dir/apt/apt-get" <<APT
+#!/bin/sh
+case \$* in *install*) "$dir/policy"; echo "\$? \${NEEDRESTART_SUSPEND:+suspended}" >"$dir/apt.log" ;; esac
+APT
+printf '#!/bin/sh\nexit 1\n' >"$dir/apt/dpkg-query"
+cp "$dir/bin/id" "$dir/apt"
+chmod +x "$dir"/apt/*
+# shellcheck disable=SC2016 # the inner shell expands it
+PATH=$dir/apt:$PATH "$BASH" -euc '. "$0"; packages_install things gcc' "$dir/packages.sh" >/dev/null || fail "apt installs nothing"
+[ "$(cat "$dir/apt.log")" = "101 suspended" ] || fail "apt may start services: $(cat "$dir/apt.log")"
+[ ! -e "$dir/policy" ] || fail "services stay forbidden"
+
 # shellcheck source=deploy/packages.sh
 . "$top/deploy/packages.sh"
 core=$(cd "$top" && python3 -B -c 'import pathlib, tests.runner.table as t

@@ -32,6 +32,12 @@ done
 promtool check config "$root/usr/share/skerry/prometheus/prometheus.yml" >/dev/null || fail "the package has no rules for Prometheus"
 [ -f "$root/usr/lib/udev/rules.d/59-skerry.rules" ] || fail "the package has no udev rule"
 grep -qx tls "$root/usr/lib/modules-load.d/skerry.conf" || fail "the package does not load kernel TLS"
+grep -qx /etc/needrestart/conf.d/skerry.conf "$dir/control/conffiles" || fail "the package has no rule for needrestart"
+# shellcheck disable=SC2016 # Perl expands them
+spared=$(perl -le '$nrconf{override_rc} = {qr(^dbus) => 0}; do shift or $@ and die; %rules = %{$nrconf{override_rc}};
+    for $unit (@ARGV) { print $unit if grep { $unit =~ $_ && !$rules{$_} } keys %rules }' \
+    "$root/etc/needrestart/conf.d/skerry.conf" {dbus,skerry,skerry-map@vm,skerry-other,ssh}.service | xargs)
+[ "$spared" = "dbus.service skerry.service skerry-map@vm.service" ] || fail "needrestart spares $spared"
 map_unit=${unit%.service}-map@.service
 said=$(systemd-analyze verify --man=no "$unit" "$map_unit" 2>&1 || true)
 [ -z "$said" ] || ! grep -v 'usr/bin/skerry is not executable' <<<"$said" || fail "systemd does not take the units"
