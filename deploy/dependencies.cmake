@@ -17,7 +17,7 @@ skerry_require(ISAL libisal>=2.30)
 skerry_require(GNUTLS gnutls>=3.7)
 skerry_require(HOGWEED hogweed>=3.8 gmp>=6.2)
 skerry_require(NETTLE nettle>=3.8)
-skerry_require(UV libuv>=1.44.2)
+skerry_require(UV libuv>=1.44.2) # before 1.44, uv_backend_timeout() ignores changed watches, and src/io/embed.c would hang
 skerry_require(SQLITE sqlite3>=3.40)
 skerry_require(JANSSON jansson>=2.14)
 skerry_require(MHD libmicrohttpd>=0.9.75)
