@@ -220,6 +220,22 @@ static uint32_t record_compose(uint8_t *record, const uint8_t *frame, uint32_t b
     return len;
 }
 
+/* A page whose rows were moved or deleted can be nearer to zeros than to its base. */
+static uint32_t record_compose_shortest(uint8_t *record, const uint8_t *frame, uint32_t base,
+                                        const uint8_t *before)
+{
+    static const uint8_t zeros[VFS_BLOCK];
+    const uint32_t len = record_compose(record, frame, base, before);
+    uint8_t whole[RECORD_HEADER + VFS_BLOCK];
+
+    if (base == 0 || len < VFS_BLOCK / 2)
+        return len;
+    const uint32_t whole_len = record_compose(whole, frame, 0, zeros);
+    if (whole_len < len)
+        memcpy(record, whole, whole_len);
+    return MIN(len, whole_len);
+}
+
 static int frame_pack(struct wal *w, const uint8_t *frame)
 {
     const uint32_t index = w->frames_count, page = get_u32(frame);
@@ -232,7 +248,7 @@ static int frame_pack(struct wal *w, const uint8_t *frame)
 
     if (result < 0)
         return result;
-    const uint32_t len = record_compose(record, frame, base, before);
+    const uint32_t len = record_compose_shortest(record, frame, base, before);
     result = w->store.write(w->store.arg, record, w->frames[index].at, len);
     if (result < 0)
         return result;

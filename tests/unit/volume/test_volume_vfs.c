@@ -316,6 +316,23 @@ static void a_packed_commit_of_seven_pages_takes_about_one_block(void **state)
     lossy_free(&disk);
 }
 
+static void a_page_that_was_emptied_takes_little_of_the_packed_wal(void **state)
+{
+    struct lossy disk;
+    struct prng p;
+    struct vfs *v = open_filled(&disk, &p);
+
+    (void)state;
+    vfs_pack_wal(v);
+    assert_true(run_sql(vfs_db(v), "UPDATE t SET pad = printf('%.3900c', 'x') WHERE k < 100"));
+    assert_in_range(disk.blocks_written, 90, 120);
+    disk.blocks_written = 0;
+    assert_true(run_sql(vfs_db(v), "DELETE FROM t WHERE k < 100"));
+    assert_in_range(disk.blocks_written, 1, 10);
+    vfs_close(v);
+    lossy_free(&disk);
+}
+
 static void scans_are_read_ahead_and_look_ups_are_not(void **state)
 {
     const char *scan = "SELECT max(substr(pad, 4000)) FROM t";
@@ -362,6 +379,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_packed_commit_of_seven_pages_takes_about_one_block),
+        cmocka_unit_test(a_page_that_was_emptied_takes_little_of_the_packed_wal),
         cmocka_unit_test(scans_are_read_ahead_and_look_ups_are_not),
         cmocka_unit_test(free_pages_go_back_to_the_pool),
         cmocka_unit_test(a_torn_restart_of_the_wal_undoes_nothing),
