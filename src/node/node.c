@@ -69,7 +69,8 @@ static int node_check_log(const struct node *n, struct problem *p)
     problem_set(p, PROBLEM_FAILED, "log_missing", "the cluster state in %.200s/raft is missing",
                 n->conf.dir);
     problem_why(p, "this node has voted in elections, and no longer knows for whom");
-    problem_action(p, "restore it, or join again with another --dir and another name: skerry join");
+    problem_action(p, "if it was moved, put it back; never use an older copy. Otherwise join again "
+                      "with another --dir and another name: skerry join");
     return -1;
 }
 
