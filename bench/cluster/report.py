@@ -21,8 +21,8 @@ PAGE_HEAD = """# Benchmarks
 ![The rates of the tables below](rates.svg)
 
 This page covers block I/O ([method and profile](method.md)). Others have [the comparison with Vitastor](vitastor.md),
-[files and objects](files-and-objects.md),
-[failover, erasure coding and snapshots](features.md), [large clusters](scale.md) and [one disk](store.md).
+[files and objects](files-and-objects.md), [failover, erasure coding and other features](features.md), [large clusters](scale.md)
+and [one disk](store.md). All were measured on the same kind of machine.
 """
 COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]
 Rounds = list[dict[str, float]]
@@ -79,9 +79,15 @@ def section(setup: str, rows: dict[str, Cell], sides: dict[str, str]) -> str:
     return "\n".join([heading(setup), table(head, lines)])
 
 
+def loads(cells: Cells) -> Cells:
+    """Without the aged image, which has a table of its own."""
+    others = {setup: {row: cell for row, cell in rows.items() if row != used.ROW} for setup, rows in cells.items()}
+    return {setup: rows for setup, rows in others.items() if rows}
+
+
 def speeds(result: dict[str, Any], with_baseline: bool) -> str:
     sides = {"build": "this build"} | ({"baseline": result["baseline"]} if with_baseline else {})
-    parts = [INTRODUCTION.format(**result), *(section(setup, rows, sides) for setup, rows in result["cells"].items())]
+    parts = [INTRODUCTION.format(**result), *(section(setup, rows, sides) for setup, rows in loads(result["cells"]).items())]
     aged = {title(setup) + (f" ({name})" if with_baseline else ""): rows[used.ROW][side]
             for setup, rows in result["cells"].items() if used.ROW in rows for side, name in sides.items()
             if side in rows[used.ROW]}
@@ -93,10 +99,10 @@ def speeds(result: dict[str, Any], with_baseline: bool) -> str:
 
 
 def publish(result: dict[str, Any], folder: Path) -> None:
-    setups = [setup for setup in result["cells"] if setup != "bare"]
+    setups = {setup: rows for setup, rows in loads(result["cells"]).items() if setup != "bare"}
     panels: dict[str, chart.Panel] = {}
-    for setup in setups:
-        for row, cell in result["cells"][setup].items():
+    for rows in setups.values():
+        for row, cell in rows.items():
             panels.setdefault(unit(row), {}).setdefault(label(row), []).append(rate(row, cell["build"]))
     (folder / "rates.svg").write_text(chart.draw([title(setup) for setup in setups], panels))
     (folder / "README.md").write_text(PAGE_HEAD + "\n" + speeds(result, with_baseline=False))
