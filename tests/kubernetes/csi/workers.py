@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 from guests import FILES, NFS, ROOT, Guest, copy_programs, plugged_node, start_network, start_storage
 from world import DIR, MIB, Controller, Plugin, capability, run_tests, until
@@ -179,9 +180,11 @@ def abandon_mkfs(name, after):
              rm $0; mkfs.ext4 "$@"; for V; do :; done; {after}; touch /tmp/{name}; sleep 999' >/x/bin/mkfs.ext4
              chmod +x /x/bin/mkfs.ext4""")
     use = new(name, "ext4")
-    use.stage("DEADLINE_EXCEEDED", timeout=4)
-    a.sh(f"until [ -e /tmp/{name} ]; do sleep 0.2; done")
-    a.restart_plugin()
+    with ThreadPoolExecutor() as pool:  # a call whose deadline passes before mkfs has begun never runs it
+        staging = pool.submit(use.stage, "UNAVAILABLE", timeout=120)
+        a.sh(f"until [ -e /tmp/{name} ]; do sleep 0.2; done")
+        a.restart_plugin()
+        staging.result()
     csi.detach(use.volume, a.id)
     a.sh("sed -i 's/\"formatting\": true/\"formatting\": false/' /var/lib/csi/*.json")  # a dead worker tidies nothing up
     use.release()
