@@ -22,7 +22,7 @@ PAGE_HEAD = """# Benchmarks
 
 This page covers block I/O ([method and profile](method.md)). Others have [the comparison with Vitastor](vitastor.md),
 [files and objects](files-and-objects.md), [failover, erasure coding and other features](features.md), [large clusters](scale.md)
-and [one disk](store.md). All were measured on the same kind of machine.
+and [one disk](store.md).
 """
 COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]
 Rounds = list[dict[str, float]]
