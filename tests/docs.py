@@ -4,8 +4,9 @@
     tests/docs.py REPOSITORY
 
 Fails when a relative link in a document leads nowhere, when a file of the tree that is named in backquotes
-does not exist, when docs/design/TOUR.md names a function that is not where it says, or when
-docs/reference/errors.md has a message that the program does not say or no test provokes.
+does not exist, when docs/design/TOUR.md names a function that is not where it says, when
+docs/reference/errors.md has a message that the program does not say or no test provokes, or when the
+performance model no longer follows from the benchmarks.
 """
 
 import glob
@@ -22,6 +23,7 @@ HEADING = re.compile(r"^#+ +(.*?) *$", re.MULTILINE)
 DEFINITION = re.compile(r"^\w[^\n;={}]*?\b(\w+)\((?:[^;{}]*)\)\n\{", re.MULTILINE)
 FUNCTION = re.compile(r"`(\w+)\(\)`")
 ROW = re.compile(r"\| `(src/[\w./]+\.c)` \| (.*) \|$", re.MULTILINE)
+RATE = re.compile(r"^\| ((?:read|write) [^|]*) \| ([\d,]+) (?:IOPS|MB/s) \|", re.MULTILINE)
 
 
 def without_code(text: str) -> str:
@@ -113,6 +115,21 @@ def message_faults(root: Path) -> Iterator[str]:
                 yield f"{path.relative_to(root)} says a path of the source tree: {line.strip()}"
 
 
+def rates(text: str) -> dict[str, int]:
+    return {load: int(rate.replace(",", "")) for load, rate in RATE.findall(text)}
+
+
+def model_faults(root: Path, text: str) -> Iterator[str]:
+    """The rate for each core is half of what nine OSDs reached on two, rounded."""
+    benchmarks = (root / "docs/benchmarks/README.md").read_text(encoding="utf-8")
+    measured, model = rates(benchmarks.partition("## Nine OSDs")[2].partition("\n## ")[0]), rates(text)
+    if not model:
+        yield "it has no rates"
+    for load, rate in model.items():
+        if abs(2 * rate - measured.get(load, 0)) > rate / 10:
+            yield f"{rate:,} for `{load}` is not half of the benchmarks' rate"
+
+
 def main() -> None:
     if len(sys.argv) != 2:
         sys.exit("usage: docs.py REPOSITORY")
@@ -128,6 +145,8 @@ def main() -> None:
             found += tour_faults(root, text)
         if path.name == "errors.md":
             found += [*error_faults(root, text), *message_faults(root)]
+        if path.name == "sizing.md":
+            found += model_faults(root, text)
         for fault in found:
             print(f"{path.relative_to(root)}: {fault}")
         faults += len(found)
