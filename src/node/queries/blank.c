@@ -93,7 +93,7 @@ static int blank_judge(const struct client_op *op)
 {
     for (uint64_t at = op->offset; op->result == 0 && at < op->offset + op->len;) {
         const struct client_extent run = client_extents_next(op, at);
-        if (run.has_data || run.has_changed)
+        if (run.has_data)
             return -ENOTEMPTY;
         at += run.len;
     }

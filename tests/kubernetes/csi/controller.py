@@ -269,6 +269,17 @@ def test_one_block_anywhere_makes_an_image_and_its_clones_not_blank():
     assert blank("wide") is False and blank("copy") is False
 
 
+def test_an_image_that_was_discarded_is_blank_whatever_its_clones_hold():
+    url = f"nbd://{skerry.listener('nbd')}/wiped"
+    skerry("image create wiped 32M")
+    run("qemu-io", "-f", "raw", "-c", "write 0 1M", url)
+    skerry("image clone wiped kept --live")
+    run("qemu-io", "-f", "raw", "-d", "unmap", "-c", "discard 4K 31M", url)
+    assert blank("wiped") is False
+    run("qemu-io", "-f", "raw", "-d", "unmap", "-c", "discard 0 32M", url)
+    assert blank("wiped") is True and blank("kept") is False
+
+
 def test_bad_requests_are_refused_and_harm_nobody():
     csi.send(PROBE, bytes(65537), "RESOURCE_EXHAUSTED")
     csi.send(PROBE, b"", "RESOURCE_EXHAUSTED", metadata=[(f"key{n}", "x" * 1000) for n in range(17)])
