@@ -113,13 +113,14 @@ int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool o
     return result;
 }
 
+/* Without `since`, data that was discarded after a snapshot counts as changed, but is not there. */
 static bool range_has_changed(const struct client_op *extents)
 {
     const uint64_t end = extents->offset + extents->len;
 
     for (uint64_t at = extents->offset; at < end;) {
         const struct client_extent run = client_extents_next(extents, at);
-        if (run.has_changed)
+        if (extents->since != 0 ? run.has_changed : run.has_data)
             return true;
         at += run.len;
     }
@@ -135,7 +136,7 @@ int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t sin
 
     *out = false;
     for (uint64_t at = 0; at < size && result == 0 && !*out; at += op.len) {
-        result = query_extents(io, h, 0, at, size - at, true, since, &op, p);
+        result = query_extents(io, h, 0, at, size - at, since != 0, since, &op, p);
         *out = result == 0 && range_has_changed(&op);
         free(op.buf);
     }

@@ -47,6 +47,7 @@ while read -r what argument <&3 && [ "$what" != end ]; do
     rename) cli 1 image rename pve/disk "$argument" >/dev/null || answer="not renamed" ;;
     enlarge) cli 1 image resize "$argument" 48M >/dev/null || answer="not resized" ;;
     take) cli 1 image attach "$argument" n2 --exclusive >/dev/null || answer="not taken over" ;;
+    snapshot) cli 1 snapshot create "$argument" >/dev/null || answer="no snapshot" ;;
     grow) cli 1 image resize vol "$argument" >/dev/null || answer="not resized" ;;
     *) answer="what?" ;;
     esac

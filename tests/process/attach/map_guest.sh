@@ -159,6 +159,7 @@ mount_and_unmount() {
     dd if=/tmp/file of=/dev/nbd0 bs=64k seek=200 count=1 2>/tmp/dd
     skerry mount other /mnt --mkfs ext4 >/tmp/out 2>&1 && fail "formatted while the kernel has data for it"
     grep -q 'other is not empty' /tmp/out || fail "data in the kernel is called something else"
+    host snapshot other@data # what only a snapshot holds is no obstacle
     blkdiscard /dev/nbd0
     skerry mount other /mnt --mkfs ext4 || fail "mount of another image"
     cp /tmp/file /mnt/file
