@@ -358,8 +358,9 @@ void client_op_cancel(struct client_op *op);
  * called data, or changed, may be anything: where somebody writes just then, or if the cluster
  * still has nodes that do not know the question, all of it is.
  *
- * Without `since`, what is there is what has changed. `since` may also be of an image that this one
- * began with, or that began with the same snapshot; -EINVAL: of another; -ENOENT: it was deleted.
+ * Without `since`, all data has changed, and so may have what was discarded after a snapshot.
+ * `since` may also be of an image that this one began with, or that began with the same snapshot;
+ * -EINVAL: of another; -ENOENT: it was deleted.
  *
  * The op needs a buffer of client_extents_size(). When it is done, client_extents_next() tells the
  * runs, one after the other.

@@ -38,7 +38,7 @@ struct frame {
     uint32_t at; /* of its record */
     uint32_t page, base;
     uint32_t next;  /* in the chain that is being applied */
-    uint8_t *image; /* or NULL. It moves on to a later frame that has this one as its base */
+    uint8_t *image; /* or NULL. It moves on to the page's next frame */
 };
 
 struct wal {
