@@ -100,7 +100,7 @@ const struct setting settings[SETTINGS] = {
          "whether NFS clients can read a volume's snapshots under `.snapshot`"},
     [SETTING_NFS_V4] =
         {"nfs.v4", SETTING_SWITCH, true, 1, 1, 1,
-         "whether NFSv4 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "
+         "whether NFSv4 is offered beside NFSv3; an upgrade that brings NFSv4 leaves it `off`, so "
          "that mounts keep their version. Turning it off breaks existing NFSv4 mounts"},
     [SETTING_NVME_CONNECTIONS_MAX] =
         {"nvme.connections_max", SETTING_COUNT, false, 16384, 16, 16384,

@@ -138,8 +138,8 @@ const struct health_code health_codes[] = {
     {"SHARED_SECRET_ACCEPTED", STATUS_WARN,
      "The cluster's shared secret still admits a host without a listed key, so removing a node "
      "does not lock it out.",
-     "The cluster was upgraded from release 0.3 or earlier. Mappings and libskerry programs that "
-     "were started before the upgrade still need the secret.",
+     "An upgrade has given the nodes their keys. Mappings and libskerry programs that were started "
+     "before it still need the secret.",
      "Start all nodes, restart or migrate those programs, and run `skerry host enforce`. It names "
      "the addresses that still use the secret."},
     {"NODE_TLS_OFF", STATUS_WARN,
@@ -270,8 +270,8 @@ const struct health_code health_codes[] = {
      "Start any node that is down, and check the disk with `smartctl -a`. If no replica can repair "
      "it, follow INDEX_LOST."},
     {"DISK_NOT_MIGRATED", STATUS_WARN,
-     "A disk of an earlier release cannot migrate to the paged format. It works as before, but "
-     "keeps its whole index in memory.",
+     "After an upgrade, a disk cannot migrate to the paged format. It works as before, but keeps "
+     "its whole index in memory.",
      "It has so many small objects that their index pages would not fit.",
      "Delete data, or add disks so that some of it moves away. The migration resumes by itself."},
     {"INDEX_ON_HDD", STATUS_WARN,

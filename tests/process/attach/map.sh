@@ -2,9 +2,7 @@
 # `skerry map`: an image as a device of a real kernel, in an emulated machine beside three nodes. File systems, trims,
 # direct writes while each node in turn is killed, the process behind the device killed, and an image that grows.
 #
-#   tests/process/attach/map.sh BUILD_DIR [all]
-#
-# Without `all`, there are no file systems, and only one node is killed: the emulated machine is slow.
+#   tests/process/attach/map.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$PATH:/usr/sbin:/sbin
@@ -28,7 +26,6 @@ cp "$skerry" "$(command -v mkfs.xfs)" "$dir/files/bin"
 ldd "$dir"/files/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u | xargs cp -L -t "$dir/files/lib"
 cp -L /lib64/ld-linux-x86-64.so.2 "$dir/files/ld.so"
 cp "$dir"/n1/{identity,ports,host-key,node-keys} "$dir/files/node"
-[ "${2:-}" != all ] || touch "$dir/files/all"
 
 mkdir "$dir/fifo"
 mkfifo "$dir"/fifo/host.{in,out}

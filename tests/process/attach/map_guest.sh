@@ -60,7 +60,7 @@ file_systems() {
     program mkfs.xfs -q -f /dev/nbd0 || fail "no xfs"
     if ! mount /dev/nbd0 /mnt || ! cp /tmp/file /mnt || ! umount /mnt; then fail "xfs"; fi
 }
-[ ! -e /x/all ] || file_systems
+file_systems
 
 # ---- Direct writes ----
 
@@ -97,9 +97,7 @@ during() {
     grep -q error /tmp/longest && fail "an error"
     check_written "$(cut -d' ' -f1 /tmp/longest)" || fail "$what: what was written is not there"
 }
-nodes=1
-[ ! -e /x/all ] || nodes="1 2 3"
-for k in $nodes; do
+for k in 1 2 3; do
     during "node $k killed" host kill "$k"
     host back "$k"
 done
@@ -114,7 +112,7 @@ stop_server() {
     wait $server || fail "it ended with $?"
     serve
 }
-[ ! -e /x/all ] || during "its own process stopped" stop_server
+during "its own process stopped" stop_server
 
 # ---- It grows, and goes ----
 
@@ -178,7 +176,7 @@ mount_and_unmount() {
     cmp /tmp/file /mnt/file || fail "unmount has lost what was written"
     skerry unmount /mnt || fail "unmount of what is read-only"
 }
-[ ! -e /x/all ] || mount_and_unmount
+mount_and_unmount
 
 # ---- An attached device: its link, and its end when another host takes over ----
 
