@@ -3,9 +3,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+read -ra includes < <(pkg-config --cflags jansson)
+
 compile() {
     echo "const struct route route = {ROUTE($1)};" |
-        LC_ALL=C "${CC:-cc}" -std=c17 -w -D_GNU_SOURCE -Isrc -include admin/route.h -fsyntax-only -xc - 2>&1
+        LC_ALL=C "${CC:-cc}" -std=c17 -w -D_GNU_SOURCE -Isrc "${includes[@]}" -include admin/route.h -fsyntax-only -xc - 2>&1
 }
 
 compile 'POST, "things", ROLE_ADMIN, SCOPE_CLOSED, "created thing"'
