@@ -12,7 +12,7 @@ cd "$dir"
 demo_start --size 2G
 cli config set disk.memory 256K >/dev/null # so that the index is in pages, not only in the log
 fill little
-cli -o json osd list | jq -e 'any(.[]; (.tags | index("encrypted")) and .used_bytes > 0)' >/dev/null || fail "no encrypted data"
+on_node 1 -o json osd list | jq -e 'any(.[]; (.tags | index("encrypted")) and .used_bytes > 0)' >/dev/null || fail "no encrypted data"
 note
 demo_stop
 
