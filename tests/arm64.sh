@@ -51,14 +51,30 @@ fetch_tools() {
     rm -rf "$tools"/usr/aarch64-linux-gnu/lib/lib[cm].so "$dir"/apt-*
 }
 
+# The emulator has no pwritev2() either, which log devices need for RWF_DSYNC. So the cross build links this one.
+compile_pwritev2() { # OBJECT
+    aarch64-linux-gnu-gcc --sysroot="$root" -D_GNU_SOURCE -c -o "$1" -xc - <<'C'
+#include <sys/uio.h>
+#include <unistd.h>
+
+ssize_t pwritev2(int fd, const struct iovec *iov, int count, off_t offset, int flags)
+{
+    const ssize_t written = pwritev(fd, iov, count, offset);
+
+    return written > 0 && (flags & RWF_DSYNC) && fdatasync(fd) < 0 ? -1 : written;
+}
+C
+}
+
 cross_build() { # TARGET...
     local -x LD_LIBRARY_PATH PKG_CONFIG_SYSROOT_DIR=$root
     local -x PKG_CONFIG_LIBDIR=$root/usr/lib/aarch64-linux-gnu/pkgconfig:$root/usr/share/pkgconfig
     LD_LIBRARY_PATH=$tools/usr/lib/$(gcc -dumpmachine)
+    compile_pwritev2 "$dir/pwritev2.o"
     cmake -G Ninja -S "$top" -B "$dir/build" --log-level=WARNING -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 \
         -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc -DCMAKE_SYSROOT="$root" -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -DNDEBUG" \
         -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DSKERRY_WERROR=ON \
-        -DCMAKE_EXE_LINKER_FLAGS="-Wl,-rpath-link,$root/usr/lib/aarch64-linux-gnu:$root/lib/aarch64-linux-gnu"
+        -DCMAKE_EXE_LINKER_FLAGS="$dir/pwritev2.o -Wl,-rpath-link,$root/usr/lib/aarch64-linux-gnu:$root/lib/aarch64-linux-gnu"
     ninja -C "$dir/build" --quiet -k 0 "$@"
 }
 
