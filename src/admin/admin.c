@@ -594,7 +594,8 @@ static void admin_start(struct admin_op *op)
     struct problem p;
     char methods[ADMIN_METHODS_MAX] = "";
     enum problem_kind kind = admin_find_route(op, methods);
-    if (!admin_is_allowed(op))
+    /* A route that waits may start again, but the gate has wiped the token by then. */
+    if (op->role == ROLE_NONE && !admin_is_allowed(op))
         return;
     if (kind != PROBLEM_NONE) {
         problem_set(&p, kind, kind == PROBLEM_USAGE ? "method_not_allowed" : "no_such_route",

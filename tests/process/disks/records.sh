@@ -8,6 +8,7 @@
 . "$(dirname "$0")/encrypted_lib.sh"
 
 osd_is() { on "$1" osd list | is ".[] | select(.name == \"$2\") | $3"; } # INDEX OSD CONDITION
+with_token() { curl -sS -X "$1" -H "Authorization: Bearer $token" "$(of 1 metrics | sed 's|/metrics$||')/api/v1/$2"; } # METHOD PATH
 lacks_check() { ! has_check "$1" "$2" ""; }
 
 # Three encrypted disks. $osd, on n2, has the external key rack1.
@@ -17,7 +18,7 @@ start_with_an_external_key() {
     osd=osd.$(basename "$(of 1 dir)"/osd/*)
     mkdir "$dir"/{keys,vault}
     new_key "$dir/keys/rack1"
-    printf '[disk]\nkey_dir = %s\n' "$dir/keys" >>"$(of 1 dir)/node.conf"
+    printf '[http]\napi = on\n[disk]\nkey_dir = %s\n' "$dir/keys" >>"$(of 1 dir)/node.conf"
     node_kill 1
     node_restart 1
     await_whole 1 "after a restart"
@@ -34,6 +35,11 @@ case_keys() {
     sleep 1
     on 0 osd ok-to-stop n2 | is .ok || fail "n2 cannot stop"
     [ "$(on 0 osd list | jq -c 'map(.key_last_worked)')" = "$before" ] || fail "the record was rewritten"
+
+    echo "a request over the network stays authenticated while the keys are tried"
+    token=$(on 1 user create ann --role admin | jq -r .token)
+    with_token GET osds/n2/ok-to-stop | is .ok || fail "$(with_token GET osds/n2/ok-to-stop)"
+    with_token POST shutdown | is '.error.code == "needs_yes"' || fail "$(with_token POST shutdown)"
 
     echo "ok-to-stop tries the key, wherever it is asked"
     mv "$dir/keys/rack1" "$dir/saved"
