@@ -298,12 +298,12 @@ class Test:
         csi("DeleteVolume", volume_id=volume)
 
     def pools(self):
-        kept = create(POOLS, "kept", quota="100Mi", teams="off", perDomain=2, lead="tag:fast")
+        kept = create(POOLS, "kept", quota="100Mi", teams="off", perDomain=2, lead="tag:encrypted")
         coded = create(POOLS, "coded", erasureCoding="2+1", deletionPolicy="Delete")
         wide = create(POOLS, "wide", replicas=7)
         until(lambda: [reason(path) for path in (kept, coded, wide)] == ["Provisioned", "Provisioned", "Failed"])
         self.skerry("POST", "images", {"name": "tenant", "size_bytes": BLOCK, "pool": "coded"})
-        assert [self.skerry("GET", "pools/kept")[key] for key in ("teams", "per_domain", "lead")] == ["off", 2, "tag:fast"]
+        assert [self.skerry("GET", "pools/kept")[key] for key in ("teams", "per_domain", "lead")] == ["off", 2, "tag:encrypted"]
         kube("PATCH", kept, {"spec": {"quota": "200Mi", "lead": "", "storageClass": {"parameters": {"iops": "500"}}}})
         until(lambda: kube("GET", f"{CLASSES}/skerry-kept")["parameters"] == {"pool": "kept", "iops": "500"})
         for path in kept, coded, wide:
