@@ -354,6 +354,8 @@ static void run_under_faults(struct run *r)
 
     while (!run_failed(r) &&
            (sim_now(r->sim) < end || (!run_counts(r) && sim_now(r->sim) < limit))) {
+        if (!run_counts(r) && sim_now(r->sim) >= begin + RUN_S_CALM * NS_PER_S)
+            r->fault_gap_ms = run_knob(r, KNOB_GAP_MS, RUN_CALM_GAP_MS);
         if (burst_left > 0)
             burst_left--;
         else if (prng_chance(p, 1, run_burst_den(r, begin)))

@@ -60,6 +60,8 @@
 enum {
     RUN_S_MIN = 60,
     RUN_S_MAX = 240,
+    RUN_S_CALM = 180, /* a seed that is still weak then has its faults further apart */
+    RUN_CALM_GAP_MS = 4000,
     RUN_OPS_MIN = 2000,
     RUN_HITS_MIN = 5,
 
