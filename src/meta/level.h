@@ -8,7 +8,7 @@
  * a higher one (leader/duties.c), and the level never falls. So until the last node has been
  * upgraded, every node can go back to its previous program.
  *
- * Levels 1 to 4 (releases 0.1 to 0.4) are frozen: nothing may be added to them.
+ * Levels 1 to 5 (releases 0.1 to 0.5) are frozen: nothing may be added to them.
  *
  *   1   all of release 0.1
  *   2   write leases of images (R15); images with many writers; nodes report their version; OSDs
@@ -24,7 +24,8 @@
  *       blocks, and copying lost ones
  *   3   release 0.3: see the constants below, and docs/reference/formats.md
  *   4   release 0.4: likewise
- *   5   what came after release 0.4: likewise
+ *   5   release 0.5: likewise
+ *   6   what came after release 0.5: likewise
  */
 
 #ifndef META_LEVEL_H
@@ -135,7 +136,14 @@ enum {
     META_LEVEL_GAPS = 5,        /* extent queries: one for each primary, and coarse on HDDs */
     META_LEVEL_WHOLE_ROWS = 5,  /* the inline row of a small object has the number of its body */
     META_LEVEL_LONG_WAL = 5,    /* a large volume's checkpoints are rarer */
-    META_LEVEL_LAST = 5
+    META_LEVEL_ABSENT = 6,      /* merges and flattening spare the disks that are away */
+    META_LEVEL_LOCKOUT = 6,     /* a host that has lost an image stays out */
+    META_LEVEL_FRESH_READS = 6, /* a local read needs a lease that is newer than the read */
+    META_LEVEL_LINEAGE = 6,     /* copies read a snapshot, and imported snapshots know their source */
+    META_LEVEL_IMAGE_MOVE = 6,  /* one image moves to another pool */
+    META_LEVEL_SCHEDULES = 6,   /* repeating an unchanged backup schedule does nothing */
+    META_LEVEL_CONSENT = 6,     /* a change that would destroy data needs consent to that loss */
+    META_LEVEL_LAST = 6
 };
 
 static_assert((int)META_LEVEL_LAST == (int)NET_VERSION, "the handshake tells the level");

@@ -54,7 +54,7 @@ enum {
     /* Of the protocols: what calls and answers may say. Connections use the highest that both sides
      * know. */
     NET_VERSION_FIRST = 1,
-    NET_VERSION = 5,
+    NET_VERSION = 6,
 };
 
 /* ---- Endpoints ---- */

@@ -1,3 +1,3 @@
 """Skerry volume driver for OpenStack Cinder. See docs/how-to/use-openstack.md."""
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
