@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/pool.h"
+#include "meta/map/readers.h"
 #include "meta/record_kind.h"
 
 static const char record_prefix[] = MISSED_SETTING_PREFIX;
@@ -142,10 +143,10 @@ uint32_t missed_awaited(const struct map *m, const struct map_pg *pg)
 /* False: the list is full. */
 static bool names_add(const struct map *m, uint32_t image, char names[MISSED_NAMES_MAX])
 {
-    char subject[MAP_SUBJECT_MAX], list[MISSED_NAMES_MAX + 4], item[MAP_SUBJECT_MAX + 4];
+    char subject[READERS_NAME_MAX], list[MISSED_NAMES_MAX + 4], item[READERS_NAME_MAX + 4];
     const size_t len = strlen(names);
 
-    map_subject(m, map_image_of_root(m, image), subject);
+    readers_name(m, map_image(m, image), subject);
     snprintf(list, sizeof(list), ", %s,", names);
     snprintf(item, sizeof(item), ", %s,", subject);
     if (subject[0] == '\0' || strstr(list, item) != NULL)

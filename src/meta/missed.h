@@ -44,7 +44,7 @@ struct missed_record {
     uint32_t objects;    /* 0: they are not counted yet */
     struct missed_hold hold;
     uint32_t images_count;
-    uint32_t images[MISSED_IMAGES_MAX];
+    uint32_t images[MISSED_IMAGES_MAX]; /* that read those objects (meta/map/readers.h) */
     bool has_more_images;
 };
 

@@ -34,8 +34,9 @@ const struct health_code health_codes[] = {
      "accept-loss POOL --yes`, then check the file systems and databases in that pool."},
     {"OBJECTS_MISSING", STATUS_ERROR,
      "Some objects of an erasure-coded pool have fewer than K shards on the disks that are up, and "
-     "requests for them wait. All other objects are served. The message names their images and "
-     "volumes, and the nodes' logs have a line \"an object is missing\" for each.",
+     "requests for them wait. All other objects are served. The message names the images and "
+     "volumes that read them, themselves or in a snapshot. The nodes' logs have the whole list, in "
+     "the lines \"an object is missing\" and \"a clone shares missing objects\".",
      "They were written while one disk was away, and another disk went down before the first had "
      "caught up. A write that was in flight at that moment counts too.",
      "Bring back the disk that the advice names, and the objects are repaired. If it is dead, "

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "client/client.h"
 #include "meta/leader/duties.h"
+#include "meta/map/readers.h"
 #include "meta/record_kind.h"
 #include "volume/damage.h"
 
@@ -223,7 +224,7 @@ static uint32_t status_list_damaged(const struct status_input *in, const char *p
                                     char images[STATUS_LIST_MAX])
 {
     const struct map *m = in->map;
-    char name[MAP_SUBJECT_MAX];
+    char name[READERS_NAME_MAX];
     uint32_t count = 0;
     uint64_t root;
 
@@ -233,7 +234,7 @@ static uint32_t status_list_damaged(const struct status_input *in, const char *p
         for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
             if (i->root != root)
                 continue;
-            map_subject(m, i, name);
+            readers_name(m, i, name);
             status_list(images, name);
             count++;
         }

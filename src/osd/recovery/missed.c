@@ -25,6 +25,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "meta/map/readers.h"
 #include "meta/missed.h"
 #include "osd/ec/shards.h"
 #include "osd/scrub/scrub.h"
@@ -45,6 +46,12 @@ struct open_records {
     bool has_holds;
 };
 
+/* A layer in which the walk has found a missed object. */
+struct damaged_layer {
+    uint64_t id;
+    uint64_t image; /* under whose name its objects are logged; 0: none */
+};
+
 struct osd_missed {
     struct open_records open;
     uint32_t setting_id;       /* of the last record that this round has looked at */
@@ -62,6 +69,8 @@ struct osd_missed {
     bool is_walking, is_accepted, is_activated, logs;
     struct missed_record found;
     struct store_cursor cursor;
+    struct damaged_layer *layers; /* ascending by layer_order() */
+    uint32_t layers_count;
     struct store_id untold; /* of an image whose loss is still to be reported; image 0: none */
 };
 
@@ -253,23 +262,89 @@ static bool has_stand_in(struct osd *o, const struct store_object *object)
     return false;
 }
 
-/* The image that writes to the layer. A snapshot's layer counts for the image that its family began with. */
-static uint32_t image_of_layer(const struct map *m, uint64_t layer)
+/* Keeps the layers of one root together. */
+static uint64_t layer_order(uint64_t layer)
 {
-    const struct map_layer *l = map_layer(m, store_layer_number(layer));
-
-    return (uint32_t)(l != NULL && l->image != 0 ? l->image : store_layer_root(layer));
+    return store_layer_root(layer) << 32 | store_layer_number(layer);
 }
 
-static void log_object(const struct osd_pg *pg, const struct store_id *id, uint32_t image_id)
+/* Where the layer is among the walk's, or belongs. */
+static uint32_t layer_index(const struct osd_missed *m, uint64_t layer)
+{
+    uint32_t low = 0, high = m->layers_count;
+
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (layer_order(m->layers[middle].id) < layer_order(layer))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool layer_has_root(const struct osd_missed *m, uint32_t index, uint64_t root)
+{
+    return index < m->layers_count && store_layer_root(m->layers[index].id) == root;
+}
+
+/* Logs the layer's readers but the first, and returns that one. A line for each object and clone would be too many. */
+static uint64_t log_readers(const struct osd *o, uint64_t layer)
+{
+    struct readers readers = readers_find(o->map, &layer, 1);
+    const struct map_image *first = readers.count > 0 ? readers.images[0] : NULL;
+    char first_name[READERS_NAME_MAX], name[READERS_NAME_MAX];
+
+    readers_name(o->map, first, first_name);
+    for (uint32_t i = 1; i < readers.count; i++) {
+        readers_name(o->map, readers.images[i], name);
+        log_error(o->name, "a clone shares missing objects image=%s with=%s", name, first_name);
+    }
+    readers_free(&readers);
+    return first != NULL ? first->id : 0;
+}
+
+/* Adds the object's layer to the walk's, if it is new. An accepted loss is reported once for each root. */
+static const struct damaged_layer *walk_note_layer(struct osd *o, const struct store_id *id)
+{
+    struct osd_missed *m = o->missed;
+    const uint32_t at = layer_index(m, id->image);
+    const uint64_t root = store_layer_root(id->image);
+
+    if (at < m->layers_count && m->layers[at].id == id->image)
+        return &m->layers[at];
+    if (m->is_accepted && !layer_has_root(m, at, root) &&
+        (at == 0 || !layer_has_root(m, at - 1, root)))
+        m->untold = *id;
+    m->layers = mem_realloc(m->layers, (m->layers_count + (size_t)1) * sizeof(*m->layers));
+    memmove(m->layers + at + 1, m->layers + at, (m->layers_count++ - at) * sizeof(*m->layers));
+    m->layers[at] = (struct damaged_layer){id->image, m->logs ? log_readers(o, id->image) : 0};
+    return &m->layers[at];
+}
+
+static void walk_record_images(struct osd *o)
+{
+    struct osd_missed *m = o->missed;
+    uint64_t *layers = mem_zalloc((m->layers_count + (size_t)1) * sizeof(*layers));
+
+    for (uint32_t i = 0; i < m->layers_count; i++)
+        layers[i] = m->layers[i].id;
+    struct readers readers = readers_find(o->map, layers, m->layers_count);
+    for (uint32_t i = 0; i < readers.count; i++)
+        missed_record_add_image(&m->found, (uint32_t)readers.images[i]->id);
+    readers_free(&readers);
+    free(layers);
+}
+
+static void log_object(const struct osd_pg *pg, const struct store_id *id, uint64_t image_id)
 {
     const struct map *m = pg->osd->map;
-    const struct map_image *image = map_image_of_root(m, image_id);
+    const struct map_image *image = map_image(m, image_id);
     const uint64_t file = image != NULL && image->volume != 0 ? id->object >> META_FILE_SHIFT : 0;
     const uint64_t offset = (id->object - (file << META_FILE_SHIFT)) * pg->object_size;
-    char subject[MAP_SUBJECT_MAX];
+    char subject[READERS_NAME_MAX];
 
-    map_subject(m, image, subject);
+    readers_name(m, image, subject);
     log_error(pg->osd->name, "an object is missing image=%s file=%llu offset=%llu bytes=%u",
               subject, (unsigned long long)file, (unsigned long long)offset, pg->object_size);
 }
@@ -292,12 +367,10 @@ static void walk_meet(struct osd_pg *pg, const struct store_object *object)
 
     if (osd_image_is_gone(o, object->id.image) || !(is_held || has_stand_in(o, object)))
         return;
-    const uint32_t image = image_of_layer(o->map, object->id.image);
+    const struct damaged_layer *layer = walk_note_layer(o, &object->id);
     m->found.objects++;
-    if (missed_record_add_image(&m->found, image) && m->is_accepted)
-        m->untold = object->id;
     if (m->logs)
-        log_object(pg, &object->id, image);
+        log_object(pg, &object->id, layer->image);
     if (!is_held && can_repair(pg)) {
         MARK(missed_object_is_repaired);
         m->has_queued = true;
@@ -316,8 +389,9 @@ static void walk_end(struct osd_pg *pg)
 {
     struct osd *o = pg->osd;
     struct osd_missed *m = o->missed;
-    const struct missed_setting found = missed_record_encode(&m->found);
 
+    walk_record_images(o);
+    const struct missed_setting found = missed_record_encode(&m->found);
     m->is_walking = false;
     if (m->is_accepted ||
         (m->found.objects == 0 && m->is_activated && hold_is_needless(pg, &m->found)))
@@ -369,6 +443,7 @@ static void walk_begin(struct osd *o, const struct missed_record *r, const struc
                                       .acceptance = acceptance,
                                       .hold = r->hold};
     m->cursor = (struct store_cursor){.pg = r->pg, .wake = &o->task};
+    m->layers_count = 0;
     m->untold.image = 0;
     osd_walk_on(o);
 }
@@ -476,7 +551,9 @@ void osd_missed_open(struct osd *o)
 
 void osd_missed_close(struct osd *o)
 {
-    if (o->missed != NULL)
-        free(o->missed->open.items);
+    if (o->missed == NULL)
+        return;
+    free(o->missed->open.items);
+    free(o->missed->layers);
     free(o->missed);
 }

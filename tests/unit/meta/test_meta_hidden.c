@@ -1,6 +1,8 @@
 /* Deletion in any order, and creation in one step, in the state machine. */
 
+#include "base/layer.h"
 #include "base/prng.h"
+#include "meta/map/readers.h"
 #include "tests/unit/meta/meta_images_world.h"
 
 enum { ANY = META_RETIRE_ANY_ORDER, KEEP = ANY | META_RETIRE_KEEP_SNAPSHOTS };
@@ -115,6 +117,72 @@ static void a_family_goes_in_any_order_and_leaves_nothing(void **state)
     }
 }
 
+static bool chain_has(const struct map *m, uint64_t top, uint64_t layer)
+{
+    while (top != 0 && top != layer)
+        top = map_layer_below(m, top);
+    return top != 0;
+}
+
+static bool image_reads(const struct map *m, const struct map_image *i, uint64_t layer)
+{
+    for (const struct map_snapshot *t = m->snapshots; t < m->snapshots + m->snapshots_count; t++) {
+        if (t->image == i->id && chain_has(m, store_layer(t->root, t->layer), layer))
+            return true;
+    }
+    return map_hidden(m, i->id) == NULL && chain_has(m, store_layer(i->root, i->head), layer);
+}
+
+static void assert_readers(const struct map *m, uint64_t layer, uint64_t other_layer)
+{
+    struct readers readers = readers_find(m, (uint64_t[]){layer, other_layer}, 2);
+    char name[READERS_NAME_MAX];
+    uint32_t count = 0;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (!image_reads(m, i, layer) && !image_reads(m, i, other_layer))
+            continue;
+        assert_true(count < readers.count);
+        assert_ptr_equal(readers.images[count++], i);
+        readers_name(m, i, name);
+        assert_int_equal(strncmp(name, "deleted:", 8) == 0, map_image_is_deleted(i));
+    }
+    assert_int_equal(readers.count, count);
+    readers_free(&readers);
+}
+
+static void the_readers_of_a_layer_are_the_images_whose_chains_have_it(void **state)
+{
+    struct world w;
+    struct prng prng;
+    struct pack rows;
+    struct map *m;
+    char name[16];
+
+    (void)state;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        world_open(&w);
+        prng_init(&prng, seed);
+        assert_int_equal(image_create(&w, "first"), 0);
+        for (uint32_t step = 0; step < 150; step++) {
+            snprintf(name, sizeof(name), "n%u", step);
+            random_step(&w, &prng, name);
+        }
+        pack_init_growing(&rows);
+        meta_state_rows_all(w.state, &rows);
+        assert_int_equal(map_build(NULL, (struct slice){rows.base, rows.len}, 1, &m), 0);
+        assert_readers(m, 1, 1);
+        for (const struct map_layer *l = m->layers; l < m->layers + m->layers_count; l++) {
+            const struct map_layer *other = &m->layers[prng_below(&prng, m->layers_count)];
+            assert_readers(m, store_layer(1, l->id), store_layer(1, UINT32_MAX - 1));
+            assert_readers(m, store_layer(1, l->id), store_layer(1, other->id));
+        }
+        map_free(m);
+        pack_deinit(&rows);
+        world_close(&w);
+    }
+}
+
 static void a_hidden_parent_cannot_come_back_and_goes_when_its_clone_is_flat(void **state)
 {
     struct world w;
@@ -178,6 +246,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_family_goes_in_any_order_and_leaves_nothing),
+        cmocka_unit_test(the_readers_of_a_layer_are_the_images_whose_chains_have_it),
         cmocka_unit_test(a_hidden_parent_cannot_come_back_and_goes_when_its_clone_is_flat),
         cmocka_unit_test(a_new_epoch_since_the_question_counts_as_use),
         cmocka_unit_test(level_2_behaves_as_it_was_released),
