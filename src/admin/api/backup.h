@@ -19,6 +19,9 @@ enum { BACKUP_KEY_DIGITS = 64, BACKUP_SECRET_MAX = 128 };
 /* Whether a restore asks for one path or bucket (backup/excerpt/), and not for whole volumes. */
 bool backup_spec_is_excerpt(const json_t *spec);
 
+/* Whether two jobs' specifications, which are JSON, ask for the same. */
+bool backup_specs_are_equal(const char *a, const char *b);
+
 json_t *admin_json_backup_job(const struct map *m, const struct map_backup_job *j, uint64_t now_ms);
 
 struct admin_op;

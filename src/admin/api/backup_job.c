@@ -305,6 +305,18 @@ static bool check_promote(const struct admin_op *op, const struct map_backup_tar
 
 /* ---- Ordering ---- */
 
+/* The state recognises a repeated schedule by its text. So an equal one gets the text that is stored. */
+static void reuse_standing_spec(const struct admin_op *op, enum map_backup_job_kind kind,
+                                char spec[MAP_BACKUP_JSON_SIZE])
+{
+    const struct map *m = op->admin->map;
+    const struct map_backup_target *t = map_backup_target_by_name(m, op->subject);
+    const struct map_backup_job *j = t != NULL ? map_backup_job_of(m, t->id, kind, true) : NULL;
+
+    if (j != NULL && backup_specs_are_equal(j->spec, spec))
+        str_copy(spec, MAP_BACKUP_JSON_SIZE, j->spec);
+}
+
 static void order_with(struct admin_op *op, const json_t *options, enum map_backup_job_kind kind,
                        uint64_t every_s, uint64_t late_s)
 {
@@ -313,6 +325,8 @@ static void order_with(struct admin_op *op, const json_t *options, enum map_back
     str_copy(spec, MAP_BACKUP_JSON_SIZE, "{}");
     if (options != NULL && !admin_backup_encode(op, options, spec))
         return;
+    if (every_s != 0)
+        reuse_standing_spec(op, kind, spec);
     op->u.call.command = (struct meta_command){
         .kind = META_BACKUP_JOB_ADD,
         .backup_job_add = {op->subject, kind, spec, (uint32_t)every_s, (uint32_t)late_s}};

@@ -207,8 +207,8 @@ uint32_t roster_count_missing(const struct roster *r, struct problem *first)
         return count;
     problem_set(first, PROBLEM_NOT_FOUND, "not_selected", "the schedule no longer selects %.140s",
                 json_string_value(json_object_iter_value(json_object_iter(r->strays))));
-    problem_action(first, "give it its label or name back; to stop backing it up, repeat skerry "
-                          "backup schedule");
+    problem_action(first, "give it its label or name back; to stop backing it up, end the "
+                          "schedule with --every none, and set it again");
     return (uint32_t)json_object_size(r->strays);
 }
 

@@ -5,7 +5,7 @@
  * An object is matched to its image by the ref in its description: an ID that survives renames
  * (meta/ref.h). A backup run uses the names as they were when it began. Each point lists the refs
  * that the schedule has selected. An image that was listed and still exists, but is no longer
- * selected, is a *stray*: its object is kept and reported until the schedule is set again.
+ * selected, is a *stray*: its object is kept and reported until the schedule is changed, or ended and set again.
  */
 
 #ifndef BACKUP_CLUSTER_ROSTER_H

@@ -367,6 +367,18 @@ int cli_backup_run(struct cli *c, struct problem *p)
     return 0;
 }
 
+/* `job` is NULL if the schedule has ended. An unchanged schedule keeps its time. */
+static void print_scheduled(const struct cli *c, const char *what, const json_t *job)
+{
+    if (job == NULL)
+        printf("%s %s is no longer scheduled.\n", what, c->args[0]);
+    else if (has_state(job, "waiting"))
+        printf("%s %s is scheduled, and runs next at %s.\n", what, c->args[0],
+               cli_text_of(job, "next"));
+    else
+        printf("%s %s is scheduled, and begins now: see skerry jobs.\n", what, c->args[0]);
+}
+
 /* `routes`: the one that sets a schedule, and the one that ends it. */
 static int schedule(struct cli *c, const char *const routes[2], const char *what, struct problem *p)
 {
@@ -377,9 +389,7 @@ static int schedule(struct cli *c, const char *const routes[2], const char *what
               : cli_request(c, routes[0], c->args[0], body_with_names(c), &reply, p)) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        printf(ends ? "%s %s is no longer scheduled.\n"
-                    : "%s %s is scheduled, and begins now: see skerry jobs.\n",
-               what, c->args[0]);
+        print_scheduled(c, what, ends ? NULL : reply);
     json_decref(reply);
     return 0;
 }

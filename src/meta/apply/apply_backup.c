@@ -223,6 +223,18 @@ static void promote(struct meta_state *s, struct map_backup_job *j, const char *
     job_order(s, j, spec, r);
 }
 
+/*
+ * Setting a schedule makes it due, and each extra point expires an older one. A standby that has
+ * failed is tried again, since its command waits for the outcome and the attempt costs no data.
+ */
+static bool repeats_schedule(const struct meta_state *s, const struct map_backup_job *j,
+                             const struct meta_backup_job_add *a)
+{
+    return s->cluster.feature_level >= META_LEVEL_SCHEDULES && j->every_s == a->every_s &&
+           j->late_s == a->late_s && strcmp(j->spec, a->spec) == 0 &&
+           (j->kind != MAP_BACKUP_FOLLOW || j->failures == 0 || j->is_running);
+}
+
 void apply_backup_job_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_backup_job_add *a = &c->backup_job_add;
@@ -248,6 +260,9 @@ void apply_backup_job_add(struct meta_state *s, const struct meta_command *c, st
         if (!apply_has_numbers(s, 1, r) || !job_make_room(s, r))
             return;
         j = (struct map_backup_job){.id = next_id(s), .target = t.id, .kind = (uint8_t)a->kind};
+    } else if (repeats_schedule(s, &j, a)) {
+        r->id = j.id;
+        return;
     }
     j.made_ms = c->time_ms;
     j.turn += j.is_running; /* its worker has the old settings */

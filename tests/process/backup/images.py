@@ -151,6 +151,8 @@ assert backup("port")["counters"]["chunks"] == 0
 
 def schedule(*selection, every="365d"):
     before = site("backup", "list", "off")[-1]["point"]
+    if site.target("off")["schedule"]:  # an unchanged one would not run
+        site("backup", "schedule", "off", "--every", "none")
     site("backup", "schedule", "off", *selection, "--every", every, "--keep", "last=1")
     until(lambda: site("backup", "list", "off")[-1]["point"] > before and site.target("off")["schedule"]["state"] == "waiting")
 
@@ -186,10 +188,11 @@ site("image", "delete", "left", "--now", "--yes")
 assert backup()["counters"]["chunks"] == 1, "that of port"
 assert site.contents("off") == ("ok", ["port", "right"])
 
-step("an image that loses its label is kept and reported, until it has it again or the schedule is set again")
+step("an image that loses its label is kept and reported, until it has it again or the schedule is ended")
 schedule("--label", "tier=gold")
 site("image", "set", "old", "--labels", "tier=tin")
 for _ in range(2):
+    site("backup", "schedule", "off", "--label", "tier=gold", "--every", "365d", "--keep", "last=1")
     site.refuses(8, "no longer selects old", "backup", "run", "off")
     assert site.contents("off") == ("partial", ["old", "right"])
     backup("old")

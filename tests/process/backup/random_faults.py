@@ -239,7 +239,9 @@ class Test:
 
     def run_schedule(self, options):
         """Sets the schedule, and waits for the run that this starts. After a failure, it keeps the cluster from trying again."""
-        outcome = self.command("backup", "schedule", "off", IMAGE, VOLUME, "--every", "365d", *options)
+        # An unchanged schedule would start no run, so the period alternates.
+        is_yearly = (self.site.target("off")["schedule"] or {}).get("every_seconds") == 365 * 86400
+        outcome = self.command("backup", "schedule", "off", IMAGE, VOLUME, "--every", "364d" if is_yearly else "365d", *options)
         if not outcome.error:
             job = until(lambda: (job := self.site.target("off")["schedule"])["state"] == "waiting" and job, 300)
             outcome = Outcome(job["error"]["exit_code"] if job["failures"] else 0, job)

@@ -127,7 +127,7 @@ b("backup", "target", "add", "own", "s3://backups/own", *store.options(), "--key
 assert b("standby", "follow", "own", "--every", "1h")["point"] is None
 a("image", "create", "local", "1M")
 assert a("backup", "run", "own")["point"] > old_point
-assert b("standby", "follow", "own", "--every", "1h")["point"] is None
+assert b("standby", "follow", "own", "--every", "2h")["point"] is None  # a change makes it look again
 a("image", "delete", "local", "--now", "--yes")
 b("backup", "target", "remove", "own", "--yes")
 a("standby", "promote", "back", "--point", final)

@@ -125,6 +125,55 @@ static void reported_damage_stays_until_that_report_is_reviewed(void **arg)
     }
 }
 
+static struct map_backup_job schedule(struct world *w, enum map_backup_job_kind kind,
+                                      const char *spec, uint32_t every_s)
+{
+    struct map_backup_job job;
+
+    assert_int_equal(COMMAND(w, JOB_ADD, job_add, "off", kind, spec, .every_s = every_s), 0);
+    assert_true(state_backup_job_get(w->state, (uint32_t)w->result.id, &job));
+    return job;
+}
+
+static void attempt_job(struct world *w, uint32_t job, uint32_t problem)
+{
+    const struct turn t = next_turn(w, job);
+
+    assert_int_equal(COMMAND(w, END, end, .job = t.job, .turn = t.turn, .problem = problem), 0);
+}
+
+static void an_unchanged_schedule_is_neither_interrupted_nor_due_again(void **arg)
+{
+    const enum map_backup_job_kind kinds[] = {MAP_BACKUP_RUN, MAP_BACKUP_VERIFY, MAP_BACKUP_FOLLOW};
+    struct world *w = *arg;
+
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        const struct turn t = next_turn(w, schedule(w, kinds[i], "{}", 60).id);
+        assert_int_equal(schedule(w, kinds[i], "{}", 60).id, t.job);
+        assert_int_equal(COMMAND(w, END, end, .job = t.job, .turn = t.turn), 0);
+        assert_int_not_equal(schedule(w, kinds[i], "{}", 60).due_ms, MAP_BACKUP_DUE_NOW);
+
+        assert_int_equal(schedule(w, kinds[i], "{}", 61).due_ms, MAP_BACKUP_DUE_NOW);
+        attempt_job(w, t.job, 0);
+        assert_int_equal(schedule(w, kinds[i], "{\"a\":1}", 61).due_ms, MAP_BACKUP_DUE_NOW);
+        attempt_job(w, t.job, 1);
+        assert_int_equal(schedule(w, kinds[i], "{\"a\":1}", 61).due_ms == MAP_BACKUP_DUE_NOW,
+                         kinds[i] == MAP_BACKUP_FOLLOW);
+    }
+}
+
+static void at_level_5_an_unchanged_schedule_is_due_again(void **arg)
+{
+    struct world old;
+
+    (void)arg;
+    world_open_at(&old, 5);
+    assert_int_equal(COMMAND(&old, TARGET_ADD, target_add, "off", "{}", "$sealed", "{}"), 0);
+    attempt_job(&old, schedule(&old, MAP_BACKUP_RUN, "{}", 60).id, 0);
+    assert_int_equal(schedule(&old, MAP_BACKUP_RUN, "{}", 60).due_ms, MAP_BACKUP_DUE_NOW);
+    world_close(&old);
+}
+
 static void only_the_newest_worker_is_believed(void **arg)
 {
     struct world *w = *arg;
@@ -346,6 +395,8 @@ int main(void)
         TEST(backups_are_refused_below_their_level),
         TEST(a_cluster_at_level_4_keeps_its_backups_but_takes_no_job_of_level_5),
         TEST(reported_damage_stays_until_that_report_is_reviewed),
+        TEST(an_unchanged_schedule_is_neither_interrupted_nor_due_again),
+        TEST(at_level_5_an_unchanged_schedule_is_due_again),
         TEST(only_the_newest_worker_is_believed),
         TEST(only_the_newest_run_takes_snapshots_and_they_block_no_deletion),
         TEST(a_copy_with_a_part_of_a_newer_point_is_not_published),
