@@ -254,6 +254,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
         out->stored = (uint64_t)((double)out->used * (double)whole / (double)copies);
         out->trashed = (uint64_t)((double)out->trashed * (double)whole / (double)copies);
     }
+    out->disks_left = later > out->left ? later : out->left;
     if (p != NULL && p->quota != 0) {
         uint64_t rest = p->quota > out->stored ? p->quota - out->stored : 0;
         lower(&out->total, p->quota);

@@ -69,6 +69,7 @@ struct room_of_pool {
                              and now */
     uint64_t freeing;     /* what will be left besides when deleted images are gone */
     uint64_t relieved; /* … and besides, once its PGs have left the disks that are nearly full */
+    uint64_t disks_left; /* `left` and `freeing` together, if there were no quota */
     uint64_t small_left; /* objects of one block */
     uint64_t used;       /* on its disks, where every copy counts */
     uint64_t stored;     /* the same without copies: about, while some are missing */

@@ -1,12 +1,61 @@
 #include "volume/yield.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/log.h"
 #include "meta/map/map_backup.h"
 #include "meta/space.h"
 
 enum { YIELD_SUBMIT_S = 5 };
+
+enum shortage {
+    SHORTAGE_MILD,  /* a target that has a running job keeps all its snapshots */
+    SHORTAGE_QUOTA, /* a run keeps those of the group that it is reading */
+    SHORTAGE_DISKS, /* all snapshots go */
+};
+
+static enum shortage shortage_of(const struct room_of_pool *room)
+{
+    const uint64_t reserve = room->total / SPACE_BACKUP_READ_PART;
+
+    if (room->disks_left < reserve)
+        return SHORTAGE_DISKS;
+    return room->left + room->freeing < reserve ? SHORTAGE_QUOTA : SHORTAGE_MILD;
+}
+
+/*
+ * A run snapshots one group after another. So it is reading the images of its newest snapshots,
+ * which were taken at one moment, and needs their older ones as bases.
+ */
+static bool run_reads_image(const struct map *map, uint32_t target, uint64_t image)
+{
+    const struct map_backup_target *t = map_backup_target(map, target);
+    const struct map_snapshot *newest = NULL;
+    char name[META_NAME_MAX];
+
+    if (t == NULL)
+        return false;
+    map_backup_snapshot_name(target, t->run_last, name);
+    for (uint32_t i = map->snapshots_count; i-- > 0;) {
+        const struct map_snapshot *s = &map->snapshots[i];
+        if (strcmp(s->name, name) != 0)
+            continue;
+        newest = newest != NULL ? newest : s;
+        if (s->made_ms != newest->made_ms)
+            return false;
+        if (s->image == image)
+            return true;
+    }
+    return false;
+}
+
+static bool is_spared(const struct map *map, const struct map_snapshot *s, uint32_t target,
+                      enum shortage shortage)
+{
+    return shortage != SHORTAGE_DISKS && map_backup_snapshot_is_read(map, s) &&
+           (shortage == SHORTAGE_MILD || run_reads_image(map, target, s->image));
+}
 
 const struct map_snapshot *yield_next(const struct room_table *t, const struct map *map,
                                       uint32_t pool, uint32_t after)
@@ -17,12 +66,11 @@ const struct map_snapshot *yield_next(const struct room_table *t, const struct m
     if (!room_of_pool(t, map, pool, &room) ||
         room.left + room.freeing + room.relieved >= room.total / SPACE_BACKUP_PART)
         return NULL;
-    const bool is_urgent = room.left + room.freeing < room.total / SPACE_BACKUP_READ_PART;
+    const enum shortage shortage = shortage_of(&room);
     for (uint32_t i = 0; i < map->snapshots_count; i++) {
         const struct map_snapshot *s = &map->snapshots[i];
         if (s->id > after && map_backup_snapshot_parse(s->name, &target, &run) &&
-            map_image(map, s->image)->pool == pool &&
-            (is_urgent || !map_backup_snapshot_is_read(map, s)))
+            map_image(map, s->image)->pool == pool && !is_spared(map, s, target, shortage))
             return s;
     }
     return NULL;

@@ -4,6 +4,9 @@
  * the next backup only has to read more. The node with the primary of the pool's first PG deletes
  * them, and logs an event.
  *
+ * Without the snapshot that it is reading, a backup fails for the whole group, which may span pools.
+ * So only full disks take that snapshot, and a quota never does.
+ *
  * Threading: the loop of the volumes.
  */
 

@@ -88,13 +88,23 @@ static void mark_bases(const struct worker *w, const struct backup_point *point,
     }
 }
 
+static int delete_snapshots(struct worker *w, const uint32_t *ids, uint32_t count,
+                            struct problem *p)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct meta_command delete = {.kind = META_SNAPSHOT_DELETE, .image = ids[i]};
+        if (worker_command(w, delete, p) < 0 && w->io.call.result.code != -ENOENT)
+            return -1;
+    }
+    return 0;
+}
+
 /* Those of this target that neither an object nor a draft names. */
 static int drop_unneeded_snapshots(struct making *k, struct problem *p)
 {
     const struct map *m = worker_map(k->w);
     bool *is_base = mem_zalloc(m->snapshots_count + 1);
     uint32_t *ids = mem_zalloc((m->snapshots_count + 1) * sizeof(*ids)), count = 0, target, run;
-    int result = 0;
 
     mark_bases(k->w, backup_run_point(k->run), is_base);
     mark_bases(k->w, backup_run_drafts(k->run), is_base);
@@ -103,11 +113,7 @@ static int drop_unneeded_snapshots(struct making *k, struct problem *p)
             target == k->w->job.target && run <= k->number)
             ids[count++] = m->snapshots[i].id;
     }
-    for (uint32_t i = 0; i < count && result == 0; i++) {
-        result = worker_command(
-            k->w, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = ids[i]}, p);
-        result = k->w->io.call.result.code == -ENOENT ? 0 : result;
-    }
+    const int result = delete_snapshots(k->w, ids, count, p);
     free(is_base);
     free(ids);
     return result;
@@ -174,17 +180,15 @@ static int back_up_snapshot(struct making *k, uint32_t id, json_t *names, struct
     return upload_snapshot(k->w, k->run, t, name, p);
 }
 
-static int back_up_group(struct making *k, const struct selected *group, uint32_t size,
-                         struct problem *p)
+static int back_up_snapshots(struct making *k, const uint32_t *ids, uint32_t count,
+                             struct problem *p)
 {
-    uint32_t ids[GROUP_MAX] = {0};
-    const int count = take_snapshots(k, group, size, ids, p);
     json_t *names = json_object(), *value;
     bool has_buckets = false;
     const char *key;
-    int result = count < 0 ? -1 : 0;
+    int result = 0;
 
-    for (int i = 0; i < count && result == 0; i++)
+    for (uint32_t i = 0; i < count && result == 0; i++)
         result = back_up_snapshot(k, ids[i], names, p);
     if (result < 0)
         json_object_clear(names);
@@ -198,6 +202,32 @@ static int back_up_group(struct making *k, const struct selected *group, uint32_
         roster_drop_buckets(&k->roster, names);
     json_decref(names);
     return result;
+}
+
+/*
+ * A member loses its snapshot if it is deleted, or if its pool is converted or runs out of space.
+ * That must not fail the other members, so the group is then taken again.
+ */
+static int back_up_group(struct making *k, const struct selected *group, uint32_t size,
+                         struct problem *p)
+{
+    uint32_t ids[GROUP_MAX] = {0};
+
+    for (uint32_t attempt = 1;; attempt++) {
+        const int count = take_snapshots(k, group, size, ids, p);
+        if (count < 0)
+            return -1;
+        if (back_up_snapshots(k, ids, (uint32_t)count, p) == 0)
+            return 0;
+        if (!upload_has_lost_snapshot(k->w, ids, (uint32_t)count, p))
+            return -1;
+        if (attempt == ATTEMPTS)
+            return problem_set(p, PROBLEM_FAILED, "deleted",
+                               "its snapshot was dropped %d times, as happens when disks are full",
+                               ATTEMPTS);
+        if (delete_snapshots(k->w, ids, (uint32_t)count, p) < 0)
+            return -1;
+    }
 }
 
 /* A pool that is down may be failing over, so a run waits for such pools, but only once. */

@@ -187,6 +187,20 @@ static int upload(struct worker *w, struct backup_run *run, struct backup_writer
     return pass(w, run, config, 0, p);
 }
 
+bool upload_has_lost_snapshot(struct worker *w, const uint32_t *ids, uint32_t count,
+                              const struct problem *failure)
+{
+    struct problem ignored;
+
+    if (worker_must_stop(w, failure) || image_io_look(&w->io, &ignored) < 0)
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (ids[i] != 0 && map_snapshot(worker_map(w), ids[i]) == NULL)
+            return true;
+    }
+    return false;
+}
+
 int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_snapshot *t,
                     const char *name, struct problem *p)
 {
@@ -196,10 +210,14 @@ int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_s
     const struct backup_writer_config config = {
         .name = name,
         .description = {.is_image = i->volume == 0, .size = t->size, .info = describe_image(m, i)}};
+    const uint32_t bases[] = {base_of(w, backup_point_find(backup_run_point(run), name), image),
+                              base_of(w, backup_point_find(backup_run_drafts(run), name), image)};
 
     json_object_set_new(config.description.info, "snapshot", name_snapshot(m, t->id));
     int result = upload(w, run, config, image, p);
-    if (result < 0 && backup_error_is_loss(p)) { /* of its index, which a full pass repairs */
+    /* A full pass repairs the object's index, and needs no base. */
+    if (result < 0 &&
+        (backup_error_is_loss(p) || upload_has_lost_snapshot(w, bases, COUNT_OF(bases), p))) {
         json_object_del(config.description.info, "since");
         result = pass(w, run, config, 0, p);
     }

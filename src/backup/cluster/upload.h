@@ -13,4 +13,8 @@
 int upload_snapshot(struct worker *w, struct backup_run *run, const struct map_snapshot *t,
                     const char *name, struct problem *p);
 
+/* After a failure: whether one of these snapshots has been dropped, and the job may go on. IDs of 0 are ignored. */
+bool upload_has_lost_snapshot(struct worker *w, const uint32_t *ids, uint32_t count,
+                              const struct problem *failure);
+
 #endif /* BACKUP_CLUSTER_UPLOAD_H */

@@ -13,9 +13,11 @@
 #include "base/pool.h"
 #include "io/sim/sim.h"
 #include "meta/level.h"
+#include "meta/map/map_backup.h"
 #include "volume/bucket/bucket.h"
 #include "volume/room.h"
 #include "volume/trash.h"
+#include "volume/yield.h"
 
 #define MIB (1ull << 20)
 
@@ -344,6 +346,55 @@ static void the_trash_waits_for_garbage_and_then_counts_it_as_free(void **state)
     assert_int_equal(minutes_until_purge(100 * MIB), 60);
 }
 
+/* A bit for the ID of each snapshot that has to go. */
+static uint32_t snapshots_that_yield(void)
+{
+    uint32_t ids = 0;
+
+    for (const struct map_snapshot *s = yield_next(&world.table, &world.map, POOL, 0); s != NULL;
+         s = yield_next(&world.table, &world.map, POOL, s->id))
+        ids |= 1u << s->id;
+    return ids;
+}
+
+/* Run 2 has finished image 1, is reading the group of images 2 and 3, and has not reached image 4. */
+static void a_quota_spares_only_the_group_that_a_backup_is_reading(void **state)
+{
+    struct map_image images[4];
+    struct map_snapshot snapshots[] = {{.id = 1, .image = 2, .name = "~backup.9.1", .made_ms = 10},
+                                       {.id = 2, .image = 4, .name = "~backup.9.1", .made_ms = 11},
+                                       {.id = 3, .image = 1, .name = "~backup.9.2", .made_ms = 20},
+                                       {.id = 4, .image = 2, .name = "~backup.9.2", .made_ms = 21},
+                                       {.id = 5, .image = 3, .name = "~backup.9.2", .made_ms = 21},
+                                       {.id = 6, .image = 1, .name = "monday", .made_ms = 22}};
+    struct map_backup_target target = {.id = 9, .run_last = 2};
+    struct map_backup_job job = {.target = 9, .kind = MAP_BACKUP_RUN, .is_running = true};
+    const uint32_t all = 1 << 1 | 1 << 2 | 1 << 3 | 1 << 4 | 1 << 5;
+
+    (void)state;
+    for (uint32_t i = 0; i < COUNT_OF(images); i++)
+        images[i] = (struct map_image){.id = i + 1, .pool = POOL};
+    world.map.images = images;
+    world.map.images_count = COUNT_OF(images);
+    world.map.snapshots = snapshots;
+    world.map.snapshots_count = COUNT_OF(snapshots);
+    world.map.backup_targets = &target;
+    world.map.backup_jobs = &job;
+    world.map.backup_targets_count = world.map.backup_jobs_count = 1;
+    world.said[1].pools_count = 1;
+    world.said[1].pools[0] = (struct wire_room_pool){.pool = POOL, .used = 200 * MIB};
+
+    world.pool.quota = 105 * MIB;
+    assert_int_equal(snapshots_that_yield(), 0);
+    world.pool.quota = 100 * MIB;
+    assert_int_equal(snapshots_that_yield(), 1 << 2 | 1 << 3);
+    job.is_running = false;
+    assert_int_equal(snapshots_that_yield(), all);
+    job.is_running = true;
+    world.said[1].now.left = MIB;
+    assert_int_equal(snapshots_that_yield(), all);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -352,6 +403,7 @@ int main(void)
         TEST(a_disk_that_is_down_does_not_count),
         TEST(deleted_images_count_until_they_are_gone),
         TEST(a_quota_ends_before_the_disks_do),
+        TEST(a_quota_spares_only_the_group_that_a_backup_is_reading),
         TEST(a_copy_of_the_table_is_its_own),
         TEST(the_trash_is_wanted_when_a_pool_gets_full),
         TEST(a_want_of_room_has_to_last),
