@@ -596,6 +596,7 @@ json_t *admin_json_image(const struct map *m, const struct map_image *i, const c
     json_t *object = admin_json_listed_image(&origins, i, nbd);
 
     admin_origins_deinit(&origins);
+    json_object_set_new(object, "locked_out", admin_json_lockouts(m, i));
     return object;
 }
 

@@ -256,6 +256,29 @@ int attachment_unmap(const struct target *t, const char *name, struct problem *p
     return result;
 }
 
+static int admit(struct job *j, struct problem *p)
+{
+    const struct map_host host = job_host(j);
+
+    if (job_image(j) == NULL)
+        return 0;
+    struct meta_command c = {.kind = META_IMAGE_ADMIT,
+                             .image_admit = {.image = job_image(j)->id,
+                                             .attachment = j->attachment,
+                                             .host_node = host.node}};
+    memcpy(c.image_admit.host_ip, host.ip, sizeof(host.ip));
+    return image_io_command(&j->io, &c, p);
+}
+
+int attachment_admit(const struct target *t, const char *name, struct problem *p)
+{
+    static struct job j;
+    const int result = job_open(&j, t, p) < 0 || job_resolve(&j, name, p) < 0 ? -1 : admit(&j, p);
+
+    image_io_close(&j.io);
+    return result;
+}
+
 /* ---- Mapping ---- */
 
 /* Starts the mapping process without systemd. It must not keep the caller's pipes and locks

@@ -16,4 +16,7 @@ int attachment_map(const struct target *t, const struct mapping_options *options
  * Refuses a device that is open. */
 int attachment_unmap(const struct target *t, const char *name, struct problem *p);
 
+/* Ends this host's lockout from an image. */
+int attachment_admit(const struct target *t, const char *name, struct problem *p);
+
 #endif /* ATTACH_ATTACHMENT_H */

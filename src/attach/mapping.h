@@ -37,6 +37,7 @@ struct mapping_record {
     uint32_t attachment;          /* the mapping ends with this attachment; 0: none */
     bool is_fenced;         /* the image was fenced since the process started, as by a rollback */
     bool has_fenced_client; /* a client gets I/O errors until it reconnects */
+    bool is_locked_out;     /* this host has lost the image, and has not been let in again */
     char socket[MAPPING_SOCKET_MAX];
     uint32_t index;    /* the N of /dev/nbdN; DEVICE_NONE: there is only the socket */
     uint64_t identity; /* client_handle_identity() of the device's image; 0: no device */

@@ -141,6 +141,7 @@ static bool record_read(int fd, struct mapping_record *out)
         out->index != DEVICE_NONE && json_is_true(json_object_get(o, "waiting_for_space"));
     out->has_fenced_client = json_is_true(json_object_get(o, "io_errors"));
     out->is_fenced = json_is_true(json_object_get(o, "fenced"));
+    out->is_locked_out = json_is_true(json_object_get(o, "locked_out"));
     json_decref(o);
     return is_good;
 }
@@ -179,6 +180,7 @@ int mapping_record_write(int fd, const struct mapping_record *r, struct problem 
     json_object_set_new(o, "epoch", json_integer(r->epoch));
     json_object_set_new(o, "attachment", json_integer(r->attachment));
     json_object_set_new(o, "fenced", json_boolean(r->is_fenced));
+    json_object_set_new(o, "locked_out", json_boolean(r->is_locked_out));
     if (r->clients != NULL)
         json_object_set(o, "clients", r->clients);
     char *text = json_dumps(o, 0);

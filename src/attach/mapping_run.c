@@ -81,9 +81,10 @@ struct mapping {
     bool is_looking;
     bool is_current;  /* the leader has confirmed the map since this process began */
     bool must_leave;  /* the server has stopped */
-    bool is_detached; /* the attachment is gone, or one of the next two flags is set */
+    bool is_detached; /* the attachment is gone, or one of the next three flags is set */
     bool is_revoked;  /* this host was removed from the cluster */
     bool is_replaced; /* another host took the image while this mapping was unresponsive */
+    bool is_stranded; /* the device has no connection, and gets none: this host is locked out */
     bool may_resume;  /* a device or guest of the previous process may be waiting */
     bool is_forgetting;
     bool has_own_client; /* the record has this process's client ID */
@@ -159,11 +160,20 @@ static bool was_replaced(const struct mapping *m)
     return client_was_replaced(m->way.net.client) || (before != NULL && before->was_replaced);
 }
 
+static bool is_locked_out(const struct mapping *m)
+{
+    const struct map *map = client_map(m->way.net.client);
+    const struct writer_key key = {map_host_of_node(map, client_home(m->way.net.client)),
+                                   m->record.attachment};
+
+    return !m->record.is_read_only && map_lockout(map, client_handle_id(m->handle), &key) != NULL;
+}
+
 static void check_ownership(struct mapping *m)
 {
     m->is_replaced = was_replaced(m);
     m->is_revoked = cluster_check_member(&m->way, m->problem) < 0;
-    m->is_detached = m->is_revoked || m->is_replaced || has_lost_attachment(m);
+    m->is_detached = m->is_revoked || m->is_replaced || m->is_stranded || has_lost_attachment(m);
 }
 
 /* Returns this host's access to the image. A unix socket has no peer address, so each of its
@@ -311,10 +321,12 @@ static bool refresh_record(struct mapping *m)
         r->index != DEVICE_NONE ? atomic_load(&m->device_size) : client_handle_size(m->handle);
     r->epoch = row != NULL ? row->epoch : 0;
     r->is_fenced = row == NULL || (!is_snapshot && client_handle_is_fenced(m->handle));
+    r->is_locked_out = is_locked_out(m);
     r->is_waiting = r->index != DEVICE_NONE && (client_is_waiting_for_space(m->way.net.client) ||
                                                 loop_now(m->loop) < m->resend_ns);
     return is_renamed || r->is_waiting != old.is_waiting || r->size != old.size ||
-           r->epoch != old.epoch || r->is_fenced != old.is_fenced;
+           r->epoch != old.epoch || r->is_fenced != old.is_fenced ||
+           r->is_locked_out != old.is_locked_out;
 }
 
 /* ---- States ---- */
@@ -677,6 +689,8 @@ static void step_serving(struct mapping *m, uint64_t now)
         record_clients(m, false);
         m->due_ns = now + NS_PER_S;
     }
+    m->is_stranded = m->config->socket == NULL && is_locked_out(m) &&
+                     (m->is_announced ? status.connections == 0 : atomic_load(&m->is_over));
     check_ownership(m);
     if (is_there && !m->is_announced)
         announce(m);
@@ -871,6 +885,12 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
             config->image);
         /* The record stays, so that a supervisor cannot let the same guest back in. */
         return result;
+    } else if (m.is_stranded) {
+        result = problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed",
+                             "this host is locked out of %.200s", config->image);
+        problem_why(p, "another host has taken it over, or it was fenced or rolled back");
+        problem_action(p, "if no other host uses it now, run skerry image admit %.200s on this one",
+                       config->image);
     } else if (m.is_detached) {
         result = problem_set(p, PROBLEM_NOT_FOUND, "detached",
                              "%.200s was detached from this host, or closed to it", config->image);

@@ -250,6 +250,8 @@ int cli_image_attachments(struct cli *c, struct problem *p);
 int cli_image_close(struct cli *c, struct problem *p);
 int cli_image_open(struct cli *c, struct problem *p);
 void cli_print_attachments(const json_t *image);
+int cli_image_admit(struct cli *c, struct problem *p);
+void cli_print_lockouts(const json_t *image);
 int cli_image_lock(struct cli *c, struct problem *p);
 int cli_image_unlock(struct cli *c, struct problem *p);
 int cli_snapshot_schedule(struct cli *c, struct problem *p);

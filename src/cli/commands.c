@@ -840,14 +840,19 @@ const struct cli_command cli_commands[] = {
      cli_image_lock},
     {"image", "unlock", "NAME", 1, 1, image_unlock_options, "release an image's lock",
      "With --writers one, an open image needs --force, which fences its clients and waits for "
-     "their writes to settle. They can reconnect, so stop their host first. Their unflushed "
+     "their writes to settle. Their host is locked out until `skerry image admit`. Their unflushed "
      "write-back data is discarded.",
      cli_image_unlock},
     {"image", "fence", "NAME", 1, 1, NULL, "fence all current clients of an image",
      "They get I/O errors from now on, and none of their writes is in flight when the command "
-     "returns. They can reconnect, so power off or isolate a host before you fence its images and "
-     "fail over. NVMe hosts are detached. Unflushed write-back data is discarded.",
+     "returns. Hosts that have written are locked out until they disconnect in order, or until "
+     "`skerry image admit`. NVMe hosts are detached. Unflushed write-back data is discarded.",
      cli_image_fence},
+    {"image", "admit", "NAME [HOST]", 1, 2, ROUTE_OPTIONS("POST images/{name}/admit"),
+     "let a host that has lost an image open it again",
+     "Stop the host's old guest or program first, or it may overwrite newer data. HOST is as "
+     "`skerry image show` lists it; the default is the node that is asked. Safe to repeat.",
+     cli_image_admit},
     {"image", "resize", "NAME SIZE", 2, 2, image_resize_options, "resize an image",
      "Mapped devices and vhost see the new size at once, NBD clients when they reconnect. --shrink "
      "discards data beyond the new size and disconnects writers: shrink the file system first.",

@@ -334,8 +334,8 @@ int cli_image_fence(struct cli *c, struct problem *p)
         cli_print_warning(reply);
     if (!cli_print_json(c, reply))
         printf("Image %s is fenced: clients that had it open get errors, and none of their writes "
-               "is in flight.\n",
-               c->args[0]);
+               "is in flight. Hosts that wrote to it are locked out: see skerry image show %s.\n",
+               c->args[0], c->args[0]);
     json_decref(reply);
     return 0;
 }

@@ -259,7 +259,8 @@ static bool is_locked_out(const struct client_cache *k, const struct map_image *
     const struct map_note *note = client_handle_note(k->handle);
     char host[META_NAME_MAX];
 
-    if (!map_attachment_may_write(k->client->map, row, k->handle->attachment))
+    if (!map_attachment_may_write(k->client->map, row, k->handle->attachment) ||
+        client_handle_is_locked_out(k->handle))
         return true;
     map_host_name(k->client->map, k->client->config.home, host);
     return note != NULL && note->is_reserved && strcmp(note->holder, host) != 0;
@@ -391,6 +392,7 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
     k->found_end = k->span.end;
     k->state = cache_is_empty(k) ? CACHE_WRITING : CACHE_BROKEN;
     k->handle = client_handle_copy(h);
+    client_handle_set_writer(k->handle, map_host_of_node(c->map, c->config.home));
     task_init(&k->task, cache_step);
     loop_timer_init(&k->again, cache_on_again);
     list_init(&k->waiting);

@@ -135,11 +135,13 @@ uint32_t client_handle_epoch(const struct client_handle *h);
  */
 struct client_fence {
     uint64_t image;
-    uint32_t epoch;       /* that ends */
-    bool takes_pen;       /* for this client */
-    uint32_t attachment;  /* … under this number */
-    uint64_t path;        /* … for this NVMe path */
-    bool drains;          /* `epoch` has already ended: only wait for its writes */
+    uint32_t epoch;              /* that ends */
+    bool takes_pen;              /* for this client */
+    uint32_t attachment;         /* … under this number */
+    uint64_t path;               /* … for this NVMe path */
+    const struct map_host *host; /* … for this host (W1); NULL: for no host that is tracked */
+    const char *name;            /* … which would reconnect by this name; or NULL */
+    bool drains;                 /* `epoch` has already ended: only wait for its writes */
     bool shares;          /* no epoch ends. The image has many writers, and done() says that nobody
                                relies on a pen any more that it had before */
     uint32_t attempt;     /* 0; or the epoch goes on, and all that has ended is what was under way
@@ -246,7 +248,8 @@ void client_usage_start(struct client *c, struct client_usage *u);
  * cluster's log and a fence, or nothing if the pen is already here and nobody has come. If done()
  * says 0, the handle belongs to the pen's epoch. -EREMCHG: another client has taken the pen since
  * the handle was opened, so the data to be written may be older than what that client wrote;
- * also if the image is closed, and the handle's attachment does not let it write (any more);
+ * also if the image is closed, and the handle's attachment does not let it write (any more), or
+ * if its host is locked out;
  * -EKEYREVOKED: the image was fenced; -ENOENT: it was deleted. Until one of these is certain, it
  * waits, for ever if necessary.
  */
@@ -255,6 +258,7 @@ struct client_pen_take {
     /* The client behind this handle was not connected here all the time. What it has sent elsewhere
      * meanwhile must end, too, so a new epoch begins even if the pen is ours. */
     bool has_come;
+    const char *name; /* by which it would reconnect (W4); or NULL */
     void (*done)(struct client_pen_take *t);
     /* Valid in done(). */
     int result;

@@ -5,6 +5,7 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "meta/level.h"
 
 /*
  * Ending an image epoch (R11).
@@ -365,9 +366,31 @@ static void fence_step(struct task *task)
     }
 }
 
+static struct meta_command fence_command(const struct client_fence *f)
+{
+    const struct client *c = f->client;
+
+    if (f->host == NULL || c->map->level < META_LEVEL_LOCKOUT)
+        return (struct meta_command){.kind = f->takes_pen ? META_IMAGE_PEN : META_IMAGE_FENCE,
+                                     .image = f->image,
+                                     .image_epoch = f->epoch,
+                                     .owner = f->attachment,
+                                     .life = f->path,
+                                     .client = f->takes_pen ? c->id : 0};
+    struct meta_image_lease lease = {.image = f->image,
+                                     .client = c->id,
+                                     .path = f->path,
+                                     .epoch = f->epoch,
+                                     .attachment = f->attachment,
+                                     .host_node = f->host->node,
+                                     .name = f->name};
+    memcpy(lease.host_ip, f->host->ip, sizeof(lease.host_ip));
+    return (struct meta_command){.kind = META_IMAGE_LEASE, .image_lease = lease};
+}
+
 void client_fence_start(struct client *c, struct client_fence *f)
 {
-    check(f->done != NULL && f->deadline_ns != 0);
+    check(f->done != NULL && f->deadline_ns != 0 && (f->host == NULL || f->takes_pen));
 
     f->client = c;
     f->result = 0;
@@ -392,12 +415,7 @@ void client_fence_start(struct client *c, struct client_fence *f)
     }
     f->call = (struct meta_call){
         .loop = c->loop,
-        .command = {.kind = f->takes_pen ? META_IMAGE_PEN : META_IMAGE_FENCE,
-                    .image = f->image,
-                    .image_epoch = f->epoch,
-                    .owner = f->attachment,
-                    .life = f->path,
-                    .client = f->takes_pen ? c->id : 0},
+        .command = fence_command(f),
         .deadline_ns = f->deadline_ns,
         .done = fence_on_bumped,
     };

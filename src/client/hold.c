@@ -107,6 +107,8 @@ static void hold_on_answer(struct meta_call *call)
 
     if (call->command.kind == META_SESSION_SET || call->command.kind == META_SESSION_END)
         h->record.answer = call->result;
+    else if (call->command.kind == META_WRITER_REPORT)
+        h->writer.answer = call->result;
     else
         claim_take_answer(h);
     h->is_calling = false;
@@ -115,11 +117,22 @@ static void hold_on_answer(struct meta_call *call)
     loop_wake(c->loop, &h->task);
 }
 
-/* The record comes first: only a program that has had one can expire. */
+/*
+ * The record comes before the claim: only a program that has had one can expire. A host that has left may be
+ * back at once, so that is reported first. But an NVMe host has left only when none of its records remains.
+ */
+static struct meta_command hold_command(struct client_hold *h)
+{
+    const bool writer_goes_first = h->writer.has_left && h->key.via != SESSION_VIA_NVME;
+
+    if (writer_is_due(h) && (writer_goes_first || !record_is_due(h)))
+        return writer_command(h);
+    return record_is_due(h) ? record_command(h) : claim_command(h);
+}
+
 static void hold_call(struct client_hold *h)
 {
     struct client *c = h->client;
-    const bool is_record = record_is_due(h);
 
     if (c->holds.calls_count == CALLS_MAX) {
         if (list_empty(&h->queue_link))
@@ -129,9 +142,8 @@ static void hold_call(struct client_hold *h)
     c->holds.calls_count++;
     h->is_calling = true;
     h->called_ns = loop_now(c->loop);
-    h->call = (struct meta_call){.loop = c->loop,
-                                 .command = is_record ? record_command(h) : claim_command(h),
-                                 .done = hold_on_answer};
+    h->call =
+        (struct meta_call){.loop = c->loop, .command = hold_command(h), .done = hold_on_answer};
     c->config.meta->submit(c->config.meta, &h->call);
 }
 
@@ -164,7 +176,7 @@ static void hold_step(struct task *task)
     const bool was_recorded = h->is_recorded;
 
     record_review(h);
-    h->is_settled = !h->is_calling && !record_is_due(h) && !claim_is_due(h);
+    h->is_settled = !h->is_calling && !record_is_due(h) && !claim_is_due(h) && !writer_is_due(h);
     if (!h->is_settled && !h->is_calling && c->id_state == CLIENT_ID_VALID && !c->holds.is_retired)
         hold_call(h);
     h->is_recorded = record_is_sufficient(h);

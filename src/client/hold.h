@@ -1,7 +1,8 @@
 /*
  * A *hold* is what a client's sessions (session.h) with the same image, host and front end share:
  * one *record*, which tells the cluster that the image is open, and one *claim*, the host's lock on
- * an image with `--writers one`.
+ * an image with `--writers one`. They also share the host's *writer row*, which outlives them unless
+ * the host leaves in order.
  *
  * A hold compares what its sessions need with what the cluster was told, and sends the difference,
  * one command at a time. It outlives its sessions until the record and the claim are released, so
@@ -44,6 +45,15 @@ struct hold_claim {
     char host[META_NAME_MAX];
 };
 
+struct hold_writer {
+    char name[META_NAME_MAX];  /* by which the host would reconnect; or empty */
+    bool has_returned;         /* the row names another client, and has to name ours */
+    bool has_left;             /* the row has to end, once no session writes */
+    bool was_cut_off;          /* a session that wrote has ended, and its user may reconnect */
+    uint64_t asked_revision;   /* of the map that lacked the row when it was last restored */
+    struct meta_result answer; /* to the last report */
+};
+
 struct client_hold {
     struct client *client;
     struct hold_key key;
@@ -60,6 +70,7 @@ struct client_hold {
     bool is_settled;  /* nothing is left to send, or to be answered */
     struct hold_record record;
     struct hold_claim claim;
+    struct hold_writer writer;
 };
 
 /* hold.c */
@@ -85,5 +96,14 @@ uint64_t claim_surrender(struct client_hold *h); /* its number: the caller relea
 void claim_take_answer(struct client_hold *h);
 /* 0: the session's host has the image; -EAGAIN: not yet; or the refusal in claim.answer. */
 int claim_judge(struct client_session *s);
+
+/* writer.c */
+/* False: the session's host is locked out, and `why` says how to let it in. */
+bool writer_may_open(struct client_session *s, char why[SESSION_TEXT_MAX]);
+void writer_see_open(struct client_session *s);
+void writer_see_close(struct client_session *s); /* of a session that was open */
+bool writer_is_recorded(const struct client_hold *h);
+bool writer_is_due(const struct client_hold *h);
+struct meta_command writer_command(struct client_hold *h);
 
 #endif /* CLIENT_HOLD_H */

@@ -104,6 +104,7 @@ struct client_handle {
     uint32_t read_epoch; /* the newest, if only the pen was lost: then it may still read */
     uint32_t attachment; /* the number under which it takes the pen (R16); 0: none */
     uint64_t path;       /* … and its NVMe path (R17); 0: none */
+    bool has_host;       /* … and for `host`, which the cluster then records (W1) */
     bool has_pen;
     bool shares_pen;   /* it writes, and nobody has the pen */
     bool is_cancelled; /* its user is gone, so it continues in no later epoch (C26) */
@@ -122,6 +123,8 @@ struct client_handle {
     bool is_owed_loss;         /* its writes may be among the lost, and no flush has said so */
     uint32_t loss_told;        /* 1 + how many losses there were when a flush said so, … */
     uint64_t loss_told_order;  /* … and the newest op when that flush ended */
+
+    struct map_host host; /* as writer_host() gives it */
 };
 
 /* Who serves an object, by one map. */
@@ -532,6 +535,10 @@ bool client_pen_has_fenced(const struct client_handle *h);
 bool client_pen_is_beyond(const struct client_handle *h, const struct map_image *row);
 /* NULL: we do not hold the pen in the row's epoch. */
 struct client_stay *client_pen_stay(struct client *c, const struct map_image *row);
+/* The handle takes the pen for this host from now on. */
+void client_handle_set_writer(struct client_handle *h, struct map_host host);
+/* By the newest map. False for a handle that has no host. */
+bool client_handle_is_locked_out(const struct client_handle *h);
 
 void client_handle_set_epoch(struct client_handle *h, uint32_t epoch);
 /* By the newest map, the handle's epoch was ended by a client that took the pen. */

@@ -5,6 +5,8 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "base/text.h"
+#include "meta/map/map_writer.h"
 
 /*
  * Takes and keeps an image's write lease, which the code calls the *pen* (R15 in
@@ -28,6 +30,9 @@
  * at a time (R16), and only that host's handles continue. A handle is then outdated only by its own
  * host, so the target of a live migration keeps the handle that it opened while the source was
  * writing.
+ *
+ * An open image's lease is taken for one host at a time too, so that the cluster sees a takeover
+ * between two hosts of one gateway (W2).
  *
  * If the image has many writers, nobody gets the lease. But a client may have held it until just
  * now, and may still rely on a primary's promise that the lease will not move (osd/pen.c). Handles
@@ -58,6 +63,9 @@ struct client_pen {
     bool fence_is_done;
     struct list takes;
     struct client_stay stay;
+    bool has_host; /* we took it for `host`, which would reconnect by `name` */
+    struct map_host host;
+    char name[META_NAME_MAX];
 };
 
 static struct client_pen *pen_find(struct client *c, uint64_t image)
@@ -86,11 +94,20 @@ static bool pen_is_ours(const struct client_pen *p, const struct map_image *row)
     return pen_is_ours_in(p, row, p->ended + 1);
 }
 
+/* Did we take it for the handle's host? */
+static bool pen_is_for(const struct client_pen *p, const struct client_handle *h)
+{
+    const struct writer_key ours = {p->host, p->attachment}, its = {h->host, h->attachment};
+
+    return h->attachment == p->attachment &&
+           (!h->has_host || !p->has_host || writer_is_same(&ours, &its) || !RULE(pen_of_one_host));
+}
+
 /* Also if our request for a further epoch has had no effect. */
 static bool pen_has_not_moved(const struct client_pen *p, const struct map_image *row,
-                              uint32_t attachment)
+                              const struct client_handle *h)
 {
-    return attachment == p->attachment &&
+    return pen_is_for(p, h) &&
            (pen_is_ours(p, row) || (p->was_ours && pen_is_ours_in(p, row, p->ended)));
 }
 
@@ -105,13 +122,27 @@ static void take_answer(struct client_pen_take *t, int result, bool is_shared)
 }
 
 /* `p` may be NULL. */
-static uint32_t pen_oldest_epoch(const struct client *c, const struct client_pen *p,
-                                 const struct map_image *row, uint32_t attachment)
+static uint32_t pen_oldest_epoch(const struct client_pen *p, const struct map_image *row,
+                                 const struct client_handle *h)
 {
-    if (p != NULL && pen_has_not_moved(p, row, attachment))
+    if (p != NULL && pen_has_not_moved(p, row, h))
         return p->oldest;
-    const struct map_attachment *a = map_attachment(c->map, row->id, attachment);
+    const struct map_attachment *a = map_attachment(h->client->map, row->id, h->attachment);
     return a != NULL ? a->pen_epoch : row->epoch;
+}
+
+void client_handle_set_writer(struct client_handle *h, struct map_host host)
+{
+    h->host = host;
+    h->has_host = true;
+}
+
+bool client_handle_is_locked_out(const struct client_handle *h)
+{
+    const struct writer_key key = {h->host, h->attachment};
+
+    return h->has_host && map_lockout(h->client->map, h->id, &key) != NULL &&
+           RULE(lease_needs_admission);
 }
 
 static bool path_is_lost(const struct client_handle *h)
@@ -127,9 +158,10 @@ static int pen_judge(const struct client_pen *p, const struct map_image *row,
 {
     if (client_handle_is_fenced(h))
         return -EKEYREVOKED;
-    if (!map_attachment_may_write(p->client->map, row, h->attachment) || path_is_lost(h))
+    if (!map_attachment_may_write(p->client->map, row, h->attachment) || path_is_lost(h) ||
+        client_handle_is_locked_out(h))
         return -EREMCHG;
-    if (h->epoch >= pen_oldest_epoch(p->client, p, row, h->attachment) || row->many_writers ||
+    if (h->epoch >= pen_oldest_epoch(p, row, h) || row->many_writers ||
         MUTANT(old_handle_takes_pen))
         return 0;
     MARK(old_handle_is_refused_the_pen);
@@ -163,8 +195,8 @@ static void pen_share(struct client_pen *p, uint32_t epoch)
 /* Handles that have written here all the time. */
 static bool pen_is_kept_by(const struct client_pen *p, const struct client_handle *h)
 {
-    return h->id == p->image && h->has_pen && h->epoch >= p->first &&
-           h->attachment == p->attachment && !h->is_cancelled;
+    return h->id == p->image && h->has_pen && h->epoch >= p->first && pen_is_for(p, h) &&
+           !h->is_cancelled;
 }
 
 bool client_pen_has_fenced(const struct client_handle *h)
@@ -187,7 +219,7 @@ bool client_pen_is_beyond(const struct client_handle *h, const struct map_image 
 
     if (h->has_pen || h->shares_pen)
         return client_handle_lost_pen(h) && !client_pen_goes_on(h);
-    return !row->many_writers && h->epoch < pen_oldest_epoch(h->client, p, row, h->attachment);
+    return !row->many_writers && h->epoch < pen_oldest_epoch(p, row, h);
 }
 
 struct client_stay *client_pen_stay(struct client *c, const struct map_image *row)
@@ -214,7 +246,7 @@ static void pen_grant(struct client_pen *p)
     for (struct list *pos = p->takes.next, *next; pos != &p->takes; pos = next) {
         struct client_pen_take *t = container_of(pos, struct client_pen_take, link);
         next = pos->next;
-        if (t->handle->attachment != p->attachment)
+        if (!pen_is_for(p, t->handle))
             continue;
         if (t->has_come && t->after == p->begun && RULE(epoch_after_arrival))
             continue;
@@ -252,15 +284,18 @@ static void pen_on_fence(struct client_fence *f)
 static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
 {
     struct client *c = p->client;
-    const struct client_handle *first =
-        container_of(p->takes.next, struct client_pen_take, link)->handle;
+    const struct client_pen_take *take = container_of(p->takes.next, struct client_pen_take, link);
+    const struct client_handle *first = take->handle;
     const uint32_t attachment = first->attachment;
 
-    p->oldest = pen_oldest_epoch(p->client, p, row, attachment);
-    p->was_ours = pen_has_not_moved(p, row, attachment);
+    p->oldest = pen_oldest_epoch(p, row, first);
+    p->was_ours = pen_has_not_moved(p, row, first);
     if (!p->was_ours)
         p->first = row->epoch;
     p->attachment = attachment;
+    p->has_host = first->has_host;
+    p->host = first->host;
+    str_copy(p->name, sizeof(p->name), take->name != NULL ? take->name : "");
     p->ended = row->epoch;
     p->begun++;
     client_cache_see_taking(c, row);
@@ -271,6 +306,8 @@ static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
         .takes_pen = true,
         .attachment = attachment,
         .path = first->path,
+        .host = p->has_host ? &p->host : NULL,
+        .name = p->name,
         .deadline_ns = loop_now(c->loop) + PEN_FENCE_MS * NS_PER_MS,
         .done = pen_on_fence,
     };

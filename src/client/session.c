@@ -223,8 +223,15 @@ static void step_recording(struct client_session *s)
 /* The claim, the right and the epoch all come from one map. */
 static void step_claiming(struct client_session *s)
 {
+    char why[SESSION_TEXT_MAX];
+
     if (!session_admit(s))
         return;
+    s->was_locked_out = !is_preadmitted(s) && !writer_may_open(s, why);
+    if (s->was_locked_out) {
+        session_refuse(s, -EACCES, why);
+        return;
+    }
     const int error = !is_preadmitted(s) && claim_is_needed(s->hold) ? claim_judge(s) : 0;
     if (error == -EAGAIN && s->config.timeout_ms != 0 && !is_patient(s))
         session_refuse(s, -ETIMEDOUT, "the cluster does not answer");
@@ -236,6 +243,7 @@ static void step_claiming(struct client_session *s)
         client_handle_begin_anew(s->handle);
     if (s->config.via != SESSION_VIA_TOOL)
         throttle_join(&s->throttle, hold_throttle(s->hold), s->config.watcher);
+    writer_see_open(s);
     session_move(s, SESSION_OPEN);
 }
 
@@ -246,6 +254,7 @@ static void lease_on_taken(struct client_pen_take *take)
     struct client_session *s = container_of(take, struct client_session, take);
 
     s->is_taking = false;
+    loop_wake(s->client->loop, &s->hold->task); /* its host may need a writer row now */
     loop_wake(s->client->loop, &s->task);
 }
 
@@ -290,6 +299,9 @@ static void step_leasing(struct client_session *s)
     if (s->awaits_exclusion || s->is_taking ||
         (s->take.result == 0 && !s->hold->is_recorded && (is_patient(s) || disturbs_import(s))))
         return;
+    /* No lease has added the row of a host that shares the image. */
+    if (s->take.is_shared && !writer_is_recorded(s->hold) && is_patient(s))
+        return;
     loop_timer_stop(s->client->loop, &s->patience);
     s->lease = s->take.result == 0 ? SESSION_LEASE_HELD : SESSION_LEASE_REFUSED;
     if (s->lease == SESSION_LEASE_REFUSED)
@@ -309,8 +321,10 @@ void client_session_take_lease(struct client_session *s, enum session_take how)
     s->lease = SESSION_LEASE_ASKED;
     s->is_exclusive = s->awaits_exclusion =
         how == SESSION_TAKE_ALONE && s->client->map->level >= META_LEVEL_SESSIONS;
-    s->take = (struct client_pen_take){
-        .handle = s->handle, .has_come = how == SESSION_TAKE_ARRIVED, .done = lease_on_taken};
+    s->take = (struct client_pen_take){.handle = s->handle,
+                                       .has_come = how == SESSION_TAKE_ARRIVED,
+                                       .name = s->hold->writer.name,
+                                       .done = lease_on_taken};
     hold_touch(s->hold);
     wait_for_hold(s, RECORD_MS);
     if (!s->awaits_exclusion)
@@ -358,8 +372,10 @@ static void session_advance(struct client_session *s)
         step_leasing(s);
     if (s->state == SESSION_OPEN && s->is_closing)
         session_move(s, SESSION_DRAINING);
-    if (s->state == SESSION_DRAINING && cache_has_settled(s))
+    if (s->state == SESSION_DRAINING && cache_has_settled(s)) {
+        writer_see_close(s);
         session_release(s);
+    }
     if (s->state == SESSION_RELEASING && (s->hold->is_settled || !is_patient(s)))
         session_finish(s);
 }

@@ -18,7 +18,7 @@
 #include "client/access.h"
 #include "client/client.h"
 #include "client/throttle.h"
-#include "meta/map/map_session.h"
+#include "meta/map/map_writer.h"
 
 struct session_config {
     /* IMAGE or IMAGE@SNAPSHOT, resolved by a current map. It must last while the session opens. */
@@ -34,6 +34,7 @@ struct session_config {
     enum session_mode mode; /* at the start. WRITING: it will write without the lease */
     uint32_t timeout_ms;    /* for a current map, and then for a claim. 0: a second, and forever */
     bool is_hurried;        /* the open does not wait for its record */
+    bool is_by_name;        /* its user reconnects unasked, by the image's name (W4) */
 };
 
 enum session_state {
@@ -67,6 +68,13 @@ enum session_health {
     SESSION_FENCED, /* the image was fenced, rolled back or deleted: every request fails */
 };
 
+/* How its user has left (W3). */
+enum session_exit {
+    SESSION_EXIT_NONE,    /* it has not, or its connection was lost: it may reconnect */
+    SESSION_EXIT_ABRUPT,  /* it seems to have ended, which is too little to end a lockout */
+    SESSION_EXIT_ORDERLY, /* it has said that it is done */
+};
+
 struct client_session {
     enum session_state state;
     enum session_lease lease;
@@ -77,7 +85,9 @@ struct client_session {
     int result;                 /* of an open that failed: -ENOENT, -EACCES, -EBUSY or -ETIMEDOUT */
     char why[SESSION_TEXT_MAX]; /* the same as a sentence; also why it cannot be alone */
     bool is_read_only, is_attached;
-    bool is_unconfirmed; /* its name was resolved without the leader, by a map that may be old */
+    bool was_locked_out;    /* the open failed, with -EACCES, because its host is */
+    enum session_exit exit; /* set by the front end, before it closes the session */
+    bool is_unconfirmed;    /* its name was resolved without the leader, by a map that may be old */
 
     /* Private. */
     bool is_closing, is_looking, is_taking, is_exclusive, awaits_exclusion;
@@ -113,6 +123,11 @@ bool client_session_is_alone(const struct client_session *s);
 /* Updates `right`, and returns it. */
 enum access_right client_session_check_access(struct client_session *s);
 enum session_health client_session_health(const struct client_session *s);
+/* How its host has lost the image, by the newest map. */
+enum writer_loss client_session_loss(const struct client_session *s);
+/* True: every write fails, and reconnecting would not help. So the front end returns errors, and keeps
+ * the connection, by which its user can still leave in order. */
+bool client_session_is_locked_out(const struct client_session *s);
 /* What its image or snapshot is called now. Leaves `dst` alone if that was deleted. */
 void client_session_name(const struct client_session *s, char dst[2 * META_NAME_MAX]);
 

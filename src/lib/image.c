@@ -50,6 +50,16 @@ static int open_on_loop(void *arg)
     return 0;
 }
 
+/* A program that reopens the image after a refused write would overwrite its successor. */
+static bool image_close(struct skerry_image *image)
+{
+    const enum writer_loss loss = client_session_loss(&image->session);
+    const bool was_refused = image->lost != 0 && loss != WRITER_LOSS_ROLLBACK;
+
+    image->session.exit = was_refused ? SESSION_EXIT_ABRUPT : SESSION_EXIT_ORDERLY;
+    return client_session_close(&image->session);
+}
+
 static int close_on_loop(void *arg)
 {
     struct image_call *call = arg;
@@ -101,7 +111,7 @@ bool lib_images_release(struct skerry *s)
     list_for_each (pos, &s->images) {
         struct skerry_image *image = container_of(pos, struct skerry_image, link);
         if (image->requests_count == 0)
-            have_ended &= client_session_close(&image->session);
+            have_ended &= image_close(image);
     }
     return have_ended;
 }
@@ -364,7 +374,7 @@ static void image_step(struct task *task)
     admit_unsized(image);
     start_some(image);
     if (waiter == NULL || client_session_is_opening(&image->session) ||
-        (image->is_closing && !client_session_close(&image->session)))
+        (image->is_closing && !image_close(image)))
         return;
     image->waiter = NULL;
     sem_post(waiter); /* the waiter may now free the image */

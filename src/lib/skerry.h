@@ -27,7 +27,8 @@
  *   -EIO      no replica of the data can be read
  *   -ESTALE   another client now writes to the image, or the image was fenced. A write that fails
  *             with this error may have been executed. The handle accepts no more writes: open the
- *             image again, and read before you write
+ *             image again, and read before you write. If this host has lost the image to another
+ *             host or to a fence, that needs `skerry image admit` first
  *
  * Threads: all functions may be called from any thread. skerry_run() calls the callbacks on the
  * thread that calls it. The library has one thread of its own, with all signals blocked; to do
@@ -97,7 +98,7 @@ int skerry_run(struct skerry *s);
 
 /* Opens "IMAGE", or "IMAGE@SNAPSHOT", which is read-only. Waits for the cluster's leader for up to
  * 5 s, or 12 s if the image is limited to one host. Returns -EBUSY if another host has locked the
- * image. */
+ * image, and -EACCES if this host may not open it or is locked out (see -ESTALE). */
 int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **out);
 
 /* Flushes and closes the image, and returns the result of the flush. The image is closed even if

@@ -413,6 +413,50 @@ static void session_set_validate(const struct meta_command *c, struct meta_resul
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid session");
 }
 
+static const struct meta_arg image_lease_fields[] = {
+    ARG(image_lease, image),         ARG(image_lease, client),
+    ARG(image_lease, path),          ARG(image_lease, epoch),
+    ARG(image_lease, attachment),    ARG(image_lease, host_node),
+    ARG_BYTES(image_lease, host_ip), ARG_TEXT(image_lease, name, META_NAME_MAX),
+};
+
+static void writer_validate(uint64_t image, const char *name, struct meta_result *r)
+{
+    if (image == 0 || image > UINT32_MAX || (name[0] != '\0' && !name_is_valid(name)))
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid image");
+}
+
+static void image_lease_validate(const struct meta_command *c, struct meta_result *r)
+{
+    client_validate(c->image_lease.client, r);
+    writer_validate(c->image_lease.image, c->image_lease.name, r);
+}
+
+static const struct meta_arg writer_report_fields[] = {
+    ARG(writer_report, image),         ARG(writer_report, client),
+    ARG(writer_report, news),          ARG(writer_report, epoch),
+    ARG(writer_report, attachment),    ARG(writer_report, host_node),
+    ARG_BYTES(writer_report, host_ip), ARG_TEXT(writer_report, name, META_NAME_MAX),
+};
+
+static void writer_report_validate(const struct meta_command *c, struct meta_result *r)
+{
+    client_validate(c->writer_report.client, r);
+    writer_validate(c->writer_report.image, c->writer_report.name, r);
+    if (c->writer_report.news > META_WRITER_LEFT)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid report on a writer");
+}
+
+static const struct meta_arg image_admit_fields[] = {
+    ARG(image_admit, image),         ARG(image_admit, attachment), ARG(image_admit, host_node),
+    ARG_BYTES(image_admit, host_ip), ARG(image_admit, is_for_all),
+};
+
+static void image_admit_validate(const struct meta_command *c, struct meta_result *r)
+{
+    writer_validate(c->image_admit.image, "", r);
+}
+
 static const struct meta_arg session_end_fields[] = {
     ARG(session_end, client),
     ARG(session_end, serial),

@@ -221,6 +221,41 @@ struct meta_volume_move {
     uint32_t volume, node;
 };
 
+/* META_IMAGE_PEN for a host, which locks the previous one out (meta/map/map_writer.h). */
+struct meta_image_lease {
+    uint64_t image, client, path;
+    uint32_t epoch, attachment;
+    uint32_t host_node;
+    uint8_t host_ip[16];
+    const char *name; /* by which the host would reconnect; or empty */
+};
+
+/* These numbers are stored. */
+enum meta_writer_news {
+    META_WRITER_WRITES,   /* in `epoch`, and may have no row */
+    META_WRITER_RETURNED, /* it has opened the image through this client */
+    META_WRITER_LEFT,     /* in order, so its row ends */
+};
+
+/* A client reports on a host that it serves. */
+struct meta_writer_report {
+    uint64_t image, client;
+    uint32_t news; /* enum meta_writer_news */
+    uint32_t epoch, attachment;
+    uint32_t host_node;
+    uint8_t host_ip[16];
+    const char *name;
+};
+
+/* Ends a host's lockout from an image, and from its name. The result's id is the image's. */
+struct meta_image_admit {
+    uint64_t image;
+    uint32_t attachment;
+    uint32_t host_node;
+    uint8_t host_ip[16];
+    bool is_for_all;
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -273,6 +308,9 @@ struct meta_volume_move {
     X(META_OSDS_WITHHOLD, osds_withhold, META_LEVEL_PLACEMENT) \
     X(META_MERGES_ADVANCE, merges_advance, META_LEVEL_MERGES) \
     X(META_VOLUME_MOVE, volume_move, META_LEVEL_BALANCE) \
+    X(META_IMAGE_LEASE, image_lease, META_LEVEL_LOCKOUT) \
+    X(META_WRITER_REPORT, writer_report, META_LEVEL_LOCKOUT) \
+    X(META_IMAGE_ADMIT, image_admit, META_LEVEL_LOCKOUT) \
     /* end of the list */
 /* clang-format on */
 

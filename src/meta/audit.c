@@ -39,7 +39,7 @@ static bool is_routine(enum meta_kind kind)
     return kind == META_LOOK || kind == META_CLIENT_RENEW || kind == META_CLIENT_REMOVE ||
            kind == META_SESSION_END || kind == META_EVENT_ADD || kind == META_CONVERT_COPIED ||
            kind == META_BACKUP_PROGRESS || kind == META_BACKUP_COPIED || kind == META_BACKUP_LIST ||
-           kind == META_BACKUP_PRUNED || kind == META_NODE_STOP;
+           kind == META_BACKUP_PRUNED || kind == META_NODE_STOP || kind == META_WRITER_REPORT;
 }
 
 static bool names_image_by_id(enum meta_kind kind)
@@ -60,6 +60,10 @@ void meta_audit_target(const struct map *map, const struct meta_command *c,
     } else if (map != NULL && c->kind == META_SNAPSHOT_DELETE) {
         snapshot = map_snapshot(map, (uint32_t)c->image);
         image = snapshot != NULL ? map_image(map, snapshot->image) : NULL;
+    } else if (map != NULL && c->kind == META_IMAGE_LEASE) {
+        image = map_image(map, c->image_lease.image);
+    } else if (map != NULL && c->kind == META_IMAGE_ADMIT) {
+        image = map_image(map, c->image_admit.image);
     } else if (map != NULL && names_image_by_id(c->kind)) {
         image = map_image(map, c->image);
     }

@@ -225,25 +225,34 @@ static bool host_of_node(const struct admin_op *op, const char *text, struct map
     return map_host_title(a->map, node) != NULL;
 }
 
-static bool parse_host(const struct admin_op *op, struct request *q, struct problem *p)
+bool attachment_parse_host(const struct admin_op *op, struct map_host *host, char nqn[MAP_NQN_MAX],
+                           struct problem *p)
 {
     const struct admin *a = op->admin;
     const char *text = body_text(op->body, "host");
-    struct map_host host;
 
-    if (host_of_node(op, text, &host) || (text != NULL && host_of_address(a, text, &host))) {
-        q->command.node = host.node;
-        memcpy(q->command.addr.ip, host.ip, sizeof(host.ip));
+    if (host_of_node(op, text, host) || (text != NULL && host_of_address(a, text, host)))
         return true;
-    }
+    *host = (struct map_host){0};
     if (text != NULL && map_nqn_is_valid(text))
-        return str_copy(q->nqn, sizeof(q->nqn), text);
+        return str_copy(nqn, MAP_NQN_MAX, text);
     problem_set(p, PROBLEM_USAGE, "invalid_host",
                 "\"%.100s\" is neither a node, an IP address nor a host NQN",
                 text != NULL ? text : a->config.node_name);
     problem_action(p, "use a name from skerry host list, the address that an NBD host connects "
                       "from, or the content of an NVMe host's /etc/nvme/hostnqn");
     return false;
+}
+
+static bool parse_host(const struct admin_op *op, struct request *q, struct problem *p)
+{
+    struct map_host host;
+
+    if (!attachment_parse_host(op, &host, q->nqn, p))
+        return false;
+    q->command.node = host.node;
+    memcpy(q->command.addr.ip, host.ip, sizeof(host.ip));
+    return true;
 }
 
 static bool parse_networks(const json_t *body, struct request *q, struct problem *p)

@@ -9,6 +9,12 @@
 #include "meta/problem.h"
 #include "meta/command.h"
 
+struct admin_op;
+
+/* Reads the body's "host". An NVMe host leaves `host` zero, and any other leaves `nqn` alone. */
+bool attachment_parse_host(const struct admin_op *op, struct map_host *host, char nqn[MAP_NQN_MAX],
+                           struct problem *p);
+
 /* True: this attach would close the image while a client may still be writing to it. */
 bool attachment_may_disturb_writer(const struct map *m, const struct map_image *i,
                                    const struct meta_command *c);

@@ -368,8 +368,9 @@ static const struct field show_fields[] = {
 };
 
 static const struct field set_fields[] = {
-    {WRITERS_FIELD, .text = "policy for a second host. turns: it takes over on its first write; "
-                            "one: it is refused; many: both write, for cluster file systems"},
+    {WRITERS_FIELD,
+     .text = "policy for a second host. turns: its first write locks the first host out; "
+             "one: it is refused; many: both write, for cluster file systems"},
     {"name", FIELD_STRING, .text = "a new name; send it alone"},
     {"size_bytes", FIELD_INTEGER, .text = "a new size; send it alone, or with shrink"},
     {"shrink", FIELD_BOOLEAN, .text = "allow shrinking; data beyond the new size is lost",

@@ -132,6 +132,7 @@ static int request(struct cli *c, const char *route, struct problem *p)
         return -1;
     if (!cli_print_json(c, image)) {
         cli_print_attachments(image);
+        cli_print_lockouts(image);
         if (cli_value(c, "--from") != NULL)
             print_connect_commands(c, json_object_get(image, "nvme"));
         else if (!json_is_true(json_object_get(image, "closed")))

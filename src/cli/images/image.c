@@ -216,6 +216,7 @@ int cli_image_show(struct cli *c, struct problem *p)
         print_notes(reply);
         cli_print_rules(json_object_get(reply, "allowed"));
         cli_print_attachments(reply);
+        cli_print_lockouts(reply);
         cli_print_clients_of(c, c->args[0]);
     }
     json_decref(reply);

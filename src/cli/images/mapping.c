@@ -144,7 +144,8 @@ int cli_vhost(struct cli *c, struct problem *p)
 
 int cli_unmap(struct cli *c, struct problem *p)
 {
-    struct mapping_record r;
+    struct mapping_record r = {0};
+    struct problem unsaid;
 
     if (cli_value(c, "--detach") != NULL) {
         str_copy(r.image, sizeof(r.image), c->args[0]);
@@ -153,6 +154,10 @@ int cli_unmap(struct cli *c, struct problem *p)
     } else if (mapping_unmap(&c->target, c->args[0], &r, p) < 0) {
         return -1;
     }
+    if (r.is_locked_out && attachment_admit(&c->target, r.ref, &unsaid) < 0 &&
+        unsaid.kind != PROBLEM_NOT_FOUND)
+        fprintf(stderr, "warning: this host may still be locked out: run skerry image admit %s\n",
+                r.ref);
     if (!c->json)
         printf("%s is not mapped any more.\n", r.image);
     return 0;

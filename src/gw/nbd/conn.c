@@ -4,6 +4,7 @@
 #include "base/audit.h"
 #include "base/log.h"
 #include "gw/nbd/internal.h"
+#include "meta/ref.h"
 
 /*
  *     NEGOTIATING --GO--> TRANSMITTING --DISC, stop--> ENDING --all answered--> CLOSING
@@ -112,6 +113,9 @@ static bool conn_take_received(struct nbd_conn *c)
         if (c->state == NBD_CONN_NEGOTIATING && c->negotiation.is_encrypted &&
             (c->socket.receive.result == -EACCES || c->socket.receive.result == -EPIPE))
             nbd_conn_audit_refusal(c, "connect", NULL, "tls_failed");
+        /* No network has failed, and no request has timed out: the client's process has ended. */
+        if (c->state == NBD_CONN_TRANSMITTING && c->is_local && c->requests_count == 0)
+            c->session.exit = SESSION_EXIT_ABRUPT;
         return false;
     }
     if (c->state == NBD_CONN_TRANSMITTING)
@@ -177,6 +181,19 @@ static void conn_take_image(struct nbd_conn *c)
     nbd_export_join(c, n->name);
 }
 
+/* The host may have left in order just now, through another gateway, so the refusal waits a little. */
+static void conn_refuse_lockout(struct nbd_conn *c)
+{
+    struct loop *l = c->server->loop;
+
+    if (loop_now(l) < c->came_ns + NBD_UNKNOWN_MS * NS_PER_MS) {
+        loop_timer_start(l, &c->lookup, c->came_ns + NBD_UNKNOWN_MS * NS_PER_MS);
+        return;
+    }
+    nbd_conn_audit_refusal(c, "open", c->negotiation.name, "locked_out");
+    nbd_negotiation_busy(&c->negotiation, c->session.why);
+}
+
 /* True: the negotiation goes on. If the image went away meanwhile, its name is looked up again. */
 static bool conn_await_session(struct nbd_conn *c)
 {
@@ -187,6 +204,8 @@ static bool conn_await_session(struct nbd_conn *c)
     c->is_beginning = false;
     if (c->session.result == 0)
         conn_take_image(c);
+    else if (c->session.was_locked_out)
+        conn_refuse_lockout(c);
     else if (c->session.result == -EACCES)
         conn_refuse_export(c);
     else if (c->session.result == -ENOENT)
@@ -216,7 +235,9 @@ static bool conn_answer_found(struct nbd_conn *c, struct nbd_opened *opened)
         b->close(b, opened->handle);
         return true;
     }
+    const bool is_by_ref = strncmp(c->negotiation.name, REF_PREFIX, strlen(REF_PREFIX)) == 0;
     const struct session_config config = {.handle = opened->handle,
+                                          .is_by_name = !is_by_ref,
                                           .watcher = &c->task,
                                           .right = conn_session_right,
                                           .arg = c,
@@ -451,6 +472,7 @@ static bool conn_take_request(struct nbd_conn *c)
         return false;
     }
     if (cmd.type == NBD_DISC) {
+        c->session.exit = SESSION_EXIT_ORDERLY;
         conn_wind_down(c, NBD_CONN_ENDING);
         return false;
     }

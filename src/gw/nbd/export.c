@@ -121,7 +121,6 @@ void nbd_export_join(struct nbd_conn *c, const char *name)
 {
     struct nbd_server *s = c->server;
 
-    nbd_warn_of_reused_name(c, name);
     exports_sweep(s);
     struct nbd_export *e = export_find_image(s, c->image, name), *named = export_find(s, name);
 
@@ -264,6 +263,7 @@ static bool conn_is_succeeded(const struct nbd_conn *other, const struct nbd_con
         return true;
     bool has_pen = other->pen == NBD_PEN_HELD || other->pen == NBD_PEN_DOUBTED;
     return has_pen && other->session.take.result == 0 && !c->session.take.is_shared &&
+           !client_session_is_locked_out(&other->session) &&
            !is_same_host(&other->address, &c->address);
 }
 
@@ -346,8 +346,9 @@ void nbd_pen_say_lost(struct nbd_conn *c)
 {
     if (!c->has_said_lost && c->export != NULL && c->state != NBD_CONN_CLOSING)
         log_warn("nbd",
-                 "another client writes to an image now: a connection is closed export=%s "
-                 "(--writers many allows both)",
+                 "another client writes to an image now: %s export=%s (--writers many allows both)",
+                 client_session_is_locked_out(&c->session) ? "a host is locked out"
+                                                           : "a connection is closed",
                  c->export->name);
     c->has_said_lost = true;
 }
@@ -395,10 +396,10 @@ bool nbd_pen_look(struct nbd_conn *c)
         c->session.take.result = -EREMCHG;
     if (c->session.take.result == -EREMCHG)
         nbd_pen_say_lost(c);
-    if (c->session.take.result == -EREMCHG ||
+    if ((c->session.take.result == -EREMCHG && !client_session_is_locked_out(&c->session)) ||
         (c->state == NBD_CONN_TRANSMITTING && loop_conn_is_over(c->socket.conn)))
         return false;      /* for its client has gone on elsewhere */
-    c->pen = NBD_PEN_HELD; /* where the image is fenced or deleted, the write will say so */
+    c->pen = NBD_PEN_HELD; /* after a fence, deletion or lockout, the write will say so */
     if (c->session.take.result == 0)
         export_succeed(c);
     if (!pen_take_again(c))

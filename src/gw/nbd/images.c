@@ -150,6 +150,7 @@ static void images_begin(struct nbd_backend *b, struct client_session *s,
 
     config.via = images->via;
     config.mode = images->mode;
+    config.is_by_name &= images->via == SESSION_VIA_NBD; /* a mapping keeps its image by ref */
     client_session_open(s, images->client, &config);
 }
 

@@ -185,8 +185,6 @@ struct nbd_conn {
     uint8_t rx[NBD_RX_SIZE];
 };
 
-enum { NBD_NAMES_KEPT = 4096 };
-
 struct nbd_server {
     struct gw_server base;
     struct nbd_server *others[NBD_OTHERS_MAX]; /* the front's (move.c) */
@@ -204,12 +202,8 @@ struct nbd_server {
     struct loop_timer watch; /* over connections that are not read */
     struct pool conns_pool, requests_pool, pieces_pool;
     struct gw_buffers buffers;
-    _Atomic uint64_t names[NBD_NAMES_KEPT]; /* the front's (reuse.c) */
     struct nbd_status status; /* what is counted elsewhere comes when it is asked for */
 };
-
-/* reuse.c */
-void nbd_warn_of_reused_name(const struct nbd_conn *c, const char *name);
 
 /* conn.c */
 struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket);

@@ -363,8 +363,10 @@ void nbd_request_piece_is_filled(struct nbd_request *r, struct nbd_piece *p)
     request_answer_if_ready(r);
 }
 
-static const struct nbd_fault *request_fault(int result)
+static const struct nbd_fault *request_fault(int result, bool is_locked_out)
 {
+    static const struct nbd_fault locked_out = {
+        NBD_EPERM, "this host has lost the image: disconnect, or see skerry image admit"};
     static const struct nbd_fault no_space = {NBD_ENOSPC, "the cluster has no space for this"};
     static const struct nbd_fault read_only = {NBD_EPERM, "the image is read-only"};
     static const struct nbd_fault invalid = {NBD_EINVAL, "the image does not have this range"};
@@ -384,7 +386,8 @@ static const struct nbd_fault *request_fault(int result)
     case -EROFS:
         return &read_only;
     case -EKEYREVOKED:
-        return &fenced;
+    case -EREMCHG:
+        return is_locked_out ? &locked_out : &fenced;
     case -ENOENT:
         return &deleted;
     case -ENODATA:
@@ -398,13 +401,17 @@ static const struct nbd_fault *request_fault(int result)
 
 /*
  * A fenced client and one that is being closed say nothing about the write, and where another
- * client has the pen there is nobody to tell: the connection ends. All else is the image's trouble.
+ * client of the same host has the pen there is nobody to tell: the connection ends. All else is the
+ * image's trouble.
  */
 static bool request_take_error(struct nbd_request *r, int result)
 {
+    const bool is_locked_out = client_session_is_locked_out(&r->conn->session);
+
     if (result == -EREMCHG)
         nbd_pen_say_lost(r->conn);
-    if (result == -EPERM || result == -ECANCELED || result == -EINTR || result == -EREMCHG)
+    if (result == -EPERM || result == -ECANCELED || result == -EINTR ||
+        (result == -EREMCHG && !is_locked_out))
         return false;
     if (result == -EKEYREVOKED && nbd_conn_right(r->conn, r->conn->image) == ACCESS_NONE)
         return false; /* the image is in the trash */
@@ -412,7 +419,7 @@ static bool request_take_error(struct nbd_request *r, int result)
         return false; /* the header said that all is well */
     if (r->fault != NULL)
         return true;
-    r->fault = request_fault(result);
+    r->fault = request_fault(result, is_locked_out);
     if (r->answered)
         r->conn->server->status.errors_total++;
     return true;

@@ -33,6 +33,8 @@ static uint16_t admin_set_property(struct nvme_controller *c, uint32_t property,
 {
     if (property != NVME_CC)
         return NVME_INVALID_FIELD;
+    if ((value & NVME_CC_SHUTDOWN) != 0)
+        c->session.exit = SESSION_EXIT_ORDERLY;
     if ((value & NVME_CC_SHUTDOWN) != 0 || (c->configuration & ~value & NVME_CC_ENABLE) != 0)
         nvme_controller_retire(c);
     c->configuration = value;

@@ -95,7 +95,8 @@ static void controller_follow_image(struct nvme_controller *c, const struct map_
 {
     const struct map_image *row = map_image(client_map(c->server->client), c->image);
     const uint64_t blocks = client_handle_size(c->handle) >> NVME_LBA_SHIFT;
-    const bool is_read_only = a->read_only || row->read_only;
+    const bool is_read_only =
+        a->read_only || row->read_only || client_session_loss(&c->session) != WRITER_LOSS_NONE;
     const struct throttle_limits limits = throttle_limits_of(&c->session.throttle);
     const uint32_t boundary = nvme_backlog_boundary(&limits, c->boundary);
 

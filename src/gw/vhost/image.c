@@ -46,6 +46,22 @@ bool vhost_image_may_change(struct vhost_session *s)
         return true;
     if (s->image.lease == SESSION_LEASE_NONE)
         client_session_take_lease(&s->image, SESSION_TAKE_ARRIVED);
-    /* If the image is fenced or deleted, the write will say so. */
-    return s->image.lease == SESSION_LEASE_REFUSED && s->image.take.result != -EREMCHG;
+    /* After a fence, deletion or lockout, the write will say so. */
+    return s->image.lease == SESSION_LEASE_REFUSED &&
+           !vhost_image_must_reopen(s, s->image.take.result);
+}
+
+bool vhost_image_must_reopen(const struct vhost_session *s, int result)
+{
+    return result == -EREMCHG && !client_session_is_locked_out(&s->image);
+}
+
+/* QEMU stops the queues of a guest that shuts down or migrates, but not before it reconnects. */
+void vhost_image_see_hangup(struct vhost_session *s)
+{
+    s->image.exit = SESSION_EXIT_ORDERLY;
+    for (uint32_t i = 0; i < s->queues_count; i++) {
+        if (s->queues[i].is_open)
+            s->image.exit = SESSION_EXIT_ABRUPT;
+    }
 }

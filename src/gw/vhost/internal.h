@@ -191,6 +191,9 @@ void vhost_image_open(struct vhost_session *s);
 bool vhost_image_take(
     struct vhost_session *s); /* once it is not opening. False: the log says why not */
 bool vhost_image_may_change(struct vhost_session *s); /* else session.waiting is taken up later */
+/* Does this result of a write or of the lease mean that the machine has to connect again? */
+bool vhost_image_must_reopen(const struct vhost_session *s, int result);
+void vhost_image_see_hangup(struct vhost_session *s); /* the machine has closed its socket */
 
 /* request.c */
 /* What the guest asks by this queue is begun, as far as there is room. */

@@ -330,8 +330,9 @@ static void say_error(struct vhost_session *s, int result)
 {
     if (!s->has_said_error)
         log_error("vhost", "a virtual machine gets I/O errors: %s image=%s",
-                  result == -EKEYREVOKED ? "its image was fenced, rolled back or deleted"
-                                         : strerror(-result),
+                  result == -EREMCHG       ? "another host has taken its image over"
+                  : result == -EKEYREVOKED ? "its image was fenced, rolled back or deleted"
+                                           : strerror(-result),
                   s->server->image);
     s->has_said_error = true;
 }
@@ -346,7 +347,7 @@ static void piece_take_result(struct vhost_session *s, struct vhost_piece *p)
         copy(&r->command, p->iov_at, p->iov_skip, p->op.buf, p->op.len, true);
     piece_free(p);
     if (s->state == VHOST_SERVING &&
-        (result == -EPERM || result == -ECANCELED || result == -EREMCHG))
+        (result == -EPERM || result == -ECANCELED || vhost_image_must_reopen(s, result)))
         lose(s, result);
     if (result != 0) {
         if (s->state == VHOST_SERVING)

@@ -594,6 +594,7 @@ static bool receive(struct vhost_session *s)
     if (got == -EAGAIN)
         return false;
     if (got <= 0) {
+        vhost_image_see_hangup(s);
         vhost_session_end(s);
         return false;
     }
@@ -651,7 +652,7 @@ static void step_serving(struct vhost_session *s)
     vhost_requests_finish(s);
     if (!list_empty(&s->waiting) && vhost_image_may_change(s))
         vhost_pieces_submit(s);
-    if (s->image.take.result == -EREMCHG) {
+    if (vhost_image_must_reopen(s, s->image.take.result)) {
         log_warn(
             "vhost",
             "another client writes to an image: a virtual machine has to connect again image=%s",

@@ -101,6 +101,12 @@ static void end_epoch(struct meta_state *s, struct map_image *i, struct meta_res
     state_image_put(s, i);
 }
 
+static void attachment_end(struct meta_state *s, uint64_t id)
+{
+    state_attachment_delete(s, id);
+    apply_writers_of_detached(s, id);
+}
+
 static void detach(struct meta_state *s, struct map_image *i, const struct map_attachment *a,
                    struct meta_result *r)
 {
@@ -109,7 +115,7 @@ static void detach(struct meta_state *s, struct map_image *i, const struct map_a
     MARK_IF(has_pen, writer_is_detached);
     if ((has_pen && RULE(detach_ends_epoch)) || MUTANT(detach_fences_all))
         end_epoch(s, i, r);
-    state_attachment_delete(s, a->id);
+    attachment_end(s, a->id);
 }
 
 /* Attachments take the place of claims. */
@@ -203,6 +209,8 @@ void apply_image_attach(struct meta_state *s, const struct meta_command *c, stru
         str_copy(a.networks, sizeof(a.networks), c->access);
         state_attachment_put(s, &a);
     }
+    if (x.snapshot == 0 && RULE(attach_admits))
+        apply_writers_admit(s, &x.image, &(struct writer_key){x.host, (uint32_t)a.id});
     r->id = a.id;
 }
 
@@ -314,7 +322,7 @@ void apply_attachments_drop(struct meta_state *s, uint64_t image)
     const uint32_t count = state_attachments_of(s, image, all);
 
     for (uint32_t n = 0; n < count; n++)
-        state_attachment_delete(s, all[n].id);
+        attachment_end(s, all[n].id);
 }
 
 void apply_attachments_drop_host(struct meta_state *s, uint32_t host)
@@ -339,7 +347,7 @@ void apply_attachments_drop_nvme(struct meta_state *s, uint64_t image)
 
     for (uint32_t n = 0; n < count; n++) {
         if (map_attachment_is_nvme_head(&all[n]))
-            state_attachment_delete(s, all[n].id);
+            attachment_end(s, all[n].id);
     }
 }
 

@@ -98,6 +98,7 @@ static void image_drop(struct meta_state *s, uint64_t id)
     if (!state_image_get(s, id, &i))
         return;
     state_image_delete(s, id);
+    apply_writers_of_deleted(s, id);
     apply_layers_of_deleted(s, &i);
     apply_hidden_collect(s, i.root);
 }
@@ -407,6 +408,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
     apply_attachments_move(s, x.image.id, x.copy.id);
+    apply_writers_move(s, x.image.id, x.copy.id);
     copy_warnings(s, &x);
     image_drop(s, x.image.id);
 

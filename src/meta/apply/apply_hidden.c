@@ -169,7 +169,7 @@ void apply_image_retire(struct meta_state *s, const struct meta_command *c, stru
     else if (to_trash)
         apply_image_trash(s, c, r);
     else
-        apply_image_drop(s, i.id);
+        apply_image_erase(s, &i, c->time_ms);
     if (r->code != 0)
         return;
     if (i.volume != 0)

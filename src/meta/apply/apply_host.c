@@ -247,6 +247,7 @@ void apply_host_revoke(struct meta_state *s, uint32_t host)
     uint64_t *clients = host_is_client(host) ? state_clients_of_host(s, host, &count)
                                              : state_session_clients_of_host(s, host, &count);
     apply_attachments_drop_host(s, host);
+    apply_writers_of_removed(s, host);
     for (uint32_t i = 0; i < count; i++) {
         if (state_client_get(s, clients[i], &client))
             state_client_delete(s, clients[i]);

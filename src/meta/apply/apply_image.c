@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/mutant.h"
 #include "base/text.h"
 #include "meta/level.h"
 #include "meta/property.h"
@@ -188,6 +189,7 @@ void apply_image_change(struct meta_state *s, const struct meta_command *c, stru
     image_may_change(s, &i, c, r);
     if (r->code != 0)
         return;
+    const struct map_image before = i;
     if (c->name[0] != '\0') {
         memset(i.name, 0, sizeof(i.name));
         str_copy(i.name, sizeof(i.name), c->name);
@@ -200,6 +202,8 @@ void apply_image_change(struct meta_state *s, const struct meta_command *c, stru
         n.cut_epoch = i.epoch;
         state_note_put(s, &n);
     }
+    if (strcmp(before.name, i.name) != 0)
+        apply_writers_keep_name(s, &before, c->time_ms);
     i.size = c->size != 0 ? c->size : i.size;
     state_image_put(s, &i);
     r->id = i.id;
@@ -233,6 +237,12 @@ bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
     return r->code == 0;
 }
 
+void apply_image_erase(struct meta_state *s, const struct map_image *i, uint64_t time_ms)
+{
+    apply_writers_keep_name(s, i, time_ms);
+    apply_image_drop(s, i->id);
+}
+
 void apply_image_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_image i;
@@ -244,7 +254,7 @@ void apply_image_delete(struct meta_state *s, const struct meta_command *c, stru
     if (s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &i, LAYERS_FOR_GOOD, r))
         return;
-    apply_image_drop(s, i.id);
+    apply_image_erase(s, &i, c->time_ms);
     r->id = i.id;
 }
 
@@ -276,9 +286,14 @@ bool apply_image_next_epoch(struct map_image *i, struct meta_result *r)
 void apply_image_fence(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_image i;
+    struct map_note n;
 
     if (!image_in_epoch(s, c, &i, r) || !apply_image_next_epoch(&i, r))
         return;
+    /* A conversion or demotion fences the image that it has frozen, but takes it from nobody. */
+    state_note_get(s, i.id, &n);
+    if (n.frozen == 0 && n.demoted == 0 && RULE(fence_locks_out))
+        apply_writers_lock_out(s, i.id, WRITER_LOSS_FENCE, c->time_ms);
     i.pen = 0;
     i.pen_since = 0;
     state_image_put(s, &i);
@@ -291,7 +306,8 @@ void apply_image_fence(struct meta_state *s, const struct meta_command *c, struc
  * Gives a client the image's write lease in a new epoch, by compare-and-set on the current one
  * (R15).
  */
-void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+void apply_image_grant_pen(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r)
 {
     struct state_client client;
     struct map_image i;
@@ -412,6 +428,8 @@ static void image_update(struct meta_state *s, const struct meta_image_update *u
     const bool was_for_one_host = i.one_host;
     if ((changed & META_IMAGE_MANY_WRITERS) != 0 && !image_set_writers(&i, u->set, r))
         return;
+    if (i.many_writers)
+        apply_writers_share(s, i.id);
     /* Claims would keep other hosts out for as long as their connections last. */
     if (was_for_one_host && !i.one_host && n.claims_count > 0)
         apply_claims_end(s, &n);

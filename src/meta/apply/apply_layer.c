@@ -528,6 +528,8 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
         if (!image_may_roll_back(s, &shards.images[n], r))
             return;
     }
+    if (RULE(rollback_locks_out))
+        apply_writers_lock_out(s, i.id, WRITER_LOSS_ROLLBACK, c->time_ms);
     roll_back(s, &i, &t);
     for (uint32_t n = 0; n < shards.count; n++)
         roll_back(s, &shards.images[n], &twins[n]);

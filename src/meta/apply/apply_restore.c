@@ -374,6 +374,7 @@ static void adopt(struct meta_state *s, const struct meta_command *c,
              title);
     apply_snapshots_drop_internal(s, i.id);
     apply_flatten_end(s, &i);
+    apply_writers_lock_out(s, i.id, WRITER_LOSS_ROLLBACK, c->time_ms);
     apply_attachments_drop(s, i.id);
     state_sessions_clear(s, i.id);
     state_image_delete_rules(s, i.id);

@@ -182,6 +182,32 @@ static bool may_take_pen(struct review *v, const struct meta_command *c)
     return may_fence(v, c) && has_client(v, c->client) && has_attachment(v, c->owner);
 }
 
+static bool may_take_lease(struct review *v, const struct meta_command *c)
+{
+    const struct meta_image_lease *a = &c->image_lease;
+
+    return has_image(v, a->image) && may_write(v) && has_client(v, a->client) &&
+           has_attachment(v, a->attachment) && is_self(v, a->host_node, a->host_ip);
+}
+
+static bool may_report_writer(struct review *v, const struct meta_command *c)
+{
+    const struct meta_writer_report *a = &c->writer_report;
+
+    return has_image(v, a->image) && (a->news != META_WRITER_WRITES || may_write(v)) &&
+           has_client(v, a->client) && has_attachment(v, a->attachment) &&
+           is_self(v, a->host_node, a->host_ip);
+}
+
+/* A host may let itself in, as it may attach itself. */
+static bool may_admit(struct review *v, const struct meta_command *c)
+{
+    const struct meta_image_admit *a = &c->image_admit;
+
+    return has_image(v, a->image) && may_write(v) && !a->is_for_all &&
+           has_attachment(v, a->attachment) && is_self(v, a->host_node, a->host_ip);
+}
+
 static bool may_lock(struct review *v, const struct meta_command *c)
 {
     return may_fence(v, c) && has_client(v, c->client) && strcmp(c->value, v->host.name) == 0;
@@ -278,6 +304,9 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_SESSION_END] = may_end_session,
     [META_IMAGE_FENCE] = may_fence,
     [META_IMAGE_PEN] = may_take_pen,
+    [META_IMAGE_LEASE] = may_take_lease,
+    [META_WRITER_REPORT] = may_report_writer,
+    [META_IMAGE_ADMIT] = may_admit,
     [META_IMAGE_LOCK] = may_lock,
     [META_IMAGE_UNLOCK] = may_unlock,
     [META_IMAGE_ATTACH] = may_attach,

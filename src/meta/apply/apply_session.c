@@ -179,6 +179,7 @@ void apply_session_set(struct meta_state *s, const struct meta_command *c, struc
     t.mode = (uint8_t)a->mode;
     t.is_dirty = a->is_dirty;
     state_session_put(s, &t);
+    apply_writer_stop_if_locked_out(s, &t);
     r->id = t.id;
 }
 

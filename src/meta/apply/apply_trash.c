@@ -64,6 +64,7 @@ static void end_claim(struct meta_state *s, uint64_t image)
 void apply_trash_put(struct meta_state *s, struct map_image *i, const struct map_trashed *t)
 {
     apply_snapshots_drop_internal(s, i->id);
+    apply_writers_keep_name(s, i, t->deleted_ms);
     memset(i->name, 0, sizeof(i->name));
     snprintf(i->name, sizeof(i->name), META_TRASH_PREFIX "%llu", (unsigned long long)i->id);
     i->pen = 0;

@@ -64,6 +64,7 @@ static const struct table {
     [META_TABLE_ATTACHMENT] = {sizeof(struct map_attachment), offsetof(struct meta_row, attachment),
                                true},
     [META_TABLE_SESSION] = {sizeof(struct map_session), offsetof(struct meta_row, session), true},
+    [META_TABLE_WRITER] = {sizeof(struct map_writer), offsetof(struct meta_row, writer), true},
     [META_TABLE_BACKUP_TARGET] = {sizeof(struct map_backup_target),
                                   offsetof(struct meta_row, backup_target), false},
     [META_TABLE_BACKUP_JOB] = {sizeof(struct map_backup_job), offsetof(struct meta_row, backup_job),
@@ -90,6 +91,7 @@ static_assert(offsetof(struct map_trashed, id) == 0, "items begin with their key
 static_assert(offsetof(struct map_note, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_attachment, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_session, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_writer, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_target, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_job, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_point, id) == 0, "items begin with their key");
@@ -468,6 +470,15 @@ const struct map_session *map_sessions_of(const struct map *m, uint64_t image, u
     return *count > 0 ? &m->sessions[first] : NULL;
 }
 
+const struct map_writer *map_writers_of(const struct map *m, uint64_t image, uint32_t *count)
+{
+    const struct table *t = &tables[META_TABLE_WRITER];
+    const uint32_t first = find_place(t, m->writers, m->writers_count, image << 32);
+
+    *count = find_place(t, m->writers, m->writers_count, image << 32 | UINT32_MAX) - first;
+    return *count > 0 ? &m->writers[first] : NULL;
+}
+
 const struct map_layer *map_layer(const struct map *m, uint32_t id)
 {
     return find(META_TABLE_LAYER, m->layers, m->layers_count, id);
@@ -635,6 +646,8 @@ static void map_point(struct map_full *f)
     m->attachments_count = f->blocks[META_TABLE_ATTACHMENT]->count;
     m->sessions = (void *)f->blocks[META_TABLE_SESSION]->items;
     m->sessions_count = f->blocks[META_TABLE_SESSION]->count;
+    m->writers = (void *)f->blocks[META_TABLE_WRITER]->items;
+    m->writers_count = f->blocks[META_TABLE_WRITER]->count;
     m->backup_targets = (void *)f->blocks[META_TABLE_BACKUP_TARGET]->items;
     m->backup_targets_count = f->blocks[META_TABLE_BACKUP_TARGET]->count;
     m->backup_jobs = (void *)f->blocks[META_TABLE_BACKUP_JOB]->items;

@@ -481,6 +481,7 @@ struct map {
     uint32_t layers_count, snapshots_count, trash_count, notes_count, attachments_count;
     uint32_t sessions_count, backup_targets_count, backup_jobs_count, backup_points_count;
     uint32_t backup_trials_count, backup_origins_count, hosts_count;
+    uint32_t writers_count;
     struct map_node *nodes;
     struct map_osd *osds;
     struct map_pool *pools;
@@ -498,6 +499,7 @@ struct map {
     struct map_note *notes;
     struct map_attachment *attachments;
     struct map_session *sessions;
+    struct map_writer *writers;               /* map_writer.h */
     struct map_backup_target *backup_targets; /* these four: map_backup.h */
     struct map_backup_job *backup_jobs;
     struct map_backup_point *backup_points;

@@ -8,6 +8,7 @@
 #define META_MAP_ROWS_H
 
 #include "meta/map/map_backup_trial.h"
+#include "meta/map/map_writer.h"
 #include "meta/pack.h"
 
 enum meta_table {
@@ -35,7 +36,8 @@ enum meta_table {
     META_TABLE_HOST,
     META_TABLE_BACKUP_TRIAL,
     META_TABLE_BACKUP_ORIGIN,
-    META_TABLE_LAST = META_TABLE_BACKUP_ORIGIN
+    META_TABLE_WRITER,
+    META_TABLE_LAST = META_TABLE_WRITER
 };
 
 struct meta_row_cluster {
@@ -69,6 +71,7 @@ struct meta_row {
         struct map_note note;
         struct map_attachment attachment;
         struct map_session session;
+        struct map_writer writer;
         struct map_backup_target backup_target;
         struct map_backup_job backup_job;
         struct map_backup_point backup_point;

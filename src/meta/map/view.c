@@ -23,6 +23,7 @@ static const enum view_rule rules[META_TABLE_LAST + 1] = {
     [META_TABLE_NOTE] = VIEW_SOME_ROWS,
     [META_TABLE_ATTACHMENT] = VIEW_SOME_ROWS,
     [META_TABLE_SESSION] = VIEW_SOME_ROWS,
+    [META_TABLE_WRITER] = VIEW_SOME_ROWS,
 
     [META_TABLE_LAYER] = VIEW_NO_ROWS, /* OSDs read through a clone's parents by themselves */
     [META_TABLE_VOLUME] = VIEW_NO_ROWS,
@@ -63,7 +64,8 @@ static uint64_t image_of_row(const struct map *m, const struct meta_row *row)
         return image_of_setting(m, &row->setting);
     if (row->table == META_TABLE_SNAPSHOT)
         return row->snapshot.image;
-    if (row->table == META_TABLE_ATTACHMENT || row->table == META_TABLE_SESSION)
+    if (row->table == META_TABLE_ATTACHMENT || row->table == META_TABLE_SESSION ||
+        row->table == META_TABLE_WRITER)
         return row->key >> 32;
     check(row->table == META_TABLE_IMAGE || row->table == META_TABLE_TRASH ||
           row->table == META_TABLE_NOTE);
@@ -123,6 +125,8 @@ void view_each_dependent(const struct map *old, const struct map *m, uint64_t im
         each(arg, META_TABLE_ATTACHMENT, a[count - 1].id);
     for (const struct map_session *t = map_sessions_of(m, image, &count); count > 0; count--)
         each(arg, META_TABLE_SESSION, t[count - 1].id);
+    for (const struct map_writer *w = map_writers_of(m, image, &count); count > 0; count--)
+        each(arg, META_TABLE_WRITER, w[count - 1].id);
     for (uint32_t n = 0; n < m->snapshots_count; n++) {
         if (m->snapshots[n].image == image)
             each(arg, META_TABLE_SNAPSHOT, m->snapshots[n].id);

@@ -322,6 +322,7 @@ char *meta_dump_json(struct meta *m)
     json_object_set_new(all, "note", PLAIN_TABLE(NOTE, map->notes, map->notes_count));
     json_object_set_new(all, "attachment", attachment_table(map));
     json_object_set_new(all, "session", PLAIN_TABLE(SESSION, map->sessions, map->sessions_count));
+    json_object_set_new(all, "writer", PLAIN_TABLE(WRITER, map->writers, map->writers_count));
     json_object_set_new(all, "backup_target", backup_target_table(map));
     json_object_set_new(all, "backup_job",
                         PLAIN_TABLE(BACKUP_JOB, map->backup_jobs, map->backup_jobs_count));

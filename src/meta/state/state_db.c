@@ -51,6 +51,11 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_SESSION_LAST] = "SELECT id FROM session WHERE id BETWEEN ? AND ? ORDER BY id DESC LIMIT 1",
     [Q_SESSION_OF_CLIENT] = "SELECT * FROM session WHERE client = ? ORDER BY serial",
     [Q_SESSION_BY_SERIAL] = "SELECT * FROM session WHERE client = ? AND serial = ?",
+    [Q_WRITER_BETWEEN] = "SELECT * FROM writer WHERE id BETWEEN ? AND ? ORDER BY id",
+    [Q_WRITER_BY_NAME] = "SELECT * FROM writer WHERE name = ? ORDER BY id",
+    [Q_WRITER_OF_HOST] = "SELECT * FROM writer WHERE host_node = ? ORDER BY id",
+    [Q_WRITER_ORPHANS] = ("SELECT id FROM writer WHERE id >> 32 NOT IN (SELECT id FROM image) "
+                          "ORDER BY since_ms DESC, id DESC LIMIT -1 OFFSET ?"),
     [Q_NOTE_OF_HOLDER] = "SELECT id FROM note WHERE holder = ? ORDER BY id",
     [Q_VOLUME_BY_NAME] = "SELECT * FROM volume WHERE name = ?",
     [Q_VOLUME_OF_BUCKETS] = "SELECT id FROM volume WHERE kind = 2 ORDER BY id",

@@ -65,7 +65,7 @@ struct state_hash_mark {
     uint64_t index, hash;
 };
 
-enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 240, STATE_PGS_KEPT = 1024 };
+enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 272, STATE_PGS_KEPT = 1024 };
 
 struct meta_state {
     struct meta_state_env env;
@@ -229,6 +229,15 @@ void state_session_delete(struct meta_state *s, uint64_t id);
 void state_sessions_clear(struct meta_state *s, uint64_t image);
 void state_sessions_clear_clean(struct meta_state *s); /* of all images, unless they are dirty */
 enum session_standing state_session_standing(struct meta_state *s, const struct map_session *t);
+
+/* By ID, ascending; free() them. */
+struct map_writer *state_writers_of(struct meta_state *s, uint64_t image, uint32_t *count);
+struct map_writer *state_writers_named(struct meta_state *s, const char *name, uint32_t *count);
+struct map_writer *state_writers_of_host(struct meta_state *s, uint32_t host, uint32_t *count);
+/* The IDs of the rows of deleted images, except the newest META_ORPHAN_WRITERS_MAX; free() them. */
+uint64_t *state_surplus_orphan_writers(struct meta_state *s, uint32_t *count);
+void state_writer_put(struct meta_state *s, const struct map_writer *w);
+void state_writer_delete(struct meta_state *s, uint64_t id);
 
 bool state_backup_target_get(struct meta_state *s, uint32_t id, struct map_backup_target *out);
 bool state_backup_job_get(struct meta_state *s, uint32_t id, struct map_backup_job *out);
@@ -416,6 +425,23 @@ void apply_attachments_drop_nvme(struct meta_state *s, uint64_t image); /* fence
 void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snapshot *t);
 void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to);
 
+/* What META_IMAGE_PEN does to the image's row and its attachments. */
+void apply_image_grant_pen(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r);
+void apply_writers_lock_out(struct meta_state *s, uint64_t image, enum writer_loss loss,
+                            uint64_t time_ms);
+/* Before the image loses its name and its sessions: connected NBD hosts get no other of that name. */
+void apply_writers_keep_name(struct meta_state *s, const struct map_image *i, uint64_t time_ms);
+/* Lets a host open the image again, also by name. NULL: all hosts. */
+void apply_writers_admit(struct meta_state *s, const struct map_image *i,
+                         const struct writer_key *key);
+void apply_writers_share(struct meta_state *s, uint64_t image);      /* it has many writers now */
+void apply_writers_of_deleted(struct meta_state *s, uint64_t image); /* its row is gone */
+void apply_writers_of_detached(struct meta_state *s, uint64_t attachment);
+void apply_writers_of_removed(struct meta_state *s, uint32_t host);
+void apply_writers_move(struct meta_state *s, uint64_t from, uint64_t to);
+void apply_writer_stop_if_locked_out(struct meta_state *s, const struct map_session *t);
+
 void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_purge(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
@@ -436,6 +462,8 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
                           struct meta_result *r);
 /* Deletes an image with its snapshots, and the copy that a conversion has begun. */
 void apply_image_drop(struct meta_state *s, uint64_t id);
+/* The same for an image that hosts may have open. */
+void apply_image_erase(struct meta_state *s, const struct map_image *i, uint64_t time_ms);
 /* Of an image that the conversion will not come back to. The caller stores it. */
 void apply_convert_thaw(struct meta_state *s, struct map_image *i);
 /* Of some PG of the pool. If images move there, their copies are no good, and are made anew. */

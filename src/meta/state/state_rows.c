@@ -478,6 +478,71 @@ static void sessions_prune_client(struct meta_state *s, uint64_t client)
     sessions_prune(s, all, count);
 }
 
+/* ---- writer ---- */
+
+static struct map_writer *writers_read(sqlite3_stmt *st, uint32_t *count)
+{
+    struct map_writer *all = NULL;
+
+    for (uint32_t capacity = 0; db_step(st); ++*count) {
+        if (*count == capacity) {
+            capacity = 2 * capacity + 4;
+            all = mem_realloc(all, capacity * sizeof(*all));
+        }
+        db_read_row(st, META_TABLE_WRITER, &all[*count], sizeof(*all));
+    }
+    db_finish(st);
+    return all;
+}
+
+struct map_writer *state_writers_of(struct meta_state *s, uint64_t image, uint32_t *count)
+{
+    *count = 0;
+    if (!has_table(s, META_TABLE_WRITER))
+        return NULL;
+    sqlite3_stmt *st = db_query(s, Q_WRITER_BETWEEN);
+    db_bind_u64(st, 1, image << 32);
+    db_bind_u64(st, 2, image << 32 | UINT32_MAX);
+    return writers_read(st, count);
+}
+
+struct map_writer *state_writers_named(struct meta_state *s, const char *name, uint32_t *count)
+{
+    *count = 0;
+    if (!has_table(s, META_TABLE_WRITER))
+        return NULL;
+    sqlite3_stmt *st = db_query(s, Q_WRITER_BY_NAME);
+    db_bind_text(st, 1, name);
+    return writers_read(st, count);
+}
+
+struct map_writer *state_writers_of_host(struct meta_state *s, uint32_t host, uint32_t *count)
+{
+    *count = 0;
+    if (!has_table(s, META_TABLE_WRITER))
+        return NULL;
+    sqlite3_stmt *st = db_query(s, Q_WRITER_OF_HOST);
+    db_bind_u64(st, 1, host);
+    return writers_read(st, count);
+}
+
+uint64_t *state_surplus_orphan_writers(struct meta_state *s, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_WRITER_ORPHANS);
+    db_bind_u64(st, 1, META_ORPHAN_WRITERS_MAX);
+    return db_ids(st, count);
+}
+
+void state_writer_put(struct meta_state *s, const struct map_writer *w)
+{
+    row_put(s, META_TABLE_WRITER, w);
+}
+
+void state_writer_delete(struct meta_state *s, uint64_t id)
+{
+    row_delete(s, META_TABLE_WRITER, id);
+}
+
 /* ---- image ---- */
 
 bool state_image_get(struct meta_state *s, uint64_t id, struct map_image *out)

@@ -72,6 +72,8 @@ static const struct definition {
     {NULL, META_TABLE_HOST},
     {NULL, META_TABLE_BACKUP_TRIAL},
     {NULL, META_TABLE_BACKUP_ORIGIN},
+    {NULL, META_TABLE_WRITER},
+    {"CREATE INDEX writer_name ON writer(name)", META_TABLE_WRITER},
 };
 
 static const char *sql_type(const struct column *c)

@@ -29,6 +29,7 @@
 #define NOTE(m)    MEMBER(struct map_note, m)
 #define ATTACH(m)  MEMBER(struct map_attachment, m)
 #define SESSION(m) MEMBER(struct map_session, m)
+#define WRITER(m)  MEMBER(struct map_writer, m)
 #define TARGET(m)  MEMBER(struct map_backup_target, m)
 #define JOB(m)     MEMBER(struct map_backup_job, m)
 #define POINT(m)   MEMBER(struct map_backup_point, m)
@@ -313,6 +314,19 @@ static const struct column session_columns[] = {
     {"is_dirty", COLUMN_BOOL, SESSION(is_dirty)},
 };
 
+static const struct column writer_columns[] = {
+    ID(struct map_writer),
+    {"host_node", COLUMN_INTEGER, WRITER(key.host.node)},
+    {"host_ip", COLUMN_BYTES, WRITER(key.host.ip)},
+    {"attachment", COLUMN_INTEGER, WRITER(key.attachment)},
+    {"client", COLUMN_INTEGER, WRITER(client)},
+    {"since_ms", COLUMN_INTEGER, WRITER(since_ms)},
+    {"name", COLUMN_TEXT, WRITER(name)},
+    {"loss", COLUMN_INTEGER, WRITER(loss), .max = WRITER_LOSS_LAST},
+    {"has_written", COLUMN_BOOL, WRITER(has_written)},
+    {"is_inferred", COLUMN_BOOL, WRITER(is_inferred)},
+};
+
 static const struct column backup_target_columns[] = {
     ID(struct map_backup_target),
     {"name", COLUMN_TEXT, TARGET(name)},
@@ -426,6 +440,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_HOST] = LATER_TABLE(host, META_LEVEL_HOSTS),
     [META_TABLE_BACKUP_TRIAL] = LATER_TABLE(backup_trial, META_LEVEL_TRIALS),
     [META_TABLE_BACKUP_ORIGIN] = LATER_TABLE(backup_origin, META_LEVEL_FAILOVER),
+    [META_TABLE_WRITER] = LATER_TABLE(writer, META_LEVEL_LOCKOUT),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,

@@ -27,6 +27,7 @@ CREATIONS = [
     ("POST", "images/a/lock", {"host": "10.0.0.1"}),
     ("DELETE", "images/a/lock"),
     ("POST", "images/a/fence"),
+    ("POST", "images/a/admit", {"host": "10.0.0.1"}),
     ("POST", "snapshots", {"name": "s", "images": ["a"]}),
     ("POST", "snapshots/a@s/rollback"),
     ("POST", "snapshots/a@s/clone", {"name": "b"}),

@@ -475,6 +475,18 @@ static int read_beyond_end(struct skerry *s, struct skerry_image *i)
     return WAIT(s, skerry_readv(i, &iov, 1, size, on_done, &result));
 }
 
+/* Another host takes the image over before a line comes on stdin. Returns the result of reopening. */
+static int lose_image(struct skerry *s, struct skerry_image *i, const char *image)
+{
+    MUST(write_at(s, i, 0, BLOCK, 'a') == 0);
+    printf("written\n");
+    fflush(stdout);
+    MUST(getchar() == '\n');
+    MUST(write_at(s, i, 0, BLOCK, '!') == -ESTALE);
+    MUST(skerry_image_close(i) == 0);
+    return skerry_image_open(s, image, &i);
+}
+
 int main(int argc, char **argv)
 {
     struct skerry_image *i;
@@ -509,6 +521,8 @@ int main(int argc, char **argv)
         write_last(s, i);
     else if (strcmp(argv[1], "beyond") == 0)
         error = read_beyond_end(s, i);
+    else if (strcmp(argv[1], "lose") == 0)
+        error = lose_image(s, i, argv[3]);
     else if (strcmp(argv[1], "stall") == 0)
         check_long_stall(s, i);
     else if (strcmp(argv[1], "overtaken") == 0)

@@ -19,15 +19,12 @@ pids+=($!)
 until_true 20 grep -q "served at" "$dir/map.out" || fail "not served"
 by_id=$(cli image show vm | jq -r .nbd_by_id)
 holds vm 0
-holds vm 0
-! has "now another image" <"$dir/demo/n2.log" || fail "a plain reconnect causes a warning"
 quietly image rename vm old
 quietly image create vm 8M
 qemu-io -f raw -c "write -P 7 0 4k" "nbd+unix:///vm?socket=$dir/vm.sock" >/dev/null
 holds vm 0 || fail "a client of a mapping has written to the image that took its name"
 holds "$image" 7 || fail "the ref is no export name"
 qemu-io -r -f raw -c "read -P 7 0 4k" "$by_id" >/dev/null || fail "the URL by id does not follow its image"
-until_true 10 grep "now another image.*export=vm " "$dir/demo/n2.log" || fail "a reused name causes no warning"
 quietly unmap "$image"
 
 volume=$(cli volume create files | jq -r .ref)

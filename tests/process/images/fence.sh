@@ -1,6 +1,6 @@
 #!/bin/bash
-# An image is fenced while clients have it open: they get errors from then on and change nothing, who
-# connects anew goes on; with a node dead too. And what a host has to itself.
+# An image is fenced while clients have it open: they get errors from then on and change nothing, and
+# their host goes on once it is admitted; with a node dead too. And what a host has to itself.
 #
 #   tests/process/images/fence.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
@@ -37,6 +37,8 @@ tell "write -P 2 0 4k"
 answers "Operation not permitted" || fail "the owner that was fenced may write"
 tell "read -P 1 0 4k"
 answers "Operation not permitted" || fail "the owner that was fenced may read"
+refused 1 "image admit vm" qemu-io -f raw -c "read 0 4k" "$(of 2 nbd)/vm"
+cli image admit vm >/dev/null
 qemu-io -f raw -c "read -P 1 0 4k" -c "write -P 3 4k 4k" "$(of 2 nbd)/vm" >"$dir/next.out" 2>&1 || fail "the next owner"
 ! grep -q "failed" "$dir/next.out" || fail "the next owner reads other data"
 
@@ -71,6 +73,7 @@ tell "write -P 6 0 4k"
 answers "Operation not permitted" || fail "the former holder may write"
 until_true 20 cli image lock taken 10.9.9.9 || fail "another host cannot have the image, while the former holder is connected"
 cli image unlock taken >/dev/null || fail "the other host does not give the image back"
+cli image admit taken >/dev/null
 until_true 20 qemu-io -f raw -c "read -P 5 0 4k" -c "write 4k 4k" "$(of 2 nbd)/taken" ||
     fail "the next holder does not find the last write that was answered"
 

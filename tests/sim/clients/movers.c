@@ -1,10 +1,14 @@
 #include "tests/sim/clients/movers.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mark.h"
 #include "base/pool.h"
+#include "client/net.h"
+#include "meta/level.h"
+#include "meta/map/map_writer.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/clients/nbd.h"
 #include "tests/sim/cluster/services.h"
@@ -21,6 +25,7 @@ enum {
     PATIENCE_MS = 300,  /* for an answer, then it may go elsewhere */
     TAKEOVER_MS = 500,  /* before another host goes on for one that vanished */
     AGAIN_MS = 50,      /* after a connection that came to nothing */
+    ZOMBIE_MS = 4000,   /* between the attempts of a host that has lost the image */
 };
 
 /* Two sectors of one block, a block, and one of another object. */
@@ -63,6 +68,18 @@ struct mover {
     struct nbd_link *silent; /* one that was left, and its gateway was not told; or NULL */
     uint64_t next_ns;        /* not before then */
     struct mover_block blocks[BLOCKS];
+
+    /* Since `host` took over: */
+    bool has_written;        /* it was answered a write */
+    bool predecessor_wrote;  /* the other host had been, so it has a writer row */
+    bool predecessor_is_out; /* and it has been fenced or overwritten since */
+    struct nbd_link *zombie; /* by which that host comes back for the image; or NULL */
+    bool zombie_has_asked;
+    uint64_t zombie_ns; /* it does not connect again before then */
+    bool has_changed_hosts;
+    bool is_calling; /* the operator fences or admits, and the hosts wait */
+    struct meta_call call;
+    uint64_t admitted_revision;
 };
 
 struct movers {
@@ -75,8 +92,121 @@ struct movers {
     struct sim_host *hosts[HOSTS];
     struct loop *loops[HOSTS];
     struct list links;
+    struct client_net operator; /* opened for its first command */
     struct mover all[MOVERS];
 };
+
+/* ---- The operator ---- */
+
+static void operator_on_answer(struct meta_call *call)
+{
+    struct mover *m = container_of(call, struct mover, call);
+
+    m->is_calling = false;
+    if (call->command.kind == META_IMAGE_ADMIT)
+        m->admitted_revision = call->result.revision;
+    else
+        m->predecessor_is_out = call->result.code == 0;
+}
+
+static void operator_submit(struct mover *m, struct meta_command command)
+{
+    struct movers *ms = m->movers;
+
+    if (ms->operator.remote == NULL)
+        cluster_open_client(&ms->run->cluster, ms->loops[0], 0, &ms->operator);
+    struct meta_access *meta = meta_remote_access(ms->operator.remote);
+    m->is_calling = true;
+    m->call =
+        (struct meta_call){.loop = ms->loops[0], .command = command, .done = operator_on_answer};
+    meta->submit(meta, &m->call);
+}
+
+static const struct map_image *image_of(const struct mover *m, const struct map **map)
+{
+    *map = cluster_newest_map(&m->movers->run->cluster);
+    return *map != NULL ? map_image_by_name(*map, m->name) : NULL;
+}
+
+static void operator_fence(struct mover *m)
+{
+    const struct map *map;
+    const struct map_image *i = image_of(m, &map);
+
+    if (i != NULL)
+        operator_submit(m, (struct meta_command){
+                               .kind = META_IMAGE_FENCE, .image = i->id, .image_epoch = i->epoch});
+}
+
+/* Only a host that takes over needs the operator. One that changes gateways does not. */
+static void operator_admit(struct mover *m)
+{
+    const struct map *map;
+    const struct map_image *i = image_of(m, &map);
+    struct meta_command admit = {.kind = META_IMAGE_ADMIT};
+    struct writer_key key = {0};
+    struct loop_addr addr;
+
+    sim_host_addr(m->movers->hosts[m->host], 0, &addr);
+    memcpy(key.host.ip, addr.ip, sizeof(addr.ip));
+    if (i == NULL || map->revision < m->admitted_revision || map_lockout(map, i->id, &key) == NULL)
+        return;
+    if (m->has_written)
+        run_fail(m->movers->run, "%s: its host is locked out, though it was the last to write",
+                 m->name);
+    admit.image_admit.image = i->id;
+    memcpy(admit.image_admit.host_ip, addr.ip, sizeof(addr.ip));
+    operator_submit(m, admit);
+}
+
+/* ---- The host that has lost the image ---- */
+
+static void zombie_end(void *arg)
+{
+    struct mover *m = arg;
+
+    if (m->zombie != NULL)
+        nbd_close(m->zombie);
+    m->zombie = NULL;
+    m->zombie_ns =
+        sim_now(m->movers->run->sim) + prng_below(&m->movers->prng, ZOMBIE_MS) * NS_PER_MS;
+}
+
+static void zombie_on_answer(void *arg, uint64_t cookie, uint32_t error, const uint8_t *data)
+{
+    struct mover *m = arg;
+
+    (void)cookie, (void)data;
+    if (error == 0)
+        run_fail(m->movers->run, "%s: a host that had lost it has written again", m->name);
+    zombie_end(m);
+}
+
+/* A gateway with an old map may let it connect. No write of its may land, answered or not. */
+static void zombie_step(struct mover *m, uint64_t now)
+{
+    struct movers *ms = m->movers;
+    uint8_t stale[BLOCK];
+
+    if (m->zombie == NULL && m->predecessor_is_out && now >= m->zombie_ns && !ms->stopping) {
+        struct nbd_link_config config = {.loop = ms->loops[(m->host + 1) % HOSTS],
+                                         .links = &ms->links,
+                                         .export = m->name,
+                                         .answered = zombie_on_answer,
+                                         .lost = zombie_end,
+                                         .arg = m};
+        MARK(locked_out_host_reconnects);
+        sim_host_addr(ms->run->cluster.nodes[prng_below(&ms->prng, CLUSTER_FOUNDERS)].host,
+                      SERVICES_NBD_PORT, &config.addr);
+        m->zombie = nbd_open(&config);
+        m->zombie_has_asked = false;
+    }
+    if (m->zombie == NULL || !nbd_is_ready(m->zombie) || m->zombie_has_asked)
+        return;
+    memset(stale, 0xff, sizeof(stale));
+    m->zombie_has_asked = true;
+    nbd_ask(m->zombie, NBD_WRITE, 0, 0, BLOCK, stale);
+}
 
 /* ---- Answers ---- */
 
@@ -100,6 +230,8 @@ static bool block_is_passed_by(const struct mover_block *b)
     return b->sweep == SWEEP_FIRST || b->sweep == SWEEP_SECOND;
 }
 
+static void mover_on_lost(void *arg);
+
 static void mover_on_answer(void *arg, uint64_t cookie, uint32_t error, const uint8_t *data)
 {
     struct mover *m = arg;
@@ -109,6 +241,10 @@ static void mover_on_answer(void *arg, uint64_t cookie, uint32_t error, const ui
 
     check(i < BLOCKS && b->asked);
     b->asked = false;
+    if (error == EPERM && m->has_changed_hosts) { /* its gateway has not seen the operator's work */
+        mover_on_lost(m);
+        return;
+    }
     if (error != 0) { /* no room: again */
         checks_see_answer(r, -(int)error, b->asked_ns, "an NBD client");
         b->next_ns = sim_now(r->sim) + 100 * NS_PER_MS;
@@ -119,6 +255,8 @@ static void mover_on_answer(void *arg, uint64_t cookie, uint32_t error, const ui
     } else if (!block_is_passed_by(b)) {
         b->holds = b->value;
         b->is_unsure = !m->has_pen;
+        m->has_written |= b->kind == NBD_WRITE && m->has_pen;
+        m->predecessor_is_out |= m->has_written && m->predecessor_wrote;
     }
     b->wants = false;
     b->looked = m->movers->stopping;
@@ -132,6 +270,20 @@ static void mover_on_answer(void *arg, uint64_t cookie, uint32_t error, const ui
 
 /* ---- Connections ---- */
 
+static void mover_change_host(struct mover *m)
+{
+    struct movers *ms = m->movers;
+
+    zombie_end(m);
+    m->host = (m->host + 1) % HOSTS;
+    /* During an upgrade, a gateway may still take the lease without naming the host. */
+    m->predecessor_wrote = m->has_written && !ms->run->upgrade.is_on;
+    m->has_written = m->predecessor_is_out = false;
+    m->has_changed_hosts = true;
+    if (m->predecessor_wrote && prng_chance(&ms->prng, 1, 3))
+        operator_fence(m);
+}
+
 /* What was asked stays under way, and is asked again by another one. */
 static void mover_leave(struct mover *m, uint32_t node)
 {
@@ -142,8 +294,8 @@ static void mover_leave(struct mover *m, uint32_t node)
     if (m->silent != NULL)
         nbd_close(m->silent);
     m->silent = NULL;
-    if (prng_chance(&ms->prng, 1, 4)) { /* another host takes over */
-        m->host = (m->host + 1) % HOSTS;
+    if (prng_chance(&ms->prng, 1, 4) && !m->is_calling) { /* another host takes over */
+        mover_change_host(m);
         m->silent = ms->vanish && prng_chance(&ms->prng, 1, 2) ? m->link : NULL;
     }
     if (m->silent != NULL) { /* that takes a moment */
@@ -246,6 +398,11 @@ static void mover_step(struct mover *m, uint64_t now)
 {
     struct movers *ms = m->movers;
 
+    if (!m->is_calling)
+        operator_admit(m);
+    if (m->is_calling)
+        return;
+    zombie_step(m, now);
     if (m->link != NULL && mover_has_reason(m, now)) {
         MARK(client_leaves_a_gateway_that_lives);
         mover_leave(m, (uint32_t)prng_below(&ms->prng, CLUSTER_FOUNDERS));
@@ -333,6 +490,8 @@ void movers_free(struct movers *ms)
         return;
     for (uint32_t i = 0; i < HOSTS; i++) {
         sim_host_crash(ms->hosts[i], false);
+        if (i == 0 && ms->operator.remote != NULL)
+            client_net_close(&ms->operator);
         loop_destroy(ms->loops[i]);
     }
     nbd_free_all(&ms->links);

@@ -4,7 +4,11 @@
  * another one, or to the same one again: what was not answered it asks again there, and then newer
  * things. What it had sent before may still be on its way, or be carried out.
  *
- * Checked: a block is what the last answered write made it, at every read (R15).
+ * Now and then the other host takes over, with or without a fence, and an operator admits it. The
+ * host that has lost the image keeps reconnecting, to write.
+ *
+ * Checked: a block is what the last answered write made it, at every read (R15). A host that has
+ * lost the image writes nothing more, and one that only changes gateways is not locked out (R21).
  */
 
 #ifndef TESTS_SIM_MOVERS_H

@@ -1,6 +1,7 @@
 #include "tests/sim/clients/multipath.h"
 
 #include "base/mark.h"
+#include "client/net.h"
 #include "meta/map/map_nvme.h"
 #include "tests/nvme_host.h"
 #include "tests/sim/cluster/services.h"
@@ -33,6 +34,9 @@ struct multipath {
     uint64_t value; /* of the last write */
     bool is_writing, is_stopping, is_done;
     uint64_t next_ns, connect_ns;
+    struct client_net driver; /* of the platform, which attaches the target of each migration */
+    struct meta_call attach;
+    bool is_attaching, has_migrated;
 };
 
 static uint64_t now_ns(const struct multipath *m)
@@ -105,6 +109,31 @@ static void path_take_admin(struct multipath *m, struct path *p, const struct ho
     }
 }
 
+static struct meta_command attach_command(uint32_t host)
+{
+    return (struct meta_command){.kind = META_IMAGE_ATTACH,
+                                 .name = IMAGE,
+                                 .by = nqns[host],
+                                 .access = "::/0",
+                                 .set = META_OTHERS_KEEP};
+}
+
+static void on_attached(struct meta_call *call)
+{
+    container_of(call, struct multipath, attach)->is_attaching = false;
+}
+
+/* The writer has been locked out since it was the source. */
+static void attach_writer(struct multipath *m)
+{
+    struct meta_access *meta = meta_remote_access(m->driver.remote);
+
+    m->is_attaching = m->has_migrated = true;
+    m->attach = (struct meta_call){
+        .loop = m->loop, .command = attach_command(m->writer), .done = on_attached};
+    meta->submit(meta, &m->attach);
+}
+
 /* The source, which has just written, leaves one more write in the network. */
 static void migrate(struct multipath *m, struct path *source)
 {
@@ -113,6 +142,7 @@ static void migrate(struct multipath *m, struct path *source)
     source->deliver_ns = within_ms(m, KEEP_ALIVE_MS);
     path_abandon(m, source);
     m->writer = 1 - m->writer;
+    attach_writer(m);
     m->is_writing = true;
 }
 
@@ -143,7 +173,9 @@ static bool path_next_reply(struct multipath *m, struct path *p, struct host_que
 {
     if (p->is_abandoned || !host_take(q, reply))
         return false;
-    if (reply->status == NVME_CAPACITY_EXCEEDED) { /* some seeds fill the disks */
+    /* Some seeds fill the disks. And a node may not have seen yet that the writer is attached again. */
+    if (reply->status == NVME_CAPACITY_EXCEEDED ||
+        (reply->status == NVME_WRITE_PROTECTED && m->has_migrated && m->busy == p)) {
         m->busy = NULL;
         m->next_ns = within_ms(m, 1000);
         return false;
@@ -203,8 +235,8 @@ void multipath_step(struct multipath *m)
     if (m == NULL || m->paths_wanted == 0)
         return;
     for (struct path *p = m->paths; p != NULL; p = p->older) {
-        if (m->busy == NULL && !m->is_done && now_ns(m) >= m->next_ns && p->host == m->writer &&
-            p->is_live && p->is_optimized && !p->is_abandoned)
+        if (m->busy == NULL && !m->is_done && !m->is_attaching && now_ns(m) >= m->next_ns &&
+            p->host == m->writer && p->is_live && p->is_optimized && !p->is_abandoned)
             io_start(m, p);
         path_step(m, p);
         counts[p->host] += !p->is_abandoned;
@@ -230,16 +262,13 @@ bool multipath_setup(struct multipath *m)
     if (!cluster_command(c, 0, &create, &result))
         return false;
     for (uint32_t host = 0; host < HOSTS; host++) {
-        const struct meta_command attach = {.kind = META_IMAGE_ATTACH,
-                                            .name = IMAGE,
-                                            .by = nqns[host],
-                                            .access = "::/0",
-                                            .set = META_OTHERS_KEEP};
+        const struct meta_command attach = attach_command(host);
         if (!cluster_command(c, 0, &attach, &result) || result.code != 0)
             return false;
         const struct map_subsystem subsystem = {(uint32_t)(result.id >> 32), (uint32_t)result.id};
         map_subsystem_nqn(cluster_newest_map(c)->cluster, subsystem, m->subsystems[host]);
     }
+    cluster_open_client(c, m->loop, 0, &m->driver);
     m->paths_wanted = 1 + (uint32_t)prng_below(&m->prng, 3);
     return true;
 }
@@ -271,6 +300,8 @@ void multipath_free(struct multipath *m)
     if (m == NULL)
         return;
     sim_host_crash(m->machine, false);
+    if (m->driver.remote != NULL)
+        client_net_close(&m->driver);
     loop_destroy(m->loop);
     while (m->paths != NULL) {
         struct path *p = m->paths;

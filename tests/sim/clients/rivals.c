@@ -121,6 +121,7 @@ static void admit(struct rival *v)
     if (other->loop != NULL && other->session.state == SESSION_OPEN &&
         client_handle_epoch(other->session.handle) == client_handle_epoch(v->session.handle))
         run_fail(v->all->run, "two hosts have the image in one epoch");
+    v->session.exit = SESSION_EXIT_ORDERLY; /* so that no lockout hides a fault in C23 */
     v->stage = READ;
     client_session_take_lease(&v->session, SESSION_TAKE_ARRIVED);
 }

@@ -85,6 +85,7 @@ def roll_back_image(soak, dice):
         image.step()
         image.release()
         soak.admin("POST", f"snapshots/{image.name}@{name}/rollback")
+        soak.admin("POST", f"{image.path}/admit", {"all": True})  # its connection was dropped, not closed in order
         image.data[:] = image.snapshots[name].data
         image.verify()
 
@@ -194,7 +195,7 @@ def schedule_snapshots(soak, dice):
         soak.admin("PATCH", image.path, {"snapshot_every_seconds": 60, "snapshots_kept": 1})
 
 
-@tenant_action("POST images/{name}/fence")
+@tenant_action("POST images/{name}/fence", "POST images/{name}/admit")
 def fence_image(soak, dice):
     with some(soak, dice, Image).use() as image:
         image.change("write", 0, image.payload(4 * KIB))
@@ -202,6 +203,7 @@ def fence_image(soak, dice):
         with contextlib.suppress(OSError, AssertionError):  # verify() notices if it lands
             image.disk.write(0, image.payload(4 * KIB))
         image.release()
+        soak.admin("POST", f"{image.path}/admit", {"all": True})
         image.verify()
 
 

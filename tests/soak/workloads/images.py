@@ -53,6 +53,7 @@ class Image(Subject):
         if self.subsystem:
             self.admin("POST", f"{self.path}/detach", {"all": True})
             self.admin("DELETE", f"{self.path}/close")
+            self.admin("POST", f"{self.path}/admit", {"all": True})  # the NVMe host took over from an NBD host
         self.subsystem = None
 
     def explains_disconnect(self):

@@ -1,4 +1,4 @@
-/* Sessions (C19 to C25): real clients against the real state machine, with one OSD that agrees to everything. */
+/* Sessions (C19 to C25, W1 to W6): real clients against the real state machine, with one OSD that agrees to everything. */
 
 #include "tests/unit/meta/meta_images_world.h"
 
@@ -796,6 +796,331 @@ static void each_nvme_host_has_the_whole_limit(void **state)
     assert_true(throttle_admits(&a->session.throttle));
 }
 
+/* ---- Lockouts ---- */
+
+/* Opens "vm" as an NBD client on fd00::HOST does, with the program as its gateway. */
+static int connect_from(struct program *p, struct client_session *s, uint8_t host)
+{
+    const struct session_config config = {.name = "vm",
+                                          .watcher = &rig.watcher,
+                                          .peer = {.ip = {0xfd, [15] = host}, .port = 1},
+                                          .via = SESSION_VIA_NBD,
+                                          .mode = SESSION_WRITABLE,
+                                          .is_by_name = true};
+
+    client_session_open(s, p->client, &config);
+    run(SETTLE_MS);
+    return s->result;
+}
+
+static void write_from(struct program *p, struct client_session *s, uint8_t host)
+{
+    assert_int_equal(connect_from(p, s, host), 0);
+    client_session_take_lease(s, SESSION_TAKE_RESIDENT);
+    run(SETTLE_MS);
+    assert_int_equal(s->lease, SESSION_LEASE_HELD);
+}
+
+static void leave(struct client_session *s, enum session_exit how)
+{
+    s->exit = how;
+    end_session(s);
+}
+
+static bool is_refused(struct program *p, uint8_t host)
+{
+    static struct client_session s;
+    const int result = connect_from(p, &s, host);
+
+    assert_int_equal(result, s.was_locked_out ? -EACCES : 0);
+    leave(&s, SESSION_EXIT_NONE);
+    return result != 0;
+}
+
+static void admit_host(uint8_t host)
+{
+    const struct meta_command admit = {
+        .kind = META_IMAGE_ADMIT,
+        .image_admit = {.image = image(&rig.state, "vm").id, .host_ip = {0xfd, [15] = host}}};
+
+    assert_int_equal(apply(&rig.state, &admit), 0);
+}
+
+static uint32_t writer_rows(void)
+{
+    return state_count(rig.state.state, META_TABLE_WRITER);
+}
+
+static void a_takeover_locks_the_previous_host_out(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    write_from(b, &b->session, 8);
+    assert_true(client_session_is_locked_out(&a->session));
+    leave(&a->session, SESSION_EXIT_NONE);
+    assert_true(is_refused(a, 7) && is_refused(b, 7));
+    assert_false(is_refused(a, 9));
+    admit_host(7);
+    write_from(a, &a->session, 7);
+    assert_int_equal(client_session_loss(&b->session), WRITER_LOSS_TAKEOVER);
+}
+
+static void two_hosts_of_one_gateway_share_no_epoch(void **state)
+{
+    static struct client_session second;
+
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    write_from(a, &second, 8);
+    assert_true(client_session_is_locked_out(&a->session));
+    assert_true(client_handle_epoch(a->session.handle) < client_handle_epoch(second.handle));
+}
+
+static void a_host_that_was_away_when_it_lost_the_image_stays_out(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    leave(&a->session, SESSION_EXIT_NONE);
+    assert_false(is_refused(b, 7)); /* nobody has replaced it yet */
+    assert_int_equal(operate(META_IMAGE_FENCE, 0), 0);
+    assert_true(is_refused(b, 7));
+}
+
+static void a_rollback_locks_the_writer_out(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    const uint64_t snapshot = take(&rig.state, "s", "vm");
+    write_from(a, &a->session, 7);
+    assert_int_equal(command(&rig.state, META_IMAGE_ROLLBACK, snapshot, ""), 0);
+    run(SETTLE_MS);
+    assert_int_equal(client_session_loss(&a->session), WRITER_LOSS_ROLLBACK);
+    leave(&a->session, SESSION_EXIT_ABRUPT);
+    assert_true(is_refused(a, 7));
+}
+
+static void a_guest_migrates_there_and_back_without_an_operator(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    write_from(b, &b->session, 8);
+    leave(&a->session, SESSION_EXIT_ORDERLY);
+    write_from(a, &a->session, 7);
+    leave(&b->session, SESSION_EXIT_ORDERLY);
+    leave(&a->session, SESSION_EXIT_ABRUPT);
+    assert_int_equal(writer_rows(), 0);
+}
+
+static void an_idle_guest_leaves_through_its_new_gateway(void **state)
+{
+    static struct client_session target;
+
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    a->is_cut = true;
+    assert_int_equal(connect_from(b, &b->session, 7), 0);
+    write_from(b, &target, 8);
+    leave(&b->session, SESSION_EXIT_ORDERLY);
+    assert_false(is_refused(b, 7));
+}
+
+static void a_reader_ends_no_lockout_of_its_host(void **state)
+{
+    static struct client_session beside;
+
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    connect_from(a, &beside, 7);
+    connect_from(b, &b->session, 7);
+    operate(META_IMAGE_FENCE, 0);
+    leave(&a->session, SESSION_EXIT_NONE);
+    leave(&beside, SESSION_EXIT_ORDERLY);
+    leave(&b->session, SESSION_EXIT_ORDERLY);
+    assert_true(is_refused(a, 7));
+}
+
+static void a_host_gets_no_other_image_of_the_same_name(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    leave(&a->session, SESSION_EXIT_NONE);
+    connect_from(b, &b->session, 8);
+    assert_int_equal(operate(META_IMAGE_DELETE, 0), 0);
+    assert_int_equal(image_create(&rig.state, "vm"), 0);
+    assert_true(is_refused(a, 7) && is_refused(a, 8));
+    assert_false(is_refused(a, 9));
+    leave(&b->session, SESSION_EXIT_ORDERLY);
+    admit_host(7);
+    assert_int_equal(writer_rows(), 0);
+}
+
+static void a_renamed_image_keeps_its_writer(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    assert_int_equal(command(&rig.state, META_IMAGE_CHANGE, rig.image, "old"), 0);
+    assert_int_equal(image_create(&rig.state, "vm"), 0);
+    assert_true(is_refused(b, 7));
+    assert_int_equal(write_block(a), 0);
+    assert_int_equal(operate(META_IMAGE_DELETE, 0), -ENOENT);
+    assert_int_equal(command(&rig.state, META_IMAGE_DELETE, 0, "vm"), 0);
+    assert_int_equal(command(&rig.state, META_IMAGE_CHANGE, rig.image, "vm"), 0);
+    assert_false(is_refused(b, 7));
+}
+
+static void writers_from_before_the_upgrade_are_recorded(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LOCKOUT - 1, 0);
+    write_from(a, &a->session, 7);
+    apply(&rig.state, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST});
+    run(SETTLE_MS);
+    write_from(b, &b->session, 8);
+    assert_true(is_refused(a, 7));
+}
+
+static void many_writers_lock_nobody_out_until_a_fence(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, META_IMAGE_MANY_WRITERS);
+    write_from(a, &a->session, 7);
+    write_from(b, &b->session, 8);
+    assert_false(is_refused(b, 7));
+    operate(META_IMAGE_FENCE, 0);
+    assert_true(is_refused(b, 7) && is_refused(a, 8));
+}
+
+static int lease(uint64_t image_id, uint64_t client, uint32_t host, const char *name)
+{
+    struct meta_command c = {.kind = META_IMAGE_LEASE,
+                             .image_lease = {.image = image_id,
+                                             .client = client,
+                                             .epoch = image(&rig.state, name).epoch,
+                                             .host_ip = {0xfd},
+                                             .name = name}};
+
+    put_u32(c.image_lease.host_ip + 4, host);
+    return apply(&rig.state, &c);
+}
+
+static void the_state_refuses_the_lease_to_a_locked_out_host(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    assert_int_equal(lease(rig.image, a->client->id, 1, "vm"), 0);
+    assert_int_equal(lease(rig.image, b->client->id, 1, "vm"), 0);
+    assert_int_equal(lease(rig.image, b->client->id, 2, "vm"), 0);
+    assert_int_equal(lease(rig.image, b->client->id, 1, "vm"), -EACCES);
+    assert_int_equal(operate(META_IMAGE_SET, META_IMAGE_MANY_WRITERS), 0);
+    assert_int_equal(writer_rows(), 1);
+}
+
+static void writer_rows_are_bounded(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    for (uint32_t host = 1; host <= META_IMAGE_WRITERS_MAX + 10; host++)
+        assert_int_equal(lease(rig.image, a->client->id, host, "vm"), 0);
+    assert_int_equal(writer_rows(), META_IMAGE_WRITERS_MAX);
+    for (uint32_t rows = 0; rows <= META_ORPHAN_WRITERS_MAX; rows += 16) {
+        assert_int_equal(command(&rig.state, META_IMAGE_DELETE, 0, "vm"), 0);
+        assert_int_equal(image_create(&rig.state, "vm"), 0);
+        for (uint32_t host = 1; host <= 16; host++)
+            lease(image(&rig.state, "vm").id, a->client->id, host, "vm");
+    }
+    assert_int_equal(writer_rows(), META_ORPHAN_WRITERS_MAX + 16);
+}
+
+static void attach_shared(uint32_t node)
+{
+    const struct meta_command attach = {
+        .kind = META_IMAGE_ATTACH, .name = "vm", .node = node, .set = META_OTHERS_KEEP};
+
+    assert_int_equal(apply(&rig.state, &attach), 0);
+}
+
+static void attaching_a_host_again_lets_it_in(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    attach_shared(1);
+    attach_shared(2);
+    open_writer(a);
+    open_writer(b);
+    end_session(&a->session);
+    assert_int_equal(open_as(a, SESSION_VIA_MAP), -EACCES);
+    attach_shared(1);
+    open_writer(a);
+    apply(&rig.state, &(struct meta_command){
+                          .kind = META_IMAGE_DETACH, .name = "vm", .set = META_OTHERS_DETACH});
+    assert_int_equal(writer_rows(), 0);
+}
+
+static void an_import_locks_out_only_other_hosts(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    open_writer(a);
+    assert_int_equal(try_import(a), 0);
+    end_session(&a->session);
+    open_writer(a);
+    end_session(&a->session);
+    assert_int_equal(try_import(b), 0);
+    assert_int_equal(open_as(a, SESSION_VIA_MAP), -EACCES);
+}
+
+/* A mapping of release 0.5 sends these commands, and knows no writer rows. */
+static void an_old_mapping_that_writes_after_a_takeover_is_replaced(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    attach_shared(1);
+    const uint32_t number = (uint32_t)rig.state.result.id;
+    const struct meta_command record = {.kind = META_SESSION_SET,
+                                        .session_set = {.client = a->client->id,
+                                                        .serial = 99,
+                                                        .image = rig.image,
+                                                        .attachment = number,
+                                                        .node = 1,
+                                                        .host_node = 1,
+                                                        .via = SESSION_VIA_MAP,
+                                                        .mode = SESSION_WRITING}};
+    struct meta_command pen = {.kind = META_IMAGE_PEN,
+                               .image = rig.image,
+                               .image_epoch = image(&rig.state, "vm").epoch,
+                               .client = a->client->id,
+                               .owner = number};
+    assert_int_equal(apply(&rig.state, &record), 0);
+    assert_int_equal(apply(&rig.state, &pen), 0);
+    attach_shared(2);
+    open_writer(b);
+    assert_false(client_was_replaced(a->client));
+    pen.image_epoch = image(&rig.state, "vm").epoch;
+    assert_int_equal(apply(&rig.state, &pen), -EACCES);
+    assert_int_equal(apply(&rig.state, &record), 0);
+    run(SETTLE_MS);
+    assert_true(client_was_replaced(a->client));
+}
+
+static void a_conversion_locks_nobody_out(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    leave(&a->session, SESSION_EXIT_NONE);
+    assert_int_equal(try_move(), 0);
+    assert_int_equal(operate(META_IMAGE_FENCE, 0), 0);
+    assert_false(is_refused(a, 7));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, rig_close)
 
 int main(void)
@@ -829,6 +1154,23 @@ int main(void)
         TEST(writers_without_a_pen_survive_a_pause),
         TEST(records_are_rebuilt_after_the_log_was_lost),
         TEST(each_nvme_host_has_the_whole_limit),
+        TEST(a_takeover_locks_the_previous_host_out),
+        TEST(two_hosts_of_one_gateway_share_no_epoch),
+        TEST(a_host_that_was_away_when_it_lost_the_image_stays_out),
+        TEST(a_rollback_locks_the_writer_out),
+        TEST(a_guest_migrates_there_and_back_without_an_operator),
+        TEST(an_idle_guest_leaves_through_its_new_gateway),
+        TEST(a_reader_ends_no_lockout_of_its_host),
+        TEST(a_host_gets_no_other_image_of_the_same_name),
+        TEST(a_renamed_image_keeps_its_writer),
+        TEST(writers_from_before_the_upgrade_are_recorded),
+        TEST(many_writers_lock_nobody_out_until_a_fence),
+        TEST(the_state_refuses_the_lease_to_a_locked_out_host),
+        TEST(writer_rows_are_bounded),
+        TEST(attaching_a_host_again_lets_it_in),
+        TEST(an_import_locks_out_only_other_hosts),
+        TEST(an_old_mapping_that_writes_after_a_takeover_is_replaced),
+        TEST(a_conversion_locks_nobody_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
