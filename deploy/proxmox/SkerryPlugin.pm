@@ -27,6 +27,7 @@ my $EXIT_TIMEOUT   = 124;    # of timeout(1)
 my $EXIT_NO_SSH    = 255;
 my $REMOTE_TIMEOUT = 40;     # seconds; a storage's lock expires after 60
 my $STATUS_TIMEOUT = 1.7;    # seconds; pvestatd polls all storages in sequence
+my $ADMIT_TIMEOUT  = 5;      # seconds
 my $WORD           = qr/[A-Za-z0-9._-]+/;
 my $BASE_NAME      = qr/base-([0-9]+)-$WORD/;
 my $DISK_NAME      = qr/(vm|base)-([0-9]+)-$WORD/;
@@ -393,7 +394,28 @@ sub activate_volume ($class, @args) {
     return 1;
 }
 
-sub deactivate_volume ($class, @args) { return $class->unmap_volume(@args) }
+# The target of a failed migration may have written, as its TPM emulator does before the guest
+# moves. That has locked out the source, which still owns the guest and is not asked to activate.
+my sub admit_owner ($image, $vmid) {
+    my $owner = PVE::Cluster::get_vmlist()->{ids}{$vmid} or return;
+    my $info  = skerry([qw(image attachments), $image], missing_ok => 1, timeout => $ADMIT_TIMEOUT);
+
+    for my $lockout (@{ $info && $info->{locked_out} || [] }) {
+        my ($name) = $lockout->{host} =~ /\A(\Q$owner->{node}\E(?:[.].*)?)\z/i or next;
+        next if $lockout->{cause} ne 'takeover';
+        skerry([qw(image admit), $image, $name], timeout => $ADMIT_TIMEOUT);
+    }
+    return;
+}
+
+# This works without the host's own node, so it must not fail for lack of it.
+sub deactivate_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
+    my $vmid = ($class->parse_volname($volname))[2];
+
+    $class->unmap_volume($storeid, $scfg, $volname, $snap);
+    return 1 if $snap || is_base($volname);
+    return eval { admit_owner(image($scfg, $storeid, $volname), $vmid); 1 } // 1;
+}
 
 # ---- Snapshots, templates and clones ----
 

@@ -63,6 +63,7 @@ module Skerry
     def delete_snapshot(snapshot) = Cluster.try('snapshot', 'delete', at(snapshot))
     def rename(target) = Cluster.run('image', 'rename', name, target)
     def fence = Cluster.try('image', 'detach', name, '--all')
+    def lockouts? = info.fetch('locked_out', []).any?
 
     # Detaches the targets of failed migrations, unless some host is still writing.
     def forget_idle_hosts

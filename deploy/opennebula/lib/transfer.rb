@@ -84,7 +84,16 @@ module Skerry
     end
 
     def postmigrate(*args) = migration(*args) { |source, target, *rest| leave(source, target, *rest) }
-    def failmigrate(*args) = migration(*args) { |source, target, *rest| leave(target, source, *rest) }
+
+    # A target that has written has locked the source out. Attaching lets it in again.
+    def failmigrate(*args)
+      migration(*args) do |source, target, disks, owns_folder|
+        leave(target, source, disks, owns_folder)
+        disks.select { |disk| disk.in_skerry? && disk.image.lockouts? }.each do |disk|
+          source.host.attach(disk.image, '--shared')
+        end
+      end
+    end
 
     private
 

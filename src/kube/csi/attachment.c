@@ -186,6 +186,17 @@ int csi_attachment_wait(struct csi_call *c, struct csi_attachment *a, int64_t si
     }
 }
 
+static bool is_locked_out(const json_t *image, const json_t *own)
+{
+    const json_t *rows = json_object_get(image, "locked_out");
+
+    for (size_t n = 0; n < json_array_size(rows); n++) {
+        if (strcmp(api_text_of(json_array_get(rows, n), "host"), api_text_of(own, "host")) == 0)
+            return true;
+    }
+    return false;
+}
+
 int csi_attachment_connect(struct csi_call *c, struct csi_attachment *a)
 {
     const json_t *image = csi_api(c, "GET", NULL, "%s/attachments", a->volume.path);
@@ -200,6 +211,7 @@ int csi_attachment_connect(struct csi_call *c, struct csi_attachment *a)
         return -1;
     a->nqn = nqn_of(own);
     a->is_read_only = json_is_true(json_object_get(own, "read_only"));
+    a->is_locked_out = is_locked_out(image, own);
     lock_paths(c);
     const int result = connect_locked(c, a, own);
     pthread_mutex_unlock(&paths_lock);
@@ -216,6 +228,23 @@ int csi_attachment_disconnect(struct csi_call *c, struct csi_attachment *a)
         result = csi_fail_errno(c, "remove", path);
     pthread_mutex_unlock(&paths_lock);
     return result;
+}
+
+/* The cluster lets a host in again once it has shut all of its paths down, which it notes a moment later. */
+int csi_attachment_readmit(struct csi_call *c, struct csi_attachment *a)
+{
+    for (uint64_t pause_ms = POLL_MS; a->is_locked_out; pause_ms += POLL_MS) {
+        if (monotonic_ms() >= c->deadline_ms)
+            return csi_fail(c, GRPC_UNAVAILABLE,
+                            "this worker is locked out of %s: see skerry image admit",
+                            a->volume.id);
+        if (csi_attachment_disconnect(c, a) < 0)
+            return -1;
+        sleep_ms(pause_ms);
+        if (csi_attachment_connect(c, a) < 0)
+            return -1;
+    }
+    return 0;
 }
 
 /* ---- Repair ---- */

@@ -18,6 +18,7 @@ struct csi_attachment {
     struct csi_volume volume;
     const char *nqn; /* of its subsystem, which is a new one for each attachment */
     bool is_read_only;
+    bool is_locked_out; /* when it was connected: another worker had taken the image over */
     bool is_formatting; /* the image was blank under this NQN, and only mkfs has written since */
     struct csi_device device;
 };
@@ -29,6 +30,8 @@ int csi_attachment_save(struct csi_call *c, const struct csi_attachment *a); /* 
 /* Connects a->volume as the cluster has attached it, replacing what a fenced attachment has left. */
 int csi_attachment_connect(struct csi_call *c, struct csi_attachment *a);
 int csi_attachment_disconnect(struct csi_call *c, struct csi_attachment *a);
+/* Ends a connected worker's lockout by reconnecting it. Nothing may be using its device. */
+int csi_attachment_readmit(struct csi_call *c, struct csi_attachment *a);
 /* Until the device is usable and has at least that size. */
 int csi_attachment_wait(struct csi_call *c, struct csi_attachment *a, int64_t size);
 

@@ -241,6 +241,9 @@ int csi_node_publish(struct csi_call *c)
     if (other != NULL && (k->access_mode->mode == CSI__MODE__SINGLE_NODE_SINGLE_WRITER ||
                           (staged == NULL && other->is_read_only != is_read_only)))
         return refuse_published(c, GRPC_FAILED_PRECONDITION, other);
+    /* A VM may migrate back before the kubelet has unstaged its disk. No pod uses the device then. */
+    if (staged == NULL && other == NULL && csi_attachment_readmit(c, &a) < 0)
+        return -1;
     return staged != NULL ? csi_mount_bind(c, staged->path, q->target_path, false, is_read_only)
                           : publish_raw(c, a.device.file, q->target_path, is_read_only);
 }
