@@ -186,6 +186,7 @@ static const struct cli_option image_import_options[] = {
      "verify the data, and the base of a diff, against this manifest (default: NAME.manifest "
      "beside the file)"},
     {"--ignore-manifest", NULL, "import a file that was changed on purpose after its export"},
+    {"--trust-base", NULL, "apply a diff to another snapshot that has the same name and contents"},
     {"--size", "SIZE", "make the image larger than the input; not with --diff"},
     {"--pool", "POOL", "pool for a new image (default: default)"},
     {"--raw", NULL, "treat the input as raw even if it looks like QCOW2 or compressed"},
@@ -870,8 +871,8 @@ const struct cli_command cli_commands[] = {
      cli_image_flatten},
     {"image", "export", "IMAGE[@SNAPSHOT] FILE", 2, 2, image_export_options,
      "export an image to a file, device or pipe",
-     "Writes a raw image, sparse if the file is new; - is standard output. Export a snapshot for a "
-     "consistent result. Run it on a node or client host.",
+     "Writes a raw image, sparse if the file is new; - is standard output. The result is of one "
+     "point in time, even while a guest writes. Run it on a node or client host.",
      cli_image_export},
     {"image", "import", "FILE NAME", 2, 2, image_import_options,
      "import an image from a file, device or pipe",
@@ -881,9 +882,9 @@ const struct cli_command cli_commands[] = {
      cli_image_import},
     {"image", "copy", "IMAGE[@SNAPSHOT] NAME", 2, 2, image_copy_options,
      "copy an image, optionally to another pool",
-     "Unlike a clone, a copy shares no data. Copy a snapshot for a consistent result. Access "
-     "rules, limits and other settings are not copied, so anyone can open the copy. Run it on a "
-     "node or client host; --background needs a node.",
+     "Unlike a clone, a copy shares no data. It is of one point in time, even while a guest "
+     "writes. Access rules, limits and other settings are not copied, so anyone can open the copy. "
+     "Run it on a node or client host; --background needs a node.",
      cli_image_copy},
     {"image", "delete", "NAME", 1, 1, image_delete_options, "delete an image",
      "Disconnects its clients and frees its name. The image and its snapshots stay in the trash "

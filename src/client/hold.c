@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "meta/read_snapshot.h"
+
 enum { CALLS_MAX = 32, RENEWALS_PER_TIMEOUT = 4 };
 
 /* ---- Throttles. One stays until its debt is paid, so reconnecting does not clear that. ---- */
@@ -69,8 +71,10 @@ static void renewal_schedule(struct client *c)
 {
     struct client_holds *all = &c->holds;
     const struct map_client *self = map_client(c->map, c->id);
-    const uint64_t period_ns = map_config(c->map, SETTING_SESSION_TIMEOUT) / RENEWALS_PER_TIMEOUT;
+    uint64_t period_ns = map_config(c->map, SETTING_SESSION_TIMEOUT) / RENEWALS_PER_TIMEOUT;
 
+    if (period_ns == 0 && c->config.node == 0 && read_snapshot_of(c->map, c->id) != NULL)
+        period_ns = READ_SNAPSHOT_TIMEOUT_NS / RENEWALS_PER_TIMEOUT;
     if (all->is_renewing || self == NULL || !self->can_expire || period_ns == 0)
         loop_timer_stop(c->loop, &all->renewal_timer);
     else

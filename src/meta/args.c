@@ -9,6 +9,7 @@
 #include "meta/command.h"
 #include "meta/leader/withhold.h"
 #include "meta/level.h"
+#include "meta/lineage.h"
 #include "meta/map/map_backup.h"
 #include "meta/map/map_session.h"
 #include "meta/property.h"
@@ -112,6 +113,20 @@ static void merges_advance_validate(const struct meta_command *c, struct meta_re
         if (finding < META_MERGE_LOWER_USED || finding > META_MERGE_UPPER_EMPTY)
             meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid step of a merge");
     }
+}
+
+/* ---- snapshot_inherit ---- */
+
+static const struct meta_arg snapshot_inherit_fields[] = {
+    ARG(snapshot_inherit, snapshot),
+    ARG(snapshot_inherit, lineage),
+    ARG(snapshot_inherit, has_known_origin),
+};
+
+static void snapshot_inherit_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->snapshot_inherit.lineage > LINEAGE_MAX)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid lineage of a snapshot");
 }
 
 /* ---- volume_move ---- */

@@ -216,6 +216,13 @@ struct meta_merges_advance {
     uint32_t steps_count;
 };
 
+/* An import or a copy records where its snapshot came from: see struct map_snapshot. */
+struct meta_snapshot_inherit {
+    uint32_t snapshot;
+    uint64_t lineage;
+    bool has_known_origin;
+};
+
 /* An operator gives a volume to a node, whoever has it. */
 struct meta_volume_move {
     uint32_t volume, node;
@@ -311,6 +318,7 @@ struct meta_image_admit {
     X(META_IMAGE_LEASE, image_lease, META_LEVEL_LOCKOUT) \
     X(META_WRITER_REPORT, writer_report, META_LEVEL_LOCKOUT) \
     X(META_IMAGE_ADMIT, image_admit, META_LEVEL_LOCKOUT) \
+    X(META_SNAPSHOT_INHERIT, snapshot_inherit, META_LEVEL_LINEAGE) \
     /* end of the list */
 /* clang-format on */
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "meta/lineage.h"
 
 static const char magic[] = "rbd diff v1\n";
 
@@ -22,6 +23,28 @@ static size_t put_name(uint8_t *dst, char tag, const char *name)
     return 5 + len;
 }
 
+static size_t put_size(uint8_t *dst, uint64_t size)
+{
+    dst[0] = 's';
+    put_u64(dst + 1, size);
+    return 9;
+}
+
+static size_t put_lineages(uint8_t *dst, const struct diff_head *head)
+{
+    const uint64_t lineages[] = {head->from_lineage, head->to_lineage};
+    const bool has_base = head->from[0] != '\0';
+    size_t len = 0;
+
+    for (uint32_t bit = 0; bit < DIFF_LINEAGE_BITS; bit++) {
+        if ((lineages[bit / 64] >> bit % 64 & 1) == 0)
+            len += put_size(dst + len, head->size);
+        else
+            len += put_name(dst + len, has_base ? 'f' : 't', has_base ? head->from : head->to);
+    }
+    return len;
+}
+
 size_t diff_put_head(uint8_t dst[DIFF_HEAD_MAX], const struct diff_head *head)
 {
     size_t len = MAGIC;
@@ -29,9 +52,10 @@ size_t diff_put_head(uint8_t dst[DIFF_HEAD_MAX], const struct diff_head *head)
     memcpy(dst, magic, MAGIC);
     len += put_name(dst + len, 'f', head->from);
     len += put_name(dst + len, 't', head->to);
-    dst[len] = 's';
-    put_u64(dst + len + 1, head->size);
-    return len + 9;
+    len += put_size(dst + len, head->size);
+    if (head->from_lineage != 0 || head->to_lineage != 0)
+        len += put_lineages(dst + len, head);
+    return len;
 }
 
 size_t diff_put_record(uint8_t dst[DIFF_RECORD], char tag, uint64_t offset, uint64_t len)
@@ -76,9 +100,48 @@ static const char *read_size(struct diff_reader *r)
     return NULL;
 }
 
+/* The head records that have repeated an earlier one, as bits. */
+struct repeats {
+    uint64_t count;
+    uint64_t lineages[DIFF_LINEAGE_BITS / 64];
+};
+
+/* Reads the head record whose tag is r->tag. */
+static const char *read_head_record(struct diff_reader *r, struct repeats *repeats)
+{
+    const struct diff_head before = r->head;
+    const char *wrong =
+        r->tag == 's' ? read_size(r) : read_name(r, r->tag == 'f' ? r->head.from : r->head.to);
+    const bool is_repeat =
+        r->tag == 's' ? before.has_size : (r->tag == 'f' ? before.from : before.to)[0] != '\0';
+
+    if (wrong != NULL || !is_repeat)
+        return wrong;
+    if (r->head.size != before.size || strcmp(r->head.from, before.from) != 0 ||
+        strcmp(r->head.to, before.to) != 0)
+        return "its header contradicts itself";
+    if (repeats->count < DIFF_LINEAGE_BITS && r->tag != 's')
+        repeats->lineages[repeats->count / 64] |= UINT64_C(1) << repeats->count % 64;
+    repeats->count++;
+    return NULL;
+}
+
+static const char *take_lineages(struct diff_head *head, const struct repeats *repeats)
+{
+    if (repeats->count != DIFF_LINEAGE_BITS)
+        return NULL;
+    head->from_lineage = repeats->lineages[0];
+    head->to_lineage = repeats->lineages[1];
+    return head->from_lineage <= (head->from[0] != '\0' ? LINEAGE_MAX : 0) &&
+                   head->to_lineage <= (head->to[0] != '\0' ? LINEAGE_MAX : 0)
+               ? NULL
+               : "the identity of a snapshot in it is invalid";
+}
+
 const char *diff_read_head(struct diff_reader *r)
 {
     uint8_t begin[MAGIC];
+    struct repeats repeats = {0};
     const char *wrong = NULL;
 
     r->head = (struct diff_head){0};
@@ -87,14 +150,9 @@ const char *diff_read_head(struct diff_reader *r)
     while (wrong == NULL) {
         if (!r->read(r->arg, &r->tag, 1))
             return truncated;
-        if (r->tag == 'f')
-            wrong = read_name(r, r->head.from);
-        else if (r->tag == 't')
-            wrong = read_name(r, r->head.to);
-        else if (r->tag == 's')
-            wrong = read_size(r);
-        else
-            return NULL;
+        if (r->tag != 'f' && r->tag != 't' && r->tag != 's')
+            return take_lineages(&r->head, &repeats);
+        wrong = read_head_record(r, &repeats);
     }
     return wrong;
 }

@@ -12,6 +12,13 @@
  *   'e'                                the end of the diff
  *
  * The records 'f', 't' and 's' form the *head*. They come in any order, before all others.
+ *
+ * Skerry adds the lineages of both snapshots (meta/lineage.h) to the head, so that an import can
+ * refuse a wrong base before it writes. The format has no room for extensions: an unknown record,
+ * or data after the end, makes some readers fail. But a head record that is repeated changes nothing
+ * for them. So the head continues with 128 repeats, one for each bit of the two lineages: 's' for
+ * 0, and 'f' for 1, or 't' if there is no 'f'. The base comes first, and each lineage starts with its
+ * lowest bit. A head with any other number of repeats has no lineages.
  */
 
 #ifndef TRANSFER_DIFF_H
@@ -23,12 +30,17 @@
 
 #include "meta/map/map.h"
 
-enum { DIFF_HEAD_MAX = 12 + 2 * (5 + META_NAME_MAX) + 9, DIFF_RECORD = 17 };
+enum {
+    DIFF_LINEAGE_BITS = 128,
+    DIFF_HEAD_MAX = 12 + (2 + DIFF_LINEAGE_BITS) * (5 + META_NAME_MAX) + 9,
+    DIFF_RECORD = 17,
+};
 
 struct diff_head {
     char from[META_NAME_MAX], to[META_NAME_MAX]; /* snapshot names; empty if absent */
     bool has_size;
     uint64_t size;
+    uint64_t from_lineage, to_lineage; /* 0 if unknown, or if the snapshot is absent */
 };
 
 /* Encodes the magic and the head. Returns their length. */

@@ -3,23 +3,23 @@
  * pieces in flight.
  *
  * With --snapshots, it copies the snapshots in order, each as its changes since the one before, and
- * takes a snapshot of the same name on the destination after each.
+ * takes a snapshot of the same name and lineage on the destination after each.
  */
 
 #include "transfer/image_io.h"
 
-#include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "meta/copy.h"
+#include "meta/lineage.h"
+#include "transfer/image_source.h"
 
 struct copy {
     struct image_io io;
+    struct image_source source;
     struct image_ring from, to;
     struct image_new new;
     bool is_new;
-    uint64_t source; /* the source image's ID; 0: not known yet */
     uint64_t size;
     uint32_t since; /* the snapshot that was copied last; 0: none yet */
 };
@@ -64,20 +64,6 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
     return image_copy_piece(&k->to, piece, k->since == 0, p);
 }
 
-/* Opens the source by name. A name can pass to another image at any time, so each later call checks
- * the image's ID. */
-static int find_source(struct copy *k, const char *name, struct client_handle **out,
-                       struct problem *p)
-{
-    if (image_io_find(&k->io, name, out, p) < 0 ||
-        (k->source == 0 && image_io_use(&k->io, *out, p) < 0))
-        return -1;
-    if (k->source != 0 && k->source != client_handle_id(*out))
-        return problem_set(p, PROBLEM_FAILED, "deleted", "%.140s was replaced meanwhile", name);
-    k->source = client_handle_id(*out);
-    return 0;
-}
-
 static int create(struct copy *k, uint64_t size, struct problem *p)
 {
     struct client_handle *to;
@@ -113,77 +99,69 @@ static int grow(struct copy *k, uint64_t size, struct problem *p)
                : image_io_await_size(&k->io, k->to.handle, size, p);
 }
 
-/* Copies what has changed in the image or snapshot `name` since k->since. Unless `snapshot` is 0,
- * `name` must still be the snapshot with that ID. */
-static int copy_delta(struct copy *k, const char *name, uint32_t snapshot, struct problem *p)
+/* Creates the new image, or grows it, for the next point in time that it gets. */
+static int prepare(struct copy *k, uint64_t size, struct problem *p)
 {
-    uint32_t found = 0;
-
-    if (find_source(k, name, &k->from.handle, p) < 0)
-        return -1;
-    if (snapshot != 0 &&
-        (client_snapshot_find(k->from.handle, name, &found) != 0 || found != snapshot))
-        return problem_set(p, PROBLEM_FAILED, "deleted", "%.140s was replaced meanwhile", name);
-    const uint64_t size = k->io.total = client_handle_size(k->from.handle);
-    if ((k->is_new ? grow(k, size, p) : create(k, size, p)) < 0)
-        return -1;
-    return image_read(&k->from, true, k->since, p) < 0 ? -1 : image_ring_drain(&k->to, p);
+    k->io.total = size;
+    return k->is_new ? grow(k, size, p) : create(k, size, p);
 }
 
-/* ---- With snapshots ---- */
+/* Copies what has changed in a snapshot since k->since, and gives the new image its twin. */
+static int copy_snapshot(struct copy *k, const struct map_snapshot *s, struct problem *p)
+{
+    const struct transfer *t = k->io.transfer;
+
+    if (client_moment_open(k->io.way.net.client, s->image, s->id, &k->from.handle) != 0)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile");
+    if (prepare(k, s->size, p) < 0 || image_read(&k->from, true, k->since, p) < 0 ||
+        image_ring_drain(&k->to, p) < 0 || image_new_check(&k->new, t, p) < 0 ||
+        image_new_snapshot(t, k->new.temp_name, s->name, p) < 0 || image_io_look(&k->io, p) < 0)
+        return -1;
+    k->since = s->id;
+    return image_new_inherit(&k->io, k->to.handle, s->name,
+                             lineage_of(client_map(k->io.way.net.client), s), s->has_known_origin,
+                             p);
+}
 
 /* Copies the image's snapshots in order, up to and including `last`. */
-static int copy_snapshots(struct copy *k, const char *image, uint32_t last, struct problem *p)
+static int copy_snapshots(struct copy *k, uint32_t last, struct problem *p)
 {
-    char name[2 * META_NAME_MAX];
-    struct client_handle *h;
-
-    if (find_source(k, image, &h, p) < 0)
-        return -1;
     for (;;) {
-        const struct map_snapshot *next = copy_next_snapshot(client_map(k->io.way.net.client),
-                                                             client_handle_id(h), k->since, last);
+        const struct map_snapshot *next = copy_next_snapshot(
+            client_map(k->io.way.net.client), client_handle_id(k->source.handle), k->since, last);
         if (next == NULL)
             return 0;
         const struct map_snapshot s = *next; /* the map may be freed during a wait */
-        snprintf(name, sizeof(name), "%s@%s", image, s.name);
-        if (copy_delta(k, name, s.id, p) < 0 || image_new_check(&k->new, k->io.transfer, p) < 0 ||
-            image_new_snapshot(k->io.transfer, k->new.temp_name, s.name, p) < 0)
+        if (copy_snapshot(k, &s, p) < 0)
             return -1;
-        k->since = s.id;
     }
 }
 
-static int copy_all(struct copy *k, const char *name, struct problem *p)
+static int copy_all(struct copy *k, struct problem *p)
 {
-    const char *at = strchr(name, '@');
-    char image[META_NAME_MAX];
-    struct client_handle *h;
-    uint32_t last = UINT32_MAX;
+    const uint32_t last = client_handle_snapshot(k->source.handle);
 
-    if (!k->io.transfer->with_snapshots)
-        return copy_delta(k, name, 0, p);
-    if (find_source(k, name, &h, p) < 0 ||
-        (at != NULL && client_snapshot_find(h, at + 1, &last) != 0))
-        return p->kind != PROBLEM_NONE
-                   ? -1
-                   : problem_set(p, PROBLEM_NOT_FOUND, "no_snapshot", "there is no %.140s", name);
-    snprintf(image, sizeof(image), "%.*s", (int)strcspn(name, "@"), name);
-    if (copy_snapshots(k, image, last, p) < 0)
+    if (k->io.transfer->with_snapshots && copy_snapshots(k, last != 0 ? last : UINT32_MAX, p) < 0)
         return -1;
-    return k->since == last ? 0 : copy_delta(k, name, at != NULL ? last : 0, p);
+    if (last != 0 && k->since == last)
+        return 0;
+    if (prepare(k, client_handle_size(k->source.handle), p) < 0 ||
+        image_source_read(&k->source, &k->from, true, k->since, p) < 0)
+        return -1;
+    return image_ring_drain(&k->to, p);
 }
 
 /* ---- The command ---- */
 
 static int copy_image(struct copy *k, const struct transfer *t, struct problem *p)
 {
-    if (image_io_open(&k->io, t, "copied", p) < 0)
+    if (image_io_open(&k->io, t, "copied", p) < 0 ||
+        image_source_open(&k->source, &k->io, t->from, p) < 0)
         return -1;
     image_ring_open(&k->from, &k->io, NULL);
     k->from.retire = on_read;
     k->from.arg = k;
-    if (copy_all(k, t->from, p) < 0 || image_ring_check_no_loss(&k->to, p) < 0)
+    if (copy_all(k, p) < 0 || image_ring_check_no_loss(&k->to, p) < 0)
         return -1;
     k->is_new = false;
     image_io_progress_end(&k->io);
@@ -192,7 +170,7 @@ static int copy_image(struct copy *k, const struct transfer *t, struct problem *
 
 int image_copy(const struct transfer *t, struct transfer_result *out, struct problem *p)
 {
-    static struct copy k;
+    struct copy k = {0};
 
     int result = copy_image(&k, t, p);
     image_io_close(&k.io);

@@ -28,6 +28,7 @@
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/copy.h"
+#include "meta/lineage.h"
 
 struct job {
     struct image_io io;
@@ -140,15 +141,21 @@ static int copy_snapshot(struct job *j, const struct map_snapshot *s, struct pro
     return save_progress(j, s->size, p);
 }
 
-/* Gives the destination its snapshot of the same name, unless an earlier run did. The order must
- * already record that `s` is fully copied (J4). */
+/* Gives the destination its snapshot of the same name and lineage, unless an earlier run did. The
+ * order must already record that `s` is fully copied (J4). */
 static int snapshot_destination(struct job *j, const struct map_snapshot *s, struct problem *p)
 {
     uint32_t existing;
 
-    return client_snapshot_find(j->to.handle, s->name, &existing) == 0
-               ? 0
-               : image_new_snapshot(j->io.transfer, j->new.temp_name, s->name, p);
+    if (client_snapshot_find(j->to.handle, s->name, &existing) != 0 &&
+        (image_new_snapshot(j->io.transfer, j->new.temp_name, s->name, p) < 0 ||
+         image_io_look(&j->io, p) < 0))
+        return -1;
+    /* Once the job is over, a snapshot of this name may be a user's (J1). */
+    if (copy_unready_image(job_map(j), &j->order) == NULL)
+        return problem_set(p, PROBLEM_NOT_FOUND, "job_not_found", "the job has ended meanwhile");
+    return image_new_inherit(&j->io, j->to.handle, s->name, lineage_of(job_map(j), s),
+                             s->has_known_origin, p);
 }
 
 static int begin_next_snapshot(struct job *j, uint64_t image, struct problem *p)

@@ -13,13 +13,16 @@
 
 #include "admin/in_use.h"
 #include "base/text.h"
+#include "meta/lineage.h"
 #include "meta/ref.h"
 #include "transfer/diff.h"
+#include "transfer/image_source.h"
 #include "transfer/output_file.h"
 
 struct export
 {
     struct image_io io;
+    struct image_source source;
     struct image_ring ring;
     struct output_file output;
     uint32_t since; /* the diff's base snapshot; 0: none */
@@ -119,27 +122,32 @@ static void finish_without_manifest(const struct export *e, struct transfer_resu
 
 /* ---- The command ---- */
 
-/* Looks up a snapshot's name, which a diff records even if the user gave a ref. The name is empty
- * if `id` is 0. */
-static int name_snapshot(const struct export *e, uint32_t id, char *dst, size_t dst_size,
-                         struct problem *p)
+/* Looks up a snapshot's lineage and name, which a diff records even if the user gave a ref. It sets
+ * neither if `id` is 0. */
+static int identify_snapshot(const struct export *e, uint32_t id, char name[META_NAME_MAX],
+                             uint64_t *lineage, struct problem *p)
 {
-    const struct map_snapshot *t = map_snapshot(client_map(e->io.way.net.client), id);
+    const struct map *m = client_map(e->io.way.net.client);
+    const struct map_snapshot *t = map_snapshot(m, id);
 
-    if (id != 0 && t == NULL)
+    if (id == 0)
+        return 0;
+    if (t == NULL)
         return problem_set(p, PROBLEM_FAILED, "deleted",
                            "a snapshot was deleted during the export");
-    str_copy(dst, dst_size, t != NULL ? t->name : "");
+    str_copy(name, META_NAME_MAX, t->name);
+    *lineage = lineage_of(m, t);
     return 0;
 }
 
-static int put_head(struct export *e, const struct client_handle *h, struct problem *p)
+static int put_head(struct export *e, struct problem *p)
 {
+    const uint32_t end = e->source.is_live ? 0 : client_handle_snapshot(e->source.handle);
     struct diff_head head = {.size = e->output.size};
     uint8_t bytes[DIFF_HEAD_MAX];
 
-    if (name_snapshot(e, e->since, head.from, sizeof(head.from), p) < 0 ||
-        name_snapshot(e, client_handle_snapshot(h), head.to, sizeof(head.to), p) < 0)
+    if (identify_snapshot(e, e->since, head.from, &head.from_lineage, p) < 0 ||
+        identify_snapshot(e, end, head.to, &head.to_lineage, p) < 0)
         return -1;
     return put_bytes(e, bytes, diff_put_head(bytes, &head), p);
 }
@@ -161,22 +169,23 @@ static int find_since(struct export *e, struct client_handle *h, struct problem 
 
 static int export_image(struct export *e, const struct transfer *t, struct problem *p)
 {
-    struct client_handle *h;
-
-    if (image_io_open(&e->io, t, "exported", p) < 0 || image_io_find(&e->io, t->from, &h, p) < 0 ||
-        image_io_use(&e->io, h, p) < 0 || find_since(e, h, p) < 0)
+    if (image_io_open(&e->io, t, "exported", p) < 0 ||
+        image_source_open(&e->source, &e->io, t->from, p) < 0)
+        return -1;
+    struct client_handle *h = e->source.handle;
+    if (find_since(e, h, p) < 0)
         return -1;
     e->output.size = e->io.total = client_handle_size(h);
     const struct map *m = client_map(e->io.way.net.client);
-    if (strchr(t->from, '@') == NULL)
+    if (e->source.is_live)
         image_lacks_writes(m, map_image(m, client_handle_id(h)), e->stranded);
     if (output_file_open(&e->output, p) < 0 || begin_manifest(e, h, p) < 0)
         return -1;
     image_ring_open(&e->ring, &e->io, h);
     e->ring.retire = on_retire;
     e->ring.arg = e;
-    if ((e->output.is_diff && put_head(e, h, p) < 0) ||
-        image_read(&e->ring, e->output.is_diff, e->since, p) < 0 ||
+    if ((e->output.is_diff && put_head(e, p) < 0) ||
+        image_source_read(&e->source, &e->ring, e->output.is_diff, e->since, p) < 0 ||
         (e->output.is_diff && put_bytes(e, "e", 1, p) < 0) || output_file_close(&e->output, p) < 0)
         return -1;
     image_io_progress_end(&e->io);

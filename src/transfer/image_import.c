@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
+#include "meta/lineage.h"
 #include "meta/ref.h"
 #include "meta/snapshot_name.h"
 #include "transfer/diff.h"
@@ -39,9 +40,13 @@ struct import {
     struct image_new new;
     bool is_new;      /* `new` was created, and must be finished or dropped */
     bool is_changing; /* a diff is being applied to an existing image */
+    bool is_applied;  /* the whole diff is written and verified */
     uint8_t *buf;
     uint64_t size;
     struct diff_reader diff;
+    uint32_t base;         /* the image's snapshot from which the diff starts; 0: none */
+    bool is_base_verified; /* by its lineage or its contents */
+    uint64_t grown_size;   /* the image's size before the import, if larger than the base; or 0 */
 
     bool has_manifest; /* from --manifest, or the file's sidecar */
     struct manifest manifest;
@@ -110,34 +115,63 @@ static int check_content(const struct import *m, struct problem *p)
     return check_length(m, m->seen.len, p) < 0 ? -1 : mismatch(m, "the checksum differs", p);
 }
 
-static int check_base(struct import *m, const struct client_handle *h, uint32_t since,
-                      struct problem *p)
+static int wrong_base(const struct import *m, struct problem *p)
+{
+    return problem_set(p, PROBLEM_SAFETY, "wrong_base", "%.64s@%.64s is not the base of this diff",
+                       m->io.transfer->to, m->diff.head.from);
+}
+
+static int check_base_contents(struct import *m, const struct client_handle *h, struct problem *p)
 {
     struct digest base;
 
-    if (!m->has_manifest || m->manifest.omits_base)
-        return 0;
     if (!m->manifest.has_base)
         return mismatch(m, "the manifest describes a full export", p);
-    if (image_digest_snapshot(&m->base_ring, &m->io, h, since, &base, p) < 0)
+    if (image_digest_snapshot(&m->base_ring, &m->io, h, m->base, &base, p) < 0)
         return -1;
-    if (digest_equals(base, m->manifest.base))
+    m->is_base_verified = digest_equals(base, m->manifest.base);
+    if (m->is_base_verified)
         return 0;
-    problem_set(p, PROBLEM_SAFETY, "wrong_base", "%.64s@%.64s is not the base of this diff",
-                m->io.transfer->to, m->diff.head.from);
+    wrong_base(m, p);
     problem_why(p, "the snapshot has the right name, but different contents");
     problem_action(p, "name the image that was restored from the same series of exports");
     return -1;
 }
 
+static int check_base_lineage(struct import *m, struct problem *p)
+{
+    const struct map *map = client_map(m->io.way.net.client);
+    const enum lineage_match match =
+        lineage_compare(map, map_snapshot(map, m->base), m->diff.head.from_lineage);
+
+    m->is_base_verified = match == LINEAGE_SAME;
+    if (match != LINEAGE_OTHER || m->io.transfer->trusts_base)
+        return 0;
+    wrong_base(m, p);
+    problem_why(p, "the diff starts from another snapshot of that name");
+    problem_action(p, "start a new chain with image export --diff; or, if both snapshots have the "
+                      "same contents, export and import with --manifest FILE, or add --trust-base");
+    return -1;
+}
+
+/* A manifest's checksum of the base takes precedence, since it also recognises a base that came
+ * here another way, such as a raw export. */
+static int check_base(struct import *m, const struct client_handle *h, struct problem *p)
+{
+    return m->has_manifest && !m->manifest.omits_base ? check_base_contents(m, h, p)
+                                                      : check_base_lineage(m, p);
+}
+
 static void report_verification(const struct import *m, struct transfer_result *out)
 {
+    const bool doubts_base = m->base != 0 && !m->is_base_verified;
+
     out->is_verified = m->has_manifest;
     if (!m->has_manifest)
         snprintf(out->warning, sizeof(out->warning),
-                 "the data is not verified, and may be truncated or corrupt: %.300s",
-                 m->no_manifest.message);
-    else if (m->diff.head.from[0] != '\0' && !m->manifest.has_base)
+                 "the data is not verified, and may be truncated or corrupt: %.280s%s",
+                 m->no_manifest.message, doubts_base ? "; its base was matched only by name" : "");
+    else if (doubts_base)
         str_copy(out->warning, sizeof(out->warning),
                  "the diff is intact, but its base was matched only by name: to compare contents, "
                  "export and import with --manifest FILE");
@@ -445,13 +479,14 @@ static int check_snapshots(const struct import *m, const char *name, const struc
 /* Checks that the image is unchanged since the base snapshot. A diff replaces only the ranges that
  * changed in the original, so other changes would survive it. */
 static int check_unchanged(struct import *m, const char *name, struct client_handle *h,
-                           uint32_t since, struct problem *p)
+                           struct problem *p)
 {
-    const struct map_snapshot *base = map_snapshot(client_map(m->io.way.net.client), since);
+    const struct map_snapshot *base = map_snapshot(client_map(m->io.way.net.client), m->base);
     /* The extent query misses a truncated tail. */
     bool has_changed = base == NULL || m->size < base->size;
 
-    if (!has_changed && image_has_changed(&m->io, h, since, &has_changed, p) < 0)
+    m->grown_size = !has_changed && m->size > base->size ? m->size : 0;
+    if (!has_changed && image_has_changed(&m->io, h, m->base, &has_changed, p) < 0)
         return -1;
     if (!has_changed)
         return 0;
@@ -525,17 +560,31 @@ static int check_still_ours(struct import *m, const char *name, bool needs_name,
                        name);
 }
 
+/* Only a check under the write lease is conclusive. But taking the lease fences the image's idle
+ * clients, which a diff that is refused should not do. An active writer refuses the lease itself. */
+static int take_unchanged(struct import *m, const char *name, struct client_handle *h,
+                          struct problem *p)
+{
+    const struct map *map = client_map(m->io.way.net.client);
+    const struct map_image *row = map_image(map, client_handle_id(h));
+    const bool has_writer =
+        row != NULL && map_session_preventing(map, row, SESSION_THREAT_OVERWRITE) != NULL;
+
+    if (!has_writer && check_unchanged(m, name, h, p) < 0)
+        return -1;
+    return image_io_take_alone(&m->io, h, p) < 0 ? -1 : check_unchanged(m, name, h, p);
+}
+
 static int open_existing(struct import *m, const char *name, struct problem *p)
 {
     const struct diff_head *head = &m->diff.head;
     struct client_handle *h;
-    uint32_t since;
     const int found = image_io_find(&m->io, name, &h, p);
 
     if (found < 0 && p->kind == PROBLEM_NOT_FOUND)
         problem_why(p, "the file has only what changed since snapshot %.64s: import that first",
                     head->from);
-    if (found < 0 || check_snapshots(m, name, h, &since, p) < 0 || check_base(m, h, since, p) < 0)
+    if (found < 0 || check_snapshots(m, name, h, &m->base, p) < 0 || check_base(m, h, p) < 0)
         return -1;
     m->size = client_handle_size(h);
     if (head->has_size && head->size < m->size) {
@@ -546,8 +595,7 @@ static int open_existing(struct import *m, const char *name, struct problem *p)
     }
     if (check_unwritten(&m->io.transfer->target, name, p) < 0 ||
         check_no_program(m, name, h, p) < 0 ||
-        cluster_may_write(&m->io.way, h, name, true, p) < 0 ||
-        image_io_take_alone(&m->io, h, p) < 0 || check_unchanged(m, name, h, since, p) < 0)
+        cluster_may_write(&m->io.way, h, name, true, p) < 0 || take_unchanged(m, name, h, p) < 0)
         return -1;
     image_ring_open(&m->ring, &m->io, h);
     /* The checks took long, and a resize goes by name. */
@@ -638,15 +686,23 @@ static int import_diff(struct import *m, struct problem *p)
 
 /* ---- The command ---- */
 
+/* The snapshot inherits the diff's lineage only if the image is still ours afterwards. Otherwise it
+ * may hold somebody's writes, and keeps a lineage of its own, which the next diff refuses. */
 static int take_snapshot(struct import *m, struct problem *p)
 {
+    const struct diff_head *head = &m->diff.head;
     const char *image = m->is_new ? m->new.temp_name : m->io.transfer->to;
 
-    if (m->diff.head.to[0] == '\0')
+    if (head->to[0] == '\0')
         return m->is_changing ? check_still_ours(m, image, false, p) : 0;
-    return check_still_ours(m, image, true, p) < 0
-               ? -1
-               : image_new_snapshot(m->io.transfer, image, m->diff.head.to, p);
+    if (check_still_ours(m, image, true, p) < 0)
+        return -1;
+    m->is_applied = true;
+    if (image_new_snapshot(m->io.transfer, image, head->to, p) < 0 ||
+        check_still_ours(m, image, true, p) < 0)
+        return -1;
+    return image_new_inherit(&m->io, m->ring.handle, head->to, head->to_lineage,
+                             head->to_lineage != 0, p);
 }
 
 /* Fails if data follows the diff's end. This check comes last, so that the imported diff is
@@ -685,46 +741,89 @@ static int import_image(struct import *m, const struct transfer *t, struct probl
     return is_diff ? check_end(m, p) : 0;
 }
 
-/* Gets the current name of the existing image that the diff changes, which may have been renamed.
- * The name is empty if there is no such image. */
-static void changed_image_name(const struct import *m, char name[META_NAME_MAX])
-{
-    const struct map_image *row = m->is_changing ? map_image(client_map(m->io.way.net.client),
-                                                             client_handle_id(m->ring.handle))
-                                                 : NULL;
+/* ---- After a failure ---- */
 
-    str_copy(name, META_NAME_MAX, row != NULL ? row->name : "");
+/* What a failed import has left of a diff in an existing image. */
+struct leftover {
+    char image[META_NAME_MAX]; /* its current name; empty: nothing is left */
+    char base[REF_MAX];        /* the snapshot to roll back to; empty: the user has to decide */
+};
+
+/* A rollback disconnects the image's clients, and detaches its NVMe hosts. */
+static bool has_other_users(const struct map *map, uint64_t image)
+{
+    uint32_t sessions, attachments;
+
+    map_sessions_of(map, image, &sessions);
+    map_attachments_of(map, image, &attachments);
+    return sessions > 1 || attachments > 0;
 }
 
-/* Cleans up after a failed import: deletes a new image, or explains how to roll back a partly
- * applied diff. */
-static void give_up(const struct import *m, const struct transfer *t, const char *name,
+/* The image was unchanged since the base when the import began. So a rollback loses nothing if
+ * nobody else has written since. */
+static void find_leftover(struct import *m, struct leftover *out)
+{
+    struct problem ignored;
+
+    *out = (struct leftover){0};
+    if (!m->is_changing)
+        return;
+    const bool is_ours = !m->is_applied && image_io_interrupted(&ignored) == 0 &&
+                         check_still_ours(m, "", false, &ignored) == 0;
+    const struct map *map = client_map(m->io.way.net.client);
+    const struct map_image *row = map_image(map, client_handle_id(m->ring.handle));
+    const struct map_snapshot *base = map_snapshot(map, m->base);
+    if (row == NULL)
+        return;
+    str_copy(out->image, sizeof(out->image), row->name);
+    if (is_ours && base != NULL && !has_other_users(map, row->id))
+        map_snapshot_ref(map, base, out->base);
+}
+
+static bool roll_back(const struct import *m, const struct transfer *t, const struct leftover *left)
+{
+    char path[600];
+    json_t *reply = NULL;
+    struct problem ignored;
+
+    if (left->base[0] == '\0')
+        return false;
+    api_path(path, sizeof(path), "snapshots", left->base);
+    strncat(path, "/rollback", sizeof(path) - strlen(path) - 1);
+    const int result = api_request(&t->target, "POST", path, NULL, &reply, &ignored);
+    json_decref(reply);
+    return result == 0 &&
+           (m->grown_size == 0 || image_new_grow(t, left->image, m->grown_size, &ignored) == 0);
+}
+
+/* Deletes a new image, or undoes a partly applied diff, or explains how to undo it. */
+static void give_up(const struct import *m, const struct transfer *t, const struct leftover *left,
                     struct problem *p)
 {
     if (m->is_new) {
         image_new_drop(&m->new, t, p);
-    } else if (name[0] != '\0') {
-        problem_why(p, "the diff was only partly applied to image %.64s", name);
+    } else if (left->image[0] != '\0' && !roll_back(m, t, left)) {
+        problem_why(p, "the diff was only partly applied to image %.64s", left->image);
         problem_action(
             p, "roll back with skerry snapshot rollback %.64s@%.64s --yes, and import it again",
-            name, m->diff.head.from);
+            left->image, m->diff.head.from);
     }
 }
 
 int image_import(const struct transfer *t, struct transfer_result *out, struct problem *p)
 {
     static struct import m;
-    char changed[META_NAME_MAX];
+    struct leftover left;
 
     m.path = strcmp(t->from, "-") != 0 ? t->from : NULL;
     int result = import_image(&m, t, p);
-    changed_image_name(&m, changed);
+    find_leftover(&m, &left);
     image_io_close(&m.io);
     image_ring_close(&m.ring);
     image_ring_close(&m.base_ring);
     free(m.buf);
     if (result < 0) {
-        give_up(&m, t, changed, p);
+        give_up(&m, t, &left, p);
         return -1;
     }
     report_verification(&m, out);

@@ -9,7 +9,8 @@
  *   image_io.c        the client, and rings of pieces
  *   image_name.c      new images, which have a temporary name until they are complete
  *   image_read.c      reads an image's data and holes in order
- *   volume_read.c     does the same for the files of a volume
+ *   image_source.c    reads a live image as of one point in time
+ *   volume_read.c     reads the files of a volume in order
  *   image_export.c    export
  *   image_import.c    import
  *   image_copy.c      copy
@@ -224,6 +225,10 @@ int image_new_rename(const struct transfer *t, const char *name, const char *to,
 int image_new_grow(const struct transfer *t, const char *name, uint64_t size, struct problem *p);
 int image_new_snapshot(const struct transfer *t, const char *image, const char *name,
                        struct problem *p);
+/* Records the origin of the handle's snapshot `name`, by the current map (meta/lineage.h). It does
+ * nothing in a cluster that cannot store that yet. */
+int image_new_inherit(struct image_io *io, const struct client_handle *h, const char *name,
+                      uint64_t lineage, bool has_known_origin, struct problem *p);
 /* Gives the complete image its final name. The image is kept even if this fails, since filling it
  * may have taken hours. */
 int image_new_finish(const struct image_new *n, const struct transfer *t, struct problem *p);

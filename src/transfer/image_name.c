@@ -158,6 +158,21 @@ int image_new_snapshot(const struct transfer *t, const char *image, const char *
     return result;
 }
 
+int image_new_inherit(struct image_io *io, const struct client_handle *h, const char *name,
+                      uint64_t lineage, bool has_known_origin, struct problem *p)
+{
+    struct meta_command inherit = {
+        .kind = META_SNAPSHOT_INHERIT,
+        .snapshot_inherit = {.lineage = lineage, .has_known_origin = has_known_origin}};
+
+    if (client_map(io->way.net.client)->level < META_LEVEL_LINEAGE)
+        return 0;
+    if (client_snapshot_find(h, name, &inherit.snapshot_inherit.snapshot) != 0)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "snapshot %.80s was deleted meanwhile",
+                           name);
+    return image_io_command(io, &inherit, p);
+}
+
 /* Deletes the image's snapshots, since an image that has snapshots cannot be deleted. */
 static void drop_snapshots(const struct image_new *n, const struct transfer *t)
 {

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -29,7 +30,8 @@ static int write_all(struct output_file *f, const void *data, size_t len, struct
     while (len > 0) {
         if (image_io_await_file(f->io, f->file, POLLOUT, p) < 0)
             return -1;
-        const ssize_t n = write(f->file, at, len);
+        const ssize_t n =
+            f->is_socket ? send(f->file, at, len, MSG_DONTWAIT) : write(f->file, at, len);
         if (n < 0 && errno != EINTR && errno != EAGAIN)
             return write_problem(f, p);
         at += n > 0 ? n : 0;
@@ -67,7 +69,9 @@ static int open_standard_output(struct output_file *f, struct problem *p)
     struct stat st;
 
     f->file = STDOUT_FILENO;
-    if (fstat(f->file, &st) == 0 && S_ISFIFO(st.st_mode)) {
+    const bool is_known = fstat(f->file, &st) == 0;
+    f->is_socket = is_known && S_ISSOCK(st.st_mode);
+    if (is_known && S_ISFIFO(st.st_mode)) {
         const int pipe = open("/proc/self/fd/1", O_WRONLY | O_NONBLOCK | O_CLOEXEC);
         f->file = pipe >= 0 ? pipe : f->file;
     }
@@ -108,6 +112,18 @@ static int check_device(struct output_file *f, struct problem *p)
     return -1;
 }
 
+/* Waits for a reader while the event loop runs: a silent client would lose its read snapshot. */
+static int open_fifo(struct output_file *f, struct problem *p)
+{
+    enum { RETRY_MS = 20 };
+
+    while ((f->file = open(f->path, O_WRONLY | O_NONBLOCK | O_CLOEXEC)) < 0 && errno == ENXIO) {
+        if (image_io_rest(f->io, RETRY_MS, p) < 0)
+            return -1;
+    }
+    return f->file < 0 ? write_problem(f, p) : 0;
+}
+
 /* Opens the output. An existing regular file is never overwritten, but an existing device or named
  * pipe is a valid destination. */
 static int open_file(struct output_file *f, struct problem *p)
@@ -120,6 +136,8 @@ static int open_file(struct output_file *f, struct problem *p)
         f->file = partial_file_create(&f->partial, f->path, p);
         return f->file < 0 ? -1 : 0;
     }
+    if (S_ISFIFO(st.st_mode) && f->io != NULL)
+        return open_fifo(f, p);
     f->file = open(f->path, O_WRONLY | O_CLOEXEC | (S_ISBLK(st.st_mode) ? O_EXCL : 0));
     if (f->file < 0 && errno == EBUSY) {
         problem_set(p, PROBLEM_SAFETY, "in_use", "%.200s is in use", f->path);

@@ -15,6 +15,7 @@ struct output_file {
     struct image_io *io; /* its loop keeps running while a pipe is full; may be NULL */
 
     int file;
+    bool is_socket;              /* like a pipe, it must not block the event loop */
     bool has_holes;              /* zeros are skipped with lseek() */
     struct partial_file partial; /* the caller must drop this at the end, also after an error */
 };

@@ -17,6 +17,7 @@ struct transfer {
     bool is_diff;
     bool is_raw;           /* import the source even if it looks like another format */
     bool ignores_manifest; /* import without checking FILE.manifest */
+    bool trusts_base;      /* apply a diff to a snapshot of another lineage (meta/lineage.h) */
     bool overwrites;       /* export even to a device that holds data */
     bool with_snapshots;
     bool is_quiet; /* show no progress */

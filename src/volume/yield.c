@@ -5,6 +5,8 @@
 
 #include "base/log.h"
 #include "meta/map/map_backup.h"
+#include "meta/map/map_session.h"
+#include "meta/read_snapshot.h"
 #include "meta/space.h"
 
 enum { YIELD_SUBMIT_S = 5 };
@@ -57,6 +59,13 @@ static bool is_spared(const struct map *map, const struct map_snapshot *s, uint3
            (shortage == SHORTAGE_MILD || run_reads_image(map, target, s->image));
 }
 
+/* A read snapshot takes up more space only while somebody writes to its image. */
+static bool is_growing_read_snapshot(const struct map *map, const struct map_snapshot *s)
+{
+    return read_snapshot_client(s->name) != 0 &&
+           map_session_preventing(map, map_image(map, s->image), SESSION_THREAT_OVERWRITE) != NULL;
+}
+
 const struct map_snapshot *yield_next(const struct room_table *t, const struct map *map,
                                       uint32_t pool, uint32_t after)
 {
@@ -69,8 +78,12 @@ const struct map_snapshot *yield_next(const struct room_table *t, const struct m
     const enum shortage shortage = shortage_of(&room);
     for (uint32_t i = 0; i < map->snapshots_count; i++) {
         const struct map_snapshot *s = &map->snapshots[i];
-        if (s->id > after && map_backup_snapshot_parse(s->name, &target, &run) &&
-            map_image(map, s->image)->pool == pool && !is_spared(map, s, target, shortage))
+        if (s->id <= after || !map_snapshot_is_internal(s) ||
+            map_image(map, s->image)->pool != pool)
+            continue;
+        if (map_backup_snapshot_parse(s->name, &target, &run)
+                ? !is_spared(map, s, target, shortage)
+                : shortage == SHORTAGE_DISKS && is_growing_read_snapshot(map, s))
             return s;
     }
     return NULL;
@@ -125,16 +138,16 @@ void yield_look(struct yield *y)
 {
     const struct map *map = y->room->map;
 
-    for (uint32_t i = 0; map->backup_targets_count > 0 && i < map->pools_count && y->pool == 0;
-         i++) {
+    for (uint32_t i = 0; map->snapshots_count > 0 && i < map->pools_count && y->pool == 0; i++) {
         const struct map_pool *pool = &map->pools[i];
         const struct map_snapshot *first = map_pool_is_led_by(map, pool->id, y->node)
                                                ? yield_next(&y->room->table, map, pool->id, 0)
                                                : NULL;
         if (first == NULL)
             continue;
-        snprintf(y->event, sizeof(y->event),
-                 "dropped the snapshots of backups: pool %.60s needs space", pool->name);
+        snprintf(y->event, sizeof(y->event), "dropped the snapshots of %s: pool %.60s needs space",
+                 read_snapshot_client(first->name) != 0 ? "exports and copies" : "backups",
+                 pool->name);
         y->pool = pool->id;
         yield_drop(y, first);
     }

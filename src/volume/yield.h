@@ -5,7 +5,8 @@
  * them, and logs an event.
  *
  * Without the snapshot that it is reading, a backup fails for the whole group, which may span pools.
- * So only full disks take that snapshot, and a quota never does.
+ * So only full disks take that snapshot, and a quota never does. The same holds for the read
+ * snapshot of an export or a copy (meta/read_snapshot.h): that command fails, so that guests do not.
  *
  * Threading: the loop of the volumes.
  */

@@ -71,7 +71,7 @@ static const struct {
                     "as if it were wide"},
     [KNOB_CONVERTS] = {"converts", 0, 1,
                        "a pool is converted between copies and a code, there and back"},
-    [KNOB_COPIES] = {"copies", 0, 1, "snapshots of an image are copied in the background"},
+    [KNOB_COPIES] = {"copies", 0, 2, "1: background copies; 2: exports of a live image"},
     [KNOB_VHOST] = {"vhost", 0, 2,
                     "a virtual machine has a disk over vhost-user; 2: with write-back"},
     [KNOB_SALVAGE] = {"salvage", 0, 1,

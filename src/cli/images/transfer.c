@@ -28,6 +28,7 @@ static struct transfer transfer_of(const struct cli *c)
                              .is_diff = has(c, "--diff"),
                              .is_raw = has(c, "--raw"),
                              .ignores_manifest = has(c, "--ignore-manifest"),
+                             .trusts_base = has(c, "--trust-base"),
                              .overwrites = has(c, "--yes"),
                              .with_snapshots = has(c, "--snapshots"),
                              .is_quiet = c->json};

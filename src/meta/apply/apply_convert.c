@@ -208,6 +208,8 @@ static void name_twins(struct meta_state *s, uint64_t copy)
             twin.made_ms = t.made_ms;
             twin.first_id = t.first_id != 0 ? t.first_id : t.id;
             twin.is_scheduled = t.is_scheduled;
+            twin.lineage = t.lineage;
+            twin.has_known_origin = t.has_known_origin;
             state_snapshot_put(s, &twin);
         }
     }

@@ -148,6 +148,12 @@ const char *apply_image_title(struct meta_state *s, const struct map_image *i, s
     return i->volume != 0 && state_volume_get(s, i->volume, v) ? v->name : i->name;
 }
 
+/* An internal snapshot is taken only while the backup or the reader that will delete it runs. */
+static bool internal_name_has_owner(struct meta_state *s, const char *name)
+{
+    return apply_backup_names_snapshot(s, name) || apply_read_snapshot_has_reader(s, name);
+}
+
 /* A conversion deletes all that are named as its own. So only it has such, and none comes too late for that. */
 static bool snapshot_may_be_named(struct meta_state *s, const char *name, const struct map_image *i,
                                   struct meta_result *r)
@@ -158,7 +164,7 @@ static bool snapshot_may_be_named(struct meta_state *s, const char *name, const 
         (!state_pool_get(s, i->pool, &pool) || pool.converts_to == 0))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID,
                     "the name %.64s is reserved for `pool convert`", name);
-    else if (name[0] == MAP_BACKUP_SNAPSHOT_PREFIX[0] && !apply_backup_names_snapshot(s, name))
+    else if (name[0] == MAP_BACKUP_SNAPSHOT_PREFIX[0] && !internal_name_has_owner(s, name))
         meta_refuse(r, -EINVAL, REASON_OUTDATED,
                     "the backup was cancelled, or a newer one has begun");
     return r->code == 0;
@@ -248,11 +254,11 @@ static void snapshot_set_pending(struct meta_state *s, const struct meta_command
 void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     if (!snapshot_name_is_valid(c->name, s->cluster.feature_level) &&
-        !apply_backup_names_snapshot(s, c->name))
+        !internal_name_has_owner(s, c->name))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a snapshot");
     else if (c->value[0] == '\0')
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no image is named");
-    else if (state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
+    else if (apply_snapshots_are_at_limit(s, c->name))
         meta_refuse(
             r, -ENOSPC, REASON_LIMIT_REACHED,
             "a cluster has at most %d snapshots, including those in the trash (skerry trash purge)",
@@ -276,7 +282,8 @@ bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, str
                              .layer = i->head,
                              .size = i->size,
                              .made_ms = c->time_ms,
-                             .is_scheduled = c->by[0] != '\0'};
+                             .is_scheduled = c->by[0] != '\0',
+                             .has_known_origin = s->cluster.feature_level >= META_LEVEL_LINEAGE};
 
     str_copy(t.name, sizeof(t.name), c->name);
     layer_freeze(s, i->head);

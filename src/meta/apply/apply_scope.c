@@ -13,6 +13,7 @@
 #include "meta/convert.h"
 #include "meta/host_gate.h"
 #include "meta/map/map_scope.h"
+#include "meta/read_snapshot.h"
 #include "meta/snapshot_name.h"
 #include "meta/state/state_internal.h"
 
@@ -250,6 +251,15 @@ static bool is_users_snapshot(const struct review *v, const char *name)
            !convert_owns_snapshot(name);
 }
 
+static bool may_name_snapshot(const struct review *v, const char *name)
+{
+    const uint64_t reader = read_snapshot_client(name);
+
+    return is_users_snapshot(v, name) ||
+           (reader != 0 && v->state->cluster.feature_level >= META_LEVEL_LINEAGE &&
+            has_client(v, reader));
+}
+
 static bool may_begin_snapshot(struct review *v, const struct meta_command *c)
 {
     char name[MAP_SUBJECT_MAX];
@@ -264,7 +274,7 @@ static bool may_begin_snapshot(struct review *v, const struct meta_command *c)
             return false;
         list += len + (list[len] == '\n');
     }
-    if (!is_users_snapshot(v, c->name))
+    if (!may_name_snapshot(v, c->name))
         meta_refuse(v->result, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a snapshot");
     return v->result->code == 0 && may_write(v);
 }
@@ -275,7 +285,7 @@ static bool may_end_snapshot(struct review *v, const struct meta_command *c)
     struct map_snapshot taken;
     uint32_t count;
 
-    if (c->attempt == 0 || c->by[0] != '\0' || !is_users_snapshot(v, c->name) || !may_write(v))
+    if (c->attempt == 0 || c->by[0] != '\0' || !may_name_snapshot(v, c->name) || !may_write(v))
         return false;
     uint64_t *ids = state_images_pending(v->state, c->attempt, &count);
     bool is_allowed = true;
@@ -286,11 +296,21 @@ static bool may_end_snapshot(struct review *v, const struct meta_command *c)
     return is_allowed;
 }
 
-static bool may_delete_snapshot(struct review *v, const struct meta_command *c)
+static bool may_change_snapshot(struct review *v, uint64_t id)
 {
     struct map_snapshot t = {0};
 
-    return has_snapshot(v, c->image, &t) && is_users_snapshot(v, t.name) && may_write(v);
+    return has_snapshot(v, id, &t) && is_users_snapshot(v, t.name) && may_write(v);
+}
+
+static bool may_delete_snapshot(struct review *v, const struct meta_command *c)
+{
+    return may_change_snapshot(v, c->image);
+}
+
+static bool may_inherit(struct review *v, const struct meta_command *c)
+{
+    return may_change_snapshot(v, c->snapshot_inherit.snapshot);
 }
 
 /* ---- The table ---- */
@@ -315,6 +335,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_SNAPSHOT_BEGIN] = may_begin_snapshot,
     [META_SNAPSHOT_END] = may_end_snapshot,
     [META_SNAPSHOT_DELETE] = may_delete_snapshot,
+    [META_SNAPSHOT_INHERIT] = may_inherit,
 
     /* For some of these, a host can use the admin API. */
     [META_CLUSTER_INIT] = nodes_only,

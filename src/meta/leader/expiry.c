@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "meta/read_snapshot.h"
 
 enum { SCAN_MS = 500, PAUSE_MS = 2000 };
 
@@ -26,10 +27,24 @@ void expiry_deinit(struct expiry *e)
     free(e->clients);
 }
 
+/* Returns which clients have a read snapshot, by their places in the map. The caller frees it. */
+static bool *find_readers(const struct map *map)
+{
+    bool *is_reader = mem_zalloc((map->clients_count + 1) * sizeof(*is_reader));
+
+    for (uint32_t i = 0; i < map->snapshots_count; i++) {
+        const struct map_client *c = map_client(map, read_snapshot_client(map->snapshots[i].name));
+        if (c != NULL)
+            is_reader[c - map->clients] = true;
+    }
+    return is_reader;
+}
+
 void expiry_watch(struct expiry *e, const struct map *map, uint64_t reign_ns, uint64_t now)
 {
+    const uint64_t setting_ns = map_config(map, SETTING_SESSION_TIMEOUT);
     struct expiry next = {.scanned_ns = now,
-                          .timeout_ns = map_config(map, SETTING_SESSION_TIMEOUT)};
+                          .timeout_ns = setting_ns != 0 ? setting_ns : READ_SNAPSHOT_TIMEOUT_NS};
     const bool has_listened = e->scanned_ns >= reign_ns &&
                               now - e->scanned_ns < PAUSE_MS * NS_PER_MS &&
                               e->timeout_ns == next.timeout_ns;
@@ -37,14 +52,16 @@ void expiry_watch(struct expiry *e, const struct map *map, uint64_t reign_ns, ui
     if (has_listened && now - e->scanned_ns < SCAN_MS * NS_PER_MS)
         return;
     next.clients = mem_realloc(NULL, (map->clients_count + 1) * sizeof(*next.clients));
-    for (uint32_t i = 0; i < map->clients_count && next.timeout_ns != 0; i++) {
+    bool *only = setting_ns == 0 ? find_readers(map) : NULL;
+    for (uint32_t i = 0; i < map->clients_count; i++) {
         const struct map_client *c = &map->clients[i];
-        if (!c->can_expire || c->is_expired)
+        if (!c->can_expire || c->is_expired || (only != NULL && !only[i]))
             continue;
         const struct expiry_client *known =
             has_listened || MUTANT(deaf_leader_expires) ? find(e, c->id) : NULL;
         next.clients[next.count++] = known != NULL ? *known : (struct expiry_client){c->id, now};
     }
+    free(only);
     expiry_deinit(e);
     *e = next;
 }

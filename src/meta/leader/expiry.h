@@ -2,7 +2,7 @@
  * Finds the client programs that have been silent for SETTING_SESSION_TIMEOUT, so that their
  * sessions expire (C22 in client/README.md). Only the time in which this leader was listening
  * counts: after an election, a pause or a change of the setting, every client's timeout starts
- * over.
+ * over. If the setting is off, only clients with a read snapshot expire (meta/read_snapshot.h).
  *
  * Pure. A zeroed struct expiry is ready for use.
  */

@@ -329,9 +329,13 @@ struct map_snapshot {
     uint64_t made_ms;  /* since 1970 */
     bool is_scheduled; /* so it may be deleted when there are newer ones */
     uint32_t first_id; /* its number before any pool conversion; 0: it still has that */
+    uint64_t lineage;  /* inherited from its source (meta/lineage.h); 0: it has its own */
+    /* False: it may be an import or a copy of a snapshot whose lineage was not recorded. */
+    bool has_known_origin;
 };
 
-/* A backup's or a standby's own (map_backup.h). Users neither see it nor can name it. */
+/* A backup's or a standby's own (map_backup.h), or a read snapshot (meta/read_snapshot.h). Users
+ * neither see it nor can name it. */
 static inline bool map_snapshot_is_internal(const struct map_snapshot *t)
 {
     return t->name[0] == '~';

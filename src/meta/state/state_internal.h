@@ -507,6 +507,12 @@ bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t i
 /* Its clients are cut off: what they have under way is over once the epoch is fenced (R11). */
 bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
 
+/* Read snapshots (apply_read_snapshot.c). */
+bool apply_read_snapshot_has_reader(struct meta_state *s, const char *name); /* a live one */
+void apply_read_snapshots_drop(struct meta_state *s, uint64_t client);
+/* For a new snapshot of this name. Read snapshots do not count against any others. */
+bool apply_snapshots_are_at_limit(struct meta_state *s, const char *name);
+
 /* Backups (apply_backup.c). */
 bool apply_backup_turn(struct meta_state *s, uint32_t job, uint32_t turn,
                        struct map_backup_job *out, struct meta_result *r);

@@ -1155,17 +1155,24 @@ bool state_client_by_join(struct meta_state *s, const uint8_t join_id[16], struc
     return TAKE(st, CLIENT, out);
 }
 
+/* Ends what a client holds only for as long as it lives. */
+static void client_release(struct meta_state *s, uint64_t id)
+{
+    sessions_prune_client(s, id);
+    apply_read_snapshots_drop(s, id);
+}
+
 void state_client_put(struct meta_state *s, const struct state_client *c)
 {
     row_put(s, META_TABLE_CLIENT, c);
     if (c->map.is_expired || c->map.fenced)
-        sessions_prune_client(s, c->map.id);
+        client_release(s, c->map.id);
 }
 
 void state_client_delete(struct meta_state *s, uint64_t id)
 {
     row_delete(s, META_TABLE_CLIENT, id);
-    sessions_prune_client(s, id);
+    client_release(s, id);
 }
 
 uint64_t *state_clients_before(struct meta_state *s, uint32_t node, uint32_t incarnation,

@@ -240,6 +240,8 @@ static const struct column snapshot_columns[] = {
     {"made_ms", COLUMN_INTEGER, SNAP(made_ms)},
     {"is_scheduled", COLUMN_BOOL, SNAP(is_scheduled)},
     {"first_id", COLUMN_INTEGER, SNAP(first_id), .level = META_LEVEL_REFS},
+    {"lineage", COLUMN_INTEGER, SNAP(lineage), .level = META_LEVEL_LINEAGE},
+    {"has_known_origin", COLUMN_BOOL, SNAP(has_known_origin), .level = META_LEVEL_LINEAGE},
 };
 
 static const struct column trash_columns[] = {

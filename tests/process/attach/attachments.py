@@ -156,9 +156,9 @@ def diff_is_imported_only_while_detached(image):
     cli(1, "image create replica 8M")
     cli(1, "snapshot create replica@empty")
     cli(1, "image attach replica")
-    assert "attached" in cli(1, f"image import {DIR}/diff replica --diff", 6)
+    assert "attached" in cli(1, f"image import {DIR}/diff replica --diff --trust-base", 6)
     cli(1, "image detach replica")
-    cli(1, f"image import {DIR}/diff replica --diff")
+    cli(1, f"image import {DIR}/diff replica --diff --trust-base")
     assert holds(mapped(2, "replica@full"), b"a") and hosts("replica") == []
 
 

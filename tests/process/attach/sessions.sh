@@ -159,7 +159,7 @@ interrupted_diff() {
     once "$(of 1 nbd)/shared" "$write"
     tail -c 1 "$dir/diff"
 }
-! interrupted_diff | cli image import --diff - shared 2>"$dir/import.out" || fail "an import misses a writer"
+! interrupted_diff | cli image import --diff - shared --trust-base 2>"$dir/import.out" || fail "an import misses a writer"
 grep -q "written to meanwhile" "$dir/import.out" || fail "the import says: $(cat "$dir/import.out")"
 
 # ---- A node does not answer, and a reader's image is renamed ----
@@ -172,7 +172,7 @@ hold "$(of 2 nbd)/shared" "$write"
 cli image rename read renamed >/dev/null
 kill -STOP "$(node_pid "$(of 2 dir)")"
 until_true 60 warns PG_DEGRADED || fail "the node is not missed"
-refused 6 "writes to image shared" "${sk[@]}" image import --diff "$dir/diff" shared
+refused 6 "writes to image shared" "${sk[@]}" image import --diff "$dir/diff" shared --trust-base
 refused 8 "renamed: client .* (map) has it open" "${sk[@]}" pool convert p --replicas 2
 says '.pool == "p.new"' image show unused || fail "an unused image waits for the node"
 cli image delete renamed --yes | has "^mapping .* renamed  *n3" || fail "a deletion does not warn"

@@ -131,12 +131,14 @@ mkfifo stuck
 exporter=$!
 pids+=("$exporter")
 exec 8<stuck
-head -c 1M <&8 >/dev/null
+head -c 1M <&8 >shrinking.diff
 quiet image resize shrinking 6G --shrink
-timeout 30 cat <&8 >/dev/null || fail "the export of an image that became smaller does not end"
+timeout 30 cat <&8 >>shrinking.diff || fail "the export of an image that became smaller does not end"
 exec 8<&-
-wait "$exporter" && fail "half an image was exported without an error"
-grep -q "shrunk meanwhile" cut.out || fail "an image became smaller, and its export says $(cat cut.out)"
+wait "$exporter" || fail "an image became smaller, and its export says $(cat cut.out)"
+quiet image delete shrinking --yes --now
+"$skerry" -o json image import --diff shrinking.diff shrinking | jq -e '.size_bytes == 10737418240' >/dev/null ||
+    fail "the export does not have the size that the image had at its start"
 quiet image delete shrinking --yes --now
 
 # ---- Differences, by random changes ----
@@ -227,7 +229,7 @@ refused 2 "a name that is not possible here" "$skerry" image import --diff taken
 quiet image export model@s4 s4.diff --since s3
 refused 4 "already has a snapshot s4" "$skerry" image import --diff s4.diff copy
 refused 3 "no snapshot s3" "$skerry" image import --diff s4.diff short
-head -c 100 s4.diff >bad.diff
+head -c -1 s4.diff >bad.diff
 quiet snapshot delete copy@s4
 refused 6 "was written to since its snapshot" "$skerry" image import --diff s4.diff copy
 quiet snapshot rollback copy@s3 --yes
@@ -239,7 +241,7 @@ refused 6 "copy is read-only" "$skerry" image import --diff s4.diff copy
 quiet image set copy --access write
 refused 2 "this diff cannot be used" "$skerry" image import --diff bad.diff copy
 grep -q "ends in the middle" refused.out || fail "a difference that was cut off: $(cat refused.out)"
-grep -q "was only partly applied" refused.out || fail "nothing is said of what was imported"
+"$skerry" image export copy - | cmp - model3.img || fail "a difference that was cut off is not undone"
 qemu-io -f raw -c "write 0 512" -c "sleep 60000" "$(of 1 nbd)/copy" >/dev/null 2>&1 &
 guest=$!
 pids+=("$guest")

@@ -90,29 +90,28 @@ imports '.warning | test("not a manifest")' taken.img foreign
 "$skerry" image export vm@monday - 2>&1 | cmp - monday.img || fail "the warning is in the data"
 cli image export vm@monday auto1.diff --diff
 cli image export vm@tuesday auto2.diff --since monday
-corrupt auto1.diff 1000
+corrupt auto1.diff 5000
 cp auto1.diff.manifest corrupt.manifest
 mismatch --diff corrupt bad
 rm corrupt.manifest
 refused 2 'it is a diff' "$skerry" image import auto1.diff bad
 imports '.verified and .warning == null' --diff auto1.diff chain
-imports '.verified and (.warning | test("only by name"))' auto2.diff chain --manifest auto2.diff.manifest
+imports '.verified and .warning == null' auto2.diff chain --manifest auto2.diff.manifest
 
 # ---- Diffs ----
 
 cli image export vm@monday monday.diff --diff --manifest monday.json
 cli image export vm@tuesday tuesday.diff --since monday --manifest tuesday.json
-corrupt monday.diff 1000
+corrupt monday.diff 5000
 mismatch --diff corrupt bad --manifest monday.json
 ! "$skerry" image list | grep '^bad' || fail "a failed import left an image"
 
 cli image import --diff monday.diff restored --manifest monday.json
 mismatch --diff - restored --manifest monday.json <tuesday.diff
-corrupt tuesday.diff 1000
+corrupt tuesday.diff 5000
 mismatch --diff corrupt restored --manifest tuesday.json
-grep -q 'snapshot rollback restored@monday' refused.out || fail "no advice after a corrupt diff"
+holds restored monday.img
 ! "$skerry" snapshot list restored | grep tuesday || fail "a corrupt diff got its snapshot"
-cli snapshot rollback restored@monday --yes
 cli image import --diff tuesday.diff restored --manifest tuesday.json
 holds restored@tuesday tuesday.img
 

@@ -121,6 +121,8 @@ void tool_loop_run(struct loop *l)
     t->io->is_woken = true;
     t->io->call.done = NULL;
     t->io->call.result.code = -ETIMEDOUT;
+    t->io->snapshot.done = NULL;
+    t->io->snapshot.result = -ETIMEDOUT;
 }
 
 void tool_loop_stop(struct loop *l)

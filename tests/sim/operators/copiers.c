@@ -9,6 +9,8 @@
 #include "base/text.h"
 #include "transfer/image_io.h"
 #include "meta/copy.h"
+#include "meta/lineage.h"
+#include "tests/sim/operators/exporters.h"
 #include "tests/sim/run.h"
 #include "tests/sim/cluster/tools.h"
 
@@ -43,7 +45,8 @@ struct copiers {
     struct run *run;
     struct prng prng;
     struct tool *user, *runners[RUNNERS];
-    struct image_io io; /* the user's, like these: */
+    struct exporters *exporters; /* with copies=2, in place of those */
+    struct image_io io;          /* the user's, like these: */
     struct image_ring ring;
     uint8_t found[PLACES];
 
@@ -148,6 +151,18 @@ static int expect(struct copiers *v, const char *name, uint32_t moment, struct p
     return 0;
 }
 
+static void expect_lineage(struct copiers *v, const char *name)
+{
+    const struct map *m = client_map(v->io.way.net.client);
+    const struct map_snapshot *original =
+        map_snapshot_by_name(m, map_image_by_name(m, ORIGINAL)->id, name);
+    const struct map_snapshot *copy = map_snapshot(m, client_handle_snapshot(v->ring.handle));
+
+    if (copy != NULL && original->has_known_origin &&
+        lineage_of(m, copy) != lineage_of(m, original))
+        run_fail(v->run, "snapshot %s of a copy has another lineage than its original", name);
+}
+
 static bool is_any_run(const struct copiers *v)
 {
     return tool_runs(v->runners[0]) || tool_runs(v->runners[1]);
@@ -175,6 +190,7 @@ static int audit(struct copiers *v, const struct transfer *c, struct problem *p)
         snprintf(name, sizeof(name), COPY "@%s", moment_names[moment]);
         if (expect(v, name, moment, p) < 0)
             return -1;
+        expect_lineage(v, moment_names[moment]);
     }
     MARK_IF(v->with_snapshots, copy_has_its_snapshots);
     v->is_doomed = true;
@@ -299,6 +315,8 @@ void copiers_step(struct copiers *v)
     const struct map *m =
         v != NULL && v->user != NULL ? cluster_newest_map(&v->run->cluster) : NULL;
 
+    if (v != NULL && v->exporters != NULL)
+        exporters_step(v->exporters, v->stopping);
     if (m == NULL || m->revision < v->revision)
         return;
     v->revision = m->revision;
@@ -323,6 +341,8 @@ bool copiers_idle(const struct copiers *v)
     const struct map *m = v != NULL ? cluster_newest_map(&v->run->cluster) : NULL;
     struct copy_order o;
 
+    if (v != NULL && v->exporters != NULL)
+        return m != NULL && exporters_are_idle(v->exporters, m);
     return v == NULL || (m != NULL && m->revision >= v->revision && find_copy(m) == NULL &&
                          !copy_order_find(m, COPY, &o) && !tool_runs(v->user) && !is_any_run(v));
 }
@@ -340,6 +360,10 @@ void copiers_setup(struct copiers *v)
 {
     if (v == NULL)
         return;
+    if (run_knob(v->run, KNOB_COPIES, 0) == 2) {
+        v->exporters = exporters_create(v->run, FIRST_HOST);
+        return;
+    }
     v->user = tool_create(v->run, FIRST_HOST);
     for (uint32_t i = 0; i < RUNNERS; i++) {
         v->runners[i] = tool_create(v->run, FIRST_HOST + 2 * (i + 1));
@@ -351,6 +375,7 @@ void copiers_free(struct copiers *v)
 {
     if (v == NULL)
         return;
+    exporters_free(v->exporters);
     tool_free(v->user);
     for (uint32_t i = 0; i < RUNNERS; i++)
         tool_free(v->runners[i]);

@@ -2,7 +2,7 @@
  * Snapshots of an image are copied in the background, again and again, by the real commands (tools.h). Runs are killed,
  * paused and run two at once, and jobs are cancelled.
  *
- * Checked: a copy that has its name has all data, and so has each of its snapshots. No late run changes what its user
+ * Checked: a copy that has its name has all data, and so has each of its snapshots, with its lineage. No late run changes what its user
  * writes to it. After healing each job ends, and no order is left.
  */
 

@@ -8,6 +8,8 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "base/prng.h"
+#include "meta/lineage.h"
 #include "transfer/diff.h"
 #include "tests/unit/cli/diff_input.h"
 
@@ -95,6 +97,68 @@ static void data_beyond_the_end_of_the_image_is_refused(void **state)
     assert_non_null(diff_read_record(&r, &record));
 }
 
+static const char *read_head(uint8_t *bytes, size_t len, struct diff_head *out)
+{
+    struct input in = {.data = bytes, .left = len + 1};
+    struct diff_reader r = {.read = read_input, .arg = &in};
+
+    bytes[len] = 'e';
+    const char *wrong = diff_read_head(&r);
+    *out = r.head;
+    return wrong;
+}
+
+/* So a reader that knows nothing of lineages sees the same diff. */
+static void lineages_are_repeats_of_the_heads_own_records(void **state)
+{
+    static const char plain[] = "rbd diff v1\nf\1\0\0\0at\2\0\0\0bcs\0\0\1\0\0\0\0\0";
+    static const char one[] = "f\1\0\0\0a", zero[] = "s\0\0\1\0\0\0\0\0";
+    const struct diff_head head = {
+        .from = "a", .to = "bc", .size = 65536, .from_lineage = 5, .to_lineage = 2};
+    uint8_t bytes[DIFF_HEAD_MAX + 1];
+    const size_t len = diff_put_head(bytes, &head);
+    size_t at = sizeof(plain) - 1;
+    struct diff_head got;
+
+    (void)state;
+    assert_memory_equal(bytes, plain, at);
+    for (uint32_t bit = 0; bit < DIFF_LINEAGE_BITS; bit++) {
+        const bool is_set = bit == 0 || bit == 2 || bit == 65;
+        const size_t record = (is_set ? sizeof(one) : sizeof(zero)) - 1;
+        assert_memory_equal(bytes + at, is_set ? one : zero, record);
+        at += record;
+    }
+    assert_int_equal(at, len);
+    bytes[len - 1] = 1; /* another size */
+    assert_non_null(read_head(bytes, len, &got));
+    assert_null(read_head(bytes, len - (sizeof(zero) - 1), &got));
+    assert_int_equal(got.from_lineage | got.to_lineage, 0);
+}
+
+static void any_lineages_are_read_back_with_names_of_any_length(void **state)
+{
+    uint8_t bytes[DIFF_HEAD_MAX + 1];
+    struct prng prng;
+    struct diff_head got;
+
+    (void)state;
+    prng_init(&prng, 1);
+    for (uint32_t round = 0; round < 1000; round++) {
+        struct diff_head head = {.size = prng_below(&prng, UINT64_MAX)};
+        if (round % 3 != 0) {
+            memset(head.from, 'f', 1 + prng_below(&prng, META_NAME_MAX - 1));
+            head.from_lineage = 1 + prng_below(&prng, LINEAGE_MAX);
+        }
+        if (round % 3 != 1) {
+            memset(head.to, 't', 1 + prng_below(&prng, META_NAME_MAX - 1));
+            head.to_lineage = 1 + prng_below(&prng, LINEAGE_MAX);
+        }
+        assert_null(read_head(bytes, diff_put_head(bytes, &head), &got));
+        assert_int_equal(got.from_lineage, head.from_lineage);
+        assert_int_equal(got.to_lineage, head.to_lineage);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +166,8 @@ int main(void)
         cmocka_unit_test(what_is_documented_can_be_read),
         cmocka_unit_test(a_stream_that_was_cut_off_is_noticed_wherever_it_was),
         cmocka_unit_test(data_beyond_the_end_of_the_image_is_refused),
+        cmocka_unit_test(lineages_are_repeats_of_the_heads_own_records),
+        cmocka_unit_test(any_lineages_are_read_back_with_names_of_any_length),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@
 #include "io/sim/sim.h"
 #include "meta/level.h"
 #include "meta/map/map_backup.h"
+#include "meta/map/map_session.h"
 #include "volume/bucket/bucket.h"
 #include "volume/room.h"
 #include "volume/trash.h"
@@ -395,6 +396,30 @@ static void a_quota_spares_only_the_group_that_a_backup_is_reading(void **state)
     assert_int_equal(snapshots_that_yield(), all);
 }
 
+static void a_read_snapshot_goes_only_if_a_writer_would_fill_the_disks(void **state)
+{
+    struct map_image images[] = {{.id = 1, .pool = POOL, .pen = 7}, {.id = 2, .pool = POOL}};
+    struct map_snapshot snapshots[] = {{.id = 3, .image = 1, .name = "~read.8"},
+                                       {.id = 4, .image = 2, .name = "~read.9"}};
+    struct map_session session = {.id = 1ull << 32 | 1, .client = 7, .mode = SESSION_WRITING};
+    struct map_client writer = {.id = 7};
+
+    (void)state;
+    world.map.images = images;
+    world.map.snapshots = snapshots;
+    world.map.images_count = world.map.snapshots_count = 2;
+    world.map.sessions = &session;
+    world.map.clients = &writer;
+    world.map.sessions_count = world.map.clients_count = 1;
+    world.said[1].pools_count = 1;
+    world.said[1].pools[0] = (struct wire_room_pool){.pool = POOL, .used = 200 * MIB};
+
+    world.pool.quota = 100 * MIB;
+    assert_int_equal(snapshots_that_yield(), 0);
+    world.said[1].now.left = MIB;
+    assert_int_equal(snapshots_that_yield(), 1 << 3);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -404,6 +429,7 @@ int main(void)
         TEST(deleted_images_count_until_they_are_gone),
         TEST(a_quota_ends_before_the_disks_do),
         TEST(a_quota_spares_only_the_group_that_a_backup_is_reading),
+        TEST(a_read_snapshot_goes_only_if_a_writer_would_fill_the_disks),
         TEST(a_copy_of_the_table_is_its_own),
         TEST(the_trash_is_wanted_when_a_pool_gets_full),
         TEST(a_want_of_room_has_to_last),
