@@ -6,6 +6,7 @@ change once. Two OSDs and the node that asks follow the log with any delay, and 
 twice. A client sends one write, and a write to the middle layer may still be in flight. No layer may be dropped with data.
 
 An object's layers are what every member has: replication is left to pg.py. So a deposed primary's write has no effect.
+absent.py has the disks that are not members.
 """
 
 import itertools
