@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "admin/api/damage.h"
 #include "meta/advice.h"
 
 /* ---- What the request is about ---- */
@@ -145,6 +146,8 @@ static void advise(const struct admin_op *op, const struct meta_call *call, stru
         admin_advise_on_snapshots(op->admin->map, i, p);
     else if (i != NULL && reason == REASON_HAS_CLONES)
         admin_advise_on_clone(op, i, p);
+    else if (call->command.kind == META_OSD_REMOVE && reason == REASON_LAST_COPY)
+        admin_advise_on_damage(op->admin->map, call->command.osd, p);
 }
 
 /* ---- The error ---- */

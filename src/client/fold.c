@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/mutant.h"
 #include "meta/level.h"
+#include "meta/map/map_absent.h"
 
 /*
  * Completes merges and flattens of snapshot layers: asks the primaries whether they have finished,
@@ -18,6 +20,11 @@
  */
 
 enum { FOLD_ASK_S = 3, FOLD_ASK_EACH_MS = 100, FOLD_AGAIN_MS = 200 };
+
+bool client_folds_wait(const struct client *c, uint32_t pool)
+{
+    return map_pool_awaited(c->map, pool) != 0 && RULE(commit_waits_for_absent);
+}
 
 static bool fold_is_ours(const struct client *c, const struct map_layer *l)
 {
@@ -56,7 +63,7 @@ static void fold_on_told(struct meta_call *call)
 {
     struct client *c = container_of(call, struct client, fold.call);
 
-    if (call->result.code != 0 || !c->fold.fence.flattens) {
+    if (call->result.code != 0 || call->result.id == 0 || !c->fold.fence.flattens) {
         fold_wait(c);
         return;
     }
@@ -71,8 +78,18 @@ static void fold_on_asked(struct client_fence *f)
 {
     struct client *c = container_of(f, struct client, fold.fence);
 
-    if (f->result != 0) {
+    if (f->result != 0 || client_folds_wait(c, c->fold.pool)) {
         fold_wait(c); /* another one may be further */
+        return;
+    }
+    if (c->fold.fence.flattens && c->map->level >= META_LEVEL_ABSENT) {
+        c->fold.step =
+            (struct meta_merge_step){.upper = c->fold.layer, .finding = META_MERGE_FLATTENED};
+        fold_submit(c,
+                    &(struct meta_command){
+                        .kind = META_LAYERS_ADVANCE,
+                        .layers_advance = {&c->fold.step, 1, c->fold.pool, c->fold.departures}},
+                    fold_on_told);
         return;
     }
     fold_submit(c,
@@ -121,6 +138,9 @@ void client_folds_see_map(struct client *c)
         return;
     c->fold.is_busy = true;
     c->fold.layer = l->id;
+    c->fold.pool = l->pool;
+    const struct map_pool *pool = map_pool(map, l->pool);
+    c->fold.departures = pool != NULL ? pool->departures : 0;
     if (l->flattens != 0)
         fold_word_event(c, l->flattens);
     c->fold.fence = (struct client_fence){

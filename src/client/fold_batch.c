@@ -10,6 +10,8 @@
  * then commits what the round has found. Nothing is kept from round to round, and the cluster state
  * skips outdated findings. So it is harmless if two nodes ask, or if one stops at any point.
  *
+ * While the pool's merges wait for an absent disk (L10), a round can only drop empty lower layers.
+ *
  * A *cycle* has rounds for all merges in the pools of this node: those in which it has the first
  * primary. The pause between two cycles grows for as long as they find nothing.
  */
@@ -63,6 +65,7 @@ struct fold_batch {
 
     /* The round. */
     uint32_t merges_count, asks_count;
+    uint64_t departures; /* the pool's, when it began */
     struct wire_merge merges[WIRE_MERGES_MAX];
     uint8_t reports[WIRE_MERGES_MAX]; /* a bit for each kind of report that some PG has made */
     struct batch_ask *asks;           /* for each OSD of the map */
@@ -163,6 +166,7 @@ static void batch_ask(struct fold_batch *b, const struct map_pool *pool)
     const struct map *m = b->client->map;
 
     b->pool = pool->id;
+    b->departures = pool->departures;
     b->layer = b->merges[b->merges_count - 1].upper;
     memset(b->reports, 0, sizeof(b->reports));
     b->asks_count = m->osds_count;
@@ -248,14 +252,24 @@ static void batch_step_resting(struct fold_batch *b)
     }
 }
 
+static struct meta_command batch_command(const struct fold_batch *b, uint32_t count)
+{
+    if (b->client->map->level < META_LEVEL_ABSENT)
+        return (struct meta_command){.kind = META_MERGES_ADVANCE,
+                                     .merges_advance = {b->steps, count}};
+    return (struct meta_command){.kind = META_LAYERS_ADVANCE,
+                                 .layers_advance = {b->steps, count, b->pool, b->departures}};
+}
+
 static void batch_step_asking(struct fold_batch *b)
 {
+    const bool waits = client_folds_wait(b->client, b->pool);
     uint32_t count = 0;
 
     batch_free_asks(b);
     for (uint32_t i = 0; i < b->merges_count; i++) {
         const enum meta_merge_finding finding = finding_of(b->reports[i]);
-        if (finding != 0)
+        if (finding != 0 && (!waits || finding == META_MERGE_LOWER_EMPTY))
             b->steps[count++] =
                 (struct meta_merge_step){b->merges[i].upper, b->merges[i].lower, finding};
     }
@@ -263,9 +277,7 @@ static void batch_step_asking(struct fold_batch *b)
     if (count == 0)
         batch_move(b, BATCH_RESTING);
     else
-        batch_submit(b, BATCH_COMMITTING,
-                     (struct meta_command){.kind = META_MERGES_ADVANCE,
-                                           .merges_advance = {b->steps, count}});
+        batch_submit(b, BATCH_COMMITTING, batch_command(b, count));
 }
 
 /* Other nodes learn of a commit from the next entry, so one follows that changes nothing. */

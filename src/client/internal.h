@@ -330,7 +330,10 @@ struct client {
         struct loop_timer timer;
         bool is_busy;
         uint32_t layer;
-        char event[160];          /* for when it was flattened */
+        char event[160]; /* for when it was flattened */
+        uint32_t pool;
+        uint64_t departures; /* the pool's, when the primaries were first asked */
+        struct meta_merge_step step;
         struct fold_batch *batch; /* NULL: no map has had a layer */
     } fold;
     struct list pens;
@@ -511,6 +514,8 @@ void client_fence_free(struct client_fence *f); /* what it has allocated */
 
 /* fold.c */
 void client_folds_open(struct client *c);
+/* The pool's merges and flattens must not end now, for the sake of an absent disk (L10). */
+bool client_folds_wait(const struct client *c, uint32_t pool);
 void client_folds_see_map(struct client *c);
 
 /* fold_batch.c */

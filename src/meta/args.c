@@ -106,13 +106,43 @@ static const struct meta_arg merges_advance_fields[] = {
     ARG_LIST(merges_advance, steps, merge_step_fields, META_MERGE_STEPS_MAX),
 };
 
-static void merges_advance_validate(const struct meta_command *c, struct meta_result *r)
+static void steps_validate(const struct meta_merge_step *steps, uint32_t count,
+                           enum meta_merge_finding last, struct meta_result *r)
 {
-    for (uint32_t i = 0; i < c->merges_advance.steps_count; i++) {
-        const uint32_t finding = c->merges_advance.steps[i].finding;
-        if (finding < META_MERGE_LOWER_USED || finding > META_MERGE_UPPER_EMPTY)
+    for (uint32_t i = 0; i < count; i++) {
+        if (steps[i].finding < META_MERGE_LOWER_USED || steps[i].finding > last)
             meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid step of a merge");
     }
+}
+
+static void merges_advance_validate(const struct meta_command *c, struct meta_result *r)
+{
+    steps_validate(c->merges_advance.steps, c->merges_advance.steps_count, META_MERGE_UPPER_EMPTY,
+                   r);
+}
+
+/* ---- layers_advance, pool_shortage ---- */
+
+static const struct meta_arg layers_advance_fields[] = {
+    ARG_LIST(layers_advance, steps, merge_step_fields, META_MERGE_STEPS_MAX),
+    ARG(layers_advance, pool),
+    ARG(layers_advance, departures),
+};
+
+static void layers_advance_validate(const struct meta_command *c, struct meta_result *r)
+{
+    steps_validate(c->layers_advance.steps, c->layers_advance.steps_count, META_MERGE_FLATTENED, r);
+}
+
+static const struct meta_arg pool_shortage_fields[] = {
+    ARG(pool_shortage, pool),
+    ARG(pool_shortage, needs_space),
+};
+
+static void pool_shortage_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->pool_shortage.pool == 0)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no pool is named");
 }
 
 /* ---- snapshot_inherit ---- */

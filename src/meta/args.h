@@ -201,6 +201,7 @@ enum meta_merge_finding {
     META_MERGE_LOWER_USED = 1,
     META_MERGE_LOWER_EMPTY,
     META_MERGE_UPPER_EMPTY,
+    META_MERGE_FLATTENED, /* only in META_LAYERS_ADVANCE: `upper` has all that is below it */
 };
 
 struct meta_merge_step {
@@ -214,6 +215,21 @@ enum { META_MERGE_STEPS_MAX = 256 };
 struct meta_merges_advance {
     const struct meta_merge_step *steps;
     uint32_t steps_count;
+};
+
+/* The same for merges and flattens of one pool. It is refused if the pool has had other departures
+ * than when the primaries were asked (L10). */
+struct meta_layers_advance {
+    const struct meta_merge_step *steps;
+    uint32_t steps_count;
+    uint32_t pool;
+    uint64_t departures;
+};
+
+/* Sets a pool's `needs_space`. The result's id is 1 if that has changed it. */
+struct meta_pool_shortage {
+    uint32_t pool;
+    bool needs_space;
 };
 
 /* An import or a copy records where its snapshot came from: see struct map_snapshot. */
@@ -319,6 +335,8 @@ struct meta_image_admit {
     X(META_WRITER_REPORT, writer_report, META_LEVEL_LOCKOUT) \
     X(META_IMAGE_ADMIT, image_admit, META_LEVEL_LOCKOUT) \
     X(META_SNAPSHOT_INHERIT, snapshot_inherit, META_LEVEL_LINEAGE) \
+    X(META_LAYERS_ADVANCE, layers_advance, META_LEVEL_ABSENT) \
+    X(META_POOL_SHORTAGE, pool_shortage, META_LEVEL_ABSENT) \
     /* end of the list */
 /* clang-format on */
 

@@ -11,6 +11,9 @@ enum { SPACE_TRASH_PART = 5 };
 /* The snapshots of backups are dropped below a tenth; those that are being read, below a fiftieth. */
 enum { SPACE_BACKUP_PART = 10, SPACE_BACKUP_READ_PART = 50 };
 
+/* Merges and flattens stop waiting for an absent disk below a tenth. */
+enum { SPACE_MERGE_PART = 10 };
+
 /* Of the `capacity` that an OSD has for clients, what moves and rebuilds must leave free so that no trash is purged. */
 uint64_t space_kept_from_moves(const struct map *m, const struct map_osd *osd, uint64_t capacity);
 

@@ -29,7 +29,7 @@ static bool holes_are_known(struct osd *o, uint64_t id, uint64_t image)
     const struct osd_pg *pg = osd_pg_find(o, id);
 
     return pg != NULL && osd_pg_acting(pg) && !store_unknown_in(o->store, id, image) &&
-           (osd_leased(pg) || !RULE(lease_for_holes));
+           osd_pg_damaged_layer(pg, image) == 0 && (osd_leased(pg) || !RULE(lease_for_holes));
 }
 
 /* For how long nobody else writes to the image, or rolls it back; 0: who knows. */

@@ -349,8 +349,8 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
 
     if (result == 0)
         result = osd_admit_object(pg, &io);
-    if (result == 0 && osd_admit_is_held(pg, &io))
-        result = -EAGAIN;
+    if (result == 0)
+        result = osd_admit_contents(pg, &io);
     struct osd_read *r = result == 0 ? pool_get(&o->reads_pool) : NULL;
 
     if (r == NULL) {

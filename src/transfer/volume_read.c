@@ -5,6 +5,7 @@
 #include "base/layer.h"
 #include "base/pool.h"
 #include "base/prng.h"
+#include "meta/map/map_absent.h"
 
 enum {
     SPANS_MAX = 1 << 20, /* the most spans in memory; any more need another listing */
@@ -131,15 +132,19 @@ static uint64_t layout_of(struct listing *l, const struct map_image *i)
     uint64_t a = layer_of(m, i, l->delta->snapshot);
     uint64_t b = l->delta->since != 0 ? layer_of(m, i, l->delta->since) : 0;
 
+    /* Merges may wait for an absent disk for days, so the listing goes on beside them. Most of them
+     * have moved nothing yet, and the hash shows when one begins to. */
+    const bool are_waiting = map_pool_awaited(m, i->pool) != 0;
+
     l->merges = 0;
     while (a != b) {
         uint64_t *higher = a > b ? &a : &b;
         const struct map_layer *layer = map_layer(m, store_layer_number(*higher));
-        l->merges += layer != NULL && layer->folds;
+        l->merges += layer != NULL && (are_waiting ? map_layer_moves_down(layer) : layer->folds);
         layout = mix64(layout ^ *higher) + l->merges;
         *higher = map_layer_below(m, *higher);
     }
-    return l->merges > 0 && !l->visitor->ignores_merges ? 0 : layout | 1;
+    return l->merges > 0 && !l->visitor->ignores_merges && !are_waiting ? 0 : layout | 1;
 }
 
 static int refresh_layout(struct listing *l, uint64_t *layout, struct problem *p)

@@ -19,7 +19,7 @@ struct volume_visitor {
     int (*visit)(void *arg, uint64_t file, uint64_t from, uint64_t end, struct problem *p);
     int (*tick)(void *arg, struct problem *p); /* optional: called before each request to an OSD */
     void *arg;
-    bool ignores_merges; /* do not wait for layer merges; allowed only without `since` */
+    bool ignores_merges; /* do not wait for layer merges */
 };
 
 /* Calls visitor->visit() in order for file ranges that cover all changes from the object number

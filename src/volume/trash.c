@@ -227,6 +227,7 @@ static void trash_on_timer(struct loop_timer *timer)
     }
     trash_step(t, now);
     yield_look(&t->yield);
+    shortage_look(&t->shortage);
 }
 
 void trash_open(struct trash *t, const struct room *room, struct client *client,
@@ -237,6 +238,7 @@ void trash_open(struct trash *t, const struct room *room, struct client *client,
     t->meta = meta;
     t->node = node;
     t->yield = (struct yield){.room = room, .meta = meta, .node = node};
+    t->shortage = (struct shortage){.room = room, .meta = meta, .node = node};
     t->garbage.config = (struct volumes_config){
         .loop = room->loop, .net = room->net, .client = client, .meta = meta};
     loop_timer_init(&t->timer, trash_on_timer);

@@ -19,6 +19,7 @@
 #include "meta/state/state.h"
 #include "volume/garbage.h"
 #include "volume/room.h"
+#include "volume/shortage.h"
 #include "volume/yield.h"
 
 enum { TRASH_WANT_MS = 300000 };
@@ -59,6 +60,7 @@ struct trash {
     uint64_t settled_ns;
     uint32_t turn; /* place of the pool that is asked first: one may have nothing to give */
     struct yield yield;
+    struct shortage shortage;
 };
 
 /* Does the pool want room that images in its trash may have? Pure. */

@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/pool.h"
+#include "admin/api/damage.h"
 #include "admin/api/host.h"
 #include "meta/level.h"
 
@@ -312,7 +313,7 @@ static void admin_ok_to_stop(struct admin_op *op)
     struct admin *a = op->admin;
     struct stop s = {.map = a->map};
     char why[STATUS_TEXT_MAX], warning[STATUS_TEXT_MAX];
-    json_t *pools = NULL, *hosts = NULL, *report = NULL;
+    json_t *pools = NULL, *hosts = NULL, *report = NULL, *damage = NULL;
 
     if (!admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
         return;
@@ -322,6 +323,7 @@ static void admin_ok_to_stop(struct admin_op *op)
             op, &(struct dependents_subject){DEPENDENTS_OF_NODES, .nodes = s.nodes});
         hosts = list_last_paths(report);
         pools = list_last_copies(&s);
+        damage = admin_list_damage(s.map, s.osds);
         count_pgs(&s);
         count_voters(&s, a);
     }
@@ -347,6 +349,7 @@ static void admin_ok_to_stop(struct admin_op *op)
                   (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked, "pgs_without_copy",
                   (json_int_t)s.last, "pools_last_copy", pools, "warning", warns ? warning : NULL,
                   "cluster_ok", cluster_ok, "nvme_hosts", hosts);
+    json_object_set_new(verdict, "damaged_if_lost", damage);
     json_object_update_new(verdict, report);
     admin_answer(op, 200, admin_stop_judge_keys(op, verdict));
 }

@@ -14,6 +14,7 @@
 
 #include "base/pool.h"
 #include "meta/level.h"
+#include "meta/map/map_absent.h"
 
 enum {
     COMMIT_MS = 400,           /* of a layer that is committed by itself (client/fold.c) */
@@ -25,7 +26,39 @@ struct listing {
     const struct job_view *view;
     uint32_t flattens, merges;
     const char **pool_obstacles;
+    struct absence {
+        char text[128]; /* empty: the pool's jobs wait for no disk */
+    } * absences;       /* for each pool */
 };
+
+static struct absence *find_absences(const struct map *m)
+{
+    struct absence *all = mem_zalloc((m->pools_count + (size_t)1) * sizeof(*all));
+
+    for (uint32_t i = 0; i < m->pools_count; i++) {
+        const struct map_osd *osd = map_osd(m, map_pool_awaited(m, m->pools[i].id));
+        if (osd != NULL)
+            snprintf(all[i].text, sizeof(all[i].text),
+                     "osd.%u %s, and its data would be needed after one more failure", osd->id,
+                     osd->up ? "has not caught up" : "is down");
+    }
+    return all;
+}
+
+static void listing_end(struct listing *s)
+{
+    free(s->pool_obstacles);
+    free(s->absences);
+}
+
+/* NULL: the job waits for no absent disk. */
+static const char *find_absence(const struct listing *s, const struct map_layer *l)
+{
+    const struct map_pool *pool = map_pool(s->view->map, l->pool);
+    const char *text = pool != NULL ? s->absences[pool - s->view->map->pools].text : "";
+
+    return text[0] != '\0' ? text : NULL;
+}
 
 static struct listing listing_begin(const struct job_view *view)
 {
@@ -35,8 +68,10 @@ static struct listing listing_begin(const struct job_view *view)
         s.flattens += view->map->layers[i].flattens != 0;
         s.merges += view->map->layers[i].folds;
     }
-    if (s.flattens > 0 || s.merges > 0)
+    if (s.flattens > 0 || s.merges > 0) {
         s.pool_obstacles = job_pool_obstacles(view->map);
+        s.absences = find_absences(view->map);
+    }
     return s;
 }
 
@@ -60,6 +95,8 @@ static void set_progress(const struct listing *s, const struct map_layer *l, str
     const struct probes *probes = s->view->probes;
 
     job->obstacle = find_obstacle(s, l);
+    if (job->obstacle == NULL && (job->obstacle = find_absence(s, l)) != NULL)
+        return; /* it is meant to wait, so it does not stall */
     if (probes == NULL || (job->obstacle == NULL && !probes->all_report))
         return; /* a node that does not report may be at work */
     job->patience_ms = JOB_PATIENCE_MS + probes->period_ns / NS_PER_MS;
@@ -116,7 +153,7 @@ static void list_flattens(const struct job_view *view, struct job_list *list)
         set_progress(&s, l, &job);
         job_add(list, &job, "copying shared data into the clone");
     }
-    free(s.pool_obstacles);
+    listing_end(&s);
 }
 
 const struct job_kind job_kind_flatten = {
@@ -164,7 +201,8 @@ static void add_merge(const struct listing *s, const struct map_layer *l, uint64
         map_subject(m, image, name);
     struct job job = job_make(list, l->id, name);
     set_progress(s, l, &job);
-    if (every_ms != 0) /* by then, its schedule has deleted the next snapshot */
+    /* By then, its schedule has deleted the next snapshot. */
+    if (every_ms != 0 && find_absence(s, l) == NULL)
         job.behind_ms = every_ms > BEHIND_MS_MIN ? every_ms : BEHIND_MS_MIN;
     if (s->merges > 1)
         snprintf(queue, sizeof(queue), "; %u merges take turns on the disks", s->merges);
@@ -183,7 +221,7 @@ static void list_merges(const struct job_view *view, struct job_list *list)
             add_merge(&s, l, owners[i] != 0 ? owners[i] : l->root, list);
     }
     free(owners);
-    free(s.pool_obstacles);
+    listing_end(&s);
 }
 
 const struct job_kind job_kind_merge = {

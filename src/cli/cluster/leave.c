@@ -292,10 +292,30 @@ static void say_all_pools(struct cli *c, struct problem *p)
     json_decref(reply);
 }
 
+/* Before disks are removed as lost. A refusal has space for only some of these names. */
+static void announce_damage(struct cli *c)
+{
+    struct problem ignored;
+    json_t *reply;
+
+    if (c->json || cli_value(c, "--lost") == NULL ||
+        ask_if(c, c->args[0], "ok-to-stop", &reply, &ignored) < 0)
+        return;
+    const json_t *names = json_object_get(reply, "damaged_if_lost");
+    if (json_array_size(names) > 0)
+        printf("Without %s, these have data that cannot be read until it is overwritten:\n",
+               c->args[0]);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        printf("  %s\n", json_string_value(json_array_get(names, i)));
+    fflush(stdout);
+    json_decref(reply);
+}
+
 int cli_osd_remove(struct cli *c, struct problem *p)
 {
     json_t *reply;
 
+    announce_damage(c);
     if (remove_osd(c, c->args[0], cli_value(c, "--lost") != NULL, &reply, p) < 0) {
         say_all_pools(c, p);
         return -1;
@@ -591,6 +611,7 @@ static int remove_with_disks(struct cli *c, const json_t *report, struct problem
 
     if (osds_of(c, c->args[0], &osds, p) < 0)
         return -1;
+    announce_damage(c);
     while (removed < json_array_size(osds) &&
            remove_osd(c, json_string_value(json_array_get(osds, removed)), lost, &reply, p) == 0) {
         pgs_lost += cli_number_of(reply, NULL, "pgs_lost");

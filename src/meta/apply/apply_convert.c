@@ -36,6 +36,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "base/text.h"
+#include "meta/apply/apply_absent.h"
 #include "meta/convert.h"
 #include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
@@ -421,6 +422,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
     i.root = x.copy.root;
     i.pool = x.copy.pool;
     i.head = x.copy.head;
+    i.first_fill = x.copy.first_fill;
     i.epoch = x.copy.epoch;
     if (state_volume_get(s, i.volume, &volume)) {
         i.epoch = 1 + (x.image.epoch > i.epoch ? x.image.epoch : i.epoch);
@@ -428,6 +430,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
         state_volume_put(s, &volume);
     }
     state_image_put(s, &i);
+    apply_root_filled(s, i.root);
     x.note.first_id = x.note.first_id != 0 ? x.note.first_id : x.image.id;
     x.note.id = i.id;
     x.note.copy = 0;

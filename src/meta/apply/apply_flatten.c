@@ -10,6 +10,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
+#include "meta/apply/apply_absent.h"
 #include "meta/state/state_internal.h"
 
 /* The newest layer that both lie on. The number of a layer is higher than those of all below. */
@@ -91,6 +93,10 @@ static void flatten_begin(struct meta_state *s, const struct meta_command *c,
     else if (!lowest_own(s, i, &l) || l.parent == MAP_NO_LAYER)
         meta_refuse(r, -EINVAL, REASON_NOT_A_CLONE, "%.64s needs no other image any more",
                     apply_image_title(s, i, &v));
+    else if (apply_layer_lies_on_damage(s, &l) && RULE(damaged_layer_stays))
+        meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
+                    "%.64s shares data that was damaged when a disk was lost",
+                    apply_image_title(s, i, &v));
     if (r->code != 0)
         return;
     l.flattens = i->id;
@@ -123,21 +129,28 @@ void apply_image_flatten(struct meta_state *s, const struct meta_command *c, str
 }
 
 /* All that showed through from below is in it. */
-void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
-                           struct meta_result *r)
+bool apply_flatten_commit(struct meta_state *s, uint32_t number)
 {
-    struct map_layer l = {0};
+    struct map_layer l;
 
-    if (c->layer > UINT32_MAX || !state_layer_get(s, (uint32_t)c->layer, &l) || l.flattens == 0) {
-        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being flattened",
-                    (unsigned long long)c->layer);
-        return;
-    }
+    if (!state_layer_get(s, number, &l) || l.flattens == 0)
+        return false;
     const uint32_t below = l.parent;
     l.parent = MAP_NO_LAYER;
     l.flattens = l.flattens_ms = 0;
     state_layer_put(s, &l);
+    apply_layer_filled(s, l.root, l.id);
     apply_layers_tidy(s, l.root, below);
     apply_hidden_collect(s, l.root);
-    r->id = l.id;
+    return true;
+}
+
+void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r)
+{
+    if (c->layer <= UINT32_MAX && apply_flatten_commit(s, (uint32_t)c->layer))
+        r->id = c->layer;
+    else
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being flattened",
+                    (unsigned long long)c->layer);
 }

@@ -23,6 +23,7 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
+#include "meta/apply/apply_absent.h"
 #include "meta/convert.h"
 #include "meta/level.h"
 #include "meta/snapshot_name.h"
@@ -60,6 +61,13 @@ static bool layer_is_folding(struct meta_state *s, uint64_t root, uint32_t numbe
     return folds;
 }
 
+/* A merge would spread the damage to the blocks of the other layer (apply_absent.c). */
+static bool is_either_damaged(struct meta_state *s, const struct map_layer *child)
+{
+    return (child->fill.is_damaged || apply_layer_is_damaged(s, child->root, child->parent)) &&
+           RULE(damaged_layer_stays);
+}
+
 /* True: it is gone, and its parent may have nothing to do any more. A child that gets what it lacks
  * (apply_flatten.c) will not need this one. */
 static bool layer_tidy(struct meta_state *s, uint64_t root, uint32_t number)
@@ -75,7 +83,7 @@ static bool layer_tidy(struct meta_state *s, uint64_t root, uint32_t number)
         state_layer_delete(s, number);
     } else if ((count == 1 || (count > 1 && MUTANT(fold_of_two))) &&
                state_layer_get(s, (uint32_t)above[0], &child) && child.flattens == 0 &&
-               child.lower != MAP_LOWER_EMPTY &&
+               child.lower != MAP_LOWER_EMPTY && !is_either_damaged(s, &child) &&
                ((!layer_is_folding(s, root, number) && !layer_is_folding(s, root, child.id)) ||
                 MUTANT(folds_meet))) {
         child.folds = true;
@@ -584,6 +592,7 @@ static void merge_drop_upper(struct meta_state *s, const struct map_layer *l)
         }
     }
     state_layer_delete(s, l->id);
+    apply_layer_filled(s, l->root, l->parent);
     tidy_around(s, l->root, l->parent);
 }
 
@@ -637,6 +646,26 @@ void apply_merges_advance(struct meta_state *s, const struct meta_command *c, st
 {
     for (uint32_t n = 0; n < c->merges_advance.steps_count; n++)
         r->id += merge_advance(s, &c->merges_advance.steps[n]);
+}
+
+void apply_layers_advance(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_layers_advance *a = &c->layers_advance;
+    struct map_layer l;
+    struct map_pool p;
+
+    if (!state_pool_get(s, a->pool, &p) ||
+        (p.departures != a->departures && RULE(finding_predates_departure))) {
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "a disk has left the pool meanwhile");
+        return;
+    }
+    for (uint32_t n = 0; n < a->steps_count; n++) {
+        const struct meta_merge_step *step = &a->steps[n];
+        if (!state_layer_get(s, step->upper, &l) || l.pool != a->pool)
+            continue;
+        r->id += step->finding == META_MERGE_FLATTENED ? apply_flatten_commit(s, l.id)
+                                                       : merge_advance(s, step);
+    }
 }
 
 void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

@@ -15,9 +15,12 @@
 
 #include "base/check.h"
 #include "base/plural.h"
+#include "base/pool.h"
 #include "base/text.h"
+#include "meta/apply/apply_absent.h"
 #include "meta/apply/apply_disk.h"
 #include "meta/level.h"
+#include "meta/map/map_absent.h"
 #include "meta/pool_rule.h"
 #include "meta/state/state_internal.h"
 
@@ -100,48 +103,6 @@ static uint32_t count_dependent(struct meta_state *s, const uint64_t *pgs, uint3
         dependent += map_pg_needs(&g, &pool, osd) || may_hold_missed(s, &g, osd);
     }
     return dependent;
-}
-
-enum { HEIR_NONE, HEIR_UP, HEIR_WANTED, HEIR_WITH_COPY };
-
-/* How well the OSD would do, and up to which version it has everything. */
-static int rank_heir(const struct map_pg *g, const struct map_osd *o, uint64_t *version)
-{
-    *version = 0;
-    for (uint8_t i = 0; i < g->stale_count; i++) {
-        if (g->stale[i].osd != o->id || o->failed)
-            continue;
-        *version = g->stale[i].version;
-        return HEIR_WITH_COPY;
-    }
-    for (uint8_t i = 0; i < g->target_count; i++) {
-        if (g->target[i] == o->id && o->up)
-            return HEIR_WANTED;
-    }
-    return o->up ? HEIR_UP : HEIR_NONE;
-}
-
-/*
- * Who goes on with a PG of which the last copy that counts is lost: the newest one there is, also
- * when it is down, for then only who removes it too gives up what it has. If there is none, somebody
- * who is up begins with nothing.
- */
-static uint32_t find_heir(const struct map_osd *osds, uint32_t count, const struct map_pg *g,
-                          uint32_t lost)
-{
-    uint64_t newest = 0, version = 0;
-    uint32_t heir = 0;
-    int best = HEIR_NONE;
-
-    for (uint32_t i = 0; i < count; i++) {
-        int rank = osds[i].id == lost ? HEIR_NONE : rank_heir(g, &osds[i], &version);
-        if (rank < best || (rank == best && (heir != 0 && version <= newest)) || rank == HEIR_NONE)
-            continue;
-        heir = osds[i].id;
-        best = rank;
-        newest = version;
-    }
-    return heir;
 }
 
 static uint32_t count_others_up(struct meta_state *s, const struct map_pg *g, uint32_t osd)
@@ -286,8 +247,12 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
 static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, uint32_t pgs_count,
                        const struct map_osd *osds, uint32_t osds_count, struct meta_result *r)
 {
+    bool *is_lost = mem_zalloc(osds_count + (size_t)1);
     uint32_t damaged_pool = 0;
 
+    for (uint32_t i = 0; i < osds_count; i++)
+        is_lost[i] = osds[i].id == osd;
+    apply_damage_of_heirs(s, osd, osds, is_lost, osds_count);
     for (uint32_t i = 0; i < pgs_count; i++) {
         struct map_pg g;
         bool found = state_pg_get(s, pgs[i], &g);
@@ -295,12 +260,13 @@ static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, 
         const bool is_last = is_last_copy(s, &g, osd),
                    is_alone = is_last && g.set_count == 1 && g.set[0] == osd;
         r->id += is_last;
-        apply_pg_forget(s, &g, osd, is_alone ? find_heir(osds, osds_count, &g, osd) : 0);
+        apply_pg_forget(s, &g, osd, is_alone ? map_pg_heir(&g, osds, is_lost, osds_count) : 0);
         if (is_last && pgs[i] >> 32 != damaged_pool) {
             damaged_pool = (uint32_t)(pgs[i] >> 32);
             apply_loss_in_pool(s, damaged_pool);
         }
     }
+    free(is_lost);
 }
 
 static bool is_any_up(const struct map_osd *osds, uint32_t count)

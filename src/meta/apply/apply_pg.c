@@ -17,8 +17,10 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "meta/apply/apply_absent.h"
 #include "meta/apply/apply_sites.h"
 #include "meta/level.h"
+#include "meta/map/map_absent.h"
 #include "meta/space.h"
 #include "meta/state/state_internal.h"
 
@@ -251,9 +253,11 @@ void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint3
 {
     bool is_member = has(g->set, g->set_count, osd);
 
-    if (!is_member && !has(g->target, g->target_count, osd) && map_pg_stale(g, osd) == NULL)
+    if (!is_member && !has(g->target, g->target_count, osd) && map_pg_stale(g, osd) == NULL &&
+        map_pg_former(g, osd) == NULL)
         return;
     stale_remove(g, osd);
+    apply_absent_remove(g, osd);
     g->target_count = list_without(g->target, g->target_count, osd);
     g->set_count = list_without(g->set, g->set_count, osd);
     if (g->set_count == 0) {
@@ -261,6 +265,9 @@ void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint3
         g->set[0] = heir;
         g->set_count = 1;
         g->activated = 0;
+        for (uint8_t i = 0; i < g->stale_count; i++)
+            apply_absent_forget_row(s, g, g->stale[i].osd);
+        apply_absent_remove(g, heir);
         memset(g->stale, 0, sizeof(g->stale));
         g->stale_count = 0;
     }
@@ -473,12 +480,13 @@ static bool pg_switch(struct meta_state *s, struct map_pg *g, const struct meta_
     return true;
 }
 
-static bool pg_forget_stale(struct map_pg *g, const struct meta_pg_change *c)
+static bool pg_forget_stale(struct meta_state *s, struct map_pg *g, const struct meta_pg_change *c)
 {
     uint8_t before = g->stale_count;
 
     if (c->epoch != g->epoch || c->set_count != 1 || has(g->set, g->set_count, c->set[0]))
         return false;
+    apply_absent_forget_row(s, g, c->set[0]);
     stale_remove(g, c->set[0]);
     return g->stale_count < before;
 }
@@ -574,7 +582,7 @@ static bool pg_change(struct meta_state *s, struct map_pg *g, const struct meta_
     case META_PG_SWITCH:
         return pg_switch(s, g, c);
     case META_PG_FORGET_STALE:
-        return pg_forget_stale(g, c);
+        return pg_forget_stale(s, g, c);
     case META_PG_EXPEL:
         return pg_expel(s, g, c);
     case META_PG_DOUBT:
@@ -620,8 +628,10 @@ void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct 
             continue;
         if (c->changes[i].kind == META_PG_DOUBT)
             apply_doubts_of_split(s, &c->changes[i], pg_doubt);
+        const struct map_pg before = g;
         if (!pg_turn_to_site(s, &sites, &g, &c->changes[i]) && !pg_change(s, &g, &c->changes[i]))
             continue;
+        apply_absent_see_set(s, &g, &before);
         state_pg_put(s, &g);
         r->id++;
     }

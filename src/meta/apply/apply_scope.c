@@ -443,6 +443,8 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_DISKS_RECORD] = nodes_only,
     [META_OSDS_WITHHOLD] = nodes_only,
     [META_MERGES_ADVANCE] = nodes_only,
+    [META_LAYERS_ADVANCE] = nodes_only,
+    [META_POOL_SHORTAGE] = nodes_only,
     [META_POOL_DEFINE] = nodes_only,
     [META_POOL_REGROUPED] = nodes_only,
 };

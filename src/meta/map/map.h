@@ -132,6 +132,8 @@ struct map_pool {
     bool regroups;  /* the leader is to form its teams anew, whatever that moves */
     char lead
         [META_NAME_MAX]; /* where its primaries should be (map_osd_is_lead()); empty: anywhere */
+    uint64_t departures; /* counts the members that have left a PG short (apply_absent.c) */
+    bool needs_space; /* so its merges and flattens do not wait for absent disks (map_absent.h) */
 };
 
 static inline uint32_t map_pool_per_domain(const struct map_pool *p)
@@ -177,6 +179,17 @@ struct map_pg {
     uint32_t target[META_MEMBERS_MAX];
     uint32_t holders[META_MEMBERS_MAX]; /* by position: who has it in S, or had it last (E2) */
     struct map_stale stale[META_STALE_MAX];
+    /* Replicas that have left S and may still have data. `version` is the pool's `departures` then. */
+    struct map_stale former[META_REPLICAS_MAX + 1];
+    uint8_t former_count;
+    bool is_damaged; /* the pool's damaged layers are unreadable here (map_absent.h) */
+};
+
+/* What merges and flattens have done to a layer (apply_absent.c). */
+struct map_fill {
+    uint64_t
+        filled; /* one more than the pool's `departures` when the last one ended; 0: none has */
+    bool is_damaged; /* an heir of some PG lacks its result */
 };
 
 struct map_image {
@@ -206,6 +219,7 @@ struct map_image {
     uint32_t source_snapshot; /* 0: from the live image */
     /* This head stays empty throughout this epoch, in which nobody may write (apply_provision.c). */
     uint32_t idle_head, idle_epoch;
+    struct map_fill first_fill; /* of a root: that of its first layer */
 };
 
 /* A machine that uses images: a node, a client host, or any other by its address. */
@@ -309,6 +323,7 @@ struct map_layer {
     uint32_t pool;
     bool is_volume;
     uint8_t lower; /* enum map_lower */
+    struct map_fill fill;
 };
 
 #define MAP_NO_LAYER UINT32_MAX

@@ -54,10 +54,13 @@ struct readers readers_find(const struct map *m, const uint64_t *layers, uint32_
     struct readers r = {.images =
                             mem_zalloc((m->images_count + (size_t)1) * sizeof(struct map_image *))};
 
+    r.snapshots = mem_zalloc((m->snapshots_count + (size_t)1) * sizeof(struct map_snapshot *));
     for (const struct map_snapshot *t = m->snapshots; t < m->snapshots + m->snapshots_count; t++) {
         const struct map_image *image = map_image(m, t->image);
-        if (image != NULL && is_affected(&a, t->root, t->layer))
+        if (image != NULL && is_affected(&a, t->root, t->layer)) {
             r.images[image - m->images] = image;
+            r.snapshots[r.snapshots_count++] = t;
+        }
     }
     for (uint32_t i = 0; i < m->images_count; i++) {
         const struct map_image *image = &m->images[i];
@@ -73,6 +76,7 @@ struct readers readers_find(const struct map *m, const uint64_t *layers, uint32_
 void readers_free(struct readers *r)
 {
     free(r->images);
+    free(r->snapshots);
     *r = (struct readers){.count = 0};
 }
 

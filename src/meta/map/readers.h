@@ -14,6 +14,8 @@
 struct readers {
     const struct map_image **images; /* in the map's order, each once */
     uint32_t count;
+    const struct map_snapshot **snapshots; /* those of theirs that read such a layer */
+    uint32_t snapshots_count;
 };
 
 /*

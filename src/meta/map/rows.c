@@ -72,9 +72,9 @@ static void put_stale(struct pack *p, const struct map_stale *rows, uint8_t coun
     }
 }
 
-static uint8_t get_stale(struct unpack *u, struct map_stale *rows)
+static uint8_t get_stale(struct unpack *u, struct map_stale *rows, size_t size)
 {
-    uint32_t count = unpack_array(u, META_STALE_MAX);
+    uint32_t count = unpack_array(u, (uint32_t)(size / sizeof(*rows)));
 
     for (uint32_t i = 0; i < count; i++) {
         unpack_array_exact(u, 2);
@@ -172,7 +172,7 @@ static void get_column(struct unpack *u, const struct column *c, void *item)
         *count = get_ids(u, at);
         return;
     case COLUMN_STALE:
-        *count = get_stale(u, at);
+        *count = get_stale(u, at, c->size);
         return;
     case COLUMN_CLAIMS:
         *count = get_claims(u, at);

@@ -393,13 +393,13 @@ static void stale_print(const struct map_stale *rows, uint8_t count, char dst[LI
     pairs_end(dst, at);
 }
 
-static uint8_t stale_scan(const char *text, struct map_stale *rows)
+static uint8_t stale_scan(const char *text, struct map_stale *rows, size_t size)
 {
     uint64_t osd;
     uint8_t count = 0;
 
     while (*text != '\0') {
-        check(count < META_STALE_MAX);
+        check(count < size / sizeof(*rows));
         pair_scan(&text, &osd, &rows[count].version);
         rows[count++].osd = (uint32_t)osd;
     }
@@ -500,7 +500,7 @@ static void read_column(sqlite3_stmt *st, int at, const struct column *c, void *
         *count = ids_scan((const char *)sqlite3_column_text(st, at), member);
         break;
     case COLUMN_STALE:
-        *count = stale_scan((const char *)sqlite3_column_text(st, at), member);
+        *count = stale_scan((const char *)sqlite3_column_text(st, at), member, c->size);
         break;
     case COLUMN_CLAIMS:
         *count = claims_scan((const char *)sqlite3_column_text(st, at), member);

@@ -105,6 +105,8 @@ static const struct column pool_columns[] = {
     {"teams", COLUMN_INTEGER, POOL(teams), .level = META_LEVEL_PLACEMENT},
     {"regroups", COLUMN_BOOL, POOL(regroups), .level = META_LEVEL_PLACEMENT},
     {"lead", COLUMN_TEXT, POOL(lead), .level = META_LEVEL_PLACEMENT},
+    {"departures", COLUMN_INTEGER, POOL(departures), .level = META_LEVEL_ABSENT},
+    {"needs_space", COLUMN_BOOL, POOL(needs_space), .level = META_LEVEL_ABSENT},
 };
 
 static const struct column pg_columns[] = {
@@ -120,6 +122,9 @@ static const struct column pg_columns[] = {
     {"holders", COLUMN_OSDS, PG(holders), .count = offsetof(struct map_pg, holders_count),
      .level = META_LEVEL_CODES},
     {"site_turns", COLUMN_INTEGER, PG(site_turns), .level = META_LEVEL_PLACEMENT},
+    {"former", COLUMN_STALE, PG(former), .count = offsetof(struct map_pg, former_count),
+     .level = META_LEVEL_ABSENT},
+    {"is_damaged", COLUMN_BOOL, PG(is_damaged), .level = META_LEVEL_ABSENT},
 };
 
 static const struct column image_columns[] = {
@@ -146,6 +151,8 @@ static const struct column image_columns[] = {
     {"idle_epoch", COLUMN_INTEGER, IMAGE(idle_epoch), .level = META_LEVEL_PROVISION},
     {"has_4k_blocks", COLUMN_BOOL, IMAGE(has_4k_blocks), .level = META_LEVEL_BLOCK_SIZE},
     {"pen_has_session", COLUMN_BOOL, IMAGE(pen_has_session), .level = META_LEVEL_SESSIONS},
+    {"first_filled", COLUMN_INTEGER, IMAGE(first_fill.filled), .level = META_LEVEL_ABSENT},
+    {"first_is_damaged", COLUMN_BOOL, IMAGE(first_fill.is_damaged), .level = META_LEVEL_ABSENT},
 };
 
 static const struct column client_columns[] = {
@@ -228,6 +235,8 @@ static const struct column layer_columns[] = {
     {"pool", COLUMN_INTEGER, LAYER(pool)},
     {"is_volume", COLUMN_BOOL, LAYER(is_volume)},
     {"lower", COLUMN_INTEGER, LAYER(lower), .max = MAP_LOWER_EMPTY, .level = META_LEVEL_MERGES},
+    {"filled", COLUMN_INTEGER, LAYER(fill.filled), .level = META_LEVEL_ABSENT},
+    {"is_damaged", COLUMN_BOOL, LAYER(fill.is_damaged), .level = META_LEVEL_ABSENT},
 };
 
 static const struct column snapshot_columns[] = {

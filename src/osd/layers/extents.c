@@ -43,6 +43,8 @@ struct extents {
     uint64_t shown;  /* layer that a read begins with */
     uint64_t since;  /* … of the other place; 0: there was nothing */
     uint64_t common; /* the newest that both show; 0: none */
+    /* The highest layer of either that is unreadable in this PG (damage.c); 0: none. */
+    uint64_t damaged;
     uint32_t layers; /* to look up for each object */
 };
 
@@ -116,6 +118,8 @@ static void extents_describe(const struct extents *e, const struct wire_osd_io *
     }
     extents_add(e, object, e->shown, e->common, blocks);
     extents_add(e, object, e->since, e->common, blocks);
+    if (e->damaged > e->common)
+        memset(blocks, UINT8_MAX, sizeof(blocks));
     put_blocks(out + bitmap, blocks, bitmap);
     osd_layers_show(e->pg->osd, &(struct store_id){e->shown, object}, blocks);
     put_blocks(out, blocks, bitmap);
@@ -154,6 +158,9 @@ static int extents_admit(struct extents *e, const struct rpc_request *req,
         return result;
     e->image = map_image(o->map, q->io.image);
     e->pool = map_pool(o->map, e->image->pool);
+    const uint64_t shown = osd_pg_damaged_layer(e->pg, e->shown);
+    const uint64_t since = osd_pg_damaged_layer(e->pg, e->since);
+    e->damaged = shown > since ? shown : since;
     bool is_of_another = e->since != 0 && store_layer_root(e->since) != store_layer_root(e->shown);
     return is_of_another ? -EINVAL : 0;
 }
@@ -210,6 +217,23 @@ static struct extents_survey *survey_in_memory(const struct extents *e,
     s->count = objects_at_once(e, q);
     memset(s->marked, UINT8_MAX, sizeof(s->marked));
     return s;
+}
+
+/* A damaged layer may have had any object, so its markers say nothing. */
+static struct extents_survey *survey_of_damage(const struct extents *e,
+                                               const struct wire_osd_extents *q,
+                                               struct extents_survey *s)
+{
+    s->empty = 0;
+    s->count = objects_at_once(e, q);
+    memset(s->marked, UINT8_MAX, sizeof(s->marked));
+    return s;
+}
+
+/* The damage matters to a question about changes only if the two places do not share it. */
+static bool meets_damage(const struct extents *e, const struct wire_osd_extents *q)
+{
+    return e->damaged > ((q->io.flags & WIRE_OSD_CHANGES) != 0 ? e->common : 0);
 }
 
 /* Ends the answer early if too many objects miss. */
@@ -294,7 +318,8 @@ static bool leads_all(const struct extents *e, uint64_t revision)
         if (row->primary != o->config.id)
             continue;
         const struct osd_pg *pg = osd_pg_find(o, row->id);
-        if (pg == NULL || pg->view.epoch != row->epoch || !osd_pg_acting(pg) || !osd_leased(pg))
+        if (pg == NULL || pg->view.epoch != row->epoch || !osd_pg_acting(pg) || !osd_leased(pg) ||
+            osd_pg_damaged_layer(pg, e->shown) != 0 || osd_pg_damaged_layer(pg, e->since) != 0)
             return false;
     }
     return true;
@@ -370,8 +395,9 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
         }
         return;
     }
-    const struct extents_survey *s =
-        parked != NULL ? survey_in_pages(&e, &q) : survey_in_memory(&e, &q, &own);
+    const struct extents_survey *s = meets_damage(&e, &q) ? survey_of_damage(&e, &q, &own)
+                                     : parked != NULL     ? survey_in_pages(&e, &q)
+                                                          : survey_in_memory(&e, &q, &own);
     if (s == NULL) {
         parked->is_suspended = true;
         return;
@@ -505,6 +531,10 @@ void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req)
         return;
     }
     extents_find_common(&e);
+    if (e.damaged > e.common) { /* nobody can list the objects that it lacks */
+        rpc_reply_status(req, -ENODATA);
+        return;
+    }
     struct objects_page *page = parked != NULL ? osd_parked_state(parked, 0, sizeof(*page)) : &own;
     if (parked == NULL || page->cursor.pg == 0) {
         page->cursor = bookmark_load(&e, wire_objects_cursor(req->body.base));

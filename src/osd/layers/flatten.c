@@ -64,11 +64,16 @@ struct osd_flattener {
     bool failed;  /* something was in the way, in this walk through the PG */
     bool left;    /* … in some PG, since it began with the layer */
     bool retries; /* a walk has failed since this flatten began */
-    bool yielded; /* it has left a PG to a merge, in this round */
+    bool yielded; /* in this round, it has left a PG to a merge or waited for an absent disk */
     struct layer_turns turns;
     uint64_t next_ns;
     struct flatten_op ops[OPS_MAX];
 };
+
+static bool must_wait(const struct osd_pg *pg)
+{
+    return osd_layer_jobs_wait(pg) && RULE(flatten_waits_for_absent);
+}
 
 /* ---- What is missing ---- */
 
@@ -222,6 +227,10 @@ static void op_write_next(struct flatten_op *f)
         op_end(f, true);
         return;
     }
+    if (must_wait(f->pg)) {
+        op_end(f, false);
+        return;
+    }
     f->writing = osd_write_own(f->pg, &(struct osd_own_write){.id = f->to,
                                                               .offset = first * STORE_BLOCK,
                                                               .len = (end - first) * STORE_BLOCK,
@@ -372,7 +381,7 @@ static void flattener_next_pg(struct osd *o, uint32_t pool)
         struct osd_pg *pg = container_of(next, struct osd_pg, link);
         if (pg->id >> 32 != pool || !osd_pg_acting(pg) || osd_pg_has_flattened(pg, fr->layer))
             continue;
-        if (osd_folds_are_in(pg))
+        if (osd_folds_are_in(pg) || must_wait(pg))
             fr->left = fr->yielded = true;
         else if (is_busy_in(fr, pg) || !osd_layer_check_listing(pg, fr->layer))
             fr->left = true;
@@ -451,6 +460,10 @@ static void flattener_walk(struct osd *o, const struct map_layer *l)
 
     if (!osd_layer_check_listing(fr->pg, fr->layer))
         fr->failed = true;
+    if (must_wait(fr->pg)) {
+        fr->failed = fr->yielded = true;
+        fr->cursor = (struct store_cursor){.image = 0};
+    }
     for (uint32_t i = 0; i < SCAN_MAX && fr->cursor.image != 0; i++) {
         const struct store_cursor before = fr->cursor;
         const uint32_t listed = store_list(o->store, fr->pg->id, 0, &fr->cursor, &object, 1);

@@ -43,7 +43,7 @@ struct fold_turn {
     uint64_t layer;    /* as the store names it; 0: there is no pass */
     struct list *last; /* the last PG that was considered, in osd.pgs_list */
     bool is_unfinished;
-    bool has_yielded; /* it has left a PG to a flatten */
+    bool has_yielded; /* it has left a PG to a flatten, or waits there for an absent disk */
 };
 
 struct osd_folder {
@@ -174,6 +174,11 @@ static bool walk_meets_a_write(const struct osd_pg *pg)
     return fold_layer_is_written(pg, pg->osd->folder->turn.layer) && RULE(fold_waits_for_writes);
 }
 
+static bool walk_must_wait(const struct osd_pg *pg)
+{
+    return osd_layer_jobs_wait(pg) && RULE(merge_waits_for_absent);
+}
+
 static void walk_finish(struct osd_pg *pg)
 {
     struct osd_folder *fr = pg->osd->folder;
@@ -188,7 +193,7 @@ static void walk_begin(struct osd_pg *pg)
     struct osd *o = pg->osd;
     struct fold_turn *turn = &o->folder->turn;
 
-    if (osd_flattens_are_in(pg)) {
+    if (osd_flattens_are_in(pg) || walk_must_wait(pg)) {
         turn->is_unfinished = turn->has_yielded = true;
     } else if (!osd_layer_check_listing(pg, store_layer_number(turn->layer)) ||
                is_busy_in(pg, turn->layer)) {
@@ -224,6 +229,11 @@ static bool walk_step(struct osd *o)
     struct store_object object;
 
     if (!osd_pg_is_in_reign(walk->pg, walk->reign)) { /* the PG may have been split */
+        walk_end(fr);
+        return true;
+    }
+    if (walk_must_wait(walk->pg)) {
+        walk->has_found = fr->turn.has_yielded = true;
         walk_end(fr);
         return true;
     }
@@ -403,7 +413,8 @@ static void pass_step(struct osd *o)
     if (fr->turn.layer == 0 && pass_is_due(o, now))
         pass_begin(o, now);
     const uint32_t layer = store_layer_number(fr->turn.layer);
-    if (layer != 0 && map_layer(o->map, layer) == NULL)
+    const struct map_layer *l = map_layer(o->map, layer);
+    if (layer != 0 && (l == NULL || !l->folds))
         turn_begin(o, layer);
     for (uint32_t looks = 0; fr->turn.layer != 0 && looks < LOOKS_MAX; looks++) {
         if (fr->walk.pg == NULL && pass_delays_a_layer(fr, now))

@@ -23,6 +23,7 @@
 #include <string.h>
 
 #include "osd/ec/ec.h"
+#include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
 enum {
@@ -135,7 +136,7 @@ static bool row_has_data_below(const struct fold_object *f, uint32_t row)
         if (layer_has(f, image, row) && RULE(fold_hides))
             return true;
     }
-    return false;
+    return osd_damage_is_below(f->pg->osd, &f->to);
 }
 
 static enum row_fate row_fate(const struct fold_object *f, uint32_t row)
@@ -208,6 +209,11 @@ static void fold_on_read(struct store_read *r)
 
 static void fold_write(struct fold_object *f, enum fold_state state, struct osd_own_write *write)
 {
+    if ((osd_layer_jobs_wait(f->pg) && RULE(merge_stops_for_absent)) ||
+        (state == FOLD_DELETING && !osd_recovery_allows_deletion(f->pg, &f->from))) {
+        fold_end(f, -EBUSY);
+        return;
+    }
     write->has_space = f->may_grow;
     write->done = fold_on_io;
     write->arg = f;

@@ -73,7 +73,7 @@ bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire
         if (osd_look(o, &below, &object) && osd_blocks_there(&object, io) > 0)
             return true;
     }
-    return false;
+    return store_layer_number(id->image) != 0 && osd_damage_is_below(o, id);
 }
 
 void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data)
@@ -94,6 +94,8 @@ void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data)
             hidden[i] |= there.present[i];
         }
     }
+    if (o->has_damage)
+        osd_damage_add(o, top, data);
 }
 
 bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, uint32_t crc)

@@ -38,7 +38,20 @@ bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, ui
 bool osd_snapshot_holds(struct osd *o, const struct wire_osd_io *io);
 void osd_snapshots_see_map(struct osd *o);
 
+/* ---- damage.c ---- */
+
+/* The highest layer from `top` down that is unreadable in this PG; 0: there is none. */
+uint64_t osd_pg_damaged_layer(const struct osd_pg *pg, uint64_t top);
+bool osd_damage_is_below(const struct osd *o, const struct store_id *top); /* or in it */
+/* Adds the blocks at which a read from this layer down fails. The object must be pinned. */
+void osd_damage_add(struct osd *o, const struct store_id *top, uint64_t *blocks);
+/* -ENODATA: the write covers only a part of such a block. */
+int osd_damage_check_edges(struct osd *o, const struct store_id *top, const struct wire_osd_io *io);
+
 /* ---- progress.c ---- */
+
+/* The PG's merges and flattens must write nothing now, for the sake of an absent disk (L10). */
+bool osd_layer_jobs_wait(const struct osd_pg *pg);
 
 bool layer_set_has(const struct layer_set *set, uint32_t layer);
 /* A layer stays in the set for at least as long as its merge or flatten is pending. */

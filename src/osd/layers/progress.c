@@ -8,12 +8,21 @@
 #include <errno.h>
 #include <string.h>
 
+#include "meta/map/map_absent.h"
 #include "osd/scrub/scrub.h"
 
 enum {
     STUCK_TURNS = 6, /* a second or more apart */
     STUCK_OBJECT_S = 10,
 };
+
+bool osd_layer_jobs_wait(const struct osd_pg *pg)
+{
+    const bool waits = map_pg_awaited(pg->osd->map, &pg->view) != 0;
+
+    MARK_IF(waits, layer_job_waits_for_an_absent_disk);
+    return waits;
+}
 
 /* Where the layer is, or would be. */
 static uint32_t set_index(const struct layer_set *set, uint32_t layer)

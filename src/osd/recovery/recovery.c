@@ -957,7 +957,8 @@ static bool recovery_needs_copy(struct osd_recovery *r, struct recovery_object *
     MARK_IF(!object->is_judged && object->theirs != 0 && object->theirs <= r->bound,
             leftover_is_below_the_row);
     object->is_judged = true;
-    return !r->window.only_deletes || osd_count_blocks(own.present) == 0;
+    return !r->window.only_deletes ||
+           (osd_count_blocks(own.present) == 0 && !order_needs_data_first(r, object));
 }
 
 /* The next one to copy, which is pinned. NULL: none for now. */
@@ -974,9 +975,10 @@ static struct recovery_object *recovery_next(struct osd_recovery *r)
         if (!osd_pin_is_loaded(
                 osd_pin(pg->osd, &r->pin, &object->by_id.id, OSD_PIN_BACKGROUND, &pg->task)))
             return NULL;
-        if (recovery_needs_copy(r, object))
+        if (!recovery_needs_copy(r, object))
+            recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
+        else if (!order_postpones(r, object))
             return object;
-        recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
     }
     osd_pg_walk_on(pg);
     return NULL;

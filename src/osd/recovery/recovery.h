@@ -240,4 +240,10 @@ bool osd_doubts_are_told(struct osd *o);
 void osd_rejoin_start(struct osd *o);
 void osd_rejoin_step(struct osd *o);
 
+/* ---- order.c ---- */
+
+/* A merge holds the object's lock, and is about to delete it from the upper layer. If the joiner lacks the lower
+ * object, it will get the deletion only later. False: a copy that waits for the lock would bring it too soon. */
+bool osd_recovery_allows_deletion(struct osd_pg *pg, const struct store_id *upper);
+
 #endif /* OSD_RECOVERY_RECOVERY_H */

@@ -1,6 +1,6 @@
 /*
  * The state of a recovery *session*, in which a primary brings one OSD (the *joiner*) up to date in
- * one PG. recovery.c shares it with window.c, queue.c, inherit.c and yield.c.
+ * one PG. recovery.c shares it with window.c, queue.c, inherit.c, order.c and yield.c.
  */
 
 #ifndef OSD_RECOVERY_SESSION_H
@@ -159,6 +159,13 @@ void inherit_begin(struct osd_recovery *r);
 /* The joiner has an object that is unknown to us. That may end the session. */
 void inherit_judge(struct osd_recovery *r, const struct recovery_object *object);
 bool inherit_step(struct osd_recovery *r); /* true: the joiner has all ranges that it needs */
+
+/* ---- order.c ---- */
+
+/* Its deletion must not reach a joiner that gets no data. */
+bool order_needs_data_first(const struct osd_recovery *r, const struct recovery_object *object);
+/* True: the object has gone to the end of `todo`, since the one in the layer below comes first. */
+bool order_postpones(struct osd_recovery *r, struct recovery_object *object);
 
 /* ---- yield.c ---- */
 

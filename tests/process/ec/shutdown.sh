@@ -5,7 +5,7 @@
 #
 #   tests/process/ec/shutdown.sh BUILD_DIR returns   the disk comes back: nothing is lost
 #   tests/process/ec/shutdown.sh BUILD_DIR drained   the same, but the disk was drained meanwhile, and another could take its place
-#   tests/process/ec/shutdown.sh BUILD_DIR merge     the same, after the deletion of the guest's snapshot was reported as stalled
+#   tests/process/ec/shutdown.sh BUILD_DIR merge     the same, after the deletion of the guest's snapshot has waited for that disk
 #   tests/process/ec/shutdown.sh BUILD_DIR dead      the operator gives up the objects that only that disk had
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
@@ -13,7 +13,6 @@ need jq qemu-io
 ending=$2
 victim=1 survivor=2 # the second node to stop, and the last, which is left with a write in flight
 objects=(0 1 2) # that the guest writes to
-[ "$ending" != merge ] || objects=(0) # only a held write stops a merge for no known cause
 
 cli() { "$skerry" --admin "$(of "$1" admin)" "${@:2}"; } # NODE WORD...
 io() { timeout "${4:-100}" qemu-io -f raw -c "$3" "$(of "$1" nbd)/$2" >/dev/null 2>&1; } # NODE IMAGE COMMAND [SECONDS]
@@ -48,14 +47,8 @@ drain_the_missing_disk() {
     until_true 30 is_no_target || fail "placement keeps the drained disk"
 }
 
-# Each look gives the disks another merge, which succeeds.
-stalls_beside_other_merges() {
-    local snapshot=default@s$((++snapshots))
-    cli 0 snapshot create $snapshot
-    io 0 default "write 0 4k"
-    cli 0 snapshot delete $snapshot
-    check_of JOB_STALLED | jq -e '.message | test("snapshot deletion of guest")'
-}
+has_no_merge() { cli 0 -o json jobs | jq -e 'all(.[]; .kind != "merge")'; }
+merge_waits() { cli 0 -o json jobs | jq -e --arg osd "$dead" 'any(.[]; .kind == "merge" and .state == "held_up" and (.held_up_by | contains($osd)))'; }
 
 demo_start --size 256M
 for pool in quiet busy; do cli 0 pool create $pool --ec 2+1 --pgs 3 >/dev/null; done
@@ -111,9 +104,8 @@ done
 
 [ "$ending" != drained ] || drain_the_missing_disk
 if [ "$ending" = merge ]; then
-    snapshots=0
     cli 0 snapshot delete guest@old >/dev/null
-    until_true 60 stalls_beside_other_merges || fail "the merges that advance hide the one that is stuck"
+    until_true 60 merge_waits || fail "the merge does not wait for the missing disk"
 fi
 
 if [ "$ending" != dead ]; then
@@ -123,6 +115,7 @@ if [ "$ending" != dead ]; then
     until_true 60 lacks_check OBJECTS_MISSING || fail "the object is not repaired"
     until_true 60 is_whole 0 || fail "the pools do not become whole"
     [ "$ending" != drained ] || until_true 60 is_placed 0 || fail "the drain does not go on"
+    until_true 60 has_no_merge || fail "the merge does not end"
     until_true 60 lacks_check JOB_STALLED || fail "a job stays stalled"
     node_kill "$survivor" # so the repaired shard is needed
     io 0 busy "read -P 2 0 4k" || fail "the write is lost"

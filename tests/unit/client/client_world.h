@@ -154,7 +154,7 @@ static void world_submit(struct meta_access *a, struct meta_call *call)
     struct meta_call **at = &w->id_call;
     if (call->command.kind == META_IMAGE_FENCE || call->command.kind == META_IMAGE_PEN ||
         call->command.kind == META_SNAPSHOT_BEGIN || call->command.kind == META_SNAPSHOT_END ||
-        call->command.kind == META_MERGES_ADVANCE)
+        call->command.kind == META_MERGES_ADVANCE || call->command.kind == META_LAYERS_ADVANCE)
         at = &w->fence_call;
     else
         check(call->command.kind == META_CLIENT_ADD);

@@ -218,6 +218,32 @@ static void no_layer_is_empty_while_a_pg_is_silent(void **state)
     world_deinit(&w);
 }
 
+static void only_an_empty_lower_layer_is_dropped_while_a_disk_is_awaited(void **state)
+{
+    struct world w;
+    (void)state;
+
+    world_init(&w);
+    w.pool.departures = 4;
+    batch_begin(&w, 3);
+    w.map.level = META_LEVEL_ABSENT;
+    w.pool.replicas = 2;
+    w.pool.departures = 5;
+    w.pgs[0].set_count = w.pgs[0].former_count = 1;
+    w.pgs[0].set[0] = 1;
+    w.pgs[0].former[0].osd = 2;
+    w.osds[1].up = false;
+    for (int i = 0; i < WORLD_OSDS; i++)
+        reply(&w, (const uint8_t[]){WIRE_MERGE_UPPER_EMPTY, WIRE_MERGE_LOWER_EMPTY,
+                                    WIRE_MERGE_LOWER_USED});
+    const struct meta_layers_advance *sent = &w.fence_call->command.layers_advance;
+    assert_int_equal(w.fence_call->command.kind, META_LAYERS_ADVANCE);
+    assert_int_equal(sent->steps_count, 1);
+    assert_int_equal(sent->steps[0].finding, META_MERGE_LOWER_EMPTY);
+    assert_int_equal(sent->departures, 4);
+    world_deinit(&w);
+}
+
 static void merges_behind_a_full_batch_of_stuck_ones_are_asked_about(void **state)
 {
     static const uint8_t pending[WIRE_MERGES_MAX];
@@ -266,6 +292,7 @@ int main(void)
         cmocka_unit_test(what_takes_long_is_asked_about_less_often),
         cmocka_unit_test(one_entry_commits_what_all_primaries_report),
         cmocka_unit_test(no_layer_is_empty_while_a_pg_is_silent),
+        cmocka_unit_test(only_an_empty_lower_layer_is_dropped_while_a_disk_is_awaited),
         cmocka_unit_test(merges_behind_a_full_batch_of_stuck_ones_are_asked_about),
         cmocka_unit_test(a_long_merge_is_asked_about_five_times_a_second),
     };

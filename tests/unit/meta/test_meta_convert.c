@@ -103,6 +103,20 @@ static void an_image_that_was_writable_for_a_moment_is_not_switched(void **arg)
     world_close(&t.w);
 }
 
+/* Its source is gone, so a disk of the new pool that was absent could not serve it. */
+static void a_switch_stamps_the_layers_of_the_copy(void **arg)
+{
+    struct story t;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(freeze(&t), 0);
+    aim(&t);
+    assert_int_equal(swap(&t), 0);
+    assert_int_equal(image(&t.w, "a").first_fill.filled, 1);
+    world_close(&t.w);
+}
+
 static void what_would_be_lost_at_the_end_is_refused(void **arg)
 {
     struct story t;
@@ -399,6 +413,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_image_that_was_writable_for_a_moment_is_not_switched),
+        cmocka_unit_test(a_switch_stamps_the_layers_of_the_copy),
         cmocka_unit_test(what_would_be_lost_at_the_end_is_refused),
         cmocka_unit_test(teams_that_are_set_during_a_conversion_are_kept),
         cmocka_unit_test(no_snapshot_is_left_behind),

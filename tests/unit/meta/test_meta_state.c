@@ -860,7 +860,7 @@ static void a_disk_that_has_discarded_its_log_is_compared_in_full(void **unused)
     assert_int_equal(pg_now(&w).stale_count, 1);
     w.state->cluster.feature_level = META_LEVEL_STORE - 1;
     assert_int_equal(send_behind(&w, third), 0);
-    w.state->cluster.feature_level = META_LEVEL_STORE;
+    w.state->cluster.feature_level = META_LEVEL_LAST; /* the tables are still of this level */
     assert_int_not_equal(send_behind(&w, third), 0);
     assert_int_equal(pg_now(&w).stale_count, 0);
 

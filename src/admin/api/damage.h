@@ -1,0 +1,21 @@
+/*
+ * Names what the loss of some disks would make unreadable, although no client has written to it: the
+ * results of merges and flattens that their heirs lack (meta/map/map_absent.h). It also names the
+ * images with missed objects that only those disks could restore (meta/missed.h).
+ *
+ * Pure.
+ */
+
+#ifndef ADMIN_API_DAMAGE_H
+#define ADMIN_API_DAMAGE_H
+
+#include "meta/map/map.h"
+#include "meta/problem.h"
+
+/* An array of the names of images, volumes and their snapshots. `is_lost` is indexed like m->osds. */
+json_t *admin_list_damage(const struct map *m, const bool *is_lost);
+
+/* Adds those names, if there are any, to the refusal to remove a lost OSD. */
+void admin_advise_on_damage(const struct map *m, uint32_t osd, struct problem *p);
+
+#endif /* ADMIN_API_DAMAGE_H */
