@@ -146,6 +146,54 @@ bool image_is_in_use(const struct map *m, const struct map_image *i, enum sessio
     return true;
 }
 
+/* ---- Clients that reconnect by name ---- */
+
+/* `node` is a node's name, or NULL for any. */
+static bool has_nbd_writer_on(const struct map *m, const struct map_image *i, const char *node)
+{
+    uint32_t count;
+    const struct map_session *all = map_sessions_of(m, i->id, &count);
+
+    for (uint32_t n = 0; n < count; n++) {
+        const struct map_node *server = map_node(m, all[n].node);
+        if (all[n].via == SESSION_VIA_NBD && all[n].mode != SESSION_READ_ONLY &&
+            map_session_standing(m, &all[n]) == SESSION_LIVE &&
+            (node == NULL || (server != NULL && strcmp(server->name, node) == 0)))
+            return true;
+    }
+    return false;
+}
+
+bool image_has_nbd_writer(const struct map *m, const struct map_image *i)
+{
+    return has_nbd_writer_on(m, i, NULL);
+}
+
+bool image_is_written_by_name(const struct map *m, const struct map_image *i, const json_t *clients,
+                              char why[PROBLEM_TEXT_MAX])
+{
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(clients, n, row)
+    {
+        const char *open = body_text_or_empty(row, "image");
+        const char *node = body_text_or_empty(row, "node");
+        if (strcmp(open, i->name) == 0 && json_is_true(json_object_get(row, "writes_by_name")))
+            snprintf(why, PROBLEM_TEXT_MAX, "NBD client %.100s has opened it by name",
+                     body_text_or_empty(row, "client"));
+        else if (strcmp(open, "*") == 0 && has_nbd_writer_on(m, i, node))
+            snprintf(why, PROBLEM_TEXT_MAX,
+                     "an NBD client of node %.128s, which does not answer, may have opened it by "
+                     "name",
+                     node);
+        else
+            continue;
+        return true;
+    }
+    return false;
+}
+
 /* ---- Warnings about write-back data ---- */
 
 static const char *cache_host(const struct map *m, const struct map_session *t,

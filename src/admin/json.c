@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "admin/api/room.h"
+#include "admin/jobs/job.h"
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/leader/withhold.h"
@@ -560,6 +561,19 @@ static json_t *json_source(const struct map_image *i)
 }
 
 /* What is set of few images. */
+static json_t *json_move(const struct map *m, const struct map_move *move)
+{
+    static const char *const states[] = {
+        [MOVE_DUE] = "running", [MOVE_OPEN] = "waiting", [MOVE_HELD_UP] = "held_up"};
+    const struct map_pool *to = move->pool != 0 ? map_pool(m, move->pool) : NULL;
+
+    if (to == NULL)
+        return json_null();
+    return json_pack("{s:s, s:s, s:s?}", "pool", to->name, "state",
+                     job_kind_paused_ms(&job_kind_move, m) != 0 ? "paused" : states[move->state],
+                     "held_up_by", move->state != MOVE_DUE ? move->obstacle : NULL);
+}
+
 static void json_image_notes(const struct map *m, const struct map_image *i, json_t *object)
 {
     static const struct map_note nothing;
@@ -573,6 +587,7 @@ static void json_image_notes(const struct map *m, const struct map_image *i, jso
     json_object_set_new(object, "host_node", json_host_node(m, n));
     json_object_set_new(object, "host_has_it_open", json_boolean(map_is_claimed(m, n)));
     json_object_set_new(object, "host_since", admin_json_time(n->held_ms / 1000));
+    json_object_set_new(object, "move", json_move(m, &n->move));
     json_properties(n, false, object);
 }
 
@@ -705,6 +720,8 @@ json_t *admin_json_client(const struct gw_client *c, const char *from, uint64_t 
         (json_int_t)c->counts.read_bytes, "written_bytes", (json_int_t)c->counts.written_bytes);
 
     json_object_set_new(row, "state", json_string(states[c->health]));
+    if (c->writes_by_name)
+        json_object_set_new(row, "writes_by_name", json_true());
     if (c->host_nqn != NULL) {
         json_object_set_new(row, "host_nqn", json_string(c->host_nqn));
         json_object_set_new(row, "nvme_path", json_string(c->is_standby ? "standby" : "active"));

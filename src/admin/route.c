@@ -29,6 +29,7 @@ extern const struct route jobs_routes[];
 extern const struct route leave_routes[];
 extern const struct route list_routes[];
 extern const struct route lockout_routes[];
+extern const struct route move_routes[];
 extern const struct route mute_routes[];
 extern const struct route openapi_routes[];
 extern const struct route owner_routes[];
@@ -60,7 +61,7 @@ static const struct route *const tables[] = {
     disk_routes,        authority_routes,    backup_target_routes,
     backup_job_routes,  recovery_key_routes, host_routes,
     shutdown_routes,    dependents_routes,   backup_contents_routes,
-    lockout_routes,
+    lockout_routes,     move_routes,
 };
 
 const char *const route_methods[ROUTE_METHODS] = {"GET", "POST", "PATCH", "DELETE"};

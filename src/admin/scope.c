@@ -251,6 +251,8 @@ static void filter_row(const struct admin_op *op, json_t *row)
 
     if (parent != NULL && !scope_has_name(&op->scope, parent))
         json_object_set_new(row, "clone_of", json_null());
+    if (op->scope.pool[0] != '\0' && json_object_get(row, "move") != NULL)
+        json_object_set_new(row, "move", json_null()); /* it names another pool */
     if (route_is_in(op->route, "pools")) {
         json_object_set_new(row, "images", json_null());
         json_object_set_new(row, "conversion", json_null());

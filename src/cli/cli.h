@@ -239,6 +239,7 @@ int cli_image_export(struct cli *c, struct problem *p);
 int cli_image_import(struct cli *c, struct problem *p);
 int cli_image_copy(struct cli *c, struct problem *p);
 int cli_image_rename(struct cli *c, struct problem *p);
+int cli_image_move(struct cli *c, struct problem *p);
 int cli_snapshot_create(struct cli *c, struct problem *p);
 int cli_snapshot_show(struct cli *c, struct problem *p);
 int cli_snapshot_list(struct cli *c, struct problem *p);

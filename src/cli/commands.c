@@ -169,6 +169,19 @@ static const struct cli_option pool_convert_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option image_move_options[] = {
+    {FLAGS_OF("POST images/{name}/move")},
+    {"--background", NULL, "return at once"},
+    {"--cancel", NULL, "cancel the move, and delete what was copied"},
+    {"--unattended", NULL, "internal: run one step of the move"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option image_rename_options[] = {
+    {FLAG_OF("PATCH images/{name}", "--force")},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option image_export_options[] = {
     {"--since", "SNAPSHOT",
      "export only the changes since this snapshot, in rbd export-diff format"},
@@ -858,10 +871,17 @@ const struct cli_command cli_commands[] = {
      "Mapped devices and vhost see the new size at once, NBD clients when they reconnect. --shrink "
      "discards data beyond the new size and disconnects writers: shrink the file system first.",
      cli_image_resize},
-    {"image", "rename", "NAME NEW-NAME", 2, 2, NULL, "rename an image",
-     "Open connections and mappings are unaffected. NBD clients reconnect by name, unless their "
-     "export name is the ref (id:N).",
+    {"image", "rename", "NAME NEW-NAME", 2, 2, image_rename_options, "rename an image",
+     "Open connections and mappings are unaffected. It is refused while an NBD client that may "
+     "write has opened the image by name instead of by its ref (id:N), because that client would "
+     "reconnect by the old name.",
      cli_image_rename},
+    {"image", "move", "NAME", 1, 1, image_move_options, "move an image to another pool",
+     "The cluster copies the image while it is in use, and switches to the copy once no client has "
+     "it open. It keeps its name, ref, snapshots and settings. If it is still open after the copy, "
+     "the command exits 8, and the move waits: see `skerry jobs`. Run the command again to copy "
+     "the latest changes, or to wait for the switch.",
+     cli_image_move},
     {"image", "clone", "IMAGE@SNAPSHOT NAME", 2, 2, image_clone_options,
      "create a copy-on-write clone of a snapshot",
      "A clone is instant, and uses no space until written.", cli_image_clone},

@@ -107,6 +107,11 @@ void client_session_open(struct client_session *s, struct client *c,
 /* No operation is in flight. Call it again whenever the watcher is woken, until it returns true. */
 bool client_session_close(struct client_session *s);
 
+static inline bool client_session_is_by_name(const struct client_session *s)
+{
+    return s->config.is_by_name;
+}
+
 static inline bool client_session_is_opening(const struct client_session *s)
 {
     return s->state > SESSION_CLOSED && s->state < SESSION_OPEN;

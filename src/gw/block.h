@@ -55,6 +55,7 @@ struct gw_client {
     struct loop_addr address;
     enum session_health health;
     bool has_pen, is_standby;
+    bool writes_by_name; /* it may write, and a reconnect would look the image's name up again */
     char image[2 * META_NAME_MAX]; /* or a snapshot */
 };
 

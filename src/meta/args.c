@@ -172,6 +172,35 @@ static void volume_move_validate(const struct meta_command *c, struct meta_resul
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a move needs a volume and a node");
 }
 
+/* ---- image_move, move_report ---- */
+
+static const struct meta_arg image_move_fields[] = {
+    ARG_TEXT(image_move, name, META_NAME_MAX),
+    ARG(image_move, pool),
+};
+
+static void image_move_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->image_move.name[0] == '\0')
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no image is named");
+}
+
+static const struct meta_arg move_report_fields[] = {
+    ARG(move_report, image),
+    ARG(move_report, pool),
+    ARG(move_report, state),
+    ARG_TEXT(move_report, obstacle, MAP_MOVE_OBSTACLE_MAX),
+};
+
+static void move_report_validate(const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_move_report *a = &c->move_report;
+
+    if (a->pool == 0 || a->state > MOVE_STATE_LAST || !is_printable_ascii(a->obstacle) ||
+        (a->state == MOVE_DUE) != (a->obstacle[0] == '\0'))
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid report of a move");
+}
+
 /* ---- nvme_attach, attachment_reseal ---- */
 
 static const struct meta_arg nvme_attach_fields[] = {

@@ -279,6 +279,19 @@ struct meta_image_admit {
     bool is_for_all;
 };
 
+/* Orders, repeats or cancels the move of an image to another pool. The result's id is the image's. */
+struct meta_image_move {
+    const char *name; /* or its ref */
+    uint32_t pool;    /* 0: cancel */
+};
+
+/* The worker of a move says how far it has come: see struct map_move. */
+struct meta_move_report {
+    uint64_t image;
+    uint32_t pool, state;
+    const char *obstacle;
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -337,6 +350,8 @@ struct meta_image_admit {
     X(META_SNAPSHOT_INHERIT, snapshot_inherit, META_LEVEL_LINEAGE) \
     X(META_LAYERS_ADVANCE, layers_advance, META_LEVEL_ABSENT) \
     X(META_POOL_SHORTAGE, pool_shortage, META_LEVEL_ABSENT) \
+    X(META_IMAGE_MOVE, image_move, META_LEVEL_IMAGE_MOVE) \
+    X(META_MOVE_REPORT, move_report, META_LEVEL_IMAGE_MOVE) \
     /* end of the list */
 /* clang-format on */
 

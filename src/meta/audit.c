@@ -39,7 +39,8 @@ static bool is_routine(enum meta_kind kind)
     return kind == META_LOOK || kind == META_CLIENT_RENEW || kind == META_CLIENT_REMOVE ||
            kind == META_SESSION_END || kind == META_EVENT_ADD || kind == META_CONVERT_COPIED ||
            kind == META_BACKUP_PROGRESS || kind == META_BACKUP_COPIED || kind == META_BACKUP_LIST ||
-           kind == META_BACKUP_PRUNED || kind == META_NODE_STOP || kind == META_WRITER_REPORT;
+           kind == META_BACKUP_PRUNED || kind == META_NODE_STOP || kind == META_WRITER_REPORT ||
+           kind == META_MOVE_REPORT;
 }
 
 static bool names_image_by_id(enum meta_kind kind)

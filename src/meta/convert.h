@@ -46,6 +46,9 @@ static inline bool convert_moves(const struct map_image *i)
            (i->volume != 0 && !convert_is_copy(i) && !map_image_is_deleted(i));
 }
 
+/* Returns the oldest other image with which `i` shares data, or NULL. */
+const struct map_image *convert_shares_with(const struct map *m, const struct map_image *i);
+
 /* A copy in one of its epochs. Only the holder of the newest ticket may say what the copy has. */
 static inline uint64_t convert_ticket(uint64_t copy, uint32_t epoch)
 {

@@ -138,23 +138,12 @@ static int find_pools(struct job *j, struct problem *p)
 
 /* ---- What cannot be converted ---- */
 
-static uint64_t lowest_layer(const struct map *m, const struct map_image *i)
-{
-    uint64_t layer = store_layer(i->root, i->head);
-
-    while (map_layer_below(m, layer) != 0)
-        layer = map_layer_below(m, layer);
-    return layer;
-}
-
 /* Returns an older image with which `i` shares data, or NULL. */
 static const struct map_image *shares_with(const struct map *m, const struct map_image *i)
 {
-    for (const struct map_image *o = m->images; i->root != i->id && o < i; o++) {
-        if (o->root == i->root && lowest_layer(m, o) == lowest_layer(m, i))
-            return o;
-    }
-    return NULL;
+    const struct map_image *other = i->root != i->id ? convert_shares_with(m, i) : NULL;
+
+    return other != NULL && other->id < i->id ? other : NULL;
 }
 
 static int check_image(const struct job *j, const struct map_image *i, struct problem *p)
@@ -227,6 +216,24 @@ static int check_no_restore(const struct job *j, struct problem *p)
                        is_restore ? "let it finish, or cancel it: see skerry jobs"
                                   : "promote it; or discard it with skerry backup target remove "
                                     "--yes, convert, and follow again");
+        return -1;
+    }
+    return 0;
+}
+
+/* The same for a pool that an image is moving into or out of. */
+static int check_no_move(const struct job *j, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+
+    for (const struct map_note *n = m->notes; n < m->notes + m->notes_count; n++) {
+        const struct map_image *i = n->move.pool != 0 ? map_image(m, n->id) : NULL;
+        if (i == NULL || (i->pool != j->from.id && n->move.pool != j->from.id))
+            continue;
+        problem_set(p, PROBLEM_SAFETY, "has_move", "image %s is moving %s pool %.64s", i->name,
+                    i->pool == j->from.id ? "out of" : "into", j->from.name);
+        problem_reason(p, REASON_COPY_IN_PROGRESS);
+        problem_action(p, "let it finish, or cancel it: see skerry jobs");
         return -1;
     }
     return 0;
@@ -414,19 +421,14 @@ static int check_space(struct job *j, const struct plan *plan, struct problem *p
 static int await_space(struct job *j, const char *image, bool is_volume, struct problem *p)
 {
     uint64_t need = bytes_of(j, image, "used_bytes");
-    char path[600];
-    json_t *pool;
+    struct convert_space space;
 
-    api_path(path, sizeof(path), "pools", j->to.name);
     for (uint32_t waits = 0; waits < SPACE_WAITS; waits++) {
         if ((is_volume && used_by_volumes(j, &need, p) < 0) ||
-            api_request(&j->transfer->target, "GET", path, NULL, &pool, p) < 0)
+            convert_query_space(j->transfer, j->to.name, &space, p) < 0)
             return -1;
-        const bool fits = !json_is_integer(json_object_get(pool, "free_bytes")) ||
-                          api_number_of(pool, NULL, "free_bytes") >= (long)need;
-        waits = api_number_of(pool, NULL, "freeing_bytes") > 0 ? 0 : waits;
-        json_decref(pool);
-        if (fits)
+        waits = space.is_freeing ? 0 : waits;
+        if (space.free_bytes >= need)
             return 0;
         if (j->lacks_space)
             break;
@@ -477,8 +479,8 @@ static int begin(struct job *j, struct problem *p)
                        j->name);
         return -1;
     }
-    if (check_no_restore(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_space(j, &plan, p) < 0 ||
-        check_images(j, 0, p) < 0)
+    if (check_no_restore(j, p) < 0 || check_no_move(j, p) < 0 || make_plan(j, &plan, p) < 0 ||
+        check_space(j, &plan, p) < 0 || check_images(j, 0, p) < 0)
         return -1;
     size_to_str(plan.data, data, sizeof(data));
     size_to_str(j->needs, need, sizeof(need));
@@ -547,31 +549,13 @@ static bool has_taken_space(const struct map *m, const struct map_image *image)
 /* Returns true if a clone that has not moved still needs this original. */
 static bool is_needed(const struct map *m, const struct map_image *i)
 {
-    for (const struct map_image *o = i + 1; i->root == i->id && o < m->images + m->images_count;
-         o++) {
-        if (o->root == i->id && lowest_layer(m, o) == lowest_layer(m, i))
-            return true;
-    }
-    return false;
+    return i->root == i->id && convert_shares_with(m, i) != NULL;
 }
 
 static int open_client(struct job *j, struct problem *p)
 {
-    const int result = image_io_open(&j->k.io, j->transfer, "copied", p);
-
-    image_ring_open(&j->k.from, &j->k.io, NULL);
-    image_ring_open(&j->k.to, &j->k.io, NULL);
-    image_ring_open(&j->k.pages, &j->k.io, NULL);
-    j->has_client = result == 0;
-    return result;
-}
-
-static void close_client(struct job *j)
-{
-    image_io_close(&j->k.io);
-    image_ring_close(&j->k.from);
-    image_ring_close(&j->k.to);
-    image_ring_close(&j->k.pages);
+    j->has_client = convert_open(&j->k, j->transfer, p) == 0;
+    return j->has_client ? 0 : -1;
 }
 
 /* Counts the current image as not moved, and clears the problem, so that the run continues. */
@@ -603,7 +587,7 @@ static bool skip_if_unreadable(struct job *j, const char *image, struct problem 
         return false;
     snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, p->message);
     skip_image(j, p);
-    close_client(j);
+    convert_close(&j->k);
     return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0 &&
            convert_thaw_all(&j->k, j->from.id, p) == 0;
 }
@@ -813,7 +797,7 @@ static int convert(struct job *j, struct problem *p)
     if (take_options(j, p) < 0)
         return -1;
     const int result = run(j, p);
-    close_client(j);
+    convert_close(&j->k);
     json_decref(j->images);
     if (result < 0 && j->is_under_way && p->action[0] == '\0')
         problem_action(p, "run the command again: it resumes where it stopped");

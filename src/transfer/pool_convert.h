@@ -8,6 +8,7 @@
  *   pool_convert_image.c       fills the copy of one image or volume, and switches to it
  *   pool_convert_background.c  the setting that hands a conversion to the cluster
  *   pool_convert_safety.c      whether the new pool is too degraded to take images
+ *   image_move.c               the worker of `skerry image move`, which moves a single image
  */
 
 #ifndef TRANSFER_POOL_CONVERT_H
@@ -20,13 +21,18 @@ struct convert {
     struct image_ring from, to, pages;
     bool is_unattended; /* this is a background run, which the cluster repeats */
     uint64_t image;     /* the image that is being moved */
+    uint32_t moves_to;  /* the pool of an `image move`; 0 in a conversion */
     bool is_volume;
     uint32_t object_size; /* the object size of the image's old pool */
     uint64_t ticket;      /* the copy's ID and our epoch of it (meta/convert.h) */
     uint32_t since;       /* the last snapshot that the copy has in full; 0: none */
     uint32_t snapshot;    /* the snapshot that is being copied; 0: the image itself */
     uint64_t size;        /* the size of that snapshot or image */
+
+    /* Why an image that is copied has not moved: */
     char why_left[PROBLEM_TEXT_MAX];
+    bool is_open;         /* a client has, or may have, it open */
+    enum reason left_for; /* of the command that was refused, if one was */
 };
 
 static inline const struct map *convert_map(const struct convert *k)
@@ -34,17 +40,35 @@ static inline const struct map *convert_map(const struct convert *k)
     return client_map(k->io.way.net.client);
 }
 
+/* Connects to the cluster. Call convert_close() even if this fails. */
+int convert_open(struct convert *k, const struct transfer *t, struct problem *p);
+void convert_close(struct convert *k);
+
+struct convert_space {
+    uint64_t free_bytes; /* within the pool's quota; UINT64_MAX: unknown */
+    bool is_freeing;     /* deleted data is still being freed */
+};
+
+int convert_query_space(const struct transfer *t, const char *pool, struct convert_space *out,
+                        struct problem *p);
+
 /* Fetches the list of clients that have, or may have, an image open. The caller frees it. */
 int convert_query_clients(const struct transfer *t, json_t **clients, struct problem *p);
+
+/* Returns 1 if k->image is in use (`why_left` says by whom), 0 if it exists and is idle, or -1. */
+int convert_query_in_use(struct convert *k, struct problem *p);
 
 /* Returns true if images should not leave `pool` for now: the new pool lacks replicas or shards,
  * and so survives fewer failures than `pool` does, or none. */
 bool convert_is_unsafe(const struct map *m, uint32_t pool);
+/* The same for any two pools. */
+bool convert_is_unsafe_between(const struct map *m, uint32_t from_id, uint32_t to_id);
 
 /* Moves one image or volume. Returns 0 if it is now in the new pool, 1 if it was copied but cannot
  * move yet (`why_left` says why), or -1 with the problem. */
 int convert_image(struct convert *k, uint64_t image, struct problem *p);
 
+int convert_thaw(struct convert *k, struct problem *p); /* k->image */
 /* Thaws the pool's frozen images: a run that was killed may have left one read-only. */
 int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p);
 

@@ -38,7 +38,41 @@ static int submit(struct convert *k, struct meta_command command, struct problem
     return image_io_command(&k->io, &command, p);
 }
 
-/* ---- The image's clients ---- */
+/* ---- The cluster ---- */
+
+int convert_open(struct convert *k, const struct transfer *t, struct problem *p)
+{
+    const int result = image_io_open(&k->io, t, "copied", p);
+
+    image_ring_open(&k->from, &k->io, NULL);
+    image_ring_open(&k->to, &k->io, NULL);
+    image_ring_open(&k->pages, &k->io, NULL);
+    return result;
+}
+
+void convert_close(struct convert *k)
+{
+    image_io_close(&k->io);
+    image_ring_close(&k->from);
+    image_ring_close(&k->to);
+    image_ring_close(&k->pages);
+}
+
+int convert_query_space(const struct transfer *t, const char *pool, struct convert_space *out,
+                        struct problem *p)
+{
+    char path[600];
+    json_t *reply;
+
+    api_path(path, sizeof(path), "pools", pool);
+    if (api_request(&t->target, "GET", path, NULL, &reply, p) < 0)
+        return -1;
+    const json_t *bytes = json_object_get(reply, "free_bytes");
+    out->free_bytes = json_is_integer(bytes) ? (uint64_t)json_integer_value(bytes) : UINT64_MAX;
+    out->is_freeing = api_number_of(reply, NULL, "freeing_bytes") > 0;
+    json_decref(reply);
+    return 0;
+}
 
 int convert_query_clients(const struct transfer *t, json_t **clients, struct problem *p)
 {
@@ -169,7 +203,7 @@ static int copy_deltas(struct convert *k, bool is_frozen, struct problem *p)
 
 /* ---- The image ---- */
 
-static int thaw(struct convert *k, struct problem *p)
+int convert_thaw(struct convert *k, struct problem *p)
 {
     return submit(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .thaw = true}, p);
 }
@@ -180,7 +214,7 @@ int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
         const struct map_note *note = &convert_map(k)->notes[n];
         const struct map_image *i = note->frozen != 0 ? map_image(convert_map(k), note->id) : NULL;
         k->image = note->id;
-        if (i != NULL && i->pool == pool && convert_moves(i) && thaw(k, p) < 0)
+        if (i != NULL && i->pool == pool && convert_moves(i) && convert_thaw(k, p) < 0)
             return -1;
     }
     return 0;
@@ -203,7 +237,7 @@ static int copy_in_use(struct convert *k, struct problem *p)
 {
     char name[MAP_SUBJECT_MAX], snapshot[META_NAME_MAX];
 
-    if (thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
+    if (convert_thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
         return -1;
     if (map_image(convert_map(k), k->image) == NULL)
         return changed(p);
@@ -225,7 +259,10 @@ static bool is_unsafe_to_move(const struct convert *k)
 {
     const struct map_image *i = map_image(convert_map(k), k->image);
 
-    return i != NULL && convert_is_unsafe(convert_map(k), i->pool);
+    if (i == NULL)
+        return false;
+    return k->moves_to != 0 ? convert_is_unsafe_between(convert_map(k), i->pool, k->moves_to)
+                            : convert_is_unsafe(convert_map(k), i->pool);
 }
 
 static int await_safety(struct convert *k, struct problem *p)
@@ -235,6 +272,10 @@ static int await_safety(struct convert *k, struct problem *p)
 
     problem_set(&obstacle, PROBLEM_FAILED, "failed",
                 "the new pool lacks replicas or shards (see skerry status)");
+    if (k->moves_to != 0) { /* moves to other pools are queued behind this one */
+        *p = obstacle;
+        return -1;
+    }
     if (k->is_unattended)
         convert_background_record_error(k, map_pool(m, map_image(m, k->image)->pool), &obstacle);
     if (!k->io.transfer->is_quiet) {
@@ -283,22 +324,23 @@ static int leave_or_fail(struct convert *k, struct problem *p)
     if (r->code != -ESTALE && r->code != -EBUSY)
         return -1;
     str_copy(k->why_left, sizeof(k->why_left), r->message);
+    k->left_for = r->reason;
+    k->is_open = r->reason == REASON_HAS_CLIENTS;
     *p = (struct problem){0};
     return 1;
 }
 
-/* Returns 1 if the image is in use (`why_left` says by whom), 0 if it exists and is idle, or -1. */
-static int query_in_use(struct convert *k, struct problem *p)
+int convert_query_in_use(struct convert *k, struct problem *p)
 {
     json_t *clients;
 
     if (image_io_look(&k->io, p) < 0 || convert_query_clients(k->io.transfer, &clients, p) < 0)
         return -1;
     const struct map_image *i = map_image(convert_map(k), k->image);
-    const bool is_in_use =
+    k->is_open =
         i != NULL && image_is_in_use(convert_map(k), i, SESSION_THREAT_MOVE, clients, k->why_left);
     json_decref(clients);
-    return i == NULL ? changed(p) : is_in_use;
+    return i == NULL ? changed(p) : k->is_open;
 }
 
 /* Returns true if the copy has a whole snapshot, and is not in the middle of another. */
@@ -314,7 +356,7 @@ static bool was_copied_once(const struct convert *k)
  * the check gets errors, but loses no acknowledged write. */
 static int freeze_if_unused(struct convert *k, struct problem *p)
 {
-    const int is_in_use = query_in_use(k, p);
+    const int is_in_use = convert_query_in_use(k, p);
 
     if (is_in_use != 0)
         return is_in_use;
@@ -344,6 +386,7 @@ static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
         return leave_or_fail(k, p);
     MARK_IF(k->is_volume, volume_moves_to_another_pool);
     MARK_IF(!k->is_volume, image_moves_to_another_pool);
+    MARK_IF(k->moves_to != 0, single_image_moves);
     return 0;
 }
 
@@ -361,6 +404,7 @@ static bool was_thawed(struct convert *k)
 
 int convert_image(struct convert *k, uint64_t image, struct problem *p)
 {
+    const bool gives_up = k->io.gives_up;
     struct problem not_thawed;
 
     k->image = image;
@@ -368,7 +412,7 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
     k->from.arg = k;
     /* An image may be in use for weeks, so a background run copies it again only once it is
      * idle. */
-    int result = k->is_unattended && was_copied_once(k) ? query_in_use(k, p) : 0;
+    int result = k->is_unattended && was_copied_once(k) ? convert_query_in_use(k, p) : 0;
     if (result == 0)
         result = catch_up(k, p);
     if (result == 0)
@@ -377,7 +421,7 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
         return result;
     k->io.gives_up = true; /* else the image stays read-only for as long as the new pool is down */
     result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
-    k->io.gives_up = false;
+    k->io.gives_up = gives_up;
     if (result != 0 && was_thawed(k)) {
         MARK(volume_was_thawed_before_it_moved);
         if (result < 0)
@@ -389,7 +433,7 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
         problem_action(p, "run the command again when its write load is lower");
         return -1;
     }
-    if (result != 0 && thaw(k, &not_thawed) < 0 && k->io.call.result.code != -ENOENT) {
+    if (result != 0 && convert_thaw(k, &not_thawed) < 0 && k->io.call.result.code != -ENOENT) {
         *p = result > 0 ? not_thawed : *p;
         problem_why(p, "the image may be read-only until the conversion is resumed or cancelled");
         return -1;

@@ -27,14 +27,20 @@ static struct safety safety_of(const struct map *m, const struct map_pool *pool)
                            is_whole};
 }
 
-bool convert_is_unsafe(const struct map *m, uint32_t pool)
+bool convert_is_unsafe_between(const struct map *m, uint32_t from_id, uint32_t to_id)
 {
-    const struct map_pool *from = map_pool(m, pool);
-    const struct map_pool *to = from != NULL ? map_pool(m, from->converts_to) : NULL;
+    const struct map_pool *from = map_pool(m, from_id), *to = map_pool(m, to_id);
 
-    if (to == NULL)
+    if (from == NULL || to == NULL)
         return false;
     const struct safety there = safety_of(m, to);
     return !there.is_whole && there.spares < to->replicas - map_pool_parts(to) &&
            (there.spares == 0 || there.spares < safety_of(m, from).spares);
+}
+
+bool convert_is_unsafe(const struct map *m, uint32_t pool)
+{
+    const struct map_pool *from = map_pool(m, pool);
+
+    return from != NULL && convert_is_unsafe_between(m, pool, from->converts_to);
 }

@@ -48,6 +48,11 @@ int image_copy_run_job(const struct transfer *t, struct problem *p);
 int image_copy_cancel(const struct transfer *t, const char *name, const char *temp_name,
                       struct problem *p);
 
+/* ---- Moves of single images, which the cluster runs ---- */
+
+/* Works on the move of the image `t->from`, if it has one. PROBLEM_PARTIAL: it is copied, but open. */
+int image_move_run_job(const struct transfer *t, struct problem *p);
+
 /* ---- Conversion between replicas and erasure coding ---- */
 
 /* Exactly one of `code`, `replicas`, `cancels` and `resumes` is set. */

@@ -11,7 +11,7 @@ from workloads.images import purge_trash
 PATIENCE_TICKS = 60  # without progress, after the last advice that could be followed
 # The workloads and the tenants' actions cause these on purpose.
 INTENDED = {"NEARFULL", "LIFECYCLE_DAY_SHORT", "NVME_ONE_PATH", "VOLUME_QUOTA", "OSD_SLOW"}
-TENANT_JOBS = {"merge", "flatten", "copy", "deletion", "schedule"}
+TENANT_JOBS = {"merge", "flatten", "copy", "move", "deletion", "schedule"}
 
 
 def run_command(soak, match):

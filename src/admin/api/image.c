@@ -114,7 +114,8 @@ static bool image_changes_fit(const json_t *body, struct problem *p)
     bool is_other =
         json_object_get(body, "name") != NULL || json_object_get(body, "size_bytes") != NULL;
 
-    const size_t count = json_object_size(body) - (json_object_get(body, "shrink") != NULL);
+    const size_t count = json_object_size(body) - (json_object_get(body, "shrink") != NULL) -
+                         (json_object_get(body, "force") != NULL);
 
     if (count == 1 || (count > 1 && !is_other))
         return true;
@@ -139,6 +140,9 @@ static void image_change(struct admin_op *op, const json_t *body)
     } else if ((name != NULL && !admin_take_name(op, json_string_value(name), &p)) ||
                (size != NULL && !admin_image_size(json_integer_value(size), &p))) {
         admin_answer_problem(op, &p);
+    } else if (name != NULL && op->state != ADMIN_SAY && !body_flag(body, "force") &&
+               strcmp(op->subject, i->name) != 0 && image_has_nbd_writer(op->admin->map, i)) {
+        admin_say(op, ADMIN_SAY_CLIENTS);
     } else {
         c->image = i->id;
         c->was = ref_is_valid(op->name) ? "" : op->name; /* this map may be old */
@@ -159,6 +163,38 @@ static void admin_image_was_set(struct admin_op *op)
         admin_answer_not_found(op, "image");
     else
         admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->endpoints.nbd));
+}
+
+/* The nodes have said how their clients opened the image. A writer that reconnects by the old name
+ * would find no image, or another one. */
+static void rename_on_clients(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    const struct map_image *i = map_image_by_name(m, subject_ref(op, op->name));
+    json_t *clients = admin_take_clients(op, true);
+    char why[PROBLEM_TEXT_MAX];
+    struct problem p;
+
+    if (i != NULL && image_is_written_by_name(m, i, clients, why)) {
+        problem_set(&p, PROBLEM_SAFETY, "in_use", "%s is in use", i->name);
+        problem_reason(&p, REASON_HAS_CLIENTS);
+        problem_why(&p, "%s, and would not find it again after a reconnect", why);
+        problem_action(&p, "stop that client, or add --force. To change the image's pool, use "
+                           "skerry image move");
+        admin_answer_problem(op, &p);
+    } else {
+        op->u.call = (struct meta_call){0};
+        image_change(op, op->body);
+    }
+    json_decref(clients);
+}
+
+static void image_set_finish(struct admin_op *op)
+{
+    if (op->state == ADMIN_SAY)
+        rename_on_clients(op);
+    else
+        admin_image_was_set(op);
 }
 
 static void image_set_flag(struct meta_command *c, const json_t *is_set, enum meta_image_flag flag)
@@ -371,7 +407,9 @@ static const struct field set_fields[] = {
     {WRITERS_FIELD,
      .text = "policy for a second host. turns: its first write locks the first host out; "
              "one: it is refused; many: both write, for cluster file systems"},
-    {"name", FIELD_STRING, .text = "a new name; send it alone"},
+    {"name", FIELD_STRING, .text = "a new name; send it alone, or with force"},
+    {"force", FIELD_BOOLEAN, .text = "rename it even if a writer would reconnect by the old name",
+     .flag = "--force", .is_separate = true},
     {"size_bytes", FIELD_INTEGER, .text = "a new size; send it alone, or with shrink"},
     {"shrink", FIELD_BOOLEAN, .text = "allow shrinking; data beyond the new size is lost",
      .flag = "--shrink", .is_separate = true},
@@ -412,8 +450,7 @@ const struct route image_routes[] = {
 
     {ROUTE(PATCH, "images/{name}", ROLE_OPERATOR, SCOPE_IMAGE, "changed image"),
      .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "changeImage", .summary = "Change an image",
-     .body = set_fields, .returns = "Image", .start = admin_image_set,
-     .finish = admin_image_was_set},
+     .body = set_fields, .returns = "Image", .start = admin_image_set, .finish = image_set_finish},
 
     {ROUTE(POST, "images/{name}/lock", ROLE_OPERATOR, SCOPE_IMAGE, "locked image"),
      .event_flags = EVENT_EVERYDAY, .id = "lockImage", .summary = "Lock an image",

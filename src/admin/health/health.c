@@ -419,8 +419,9 @@ const struct health_code health_codes[] = {
      "Fix the cause shown by `skerry jobs`, or run `skerry jobs cancel NAME`."},
     {"JOB_STALLED", STATUS_WARN,
      "A background job has made no progress for 20 s to 10 minutes, depending on its kind: a "
-     "flatten, snapshot deletion, scheduled snapshot, pool conversion, image copy, CA rotation, S3 "
-     "lifecycle pass, or a rebuild or rebalance that does not fit. Paused jobs do not count.",
+     "flatten, snapshot deletion, scheduled snapshot, pool conversion, image copy or move, CA "
+     "rotation, S3 lifecycle pass, or a rebuild or rebalance that does not fit. Paused jobs do not "
+     "count.",
      "Disks or nodes that it needs are down or full, or a block is unreadable. A conversion also "
      "waits for images that are in use, and stops if its command was interrupted. While the trash "
      "holds images, rebuilds and moves leave a fifth of each disk free.",

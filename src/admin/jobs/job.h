@@ -17,6 +17,7 @@
     X(drain_node)        \
     X(pool)              \
     X(convert)           \
+    X(move)              \
     X(flatten)           \
     X(merge)             \
     X(copy)              \

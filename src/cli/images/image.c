@@ -177,6 +177,11 @@ static void print_notes(const json_t *image)
         printf("%-14s %s, since %s\n",
                json_is_true(json_object_get(image, "host_has_it_open")) ? "used by" : "locked for",
                cli_text_of(image, "host"), cli_text_of(image, "host_since"));
+    const json_t *move = json_object_get(image, "move");
+    if (json_is_object(move))
+        printf(
+            "%-14s %s (%s)\n", "moving to", cli_text_of(move, "pool"),
+            cli_text_of(move, cli_text_of(move, "held_up_by")[0] != '\0' ? "held_up_by" : "state"));
     print_limits(image);
     cli_print_snapshots(image);
     cli_print_fields("PATCH images/{name}", image);

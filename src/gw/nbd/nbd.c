@@ -256,6 +256,8 @@ uint32_t nbd_server_clients(const struct nbd_server *s, struct gw_client *out, u
                                 .address = c->address,
                                 .age_ns = now - c->opened_ns,
                                 .has_pen = c->session.lease > SESSION_LEASE_ASKED,
+                                .writes_by_name = client_session_is_by_name(&c->session) &&
+                                                  !c->terms.is_read_only,
                                 .counts = c->counts};
         str_copy(k->image, sizeof(k->image), c->export->name);
         client_session_name(&c->session, k->image);

@@ -2,7 +2,7 @@
  * Commands that convert a pool between replication and erasure coding. Its images move to a second
  * pool, one by one, and that pool takes the first one's name in the end. A tool moves the data
  * (transfer/pool_convert.c). All its progress is recorded here, so it may die at any time, or run
- * twice.
+ * twice. A single image moves to an existing pool by the same commands (apply_move.c).
  *
  * Each image gets a *copy* in the second pool, which nobody else can open. The copy is filled one
  * point in time (`copy_moment`) after the other: each snapshot, as the changes since the one
@@ -53,22 +53,24 @@ struct pair {
 static bool pair_find(struct meta_state *s, const struct meta_command *c, struct pair *x,
                       struct meta_result *r)
 {
-    struct map_pool from;
+    struct map_pool from = {0};
 
     memset(x, 0, sizeof(*x));
-    if (!state_image_get(s, c->image, &x->image) || !convert_moves(&x->image))
+    if (!state_image_get(s, c->image, &x->image) || !convert_moves(&x->image)) {
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "the image was deleted meanwhile");
-    else if (!state_pool_get(s, x->image.pool, &from) || from.converts_to == 0)
+        return false;
+    }
+    state_note_get(s, x->image.id, &x->note);
+    state_pool_get(s, x->image.pool, &from);
+    x->to = x->note.move.pool != 0 ? x->note.move.pool : from.converts_to;
+    if (x->to == 0)
         meta_refuse(r, -ENOENT, REASON_JOB_MISSING, "the pool of %.64s is not being converted",
                     x->image.name);
     else if (s->cluster.image_last >= UINT32_MAX - NUMBERS_A_STEP)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED,
                     "the cluster has run out of IDs for images and layers");
-    else
-        x->to = from.converts_to;
     if (r->code != 0)
         return false;
-    state_note_get(s, x->image.id, &x->note);
     if (x->note.copy != 0) {
         const bool is_there = state_image_get(s, x->note.copy, &x->copy);
         check(is_there && x->copy.pool == x->to);
@@ -318,6 +320,16 @@ void apply_convert_thaw(struct meta_state *s, struct map_image *i)
     state_note_put(s, &n);
 }
 
+void apply_convert_discard(struct meta_state *s, struct map_image *i, struct map_note *n)
+{
+    image_drop(s, n->copy);
+    n->copy = 0;
+    thaw(i, n);
+    state_image_put(s, i);
+    state_note_put(s, n);
+    drop_own_snapshots(s, i->id, UINT32_MAX);
+}
+
 static bool freeze(struct meta_state *s, const struct meta_command *c, struct pair *x,
                    struct meta_result *r)
 {
@@ -328,7 +340,8 @@ static bool freeze(struct meta_state *s, const struct meta_command *c, struct pa
     else if (x->note.writes_back && x->image.pen != 0 && !x->image.pen_has_session)
         meta_refuse(r, -EBUSY, REASON_HAS_CLIENTS, "a host may have cached writes to it");
     if (r->code != 0 || !apply_sessions_allow(s, &x->image, SESSION_THREAT_MOVE, r) ||
-        !apply_image_has_no_tail(s, &x->image, r) || !apply_image_next_epoch(&x->image, r))
+        !apply_move_may_switch(s, &x->note, r) || !apply_image_has_no_tail(s, &x->image, r) ||
+        !apply_image_next_epoch(&x->image, r))
         return false;
     if (x->note.frozen == 0)
         x->note.frozen = x->image.read_only ? CONVERT_WAS_READ_ONLY : CONVERT_WAS_WRITABLE;
@@ -371,6 +384,7 @@ static bool may_switch(struct meta_state *s, const struct meta_command *c, const
     else if (x->image.epoch == UINT32_MAX || x->copy.epoch == UINT32_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "the image has run out of epochs");
     return r->code == 0 && apply_sessions_allow(s, &x->image, SESSION_THREAT_MOVE, r) &&
+           apply_move_may_switch(s, &x->note, r) &&
            apply_layers_may_go(s, &x->image, LAYERS_FROM_TRASH, r);
 }
 
@@ -434,6 +448,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
     x.note.first_id = x.note.first_id != 0 ? x.note.first_id : x.image.id;
     x.note.id = i.id;
     x.note.copy = 0;
+    x.note.move = (struct map_move){0};
     state_note_put(s, &x.note);
     if (x.note.claims_count > 0) /* their gateways know it by its old number */
         apply_claims_end(s, &x.note);
@@ -453,7 +468,8 @@ void apply_convert_begin(struct meta_state *s, const struct meta_command *c, str
     else if (from.converts_to != 0 || from.converts_from != 0)
         meta_refuse(r, -EBUSY, REASON_CONVERSION_IN_PROGRESS,
                     "pool %.64s is already being converted", from.name);
-    if (r->code != 0 || !apply_restore_spares_pool(s, from.id, r))
+    if (r->code != 0 || !apply_restore_spares_pool(s, from.id, r) ||
+        !apply_moves_spare_pool(s, from.id, r))
         return;
     snprintf(name, sizeof(name), "%s" CONVERT_POOL_SUFFIX, from.name);
     create.name = name;

@@ -138,7 +138,8 @@ static bool is_needed(struct meta_state *s, const struct meta_command *c, const 
     const bool drops_snapshots =
         (c->set & (META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS)) == META_RETIRE_ANY_ORDER;
     const bool must_keep_some =
-        (c->set & META_RETIRE_KEEP_SNAPSHOTS) != 0 && state_snapshots_of_image(s, i->id) > 0;
+        (c->set & META_RETIRE_KEEP_SNAPSHOTS) != 0 &&
+        state_snapshots_of_image(s, i->id) > apply_move_count_snapshots(s, i->id);
 
     if (to_trash && !must_keep_some)
         return !apply_layers_may_go(s, i, LAYERS_TO_TRASH, why);

@@ -167,8 +167,9 @@ static bool snapshot_may_be_named(struct meta_state *s, const char *name, const 
                                   struct meta_result *r)
 {
     struct map_pool pool;
+    struct map_note note;
 
-    if (convert_owns_snapshot(name) &&
+    if (convert_owns_snapshot(name) && !(state_note_get(s, i->id, &note) && note.move.pool != 0) &&
         (!state_pool_get(s, i->pool, &pool) || pool.converts_to == 0))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID,
                     "the name %.64s is reserved for `pool convert`", name);
@@ -718,7 +719,8 @@ bool apply_layers_may_go(struct meta_state *s, const struct map_image *i,
     struct map_image clone;
     struct map_layer l;
 
-    if (where == LAYERS_FOR_GOOD && state_snapshots_of_image(s, i->id) > 0)
+    if (where == LAYERS_FOR_GOOD &&
+        state_snapshots_of_image(s, i->id) > apply_move_count_snapshots(s, i->id))
         meta_refuse(r, -EBUSY, REASON_HAS_SNAPSHOTS, "%.64s has snapshots: delete them first",
                     apply_image_title(s, i, &own));
     for (uint32_t n = 0; n < count && r->code == 0; n++) {

@@ -21,6 +21,7 @@ void apply_loss_in_pool(struct meta_state *s, uint32_t pool)
     struct map_setting t;
 
     apply_convert_data_is_lost(s, pool);
+    apply_move_data_is_lost(s, pool);
     if (s->cluster.feature_level < META_LEVEL_JOBS)
         return;
     apply_copy_data_is_lost(s, pool);

@@ -313,6 +313,8 @@ void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struc
                     "pool %.64s is being converted: see `skerry jobs`", c->name);
         return;
     }
+    if (!apply_moves_spare_pool(s, p.id, r))
+        return;
     uint32_t images = state_images_of(s, p.id);
     if (images > 0) {
         meta_refuse(r, -EBUSY, REASON_POOL_NOT_EMPTY, "pool %.64s has %u %s", c->name, images,

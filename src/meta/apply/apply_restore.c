@@ -367,6 +367,7 @@ static void adopt(struct meta_state *s, const struct meta_command *c,
     struct map_note was;
 
     check(state_image_get(s, a->image, &i));
+    apply_move_end(s, &i);
     state_note_get(s, i.id, &was);
     struct map_note note = {.id = i.id, .first_id = was.first_id, .copy_since = 1};
     const char *title = apply_image_title(s, &i, &v);

@@ -392,6 +392,8 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_CONVERT_FREEZE] = nodes_only,
     [META_CONVERT_SWITCH] = nodes_only,
     [META_CONVERT_END] = nodes_only,
+    [META_IMAGE_MOVE] = nodes_only,
+    [META_MOVE_REPORT] = nodes_only,
     [META_NUMBERS_SKIP] = nodes_only,
     [META_IMAGE_CLOSE] = nodes_only,
     [META_IMAGE_PROVISION] = nodes_only,

@@ -63,6 +63,7 @@ static void end_claim(struct meta_state *s, uint64_t image)
 
 void apply_trash_put(struct meta_state *s, struct map_image *i, const struct map_trashed *t)
 {
+    apply_move_end(s, i);
     apply_snapshots_drop_internal(s, i->id);
     apply_writers_keep_name(s, i, t->deleted_ms);
     memset(i->name, 0, sizeof(i->name));

@@ -272,6 +272,23 @@ struct map_claim {
     uint64_t client, number; /* its id, and which of its claims it was */
 };
 
+enum move_state {
+    MOVE_DUE,     /* the worker is copying, or is about to */
+    MOVE_OPEN,    /* the image is copied, but a client has it open */
+    MOVE_HELD_UP, /* the worker has met another obstacle, and will try again */
+    MOVE_STATE_LAST = MOVE_HELD_UP
+};
+
+enum { MAP_MOVE_OBSTACLE_MAX = 200 };
+
+/* The order to move an image to another pool (apply_move.c). */
+struct map_move {
+    uint32_t pool;                        /* the destination; 0: there is no order */
+    uint8_t state;                        /* enum move_state */
+    bool has_waited;                      /* it has been MOVE_OPEN, so its first copy is complete */
+    char obstacle[MAP_MOVE_OBSTACLE_MAX]; /* empty in MOVE_DUE */
+};
+
 /* What only few images have. There is no row if this one has nothing of it. */
 struct map_note {
     uint64_t id;                  /* the image's */
@@ -295,7 +312,8 @@ struct map_note {
     uint32_t cut_epoch;    /* the image epoch that its last cut began: no other cut has it */
     uint32_t rolled_epoch; /* of a volume: the one that its last rollback began */
     uint64_t first_id;     /* that it had before its pool was ever converted; 0: it still has it */
-    /* While its pool is converted (apply_convert.c): */
+    struct map_move move;
+    /* While it moves, or its pool is converted (apply_convert.c): */
     uint64_t copy;                    /* the image that will take its place; 0: none yet */
     uint8_t frozen;                   /* meta/convert.h; 0: it is not */
     uint32_t copy_since, copy_moment; /* of a copy: the snapshots that it has, and gets */

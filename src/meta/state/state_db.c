@@ -44,6 +44,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_PG_PRIMARIES] = "SELECT prim, COUNT(*) FROM pg GROUP BY prim ORDER BY prim",
     [Q_IMAGE_BY_NAME] = "SELECT * FROM image WHERE name = ?",
     [Q_IMAGE_BY_FIRST_ID] = "SELECT image.* FROM note JOIN image USING(id) WHERE first_id = ?",
+    [Q_IMAGE_MOVING] = "SELECT id FROM note WHERE move_pool != 0 ORDER BY id",
     [Q_ATTACHMENT_BETWEEN] = "SELECT * FROM attachment WHERE id BETWEEN ? AND ? ORDER BY id",
     [Q_ATTACHMENT_SERVED] = "SELECT id FROM attachment WHERE path_client = ? ORDER BY id",
     [Q_SESSION_BETWEEN] =

@@ -121,6 +121,7 @@ bool state_image_by_name(struct meta_state *s, const char *name, struct map_imag
 uint32_t state_images_of(struct meta_state *s, uint32_t pool); /* how many; volumes' too */
 /* Their ids, ascending; free() them. */
 uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count);
+uint64_t *state_images_moving(struct meta_state *s, uint32_t *count); /* to another pool */
 uint64_t *state_images_like(struct meta_state *s, const char *prefix, uint32_t *count);
 /* Who may open one image may open the other instead. */
 void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to);
@@ -469,6 +470,18 @@ void apply_convert_thaw(struct meta_state *s, struct map_image *i);
 /* Of some PG of the pool. If images move there, their copies are no good, and are made anew. */
 void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool);
 void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* Deletes the image's copy and the snapshots taken for it, thaws the image, and stores both rows. */
+void apply_convert_discard(struct meta_state *s, struct map_image *i, struct map_note *n);
+/* Cancels the image's move, if it has one. That updates and stores `i`. */
+void apply_move_end(struct meta_state *s, struct map_image *i);
+void apply_move_data_is_lost(struct meta_state *s, uint32_t pool);
+/* Refuses while an image moves into or out of the pool. */
+bool apply_moves_spare_pool(struct meta_state *s, uint32_t pool, struct meta_result *r);
+/* The snapshots that the image's move has taken for itself. They do not prevent a deletion. */
+uint32_t apply_move_count_snapshots(struct meta_state *s, uint64_t image);
+/* True, too, if the image has no move. */
+bool apply_move_may_switch(struct meta_state *s, const struct map_note *note,
+                           struct meta_result *r);
 void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 

@@ -596,6 +596,14 @@ uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count)
     return db_ids(st, count);
 }
 
+uint64_t *state_images_moving(struct meta_state *s, uint32_t *count)
+{
+    *count = 0;
+    if (s->cluster.feature_level < META_LEVEL_IMAGE_MOVE)
+        return NULL;
+    return db_ids(db_query(s, Q_IMAGE_MOVING), count);
+}
+
 void state_image_put(struct meta_state *s, const struct map_image *i)
 {
     uint32_t count;

@@ -291,6 +291,13 @@ static const struct column note_columns[] = {
     {"reserved", COLUMN_BOOL, NOTE(is_reserved), .is_detail = true},
     {"first_id", COLUMN_INTEGER, NOTE(first_id)},
     {"demoted", COLUMN_INTEGER, NOTE(demoted), .level = META_LEVEL_BACKUP},
+    {"move_pool", COLUMN_INTEGER, NOTE(move.pool), .level = META_LEVEL_IMAGE_MOVE},
+    {"move_state", COLUMN_INTEGER, NOTE(move.state), .level = META_LEVEL_IMAGE_MOVE,
+     .is_detail = true, .max = MOVE_STATE_LAST},
+    {"move_has_waited", COLUMN_BOOL, NOTE(move.has_waited), .level = META_LEVEL_IMAGE_MOVE,
+     .is_detail = true},
+    {"move_obstacle", COLUMN_TEXT, NOTE(move.obstacle), .level = META_LEVEL_IMAGE_MOVE,
+     .is_detail = true},
 };
 
 static const struct column attachment_columns[] = {

@@ -93,6 +93,19 @@ by_pool("PATCH", "exports/own:10.0.0.9", {"holders": "a"}, status=404)
 assert by_pool("DELETE", "exports/own:10.0.0.1")["volume"] == "own"
 by_pool("POST", "volumes/own/delete", {"any_order": True, "if_unused": True})
 
+# No move leaves a scope, and a token sees no pool but its own.
+root("POST", "jobs/move/pause")
+by_pool("POST", "images/own/move", {"pool": "default"}, status=403)
+assert root("POST", "images/own/move", {"pool": "default"})["move"]["pool"] == "default"
+assert by_pool("GET", "images/own")["move"] is None
+by_pool("DELETE", "images/own/move", status=403)
+assert root("DELETE", "images/own/move")["move"] is None
+by_prefix("POST", "images", {"name": "a/mobile", "size_bytes": SIZE})
+assert by_prefix("POST", "images/a%2Fmobile/move", {"pool": "rented"})["move"]["state"] == "paused"
+assert by_prefix("DELETE", "images/a%2Fmobile/move")["move"] is None
+assert "secret" not in json.dumps(by_prefix("POST", "images/a%2Fown/move", {"pool": "rented"}, status=428))
+root("POST", "jobs/move/resume")
+
 by_pool("POST", "images", {"name": "a/both", "size_bytes": SIZE})
 viewer = user("eve", "--role viewer --pool rented --prefix a/")
 assert [row["name"] for row in viewer("GET", "images?limit=9")] == ["a/both"]

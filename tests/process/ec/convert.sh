@@ -144,10 +144,10 @@ refused 2 'being converted' "${sk[@]}" pool delete p.new
 open_big
 for n in $(seq 300); do echo "write -P $((n % 250 + 1)) $((n * 7 % 250 * 524288 + n)) 20k"; done >"$dir/load"
 head -n 200 "$dir/load" >&7
-cli image rename big large >/dev/null # its client knows it by the old name
+cli image rename big large --force >/dev/null # its client knows it by the old name
 refused 8 'large: client .* has it open' "${convert[@]}" --ec 2+1
 grep -q 'going on at byte' "$dir/refused.out" || fail "it began anew"
-cli image rename large big >/dev/null
+cli image rename large big --force >/dev/null
 writers_node=$(node_pid "$(of 1 dir)")
 kill -STOP "$writers_node"
 cli pool convert p --ec 2+1 --dry-run >"$dir/dry.out" 2>&1 || true

@@ -8,8 +8,6 @@
 #include "base/pool.h"
 #include "tests/sim/checks/checks.h"
 
-#define IMAGE_NAME "moved"
-
 enum {
     BLOCK = 4096,
     SECTOR = 512,
@@ -142,10 +140,10 @@ static void user_on_done(struct client_op *op)
 static struct client_handle *user_open(struct user *u)
 {
     struct client_handle **handle = u->point == HEAD ? &u->image : &u->snapshot;
-    char name[32] = IMAGE_NAME;
+    char name[32] = CONVERTED_IMAGE;
 
     if (u->point != HEAD)
-        snprintf(name, sizeof(name), IMAGE_NAME "@%s", u->all->points[u->point].name);
+        snprintf(name, sizeof(name), CONVERTED_IMAGE "@%s", u->all->points[u->point].name);
     if (*handle == NULL && client_image_open(node_of(u)->client, name, handle) != 0)
         *handle = NULL;
     return *handle;
@@ -192,7 +190,7 @@ static void user_take(struct user *u)
     t->call_ns = sim_now(c->run->sim);
     u->taking = (struct client_snapshot){
         .name = t->name,
-        .images = IMAGE_NAME,
+        .images = CONVERTED_IMAGE,
         .deadline_ns = loop_now(node_of(u)->client_loop) + CALL_S * NS_PER_S,
         .done = user_on_taken,
     };
@@ -209,7 +207,7 @@ static void user_delete(struct user *u, struct point *t)
 {
     struct cluster_node *n = node_of(u);
     const struct map *map = client_map(n->client);
-    const struct map_image *image = map != NULL ? map_image_by_name(map, IMAGE_NAME) : NULL;
+    const struct map_image *image = map != NULL ? map_image_by_name(map, CONVERTED_IMAGE) : NULL;
     const struct map_snapshot *row =
         image != NULL ? map_snapshot_by_name(map, image->id, t->name) : NULL;
 
@@ -334,7 +332,7 @@ struct converted *converted_create(struct run *r)
 bool converted_setup(struct converted *c, uint32_t pool)
 {
     const struct meta_command image = {
-        .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = SIZE, .pool = pool};
+        .kind = META_IMAGE_CREATE, .name = CONVERTED_IMAGE, .size = SIZE, .pool = pool};
     struct meta_result result;
 
     if (c == NULL)

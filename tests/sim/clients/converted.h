@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define CONVERTED_IMAGE "moved"
+
 struct run;
 struct converted;
 

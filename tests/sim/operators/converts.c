@@ -8,8 +8,10 @@
 #include "base/pool.h"
 #include "cli/cli.h"
 #include "meta/convert.h"
+#include "meta/level.h"
 #include "tests/sim/run.h"
 #include "tests/sim/cluster/tools.h"
+#include "transfer/image_io.h"
 
 #define POOL_NAME "converted"
 
@@ -28,6 +30,7 @@ struct converts {
     struct prng prng;
     struct tool *tools[TOOLS];
     char code[8];
+    char destinations[TOOLS][12]; /* of each tool's order: a pool's number */
     uint64_t next_ns;
     bool is_set_up, stopping;
 };
@@ -48,6 +51,78 @@ static bool is_under_way(const struct map_pool *pool)
 {
     return pool->converts_to != 0 || pool->converts_from != 0;
 }
+
+/* ---- Moves of the single image ---- */
+
+static const struct map_image *image_of(const struct converts *v)
+{
+    const struct map *map = cluster_newest_map(&v->run->cluster);
+
+    return map != NULL ? map_image_by_name(map, CONVERTED_IMAGE) : NULL;
+}
+
+static bool is_moving(const struct converts *v)
+{
+    const struct map_image *i = image_of(v);
+    const struct map_note *note =
+        i != NULL ? map_note(cluster_newest_map(&v->run->cluster), i->id) : NULL;
+
+    return note != NULL && note->move.pool != 0;
+}
+
+/* Stands in for the admin API. The second argument is the destination's number, or 0 to cancel. */
+static int order_move(struct cli *c, struct problem *p)
+{
+    const struct transfer transfer = {.is_quiet = true};
+    const struct meta_command order = {
+        .kind = META_IMAGE_MOVE,
+        .image_move = {c->args[0], (uint32_t)strtoul(c->args[1], NULL, 10)}};
+    struct image_io io;
+
+    const int result =
+        image_io_open(&io, &transfer, "", p) < 0 ? -1 : image_io_command(&io, &order, p);
+    image_io_close(&io);
+    return result;
+}
+
+static void start_order(struct converts *v, struct tool *t, uint32_t pool)
+{
+    char *destination = v->destinations[t == v->tools[1]];
+
+    snprintf(destination, sizeof(v->destinations[0]), "%u", pool);
+    run_note(v->run, "image move", pool, t == v->tools[1]);
+    tool_start(t, order_move, &(struct cli){.args = {CONVERTED_IMAGE, destination}});
+}
+
+/* Returns false if it is a conversion's turn. Now and then an order races with a conversion. */
+static bool start_move(struct converts *v, struct tool *t, const struct map_pool *pool)
+{
+    const struct map_image *i = image_of(v);
+    struct cli worker = {.args = {CONVERTED_IMAGE}, .args_count = 1, .given_count = 1};
+
+    if (is_moving(v) && !v->stopping && prng_chance(&v->prng, 1, 6)) {
+        MARK(move_is_cancelled);
+        start_order(v, t, 0);
+    } else if (is_moving(v)) {
+        worker.given[0].name = "--unattended";
+        worker.given[0].value = "";
+        run_note(v->run, "the worker of a move", 0, t == v->tools[1]);
+        tool_start(t, cli_image_move, &worker);
+    } else if (i != NULL && !v->stopping &&
+               cluster_newest_map(&v->run->cluster)->level >= META_LEVEL_IMAGE_MOVE &&
+               prng_chance(&v->prng,
+                           i->pool == v->run->pool ? 6
+                           : is_under_way(pool)    ? 1
+                                                   : 3,
+                           9)) {
+        start_order(v, t, i->pool == v->run->pool ? pool->id : v->run->pool);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* ---- Conversions ---- */
 
 static void start_command(struct converts *v, struct tool *t, const struct map_pool *pool)
 {
@@ -105,12 +180,13 @@ void converts_step(struct converts *v)
     if (tool_runs(t)) {
         if (!v->stopping && prng_chance(&v->prng, 1, MISHAP_DEN))
             have_mishap(v, t);
-    } else if (pool != NULL && (!v->stopping || is_under_way(pool)) &&
+    } else if (pool != NULL && (!v->stopping || is_under_way(pool) || is_moving(v)) &&
                (is_alone ? now >= v->next_ns
                          : !v->stopping && prng_chance(&v->prng, 1, RIVAL_DEN))) {
         MARK_IF(!is_alone, conversion_has_a_rival);
         v->next_ns = now + prng_below(&v->prng, GAP_MS) * NS_PER_MS;
-        start_command(v, t, pool);
+        if (!start_move(v, t, pool))
+            start_command(v, t, pool);
     }
 }
 
@@ -124,7 +200,8 @@ bool converts_idle(const struct converts *v)
 {
     const struct map_pool *pool = v != NULL ? pool_of(v) : NULL;
 
-    return v == NULL || (pool != NULL && !is_under_way(pool) && count_running(v) == 0);
+    return v == NULL ||
+           (pool != NULL && !is_under_way(pool) && !is_moving(v) && count_running(v) == 0);
 }
 
 void converts_check(struct converts *v)

@@ -2,8 +2,9 @@
  * A pool of its own is converted between copies and a code, there and back, by the real command (tools.h). That
  * is killed, paused, run twice at once, and given up. The pool has the volume of files.h, and the image of
  * converted.h: their clients go on meanwhile, and check what they find.
+ * Between conversions, that image also moves to the main pool and back, by the worker of `image move`.
  *
- * Checked here: after healing the command brings a conversion to its end, and nothing of it is left.
+ * Checked here: after healing the command brings a conversion or move to its end, and nothing of it is left.
  */
 
 #ifndef TESTS_SIM_CONVERTS_H

@@ -143,6 +143,34 @@ def copy_in_background(soak, dice):
     admit(soak, dice, copy)
 
 
+@tenant_action("POST images/{name}/move", "DELETE images/{name}/move")
+def move_image(soak, dice):
+    def state():
+        return (soak.admin.get(f"{image.path}?usage=false")["move"] or {}).get("state")
+
+    with some(soak, dice, Image, lambda image: image.pool in MAIN_POOLS).use() as image:
+        (pool,) = set(MAIN_POOLS) - {image.pool}
+        with soak.space.held(sum(extent.size for extent in image.extents())):
+            image.verify()  # which opens it, so that it cannot switch yet
+            try:
+                soak.admin("POST", f"{image.path}/move", {"pool": pool, "flatten": True})
+            except Refused as refusal:
+                if refusal.error.get("reason") not in ("has_clones", "conversion_in_progress"):
+                    raise
+                raise Skip(f"{image.name} cannot move now") from refusal
+            try:
+                soak.monitor.until(lambda: state() != "running", "a move does not copy", 150)
+                image.step()
+                if dice.random() < 0.75:
+                    image.release()
+                    soak.monitor.until(lambda: state() in (None, "held_up"), "a closed image does not switch", 150)
+            finally:
+                image.pool = soak.admin("DELETE", f"{image.path}/move")["pool"]
+        if image.pool == pool:
+            soak.journal.count("images", "moved")
+        image.verify()
+
+
 @contextlib.contextmanager
 def leftovers_removed(soak, image):
     try:
@@ -181,7 +209,7 @@ def resize_image(soak, dice):
 @tenant_action()
 def rename_and_configure_image(soak, dice):
     with some(soak, dice, Image).use() as image:
-        soak.admin("PATCH", image.path, {"name": (name := soak.name("image"))})
+        soak.admin("PATCH", image.path, {"name": (name := soak.name("image")), "force": True})  # its client is told the new name
         image.name = name
         soak.admin("PATCH", image.path, {"protected": True, "labels": f"was={name}", "iops": dice.choice((0, 200))})
         soak.admin.must_refuse(428, "DELETE", image.path)

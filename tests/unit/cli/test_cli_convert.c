@@ -90,6 +90,35 @@ static void no_image_counts_as_unused_while_a_node_cannot_name_all_clients(void 
     json_decref(clients);
 }
 
+static void a_silent_node_prevents_a_rename_only_if_it_serves_an_nbd_writer(void **state)
+{
+    const struct map_image image = {.id = 1, .name = "a"};
+    struct map_client gateway = {.id = 7, .node = 2};
+    struct map_session session = {.id = (uint64_t)1 << 32 | 1,
+                                  .client = 7,
+                                  .node = 2,
+                                  .via = SESSION_VIA_NBD,
+                                  .mode = SESSION_WRITABLE};
+    json_t *clients = json_pack("[{s:s, s:s}]", "image", "*", "node", "b");
+    char why[PROBLEM_TEXT_MAX];
+
+    (void)state;
+    nodes[1].name[0] = 'b';
+    map.clients = &gateway;
+    map.sessions = &session;
+    map.clients_count = map.sessions_count = 1;
+    assert_true(image_is_written_by_name(&map, &image, clients, why));
+    session.node = 3;
+    assert_false(image_is_written_by_name(&map, &image, clients, why));
+    assert_true(image_has_nbd_writer(&map, &image));
+    session.mode = SESSION_READ_ONLY;
+    assert_false(image_has_nbd_writer(&map, &image));
+    session.mode = SESSION_WRITING;
+    session.via = SESSION_VIA_MAP;
+    assert_false(image_has_nbd_writer(&map, &image));
+    json_decref(clients);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -98,6 +127,8 @@ int main(void)
         cmocka_unit_test_setup(two_members_on_one_host_are_waited_for_if_one_is_to_move, make_map),
         cmocka_unit_test_setup(a_move_that_weakens_nothing_is_not_waited_for, make_map),
         cmocka_unit_test_setup(no_image_counts_as_unused_while_a_node_cannot_name_all_clients,
+                               make_map),
+        cmocka_unit_test_setup(a_silent_node_prevents_a_rename_only_if_it_serves_an_nbd_writer,
                                make_map),
     };
 
