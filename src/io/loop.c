@@ -656,6 +656,11 @@ int loop_conn_offload_tls(struct loop_conn *c, const struct loop_tls_key *send,
     return c->loop->backend->conn_offload_tls(c, send, receive);
 }
 
+uint32_t loop_conn_unacknowledged(const struct loop_conn *c)
+{
+    return c->loop->dead ? UINT32_MAX : c->loop->backend->conn_unacknowledged(c);
+}
+
 uint32_t loop_conn_unread(const struct loop_conn *c)
 {
     return c->loop->dead ? 0 : c->loop->backend->conn_unread(c);

@@ -350,6 +350,9 @@ bool loop_conn_is_over(const struct loop_conn *c);
 /* Bytes that have come and are not read yet. Costs a call to the kernel. */
 uint32_t loop_conn_unread(const struct loop_conn *c);
 
+/* Bytes that were sent over TCP, and that the peer has not acknowledged. Costs a call to the kernel. */
+uint32_t loop_conn_unacknowledged(const struct loop_conn *c);
+
 /* How long ago the peer made a connection that was just accepted. That is before the accept if
  * nobody was accepting, or if the whole process stood still. */
 uint64_t loop_conn_age_ns(const struct loop_conn *c);

@@ -70,6 +70,7 @@ struct loop_backend {
     void (*conn_peer)(const struct loop_conn *c, struct loop_addr *out);
     bool (*conn_is_over)(const struct loop_conn *c);
     uint32_t (*conn_unread)(const struct loop_conn *c);
+    uint32_t (*conn_unacknowledged)(const struct loop_conn *c);
     uint64_t (*conn_age_ns)(const struct loop_conn *c);
     void (*conn_move)(struct loop_conn *c, struct loop *to);
 

@@ -249,6 +249,7 @@ bool os_conn_is_local(const struct loop_conn *base);
 int os_conn_offload_tls(struct loop_conn *base, const struct loop_tls_key *send,
                         const struct loop_tls_key *receive);
 uint32_t os_conn_unread(const struct loop_conn *c);
+uint32_t os_conn_unacknowledged(const struct loop_conn *c);
 uint64_t os_conn_age_ns(const struct loop_conn *c);
 void os_conn_move(struct loop_conn *c, struct loop *to);
 int os_conn_release(struct loop_conn *c);
@@ -272,6 +273,6 @@ void os_socket_end(int fd);
     .conn_peer = os_conn_peer, .conn_is_over = os_conn_is_over, .conn_age_ns = os_conn_age_ns,     \
     .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local,   \
     .conn_is_local = os_conn_is_local, .conn_offload_tls = os_conn_offload_tls,                    \
-    .child_start = os_child_start
+    .conn_unacknowledged = os_conn_unacknowledged, .child_start = os_child_start
 
 #endif /* IO_OS_H */

@@ -1,6 +1,7 @@
 #include "io/os.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
@@ -142,6 +143,14 @@ uint32_t os_conn_unread(const struct loop_conn *base)
     int bytes = 0;
 
     return ioctl(((const struct os_conn *)base)->fd, FIONREAD, &bytes) == 0 ? (uint32_t)bytes : 0;
+}
+
+uint32_t os_conn_unacknowledged(const struct loop_conn *base)
+{
+    int bytes = 0;
+
+    return ioctl(((const struct os_conn *)base)->fd, SIOCOUTQ, &bytes) == 0 ? (uint32_t)bytes
+                                                                            : UINT32_MAX;
 }
 
 /* Before anything is sent, the kernel counts the time since the last sending from the handshake. */

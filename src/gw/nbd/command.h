@@ -99,6 +99,8 @@ bool nbd_command_parse(const uint8_t p[NBD_REQUEST_SIZE], struct nbd_command *ou
 const struct nbd_fault *nbd_command_check(const struct nbd_command *cmd,
                                           const struct nbd_terms *terms);
 
+enum { NBD_MAGIC_SIZE = 4 }; /* the first bytes of a reply, or of a chunk, are always the same */
+
 void nbd_reply_put(uint8_t p[NBD_REPLY_SIZE], uint64_t cookie, enum nbd_error error);
 
 /* The beginnings of chunks, up to NBD_HEADER_MAX bytes: how many. Data or a text are to follow. */

@@ -498,6 +498,11 @@ static void conn_take_requests(struct nbd_conn *c)
 
 /* ---- Replies out ---- */
 
+static bool conn_replies(const struct nbd_conn *c)
+{
+    return c->state == NBD_CONN_TRANSMITTING || c->state == NBD_CONN_ENDING;
+}
+
 /* False: the connection is lost. */
 static bool conn_take_sent(struct nbd_conn *c)
 {
@@ -510,6 +515,8 @@ static bool conn_take_sent(struct nbd_conn *c)
         return true;
     }
     loop_timer_stop(c->server->loop, &c->deadline);
+    if (nbd_conn_is_doubted(c))
+        nbd_proof_see_sent(c);
     nbd_replies_have_left(c);
     return true;
 }
@@ -611,7 +618,9 @@ static void conn_step(struct task *task)
     }
     if (c->state == NBD_CONN_TRANSMITTING)
         conn_take_requests(c);
-    if (c->state == NBD_CONN_TRANSMITTING || c->state == NBD_CONN_ENDING)
+    if (conn_replies(c) && nbd_conn_is_doubted(c) && !nbd_proof_step(c))
+        conn_close_socket(c);
+    if (conn_replies(c))
         nbd_replies_send(c);
     if (c->state == NBD_CONN_ENDING && conn_is_answered(c))
         conn_close_socket(c);

@@ -14,8 +14,8 @@
  *                           fences the previous writer (the *pen*, see client/client.h)
  *   unread in a socket      a connection that has ended is closed, even while we do not read it
  *   at the backend          a write waits for overlapping writes of other connections
- *   in the network          once a newer connection writes, an older one that has been silent is
- *                           *doubted*: its next write waits, to see whether it has been closed
+ *   in the network, or      once a newer connection writes, the older ones are *doubted*: their
+ *   sent before a crash     writes wait until their clients show that they live (proof.c)
  *
  * A *change* is any request that modifies the image. Writes carry the image's *epoch*, a number
  * that rises when the lease moves, and OSDs refuse those of an earlier epoch. If the image allows
@@ -29,8 +29,6 @@ enum {
     READ_GAP_US = 100,
     /* A client that disconnects cleanly and returns this soon has not written elsewhere. */
     RECONNECT_MS = 250,
-    /* The wait of a doubted connection: a close arrives this soon after data that was delayed. */
-    DOUBT_MS = 100,
     /* After this wait for the leader, the local map is used, so that readers need no quorum. */
     MAP_REFRESH_MS = 1000,
 };
@@ -141,6 +139,7 @@ void nbd_export_join(struct nbd_conn *c, const char *name)
     e->has_lost_name = false;
     c->export = e;
     list_push(&e->conns, &c->export_link);
+    nbd_proof_init(c);
     if (e->changes == NULL && export_has_others(e))
         export_begin_counting(e);
 }
@@ -164,11 +163,10 @@ static bool conn_awaits_data(const struct nbd_conn *c)
 }
 
 /* Does the timer have to poll this connection? It does if no read would report the socket's close,
- * if a WRITE's data may time out, or if a change waits because the connection is doubted. */
+ * or if a WRITE's data may time out. */
 static bool conn_is_watched(const struct nbd_conn *c)
 {
-    return conn_is_paused(c) || conn_awaits_data(c) ||
-           (c->pen == NBD_PEN_DOUBTED && c->doubted_ns != 0);
+    return conn_is_paused(c) || conn_awaits_data(c);
 }
 
 static void watch_start(struct nbd_server *s)
@@ -189,10 +187,10 @@ void nbd_watch_on_timer(struct loop_timer *timer)
         if (conn_awaits_data(c) && loop_now(s->loop) > c->awaits_data_ns + NBD_SEND_MS * NS_PER_MS)
             c->is_late = true;
         /* A connection that is receiving sees the close by itself, after the remaining data. */
-        if (!conn_awaits_data(c) || c->pen == NBD_PEN_DOUBTED)
+        if (!conn_awaits_data(c))
             c->is_over = loop_conn_is_over(c->socket.conn);
         /* `share` is the connection's quota of buffers, for which it may be waiting. */
-        if (c->is_late || c->is_over || c->pen == NBD_PEN_DOUBTED || gw_share_is_waiting(&c->share))
+        if (c->is_late || c->is_over || gw_share_is_waiting(&c->share))
             loop_wake(s->loop, &c->task);
     }
     if (is_needed)
@@ -261,19 +259,9 @@ static bool conn_is_succeeded(const struct nbd_conn *other, const struct nbd_con
         return false;
     if (conn_is_paused(other) && loop_conn_is_over(other->socket.conn))
         return true;
-    bool has_pen = other->pen == NBD_PEN_HELD || other->pen == NBD_PEN_DOUBTED;
-    return has_pen && other->session.take.result == 0 && !c->session.take.is_shared &&
-           !client_session_is_locked_out(&other->session) &&
+    return other->pen == NBD_PEN_HELD && other->session.take.result == 0 &&
+           !c->session.take.is_shared && !client_session_is_locked_out(&other->session) &&
            !is_same_host(&other->address, &c->address);
-}
-
-static bool conn_has_waiting_change(const struct nbd_conn *c)
-{
-    list_for_each (pos, &c->export->waiting) {
-        if (container_of(pos, struct nbd_piece, finished_link)->request->conn == c)
-            return true;
-    }
-    return false;
 }
 
 /* Marks the connection and its changes in flight as *outlived*: another host writes now, and all
@@ -313,33 +301,10 @@ static void export_succeed(struct nbd_conn *c)
         if (other != c && conn_is_succeeded(other, c)) {
             nbd_pen_say_lost(other);
             nbd_conn_drop(other);
-        } else if (other != c && other->pen == NBD_PEN_HELD && other->progress_ns < c->came_ns) {
-            other->pen = NBD_PEN_DOUBTED;
-            other->doubted_ns = conn_has_waiting_change(other) ? nbd_conn_now(c) : 0;
-            nbd_conn_watch(other);
+        } else {
+            nbd_proof_demand(other, c);
         }
     }
-}
-
-/* Ends a doubt after DOUBT_MS. Returns false if the connection has turned out to be closed. If it
- * is still open, its changes continue. */
-static bool pen_resolve_doubt(struct nbd_conn *c)
-{
-    if (c->pen != NBD_PEN_DOUBTED || c->doubted_ns == 0 ||
-        nbd_conn_now(c) - c->doubted_ns < DOUBT_MS * NS_PER_MS)
-        return true;
-    if (loop_conn_is_over(c->socket.conn))
-        return false;
-    if (!c->has_said_doubt && !c->session.take.is_shared)
-        log_warn(
-            "nbd",
-            "an older connection writes after a newer one of the same host: if that host has just "
-            "crashed, check its data, and fence the image before restarting it next time export=%s",
-            c->export->name);
-    c->has_said_doubt = true;
-    c->pen = NBD_PEN_HELD;
-    changes_retry(c->export, NULL);
-    return true;
 }
 
 void nbd_pen_say_lost(struct nbd_conn *c)
@@ -386,12 +351,12 @@ static bool pen_take_again(struct nbd_conn *c)
     return true;
 }
 
-/* Handles the answer to a request for the lease, or a doubt. Returns false if the connection must
+/* Handles the answer to a request for the lease. Returns false if the connection must
  * close. -EREMCHG means that another client has taken the lease since the connection was opened. */
 bool nbd_pen_look(struct nbd_conn *c)
 {
     if (c->pen != NBD_PEN_ASKED || c->session.lease == SESSION_LEASE_ASKED)
-        return pen_resolve_doubt(c);
+        return true;
     if (c->session.take.result == 0 && c->is_outlived && !c->session.take.is_shared)
         c->session.take.result = -EREMCHG;
     if (c->session.take.result == -EREMCHG)
@@ -461,7 +426,12 @@ static bool conn_overlaps(const struct nbd_conn *c, const struct client_op *op)
     return false;
 }
 
-/* Does the piece overlap a waiting change of another connection that holds the lease? Only changes
+static bool conn_may_change(const struct nbd_conn *c)
+{
+    return c->pen == NBD_PEN_HELD && !nbd_conn_is_doubted(c);
+}
+
+/* Does the piece overlap a waiting change of another connection that may write? Only changes
  * before `end` in the waiting list count: they came earlier, and go first. */
 static bool waiting_overlap(const struct nbd_piece *of, const struct list *end)
 {
@@ -470,7 +440,7 @@ static bool waiting_overlap(const struct nbd_piece *of, const struct list *end)
     for (const struct list *pos = c->export->waiting.next; pos != end; pos = pos->next) {
         const struct nbd_piece *p = container_of(pos, struct nbd_piece, finished_link);
         const struct nbd_conn *other = p->request->conn;
-        if (other != c && other->pen == NBD_PEN_HELD && op_overlaps(&p->op, &of->op))
+        if (other != c && conn_may_change(other) && op_overlaps(&p->op, &of->op))
             return true;
     }
     return false;
@@ -494,7 +464,7 @@ static bool change_has_to_wait(const struct nbd_piece *p, const struct list *end
 {
     const struct nbd_conn *c = p->request->conn;
 
-    return c->pen != NBD_PEN_HELD || c->export->outlived > 0 || waiting_overlap(p, end) ||
+    return !conn_may_change(c) || c->export->outlived > 0 || waiting_overlap(p, end) ||
            busy_overlap(c, &p->op);
 }
 
@@ -517,8 +487,6 @@ void nbd_change_start(struct nbd_piece *p)
     list_push(&c->export->waiting, &p->finished_link);
     if (c->pen == NBD_PEN_NONE)
         pen_take(c);
-    if (c->pen == NBD_PEN_DOUBTED && c->doubted_ns == 0)
-        c->doubted_ns = nbd_conn_now(c);
 }
 
 /* Starts the waiting changes that can run now. Only those that overlap `ended`, a change that has
@@ -533,6 +501,11 @@ static void changes_retry(struct nbd_export *e, const struct client_op *ended)
         list_remove(pos);
         change_begin(p);
     }
+}
+
+void nbd_changes_retry(struct nbd_export *e)
+{
+    changes_retry(e, NULL);
 }
 
 void nbd_change_end(struct nbd_piece *p)
@@ -557,7 +530,8 @@ void nbd_changes_drop(struct nbd_conn *c)
     }
     if (c->session.lease == SESSION_LEASE_ASKED)
         b->cancel_lease(&c->session);
-    c->pen = NBD_PEN_HELD; /* leaves no request or doubt for nbd_pen_look() to handle */
+    c->pen = NBD_PEN_HELD; /* leaves no request for nbd_pen_look() to handle */
+    nbd_proof_stop(c);
     for (struct list *pos = c->export->waiting.next, *next; pos != &c->export->waiting;
          pos = next) {
         struct nbd_piece *p = container_of(pos, struct nbd_piece, finished_link);

@@ -97,7 +97,8 @@ struct nbd_export {
     struct list waiting; /* nbd_piece.finished_link, in order of arrival */
     uint64_t left_ns;    /* a connection that had the pen ended last, and whose; 0: none has */
     struct loop_addr left_by;
-    uint32_t outlived; /* pieces: all other changes wait for them */
+    uint64_t conns_total; /* that have ever joined */
+    uint32_t outlived;    /* pieces: all other changes wait for them */
     /* Changes in flight, by block of the image modulo NBD_REGIONS; NULL as long as there is only
      * one connection. */
     uint32_t *changes;
@@ -111,9 +112,19 @@ struct nbd_export {
 enum nbd_pen {
     NBD_PEN_NONE,  /* the first change asks for it */
     NBD_PEN_ASKED, /* the backend's answer */
-    NBD_PEN_HELD,
-    NBD_PEN_DOUBTED /* held; but its client came by another connection since, and this one has said
-                       nothing. The next change waits until its end would have been heard */
+    NBD_PEN_HELD
+};
+
+/* Whether the client has lived since newer connections came (proof.c). Connections go by their numbers. */
+struct nbd_proof {
+    uint64_t number;    /* its own, in its export */
+    uint64_t needed;    /* the newest connection that has begun to write; 0: none */
+    uint64_t proved;    /* the client has lived after this one came */
+    uint64_t probed;    /* the newest one when the probe began; 0: no probe is under way */
+    uint64_t sent;      /* bytes of the probe, … */
+    uint64_t sent_ns;   /* … and when the first was sent */
+    bool is_send_older; /* the send in flight began before the probe */
+    struct loop_timer timer;
 };
 
 /* Has our map been asked for what others were answered before this client came? */
@@ -160,12 +171,12 @@ struct nbd_conn {
     bool is_back;     /* it left by another connection just before */
     uint64_t came_ns; /* when that was found out */
     enum nbd_pen pen;
-    bool has_said_lost, has_said_doubt;
+    struct nbd_proof proof;
+    bool has_said_lost;
     bool has_taken_again; /* the pen, to fence the writes of the previous host */
     bool is_outlived;     /* another host has begun to write since it was opened */
     bool is_admitted; /* by the limits: its next request waits for memory, and others behind it */
     uint64_t awaits_data_ns; /* since when the socket is asked for more of a WRITE */
-    uint64_t doubted_ns;     /* DOUBTED: a change has come since; 0: none */
     bool is_beginning;       /* its session is opening, for: */
     struct nbd_opened opened;
     struct client_session session;
@@ -179,6 +190,8 @@ struct nbd_conn {
     struct nbd_request *writing; /* whose data the socket brings */
     struct nbd_piece *filling;
 
+    uint32_t magic_sent; /* bytes of the next reply that have left ahead of it */
+    uint8_t early_header[NBD_CHUNK_SIZE];
     int iov_count;
     struct iovec iov[NBD_IOV_MAX];
     struct gw_socket socket;
@@ -247,8 +260,22 @@ bool nbd_pen_look(struct nbd_conn *c);
 /* A piece that changes the image goes to the backend, or waits. */
 void nbd_change_start(struct nbd_piece *p);
 void nbd_change_end(struct nbd_piece *p);
-void nbd_changes_drop(struct nbd_conn *c); /* those of a connection that is closed */
-void nbd_pen_say_lost(struct nbd_conn *c); /* once for each connection */
+void nbd_changes_retry(struct nbd_export *e); /* starts those that need not wait any more */
+void nbd_changes_drop(struct nbd_conn *c);    /* those of a connection that is closed */
+void nbd_pen_say_lost(struct nbd_conn *c);    /* once for each connection */
+
+/* proof.c */
+void nbd_proof_init(struct nbd_conn *c); /* it has joined its export */
+void nbd_proof_stop(struct nbd_conn *c);
+/* `writer` has begun to write. If `c` is older, its changes wait until its client shows that it lives. */
+void nbd_proof_demand(struct nbd_conn *c, const struct nbd_conn *writer);
+void nbd_proof_see_sent(struct nbd_conn *c); /* a send has succeeded */
+bool nbd_proof_step(struct nbd_conn *c);     /* false: the client is gone */
+
+static inline bool nbd_conn_is_doubted(const struct nbd_conn *c)
+{
+    return c->proof.proved < c->proof.needed;
+}
 
 /* request.c */
 
@@ -288,6 +315,8 @@ int nbd_status_answer(struct nbd_request *r, struct iovec iov[NBD_CONTEXTS]);
 
 /* reply.c */
 void nbd_replies_send(struct nbd_conn *c); /* what is there of them, if nothing is being sent */
+/* Sends one more byte of the next reply's magic number. No reply is due, and nothing is being sent. */
+void nbd_reply_send_early(struct nbd_conn *c);
 void nbd_replies_have_left(struct nbd_conn *c); /* what was being sent */
 
 #endif /* GW_NBD_INTERNAL_H */

@@ -36,6 +36,8 @@ static void reply_add_header(struct nbd_conn *c, struct nbd_request *r)
             reply_add_iov(c, r->header, nbd_chunk_put_none(r->header, r->cmd.cookie));
     } else if (r->cmd.type == NBD_BLOCK_STATUS && r->fault == NULL) {
         c->iov_count += nbd_status_answer(r, c->iov + c->iov_count);
+    } else if (is_structured && c->magic_sent > 0) { /* the magic number of a chunk has begun */
+        reply_add_iov(c, r->header, nbd_chunk_put_none(r->header, r->cmd.cookie));
     } else {
         nbd_reply_put(r->header, r->cmd.cookie, r->fault == NULL ? NBD_OK : r->fault->error);
         reply_add_iov(c, r->header, NBD_REPLY_SIZE);
@@ -82,6 +84,12 @@ static bool reply_add(struct nbd_conn *c, struct nbd_request *r, size_t *bytes)
     return left == 0;
 }
 
+static void replies_start_send(struct nbd_conn *c)
+{
+    nbd_conn_set_deadline(c, NBD_SEND_MS);
+    gw_socket_send(&c->socket, c->iov, c->iov_count);
+}
+
 void nbd_replies_send(struct nbd_conn *c)
 {
     size_t bytes = 0;
@@ -98,8 +106,23 @@ void nbd_replies_send(struct nbd_conn *c)
     }
     if (c->iov_count == 0)
         return;
-    nbd_conn_set_deadline(c, NBD_SEND_MS);
-    gw_socket_send(&c->socket, c->iov, c->iov_count);
+    c->iov[0].iov_base = (uint8_t *)c->iov[0].iov_base + c->magic_sent;
+    c->iov[0].iov_len -= c->magic_sent;
+    c->magic_sent = 0;
+    replies_start_send(c);
+}
+
+/* Where structured replies were negotiated, a chunk can answer any request, and a simple reply cannot. */
+void nbd_reply_send_early(struct nbd_conn *c)
+{
+    check(c->magic_sent < NBD_MAGIC_SIZE && list_empty(&c->replies));
+    if (c->terms.is_structured)
+        nbd_chunk_put_none(c->early_header, 0);
+    else
+        nbd_reply_put(c->early_header, 0, NBD_OK);
+    c->iov_count = 0;
+    reply_add_iov(c, c->early_header + c->magic_sent++, 1);
+    replies_start_send(c);
 }
 
 static void reply_has_left(struct nbd_request *r)

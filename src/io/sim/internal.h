@@ -271,7 +271,8 @@ struct sim_pipe {
     uint8_t *ring;
     uint64_t ring_size;
     uint64_t sent, arrived, consumed;
-    uint64_t acked; /* consumed as far as the sender knows */
+    uint64_t acked;     /* consumed as far as the sender knows */
+    uint64_t confirmed; /* arrived at an open end, as far as the sender knows */
     struct sim_segment segments[SIM_SEGMENTS_MAX];
     uint32_t segments_first, segments_count;
     bool fin_arrived;
@@ -346,7 +347,7 @@ struct sim_host {
     struct list listeners;
     uint16_t port_last;
     bool has_watches; /* ever: so its turns may touch what somebody watches */
-    uint64_t paused_until;
+    uint64_t paused_until, suspended_until;
     uint64_t clock_offset; /* what the clock showed at true time 0 */
     int64_t clock_ppm;
     int64_t wall_skew_ms;
@@ -524,6 +525,7 @@ void sim_net_conn_local(const struct loop_conn *c, struct loop_addr *out);
 void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool sim_net_conn_is_over(const struct loop_conn *c);
 uint32_t sim_net_conn_unread(const struct loop_conn *c);
+uint32_t sim_net_conn_unacknowledged(const struct loop_conn *c);
 uint64_t sim_net_conn_age_ns(const struct loop_conn *c);
 void sim_net_conn_move(struct loop_conn *c, struct loop *to);
 int sim_net_conn_release(struct loop_conn *c);

@@ -468,6 +468,8 @@ static void pipe_acknowledge(struct sim_pipe *p)
 {
     struct sim_conn *sender = p->link->ends[p->from_end];
 
+    if (p->link->ends[1 - p->from_end] != NULL && !packet_is_cut_back(&p->packet))
+        p->confirmed = p->arrived;
     if (p->acked == p->consumed || packet_is_cut_back(&p->packet))
         return;
     p->acked = p->consumed;
@@ -492,6 +494,8 @@ static void pipe_arrive(struct sim_packet *packet)
     if (p->segments_count > 0)
         sim_at(packet->sim, &packet->event, pipe_segment(p, 0)->at);
     if (receiver != NULL) {
+        if (!packet_is_cut_back(packet))
+            p->confirmed = p->arrived;
         conn_recv_step(receiver);
         return;
     }
@@ -637,6 +641,14 @@ uint32_t sim_net_conn_unread(const struct loop_conn *c)
 
     check(sc->fd < 0);
     return sc->link != NULL ? (uint32_t)(conn_in(sc)->arrived - conn_in(sc)->consumed) : 0;
+}
+
+uint32_t sim_net_conn_unacknowledged(const struct loop_conn *c)
+{
+    const struct sim_conn *sc = conn_of(c);
+
+    check(sc->fd < 0);
+    return sc->link != NULL ? (uint32_t)(conn_out(sc)->sent - conn_out(sc)->confirmed) : UINT32_MAX;
 }
 
 uint64_t sim_net_conn_age_ns(const struct loop_conn *c)

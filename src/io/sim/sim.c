@@ -140,10 +140,16 @@ static uint64_t clock_show(const struct sim_host *h, uint64_t true_ns)
     return h->clock_offset + true_ns + clock_drift(h, true_ns);
 }
 
+/* The true time that the host's clocks go by. During a suspension they show what they will at its end. */
+static uint64_t clock_moment(const struct sim_host *h)
+{
+    return h->sim->now > h->suspended_until ? h->sim->now : h->suspended_until;
+}
+
 /* The first moment, not before now, at which the clock shows `local` or more. */
 static uint64_t clock_when(const struct sim_host *h, uint64_t local)
 {
-    uint64_t now = h->sim->now;
+    uint64_t now = clock_moment(h);
     uint64_t shown = clock_show(h, now);
 
     if (local <= shown)
@@ -174,13 +180,13 @@ static uint64_t simloop_now(struct loop *l)
 {
     struct sim_loop *sl = sim_loop_of(l);
 
-    return clock_show(sl->host, sl->sim->now);
+    return clock_show(sl->host, clock_moment(sl->host));
 }
 
 static uint64_t simloop_wall_ms(struct loop *l)
 {
     const struct sim_host *h = sim_loop_of(l)->host;
-    uint64_t ns = h->sim->now + clock_drift(h, h->sim->now);
+    uint64_t ns = clock_moment(h) + clock_drift(h, clock_moment(h));
 
     return wall_ms_start + ns / NS_PER_MS + (uint64_t)h->wall_skew_ms;
 }
@@ -614,6 +620,7 @@ static const struct loop_backend sim_backend = {
     .conn_peer = sim_net_conn_peer,
     .conn_is_over = sim_net_conn_is_over,
     .conn_unread = sim_net_conn_unread,
+    .conn_unacknowledged = sim_net_conn_unacknowledged,
     .conn_age_ns = sim_net_conn_age_ns,
     .conn_move = sim_net_conn_move,
     .conn_release = sim_net_conn_release,
@@ -708,6 +715,18 @@ void sim_host_pause(struct sim_host *h, uint64_t ns)
     sim_trace(h->sim, SIM_PAUSE, h->number, ns);
     if (until > h->paused_until)
         h->paused_until = until;
+}
+
+void sim_host_suspend(struct sim_host *h, uint64_t ns)
+{
+    const uint64_t now = h->sim->now;
+    const uint64_t lost_ns = clock_show(h, now + ns) - clock_show(h, now);
+
+    check(h->suspended_until <= now);
+    sim_host_pause(h, ns);
+    h->suspended_until = now + ns;
+    h->clock_offset -= lost_ns;
+    h->wall_skew_ms -= (int64_t)(lost_ns / NS_PER_MS);
 }
 
 void sim_loop_hold(struct loop *l, uint64_t ns)

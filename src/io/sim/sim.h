@@ -19,7 +19,7 @@
  *            connection breaks (reset). A partition, per direction, stalls bytes silently until it
  *            is healed or the owner gives up. A connect is refused if nobody listens on the host;
  *            if the host is cut off, it hangs and ends with -ETIMEDOUT after 127 s.
- *   process  Crash (memory gone), pause (all its loops stop for a while). A child loop
+ *   process  Crash (memory gone), pause (all its loops stop, and its clock may). A child loop
  *            (io/loop_child.h) now and then stands still for up to 10 ms.
  *   clock    Its rate is off by less than 1 %, and it starts anywhere.
  */
@@ -76,6 +76,8 @@ uint64_t sim_events_count(const struct sim *s); /* that have happened */
  */
 void sim_host_crash(struct sim_host *h, bool power_loss);
 void sim_host_pause(struct sim_host *h, uint64_t ns);
+/* A pause in which the host's clocks stand still too, as those of a virtual machine may. */
+void sim_host_suspend(struct sim_host *h, uint64_t ns);
 /* This loop alone turns no more for so long, like one that waits in a call. */
 void sim_loop_hold(struct loop *l, uint64_t ns);
 bool sim_loop_is_dead(const struct loop *l);

@@ -126,7 +126,6 @@ kill "$idle"
 until_true 20 is_calm MAPPED_TWICE || fail "the warning stays"
 once "$uri" "$write"
 write_last || fail "a host cannot use two connections"
-grep -q "an older connection writes after a newer one" "$dir/both.2.out" || fail "a late write is not logged"
 
 # ---- A fenced guest ----
 

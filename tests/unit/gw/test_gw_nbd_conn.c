@@ -794,11 +794,13 @@ static void what_comes_late_by_an_older_connection_is_not_done(void **state)
     run(&r, 100);
     assert_int_equal(r.disk[0], 2);
 
+    sim_net_cut(r.sim, 1, 2, true); /* its client acknowledges nothing any more */
     say_write(old, 2, 0, 3);
     say_write(live, 2, 8192, 4);
     run(&r, 30);
     peer_leave(old); /* its end comes behind it */
     assert_int_equal(r.disk[8192], 1);
+    sim_net_heal_all(r.sim);
     run(&r, 400);
     assert_int_equal(r.disk[0], 2);
     assert_int_equal(r.disk[8192], 4);

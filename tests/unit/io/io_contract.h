@@ -1007,6 +1007,7 @@ static void what_is_not_read_yet_is_counted(void **state)
     loop_recv(env->loop, &received.op, p.server, first, sizeof(first));
     const int64_t len = contract_wait(env, &received);
     assert_int_equal(loop_conn_unread(p.server), 5 - len);
+    assert_int_equal(loop_conn_unacknowledged(p.client), 0);
     contract_pair_close(&p);
 }
 
