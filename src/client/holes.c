@@ -137,8 +137,9 @@ static void ask_on_answer(struct rpc_call *call)
 static void ask_start(struct client_lane *l, struct holes_ask *a, const struct map_osd *osd)
 {
     const struct client_holes *h = &l->holes;
+    const uint32_t flag = RULE(fresh_local_holes) ? client_fresh_flag(h->op->handle, osd->id) : 0;
     const struct wire_osd_holes body = {h->op->handle->id, h->first, h->op->handle->epoch,
-                                        h->count};
+                                        h->count | flag};
 
     a->lane = l;
     if (a->answer == NULL)

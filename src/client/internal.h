@@ -606,6 +606,8 @@ bool client_confirm_end(struct client_part *p, bool is_read);
 void client_near_write_begins(const struct client_part *p);
 void client_near_write_ends(const struct client_part *p);
 void client_near_hear(struct client *c, const struct rpc_call *call); /* that has ended */
+/* WIRE_OSD_FRESH if the handle needs it in what it asks this primary; else 0. */
+uint32_t client_fresh_flag(const struct client_handle *h, uint32_t primary);
 /* From this member, which does not lead. False: this one is not read so. */
 bool client_near_begin(struct client_part *p, const struct map_osd *osd);
 const struct map_osd *client_near_begin_copy(struct client_part *p); /* on our node; or NULL */

@@ -16,6 +16,10 @@
  * the data. This is a shortcut, tried once, or twice if the checksums did not match: after any other
  * failure, the data is read from the primary. A volume has no write lease, so the primary confirms
  * its local reads (confirm.c).
+ *
+ * Only a handle that has itself taken the lease reads this way. If our machine is paused with its
+ * clock, the lease may move unnoticed, and other handles must then see the new holder's data. For
+ * the same reason they ask a primary on our own node to renew its read leases first (osd/fresh.h).
  */
 
 enum {
@@ -102,6 +106,27 @@ static bool pen_stays(struct client *c, const struct client_handle *h)
     return s->epoch == image->epoch && (now < s->end_ns || !RULE(end_of_promise));
 }
 
+/* ---- Who may trust our clock ---- */
+
+/* By our map, nobody has taken the write lease from this handle. */
+static bool handle_is_writer(const struct client_handle *h)
+{
+    const struct client *c = h->client;
+    const struct map_image *image = h->has_pen ? map_image(c->map, h->id) : NULL;
+
+    return image != NULL && image->pen == c->id && image->epoch == h->epoch;
+}
+
+uint32_t client_fresh_flag(const struct client_handle *h, uint32_t primary)
+{
+    const struct client *c = h->client;
+    const struct map_osd *osd = map_osd(c->map, primary);
+    const bool is_needed = osd != NULL && osd->node == c->config.home && h->snapshot == 0 &&
+                           c->map->level >= META_LEVEL_FRESH_READS && !handle_is_writer(h);
+
+    return is_needed && RULE(fresh_local_read) ? WIRE_OSD_FRESH : 0;
+}
+
 /* ---- Reading ---- */
 
 /* Disks that rotate gain more by sharing the work than the network costs. */
@@ -163,6 +188,8 @@ bool client_near_begin(struct client_part *p, const struct map_osd *osd)
 {
     const struct client_handle *h = p->op->handle;
 
+    if (!handle_is_writer(h) && RULE(near_only_for_writer))
+        return false;
     if (h->volume != 0 || h->snapshot != 0 || !near_may_help(p) || !pen_stays(p->client, h))
         return false;
     const struct client_writing *w = writing_of(p);

@@ -316,6 +316,15 @@ static void part_put_body(struct client_part *p)
     wire_osd_io_put(p->body, &io);
 }
 
+/* For a request that the primary may answer without its members. The body has been put. */
+static void part_put_fresh_flag(struct client_part *p)
+{
+    uint8_t *flags = p->body + WIRE_OSD_FLAGS_AT;
+
+    if (p->client->config.home != 0)
+        put_u32(flags, get_u32(flags) | client_fresh_flag(p->op->handle, p->route.primary));
+}
+
 /* `near`: who is asked in place of the primary, or NULL. */
 static void part_address(struct client_part *p, const struct map_osd *near)
 {
@@ -359,6 +368,7 @@ static void part_send(struct client_part *p, const struct map_osd *near)
         call->data_count = client_part_carries(p) ? (int)p->joint.count : 1;
         break;
     case CLIENT_READ:
+        part_put_fresh_flag(p);
         call->kind = WIRE_OSD_READ;
         call->body_buf = p->crcs;
         call->body_buf_size = sizeof(p->crcs);
@@ -368,12 +378,17 @@ static void part_send(struct client_part *p, const struct map_osd *near)
             client_confirm_ask(p);
         break;
     case CLIENT_ZERO:
+        if (RULE(fresh_local_zeros))
+            part_put_fresh_flag(p);
         call->kind = WIRE_OSD_ZERO;
         break;
     case CLIENT_EXTENTS:
+        if (RULE(fresh_local_extents))
+            part_put_fresh_flag(p);
         client_extents_ask(p);
         break;
     case CLIENT_OBJECTS:
+        part_put_fresh_flag(p);
         client_objects_ask(p);
         break;
     case CLIENT_FLUSH:

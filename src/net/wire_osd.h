@@ -39,6 +39,9 @@
  * computing it, once the block's second checksum has matched. The client checks the CRC-32C in any case. If that fails,
  * it asks again without the flag, so that the OSD finds and repairs the damage.
  *
+ * With the flag WIRE_OSD_FRESH (feature level 6), a primary answers READ, ROWS, EXTENTS and OBJECTS, and a ZERO that finds
+ * nothing, only under leases that it has requested after their arrival (R7). HOLES has that flag in its count.
+ *
  * Body of OSD_PEN (feature level 2), for the primary of the image's first object
  *    0 u64 image    8 u32 image epoch
  * Status 0: nobody else gets the pen for WIRE_PEN_STAY_MS after the question was sent.
@@ -148,6 +151,8 @@ enum {
     WIRE_OSD_STORED_CRCS = 128,
     WIRE_OSD_COARSE = 256,
     WIRE_OSD_ALL_PGS = 512,
+    WIRE_OSD_FRESH = 1 << 16, /* above WIRE_HOLES_MAX */
+    WIRE_OSD_FLAGS_AT = 20,
     WIRE_DIGEST_SIZE = 8,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,
@@ -210,6 +215,12 @@ static inline void wire_osd_io_get(const uint8_t *p, struct wire_osd_io *io)
     io->client = get_u64(p + 32);
     io->seq = get_u64(p + 40);
     io->floor = get_u64(p + 48);
+}
+
+/* 0 if the body is too short to have any. */
+static inline uint32_t wire_osd_flags(struct slice body)
+{
+    return body.len >= WIRE_OSD_FLAGS_AT + 4 ? get_u32(body.base + WIRE_OSD_FLAGS_AT) : 0;
 }
 
 struct wire_osd_fence {

@@ -204,6 +204,7 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req)
         return;
     }
     wire_osd_holes_get(req->body.base, &h);
+    h.count &= ~(uint32_t)WIRE_OSD_FRESH; /* fresh.c has seen to that */
     int result = holes_admit(o, &h);
     if (result == 0)
         holes_plan(o, &h, &q);

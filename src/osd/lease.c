@@ -39,6 +39,7 @@ struct osd_lease_call {
     bool is_behind; /* a period has begun, and messages had no room for all of the last one */
     bool busy;
     bool is_behind_writes; /* the last request was late, but the member acknowledged writes */
+    uint32_t number;       /* of the last request (osd.lease_last) */
     uint64_t sent_ns;
     uint64_t unanswered_ns[OSD_SILENT]; /* when the last ones in a row were sent; 0: answered */
     struct rpc_call call;
@@ -67,6 +68,15 @@ static struct osd_lease *lease_of(struct osd_pg *pg, uint32_t osd)
     return free_slot;
 }
 
+static inline const struct osd_lease *lease_find(const struct osd_pg *pg, uint32_t osd)
+{
+    for (const struct osd_lease *l = pg->leases; l < pg->leases + pg->leases_count; l++) {
+        if (l->osd == osd)
+            return l;
+    }
+    return NULL;
+}
+
 bool osd_leased(const struct osd_pg *pg)
 {
     uint32_t need[OSD_MEMBERS_MAX];
@@ -76,13 +86,23 @@ bool osd_leased(const struct osd_pg *pg)
     if (MUTANT(no_lease_check))
         return true;
     for (uint32_t i = 0; i < count; i++) {
-        bool live = need[i] == pg->pending_add && MUTANT(joiner_lease_not_needed);
-        for (uint32_t k = 0; k < pg->leases_count; k++) {
-            const struct osd_lease *l = &pg->leases[k];
-            live = live ||
-                   (l->osd == need[i] && l->sent_ns != 0 && now < l->sent_ns + pg->osd->lease_ns);
-        }
-        if (!live)
+        if (need[i] == pg->pending_add && MUTANT(joiner_lease_not_needed))
+            continue;
+        const struct osd_lease *l = lease_find(pg, need[i]);
+        if (l == NULL || l->sent_ns == 0 || now >= l->sent_ns + pg->osd->lease_ns)
+            return false;
+    }
+    return true;
+}
+
+bool osd_leased_since(const struct osd_pg *pg, uint32_t number)
+{
+    uint32_t need[OSD_MEMBERS_MAX];
+    const uint32_t count = osd_pg_need(pg, NULL, need);
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct osd_lease *l = lease_find(pg, need[i]);
+        if (l == NULL || (int32_t)(l->number - number) <= 0)
             return false;
     }
     return true;
@@ -90,11 +110,9 @@ bool osd_leased(const struct osd_pg *pg)
 
 bool osd_pg_has_heard(const struct osd_pg *pg, uint32_t osd, uint64_t since_ns)
 {
-    for (uint32_t i = 0; i < pg->leases_count; i++) {
-        if (pg->leases[i].osd == osd)
-            return pg->leases[i].sent_ns >= since_ns;
-    }
-    return false;
+    const struct osd_lease *l = lease_find(pg, osd);
+
+    return l != NULL && l->sent_ns >= since_ns;
 }
 
 /* A connection that fails at once counts too, but no faster than requests time out. */
@@ -161,6 +179,7 @@ static void lease_take(struct osd_lease_call *c, struct wire_lease_item item, ui
     uint64_t from_ns = MUTANT(lease_from_answer) ? loop_now(o->loop) : c->sent_ns;
     if (from_ns > l->sent_ns)
         l->sent_ns = from_ns;
+    l->number = c->number;
     if (pg->pending_add == c->to)
         osd_pg_wake(pg);
 }
@@ -205,6 +224,7 @@ static void lease_on_answer(struct rpc_call *call)
         if (!reply.has_reports)
             lease_guess_space(c, reply.grants[i]);
     }
+    osd_fresh_wake(o);
     if (c->queue_count > 0) {
         o->leases_wanted = true;
         loop_wake(o->loop, &o->task);
@@ -325,6 +345,7 @@ static void lease_ask(struct osd_lease_call *c)
     const struct wire_lease m = {.count = c->count,
                                  .lease_ms = (uint32_t)(o->lease_ns / NS_PER_MS)};
     c->busy = true;
+    c->number = ++o->lease_last;
     c->sent_ns = loop_now(o->loop);
     c->call = (struct rpc_call){
         .to = net_endpoint_make(NET_OSD, c->to),

@@ -642,6 +642,16 @@ static bool osd_refuses_host(struct osd *o, struct rpc_request *req)
     return refusal != 0;
 }
 
+/* True: a request that only looks at data has to wait, or is refused. */
+static bool osd_defers_look(struct osd *o, struct rpc_request *req)
+{
+    if (req->kind <= WIRE_OSD_WRITE || req->kind > WIRE_OSD_CLIENT_LAST)
+        return false;
+    if ((wire_osd_flags(req->body) & WIRE_OSD_FRESH) != 0)
+        return osd_fresh_takes(o, req);
+    return !osd_read_queue_is_open(&o->read_queue) && osd_read_queue_takes(o, req);
+}
+
 void osd_handle(void *osd, struct rpc_request *req)
 {
     struct osd *o = osd;
@@ -653,7 +663,7 @@ void osd_handle(void *osd, struct rpc_request *req)
     if (!o->registered || o->failed || o->stopping || o->map == NULL)
         rpc_reply_status(req, -EAGAIN);
     else if ((host_is_client(req->from_host) && osd_refuses_host(o, req)) ||
-             osd_read_queue_takes(o, req) ||
+             osd_defers_look(o, req) ||
              (store_may_miss(o->store) && o->resumed == NULL && osd_park(o, req)))
         return;
     else if (req->kind <= WIRE_OSD_CLIENT_LAST)
@@ -903,6 +913,7 @@ static void osd_on_tick(struct loop_timer *t)
     osd_tick_device(o, now);
     osd_parking_tick(o, now);
     osd_read_queue_tick(o, now);
+    osd_fresh_wake(o);
     osd_memory_tick(o, now);
     osd_migration_step(o);
     osd_wake_next_recoveries(o);
@@ -1059,6 +1070,7 @@ void osd_reset_all(struct osd *o)
 {
     osd_parking_refuse(o);
     osd_read_queue_refuse(o);
+    osd_fresh_refuse(o);
     list_for_each (pos, &o->pgs_list)
         osd_pg_reset(container_of(pos, struct osd_pg, link));
 }
@@ -1219,6 +1231,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     osd_keep_open(o);
     osd_parking_open(o);
     osd_read_queue_init(o);
+    osd_fresh_init(o);
     osd_prefetch_open(o);
     loop_timer_init(&o->walk, osd_on_walk);
     osd_accounts_init(o);
@@ -1296,6 +1309,7 @@ void osd_close(struct osd *o)
     loop_timer_stop(o->loop, &o->walk);
     task_cancel(&o->task);
     task_cancel(&o->read_queue.task);
+    osd_fresh_deinit(o);
     while (!list_empty(&o->pgs_list)) {
         struct osd_pg *pg = container_of(list_pop(&o->pgs_list), struct osd_pg, link);
         hash_remove(&o->pgs, &pg->by_id);

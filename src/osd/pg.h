@@ -21,6 +21,7 @@
 #include "net/wire_osd.h"
 #include "osd/busy.h"
 #include "osd/ec/code.h"
+#include "osd/fresh.h"
 #include "osd/gate.h"
 #include "osd/listed.h"
 #include "osd/osd.h"
@@ -390,6 +391,7 @@ struct osd_missed_wish {
 
 struct osd_lease { /* got from others (R7) */
     uint32_t osd;
+    uint32_t number;  /* of the request that it answers (osd.lease_last) */
     uint64_t sent_ns; /* 0: none */
 };
 
@@ -491,6 +493,7 @@ struct osd_pg {
     struct osd_charge charged;
     uint32_t toll_weight; /* of its writes */
     uint32_t push_counter;
+    uint32_t lease_wanted; /* 1 + osd.lease_last when fresh.c last asked for its leases */
     uint32_t leases_count;
     struct osd_lease leases[OSD_MEMBERS_MAX];
     uint32_t members_count;
@@ -686,6 +689,7 @@ struct osd {
     uint64_t trim_next_ns, trim_until_ns, tombstones; /* osd_trim_in_haste() */
     uint64_t lease_next_ns;                           /* then a new period begins */
     bool leases_wanted;                               /* somebody is to be asked for some */
+    uint32_t lease_last; /* numbers our lease requests, and wraps around */
     struct osd_lease_call *lease_calls;
     struct list releases;
     uint32_t long_listings; /* activations that have a turn to gather long lists */
@@ -712,6 +716,7 @@ struct osd {
     struct osd_prefetcher *prefetcher;
     struct osd_parked *resumed; /* the request that is being handled, if it was parked */
     struct osd_read_queue read_queue;
+    struct osd_fresh fresh;
     struct osd_memory memory;
     struct osd_bookmarks *bookmarks; /* of clients' listings (extents.c); NULL: there was none */
     uint8_t *list_scratch;           /* OSD_LIST_CHUNK */
@@ -1134,6 +1139,8 @@ void osd_lease_handle(struct osd *o, struct rpc_request *req);
 void osd_release_handle(struct osd *o, struct rpc_request *req);
 void osd_lease_release(struct osd_pg *pg);
 bool osd_leased(const struct osd_pg *pg);
+/* Every needed member has granted a request that is later than the one with this number. */
+bool osd_leased_since(const struct osd_pg *pg, uint32_t number);
 /* Requests for leases in a row that it has not answered, at most OSD_SILENT: it is not reached. */
 uint32_t osd_pg_unanswered(const struct osd_pg *pg, uint32_t osd);
 /* It has granted a lease that was asked for then, or later. */

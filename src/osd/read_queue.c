@@ -54,8 +54,8 @@ bool osd_read_queue_takes(struct osd *o, struct rpc_request *req)
 {
     struct osd_read_queue *q = &o->read_queue;
 
-    if ((q->count == 0 && q->disk_bytes < READ_QUEUE_WINDOW) || q->count == READ_QUEUE_MAX ||
-        req == q->starting.req || o->resumed != NULL || !is_large_near_read(req))
+    if (q->count == READ_QUEUE_MAX || req == q->starting.req || o->resumed != NULL ||
+        !is_large_near_read(req))
         return false;
     q->waiting[(q->first + q->count++) % READ_QUEUE_MAX] =
         (struct osd_queued_read){req, loop_turn_ns(o->loop)};

@@ -39,7 +39,13 @@ struct osd_read_queue {
 
 void osd_read_queue_init(struct osd *o);
 
-/* True: the request waits, and osd_handle() gets it again later. */
+/* A read may start at once. */
+static inline bool osd_read_queue_is_open(const struct osd_read_queue *q)
+{
+    return q->count == 0 && q->disk_bytes < READ_QUEUE_WINDOW;
+}
+
+/* Only while the queue is not open. True: the request waits, and osd_handle() gets it again later. */
 bool osd_read_queue_takes(struct osd *o, struct rpc_request *req);
 
 /* The store has begun, or finished, a local read of `len` bytes. */

@@ -581,12 +581,18 @@ void db_see_new_epoch(struct db *db)
 
 /* ---- Requests, all together ---- */
 
-/* Whether ownership has been proved since each of those came that are to be answered (V21). */
+/* A paused machine's clock may stand still, and its own gateways have not heard of a new owner (V3). */
+static bool db_lease_serves(const struct db *db, const struct db_request *r)
+{
+    return db->lease_ns > 0 && (!r->is_local || !RULE(proof_for_local_request));
+}
+
+/* Whether ownership has been proved since each of those came that the lease cannot answer (V21). */
 static bool db_has_proved(const struct db *db, struct db_request *const *requests, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         const struct db_request *r = requests[i];
-        if (!db_request_is_parked(r) &&
+        if (!db_request_is_parked(r) && !db_lease_serves(db, r) &&
             (r->proof == 0 || (r->proof > db->proofs && RULE(proof_after_arrival))))
             return false;
     }
@@ -596,7 +602,7 @@ static bool db_has_proved(const struct db *db, struct db_request *const *request
 /* A lease is renewed in any case, because the loop answers only under it. */
 static int db_prove_ownership(struct db *db, bool has_written, bool has_proved)
 {
-    const bool is_known = db->lease_ns > 0 ? db->now.steady_ns < db->lease_end_ns : has_proved;
+    const bool is_known = has_proved && (db->lease_ns == 0 || db->now.steady_ns < db->lease_end_ns);
 
     if (db->disk.write == NULL || (!has_written && is_known))
         return 0;
@@ -611,8 +617,8 @@ static int db_prove_ownership(struct db *db, bool has_written, bool has_proved)
 
 bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now)
 {
-    if (now.steady_ns >= db->lease_end_ns || db->is_new_epoch || r->changes || r->floor != 0 ||
-        !tables_is_lookup(&db->tables, r->request))
+    if (!db_lease_serves(db, r) || now.steady_ns >= db->lease_end_ns || db->is_new_epoch ||
+        r->changes || r->floor != 0 || !tables_is_lookup(&db->tables, r->request))
         return false;
     db->now = now;
     request_clear(r);

@@ -11,7 +11,7 @@
  * No stale answers: if a transaction has written something, it was written under this owner's image
  * epoch, after its requests had arrived. If it has written nothing, the volume's first object is
  * read. That fails once the next owner's fence is done. For files, either holds for DB_LEASE_MS
- * (README.md, V3).
+ * (README.md, V3), but not for requests from our own node, whose clock may have stood still with ours.
  *
  * Missing pages: a request that may be parked does not wait for them. It comes back unexecuted, and its
  * caller fetches them and tries again (V19).
@@ -43,6 +43,7 @@ struct db_request {
     bool asks_to_cut;            /* as in fs.h */
     uint64_t may_cut;
     struct slice request; /* fs_request_encode() or bucket_request_encode() */
+    bool is_local;        /* from a gateway of the owner's node */
     bool may_park;
     struct vfs_attempt attempt; /* if it has missed something, it is parked, and has no result */
     /* Valid after db_execute(). */

@@ -91,6 +91,7 @@ static const struct {
     [KNOB_GROWTH] = {"growth", 0, 1, "disks grow"},
     [KNOB_PAGE_ROT_MS] = {"page_rot_ms", 0, 600000,
                           "mean time between attempts to corrupt an index page; 0: none"},
+    [KNOB_SUSPENSION] = {"suspension", 0, 1, "in the end a node is paused with its clock"},
     [KNOB_CROWDING] = {"crowding", 0, 1,
                        "with files: in the end a disk stays full, and pools leave it"},
     [KNOB_SHUTDOWN] =

@@ -19,6 +19,7 @@
 #include "tests/sim/operators/outages.h"
 #include "tests/sim/operators/owners.h"
 #include "tests/sim/operators/shutdowns.h"
+#include "tests/sim/operators/suspension.h"
 #include "tests/sim/cluster/services.h"
 #include "tests/sim/story.h"
 
@@ -888,6 +889,8 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
             run_doubts(r);
         if (!run_failed(r) && !r->exceeded)
             run_shutdown(r);
+        if (!run_failed(r) && !r->exceeded && !o->beyond)
+            suspension_run(r);
     }
     out->hash = sim_trace_hash(r->sim);
     out->events = sim_events_count(r->sim);

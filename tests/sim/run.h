@@ -195,6 +195,7 @@ enum knob {
     KNOB_TEAMS,
     KNOB_LEAD,
     KNOB_OUTAGE,
+    KNOB_SUSPENSION,
     KNOB_CROWDING,
     KNOB_OWNERS,
     KNOBS
@@ -330,6 +331,7 @@ struct run {
     struct scatter *scatter;
     struct snaps *snaps;
     struct guest *guest;
+    const struct cluster_node *suspended; /* its clock overrates its leases; NULL: nobody's does */
     struct residents *residents;
     struct rollbacks *rollbacks;
     struct files *files;

@@ -112,7 +112,7 @@ static void check_one_serves(struct run *r, uint64_t id)
 
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         struct osd *o = osd_at(r, i);
-        if (o == NULL || !osd_serves(o, id, p))
+        if (o == NULL || r->cluster.osds[i].node == r->suspended || !osd_serves(o, id, p))
             continue;
         if (first != 0)
             run_fail(r, "pg %llx is served by osd.%u and osd.%u at once", (unsigned long long)id,

@@ -66,6 +66,7 @@ static void volumes_start(struct cluster_node *n)
         .net = n->volumes_net,
         .meta = meta_access(n->meta),
         .node = n->id,
+        .home = n->id,
     };
     check(client_open(&client, &n->volumes_client) == 0);
 

@@ -122,6 +122,49 @@ static void the_near_copy_is_read_while_the_pen_stays(void **state)
     world_deinit(&w);
 }
 
+static void only_the_handle_that_has_written_reads_the_local_replica(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    struct client_handle *writer = w.disk;
+    w.disk = client_handle_copy(writer);
+    assert_int_equal(read_block(&w), PRIMARY);
+    w.disk = writer;
+    assert_int_equal(read_block(&w), NEAR);
+    world_deinit(&w);
+}
+
+static bool read_asks_for_fresh_leases(struct world *w)
+{
+    start_read(w);
+    const bool asks = (world_io(last(w, WIRE_OSD_READ)).flags & WIRE_OSD_FRESH) != 0;
+    answer_read(w);
+    return asks;
+}
+
+static void a_primary_on_our_node_needs_fresh_leases_except_for_the_writer(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_without_pen(&w);
+    w.client->config.home = PRIMARY;
+    assert_false(read_asks_for_fresh_leases(&w)); /* older OSDs do not know the flag */
+    w.map.level = META_LEVEL_FRESH_READS;
+    world_publish(&w);
+    assert_true(read_asks_for_fresh_leases(&w));
+    w.client->config.home = NEAR;
+    assert_false(read_asks_for_fresh_leases(&w));
+    w.client->config.home = PRIMARY;
+    world_take_pen(&w, 0);
+    assert_false(read_asks_for_fresh_leases(&w));
+    w.image.epoch++;
+    w.image.pen++;
+    world_publish(&w);
+    assert_true(read_asks_for_fresh_leases(&w));
+    world_deinit(&w);
+}
+
 static bool accepts_stored_crcs(const struct world *w)
 {
     return (world_io(last(w, WIRE_OSD_READ)).flags & WIRE_OSD_STORED_CRCS) != 0;
@@ -479,6 +522,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_has_no_pen_reads_from_the_primary),
         cmocka_unit_test(the_near_copy_is_read_while_the_pen_stays),
+        cmocka_unit_test(only_the_handle_that_has_written_reads_the_local_replica),
+        cmocka_unit_test(a_primary_on_our_node_needs_fresh_leases_except_for_the_writer),
         cmocka_unit_test(stored_checksums_are_accepted_only_from_their_level_on),
         cmocka_unit_test(a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check),
         cmocka_unit_test(a_replica_in_the_readers_site_is_read_if_the_primary_is_elsewhere),
