@@ -1,7 +1,7 @@
 #!/bin/bash
 # A snapshot is deleted and a clone is flattened while a disk is away. Nobody writes to them.
 #
-#   tests/process/images/absent.sh BUILD_DIR returns   of two replicas: the jobs wait, and end when the disk is back
+#   tests/process/images/absent.sh BUILD_DIR returns   of two replicas: the jobs wait, backups do not, and the jobs end when the disk is back
 #   tests/process/images/absent.sh BUILD_DIR inherits  the other replica is lost instead, and nothing is damaged
 #   tests/process/images/absent.sh BUILD_DIR full      the pool needed space first: the damage is named, and fails
 #   tests/process/images/absent.sh BUILD_DIR shards    of 2+1 shards: another one is lost, and nothing is missing
@@ -72,6 +72,17 @@ until_true 10 jobs_wait || fail "the jobs do not wait for the disk: $(cli jobs)"
 
 case $ending in
 returns)
+    cli volume create files --pool data >/dev/null
+    cli backup target add off "$dir/backups" --new-key "$dir/off.key" >/dev/null
+    cli backup run off volume:files >/dev/null # the volume has a database now
+    cli snapshot create volume:files@old >/dev/null
+    cli snapshot delete volume:files@old >/dev/null
+    cli backup target add second "$dir/second" --new-key "$dir/second.key" >/dev/null
+    for target in off second; do
+        timeout 60 "$skerry" --admin "$dir/n$witness.sock" backup run $target volume:files >/dev/null ||
+            fail "a volume's backup to $target waits for its merge"
+    done
+    says jobs 'any(.[]; .kind == "merge" and .name == "volume:files")' >/dev/null || fail "the volume has no merge: $(cli jobs)"
     start $away
     ;;
 inherits)
