@@ -37,7 +37,7 @@ from contender import Contender
 from setups import NETWORKS, Selection, Setup, is_read, select
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASE = "d7b88dc7"
+RELEASE = "481e98b6"
 DEFAULT_SETUPS = ["lib/hosts/3", "nbd/hosts/3", "nbd/nine/3"]
 VITASTOR_SETUPS = ["lib/nine*/3:write-1,write-32,write-128,read-32,read-128,seqwrite,seqread", "lib/nine*/lead:write-32,write-128",
                    "caller/nine/3:write-1,write-32,read-32",

@@ -5,12 +5,14 @@
 #
 # With STEPs, only these run, after install and upgrade. A failed step does not end the run.
 #
-#   SKERRY_DEB, SKERRY_OLD_DEB   the package to test and that of release 0.2; both are built unless given
+#   SKERRY_DEB, SKERRY_OLD_DEB   the package to test and that of the last release; both are built unless given
 #   SKERRY_GUEST_DIR             the root file system is cached in $SKERRY_GUEST_DIR-systemd
 #   SKERRY_GUEST_LOGS            a directory in which to keep each boot's console and output
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../process/lib.sh"
 here=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=tests/process/upgrade/release.sh
+. "$here/../process/upgrade/release.sh"
 PATH=$PATH:/usr/sbin:/sbin
 [ "$(id -u)" = 0 ] || skip "needs root"
 need mmdebstrap cpack mke2fs debugfs depmod systemctl qemu-system-x86_64
@@ -31,11 +33,11 @@ logs=${SKERRY_GUEST_LOGS:-$dir}
 package() { (cd "$1" && cpack -G DEB -B "$2") >"$dir/cpack.out" 2>&1 || fail "cpack in $1"; }
 
 package_release() {
-    ! compgen -G "$cache/release/*.deb" >/dev/null || return 0
+    ! compgen -G "$cache/$last_release/*.deb" >/dev/null || return 0
     mkdir "$dir/release"
-    git -C "$here/../.." archive 2231a5c3 | tar -x -C "$dir/release" || skip "git does not have release 0.2"
-    (cd "$dir/release" && cmake --preset release) >"$dir/cmake.out" 2>&1 || skip "release 0.2 needs Debian 12 to build"
-    package "$dir/release/build" "$cache/release"
+    git -C "$here/../.." archive "$last_release" | tar -x -C "$dir/release" || skip "git does not have the last release"
+    (cd "$dir/release" && cmake --preset release) >"$dir/cmake.out" 2>&1 || skip "the last release cannot be built"
+    package "$dir/release/build" "$cache/$last_release"
 }
 
 make_disks() {
@@ -84,7 +86,7 @@ boot() {
 [ -n "${SKERRY_DEB:-}" ] || package "$build" "$dir/made"
 [ -n "${SKERRY_OLD_DEB:-}" ] || package_release
 cp "${SKERRY_DEB:-$(echo "$dir"/made/*.deb)}" "$dir/new.deb"
-cp "${SKERRY_OLD_DEB:-$(echo "$cache"/release/*.deb)}" "$dir/old.deb"
+cp "${SKERRY_OLD_DEB:-$(echo "$cache/$last_release"/*.deb)}" "$dir/old.deb"
 mkdir -p "$logs"
 make_disks
 

@@ -2,10 +2,10 @@
 # Runs in the guest of run.sh: the steps in $STEPS, then poweroff. The machine is a cluster of one node.
 #
 #   image    mounted at /srv/IMAGE by
-#   old-db   the fstab line of release 0.2's how-to; app.service writes to it
+#   old-db   an fstab line without nofail; app.service writes to it
 #   new      the fstab line of the current how-to
 #   plain    an fstab line with _netdev that names no service
-#   before   `skerry mount` of release 0.2, which is the same as mounting the device by hand
+#   before   `skerry mount` of the last release
 #   after    `skerry mount`
 
 db_unit='skerry-map@old\x2ddb.service'
@@ -97,8 +97,7 @@ step_kill_mapping() {
         [ "$(property app MainPID)" = "$app" ]
         pause=$(awk 'NR > 1 && $1 - last > max { max = $1 - last } { last = $1 } END { printf "%d", max * 1000 }' /run/app.times)
         echo "$round: writes paused for $pause ms" >&3
-        # The old release has told the kernel to resend after 5 s.
-        [ $round = old ] || [ "$pause" -lt 2000 ]
+        [ "$pause" -lt 2000 ]
     done
 }
 

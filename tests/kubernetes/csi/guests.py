@@ -1,7 +1,4 @@
-"""Workers as emulated guests, on a bridge with three storage nodes. Needs network and PID namespaces of its own.
-
-The nodes run $OLD_SKERRY, if that is set.
-"""
+"""Workers as emulated guests, on a bridge with three storage nodes. Needs network and PID namespaces of its own."""
 
 import os
 import pathlib
@@ -19,7 +16,7 @@ NFS = "10.96.0.10"  # every node has it, and a guest's route picks one, as kube-
 def plugged_node(k):
     holder = str(spawn("namespaces", "unshare", "--net", "sleep", "infinity").pid)
     until(lambda: os.readlink(f"/proc/{holder}/ns/net") != os.readlink("/proc/self/ns/net"))
-    node = Node(f"n{k}", f"10.0.2.1{k}", ("nsenter", "--net", "--target", holder), os.environ.get("OLD_SKERRY", SKERRY))
+    node = Node(f"n{k}", f"10.0.2.1{k}", ("nsenter", "--net", "--target", holder))
     run("ip", "link", "add", f"port{k}", "master", "bridge0", "up", "type", "veth", "peer", "eth0", "netns", holder)
     run(*node.enter, "ip", "-batch", "-",
         input=f"link set lo up\nlink set eth0 up\naddr add {node.address}/24 dev eth0\naddr add {NFS} dev lo\n")

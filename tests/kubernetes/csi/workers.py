@@ -137,11 +137,10 @@ def test_access_modes_are_enforced():
 
 
 def test_a_shared_volume_gets_the_newest_nfs_version_that_the_cluster_offers():
-    is_old = "OLD_SKERRY" in os.environ
-    until(lambda: is_old or nodes[0]("status")["level"] >= 5)
+    until(lambda: nodes[0]("status")["level"] >= 5)
     with new("version", "shared") as use:
-        assert ("vers=4.1" if is_old else "vers=4.2") in use.sh("grep $V /proc/mounts")
-        use.sh("fallocate -l 1M $F", succeeds=not is_old)
+        assert "vers=4.2" in use.sh("grep $V /proc/mounts")
+        use.sh("fallocate -l 1M $F")
 
 
 def test_mkfs_never_runs_over_data():

@@ -27,8 +27,8 @@ def create(name, size=MIB):
     return api("POST", "images", {"name": OWN + name, "size_bytes": size})["name"]
 
 
-def expect(error, code, reason, below_level_4=None):
-    assert (error["code"], error["reason"]) == (code, reason if LEVEL >= 4 else below_level_4 or code), error
+def expect(error, code, reason):
+    assert (error["code"], error["reason"]) == (code, reason), error
 
 
 def reasons_reach_the_cli_and_are_replayed():
@@ -70,11 +70,9 @@ def detailed_reasons_choose_the_advice_and_stay_out_of_json():
         ("pool create wide --ec 2+1", 1, "refused", "too_few_disks", "fewer shards"),
         ("pool create wide --replicas 1 --tag absent", 1, "refused", "too_few_disks", "classes and tags"),
     ]:
-        if LEVEL < 5 and "--lead" in command:
-            continue
         error = json.loads(cli("-o json " + command, status))["error"]
         expect(error, code, reason)
-        assert LEVEL < 5 or advice in error["action"], error
+        assert advice in error["action"], error
 
 
 def a_lasting_refusal_names_its_cure_at_any_level():
@@ -111,7 +109,7 @@ def a_foreign_clone_is_never_named():
         assert "secret" in api("DELETE", path, status=428)["message"]
         errors = [tenant("DELETE", path, key=path, status=428), tenant("POST", f"{path}/delete", {}, status=428)]
         for error in errors:
-            expect(error, "in_use", "has_clones", "has_clones")
+            expect(error, "in_use", "has_clones")
         api("POST", f"{noun}s/secret{LEVEL}/delete", {"now": True})
         errors.append(tenant("DELETE", path, key=path, status=428))  # the map no longer explains this one
         assert "secret" not in json.dumps(errors), errors
@@ -132,8 +130,8 @@ def cinder_0_3_finds_its_advice():
     clone = api("POST", f"images/{name}/clone", {"name": "never"}, status=428)
     grow = api("PATCH", f"images/{name}", {"size_bytes": 2 * MIB}, status=428)
     share = api("PATCH", f"images/{name}", {"writers": "many"}, status=428)
-    expect(snapshot, "snapshot_failed", "shrink_in_progress", "busy")
-    expect(clone, "in_use", "shrink_in_progress", "busy")
+    expect(snapshot, "snapshot_failed", "shrink_in_progress")
+    expect(clone, "in_use", "shrink_in_progress")
     expect(grow, "in_use", "shrink_in_progress")
     expect(share, "in_use", "shrink_in_progress")
     assert {error["action"] for error in (snapshot, clone, grow, share)} == {"try again in a moment"}

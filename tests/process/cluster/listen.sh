@@ -1,8 +1,8 @@
 #!/bin/bash
 # Three nodes and a client, each on a host of its own. Settings open and close the client ports, and hints name only
-# addresses that listen. With a release, the cluster is first upgraded from that. Needs root.
+# addresses that listen. Needs root.
 #
-#   tests/process/cluster/listen.sh BUILD_DIR [RELEASE]
+#   tests/process/cluster/listen.sh BUILD_DIR
 if [ -z "${SKERRY_OWN_HOSTS:-}" ]; then
     unshare --net --mount true 2>/dev/null || { echo "skipped: namespaces are refused"; exit 77; }
     SKERRY_OWN_HOSTS=1 exec unshare --net --mount "$0" "$@"
@@ -11,22 +11,14 @@ fi
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source=tests/process/health/checks.sh
 . "$(dirname "$0")/../health/checks.sh"
-# shellcheck source=tests/process/upgrade/release.sh
-. "$(dirname "$0")/../upgrade/release.sh"
 need jq ip ss nsenter curl qemu-io nfs-ls python3
-earlier=""
-if [ $# -gt 1 ]; then
-    release_select "$2"
-    release_program
-    earlier=$old
-fi
 
 mount -t tmpfs none /run
 on() { nsenter --net="/run/netns/host$1" "${@:2}"; }
 client() { on 4 timeout 20 "$@"; }
 ask() { "$skerry" --admin "$dir/n$1.sock" "${@:2}"; }
-start() { # NODE [PROGRAM]
-    SKERRY_LOOPS=2 nsenter --net="/run/netns/host$1" "${2:-$skerry}" node --dir "$dir/n$1" --admin "$dir/n$1.sock" >>"$dir/n$1.log" 2>&1 &
+start() { # NODE
+    SKERRY_LOOPS=2 nsenter --net="/run/netns/host$1" "$skerry" node --dir "$dir/n$1" --admin "$dir/n$1.sock" >>"$dir/n$1.log" 2>&1 &
     pids+=($!)
     until_true 30 ask "$1" osd list || fail "n$1 does not start"
 }
@@ -54,29 +46,16 @@ for k in 1 2 3 4; do
     on $k ip link set lo up
 done
 
-on 1 "${earlier:-$skerry}" init --dir "$dir/n1" --name n1 --listen 192.0.2.1 >/dev/null
-start 1 "$earlier"
+on 1 "$skerry" init --dir "$dir/n1" --name n1 --listen 192.0.2.1 >/dev/null
+start 1
 for k in 2 3; do
-    "${earlier:-$skerry}" token create --dir "$dir/n1" | on $k "${earlier:-$skerry}" join - --dir "$dir/n$k" --name "n$k" >/dev/null
+    "$skerry" token create --dir "$dir/n1" | on $k "$skerry" join - --dir "$dir/n$k" --name "n$k" >/dev/null
     [ $k != 2 ] || printf '[nbd]\nlisten = off\n[s3]\nlisten = 127.0.0.1:9001\n' >>"$dir/n2/node.conf"
-    start $k "$earlier"
+    start $k
 done
 for k in 1 2 3; do ask $k disk add "$dir/disk$k" --size 256M >/dev/null; done
 expect 1 60 '.health == "ok" and .raft.voters_up == 3' "the cluster does not become healthy"
 ask 1 volume create home >/dev/null
-
-the_settings_wait_for_the_upgrade() {
-    for k in 1 2; do
-        stop $k
-        start $k
-    done
-    expect_healthy 1 "a mixed cluster is not healthy"
-    ! ask 1 config set nfs.port 2049 2>/dev/null || fail "a node of the earlier release would ignore the setting"
-    says "node files" export add home 192.0.2.128/25
-    stop 3
-    start 3
-    expect 1 60 '.level >= 5 and .health == "ok"' "the level does not rise"
-}
 
 hints_say_how_to_open_a_port() {
     says "config set nfs.port 2049" export add home 192.0.2.0/25 --any-port --squash none
@@ -191,7 +170,6 @@ closing_ends_only_the_connections_of_that_port() {
     for k in 1 2 3; do stop $k; done
 }
 
-[ -z "$earlier" ] || the_settings_wait_for_the_upgrade
 hints_say_how_to_open_a_port
 a_client_host_is_given_no_loopback_address
 nfs_opens_with_its_side_protocols

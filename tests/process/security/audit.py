@@ -479,27 +479,4 @@ def stall():
 
 # ---- upgrade ----
 
-def upgrade():
-    for index, node in enumerate(NODES[:2]):
-        kill(node, signal.SIGTERM)
-        cli("token create", index)
-        start(node)
-        log.wait(via="local", node=node["name"], action="token create")
-        cli(f"image create mixed{index} 1M", index)
-        cli(f"snapshot create mixed{index}@s", index)
-        cli(f"image export mixed{index}@s {DIR}/{index}.raw", index)
-        log.one(type="change", node=node["name"], user=UID, action="createImage", target=f"mixed{index}")
-        cli(f"snapshot show mixed{index}@s", 2)
-        assert "upgrade" in cli("config set audit.s3_objects on", index, fails=True)
-    assert not log.find(type="commit")
-
-    kill(NODES[2], signal.SIGTERM)
-    cli(f"image export mixed0 {DIR}/2.raw")
-    log.wait(type="change", via="native", detail="command=client_add")
-    start(NODES[2])
-    until(lambda: cli("config set audit.s3_objects on"))
-    for node in NODES:
-        log.wait(type="commit", node=node["name"], user=UID, target="audit.s3_objects", detail="value=on")
-
-
-{"lines": lines, "input": misplaced_input, "kills": kills, "stall": stall, "upgrade": upgrade}[SCENARIO]()
+{"lines": lines, "input": misplaced_input, "kills": kills, "stall": stall}[SCENARIO]()

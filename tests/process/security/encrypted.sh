@@ -5,9 +5,8 @@
 #   tests/process/security/encrypted.sh BUILD_DIR [new|own_host|takeover]
 #
 #   new        a new cluster; then with `[net] tls = off`, where all can be read
-#   own_host   a tool does not encrypt to the node on its own host, unless that has `tls = always` or is release 0.2
-#   takeover   a cluster of the first release, whose nodes get this program one after the other, while clients write and
-#              check what they read. release.sh says where the old program comes from
+#   own_host   a tool does not encrypt to the node on its own host, unless that has `tls = always`
+#   takeover   a stopped cluster of the first release starts with this program. release.sh says where the old one comes from
 . "$(dirname "$0")/../lib.sh"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$PATH:/usr/sbin:/sbin
@@ -108,9 +107,6 @@ turned_off() {
 tool_is_heard() { overhear tool_works && heard ".nodes | length == 1 and all(.packets > 50 and $1)"; }
 own_host() {
     local listener_space=1
-    release_select 2231a5c3
-    release_program
-    skerry=$old
     cluster_net 1
     cluster_start --replicas 1
     disk 1
@@ -118,12 +114,7 @@ own_host() {
     until_true 60 test -e "$dir/n1/encrypted" || fail "the node does not encrypt"
     cli 1 image create vm 64M >/dev/null
     tool_works
-    until_true 30 tool_is_heard '.frames == 0' || fail "no TLS to a node of release 0.2"
-    skerry=$new
-    stop_node 1
-    back 1
     until_true 30 tool_is_heard '.frames > 0' || fail "a tool encrypts to its own node"
-    new=$old tool_works
     printf '[net]\ntls = always\n' >"$dir/n1/node.conf"
     stop_node 1
     back 1
@@ -133,66 +124,21 @@ own_host() {
 
 # ---- A cluster of the first release ----
 
-# Each node serves an image, through QEMU's block layer, which connects again when that node is restarted.
-loads=()
-load_on() {
-    local k
-    for k in 1 2 3; do
-        cli 1 image create load$k 32M >/dev/null
-        until_true 30 cli $k image show load$k || fail "node $k does not know an image"
-        spawn c qemu-storage-daemon \
-            --blockdev "driver=nbd,node-name=x,server.type=inet,server.host=$(addr $k),server.port=10809,export=load$k,reconnect-delay=120" \
-            --nbd-server "addr.type=unix,addr.path=$dir/load$k.sock" \
-            --export type=nbd,id=x,node-name=x,name=x,writable=on >"$dir/qsd$k.out" 2>&1
-        node[k + 3]=$pid # killed with the nodes: it would wait for them
-        until_true 60 qemu-img info "nbd+unix:///x?socket=$dir/load$k.sock" || fail "qemu-storage-daemon does not listen"
-        "$build/tests/chaos/nbd_load" "$dir/load$k.sock" x --seconds 600 --until "$dir/until" --threads 2 \
-            >"$dir/load$k.json" 2>"$dir/load$k.out" &
-        pids+=($!) loads+=($!)
-    done
-}
-load_off() {
-    local load
-    touch "$dir/until"
-    for load in "${loads[@]}"; do wait "$load" || { cat "$dir"/load?.json >&2; fail "not as promised, by the load"; }; done
-    jq -se 'all(.answers > 0 and .errors + .violations + .bad_blocks == 0)' "$dir"/load?.json >/dev/null ||
-        { cat "$dir"/load?.json >&2; fail "the load has met errors"; }
-}
-
-# The old program knows the cluster's secret, and says hello plainly.
-plain_is_refused() {
-    spawn c "$old" join "$("$old" token show --dir "$dir/n1")" --dir "$dir/old" --name old --listen "$(addr c):7400" \
-        >"$dir/old.out" 2>&1
-    until_true 60 grep -q "it is not encrypted.*$(addr c)" "$dir/n1.log" || fail "a plain hello is not refused"
-    kill "$pid" 2>/dev/null || true
-    if wait "$pid"; then fail "the old program has joined"; fi
-}
-
 takeover() {
     local k
-    need qemu-storage-daemon qemu-img
     release_select 3e3ae5a
     release_program
     skerry=$old
     begin
-    load_on
     is_readable || fail "the listener notices nothing"
     skerry=$new
-    for k in 1 2 3; do
-        ! grep -q 'encrypted from now on' "$dir"/n?.log || fail "a node encrypts while node $k cannot"
-        stop_node $k
-        back $k
-        all_are_whole
-    done
+    for k in 1 2 3; do stop_node $k; done
+    for k in 1 2 3; do start $k; done
+    all_are_whole
     all_encrypt
     is_unreadable || fail "what nodes say can still be read"
-    plain_is_refused
-    [ "$(cli 1 -o json node list | jq length)" = 3 ] || fail "a node has joined without encryption"
     tool_works
-    load_off
-    all_are_whole
-    jq -sc '{takeover: "to TLS", answers: (map(.answers) | add), errors: (map(.errors) | add),
-        longest_stall_ms: (map(.gap_max_ms) | max | floor)}' "$dir"/load?.json
+    echo "a cluster of the first release encrypts after its upgrade"
 }
 
 case ${2:-new} in

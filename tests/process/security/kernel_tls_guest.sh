@@ -12,31 +12,31 @@ fail() {
     exit 1
 }
 counter() { awk -v name="$1" '$1 == name { print $2 }' /proc/net/tls_stat; }
-start() { # PROGRAM
-    "/x/$1" --dir /tmp/node node >/tmp/log 2>&1 &
+start() {
+    /x/skerry --dir /tmp/node node >/tmp/log 2>&1 &
     node=$!
     until grep -qs 'msg="ready"' /tmp/log && [ -e /tmp/node/encrypted ]; do
-        kill -0 $node || fail "the $1 node has exited"
+        kill -0 $node || fail "the node has exited"
         sleep 0.2
     done
 }
-load_uses_kernel() { # PROGRAM: it writes, reads and compares
+load_uses_kernel() { # a client writes, reads and compares
     local before
     before=$(counter TlsRxSw)
-    "/x/$1" --dir /tmp/node bench vm --verify --yes --size 128K --depth 4 --ops 24 >>/tmp/log 2>&1 || fail "the $1 client"
+    /x/skerry --dir /tmp/node bench vm --verify --yes --size 128K --depth 4 --ops 24 >>/tmp/log 2>&1 || fail "the client"
     [ "$(counter TlsRxSw)" -gt "$before" ]
 }
 
-/x/old --dir /tmp/node init --name n1 --replicas 1 >/dev/null
+/x/skerry --dir /tmp/node init --name n1 --replicas 1 >/dev/null
 printf '[net]\ntls = always\n' >/tmp/node/node.conf
-start old
-/x/old disk add /tmp/disk --size 128M
-/x/old image create vm 2M
-load_uses_kernel new || fail "a client does not use kernel TLS"
-if SKERRY_KERNEL_TLS=off load_uses_kernel new; then fail "kernel TLS cannot be turned off"; fi
+SKERRY_KERNEL_TLS=off start
+/x/skerry disk add /tmp/disk --size 128M
+/x/skerry image create vm 2M
+load_uses_kernel || fail "a client does not use kernel TLS"
+if SKERRY_KERNEL_TLS=off load_uses_kernel; then fail "kernel TLS cannot be turned off"; fi
 kill $node
 wait $node
 rm /tmp/log
-start new
-load_uses_kernel old || fail "a node does not use kernel TLS"
-echo "kernel TLS talks to release 0.2, as client and as server"
+start
+SKERRY_KERNEL_TLS=off load_uses_kernel || fail "a node does not use kernel TLS"
+echo "kernel TLS talks to GnuTLS, as client and as server"

@@ -1,9 +1,9 @@
 #!/bin/bash
-# A cluster of a release, with all its features in use, is upgraded node by node under verified load. That release's
-# mapping, vhost server, libskerry, CSI controller and Cinder driver run from before the first node until after the disks
-# of 0.3 have migrated. Its Proxmox VE and OpenNebula drivers, which only start commands, run after each step.
+# A cluster of the last release, with all its features in use, is upgraded node by node under verified load. That release's
+# mapping, vhost server, libskerry, CSI controller and Cinder driver run from before the first node until after the last.
+# Its Proxmox VE and OpenNebula drivers, which only start commands, run after each step.
 #
-#   tests/process/upgrade/in_use.sh BUILD_DIR [COMMIT]     0.3 or later; default: the last release
+#   tests/process/upgrade/in_use.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source=tests/process/upgrade/stored.sh
@@ -14,7 +14,7 @@
 . "$(dirname "$0")/rolling.sh"
 need dpkg-deb gcc perl qemu-storage-daemon ruby
 python3 -c 'import cinder, grpc' 2>/dev/null || skip "no python3-cinder or python3-grpcio"
-release_select "${2:-$last_release}"
+release_select "$last_release"
 release_program
 release_library
 form=in_use new=$skerry skerry=$old step=0 servers=()
@@ -90,7 +90,7 @@ fill little
 note
 start_api_drivers
 start_block_clients
-load_on 0.3 # slowly, since replaced S3 objects keep their space for ten minutes during an upgrade from 0.3
+load_on 0.3 # slowly, beside so many other clients
 command_drivers 0 "$old"
 all_go_on
 
@@ -102,7 +102,7 @@ for turn in 0 1 2; do
     all_go_on
 done
 skerry=$new
-migrate_disks || fail "the disks do not migrate under load"
+until_true 30 is_upgraded || fail "the level does not rise under load"
 replace "$(leader)" "$new" # the release's programs reconnect to an upgraded cluster
 command_drivers 0 "$old"
 command_drivers 1 "$new"

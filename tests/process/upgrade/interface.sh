@@ -3,7 +3,7 @@
 # libskerry's ABI, the drivers' options, the chart's values and the custom resources.
 #
 #   tests/process/upgrade/interface.sh BUILD_DIR                  compares with each tests/fixtures/interface-COMMIT.txt
-#   tests/process/upgrade/interface.sh BUILD_DIR --mixed COMMIT   the same, with that release's commands on our nodes, and the reverse
+#   tests/process/upgrade/interface.sh BUILD_DIR --mixed          the same, with the last release's commands on our nodes, and the reverse
 #   tests/process/upgrade/interface.sh BUILD_DIR --write FILE     writes such a file, from a release's build and its source tree
 #
 # More is fine. What was changed because it was wrong is in tests/fixtures/interface.excused, each with its reason.
@@ -56,7 +56,7 @@ case $what in
     python3 -m interface common "$dir"/recording? >"$to"
     ;;
 --mixed)
-    release_select "${3:?"which release?"}"
+    release_select "$last_release"
     release_program
     level=$old_level
     export FOUNDER=$old

@@ -1,15 +1,15 @@
 #!/bin/bash
-# Refusals and properties through a new node: while a node of an earlier release leads, and after the upgrade. Its tools still
+# Refusals and properties through a new node: while a node of the last release leads, and after the upgrade. Its tools still
 # understand a refusal then.
 #
-#   tests/process/upgrade/reasons.sh BUILD_DIR [COMMIT]      (default: release 0.3)
+#   tests/process/upgrade/reasons.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source=tests/process/upgrade/release.sh
 . "$(dirname "$0")/release.sh"
 need jq
 /usr/bin/python3 -c "import jsonschema" || skip "no python3-jsonschema"
-release_select "${2:-cd3ead54}"
+release_select "$last_release"
 release_program
 
 export SKERRY_ADMIN=$dir/n.sock
@@ -39,7 +39,7 @@ wait "$leader" || fail "the old node ended with $?"
 start "$skerry" leader
 check_at "$new_level"
 
-# `map` submits its command itself, and OpenNebula's driver of 0.3 looks for this word.
+# `map` submits its command itself, and OpenNebula's driver looks for this word.
 for program in "$old" "$skerry"; do
     refused 6 "or --exclusive" "$program" --dir "$dir/n" map "level$new_level-mapped" --attach --socket "$dir/map.sock"
 done

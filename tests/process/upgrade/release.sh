@@ -1,11 +1,11 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# The releases whose data and nodes this program must take over. Sourced after lib.sh.
+# The releases whose data this program must take over. Only the last one runs beside it. Sourced after lib.sh.
 #
 # SKERRY_RELEASES=DIR: take the program of a release from DIR/COMMIT/skerry. Otherwise it is built from git, which only
 # works on Debian 12.
 
-releases=(3e3ae5a 2231a5c3 cd3ead54 d7b88dc7)
-declare -A release_levels=([3e3ae5a]=1 [2231a5c3]=2 [cd3ead54]=3 [d7b88dc7]=4)
+releases=(3e3ae5a 2231a5c3 cd3ead54 d7b88dc7 481e98b6)
+declare -A release_levels=([3e3ae5a]=1 [2231a5c3]=2 [cd3ead54]=3 [d7b88dc7]=4 [481e98b6]=5)
 last_release=${releases[-1]}
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 level_of() { sed -n 's/.*\bNET_VERSION = \([0-9]*\).*/\1/p' "$1/src/net/rpc.h"; } # SOURCE_TREE

@@ -13,6 +13,8 @@ log_devices=/proc/self/cwd/demo/logs
 . "$here/stored_level3.sh"
 # shellcheck source=tests/process/upgrade/stored_level4.sh
 . "$here/stored_level4.sh"
+# shellcheck source=tests/process/upgrade/stored_level5.sh
+. "$here/stored_level5.sh"
 
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 
@@ -51,6 +53,7 @@ fill() { # [little]
     [ "$old_level" -lt 2 ] || fill_level2
     [ "$old_level" -lt 3 ] || fill_level3
     [ "$old_level" -lt 4 ] || fill_level4 "$@"
+    [ "$old_level" -lt 5 ] || fill_level5
 }
 add_logged_disks() {
     mkdir "$dir/demo/logs"
@@ -99,6 +102,7 @@ more() {
     [ "$old_level" -lt 2 ] || more_level2
     [ "$old_level" -lt 3 ] || more_level3
     [ "$old_level" -lt 4 ] || more_level4
+    [ "$old_level" -lt 5 ] || more_level5
 }
 more_level2() {
     local pool
@@ -124,6 +128,7 @@ show() {
     [ "$old_level" -lt 2 ] || show_level2 "$1"
     [ "$old_level" -lt 3 ] || show_level3 "$1"
     [ "$old_level" -lt 4 ] || show_level4 "$1"
+    [ "$old_level" -lt 5 ] || show_level5 "$1"
 }
 show_level2() {
     listed "$1" "image list" 'name, writers, protected, labels, description, iops'

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Buckets with something of everything, over S3, and a listing of all that a client sees of them.
 
-    stored_buckets.py fill|early|late|no_versions|versions|more|show URL KEY SECRET OTHER_KEY OTHER_SECRET
+    stored_buckets.py fill|early|late|versions|more|show URL KEY SECRET OTHER_KEY OTHER_SECRET
 
 `fill` makes them, of two users; `early` asks for what a cluster with an old node cannot do, `late` does it; `more` changes them
 here and there, and completes the upload that `fill` has begun; `show` prints a line for each bucket, object and part, with its
@@ -94,14 +94,6 @@ def refused(*calls):
         sys.exit("something was done that old nodes do not know")
 
 
-def no_versions(s3, other):
-    """Feature level 3 is refused below it."""
-    at = {"Bucket": "other", "Key": "early"}
-    refused(lambda: versions(s3, other), lambda: other.put_object(**at, ServerSideEncryption="AES256"),
-            lambda: other.put_object(**at, Tagging="a=b"), lambda: other.put_object(**at, GrantRead="id=ann"),
-            lambda: other.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True))
-
-
 def versions(s3, other):
     """An object of a release becomes the null version, below an encrypted one."""
     at = {"Bucket": "other", "Key": "mine"}
@@ -180,7 +172,7 @@ def main():
         show(other)
         show_rights(s3, other)
     else:
-        {"fill": fill, "early": early, "late": late, "no_versions": no_versions, "versions": versions, "more": more}[what](s3, other)
+        {"fill": fill, "early": early, "late": late, "versions": versions, "more": more}[what](s3, other)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@ import pathlib
 import signal
 import sys
 
-from interface import admin, commands, declared, figures, level2, level3, level4, nbd, nfs, node, s3
+from interface import admin, commands, declared, figures, level2, level3, level4, level5, nbd, nfs, node, s3
 from interface.compare import common, compare
 from interface.facts import Facts
 from interface.program import Program
@@ -17,7 +17,7 @@ def record(level: str, skerry: str, directory: str, nodes: str = "", disk_tools:
         program.path = program.disk_tools
         node.record_disk(program)
     print(facts.text(), end="")
-    for number, record_level in enumerate([level2.record, level3.record, level4.record][:int(level) - 1], 2):
+    for number, record_level in enumerate([level2.record, level3.record, level4.record, level5.record][:int(level) - 1], 2):
         facts, folder = Facts(), pathlib.Path(directory, str(number))
         folder.mkdir()
         with Program(skerry, folder, facts, nodes, disk_tools) as program:

@@ -52,8 +52,7 @@ class Program:
         """`nodes` and `disk_tools`: the programs of the nodes and of the offline commands, if they are other ones."""
         self.disk_tools = disk_tools or path
         self.path, self.directory, self.facts, self.nodes = path, directory, facts, nodes or path
-        # Creates the clusters. One that is newer than release 0.3 admits no program without a host key.
-        self.founder = os.environ.get("FOUNDER", self.nodes)
+        self.founder = os.environ.get("FOUNDER", self.nodes)  # creates the clusters
         self.processes: list[subprocess.Popen[str]] = []
         self.names: dict[str, str] = {"DIR": str(directory)}  # what stands for a word that is another one each time
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("SKERRY_")}
@@ -119,13 +118,8 @@ class Program:
         return all(osd.get("free_bytes", 0) is not None for osd in json.loads(self.output("-o", "json", "osd", "list")))
 
     def upgrade_demo(self) -> None:
-        has_host_keys = pathlib.Path(self.demo["nodes"][0]["dir"], "host-key").exists()
         self.run_demo(self.nodes)
         wait_until(lambda: self.status()["upgrade"] is None, "the demo is not upgraded")
-        if not has_host_keys:
-            wait_until(lambda: "SHARED_SECRET_ACCEPTED" in str(self.status()), "the nodes register no keys")
-            subprocess.run([self.nodes, "health", "mute", "SHARED_SECRET_ACCEPTED"],
-                           capture_output=True, env=self.environment, check=True)
 
     def status(self) -> Any:
         return json.loads(self.output("-o", "json", "status"))
