@@ -14,7 +14,7 @@ for at in $(seq 0 4 96); do
     io filler "write -P 8 ${at}M 4M" || break
 done
 grep -q "No space" "$dir/io.out" || fail "the disks are not full: $(cat "$dir/io.out")"
-cli recovery-key set "$dir/key" >/dev/null
+cli recovery-key create "$dir/key" >/dev/null
 cli image create last 1M >/dev/null
 io last "read -P 0 0 1M" || fail "no read" # so a disk has the image in its copy
 

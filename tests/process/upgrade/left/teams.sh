@@ -4,12 +4,12 @@
 . "$(dirname "$0")/common.sh"
 need qemu-io
 release_start d7b88dc7 --size 256M --nodes 2
-targets() { cli meta dump | jq -c "[.pg[] | select(.pool == $pool).target | sort]"; }
+targets() { cli meta dump | jq -c '.pg[-32:] | map(.target | sort)'; } # those of the newest pool
 is_settled() { says '.pgs | .total > 0 and .whole == .total and .misplaced == 0' status; }
 has_teams() { is_settled && targets | jq -e "unique | length == $1"; }
 
 for node in 0 1; do "$old" --admin "$(of $node admin)" disk add "$dir/second$node" --size 256M >/dev/null; done
-pool=$(cli pool create p --replicas 2 --pgs 32 | jq .id)
+cli pool create p --replicas 2 --pgs 32 >/dev/null
 cli image create vm 8M --pool p >/dev/null
 qemu-io -f raw -c 'write -P 7 0 8M' "$(of 0 nbd)/vm" >/dev/null
 until_true 60 has_teams 4 || fail "the release does not spread the pool over all pairs"
