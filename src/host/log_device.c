@@ -110,8 +110,8 @@ static int log_refuse_used(struct log_device *d, struct problem *p)
         return 0;
     problem_set(p, PROBLEM_SAFETY, "disk_in_use", "%.200s is not empty", d->path);
     problem_why(p, "it holds %s, which would be overwritten", what);
-    problem_action(p, "choose another log device; if nothing needs that data, write 4 MiB of zeros "
-                      "to its beginning");
+    problem_action(p, "choose another log device; if nothing needs that data, delete the file, or "
+                      "write 4 MiB of zeros to the beginning of the device");
     return -1;
 }
 

@@ -413,7 +413,8 @@ bool disk_is_taken(const char *path)
 
 /* ---- What is on one ---- */
 
-enum { HOLDS_LOOK_AT = 64 << 10 };
+/* Most signatures are in the first and the last 256 KiB; VMFS has one at 2 MiB. */
+enum { PIECE_BYTES = 64 << 10, WIPE_BYTES = 4 << 20 };
 
 static void holds_add(char what[DISK_HOLDS_MAX], const char *kind, const char *more)
 {
@@ -464,23 +465,39 @@ int disk_signatures(struct loop_file *f, char what[DISK_HOLDS_MAX])
 #define STORE_MAGIC      "SKERRYST"
 #define LOG_DEVICE_MAGIC "SKERRYLC"
 
-/* Anything but zeros is somebody's data, known or not. */
+static const uint8_t zeros[PIECE_BYTES];
+
+static const char *name_of_data(const uint8_t *piece, size_t len)
+{
+    if (len >= 8 && memcmp(piece, STORE_MAGIC, 8) == 0)
+        return "the data of a Skerry disk";
+    if (len >= 8 && memcmp(piece, LOG_DEVICE_MAGIC, 8) == 0)
+        return "the newest writes of a Skerry disk";
+    return "data of an unknown kind";
+}
+
+/* The first offset from `at` on that is not known to be in a hole. */
+static uint64_t skip_hole(struct loop_file *f, uint64_t at)
+{
+    const off_t data = lseek(os_file(f)->fd, (off_t)at, SEEK_DATA);
+
+    if (data >= 0)
+        return (uint64_t)data;
+    return errno == ENXIO ? UINT64_MAX : at;
+}
+
+/* Anything but zeros is somebody's data, known or not. Reading a whole device would take hours. */
 static int holds_unknown(struct loop_file *f, char what[DISK_HOLDS_MAX])
 {
-    static const uint8_t zeros[OS_BLOCK];
-    uint8_t block[sizeof(zeros)];
+    const uint64_t end = os_file(f)->is_device ? WIPE_BYTES : UINT64_MAX;
+    uint8_t piece[PIECE_BYTES];
 
-    for (uint64_t at = 0; at < HOLDS_LOOK_AT; at += sizeof(block)) {
-        int64_t len = loop_read_now(f, block, sizeof(block), at);
+    for (uint64_t at = skip_hole(f, 0); at < end; at = skip_hole(f, at + sizeof(piece))) {
+        const int64_t len = loop_read_now(f, piece, sizeof(piece), at);
         if (len <= 0)
             return (int)len;
-        if (memcmp(block, zeros, (size_t)len) != 0) {
-            holds_add(what,
-                      len >= 8 && memcmp(block, STORE_MAGIC, 8) == 0 ? "the data of a Skerry disk"
-                      : len >= 8 && memcmp(block, LOG_DEVICE_MAGIC, 8) == 0
-                          ? "the newest writes of a Skerry disk"
-                          : "data of an unknown kind",
-                      "");
+        if (memcmp(piece, zeros, (size_t)len) != 0) {
+            holds_add(what, name_of_data(piece, (size_t)len), "");
             return 0;
         }
     }
@@ -503,13 +520,9 @@ int disk_holds(struct loop_file *f, char what[DISK_HOLDS_MAX])
 
 /* ---- Wiping signatures ---- */
 
-/* Most signatures are in the first and the last 256 KiB; VMFS has one at 2 MiB. */
-enum { WIPE_BYTES = 4 << 20 };
-
 /* Zeros are not written again: a sparse file stays sparse. What cannot be read is written. */
 static int wipe_range(struct loop_file *f, uint64_t at, uint64_t end)
 {
-    static const uint8_t zeros[HOLDS_LOOK_AT];
     uint8_t piece[sizeof(zeros)];
     int64_t len = 0;
 

@@ -83,7 +83,8 @@ enum { DISK_HOLDS_MAX = 200 };
 /*
  * What somebody has put on a disk or into a file, for people: "btrfs (backup)", "gpt partition
  * table". Empty if there is nothing: no signature that libblkid knows, wherever on the disk, and
- * only zeros at the start. Returns 0 or -errno. Do not open the file with LOOP_FILE_DIRECT.
+ * only zeros in all of a file, or in the first 4 MiB of a device. Returns 0 or -errno. Do not open the
+ * file with LOOP_FILE_DIRECT.
  */
 int disk_holds(struct loop_file *f, char what[DISK_HOLDS_MAX]);
 

@@ -75,6 +75,19 @@ static void data_without_a_signature_is_data(void **state)
     assert_holds(*state, "data of an unknown kind");
 }
 
+static void data_anywhere_in_a_file_is_data(void **state)
+{
+    static const uint64_t offsets[] = {1 << 20, SIZE / 2 - 1, SIZE - 1};
+    struct disk *d = *state;
+
+    for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
+        put(d, offsets[i], "x");
+        assert_holds(d, "data of an unknown kind");
+        assert_int_equal(loop_write_now(d->file, "", 1, offsets[i]), 1);
+        assert_holds(d, "");
+    }
+}
+
 /* Swap space has its signature at the end of the first page, VMFS at 1 MiB. */
 static void several_signatures_are_all_named(void **state)
 {
@@ -99,7 +112,8 @@ static void a_wiped_disk_is_empty_at_both_ends_and_stays_sparse(void **state)
     put(d, SIZE - 4, "last");
     put(d, SIZE / 2, "middle");
     assert_int_equal(disk_wipe(d->file), 0);
-    assert_holds(d, "");
+    assert_int_equal(loop_read_now(d->file, &byte, 1, 0), 1);
+    assert_int_equal(byte, 0);
     assert_int_equal(loop_read_now(d->file, &byte, 1, SIZE - 1), 1);
     assert_int_equal(byte, 0);
     assert_int_equal(loop_read_now(d->file, &byte, 1, SIZE / 2), 1);
@@ -289,6 +303,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(zeros_are_nothing_and_an_empty_file_too, setup, teardown),
         cmocka_unit_test_setup_teardown(data_without_a_signature_is_data, setup, teardown),
+        cmocka_unit_test_setup_teardown(data_anywhere_in_a_file_is_data, setup, teardown),
         cmocka_unit_test_setup_teardown(several_signatures_are_all_named, setup, teardown),
         cmocka_unit_test_setup_teardown(a_wiped_disk_is_empty_at_both_ends_and_stays_sparse, setup,
                                         teardown),
