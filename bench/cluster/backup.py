@@ -161,7 +161,7 @@ def measure_retention(b: Demo, store: Demo, options: argparse.Namespace) -> bool
     make_image(b, "small", SMALL_MIB)
     b("backup", "run", "retention", "small")
     full, dice, sizes = b("backup", "target", "show", "retention")["stored_bytes"], random.Random(1), []
-    b("backup", "schedule", "retention", "small", "--every", "365d", "--keep", "last=5")
+    b("backup", "schedule", "retention", "small", "--every", "365d", "--keep", "last=5", "--yes")
     for _ in range(options.runs):
         scatter(b, "small", dice.sample(range(SMALL_MIB * MIB // BLOCK), 10))
         b("backup", "run", "retention")
@@ -262,7 +262,7 @@ def measure_latency(b: Demo, store: Demo, options: argparse.Namespace) -> bool:
     add_target(b, store, "latency", link.url)
     for site in b, store:
         site("jobs", "pause", "scrub")
-    b("backup", "schedule", "latency", "vm", "--every", "365d", "--keep", "last=1")
+    b("backup", "schedule", "latency", "vm", "--every", "365d", "--keep", "last=1", "--yes")
     b("backup", "run", "latency")
     timings = time_image(b, link, "fresh", options)
     for _ in range(options.aging_runs):

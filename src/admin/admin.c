@@ -251,7 +251,8 @@ static void admin_send_command(struct admin_op *op)
 
 void admin_submit(struct admin_op *op)
 {
-    admin_begin(op, admin_send_command);
+    if (admin_add_consent(op))
+        admin_begin(op, admin_send_command);
 }
 
 bool admin_is_of_volume(const struct admin_op *op)
@@ -280,7 +281,7 @@ static bool admin_validate(struct admin_op *op)
 
     if (op->query.values != NULL)
         return true;
-    bool is_valid = query_parse(req->query, r->query, &op->query, &p);
+    bool is_valid = query_parse(req->query, r->query, &op->query, &p) && admin_take_consent(op, &p);
     if (is_valid && r->body != NULL) {
         op->body = r->body_is_optional && req->body_len == 0
                        ? json_object()
@@ -336,8 +337,13 @@ static void admin_command_step(struct admin_op *op)
         admin_finish(op);
         return;
     }
-    if (op->u.call.result.code == -ENOENT && op->missing != NULL) {
+    const bool needs_consent = op->u.call.result.reason == REASON_NEEDS_CONSENT;
+    if ((op->u.call.result.code == -ENOENT || needs_consent) && op->missing != NULL) {
         admin_answer_problem(op, op->missing);
+        return;
+    }
+    if (needs_consent) {
+        admin_answer_loss(op, op->u.call.result.message, op->u.call.result.id);
         return;
     }
     if (op->u.call.result.code != 0) {

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "meta/level.h"
 #include "net/seal.h"
+#include "meta/consent.h"
 
 /* Text under any other key is withheld, so a new field cannot leak a secret by default. */
 static const char public_keys[] =
@@ -144,6 +145,8 @@ static bool classify(const struct admin_op *op, unsigned status, enum audit_type
         return false;
     if (status == 404 && scope_is_limited(&op->scope) && !op->is_in_scope)
         return true; /* this is how a scope refuses */
+    if (op->consent == CONSENT_PREVIEW)
+        return false; /* it changes nothing */
     *type = r->method == ROUTE_GET ? AUDIT_SECRET : AUDIT_CHANGE;
     return r->method != ROUTE_GET || (r->role == ROLE_ADMIN && !r->returns_no_secret);
 }

@@ -78,6 +78,22 @@ static bool body_refuse_value(const struct field *f, const char *word, struct pr
     return false;
 }
 
+/* No useful limit is below one block, and one of a few KiB is written with its unit. */
+bool body_check_byte_limit(const struct field *f, const json_t *value, struct problem *p)
+{
+    enum { KIB = 1024, BLOCK = 4 * KIB, UNIT_FORGOTTEN = 10000 };
+    const long long bytes = json_integer_value(value);
+
+    if (!f->is_byte_limit || bytes <= 0 || bytes >= UNIT_FORGOTTEN ||
+        (bytes >= BLOCK && bytes % KIB == 0))
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_size", "a limit of %lld bytes is too low to be of use",
+                bytes);
+    problem_action(p, "did you mean %lld%c? A number without a unit means bytes", bytes,
+                   f->form == FLAG_BANDWIDTH ? 'M' : 'G');
+    return false;
+}
+
 bool body_validate(json_t *body, const struct field *fields, struct problem *p)
 {
     const char *name;
@@ -102,6 +118,8 @@ bool body_validate(json_t *body, const struct field *fields, struct problem *p)
         }
         if (!body_value_fits(f, value))
             return body_refuse_value(f, json_string_value(value), p);
+        if (!body_check_byte_limit(f, value, p))
+            return false;
     }
     return true;
 }

@@ -16,6 +16,9 @@ json_t *body_parse(const char *text, size_t len, struct problem *p);
 /* False: the problem names the key that is unknown, missing, of the wrong type or out of range. */
 bool body_validate(json_t *body, const struct field *fields, struct problem *p);
 
+/* For a field with `is_byte_limit`. body_validate() includes this. `value` may be NULL. */
+bool body_check_byte_limit(const struct field *f, const json_t *value, struct problem *p);
+
 /* NULL if it is absent. */
 static inline const char *body_text(const json_t *body, const char *key)
 {

@@ -52,8 +52,9 @@ struct field {
     bool is_separate;  /* FLAGS_OF() leaves the flag out: it belongs to another command */
 
     bool is_required;
-    bool is_secret;   /* EVENT_BODY leaves it out */
-    bool is_nullable; /* the flag sends null for `none` and `off` */
+    bool is_byte_limit; /* a quota or a rate: a number that has lost its unit is refused */
+    bool is_secret;     /* EVENT_BODY leaves it out */
+    bool is_nullable;   /* the flag sends null for `none` and `off` */
 };
 
 /* `fields` may be NULL. Returns NULL if there is no such field. */

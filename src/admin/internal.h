@@ -7,6 +7,7 @@
 #include "admin/admin.h"
 #include "admin/audit.h"
 #include "admin/body.h"
+#include "admin/consent.h"
 #include "admin/gate.h"
 #include "admin/health/events.h"
 #include "admin/health/status.h"
@@ -51,8 +52,10 @@ struct admin_op {
     const struct route *route;
     char name[HTTP_PATH_MAX];
     struct query query;
-    json_t *body; /* validated; NULL if the route takes none */
-    json_t *refs; /* of the names in a change (subject.h) */
+    json_t *body;           /* validated; NULL if the route takes none */
+    uint64_t consent;       /* what it may destroy (meta/consent.h) */
+    bool has_checked_rules; /* of the bucket that it changes */
+    json_t *refs;           /* of the names in a change (subject.h) */
     uint64_t arrived_ns;
     enum user_role role;
     struct scope scope;

@@ -10,6 +10,11 @@
 #include "cli/access/host.h"
 
 /* The options of a command that has only the flags of a route. */
+#define CONSENT_OPTIONS(route)      \
+    {FLAG_OF(route, "--yes")},      \
+    {                               \
+        FLAG_OF(route, "--confirm") \
+    }
 #define ROUTE_OPTIONS(route) ((const struct cli_option[]){{FLAGS_OF(route)}, {NULL, NULL, NULL}})
 
 const struct cli_option cli_globals[] = {
@@ -146,6 +151,7 @@ static const struct cli_option events_options[] = {
 
 static const struct cli_option pool_set_options[] = {
     {FLAGS_OF("PATCH pools/{name}")},
+    CONSENT_OPTIONS("PATCH pools/{name}"),
     {"--dry-run", NULL, "change nothing; say how much would move, and warn if it would not fit"},
     {NULL, NULL, NULL},
 };
@@ -265,11 +271,41 @@ static const struct cli_option image_unlock_options[] = {
 static const struct cli_option snapshot_schedule_options[] = {
     {FLAG_OF("PATCH images/{name}", "--every")},
     {FLAG_OF("PATCH images/{name}", "--keep")},
+    CONSENT_OPTIONS("PATCH images/{name}"),
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option config_set_options[] = {
+    CONSENT_OPTIONS("PATCH settings/{name}"),
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option snapshot_rollback_options[] = {
+    CONSENT_OPTIONS("POST snapshots/{name}/rollback"),
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option backup_schedule_options[] = {
+    {FLAGS_OF("POST backup-targets/{name}/schedule")},
+    CONSENT_OPTIONS("POST backup-targets/{name}/schedule"),
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option bucket_set_options[] = {
+    {FLAGS_OF("PATCH buckets/{name}")},
+    CONSENT_OPTIONS("PATCH buckets/{name}"),
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option export_add_options[] = {
+    {FLAGS_OF("POST exports")},
+    {"--read-write", NULL, "allow writes again, if the export is read-only"},
+    {"--client-groups", NULL, "undo --server-groups"},
     {NULL, NULL, NULL},
 };
 
 static const struct cli_option image_delete_options[] = {
-    {"--yes", NULL, "confirm that the data may be destroyed"},
+    CONSENT_OPTIONS("DELETE images/{name}"),
     {FLAGS_OF("POST images/{name}/delete")},
     {NULL, NULL, NULL},
 };
@@ -312,11 +348,6 @@ static const struct cli_option volume_clone_options[] = {
 
 static const struct cli_option trash_purge_options[] = {
     {"--all", NULL, "empty the trash"},
-    {"--yes", NULL, "confirm that the data may be destroyed"},
-    {NULL, NULL, NULL},
-};
-
-static const struct cli_option yes_options[] = {
     {"--yes", NULL, "confirm that the data may be destroyed"},
     {NULL, NULL, NULL},
 };
@@ -600,7 +631,7 @@ const struct cli_command cli_commands[] = {
      "Settings apply to all nodes and need no restart.", cli_config_list},
     {"config", "get", "NAME", 1, 1, NULL, "print a setting's value",
      "Nodes that use a different value are listed on standard error.", cli_config_get},
-    {"config", "set", "NAME VALUE", 2, 2, NULL, "change a cluster setting",
+    {"config", "set", "NAME VALUE", 2, 2, config_set_options, "change a cluster setting",
      "Takes effect within a second. Lists nodes that override it in their node file or are too old "
      "to know it.",
      cli_config_set},
@@ -782,7 +813,7 @@ const struct cli_command cli_commands[] = {
      "Works online, and says how much data will move. --teams forms new teams, even if their "
      "number stays. A higher --min-size applies once every placement group has that many replicas. "
      "Placement groups split automatically as disks are added, or now with --pgs, up to "
-     "pool.groups_max.",
+     "pool.groups_max. Fewer replicas need --yes, unless the pool is empty.",
      cli_pool_set},
     {"pool", "convert", "NAME", 1, 1, pool_convert_options,
      "convert a pool between replication and erasure coding schemes",
@@ -939,11 +970,10 @@ const struct cli_command cli_commands[] = {
      "NAME is an image, or volume:NAME. Without names or options, it backs up what the schedule "
      "does, or else everything. If only some groups fail, the exit code is 8.",
      cli_backup_run},
-    {"backup", "schedule", "TARGET [NAME...]", 1, CLI_ARGS_MAX,
-     ROUTE_OPTIONS("POST backup-targets/{name}/schedule"),
+    {"backup", "schedule", "TARGET [NAME...]", 1, CLI_ARGS_MAX, backup_schedule_options,
      "back up regularly, and expire old points",
      "Needs --every, --keep, and one of names, --label and --all. It replaces the target's "
-     "schedule.",
+     "schedule, and needs --yes if that would delete more restore points.",
      cli_backup_schedule},
     {"backup", "list", "TARGET", 1, 1, backup_list_options, "list restore points",
      "Shows them as the target's last job saw them.", cli_backup_list},
@@ -1015,7 +1045,8 @@ const struct cli_command cli_commands[] = {
     {"snapshot", "schedule", "IMAGE|volume:NAME", 1, 1, snapshot_schedule_options,
      "schedule periodic snapshots",
      "They are named like auto-2026-12-24T0600Z. Only the newest --keep are kept; manual snapshots "
-     "are never pruned.",
+     "and those of a removed schedule are never pruned. A change that deletes snapshots needs "
+     "--yes.",
      cli_snapshot_schedule},
     {"snapshot", "list", "[IMAGE|volume:NAME]", 0, 1, ROUTE_OPTIONS("GET snapshots"),
      "list snapshots", NULL, cli_snapshot_list},
@@ -1023,7 +1054,7 @@ const struct cli_command cli_commands[] = {
      "show one snapshot", NULL, cli_snapshot_show},
     {"snapshot", "delete", "IMAGE@SNAPSHOT...", 1, CLI_NAMES_MAX, NULL, "delete snapshots",
      "Space that only they used is freed in the background.", cli_snapshot_delete},
-    {"snapshot", "rollback", "IMAGE@SNAPSHOT", 1, 1, yes_options,
+    {"snapshot", "rollback", "IMAGE@SNAPSHOT", 1, 1, snapshot_rollback_options,
      "roll an image back to a snapshot",
      "Discards all later writes, disconnects clients and detaches NVMe hosts, so stop them first. "
      "Needs --yes.",
@@ -1072,10 +1103,11 @@ const struct cli_command cli_commands[] = {
      cli_volume_salvage},
     {"volume", "delete", "NAME", 1, 1, volume_delete_options,
      "delete a volume, its files and its exports", "Needs --yes.", cli_volume_delete},
-    {"export", "add", "VOLUME NETWORK", 2, 2, ROUTE_OPTIONS("POST exports"),
+    {"export", "add", "VOLUME NETWORK", 2, 2, export_add_options,
      "export a volume to a network over NFS",
      "NETWORK is an address, or a network such as 10.0.0.0/8 or fd00::/8. The most specific match "
-     "applies. Adding a network again replaces its options.",
+     "applies. Adding a network again replaces its options, but --read-only, --squash all and "
+     "--server-groups stay until you lift them.",
      cli_export_add},
     {"export", "list", "[VOLUME]", 0, 1, NULL, "list NFS exports", NULL, cli_export_list},
     {"export", "remove", "VOLUME NETWORK", 2, 2, NULL, "remove an NFS export",
@@ -1107,10 +1139,10 @@ const struct cli_command cli_commands[] = {
     {"bucket", "list", "", 0, 0, NULL, "list the buckets of all users", NULL, cli_bucket_list},
     {"bucket", "show", "NAME", 1, 1, NULL, "show a bucket's usage and settings", NULL,
      cli_bucket_show},
-    {"bucket", "set", "NAME", 1, 1, ROUTE_OPTIONS("PATCH buckets/{name}"),
-     "change a bucket's settings",
+    {"bucket", "set", "NAME", 1, 1, bucket_set_options, "change a bucket's settings",
      "JSON is a file, or the text itself. The value `none` removes a setting. Versioning and "
-     "object lock cannot be removed, and nobody can shorten compliance retention.",
+     "object lock cannot be removed, and nobody can shorten compliance retention. A new rule that "
+     "expires objects needs --yes, unless the bucket is empty.",
      cli_bucket_set},
     {"bucket", "delete", "NAME", 1, 1, bucket_delete_options, "delete a bucket",
      "Without --force it must have no objects. With it, a job deletes all versions and then the "

@@ -100,6 +100,18 @@ static json_t *of_export(const struct cli *c, const char *route)
     return cli_dependents_of(c, route, name);
 }
 
+/* The argument is IMAGE@SNAPSHOT, or the same for a volume. */
+static json_t *of_snapshot_owner(const struct cli *c, const char *route)
+{
+    const size_t prefix = strlen(CLI_VOLUME_PREFIX);
+    char name[512];
+
+    snprintf(name, sizeof(name), "%.*s", (int)strcspn(c->args[0], "@"), c->args[0]);
+    return strncmp(name, CLI_VOLUME_PREFIX, prefix) == 0
+               ? cli_dependents_of(c, "GET volumes/{name}/dependents", name + prefix)
+               : cli_dependents_of(c, route, name);
+}
+
 static json_t *of_console(const struct cli *c, const char *route)
 {
     return cli_dependents_of(c, route, "console");
@@ -161,6 +173,7 @@ static const struct removal {
      "These are limited to that pool, so they can no longer use any image:"},
     {"s3", "key delete", "GET s3-keys/{name}/dependents", of_argument, CUT_OFF},
     {"snapshot", "delete", "GET snapshots/{name}/dependents", of_each_argument, CUT_OFF},
+    {"snapshot", "rollback", "GET images/{name}/dependents", of_snapshot_owner, "These used it:"},
     {"user", "delete", "GET users/{name}/dependents", of_argument,
      "These used it in the last 10 minutes:"},
     {"volume", "delete", "GET volumes/{name}/dependents", of_argument, CUT_OFF},

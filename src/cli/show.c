@@ -474,6 +474,10 @@ int cli_export_add(struct cli *c, struct problem *p)
 {
     json_t *reply, *body = json_pack("{s:s, s:s}", "volume", c->args[0], "network", c->args[1]);
 
+    if (cli_value(c, "--read-write") != NULL) /* the opposite flags prevail */
+        json_object_set_new(body, "read_only", json_false());
+    if (cli_value(c, "--client-groups") != NULL)
+        json_object_set_new(body, "server_groups", json_false());
     if (cli_request(c, "POST exports", NULL, body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))

@@ -277,6 +277,29 @@ static void image_update_validate(const struct meta_command *c, struct meta_resu
     }
 }
 
+/* ---- export_add ---- */
+
+static const struct meta_arg export_add_fields[] = {
+    ARG_TEXT(export_add, volume, META_NAME_MAX),
+    ARG_BYTES(export_add, ip),
+    ARG(export_add, bits),
+    ARG(export_add, squash),
+    ARG(export_add, anon_uid),
+    ARG(export_add, anon_gid),
+    ARG(export_add, read_only),
+    ARG(export_add, any_port),
+    ARG(export_add, server_groups),
+    ARG(export_add, keeps_read_only),
+    ARG(export_add, keeps_server_groups),
+    ARG(export_add, keeps_squash_all),
+};
+
+static void export_add_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->export_add.bits > 128)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid network");
+}
+
 /* ---- export_hold ---- */
 
 static const struct meta_arg export_hold_fields[] = {

@@ -43,6 +43,19 @@ struct meta_export_hold {
     const char *holders;
 };
 
+/* META_EXPORT_SET, but an existing export may keep its restrictions. The result's id is the export's. */
+struct meta_export_add {
+    const char *volume;
+    uint8_t ip[16]; /* with `bits`, its network */
+    uint32_t bits;
+    uint32_t squash; /* enum map_squash */
+    uint32_t anon_uid, anon_gid;
+    bool read_only, any_port, server_groups;
+    bool keeps_read_only, keeps_server_groups;
+    bool
+        keeps_squash_all; /* with its anonymous IDs, unless the command has others than MAP_NOBODY */
+};
+
 /* See struct map_s3_key. The first key creates the volume of buckets. The result's id is the key's. */
 struct meta_s3_key_add {
     const char *access, *sealed, *user, *scope, *policy;
@@ -352,6 +365,7 @@ struct meta_move_report {
     X(META_POOL_SHORTAGE, pool_shortage, META_LEVEL_ABSENT) \
     X(META_IMAGE_MOVE, image_move, META_LEVEL_IMAGE_MOVE) \
     X(META_MOVE_REPORT, move_report, META_LEVEL_IMAGE_MOVE) \
+    X(META_EXPORT_ADD, export_add, META_LEVEL_CONSENT) \
     /* end of the list */
 /* clang-format on */
 

@@ -34,6 +34,7 @@
  * table. A list is an array of items, and an item is an array of its fields' values.
  *
  * From level 4, a fourth key may follow: "origin": [host, via, user, claim, from, action, target].
+ * From level 6, a fifth may follow that: "consent": number (meta/consent.h).
  */
 
 enum { COMMAND_VERSION = 1, COMMAND_VERSION_LATER = 2 };
@@ -331,6 +332,8 @@ uint32_t meta_command_level(const struct meta_command *c)
 {
     const uint32_t level = args_level(c);
 
+    if (c->consent != 0 && level < META_LEVEL_CONSENT)
+        return META_LEVEL_CONSENT;
     return meta_has_origin(c) && level < META_LEVEL_ORIGIN ? META_LEVEL_ORIGIN : level;
 }
 
@@ -518,7 +521,8 @@ void meta_command_encode(struct pack *p, const struct meta_command *c)
     const struct meta_command_type *type = meta_command_type(c->kind);
     uint64_t has = shared_fields(c->kind, is_later);
 
-    pack_map(p, meta_has_origin(c) ? 4 : 3);
+    const uint32_t keys = c->consent != 0 ? 5 : meta_has_origin(c) ? 4 : 3;
+    pack_map(p, keys);
     pack_str(p, "kind");
     pack_u64(p, (uint64_t)c->kind);
     pack_str(p, "version");
@@ -535,8 +539,12 @@ void meta_command_encode(struct pack *p, const struct meta_command *c)
     }
     for (uint32_t i = 0; type != NULL && i < type->fields_count; i++)
         encode_arg(p, &type->fields[i], (const char *)c + META_ARGS_OFFSET);
-    if (meta_has_origin(c))
+    if (keys >= 4)
         encode_origin(p, &c->origin);
+    if (keys == 5) {
+        pack_str(p, "consent");
+        pack_u64(p, c->consent);
+    }
 }
 
 /* ---- Reading ---- */
@@ -765,7 +773,7 @@ int meta_command_decode(struct unpack *u, struct meta_arena *arena, struct meta_
     out->by = "";
     arena->used = 0;
 
-    const uint32_t keys = unpack_map(u, 4);
+    const uint32_t keys = unpack_map(u, 5);
     unpack_key(u, "kind");
     uint32_t kind = unpack_u32(u);
     unpack_key(u, "version");
@@ -793,8 +801,13 @@ int meta_command_decode(struct unpack *u, struct meta_arena *arena, struct meta_
     }
     for (uint32_t i = 0; type != NULL && i < type->fields_count; i++)
         decode_arg(u, arena, &type->fields[i], (char *)out + META_ARGS_OFFSET);
-    if (keys == 4)
+    if (keys >= 4)
         decode_origin(u, arena, &out->origin);
+    if (keys == 5) {
+        unpack_key(u, "consent");
+        out->consent = unpack_u64(u, UINT64_MAX);
+        u->failed |= out->consent == 0;
+    }
     return u->failed ? -EPROTO : 0;
 }
 

@@ -277,6 +277,7 @@ struct meta_command {
                                the last 10,000) */
     uint64_t time_ms;       /* set by meta_submit() */
     struct meta_origin origin;
+    uint64_t consent; /* what it may destroy (meta/consent.h) */
     union {
         META_TYPED_COMMANDS(META_ARGS_MEMBER)
     };

@@ -148,6 +148,8 @@ json_t *problem_to_json(const struct problem *p)
     json_object_set_new(object, "message", problem_text(p->message));
     json_object_set_new(object, "why", problem_text(p->why));
     json_object_set_new(object, "action", problem_text(p->action));
+    if (p->confirm[0] != '\0')
+        json_object_set_new(object, "confirm", problem_text(p->confirm));
     return object;
 }
 
@@ -166,6 +168,7 @@ void problem_of_json(struct problem *p, enum problem_kind kind, const json_t *ob
     problem_copy(p->message, sizeof(p->message), object, "message");
     problem_copy(p->why, sizeof(p->why), object, "why");
     problem_copy(p->action, sizeof(p->action), object, "action");
+    problem_copy(p->confirm, sizeof(p->confirm), object, "confirm");
     if (p->code[0] == '\0')
         snprintf(p->code, sizeof(p->code), "failed");
     if (p->message[0] == '\0')

@@ -30,6 +30,7 @@ enum problem_kind {
 enum {
     PROBLEM_TEXT_MAX = 400,
     PROBLEM_CODE_MAX = 40,
+    PROBLEM_CONFIRM_MAX = 17,
     PROBLEM_WORD_MAX = 300, /* of a shell_word() that leaves room for the command around it */
 };
 
@@ -41,6 +42,8 @@ struct problem {
     char message[PROBLEM_TEXT_MAX];
     char why[PROBLEM_TEXT_MAX];
     char action[PROBLEM_TEXT_MAX];
+    char confirm
+        [PROBLEM_CONFIRM_MAX]; /* the code of the loss that it describes (consent.h), or "" */
 };
 
 /* Fill in a problem; `fmt` is the message. Texts that are too long are cut. Returns -1, for
@@ -66,7 +69,7 @@ enum problem_kind problem_of_http(unsigned status);
 /* The kind a refused command stands for (-errno of meta_result.code). */
 enum problem_kind problem_of_errno(int error);
 
-/* {"code", "reason", "message", "why", "action"}; the code stands in for a missing reason.
+/* {"code", "reason", "message", "why", "action"}, and "confirm" if it is set; the code stands in for a missing reason.
  * The way back accepts whatever the other side has sent. */
 json_t *problem_to_json(const struct problem *p);
 

@@ -60,6 +60,7 @@
     X(REASON_LAST_COPY, "last_copy", REASON_WOULD_LOSE_DATA)                          \
     X(REASON_LEVEL_TOO_LOW, "level_too_low", REASON_NONE)                             \
     X(REASON_NAME_NOT_VALID, "name_not_valid", REASON_NONE)                           \
+    X(REASON_NEEDS_CONSENT, "needs_consent", REASON_WOULD_LOSE_DATA)                  \
     X(REASON_NO_DEFAULT_POOL, "no_default_pool", REASON_NONE)                         \
     X(REASON_NODE_HAS_DISKS, "node_has_disks", REASON_NOT_EMPTY)                      \
     X(REASON_NODE_MISSING, "node_missing", REASON_NONE)                               \

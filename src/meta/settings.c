@@ -132,9 +132,10 @@ const struct setting settings[SETTINGS] = {
     [SETTING_SESSION_TIMEOUT] = {"session.timeout", SETTING_TIME, true, MINUTE, 2 * NS_PER_S, DAY,
                                  "how long a mapping or program may be unresponsive before another "
                                  "host can take its images; `off` means forever"},
-    [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
-                            "how long deleted images stay restorable, unless their space is "
-                            "needed; `off` disables the trash"},
+    [SETTING_TRASH_KEEP] =
+        {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
+         "how long deleted images stay restorable, unless their space is "
+         "needed; `off` disables the trash. Images that are in it keep their time"},
     [SETTING_READ_NEAR_MAX] = {"read.near_max", SETTING_COUNT, true, 128, 1, 4096,
                                "maximum concurrent reads from local replicas per gateway; `off` "
                                "sends every read to the primary, in EC pools too"},

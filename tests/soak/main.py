@@ -118,7 +118,7 @@ class Soak:
         admin("DELETE", "pools/default")
         for name, settings in POOLS.items():
             admin("POST", "pools", {"name": name, **settings})
-        admin("PATCH", "settings/s3.lifecycle_day", {"value": f"{DAY_S}s"})
+        admin("PATCH", "settings/s3.lifecycle_day?yes=true", {"value": f"{DAY_S}s"})
         key = admin("POST", "s3-keys", {"user": "soak"})
         self.s3_key = key["id"], key["secret"]
         for pool in "ec", "frail":

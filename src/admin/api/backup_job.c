@@ -630,7 +630,7 @@ const struct route backup_job_routes[] = {
      .start = order_run},
 
     {ORDER("schedule", ROLE_ADMIN, "scheduled backups to", "scheduleBackups", "Schedule backups"),
-     .body = schedule_fields, .start = order_schedule},
+     .body = schedule_fields, .query = consent_fields, .start = order_schedule},
 
     {ROUTE(DELETE, "backup-targets/{name}/schedule", ROLE_ADMIN, SCOPE_CLOSED,
            "ended the schedule of backups to"),

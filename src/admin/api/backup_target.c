@@ -315,7 +315,8 @@ static void target_removed(struct admin_op *op)
     {"ca_file", FIELD_STRING, .flag = "--ca-file", .value = "PATH", .none = "none", \
      .text = "certificates to trust for the endpoint: a file that every voter has"}, \
     {"bytes_per_second", FIELD_INTEGER, .max = INT64_MAX, .flag = "--rate", .value = "RATE", \
-     .form = FLAG_BANDWIDTH, .text = "limit each job's transfers to this rate, such as 50M"}
+     .form = FLAG_BANDWIDTH, .is_byte_limit = true, \
+     .text = "limit each job's transfers to this rate, such as 50M"}
 /* clang-format on */
 
 static const struct field add_fields[] = {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/api/bucket_rules.h"
 #include "admin/json.h"
 #include "base/text.h"
 #include "gw/s3/protocol/grants.h"
@@ -191,7 +192,7 @@ struct codec {
 static const struct field fields[] = {
     {"quota_bytes", FIELD_INTEGER, .min = 1, .max = INT64_MAX, .is_nullable = true,
      .text = "space quota, counting all object versions", .flag = "--quota", .value = "SIZE",
-     .form = FLAG_SIZE, STORED(BUCKET_QUOTA_BYTES, show_quota, read_quota)},
+     .form = FLAG_SIZE, .is_byte_limit = true, STORED(BUCKET_QUOTA_BYTES, show_quota, read_quota)},
     {"quota_objects", FIELD_INTEGER, .min = 1, .max = INT64_MAX, .is_nullable = true,
      .text = "limit on objects, counting all versions", .flag = "--max-objects", .value = "N",
      STORED(BUCKET_QUOTA_OBJECTS, show_quota, read_quota)},
@@ -219,6 +220,9 @@ static const struct field fields[] = {
     {"lifecycle", FIELD_OBJECT, .is_nullable = true,
      .text = "its lifecycle rules, in the format of the AWS CLI", .flag = "--lifecycle",
      .value = "JSON", STORED(BUCKET_LIFECYCLE, document_unpack, read_lifecycle)},
+    {"rules_version", FIELD_STRING,
+     .text =
+         "refuse the change if the policy or the lifecycle rules are no longer of this version"},
     {0},
 };
 
@@ -274,6 +278,8 @@ static const char *read_field(const char *name, json_t *given, struct bucket_req
 {
     const struct slice text = document_text(given);
 
+    if (strcmp(name, "rules_version") == 0)
+        return json_is_string(given) ? NULL : "it must be the text that the bucket shows";
     if (strcmp(name, "acl") == 0) {
         q->access_mask |= BUCKET_PUBLIC_READ;
         q->access |= s3_slice_is(text, "public-read") ? BUCKET_PUBLIC_READ : 0;
@@ -308,6 +314,23 @@ static void refuse(struct admin_op *op, const char *what, const char *why)
     problem_why(&p, "%s", why);
     problem_action(&p, "see skerry bucket show %.64s, and skerry bucket set --help", op->name);
     admin_answer_problem(op, &p);
+}
+
+static void refuse_outdated(struct admin_op *op)
+{
+    struct problem p;
+
+    problem_set(&p, PROBLEM_EXISTS, "changed_meanwhile",
+                "somebody else has changed the policy or the lifecycle rules of bucket %.64s",
+                op->name);
+    problem_reason(&p, REASON_CHANGED_MEANWHILE);
+    problem_action(&p, "look at them again, and repeat your change");
+    admin_answer_problem(op, &p);
+}
+
+static json_t *show_rules_version(const struct bucket_reply *r)
+{
+    return json_sprintf("%016llx", (unsigned long long)bucket_rules_version_in(r));
 }
 
 static void ask(struct admin_op *op, struct bucket_request *q, enum admin_ask_how how,
@@ -347,6 +370,7 @@ static void answer(struct admin_op *op, const struct bucket_reply *r)
         if (f->data != NULL)
             json_object_set_new(bucket, f->name, show_setting(r->entries, f->data));
     }
+    json_object_set_new(bucket, "rules_version", show_rules_version(r));
     json_object_set_new(bucket, "policy_warnings",
                         show_mistakes(bucket_settings_find(r->entries, BUCKET_POLICY), op->name));
     admin_answer(op, 200, bucket);
@@ -361,6 +385,8 @@ static void admin_bucket_show(struct admin_op *op)
         return;
     if (result == -ENXIO)
         admin_answer_not_found(op, "bucket");
+    else if (result == -ECANCELED)
+        refuse_outdated(op);
     else if (result == -EPERM)
         refuse(op, "object lock or versioning",
                "object lock needs versioning to be, and to stay, enabled");
@@ -375,8 +401,36 @@ static void admin_bucket_show(struct admin_op *op)
             META_LEVEL_VERSIONS);
 }
 
-static void change(struct admin_op *op, json_t *body)
+/* False: the request is answered. Otherwise the owner applies `q` only to the rules that were checked. */
+static bool check_rules(struct admin_op *op, const struct bucket_reply *now,
+                        struct bucket_request *q)
 {
+    const json_t *expected = json_object_get(op->body, "rules_version");
+    json_t *version = show_rules_version(now);
+    const bool is_outdated = expected != NULL && !json_equal(expected, version);
+    struct consent_loss loss = {0};
+
+    json_decref(version);
+    bucket_rules_describe(op->name, now, json_object_get(op->body, "lifecycle"), &loss);
+    if (is_outdated) {
+        refuse_outdated(op);
+        return false;
+    }
+    if (!consent_allows(op->consent, &loss)) {
+        admin_answer_loss(op, loss.text, consent_code(&loss));
+        return false;
+    }
+    if (op->admin->map->level >= META_LEVEL_CONSENT &&
+        (expected != NULL || json_object_get(op->body, "lifecycle") != NULL))
+        q->id = bucket_rules_version_in(now);
+    op->has_checked_rules = true;
+    return true;
+}
+
+/* It runs twice: without `now` it validates the body, and then asks for the bucket's configuration. */
+static void change(struct admin_op *op, json_t *body, const struct bucket_reply *now)
+{
+    struct problem p;
     uint8_t bytes[BUCKET_SETTINGS_MAX];
     struct pairs list = {bytes, 0, sizeof(bytes)};
     struct bucket_request q = {.op = BUCKET_CONFIGURE};
@@ -403,16 +457,26 @@ static void change(struct admin_op *op, json_t *body)
         document_is_compressed(bucket_settings_find(q.settings, BUCKET_LIFECYCLE));
     if (json_object_size(body) == 0)
         refuse(op, "properties", "no setting was given");
-    else
+    else if (!body_check_byte_limit(field_find(fields, "quota_bytes"),
+                                    json_object_get(body, "quota_bytes"), &p))
+        admin_answer_problem(op, &p);
+    else if (now == NULL)
+        ask(op, &(struct bucket_request){.op = BUCKET_CONFIGURATION}, ADMIN_ASK_READ,
+            META_LEVEL_VERSIONS);
+    else if (check_rules(op, now, &q))
         ask(op, &q, ADMIN_ASK_CHANGE, is_extended ? META_LEVEL_S3_RULES : META_LEVEL_VERSIONS);
 }
 
 static void admin_bucket_set(struct admin_op *op)
 {
-    if (op->state == ADMIN_ASK)
-        admin_bucket_show(op);
+    struct bucket_reply now = {0};
+
+    if (op->state != ADMIN_ASK)
+        change(op, op->body, NULL);
+    else if (!op->has_checked_rules && admin_bucket_reply(op, &now) == 0)
+        change(op, op->body, &now);
     else
-        change(op, op->body);
+        admin_bucket_show(op);
 }
 
 /* ---- Routes ---- */
@@ -423,7 +487,7 @@ const struct route bucket_routes[] = {
      .finish = admin_bucket_show},
 
     {ROUTE(PATCH, "buckets/{name}", ROLE_OPERATOR, SCOPE_CLOSED, "changed bucket"),
-     .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "updateBucket",
+     .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "updateBucket", .query = consent_fields,
      .summary = "Change a bucket's settings; null removes one", .body = fields,
      .checks_own_body = true, .returns = "Bucket", .start = admin_catch_up,
      .finish = admin_bucket_set},

@@ -204,8 +204,9 @@ static const struct field delete_fields[] = {
 const struct route delete_routes[] = {
     {ROUTE(POST, "images/{name}/delete", ROLE_OPERATOR, SCOPE_IMAGE, "deleted image"),
      .event_flags = EVENT_EVERYDAY, .destroys = true, .id = "deleteImageWithOptions",
-     .summary = "Delete an image with options", .body = delete_fields, .body_name = "DeleteRequest",
-     .returns = "Deletion", .start = admin_delete, .finish = admin_deleted},
+     .query = consent_fields, .summary = "Delete an image with options", .body = delete_fields,
+     .body_name = "DeleteRequest", .returns = "Deletion", .start = admin_delete,
+     .finish = admin_deleted},
 
     {ROUTE(GET, "hidden", ROLE_VIEWER, SCOPE_ID_ROWS, NO_EVENT), .id = "listHiddenParents",
      .summary = "List hidden parents", .lists = "HiddenParent", .start = admin_catch_up,

@@ -18,6 +18,7 @@
 enum {
     IMAGE_FENCE_MS = 20000,
     IMAGE_SECTOR = 512,
+    IMAGE_SHRUNK_MIN = 4096,
     IMAGE_BURST_MAX_S = 3600,
     IMAGE_UNIT_FORGOTTEN = 10000, /* nobody wants an image of fewer bytes */
 };
@@ -60,6 +61,21 @@ bool admin_image_size(json_int_t size, struct problem *p)
         problem_action(p, "use %lld", (long long)(size / IMAGE_SECTOR + 1) * IMAGE_SECTOR);
     else
         problem_action(p, "use a size such as 10G");
+    return false;
+}
+
+/* 512, 1024 and 2048 are valid sizes, but whoever shrinks an image to them has left out the unit. */
+static bool image_new_size(const json_t *body, struct problem *p)
+{
+    const json_int_t size = json_integer_value(json_object_get(body, "size_bytes"));
+
+    if (!admin_image_size(size, p))
+        return false;
+    if (size >= IMAGE_SHRUNK_MIN || !body_flag(body, "shrink"))
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_size", "an image cannot be shrunk to less than %d bytes",
+                IMAGE_SHRUNK_MIN);
+    problem_action(p, "did you mean %lldG? A number without a unit means bytes", (long long)size);
     return false;
 }
 
@@ -138,7 +154,7 @@ static void image_change(struct admin_op *op, const json_t *body)
         admin_say_not_found(op, "image", &p);
         admin_submit_missing(op, &p);
     } else if ((name != NULL && !admin_take_name(op, json_string_value(name), &p)) ||
-               (size != NULL && !admin_image_size(json_integer_value(size), &p))) {
+               (size != NULL && !image_new_size(body, &p))) {
         admin_answer_problem(op, &p);
     } else if (name != NULL && op->state != ADMIN_SAY && !body_flag(body, "force") &&
                strcmp(op->subject, i->name) != 0 && image_has_nbd_writer(op->admin->map, i)) {
@@ -427,7 +443,7 @@ static const struct field set_fields[] = {
      .flag = "--iops", .value = "N", .form = FLAG_RATE,
      .help = "limit in requests per second, or none"},
     {"bytes_per_second", FIELD_INTEGER, .max = INT64_MAX, .text = "read and written; 0: no limit",
-     .flag = "--bandwidth", .value = "SIZE", .form = FLAG_BANDWIDTH,
+     .flag = "--bandwidth", .value = "SIZE", .form = FLAG_BANDWIDTH, .is_byte_limit = true,
      .help = "limit in bytes read and written per second, or none"},
     {"burst_seconds", FIELD_INTEGER, .max = IMAGE_BURST_MAX_S,
      .text = "how much unused allowance may accumulate", .flag = "--burst", .value = "TIME",
@@ -449,8 +465,9 @@ const struct route image_routes[] = {
      .finish = admin_image},
 
     {ROUTE(PATCH, "images/{name}", ROLE_OPERATOR, SCOPE_IMAGE, "changed image"),
-     .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "changeImage", .summary = "Change an image",
-     .body = set_fields, .returns = "Image", .start = admin_image_set, .finish = image_set_finish},
+     .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "changeImage", .query = consent_fields,
+     .summary = "Change an image", .body = set_fields, .returns = "Image", .start = admin_image_set,
+     .finish = image_set_finish},
 
     {ROUTE(POST, "images/{name}/lock", ROLE_OPERATOR, SCOPE_IMAGE, "locked image"),
      .event_flags = EVENT_EVERYDAY, .id = "lockImage", .summary = "Lock an image",

@@ -143,6 +143,9 @@ static json_t *describe_responses(const json_t *document, const struct route *r)
     if (r->pending != NULL)
         add_response(all, "202", "A step is done: repeat the request within 15 seconds",
                      schema_named(document, r->pending));
+    if (r->query == consent_fields)
+        add_response(all, "202", "A preview: nothing was changed",
+                     schema_named(document, "Preview"));
     json_object_set_new(all, "default", reference("responses", "Error"));
     return all;
 }

@@ -462,7 +462,7 @@ static void admin_pools(struct admin_op *op)
         .max = INT64_MAX, .text = "limit on stored data, before replication; 0: unlimited", \
         .code = "invalid_quota", .message = "quota_bytes must be a number of bytes, or 0",  \
         .flag = "--quota", .value = "SIZE", .form = FLAG_SIZE, .none = "none",              \
-        .help = "limit on stored data, before replication; none: unlimited"
+        .is_byte_limit = true, .help = "limit on stored data, before replication; none: unlimited"
 
 static const struct field create_fields[] = {
     {"name", FIELD_STRING, .is_required = true, .text = "the pool's name"},
@@ -526,8 +526,9 @@ const struct route pool_routes[] = {
      .start = admin_pool_create, .finish = admin_pool_was_set},
 
     {ROUTE(PATCH, "pools/{name}", ROLE_ADMIN, SCOPE_CLOSED, "changed pool"),
-     .event_flags = EVENT_BODY, .id = "changePool", .summary = "Change a pool", .body = set_fields,
-     .returns = "Pool", .start = admin_pool_set, .finish = admin_pool_was_set},
+     .event_flags = EVENT_BODY, .id = "changePool", .query = consent_fields,
+     .summary = "Change a pool", .body = set_fields, .returns = "Pool", .start = admin_pool_set,
+     .finish = admin_pool_was_set},
 
     {ROUTE(DELETE, "pools/{name}", ROLE_ADMIN, SCOPE_CLOSED, "deleted pool"), .id = "deletePool",
      .summary = "Delete a pool", .returns = "Deleted", .start = admin_pool_delete,

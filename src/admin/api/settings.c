@@ -215,8 +215,8 @@ const struct route settings_routes[] = {
      .finish = admin_setting},
 
     {ROUTE(PATCH, "settings/{name}", ROLE_ADMIN, SCOPE_CLOSED, "set"), .id = "changeSetting",
-     .summary = "Change a setting", .body = set_fields, .returns = "Setting",
-     .start = admin_setting_set, .finish = admin_setting_was_set},
+     .query = consent_fields, .summary = "Change a setting", .body = set_fields,
+     .returns = "Setting", .start = admin_setting_set, .finish = admin_setting_was_set},
 
     {ROUTE(DELETE, "settings/{name}", ROLE_ADMIN, SCOPE_CLOSED, "set"), .id = "resetSetting",
      .summary = "Reset a setting", .returns = "Setting", .start = admin_setting_unset,

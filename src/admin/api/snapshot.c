@@ -376,7 +376,7 @@ const struct route snapshot_routes[] = {
     {ROUTE(POST, "snapshots/{name}/rollback", ROLE_OPERATOR, SCOPE_SNAPSHOT,
            "rolled back to snapshot"),
      .event_flags = EVENT_EVERYDAY, .destroys = true, .id = "rollBackToSnapshot",
-     .summary = "Roll back to a snapshot", .returns = "Fenced", .start = admin_snapshot_rollback,
-     .finish = admin_snapshot_rolled_back},
+     .query = consent_fields, .summary = "Roll back to a snapshot", .returns = "Fenced",
+     .start = admin_snapshot_rollback, .finish = admin_snapshot_rolled_back},
     {0},
 };

@@ -8,13 +8,14 @@
 
 #include "admin/json.h"
 #include "base/text.h"
+#include "meta/leader/trash.h"
 #include "meta/level.h"
 
 static json_t *json_trashed(const struct map *m, const struct map_trashed *t)
 {
     const struct map_image *i = map_image(m, t->id);
     const struct map_pool *pool = i != NULL ? map_pool(m, i->pool) : NULL;
-    uint64_t until_ms = t->deleted_ms + map_config(m, SETTING_TRASH_KEEP) / NS_PER_MS;
+    uint64_t until_ms = trash_expiry_ms(m, t);
     json_int_t snapshots = 0;
 
     for (uint32_t n = 0; n < m->snapshots_count; n++)
@@ -151,13 +152,13 @@ static const struct field restore_fields[] = {
 
 const struct route trash_routes[] = {
     {ROUTE(DELETE, "images/{name}", ROLE_OPERATOR, SCOPE_IMAGE, "deleted image"),
-     .event_flags = EVENT_EVERYDAY, .destroys = true, .id = "deleteImage",
+     .event_flags = EVENT_EVERYDAY, .destroys = true, .id = "deleteImage", .query = consent_fields,
      .summary = "Delete an image", .returns = "Deletion", .start = admin_image_delete,
      .finish = admin_image_deleted},
 
     {ROUTE(DELETE, "images/{name}/now", ROLE_OPERATOR, SCOPE_IMAGE, "deleted image"),
      .event_flags = EVENT_EVERYDAY, .destroys = true, .id = "deleteImagePermanently",
-     .summary = "Delete an image permanently", .returns = "Deletion",
+     .query = consent_fields, .summary = "Delete an image permanently", .returns = "Deletion",
      .start = admin_image_delete_now, .finish = admin_image_deleted},
 
     {ROUTE(GET, "trash", ROLE_VIEWER, SCOPE_ID_ROWS, NO_EVENT), .id = "listTrash",

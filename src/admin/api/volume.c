@@ -392,14 +392,36 @@ static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
            export_network(op, body_text(body, "network"), p);
 }
 
+/* Adding an export again lifts only the restrictions that the request names. */
+static void export_keep_restrictions(struct meta_command *c, const json_t *body)
+{
+    c->kind = META_EXPORT_ADD;
+    c->export_add = (struct meta_export_add){
+        .volume = c->name,
+        .bits = c->network.bits,
+        .squash = c->squash,
+        .anon_uid = c->uid,
+        .anon_gid = c->gid,
+        .read_only = c->read_only,
+        .any_port = c->any_port,
+        .server_groups = body_flag(body, "server_groups"),
+        .keeps_read_only = json_object_get(body, "read_only") == NULL,
+        .keeps_server_groups = json_object_get(body, "server_groups") == NULL,
+        .keeps_squash_all = json_object_get(body, "squash") == NULL};
+    memcpy(c->export_add.ip, c->network.ip, sizeof(c->network.ip));
+}
+
 static void admin_export_add(struct admin_op *op)
 {
     struct problem p;
 
-    if (!export_parse(op, op->body, &p))
+    if (!export_parse(op, op->body, &p)) {
         admin_answer_problem(op, &p);
-    else
-        admin_submit(op);
+        return;
+    }
+    if (op->admin->map->level >= META_LEVEL_CONSENT)
+        export_keep_restrictions(&op->u.call.command, op->body);
+    admin_submit(op);
 }
 
 /* … and where this node serves it. */
@@ -536,7 +558,7 @@ static void admin_export_removed(struct admin_op *op)
 #define SIZE_FIELD                                                                          \
     "size_bytes", FIELD_INTEGER, .max = INT64_MAX, .text = "space quota; 0: no limit",      \
                                  .flag = "--size", .value = "SIZE|none", .form = FLAG_SIZE, \
-                                 .none = "none", .help = "space quota"
+                                 .none = "none", .help = "space quota", .is_byte_limit = true
 
 #define MAX_FILES_FIELD                                                                         \
     "max_files", FIELD_INTEGER, .max = INT64_MAX, .text = "files and directories; 0: no limit", \
@@ -583,8 +605,7 @@ static const struct field export_fields[] = {
      .why = "it says which users are treated as nobody: none, only root, or all",
      .action = "use one of the three, or leave it out for root", .flag = "--squash",
      .value = "none|root|all"},
-    {"read_only", FIELD_BOOLEAN, .text = "refuse writes", .flag = "--read-only",
-     .form = FLAG_ALWAYS},
+    {"read_only", FIELD_BOOLEAN, .text = "refuse writes", .flag = "--read-only"},
     {"any_port", FIELD_BOOLEAN, .text = "accept unprivileged source ports (above 1023)",
      .flag = "--any-port", .form = FLAG_ALWAYS},
     {"server_groups", FIELD_BOOLEAN,
@@ -615,9 +636,9 @@ const struct route volume_routes[] = {
      .finish = admin_volume_created},
 
     {ROUTE(PATCH, "volumes/{name}", ROLE_OPERATOR, SCOPE_VOLUME, "changed volume"),
-     .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "changeVolume", .summary = "Change a volume",
-     .body = set_fields, .returns = "Volume", .start = admin_volume_set,
-     .finish = admin_volume_was_set},
+     .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "changeVolume", .query = consent_fields,
+     .summary = "Change a volume", .body = set_fields, .returns = "Volume",
+     .start = admin_volume_set, .finish = admin_volume_was_set},
 
     {ROUTE(POST, "volumes/{name}/check", ROLE_OPERATOR, SCOPE_CLOSED, "checked volume"),
      .event_flags = EVENT_EVERYDAY, .id = "checkVolume", .summary = "Check a volume",

@@ -10,16 +10,17 @@
 #include "admin/listen.h"
 #include "base/check.h"
 #include "cli/cli.h"
+#include "cli/request.h"
 #include "io/wait.h"
 
 enum { FOLLOW_MS = 3000, FOLLOW_STEP_MS = 50 };
 
-static int ask(struct cli *c, const char *method, json_t *body, json_t **reply, struct problem *p)
+static int ask(struct cli *c, const char *method, json_t **reply, struct problem *p)
 {
     char path[600];
 
     api_path(path, sizeof(path), "settings", c->args[0]);
-    return cli_api(c, method, path, body, reply, p);
+    return cli_api(c, method, path, NULL, reply, p);
 }
 
 /* ---- Showing ---- */
@@ -121,7 +122,7 @@ int cli_config_get(struct cli *c, struct problem *p)
 {
     json_t *reply;
 
-    if (ask(c, "GET", NULL, &reply, p) < 0)
+    if (ask(c, "GET", &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply)) {
         printf("%s\n", cli_text_of(reply, "value"));
@@ -160,11 +161,11 @@ static int show_change(struct cli *c, struct problem *p)
     const struct poller poller = poller_start(FOLLOW_STEP_MS, FOLLOW_MS);
     json_t *reply;
 
-    if (ask(c, "GET", NULL, &reply, p) < 0)
+    if (ask(c, "GET", &reply, p) < 0)
         return -1;
     while (!all_follow(reply) && poller_wait(&poller)) {
         json_decref(reply);
-        if (ask(c, "GET", NULL, &reply, p) < 0)
+        if (ask(c, "GET", &reply, p) < 0)
             return -1;
     }
     if (!c->json) {
@@ -189,7 +190,8 @@ int cli_config_set(struct cli *c, struct problem *p)
 
     if (s != NULL && s->kind == SETTING_TIME)
         cli_warn_of_months(c->args[1]);
-    if (ask(c, "PATCH", json_pack("{s:s}", "value", c->args[1]), &reply, p) < 0)
+    if (cli_send(c, "PATCH settings/{name}", c->args[0], json_pack("{s:s}", "value", c->args[1]),
+                 &reply, p) < 0)
         return -1;
     json_decref(reply);
     return show_change(c, p);
@@ -199,7 +201,7 @@ int cli_config_unset(struct cli *c, struct problem *p)
 {
     json_t *reply;
 
-    if (ask(c, "DELETE", NULL, &reply, p) < 0)
+    if (ask(c, "DELETE", &reply, p) < 0)
         return -1;
     json_decref(reply);
     return show_change(c, p);

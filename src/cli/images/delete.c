@@ -5,45 +5,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "cli/consent.h"
 #include "cli/request.h"
-#include "io/loop.h"
-#include "meta/level.h"
 
-/* For how long a deleted image can be had back. False: it cannot, or no node says so. */
-static bool trash_keeps(const struct cli *c, char *dst, size_t dst_size)
+static bool is_confirmed(const struct cli *c, const char *route, struct problem *p)
 {
-    struct problem ignored;
-    json_t *setting;
+    char fallback[PROBLEM_TEXT_MAX];
 
-    if (api_needs_level(&c->target, META_LEVEL_TRASH, &ignored) < 0 ||
-        cli_api(c, "GET", "settings/trash.keep", NULL, &setting, &ignored) < 0)
-        return false;
-    const char *value = cli_text_of(setting, "value");
-    uint64_t ns = 0;
-    const bool is_kept = str_to_ns(value, &ns) && ns > 0;
-    if (is_kept)
-        cli_say_time((json_int_t)(ns / NS_PER_S), dst, dst_size);
-    json_decref(setting);
-    return is_kept;
-}
-
-static bool said_yes(const struct cli *c, const char *noun, struct problem *p)
-{
-    char time[40];
-
-    if (cli_value(c, "--yes") != NULL)
+    if (cli_is_confirmed(c))
         return true;
-    if (strcmp(noun, "image") == 0 && cli_value(c, "--any-order") == NULL &&
-        cli_value(c, "--keep-snapshots") == NULL && cli_value(c, "--now") == NULL &&
-        trash_keeps(c, time, sizeof(time)))
-        problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                    "deleting image %.128s moves it to the trash for %s, and cuts off its clients",
-                    c->args[0], time);
-    else
-        problem_set(p, PROBLEM_SAFETY, "needs_yes", "deleting %s %.128s destroys its data", noun,
-                    c->args[0]);
-    problem_action(p, "add --yes to confirm");
+    snprintf(fallback, sizeof(fallback), "deleting %s %.128s destroys its data", c->command->noun,
+             c->args[0]);
+    cli_ask_for_consent(c, route, c->args[0], fallback, p);
     return false;
 }
 
@@ -72,7 +45,8 @@ static int describe_subject(struct cli *c, const char *collection, struct proble
 /* Without such options a deletion takes the plain routes, which nodes of every release have. */
 static bool has_options(const struct cli *c)
 {
-    return c->given_count > (cli_value(c, "--yes") != NULL) + (cli_value(c, "--now") != NULL);
+    return c->given_count > (cli_value(c, "--yes") != NULL) + (cli_value(c, "--confirm") != NULL) +
+                                (cli_value(c, "--now") != NULL);
 }
 
 static const char *image_route(const struct cli *c)
@@ -112,7 +86,7 @@ int cli_image_delete(struct cli *c, struct problem *p)
 {
     json_t *reply;
 
-    if (!said_yes(c, "image", p))
+    if (!is_confirmed(c, image_route(c), p))
         return describe_subject(c, "images", p);
     if (cli_request(c, image_route(c), c->args[0], NULL, &reply, p) < 0)
         return -1;
@@ -133,12 +107,12 @@ int cli_image_delete(struct cli *c, struct problem *p)
 
 int cli_volume_delete(struct cli *c, struct problem *p)
 {
+    const char *route = has_options(c) ? "POST volumes/{name}/delete" : "DELETE volumes/{name}";
     json_t *reply;
 
-    if (!said_yes(c, "volume", p))
+    if (!is_confirmed(c, route, p))
         return describe_subject(c, "volumes", p);
-    if (cli_request(c, has_options(c) ? "POST volumes/{name}/delete" : "DELETE volumes/{name}",
-                    c->args[0], NULL, &reply, p) < 0)
+    if (cli_request(c, route, c->args[0], NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
         say_deleted(c, reply);

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "cli/consent.h"
 #include "cli/request.h"
 
 const char *cli_snapshot_of(const char *arg, struct problem *p)
@@ -124,21 +125,21 @@ int cli_snapshot_delete(struct cli *c, struct problem *p)
 
 int cli_snapshot_rollback(struct cli *c, struct problem *p)
 {
+    static const char route[] = "POST snapshots/{name}/rollback";
     json_t *reply = NULL;
 
     if (cli_snapshot_of(c->args[0], p) == NULL)
         return -1;
-    if (cli_value(c, "--yes") == NULL) {
-        problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                    "a rollback to %.200s destroys what was written since", c->args[0]);
+    if (!cli_is_confirmed(c)) {
+        cli_ask_for_consent(c, route, c->args[0],
+                            "a rollback destroys what was written since the snapshot", p);
         if (strncmp(c->args[0], CLI_VOLUME_PREFIX, strlen(CLI_VOLUME_PREFIX)) == 0)
             problem_why(
                 p, "newer S3 objects are lost even under a legal hold or governance retention, and "
                    "buckets get their old permissions back: what was public becomes public again");
-        problem_action(p, "add --yes to confirm");
         return -1;
     }
-    if (cli_request(c, "POST snapshots/{name}/rollback", c->args[0], NULL, &reply, p) < 0)
+    if (cli_request(c, route, c->args[0], NULL, &reply, p) < 0)
         return cli_suggest_volume(c, p);
     if (!cli_print_json(c, reply))
         printf("Rolled back to %s.\n", c->args[0]);

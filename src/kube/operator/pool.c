@@ -122,7 +122,9 @@ static void reconcile(struct controller *c, const json_t *resource, const json_t
         json_object_set_new(changes, "name", json_string(name));
         reply = pass_skerry(pass, &c->leader, "POST", "pools", json_incref(changes));
     } else if (action == RESOURCE_UPDATE) {
-        reply = pass_skerry(pass, &c->leader, "PATCH", path, json_incref(changes));
+        /* Whoever lowers spec.replicas has confirmed that. */
+        reply = pass_skerry(pass, &c->leader, "PATCH", pass_format(pass, "%s?yes=true", path),
+                            json_incref(changes));
     } else if (action == RESOURCE_DELETE) {
         reply = pass_skerry(pass, &c->leader, "DELETE", path, NULL);
     } else if (action == RESOURCE_PUBLISH) {

@@ -70,6 +70,16 @@ static bool job_of(struct meta_state *s, uint32_t target, enum map_backup_job_ki
     return is_found;
 }
 
+bool apply_backup_target(struct meta_state *s, const char *name, struct map_backup_target *out)
+{
+    return target_by_name(s, name, out);
+}
+
+bool apply_backup_schedule(struct meta_state *s, uint32_t target, struct map_backup_job *out)
+{
+    return job_of(s, target, MAP_BACKUP_RUN, true, out);
+}
+
 static bool job_make_room(struct meta_state *s, struct meta_result *r)
 {
     uint32_t count;

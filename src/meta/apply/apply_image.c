@@ -420,7 +420,7 @@ static void image_update(struct meta_state *s, const struct meta_image_update *u
         !apply_image_has_no_tail(s, &i, r))
         return;
     state_note_get(s, i.id, &n);
-    const bool was_cached = n.writes_back;
+    const bool was_cached = n.writes_back, had_schedule = n.every_s != 0;
     if (!image_set_note(u, s->cluster.feature_level, &n, r))
         return;
     if (was_cached && !n.writes_back && !apply_sessions_allow(s, &i, SESSION_THREAT_UNCACHE, r))
@@ -440,6 +440,8 @@ static void image_update(struct meta_state *s, const struct meta_image_update *u
     }
     if ((changed & META_IMAGE_PROTECTED) != 0)
         i.is_protected = (u->set & META_IMAGE_PROTECTED) != 0;
+    if (!had_schedule && n.every_s != 0) /* it spares what earlier schedules have left */
+        apply_snapshots_unschedule(s, i.id);
     r->id = i.id;
     state_image_put(s, &i);
     state_note_put(s, &n);

@@ -363,6 +363,23 @@ void apply_snapshots_drop_internal(struct meta_state *s, uint64_t image)
     free(ids);
 }
 
+void apply_snapshots_unschedule(struct meta_state *s, uint64_t image)
+{
+    struct map_snapshot t;
+    uint32_t count;
+
+    if (s->cluster.feature_level < META_LEVEL_CONSENT || !RULE(old_schedule_stays))
+        return;
+    uint64_t *ids = state_snapshots_list(s, image, &count);
+    for (uint32_t n = 0; n < count; n++) {
+        if (!state_snapshot_get(s, (uint32_t)ids[n], &t) || !t.is_scheduled)
+            continue;
+        t.is_scheduled = false;
+        state_snapshot_put(s, &t);
+    }
+    free(ids);
+}
+
 /* What a failback has replaced may be the only copy of objects under compliance retention. */
 static bool retention_allows_deletion(struct meta_state *s, const struct map_snapshot *t,
                                       const struct map_image *i, struct meta_result *r)

@@ -404,6 +404,7 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_IMAGE_PATH] = nodes_only,
     [META_PATHS_VACATE] = nodes_only,
     [META_IMAGE_UPDATE] = nodes_only,
+    [META_EXPORT_ADD] = nodes_only,
     [META_EXPORT_HOLD] = nodes_only,
     [META_CLIENT_EXPIRE] = nodes_only,
     [META_BACKUP_TARGET_ADD] = nodes_only,

@@ -14,6 +14,26 @@
 
 /* ---- Settings ---- */
 
+uint64_t apply_config(struct meta_state *s, enum setting_id id)
+{
+    char name[META_NAME_MAX];
+    struct map_setting t;
+    uint64_t value;
+
+    setting_key(id, name, sizeof(name));
+    return state_setting_by_name(s, name, &t) && setting_parse(&settings[id], t.value, &value)
+               ? value
+               : settings[id].usual;
+}
+
+bool apply_sets_config(const struct meta_command *c, enum setting_id id)
+{
+    char name[META_NAME_MAX];
+
+    setting_key(id, name, sizeof(name));
+    return strcmp(c->name, name) == 0;
+}
+
 static void forget_ended(struct meta_state *s, uint64_t time_ms)
 {
     uint32_t count;
@@ -93,6 +113,8 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
         meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE, "%.100s has changed meanwhile", c->name);
     if (r->code != 0 || !apply_copy_allows_setting(s, c, r))
         return;
+    if (apply_sets_config(c, SETTING_TRASH_KEEP))
+        apply_trash_keep_promises(s);
     if (c->value[0] == '\0') {
         r->id = is_there ? t.id : 0;
         if (is_there)

@@ -3,16 +3,18 @@
  *
  * Such an image keeps its ID, its data and its snapshots, which are hidden meanwhile. It gets an
  * internal name that no user can ask for, so its own name is free, and a new epoch, so clients that
- * had it open are refused. The leader purges it when it has been there for SETTING_TRASH_KEEP
- * (meta/leader/trash.c), or a node does when its pool gets full (volume/trash.c). Both name the
- * image in their command, since applying a command reads no clock.
+ * had it open are refused. The leader purges it when it has been there for the longest
+ * SETTING_TRASH_KEEP since its deletion (meta/leader/trash.c), or a node does when its pool gets
+ * full (volume/trash.c). Both name the image in their command, since applying a command reads no clock.
  */
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/state/state_internal.h"
 
 static bool trashed_find(struct meta_state *s, const struct meta_command *c, struct map_trashed *t,
@@ -78,6 +80,24 @@ void apply_trash_put(struct meta_state *s, struct map_image *i, const struct map
     end_claim(s, i->id);
     state_sessions_clear(s, i->id);
     apply_attachments_drop(s, i->id);
+}
+
+void apply_trash_keep_promises(struct meta_state *s)
+{
+    struct map_trashed t;
+    uint32_t count;
+
+    if (s->cluster.feature_level < META_LEVEL_CONSENT || !RULE(trash_keeps_promise))
+        return;
+    const uint64_t keep_ms = apply_config(s, SETTING_TRASH_KEEP) / NS_PER_MS;
+    uint64_t *ids = state_trashed_oldest(s, &count);
+    for (uint32_t n = 0; n < count; n++) {
+        if (!state_trashed_get(s, ids[n], &t) || t.promised_ms >= keep_ms)
+            continue;
+        t.promised_ms = keep_ms;
+        state_trashed_put(s, &t);
+    }
+    free(ids);
 }
 
 void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

@@ -265,6 +265,36 @@ void apply_export_set(struct meta_state *s, const struct meta_command *c, struct
     r->id = e.id;
 }
 
+void apply_export_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_export_add *a = &c->export_add;
+    struct meta_command set = {.name = a->volume,
+                               .network.bits = (uint8_t)a->bits,
+                               .squash = a->squash,
+                               .any_port = a->any_port,
+                               .uid = a->anon_uid,
+                               .gid = a->anon_gid};
+    struct map_volume v;
+    struct map_export old;
+
+    memcpy(set.network.ip, a->ip, sizeof(a->ip));
+    if (!state_volume_by_name(s, a->volume, &v) || !state_export_find(s, v.id, &set.network, &old))
+        old = (struct map_export){0};
+    set.read_only = a->read_only || (a->keeps_read_only && old.read_only);
+    if (a->server_groups || (a->keeps_server_groups && old.server_groups))
+        set.set |= META_EXPORT_SERVER_GROUPS;
+    if (a->keeps_squash_all && old.squash == MAP_SQUASH_ALL) {
+        set.squash = MAP_SQUASH_ALL;
+        if (old.has_anon && set.uid == MAP_NOBODY && set.gid == MAP_NOBODY) {
+            set.uid = old.anon_uid;
+            set.gid = old.anon_gid;
+        }
+    }
+    if (set.uid != MAP_NOBODY || set.gid != MAP_NOBODY)
+        set.set |= META_EXPORT_ANON;
+    apply_export_set(s, &set, r);
+}
+
 static bool export_find(struct meta_state *s, const char *volume, const struct map_network *network,
                         struct map_export *out, struct meta_result *r)
 {

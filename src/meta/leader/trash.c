@@ -38,15 +38,22 @@ static bool is_older(const struct map_trashed *a, const struct map_trashed *b)
     return a->deleted_ms != b->deleted_ms ? a->deleted_ms < b->deleted_ms : a->id < b->id;
 }
 
-/* The next by age behind `after`, which may be NULL. */
-static const struct map_trashed *trash_next(const struct map *m, uint32_t pool,
+uint64_t trash_expiry_ms(const struct map *m, const struct map_trashed *t)
+{
+    const uint64_t keep_ms = map_config(m, SETTING_TRASH_KEEP) / NS_PER_MS;
+
+    return t->deleted_ms + (t->promised_ms > keep_ms ? t->promised_ms : keep_ms);
+}
+
+/* Of those that expire by `until_ms`, the next by age behind `after`, which may be NULL. */
+static const struct map_trashed *trash_next(const struct map *m, uint32_t pool, uint64_t until_ms,
                                             const struct map_trashed *after)
 {
     const struct map_trashed *best = NULL;
 
     for (const struct map_trashed *t = m->trash; t < m->trash + m->trash_count; t++) {
         if (t->is_hidden || (after != NULL && !is_older(after, t)) ||
-            (best != NULL && !is_older(t, best)))
+            (best != NULL && !is_older(t, best)) || trash_expiry_ms(m, t) > until_ms)
             continue;
         const struct map_image *image = map_image(m, t->id);
         if (image != NULL && (pool == 0 || image->pool == pool))
@@ -61,8 +68,7 @@ static const struct map_trashed *trash_oldest_until(const struct map *m, uint32_
 {
     const struct map_trashed *t = NULL;
 
-    while (m->trash_count > 0 && (t = trash_next(m, pool, t)) != NULL &&
-           t->deleted_ms <= until_ms) {
+    while (m->trash_count > 0 && (t = trash_next(m, pool, until_ms, t)) != NULL) {
         if (map_clone_of(m, t->id) == NULL)
             return t;
     }
@@ -76,9 +82,7 @@ const struct map_trashed *map_trash_oldest(const struct map *m, uint32_t pool)
 
 uint64_t trash_due(const struct map *m, uint64_t wall_ms)
 {
-    const uint64_t keep_ms = map_config(m, SETTING_TRASH_KEEP) / NS_PER_MS;
-    const struct map_trashed *t =
-        wall_ms >= keep_ms ? trash_oldest_until(m, 0, wall_ms - keep_ms) : NULL;
+    const struct map_trashed *t = trash_oldest_until(m, 0, wall_ms);
 
     return t != NULL ? t->id : 0;
 }

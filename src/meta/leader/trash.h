@@ -8,6 +8,9 @@
 
 #include "meta/map/map.h"
 
+/* When its time is up, in ms since 1970. A change of SETTING_TRASH_KEEP can only delay that. */
+uint64_t trash_expiry_ms(const struct map *m, const struct map_trashed *t);
+
 /* The number of an image that is to be purged at this time, in ms since 1970. 0: none is. */
 uint64_t trash_due(const struct map *m, uint64_t wall_ms);
 

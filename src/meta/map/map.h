@@ -379,6 +379,7 @@ struct map_trashed {
     uint64_t id;              /* the image's */
     char name[META_NAME_MAX]; /* that it had */
     uint64_t deleted_ms;      /* since 1970 */
+    uint64_t promised_ms;     /* the longest earlier SETTING_TRASH_KEEP since then, or 0 */
     bool is_hidden;      /* a hidden parent (apply_hidden.c): it cannot be restored or purged */
     uint8_t volume_kind; /* enum map_volume_kind, if it was a volume */
     uint64_t bytes_max, files_max; /* its limits, for clones of its kept snapshots */

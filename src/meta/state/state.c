@@ -332,7 +332,7 @@ static void apply_if_valid(struct meta_state *s, const struct meta_command *c,
 
     if (apply_scope_allows(s, c, r) && type != NULL)
         type->validate(c, r);
-    if (r->code == 0)
+    if (r->code == 0 && apply_has_consent(s, c, r))
         appliers[c->kind](s, c, r);
 }
 

@@ -579,6 +579,19 @@ void apply_hidden_move_head(struct meta_state *s, uint64_t image); /* it has los
 void apply_hidden_collect(struct meta_state *s, uint64_t image); /* it goes, if nothing needs it */
 /* The image gives up its name and its clients. The caller has begun its next epoch. */
 void apply_trash_put(struct meta_state *s, struct map_image *i, const struct map_trashed *t);
+/* Call it before SETTING_TRASH_KEEP changes. */
+void apply_trash_keep_promises(struct meta_state *s);
+
+/* apply_consent.c. False: `r` describes a loss that the command does not accept, with its code as `id`. */
+bool apply_has_consent(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* What it needs from other files: map_config() of the state, and whether a command sets that setting. */
+uint64_t apply_config(struct meta_state *s, enum setting_id id);
+bool apply_sets_config(const struct meta_command *c, enum setting_id id);
+bool apply_backup_target(struct meta_state *s, const char *name, struct map_backup_target *out);
+bool apply_backup_schedule(struct meta_state *s, uint32_t target, struct map_backup_job *out);
+
+/* apply_layer.c. The image's scheduled snapshots become manual ones, which no schedule deletes. */
+void apply_snapshots_unschedule(struct meta_state *s, uint64_t image);
 void apply_volume_drop(struct meta_state *s,
                        uint32_t volume); /* with its exports, but not its image */
 void apply_convert_drop_snapshots(struct meta_state *s,

@@ -262,6 +262,7 @@ static const struct column trash_columns[] = {
      .level = META_LEVEL_PROVISION},
     {"bytes_max", COLUMN_INTEGER, TRASHED(bytes_max), .level = META_LEVEL_PROVISION},
     {"files_max", COLUMN_INTEGER, TRASHED(files_max), .level = META_LEVEL_PROVISION},
+    {"promised_ms", COLUMN_INTEGER, TRASHED(promised_ms), .level = META_LEVEL_CONSENT},
 };
 
 static const struct column note_columns[] = {

@@ -154,7 +154,8 @@ enum bucket_op {
     BUCKET_PERMIT, /* whether a stranger's action would be allowed; for others, only `expected_owner` */
     BUCKET_VERSIONS, /* as LIST; `version`: continue after this one of the key `after` */
     /* `settings`, and what ACCESS would do; all or none.
-     * -EILSEQ: one is invalid. -EPERM: object lock needs versioning */
+     * -EILSEQ: one is invalid. -EPERM: object lock needs versioning.
+     * Level 6: -ECANCELED if `id` is neither 0 nor the bucket_rules_version() */
     BUCKET_CONFIGURE,
     BUCKET_CONFIGURATION, /* as HEAD; reply.entries: pairs like `settings` */
     BUCKET_AMEND, /* an object's tags, retention or legal hold, as `action` says, from `attrs` */
@@ -194,6 +195,8 @@ enum bucket_setting {
 /* Settings as pairs, whose names are one byte. */
 bool bucket_settings_add(struct pairs *list, enum bucket_setting kind, struct slice value);
 struct slice bucket_settings_find(struct slice list, enum bucket_setting kind);
+/* A hash of these two settings, as they are stored. It is never 0. */
+uint64_t bucket_rules_version(struct slice policy, struct slice lifecycle);
 
 #define BUCKET_ALGORITHM "AES256"
 enum bucket_encryption_option {

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/crc.h"
 #include "base/crc32c.h"
 #include "base/pool.h"
 #include "volume/bucket/key_policy.h"
@@ -254,10 +255,20 @@ int bucket_settings_write(struct bucket_call *c)
     return rc;
 }
 
+uint64_t bucket_rules_version(struct slice policy, struct slice lifecycle)
+{
+    return crc_nvme(crc_nvme(policy.len, policy.base, policy.len), lifecycle.base, lifecycle.len) |
+           1;
+}
+
 int bucket_configure(struct bucket_call *c)
 {
+    const struct slice *now = c->bucket.settings;
     int rc = bucket_call_open(c);
 
+    if (rc == 0 && c->req->id != 0 &&
+        c->req->id != bucket_rules_version(now[BUCKET_POLICY], now[BUCKET_LIFECYCLE]))
+        rc = -ECANCELED;
     if (rc == 0)
         rc = bucket_settings_check(c);
     if (rc == 0 && c->req->access_mask != 0)

@@ -55,7 +55,7 @@ CREATIONS = [
     ("POST", "s3-keys", {"user": "ann", "id": "imported", "secret": "its-secret"}),
     ("PATCH", "s3-keys/imported", {"preset": "append-only", "expires": "1d"}),
     ("POST", "buckets", {"name": "bucket"}),
-    ("PATCH", "buckets/bucket", {"versioning": "enabled", "quota_bytes": 1000, "tags": {"a": "b"}}),
+    ("PATCH", "buckets/bucket", {"versioning": "enabled", "quota_bytes": 1 << 20, "tags": {"a": "b"}}),
     ("POST", "users", {"name": "u", "role": "viewer"}),
     ("PATCH", "settings/trash.keep", {"value": "1h"}),
     ("POST", "health/PAUSED/mute", {"seconds": 60}),

@@ -28,7 +28,7 @@ cli jobs pause recovery >/dev/null
 cli pool set single --replicas 2 --dry-run 2>&1 | has "no space for so many replicas" || fail "a dry run does not warn"
 cli -o json pool show single | jq -e '.replicas == 1 and .replicas_that_fit == 1' >/dev/null || fail "wrong replicas after a dry run"
 cli pool set single --replicas 2 2>&1 | has "no space for so many replicas" || fail "more copies than fit are made without a word"
-cli pool set single --replicas 1 2>&1 | has "no space" && fail "fewer copies need room"
+cli pool set single --replicas 1 --yes 2>&1 | has "no space" && fail "fewer copies need room"
 cli image delete big --yes --now >/dev/null
 until_true 20 cli pool delete single || fail "pool delete"
 cli jobs resume recovery >/dev/null

@@ -78,7 +78,7 @@ assert site.contents("off")[0] == "ok" and all(site.restored("off", name) == noi
 proxy = Proxy(store.url)
 site("backup", "target", "add", "far", "s3://backups/far", "--key", KEY, "--create", *store.options(proxy.url))
 site("jobs", "pause", "backup")
-site("backup", "schedule", "far", "a", "--every", "365d", "--keep", "last=2")
+site("backup", "schedule", "far", "a", "--every", "365d", "--keep", "last=2", "--yes")
 versions = []
 
 

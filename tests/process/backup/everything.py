@@ -65,7 +65,7 @@ old("config", "set", "trash.keep", "3h")
 threading.Thread(target=load, daemon=True).start()
 
 old("backup", "target", "add", "off", "s3://backups/site", "--new-key", KEY, *options)
-old("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1", "--lock", "1d")
+old("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1", "--lock", "1d", "--yes")
 first = until(lambda: old("backup", "list", "off"))[0]
 for name, data in FILES.items():
     old.put_file(f"home/{name}", data)

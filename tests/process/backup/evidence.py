@@ -47,7 +47,7 @@ def extract():
 
 
 def schedule(target, keep):
-    site("backup", "schedule", target, "vm", "--every", "365d", "--keep", keep)
+    site("backup", "schedule", target, "vm", "--every", "365d", "--keep", keep, "--yes")
     until(lambda: site.target(target)["schedule"]["state"] == "waiting")
 
 
@@ -91,7 +91,7 @@ assert states()[lost] == "damaged" and "BACKUP_DAMAGED" in site.checks() and sit
 
 step("a damaged point displaces no intact one")
 site("jobs", "pause", "backup")
-site("backup", "schedule", "off", "vm", "--every", "365d", "--keep", "last=2")
+site("backup", "schedule", "off", "vm", "--every", "365d", "--keep", "last=2", "--yes")
 assert site.run("backup", "work", site("backup", "prune", "off", "--background")["name"]).returncode == 0
 assert states() == {repaired: "ok", lost: "damaged", newest: "ok"}
 site("backup", "schedule", "off", "--every", "none")

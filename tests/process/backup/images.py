@@ -153,7 +153,7 @@ def schedule(*selection, every="365d"):
     before = site("backup", "list", "off")[-1]["point"]
     if site.target("off")["schedule"]:  # an unchanged one would not run
         site("backup", "schedule", "off", "--every", "none")
-    site("backup", "schedule", "off", *selection, "--every", every, "--keep", "last=1")
+    site("backup", "schedule", "off", *selection, "--every", every, "--keep", "last=1", "--yes")
     until(lambda: site("backup", "list", "off")[-1]["point"] > before and site.target("off")["schedule"]["state"] == "waiting")
 
 
@@ -168,7 +168,7 @@ assert site.contents("off") == ("ok", ["left", "right"])
 step("nor if the schedule has not run since it was set")
 schedule("left", "right")
 site("jobs", "pause", "backup")
-site("backup", "schedule", "off", "left", "right", "--every", "365d", "--keep", "last=2")
+site("backup", "schedule", "off", "left", "right", "--every", "365d", "--keep", "last=2", "--yes")
 site("image", "rename", "left", "port")
 site("jobs", "resume", "backup")
 site.refuses(8, "left was renamed or deleted", "backup", "run", "off")
@@ -192,7 +192,7 @@ step("an image that loses its label is kept and reported, until it has it again 
 schedule("--label", "tier=gold")
 site("image", "set", "old", "--labels", "tier=tin")
 for _ in range(2):
-    site("backup", "schedule", "off", "--label", "tier=gold", "--every", "365d", "--keep", "last=1")
+    site("backup", "schedule", "off", "--label", "tier=gold", "--every", "365d", "--keep", "last=1", "--yes")
     site.refuses(8, "no longer selects old", "backup", "run", "off")
     assert site.contents("off") == ("partial", ["old", "right"])
     backup("old")
@@ -206,7 +206,7 @@ assert site.contents("off") == ("ok", ["right"]) and "BACKUP_LATE" not in site.c
 
 step("nor does a schedule that selects nothing expire the points that have data")
 points = site("backup", "list", "off")
-site("backup", "schedule", "off", "--label", "vm=none", "--every", "365d", "--keep", "last=1")
+site("backup", "schedule", "off", "--label", "vm=none", "--every", "365d", "--keep", "last=1", "--yes")
 until(lambda: "BACKUP_LATE" in site.checks())
 site.refuses(3, "no image or volume is selected", "backup", "run", "off")
 assert site("backup", "list", "off", "--refresh") == points

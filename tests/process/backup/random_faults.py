@@ -241,7 +241,8 @@ class Test:
         """Sets the schedule, and waits for the run that this starts. After a failure, it keeps the cluster from trying again."""
         # An unchanged schedule would start no run, so the period alternates.
         is_yearly = (self.site.target("off")["schedule"] or {}).get("every_seconds") == 365 * 86400
-        outcome = self.command("backup", "schedule", "off", IMAGE, VOLUME, "--every", "364d" if is_yearly else "365d", *options)
+        outcome = self.command("backup", "schedule", "off", IMAGE, VOLUME, "--every", "364d" if is_yearly else "365d",
+                               "--yes", *options)
         if not outcome.error:
             job = until(lambda: (job := self.site.target("off")["schedule"])["state"] == "waiting" and job, 300)
             outcome = Outcome(job["error"]["exit_code"] if job["failures"] else 0, job)

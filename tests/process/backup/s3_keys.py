@@ -37,7 +37,7 @@ a("ca", "rotate")
 
 step("backups go on although they can delete nothing")
 a("backup", "target", "add", "off", "s3://backups/off", *store.options(), "--new-key", KEY)
-a("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1")
+a("backup", "schedule", "off", "--all", "--every", "365d", "--keep", "last=1", "--yes")
 until(lambda: a("backup", "list", "off"))
 first = files()
 a("backup", "run", "off")

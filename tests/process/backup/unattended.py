@@ -22,7 +22,7 @@ def metrics():
 step("a schedule makes points, and keeps what its rules say")
 site.refuses(2, "--keep", "backup", "schedule", "off", "--all", "--every", "1h", "--keep", "fortnightly=2")
 site.refuses(2, "what to back up", "backup", "schedule", "off", "--every", "1h", "--keep", "last=2")
-site("backup", "schedule", "off", "--all", "--every", "2s", "--keep", "last=2")
+site("backup", "schedule", "off", "--all", "--every", "2s", "--keep", "last=2", "--yes")
 first = until(points)[0]
 assert len(until(lambda: (now := points())[0] > first and now)) == 2
 

@@ -22,7 +22,9 @@ class Forms(ConsoleTest):
         self.click(label, within)
         self.fill(**values)
         if confirm:
-            self.see(" will ", f"{DIALOG}//*[@role='alert']")
+            if values:
+                self.submit()  # The node then says what these values would destroy.
+            self.find(f"{DIALOG}//*[@role='alert']")
             self.fill(confirm=confirm[:-1])
             self.assertFalse(self.find(SUBMIT).is_enabled())
             self.press(confirm[-1])
@@ -161,6 +163,9 @@ class Forms(ConsoleTest):
         self.see("No node listens", part("Connect"))
         self.act("Add export", network="127.0.0.0/8", squash="none", any_port=True)
         self.see("none", row("127.0.0.0/8"))
+        for access in "read-only", "read-write":
+            self.act("Edit", row("192.0.2.0/24"), read_only=True)  # True toggles the box.
+            self.see(access, row("192.0.2.0/24"))
         port, host, path = re.search(r"mountport=(\d+) (\S+):(\S+)", self.line("NFSv3")).groups()
         list_files = f"nfs-ls 'nfs://{host}{path}?nfsport={port}&mountport={port}'"
         run(list_files)
@@ -203,7 +208,7 @@ class Forms(ConsoleTest):
             self.act("Add schedule", snapshot_every_seconds="90 min", snapshots_kept="24")
             self.see("Every 90m, keeping 24 snapshots")
             self.go("schedules")
-            self.act("Change schedule", row(name), snapshots_kept="3", confirm=name)
+            self.act("Change schedule", row(name), snapshots_kept="3")
             self.check(f"{kind} show {name}", snapshot_every_seconds=5400, snapshots_kept=3)
             self.act("Remove schedule", row(name))
             self.see(f"No scheduled {kind}s")

@@ -33,7 +33,7 @@ for i in 2 3; do printf '[node]\nlocation = rack-1/n%s\n' $((i + 1)) >"$(of $i d
 node_kill 3
 sleep 2
 node_restart 3
-cli pool set one --replicas 2 >/dev/null
+cli pool set one --replicas 2 --yes >/dev/null
 until_true 60 has_copies one 2 || fail "no two copies"
 cli pool set one --replicas 4 --domain osd >/dev/null
 until_true 60 has_copies one 4 || fail "no four copies"
@@ -47,7 +47,7 @@ on() { # on POOL JQ-ARRAY: every group of the pool is on these OSDs, and on no o
     cli meta dump | jq -e --arg pool "$(pool "$1" | jq .id)." --argjson osds "$2" '[.pg[] | select(.id | startswith($pool))] |
         length > 0 and all(.active and (.in_sync - $osds | length == 0))'
 }
-cli pool set one --replicas 2 --domain host >/dev/null
+cli pool set one --replicas 2 --domain host --yes >/dev/null
 refused 1 "of this class" "${ask[@]}" pool set one --class archive
 cli osd set osd.1 --class archive --tag old,big | grep -q "archive, with tags big,old" || fail "osd set"
 cli osd set osd.2 --class archive >/dev/null

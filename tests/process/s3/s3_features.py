@@ -252,7 +252,7 @@ def lifecycle(bucket, at):
     assert 'rule-id="r0"' in s3.put_object(Bucket=bucket, Key="tmp/x")["Expiration"]
     s3.create_multipart_upload(**at)
     cli("jobs", "pause", "lifecycle")
-    cli("config", "set", "s3.lifecycle_day", "1s")
+    cli("config", "set", "s3.lifecycle_day", "1s", "--yes")
     time.sleep(4)
     s3.head_object(Bucket=bucket, Key="tmp/x")
     assert {job["state"] for job in cli("jobs") if job["kind"] == "lifecycle"} == {"paused"}

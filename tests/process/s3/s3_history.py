@@ -92,7 +92,7 @@ class Key:
         return len(kept), len(expired), len(self.deleted), self.unanswered
 
 
-cli("config", "set", "s3.lifecycle_day", "1s")
+cli("config", "set", "s3.lifecycle_day", "1s", "--yes")
 s3.create_bucket(Bucket="history", ObjectLockEnabledForBucket=True)
 s3.put_bucket_lifecycle_configuration(Bucket="history", LifecycleConfiguration={"Rules": [{
     "Status": "Enabled", "Filter": {"Tag": {"Key": "temporary", "Value": "True"}},

@@ -427,7 +427,7 @@ def a_bucket_takes_1000_lifecycle_rules(b, _):
     eventually(lambda: outcome(s3.get_object, **gone) == "NoSuchKey")
     with tempfile.NamedTemporaryFile("w") as file:
         print(json.dumps({"Rules": rules[:999]}), file=file, flush=True)
-        assert cli("bucket", "set", b, "--lifecycle", file.name)["lifecycle"]["Rules"] == rules[:999]
+        assert cli("bucket", "set", b, "--lifecycle", file.name, "--yes")["lifecycle"]["Rules"] == rules[:999]
 
 
 @case
@@ -443,7 +443,7 @@ def markers_count_as_versions_under_a_rule_without_filter(b, at):
 
 @case
 def a_short_lifecycle_day_is_warned_of(*_):
-    for words, warns in (["set", "s3.lifecycle_day", "1h"], True), (["unset", "s3.lifecycle_day"], False):
+    for words, warns in (["set", "s3.lifecycle_day", "1h", "--yes"], True), (["unset", "s3.lifecycle_day"], False):
         run = subprocess.run([os.environ["SKERRY"], "--admin", DEMO["nodes"][0]["admin"], "config", *words],
                              capture_output=True, text=True, check=True)
         assert ("warning" in run.stderr) == warns

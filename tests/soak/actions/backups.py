@@ -75,7 +75,7 @@ def browse_a_backup(soak, dice):
 def schedule_backups(soak, dice):
     with target(soak, dice) as path:
         soak.admin("PATCH", path, {"bytes_per_second": 1 << 20})
-        soak.admin("POST", f"{path}/schedule", {"label": "backed=up", "every_seconds": 2, "keep": "last=2"})
+        soak.admin("POST", f"{path}/schedule?yes=true", {"label": "backed=up", "every_seconds": 2, "keep": "last=2"})
         soak.admin("POST", f"{path}/verify", {"every_seconds": 3})
         finish(soak, soak.admin("POST", f"{path}/refresh"))
         for _ in range(3):

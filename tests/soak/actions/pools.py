@@ -107,7 +107,7 @@ def add_and_remove_replica(soak, dice):
         try:
             soak.advice.settle()
         finally:
-            soak.admin("PATCH", "pools/default", {"replicas": 3})
+            soak.admin("PATCH", "pools/default?yes=true", {"replicas": 3})
 
 
 @contextlib.contextmanager

@@ -108,7 +108,7 @@ static void flags_become_fields(void **unused)
         {"PATCH osds/{name}", "--class", "auto", "{\"class\":\"\"}"},
         {"PATCH buckets/{name}", "--quota", "none", "{\"quota_bytes\":null}"},
         {"POST users", "--for", "soon", "invalid_time"},
-        {"POST exports", "--any-port", "", "{\"read_only\":false,\"any_port\":true}"},
+        {"POST exports", "--any-port", "", "{\"any_port\":true}"},
     };
 
     for (size_t n = 0; n < sizeof(cases) / sizeof(cases[0]); n++) {

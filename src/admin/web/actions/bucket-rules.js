@@ -7,7 +7,7 @@ import { copyLine } from '../ui/widgets.js';
 /** @import { Action } from '../core/action.js' */
 /** @typedef {'policy' | 'lifecycle'} Kind */
 
-/** @type {Record<Kind, {noun: string, example: (bucket: string) => [string, object], lossIfSet: string, lossIfRemoved: string}>} */
+/** @type {Record<Kind, {noun: string, example: (bucket: string) => [string, object], lossIfRemoved: string}>} */
 const DOCUMENTS = {
   policy: {
     noun: 'policy',
@@ -20,7 +20,6 @@ const DOCUMENTS = {
         Resource: [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`],
       }],
     }],
-    lossIfSet: '',
     lossIfRemoved: 'The access that it grants will end, and so will its restrictions.',
   },
   lifecycle: {
@@ -28,15 +27,14 @@ const DOCUMENTS = {
     example: () => ['delete logs after 30 days', {
       Rules: [{ ID: 'old-logs', Status: 'Enabled', Filter: { Prefix: 'logs/' }, Expiration: { Days: 30 } }],
     }],
-    lossIfSet: 'Objects that these rules expire will be deleted, including existing ones.',
     lossIfRemoved: 'The rules will be lost, and objects will no longer expire.',
   },
 };
 
 /** @type {(bucket: api.Bucket, kind: Kind) => Action} */
 export function editDocument(bucket, kind) {
-  const { name, [kind]: current } = bucket;
-  const { noun, example, lossIfSet } = DOCUMENTS[kind];
+  const { name, rules_version, [kind]: current } = bucket;
+  const { noun, example } = DOCUMENTS[kind];
   const [caption, sample] = example(name);
   return defineAction({
     label: `${current ? 'Edit' : 'Add'} ${noun}`,
@@ -44,23 +42,23 @@ export function editDocument(bucket, kind) {
     route: 'PATCH buckets/{name}',
     name,
     command: ['bucket', 'set', name],
+    body: { rules_version },
     isEdit: true,
     note: current ? undefined : () => copyLine(`Example: ${caption}`, JSON.stringify(sample)),
     fields: [{
       key: kind, label: 'JSON, as in the AWS CLI', flag: `--${kind}`, type: 'json', isRequired: true,
       value: current ? json(current) : '',
     }],
-    loss: () => lossIfSet,
   });
 }
 
 /** @type {(bucket: api.Bucket, kind: Kind) => Action} */
-export const removeDocument = ({ name }, kind) => defineAction({
+export const removeDocument = ({ name, rules_version }, kind) => defineAction({
   label: `Remove ${DOCUMENTS[kind].noun}`,
   title: `Remove the ${kind} of ${name}`,
   route: 'PATCH buckets/{name}',
   name,
-  body: { [kind]: null },
+  body: { rules_version, [kind]: null },
   command: ['bucket', 'set', name, `--${kind}`, 'none'],
-  loss: () => DOCUMENTS[kind].lossIfRemoved,
+  warning: DOCUMENTS[kind].lossIfRemoved,
 });

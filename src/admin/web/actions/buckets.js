@@ -56,7 +56,7 @@ export const deleteBucket = ({ name }) => defineAction({
   dependents: 'GET buckets/{name}/dependents',
   name,
   command: ['bucket', 'delete', name],
-  loss: () => 'Its settings and unfinished uploads will be lost. Only an empty bucket can be deleted.',
+  warning: 'Its settings and unfinished uploads will be lost. Only an empty bucket can be deleted.',
   done: () => navigate('buckets'),
 });
 
@@ -117,6 +117,6 @@ export const deleteKey = ({ id, user }) => defineAction({
   dependents: 'GET s3-keys/{name}/dependents',
   name: id,
   command: ['s3', 'key', 'delete', id],
-  loss: () => `Clients that use this key will lose access. The buckets and objects of ${user} are kept.`,
+  warning: `Clients that use this key will lose access. The buckets and objects of ${user} are kept.`,
   confirm: user,
 });

@@ -26,7 +26,7 @@ const DEVICE_FIELDS = [
     label: 'Path',
     placeholder: '/dev/nvme1n1',
     suggestions: freeDevices,
-    hint: 'A device that holds other data is refused.',
+    hint: 'A file with any data is refused, and so is a device with a signature or with data in its first 4 MiB.',
   },
   {
     key: 'size_bytes',

@@ -35,7 +35,7 @@ export const removeHost = ({ name }) => defineAction({
   dependents: 'GET hosts/{name}/dependents',
   name,
   command: ['host', 'remove', name],
-  loss: () => 'Its key will be revoked, its mappings will stop, and its images will be detached.',
+  warning: 'Its key will be revoked, its mappings will stop, and its images will be detached.',
   done: ({ unconfirmed = [] }) => unconfirmed.length > 0 &&
     notice('warn', `The host is removed, but these nodes have not yet confirmed that: ${unconfirmed.join(', ')}.`),
 });

@@ -1,11 +1,13 @@
 // What can be done with images, their attachments and the trash.
 
 import { defineAction } from '../core/action.js';
+import { request } from '../core/api.js';
 import { exactSize, plural, size } from '../core/format.js';
-import { SLOW_MS, read } from '../core/live.js';
+import { read } from '../core/live.js';
 import { navigate } from '../core/router.js';
 import { notice, prose } from '../ui/widgets.js';
 import { labelsField, nameField, poolField, readOnlyField } from './fields.js';
+import { refuseIfChanged } from './outdated.js';
 
 /** @import { Action } from '../core/action.js' */
 
@@ -43,6 +45,10 @@ export const editImage = ({ name, labels, description, iops, bytes_per_second: b
       placeholder: 'None',
     },
   ],
+  async prepare(values) {
+    if (values.labels === labels) return;
+    refuseIfChanged('its labels', labels, (await request('GET images/{name}', { name, usage: false })).labels);
+  },
 });
 
 /** @param {api.Image} image */
@@ -56,7 +62,6 @@ export const resizeImage = ({ name, size_bytes }) => defineAction({
     { key: 'size_bytes', label: 'Size', type: 'size', value: exactSize(size_bytes) },
     { key: 'shrink', label: 'Allow shrinking', flag: '--shrink', type: 'checkbox' },
   ],
-  loss: values => values.shrink && `All data beyond ${values.size_bytes} will be lost, and writers will be disconnected.`,
 });
 
 /** @param {api.Image} image */
@@ -71,22 +76,14 @@ export const cloneImage = ({ name }) => defineAction({
   done: clone => navigate('images', clone.name),
 });
 
-function trashOutlook() {
-  const keep = read('GET settings', {}, SLOW_MS)?.find(setting => setting.name === 'trash.keep')?.value;
-  if (!keep) return 'It can only be restored if the cluster keeps a trash.';
-  if (keep === 'off') return 'The trash is turned off, so this cannot be undone.';
-  return `It can be restored from the trash for ${keep}, unless its space is needed sooner.`;
-}
-
 /** @param {api.Image} image */
-export const deleteImage = ({ name, size_bytes }) => defineAction({
+export const deleteImage = ({ name }) => defineAction({
   label: 'Delete',
   title: `Delete ${name}`,
   route: 'DELETE images/{name}',
   dependents: 'GET images/{name}/dependents',
   name,
   command: ['image', 'delete', name, '--yes'],
-  loss: () => `This ${size(size_bytes)} image and its snapshots will be deleted, and its clients disconnected. ${trashOutlook()}`,
   done: () => navigate('images'),
 });
 
@@ -117,7 +114,7 @@ export function detachImage(image, { host, snapshot }) {
     name,
     body: { host },
     command: ['image', 'detach', name, host],
-    loss: () => `${host} will be fenced. Its I/O will fail, and what it has not flushed will be lost.`,
+    warning: `${host} will be fenced. Its I/O will fail, and what it has not flushed will be lost.`,
   });
 }
 
@@ -148,6 +145,6 @@ export const purgeImage = ({ id, name, size_bytes, snapshots }) => defineAction(
   route: 'DELETE trash/{name}',
   name: `id:${id}`,
   command: ['trash', 'purge', `id:${id}`, '--yes'],
-  loss: () => `This ${size(size_bytes)} image${snapshots ? ` and its ${plural(snapshots, 'snapshot')}` : ''} will be lost forever.`,
+  warning: `This ${size(size_bytes)} image${snapshots ? ` and its ${plural(snapshots, 'snapshot')}` : ''} will be lost forever.`,
   confirm: name,
 });

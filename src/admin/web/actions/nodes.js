@@ -3,7 +3,7 @@
 import { defineAction } from '../core/action.js';
 import { ApiError, request } from '../core/api.js';
 import { h } from '../core/dom.js';
-import { read } from '../core/live.js';
+import { failureOf, read } from '../core/live.js';
 import { openMessage } from '../ui/dialog.js';
 import { copyLine, problemNotice } from '../ui/widgets.js';
 
@@ -26,9 +26,13 @@ function draining(name) {
     title: `Drain ${name}`,
     name,
     isReady: () => verdict()?.ok ?? false,
-    note: () => verdict()?.ok === false
-      ? problemNotice({ ...verdict(), message: `Cannot drain ${name} now` })
-      : 'Its data moves to other disks in the background, while clients keep working.',
+    note() {
+      const failure = failureOf('GET osds/{name}/ok-to-drain', { name });
+      if (!verdict()) return failure ? problemNotice(failure.problem) : 'Checking whether its data has somewhere to go…';
+      return verdict()?.ok
+        ? 'Its data moves to other disks in the background, while clients keep working.'
+        : problemNotice({ ...verdict(), message: `Cannot drain ${name} now` });
+    },
   };
 }
 
@@ -68,7 +72,7 @@ export const removeDisk = ({ name }) => defineAction({
   route: 'DELETE osds/{name}',
   name,
   command: ['osd', 'remove', name],
-  loss: () => 'The cluster will lose this disk and its capacity. No data depends on it.',
+  warning: 'The cluster will lose this disk and its capacity. This is refused while data depends on it.',
 });
 
 /**
@@ -97,7 +101,7 @@ export const removeNode = ({ name }) => defineAction({
   name,
   command: ['node', 'remove', name],
   queryFields: [{ key: 'force', label: 'Force', flag: '--force', type: 'checkbox', hint: 'Remove it even if that cuts off clients.' }],
-  loss: () => 'The cluster will lose this node and its disks. To come back, the host has to join again.',
+  warning: 'The cluster will lose this node and its disks. To come back, the host has to join again.',
   async prepare({ force }) {
     if (!force) await refuseIfInUse(name);
     for (const osd of await request('GET osds')) {

@@ -62,8 +62,6 @@ export const editPool = ({ name, ec, replicas, quota_bytes }) => defineAction({
   command: ['pool', 'set', name],
   isEdit: true,
   fields: [...ec ? [] : [{ ...REPLICAS, value: String(replicas) }], { ...QUOTA, value: exactSize(quota_bytes) }],
-  loss: values =>
-    Number(values.replicas || replicas) < replicas ? 'Replicas will be deleted, and the pool will survive fewer failures.' : '',
 });
 
 /** @param {api.Pool} pool */
@@ -74,5 +72,5 @@ export const deletePool = ({ name }) => defineAction({
   dependents: 'GET pools/{name}/dependents',
   name,
   command: ['pool', 'delete', name],
-  loss: () => 'Its settings will be lost. Only a pool without images and volumes can be deleted.',
+  warning: 'Its settings will be lost. Only a pool without images and volumes can be deleted.',
 });

@@ -1,7 +1,7 @@
 // Snapshot schedules. Each is two properties of its image or volume.
 
 import { defineAction } from '../core/action.js';
-import { exactTime, plural } from '../core/format.js';
+import { exactTime } from '../core/format.js';
 
 /** @import { Action } from '../core/action.js' */
 /** @typedef {'images' | 'volumes'} Kind */
@@ -25,12 +25,9 @@ export const setSchedule = (kind, { name, snapshot_every_seconds: every, snapsho
     {
       key: 'snapshots_kept', label: 'Snapshots to keep', flag: '--keep', type: 'number', isRequired: true,
       value: every ? String(kept) : '', placeholder: '24',
-      hint: 'From 1 to 200. Older scheduled snapshots are deleted. Manual ones never are.',
+      hint: 'From 1 to 200. Older snapshots of this schedule are deleted. Others never are.',
     },
   ],
-  loss: ({ snapshots_kept: wanted }) => wanted && Number(wanted) < Number(kept)
-    ? `All but the newest ${plural(Number(wanted), 'scheduled snapshot')} will be deleted.`
-    : '',
 });
 
 /** @type {(kind: Kind, subject: Subject) => Action} */

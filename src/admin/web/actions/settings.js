@@ -3,10 +3,9 @@
 import { defineAction } from '../core/action.js';
 import { h } from '../core/dom.js';
 import { SLOW_MS, read } from '../core/live.js';
-import { dependentsView } from '../ui/dependents.js';
 import { notice, prose } from '../ui/widgets.js';
 
-/** @import { Leaf } from '../core/dom.js' */
+/** @import { Action } from '../core/action.js' */
 
 /** @param {api.NodeSetting} node */
 const exception = ({ node, state, value }) => ({
@@ -27,17 +26,19 @@ function exceptions(name) {
 
 /**
  * Any change to a port that is open closes it.
- * @type {(name: string, value: string) => Leaf}
+ * @type {(name: string, value: string) => Pick<Action, 'dependents' | 'dependentsOf' | 'warning'>}
  */
-function usersOfPort(name, value) {
+function closingOfPort(name, value) {
   const protocol = name.match(/^(console|nbd|nvme|nfs|s3)\.port$/)?.[1];
-  return protocol && value !== 'off' && dependentsView('GET protocols/{name}/dependents', protocol);
+  if (!protocol) return {};
+  return {
+    dependents: value === 'off' ? undefined : 'GET protocols/{name}/dependents',
+    dependentsOf: protocol,
+    warning: protocol === 'console'
+      ? 'This page will stop working, and client hosts will lose the API on this port. To get back in, run skerry console on a node.'
+      : undefined,
+  };
 }
-
-/** @param {string} name */
-const lossOf = name => name === 'console.port'
-  ? 'This page will stop working, and client hosts will lose the API on this port. To get back in, run skerry console on a node.'
-  : '';
 
 /** @param {api.Setting} setting */
 export const editSetting = ({ name, value, help, takes }) => defineAction({
@@ -47,9 +48,9 @@ export const editSetting = ({ name, value, help, takes }) => defineAction({
   name,
   command: ['config', 'set', name],
   isEdit: true,
-  note: () => [h('p', {}, prose(help)), exceptions(name), usersOfPort(name, value)],
+  note: () => [h('p', {}, prose(help)), exceptions(name)],
   fields: [{ key: 'value', label: 'Value', value, hint: `Allowed: ${takes}.` }],
-  loss: () => lossOf(name),
+  ...closingOfPort(name, value),
 });
 
 /** @param {api.Setting} setting */
@@ -59,6 +60,6 @@ export const resetSetting = ({ name, value, default: usual }) => defineAction({
   route: 'DELETE settings/{name}',
   name,
   command: ['config', 'unset', name],
-  note: () => [h('p', {}, `Its default is ${usual}.`), exceptions(name), usersOfPort(name, value)],
-  loss: () => lossOf(name),
+  note: () => [h('p', {}, `Its default is ${usual}.`), exceptions(name)],
+  ...closingOfPort(name, value),
 });

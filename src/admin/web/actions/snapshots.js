@@ -29,13 +29,14 @@ export const cloneSnapshot = snapshot => defineAction({
 });
 
 /** @param {api.Snapshot} snapshot */
-export const rollBack = ({ name, image, made }) => defineAction({
+export const rollBack = ({ name, image }) => defineAction({
   label: 'Roll back',
   title: `Roll back to ${name}`,
   route: 'POST snapshots/{name}/rollback',
   name,
   command: ['snapshot', 'rollback', name, '--yes'],
-  loss: () => `Everything written to ${image} since ${date(made)} will be lost, and its clients will be disconnected.`,
+  dependents: image.startsWith('volume:') ? 'GET volumes/{name}/dependents' : 'GET images/{name}/dependents',
+  dependentsOf: image.replace(/^volume:/, ''),
   confirm: image,
 });
 
@@ -47,6 +48,6 @@ export const deleteSnapshot = ({ name, snapshot, made }) => defineAction({
   dependents: 'GET snapshots/{name}/dependents',
   name,
   command: ['snapshot', 'delete', name],
-  loss: () => `The state as of ${date(made)} will be lost permanently. Current data and other snapshots are not affected.`,
+  warning: `The state as of ${date(made)} will be lost permanently. Current data and other snapshots are not affected.`,
   confirm: snapshot,
 });

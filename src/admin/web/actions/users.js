@@ -30,7 +30,7 @@ export const deleteUser = ({ name }) => defineAction({
   dependents: 'GET users/{name}/dependents',
   name,
   command: ['user', 'delete', name],
-  loss: () => name === session.user?.name
+  warning: name === session.user?.name
     ? 'This is your own user, so you will be signed out.'
     : 'Everyone who uses its token will lose access at once.',
 });

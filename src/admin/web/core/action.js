@@ -41,8 +41,10 @@ import { parseSize, parseTime, shell } from './format.js';
  * @property {boolean} [isEdit] Send only the fields that were changed, including those that were cleared.
  * @property {() => Child} [note]
  * @property {DependentsRoute} [dependents] Lists who depends on `name`.
+ * @property {string} [dependentsOf] The name for that list, if it is not `name`.
  * @property {(values: Values) => boolean} [isReady]
- * @property {(values: Values) => string} [loss] What will be lost. If anything, the user has to type the name.
+ * @property {string} [warning] A consequence that holds in any state of the cluster. Only the node describes other losses.
+ *   After either, the user has to type the name.
  * @property {string} [confirm] That name, if it is not `name`.
  * @property {(values: Values) => Promise<void>} [prepare] Requests that must succeed first.
  * @property {(reply: api.Routes[R]['reply']) => Promise<void>} [finish] Requests that complete it.
@@ -59,6 +61,8 @@ import { parseSize, parseTime, shell } from './format.js';
  * @type {<R extends Route>(description: ActionOn<R>) => Action}
  */
 export const defineAction = description => description;
+
+const CONFIRMING_FLAGS = ['--yes', '--shrink'];
 
 /** @type {(action: Action, values: Values) => Field[]} */
 const fieldsToSend = ({ fields = [], isEdit }, values) =>
@@ -108,9 +112,16 @@ export const paramsOf = (action, values) => ({
   name: action.name ?? '',
 });
 
-/** @type {(action: Action, values: Values) => string} */
-export function commandOf(action, values) {
-  if (typeof action.command === 'function') return shell('skerry', ...action.command(values));
+/** @type {(action: Action, values: Values) => string[]} */
+function commandWords(action, values) {
+  if (typeof action.command === 'function') return action.command(values);
   const fields = [...fieldsToSend(action, values), ...queryToSend(action, values)];
-  return shell('skerry', ...action.command, ...fields.flatMap(field => wordsOf(field, values[field.key])));
+  return [...action.command, ...fields.flatMap(field => wordsOf(field, values[field.key]))];
+}
+
+/** @type {(action: Action, values: Values, hasLoss: boolean) => string} */
+export function commandOf(action, values, hasLoss) {
+  const words = commandWords(action, values);
+  const needsYes = hasLoss && !words.some(word => CONFIRMING_FLAGS.includes(word));
+  return shell('skerry', ...words, ...needsYes ? ['--yes'] : []);
 }

@@ -5,10 +5,11 @@ import { redraw } from './dom.js';
 /**
  * @typedef {keyof api.Routes} Route Such as `POST images/{name}/clone`.
  * @typedef {{name?: string} & Record<string, string | number | boolean>} Params The name in the path, and the query.
- * @typedef {Record<string, Record<string, {'x-role': string, 'x-scoped'?: boolean}>>} Paths
+ * @typedef {Record<string, Record<string, {'x-role': string, 'x-scoped'?: boolean, parameters?: {name?: string}[]}>>} Paths
  */
 
 export const ROLES = ['metrics', 'viewer', 'operator', 'admin'];
+const PREVIEW_MS = 15_000;
 const INVALID_TOKEN = { code: 'wrong_token', message: 'This token is not valid', why: 'It is mistyped, expired or revoked.' };
 
 export const session = {
@@ -77,15 +78,33 @@ export async function request(route, params, { body, key, signal } = {}) {
   throw new ApiError(response.status, reply.error);
 }
 
+/** @param {Route} route */
+function operationOf(route) {
+  const [method, path] = route.split(' ');
+  return paths[`/${path}`][method.toLowerCase()];
+}
+
+/**
+ * Whether the node can say what a request would destroy.
+ * @param {Route} route
+ */
+export const hasPreview = route => operationOf(route).parameters?.some(({ name }) => name === 'preview') ?? false;
+
+/**
+ * Asks what a request would destroy, and changes nothing.
+ * @type {(route: Route, params: Params, body?: object | string) => Promise<api.Preview>}
+ */
+export const preview = (route, params, body) => /** @type {Promise<api.Preview>} */ (
+  request(route, { ...params, preview: true }, { body, signal: AbortSignal.timeout(PREVIEW_MS) }));
+
 /**
  * Whether the user's role and scope allow a request, according to the node's own description of its API.
  * @param {Route} route
  */
 export function may(route) {
-  const [method, path] = route.split(' ');
   const { user } = session;
   if (!user) return false;
-  const operation = paths[`/${path}`][method.toLowerCase()];
+  const operation = operationOf(route);
   const isInScope = operation['x-scoped'] || !(user.pool || user.prefix);
   return isInScope && ROLES.indexOf(user.role) >= ROLES.indexOf(operation['x-role']);
 }

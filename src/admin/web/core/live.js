@@ -78,6 +78,12 @@ export function read(route, params = {}, intervalMs = POLL_MS) {
 }
 
 /**
+ * Why the last request of a read() failed, if it did.
+ * @type {(route: Route, params: Params) => ApiError | undefined}
+ */
+export const failureOf = (route, params) => feeds.get(urlOf(route, params))?.error;
+
+/**
  * Runs the root view, and drops the feeds that it no longer reads.
  * @type {<T>(view: () => T) => T}
  */

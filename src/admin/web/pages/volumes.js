@@ -1,6 +1,6 @@
 // The list of volumes, and the page of one.
 
-import { addExport, createVolume, deleteVolume, removeExport, resizeVolume } from '../actions/volumes.js';
+import { addExport, createVolume, deleteVolume, editExport, removeExport, resizeVolume } from '../actions/volumes.js';
 import { h } from '../core/dom.js';
 import { canOpen, nfsEndpoint } from '../core/endpoints.js';
 import { UNKNOWN, count, shell, size } from '../core/format.js';
@@ -65,7 +65,7 @@ const exportsCard = volume => card('Exports', offer(addExport(volume)), table(vo
     Squash: row => row.squash,
     'Client ports': row => row.any_port ? 'any' : 'privileged',
   },
-  buttons: row => offer(removeExport(row), 'danger'),
+  buttons: row => [offer(editExport(row)), offer(removeExport(row), 'danger')],
 }));
 
 /** @param {string} name */
