@@ -128,10 +128,15 @@ quiet pool set cold --quota none
 until_true 90 shows twin '.pool == "cold" and .clone_of == null' || fail "the move is not retried: $(cli jobs)"
 io twin "read -P 1 0 8M" || fail "the clone has lost what it shared"
 
-# ---- An idle image, and one that is deleted ----
+# ---- An idle image that is backed up, and one that is deleted ----
 
+quiet backup target add off "$dir/backups" --new-key "$dir/key"
+quiet backup run off db
 cli -o json image move db --pool cold | jq -e '.pool == "cold" and .move == null' >/dev/null || fail "the command does not wait for the switch"
 io db "read -P 5 192k 64k" || fail "the image differs after a second move"
+quiet backup run off db
+quiet backup restore off db --as restored
+io restored "read -P 5 192k 64k" || fail "a backup of the moved image differs"
 guest_start twin
 guest_writes 6 0
 refuses 8 in_use image move twin --pool fast
