@@ -20,7 +20,7 @@ enum {
     PAUSE_MS_MIN = 6000, /* the others take over within that time */
     PAUSE_MS_SPREAD = 4000,
     LEASES_END_S = 4,
-    VOLUME_CLIENT = 100, /* files.c has the first numbers */
+    VOLUME_CLIENT = 1000, /* the other clients of the volume have lower numbers */
 };
 
 #define IMAGE_NAME "suspension"

@@ -83,7 +83,7 @@ static void a_connection_that_never_answers_is_closed(void **state)
     begin(&r, 1);
     crash(&r, queue_backlog(&r, NBD_WRITE_ZEROES));
     newcomer_writes(&r, 1, 0);
-    run(&r, 75 * 1000);
+    run(&r, 75000);
     assert_int_equal(rig_status(&r).connections, 1);
     assert_int_equal(rig_status(&r).memory_bytes, 0);
     assert_int_equal(r.disk[0], NEW);
