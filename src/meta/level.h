@@ -139,7 +139,7 @@ enum {
     META_LEVEL_ABSENT = 6,      /* merges and flattening spare the disks that are away */
     META_LEVEL_LOCKOUT = 6,     /* a host that has lost an image stays out */
     META_LEVEL_FRESH_READS = 6, /* a local read needs a lease that is newer than the read */
-    META_LEVEL_LINEAGE = 6,     /* copies read a snapshot, and imported snapshots know their source */
+    META_LEVEL_LINEAGE = 6,     /* copies read a snapshot; snapshots have identities */
     META_LEVEL_IMAGE_MOVE = 6,  /* one image moves to another pool */
     META_LEVEL_SCHEDULES = 6,   /* repeating an unchanged backup schedule does nothing */
     META_LEVEL_CONSENT = 6,     /* a change that would destroy data needs consent to that loss */
