@@ -127,12 +127,37 @@ static int attach(struct csi_call *c, const struct csi_grant *g, const json_t *i
     return csi_api(c, "POST", body, "%s/attach", g->volume.path) != NULL ? 0 : -1;
 }
 
+/*
+ * A migration that is called off after its destination has written leaves the source locked out.
+ * That worker is let in again if it is the last writer, and is connected as a source would be.
+ */
+static int admit_source(struct csi_call *c, const struct csi_volume *v, const json_t *image)
+{
+    const json_t *all = json_object_get(image, "attachments");
+    const json_t *source = NULL;
+
+    for (size_t n = 0; n < json_array_size(all); n++) {
+        const json_t *other = json_array_get(all, n);
+        if (json_is_true(json_object_get(other, "read_only")))
+            continue;
+        if (source != NULL || !csi_is_locked_out(image, other))
+            return 0;
+        source = other;
+    }
+    const int lost = source != NULL ? is_lost(c, v, source) : 1;
+    if (lost != 0)
+        return lost < 0 ? -1 : 0;
+    json_t *body = json_pack("{s:s}", "host", api_text_of(source, "host"));
+    return csi_api(c, "POST", body, "%s/admit", v->path) != NULL ? 0 : -1;
+}
+
 /* It asks even if the attachment is gone: an earlier call may have ended before its fence did. */
 static int detach(struct csi_call *c, const struct csi_volume *v, const struct csi_worker *w)
 {
     json_t *body = w != NULL ? json_pack("{s:s}", "host", w->nqn) : json_pack("{s:b}", "all", true);
+    const json_t *image = csi_api(c, "POST", body, "%s/detach", v->path);
 
-    return csi_api(c, "POST", body, "%s/detach", v->path) != NULL ? 0 : csi_ok_if_missing(c);
+    return image != NULL ? admit_source(c, v, image) : csi_ok_if_missing(c);
 }
 
 /* ---- Calls ---- */

@@ -186,17 +186,6 @@ int csi_attachment_wait(struct csi_call *c, struct csi_attachment *a, int64_t si
     }
 }
 
-static bool is_locked_out(const json_t *image, const json_t *own)
-{
-    const json_t *rows = json_object_get(image, "locked_out");
-
-    for (size_t n = 0; n < json_array_size(rows); n++) {
-        if (strcmp(api_text_of(json_array_get(rows, n), "host"), api_text_of(own, "host")) == 0)
-            return true;
-    }
-    return false;
-}
-
 int csi_attachment_connect(struct csi_call *c, struct csi_attachment *a)
 {
     const json_t *image = csi_api(c, "GET", NULL, "%s/attachments", a->volume.path);
@@ -211,7 +200,7 @@ int csi_attachment_connect(struct csi_call *c, struct csi_attachment *a)
         return -1;
     a->nqn = nqn_of(own);
     a->is_read_only = json_is_true(json_object_get(own, "read_only"));
-    a->is_locked_out = is_locked_out(image, own);
+    a->is_locked_out = csi_is_locked_out(image, own);
     lock_paths(c);
     const int result = connect_locked(c, a, own);
     pthread_mutex_unlock(&paths_lock);

@@ -138,6 +138,18 @@ const json_t *csi_worker_attachment(const struct csi_worker *w, const json_t *im
     return NULL;
 }
 
+bool csi_is_locked_out(const json_t *image, const json_t *attachment)
+{
+    const json_t *rows = json_object_get(image, "locked_out");
+
+    for (size_t n = 0; n < json_array_size(rows); n++) {
+        if (strcmp(api_text_of(json_array_get(rows, n), "host"), api_text_of(attachment, "host")) ==
+            0)
+            return true;
+    }
+    return false;
+}
+
 const json_t *csi_attached_workers(struct csi_call *c, const json_t *image)
 {
     const json_t *rows = json_object_get(image, "attachments");

@@ -53,6 +53,8 @@ char *csi_worker_id(struct csi_call *c); /* of this one */
 int csi_worker_parse(struct csi_call *c, const char *id, struct csi_worker *out);
 /* Its row among the attachments of an image. NULL if it has none, which is not an error. */
 const json_t *csi_worker_attachment(const struct csi_worker *w, const json_t *image);
+/* Has another worker taken the image over from the worker of this attachment? */
+bool csi_is_locked_out(const json_t *image, const json_t *attachment);
 /* The ids of the workers that an image is attached to, as an array. */
 const json_t *csi_attached_workers(struct csi_call *c, const json_t *image);
 

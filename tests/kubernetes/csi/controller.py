@@ -177,6 +177,27 @@ def test_a_second_writer_is_admitted_only_while_the_first_is_connected():
     csi.attach(volume, B, "raw", mode=mode)
 
 
+def test_only_a_connected_source_is_let_in_when_the_destination_is_detached():
+    def lockouts():
+        return skerry(f"image show {volume}")["locked_out"]
+
+    mode, first, second = "MULTI_NODE_MULTI_WRITER", "a@127.0.0.1", "b@127.0.0.1"
+    for is_connected in (True, False):
+        volume = csi.create(f"called-off-{is_connected}".lower(), "raw", mode=mode)
+        csi.attach(volume, first, "raw", mode=mode)
+        with contextlib.closing(nodes[0].connect(volume, first)) as source:
+            assert source.write(bytes(4096)) == 0
+            csi.attach(volume, second, "raw", mode=mode)
+            with contextlib.closing(nodes[1].connect(volume, second)) as destination:
+                assert destination.write(bytes(4096)) == 0 and lockouts()
+            if not is_connected:
+                source.close()
+                until(lambda: not skerry.get("clients") and
+                      skerry(f"image show {volume}")["attachments"][0]["path_state"] == "vacant")
+            csi.detach(volume, second)
+            assert bool(lockouts()) != is_connected
+
+
 def test_access_follows_a_worker_to_its_new_address():
     list_volumes_published_nodes = 10
     for n, (kind, mode) in enumerate((("raw", None), ("shared", None), ("shared", "SINGLE_NODE_WRITER"))):

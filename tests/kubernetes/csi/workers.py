@@ -270,6 +270,7 @@ def test_a_shared_raw_volume_migrates_and_each_worker_is_fenced_separately():
             assert destination.read() == "paused"
             destination.write("tried")
         assert source.read() == "tried"
+        until(lambda: source.sh("blockdev --getro $V").strip() == "0")  # the kernel hears that it may write again
         source.write("resumed")
         with Use(b, source.volume, "raw", mode) as destination:
             assert destination.read() == "resumed"
@@ -279,6 +280,18 @@ def test_a_shared_raw_volume_migrates_and_each_worker_is_fenced_separately():
             assert destination.read() == "moved"
             destination.write("onward")
             assert destination.read() == "onward"
+
+
+def test_a_raw_volume_migrates_back_to_a_worker_that_still_has_it_staged():
+    mode = "MULTI_NODE_MULTI_WRITER"
+    with new("back", "raw", mode) as source, Use(b, source.volume, "raw", mode) as destination:
+        source.write("here")
+        destination.write("there")
+        source.write("stale", succeeds=False)
+        source.unpublish()
+        source.publish()
+        source.write("back")
+        assert destination.read() == "back"
 
 
 def test_the_manuals_rules_keep_a_worker_out_of_a_guests_lvm():
