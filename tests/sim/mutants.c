@@ -457,7 +457,7 @@ static const struct mutant_case cases[] = {
          TEST(test_client_session, an_import_notices_a_writer_without_a_pen)),
     CASE("no_takeover_locks_out", "W2", "two hosts write in turn", .set = {"movers=1"}, .seed = 1),
     CASE("no_fence_locks_out", "W2", "a fenced host reconnects and writes", .set = {"movers=1"},
-         .seed = 1),
+         .seed = 2),
     CASE("no_rollback_locks_out", "W2", "a guest reconnects to a rolled-back disk",
          TEST(test_client_session, a_rollback_locks_the_writer_out)),
     CASE("no_pen_of_one_host", "W2", "two hosts of one gateway share the write lease",

@@ -264,6 +264,15 @@ class DriversTest < Minitest::Test
     assert_equal %w[one-80], images('one-80')
   end
 
+  def test_a_migration_fails_after_its_target_has_written
+    deploy(91)
+    on A, "vm write #{disk} 1"
+    migrate('pre', A, B)
+    on B, "vm write #{disk} 2"
+    migrate('fail', A, B)
+    on A, "vm write #{disk} 1"
+  end
+
   def test_live_migration_with_mixed_datastores_and_a_node_killed
     image = deploy(90)
     on A, "cp /x/pattern2 #{folder}/disk.3; vm start #{disk} 0" # the context disk

@@ -512,6 +512,17 @@ part 'status answers within 2 s' => sub {
     check_status_while_frozen($_) for qw(n2 n1);
 };
 
+part 'a migration that fails after its target has written' => sub {
+    my ($volid, $path) = new_disk(161);
+    local $PVE::Cluster::owners{161} = $A;
+    on $A, "vm write $path 1";
+    activate($B, $volid);
+    on $B, "vm write $path 2";
+    pve($B, deactivate_volumes => [$volid]);
+    works $A, "vm write $path 1", 'the source writes again';
+    pve($A, vdisk_free => $volid);
+};
+
 part 'live migration under writes, there and back, with a node killed' => sub {
     my ($volid, $path) = new_disk(160);
     on $A, "vm start $path 0";

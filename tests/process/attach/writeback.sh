@@ -128,6 +128,8 @@ mv "$dir"/skerry-* /dev/shm
 journal=$(echo /dev/shm/skerry-*)
 come_back
 until_true 60 says_lost "moved (on n1)" || fail "status does not say it until somebody opens the image"
+! nbd 0 moved "" 2>/dev/null || fail "a host that was replaced opens the image"
+cli image admit moved n1 >/dev/null
 nbd 0 moved "assert h.pread(4096, 0) == block('e')" || fail "old writes were done again"
 nbd 0 moved "assert flush_error() == 'EIO'" || fail "a flush succeeds after a loss"
 cli image set moved --writers many >/dev/null # then nobody has the pen

@@ -1069,6 +1069,8 @@ static void an_import_locks_out_only_other_hosts(void **state)
     (void)state;
     rig_open(META_LEVEL_LAST, 0);
     open_writer(a);
+    end_session(&a->session);
+    operate(META_IMAGE_SET, META_IMAGE_ONE_HOST); /* so that the tool has to take the lease */
     assert_int_equal(try_import(a), 0);
     end_session(&a->session);
     open_writer(a);
