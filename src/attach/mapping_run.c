@@ -690,7 +690,8 @@ static void step_serving(struct mapping *m, uint64_t now)
         m->due_ns = now + NS_PER_S;
     }
     m->is_stranded = m->config->socket == NULL && is_locked_out(m) &&
-                     (m->is_announced ? status.connections == 0 : atomic_load(&m->is_over));
+                     (m->is_announced ? status.connections == 0 : atomic_load(&m->is_over)) &&
+                     device_is_there(m->device.index, m->config->image);
     check_ownership(m);
     if (is_there && !m->is_announced)
         announce(m);

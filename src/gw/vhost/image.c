@@ -51,11 +51,6 @@ bool vhost_image_may_change(struct vhost_session *s)
            !vhost_image_must_reopen(s, s->image.take.result);
 }
 
-bool vhost_image_must_reopen(const struct vhost_session *s, int result)
-{
-    return result == -EREMCHG && !client_session_is_locked_out(&s->image);
-}
-
 /* QEMU stops the queues of a guest that shuts down or migrates, but not before it reconnects. */
 void vhost_image_see_hangup(struct vhost_session *s)
 {

@@ -6,6 +6,8 @@
 #ifndef GW_VHOST_INTERNAL_H
 #define GW_VHOST_INTERNAL_H
 
+#include <errno.h>
+
 #include "gw/buffers.h"
 #include "gw/server.h"
 #include "gw/vhost/block.h"
@@ -192,7 +194,11 @@ bool vhost_image_take(
     struct vhost_session *s); /* once it is not opening. False: the log says why not */
 bool vhost_image_may_change(struct vhost_session *s); /* else session.waiting is taken up later */
 /* Does this result of a write or of the lease mean that the machine has to connect again? */
-bool vhost_image_must_reopen(const struct vhost_session *s, int result);
+static inline bool vhost_image_must_reopen(const struct vhost_session *s, int result)
+{
+    return result == -EREMCHG && !client_session_is_locked_out(&s->image);
+}
+
 void vhost_image_see_hangup(struct vhost_session *s); /* the machine has closed its socket */
 
 /* request.c */
