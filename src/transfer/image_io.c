@@ -100,10 +100,13 @@ int image_io_await_file(struct image_io *io, int file, short events, struct prob
     struct pollfd f = {.fd = file, .events = events};
 
     while (image_io_interrupted(p) == 0) {
+        /* Also if the file is always ready: writing a large hole sends no request for minutes. */
+        if (io != NULL && loop_now(io->loop) - io->loop_ran_ns >= PIPE_MS * NS_PER_MS) {
+            io->loop_ran_ns = loop_now(io->loop);
+            wait_some(io, 0);
+        }
         if (poll(&f, 1, PIPE_MS) > 0)
             return 0;
-        if (io != NULL)
-            wait_some(io, 0);
     }
     return -1;
 }

@@ -33,7 +33,8 @@ struct image_io {
     struct loop *loop;
     struct cluster_way way;
     struct loop_timer timer;
-    bool is_woken; /* a reply has arrived, or the timer has fired */
+    bool is_woken;        /* a reply has arrived, or the timer has fired */
+    uint64_t loop_ran_ns; /* when image_io_await_file() last ran the event loop */
     struct meta_call leave;
     struct client_look look;
     struct image_session *sessions;  /* the sessions last until image_io_close() */

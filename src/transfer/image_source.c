@@ -12,6 +12,7 @@
 #include "transfer/image_source.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "base/mutant.h"
 #include "meta/level.h"
@@ -125,9 +126,13 @@ static int take_snapshot(struct image_source *s, struct problem *p)
 /* Explains a failed read, if the reason is that the read snapshot is gone. Returns -1. */
 static int explain_failure(const struct image_source *s, struct problem *p)
 {
-    const struct map_image *image = source_image(s);
+    struct problem ignored;
 
-    if (p->kind == PROBLEM_INTERRUPTED || image == NULL || map_image_is_deleted(image) ||
+    /* An OSD may know of the deletion before this client's map shows it. */
+    if (strcmp(p->code, "read_failed") != 0 || image_io_look(s->io, &ignored) < 0)
+        return -1;
+    const struct map_image *image = source_image(s);
+    if (image == NULL || map_image_is_deleted(image) ||
         map_snapshot(source_map(s), client_handle_snapshot(s->handle)) != NULL)
         return -1;
     problem_why(p, "its temporary snapshot was deleted, because the pool ran out of space or this "

@@ -2,8 +2,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -23,6 +25,25 @@ static int write_problem(const struct output_file *f, struct problem *p)
     return -1;
 }
 
+/* Returns how many bytes are sure to fit into a pipe that poll() has found ready. */
+static size_t pipe_room(int pipe)
+{
+    int queued;
+    const int room =
+        ioctl(pipe, FIONREAD, &queued) == 0 && queued == 0 ? fcntl(pipe, F_GETPIPE_SZ) : 0;
+
+    return room > 0 ? (size_t)room : PIPE_BUF;
+}
+
+/* Writes to an output that poll() has found ready, without waiting for its reader. */
+static ssize_t write_some(const struct output_file *f, const void *data, size_t len)
+{
+    if (f->is_socket)
+        return send(f->file, data, len, MSG_DONTWAIT);
+    const size_t room = f->is_blocking_pipe ? pipe_room(f->file) : len;
+    return write(f->file, data, len < room ? len : room);
+}
+
 static int write_all(struct output_file *f, const void *data, size_t len, struct problem *p)
 {
     const uint8_t *at = data;
@@ -30,8 +51,7 @@ static int write_all(struct output_file *f, const void *data, size_t len, struct
     while (len > 0) {
         if (image_io_await_file(f->io, f->file, POLLOUT, p) < 0)
             return -1;
-        const ssize_t n =
-            f->is_socket ? send(f->file, at, len, MSG_DONTWAIT) : write(f->file, at, len);
+        const ssize_t n = write_some(f, at, len);
         if (n < 0 && errno != EINTR && errno != EAGAIN)
             return write_problem(f, p);
         at += n > 0 ? n : 0;
@@ -63,7 +83,7 @@ int output_file_write(struct output_file *f, const void *data, uint64_t len, str
 /* ---- Opening and closing ---- */
 
 /* Writes to a full pipe must not block. Other processes may share stdout's flags, so a pipe is
- * reopened with O_NONBLOCK. */
+ * reopened with O_NONBLOCK. That fails if the pipe belongs to another user, as under sudo. */
 static int open_standard_output(struct output_file *f, struct problem *p)
 {
     struct stat st;
@@ -74,6 +94,7 @@ static int open_standard_output(struct output_file *f, struct problem *p)
     if (is_known && S_ISFIFO(st.st_mode)) {
         const int pipe = open("/proc/self/fd/1", O_WRONLY | O_NONBLOCK | O_CLOEXEC);
         f->file = pipe >= 0 ? pipe : f->file;
+        f->is_blocking_pipe = pipe < 0;
     }
     if (!isatty(f->file))
         return 0;

@@ -16,6 +16,7 @@ struct output_file {
 
     int file;
     bool is_socket;              /* like a pipe, it must not block the event loop */
+    bool is_blocking_pipe;       /* a pipe without O_NONBLOCK, which gets only what fits */
     bool has_holes;              /* zeros are skipped with lseek() */
     struct partial_file partial; /* the caller must drop this at the end, also after an error */
 };

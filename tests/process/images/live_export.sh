@@ -4,7 +4,7 @@
 #   tests/process/images/live_export.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
-need jq qemu-io
+need jq qemu-io setpriv
 /usr/bin/python3 -c "import nbd" 2>/dev/null || skip "no python3-libnbd"
 
 demo_start --size 512M
@@ -61,6 +61,42 @@ resume || fail "the diff fails: $(cat export.out)"
 cli image import --diff result replica
 "${node[@]}" image export replica - 2>/dev/null | cmp - ones || fail "the diff is not of its start"
 says 'length == 1' snapshot list replica || fail "the temporary snapshot was imported"
+
+echo "a slow or stalled reader does not make the temporary snapshot expire"
+cli image create sparse 88M
+io sparse "write -P 1 64M 24M"
+# outlast SECONDS BYTES: reads BYTES every millisecond for that long, and then the rest.
+outlast() {
+    /usr/bin/python3 -c "
+import os, shutil, sys, time
+os.write(1, os.read(0, 4096))
+end = time.monotonic() + $1
+while time.monotonic() < end:
+    os.write(1, os.read(0, $2))
+    time.sleep(0.001)
+shutil.copyfileobj(sys.stdin.buffer, sys.stdout.buffer)"
+}
+# As under sudo, the command cannot reopen its pipe.
+with_foreign_pipe() {
+    chmod 0 /proc/self/fd/1
+    if [ "$EUID" = 0 ]; then setpriv --inh-caps=-dac_override --bounding-set=-dac_override "$@"; else "$@"; fi
+}
+"${node[@]}" image export sparse - 2>slow.out | outlast 8 4096 | cmp -i 64M:0 - ones &
+slow=$!
+pids+=("$slow")
+with_foreign_pipe "${node[@]}" image export vm - 2>stalled.out | outlast 8 0 | cmp - ones ||
+    fail "an export to a stalled pipe of another user: $(cat stalled.out)"
+wait "$slow" || fail "an export of a large hole to a slow pipe: $(cat slow.out)"
+
+echo "an export that was suspended for too long names the setting"
+stall "$(of 0 dir)" vm
+kill -STOP "$exporter"
+fill vm 2
+until_true 60 says 'length == 0' client list vm || fail "a suspended export does not expire"
+kill -CONT "$exporter"
+resume && fail "an export succeeds without its snapshot"
+has session.timeout <export.out || fail "an expired export says $(cat export.out)"
+until_true 60 stores vm 24 || fail "the snapshot of an expired export stays"
 
 echo "a killed export leaves no snapshot, and a running one prevents no deletion"
 stall "$(of 0 dir)" vm
