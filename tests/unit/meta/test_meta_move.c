@@ -1,6 +1,7 @@
 /* Moves of single images in the replicated state. Each test starts with the image "vm" in pool 1, and the empty pools 2 and 3. */
 
 #include "meta/convert.h"
+#include "meta/lineage.h"
 #include "meta/ref.h"
 #include "tests/unit/meta/meta_images_world.h"
 
@@ -134,6 +135,39 @@ static void a_moved_image_keeps_its_ref_snapshots_and_settings(void **arg)
     assert_int_equal(state_images_of(w->state, 1), 0);
     assert_int_equal(order(w, ref, 2), 0); /* a repeated order that comes after the switch */
     assert_int_equal(note_of_vm(w).move.pool, 0);
+}
+
+static struct map_snapshot snapshot_of_vm(struct world *w, const char *name)
+{
+    struct map_snapshot t;
+
+    assert_true(state_snapshot_by_name(w->state, image(w, "vm").id, name, &t));
+    return t;
+}
+
+static void moved_snapshots_keep_their_lineages(void **arg)
+{
+    struct world *w = *arg;
+    const struct map m = {.cluster = {1}};
+    const struct meta_command origins[] = {
+        {.kind = META_SNAPSHOT_INHERIT, .snapshot_inherit = {take(w, "imported", "vm"), 77, true}},
+        {.kind = META_SNAPSHOT_INHERIT, .snapshot_inherit = {take(w, "foreign", "vm"), 0, false}},
+    };
+
+    for (size_t i = 0; i < COUNT_OF(origins); i++)
+        assert_int_equal(apply(w, &origins[i]), 0);
+    take(w, "own", "vm");
+    const struct map_snapshot before[] = {snapshot_of_vm(w, "imported"),
+                                          snapshot_of_vm(w, "foreign"), snapshot_of_vm(w, "own")};
+    const uint64_t ticket = begin_move(w);
+    assert_int_equal(freeze(w), 0);
+    assert_int_equal(switch_over(w, ticket), 0);
+    for (size_t i = 0; i < COUNT_OF(before); i++) {
+        const struct map_snapshot after = snapshot_of_vm(w, before[i].name);
+        assert_int_not_equal(after.id, before[i].id);
+        assert_int_equal(lineage_of(&m, &after), lineage_of(&m, &before[i]));
+        assert_int_equal(after.has_known_origin, before[i].has_known_origin);
+    }
 }
 
 static void a_cancelled_move_leaves_nothing_and_stops_its_worker(void **arg)
@@ -334,6 +368,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_moved_image_keeps_its_ref_snapshots_and_settings),
+        TEST(moved_snapshots_keep_their_lineages),
         TEST(a_cancelled_move_leaves_nothing_and_stops_its_worker),
         TEST(a_repeated_order_keeps_the_copy_and_is_due_again),
         TEST(a_move_ends_when_its_image_goes_to_the_trash),
