@@ -97,6 +97,8 @@ static const struct {
     [KNOB_SHUTDOWN] =
         {"shutdown", 0, 6,
          "in the end the nodes stop one by one, and one or its disk is dead (shutdowns.h)"},
+    [KNOB_ABSENCE] = {"absence", 0, 4,
+                      "in the end, layers are merged and flattened without a node (absences.h)"},
     [KNOB_LAYOUT] = {"layout", 0, LAYOUTS - 1,
                      "0 each node is a domain; 1 two sites and a witness; 2 a code on three racks"},
     [KNOB_TEAMS] = {"teams", 0, 1, "the operator regroups the clients' pool into other teams"},

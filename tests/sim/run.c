@@ -14,6 +14,7 @@
 #include "tests/sim/checks/core.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/mutants.h"
+#include "tests/sim/operators/absences.h"
 #include "tests/sim/operators/crowding.h"
 #include "tests/sim/operators/doubts.h"
 #include "tests/sim/operators/outages.h"
@@ -716,13 +717,13 @@ static void run_doubts(struct run *r)
         audit_cluster(r);
 }
 
-/* The last ending, since it may give up data. If it has not, every register still reads as it must. */
-static void run_shutdown(struct run *r)
+/* These endings come last, since they may give up data. If one has not, every register still reads as it must. */
+static void run_risky_ending(struct run *r, bool (*ending)(struct run *r), const char *what)
 {
-    if (!shutdowns_run(r) || run_failed(r) || r->exceeded)
+    if (!ending(r) || run_failed(r) || r->exceeded)
         return;
     run_for(r, LET_GO_MS * NS_PER_MS);
-    run_wait_whole(r, "a shutdown");
+    run_wait_whole(r, what);
     workers_audit(r, 0);
     run_wait_idle(r, "a read");
     run_wait_quiet(r);
@@ -888,9 +889,11 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         if (!run_failed(r) && !r->exceeded)
             run_doubts(r);
         if (!run_failed(r) && !r->exceeded)
-            run_shutdown(r);
+            run_risky_ending(r, shutdowns_run, "a shutdown");
         if (!run_failed(r) && !r->exceeded && !o->beyond)
             suspension_run(r);
+        if (!run_failed(r) && !r->exceeded)
+            run_risky_ending(r, absences_run, "an absence");
     }
     out->hash = sim_trace_hash(r->sim);
     out->events = sim_events_count(r->sim);

@@ -191,6 +191,7 @@ enum knob {
     KNOB_SCATTER,
     KNOB_PAGE_ROT_MS,
     KNOB_SHUTDOWN,
+    KNOB_ABSENCE,
     KNOB_LAYOUT,
     KNOB_TEAMS,
     KNOB_LEAD,
