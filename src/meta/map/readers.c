@@ -9,42 +9,40 @@
 /* The layers that are among the given ones, or lie above one. */
 struct affected {
     const struct map *map;
-    bool *layers;       /* by index in the map's layers */
-    bool *first_layers; /* by the index of their root in the map's images */
+    bool *flags; /* for the map's layers, and then for the first layer of each of its images */
 };
 
-/* NULL: the map lacks the layer. */
-static bool *affected_flag(const struct affected *a, uint64_t root, uint32_t number)
+/* Where the layer's flag is; SIZE_MAX: the map lacks the layer. */
+static size_t flag_index(const struct map *m, uint64_t root, uint32_t number)
 {
     if (number == 0) {
-        const struct map_image *image = map_image(a->map, root);
-        return image != NULL ? &a->first_layers[image - a->map->images] : NULL;
+        const struct map_image *image = map_image(m, root);
+        return image != NULL ? m->layers_count + (size_t)(image - m->images) : SIZE_MAX;
     }
-    const struct map_layer *l = number != MAP_NO_LAYER ? map_layer(a->map, number) : NULL;
-    return l != NULL ? &a->layers[l - a->map->layers] : NULL;
+    const struct map_layer *l = number != MAP_NO_LAYER ? map_layer(m, number) : NULL;
+    return l != NULL ? (size_t)(l - m->layers) : SIZE_MAX;
 }
 
 static bool is_affected(const struct affected *a, uint64_t root, uint32_t number)
 {
-    const bool *flag = affected_flag(a, root, number);
+    const size_t index = flag_index(a->map, root, number);
 
-    return flag != NULL && *flag;
+    return index != SIZE_MAX && a->flags[index];
 }
 
 static struct affected affected_find(const struct map *m, const uint64_t *layers, uint32_t count)
 {
-    const struct affected a = {.map = m,
-                               .layers = mem_zalloc(m->layers_count + (size_t)1),
-                               .first_layers = mem_zalloc(m->images_count + (size_t)1)};
+    const struct affected a = {m, mem_zalloc((size_t)m->layers_count + m->images_count + 1)};
 
     for (uint32_t i = 0; i < count; i++) {
-        bool *flag = affected_flag(&a, store_layer_root(layers[i]), store_layer_number(layers[i]));
-        if (flag != NULL)
-            *flag = true;
+        const size_t index =
+            flag_index(m, store_layer_root(layers[i]), store_layer_number(layers[i]));
+        if (index != SIZE_MAX)
+            a.flags[index] = true;
     }
     /* A layer's ID is higher than its parent's, so the parent has been decided. */
     for (uint32_t i = 0; i < m->layers_count; i++)
-        a.layers[i] = a.layers[i] || is_affected(&a, m->layers[i].root, m->layers[i].parent);
+        a.flags[i] = a.flags[i] || is_affected(&a, m->layers[i].root, m->layers[i].parent);
     return a;
 }
 
@@ -68,8 +66,7 @@ struct readers readers_find(const struct map *m, const uint64_t *layers, uint32_
             (is_affected(&a, image->root, image->head) && map_hidden(m, image->id) == NULL))
             r.images[r.count++] = image;
     }
-    free(a.layers);
-    free(a.first_layers);
+    free(a.flags);
     return r;
 }
 
