@@ -93,6 +93,26 @@ void apply_absent_forget_row(struct meta_state *s, struct map_pg *g, uint32_t os
         former_add(g, osd, map_pg_filled_on(g, osd));
 }
 
+/* A member had all that the recovered state knows as filled, unless it was in doubt. */
+void apply_absent_see_rebuild(struct meta_state *s, struct map_pg *g, const struct map_pg *before)
+{
+    if (s->cluster.feature_level < META_LEVEL_ABSENT || g->holders_count > 0)
+        return;
+    for (uint8_t i = 0; i < before->stale_count; i++) {
+        const uint32_t osd = before->stale[i].osd;
+        if (map_pg_stale(g, osd) == NULL && map_pg_former(g, osd) == NULL)
+            former_add(g, osd, 0);
+    }
+    for (uint8_t i = 0; i < before->set_count; i++) {
+        const uint32_t osd = before->set[i];
+        if (map_pg_has(g, osd) || map_pg_stale(before, osd) != NULL)
+            continue;
+        struct map_pool p = pool_of(s, (uint32_t)(g->id >> 32));
+        count_departure(s, &p);
+        former_add(g, osd, p.departures);
+    }
+}
+
 /* ---- Layers ---- */
 
 void apply_layer_filled(struct meta_state *s, uint64_t root, uint32_t number)

@@ -9,6 +9,8 @@
 void apply_absent_see_set(struct meta_state *s, struct map_pg *g, const struct map_pg *before);
 /* Before the stale row of an OSD outside S is forgotten. */
 void apply_absent_forget_row(struct meta_state *s, struct map_pg *g, uint32_t osd);
+/* After `skerry recover` has taken the missing disks out of `before`, with their rows. */
+void apply_absent_see_rebuild(struct meta_state *s, struct map_pg *g, const struct map_pg *before);
 void apply_absent_remove(struct map_pg *g, uint32_t osd);
 
 /* A merge or flatten has filled this layer. */

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/layer.h"
+#include "meta/apply/apply_absent.h"
 #include "meta/recovery_key.h"
 #include "meta/state/state_internal.h"
 
@@ -67,6 +68,7 @@ static void put_pg(struct meta_state *s, struct rebuild *r, const struct map_pg 
         g = *old;
         r->pgs_short++;
     }
+    apply_absent_see_rebuild(s, &g, old);
     g.primary = 0;
     g.active = false;
     state_pg_put(s, &g);

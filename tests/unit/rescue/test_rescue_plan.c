@@ -4,6 +4,7 @@
 
 #include "admin/api/authority.h"
 #include "base/pool.h"
+#include "meta/map/map_absent.h"
 #include "osd/keep.h"
 #include "rescue/found.h"
 #include "tests/unit/meta/meta_state_world.h"
@@ -261,6 +262,21 @@ static void a_pg_waits_for_scanned_members_and_forgets_missing_ones(void **state
     assert_int_not_equal(pg_now(w).primary, 0);
 }
 
+/* It may return, and inherit the PG. */
+static void merges_wait_for_a_missing_member_and_know_what_it_lacks(void **state)
+{
+    (void)state;
+    rig.scan.disks[1].uuid[1] = rig.scan.disks[2].uuid[1] = 9;
+    struct world *w = rebuild();
+    assert_int_equal(osd_up(w, 1, 1, 2), 0);
+    struct map *m = map_now(w);
+    assert_int_equal(m->pgs[0].set_count, 1);
+    assert_int_equal(map_pool_awaited(m, 1), 3);
+    for (uint32_t osd = 2; osd <= 3; osd++) /* it has what was filled so far, and nothing later */
+        assert_in_range(map_pg_filled_on(&m->pgs[0], osd), 1, m->pools[0].departures);
+    map_free(m);
+}
+
 static void a_member_that_never_returns_can_be_given_up(void **state)
 {
     (void)state;
@@ -426,6 +442,7 @@ int main(void)
         TEST(a_former_key_does_not_open_a_former_state),
         TEST(a_disk_without_a_copy_or_from_an_old_image_is_a_doubt),
         TEST(a_pg_waits_for_scanned_members_and_forgets_missing_ones),
+        TEST(merges_wait_for_a_missing_member_and_know_what_it_lacks),
         TEST(a_member_that_never_returns_can_be_given_up),
         TEST(hosts_get_their_old_numbers_and_all_else_new_ones),
         TEST(unknown_data_gets_a_name),
