@@ -131,7 +131,7 @@ void client_folds_see_map(struct client *c)
         bool is_next = l == NULL || (l->id <= c->fold.layer && other->id > c->fold.layer);
         const bool goes_on = other->flattens != 0 ? flattens : other->folds && merges;
         count += goes_on && map->level < META_LEVEL_JOBS;
-        if (goes_on && is_next && fold_is_ours(c, other))
+        if (goes_on && is_next && fold_is_ours(c, other) && !client_folds_wait(c, other->pool))
             l = other;
     }
     if (l == NULL)

@@ -116,6 +116,33 @@ static void a_flatten_that_is_paused_is_not_asked_about(void **state)
     world_deinit(&f.w);
 }
 
+/* It would hold up the flattens of other pools for as long as the disk is away. */
+static void a_flatten_that_waits_for_a_disk_is_not_asked_about(void **state)
+{
+    struct fold_world f;
+    struct map_pg *pg = &f.pgs[WORLD_PGS];
+    (void)state;
+
+    fold_begin(&f);
+    f.layers[0] = (struct map_layer){
+        .id = OTHER_LAYER, .root = OTHER_IMAGE, .pool = 2, .flattens = OTHER_IMAGE};
+    f.layers[1].folds = false;
+    f.w.map.level = META_LEVEL_ABSENT;
+    f.pools[1].replicas = 2;
+    pg->set_count = pg->former_count = 1;
+    pg->set[0] = NODE;
+    pg->former[0].osd = 1;
+    f.w.osds[0].up = false;
+    world_publish(&f.w);
+    world_pass(&f.w, 3201);
+    world_pass(&f.w, 200);
+    assert_int_equal(fold_is_asked(&f), 0);
+    pg->former_count = 0;
+    world_publish(&f.w);
+    assert_int_equal(fold_is_asked(&f), OTHER_LAYER);
+    world_deinit(&f.w);
+}
+
 /* ---- In batches ---- */
 
 enum { MERGES = WIRE_MERGES_MAX + 2 };
@@ -290,6 +317,7 @@ int main(void)
         cmocka_unit_test(a_flatten_that_is_paused_is_not_asked_about),
         cmocka_unit_test(a_layer_is_asked_about_again_beside_those_of_other_nodes),
         cmocka_unit_test(what_takes_long_is_asked_about_less_often),
+        cmocka_unit_test(a_flatten_that_waits_for_a_disk_is_not_asked_about),
         cmocka_unit_test(one_entry_commits_what_all_primaries_report),
         cmocka_unit_test(no_layer_is_empty_while_a_pg_is_silent),
         cmocka_unit_test(only_an_empty_lower_layer_is_dropped_while_a_disk_is_awaited),
