@@ -233,7 +233,10 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
     const uint64_t whole = p != NULL ? (uint64_t)p->pg_count * map_pool_parts(p) : 0;
     uint64_t later = UINT64_MAX, moved = 0, copies = 0;
 
-    *out = (struct room_of_pool){.total = UINT64_MAX, .left = UINT64_MAX, .small_left = UINT64_MAX};
+    *out = (struct room_of_pool){.total = UINT64_MAX,
+                                 .left = UINT64_MAX,
+                                 .small_total = UINT64_MAX,
+                                 .small_left = UINT64_MAX};
     for (uint32_t i = 0; is_known && i < t->count; i++) {
         const struct wire_osd_room *o = &t->osds[i].now;
         if (pgs[i] == 0)
@@ -244,6 +247,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
             out->osd = i;
         lower(&out->total, o->total / pgs[i] * whole);
         lower(&out->left, o->left / pgs[i] * whole);
+        lower(&out->small_total, o->small_total / pgs[i] * p->pg_count);
         lower(&out->small_left, o->small_left / pgs[i] * p->pg_count);
         lower(&later, left_later(o) / pgs[i] * whole);
     }
@@ -259,6 +263,7 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
         uint64_t rest = p->quota > out->stored ? p->quota - out->stored : 0;
         lower(&out->total, p->quota);
         lower(&out->left, rest);
+        lower(&out->small_total, p->quota / WIRE_BLOCK);
         lower(&out->small_left, rest / WIRE_BLOCK);
         lower(&later, rest);
         lower(&moved, rest);

@@ -69,12 +69,12 @@ struct room_of_pool {
                              and now */
     uint64_t freeing;     /* what will be left besides when deleted images are gone */
     uint64_t relieved; /* … and besides, once its PGs have left the disks that are nearly full */
-    uint64_t disks_left; /* `left` and `freeing` together, if there were no quota */
-    uint64_t small_left; /* objects of one block */
-    uint64_t used;       /* on its disks, where every copy counts */
-    uint64_t stored;     /* the same without copies: about, while some are missing */
-    uint64_t trashed;    /* … of this, by images in the trash */
-    uint32_t osd;        /* the disk that will be full first */
+    uint64_t disks_left;              /* `left` and `freeing` together, if there were no quota */
+    uint64_t small_total, small_left; /* objects of one block */
+    uint64_t used;                    /* on its disks, where every copy counts */
+    uint64_t stored;                  /* the same without copies: about, while some are missing */
+    uint64_t trashed;                 /* … of this, by images in the trash */
+    uint32_t osd;                     /* the disk that will be full first */
 };
 
 /* False: not all of its OSDs that are up have said it yet. */

@@ -18,6 +18,13 @@ static bool has_layer_jobs(const struct map *map, uint32_t pool)
     return false;
 }
 
+/* Nobody knows how much of an index the images that are being purged take, so they go first. */
+static bool is_nearly_full(const struct room_of_pool *room)
+{
+    return room->left + room->freeing < room->total / SPACE_MERGE_PART ||
+           (room->freeing == 0 && room->small_left < room->small_total / SPACE_MERGE_PART);
+}
+
 /* It lasts until no job is left, since a merge that stopped halfway would free only a part. */
 bool shortage_is_due(const struct room_table *t, const struct map *map, const struct map_pool *pool)
 {
@@ -25,8 +32,7 @@ bool shortage_is_due(const struct room_table *t, const struct map *map, const st
 
     if (!has_layer_jobs(map, pool->id) || map_pool_fallback(map, pool->id) == 0)
         return false;
-    return pool->needs_space || (room_of_pool(t, map, pool->id, &room) &&
-                                 room.left + room.freeing < room.total / SPACE_MERGE_PART);
+    return pool->needs_space || (room_of_pool(t, map, pool->id, &room) && is_nearly_full(&room));
 }
 
 static void shortage_submit(struct shortage *s, struct meta_command command,

@@ -17,6 +17,7 @@
 #include "meta/map/map_session.h"
 #include "volume/bucket/bucket.h"
 #include "volume/room.h"
+#include "volume/shortage.h"
 #include "volume/trash.h"
 #include "volume/yield.h"
 
@@ -420,6 +421,36 @@ static void a_read_snapshot_goes_only_if_a_writer_would_fill_the_disks(void **st
     assert_int_equal(snapshots_that_yield(), 1 << 3);
 }
 
+static bool needs_space(void)
+{
+    return shortage_is_due(&world.table, &world.map, &world.pool);
+}
+
+/* Disk 3 has left the second PG. Snapshots of single blocks fill an index long before its disk. */
+static void merges_stop_waiting_when_the_disks_or_their_indexes_are_nearly_full(void **state)
+{
+    struct map_layer layer = {.id = 2, .root = 1, .pool = POOL, .folds = true};
+    struct wire_osd_room *disk = &world.said[1].now;
+
+    (void)state;
+    world.map.level = META_LEVEL_ABSENT;
+    world.map.layers = &layer;
+    world.map.layers_count = 1;
+    world.osds[2].up = false;
+    world.pgs[1].set_count = world.pgs[1].former_count = 1;
+    world.pgs[1].former[0].osd = 3;
+    assert_false(needs_space());
+    disk->left = 29 * MIB;
+    assert_true(needs_space());
+    disk->left = 150 * MIB;
+    disk->small_left = 330;
+    assert_false(needs_space());
+    disk->small_left = 270;
+    assert_true(needs_space());
+    disk->freeing = 100 * MIB;
+    assert_false(needs_space());
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -430,6 +461,7 @@ int main(void)
         TEST(a_quota_ends_before_the_disks_do),
         TEST(a_quota_spares_only_the_group_that_a_backup_is_reading),
         TEST(a_read_snapshot_goes_only_if_a_writer_would_fill_the_disks),
+        TEST(merges_stop_waiting_when_the_disks_or_their_indexes_are_nearly_full),
         TEST(a_copy_of_the_table_is_its_own),
         TEST(the_trash_is_wanted_when_a_pool_gets_full),
         TEST(a_want_of_room_has_to_last),
