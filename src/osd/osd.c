@@ -427,6 +427,7 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
     const bool was_registered = o->registered;
 
     o->map = map;
+    o->checks_contents = o->has_damage || osd_missed_has_holds(o);
     osd_take_settings(o);
     net_kick(o->net);
     osd_look_at_self(o);

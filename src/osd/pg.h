@@ -444,7 +444,6 @@ struct osd_pg {
     uint32_t replicas, min_size, object_size;
     struct code code;
     struct map_coverage coverage;
-    bool checks_contents; /* it is erasure-coded or damaged: see osd_admit_contents() */
 
     /* As a member. */
     uint64_t epochs_ns[OSD_EPOCHS_CALM + 1]; /* when the last ones came */
@@ -659,6 +658,7 @@ struct osd {
     struct wire_room_over over[WIRE_ROOM_POOLS_MAX];
     uint32_t over_count;
     uint64_t queued_bytes; /* of writes that were let in and are not in the store yet */
+    bool checks_contents;  /* it has damage or held versions: see osd_admit_contents() */
     bool has_damage;       /* it has seen a damaged PG (layers/damage.c) */
     bool writes_held;      /* some wait until a snapshot was taken */
     struct osd_rotten rotten[OSD_ROTTEN_MAX];
@@ -1053,13 +1053,14 @@ static inline bool osd_admit_is_held(const struct osd_pg *pg, const struct wire_
 /* -ENODATA: the read needs a damaged layer (layers/damage.c). */
 int osd_damage_check_read(struct osd *o, const struct wire_osd_io *io);
 /* 0: the blocks that a read asks for are neither undecided nor damaged. */
-static inline int osd_admit_contents(const struct osd_pg *pg, const struct wire_osd_io *io)
+static inline int osd_admit_contents(struct osd *o, const struct osd_pg *pg,
+                                     const struct wire_osd_io *io)
 {
-    if (!pg->checks_contents)
+    if (!o->checks_contents)
         return 0;
-    if (pg->code.k == 0)
-        return osd_damage_check_read(pg->osd, io);
-    return osd_held_blocks(pg->osd, &(struct store_id){io->head, io->object}) ? -EAGAIN : 0;
+    if (pg->view.is_damaged)
+        return osd_damage_check_read(o, io);
+    return osd_admit_is_held(pg, io) ? -EAGAIN : 0;
 }
 /* 1: it came before, or has nothing to do, and this took care of its answer. */
 int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io,

@@ -350,7 +350,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     if (result == 0)
         result = osd_admit_object(pg, &io);
     if (result == 0)
-        result = osd_admit_contents(pg, &io);
+        result = osd_admit_contents(o, pg, &io);
     struct osd_read *r = result == 0 ? pool_get(&o->reads_pool) : NULL;
 
     if (r == NULL) {
