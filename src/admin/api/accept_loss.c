@@ -8,6 +8,7 @@
  *   3. a part of the index that is lost on every member of a placement group (meta/index_loss.h).
  */
 
+#include "admin/api/damage.h"
 #include "admin/internal.h"
 #include "base/check.h"
 #include "base/plural.h"
@@ -128,6 +129,20 @@ static void admin_loss_accepted(struct admin_op *op)
     admin_answer(op, 200, reply);
 }
 
+static void admin_list_missing(struct admin_op *op)
+{
+    const struct map_pool *pool = admin_find_pool(op->admin->map, op->name);
+
+    if (pool == NULL) {
+        admin_answer_not_found(op, "pool");
+        return;
+    }
+    const struct damage_lists lists = admin_list_missed(op->admin->map, pool->id);
+    admin_answer(
+        op, 200,
+        json_pack("{s:o, s:o}", "damaged", lists.certain, "maybe_damaged", lists.possible));
+}
+
 /* ---- Routes ---- */
 
 static const struct field accept_fields[] = {
@@ -141,5 +156,9 @@ const struct route accept_loss_routes[] = {
      .id = "acceptLostWrites", .summary = "Accept lost writes", .body = accept_fields,
      .body_is_optional = true, .returns = "LossAccepted", .start = admin_accept_loss,
      .finish = admin_loss_accepted},
+
+    {ROUTE(GET, "pools/{name}/missing", ROLE_VIEWER, SCOPE_CLOSED, NO_EVENT),
+     .id = "getMissingObjects", .summary = "Name the images that have missing objects",
+     .returns = "PoolMissing", .start = admin_catch_up, .finish = admin_list_missing},
     {0},
 };

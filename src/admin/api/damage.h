@@ -12,10 +12,20 @@
 #include "meta/map/map.h"
 #include "meta/problem.h"
 
-/* An array of the names of images, volumes and their snapshots. `is_lost` is indexed like m->osds. */
-json_t *admin_list_damage(const struct map *m, const bool *is_lost);
+/* Arrays of the names of images, volumes and their snapshots. The caller owns both. */
+struct damage_lists {
+    json_t *certain;
+    json_t
+        *possible; /* the others of a pool whose records of missed objects cannot hold all names */
+};
 
-/* Adds those names, if there are any, to the refusal to remove a lost OSD. */
+/* `is_lost` is indexed like m->osds. */
+struct damage_lists admin_list_damage(const struct map *m, const bool *is_lost);
+
+/* The images that read the pool's missed objects. */
+struct damage_lists admin_list_missed(const struct map *m, uint32_t pool);
+
+/* Adds the names of what it would damage to the refusal to remove a lost OSD. */
 void admin_advise_on_damage(const struct map *m, uint32_t osd, struct problem *p);
 
 #endif /* ADMIN_API_DAMAGE_H */

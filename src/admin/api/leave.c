@@ -313,7 +313,8 @@ static void admin_ok_to_stop(struct admin_op *op)
     struct admin *a = op->admin;
     struct stop s = {.map = a->map};
     char why[STATUS_TEXT_MAX], warning[STATUS_TEXT_MAX];
-    json_t *pools = NULL, *hosts = NULL, *report = NULL, *damage = NULL;
+    json_t *pools = NULL, *hosts = NULL, *report = NULL;
+    struct damage_lists damage = {NULL, NULL};
 
     if (!admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
         return;
@@ -349,7 +350,8 @@ static void admin_ok_to_stop(struct admin_op *op)
                   (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked, "pgs_without_copy",
                   (json_int_t)s.last, "pools_last_copy", pools, "warning", warns ? warning : NULL,
                   "cluster_ok", cluster_ok, "nvme_hosts", hosts);
-    json_object_set_new(verdict, "damaged_if_lost", damage);
+    json_object_set_new(verdict, "damaged_if_lost", damage.certain);
+    json_object_set_new(verdict, "maybe_damaged_if_lost", damage.possible);
     json_object_update_new(verdict, report);
     admin_answer(op, 200, admin_stop_judge_keys(op, verdict));
 }

@@ -17,6 +17,7 @@
 #include "base/plural.h"
 #include "base/redact.h"
 #include "base/text.h"
+#include "cli/cluster/damage.h"
 #include "cli/cluster/replace.h"
 #include "cli/dependents.h"
 #include "cli/nodes.h"
@@ -292,22 +293,19 @@ static void say_all_pools(struct cli *c, struct problem *p)
     json_decref(reply);
 }
 
-/* Before disks are removed as lost. A refusal has space for only some of these names. */
+/* Before disks are removed as lost. */
 static void announce_damage(struct cli *c)
 {
+    char cause[LEAVE_PATH_MAX];
     struct problem ignored;
     json_t *reply;
 
     if (c->json || cli_value(c, "--lost") == NULL ||
         ask_if(c, c->args[0], "ok-to-stop", &reply, &ignored) < 0)
         return;
-    const json_t *names = json_object_get(reply, "damaged_if_lost");
-    if (json_array_size(names) > 0)
-        printf("Without %s, these have data that cannot be read until it is overwritten:\n",
-               c->args[0]);
-    for (size_t i = 0; i < json_array_size(names); i++)
-        printf("  %s\n", json_string_value(json_array_get(names, i)));
-    fflush(stdout);
+    snprintf(cause, sizeof(cause), "Without %s", c->args[0]);
+    cli_print_damage(cause, json_object_get(reply, "damaged_if_lost"),
+                     json_object_get(reply, "maybe_damaged_if_lost"));
     json_decref(reply);
 }
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "cli/cli.h"
+#include "cli/cluster/damage.h"
 #include "cli/request.h"
 #include "meta/map/map.h"
 #include "base/plural.h"
@@ -233,10 +234,24 @@ int cli_pool_set(struct cli *c, struct problem *p)
     return rc;
 }
 
+/* A node of release 0.5 lacks the route. */
+static void announce_missing(const struct cli *c)
+{
+    struct problem ignored;
+    json_t *reply;
+
+    if (c->json || cli_send(c, "GET pools/{name}/missing", c->args[0], NULL, &reply, &ignored) < 0)
+        return;
+    cli_print_damage("Without the missing objects", json_object_get(reply, "damaged"),
+                     json_object_get(reply, "maybe_damaged"));
+    json_decref(reply);
+}
+
 int cli_pool_accept_loss(struct cli *c, struct problem *p)
 {
     json_t *reply;
 
+    announce_missing(c);
     if (cli_request(c, "POST pools/{name}/accept-loss", c->args[0], NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply)) {

@@ -21,6 +21,7 @@ TYPES = {"an object": "object",
 CREATIONS = [
     ("POST", "pools", {"name": "p", "replicas": 1, "pg_count": 1}),
     ("PATCH", "pools/p", {"quota_bytes": 1 << 30}),
+    ("GET", "pools/p/missing"),
     ("POST", "images", {"name": "a", "size_bytes": 1 << 20}),
     ("PATCH", "images/a", {"iops": 1000}),
     ("POST", "images/a/allow", {"who": "all", "access": "write"}),
