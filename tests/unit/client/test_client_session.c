@@ -1070,8 +1070,12 @@ static void an_import_locks_out_only_other_hosts(void **state)
     rig_open(META_LEVEL_LAST, 0);
     open_writer(a);
     end_session(&a->session);
-    operate(META_IMAGE_SET, META_IMAGE_ONE_HOST); /* so that the tool has to take the lease */
-    assert_int_equal(try_import(a), 0);
+    assert_int_equal(open_as(a, SESSION_VIA_TOOL), 0);
+    const struct meta_command pen = {.kind = META_IMAGE_PEN,
+                                     .image = rig.image,
+                                     .image_epoch = image(&rig.state, "vm").epoch,
+                                     .client = a->client->id};
+    assert_int_equal(apply(&rig.state, &pen), 0);
     end_session(&a->session);
     open_writer(a);
     end_session(&a->session);
