@@ -33,13 +33,20 @@ def write_each(host: nbd.NBD, objects: set[int], data: bytes, seconds: float) ->
     return {number for number, cookie in cookies.items() if not host.aio_command_completed(cookie)}
 
 
+def freeze(pid: int) -> None:
+    """On a busy machine, some threads go on serving for a while after the signal."""
+    os.kill(pid, signal.SIGSTOP)
+    while not all("\nState:\tT" in path.read_text() for path in pathlib.Path(f"/proc/{pid}/task").glob("*/status")):
+        time.sleep(0.01)
+
+
 def take_over(silent: int) -> bool:
     """False: the silent node has the image's first object, without which no write lease can move."""
     gateway, everything = (silent + 1) % len(NODES), set(range(OBJECTS))
     pid = int(pathlib.Path(NODES[silent]["dir"], "pid").read_text())
     first = connect(gateway, "127.0.0.1")
     assert not write_each(first, everything, bytes(4096), 30)
-    os.kill(pid, signal.SIGSTOP)
+    freeze(pid)
     try:
         stuck = write_each(first, everything, OLD, 2)
         if not stuck or 0 in stuck:
