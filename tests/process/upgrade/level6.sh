@@ -40,6 +40,10 @@ the_release_stores() {
     io stored "write -P 2 0 4k"
     cli image export stored@old "$dir/old.diff" --diff
     cli image import --diff "$dir/old.diff" replica
+    cli volume create files
+    cli export add files 10.0.0.0/8 --read-only
+    cli image create trashed 1M
+    cli image delete trashed --yes
     cli backup target add off "$dir/repository" --new-key "$dir/key"
     schedule
     until_true 60 says 'length == 1' backup list off || fail "the schedule makes no point"
@@ -76,6 +80,16 @@ the_releases_schedule_is_not_repeated() {
     [ "$(points)" = 1 ] || fail "the repeated schedule has made a point"
 }
 
+settings_destroy_nothing_that_the_release_has_stored() {
+    local until
+    fails_with '.code == "needs_yes"' pool set default --replicas 2 || fail "a replica is deleted unasked"
+    cli export add files 10.0.0.0/8 --any-port >/dev/null
+    says 'map(.read_only) == [true]' export list files || fail "the export has become writable"
+    until=$(cli trash list | jq -c 'map(.until)')
+    cli config set trash.keep off >/dev/null
+    says "length == 1 and map(.until) == $until" trash list || fail "the image in the trash has lost its time"
+}
+
 the_releases_image_moves_and_its_merge_waits() {
     cli image move stored --pool pairs >/dev/null
     says '.pool == "pairs"' image show stored || fail "the image has not moved"
@@ -99,4 +113,5 @@ until_true 60 says '.level == 6' status || fail "the level does not rise"
 a_running_guest_is_exported_and_locked_out
 a_chain_of_diffs_goes_on
 the_releases_schedule_is_not_repeated
+settings_destroy_nothing_that_the_release_has_stored
 the_releases_image_moves_and_its_merge_waits
