@@ -117,11 +117,19 @@ static bool handle_is_writer(const struct client_handle *h)
     return image != NULL && image->pen == c->id && image->epoch == h->epoch;
 }
 
+/* We may have been paused with the primary, or get our map from its node. */
+static bool may_have_missed_failover(const struct client *c, uint32_t primary)
+{
+    const struct map_osd *osd = map_osd(c->map, primary);
+
+    return (osd != NULL && osd->node == c->config.home) ||
+           (meta_map_is_in_doubt(c->config.meta, loop_turn_ns(c->loop)) && RULE(fresh_in_doubt));
+}
+
 uint32_t client_fresh_flag(const struct client_handle *h, uint32_t primary)
 {
     const struct client *c = h->client;
-    const struct map_osd *osd = map_osd(c->map, primary);
-    const bool is_needed = osd != NULL && osd->node == c->config.home && h->snapshot == 0 &&
+    const bool is_needed = may_have_missed_failover(c, primary) && h->snapshot == 0 &&
                            c->map->level >= META_LEVEL_FRESH_READS && !handle_is_writer(h);
 
     return is_needed && RULE(fresh_local_read) ? WIRE_OSD_FRESH : 0;

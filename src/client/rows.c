@@ -81,7 +81,7 @@ static void leg_send(struct client_part *p, const struct plan *plan, uint32_t po
 
     wire_osd_io_get(p->body, &io);
     io.flags |= (leads ? WIRE_OSD_LEADS : 0) | (p->near != 0 ? WIRE_OSD_NEAR : 0);
-    if (leads && osd->node == c->config.home)
+    if (leads && c->config.home != 0)
         io.flags |= client_fresh_flag(p->op->handle, osd->id);
     wire_osd_io_put(leg->body, &io);
     put_u32(leg->body + WIRE_OSD_IO_SIZE, position);

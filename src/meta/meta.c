@@ -754,9 +754,12 @@ static void look_at_raft(struct meta *m, uint64_t now)
     if (s.leader == m->config.node || meta_state_revision(m->state) >= m->alive_revision)
         m->level_ns = now;
     m->follow.exists = m->alive_revision;
+    const bool has_log = is_member(m, &s); /* then a new leader tells us of a failover by itself */
+    m->follow.doubt_ns = has_log ? NULL : &m->access.map_doubt_ns;
+    if (has_log)
+        m->access.map_doubt_ns = 0;
     follow_run(&m->follow, /* also when we hear of nobody who would tell us what is new */
-               !is_member(m, &s) || s.leader == 0 ||
-                   now - m->leader_ns > META_LEADER_LOST_MS * NS_PER_MS);
+               !has_log || s.leader == 0 || now - m->leader_ns > META_LEADER_LOST_MS * NS_PER_MS);
     leader = meta_leader(m);
     /* Who follows us looks for another node if we name none. */
     watch_set_leader(&m->watch, meta_hears_leader(m) ? leader : 0);

@@ -72,7 +72,18 @@ struct meta_access {
      * nothing was heard of it. A hint to the leader. */
     void (*report)(struct meta_access *a, uint32_t osd, uint32_t incarnation, bool refused);
     _Atomic int64_t agreed_offset_ms; /* from loop_now() to the cluster's time; 0: unknown */
+    /* From then on, the map may lack a failover: it comes from another node, which has not confirmed it
+     * since (meta/map/follow.h). 0: never. */
+    _Atomic uint64_t map_doubt_ns;
 };
+
+/* From any thread. */
+static inline bool meta_map_is_in_doubt(const struct meta_access *a, uint64_t now_ns)
+{
+    const uint64_t doubt_ns = a->map_doubt_ns;
+
+    return doubt_ns != 0 && now_ns >= doubt_ns;
+}
 
 /* The time of most nodes' clocks, in ms since 1970, whatever this node's says. 0: they have not been
  * compared since it started, or this is not a node. From any thread. */

@@ -211,6 +211,7 @@ int meta_remote_open(const struct meta_remote_config *config, struct meta_remote
                                 .base = current_map,
                                 .on_map = on_map,
                                 .leader = on_leader,
+                                .doubt_ns = &m->access.map_doubt_ns,
                                 .arg = m};
     follow_init(&m->follow);
     m->reports.loop = m->loop;

@@ -1,13 +1,13 @@
 /*
- * Holds back requests from this OSD's own machine until the read leases are *fresh*: until every
+ * Holds back requests that may follow a pause until the read leases are *fresh*: until every
  * needed member has granted a lease that was requested after the request arrived (R7 in
  * docs/design/DESIGN.md).
  *
  * A lease is timed by our clock, which may stand still while a virtual machine is paused. After the
- * pause, a deposed primary would take its expired leases for live ones. Clients on other machines
- * have learned of the new primary meanwhile, but those that were paused with us have not. They set
- * WIRE_OSD_FRESH, and a fresh lease shows without any clock that no other primary was active when
- * their request arrived.
+ * pause, a deposed primary would take its expired leases for live ones. Most clients have learned
+ * of the new primary meanwhile, but not those that were paused with us, or get their map from our
+ * node. They set WIRE_OSD_FRESH, and a fresh lease shows without any clock that no other primary was
+ * active when their request arrived.
  *
  * The request waits before any check, so to the protocol the wait is a delay in the network.
  * Requests that wait together share one round of lease requests.

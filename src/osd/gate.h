@@ -20,7 +20,8 @@ enum {
     OSD_GATE_PASSES = 1024,
     /* Not RESERVE, which takes space that is kept back, nor TAIL, which only a shrink needs. */
     OSD_GATE_FLAGS = WIRE_OSD_TRIM | WIRE_OSD_LEADS | WIRE_OSD_NEAR | WIRE_OSD_CHANGES |
-                     WIRE_OSD_DIGEST | WIRE_OSD_STORED_CRCS | WIRE_OSD_COARSE | WIRE_OSD_ALL_PGS,
+                     WIRE_OSD_DIGEST | WIRE_OSD_STORED_CRCS | WIRE_OSD_COARSE | WIRE_OSD_ALL_PGS |
+                     WIRE_OSD_FRESH,
 };
 
 struct osd_pass {

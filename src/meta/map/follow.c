@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/pool.h"
 
 enum {
@@ -49,11 +50,12 @@ static void send_request(struct follow *f)
     pack_u64(&p, f->table);
     pack_u64(&p, f->key);
     check(!p.failed);
+    f->sent_ns = loop_now(f->loop);
     f->rpc = (struct rpc_call){
         .to = f->to,
         .kind = META_RPC_WATCH,
         .body = {p.base, p.len},
-        .deadline_ns = loop_now(f->loop) + DEADLINE_MS * NS_PER_MS,
+        .deadline_ns = f->sent_ns + DEADLINE_MS * NS_PER_MS,
         .body_buf = f->buf,
         .body_buf_size = ANSWER_MAX,
         .done = on_reply,
@@ -91,6 +93,15 @@ static bool pass_end(struct follow *f, uint64_t revision)
     }
     pass_begin(f, false);
     return true;
+}
+
+/* The answer may have waited in a paused node, so its arrival says nothing. */
+static void confirm_map(struct follow *f, uint32_t leader)
+{
+    const uint64_t from_ns = MUTANT(trust_from_answer) ? loop_now(f->loop) : f->sent_ns;
+
+    if (f->doubt_ns != NULL)
+        *f->doubt_ns = leader != 0 ? from_ns + FOLLOW_TRUST_MS * NS_PER_MS : loop_now(f->loop);
 }
 
 /* It has no news, and may hear of none: it is cut off from the others, too old for them, or follows us. */
@@ -152,8 +163,12 @@ static bool take_answer(struct follow *f)
         f->key = key;
         return true;
     }
-    if (revision == f->first)
-        return pass_end(f, revision);
+    if (revision == f->first) {
+        if (!pass_end(f, revision))
+            return false;
+        confirm_map(f, leader);
+        return true;
+    }
     f->since = f->first;
     f->first = 0;
     f->table = 0;

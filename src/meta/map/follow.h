@@ -5,6 +5,9 @@
  * last. How: rows of a pass over several chunks may mix revisions; they are kept aside, and another
  * pass from the first chunk's revision on follows, until a pass sees one revision only.
  *
+ * A source that is paused tells of no failover, not even its own. So an answer confirms the map only
+ * for FOLLOW_TRUST_MS from when it was requested, and only if it names a leader.
+ *
  * Threading: the control loop. Every wait ends: the request has a deadline, then `upstream` is
  * asked for a node.
  */
@@ -13,6 +16,9 @@
 #define META_MAP_FOLLOW_H
 
 #include "meta/map/watch.h"
+
+/* Longer than two answers without news take, and shorter than a failover with the default timers. */
+enum { FOLLOW_TRUST_MS = 2 * WATCH_WAIT_MS + 250 };
 
 struct follow {
     /* Set by the owner. */
@@ -28,6 +34,7 @@ struct follow {
     void *arg;
     /* A revision that the leader has named: who has no news below it is left. 0: unknown. */
     uint64_t exists;
+    _Atomic uint64_t *doubt_ns; /* gets the time at which the confirmation ends. May be NULL */
 
     /* Private. */
     bool running, sent;
@@ -37,6 +44,7 @@ struct follow {
     net_endpoint to;       /* whom we ask, for as long as that is of use; 0: nobody yet */
     net_endpoint way_back; /* one that answers, while another is tried; 0: none */
     uint64_t owed;         /* `exists`, when the request went out */
+    uint64_t sent_ns;      /* when that was */
     bool whole;            /* the pass replaces everything */
     uint64_t since;        /* of this pass */
     uint64_t first;        /* revision of its first chunk; 0: none came yet */

@@ -165,6 +165,24 @@ static void a_primary_on_our_node_needs_fresh_leases_except_for_the_writer(void 
     world_deinit(&w);
 }
 
+/* A client host may get its maps from the very node that is paused. */
+static void any_primary_needs_fresh_leases_while_the_map_is_in_doubt(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_without_pen(&w);
+    w.client->config.home = HOST_CLIENT_BASE;
+    w.map.level = META_LEVEL_FRESH_READS;
+    world_publish(&w);
+    w.meta.map_doubt_ns = w.now + 100 * NS_PER_MS;
+    assert_false(read_asks_for_fresh_leases(&w));
+    world_pass(&w, 100);
+    assert_true(read_asks_for_fresh_leases(&w));
+    w.meta.map_doubt_ns = w.now + 100 * NS_PER_MS;
+    assert_false(read_asks_for_fresh_leases(&w));
+    world_deinit(&w);
+}
+
 static bool accepts_stored_crcs(const struct world *w)
 {
     return (world_io(last(w, WIRE_OSD_READ)).flags & WIRE_OSD_STORED_CRCS) != 0;
@@ -524,6 +542,7 @@ int main(void)
         cmocka_unit_test(the_near_copy_is_read_while_the_pen_stays),
         cmocka_unit_test(only_the_handle_that_has_written_reads_the_local_replica),
         cmocka_unit_test(a_primary_on_our_node_needs_fresh_leases_except_for_the_writer),
+        cmocka_unit_test(any_primary_needs_fresh_leases_while_the_map_is_in_doubt),
         cmocka_unit_test(stored_checksums_are_accepted_only_from_their_level_on),
         cmocka_unit_test(a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check),
         cmocka_unit_test(a_replica_in_the_readers_site_is_read_if_the_primary_is_elsewhere),

@@ -1434,6 +1434,33 @@ static void a_client_stays_with_a_node_that_answers(void **unused)
     world_deinit(&w);
 }
 
+static bool client_doubts(void *arg)
+{
+    const struct client *c = &((struct world *)arg)->client;
+
+    return meta_map_is_in_doubt(meta_remote_access(c->remote), loop_now(c->loop));
+}
+
+static bool client_trusts(void *arg)
+{
+    return !client_doubts(arg);
+}
+
+/* Read leases of 3 s are renewed twice a second, so no failover is over within 2.5 s. */
+static void a_client_doubts_its_map_before_a_silent_source_is_replaced(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 17, 3);
+    client_open(&w);
+    assert_true(within(&w, 10000, client_is_level, &w));
+    assert_false(within(&w, 10000, client_doubts, &w));
+    cut_both(&w, 1, CLIENT_HOST);
+    assert_true(within(&w, 2500, client_doubts, &w));
+    assert_true(within(&w, 3000, client_trusts, &w));
+    world_deinit(&w);
+}
+
 static void a_client_leaves_a_node_that_is_cut_off_from_the_others(void **unused)
 {
     (void)unused;
@@ -2525,6 +2552,7 @@ int main(void)
         cmocka_unit_test(a_client_sees_every_change_and_never_an_older_state),
         cmocka_unit_test(a_client_is_told_of_a_change_at_once),
         cmocka_unit_test(a_client_stays_with_a_node_that_answers),
+        cmocka_unit_test(a_client_doubts_its_map_before_a_silent_source_is_replaced),
         cmocka_unit_test(a_client_leaves_a_node_that_is_cut_off_from_the_others),
         cmocka_unit_test(a_client_that_was_cut_off_catches_up_from_whoever_is_there),
         cmocka_unit_test(two_nodes_outside_raft_do_not_follow_each_other_for_ever),

@@ -14,6 +14,7 @@ static struct follow follow;
 static const struct map *map;
 static struct rpc_call *asked;
 static uint32_t leader_named;
+static struct meta_access meta;
 
 void rpc_call_start(struct net *n, struct rpc_call *c)
 {
@@ -89,7 +90,8 @@ static int setup(void **state)
                              .upstream = upstream,
                              .base = base,
                              .on_map = on_map,
-                             .leader = on_leader};
+                             .leader = on_leader,
+                             .doubt_ns = &meta.map_doubt_ns};
     follow_init(&follow);
     follow_run(&follow, true);
     run();
@@ -193,6 +195,28 @@ static void a_level_above_ours_is_followed(void **state)
     assert_int_equal(map->revision, 10);
 }
 
+static bool is_in_doubt(void)
+{
+    return meta_map_is_in_doubt(&meta, loop_now(follow.loop));
+}
+
+/* After each answer a second passes, which is how long a request waits if there is no news. */
+static void an_answer_confirms_the_map_from_when_it_was_requested(void **state)
+{
+    (void)state;
+    answer(5, false);
+    assert_false(is_in_doubt());
+    run();
+    assert_true(is_in_doubt());
+    answer(5, false); /* its source was paused meanwhile */
+    assert_true(is_in_doubt());
+    answer(5, false);
+    assert_false(is_in_doubt());
+    leader_named = 0;
+    answer(5, false);
+    assert_true(is_in_doubt());
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -204,6 +228,7 @@ int main(void)
         TEST(who_is_second_best_is_left_when_it_has_no_news),
         TEST(a_program_below_the_level_is_not_followed),
         TEST(a_level_above_ours_is_followed),
+        TEST(an_answer_confirms_the_map_from_when_it_was_requested),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

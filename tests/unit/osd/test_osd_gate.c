@@ -48,6 +48,8 @@ static int ask(uint32_t host, uint16_t kind, struct wire_osd_extents q)
     r->req.revision = world->client_revision;
     world_handle(&r->req);
     world_run(1);
+    if (!r->answered && (q.io.flags & WIRE_OSD_FRESH) != 0)
+        grant_leases();
     if (world->read != NULL)
         answer_read();
     if (!r->answered)
@@ -113,6 +115,7 @@ static void a_write_needs_its_own_client_and_no_reserve(void **state)
     EXPECT(-EROFS, HOST, WIRE_OSD_ZERO, .io = io);
     EXPECT(0, HOST, WIRE_OSD_READ, .io.image = IMAGE);
     EXPECT(0, HOST, WIRE_OSD_READ, .io = {.image = IMAGE, .flags = WIRE_OSD_STORED_CRCS});
+    EXPECT(0, HOST, WIRE_OSD_READ, .io = {.image = IMAGE, .flags = WIRE_OSD_FRESH});
 }
 
 static void a_pass_is_for_one_host_and_one_map(void **state)
