@@ -44,7 +44,7 @@ add_target("plain")
 rewrite(1)
 site("backup", "run", "plain")
 data = rewrite(2)
-schedule("plain", "--keep", "last=1")
+schedule("plain", "--keep", "last=1", "--yes")
 site("backup", "run", "plain")
 assert len(site("backup", "list", "plain")) == 1
 assert 20 * MIB < sum(row["Size"] for row in store.files("plain", "site/packs/")) < 21 * MIB
