@@ -148,10 +148,12 @@ static int disk_refuse_used(struct disk_job *j)
     char what[DISK_HOLDS_MAX];
     if (j->in_use)
         return disk_refuse_in_use(j);
+    if (j->d->force) /* a large file takes long to read */
+        return 0;
     int result = disk_holds(j->file, what);
     if (result < 0)
         return disk_failed(j, "disk_failed", "read", result);
-    if (what[0] == '\0' || j->d->force)
+    if (what[0] == '\0')
         return 0;
     problem_set(&j->d->problem, PROBLEM_SAFETY, "disk_in_use", "%.200s is not empty", j->path);
     problem_why(&j->d->problem, "it holds %s, which would be overwritten", what);
