@@ -52,16 +52,42 @@ static bool take_values(struct admin_op *op, const json_t *values, struct proble
     return false;
 }
 
+static bool names_parameter(const char *query, const char *key)
+{
+    for (size_t len = 0; *query != '\0'; query += len + (query[len] == '&')) {
+        len = strcspn(query, "&");
+        if (strcspn(query, "=&") == strlen(key) && strncmp(query, key, strlen(key)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* query_parse() drops a parameter without a value. Without these two, the request would just run. */
+static bool check_has_value(const char *query, const json_t *values, const char *key,
+                            struct problem *p)
+{
+    if (json_object_get(values, key) != NULL || !names_parameter(query, key))
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_query", "%s needs a value, so nothing was changed", key);
+    problem_action(p, "give it one, or leave it out");
+    return false;
+}
+
 /* Other unknown parameters are ignored, but a request that was meant as a preview must never run. */
 bool admin_take_consent(struct admin_op *op, struct problem *p)
 {
+    const char *text = op->req->query;
     struct query query;
 
     if (op->route->method == ROUTE_GET)
         return true;
-    const bool is_valid =
-        query_parse(op->req->query, consent_fields, &query, p) && take_values(op, query.values, p);
+    const bool is_valid = query_parse(text, consent_fields, &query, p) &&
+                          check_has_value(text, query.values, "preview", p) &&
+                          check_has_value(text, query.values, "confirm", p) &&
+                          take_values(op, query.values, p);
     json_decref(query.values);
+    if (op->consent == CONSENT_PREVIEW) /* or the change would get its preview's recorded result */
+        op->req->key[0] = '\0';
     return is_valid;
 }
 

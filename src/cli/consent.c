@@ -11,7 +11,20 @@ bool cli_is_confirmed(const struct cli *c)
     return cli_value(c, "--yes") != NULL || cli_value(c, "--confirm") != NULL;
 }
 
-/* NULL if there is no answer. A node of an earlier release would carry the request out. */
+/* A node of an earlier release would carry a preview out. Scoped tokens may not read the status. */
+static bool has_previews(const struct cli *c)
+{
+    struct problem ignored;
+    json_t *session;
+
+    if (cli_api(c, "GET", "session", NULL, &session, &ignored) < 0)
+        return false;
+    const long level = cli_number_of(session, NULL, "level");
+    json_decref(session);
+    return level >= META_LEVEL_CONSENT;
+}
+
+/* NULL if there is no answer. */
 static json_t *preview(const struct cli *c, const char *route, const char *name)
 {
     const struct route *r = route_named(route);
@@ -20,7 +33,7 @@ static json_t *preview(const struct cli *c, const char *route, const char *name)
     struct problem ignored;
 
     if (r->query != consent_fields || cli_add_flags(c, route, body, &ignored) < 0 ||
-        api_needs_level(&c->target, META_LEVEL_CONSENT, &ignored) < 0) {
+        !has_previews(c)) {
         json_decref(body);
         return NULL;
     }

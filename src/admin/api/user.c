@@ -115,6 +115,7 @@ static void admin_session(struct admin_op *op)
     json_object_del(session, "until");
     json_object_set_new(session, "node",
                         json_string(self != NULL ? self->name : a->config.node_name));
+    json_object_set_new(session, "level", json_integer(a->map->level));
     admin_answer(op, 200, session);
 }
 

@@ -90,6 +90,28 @@ class Changes(unittest.TestCase):
         self.assertLessEqual({"labels": "", "closed": False}.items(), cli("image show seen").items())
         cli(f"image delete seen --now --confirm {refused('image delete seen --now')['confirm']}")
 
+    def test_a_parameter_without_its_value_changes_nothing(self):
+        cli("image create bare 1M")
+        for query in "preview", "preview=", "confirm", "yes=true&confirm=":
+            self.assertEqual(api("DELETE", f"images/bare?{query}", status=400)["code"], "invalid_query")
+        cli("image delete bare --confirm", "", code=2)
+        cli("image show bare")
+
+    def test_a_preview_and_its_change_may_share_a_key(self):
+        cli("image create keyed 1M")
+        for query, status in ("?preview=true", 202), ("", 200), ("?preview=true", 202):
+            self.assertEqual(api.send("PATCH", f"images/keyed{query}", {"labels": "a"}, key="shared")[0], status)
+
+    def test_a_scoped_user_is_told_the_loss(self):
+        cli("image create mine/vm 1M")
+        token = DIR / "token"
+        token.touch(mode=0o600)
+        token.write_text(cli("user create tenant --role operator --prefix mine/")["token"])
+        url = json.loads((DIR / "demo.json").read_text())["console"].split("/#")[0]
+        command = [os.environ["SKERRY"], "--connect", url, "--token-file", token, "-o", "json", "image", "delete", "mine/vm"]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+        self.assertEqual(json.loads(done.stdout)["error"].get("confirm"), refused("image delete mine/vm")["confirm"], done)
+
     def test_an_export_that_is_added_again_keeps_its_restrictions(self):
         def add(options):
             row = cli(f"export add shared 192.0.2.0/24 {options}")

@@ -43,6 +43,20 @@ class Consent(ConsoleTest):
         self.see_no(DIALOG)
         self.assertNotIn("unlucky", names("image"))
 
+    def test_a_node_that_has_gone_back_to_an_earlier_release_gets_no_preview(self):
+        skerry("image create spared 1M")
+        self.go("images/spared")
+        self.amend_replies("session", level=None)
+        self.driver.execute_script("""
+            const fetch = window.fetch;
+            window.fetch = (url, options) => fetch(url.replace('preview=true', ''), options);""")
+        self.click("Delete", HEADER)
+        self.wait(lambda: self.texts(WARNING) or "spared" not in names("image"), "the warning")
+        self.assertIn("spared", names("image"))
+        self.confirm("spared")
+        self.see_no(DIALOG)
+        self.assertNotIn("spared", names("image"))
+
     def test_a_file_with_data_is_not_added_as_a_disk(self):
         self.expected_errors = ["status of 428"]
         path, data = DIR / "precious", bytes(1 << 20) + b"precious"

@@ -10,6 +10,8 @@ import { redraw } from './dom.js';
 
 export const ROLES = ['metrics', 'viewer', 'operator', 'admin'];
 const PREVIEW_MS = 15_000;
+const LEVEL_PREVIEWS = 6;
+const UNKNOWN_LOSS = { loss: 'this may destroy data: the cluster cannot tell until every node is upgraded', confirm: '' };
 const INVALID_TOKEN = { code: 'wrong_token', message: 'This token is not valid', why: 'It is mistyped, expired or revoked.' };
 
 export const session = {
@@ -91,11 +93,16 @@ function operationOf(route) {
 export const hasPreview = route => operationOf(route).parameters?.some(({ name }) => name === 'preview') ?? false;
 
 /**
- * Asks what a request would destroy, and changes nothing.
+ * Asks what a request would destroy, and changes nothing. Until an upgrade has ended, the request could reach a node of an earlier
+ * release, which would carry it out.
  * @type {(route: Route, params: Params, body?: object | string) => Promise<api.Preview>}
  */
-export const preview = (route, params, body) => /** @type {Promise<api.Preview>} */ (
-  request(route, { ...params, preview: true }, { body, signal: AbortSignal.timeout(PREVIEW_MS) }));
+export async function preview(route, params, body) {
+  const signal = AbortSignal.timeout(PREVIEW_MS);
+  const { level = 0 } = await request('GET session', {}, { signal });
+  if (level < LEVEL_PREVIEWS) return UNKNOWN_LOSS;
+  return /** @type {Promise<api.Preview>} */ (request(route, { ...params, preview: true }, { body, signal }));
+}
 
 /**
  * Whether the user's role and scope allow a request, according to the node's own description of its API.

@@ -137,7 +137,7 @@ class Form {
     const { action } = this;
     if (hasPreview(action.route) && !this.preview && !await this.askForPreview()) return;
     const { values } = this;
-    const params = { ...paramsOf(action, values), ...this.preview && { confirm: this.preview.confirm } };
+    const params = { ...paramsOf(action, values), ...this.preview?.confirm && { confirm: this.preview.confirm } };
     this.update({ isSending: true, problem: null });
     if (this.needsName) pause();
     try {
