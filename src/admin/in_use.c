@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "admin/body.h"
 #include "meta/level.h"
+#include "meta/map/map_writer.h"
 
 /* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
 static const char *find_crowded_node(const json_t *clients)
@@ -164,17 +165,53 @@ static bool has_nbd_writer_on(const struct map *m, const struct map_image *i, co
     return false;
 }
 
+static bool is_connected(const struct map *m, const struct map_writer *w)
+{
+    uint32_t count;
+    const struct map_session *all = map_sessions_of(m, w->id >> 32, &count);
+
+    for (uint32_t n = 0; n < count; n++) {
+        const struct writer_key key = {writer_host(all[n].host, all[n].via), all[n].attachment};
+        if (all[n].mode != SESSION_READ_ONLY && writer_is_same(&key, &w->key))
+            return true;
+    }
+    return false;
+}
+
+/* A host that has written by name, and then lost its connection. NULL: there is none. */
+static const struct map_writer *find_disconnected_writer(const struct map *m,
+                                                         const struct map_image *i)
+{
+    uint32_t count;
+    const struct map_writer *all = map_writers_of(m, i->id, &count);
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (all[n].has_written && all[n].loss == WRITER_LOSS_NONE &&
+            strcmp(all[n].name, i->name) == 0 && !is_connected(m, &all[n]))
+            return &all[n];
+    }
+    return NULL;
+}
+
 bool image_has_nbd_writer(const struct map *m, const struct map_image *i)
 {
-    return has_nbd_writer_on(m, i, NULL);
+    return has_nbd_writer_on(m, i, NULL) || find_disconnected_writer(m, i) != NULL;
 }
 
 bool image_is_written_by_name(const struct map *m, const struct map_image *i, const json_t *clients,
                               char why[PROBLEM_TEXT_MAX])
 {
+    const struct map_writer *disconnected = find_disconnected_writer(m, i);
     const json_t *row;
     size_t n;
 
+    if (disconnected != NULL) {
+        char host[MAP_NQN_MAX];
+        map_writer_title(m, disconnected, host);
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "an NBD client on %.100s has opened it by name, has not closed it", host);
+        return true;
+    }
     json_array_foreach(clients, n, row)
     {
         const char *open = body_text_or_empty(row, "image");

@@ -15,7 +15,7 @@ bool image_is_in_use(const struct map *m, const struct map_image *i, enum sessio
                      const json_t *clients, char why[PROBLEM_TEXT_MAX]);
 
 /* Only clients of a node's NBD port look an image up again when they reconnect. Does one have it
- * open for writing? */
+ * open for writing, or has one lost its connection? */
 bool image_has_nbd_writer(const struct map *m, const struct map_image *i);
 /* Has such a client opened it by name, or is its node silent? `clients` is as above. */
 bool image_is_written_by_name(const struct map *m, const struct map_image *i, const json_t *clients,

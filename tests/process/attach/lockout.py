@@ -166,7 +166,8 @@ def a_renamed_image_lends_its_name_to_no_other():
     demo.cli("image create renamed 4M")
     Guest("renamed", A).write(b"a").lose_connection()
     wait_for(lambda: not demo.cli("client list renamed"))
-    demo.cli("image rename renamed aside")
+    assert "has_clients" in demo.cli("image rename renamed aside", fails=True)
+    demo.cli("image rename renamed aside --force")
     demo.cli("image create renamed 4M")
     assert is_refused("renamed", A) and Guest("aside", A).read() == b"a"
 
