@@ -97,6 +97,8 @@ static int try_move(struct convert *k, const struct map_note *note, struct probl
     const int result = convert_image(k, k->image, p);
     if (result <= 0 || k->is_open)
         return result;
+    if (k->left_for == REASON_CHANGED_MEANWHILE && convert_query_in_use(k, p) > 0)
+        return 1; /* a client has thawed it */
     if (k->left_for == REASON_HAS_CLONES)
         return refuse_original(p);
     return problem_set(p, PROBLEM_FAILED, "held_up", "%s", k->why_left);

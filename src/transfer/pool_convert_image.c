@@ -365,14 +365,23 @@ static int freeze_if_unused(struct convert *k, struct problem *p)
     return submit(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
 }
 
-/* Fences the epoch of the freeze, copies the last changes, and switches to the copy. The switch is
+/* Waits until no write from before the freeze can land. `epoch` is the one that the freeze began. */
+static int stop_writes(struct convert *k, uint32_t epoch, struct problem *p)
+{
+    const struct map_image frozen = {.id = k->image, .epoch = epoch};
+
+    return k->moves_to != 0 ? image_io_drain(&k->io, &frozen, p) /* rule 5 in apply_move.c */
+                            : image_io_fence(&k->io, k->image, epoch, p);
+}
+
+/* Stops earlier writes, copies the last changes, and switches to the copy. The switch is
  * refused unless the image has stayed frozen, so the copy has every acknowledged write (V4).
  * Returns as convert_image() does. */
 static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
 {
     struct meta_command command = {.kind = META_CONVERT_SWITCH};
 
-    if (image_io_fence(&k->io, k->image, epoch, p) < 0)
+    if (stop_writes(k, epoch, p) < 0)
         return -1;
     command.image_epoch = k->io.fence.epoch_next;
     if (copy_deltas(k, true, p) < 0)

@@ -170,6 +170,8 @@ static void conn_take_image(struct nbd_conn *c)
     c->handle = c->opened.handle;
     if (b->size != NULL)
         c->opened.terms.size = b->size(c->handle);
+    if (b->begin != NULL) /* the session may have thawed an image that was about to move */
+        c->opened.terms.is_read_only &= c->session.is_read_only;
     conn_tell_found(c, &c->opened);
     if (n->ask != NBD_ASK_TRANSMIT) { /* it has lost its right just now */
         n->ask = NBD_ASK_CLOSE;

@@ -13,6 +13,9 @@
  *    image.
  * 3. If the destination loses data, the copy starts over.
  * 4. A switch deletes the image's internal snapshots, so it waits while a backup reads one.
+ * 5. A switch yields to a client that opens the image, such as a guest whose gateway has restarted:
+ *    its session thaws the image. So the worker only drains the epochs before its freeze. A fence
+ *    that came after a thaw would lock that guest out.
  */
 
 #include <errno.h>

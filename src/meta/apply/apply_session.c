@@ -147,6 +147,19 @@ static bool record_load(struct meta_state *s, const struct meta_command *c, stru
     return true;
 }
 
+/* The client sees its record and the thaw in one map (rule 5 in apply_move.c). */
+static void thaw_if_moving(struct meta_state *s, uint64_t image)
+{
+    struct map_note note;
+    struct map_image i;
+
+    if (!state_note_get(s, image, &note) || note.move.pool == 0 || note.frozen == 0 ||
+        !state_image_get(s, image, &i) || !RULE(move_yields_to_client))
+        return;
+    apply_convert_thaw(s, &i);
+    state_image_put(s, &i);
+}
+
 void apply_session_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_session_set *a = &c->session_set;
@@ -180,6 +193,7 @@ void apply_session_set(struct meta_state *s, const struct meta_command *c, struc
     t.is_dirty = a->is_dirty;
     state_session_put(s, &t);
     apply_writer_stop_if_locked_out(s, &t);
+    thaw_if_moving(s, i.id);
     r->id = t.id;
 }
 

@@ -2,6 +2,8 @@
 
 import contextlib
 import errno
+import http.client
+import json
 import os
 import pathlib
 import socket
@@ -170,6 +172,37 @@ def a_renamed_image_lends_its_name_to_no_other():
     demo.cli("image rename renamed aside --force")
     demo.cli("image create renamed 4M")
     assert is_refused("renamed", A) and Guest("aside", A).read() == b"a"
+
+
+@scenario
+def a_guest_that_reconnects_during_a_switch_can_write():
+    def get(path):
+        api.request("GET", f"/api/v1/{path}")
+        return json.load(api.getresponse())
+
+    def show():
+        return get("images/switching?usage=false")
+
+    api = http.client.HTTPConnection("localhost")
+    api.sock = cleanup.enter_context(socket.socket(socket.AF_UNIX))
+    api.sock.connect(demo.nodes[0]["admin"])
+    demo.cli("pool create other --pgs 8")
+    demo.cli("image create switching 24M")
+    guest = Guest("switching", A)
+    guest.nbd.pwrite(b"0" * (24 << 20), 0)
+    demo.cli("image move switching --pool other --background")
+    while not get("snapshots?image=switching&usage=false"):
+        time.sleep(0.002)
+    guest.nbd.pwrite(b"a" * (6 << 20), 0)  # copying this prolongs the freeze, which may still be missed
+    guest.lose_connection()
+    while not (image := show())["read_only"] and image["move"]:
+        assert image["move"]["state"] != "held_up", image
+    guest = Guest("switching", A)
+    assert guest.read() == b"a" and guest.write(b"b").read() == b"b"
+    wait_for(lambda: (show()["move"] or {"state": "waiting"})["state"] == "waiting")
+    guest.write(b"c").quit()
+    wait_for(lambda: show()["pool"] == "other")
+    assert not lockouts("switching") and Guest("switching", A).read() == b"c"
 
 
 @scenario

@@ -187,6 +187,28 @@ static void a_cancelled_move_leaves_nothing_and_stops_its_worker(void **arg)
     assert_int_equal(switch_over(w, ticket), -ECANCELED);
 }
 
+static void a_client_that_opens_the_image_in_its_switch_can_write(void **arg)
+{
+    struct world *w = *arg;
+    const uint64_t ticket = begin_move(w);
+
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_CLIENT_ADD, .join_id = {9}}), 0);
+    const uint64_t client = w->result.id;
+    assert_int_equal(freeze(w), 0);
+    const struct map_image frozen = image(w, "vm");
+    const struct meta_command open = {.kind = META_SESSION_SET,
+                                      .session_set = {client, 1, frozen.id, .node = 1}};
+    const struct meta_command close = {.kind = META_SESSION_END,
+                                       .session_end = {client, 1, frozen.id}};
+    assert_int_equal(apply(w, &open), 0);
+    assert_false(image(w, "vm").read_only);
+    assert_int_equal(image(w, "vm").epoch, frozen.epoch);
+    assert_int_equal(apply(w, &close), 0);
+    assert_int_equal(switch_over(w, ticket), -ESTALE);
+    assert_int_equal(freeze(w), 0);
+    assert_int_equal(switch_over(w, ticket), 0);
+}
+
 static void a_repeated_order_keeps_the_copy_and_is_due_again(void **arg)
 {
     struct world *w = *arg;
@@ -370,6 +392,7 @@ int main(void)
         TEST(a_moved_image_keeps_its_ref_snapshots_and_settings),
         TEST(moved_snapshots_keep_their_lineages),
         TEST(a_cancelled_move_leaves_nothing_and_stops_its_worker),
+        TEST(a_client_that_opens_the_image_in_its_switch_can_write),
         TEST(a_repeated_order_keeps_the_copy_and_is_due_again),
         TEST(a_move_ends_when_its_image_goes_to_the_trash),
         TEST(the_snapshots_of_a_move_neither_prevent_nor_survive_a_deletion),
