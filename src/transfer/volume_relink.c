@@ -139,7 +139,10 @@ static int shard_relink(struct relink *r, uint32_t shard, struct problem *p)
 int volume_relink(struct image_io *io, struct problem *p)
 {
     const struct client_net *net = &io->way.net;
-    const struct volumes_config config = {.loop = io->loop, .net = net->net, .client = net->client};
+    const struct volumes_config config = {.loop = io->loop,
+                                          .net = net->net,
+                                          .client = net->client,
+                                          .meta = meta_remote_access(net->remote)};
     struct relink *r = mem_zalloc(sizeof(*r));
     struct s3_volumes all;
     int result = image_io_look(io, p);

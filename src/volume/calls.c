@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "meta/level.h"
 #include "volume/account.h"
 #include "volume/snapdir.h"
 #include "volume/wire.h"
@@ -196,6 +197,9 @@ static void call_send(struct call *c, uint32_t owner)
 
     if (pub->write != 0)
         head.age_ms = conn_age_ms(v, pub->conn_ns);
+    head.needs_proof = head.level >= META_LEVEL_FRESH_READS &&
+                       meta_map_is_in_doubt(v->config.meta, loop_turn_ns(v->loop)) &&
+                       RULE(proof_in_doubt);
     volumes_head_put(c->body, &head);
     rpc_call_clear(&c->rpc);
     c->rpc.to = net_endpoint_make(NET_VOLUMES, owner);

@@ -584,7 +584,7 @@ void db_see_new_epoch(struct db *db)
 /* A paused machine's clock may stand still, and its own gateways have not heard of a new owner (V3). */
 static bool db_lease_serves(const struct db *db, const struct db_request *r)
 {
-    return db->lease_ns > 0 && (!r->is_local || !RULE(proof_for_local_request));
+    return db->lease_ns > 0 && (!r->needs_proof || !RULE(proof_for_local_request));
 }
 
 /* Whether ownership has been proved since each of those came that the lease cannot answer (V21). */

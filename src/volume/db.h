@@ -43,7 +43,7 @@ struct db_request {
     bool asks_to_cut;            /* as in fs.h */
     uint64_t may_cut;
     struct slice request; /* fs_request_encode() or bucket_request_encode() */
-    bool is_local;        /* from a gateway of the owner's node */
+    bool needs_proof;     /* its gateway may not know of a later owner */
     bool may_park;
     struct vfs_attempt attempt; /* if it has missed something, it is parked, and has no result */
     /* Valid after db_execute(). */

@@ -1430,7 +1430,7 @@ void owners_handle(struct owners *o, struct rpc_request *rpc)
                .changes = head.changes,
                .ticket = head.ticket,
                .asks_to_cut = true,
-               .is_local = rpc->from_node == o->config.node,
+               .needs_proof = head.needs_proof || rpc->from_node == o->config.node,
                .request = {(const uint8_t *)rpc->body.base + VOLUMES_HEAD,
                            rpc->body.len - VOLUMES_HEAD}},
     };

@@ -121,6 +121,8 @@ static const struct mutant_case cases[] = {
          TEST(test_meta_follow, an_answer_confirms_the_map_from_when_it_was_requested)),
     CASE("no_near_only_for_writer", "C17", "a handle that has never written reads local replicas",
          TEST(test_client_near, only_the_handle_that_has_written_reads_the_local_replica)),
+    CASE("no_proof_in_doubt", "V3", "a paused owner answers a node that follows its maps",
+         TEST(test_volume_owner, the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt)),
     CASE("no_proof_for_local_request", "V3", "a paused owner answers its own node under its lease",
          .set = {"suspension=1", "files=1"}, .seed = 1),
     CASE("no_proof_of_life", "N6", "a crashed host's queued write replaces a newer one",

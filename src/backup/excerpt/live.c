@@ -12,8 +12,10 @@ enum { CALL_MS = 60000, WAIT_MS = 100 };
 struct live *live_open(struct worker *w)
 {
     const struct client_net *net = &w->io.way.net;
-    const struct volumes_config config = {
-        .loop = w->io.loop, .net = net->net, .client = net->client};
+    const struct volumes_config config = {.loop = w->io.loop,
+                                          .net = net->net,
+                                          .client = net->client,
+                                          .meta = meta_remote_access(net->remote)};
     struct live *l = mem_zalloc(sizeof(*l));
 
     l->w = w;

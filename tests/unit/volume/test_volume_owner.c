@@ -1294,6 +1294,22 @@ static void look_ups_share_one_read_from_level_3_on(void **state)
     }
 }
 
+static void the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt(void **state)
+{
+    (void)state;
+    for (uint32_t level = META_LEVEL_FRESH_READS - 1; level <= META_LEVEL_FRESH_READS; level++) {
+        struct world *w = world_create_at(level);
+        assert_int_equal(make_folder(w, "one"), 0);
+        world_pass(w, 100);
+        w->parties[GATEWAY].meta.map_doubt_ns = 1;
+        w->reads = 0;
+        for (int i = 0; i < 20; i++)
+            assert_int_equal(root_links(w), 3);
+        assert_int_equal(w->reads, level == META_LEVEL_FRESH_READS ? 20 : 1);
+        world_free(w);
+    }
+}
+
 static void a_lease_ends_before_the_next_owner_serves(void **state)
 {
     (void)state;
@@ -1626,6 +1642,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(look_ups_share_one_read_from_level_3_on),
+        cmocka_unit_test(the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt),
         cmocka_unit_test(a_lease_ends_before_the_next_owner_serves),
         cmocka_unit_test(late_inline_bytes_undo_nothing),
         cmocka_unit_test(a_write_that_a_spill_may_have_wiped_is_done_again),
