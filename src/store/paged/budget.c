@@ -12,7 +12,8 @@ enum {
     TRICKLE_NS = 100 * 1000 * 1000,
     TRICKLE_RECORDS = 512, /* that any generation may reach in this way */
     RING_SPARE_PARTS = 4,  /* a checkpoint is also due with one part of the ring's slack left */
-    /* For both generations: the log may take 45 % of the budget, and have a record for each kilobyte of it. */
+    /* For both generations: the log may take 45 % of the budget, and have a record for each kilobyte of it.
+     * A longer log would lower write amplification slightly, but a start could then read more than the budget. */
     LOG_PERCENT = 45,
     BYTES_PER_RECORD = 1000,
     LOG_BLOCKS_MIN = 32,

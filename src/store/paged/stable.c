@@ -6,6 +6,9 @@
 #include "store/internal.h"
 #include "store/paged/note.h"
 
+/* Each record names the cluster's history. So `skerry recover`, which begins another one,
+ * invalidates all stable versions without writing to any disk. */
+
 enum { SHEET_ROWS = 62, SHEETS_MAX = PG_INDEX_MAX / SHEET_ROWS + 1 };
 
 struct stable_row {
