@@ -5,7 +5,8 @@
  * For each object, it reads the newest replica on a disk that was in sync with its placement group,
  * according to the state in a node directory. If no such disk is given, it reads the newest replica
  * on any disk. For an erasure-coded object with k data shards, it reads the newest version that k
- * shards have, as peering would decide.
+ * shards have, as peering would decide. One run takes at most 63 disks, and those must have the k
+ * shards.
  */
 
 #include "cli/offline/store_cmd.h"

@@ -29,7 +29,8 @@
  *
  * If a queued object finds no long runs, the queue waits while one pass like an HDD's clears some
  * groups (defrag_clear.h). If that is not possible, the task *stalls*: it rests, no read wakes it,
- * and it tries the queue again each minute.
+ * and it tries the queue again each minute. Scrub and the recovery of replicas queue nothing, but an
+ * EC rebuild queues the shards that it reads.
  *
  * The index points to the new slots only after their data was read back, and only if the object has
  * not changed since it was read (rule S13 in ../README.md). So no read waits for a move, and a
@@ -174,7 +175,7 @@ static uint64_t defrag_daily_bytes(const struct store *s)
     return (size > least ? size : least) / 100 * s->defrag_wear_percent;
 }
 
-/* The allowance refills evenly, up to that of one day. */
+/* The allowance refills evenly, up to that of one day. It is not stored, so a restart refills it. */
 static uint64_t defrag_worn_bytes(const struct store *s)
 {
     const struct defrag *d = s->defrag;
@@ -503,7 +504,8 @@ static bool defrag_copy_is_on_disk(const struct defrag *d)
     return true;
 }
 
-/* A disk may acknowledge a write and drop it, and the old slots may hold the only replica. */
+/* A disk may acknowledge a write and drop it, and the old slots may hold the only replica. This
+ * check is not a proof, since the drive's cache may serve the read. */
 static void defrag_read_back(struct defrag *d)
 {
     if (!defrag_copy_is_on_disk(d)) {

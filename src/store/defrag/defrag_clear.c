@@ -2,6 +2,8 @@
 
 #include "store/defrag/defrag_plan.h"
 
+/* Clearing works until a disk is about 98 % full. On one of a few hundred MiB, it stops earlier. */
+
 enum {
     RUN_STAYS = 8,     /* blocks */
     RUN_LONG = 16,     /* free slots: an object in such runs does not count as scattered */

@@ -2,6 +2,9 @@
 
 #include "store/index/lookup.h"
 
+/* A slot can pass from one layer to another because its checksum is seeded with the root image, and
+ * its encryption with the slot. A crash while layers are linked leaves both whole and writable. */
+
 /* Of live_limit. Links end with deletions, which may queue behind a write that waits for the ring. */
 enum { LINKED_PART = 16 };
 

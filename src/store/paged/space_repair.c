@@ -19,6 +19,10 @@
  * every tree since the repair began, so the walk finds them. Nothing is stored before the
  * checkpoint that writes the drafts. The allocator is not changed: slots that it counts as used
  * only because their row was unreadable become free at the next startup.
+ *
+ * The drafts are stored only if they have exactly the data slots that the counters miss. So a row
+ * that also covers objects of a lost index page waits for a rebuild. If another row was unreadable
+ * only at startup, no row can be repaired until the next restart.
  */
 
 enum {

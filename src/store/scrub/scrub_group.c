@@ -94,6 +94,7 @@ static void check_begin_attempt(struct group_check *c)
     c->next = c->count = c->careful_end = 0;
     c->attempts++;
     c->is_written = false;
+    /* The sum of second checksums is compared only if every block of the group has one. */
     c->has_crcs2 = sums->expected.slots_without_crc2 == 0;
 }
 
