@@ -1,6 +1,9 @@
 /*
  * A holder's ranges are disjoint and sorted by their last byte, so one seek finds those that overlap a
  * given range. Triggers keep the counts, and delete what belongs to a deleted holder.
+ *
+ * `lock_fence` has the files on which a lock was revoked. `lock_statd` has each NFSv3 client and
+ * node to which its statd has confirmed its boot.
  */
 
 #include "volume/fs/lock_rows.h"

@@ -4,6 +4,7 @@
  * A WRITE is judged before its bytes are written, and counted afterwards. In between it has a
  * reservation, or all WRITEs in flight would be promised the same free space. Reservations are in
  * memory and may be lost, so a volume can exceed its size by the WRITEs that are in flight then.
+ * It can also exceed it when more than FS_RESERVATIONS_MAX are in flight.
  */
 
 #include "volume/fs/internal.h"
