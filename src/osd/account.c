@@ -16,6 +16,9 @@
  * A write cannot be taken back once it has a version, so a timeout would detect a stall too late.
  * Instead, a member has to keep proving that it acknowledges promptly. A wrong guess costs a client
  * one retry.
+ *
+ * Writes that arrive within PROOF_MS of a hung member's last acknowledgement may still fill the
+ * primary's buffers, until that member leaves or is marked down.
  */
 
 enum {

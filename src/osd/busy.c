@@ -3,6 +3,12 @@
 #include "meta/level.h"
 #include "osd/pg.h"
 
+/*
+ * A disk that crawls is failing, and not busy. While writes wait, only they count as progress,
+ * because a frozen file system still reads. A hang is reported because a member with a log device
+ * still acknowledges the writes that need no read.
+ */
+
 enum {
     QUEUE_MIN = 8, /* operations at the disk; one write alone has fewer */
     /* A sound HDD completes so many operations in this time, even if each needs a long seek. */

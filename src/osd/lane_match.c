@@ -6,6 +6,11 @@
 #include "meta/level.h"
 #include "osd/recovery/session.h"
 
+/*
+ * Equal replicas may seem to differ if a disk has several PGs of one lane, since their sums are
+ * added together. From 8,192 PGs on, each PG is a single lane.
+ */
+
 enum { ROUNDS = 8, ROUND_PAUSE_MS = 100 }; /* of OSD_MATCH_EVER */
 
 bool osd_has_sums(const struct osd_pg *pg)

@@ -1,6 +1,11 @@
 /*
  * Works out how much space this OSD's disk has left for new data, by the tiers of space.h, and
  * reports its space and usage to primaries and nodes (R13 in docs/design/DESIGN.md).
+ *
+ * Every node polls every disk's usage once a second. With 25,000 images and snapshots, each reply
+ * occupies the OSD for 4 to 20 ms. A reply covers 32 pools, so `df` under-reports some if the disk
+ * holds more. A quota lags by 2 s more for each unresponsive disk, and new data may be refused for
+ * a second after space was freed.
  */
 
 #include "osd/pg.h"

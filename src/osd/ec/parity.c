@@ -19,6 +19,10 @@
  *
  * The check locks nothing: each request names a version, and a shard with another version returns
  * nothing.
+ *
+ * So an object that is being written whenever its turn comes is never verified. A PG may miss its
+ * turn if it has only k shards, or another primary, for 1 % of the period. With two wrong blocks in
+ * one object, the check may blame the wrong shard.
  */
 
 enum { LOOKS_MAX = 4, PAUSE_MS_MIN = 2, AGAIN_MS = 500, CATCH_UP_MS = 200, PATIENCE_PERCENT = 1 };

@@ -17,6 +17,9 @@
  * old data that it replaces, and send the parity shards a delta (E7). Every shard then prepares the
  * new version (E3), with the blocks that change on it, or with none. If a row is new in its
  * snapshot layer, all shards get it.
+ *
+ * A write of two or three blocks across a 16 KiB boundary fails if a row between theirs is lost.
+ * Each of its blocks can be written separately.
  */
 
 /* Writes that wait for a member keep their rows. So stalled PGs share half of the memory (account.c), and clients leave

@@ -9,6 +9,10 @@
  *   other OSD may know them.
  * - It left earlier, and has objects there, which may be outdated. It stays out until the primary
  *   is repaired, or the loss is accepted.
+ *
+ * In the second case, the joiner waits up to an hour for replicas that are down. If the PG needs it
+ * to reach min_size, all of the PG's I/O waits that long. The third case also arises if the newer
+ * writes went to another PG that shared the lost page.
  */
 
 #include "osd/recovery/session.h"

@@ -10,6 +10,9 @@
  * An object that fewer than k shards hold cannot be computed for a returner, which gets stand-ins
  * (unreadable blocks) for it. missed.c looks after those, and held.c after the versions that were
  * in flight.
+ *
+ * A write counts as missed if it was in flight when the second disk went down, or less than a
+ * second before.
  */
 
 #include "osd/recovery/recovery.h"

@@ -19,6 +19,11 @@
  *
  * Only efficiency depends on the order of the joiner's list: an object that is in one list alone is
  * copied, or looked up in our store.
+ *
+ * An interruption costs a joiner with a stale row a new listing from the start, though no copy is
+ * repeated. So timeouts and broken connections end the session only after PATIENCE_S without
+ * progress. An object whose push or write is late is copied again, and so is whatever is written
+ * until the joiner responds, so that clients do not wait for it.
  */
 
 #include "osd/recovery/session.h"

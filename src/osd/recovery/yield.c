@@ -5,6 +5,10 @@
  * Copying an object loads the primary, the recovering OSD and, with erasure coding, other members.
  * Any of them may be the one that has clients. Members report that with their leases, and the
  * recovering OSD in its reply to each object that it is sent.
+ *
+ * A disk has clients if it gets four or more reads or writes a second. A client that sends few
+ * requests meets recovery's turns at random, so `recovery.slowdown` does not limit its mean
+ * latency.
  */
 
 #include "osd/recovery/session.h"

@@ -3,6 +3,11 @@
 #include "osd/listed.h"
 #include "osd/scrub/scrub.h"
 
+/*
+ * If the comparison ends in a tie, the new replica matches the primary. So an object that only the
+ * departing disk has is dropped.
+ */
+
 enum { PATIENCE_S = 15 }; /* a copy that cannot be mended may be why the PG has to move */
 
 /* One that stays, if possible: the disk that is to leave may be a bad one. */

@@ -8,6 +8,11 @@
  *
  * No lock is needed. We refuse writes to an unknown object, so none is acknowledged during the
  * pass, which ends with the PG's epoch.
+ *
+ * A PG's ranges are resolved together, so ranges that no member knows stay until the images of all
+ * of them are deleted. A range that some member knows is repaired even then, which brings back its
+ * tombstones. After PASSES_BEFORE_GIVING_UP failed passes, stand-ins are accepted for bad blocks.
+ * The in-sync set does not change, so no OSD drops a good copy because of that.
  */
 
 #include "osd/scrub/scrub.h"

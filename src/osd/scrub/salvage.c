@@ -19,6 +19,9 @@
  * stand-in for each block that nobody has (store/lost.h). But once the in-sync set is complete, all
  * other OSDs drop their data of the PG. So every OSD is asked first, and a block is not given up
  * while one has it in another version with the same checksum: that may be the last good copy.
+ *
+ * Reads do not try a former member that has been down for an hour, or if no disk is available to
+ * replace it.
  */
 
 bool osd_salvage_is_known(const struct osd_pg *pg)
