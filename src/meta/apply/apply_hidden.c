@@ -11,6 +11,9 @@
  *    as a clone.
  * 3. Nothing merges into its first layer: only a root (an image that is not a clone) may have that
  *    layer as its head.
+ *
+ * The command that removes a hidden parent's last user removes the parent too, so no collector can
+ * fall behind.
  */
 
 #include <errno.h>

@@ -1,6 +1,9 @@
 /*
  * Commands about settings, which are named text values for the whole cluster, and about the log of
  * recent events.
+ *
+ * Events are recorded after the fact, by the leader or by the node that handled the change. An
+ * ongoing event has a name, so two leaders cannot record it twice.
  */
 
 #include <errno.h>

@@ -1,4 +1,9 @@
-/* Turns the map into the planner's input: each pool's OSDs and rule, and where its PGs are (plan.h). */
+/*
+ * Turns the map into the planner's input: each pool's OSDs and rule, and where its PGs are (plan.h).
+ *
+ * The amount that a change is said to move includes moves that are under way, and assumes that the
+ * pool's PGs are of equal size.
+ */
 
 #include "meta/leader/plan.h"
 
