@@ -22,6 +22,9 @@
  * Parts for a *silent* PG, one that has left a part unanswered, have a separate window, which may
  * shrink to one part. So a stuck PG delays no other PG, and one that is merely slow is still
  * throttled. The queue of that window alternates between PGs, and the usual queue between images.
+ *
+ * Below about 256 KB/s between a client and a primary, a deep queue is mistaken for a hung disk,
+ * and requests are resent.
  */
 
 enum {

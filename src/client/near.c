@@ -20,6 +20,8 @@
  * Only a handle that has itself taken the lease reads this way. If our machine is paused with its
  * clock, the lease may move unnoticed, and other handles must then see the new holder's data. For
  * the same reason they ask a primary on our own node to renew its read leases first (osd/fresh.h).
+ *
+ * A client host has no location, and so always reads from the primary.
  */
 
 enum {
