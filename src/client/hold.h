@@ -50,7 +50,8 @@ struct hold_writer {
     bool has_returned;         /* the row names another client, and has to name ours */
     bool has_left;             /* the row has to end, once no session writes */
     bool was_cut_off;          /* a session that wrote has ended, and its user may reconnect */
-    uint64_t asked_revision;   /* of the map that lacked the row when it was last restored */
+    bool is_gone;              /* its last session has ended in order */
+    uint64_t asked_revision;   /* of the map by which the row was last restored or ended */
     struct meta_result answer; /* to the last report */
 };
 

@@ -102,7 +102,12 @@ static bool has_written(const struct client_session *s)
 
 static bool is_alone(const struct client_session *s)
 {
-    return s->link.next == s->link.prev;
+    list_for_each (pos, &s->hold->sessions) {
+        const struct client_session *other = container_of(pos, struct client_session, link);
+        if (other != s && other->state != SESSION_RELEASING)
+            return false;
+    }
+    return true;
 }
 
 void writer_see_open(struct client_session *s)
@@ -110,6 +115,7 @@ void writer_see_open(struct client_session *s)
     struct client_hold *h = s->hold;
     const struct map_writer *w = row_of(h);
 
+    h->writer.is_gone = false;
     if (h->key.via != SESSION_VIA_TOOL)
         client_handle_set_writer(s->handle, writer_host(h->key.host, h->key.via));
     if (s->config.is_by_name && (h->writer.name[0] == '\0' || is_alone(s)))
@@ -137,6 +143,7 @@ void writer_see_close(struct client_session *s)
     else if (w->was_cut_off || !is_alone(s))
         return;
     w->has_left = is_orderly && is_tracked(s->hold) && (has_written(s) || row_of(s->hold) != NULL);
+    w->is_gone = is_orderly && is_alone(s);
 }
 
 /* ---- Reports ---- */
@@ -164,19 +171,33 @@ bool writer_is_recorded(const struct client_hold *h)
     return w != NULL && w->has_written && (i->many_writers || w->client == h->client->id);
 }
 
-/* It is tried once for each map, since only a newer one can explain a refusal. */
-static bool must_restore(const struct client_hold *h)
+/* A row is corrected once for each map, since only a newer one can explain a refusal. */
+static bool has_newer_map(const struct client_hold *h)
 {
     const uint64_t revision = h->client->map->revision;
 
-    return !writer_is_recorded(h) && revision > h->writer.asked_revision &&
-           revision >= h->writer.answer.revision && writing_session(h, true) != NULL &&
+    return revision > h->writer.asked_revision && revision >= h->writer.answer.revision;
+}
+
+static bool must_restore(const struct client_hold *h)
+{
+    return !writer_is_recorded(h) && has_newer_map(h) && writing_session(h, true) != NULL &&
            RULE(writer_restored);
+}
+
+/* A deletion or rename that overtakes the end of our record takes the host for a reader (W4). */
+static bool has_late_name(const struct client_hold *h)
+{
+    const struct map_writer *w = h->writer.is_gone ? row_of(h) : NULL;
+
+    return w != NULL && !w->has_written && w->client == h->client->id && has_newer_map(h) &&
+           RULE(leaving_ends_late_name);
 }
 
 static bool must_leave(const struct client_hold *h)
 {
-    return h->writer.has_left && writing_session(h, false) == NULL && RULE(leaving_ends_row);
+    return (h->writer.has_left || has_late_name(h)) && writing_session(h, false) == NULL &&
+           RULE(leaving_ends_row);
 }
 
 bool writer_is_due(const struct client_hold *h)
@@ -200,6 +221,7 @@ struct meta_command writer_command(struct client_hold *h)
     } else if (must_leave(h)) {
         report.news = META_WRITER_LEFT;
         h->writer.has_left = false;
+        h->writer.asked_revision = h->client->map->revision;
     } else {
         report.news = META_WRITER_WRITES;
         report.epoch = writing_session(h, true)->handle->epoch;

@@ -478,6 +478,8 @@ static const struct mutant_case cases[] = {
          TEST(test_client_session, the_state_refuses_the_lease_to_a_locked_out_host)),
     CASE("no_leaving_ends_row", "W3", "a guest cannot migrate back",
          TEST(test_client_session, a_guest_migrates_there_and_back_without_an_operator)),
+    CASE("no_leaving_ends_late_name", "W4", "a host that left in order is refused the next image",
+         TEST(test_client_session, a_host_that_leaves_during_a_deletion_keeps_no_name)),
     CASE("lost_connection_leaves", "W3", "a lost connection counts as an orderly end",
          TEST(test_client_session, a_host_that_was_away_when_it_lost_the_image_stays_out)),
     CASE("no_row_follows_host", "W3", "a host cannot leave through its new gateway",

@@ -153,12 +153,27 @@ void apply_writers_lock_out(struct meta_state *s, uint64_t image, enum writer_lo
     lock_out(s, image, NULL, loss, time_ms);
 }
 
+/* The oldest rows are forgotten first, and a name is at risk only from the time that it is lost. */
+static void renew_rows(struct meta_state *s, uint64_t image, uint64_t time_ms)
+{
+    uint32_t count;
+    struct map_writer *all = state_writers_of(s, image, &count);
+
+    for (uint32_t n = 0; n < count; n++) {
+        all[n].since_ms = time_ms;
+        if (all[n].loss == WRITER_LOSS_NONE)
+            state_writer_put(s, &all[n]);
+    }
+    free(all);
+}
+
 void apply_writers_keep_name(struct meta_state *s, const struct map_image *i, uint64_t time_ms)
 {
     uint32_t count;
 
     if (!keeps_writers(s) || !map_image_is_device(i) || !RULE(readers_keep_name))
         return;
+    renew_rows(s, i->id, time_ms);
     struct map_session *all = state_sessions_of(s, i->id, SESSION_READ_ONLY, &count);
     for (uint32_t n = 0; n < count; n++) {
         struct map_writer reader = {

@@ -961,6 +961,39 @@ static void a_host_gets_no_other_image_of_the_same_name(void **state)
     assert_int_equal(writer_rows(), 0);
 }
 
+static void a_host_that_leaves_during_a_deletion_keeps_no_name(void **state)
+{
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    a->session.exit = SESSION_EXIT_ORDERLY;
+    client_session_close(&a->session);
+    while (writer_rows() > 0)
+        run(STEP_MS);
+    assert_int_equal(records(), 1);
+    assert_int_equal(operate(META_IMAGE_DELETE, 0), 0);
+    assert_int_equal(image_create(&rig.state, "vm"), 0);
+    run(SETTLE_MS);
+    assert_false(is_refused(b, 7));
+}
+
+static void readers_that_leave_together_keep_no_name(void **state)
+{
+    static struct client_session second;
+
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    connect_from(a, &a->session, 7);
+    connect_from(a, &second, 7);
+    assert_int_equal(command(&rig.state, META_IMAGE_CHANGE, rig.image, "old"), 0);
+    run(SETTLE_MS);
+    assert_int_equal(writer_rows(), 1);
+    second.exit = SESSION_EXIT_ORDERLY;
+    client_session_close(&second);
+    leave(&a->session, SESSION_EXIT_ORDERLY);
+    assert_int_equal(writer_rows(), 0);
+}
+
 static void a_renamed_image_keeps_its_writer(void **state)
 {
     (void)state;
@@ -1037,6 +1070,27 @@ static void writer_rows_are_bounded(void **state)
             lease(image(&rig.state, "vm").id, a->client->id, host, "vm");
     }
     assert_int_equal(writer_rows(), META_ORPHAN_WRITERS_MAX + 16);
+}
+
+static void the_names_of_earlier_deletions_are_forgotten_first(void **state)
+{
+    struct meta_command deletion = {.kind = META_IMAGE_DELETE, .name = "brief", .time_ms = 1};
+
+    (void)state;
+    rig_open(META_LEVEL_LAST, 0);
+    write_from(a, &a->session, 7);
+    leave(&a->session, SESSION_EXIT_NONE);
+    for (uint32_t rows = 0; rows < META_ORPHAN_WRITERS_MAX; rows += 16) {
+        assert_int_equal(image_create(&rig.state, "brief"), 0);
+        for (uint32_t host = 1; host <= 16; host++)
+            lease(image(&rig.state, "brief").id, a->client->id, host, "brief");
+        assert_int_equal(apply(&rig.state, &deletion), 0);
+    }
+    deletion.name = "vm";
+    deletion.time_ms++;
+    assert_int_equal(apply(&rig.state, &deletion), 0);
+    assert_int_equal(image_create(&rig.state, "vm"), 0);
+    assert_true(is_refused(a, 7));
 }
 
 static void attach_shared(uint32_t node)
@@ -1168,11 +1222,14 @@ int main(void)
         TEST(an_idle_guest_leaves_through_its_new_gateway),
         TEST(a_reader_ends_no_lockout_of_its_host),
         TEST(a_host_gets_no_other_image_of_the_same_name),
+        TEST(a_host_that_leaves_during_a_deletion_keeps_no_name),
+        TEST(readers_that_leave_together_keep_no_name),
         TEST(a_renamed_image_keeps_its_writer),
         TEST(writers_from_before_the_upgrade_are_recorded),
         TEST(many_writers_lock_nobody_out_until_a_fence),
         TEST(the_state_refuses_the_lease_to_a_locked_out_host),
         TEST(writer_rows_are_bounded),
+        TEST(the_names_of_earlier_deletions_are_forgotten_first),
         TEST(attaching_a_host_again_lets_it_in),
         TEST(an_import_locks_out_only_other_hosts),
         TEST(an_old_mapping_that_writes_after_a_takeover_is_replaced),
