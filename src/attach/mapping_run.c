@@ -416,6 +416,48 @@ static void refuse(struct mapping *m)
     fail(m);
 }
 
+/* Returns another host that has written to the image and still has it open, or NULL. Attachments
+ * and the other policies of --writers have their own rules for a second host. */
+static const struct map_writer *other_writer(const struct mapping *m)
+{
+    const struct map *map = client_map(m->way.net.client);
+    const struct map_image *row = map_image(map, client_handle_id(m->handle));
+    const struct writer_key own = {.host = map_host_of_node(map, client_home(m->way.net.client))};
+    uint32_t count;
+    const struct map_session *all = map_sessions_of(map, row->id, &count);
+
+    if (row->is_closed || row->many_writers || row->one_host || row->read_only)
+        return NULL;
+    for (uint32_t n = 0; n < count; n++) {
+        const struct writer_key key = {.host = writer_host(all[n].host, all[n].via)};
+        const struct map_writer *w = map_writer(map, row->id, &key);
+        if (w != NULL && w->has_written && w->loss == WRITER_LOSS_NONE &&
+            all[n].mode != SESSION_READ_ONLY && !writer_is_same(&key, &own) &&
+            map_session_standing(map, &all[n]) == SESSION_LIVE)
+            return w;
+    }
+    return NULL;
+}
+
+/* A new device is refused while another host writes. Its file system would read metadata that is
+ * still changing, and then take the image over with writes that are based on it. */
+static bool refuse_second_host(struct mapping *m, enum access_right right)
+{
+    const bool is_new_writer = !m->may_resume && !m->record.is_read_only && right == ACCESS_WRITE;
+    const struct map_writer *other = is_new_writer ? other_writer(m) : NULL;
+    char host[MAP_NQN_MAX];
+
+    if (other == NULL)
+        return false;
+    map_writer_title(client_map(m->way.net.client), other, host);
+    problem_set(m->problem, PROBLEM_SAFETY, "in_use", "%.100s is writing to %.200s", host,
+                m->config->image);
+    problem_action(m->problem,
+                   "stop using it there; if that host has failed, run skerry image fence %.200s",
+                   m->config->image);
+    return true;
+}
+
 static void fail_as_missing(struct mapping *m)
 {
     if (m->record.ref[0] != '\0') {
@@ -504,9 +546,11 @@ static void step_finding(struct mapping *m, uint64_t now)
         atomic_store(&m->size, opened.terms.size);
         m->state = MAPPING_SERVING;
         m->due_ns = now;
-        if (right_of_host(&m->backend.base, opened.image, NULL) == ACCESS_NONE)
+        const enum access_right right = right_of_host(&m->backend.base, opened.image, NULL);
+        if (right == ACCESS_NONE)
             refuse(m);
-        else if ((m->config->is_vhost ? serve_vhost(m) : serve_nbd(m)) < 0)
+        else if (refuse_second_host(m, right) ||
+                 (m->config->is_vhost ? serve_vhost(m) : serve_nbd(m)) < 0)
             fail(m);
     } else if (found == -ENOENT && now >= m->map_ns + MISSING_MS * NS_PER_MS) {
         fail_as_missing(m);
@@ -527,10 +571,11 @@ static void warn_of_rival(const struct mapping *m)
     if (rival == NULL || m->record.is_read_only)
         return;
     map_ip_format(rival->host.ip, host);
-    log_warn("map",
-             "%s has mapped this image too, and a file system that both mount is corrupted (skerry "
-             "image set --writers one prevents that)",
-             host);
+    log_warn(
+        "map",
+        "%s has mapped this image too: unless a guest is migrating, unmap it on one host (skerry "
+        "image set --writers one prevents this)",
+        host);
 }
 
 /* Reports that the mapping is ready: in its record, on stdout, and to systemd. */

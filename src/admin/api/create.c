@@ -231,9 +231,9 @@ static const struct field create_fields[] = {
     {"name", FIELD_STRING, .is_required = true, .text = "the image's name"},
     {"size_bytes", FIELD_INTEGER, .is_required = true, .text = "a positive multiple of 512"},
     {POOL_FIELD},
-    {WRITERS_FIELD,
-     .text = "policy for a second host. turns: it takes over on its first write (default); one: it "
-             "is refused; many: both write, for cluster file systems"},
+    {WRITERS_FIELD, .text = "policy for a second host. turns (default): its first write locks the "
+                            "first host out; one: it "
+                            "is refused; many: both write, for cluster file systems"},
     {LABELS_FIELD, .value = "LABELS"},
     {EXIST_OK_FIELD},
     {DESCRIPTION_FIELD},

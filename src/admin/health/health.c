@@ -344,8 +344,8 @@ const struct health_code health_codes[] = {
      "Restart the writer on that host: the warning ends with its first write. If the host has "
      "rebooted or is lost, run `skerry image fence IMAGE`, which discards the data."},
     {"MAPPED_TWICE", STATUS_WARN,
-     "Several hosts have mapped the listed images read-write. They take the write lease from each "
-     "other, and corrupt a file system that both mount.",
+     "Several hosts have mapped the listed images read-write. The next one to write locks the "
+     "present writer out, and may act on outdated data that it has cached.",
      "An image was not unmapped before it was mapped elsewhere, which `--writers turns` allows.",
      "Find the hosts with `skerry client list IMAGE`, and unmap it on all but one. `skerry image "
      "set IMAGE --writers one` refuses a second host."},

@@ -187,9 +187,10 @@ static void print_fenced(const json_t *rows)
     json_array_foreach(rows, i, row)
     {
         if (json_is_true(json_object_get(row, "io_errors")))
-            printf("%s was fenced, rolled back or deleted: its user gets I/O errors until the "
-                   "mapping is restarted.\n",
-                   cli_text_of(row, "image"));
+            printf(
+                "%s was fenced, rolled back or deleted: its user gets I/O errors. Stop that user, "
+                "then unmap the image and map it again.\n",
+                cli_text_of(row, "image"));
     }
 }
 

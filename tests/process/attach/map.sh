@@ -17,6 +17,7 @@ for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "not whole"
 cli 1 image create vol 320M >/dev/null # mkfs.xfs wants 300 MB
 cli 1 image create other 32M >/dev/null
+cli 1 image create busy 32M >/dev/null
 cli 1 image create pve/disk 32M >/dev/null
 cli 1 image attach pve/disk n1 >/dev/null
 cli 1 image create "long-$(printf '%0123d' 0)" 32M >/dev/null
@@ -33,6 +34,12 @@ spawn c "$here/../guest.sh" --seconds 500 --files "$dir/files" --host "$dir/fifo
 guest=$pid
 exec 3<>"$dir/fifo/host.out" 4<>"$dir/fifo/host.in"
 
+has_writer() { cli 1 -o json client list "$1" | jq -e 'any(.writer)'; }
+keep_writing() { # IMAGE
+    spawn c qemu-io -f raw -c "write 0 4k" -c "sleep 500000" "nbd://$(addr 2):10809/$1" >/dev/null
+    until_true 20 has_writer "$1"
+}
+
 # What the guest asks for.
 { tail --pid="$guest" -f /dev/null && echo end >&3; } &
 while read -r what argument <&3 && [ "$what" != end ]; do
@@ -40,7 +47,8 @@ while read -r what argument <&3 && [ "$what" != end ]; do
     case $what in
     kill) kill_node "$argument" ;;
     back) back "$argument" && until_true 60 is_whole 1 || answer="not whole" ;;
-    fence) cli 1 image fence vol >/dev/null || answer="not fenced" ;;
+    write) keep_writing "$argument" || answer="not written" ;;
+    fence) cli 1 image fence "$argument" >/dev/null || answer="not fenced" ;;
     rename) cli 1 image rename pve/disk "$argument" >/dev/null || answer="not renamed" ;;
     enlarge) cli 1 image resize "$argument" 48M >/dev/null || answer="not resized" ;;
     take) cli 1 image attach "$argument" n2 --exclusive >/dev/null || answer="not taken over" ;;

@@ -32,6 +32,19 @@ serve() { # [IMAGE]
     server=$!
     until_true 60 grep -q "$image is /dev/nbd0" /tmp/out || fail "no device"
 }
+
+# ---- An image that another host writes to ----
+
+host write busy
+timeout 20 /x/ld.so --library-path /x/lib /x/bin/skerry --dir /x/node -o json map busy --foreground >/tmp/out 2>&1
+grep -q '"in_use"' /tmp/out || fail "a second host gets a device while the first one writes"
+host fence busy
+serve busy
+skerry unmap busy || fail "unmap after a failover"
+wait $server
+
+# ---- The first device ----
+
 begin=$(now)
 serve
 echo "mapped after $(($(now) - begin)) ms"
@@ -124,7 +137,7 @@ skerry mount vol /mnt --mkfs ext4 >/tmp/out 2>&1 && fail "an image with data beh
 grep -q 'vol is not empty' /tmp/out || fail "it does not say that the image has data"
 ! dmesg | grep -i 'I/O error' || fail "I/O errors"
 
-host fence
+host fence vol
 dd if=/tmp/file of=/dev/nbd0 bs=64k count=1 2>/tmp/dd # the kernel writes it later, and cannot
 skerry unmap vol >/tmp/out 2>&1 && fail "nobody hears of writes that were lost"
 grep -q 'did not reach the image' /tmp/out || fail "lost writes are called something else"
