@@ -34,7 +34,7 @@ void mutants_leave_out(uint32_t mutant);
 void mutants_print_tests(void);
 
 /* All of them that seeds catch, or the one that `o` names: `count` seeds each at most, from `from`
- * on. With `table` no seed is tried first, and the result is the table of README.md. */
+ * on. With `table` no seed is tried first, and the result is a table of how many each took. */
 int mutants_run(const struct run_options *o, uint64_t from, uint64_t count, uint32_t processes,
                 bool table);
 
