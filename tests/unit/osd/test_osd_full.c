@@ -258,6 +258,8 @@ static void delete_snapshots(void)
     for (const struct map *m; (m = client_map(w.client))->snapshots_count > 0; run_for(1))
         command((struct meta_command){.kind = META_SNAPSHOT_DELETE,
                                       .image = m->snapshots[m->snapshots_count - 1].id});
+    /* These nodes lack volume/shortage.c, which ends the wait for a lost disk in a full pool (L10). */
+    command((struct meta_command){.kind = META_POOL_SHORTAGE, .pool_shortage = {w.pool, true}});
     AWAIT(is_merged);
 }
 
