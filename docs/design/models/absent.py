@@ -9,13 +9,14 @@ the PG could still survive a fault, or the pool needed space.
 A write reaches all members at once. So this leaves out the write to shards that is in flight when one leaves (see L10).
 """
 
-from typing import Iterator, NamedTuple, Optional
+from typing import Iterator, NamedTuple, Optional, TypeVar
 
 from mutants import Violation, check_rules
 
 LOWER, UPPER = range(2)
 OLD, NEW = "old", "new"
 DEPARTURES_MAX = 3
+T = TypeVar("T")
 
 Disk = tuple[Optional[str], ...]  # the object in each layer
 
@@ -43,7 +44,7 @@ class World(NamedTuple):
         return [i for i in range(len(self.disks)) if i not in self.members and not self.is_inherited]
 
 
-def put(values: tuple, index: int, value: object) -> tuple:
+def put(values: tuple[T, ...], index: int, value: T) -> tuple[T, ...]:
     return values[:index] + (value,) + values[index + 1:]
 
 

@@ -116,6 +116,9 @@ static void a_silent_node_prevents_a_rename_only_if_it_serves_an_nbd_writer(void
     session.mode = SESSION_WRITING;
     session.via = SESSION_VIA_MAP;
     assert_false(image_has_nbd_writer(&map, &image));
+    map.clients = NULL;
+    map.sessions = NULL;
+    map.clients_count = map.sessions_count = 0;
     json_decref(clients);
 }
 

@@ -399,11 +399,12 @@ static void a_quota_spares_only_the_group_that_a_backup_is_reading(void **state)
 
 static void a_read_snapshot_goes_only_if_a_writer_would_fill_the_disks(void **state)
 {
-    struct map_image images[] = {{.id = 1, .pool = POOL, .pen = 7}, {.id = 2, .pool = POOL}};
-    struct map_snapshot snapshots[] = {{.id = 3, .image = 1, .name = "~read.8"},
-                                       {.id = 4, .image = 2, .name = "~read.9"}};
-    struct map_session session = {.id = 1ull << 32 | 1, .client = 7, .mode = SESSION_WRITING};
-    struct map_client writer = {.id = 7};
+    static struct map_image images[] = {{.id = 1, .pool = POOL, .pen = 7}, {.id = 2, .pool = POOL}};
+    static struct map_snapshot snapshots[] = {{.id = 3, .image = 1, .name = "~read.8"},
+                                              {.id = 4, .image = 2, .name = "~read.9"}};
+    static struct map_session session = {
+        .id = 1ull << 32 | 1, .client = 7, .mode = SESSION_WRITING};
+    static struct map_client writer = {.id = 7};
 
     (void)state;
     world.map.images = images;
@@ -429,7 +430,7 @@ static bool needs_space(void)
 /* Disk 3 has left the second PG. Snapshots of single blocks fill an index long before its disk. */
 static void merges_stop_waiting_when_the_disks_or_their_indexes_are_nearly_full(void **state)
 {
-    struct map_layer layer = {.id = 2, .root = 1, .pool = POOL, .folds = true};
+    static struct map_layer layer = {.id = 2, .root = 1, .pool = POOL, .folds = true};
     struct wire_osd_room *disk = &world.said[1].now;
 
     (void)state;
