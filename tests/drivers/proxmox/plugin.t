@@ -514,7 +514,7 @@ part 'status answers within 2 s' => sub {
 
 part 'a migration that fails after its target has written' => sub {
     my ($volid, $path) = new_disk(161);
-    local $PVE::Cluster::owners{161} = $A;
+    PVE::Cluster::set_owner(161, $A);
     on $A, "vm write $path 1";
     activate($B, $volid);
     on $B, "vm write $path 2";

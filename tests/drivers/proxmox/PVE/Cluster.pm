@@ -6,7 +6,9 @@ use v5.36;
 
 sub get_nodelist () { return [qw(guest101 guest102 n1 n2)] }
 
-our %owners;    # VM ID => its host
+my %owners;    # VM ID => its host
+
+sub set_owner ($vmid, $host) { return $owners{$vmid} = $host }
 
 sub get_vmlist () { return { ids => { map { $_ => { node => $owners{$_} } } keys %owners } } }
 
