@@ -143,6 +143,10 @@ enum {
     META_LEVEL_IMAGE_MOVE = 6,  /* one image moves to another pool */
     META_LEVEL_SCHEDULES = 6,   /* repeating an unchanged backup schedule does nothing */
     META_LEVEL_CONSENT = 6,     /* a change that would destroy data needs consent to that loss */
+    META_LEVEL_GRANTS = 6,      /* a client opens only the images that it was granted */
+    META_LEVEL_RIGHTS = 6,      /* rights end with their pool, bucket, S3 user or image */
+    META_LEVEL_REVIVAL = 6,     /* a restore or a salvage revives no right that was removed */
+    META_LEVEL_NEW_KEYS = 6,    /* a rotation replaces the keys of disks and objects too */
     META_LEVEL_LAST = 6
 };
 
