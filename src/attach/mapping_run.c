@@ -182,7 +182,9 @@ static enum access_right right_of_host(struct nbd_backend *b, uint64_t image,
                                        const struct access_visitor *v)
 {
     const struct mapping *m = container_of(b, struct mapping, backend.base);
-    const struct access_visitor host = {cluster_host(&m->way), v != NULL ? v->key : NULL};
+    const struct access_visitor host = {.address = cluster_host(&m->way),
+                                        .key = v != NULL ? v->key : NULL,
+                                        .ident.kind = IDENT_HOST};
 
     if (was_replaced(m) || has_lost_attachment(m))
         return ACCESS_NONE;
@@ -853,6 +855,7 @@ static int mapping_open(struct mapping *m)
         return -1;
     client_cache_use(m->way.net.client, &keeper_of_machine);
     nbd_images_backend_init(&m->backend, m->way.net.client);
+    m->backend.base.needs_ident = false; /* the socket's permissions decide */
     m->backend.via = SESSION_VIA_MAP;
     m->backend.mode = m->config->is_read_only ? SESSION_READ_ONLY : SESSION_WRITABLE;
     m->images = m->backend.base;

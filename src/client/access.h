@@ -11,6 +11,7 @@
 #ifndef CLIENT_ACCESS_H
 #define CLIENT_ACCESS_H
 
+#include "io/ident.h"
 #include "meta/map/map.h"
 
 enum access_right { ACCESS_NONE, ACCESS_READ, ACCESS_WRITE };
@@ -18,6 +19,7 @@ enum access_right { ACCESS_NONE, ACCESS_READ, ACCESS_WRITE };
 struct access_visitor {
     struct loop_addr address; /* port 0: a unix socket, which counts as 127.0.0.1 */
     const char *key;          /* its name; NULL: none was shown */
+    struct ident ident;       /* its user, if it runs on a node */
 };
 
 enum { ACCESS_WHO_MAX = 80 };

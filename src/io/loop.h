@@ -340,7 +340,7 @@ void loop_send(struct loop *l, struct loop_op *op, struct loop_conn *c, const st
 void loop_conn_close(struct loop_conn *c);
 
 void loop_conn_peer(const struct loop_conn *c, struct loop_addr *out);
-void loop_conn_local(const struct loop_conn *c, struct loop_addr *out); /* with port 0 */
+void loop_conn_local(const struct loop_conn *c, struct loop_addr *out);
 
 /* Has the peer ended its stream, or is the connection lost? This is what loop_recv() would say
  * after the bytes that are still to be read, for callers that do not read on. Costs a call to the

@@ -12,6 +12,8 @@
 #include "io/loop.h"
 #include "io/socket.h"
 
+struct ident_lookup;
+
 struct loop_backend {
     const char *name;
     bool is_simulated; /* nothing may happen beside a turn of the loop (io/worker.h) */
@@ -73,6 +75,9 @@ struct loop_backend {
     uint32_t (*conn_unacknowledged)(const struct loop_conn *c);
     uint64_t (*conn_age_ns)(const struct loop_conn *c);
     void (*conn_move)(struct loop_conn *c, struct loop *to);
+    void (*ident_unix)(struct ident_lookup *q, const struct loop_conn *c);
+    void (*ident_tcp)(struct ident_lookup *q, struct loop *l, const struct loop_addr *from,
+                      const struct loop_addr *to);
 
     /* NULL: there are no descriptors. */
     bool (*conn_is_local)(const struct loop_conn *c);

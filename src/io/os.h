@@ -6,6 +6,7 @@
  *   os_file.c  files, devices, names
  *   os_info.c  what the kernel tells about a device
  *   os_net.c   addresses, listeners, connections
+ *   os_ident.c the user behind a connection
  *
  * The loop of a back end begins with struct os_loop. Files, listeners and connections are these
  * structs in both back ends.
@@ -262,6 +263,12 @@ void os_conn_end_moved(struct loop_msg *msg); /* close and free it */
 /* Shut down and close: this frees the port at once, whatever still refers to the socket. */
 void os_socket_end(int fd);
 
+/* ---- The user behind a connection: os_ident.c ---- */
+
+void os_ident_unix(struct ident_lookup *q, const struct loop_conn *c);
+void os_ident_tcp(struct ident_lookup *q, struct loop *l, const struct loop_addr *from,
+                  const struct loop_addr *to);
+
 /* What both tables have. */
 #define OS_BACKEND                                                                                 \
     .stop = os_stop, .woken = os_woken, .now = os_now, .wall_ms = os_wall_ms, .cpu_ns = os_cpu_ns, \
@@ -273,6 +280,7 @@ void os_socket_end(int fd);
     .conn_peer = os_conn_peer, .conn_is_over = os_conn_is_over, .conn_age_ns = os_conn_age_ns,     \
     .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local,   \
     .conn_is_local = os_conn_is_local, .conn_offload_tls = os_conn_offload_tls,                    \
-    .conn_unacknowledged = os_conn_unacknowledged, .child_start = os_child_start
+    .conn_unacknowledged = os_conn_unacknowledged, .child_start = os_child_start,                  \
+    .ident_unix = os_ident_unix, .ident_tcp = os_ident_tcp
 
 #endif /* IO_OS_H */

@@ -125,7 +125,6 @@ void os_conn_local(const struct loop_conn *base, struct loop_addr *out)
 
     getsockname(((const struct os_conn *)base)->fd, (struct sockaddr *)&name, &len);
     os_addr(&name, out);
-    out->port = 0;
 }
 
 bool os_conn_is_over(const struct loop_conn *base)

@@ -1,7 +1,10 @@
 #include "io/route.h"
 
+#include <linux/rtnetlink.h>
+#include <string.h>
 #include <unistd.h>
 
+#include "io/netlink.h"
 #include "io/os.h"
 
 uint32_t route_mtu(const struct loop_addr *addr)
@@ -21,4 +24,25 @@ uint32_t route_mtu(const struct loop_addr *addr)
         mtu = 0;
     close(fd);
     return (uint32_t)mtu;
+}
+
+/* Binding a socket would not tell: hosts with floating addresses often allow binding to any. */
+bool route_is_local(const struct loop_addr *addr)
+{
+    const bool is_v4 = loop_addr_is_v4(addr);
+    const size_t size = is_v4 ? sizeof(struct in_addr) : sizeof(struct in6_addr);
+    struct {
+        struct rtmsg route;
+        struct rtattr destination;
+        uint8_t ip[sizeof(addr->ip)];
+    } request = {
+        .route = {.rtm_family = is_v4 ? AF_INET : AF_INET6, .rtm_dst_len = (uint8_t)(8 * size)},
+        .destination = {.rta_len = (uint16_t)RTA_LENGTH(size), .rta_type = RTA_DST}};
+    const size_t unused = sizeof(addr->ip) - size;
+    struct rtmsg found;
+
+    memcpy(request.ip, addr->ip + unused, size);
+    return netlink_call(NETLINK_ROUTE, RTM_GETROUTE, &request, sizeof(request) - unused, &found,
+                        sizeof(found)) == 0 &&
+           found.rtm_type == RTN_LOCAL;
 }

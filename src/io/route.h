@@ -1,4 +1,4 @@
-/* Looks up a route's MTU in the kernel's routing table. Nothing is sent, and nothing blocks. */
+/* Looks up a route in the kernel's routing table. Nothing is sent, and nothing blocks. */
 
 #ifndef IO_ROUTE_H
 #define IO_ROUTE_H
@@ -7,5 +7,8 @@
 
 /* The largest IP packet that this host would send to `addr`; 0: unknown. */
 uint32_t route_mtu(const struct loop_addr *addr);
+
+/* Is this an address of this host, on any interface? */
+bool route_is_local(const struct loop_addr *addr);
 
 #endif /* IO_ROUTE_H */

@@ -9,28 +9,32 @@
 
 #include "base/pool.h"
 
-enum { GIDS_MAX = 1024, ENTRY_SIZE = 16 << 10 };
+enum { ENTRY_SIZE = 16 << 10 };
 
 struct user_groups {
     atomic_int holders; /* the caller, and the thread until it has written the result */
     uint32_t uid;
     int result;
-    gid_t gids[GIDS_MAX];
+    uint32_t gids[USER_GROUPS_MAX];
 };
+
+int user_groups_read(uint32_t uid, uint32_t gids[USER_GROUPS_MAX])
+{
+    struct passwd entry, *found = NULL;
+    char text[ENTRY_SIZE];
+    int count = USER_GROUPS_MAX;
+    const int error = getpwuid_r(uid, &entry, text, sizeof(text), &found);
+
+    if (found == NULL)
+        return error == 0 || error == ENOENT || error == ESRCH ? 0 : -EIO;
+    return getgrouplist(entry.pw_name, entry.pw_gid, gids, &count) < 0 ? USER_GROUPS_MAX : count;
+}
 
 static void *user_groups_run(void *arg)
 {
     struct user_groups *g = arg;
-    struct passwd entry, *found = NULL;
-    char text[ENTRY_SIZE];
-    int count = GIDS_MAX;
-    const int error = getpwuid_r(g->uid, &entry, text, sizeof(text), &found);
 
-    if (found != NULL)
-        g->result =
-            getgrouplist(entry.pw_name, entry.pw_gid, g->gids, &count) < 0 ? GIDS_MAX : count;
-    else
-        g->result = error == 0 || error == ENOENT || error == ESRCH ? 0 : -EIO;
+    g->result = user_groups_read(g->uid, g->gids);
     user_groups_release(g);
     return NULL;
 }

@@ -8,6 +8,11 @@
 
 #include <stdint.h>
 
+enum { USER_GROUPS_MAX = 1024 };
+
+/* The lookup itself, for a thread that may block. Its result is that of user_groups_poll(). */
+int user_groups_read(uint32_t uid, uint32_t gids[USER_GROUPS_MAX]);
+
 struct user_groups;
 
 struct user_groups *user_groups_start(uint32_t uid);

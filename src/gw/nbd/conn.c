@@ -93,6 +93,7 @@ static void conn_close_socket(struct nbd_conn *c)
         place_set_busy(&c->place); /* it makes room already */
     loop_timer_stop(l, &c->deadline);
     loop_timer_stop(l, &c->lookup);
+    ident_cancel(&c->ident_lookup);
     gw_socket_close(&c->socket);
     conn_wake(c);
 }
@@ -130,7 +131,7 @@ static bool conn_take_received(struct nbd_conn *c)
 enum access_right nbd_conn_right(const struct nbd_conn *c, uint64_t image)
 {
     struct nbd_backend *b = c->server->backend;
-    const struct access_visitor v = {c->address, stage_key_name(&c->socket.stage)};
+    const struct access_visitor v = {c->address, stage_key_name(&c->socket.stage), c->ident};
 
     return b->right == NULL ? ACCESS_WRITE : b->right(b, image, &v);
 }
@@ -350,11 +351,30 @@ static void conn_start_transmission(struct nbd_conn *c)
     c->progress_ns = nbd_conn_now(c);
 }
 
+/* False: the client's user is still being looked up. */
+static bool conn_identify(struct nbd_conn *c)
+{
+    struct loop *l = c->server->loop;
+
+    if (c->is_identified)
+        return true;
+    if (!ident_poll(&c->ident_lookup)) {
+        loop_timer_start(l, &c->lookup, loop_now(l) + NS_PER_MS);
+        return false;
+    }
+    loop_timer_stop(l, &c->lookup);
+    c->is_identified = true;
+    c->ident = c->ident_lookup.result;
+    if (c->ident.kind != IDENT_REMOTE && c->address.port != 0 && loop_conn_is_over(c->socket.conn))
+        c->ident = (struct ident){.kind = IDENT_USER, .uid = IDENT_NO_UID};
+    return true;
+}
+
 static void conn_negotiate(struct nbd_conn *c)
 {
     struct nbd_negotiation *n = &c->negotiation;
 
-    for (bool goes_on = true; goes_on;) {
+    for (bool goes_on = conn_identify(c); goes_on;) {
         if (c->socket.is_sending || c->socket.is_receiving)
             return;
         if (n->out_len > 0) {
@@ -652,6 +672,8 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     list_init(&c->finished);
     list_init(&c->export_link);
     loop_conn_peer(socket, &c->address);
+    if (s->backend->needs_ident)
+        ident_start(&c->ident_lookup, socket);
     c->opening = gw_server_opening(&s->base);
     c->is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
     gw_socket_init(&c->socket, s->loop, socket, &c->task, c->rx, sizeof(c->rx));

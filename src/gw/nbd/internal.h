@@ -151,6 +151,9 @@ struct nbd_conn {
     bool is_over;             /* while nothing was read from it */
     uint64_t progress_ns;     /* something was read last */
     struct loop_addr address; /* the client's */
+    struct ident ident;       /* known before the negotiation begins */
+    struct ident_lookup ident_lookup;
+    bool is_identified;
 
     struct nbd_negotiation negotiation;
     uint64_t list_cursor;

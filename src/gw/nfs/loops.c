@@ -63,6 +63,7 @@ void nfs_loops_hand_over(struct nfs_server *front, struct loop_conn *socket)
     memset(c, 0, offsetof(struct nfs_conn, iov));
     loop_conn_peer(socket, &c->address);
     loop_conn_local(socket, &c->local);
+    c->local.port = 0;
     c->accepted = socket;
     c->opening = gw_server_opening(&front->base);
     c->portmap = c->opening != 0 ? front->port.portmap : front->portmap;

@@ -130,6 +130,7 @@ struct sim_loop {
     bool in_turn;
     bool stopped;
     bool is_client;
+    uint32_t uid;
     struct list children, in_parent; /* io/loop_child.h */
     struct loop_msg *inbox_first;
     struct loop_msg *inbox_last;
@@ -305,6 +306,7 @@ struct sim_conn {
     int fd;                /* of a unix socket; else -1 */
     uint32_t end;
     struct loop_addr peer;
+    uint16_t port; /* its own */
     uint64_t made_ns;
     struct sim_op *recv, *send;
     uint32_t ops_count; /* not yet handed back */
@@ -529,6 +531,9 @@ uint32_t sim_net_conn_unacknowledged(const struct loop_conn *c);
 uint64_t sim_net_conn_age_ns(const struct loop_conn *c);
 void sim_net_conn_move(struct loop_conn *c, struct loop *to);
 int sim_net_conn_release(struct loop_conn *c);
+void sim_net_ident_unix(struct ident_lookup *q, const struct loop_conn *c);
+void sim_net_ident_tcp(struct ident_lookup *q, struct loop *l, const struct loop_addr *from,
+                       const struct loop_addr *to);
 
 /* shared.c */
 void sim_watch(struct loop *l, struct loop_op *op, int fd);

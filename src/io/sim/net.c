@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "io/ident.h"
 
 /*
  * Connections between hosts.
@@ -623,7 +624,7 @@ void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out)
 
 void sim_net_conn_local(const struct loop_conn *c, struct loop_addr *out)
 {
-    sim_host_addr(conn_of(c)->loop->host, 0, out);
+    sim_host_addr(conn_of(c)->loop->host, conn_of(c)->port, out);
 }
 
 bool sim_net_conn_is_over(const struct loop_conn *c)
@@ -670,6 +671,37 @@ void sim_net_conn_move(struct loop_conn *c, struct loop *to)
     list_push(&sl->conns, &sc->in_loop);
     sc->loop = sl;
     sc->base.loop = to;
+}
+
+/* ---- Users ---- */
+
+void sim_loop_set_user(struct loop *l, uint32_t uid)
+{
+    sim_loop_of(l)->uid = uid;
+}
+
+void sim_net_ident_unix(struct ident_lookup *q, const struct loop_conn *c)
+{
+    (void)c;
+    q->result = (struct ident){.kind = IDENT_HOST};
+}
+
+void sim_net_ident_tcp(struct ident_lookup *q, struct loop *l, const struct loop_addr *from,
+                       const struct loop_addr *to)
+{
+    const struct sim_host *self = sim_loop_of(l)->host;
+    uint32_t number;
+
+    if (!addr_host(self, from, &number) || number != self->number) {
+        q->result = (struct ident){.kind = IDENT_REMOTE};
+        return;
+    }
+    list_for_each (pos, &self->sim->links) {
+        const struct sim_conn *c = container_of(pos, struct sim_link, in_sim)->ends[0];
+        if (c != NULL && c->loop->host == self && c->port == from->port && c->peer.port == to->port)
+            q->result = (struct ident){.kind = c->loop->uid == 0 ? IDENT_HOST : IDENT_USER,
+                                       .uid = c->loop->uid};
+    }
 }
 
 /* ---- Listeners ---- */
@@ -886,6 +918,8 @@ static void connect_make_link(struct sim_connect *k, struct sim_listener *s)
     k->conn->peer = k->addr;
     struct sim_conn *other = conn_new(s->loop, link, 1);
     sim_host_addr(self, port_pick(self), &other->peer);
+    k->conn->port = other->peer.port;
+    other->port = s->port;
     list_push(&s->backlog, &other->in_backlog);
     s->backlog_count++;
     listener_step(s);

@@ -103,6 +103,9 @@ void sim_net_spare_clients(struct sim *s, bool spare);
 void sim_net_set_slow(struct sim *s, uint32_t num, uint32_t den,
                       uint64_t ns_max); /* num/den of sends are delayed up to ns_max */
 
+/* This user owns the loop's TCP connections (io/ident.h). Only the default, 0, is privileged. */
+void sim_loop_set_user(struct loop *l, uint32_t uid);
+
 /* Faults of disks. They apply to paths with a prefix ("" = every file of the host; without a
  * leading slash). `after`: how many calls still succeed. Blocking calls count, too. */
 enum sim_disk_op {
