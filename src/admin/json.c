@@ -533,7 +533,7 @@ static void json_properties(const struct map_note *n, bool is_volume, json_t *ob
     for (const struct column *c = property_next(NULL); c != NULL; c = property_next(c)) {
         const struct meta_property p = property_get(c, n);
 
-        if (!is_volume || c->is_for_volumes)
+        if (!c->is_internal && (!is_volume || c->is_for_volumes))
             json_object_set_new(object, p.key,
                                 c->type == COLUMN_TEXT   ? json_string(p.text)
                                 : c->type == COLUMN_BOOL ? json_boolean(p.number)

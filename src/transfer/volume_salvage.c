@@ -381,6 +381,8 @@ static int rebuild(struct run *r, struct problem *p)
                                     .size = (uint64_t)grain.object_size << META_FILE_SHIFT,
                                     .unit = grain.unit};
     s->kind = r->volume.kind;
+    s->name = r->volume.name;
+    s->level = map_of(r)->level;
     s->now_ns = (int64_t)(loop_wall_ms(r->io.loop) * NS_PER_MS);
     s->epoch = client_handle_epoch(r->handle);
     s->retained_ms = s3_guarded_ms(map_of(r));

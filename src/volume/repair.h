@@ -2,7 +2,7 @@
  * Makes the rows that a salvage has copied consistent, in SQL. Besides the tables of salvage/copy.h,
  * statements can use:
  *
- *   fact                          one row: now, tag, owner, ticket, has_lost_changes
+ *   fact                          one row: now, tag, owner, ticket, has_lost_changes, has_quarantine
  *   span (file, start, stop)      where the volume may have data
  *   data_end(file, start, stop)   as in struct salvage_disk
  *   loss                          the report (salvage/report.h)

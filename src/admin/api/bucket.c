@@ -162,6 +162,13 @@ static const char *read_quota(json_t *given, struct value *out)
     return json_integer_value(given) > 0 ? NULL : "a quota is a number above 0";
 }
 
+static const char *read_quarantine(json_t *given, struct value *out)
+{
+    (void)given;
+    (void)out;
+    return "only a salvage or a restore begins one; it can be turned off";
+}
+
 static const char *read_tags(json_t *given, struct value *out)
 {
     struct pairs tags = {out->bytes, 0, BUCKET_TAGS_MAX};
@@ -213,6 +220,10 @@ static const struct field fields[] = {
     {"block_public", FIELD_STRING, .is_nullable = true, .example = "on",
      .text = "refuse and ignore public ACLs and policies", .flag = "--block-public",
      .value = "on|off"},
+    {"quarantine", FIELD_STRING, .is_nullable = true, .flag = "--quarantine", .value = "off",
+     .text = "null lifts the quarantine after a salvage or a restore",
+     .help = "lift the quarantine after a salvage or a restore",
+     STORED(BUCKET_QUARANTINE, show_text, read_quarantine)},
     {"tags", FIELD_OBJECT, .items = "String", .is_nullable = true, .text = "its tags, as an object",
      .flag = "--tags", .value = "JSON", STORED(BUCKET_TAGS, show_tags, read_tags)},
     {"policy", FIELD_OBJECT, .is_nullable = true, .text = "its bucket policy", .flag = "--policy",

@@ -32,6 +32,7 @@ static const struct row {
     {"ACL", "acl", false},
     {"ownership", "ownership", false},
     {"public block", "public_access_block", false},
+    {"quarantine", "quarantine", false},
     {"tags", "tags", false},
     {"policy", "policy", false},
     {"lifecycle", "lifecycle", false},

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/pool.h"
 #include "base/text.h"
@@ -71,7 +72,8 @@ static void loss_print_json(const struct report *r, const struct salvage_loss *l
     print_json(object);
 }
 
-/* Values are quoted as in JSON, so that no name can pass for a line of the report. */
+/* Values are quoted as in JSON, so that no name can pass for a line of the report. A command
+ * has only harmless names, and is printed as it must be typed. */
 static void loss_print_text(const struct report *r, const struct salvage_loss *loss)
 {
     if (r->count == 0 && !r->findings.is_damaged)
@@ -79,8 +81,13 @@ static void loss_print_text(const struct report *r, const struct salvage_loss *l
     if (loss->kind != r->last_kind)
         printf("%s%s\n", r->count > 0 ? "\n" : "", loss->meaning);
     for (uint32_t i = 0; i < loss->fields_count; i++) {
-        printf("%s%s ", i == 0 ? "  " : ", ", loss->fields[i].name);
-        print_json(field_json(&loss->fields[i]));
+        const struct salvage_field *f = &loss->fields[i];
+        if (strcmp(f->name, "command") == 0) {
+            printf("\n    %.*s", (int)f->text.len, (const char *)f->text.base);
+            continue;
+        }
+        printf("%s%s ", i == 0 ? "  " : ", ", f->name);
+        print_json(field_json(f));
     }
     if (loss->fields_count > 0)
         printf("\n");

@@ -312,6 +312,7 @@ struct map_note {
     uint32_t cut_epoch;    /* the image epoch that its last cut began: no other cut has it */
     uint32_t rolled_epoch; /* of a volume: the one that its last rollback began */
     uint64_t first_id;     /* that it had before its pool was ever converted; 0: it still has it */
+    uint64_t quarantine;   /* of restored buckets: a stamp (volume/bucket/quarantine.c); 0: none */
     struct map_move move;
     /* While it moves, or its pool is converted (apply_convert.c): */
     uint64_t copy;                    /* the image that will take its place; 0: none yet */
@@ -434,6 +435,14 @@ struct map_export {
     uint32_t anon_uid, anon_gid;
     char holders[MAP_HOLDERS_MAX]; /* who needs it: names with commas, for drivers to track */
 };
+
+/* Whether they give their clients the same rights. */
+static inline bool map_exports_are_alike(const struct map_export *a, const struct map_export *b)
+{
+    return a->squash == b->squash && a->read_only == b->read_only && a->any_port == b->any_port &&
+           a->server_groups == b->server_groups && a->has_anon == b->has_anon &&
+           (!a->has_anon || (a->anon_uid == b->anon_uid && a->anon_gid == b->anon_gid));
+}
 
 enum {
     META_S3_ACCESS_MAX = 65, /* with the terminators */

@@ -47,7 +47,19 @@ struct map_backup_target {
     /* As of the last pruning: */
     uint64_t extra_bytes;       /* in all other files, such as locked or undeletable ones */
     uint64_t refused_deletions; /* that no lock explains */
+
+    /* A summary of the grants that were removed or narrowed (apply_revocation.c): */
+    uint64_t revoked_images; /* a map_backup_image_bit() for each image or volume that lost one */
+    uint32_t revoked_run;    /* `run_last` when that last happened */
 };
+
+/* `number` is that of the image's or volume's ref. Several may share a bit. */
+static inline uint64_t map_backup_image_bit(uint32_t number, bool is_volume)
+{
+    return UINT64_C(1) << (is_volume ? 40 + number % 23 : number % 40);
+}
+
+#define MAP_QUARANTINE_PROPERTY "quarantine" /* the key of map_note.quarantine */
 
 enum map_backup_job_kind {
     MAP_BACKUP_OPEN = 1, /* create or open the repository, and list its points */
@@ -121,6 +133,7 @@ struct map_backup_origin {
     uint64_t id; /* map_image_number() of the image, or of the volume's image */
     char cluster[MAP_BACKUP_CLUSTER_SIZE];
     char ref[MAP_BACKUP_REF_SIZE]; /* in that cluster (meta/ref.h) */
+    uint32_t pending_job; /* the first restore from that cluster, until it has ended; or 0 */
 };
 
 const char *map_backup_kind_name(enum map_backup_job_kind kind);

@@ -299,6 +299,8 @@ static const struct column note_columns[] = {
      .is_detail = true},
     {"move_obstacle", COLUMN_TEXT, NOTE(move.obstacle), .level = META_LEVEL_IMAGE_MOVE,
      .is_detail = true},
+    {"quarantine", COLUMN_INTEGER, NOTE(quarantine), .level = META_LEVEL_REVIVAL,
+     .property = MAP_QUARANTINE_PROPERTY, .is_for_volumes = true, .is_internal = true},
 };
 
 static const struct column attachment_columns[] = {
@@ -359,6 +361,8 @@ static const struct column backup_target_columns[] = {
     {"is_replaced", COLUMN_BOOL, TARGET(is_replaced), .level = META_LEVEL_EVIDENCE},
     {"extra_bytes", COLUMN_INTEGER, TARGET(extra_bytes), .level = META_LEVEL_EVIDENCE},
     {"refused_deletions", COLUMN_INTEGER, TARGET(refused_deletions), .level = META_LEVEL_EVIDENCE},
+    {"revoked_images", COLUMN_INTEGER, TARGET(revoked_images), .level = META_LEVEL_REVIVAL},
+    {"revoked_run", COLUMN_INTEGER, TARGET(revoked_run), .level = META_LEVEL_REVIVAL},
 };
 
 static const struct column backup_job_columns[] = {
@@ -411,6 +415,7 @@ static const struct column backup_origin_columns[] = {
     ID(struct map_backup_origin),
     {"cluster", COLUMN_TEXT, ORIGIN(cluster)},
     {"ref", COLUMN_TEXT, ORIGIN(ref)},
+    {"pending_job", COLUMN_INTEGER, ORIGIN(pending_job), .level = META_LEVEL_REVIVAL},
 };
 
 static const struct column host_columns[] = {

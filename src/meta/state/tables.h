@@ -37,6 +37,7 @@ struct column {
     bool is_inner;        /* the database's alone: no row that travels has it */
     bool is_detail;       /* in `note`: it only qualifies another column, and keeps no row */
     bool is_for_volumes;  /* in `note`: volumes have this property too */
+    bool is_internal;     /* in `note`: a property that the API neither shows nor sets */
     const char *property; /* in `note`: the key by which users set it (meta/property.h), or NULL */
     uint64_t min, max;    /* of an integer that travels; 0 as max: whatever fits */
 };

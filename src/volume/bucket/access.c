@@ -58,8 +58,10 @@ static struct permit_question question(const struct bucket_call *c, const struct
 static int decide(const struct bucket_row *bucket, const struct permit_question *q)
 {
     const bool is_damaged = bucket->settings[BUCKET_POLICY].len > 0 && q->policy == NULL;
+    const bool is_shut_out =
+        bucket->quarantine != QUARANTINE_NONE && !slice_equals(q->user, bucket->user);
 
-    return q->user.len == 0 || (!is_damaged && permit(q)) ? 0 : -EACCES;
+    return q->user.len == 0 || (!is_damaged && !is_shut_out && permit(q)) ? 0 : -EACCES;
 }
 
 int bucket_may(struct bucket_call *c, enum bucket_action action,

@@ -28,6 +28,9 @@ void buckets_set_shards(struct buckets *b, const struct map *map)
     if (b->restored.revision == map->revision)
         return;
     b->restored.revision = map->revision;
+    const struct map_volume *catalog = map_volume_of_buckets(map);
+    const struct map_note *note = catalog != NULL ? map_note(map, catalog->image) : NULL;
+    b->restored.stamp = note != NULL ? note->quarantine : 0;
     b->restored.count = 0;
     for (uint32_t i = 0; i < map->volumes_count; i++) {
         if (map->volumes[i].first_id == 0 || b->restored.count == MAP_BUCKET_VOLUMES_MAX)
@@ -147,6 +150,8 @@ static int bucket_add(struct bucket_call *c)
         rc = query_run(st);
     if (rc == 0 && (c->req->access != 0 || c->req->attrs.acl.len > 0))
         rc = bucket_access_set(c, c->req->access);
+    if (rc == 0 && c->b->restored.stamp != 0)
+        rc = bucket_quarantine_lift(c);
     return rc != 0 ? rc : bucket_settings_write(c);
 }
 

@@ -188,6 +188,8 @@ enum bucket_setting {
     BUCKET_LOCATION,      /* text */
     BUCKET_ACL,           /* permit.h; set by MAKE and ACCESS */
     BUCKET_SETTING_COUNT,
+    /* Level 6 (quarantine.c). CONFIGURATION gives its cause as text; in CONFIGURE, it lifts it. */
+    BUCKET_QUARANTINE = 253,
     BUCKET_PURGE_STATE = 254, /* purge.c */
     BUCKET_ACCESS_BITS = 255  /* the owner's: see ACCESS */
 };
@@ -410,7 +412,8 @@ void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s);
 void buckets_set_compliance_max(struct buckets *b, int64_t ms);  /* of new retention; 0: none */
 void buckets_pause_lifecycle(struct buckets *b, bool is_paused); /* and purges */
 
-/* A restore gives shards new numbers. The table `forward` keeps those that they first had. */
+/* A restore gives shards new numbers. The table `forward` keeps those that they first had.
+ * It may also put all buckets in quarantine. */
 struct map;
 void buckets_set_shards(struct buckets *b, const struct map *map);
 

@@ -85,6 +85,7 @@ static int expire_version(struct sweep *s)
     if (rc == 0 && subject.kind == LIFECYCLE_LONE_MARKER)
         rc = bucket_version_from(c, row.object.id - 1, &hidden);
     if (rc != 0 || hidden.object.id != 0 || !is_due(s, &subject) ||
+        c->bucket.quarantine == QUARANTINE_SALVAGE ||
         (s->phase == VERSIONS && bucket_lock_may_delete(c, &row) != 0))
         return rc;
     /* A change that was too late for this row stays too late. */

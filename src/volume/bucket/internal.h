@@ -143,7 +143,8 @@ struct buckets {
     struct {
         uint64_t revision; /* of the map */
         uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX], first_ids[MAP_BUCKET_VOLUMES_MAX];
-    } restored; /* buckets_set_shards() */
+        uint64_t stamp; /* quarantine.c; 0: none */
+    } restored;         /* buckets_set_shards() */
     struct {
         uint64_t bucket; /* that had the last step */
         /* No pass that waits has ended before this. 0: unknown; INT64_MAX: there is no purge. */
@@ -222,12 +223,15 @@ int bucket_loosen(struct buckets *b, enum bucket_loose kind, uint64_t number);
 
 /* ---- bucket.c: a request ---- */
 
+enum bucket_quarantine { QUARANTINE_NONE, QUARANTINE_RESTORE, QUARANTINE_SALVAGE };
+
 struct bucket_row {
     uint64_t number, objects, bytes;
     int64_t made_ns;
     struct slice name, user;
     uint8_t access;
     bool is_purged;
+    enum bucket_quarantine quarantine;
     struct slice settings[BUCKET_SETTING_COUNT];
 };
 
@@ -449,5 +453,13 @@ bool bucket_attrs_get(struct slice bytes, struct bucket_attrs *out);
 /* Bytes used; 0: `room` does not do. */
 size_t bucket_entry_put(uint8_t *out, size_t room, const struct bucket_entry *e);
 size_t bucket_segment_put(uint8_t *out, size_t room, const struct bucket_segment *s);
+
+/* quarantine.c. `row` is the bucket's setting BUCKET_QUARANTINE, or empty. */
+enum bucket_quarantine bucket_quarantine_of(const struct buckets *b, struct slice row);
+struct slice bucket_quarantine_name(const struct bucket_row *bucket);
+int bucket_quarantine_lift(struct bucket_call *c);
+/* -ETXTBSY: an overwrite, or a deletion without a version, could destroy a version that is kept. */
+int bucket_quarantine_may_replace(const struct bucket_call *c,
+                                  const struct bucket_object_row *there);
 
 #endif /* VOLUME_BUCKET_INTERNAL_H */

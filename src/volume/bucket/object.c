@@ -139,6 +139,8 @@ int bucket_object_prepare(struct bucket_call *c, struct bucket_object_row *there
     if (rc == 0)
         rc = object_judge(c, there, now->object.size);
     if (rc == 0)
+        rc = bucket_quarantine_may_replace(c, there);
+    if (rc == 0)
         rc = bucket_quota_check(c, there, now->object.size);
     if (rc == 0)
         rc = bucket_lock_new(c, &now->attrs);
@@ -274,6 +276,8 @@ int bucket_remove(struct bucket_call *c)
         rc = bucket_may_request(c, &there);
     if (rc == 0)
         rc = object_judge(c, &there, 0);
+    if (rc == 0)
+        rc = bucket_quarantine_may_replace(c, &there);
     if (rc == 0 && there.object.id != 0)
         rc = bucket_order_judge(c, there.ticket, there.object.id);
     else if (rc == 0 && req->version == 0 && bucket_has_versions(&c->bucket))

@@ -1,8 +1,8 @@
 /*
  * Repairs the settings of buckets during the salvage of a damaged database (../salvage/README.md).
  * A lost row looks like a setting that was never made, and a lost policy may have denied access. So
- * a bucket that may have lost a setting is closed to all users but its owner, who could remove any
- * policy anyway.
+ * a bucket that may have lost a setting, or any recent change, is put in quarantine (quarantine.c).
+ * Nodes below feature level 6 know no quarantine, so there it gets a policy that admits only its owner.
  */
 
 #include "volume/repair.h"
@@ -14,7 +14,7 @@
 #include "volume/bucket/policy.h"
 
 static_assert(BUCKET_VERSIONING == 2 && BUCKET_LOCK == 3 && BUCKET_POLICY == 4 &&
-                  BUCKET_LIFECYCLE == 5 && BUCKET_SETTING_COUNT == 12 &&
+                  BUCKET_LIFECYCLE == 5 && BUCKET_SETTING_COUNT == 12 && BUCKET_QUARANTINE == 253 &&
                   BUCKET_PURGE_STATE == 254 && BUCKET_ACCESS_BITS == 255 &&
                   (BUCKET_BLOCK | BUCKET_OWNER_ENFORCED) == 0xfe,
               "the statements say so");
@@ -26,7 +26,8 @@ static_assert(BUCKET_VERSIONING == 2 && BUCKET_LOCK == 3 && BUCKET_POLICY == 4 &
 
 static const char *const statements[] = {
     "CREATE TEMP TABLE doubt AS"
-    " WITH kinds (kind) AS (VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10), (11), (255))"
+    " WITH kinds (kind) AS (VALUES (1), (2), (3), (4), (5), (6), (7), (8), (9), (10), (11),"
+    "  (253), (255))"
     " SELECT DISTINCT number AS bucket, kinds.kind FROM gap"
     " LEFT JOIN setting AS next ON (next.bucket, next.kind) = (SELECT bucket, kind FROM setting"
     "  WHERE (bucket, kind) > (ifnull(a, 0), ifnull(b, 0)) ORDER BY bucket, kind LIMIT 1)"
@@ -41,14 +42,21 @@ static const char *const statements[] = {
     "INSERT OR IGNORE INTO setting SELECT bucket, 2, 0, CAST('Enabled' AS BLOB) FROM"
     " (SELECT bucket FROM object WHERE versioned UNION SELECT bucket FROM version"
     "  UNION SELECT bucket FROM setting WHERE kind = 3);"
+    "INSERT INTO loss (kind, bucket) SELECT 'public_block', name FROM bucket"
+    " WHERE number IN (SELECT bucket FROM doubt WHERE kind = 255);"
     "INSERT OR IGNORE INTO setting SELECT bucket, 255, 0, x'fe' FROM doubt WHERE kind = 255;",
 
     "CREATE TEMP TABLE closed AS SELECT number, name, user, " POLICY " AS old,"
     " close_policy(" POLICY ", user) AS new FROM bucket WHERE " FACT(has_lost_changes)
     " OR number IN (SELECT bucket FROM doubt UNION SELECT number FROM reborn);"
-    "REPLACE INTO setting SELECT number, 4, 0, ifnull(new, close_policy(NULL, user)) FROM closed;"
-    "INSERT INTO loss (kind, bucket, user, policy)"
-    " SELECT 'settings', name, user, iif(new IS NULL, old, NULL) FROM closed;",
+    "REPLACE INTO setting SELECT number, 253, 0, x'010000000000000000' FROM closed, fact"
+    " WHERE has_quarantine;"
+    "REPLACE INTO setting SELECT number, 4, 0, ifnull(new, close_policy(NULL, user))"
+    " FROM closed, fact WHERE NOT has_quarantine;"
+    "INSERT INTO loss (kind, bucket, user, policy) SELECT 'settings', name, user,"
+    " iif(new IS NULL AND NOT has_quarantine, old, NULL) FROM closed, fact;"
+    "INSERT INTO loss (kind, bucket)"
+    " SELECT iif(has_quarantine, 'quarantine', 'closing_policy'), name FROM closed, fact;",
 
     /* Lifecycle rules that were withdrawn in lost changes must not start deleting again. */
     "INSERT OR IGNORE INTO sweep SELECT bucket, 0, 0, 0, 0, 0, 0, x'' FROM " HAS_RULES

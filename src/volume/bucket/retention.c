@@ -40,7 +40,9 @@ static int may_end_retention(struct bucket_call *c, const struct bucket_object_r
 
 int bucket_lock_may_delete(struct bucket_call *c, const struct bucket_object_row *row)
 {
-    return row->attrs.hold == BUCKET_HOLD_ON ? -ETXTBSY : may_end_retention(c, row);
+    const bool is_kept = c->bucket.quarantine == QUARANTINE_SALVAGE && row->object.id != 0;
+
+    return is_kept || row->attrs.hold == BUCKET_HOLD_ON ? -ETXTBSY : may_end_retention(c, row);
 }
 
 int bucket_lock_check(struct bucket_call *c)

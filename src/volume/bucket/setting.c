@@ -113,6 +113,7 @@ int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
     bool found;
     int rc = query_row(st, &found);
 
+    bucket->quarantine = bucket_quarantine_of(c->b, (struct slice){0});
     while (rc == 0 && found) {
         const uint64_t kind = query_column(st, 0);
         const struct slice value = query_column_bytes(st, 1);
@@ -120,6 +121,8 @@ int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
             bucket->access = *(const uint8_t *)value.base;
         else if (kind == BUCKET_PURGE_STATE)
             bucket->is_purged = value.len > 0;
+        else if (kind == BUCKET_QUARANTINE)
+            bucket->quarantine = bucket_quarantine_of(c->b, value);
         else if (kind < BUCKET_SETTING_COUNT && c->req->action == ACTION_NONE &&
                  c->req->user.len > 0)
             rc = -EAGAIN; /* its gateway has yet to learn of feature level 3 */
@@ -264,8 +267,11 @@ uint64_t bucket_rules_version(struct slice policy, struct slice lifecycle)
 int bucket_configure(struct bucket_call *c)
 {
     const struct slice *now = c->bucket.settings;
+    const bool lifts = bucket_settings_find(c->req->settings, BUCKET_QUARANTINE).base != NULL;
     int rc = bucket_call_open(c);
 
+    if (rc == 0 && lifts && c->req->user.len > 0)
+        rc = -EACCES;
     if (rc == 0 && c->req->id != 0 &&
         c->req->id != bucket_rules_version(now[BUCKET_POLICY], now[BUCKET_LIFECYCLE]))
         rc = -ECANCELED;
@@ -273,6 +279,8 @@ int bucket_configure(struct bucket_call *c)
         rc = bucket_settings_check(c);
     if (rc == 0 && c->req->access_mask != 0)
         rc = bucket_access(c);
+    if (rc == 0 && lifts && c->bucket.quarantine != QUARANTINE_NONE)
+        rc = bucket_quarantine_lift(c);
     return rc != 0 ? rc : bucket_settings_write(c);
 }
 
@@ -285,6 +293,8 @@ int bucket_configuration(struct bucket_call *c)
         return rc;
     for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL; kind++)
         check(bucket_settings_add(&list, kind, c->bucket.settings[kind]));
+    if (c->bucket.quarantine != QUARANTINE_NONE)
+        check(bucket_settings_add(&list, BUCKET_QUARANTINE, bucket_quarantine_name(&c->bucket)));
     c->reply->entries = pairs_slice(&list);
     c->reply->number = c->bucket.objects;
     return 0;

@@ -164,6 +164,11 @@ static const char *const statements[] = {
     " file_last = max(file_last, (SELECT max(file) FROM node)),"
     " cookie_last = max(cookie_last, (SELECT ifnull(max(cookie), 2) FROM entry));",
 
+    /* A lost change may have taken a permission away, and nothing says from which file. */
+    "INSERT INTO loss (kind, path, user, bytes) SELECT 'root', '/', uid, mode & 4095 FROM node"
+    " WHERE file = 1 AND " FACT(has_lost_changes) " AND (uid <> 0 OR mode & 63 <> 0);"
+    "UPDATE node SET uid = 0, mode = 448 WHERE file = 1 AND 'root' IN (SELECT kind FROM loss);",
+
     /* Locks are kept either all or not at all. */
     "INSERT INTO loss (kind) SELECT 'locks' WHERE"
     " EXISTS (SELECT 1 FROM gap WHERE tree IN ('lock_client', 'lock_holder', 'lock_range'))"

@@ -26,7 +26,8 @@ static const char repair_tables[] =
     "CREATE TEMP TABLE span (file INTEGER, start INTEGER, stop INTEGER, PRIMARY KEY (file, start))"
     " WITHOUT ROWID;"
     "CREATE TEMP TABLE fact AS SELECT %lld AS now, %Q AS tag,"
-    " CAST(ifnull(%Q, 'salvage-' || %Q) AS BLOB) AS owner, %lld AS ticket, %d AS has_lost_changes;"
+    " CAST(ifnull(%Q, 'salvage-' || %Q) AS BLOB) AS owner, %lld AS ticket, %d AS has_lost_changes,"
+    " %d AS has_quarantine;"
     "INSERT INTO loss (kind) SELECT 'recent_changes' FROM fact WHERE has_lost_changes;";
 
 static int run(struct salvage *s, const char *sql)
@@ -155,7 +156,8 @@ static int scratch_repair(struct salvage *s, const struct source *source)
 {
     const char *fault;
     char *sql = sqlite3_mprintf(repair_tables, (long long)s->now_ns, s->tag, s->owner, s->tag,
-                                (long long)ticket_of_epoch(s->epoch), source->has_lost_changes);
+                                (long long)ticket_of_epoch(s->epoch), source->has_lost_changes,
+                                s->level >= META_LEVEL_REVIVAL);
     int rc = sql != NULL ? run(s, sql) : SQLITE_NOMEM;
 
     sqlite3_free(sql);

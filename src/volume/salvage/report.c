@@ -15,6 +15,24 @@ const char salvage_report_store[] =
     " CAST(key AS BLOB), CAST(after AS BLOB), CAST(before AS BLOB), CAST(user AS BLOB),"
     " CAST(policy AS BLOB), bytes FROM loss;";
 
+/* A name from a damaged row may be anything, and must not reach a shell. */
+#define FOR_BUCKET(command) \
+    "iif(CAST(bucket AS TEXT) GLOB '*[^a-z0-9.-]*', NULL, printf('" command "', bucket, bucket))"
+
+/* ?1 is the kind, and ?2 the volume's name. A row of `root` has the old owner in `user`, and the old
+ * mode in `bytes`. */
+/* clang-format off */
+static const char select_losses[] =
+    "SELECT kind, path, bucket, key, after, before, iif(kind = 'root', NULL, user) AS user, policy,"
+    " iif(kind = 'root', NULL, bytes) AS bytes, CASE kind"
+    " WHEN 'root' THEN printf('skerry volume set %s --uid %d --mode %04o', ?2, user, bytes)"
+    " WHEN 'quarantine' THEN " FOR_BUCKET("skerry bucket set %s --quarantine off")
+    " WHEN 'public_block' THEN " FOR_BUCKET("skerry bucket set %s --block-public off --ownership off")
+    " WHEN 'lifecycle' THEN " FOR_BUCKET("skerry bucket set %s --yes --lifecycle"
+                                         " \"$(skerry -o json bucket show %s | jq -c .lifecycle)\"")
+    " END AS command FROM salvage_loss WHERE kind = ?1";
+/* clang-format on */
+
 /* In the order of the report. */
 static const struct {
     const char *kind, *meaning;
@@ -22,6 +40,8 @@ static const struct {
     {"recent_changes",
      "The WAL is damaged, so the latest changes to the metadata may be undone: new names, "
      "deletions, permissions and locks."},
+    {"root", "Changes of owners and modes may be lost, so only root can enter the volume. Repeat "
+             "them, and then open it again with this command."},
     {"file", "Lost, with their contents."},
     {"names", "Directories that may have lost names in these ranges."},
     {"attributes",
@@ -35,9 +55,17 @@ static const struct {
     {"buckets", "Names of buckets are lost. Empty ones are gone, and others have a new name."},
     {"owner", "Buckets that lost their owner, and now belong to this user."},
     {"settings",
-     "Buckets that may have lost settings. Their policy now admits only their owner, who should "
-     "review all settings and then remove its statements named Salvage."},
-    {"lifecycle", "Buckets whose lifecycle rules are suspended until they are set again."},
+     "Buckets that may have lost settings, such as their policy, ACL, default retention "
+     "or default encryption."},
+    {"quarantine", "Buckets that now admit only their owner, and keep every version. Repeat recent "
+                   "changes of retention, legal holds and permissions, and then lift that with "
+                   "these commands."},
+    {"closing_policy", "Buckets whose policy now admits only their owner, who should review all "
+                       "settings and then remove its statements named Salvage."},
+    {"public_block", "Buckets that now block public access and ignore ACLs, as they may have done "
+                     "before. If they did not, lift that with these commands."},
+    {"lifecycle", "Buckets whose lifecycle rules are suspended. If the rules still apply, resume "
+                  "them with these commands."},
     {"keys", "Objects with keys in these ranges are lost."},
     {"versions", "Older versions and delete markers may be lost in these ranges, ends included."},
     {"uploads", "Unfinished uploads may be lost in these ranges, ends included."},
@@ -70,9 +98,10 @@ int salvage_losses(struct salvage *s, void (*visit)(void *arg, const struct salv
                    void *arg)
 {
     sqlite3_stmt *st;
-    int rc =
-        sqlite3_prepare_v2(s->scratch, "SELECT * FROM salvage_loss WHERE kind = ?1", -1, &st, NULL);
+    int rc = sqlite3_prepare_v2(s->scratch, select_losses, -1, &st, NULL);
 
+    if (rc == 0)
+        rc = sqlite3_bind_text(st, 2, s->name, -1, SQLITE_STATIC);
     for (size_t i = 0; i < COUNT_OF(kinds) && rc == 0; i++) {
         struct salvage_loss loss = {.kind = kinds[i].kind, .meaning = kinds[i].meaning};
         bool found;

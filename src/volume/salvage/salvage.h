@@ -48,6 +48,8 @@ struct salvage {
     struct salvage_disk disk;
     sqlite3 *scratch; /* an empty database with a file; it becomes the result */
     enum map_volume_kind kind;
+    const char *name; /* of the volume, for the report's commands */
+    uint32_t level;   /* the cluster's feature level */
     int64_t now_ns;
     uint32_t epoch;      /* of the image, in which we write */
     int64_t retained_ms; /* s3_guarded_ms() */
@@ -77,7 +79,7 @@ int salvage_rebuild(struct salvage *s);
 /* Replaces a damaged database. Of an intact one, it only frees what an interrupted run has left. */
 int salvage_install(struct salvage *s);
 
-/* One line of the report. */
+/* One line of the report. Its field "command", if any, lifts what the salvage has imposed. */
 enum { SALVAGE_FIELDS_MAX = 10 };
 struct salvage_loss {
     const char *kind, *meaning; /* a stable word; a sentence about all losses of this kind */

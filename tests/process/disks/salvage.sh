@@ -5,6 +5,8 @@
 #   tests/process/disks/salvage.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
+# shellcheck source=tests/process/disks/flip.sh
+. "$(dirname "$0")/flip.sh"
 need jq python3 "$build/nfs_tree"
 python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
 export AWS_EC2_METADATA_DISABLED=true SKERRY=$skerry DEMO=$dir/demo/demo.json
@@ -18,29 +20,6 @@ is_held() { cli meta dump | has volume-salvage; }
 is_merging() { cli meta dump | jq -e 'any(.layer[]; .folds)'; }
 has_merged() { ! is_merging; }
 is_full() { ! cli image import "$dir/ballast" ballast --pool single || ! cli image delete ballast --yes; }
-
-# flip START_IN_HEX TEXT: one bit of each block, on any disk, that begins so and has the text.
-flip() {
-    python3 - "$@" "$(disk_of 0)" "$(disk_of 1)" "$(disk_of 2)" <<'PYTHON' || fail "no block has $2"
-import os, sys
-start, text, flipped = bytes.fromhex(sys.argv[1]), sys.argv[2].encode(), 0
-for path in sys.argv[3:]:
-    f, at = os.open(path, os.O_RDWR), 0
-    while True:
-        try:
-            at = os.lseek(f, at, os.SEEK_DATA) // 4096 * 4096
-        except OSError:
-            break
-        data = os.pread(f, 1 << 20, at)
-        for k in range(0, len(data), 4096):
-            if data.startswith(start, k) and text in data[k:k + 4096]:
-                os.pwrite(f, bytes([data[k + 2000] ^ 1]), at + k + 2000)
-                flipped += 1
-        at += len(data)
-    os.fsync(f)
-sys.exit(flipped == 0)
-PYTHON
-}
 
 cli pool create single --replicas 1 --pgs 1 >/dev/null
 cli pool create coded --ec 2+1 --pgs 1 >/dev/null

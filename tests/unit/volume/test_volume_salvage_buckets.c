@@ -248,6 +248,10 @@ static void damage_each_page(enum damage how)
         world_recover(w);
         assert_int_equal(is_reported(w, "settings", NULL, NULL),
                          strcmp(use->tree, "setting") == 0 || strcmp(use->tree, "bucket") == 0);
+        assert_int_equal(is_reported(w, "quarantine", NULL, NULL),
+                         is_reported(w, "settings", NULL, NULL));
+        assert_int_equal(sql_number(w, "SELECT count(*) > 0 FROM setting WHERE kind = 253"),
+                         is_reported(w, "quarantine", NULL, NULL));
         const uint32_t count = compare_with_model(w);
         if (count > rows_at_stake(use))
             fail_msg("%s page %u of %s costs %u keys", use->type, page, use->tree, count);
@@ -330,6 +334,108 @@ static void a_damaged_wal_does_not_undo_a_policy_or_serve_freed_data(void **stat
     assert_true(is_reported(w, "recent_changes", NULL, NULL) &&
                 is_reported(w, "found", NULL, NULL));
     assert_true(is_reported(w, "settings", "plain", NULL));
+    assert_int_equal(compare_with_model(w), 0);
+    world_destroy(w);
+}
+
+static int lift_quarantine(struct world *w, const char *user, const char *bucket)
+{
+    uint8_t bytes[16];
+    struct pairs list = {bytes, 0, sizeof(bytes)};
+
+    bucket_settings_add(&list, BUCKET_QUARANTINE, text_slice(""));
+    return ask(w, REQUEST(CONFIGURE, PUT_POLICY, .settings = pairs_slice(&list)), user, bucket,
+               NULL)
+        .status;
+}
+
+/* The buckets are open to all. The WAL then loses a legal hold, and a policy that closes "plain". */
+static struct world *world_with_lost_hold(const struct model *held, bool is_mixed)
+{
+    struct world *w = world_filled();
+
+    w->is_mixed = is_mixed;
+    configure(w, "plain", BUCKET_POLICY, text_slice(""));
+    configure(w, "vault", BUCKET_POLICY, text_slice(""));
+    vfs_pack_wal(w->vfs);
+    world_checkpoint(w);
+    must(w, REQUEST(AMEND, PUT_HOLD, .version = held->id, .attrs.hold = BUCKET_HOLD_ON), "vault",
+         held->key);
+    configure(w, "plain", BUCKET_POLICY, text_slice(policy));
+    world_keep(w);
+    world_damage(w, WAL_BLOCK, 1, LOST);
+    world_recover(w);
+    return w;
+}
+
+static void
+after_a_damaged_wal_only_the_administrator_frees_versions_and_opens_buckets(void **state)
+{
+    struct model *held = &model[26], *open = &model[1];
+    struct world *w = world_with_lost_hold(held, false);
+    const struct bucket_request get = REQUEST(GET, GET);
+    const struct bucket_request destroy =
+        REQUEST(REMOVE, DELETE, .version = held->id, .bypasses_governance = true);
+
+    (void)state;
+    assert_string_equal(reported_command(w, "quarantine"),
+                        "skerry bucket set plain --quarantine off");
+    configure(w, "plain", BUCKET_POLICY, text_slice(""));
+    configure(w, "vault", BUCKET_POLICY, text_slice(""));
+    assert_int_equal(lift_quarantine(w, "alice", "vault"), -EACCES);
+    assert_int_equal(ask(w, destroy, "alice", "vault", held->key).status, -ETXTBSY);
+    assert_int_equal(ask(w, get, BUCKET_STRANGER, "plain", open->key).status, -EACCES);
+    assert_int_equal(ask(w, get, "bob", "plain", open->key).status, -EACCES);
+    assert_int_equal(ask(w, REQUEST(REMOVE, DELETE), "alice", "plain", open->key).status, -ETXTBSY);
+    assert_int_equal(ask(w, REQUEST(PUT, PUT), "alice", "plain", open->key).status, -ETXTBSY);
+    must(w, get, "plain", open->key);
+    must(w, REQUEST(PUT, PUT), "plain", "new");
+    must(w, REQUEST(PUT, PUT), "vault", held->key);
+    must(w, REQUEST(REMOVE, DELETE), "vault", held->key);
+
+    assert_int_equal(lift_quarantine(w, "", "plain"), 0);
+    assert_int_equal(ask(w, get, BUCKET_STRANGER, "plain", open->key).status, 0);
+    must(w, REQUEST(REMOVE, DELETE), "plain", open->key);
+    assert_int_equal(ask(w, destroy, "alice", "vault", held->key).status, -ETXTBSY);
+    assert_int_equal(lift_quarantine(w, "", "vault"), 0);
+    must(w, destroy, "vault", held->key);
+    assert_consistent(w);
+    world_close(w);
+    world_destroy(w);
+}
+
+static int64_t objects_after_a_year(struct world *w)
+{
+    buckets_set_time(w->tables.buckets, NOW_MS + INT64_C(365) * 86400 * 1000, 86400);
+    for (bool has_more = true; has_more;)
+        assert_int_equal(buckets_clean(w->tables.buckets, (struct ages){NOW, NOW}, &has_more), 0);
+    return sql_number(w, "SELECT objects FROM bucket WHERE name = CAST('plain' AS BLOB)");
+}
+
+static void lifecycle_rules_expire_nothing_in_a_quarantine(void **state)
+{
+    const struct slice rules = text_slice(
+        "{\"Rules\": [{\"Status\": \"Enabled\", \"Filter\": {}, \"Expiration\": {\"Days\": 1}}]}");
+    struct world *w = world_with_lost_hold(&model[26], false);
+    const int64_t before = objects_after_a_year(w);
+
+    (void)state;
+    configure(w, "plain", BUCKET_LIFECYCLE, rules);
+    assert_true(before > 0 && objects_after_a_year(w) == before);
+    assert_int_equal(lift_quarantine(w, "", "plain"), 0);
+    configure(w, "plain", BUCKET_LIFECYCLE, rules);
+    assert_int_equal(objects_after_a_year(w), 0);
+    world_close(w);
+    world_destroy(w);
+}
+
+static void below_level_6_a_policy_closes_the_buckets(void **state)
+{
+    struct world *w = world_with_lost_hold(&model[26], true);
+
+    (void)state;
+    assert_true(is_reported(w, "closing_policy", "plain", NULL));
+    assert_int_equal(sql_number(w, "SELECT count(*) FROM setting WHERE kind = 253"), 0);
     assert_int_equal(compare_with_model(w), 0);
     world_destroy(w);
 }
@@ -465,6 +571,10 @@ int main(void)
         cmocka_unit_test(so_does_a_malformed_one),
         cmocka_unit_test(data_that_lost_its_key_is_private_and_stays_locked),
         cmocka_unit_test(a_damaged_wal_does_not_undo_a_policy_or_serve_freed_data),
+        cmocka_unit_test(
+            after_a_damaged_wal_only_the_administrator_frees_versions_and_opens_buckets),
+        cmocka_unit_test(lifecycle_rules_expire_nothing_in_a_quarantine),
+        cmocka_unit_test(below_level_6_a_policy_closes_the_buckets),
         cmocka_unit_test(a_damaged_wal_does_not_resume_a_cancelled_purge),
         cmocka_unit_test(zeros_that_are_locked_or_beside_data_outlast_a_damaged_wal),
         cmocka_unit_test(buckets_whose_names_are_lost_twice_get_new_ones),

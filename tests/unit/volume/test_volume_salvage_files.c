@@ -430,6 +430,26 @@ static int64_t recover_commits(struct world *w, uint64_t first)
     return named;
 }
 
+static void a_damaged_wal_closes_the_root_directory(void **state)
+{
+    const struct fs_request by_owner = {
+        .op = FS_LOOKUP, .cred.uid = 1000, .file = FS_ROOT, .name = text_slice("absent")};
+    struct world *w = world_filled();
+
+    (void)state;
+    sql(w, "UPDATE node SET uid = 1000, mode = 1533 WHERE file = 1"); /* 02775 */
+    add_commits(w, true);
+    assert_int_equal(ask(w, by_owner).status, -ENOENT);
+    world_keep(w);
+    world_damage(w, WAL_BLOCK, 1, LOST);
+    world_recover(w);
+    assert_int_equal(ask(w, by_owner).status, -EACCES);
+    assert_string_equal(reported_command(w, "root"),
+                        "skerry volume set home --uid 1000 --mode 2775");
+    world_close(w);
+    world_destroy(w);
+}
+
 static void a_damaged_wal_ends_early_and_later_data_is_kept(void **state)
 {
     (void)state;
@@ -637,6 +657,7 @@ int main(void)
         cmocka_unit_test(removed_files_that_were_open_get_no_name_again),
         cmocka_unit_test(extended_attributes_are_kept_or_reported),
         cmocka_unit_test(what_a_damaged_wal_has_written_into_a_hole_is_data),
+        cmocka_unit_test(a_damaged_wal_closes_the_root_directory),
         cmocka_unit_test(a_damaged_wal_ends_early_and_later_data_is_kept),
         cmocka_unit_test(the_start_of_a_checkpointed_wal_does_not_undo_its_end),
         cmocka_unit_test(a_file_of_zeros_outlasts_a_damaged_wal),

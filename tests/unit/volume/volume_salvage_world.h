@@ -46,11 +46,12 @@ struct world {
         uint32_t rows;
     } pages[PAGES_MAX];
 
+    bool is_mixed; /* the cluster is below feature level 6 */
     struct salvage_findings findings;
     uint32_t lines_count;
     struct line {
         const char *kind;
-        char name[NAME_BYTES], bucket[64], after[NAME_BYTES], before[NAME_BYTES];
+        char name[NAME_BYTES], bucket[64], after[NAME_BYTES], before[NAME_BYTES], command[256];
     } lines[LINES_MAX];
 };
 
@@ -292,6 +293,7 @@ static void line_add(void *arg, const struct salvage_loss *loss)
     for (const struct salvage_field *f = loss->fields; f < loss->fields + loss->fields_count; f++) {
         char *to = strcmp(f->name, "path") == 0 || strcmp(f->name, "key") == 0 ? line->name
                    : strcmp(f->name, "bucket") == 0                            ? line->bucket
+                   : strcmp(f->name, "command") == 0                           ? line->command
                    : strcmp(f->name, "after") == 0                             ? line->after
                    : strcmp(f->name, "before") == 0                            ? line->before
                                                                                : NULL;
@@ -312,6 +314,8 @@ static int world_salvage(struct world *w, bool is_dry)
                                  .size = UINT64_C(1) << 45,
                                  .unit = VFS_BLOCK},
                         .kind = w->kind,
+                        .name = "home",
+                        .level = w->is_mixed ? META_LEVEL_REVIVAL - 1 : META_LEVEL_LAST,
                         .now_ns = NOW,
                         .epoch = 1,
                         .retained_ms = NOW / 1000000 * 2,
@@ -338,6 +342,16 @@ static void world_recover(struct world *w)
     assert_true(w->lost_from >= w->lost_end);
     world_open(w);
     assert_true(sql_number(w, "SELECT integrity_check = 'ok' FROM pragma_integrity_check"));
+}
+
+/* Of the first line of that kind; "" if there is none. */
+static inline const char *reported_command(const struct world *w, const char *kind)
+{
+    for (const struct line *l = w->lines; l < w->lines + w->lines_count; l++) {
+        if (strcmp(l->kind, kind) == 0)
+            return l->command;
+    }
+    return "";
 }
 
 /* `name` NULL: any line of that kind. */

@@ -54,6 +54,7 @@ export function bucketPage(name) {
         Versioning: bucket.versioning ?? 'off',
         'Object lock': bucket.object_lock,
         Encryption: bucket.encryption,
+        Quarantine: bucket.quarantine,
         Tags: Object.entries(bucket.tags ?? {}).map(tag => tag.join('=')).join(', '),
       })),
       card('Connect', null,
