@@ -1001,7 +1001,9 @@ const struct cli_command cli_commands[] = {
      "restore a file, a bucket, images, volumes or everything",
      "NAME is an image, volume:NAME or bucket:NAME. With --path, a file or directory goes back "
      "into its volume, and objects into a new bucket. Nothing is overwritten, and nothing can be "
-     "used before it is complete.",
+     "used before it is complete. Rights that this cluster may have removed since are left out, "
+     "unless a NAME asks for them: user:NAME, key:ID, setting:NAME, access:IMAGE or "
+     "access:volume:NAME.",
      cli_backup_restore},
     {"backup", "extract", "URL [NAME [FILE]]", 1, 3, backup_extract_options,
      "get an image, files or objects out of a backup, without a cluster",

@@ -16,6 +16,15 @@ enum { BACKUP_KEY_DIGITS = 64, BACKUP_SECRET_MAX = 128 };
 /* Before a bucket's name, where an image or a volume could be named too. */
 #define BACKUP_BUCKET_PREFIX "bucket:"
 
+/* Before the name of a right that a restore is to bring back (backup/cluster/rights.h). */
+#define BACKUP_USER_PREFIX    "user:"
+#define BACKUP_KEY_PREFIX     "key:"
+#define BACKUP_SETTING_PREFIX "setting:"
+#define BACKUP_ACCESS_PREFIX  "access:" /* and an image, or volume:NAME */
+
+/* What follows one of these prefixes; NULL if the name, which may be NULL, has none. */
+const char *backup_right_subject(const char *name);
+
 /* Whether a restore asks for one path or bucket (backup/excerpt/), and not for whole volumes. */
 bool backup_spec_is_excerpt(const json_t *spec);
 

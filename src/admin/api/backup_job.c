@@ -132,13 +132,27 @@ static const char *without_prefix(const char *name)
     return strncmp(name, MAP_VOLUME_PREFIX, len) == 0 ? name + len : name;
 }
 
-/* m: they must exist in it; or NULL. */
+const char *backup_right_subject(const char *name)
+{
+    static const char *const prefixes[] = {BACKUP_USER_PREFIX, BACKUP_KEY_PREFIX,
+                                           BACKUP_SETTING_PREFIX, BACKUP_ACCESS_PREFIX};
+
+    for (size_t i = 0; name != NULL && i < COUNT_OF(prefixes); i++) {
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+            return name + strlen(prefixes[i]);
+    }
+    return NULL;
+}
+
+/* m: they must exist in it; or NULL, for a restore, whose worker looks for the rights that it names. */
 static bool check_names(const struct map *m, const json_t *body, struct problem *p)
 {
     const json_t *names = json_object_get(body, "names");
 
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
+        if (m == NULL && backup_right_subject(name) != NULL)
+            continue;
         if (name == NULL || !name_is_valid(without_prefix(name)))
             return invalid(p, "a name is not valid", "name images, or volumes as volume:NAME");
         if (m == NULL || admin_image_of_subject(m, name) != NULL)
@@ -256,16 +270,27 @@ static bool check_excerpt(const struct admin_op *op, struct problem *p)
                    "use 3 to 63 lower-case letters, digits, hyphens and dots");
 }
 
+static size_t count_rights(const json_t *body)
+{
+    const json_t *names = json_object_get(body, "names");
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(names); i++)
+        count += backup_right_subject(json_string_value(json_array_get(names, i))) != NULL;
+    return count;
+}
+
 static bool check_restore(const struct admin_op *op, struct problem *p)
 {
     const json_t *body = op->body;
     const bool is_excerpt = backup_spec_is_excerpt(body);
     const char *as = is_excerpt ? NULL : body_text(body, "as");
+    const size_t rights = count_rights(body);
+    const size_t others = json_array_size(json_object_get(body, "names")) - rights;
 
-    if (count_selections(body) != 1)
+    if (body_flag(body, "all") ? others > 0 : others + rights == 0)
         return invalid(p, "it is not clear what to restore", "give either names or --all");
-    if (as != NULL && (json_array_size(json_object_get(body, "names")) != 1 ||
-                       !name_is_valid(without_prefix(as))))
+    if (as != NULL && (body_flag(body, "all") || others > 1 || !name_is_valid(without_prefix(as))))
         return invalid(p, "--as takes a valid name for one image or volume",
                        "restore one at a time, or leave --as out");
     if (json_object_get(body, "point") != NULL && json_object_get(body, "at_seconds") != NULL)
@@ -577,7 +602,9 @@ static const struct field forget_fields[] = {
 
 static const struct field restore_fields[] = {
     {"names", FIELD_ARRAY, .items = "String",
-     .text = "images, and volumes as volume:NAME; or one bucket as bucket:NAME"},
+     .text = "images, and volumes as volume:NAME; or one bucket as bucket:NAME. Rights that were "
+             "removed since come back only if they are named: user:NAME, key:ID, setting:NAME, "
+             "access:IMAGE or access:volume:NAME"},
     {"path", FIELD_STRING, .flag = "--path", .value = "PATH",
      .text = "only this file or directory of a volume, or this key or prefix of a bucket"},
     {"all", FIELD_BOOLEAN, .flag = "--all",

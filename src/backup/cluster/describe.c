@@ -166,6 +166,34 @@ json_t *describe_image(const struct map *m, const struct map_image *i)
     return info;
 }
 
+void describe_grants(const struct worker *w, const struct map_image *i, json_t *info)
+{
+    static const char *const keys[] = {"rules", "exports"};
+    const struct map *m = worker_map(w);
+    const struct map_backup_target *t = map_backup_target(m, w->job.target);
+    json_t *now = describe_image(m, i);
+
+    for (size_t n = 0; n < COUNT_OF(keys); n++) {
+        if (json_object_get(now, keys[n]) != NULL)
+            json_object_set(info, keys[n], json_object_get(now, keys[n]));
+    }
+    json_decref(now);
+    if (t != NULL && m->level >= META_LEVEL_REVIVAL)
+        json_object_set_new(
+            info, "grants_as_of",
+            json_pack("{s:I, s:I}", "target", (json_int_t)t->id, "run", (json_int_t)t->run_last));
+}
+
+const struct map_image *described_image(const struct map *m, const char *subject)
+{
+    const size_t prefix = strlen(MAP_VOLUME_PREFIX);
+
+    if (strncmp(subject, MAP_VOLUME_PREFIX, prefix) != 0)
+        return map_image_by_name(m, subject);
+    const struct map_volume *v = map_volume_by_name(m, subject + prefix);
+    return v != NULL ? map_image(m, v->image) : NULL;
+}
+
 /* ---- The cluster ---- */
 
 /* Leaves out the defaults, so that a cluster below META_LEVEL_PLACEMENT can still create the pool. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/api/backup.h"
 #include "admin/api/user.h"
 #include "admin/json.h"
 #include "base/pool.h"
@@ -276,8 +277,17 @@ static int invalid(struct problem *p, const char *what, const char *where)
                        where);
 }
 
+static int refuse_absent(const char *name, struct problem *p)
+{
+    problem_set(p, PROBLEM_NOT_FOUND, "not_in_backup", "the restore point has no \"%.140s\"",
+                name != NULL ? name : "");
+    problem_action(p, "see skerry backup browse; a volume is named volume:NAME, and a "
+                      "bucket bucket:NAME");
+    return -1;
+}
+
 /* Returns the wanted names as the keys of a new object; NULL with the problem. */
-static json_t *find_wanted(json_t *objects, const json_t *names, struct problem *p)
+static json_t *find_wanted(json_t *objects, const json_t *names, bool wants_all, struct problem *p)
 {
     json_t *wanted = json_object(), *object;
     bool wants_buckets = false;
@@ -285,12 +295,11 @@ static json_t *find_wanted(json_t *objects, const json_t *names, struct problem 
 
     for (size_t i = 0; i < json_array_size(names); i++) {
         name = json_string_value(json_array_get(names, i));
+        if (backup_right_subject(name) != NULL)
+            continue;
         object = name != NULL ? json_object_get(objects, name) : NULL;
         if (object == NULL) {
-            problem_set(p, PROBLEM_NOT_FOUND, "not_in_backup",
-                        "the restore point has no \"%.140s\"", name != NULL ? name : "");
-            problem_action(p, "see skerry backup browse; a volume is named volume:NAME, and a "
-                              "bucket bucket:NAME");
+            refuse_absent(name, p);
             json_decref(wanted);
             return NULL;
         }
@@ -299,8 +308,7 @@ static json_t *find_wanted(json_t *objects, const json_t *names, struct problem 
     }
     json_object_foreach(objects, name, object)
     {
-        if (json_array_size(names) == 0 ||
-            (wants_buckets && describes_buckets(json_object_get(object, "info"))))
+        if (wants_all || (wants_buckets && describes_buckets(json_object_get(object, "info"))))
             json_object_set(wanted, name, object);
     }
     return wanted;
@@ -309,14 +317,18 @@ static json_t *find_wanted(json_t *objects, const json_t *names, struct problem 
 static int rename_item(struct plan *plan, const char *as, struct problem *p)
 {
     const size_t prefix = strlen(MAP_VOLUME_PREFIX);
+    struct plan_item *item = plan->count > 0 ? plan->items : plan->granted;
 
-    if (plan->buckets_count > 0 || plan->count != 1) {
+    if (plan->buckets_count == 0 && plan->count + plan->granted_count != 1)
+        return problem_set(p, PROBLEM_USAGE, "invalid_value",
+                           "--as needs exactly one image or volume");
+    if (item->volume_kind == MAP_VOLUME_BUCKETS) {
         problem_set(p, PROBLEM_USAGE, "invalid_value",
                     "all buckets together cannot be restored under another name");
         problem_action(p, "restore one at a time, as bucket:NAME");
         return -1;
     }
-    str_copy(plan->items[0].name, META_NAME_MAX,
+    str_copy(item->name, META_NAME_MAX,
              strncmp(as, MAP_VOLUME_PREFIX, prefix) == 0 ? as + prefix : as);
     plan->is_renamed = true;
     return 0;
@@ -325,7 +337,7 @@ static int rename_item(struct plan *plan, const char *as, struct problem *p)
 static int read_items(struct plan *plan, const json_t *names, struct problem *p)
 {
     json_t *objects = json_object_get(plan->manifest, "objects"), *object;
-    json_t *wanted = find_wanted(objects, names, p);
+    json_t *wanted = find_wanted(objects, names, plan->is_everything, p);
     const char *name, *wrong = NULL;
 
     if (wanted == NULL)
@@ -355,6 +367,73 @@ static int index_items(struct plan *plan, struct problem *p)
     return 0;
 }
 
+static bool lists(const json_t *array, const char *key, const char *value)
+{
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (strcmp(api_text_of(json_array_get(array, i), key), value) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int read_granted(struct plan *plan, const char *source, struct problem *p)
+{
+    const json_t *object = json_object_get(json_object_get(plan->manifest, "objects"), source);
+    struct plan_item *item = &plan->granted[plan->granted_count];
+
+    if (object == NULL)
+        return refuse_absent(source, p);
+    const char *wrong = read_item(source, object, item);
+    if (wrong != NULL)
+        return invalid(p, wrong, source);
+    plan->granted_count += plan_find(plan, item->key) == NULL;
+    return 0;
+}
+
+static int read_right(struct plan *plan, const char *name, struct problem *p)
+{
+    const char *subject = backup_right_subject(name);
+    const size_t len = (size_t)(subject - name);
+    bool is_there;
+
+    if (strncmp(name, BACKUP_ACCESS_PREFIX, len) == 0)
+        return read_granted(plan, subject, p);
+    if (strncmp(name, BACKUP_USER_PREFIX, len) == 0)
+        is_there = lists(json_object_get(plan->config, "users"), "name", subject);
+    else if (strncmp(name, BACKUP_KEY_PREFIX, len) == 0)
+        is_there = lists(json_object_get(plan->config, "s3_keys"), "id", subject);
+    else
+        is_there = body_text(json_object_get(plan->config, "settings"), subject) != NULL;
+    if (is_there)
+        return 0;
+    refuse_absent(name, p);
+    problem_action(p, "choose a point from before its removal, with --point or --at");
+    return -1;
+}
+
+static int read_rights(struct plan *plan, const json_t *names, struct problem *p)
+{
+    plan->rights = json_object();
+    plan->granted = mem_zalloc((json_array_size(names) + 1) * sizeof(*plan->granted));
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (backup_right_subject(name) == NULL || json_object_get(plan->rights, name) != NULL)
+            continue;
+        json_object_set_new(plan->rights, name, json_true());
+        if (read_right(plan, name, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+bool plan_names_right(const struct plan *plan, const char *prefix, const char *name)
+{
+    char whole[2 * META_NAME_MAX];
+
+    snprintf(whole, sizeof(whole), "%s%s", prefix, name);
+    return json_object_get(plan->rights, whole) != NULL;
+}
+
 static void date_items(struct plan *plan)
 {
     plan->time_ms = plan->point_ms;
@@ -382,18 +461,18 @@ int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct pro
                          .config = json_object_get(manifest, "config"),
                          .point = (uint32_t)body_number(manifest, "point", 0),
                          .point_ms = body_number(manifest, "time_ms", 0),
-                         .is_everything = json_array_size(names) == 0};
+                         .is_everything = json_array_size(names) == 0 || body_flag(spec, "all")};
     if (body_number(out->config, "version", 0) > DESCRIPTION_VERSION)
         return backup_fail(p, BACKUP_NEWER_FORMAT, "a newer release has made this restore point");
     if (body_number(out->config, "version", 0) == 0 || !is_at_most(manifest, "point", UINT32_MAX) ||
         !is_at_most(manifest, "time_ms", INT64_MAX))
         return invalid(p, "version, number or time", "its header");
-    if (read_items(out, names, p) < 0 || index_items(out, p) < 0)
+    if (read_items(out, names, p) < 0 || index_items(out, p) < 0 || read_rights(out, names, p) < 0)
         return -1;
     date_items(out);
     if ((wrong = check_buckets(out)) != NULL)
         return invalid(p, wrong, "its buckets");
-    if ((out->is_everything || out->buckets_count > 0) &&
+    if ((out->is_everything || out->buckets_count > 0 || json_object_size(out->rights) > 0) &&
         (wrong = check_config(out->config)) != NULL)
         return invalid(p, wrong, "its configuration");
     return as != NULL ? rename_item(out, as, p) : 0;
@@ -403,6 +482,8 @@ void plan_free(struct plan *plan)
 {
     json_decref(plan->manifest);
     json_decref(plan->places);
+    json_decref(plan->rights);
     free(plan->items);
+    free(plan->granted);
     *plan = (struct plan){0};
 }

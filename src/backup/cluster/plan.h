@@ -37,6 +37,10 @@ struct plan {
         time_ms; /* of the oldest item, which may have been carried over from an earlier point */
     struct plan_item *items; /* those of buckets come first, and the catalog before its shards */
     uint32_t count, buckets_count;
+    json_t *rights; /* the names of the rights that are asked for (rights.h), as keys */
+    struct plan_item
+        *granted; /* those that the cluster has already, and that only get grants back */
+    uint32_t granted_count;
     json_t *places;     /* of the items, by key */
     bool is_everything; /* with the configuration */
     bool is_renamed;    /* it is restored beside the original */
@@ -44,11 +48,13 @@ struct plan {
 
 json_t *plan_manifest_of(const struct backup_point *point);
 
-/* Takes the manifest's reference. `spec` has the keys "names" and "as"; without them it means
- * everything. The plan needs plan_free() even if this fails. Pure. */
+/* Takes the manifest's reference. `spec` has the keys "names", "all" and "as"; without them it
+ * means everything. The plan needs plan_free() even if this fails. Pure. */
 int plan_make(json_t *manifest, const json_t *spec, struct plan *out, struct problem *p);
 void plan_free(struct plan *plan);
 const struct plan_item *plan_find(const struct plan *plan, const char *key); /* or NULL */
+
+bool plan_names_right(const struct plan *plan, const char *prefix, const char *name);
 
 /* These give what a command takes, from an item or a configuration that plan_make() has accepted. */
 uint32_t plan_flags(const struct plan_item *item);

@@ -4,7 +4,7 @@
  * configuration.
  *
  * Protections (access rules, the retention guard) are in place before the data becomes visible.
- * Means of access (exports, keys, users) are installed afterwards.
+ * Means of access (exports, keys, users) are installed afterwards. rights.h says which of them.
  */
 
 #include "backup/cluster/plan.h"
@@ -12,13 +12,16 @@
 #include <gnutls/gnutls.h>
 #include <stdio.h>
 
+#include "admin/api/backup.h"
 #include "admin/api/user.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"
+#include "backup/cluster/rights.h"
 #include "base/text.h"
 #include "client/access.h"
 #include "host/api.h"
 #include "meta/convert.h"
+#include "meta/level.h"
 #include "meta/s3.h"
 #include "net/seal.h"
 
@@ -38,44 +41,67 @@ static int reseal(const struct worker *w, const char *name, const char *describe
 
 /* ---- Data ---- */
 
-static int install_rules(struct worker *w, const struct plan_item *item, uint64_t image,
+/* Sets a rule, or with "" removes it. */
+static int set_rule(struct worker *w, uint64_t image, const char *who, const char *right,
+                    struct problem *p)
+{
+    char name[META_NAME_MAX], normal[ACCESS_WHO_MAX];
+
+    check(access_rule_who(who, normal) == NULL);
+    access_rule_name(image, normal, name);
+    return worker_command(
+        w, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = right}, p);
+}
+
+static int install_rules(const struct rights *r, const struct plan_item *item, uint64_t image,
                          struct problem *p)
 {
-    json_t *rules = json_object_get(item->info, "rules"), *right;
-    char name[META_NAME_MAX], normal[ACCESS_WHO_MAX];
+    json_t *rules = rights_rules(r, item), *right;
     const char *who;
+    int result = 0;
 
     json_object_foreach(rules, who, right)
     {
-        check(access_rule_who(who, normal) == NULL);
-        access_rule_name(image, normal, name);
-        if (worker_command(w,
-                           (struct meta_command){.kind = META_SETTING_SET,
-                                                 .name = name,
-                                                 .value = json_string_value(right)},
-                           p) < 0)
-            return -1;
+        if (result == 0)
+            result = set_rule(r->w, image, who, json_string_value(right), p);
     }
-    return 0;
+    json_decref(rules);
+    return result;
 }
 
-/* Drivers find what is theirs by its labels, so a second one must not have them. */
-static uint32_t take_properties(const struct plan *plan, const struct plan_item *item,
-                                struct meta_property out[META_PROPERTIES_MAX])
+static uint32_t drop_property(struct meta_property *all, uint32_t count, const char *key)
 {
-    uint32_t count = plan_properties(item, out);
-
-    for (uint32_t i = 0; plan->is_renamed && i < count; i++) {
-        if (strcmp(out[i].key, "labels") == 0)
-            out[i] = out[--count];
+    for (uint32_t i = 0; i < count; i++) {
+        if (strcmp(all[i].key, key) == 0)
+            all[i] = all[--count];
     }
     return count;
 }
 
-/* One image or volume, or all volumes of buckets. */
-static int publish(struct worker *w, const struct plan *plan, const struct plan_item *items,
-                   uint32_t count, struct problem *p)
+/* Drivers find what is theirs by its labels, so a second one must not have them. */
+static uint32_t take_properties(const struct rights *r, const struct plan_item *item,
+                                struct meta_property out[META_PROPERTIES_MAX])
 {
+    uint32_t count = plan_properties(item, out);
+
+    if (r->plan->is_renamed)
+        count = drop_property(out, count, "labels");
+    if (item->volume_kind != MAP_VOLUME_BUCKETS)
+        return count;
+    if (plan_names_right(r->plan, BACKUP_ACCESS_PREFIX, item->source) || rights_need_quarantine(r))
+        count = drop_property(out, count, MAP_QUARANTINE_PROPERTY);
+    if (rights_need_quarantine(r))
+        out[count++] = (struct meta_property){.key = MAP_QUARANTINE_PROPERTY,
+                                              .number = loop_wall_ms(r->w->io.loop)};
+    return count;
+}
+
+/* One image or volume, or all volumes of buckets. */
+static int publish(const struct rights *r, const struct plan_item *items, uint32_t count,
+                   struct problem *p)
+{
+    struct worker *w = r->w;
+    const struct plan *plan = r->plan;
     const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, items->key);
     const char *master = body_text(plan->config, "s3_master_key");
     const bool is_buckets = items->volume_kind == MAP_VOLUME_BUCKETS;
@@ -83,7 +109,7 @@ static int publish(struct worker *w, const struct plan *plan, const struct plan_
     struct meta_property properties[META_PROPERTIES_MAX];
     char master_key[SEAL_LONG_TEXT] = "";
 
-    if ((items->volume_kind == 0 && install_rules(w, items, copy->id, p) < 0) ||
+    if ((items->volume_kind == 0 && install_rules(r, items, copy->id, p) < 0) ||
         (is_buckets && master != NULL && reseal(w, S3_MASTER_SETTING, master, master_key, p) < 0))
         return -1;
     for (uint32_t i = 0; i < count; i++) {
@@ -100,75 +126,115 @@ static int publish(struct worker *w, const struct plan *plan, const struct plan_
         .kind = META_BACKUP_PUBLISH,
         .backup_publish = {WORKER_TURN(w), items->volume_kind, parts, count, plan_flags(items),
                            body_flag(items->info, "4k_blocks"), properties,
-                           take_properties(plan, items, properties), master_key,
+                           take_properties(r, items, properties), master_key,
                            is_buckets ? body_number(plan->config, "s3_retained_until_ms", 0) : 0}};
     return worker_command(w, command, p);
 }
 
 /* ---- Configuration ---- */
 
-static int install_exports(struct worker *w, const struct plan_item *item, struct problem *p)
+static int install_export(struct worker *w, const char *volume, const json_t *export,
+                          struct problem *p)
 {
-    const json_t *exports = json_object_get(item->info, "exports");
     struct meta_command set;
 
-    for (size_t i = 0; item->volume_kind == MAP_VOLUME_FILES && i < json_array_size(exports) &&
-                       map_volume_by_name(worker_map(w), item->name) != NULL;
-         i++) {
-        const json_t *export = json_array_get(exports, i);
-        check(plan_export(export, &set));
-        set.name = item->name;
-        struct meta_command hold = {.kind = META_EXPORT_HOLD,
-                                    .export_hold = {item->name, .bits = set.network.bits,
-                                                    .holders = api_text_of(export, "holders")}};
-        memcpy(hold.export_hold.ip, set.network.ip, sizeof(set.network.ip));
-        if (worker_command(w, set, p) < 0 ||
-            (hold.export_hold.holders[0] != '\0' && worker_command(w, hold, p) < 0))
+    check(plan_export(export, &set));
+    set.name = volume;
+    struct meta_command hold = {.kind = META_EXPORT_HOLD,
+                                .export_hold = {volume, .bits = set.network.bits,
+                                                .holders = api_text_of(export, "holders")}};
+    memcpy(hold.export_hold.ip, set.network.ip, sizeof(set.network.ip));
+    if (worker_command(w, set, p) < 0)
+        return -1;
+    return hold.export_hold.holders[0] != '\0' ? worker_command(w, hold, p) : 0;
+}
+
+static int install_exports(const struct rights *r, const struct plan_item *item, struct problem *p)
+{
+    json_t *exports = rights_exports(r, item);
+    int result = 0;
+
+    for (size_t i = 0; result == 0 && i < json_array_size(exports) &&
+                       map_volume_by_name(worker_map(r->w), item->name) != NULL;
+         i++)
+        result = install_export(r->w, item->name, json_array_get(exports, i), p);
+    json_decref(exports);
+    return result;
+}
+
+static int add_s3_key(struct worker *w, const json_t *k, struct problem *p)
+{
+    char secret[SEAL_LONG_TEXT];
+    const struct meta_s3_key_add add = {.access = body_text(k, "id"),
+                                        .sealed = secret,
+                                        .user = body_text(k, "user"),
+                                        .scope = body_text(k, "buckets"),
+                                        .policy = api_text_of(k, "policy"),
+                                        .read_only = body_flag(k, "read_only"),
+                                        .expires_ms = body_number(k, "expires_ms", 0),
+                                        .made_ms = body_number(k, "made_ms", 0),
+                                        .changed_ms = body_number(k, "changed_ms", 0)};
+
+    if (reseal(w, add.access, body_text(k, "secret"), secret, p) < 0)
+        return -1;
+    return worker_command(w, (struct meta_command){.kind = META_S3_KEY_ADD, .s3_key_add = add}, p);
+}
+
+static const json_t *find_s3_key(const json_t *keys, const char *access)
+{
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        if (strcmp(api_text_of(json_array_get(keys, i), "id"), access) == 0)
+            return json_array_get(keys, i);
+    }
+    return NULL;
+}
+
+/* If the point has the same key, the later change of its policy and expiry wins. Another key with
+ * that ID may have replaced the point's because its secret had leaked. */
+static bool key_stays(const struct rights *r, const json_t *k, const struct map_s3_key *own)
+{
+    if (own->made_ms != body_number(k, "made_ms", own->made_ms))
+        return !rights_admit(r, BACKUP_KEY_PREFIX, own->access);
+    return own->changed_ms >= body_number(k, "changed_ms", 0);
+}
+
+/* The cluster had no buckets, so its other keys are leftovers, or were revoked at the other site. */
+static int install_s3_keys(const struct rights *r, struct problem *p)
+{
+    const json_t *keys = json_object_get(r->plan->config, "s3_keys");
+    struct worker *w = r->w;
+    char access[META_S3_ACCESS_MAX];
+
+    for (uint32_t i = 0; i < worker_map(w)->s3_keys_count;) {
+        str_copy(access, sizeof(access), worker_map(w)->s3_keys[i].access);
+        const json_t *k = find_s3_key(keys, access);
+        if (k != NULL && key_stays(r, k, &worker_map(w)->s3_keys[i]))
+            i++;
+        else if (worker_command(w,
+                                (struct meta_command){.kind = META_S3_KEY_DELETE, .access = access},
+                                p) < 0 ||
+                 (k != NULL && add_s3_key(w, k, p) < 0))
+            return -1;
+    }
+    for (size_t i = 0; i < json_array_size(keys); i++) {
+        const json_t *k = json_array_get(keys, i);
+        const char *id = body_text(k, "id");
+        if (map_s3_key_by_access(worker_map(w), id) == NULL &&
+            rights_admit(r, BACKUP_KEY_PREFIX, id) && add_s3_key(w, k, p) < 0)
             return -1;
     }
     return 0;
 }
 
-/* If the point has the same key, the later change of its policy and expiry wins. */
-static bool key_stays(const json_t *keys, const struct map_s3_key *own)
+static int install_named_s3_keys(const struct rights *r, struct problem *p)
 {
-    for (size_t i = 0; i < json_array_size(keys); i++) {
-        const json_t *k = json_array_get(keys, i);
-        if (strcmp(api_text_of(k, "id"), own->access) == 0)
-            return own->made_ms == body_number(k, "made_ms", own->made_ms) &&
-                   own->changed_ms >= body_number(k, "changed_ms", 0);
-    }
-    return false;
-}
+    const json_t *keys = json_object_get(r->plan->config, "s3_keys");
 
-/* The cluster had no buckets, so its other keys are leftovers, or were revoked at the other site. */
-static int install_s3_keys(struct worker *w, const json_t *keys, struct problem *p)
-{
-    char access[META_S3_ACCESS_MAX], secret[SEAL_LONG_TEXT];
-
-    for (uint32_t i = 0; i < worker_map(w)->s3_keys_count;) {
-        str_copy(access, sizeof(access), worker_map(w)->s3_keys[i].access);
-        if (key_stays(keys, &worker_map(w)->s3_keys[i]))
-            i++;
-        else if (worker_command(
-                     w, (struct meta_command){.kind = META_S3_KEY_DELETE, .access = access}, p) < 0)
-            return -1;
-    }
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        const json_t *k = json_array_get(keys, i);
-        const struct meta_s3_key_add add = {.access = body_text(k, "id"),
-                                            .sealed = secret,
-                                            .user = body_text(k, "user"),
-                                            .scope = body_text(k, "buckets"),
-                                            .policy = api_text_of(k, "policy"),
-                                            .read_only = body_flag(k, "read_only"),
-                                            .expires_ms = body_number(k, "expires_ms", 0),
-                                            .made_ms = body_number(k, "made_ms", 0),
-                                            .changed_ms = body_number(k, "changed_ms", 0)};
-        if (map_s3_key_by_access(worker_map(w), add.access) == NULL &&
-            (reseal(w, add.access, body_text(k, "secret"), secret, p) < 0 ||
-             worker_command(w, (struct meta_command){.kind = META_S3_KEY_ADD, .s3_key_add = add},
-                            p) < 0))
+        const char *id = api_text_of(json_array_get(keys, i), "id");
+        if (plan_names_right(r->plan, BACKUP_KEY_PREFIX, id) &&
+            map_s3_key_by_access(worker_map(r->w), id) == NULL &&
+            add_s3_key(r->w, json_array_get(keys, i), p) < 0)
             return -1;
     }
     return 0;
@@ -223,13 +289,24 @@ static bool move_token(const struct worker *w, const struct plan *plan, struct m
     return true;
 }
 
-static int install_users(struct worker *w, const struct plan *plan, struct problem *p)
+/* Only a restore of everything brings users and settings that it does not name. */
+static bool is_wanted(const struct rights *r, const char *prefix, const char *name)
 {
+    return r->plan->is_everything ? rights_admit(r, prefix, name)
+                                  : plan_names_right(r->plan, prefix, name);
+}
+
+static int install_users(const struct rights *r, struct problem *p)
+{
+    struct worker *w = r->w;
+    const struct plan *plan = r->plan;
     const json_t *users = json_object_get(plan->config, "users");
     struct remark_names unmoved = {0};
     struct map_setting t;
 
     for (size_t i = 0; i < json_array_size(users); i++) {
+        if (!is_wanted(r, BACKUP_USER_PREFIX, api_text_of(json_array_get(users, i), "name")))
+            continue;
         check(plan_user(json_array_get(users, i), &t));
         if (map_setting(worker_map(w), t.name) == NULL && !move_token(w, plan, &t))
             remark_names_add(&unmoved, api_text_of(json_array_get(users, i), "name"));
@@ -240,8 +317,9 @@ static int install_users(struct worker *w, const struct plan *plan, struct probl
     return 0;
 }
 
-static int install_settings(struct worker *w, const json_t *config, struct problem *p)
+static int install_settings(const struct rights *r, struct problem *p)
 {
+    const json_t *config = r->plan->config;
     struct map_setting t;
     uint64_t value;
 
@@ -249,19 +327,56 @@ static int install_settings(struct worker *w, const json_t *config, struct probl
         const char *text = body_text(json_object_get(config, "settings"), settings[id].name);
         t = (struct map_setting){0};
         setting_key(id, t.name, sizeof(t.name));
-        if (text != NULL && setting_parse(&settings[id], text, &value) &&
-            str_copy(t.value, sizeof(t.value), text) && add_setting(w, &t, p) < 0)
+        if (text != NULL && is_wanted(r, BACKUP_SETTING_PREFIX, settings[id].name) &&
+            setting_parse(&settings[id], text, &value) &&
+            str_copy(t.value, sizeof(t.value), text) && add_setting(r->w, &t, p) < 0)
             return -1;
     }
     return 0;
 }
 
-static int give_access(struct worker *w, const struct plan *plan, const struct plan_item *item,
-                       struct problem *p)
+static int give_access(const struct rights *r, const struct plan_item *item, struct problem *p)
 {
     if (item->volume_kind == MAP_VOLUME_BUCKETS)
-        return install_s3_keys(w, json_object_get(plan->config, "s3_keys"), p);
-    return plan->is_renamed ? 0 : install_exports(w, item, p);
+        return install_s3_keys(r, p);
+    if (item->volume_kind == 0 ||
+        (r->plan->is_renamed && !plan_names_right(r->plan, BACKUP_ACCESS_PREFIX, item->source)))
+        return 0;
+    return install_exports(r, item, p);
+}
+
+static int lift_quarantine(struct worker *w, const struct plan_item *item, struct problem *p)
+{
+    const struct meta_property none = {.key = MAP_QUARANTINE_PROPERTY};
+    const struct meta_image_update update = {
+        .name = item->source, .properties = &none, .properties_count = 1};
+
+    return worker_command(
+        w, (struct meta_command){.kind = META_IMAGE_UPDATE, .image_update = update}, p);
+}
+
+/* Gives an image or a volume that the cluster already has the grants that it had in the point. */
+static int grant_again(const struct rights *r, const struct plan_item *item, struct problem *p)
+{
+    const struct map_image *image = plan_rival(worker_map(r->w), item);
+
+    if (image == NULL)
+        return 0; /* it was deleted meanwhile */
+    if (item->volume_kind == MAP_VOLUME_BUCKETS)
+        return worker_map(r->w)->level >= META_LEVEL_REVIVAL ? lift_quarantine(r->w, item, p) : 0;
+    return item->volume_kind == 0 ? install_rules(r, item, image->id, p)
+                                  : install_exports(r, item, p);
+}
+
+static int install_configuration(const struct rights *r, struct problem *p)
+{
+    for (uint32_t i = 0; i < r->plan->granted_count; i++) {
+        if (grant_again(r, &r->plan->granted[i], p) < 0)
+            return -1;
+    }
+    if (r->plan->buckets_count == 0 && install_named_s3_keys(r, p) < 0)
+        return -1;
+    return install_users(r, p) < 0 ? -1 : install_settings(r, p);
 }
 
 bool plan_is_being_published(const struct worker *w)
@@ -269,8 +384,10 @@ bool plan_is_being_published(const struct worker *w)
     return w->job.published[0] != '\0' || w->job.has_waited;
 }
 
-int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
+static int publish_all(const struct rights *r, struct problem *p)
 {
+    struct worker *w = r->w;
+    const struct plan *plan = r->plan;
     const struct plan_item *unfinished = plan_find(plan, w->job.published);
     struct problem clash = {0};
 
@@ -278,27 +395,36 @@ int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
     if (!plan_is_being_published(w) && origins_record(w, plan, p) < 0)
         return -1;
     /* First, since the job remembers only one. */
-    if (unfinished != NULL && give_access(w, plan, unfinished, p) < 0)
+    if (unfinished != NULL && give_access(r, unfinished, p) < 0)
         return -1;
     for (uint32_t i = 0, count; i < plan->count; i += count) {
         const struct plan_item *item = &plan->items[i];
         count = i < plan->buckets_count ? plan->buckets_count : 1;
         if (map_backup_copy(worker_map(w), w->job.id, item->key) == NULL)
             continue;
-        if (publish(w, plan, item, count, p) < 0) {
+        if (publish(r, item, count, p) < 0) {
             if (p->kind != PROBLEM_EXISTS)
                 return -1;
             problem_set(&clash, PROBLEM_EXISTS, MAP_BACKUP_CLASH_CODE, "%s", p->message);
-        } else if (give_access(w, plan, item, p) < 0) {
+        } else if (give_access(r, item, p) < 0) {
             return -1;
         }
     }
-    if (plan->is_everything && !w->job.has_waited &&
-        (install_users(w, plan, p) < 0 || install_settings(w, plan->config, p) < 0))
+    if (!w->job.has_waited && install_configuration(r, p) < 0)
         return -1;
     if (clash.kind == PROBLEM_NONE)
-        return 0;
+        return rights_remark(r, p);
     *p = clash;
     problem_action(p, "rename or delete that one; the job then resumes by itself");
     return -1;
+}
+
+int plan_publish(struct worker *w, const struct plan *plan, struct problem *p)
+{
+    struct rights rights;
+
+    rights_open(&rights, w, plan);
+    const int result = publish_all(&rights, p);
+    rights_close(&rights);
+    return result;
 }

@@ -12,6 +12,7 @@
 #include "admin/api/backup.h"
 #include "backup/browse/listing.h"
 #include "backup/cluster/remarks.h"
+#include "backup/cluster/rights.h"
 #include "backup/excerpt/excerpt.h"
 
 struct restore {
@@ -71,7 +72,8 @@ static int make_plan(struct restore *r, struct problem *p)
         return 0;
     for (size_t i = 0; place_is_absent(p) && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (name != NULL && backup_point_find(r->point, name) == NULL) {
+        if (name != NULL && backup_right_subject(name) == NULL &&
+            backup_point_find(r->point, name) == NULL) {
             listing_suggest_point(r->w->repo, name, "", p);
             break;
         }
@@ -108,12 +110,23 @@ static int fill_and_report(struct restore *r, const struct plan_item *item, stru
     return result;
 }
 
+static int check_rights(struct restore *r, struct problem *p)
+{
+    struct rights rights;
+
+    rights_open(&rights, r->w, &r->plan);
+    const int result = rights_check(&rights, p);
+    rights_close(&rights);
+    return result;
+}
+
 static int fill(struct restore *r, struct problem *p)
 {
     struct worker *w = r->w;
     uint64_t prefetched = 0;
 
-    if (plan_check_names(worker_map(w), &r->plan, p) < 0 || plan_place(w, &r->plan, p) < 0)
+    if (plan_check_names(worker_map(w), &r->plan, p) < 0 || check_rights(r, p) < 0 ||
+        plan_place(w, &r->plan, p) < 0)
         return -1;
     w->retries = true; /* from here on, giving up would waste what was downloaded */
     w->steps = r->plan.count;
@@ -161,6 +174,8 @@ static int conclude(const struct restore *r, bool has_paused, struct problem *p)
     }
     if (plan->count == 1)
         snprintf(what, sizeof(what), "%s", plan->items[0].name);
+    else if (plan->count == 0 && !plan->is_everything)
+        snprintf(what, sizeof(what), "the named rights");
     else
         snprintf(what, sizeof(what), "%u images and volumes", plan->count);
     snprintf(r->w->result, sizeof(r->w->result), "Restored %s from point %u.%s", what, plan->point,

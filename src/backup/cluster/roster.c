@@ -278,6 +278,16 @@ static void note_scheduled(const struct roster *r, const struct backup_object *o
         json_object_set_new(refs, ref_of(o), json_true());
 }
 
+/* An object that the run has carried over must not keep a grant that was removed since. */
+static void renew_grants(const struct roster *r, const struct backup_object *o, json_t *unused)
+{
+    const struct map_image *i = described_image(worker_map(r->w), ref_of(o));
+
+    (void)unused;
+    if (i != NULL)
+        describe_grants(r->w, i, o->description.info);
+}
+
 void roster_finish(struct roster *r, json_t *config)
 {
     json_t *kept = find_kept(r);
@@ -289,6 +299,7 @@ void roster_finish(struct roster *r, json_t *config)
     if (!has_buckets)
         visit(r, drop_bucket_object, kept);
     json_decref(kept);
+    visit(r, renew_grants, NULL);
     if (roster_has_adopted(r))
         json_object_set_new(config, ROSTER_OUTDATED, json_true());
     if (r->schedule == NULL)

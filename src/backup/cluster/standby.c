@@ -18,6 +18,7 @@
 
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"
+#include "backup/cluster/rights.h"
 #include "backup/cluster/roster.h"
 #include "base/pool.h"
 #include "base/text.h"
@@ -290,7 +291,8 @@ static int advance(struct worker *w, struct plan *next, const struct plan *last,
         if (!is_same && fill_item(w, item, before != NULL ? &before->index : NULL, NULL, p) < 0)
             return fail_at(w, next->point, item->number, p);
     }
-    if (store_manifest(w, next, next->count > 0 ? next->items[0].pool : 0, p) < 0 ||
+    if (rights_follow_removals(w, last, next, p) < 0 ||
+        store_manifest(w, next, next->count > 0 ? next->items[0].pool : 0, p) < 0 ||
         fill_settle(w, next, p) < 0)
         return -1;
     if (last->point == 0)

@@ -144,6 +144,11 @@ extern const struct described_flag described_flags[]; /* ends with {0} */
 extern const char *const described_kinds[];           /* by enum map_volume_kind; 0: an image */
 
 json_t *describe_image(const struct map *m, const struct map_image *i);
+/* Sets the rules or exports in an image's description for a point of this worker's run, and says as of
+ * which run they are. */
+void describe_grants(const struct worker *w, const struct map_image *i, json_t *info);
+/* The image or volume with this name or ref, as a point has it; or NULL. */
+const struct map_image *described_image(const struct map *m, const char *subject);
 int describe_cluster(struct worker *w, json_t **out, struct problem *p);
 bool describes_buckets(const json_t *info);
 /* Opens a secret of a point's configuration. */

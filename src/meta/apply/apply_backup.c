@@ -401,6 +401,8 @@ void apply_backup_end(struct meta_state *s, const struct meta_command *c, struct
     state_backup_put(s, META_TABLE_BACKUP_JOB, &j);
     if (a->problem == 0 && a->is_as_scheduled)
         count_for_schedule(s, &j);
+    if (j.due_ms == 0 && j.kind == MAP_BACKUP_RESTORE)
+        apply_restore_end(s, j.id);
     if (j.due_ms == 0)
         apply_restore_drop_copies(s, c, j.id);
     if (j.kind == MAP_BACKUP_OPEN && j.due_ms == 0 && state_backup_target_get(s, j.target, &t) &&

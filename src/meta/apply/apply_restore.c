@@ -23,6 +23,9 @@
  *    its name.
  * 7. PUBLISH records the copy's key in the job. A later worker restores the exports or S3 keys of
  *    that copy only: those of earlier copies are in use, and may have been changed since.
+ * 8. The origins of a cluster's first restore from another are *pending* until that job has published
+ *    everything and ended. Until then, a repeated restore brings back all rights
+ *    (backup/cluster/rights.h).
  */
 
 #include <errno.h>
@@ -30,6 +33,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/property.h"
@@ -368,6 +372,7 @@ static void adopt(struct meta_state *s, const struct meta_command *c,
 
     check(state_image_get(s, a->image, &i));
     apply_move_end(s, &i);
+    apply_revocation_note(s, i.id);
     state_note_get(s, i.id, &was);
     struct map_note note = {.id = i.id, .first_id = was.first_id, .copy_since = 1};
     const char *title = apply_image_title(s, &i, &v);
@@ -429,6 +434,38 @@ static void origins_forget(struct meta_state *s, const char *cluster)
     free(ids);
 }
 
+/* Rule 8. All origins from one cluster are alike in that. */
+static bool has_taken_over(struct meta_state *s, const char *cluster)
+{
+    uint32_t count, n = 0;
+    uint64_t *ids = state_backup_ids(s, META_TABLE_BACKUP_ORIGIN, &count);
+    struct map_backup_origin o = {0};
+
+    while (n < count &&
+           !(state_backup_origin_get(s, ids[n], &o) && strcmp(o.cluster, cluster) == 0))
+        n++;
+    free(ids);
+    return n < count && o.pending_job == 0;
+}
+
+void apply_restore_end(struct meta_state *s, uint32_t job)
+{
+    uint32_t count;
+    struct map_backup_origin o;
+
+    free(copies_of(s, job, &count));
+    if (count > 0 || s->cluster.feature_level < META_LEVEL_REVIVAL)
+        return;
+    uint64_t *ids = state_backup_ids(s, META_TABLE_BACKUP_ORIGIN, &count);
+    for (uint32_t n = 0; n < count && state_backup_origin_get(s, ids[n], &o); n++) {
+        if (o.pending_job != job)
+            continue;
+        o.pending_job = 0;
+        state_backup_put(s, META_TABLE_BACKUP_ORIGIN, &o);
+    }
+    free(ids);
+}
+
 void apply_backup_origins(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_backup_origins *a = &c->backup_origins;
@@ -437,12 +474,16 @@ void apply_backup_origins(struct meta_state *s, const struct meta_command *c, st
 
     if (!apply_backup_turn(s, a->job, a->turn, &j, r))
         return;
+    const bool is_pending = s->cluster.feature_level >= META_LEVEL_REVIVAL &&
+                            j.kind == MAP_BACKUP_RESTORE && !has_taken_over(s, a->cluster) &&
+                            RULE(first_restore_is_pending);
     if (a->is_first)
         origins_forget(s, a->cluster);
     for (uint32_t n = 0; n < a->origins_count; n++) {
         if (!copy_get(s, j.id, a->origins[n].key, &x))
             continue;
-        struct map_backup_origin o = {.id = x.note.first_id != 0 ? x.note.first_id : x.image.id};
+        struct map_backup_origin o = {.id = x.note.first_id != 0 ? x.note.first_id : x.image.id,
+                                      .pending_job = is_pending ? j.id : 0};
         str_copy(o.cluster, sizeof(o.cluster), a->cluster);
         str_copy(o.ref, sizeof(o.ref), a->origins[n].ref);
         state_backup_put(s, META_TABLE_BACKUP_ORIGIN, &o);

@@ -118,6 +118,9 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
         return;
     if (apply_sets_config(c, SETTING_TRASH_KEEP))
         apply_trash_keep_promises(s);
+    if (meta_record_kind_of(c->name)->ends == ENDS_WITH_IMAGE &&
+        strcmp(is_there ? t.value : "", c->value) != 0)
+        apply_revocation_note(s, meta_record_subject_id(c->name, SUBJECT_IMAGE));
     if (c->value[0] == '\0') {
         r->id = is_there ? t.id : 0;
         if (is_there)

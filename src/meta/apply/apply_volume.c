@@ -261,6 +261,7 @@ void apply_export_set(struct meta_state *s, const struct meta_command *c, struct
     e.has_anon = (c->set & META_EXPORT_ANON) != 0;
     e.anon_uid = c->uid;
     e.anon_gid = c->gid;
+    apply_revocation_note_export(s, &e, false);
     state_export_put(s, &e);
     r->id = e.id;
 }
@@ -331,6 +332,7 @@ void apply_export_remove(struct meta_state *s, const struct meta_command *c, str
 
     if (!export_find(s, c->name, &c->network, &e, r))
         return;
+    apply_revocation_note_export(s, &e, true);
     state_export_delete(s, e.id);
     r->id = e.id;
 }

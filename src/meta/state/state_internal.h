@@ -541,6 +541,12 @@ bool apply_restore_may_drop_copies(struct meta_state *s, uint32_t job, struct me
 void apply_restore_drop_copies(struct meta_state *s, const struct meta_command *c, uint32_t job);
 bool apply_restore_spares_pool(struct meta_state *s, uint32_t pool, struct meta_result *r);
 void apply_restore_data_is_lost(struct meta_state *s, uint32_t pool);
+void apply_restore_end(struct meta_state *s, uint32_t job); /* before its copies are dropped */
+
+/* apply_revocation.c. Call them before an image's rules, or an export, are changed or removed. */
+void apply_revocation_note(struct meta_state *s, uint64_t image);
+void apply_revocation_note_export(struct meta_state *s, const struct map_export *e,
+                                  bool is_removed);
 
 /* Lost data (apply_loss.c). */
 void apply_loss_in_pool(struct meta_state *s, uint32_t pool);

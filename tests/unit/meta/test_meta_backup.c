@@ -271,6 +271,91 @@ static void a_job_remembers_what_it_has_published_until_it_waits_for_a_name(void
     assert_string_equal(j.published, "");
 }
 
+static bool is_revoked(struct world *w, uint64_t number, bool is_volume, uint32_t run)
+{
+    struct map_backup_target t;
+    uint32_t count;
+    uint64_t *ids = state_backup_ids(w->state, META_TABLE_BACKUP_TARGET, &count);
+
+    assert_true(count == 1 && state_backup_target_get(w->state, (uint32_t)ids[0], &t));
+    free(ids);
+    return (t.revoked_images & map_backup_image_bit((uint32_t)number, is_volume)) != 0 &&
+           t.revoked_run >= run;
+}
+
+static uint32_t begin_run(struct world *w, struct turn t)
+{
+    assert_int_equal(COMMAND(w, NUMBER, number, t.job, t.turn), 0);
+    return (uint32_t)w->result.id;
+}
+
+static void change_export(struct world *w, enum meta_kind kind, const char *network, bool read_only)
+{
+    struct meta_command c = {
+        .kind = kind, .name = "home", .squash = MAP_SQUASH_ROOT, .read_only = read_only};
+
+    assert_null(map_network_parse(network, &c.network));
+    assert_int_equal(apply(w, &c), 0);
+}
+
+static void a_revocation_outlasts_its_image_or_volume(void **arg)
+{
+    const struct meta_command create = {
+        .kind = META_VOLUME_CREATE, .name = "home", .pool = 1, .volume_kind = MAP_VOLUME_FILES};
+    struct world *w = *arg;
+    const struct turn t = order(w, MAP_BACKUP_RUN);
+    struct map_volume v;
+
+    assert_int_equal(apply(w, &create), 0);
+    assert_true(state_volume_by_name(w->state, "home", &v));
+    uint32_t run = begin_run(w, t);
+    change_export(w, META_EXPORT_SET, "10.0.0.0/8", false);
+    change_export(w, META_EXPORT_SET, "10.0.0.0/8", false);
+    assert_false(is_revoked(w, v.id, true, run));
+    change_export(w, META_EXPORT_SET, "10.1.0.0/16", true);
+    assert_true(is_revoked(w, v.id, true, run));
+
+    run = begin_run(w, t);
+    assert_false(is_revoked(w, v.id, true, run));
+    change_export(w, META_EXPORT_SET, "10.0.0.0/8", true);
+    assert_true(is_revoked(w, v.id, true, run));
+
+    run = begin_run(w, t);
+    change_export(w, META_EXPORT_REMOVE, "10.1.0.0/16", false);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_VOLUME_DELETE, .name = "home"}),
+                     0);
+    assert_true(is_revoked(w, v.id, true, run));
+    assert_false(is_revoked(w, image(w, "vm").id, false, run));
+}
+
+/* Publishes one image of another cluster. Returns the job that its origin is pending on. */
+static uint32_t take_over(struct world *w, const char *name, bool is_cancelled)
+{
+    const struct turn t = order(w, MAP_BACKUP_RESTORE);
+    const struct meta_backup_part part = {.key = "a", .name = name};
+    const struct meta_backup_origin origin = {"a", "id:7"};
+    struct map_backup_origin o;
+
+    const uint64_t id = fill(w, t, "a", 1, false);
+    assert_int_equal(COMMAND(w, SETTLE, settle, t.job, t.turn, 1, 1000), 0);
+    assert_int_equal(COMMAND(w, ORIGINS, origins, t.job, t.turn, "other", &origin, 1, true), 0);
+    assert_int_equal(COMMAND(w, PUBLISH, publish, t.job, t.turn, .parts = &part, .parts_count = 1),
+                     0);
+    assert_int_equal(is_cancelled ? COMMAND(w, JOB_REMOVE, job_remove, t.job)
+                                  : COMMAND(w, END, end, .job = t.job, .turn = t.turn),
+                     0);
+    assert_true(state_backup_origin_get(w->state, id, &o));
+    return o.pending_job;
+}
+
+static void origins_are_pending_until_the_first_restore_has_ended(void **arg)
+{
+    assert_int_not_equal(take_over(*arg, "first", true), 0);
+    assert_int_not_equal(take_over(*arg, "second", true), 0);
+    assert_int_equal(take_over(*arg, "third", false), 0);
+    assert_int_equal(take_over(*arg, "fourth", true), 0);
+}
+
 static void a_cancelled_restore_leaves_nothing(void **arg)
 {
     struct world *w = *arg;
@@ -402,6 +487,8 @@ int main(void)
         TEST(a_copy_with_a_part_of_a_newer_point_is_not_published),
         TEST(buckets_come_back_above_their_numbers_and_under_their_guard),
         TEST(a_job_remembers_what_it_has_published_until_it_waits_for_a_name),
+        TEST(a_revocation_outlasts_its_image_or_volume),
+        TEST(origins_are_pending_until_the_first_restore_has_ended),
         TEST(a_cancelled_restore_leaves_nothing),
         TEST(lost_data_ends_the_turn_and_puts_the_copies_in_doubt),
         TEST(a_standby_never_deletes_the_snapshots_of_what_it_has_adopted),
