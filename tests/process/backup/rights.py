@@ -14,8 +14,9 @@ a = Site("a")
 
 
 def status_of(url, token=None):
+    request = urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"} if token else {})
     try:
-        with urllib.request.urlopen(urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"} if token else {})) as reply:
+        with urllib.request.urlopen(request) as reply:
             return reply.status
     except urllib.error.HTTPError as error:
         return error.code
@@ -142,7 +143,8 @@ step("a new cluster gets everything, and is a living one from then on")
 c = Site("c", empty=True)
 c("backup", "target", "add", "off", OFF, "--key", KEY)
 assert not left_out(c("backup", "restore", "off", "--all", "--point", point))
-assert admits(c, leaver) and accepts(c, leaked) and is_public(c, "docs") and (allowed(c, "revoked"), exports(c, "home")) == (both, networks)
+assert admits(c, leaver) and accepts(c, leaked) and is_public(c, "docs")
+assert (allowed(c, "revoked"), exports(c, "home")) == (both, networks)
 for name in "leaver", "stayer":
     c("user", "delete", name)
 delete_data(c)

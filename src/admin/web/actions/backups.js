@@ -97,4 +97,5 @@ export const restoreAll = (name, { point, time }) => defineAction({
   body: { point, all: true },
   command: ['backup', 'restore', name, '--all', '--point', String(point)],
   fields: [poolsField()],
+  note: () => 'Users, keys and grants that this cluster may have removed since are left out. The result of the job names them.',
 });
