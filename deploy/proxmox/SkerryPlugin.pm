@@ -3,7 +3,11 @@ package PVE::Storage::Custom::SkerryPlugin;
 # Proxmox VE storage on Skerry. The volume vm-100-disk-0 is the image PREFIX/vm-100-disk-0, which
 # guests reach through a mapped device. A template is that image's snapshot __base__.
 #
-# All state is in the cluster. Each method makes its change visible with a single command, so an
+# Several Proxmox VE clusters may share a prefix. Each has an ID, and labels its images
+# pve-cluster=ID. If another cluster has a name already, the volume becomes pve-ID/vm-100-disk-0.
+# The ID goes in front because Proxmox VE knows a cloud-init disk by the end of its name.
+#
+# All other state is in Skerry. Each method makes its change visible with a single command, so an
 # interrupted task leaves a volume either complete or absent.
 
 use v5.36;
@@ -28,9 +32,13 @@ my $EXIT_NO_SSH    = 255;
 my $REMOTE_TIMEOUT = 40;     # seconds; a storage's lock expires after 60
 my $STATUS_TIMEOUT = 1.7;    # seconds; pvestatd polls all storages in sequence
 my $ADMIT_TIMEOUT  = 5;      # seconds
+my $OWNER_TIMEOUT  = 5;      # seconds
+my $ID_FILE        = '/etc/pve/skerry-id';
+my $ID_BYTES       = 6;
+my $ID             = qr/[0-9a-f]{12}/;
 my $WORD           = qr/[A-Za-z0-9._-]+/;
-my $BASE_NAME      = qr/base-([0-9]+)-$WORD/;
-my $DISK_NAME      = qr/(vm|base)-([0-9]+)-$WORD/;
+my $BASE_NAME      = qr{(?:pve-$ID/)?base-([0-9]+)-$WORD};
+my $DISK_NAME      = qr{(?:pve-$ID/)?(vm|base)-([0-9]+)-$WORD};
 my @SSH_OPTIONS    = qw(-o ConnectTimeout=5 -o ServerAliveInterval=5);
 
 push @PVE::Storage::Plugin::SHARED_STORAGE, 'skerry';
@@ -103,7 +111,11 @@ my sub disk_name ($volname) { return (__PACKAGE__->parse_volname($volname))[1] }
 my sub is_base ($volname) { return (__PACKAGE__->parse_volname($volname))[5] }
 
 # A linked clone keeps its template in front of its name.
-my sub renamed ($volname, $name) { return $volname =~ s{[^/]+\z}{$name}r }
+my sub renamed ($volname, $name) {
+    return join q{/}, (__PACKAGE__->parse_volname($volname))[3] // (), $name;
+}
+
+my sub as_base ($name) { return $name =~ s{(\A|/)vm-}{$1base-}r }
 
 my sub image ($scfg, $storeid, $volname, $snap = undef) {
     my $image = prefix($scfg, $storeid) . disk_name($volname);
@@ -118,8 +130,137 @@ my sub contents ($scfg, $storeid, $volname, $snap = undef) {
     return image($scfg, $storeid, $volname, $snap || is_base($volname) && $BASE_SNAPSHOT);
 }
 
-my sub image_exists ($image) {
-    return defined skerry([qw(image show --no-usage), $image], missing_ok => 1);
+my sub find_image ($image, %options) {
+    return scalar skerry([qw(image show --no-usage), $image], missing_ok => 1, %options);
+}
+
+# ---- Which cluster owns a disk ----
+
+# Returns nothing until this cluster has labelled its first disk.
+my sub read_cluster_id () {
+    my $line = PVE::Tools::file_read_firstline($ID_FILE) // return;
+    my ($id) = $line =~ /\A($ID)\z/
+        or fail("$ID_FILE is damaged", "copy the ID from the label pve-cluster of one of this cluster's disks");
+    return $id;
+}
+
+my sub create_cluster_id () {
+    open my $random, '<:raw', '/dev/urandom' or fail("cannot open /dev/urandom: $!");
+    read($random, my $bytes, $ID_BYTES) == $ID_BYTES or fail("cannot read /dev/urandom: $!");
+    close $random;
+    PVE::Tools::file_set_contents($ID_FILE, unpack('H*', $bytes) . "\n");
+    return read_cluster_id();
+}
+
+# The lock is cluster-wide, and its holder looks again, so the first ID is the only one.
+my sub cluster_id () {
+    return read_cluster_id()
+        // PVE::Cluster::cfs_lock_domain('skerry-id', undef, sub (@) { read_cluster_id() // create_cluster_id() })
+        // fail("cannot create $ID_FILE", $@);
+}
+
+my sub owner_label () { return 'pve-cluster=' . cluster_id() }
+
+# Returns nothing for a disk of release 0.5, or one that was made by hand.
+my sub owner_of ($info) {
+    my ($id) = ($info->{labels} // q{}) =~ /(?:\A|,)pve-cluster=([^,]*)/;
+    return $id;
+}
+
+my sub is_foreign ($info, $own_id = read_cluster_id()) {
+    my $id = owner_of($info);
+    return defined $id && $id ne ($own_id // q{});
+}
+
+# An unused disk proves nothing: a rescan adds every listed disk of that VM ID to the configuration.
+my sub is_configured ($storeid, $volname) {
+    my $name   = disk_name($volname);
+    my $drive  = qr{[\s=,]\Q$storeid\E:(?:$BASE_NAME/)?\Q$name\E(?:[\s,]|\z)};
+    my $guests = PVE::Cluster::get_vmlist()->{ids};
+
+    for my $vmid (keys %$guests) {
+        my ($node, $type) = $guests->{$vmid}->@{qw(node type)};
+        my $folder = $type eq 'qemu' ? 'qemu-server' : $type;
+        my $config = PVE::Cluster::get_config("nodes/$node/$folder/$vmid.conf") // next;
+        return 1 if any { !/\A(?:#|unused)/ && /$drive/ } split /\n/, $config;
+    }
+    return 0;
+}
+
+my sub is_ours ($storeid, $volname, $info) {
+    return defined owner_of($info) ? !is_foreign($info) : is_configured($storeid, $volname);
+}
+
+# The labels that would make the image this cluster's.
+my sub own_labels ($info) {
+    my ($labels) = ($info->{labels} // q{}) =~ /(.*)/;    # untaint
+    return join q{,}, (grep { !/\Apve-cluster=/ } split /,/, $labels), owner_label();
+}
+
+my sub refuse ($info, $why) {
+    return fail("$info->{name} $why",
+        "if it is this cluster's, run skerry image set $info->{name} --labels " . own_labels($info));
+}
+
+my sub refuse_if_foreign ($info) {
+    refuse($info, 'belongs to the Proxmox VE cluster ' . owner_of($info)) if $info && is_foreign($info);
+    return;
+}
+
+# The Proxmox VE name of an attached host. Returns nothing if that host is not in this cluster.
+my sub member ($attachment) {
+    return first { $attachment->{host} =~ /\A\Q$_\E(?:[.]|\z)/i } PVE::Cluster::get_nodelist()->@*;
+}
+
+my sub adopt ($image, $info) {
+    if (my $outsider = first { $_->{writing} && !member($_) } $info->{attachments}->@*) {
+        refuse($info, "is in use on $outsider->{host}, which is not a host of this Proxmox VE cluster");
+    }
+    skerry([qw(image set), $image, '--labels', own_labels($info)]);
+    return;
+}
+
+# Precedes every change of a volume. Returns its image, or nothing if there is none.
+my sub find_own ($scfg, $storeid, $volname) {
+    my $image = image($scfg, $storeid, $volname);
+    my $info  = find_image($image) or return;
+
+    refuse_if_foreign($info);
+    if (!defined owner_of($info)) {
+        refuse($info, 'has no owner, and no guest of this cluster uses it') if !is_configured($storeid, $volname);
+        adopt($image, $info);
+    }
+    return $image;
+}
+
+my sub fail_missing ($image) { return fail("there is no image $image", 'see skerry image list') }
+
+my sub require_own (@volume) { return find_own(@volume) // fail_missing(image(@volume)) }
+
+# Guests start without this host's own node. The label cannot be read then, so their configuration decides.
+my sub claim_for_activation ($scfg, $storeid, $volname) {
+    my $image = image($scfg, $storeid, $volname);
+    my $info  = eval { find_image($image, timeout => $OWNER_TIMEOUT) };
+
+    return if $@ && is_configured($storeid, $volname);
+    $info //= find_image($image) // fail_missing($image);
+    refuse_if_foreign($info);
+    adopt($image, $info) if !defined owner_of($info);
+    return;
+}
+
+my sub qualified ($name) { return 'pve-' . cluster_id() . q{/} . $name =~ s{\A.*/}{}r }
+
+# Runs the command that `$command` returns for a new image, and returns the volume's name. Clusters
+# share no lock, so only the attempt shows whether a name is free.
+my sub place ($scfg, $storeid, $name, $command) {
+    my $image = image($scfg, $storeid, $name);
+    return $name if skerry($command->($image), tolerate => 'exists');
+
+    my $holder = find_image($image);
+    fail("volume $name already exists") if $holder && is_ours($storeid, $name, $holder);
+    skerry($command->(image($scfg, $storeid, qualified($name))));
+    return qualified($name);
 }
 
 # ---- Copies ----
@@ -152,7 +293,7 @@ my sub attachments ($image) {
 # host knows whether its device is open. If it does not answer, it may yet write, so it is fenced.
 my sub release_host ($image, $attachment) {
     my ($name) = $attachment->{host} =~ /(.*)/;    # untaint
-    my $host = first { $name =~ /\A\Q$_\E(?:[.]|\z)/i } PVE::Cluster::get_nodelist()->@*;
+    my $host = member($attachment);
 
     if (!$host) {
         return if !$attachment->{writing};
@@ -258,9 +399,11 @@ sub status ($class, $storeid, $scfg, @) {
 
 sub list_images ($class, $storeid, $scfg, $vmid = undef, $vollist = undef, @) {
     my $prefix = prefix($scfg, $storeid);
+    my $images = skerry([qw(image list --no-usage --prefix), $prefix]);
+    my $own_id = read_cluster_id();
     my @volumes;
 
-    for my $image (skerry([qw(image list --no-usage --prefix), $prefix])->@*) {
+    for my $image (grep { !is_foreign($_, $own_id) } @$images) {
         my ($name, undef, $owner) = $image->{name} =~ /\A\Q$prefix\E($DISK_NAME)\z/ or next;
         my ($base) = ($image->{labels} // q{}) =~ /(?:\A|,)pve-base=($BASE_NAME)/;
         my $volid  = $base ? "$storeid:$base/$name" : "$storeid:$name";
@@ -291,23 +434,25 @@ sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib) {
     $name ||= $class->find_free_diskname($storeid, $scfg, $vmid);
     fail("invalid volume name '$name'", "it must start with vm-$vmid-") if $name !~ /\Avm-$vmid-/;
 
-    my $image = image($scfg, $storeid, $name);
-    skerry([qw(image create --closed), $image, sprintf('%d', $kib * 1024), '--pool', pool($scfg)]);
-    $new_disks{$image} = undef if PVE::RESTEnvironment->is_worker;
+    my @options = (sprintf('%d', $kib * 1024), '--pool', pool($scfg), '--labels', owner_label());
+    $name = place($scfg, $storeid, $name, sub ($image) { [qw(image create --closed), $image, @options] });
+    $new_disks{ image($scfg, $storeid, $name) } = undef if PVE::RESTEnvironment->is_worker;
     return $name;
 }
 
 sub free_image ($class, $storeid, $scfg, $volname, @) {
-    my $image = image($scfg, $storeid, $volname);
+    my $image  = image($scfg, $storeid, $volname);
+    my $exists = find_own($scfg, $storeid, $volname);
 
-    release($image);
+    $exists ? release($image) : $class->unmap_volume($storeid, $scfg, $volname);
     for my $mapping (skerry(['maps'])->@*) {
         my ($snap) = ($mapping->{name} // q{}) =~ /\A\Q$image\E@($WORD)\z/ or next;
         $class->unmap_volume($storeid, $scfg, $volname, $snap);
     }
+    return if !$exists;    # another cluster may take the name at any time
 
     # The scratch disks of nightly backups would push real disks out of the trash.
-    my @skip_trash = $volname =~ /\Avm-[0-9]+-fleece-[0-9]+\z/ ? '--now' : ();
+    my @skip_trash = $volname =~ /\bvm-[0-9]+-fleece-[0-9]+\z/ ? '--now' : ();
     skerry([qw(image delete --yes --any-order), @skip_trash, $image], missing_ok => 1);
     return;
 }
@@ -326,7 +471,7 @@ sub volume_size_info ($class, $scfg, $storeid, $volname, $timeout = undef) {
         $info = local_mapping(contents($scfg, $storeid, $volname));
         die "$error\n" if !$info || !$info->{served};
     }
-    fail("there is no image $image", 'see skerry image list') if !$info;
+    fail_missing($image) if !$info;
     my ($size) = $info->{size_bytes} =~ /([0-9]+)/;    # untaint
     return wantarray ? ($size, 'raw', $info->{own_bytes} // 0, undef) : $size;
 }
@@ -335,18 +480,19 @@ sub volume_resize ($class, $scfg, $storeid, $volname, $size, $running = 0, $snap
     if ($snap || is_base($volname)) {
         fail("cannot resize $volname", 'templates and snapshots are read-only', 'resize a clone');
     }
-    skerry([qw(image resize), image($scfg, $storeid, $volname), sprintf '%d', $size]);
+    skerry([qw(image resize), require_own($scfg, $storeid, $volname), sprintf '%d', $size]);
     $class->map_volume($storeid, $scfg, $volname);    # returns once the device has grown
     return 1;
 }
 
 sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef) {
     $name ||= $class->find_free_diskname($storeid, $scfg, $vmid);
-    my ($from, $to) = map { image($scfg, $storeid, $_) } $volname, $name;
+    $name = disk_name($name);
+    my $from = require_own($scfg, $storeid, $volname);
 
     release($from);
-    skerry([qw(image rename), $from, $to]);
-    return "$storeid:" . renamed($volname, disk_name($name));
+    $name = place($scfg, $storeid, $name, sub ($to) { [qw(image rename), $from, $to] });
+    return "$storeid:" . renamed($volname, $name);
 }
 
 # ---- Devices ----
@@ -367,6 +513,7 @@ sub map_volume ($class, $storeid, $scfg, $volname, $snap = undef, @) {
     my $image  = contents($scfg, $storeid, $volname, $snap);
     my $device = $class->path($scfg, $volname, $storeid, $snap);
 
+    claim_for_activation($scfg, $storeid, $volname);
     skerry(['map', $image, qw(--attach --shared --no-probe --wait-for-space)]);
     $new_disks{$image} = $device if exists $new_disks{$image};
     return $device;
@@ -398,9 +545,10 @@ sub activate_volume ($class, @args) {
 # moves. That has locked out the source, which still owns the guest and is not asked to activate.
 my sub admit_owner ($image, $vmid) {
     my $owner = PVE::Cluster::get_vmlist()->{ids}{$vmid} or return;
-    my $info  = skerry([qw(image attachments), $image], missing_ok => 1, timeout => $ADMIT_TIMEOUT);
+    my $info  = find_image($image, timeout => $ADMIT_TIMEOUT) or return;
 
-    for my $lockout (@{ $info && $info->{locked_out} || [] }) {
+    return if is_foreign($info);
+    for my $lockout (@{ $info->{locked_out} // [] }) {
         my ($name) = $lockout->{host} =~ /\A(\Q$owner->{node}\E(?:[.].*)?)\z/i or next;
         next if $lockout->{cause} ne 'takeover';
         skerry([qw(image admit), $image, $name], timeout => $ADMIT_TIMEOUT);
@@ -424,7 +572,10 @@ sub volume_qemu_snapshot_method (@) { return 'storage' }
 sub volume_snapshot_needs_fsfreeze (@) { return 1 }
 
 sub volume_snapshot ($class, $scfg, $storeid, $volname, $snap) {
-    skerry([qw(snapshot create), image($scfg, $storeid, $volname, $snap)]);
+    my $snapshot = image($scfg, $storeid, $volname, $snap);
+
+    require_own($scfg, $storeid, $volname);
+    skerry([qw(snapshot create), $snapshot]);
     return;
 }
 
@@ -446,14 +597,15 @@ sub volume_snapshot_info ($class, $scfg, $storeid, $volname) {
 # Called for every disk before the first one changes. The guest may still be running on this host.
 sub volume_rollback_is_possible ($class, $scfg, $storeid, $volname, $snap, @) {
     skerry([qw(snapshot show --no-usage), image($scfg, $storeid, $volname, $snap)]);
-    release_other_hosts(image($scfg, $storeid, $volname));
+    release_other_hosts(require_own($scfg, $storeid, $volname));
     return 1;
 }
 
 # The guest has stopped by now. A refusal would leave it locked and half rolled back, so whatever
 # else holds the device on this host is fenced.
 sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snap) {
-    my ($image, $snapshot) = map { image($scfg, $storeid, $volname, $_) } undef, $snap;
+    my $snapshot = image($scfg, $storeid, $volname, $snap);
+    my $image    = require_own($scfg, $storeid, $volname);
 
     release_other_hosts($image);
     if (!eval { skerry(['unmap', $image, '--detach']) }) {
@@ -467,29 +619,32 @@ sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snap) {
 
 sub volume_snapshot_delete ($class, $scfg, $storeid, $volname, $snap, @) {
     $class->unmap_volume($storeid, $scfg, $volname, $snap);
+    return if !find_own($scfg, $storeid, $volname);
     skerry([qw(snapshot delete), image($scfg, $storeid, $volname, $snap)], missing_ok => 1);
     return;
 }
 
-# The rename comes last, so that every image named base-* has its snapshot.
-my sub publish ($from, $to, $is_base) {
-    if ($is_base) {
-        skerry([qw(snapshot delete), "$from\@$BASE_SNAPSHOT"], missing_ok => 1);
-        skerry([qw(snapshot create), "$from\@$BASE_SNAPSHOT"]);
-    }
-    return skerry([qw(image rename), $from, $to]);
+# This precedes the rename, so that every image named base-* has its snapshot.
+my sub take_base_snapshot ($image) {
+    skerry([qw(snapshot delete), "$image\@$BASE_SNAPSHOT"], missing_ok => 1);
+    skerry([qw(snapshot create), "$image\@$BASE_SNAPSHOT"]);
+    return;
 }
 
 sub create_base ($class, $storeid, $scfg, $volname) {
     fail("$volname is already a template") if is_base($volname);
-    my $name = disk_name($volname) =~ s/\Avm-/base-/r;
-    my ($from, $to) = map { image($scfg, $storeid, $_) } $volname, $name;
+    my $name = as_base(disk_name($volname));
 
-    if (image_exists($from) || !image_exists($to)) {    # else an interrupted task got this far
+    if (my $from = find_own($scfg, $storeid, $volname)) {
         release($from);
-        publish($from, $to, 1);
+        take_base_snapshot($from);
+        return renamed($volname, place($scfg, $storeid, $name, sub ($to) { [qw(image rename), $from, $to] }));
     }
-    return renamed($volname, $name);
+    for my $done ($name, qualified($name)) {    # by an interrupted task
+        my $info = find_image(image($scfg, $storeid, $done));
+        return renamed($volname, $done) if $info && is_ours($storeid, $done, $info);
+    }
+    return fail_missing(image($scfg, $storeid, $volname));
 }
 
 sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snap = undef) {
@@ -499,9 +654,10 @@ sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snap = undef) {
     my $base   = disk_name($volname);
     my $name   = $class->find_free_diskname($storeid, $scfg, $vmid);
     my $source = contents($scfg, $storeid, $volname, $snap);
-    my @label  = $snap ? () : ('--labels', "pve-base=$base");
+    my $labels = join q{,}, owner_label(), $snap ? () : "pve-base=$base";
 
-    skerry([qw(image clone --closed), $source, image($scfg, $storeid, $name), @label]);
+    require_own($scfg, $storeid, $volname);
+    $name = place($scfg, $storeid, $name, sub ($to) { [qw(image clone --closed), $source, $to, '--labels', $labels] });
     return $snap ? $name : "$base/$name";
 }
 
@@ -520,6 +676,7 @@ my sub check_stream ($format, $since, $with_snapshots) {
 
 sub volume_export ($class, $scfg, $storeid, $fh, $volname, $format, $snap, $since, $with_snapshots) {
     check_stream($format, $since, $with_snapshots);
+    refuse_if_foreign(find_image(image($scfg, $storeid, $volname)));
     my $source = contents($scfg, $storeid, $volname, $snap);
     my $info   = skerry([$source =~ /@/ ? 'snapshot' : 'image', qw(show --no-usage), $source]);
 
@@ -533,14 +690,14 @@ sub volume_import (
 ) {
     check_stream($format, $since, $with_snapshots);
     my (undef, $name, $vmid) = $class->parse_volname($volname);
-    if (image_exists(image($scfg, $storeid, $name))) {
+    if (find_image(image($scfg, $storeid, $name))) {
         fail("volume $name already exists", 'remove it, or allow renaming') if !$may_rename;
         $name = $class->find_free_diskname($storeid, $scfg, $vmid);
-        $name =~ s/\Avm-/base-/ if is_base($volname);
+        $name = as_base($name) if is_base($volname);
     }
 
     my $size    = PVE::Storage::Plugin::read_common_header($fh);
-    my $staging = prefix($scfg, $storeid) . "import/$name";
+    my $staging = prefix($scfg, $storeid) . 'import/' . qualified($name);
     my @discard = qw(image delete --yes --now --any-order);
 
     skerry([@discard, $_], missing_ok => 1) for $staging, "$staging.unready";
@@ -550,7 +707,12 @@ sub volume_import (
         fail("cannot import $name", "got $got->{size_bytes} of $size bytes", 'export it again');
     }
     skerry([qw(image close), $staging]);
-    publish($staging, image($scfg, $storeid, $name), scalar is_base($name));
+    skerry([qw(image set), $staging, '--labels', owner_label()]);
+    take_base_snapshot($staging) if is_base($name);
+
+    my $rename = sub ($to) { [qw(image rename), $staging, $to] };
+    return "$storeid:" . place($scfg, $storeid, $name, $rename) if $may_rename;
+    skerry($rename->(image($scfg, $storeid, $name)));
     return "$storeid:$name";
 }
 

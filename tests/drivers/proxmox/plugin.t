@@ -90,7 +90,7 @@ sub volumes ($vmid, $storeid = 'sk') {
     return join q{ }, sort map { $_->{volid} } pve($A, vdisk_list => $storeid, $vmid)->{$storeid}->@*;
 }
 
-sub image ($volid) { return $volid =~ s{:(?:.*/)?}{/}r }
+sub image ($volid) { return $volid =~ s{:(?:.*base-[^/]*/)?}{/}r }
 
 sub attached ($volid) {
     my $info = decode_json(output(qw(skerry image attachments -o json), image($volid)));
@@ -354,10 +354,14 @@ part 'a writer outside the Proxmox VE cluster is not fenced' => sub {
     pve($A, vdisk_free => $volid);
 };
 
+sub import_pattern ($volid, $may_rename) {
+    print { file('>', 'stream') } pack('Q<', 256 << 10), readline file('<', 'files/pattern1');
+    return ($A, volume_import => file('<', 'stream'), $volid, 'raw+size', undef, undef, 0, $may_rename);
+}
+
 part 'a disk that is never mapped keeps its data' => sub {
     my @plain = ('raw+size', undef, undef, 0);
-    print { file('>', 'stream') } pack('Q<', 256 << 10), readline file('<', 'files/pattern1');
-    my $volid = pve($A, volume_import => file('<', 'stream'), 'sk:vm-175-disk-0', @plain, 0);
+    my $volid = pve(import_pattern('sk:vm-175-disk-0', 0));
     pve($A, $_ => $volid, 'first') for qw(volume_snapshot volume_snapshot_rollback volume_snapshot_delete);
     my $base  = pve($A, vdisk_create_base => $volid);
     my $clone = pve($A, vdisk_clone       => $base, 176);
@@ -367,6 +371,138 @@ part 'a disk that is never mapped keeps its data' => sub {
     pve($A, vdisk_free => $_) for $clone, $base;
     is volumes(175), q{};
 };
+
+sub in_cluster ($name, $code) {
+    local $ENV{TEST_CLUSTER} = $name;
+    return $code->();
+}
+
+sub allocate ($vmid, $name = undef) { return pve($A, vdisk_alloc => 'sk', $vmid, 'raw', $name, 256) }
+
+sub labels ($volid) { return decode_json(output(qw(skerry image show --no-usage -o json), image($volid)))->{labels} }
+
+sub try_foreign_disks () {
+    my $volid = pve(import_pattern('sk:vm-200-disk-0', 0));
+    pve($A, volume_snapshot => $volid, 'kept');
+    my $base  = pve($A, vdisk_create_base => allocate(201));
+    my $clone = pve($A, vdisk_clone => $base, 202);
+
+    in_cluster b => sub {
+        PVE::Cluster::set_guest(200, $A, "scsi0: $volid,size=256K\n");    # as if it was copied
+        is volumes($_), q{}, "nothing of VM $_ is listed" for 200 .. 202;
+        refused 'belongs to', $A, vdisk_free => $_ for $volid, $base, $clone;
+        refused 'belongs to', $A, @$_ for (
+            [activate_volumes => [$volid]], [map_volume => $volid, 'kept'], [rename_volume => $volid, 203],
+            [volume_resize => $volid, $MIB], [volume_snapshot => $volid, 'new'], [vdisk_create_base => $volid],
+            [vdisk_clone => $base, 203], [volume_export => file('>', 'copy'), $volid, 'raw+size', undef, undef, 0],
+            map { [$_ => $volid, 'kept'] } qw(volume_rollback_is_possible volume_snapshot_rollback volume_snapshot_delete)
+        );
+        refused 'already exists', import_pattern($volid, 0);
+    };
+    is_deeply [keys pve($A, volume_snapshot_info => $volid)->%*], ['kept'];
+    pve($A, volume_export => file('>', 'copy'), $volid, 'raw+size', undef, undef, 0);
+    is output('cmp', "$DIR/stream", "$DIR/copy"), q{};
+
+    rename "$DIR/pve-skerry-id", "$DIR/saved-id" or fail "no ID: $!";
+    is volumes(200), q{}, 'a reinstalled cluster is another one';
+    rename "$DIR/saved-id", "$DIR/pve-skerry-id";
+    is volumes(200), $volid, 'until it gets its ID back';
+    pve($A, vdisk_free => $_) for $volid, $clone, $base;
+    return;
+}
+part "two clusters leave each other's disks alone" => \&try_foreign_disks;
+
+sub fill_guest () {
+    my @volids = (allocate(210), allocate(210, 'vm-210-cloudinit'), pve(import_pattern('sk:vm-210-disk-0', 1)));
+    my $base   = pve($A, vdisk_create_base => allocate(211));
+    push @volids, pve($A, rename_volume => pve($A, vdisk_clone => $base, 212), 210);
+    refused 'already exists', $A, vdisk_alloc => 'sk', 210, 'raw', 'vm-210-cloudinit', 256;
+    like $volids[1], qr{[:/]vm-210-cloudinit\z}, 'Proxmox VE can recognize the cloud-init disk';
+    is volumes(210), join(q{ }, sort @volids);
+    is volumes(211), $base;
+    is pve($A, vdisk_create_base => $base =~ s{(?:pve-\w+/)?base-}{vm-}r), $base, 'a repeated task finds its template';
+    return (@volids, $base);
+}
+
+sub fill_guest_twice () {
+    my @first  = fill_guest();
+    my @others = in_cluster b => \&fill_guest;
+    my %paths  = map { pve($A, path => $_) => 1 } @first, @others;
+    is scalar keys %paths, @first + @others, 'all devices differ';
+    pve($A, vdisk_free => $_) for @first;
+    in_cluster b => sub {
+        is volumes(210), join(q{ }, sort @others[0 .. 3]), 'the other cluster keeps its disks';
+        pve($A, vdisk_free => $_) for @others;
+    };
+    unlike output(qw(skerry image list --no-usage)), qr/-21\d-/, 'nothing is left';
+    return;
+}
+part 'two clusters allocate disks for the same VM ID' => \&fill_guest_twice;
+
+sub race_for_id () {
+    local $ENV{TEST_CLUSTER}     = 'c';
+    local $ENV{TEST_SLOW_WRITES} = 1;
+    for my $vmid (220 .. 223) {
+        next if fork // die "fork: $!\n";
+        _exit(eval { allocate($vmid) } ? 0 : 1);
+    }
+    is $?, 0 while wait > 0;
+    is volumes($_), "sk:vm-$_-disk-0" for 220 .. 223;
+    in_cluster b => sub { is volumes(220), q{} };
+    pve($A, vdisk_free => "sk:vm-$_-disk-0") for 220 .. 223;
+    return;
+}
+part 'two clusters get an ID each, even if their hosts race for it' => \&race_for_id;
+
+sub old_disk ($name) {
+    output(qw(skerry image create --closed --labels team=web), "sk/$name", '256K');
+    return "sk:$name";
+}
+
+sub try_old_disks () {
+    my ($used, $unused) = map { old_disk("vm-230-disk-$_") } 1, 10;
+    PVE::Cluster::set_guest(230, $B, "scsi0: $used,size=256K\nunused0: $unused\n");
+    in_cluster b => sub {
+        PVE::Cluster::set_guest(230, $A, "#was $used\nscsi0: other:vm-230-disk-1\nunused0: $used\n");
+        is volumes(230), "$used $unused";
+        refused 'has no owner', $A, vdisk_free => $_ for $used, $unused;
+        refused 'has no owner', $A, rename_volume => $used, 231;
+    };
+    pve($A, volume_snapshot => $used, 'first');
+    like labels($used), qr/\Apve-cluster=\w+,team=web\z/, 'a disk that a guest uses is adopted';
+    in_cluster b => sub { is volumes(230), $unused };
+
+    my ($command) = (eval { pve($A, vdisk_free => $unused) } // $@) =~ /run (skerry .*)/;
+    output(split q{ }, $command // 'false');
+    pve($A, vdisk_free => $_) for $used, $unused;
+    is volumes(230), q{}, 'the refusal names the command that adopts a disk';
+    return;
+}
+part 'two clusters delete no disk of release 0.5 by mistake' => \&try_old_disks;
+
+sub activate_old_disk () {
+    my $volid = old_disk('vm-240-disk-0');
+    output(qw(skerry image attach), image($volid), '10.77.0.100');
+    output(qw(qemu-io -f raw -c), 'write 0 4k', 'nbd://10.77.0.1/' . image($volid));
+    refused 'not a host of this', $A, activate_volumes => [$volid];
+    output(qw(skerry image detach --all), image($volid));
+    on $A, 'vm write ' . activate($A, $volid) . ' 1';
+    in_cluster b => sub {
+        refused 'belongs to', $B, activate_volumes => [$volid];
+        my ($own, $path) = new_disk(240);
+        works $A, "vm write $path 2; vm check $path 2", 'the other cluster has a device of its own';
+        pve($A, vdisk_free => $own);
+    };
+
+    PVE::Cluster::set_guest(240, $B, "scsi0: $volid,size=256K\n");
+    rename "$DIR/n1.sock", "$DIR/away.sock" or die "n1.sock: $!\n";
+    eval { holds $B, 1, $volid } or fail "no start without the local node: $@";
+    in_cluster b => sub { refused 'no node answers', $B, activate_volumes => [$volid] };
+    rename "$DIR/away.sock", "$DIR/n1.sock";
+    pve($A, vdisk_free => $volid);
+    return;
+}
+part 'activation adopts a disk of release 0.5' => \&activate_old_disk;
 
 part 'fleecing images skip the trash' => sub {
     pve($A, vdisk_free => pve($A, vdisk_alloc => 'sk', 172, 'raw', "vm-172-$_-0", 1024)) for qw(disk fleece);
@@ -514,7 +650,7 @@ part 'status answers within 2 s' => sub {
 
 part 'a migration that fails after its target has written' => sub {
     my ($volid, $path) = new_disk(161);
-    PVE::Cluster::set_owner(161, $A);
+    PVE::Cluster::set_guest(161, $A);
     on $A, "vm write $path 1";
     activate($B, $volid);
     on $B, "vm write $path 2";
