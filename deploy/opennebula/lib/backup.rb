@@ -126,10 +126,12 @@ module Skerry
       store = datastore(disk)
       Staging.open(store) do |staging|
         file = staging.download_raw(url, '--nodecomp')
-        disk.image.stage(nil) { |copy| copy.import(file, store['TEMPLATE/SKERRY_POOL'] || 'default') }
+        disk.image.stage(labels(disk)) { |copy| copy.import(file, store['TEMPLATE/SKERRY_POOL'] || 'default') }
       end
       disk
     end
+
+    def labels(disk) = (Image.owner_label(One.show('image', disk.record.number('IMAGE_ID'))) if disk.persistent?)
 
     def replace(disk)
       @host.detach(disk.image)

@@ -6,6 +6,8 @@ require_relative 'staging'
 module Skerry
   # The datastore driver: each public method is an action. The request comes on standard input.
   class Datastore
+    class Foreign < Error; end
+
     def initialize
       @encoded = $stdin.read
       @request = Record.parse(@encoded.unpack1('m'))
@@ -36,13 +38,16 @@ module Skerry
       image = create(id) do |target|
         next target.clone_from(source, '--labels', label) if source.info['pool'] == pool
 
-        target.stage(label) { |copy| Cluster.run('image', 'copy', source, copy, '--pool', pool) }.rename(target)
+        publish(target) { |copy| Cluster.run('image', 'copy', source, copy, '--pool', pool) }
       end
       puts "#{image} raw"
     end
 
+    # Another installation can have the name only if this image is gone, or was never made.
     def rm(_id)
       image.delete('--if-unused') if @request['IMAGE/SOURCE']
+    rescue Foreign => e
+      warn "WARN: nothing was deleted: #{e.message}"
     end
 
     def monitor(_id)
@@ -76,16 +81,27 @@ module Skerry
     private
 
     def pool = @datastore['TEMPLATE/SKERRY_POOL'] || 'default'
-    def image = Image.new(@request.fetch('IMAGE/SOURCE'))
     def snapshot = @request.number('IMAGE/TARGET_SNAPSHOT').to_s
 
     # Tells the result of an earlier attempt from somebody else's image of the same name.
-    def label = "one-registered=#{@request.number('IMAGE/REGTIME')}"
+    def label = Image.owner_label(@request.all('IMAGE').first)
+
+    # Release 0.5 left saved and restored images without a label.
+    def image
+      @image ||= Image.new(@request.fetch('IMAGE/SOURCE')).tap do |source|
+        next if [nil, label].include?(source.owner_label)
+
+        raise Foreign, "#{source} belongs to another OpenNebula; if it is this one's, give it the label #{label}"
+      end
+    end
+
+    # Two installations may be creating an image of this name at once, so each has its own staging image.
+    def publish(target, &) = Image.new("#{target}.#{@request.number('IMAGE/REGTIME')}").stage(label, &).rename(target)
 
     def create(id)
       target = Image.new("#{@datastore['TEMPLATE/SKERRY_PREFIX'] || 'one'}-#{Integer(id)}")
       existing = target.find
-      if existing && existing['labels'] != label
+      if existing && target.owner_label != label
         raise Error, "#{target} already exists in Skerry; another OpenNebula may own it; set a different SKERRY_PREFIX"
       end
 
@@ -96,7 +112,7 @@ module Skerry
     def import(target)
       Staging.open(@datastore) do |staging|
         file = yield staging
-        target.stage(label) { |copy| copy.import(file, pool) }.rename(target)
+        publish(target) { |copy| copy.import(file, pool) }
       end
     end
 

@@ -44,6 +44,9 @@ module Skerry
     # The snapshot that non-persistent disks are cloned from. It is dropped before the image changes.
     BASE = 'base'
 
+    # The label of the image that belongs to one of OpenNebula's image records.
+    def self.owner_label(record) = "one-registered=#{record.number('REGTIME')}"
+
     attr_reader :name
     alias to_s name
 
@@ -58,6 +61,7 @@ module Skerry
     def at(snapshot) = "#{name}@#{snapshot}"
     def info = Cluster.run('image', 'show', name, '--no-usage')
     def find = Cluster.try('image', 'show', name, '--no-usage')
+    def owner_label = find&.fetch('labels').to_s[/(?:\A|,)(one-registered=[^,]*)/, 1]
     def snapshots = Cluster.run('snapshot', 'list', name, '--no-usage').map { |row| row['snapshot'] }
     def delete(*options) = Cluster.try('image', 'delete', name, '--yes', '--any-order', *options)
     def delete_snapshot(snapshot) = Cluster.try('snapshot', 'delete', at(snapshot))

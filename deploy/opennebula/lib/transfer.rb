@@ -49,7 +49,8 @@ module Skerry
 
     def cpds(location, target, snapshot, vm_id, *)
       image = locate(location, vm_id)[1].image
-      Image.new(target).clone_from(snapshot == '-1' ? image : image.at(Integer(snapshot)))
+      label = Image.owner_label(One.show('image', target[/\d+\z/]))
+      Image.new(target).clone_from(snapshot == '-1' ? image : image.at(Integer(snapshot)), '--labels', label)
     end
 
     def resize(location, mib, vm_id, *)

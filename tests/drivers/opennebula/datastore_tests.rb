@@ -69,6 +69,37 @@ class DriversTest < Minitest::Test
     disk_action('snap_create', A, 0, refused: 'not stored in Skerry')
   end
 
+  def test_another_installation_cannot_remove_or_change_an_image
+    other = { REGTIME: 2, TARGET_SNAPSHOT: 0 }
+    assert_equal 'one-25', ds('mkfs', 25, { FORMAT: 'save_as', SIZE: 1, **other }) # creates nothing yet
+    ds('cp', 25, { PATH: pattern(1) })
+    skerry('snapshot', 'create', 'one-25@0')
+    %w[snap_delete snap_revert snap_flatten export].each { |action| ds(action, 25, other, refused: 'another') }
+    ds('rm', 25, other, log: /\AWARN: /)
+    assert_equal %w[0], snapshots('one-25')
+    assert_holds 1, 'one-25'
+  end
+
+  def test_another_installation_finds_the_label_on_a_saved_image
+    ds('cp', 26, { PATH: pattern(1) })
+    record('image', ID: 27, REGTIME: 1)
+    record('vm', ID: 26, TEMPLATE: { DISK: { DISK_ID: 0, TM_MAD: 'skerry', SOURCE: 'one-26', SAVE: 'YES' } })
+    tm('cpds', 'absent:/26/disk.0', 'one-27', -1, 26, 100)
+    ds('rm', 27, { REGTIME: 2 }, log: /\AWARN: /)
+    assert_holds 1, 'one-27'
+    ds('rm', 27)
+    assert_empty images('one-27')
+  end
+
+  def test_another_installation_does_not_discard_an_import_in_progress
+    request = xml(DS_DRIVER_ACTION_DATA: { IMAGE: { ID: 28, REGTIME: 1, PATH: pattern(1) }, DATASTORE: DATASTORE })
+    assert_equal :killed, execute('datastore/skerry/cp', [28], [request].pack('m0'), 1).last
+    unfinished = images('one-28')
+    refute_empty unfinished
+    ds('cp', 28, { PATH: pattern(2), REGTIME: 2 })
+    assert_equal ['one-28', *unfinished], images('one-28')
+  end
+
   def test_bad_input_is_refused
     code = "$(touch #{DIR}/ran)"
     ds('mkfs', 30, { SIZE: 1 }, { SKERRY_PREFIX: code }, refused: 'invalid image name')

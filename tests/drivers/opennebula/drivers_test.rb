@@ -72,6 +72,7 @@ class DriversTest < Minitest::Test
     disk_action('resize', A, 9, interrupt: true)
     assert_equal 9 * MIB, on(A, "blockdev --getsize64 #{disk}; vm write #{disk} 3 8; vm write #{disk} 3").to_i
     { 41 => -1, 42 => 0 }.each do |id, snapshot|
+      record('image', ID: id, REGTIME: 1)
       disk_action('cpds', A, ds('mkfs', id, { FORMAT: 'save_as', SIZE: 9 }), snapshot, interrupt: true)
     end
     on A, 'vm progress; vm stop'
