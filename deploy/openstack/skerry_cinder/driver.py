@@ -14,12 +14,14 @@ from cinder.objects.volume import Volume
 from cinder.volume import configuration, driver, volume_utils
 from oslo_config import cfg
 from oslo_log import log
+from oslo_utils import uuidutils
 
 from . import __version__, qos
 from .api import Api, ApiError, Json, NotFound, path_of
 
 LOG = log.getLogger(__name__)
 GIB = 1 << 30
+UUID_LENGTH = 36
 
 OPTIONS = [
     cfg.ListOpt("skerry_endpoints", item_type=cfg.types.URI(schemes=["https", "http"]), default=[],
@@ -43,6 +45,13 @@ def pool_of(host: str) -> str:
 
 def size_gib(image: Json) -> int:
     return (int(image["size_bytes"]) + GIB - 1) // GIB
+
+
+def is_named_like_a_volume(name: str) -> bool:
+    """Also with something in front: another cloud's prefix may begin with ours, as cinder/east/ does with cinder/."""
+    volume_id = name[-UUID_LENGTH:]
+    return bool(volume_utils.extract_id_from_volume_name(name)
+                or uuidutils.is_uuid_like(volume_id) and name.endswith(cfg.CONF.volume_name_template % volume_id))
 
 
 def attachments_of(volume: Volume) -> list[Any]:
@@ -283,7 +292,7 @@ class SkerryDriver(driver.VolumeDriver):
     def _why_unmanageable(self, image: Json, in_use: set[str]) -> str | None:
         if not image["name"].startswith(self._prefix):
             return f"its name does not start with {self._prefix}"
-        if volume_utils.extract_id_from_volume_name(image["name"].removeprefix(self._prefix)):
+        if is_named_like_a_volume(image["name"].removeprefix(self._prefix)):
             return "it is named like a managed volume"
         if image["attachments"] or image["name"] in in_use:
             return "it is in use"

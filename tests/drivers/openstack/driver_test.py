@@ -86,6 +86,7 @@ class ControlPlane(unittest.TestCase):
     def test_manage_and_unmanage(self):
         ref = skerry("image create cinder/legacy 1500M")["ref"]
         skerry("image create foreign 1G")
+        of_another_cloud = skerry("image create cinder/east/volume-3f0c2a54-7d1e-4b6a-9c58-0e2f4a6b8d10 1G")["name"]
         skerry("image create cinder/busy 1G")
         skerry("image attach cinder/busy n2")
         listed = cinder("GET", "manageable_volumes?host=test@skerry")
@@ -94,7 +95,7 @@ class ControlPlane(unittest.TestCase):
         volume = manage("cinder/legacy")
         image = image_of(volume)
         self.assertEqual((image["ref"], image["size_bytes"], image["closed"], show(volume)["size"]), (ref, 2 * GIB, True, 2))
-        for name in ("foreign", "cinder/busy", image["name"]):
+        for name in ("foreign", "cinder/busy", image["name"], of_another_cloud):
             manage(name, "error")
         act(volume, "os-unmanage", "gone")
         self.assertEqual(skerry(f"image show cinder/unmanaged-{volume}")["ref"], ref)
