@@ -25,6 +25,7 @@ static int encrypt_as_node(struct cluster_way *c, struct problem *p)
 
     json_t *ports = nodedir_read_ports(c->dir);
     const bool always = json_is_true(json_object_get(ports, "tls_always"));
+    const bool has_run = ports != NULL; /* only a node that has started can have turned TLS off */
     json_decref(ports);
     int error = net_tls_create(c->id.cluster, c->id.secret, always, &c->tls);
     if (error == 0)
@@ -32,7 +33,7 @@ static int encrypt_as_node(struct cluster_way *c, struct problem *p)
     if (error != 0)
         return problem_set(p, PROBLEM_FAILED, "no_tls", "cannot create a certificate: %s",
                            strerror(-error));
-    if (nodedir_is_encrypted(c->dir))
+    if (!has_run || nodedir_is_encrypted(c->dir))
         net_tls_demand(c->tls);
     return keyring_use_key(c->dir, c->tls, p);
 }

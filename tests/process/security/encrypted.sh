@@ -100,6 +100,12 @@ turned_off() {
     # The cluster's secrets are in the answer, so this is encrypted all the same.
     "$new" token create --dir "$dir/n1" |
         in_space c "$new" join - --dir "$dir/n4" --name n4 >"$dir/join.out" 2>&1 || fail "no join with a token while tls is off"
+    until_true 60 new_host_encrypts || fail "a host that has not turned tls off sends plain data"
+}
+tool_of_new_host() { in_space c timeout 60 "$new" --dir "$dir/n4" bench vm --ops 200 >"$dir/bench.out" 2>&1; }
+new_host_encrypts() {
+    rm -f "$dir/failed"
+    overhear tool_of_new_host && [ ! -e "$dir/failed" ] && heard ".nodes[\"$(addr c)\"] | .packets > 50 and .frames == 0"
 }
 
 # ---- Within a host ----
