@@ -415,7 +415,7 @@ static void slot_start(struct slot *s, struct loop_conn *conn)
         .incarnation = a->config.incarnation,
         .version_min = NET_VERSION_FIRST,
         .version_max = net_version_of(&a->config.identity),
-        .features = a->config.identity.rdma != NULL ? HELLO_RDMA : 0,
+        .features = rdma_permitted_device(&a->config.identity) != NULL ? HELLO_RDMA : 0,
     };
 
     loop_random(acceptor_loop(a), h.nonce, sizeof(h.nonce));

@@ -115,7 +115,7 @@ int net_create(const struct net_config *config, struct net **out)
     hash_init(&n->peers_by_endpoint, PEERS_EXPECTED);
     hash_init(&n->calls_by_id, CALLS_EXPECTED);
     net_init_limits(n);
-    rdma_init(&n->rdma, config->loop, config->identity.rdma);
+    rdma_init(&n->rdma, config->loop, rdma_permitted_device(&config->identity));
     for (int i = 0; i < INTAKE_COUNT; i++)
         net_add_arena(n, &n->intakes[i].arena);
     net_add_arena(n, &n->replies);

@@ -19,8 +19,11 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/pool.h"
 #include "base/state.h"
+#include "net/rpc.h"
+#include "net/tls.h"
 
 enum { VERSION_FULL_PROOF = 3 };
 
@@ -628,6 +631,11 @@ bool stage_is_rdma(const struct stage *s)
 }
 
 /* ---- Of a net ---- */
+
+struct verbs *rdma_permitted_device(const struct net_identity *identity)
+{
+    return !net_tls_is_off(identity->tls) && RULE(rdma_needs_tls_off) ? NULL : identity->rdma;
+}
 
 void rdma_init(struct rdma *r, struct loop *loop, struct verbs *device)
 {

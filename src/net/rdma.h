@@ -23,7 +23,7 @@
  * tries again on a second connection.
  *
  * Data over a pair is not encrypted. While the two sides are connected, each can read the data
- * pools that the other has registered.
+ * pools that the other has registered. So a process announces RDMA only if its TLS is turned off.
  *
  * Threading: one loop.
  */
@@ -46,6 +46,11 @@ struct rdma {
     struct list conns;
     uint64_t told_ns; /* the last line in the log about a connection that stays with TCP; 0: none */
 };
+
+struct net_identity;
+
+/* The device that a process with this identity may use, as a client or a server; NULL: none. */
+struct verbs *rdma_permitted_device(const struct net_identity *identity);
 
 void rdma_init(struct rdma *r, struct loop *loop, struct verbs *device); /* NULL: there is none */
 void rdma_deinit(struct rdma *r); /* the loop is dead; before its pools are freed */

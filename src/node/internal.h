@@ -242,6 +242,7 @@ struct node {
     struct node_history history;
     struct cluster_stop cluster_stop;
     bool is_encrypted; /* all nodes know TLS */
+    enum rdma_obstacle rdma_obstacle;
     bool is_io_flusher;
     atomic_bool lacks_io_flusher; /* it is none, and the host has kernel clients */
     uint32_t incarnation;

@@ -1,37 +1,44 @@
 /*
- * Opens the RDMA device that the node's configuration names. If that fails, the node logs why, and
- * uses TCP.
+ * Opens the RDMA device that the node's configuration names. If TLS rules that out, or it fails,
+ * the node uses TCP, and says why in its log and its health report.
  */
 
 #include <errno.h>
 #include <string.h>
 #include <strings.h>
 
+#include "admin/health/status_rdma.h"
 #include "base/log.h"
 #include "io/verbs.h"
 #include "node/internal.h"
 
-static const char *why_not(int error)
+static enum rdma_obstacle open_device(struct node *n)
 {
-    if (error == -EACCES)
-        return "this process may not open the device in /dev/infiniband";
-    return error == -ENOSYS
-               ? "libibverbs (Debian: libibverbs1, ibverbs-providers) is not installed, "
-                 "or this program was built without it"
-               : "there is no such device; `auto` needs one that has the node's address for RoCE "
-                 "v2";
+    const char *name = strcasecmp(n->conf.rdma, "auto") == 0 ? NULL : n->conf.rdma;
+
+    if (n->conf.tls != CONF_TLS_OFF)
+        return RDMA_OBSTACLE_TLS;
+    switch (verbs_open(name, &n->conf.advertise, &n->net_identity.rdma)) {
+    case 0:
+        return RDMA_OBSTACLE_NONE;
+    case -ENOSYS:
+        return RDMA_OBSTACLE_NO_LIBRARY;
+    case -EACCES:
+        return RDMA_OBSTACLE_NO_ACCESS;
+    default:
+        return RDMA_OBSTACLE_NO_DEVICE;
+    }
 }
 
 void node_rdma_open(struct node *n)
 {
-    const char *device = n->conf.rdma;
-    bool is_any = strcasecmp(device, "auto") == 0;
-
-    if (device[0] == '\0' || strcasecmp(device, "off") == 0)
+    if (n->conf.rdma[0] == '\0' || strcasecmp(n->conf.rdma, "off") == 0)
         return;
-    int error = verbs_open(is_any ? NULL : device, &n->conf.advertise, &n->net_identity.rdma);
-    if (error != 0) {
-        log_warn("node", "no RDMA, so TCP is used: %s rdma=%s", why_not(error), device);
+    n->rdma_obstacle = open_device(n);
+    if (n->rdma_obstacle != RDMA_OBSTACLE_NONE) {
+        const struct rdma_advice advice = status_rdma_advice(n->rdma_obstacle);
+        log_warn("node", "no RDMA, so TCP is used: %s; %s rdma=%s", advice.cause, advice.action,
+                 n->conf.rdma);
         return;
     }
     n->net_identity.rdma->traffic_class = n->conf.rdma_traffic_class;

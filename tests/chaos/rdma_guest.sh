@@ -95,7 +95,7 @@ modprobe -a rdma_rxe ib_uverbs
 addresses_on eth0
 rdma link add rxe0 type rxe netdev eth0
 for k in $(seq "$nodes") c; do ip netns attach "$prefix$k" $$; done
-printf '[net]\nrdma = rxe0\n' >"$dir/node.conf"
+printf '[net]\ntls = off\nrdma = rxe0\n' >"$dir/node.conf"
 # shellcheck disable=SC2119
 cluster_start
 for k in $(seq "$nodes"); do disk "$k" 128M; done

@@ -552,6 +552,8 @@ static const struct mutant_case cases[] = {
          TEST(test_client_fence, nobody_is_asked_before_the_map_shows_the_new_epoch)),
     CASE("local_call_waits_for_disk", "P3",
          "a local OSD keeps the caller's memory until its disk answers", .seed = 1),
+    CASE("no_rdma_needs_tls_off", "D1", "a node that must encrypt uses RDMA",
+         TEST(test_net_rdma, it_is_used_only_if_both_sides_have_tls_off)),
     CASE("no_hold_of_loan", "N2", "a recalled call ends while a network loop has its memory",
          .set = {"loops=4", "depositions=40", "partitions=40"}, .seed = 1),
     CASE("recalled_loan_was_not_executed", "N2", "a recalled call counts as never sent",

@@ -149,6 +149,12 @@ const struct health_code health_codes[] = {
      "Their node files have `[net] tls = off`.",
      "Remove the line, and restart the nodes one by one. If their network is isolated, run `skerry "
      "health mute NODE_TLS_OFF`."},
+    {"RDMA_UNUSED", STATUS_WARN,
+     "These nodes use TCP, although their node files name an RDMA device.",
+     "RDMA is not encrypted, so it runs only with `[net] tls = off`. Or the device, the right to "
+     "open it, or libibverbs is missing.",
+     "On an isolated network, set `tls = off` beside `rdma`, and restart the nodes one by one. To "
+     "keep encryption, remove `rdma` instead. For the other causes, follow the message."},
     {"HISTORY_SPLIT", STATUS_WARN,
      "The listed nodes or clients have a cluster state from the other side of a `skerry recover`. "
      "Their connections are refused, so that the two states cannot mix, and their I/O waits.",

@@ -15,7 +15,8 @@ enum {
     REPORT_FIELDS_INDEX = 9,
     REPORT_FIELDS_LISTEN = 10,
     REPORT_FIELDS_LATER_INDEX = 11,
-    REPORT_FIELDS = 12
+    REPORT_FIELDS_STRAINED = 12,
+    REPORT_FIELDS = 13
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
@@ -178,6 +179,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     pack_array(&p, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
     troubles_put(&p, &r->index, INDEX_ON_HDD, INDEX_TROUBLES);
     strained_put(&p, &r->strained);
+    pack_u64(&p, r->rdma_obstacle);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -217,8 +219,10 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
         unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
         troubles_get(&u, &r.index, INDEX_ON_HDD, INDEX_TROUBLES);
     }
-    if (fields >= REPORT_FIELDS)
+    if (fields >= REPORT_FIELDS_STRAINED)
         strained_get(&u, &r.strained);
+    if (fields >= REPORT_FIELDS)
+        r.rdma_obstacle = (uint8_t)unpack_u64(&u, INT8_MAX);
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

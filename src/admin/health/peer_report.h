@@ -8,9 +8,10 @@
  *    [MiB of disk.memory that it asks for, and for each enum index_trouble before INDEX_ON_HDD: OSDs, the first one],
  *    [for each enum listen_kind: the errno with which its port cannot be opened, or 0],
  *    [for each later enum index_trouble: OSDs, the first one],
- *    [for each enum strain_kind: volumes, the worst one, its percent]]
+ *    [for each enum strain_kind: volumes, the worst one, its percent],
+ *    enum rdma_obstacle]
  *
- * Release 0.3 sends only the first five.
+ * Release 0.3 sends only the first five, and release 0.5 all but the last.
  *
  * Later versions may append fields and add kinds of fault: both are ignored. A report fits into the
  * smallest IPv6 packet, so it also crosses a link that drops large ones. Pure.
@@ -33,6 +34,16 @@ enum link_fault {
     LINK_OK,
     LINK_UNREACHABLE, /* the node runs, but does not answer at its address */
     LINK_DROPS_LARGE, /* small packets arrive, full-size ones do not */
+};
+
+/* Why a node does not use the RDMA device that its node file names. */
+enum rdma_obstacle {
+    RDMA_OBSTACLE_NONE,
+    RDMA_OBSTACLE_TLS,
+    RDMA_OBSTACLE_NO_LIBRARY,
+    RDMA_OBSTACLE_NO_DEVICE,
+    RDMA_OBSTACLE_NO_ACCESS,
+    RDMA_OBSTACLES
 };
 
 struct host_risks {
@@ -79,6 +90,7 @@ struct peer_report {
     struct host_risks risks;
     struct index_troubles index;
     uint8_t listen_errors[LISTEN_KINDS];
+    uint8_t rdma_obstacle; /* enum rdma_obstacle, or a later release's */
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path); /* keeps the end of a long one */

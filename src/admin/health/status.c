@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/health/status_rdma.h"
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/pool.h"
@@ -386,6 +387,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_slow(in, out);
     status_check_certificate(in, out);
     status_check_host_keys(in, out);
+    status_check_rdma(in, out);
     status_check_room(in, out);
     status_check_pools(in, out);
     status_count_pgs(in->map, out);

@@ -801,14 +801,6 @@ static int conf_check_secrecy(const struct node_conf *conf, struct problem *p)
         problem_action(p, "add `tls = on` to [http] in the node file");
         return -1;
     }
-    if (conf->tls == CONF_TLS_ALWAYS && conf->rdma[0] != '\0' &&
-        strcasecmp(conf->rdma, "off") != 0) {
-        problem_set(p, PROBLEM_USAGE, "rdma_without_tls",
-                    "RDMA cannot be used if connections must always be encrypted");
-        problem_why(p, "[net] has `tls = always`, and RDMA is not encrypted");
-        problem_action(p, "remove `rdma` or `tls` from [net] in the node file");
-        return -1;
-    }
     return 0;
 }
 

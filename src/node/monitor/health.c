@@ -157,6 +157,7 @@ static void health_step(struct task *task)
     h->probes.own.dir_size = atomic_load(&n->dir_size);
     h->probes.own.dir_free = atomic_load(&n->dir_free);
     h->probes.own.risks = node_host_risks(n, m);
+    h->probes.own.rdma_obstacle = (uint8_t)n->rdma_obstacle;
     node_key_watch_tick(n);
     health_ask_volumes(h, m);
     probes_run(&h->probes);

@@ -36,7 +36,6 @@ check 2 '\[nbd\] and \[s3\] both listen' '[nbd]' "listen = $a" '[s3]' "listen = 
 check 2 '\[net\] and \[nfs\] both listen' '[net]' "listen = $a" '[nfs]' "listen = 0.0.0.0:${a#*:}"
 check 2 'line 2: .*advertise' '[net]' 'advertise = 0.0.0.0:7400'
 check 2 'without encryption' '[http]' 'listen = 192.0.2.1:7480' 'api = on'
-check 2 'RDMA cannot be used' '[net]' 'tls = always' 'rdma = auto'
 check 2 'from 0 to 255' '[net]' 'rdma_traffic_class = 256'
 for bad in '' a:0 a:65536 a: 10.0.1 ::1 '[::1' '[a]' http://a a,b,c,d,e,f,g,h,i; do
     check 2 'contacts cannot be' '[net]' "contacts = $bad"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # What rdma.sh runs in its guest: the contract of calls, their cost, and three nodes under verified load while one is killed,
-# one is silent, and the device loses its link and gets it back.
+# one is silent, and the device loses its link and gets it back. At last, one node turns TLS on.
 set -eu
 modprobe -a rdma_rxe ib_uverbs
 rdma link add rxe0 type rxe netdev eth0
@@ -56,7 +56,7 @@ plug() { # another address comes first, so that ours gets another GID index
     ip link set eth0 up && ip address add 10.0.2.16/24 dev eth0 && ip address add $address/24 dev eth0 && ip address del $address/32 dev lo
 }
 
-printf '[net]\nrdma = rxe0\nrdma_traffic_class = 106\n' >node.conf
+printf '[net]\ntls = off\nrdma = rxe0\nrdma_traffic_class = 106\n' >node.conf
 /x/skerry init --dir /tmp/n1 --name n1 --listen $address:7401 >/dev/null 2>&1
 start 1
 until_true 60 grep -q "feature level [2-9]" n1.log || fail "no leader"
@@ -66,6 +66,7 @@ for k in 2 3; do
 done
 for k in 1 2 3; do until_true 60 ask $k disk add /tmp/disk$k --size 128M || fail "no disk on n$k"; done
 until_true 60 ask 1 image create vm 16M || fail "no image"
+until_true 60 ask 1 health mute NODE_TLS_OFF || fail "no mute"
 until_true 180 is_whole || fail "not whole"
 
 round "all is well" true true
@@ -83,5 +84,12 @@ for k in 1 2 3; do until_true 300 grep -q "RDMA is used again" n$k.log || fail "
 grep -q "RDMA event" n1.log || fail "the device's events are not read"
 round "the link is back" true true
 for k in 1 2 3; do has_rdma $k || fail "n$k does not stay with RDMA"; done
+
+until_true 60 ask 1 health mute RDMA_UNUSED || fail "no mute"
+sed -i '/^tls/d' node.conf
+round "a node returns with tls = on" kill_3 start_3
+[ "$(sum 3 'skerry_net_(sent|received)_bytes_total.*tcp')" -gt 0 ] || fail "n3 does not use TCP"
+[ "$(sum 3 'skerry_net_(sent|received)_bytes_total.*rdma')" = 0 ] || fail "n3 uses RDMA with tls = on"
+has_rdma 1 || fail "the others have left RDMA"
 kill "${nodes[@]}"
 wait

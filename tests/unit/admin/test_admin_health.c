@@ -32,6 +32,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     for (uint32_t i = 0; i < STRAIN_KINDS; i++)
         r.strained.of[i] = (struct strained){STRAIN_COUNT_MAX, UINT32_MAX - i, STRAIN_PERCENT_MAX};
     r.index.wanted_mib = UINT32_MAX;
+    r.rdma_obstacle = INT8_MAX;
     memset(r.listen_errors, UINT8_MAX, sizeof(r.listen_errors));
     for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
         r.index.of[i].count = UINT8_MAX;
@@ -51,6 +52,7 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     assert_memory_equal(back.links, r.links, sizeof(r.links));
     assert_true(back.risks.ram_log_osd == UINT32_MAX && back.risks.lacks_io_flusher);
     assert_int_equal(back.risks.locked_osd, UINT32_MAX);
+    assert_int_equal(back.rdma_obstacle, INT8_MAX);
     assert_int_equal(back.obstacles.count, OBSTACLES_MAX);
     assert_true(obstacles_has(&back.obstacles, r.obstacles.items[0]));
     for (size_t len = 0; len < bytes.len; len++)

@@ -16,6 +16,8 @@
 #include "base/prng.h"
 #include "io/sim/sim.h"
 #include "io/sim/verbs.h"
+#include "net/host_key.h"
+#include "net/hosts.h"
 #include "net/internal.h"
 #include "net/rdma_pipe.h"
 
@@ -94,7 +96,8 @@ static struct net *on_route(void *arg, net_endpoint target)
     return ((struct world *)arg)->server.net;
 }
 
-static void side_open(struct world *w, struct side *s, uint32_t number, bool has_device)
+static void side_open(struct world *w, struct side *s, uint32_t number, bool has_device,
+                      struct net_tls *tls)
 {
     struct net_config config = {.self = net_endpoint_make(NET_OSD, number),
                                 .resolve = on_resolve,
@@ -105,21 +108,23 @@ static void side_open(struct world *w, struct side *s, uint32_t number, bool has
     s->loop = sim_loop_create(s->host);
     s->device = sim_verbs_create(w->fabric, s->host);
     s->identity.node = number;
+    s->identity.tls = tls;
     s->identity.rdma = has_device ? s->device : NULL;
     config.loop = s->loop;
     config.identity = s->identity;
     assert_int_equal(net_create(&config, &s->net), 0);
 }
 
-static struct world *world_open(bool server_can, bool client_can)
+static struct world *world_open_with(bool server_can, bool client_can, struct net_tls *server_tls,
+                                     struct net_tls *client_tls)
 {
     static struct world world;
     struct world *w = &world;
 
     *w = (struct world){.sim = sim_create(&(struct sim_config){.seed = 1})};
     w->fabric = sim_fabric_create(w->sim);
-    side_open(w, &w->server, 1, server_can);
-    side_open(w, &w->client, 2, client_can);
+    side_open(w, &w->server, 1, server_can, server_tls);
+    side_open(w, &w->client, 2, client_can, client_tls);
     struct net_acceptor_config acceptor = {
         .loop = w->server.loop, .identity = w->server.identity, .route = on_route, .arg = w};
     sim_host_addr(w->server.host, 7400, &acceptor.listen);
@@ -127,6 +132,11 @@ static struct world *world_open(bool server_can, bool client_can)
     w->block = mem_alloc_aligned(BLOCK, 4096);
     net_add_memory(w->client.net, w->block, BLOCK);
     return w;
+}
+
+static struct world *world_open(bool server_can, bool client_can)
+{
+    return world_open_with(server_can, client_can, NULL, NULL);
 }
 
 static void world_close(struct world *w)
@@ -204,6 +214,51 @@ static void it_is_used_if_both_sides_can(void **state)
         struct world *w = world_open(i & 1, i & 2);
         assert_transport(w, i == 3);
         world_close(w);
+    }
+}
+
+enum tls_mode { TLS_OFF, TLS_ON, TLS_ALWAYS, TLS_MODES };
+
+/* With a host key, as on every node, so that nodes whose modes differ can connect. */
+static struct net_tls *tls_open(enum tls_mode mode, uint32_t node)
+{
+    static const uint8_t zeros[32];
+    const uint8_t seeds[2][32] = {{1}, {2}};
+    struct host_list nodes = {.is_enforced = true};
+    struct net_tls *tls;
+
+    assert_int_equal(net_tls_create(zeros, zeros, mode == TLS_ALWAYS, &tls), 0);
+    if (mode == TLS_OFF)
+        net_tls_turn_off(tls);
+    net_tls_demand(tls);
+    for (uint32_t i = 0; i < COUNT_OF(seeds); i++) {
+        uint8_t key[32];
+        host_key_fingerprint(seeds[i], key);
+        host_list_add(&nodes, i + 1, key);
+    }
+    net_hosts_set(net_tls_hosts(tls), &nodes);
+    host_list_free(&nodes);
+    assert_int_equal(net_tls_set_host_key(tls, seeds[node - 1]), 0);
+    return tls;
+}
+
+/* A side with TLS off announces RDMA on an encrypted connection, as release 0.5 does in any mode. */
+static void it_is_used_only_if_both_sides_have_tls_off(void **state)
+{
+    (void)state;
+    for (enum tls_mode server = TLS_OFF; server < TLS_MODES; server++) {
+        for (enum tls_mode client = TLS_OFF; client < TLS_MODES; client++) {
+            struct net_tls *server_tls = tls_open(server, 1), *client_tls = tls_open(client, 2);
+            struct world *w = world_open_with(true, true, server_tls, client_tls);
+            const bool is_plain = server == TLS_OFF && client == TLS_OFF;
+
+            assert_transport(w, is_plain);
+            const struct conn *c = container_of(w->client.net->conns.next, struct conn, link);
+            assert_int_equal(stage_is_encrypted(&c->stage), !is_plain);
+            world_close(w);
+            net_tls_destroy(server_tls);
+            net_tls_destroy(client_tls);
+        }
     }
 }
 
@@ -677,6 +732,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_is_used_if_both_sides_can),
+        cmocka_unit_test(it_is_used_only_if_both_sides_have_tls_off),
         cmocka_unit_test(a_block_is_written_and_read_without_a_copy),
         cmocka_unit_test(a_process_that_may_lock_no_memory_uses_tcp),
         cmocka_unit_test(what_may_not_be_locked_is_copied),

@@ -157,26 +157,6 @@ static void a_port_that_the_file_no_longer_names_is_the_usual_one(void **state)
     place_close(&p);
 }
 
-static void rdma_does_not_go_round_encryption_that_is_always_wanted(void **state)
-{
-    struct identity id = {.name = "n"};
-    struct node_conf conf;
-    struct problem problem;
-    struct place p;
-    (void)state;
-
-    place_open(&p);
-    assert_true(loop_addr_parse("127.0.0.1:7411", &id.listen));
-    place_write(&p, "node.conf", "[net]\ntls = always\nrdma = mlx5_0\n");
-    assert_int_equal(read_conf(&p, &conf, &problem), 0);
-    assert_int_equal(node_conf_complete(&conf, &id, &problem), -1);
-    assert_string_equal(problem.code, "rdma_without_tls");
-    place_write(&p, "node.conf", "[net]\ntls = always\nrdma = off\n");
-    assert_int_equal(read_conf(&p, &conf, &problem), 0);
-    assert_int_equal(node_conf_complete(&conf, &id, &problem), 0);
-    place_close(&p);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,7 +164,6 @@ int main(void)
         cmocka_unit_test(values_are_taken_as_people_type_them),
         cmocka_unit_test(thread_counts_have_limits_and_the_environment_wins),
         cmocka_unit_test(a_port_that_the_file_no_longer_names_is_the_usual_one),
-        cmocka_unit_test(rdma_does_not_go_round_encryption_that_is_always_wanted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
