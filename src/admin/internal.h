@@ -82,7 +82,9 @@ struct admin_op {
     void *memory;                                      /* admin_memory() */
     json_t *rows;  /* of a list that comes in pieces; or what was made */
     uint32_t pool; /* that a new bucket is to be in; 0: any */
-    uint64_t made; /* the number of a bucket; or how many locks were broken */
+    uint32_t hops; /* how often a bucket's name was followed to another volume */
+    uint64_t
+        made; /* the number of a bucket, an S3 user's generation, or how many locks were broken */
     uint64_t check_id;
     bool is_one_step;              /* of that check */
     uint64_t image;                /* whose snapshot it is about: names may change meanwhile */

@@ -23,6 +23,8 @@ static const char *noun_of_command(enum meta_kind kind)
         return "snapshot";
     if (kind == META_S3_KEY_DELETE || kind == META_S3_KEY_SET || kind == META_S3_KEY_ADD)
         return "s3 key";
+    if (kind == META_S3_USER_DELETE || kind == META_S3_USER_RESTORE)
+        return "s3 user";
     if (kind == META_POOL_CREATE || kind == META_POOL_SET || kind == META_POOL_DEFINE ||
         kind == META_POOL_DELETE)
         return "pool";

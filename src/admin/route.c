@@ -39,6 +39,7 @@ extern const struct route pool_routes[];
 extern const struct route recovery_key_routes[];
 extern const struct route s3_key_routes[];
 extern const struct route s3_routes[];
+extern const struct route s3_user_routes[];
 extern const struct route settings_routes[];
 extern const struct route shutdown_routes[];
 extern const struct route snapshot_routes[];
@@ -61,7 +62,7 @@ static const struct route *const tables[] = {
     disk_routes,        authority_routes,    backup_target_routes,
     backup_job_routes,  recovery_key_routes, host_routes,
     shutdown_routes,    dependents_routes,   backup_contents_routes,
-    lockout_routes,     move_routes,
+    lockout_routes,     move_routes,         s3_user_routes,
 };
 
 const char *const route_methods[ROUTE_METHODS] = {"GET", "POST", "PATCH", "DELETE"};

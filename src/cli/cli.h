@@ -282,6 +282,8 @@ int cli_s3_key_import(struct cli *c, struct problem *p);
 int cli_s3_key_show(struct cli *c, struct problem *p);
 int cli_s3_key_list(struct cli *c, struct problem *p);
 int cli_s3_key_delete(struct cli *c, struct problem *p);
+int cli_s3_user_list(struct cli *c, struct problem *p);
+int cli_s3_user_show(struct cli *c, struct problem *p);
 int cli_bucket_create(struct cli *c, struct problem *p);
 int cli_bucket_list(struct cli *c, struct problem *p);
 int cli_node_list(struct cli *c, struct problem *p);

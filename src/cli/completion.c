@@ -53,7 +53,8 @@ static void print_words(void)
         print_names(cli_options_of(cmd, &all));
         printf(" ;;\n");
     }
-    printf("    's3 key') echo create import list show set delete ;;\n    esac\n");
+    printf("    's3 key') echo create import list show set delete ;;\n");
+    printf("    's3 user') echo list show delete restore ;;\n    esac\n");
 }
 
 /* Options that may stand before the command, and whose value is the next word. */

@@ -29,6 +29,7 @@ static const struct advice {
     [REASON_OSD_MISSING] = {.missing = "osd"},
     [REASON_POOL_MISSING] = {.missing = "pool"},
     [REASON_S3_KEY_MISSING] = {.missing = "s3 key"},
+    [REASON_S3_USER_MISSING] = {.missing = "s3 user"},
     [REASON_SNAPSHOT_MISSING] = {.missing = "snapshot"},
     [REASON_VOLUME_MISSING] = {.missing = "volume"},
     [REASON_JOB_MISSING] = {.action = "see what is running with skerry jobs"},

@@ -13,6 +13,7 @@
 #include "meta/map/map_backup.h"
 #include "meta/map/map_session.h"
 #include "meta/property.h"
+#include "meta/s3_user.h"
 #include "meta/stop.h"
 #include "net/seal.h"
 
@@ -346,6 +347,54 @@ static void s3_key_add_validate(const struct meta_command *c, struct meta_result
     if (!map_s3_access_is_valid(a->access) || !seal_is_text(a->sealed) || !name_is_valid(a->user) ||
         (a->expires_ms | a->made_ms | a->changed_ms) > INT64_MAX)
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid S3 key");
+}
+
+static const struct meta_arg s3_user_put_fields[] = {
+    ARG_TEXT(s3_user_put, name, META_NAME_MAX),
+    ARG(s3_user_put, generation),
+    ARG(s3_user_put, generation_last),
+    ARG(s3_user_put, made_ms),
+    ARG(s3_user_put, is_deleted),
+    ARG(s3_user_put, merges),
+};
+
+static void check_s3_user(const char *name, uint32_t generation, struct meta_result *r)
+{
+    char id[META_NAME_MAX];
+
+    if (!name_is_valid(name) || !s3_user_id(name, generation, id))
+        meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for an S3 user");
+}
+
+static void s3_user_put_validate(const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_s3_user_put *a = &c->s3_user_put;
+
+    if (a->generation == 0 || a->made_ms > INT64_MAX)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid S3 user");
+    else
+        check_s3_user(a->name,
+                      a->generation > a->generation_last ? a->generation : a->generation_last, r);
+}
+
+static const struct meta_arg s3_user_delete_fields[] = {
+    ARG_TEXT(s3_user_delete, name, META_NAME_MAX),
+    ARG(s3_user_delete, generation),
+};
+
+static void s3_user_delete_validate(const struct meta_command *c, struct meta_result *r)
+{
+    check_s3_user(c->s3_user_delete.name, c->s3_user_delete.generation, r);
+}
+
+static const struct meta_arg s3_user_restore_fields[] = {
+    ARG_TEXT(s3_user_restore, name, META_NAME_MAX),
+    ARG(s3_user_restore, generation),
+};
+
+static void s3_user_restore_validate(const struct meta_command *c, struct meta_result *r)
+{
+    check_s3_user(c->s3_user_restore.name, c->s3_user_restore.generation, r);
 }
 
 static const struct meta_arg s3_key_set_fields[] = {

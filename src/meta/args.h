@@ -76,6 +76,30 @@ struct meta_s3_key_reseal {
     const char *sealed;
 };
 
+/*
+ * Records an S3 user (meta/s3_user.h) that a bucket or a restore point names. If the name has a row,
+ * nothing changes without `merges`. With it, a later generation replaces the row's user, and a
+ * deletion of the same generation deletes it. The result's id is the row's.
+ */
+struct meta_s3_user_put {
+    const char *name;
+    uint32_t generation, generation_last;
+    uint64_t made_ms; /* 0: now */
+    bool is_deleted, merges;
+};
+
+/* Deletes an S3 user with its keys. The sender has seen that this generation owns no buckets. */
+struct meta_s3_user_delete {
+    const char *name;
+    uint32_t generation;
+};
+
+/* Brings a deleted S3 user back, if no living one has its name. */
+struct meta_s3_user_restore {
+    const char *name;
+    uint32_t generation; /* 0: the one that was deleted last */
+};
+
 /* META_IMAGE_ATTACH for an NVMe host, which changes its secrets in the same step. */
 struct meta_nvme_attach {
     const char *name;
@@ -366,6 +390,9 @@ struct meta_move_report {
     X(META_IMAGE_MOVE, image_move, META_LEVEL_IMAGE_MOVE) \
     X(META_MOVE_REPORT, move_report, META_LEVEL_IMAGE_MOVE) \
     X(META_EXPORT_ADD, export_add, META_LEVEL_CONSENT) \
+    X(META_S3_USER_PUT, s3_user_put, META_LEVEL_RIGHTS) \
+    X(META_S3_USER_DELETE, s3_user_delete, META_LEVEL_RIGHTS) \
+    X(META_S3_USER_RESTORE, s3_user_restore, META_LEVEL_RIGHTS) \
     /* end of the list */
 /* clang-format on */
 

@@ -80,6 +80,7 @@
     X(REASON_RESTORED_NAME_TAKEN, "restored_name_taken", REASON_NAME_TAKEN)           \
     X(REASON_ROLLBACK_OF_RETAINED, "rollback_of_retained", REASON_RETENTION)          \
     X(REASON_S3_KEY_MISSING, "s3_key_missing", REASON_NONE)                           \
+    X(REASON_S3_USER_MISSING, "s3_user_missing", REASON_NONE)                         \
     X(REASON_SNAPSHOT_MISSING, "snapshot_missing", REASON_NONE)                       \
     X(REASON_TOKEN_NOT_VALID, "token_not_valid", REASON_NONE)                         \
     X(REASON_TOO_FEW_FOR_REPLICAS, "too_few_for_replicas", REASON_TOO_FEW_DISKS)      \

@@ -859,10 +859,10 @@ bool db_lifecycle_fails(const struct db *db)
     return db->tables.buckets != NULL && db->cleaning_fails;
 }
 
-void db_set_shards(struct db *db, const struct map *map)
+void db_set_map(struct db *db, const struct map *map)
 {
     if (db->tables.buckets != NULL)
-        buckets_set_shards(db->tables.buckets, map);
+        buckets_set_map(db->tables.buckets, map);
 }
 
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)

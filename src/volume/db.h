@@ -140,8 +140,8 @@ int db_make_room(struct db *db, struct db_time now);
 /* As buckets_set_time() and buckets_set_compliance_max(). */
 void db_set_agreed_time(struct db *db, int64_t agreed_ms, int64_t day_s, int64_t compliance_max_ms);
 void db_pause_lifecycle(struct db *db, bool is_paused);
-bool db_lifecycle_fails(const struct db *db);             /* as of db_clean() */
-void db_set_shards(struct db *db, const struct map *map); /* as buckets_set_shards() */
+bool db_lifecycle_fails(const struct db *db);          /* as of db_clean() */
+void db_set_map(struct db *db, const struct map *map); /* as buckets_set_map() */
 
 /* As the disks are now: what STATFS shows, and whether new things are refused. */
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full);

@@ -718,7 +718,7 @@ static void owned_agree_on_time(struct owned *v, uint64_t now)
     db_set_agreed_time(v->db, agreed_ms, (int64_t)(day_ns / NS_PER_S),
                        (int64_t)(compliance_ns / NS_PER_MS));
     db_pause_lifecycle(v->db, map_config(v->owners->map, SETTING_PAUSE_LIFECYCLE) != 0);
-    db_set_shards(v->db, v->owners->map);
+    db_set_map(v->db, v->owners->map);
     if (agreed_ms != 0 && llabs(v->now.wall_ns / (int64_t)NS_PER_MS - agreed_ms) > CLOCKS_OFF_MS)
         v->now.wall_ns = agreed_ms * (int64_t)NS_PER_MS;
 }

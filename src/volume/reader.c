@@ -112,7 +112,7 @@ static void reader_on_idle(struct loop_timer *timer)
 static void reader_start_job(struct reader *r, enum reader_state state)
 {
     if (state == READER_READING && r->db != NULL)
-        db_set_shards(r->db, client_map(r->all->client));
+        db_set_map(r->db, client_map(r->all->client));
     r->state = state;
     r->has_job = true;
     r->job.run = state == READER_OPENING   ? job_open

@@ -228,6 +228,7 @@ static void trash_on_timer(struct loop_timer *timer)
     trash_step(t, now);
     yield_look(&t->yield);
     shortage_look(&t->shortage);
+    adoption_look(&t->adoption, map);
 }
 
 void trash_open(struct trash *t, const struct room *room, struct client *client,
@@ -241,6 +242,7 @@ void trash_open(struct trash *t, const struct room *room, struct client *client,
     t->shortage = (struct shortage){.room = room, .meta = meta, .node = node};
     t->garbage.config = (struct volumes_config){
         .loop = room->loop, .net = room->net, .client = client, .meta = meta};
+    t->adoption = (struct adoption){.config = t->garbage.config, .node = node};
     loop_timer_init(&t->timer, trash_on_timer);
     loop_timer_start(room->loop, &t->timer, loop_now(room->loop) + TRASH_LOOK_MS * NS_PER_MS);
 }
@@ -249,5 +251,6 @@ void trash_close(struct trash *t)
 {
     trash_forget(t);
     garbage_survey_close(&t->garbage);
+    adoption_close(&t->adoption);
     needs_free(&t->needs);
 }

@@ -17,6 +17,7 @@
 #include "meta/map/needs.h"
 #include "meta/meta.h"
 #include "meta/state/state.h"
+#include "volume/adoption.h"
 #include "volume/garbage.h"
 #include "volume/room.h"
 #include "volume/shortage.h"
@@ -61,6 +62,7 @@ struct trash {
     uint32_t turn; /* place of the pool that is asked first: one may have nothing to give */
     struct yield yield;
     struct shortage shortage;
+    struct adoption adoption;
 };
 
 /* Does the pool want room that images in its trash may have? Pure. */

@@ -160,7 +160,8 @@ static void host_set(struct admin_op *op)
         return;
     }
     const char *pool = body_string(op, "pool"), *prefix = body_string(op, "prefix");
-    if (admin_check_host_scope(pool != NULL ? pool : h->pool, prefix != NULL ? prefix : h->prefix,
+    const char *kept_pool = strcmp(h->pool, SCOPE_POOL_DELETED) != 0 ? h->pool : "";
+    if (admin_check_host_scope(pool != NULL ? pool : kept_pool, prefix != NULL ? prefix : h->prefix,
                                &p) < 0 ||
         (pool != NULL && pool[0] != '\0' && !admin_take_pool(op, pool, &p))) {
         admin_answer_problem(op, &p);

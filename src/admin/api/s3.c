@@ -12,6 +12,7 @@
 #include "gw/s3/s3.h"
 #include "meta/level.h"
 #include "meta/s3.h"
+#include "meta/s3_user.h"
 
 enum {
     S3_ASK_MS = 20000,
@@ -65,7 +66,10 @@ bool admin_bucket_follow(struct admin_op *op)
 
     if (op->state != ADMIN_ASK || admin_bucket_reply(op, &r) != -EREMOTE)
         return false;
-    admin_ask_again(op, r.number);
+    if (++op->hops > MAP_BUCKET_VOLUMES_MAX) /* its name is on its way back to a volume */
+        admin_answer_not_found(op, "bucket");
+    else
+        admin_ask_again(op, r.number);
     return true;
 }
 
@@ -82,8 +86,8 @@ void admin_bucket_refusal(struct admin_op *op, const char *name, int error)
     } else if (error == -EREMOTE) {
         problem_set(&p, PROBLEM_EXISTS, "exists", "bucket %.64s cannot be created in this pool",
                     name);
-        problem_why(&p, "its name has moved from this pool to another one, and cannot move back");
-        problem_action(&p, "choose another name, or omit --pool");
+        problem_why(&p, "its name has moved from this pool to another one");
+        problem_action(&p, "try again when all nodes are upgraded, or choose another name");
     } else if (error == -ECANCELED) {
         problem_set(&p, PROBLEM_FAILED, "buckets_unreachable", "bucket %.64s was not created",
                     name);
@@ -151,12 +155,15 @@ static void admin_buckets(struct admin_op *op)
     admin_bucket_ask(op, v, &request, ADMIN_ASK_READ);
 }
 
-/* Who is named, or the only user there is; NULL with the problem. */
+/* Who is named, or the only user that has a key; NULL with the problem. */
 static const char *bucket_user(const struct map *m, const char *name, struct problem *p)
 {
+    const struct map_s3_user *named = name != NULL ? map_s3_user_by_name(m, name) : NULL;
     const char *any = NULL;
     bool are_several = false;
 
+    if (named != NULL && !named->is_deleted)
+        return named->name;
     for (uint32_t i = 0; i < m->s3_keys_count; i++) {
         const char *user = m->s3_keys[i].user;
         if (name != NULL && strcmp(user, name) == 0)
@@ -166,12 +173,12 @@ static const char *bucket_user(const struct map *m, const char *name, struct pro
     }
     if (name != NULL) {
         problem_set(p, PROBLEM_NOT_FOUND, "user_not_found", "there is no S3 user \"%.100s\"", name);
-        problem_why(p, "a user exists as long as it has a key");
+        problem_why(p, "a user is created with its first key");
         problem_action(
             p, "create one with skerry s3 key create, or choose one that skerry s3 key list shows");
     } else if (any == NULL) {
-        problem_set(p, PROBLEM_NOT_FOUND, "user_not_found", "there is no S3 user yet");
-        problem_why(p, "every bucket belongs to a user, and a user exists as long as it has a key");
+        problem_set(p, PROBLEM_NOT_FOUND, "user_not_found", "no S3 user has a key");
+        problem_why(p, "every bucket belongs to a user");
         problem_action(p, "create one: skerry s3 key create USER");
     } else if (are_several) {
         problem_set(p, PROBLEM_USAGE, "user_missing", "it is not clear who should own the bucket");
@@ -222,6 +229,7 @@ static bool bucket_place(struct admin_op *op, const char *name, struct bucket_re
                        ? 0
                        : s3_volumes_pick(&among, q->bucket.base, q->bucket.len);
     }
+    bucket_make_aim(q, catalog->id, q->shard, m->level);
     q->action = m->level >= META_LEVEL_VERSIONS ? ACTION_CREATE_BUCKET : ACTION_NONE;
     if (name == NULL || (pool != NULL && among.count > 0))
         return true;
@@ -233,32 +241,43 @@ static bool bucket_place(struct admin_op *op, const char *name, struct bucket_re
     return false;
 }
 
-/* The name is forwarded until it reaches the wanted pool. It never returns to a volume that it has passed. */
-static void bucket_create_at(struct admin_op *op, struct bucket_request *asked, uint64_t volume)
+/* The name is forwarded until it reaches its shard. Below META_LEVEL_RIGHTS, which is without a turn,
+ * any shard in the wanted pool will do, and it never returns to a volume that it has passed. */
+static void bucket_create_at(struct admin_op *op, struct bucket_request *asked,
+                             const struct bucket_reply *reply)
 {
+    const uint64_t volume = reply->number, wanted = asked->shard;
     uint8_t bytes[BUCKET_REQUEST_MAX];
 
-    if (asked->shard == 0 && !is_in_pool(op, volume)) {
+    if (++op->hops > MAP_BUCKET_VOLUMES_MAX + 1 ||
+        (asked->turn == 0 && wanted == 0 && !is_in_pool(op, volume))) {
         admin_bucket_refusal(op, op->subject, -EREMOTE);
         return;
     }
-    if (volume == asked->shard || is_in_pool(op, volume))
-        asked->shard = 0;
-    asked->forwarder = op->u.ask.call.volume;
-    asked->begun_epoch = op->u.ask.call.owner_epoch;
+    bucket_make_follow(asked, reply, op->u.ask.call.volume, op->u.ask.call.owner_epoch);
+    if (asked->turn == 0 && volume != wanted && !is_in_pool(op, volume))
+        asked->shard = wanted;
+    if (op->u.ask.call.client != 0) /* or a volume that is asked again would repeat its reply */
+        op->u.ask.call.id++;
     const size_t len = bucket_request_encode(asked, bytes, sizeof(bytes));
     memcpy(op->memory, bytes, len);
     admin_ask_again(op, volume);
 }
 
 static bool bucket_parse(struct admin_op *op, json_t *body, struct bucket_request *out,
-                         struct problem *p)
+                         char user_id[META_NAME_MAX], struct problem *p)
 {
     if (!bucket_name(body_text(body, "name"), &out->bucket, p))
         return false;
     const char *user = bucket_user(op->admin->map, body_text(body, "user"), p);
-    out->user = (struct slice){user, user != NULL ? strlen(user) : 0};
-    return user != NULL && bucket_place(op, body_text(body, "pool"), out, p);
+    if (user == NULL)
+        return false;
+    const struct map_s3_user *row = map_s3_user_by_name(op->admin->map, user);
+    s3_user_id(user, row != NULL ? row->generation : 1, user_id);
+    out->user = text_slice(user_id);
+    out->keeps_keys =
+        op->admin->map->level >= META_LEVEL_RIGHTS && body_flag(op->query.values, "keep_keys");
+    return bucket_place(op, body_text(body, "pool"), out, p);
 }
 
 static void bucket_begin(struct admin_op *op)
@@ -267,7 +286,8 @@ static void bucket_begin(struct admin_op *op)
     struct bucket_request request = {.op = BUCKET_MAKE,
                                      .access = s3_default_ownership(op->admin->map)};
     struct problem p;
-    bool is_good = bucket_parse(op, op->body, &request, &p);
+    char user_id[META_NAME_MAX];
+    bool is_good = bucket_parse(op, op->body, &request, user_id, &p);
 
     if (is_good && v == NULL) {
         problem_set(&p, PROBLEM_NOT_FOUND, "volume_not_found",
@@ -287,10 +307,11 @@ static void bucket_look(struct admin_op *op, const struct bucket_request *made, 
     const struct map_volume *v = map_volume(op->admin->map, (uint32_t)op->u.ask.call.volume);
     struct bucket_request request = {.op = BUCKET_HEAD,
                                      .bucket = {op->subject, strlen(op->subject)}};
+    char user[META_NAME_MAX];
 
+    map_s3_user_title(op->admin->map, made->user, user);
     op->made = number;
-    op->rows = json_pack("{s:s, s:s%}", "name", op->subject, "user", (const char *)made->user.base,
-                         made->user.len);
+    op->rows = json_pack("{s:s, s:s}", "name", op->subject, "user", user);
     if (v != NULL)
         admin_bucket_ask(op, v, &request, ADMIN_ASK_READ);
     else
@@ -312,7 +333,7 @@ static void admin_bucket_create(struct admin_op *op)
     snprintf(op->subject, sizeof(op->subject), "%.*s", (int)asked.bucket.len,
              (const char *)asked.bucket.base);
     if (asked.op == BUCKET_MAKE && result == -EREMOTE)
-        bucket_create_at(op, &asked, r.number);
+        bucket_create_at(op, &asked, &r);
     else if (asked.op == BUCKET_MAKE && result < 0)
         admin_bucket_refusal(op, op->subject, result);
     else if (asked.op == BUCKET_MAKE)
@@ -376,11 +397,17 @@ static void admin_bucket_purge_stop(struct admin_op *op)
 
 static const struct field bucket_fields[] = {
     {"name", FIELD_STRING, .is_required = true, .text = "the bucket's name"},
-    {"user", FIELD_STRING, .text = "bucket owner (default: the only user, if there is just one)",
+    {"user", FIELD_STRING, .text = "bucket owner (default: the only user with a key)",
      .flag = "--user", .value = "USER"},
     {"pool", FIELD_STRING,
      .text = "pool to store it in, which needs a shard (volume create s3/NAME --buckets)",
      .flag = "--pool", .value = "POOL"},
+    {0},
+};
+
+static const struct field create_options[] = {
+    {"keep_keys", FIELD_BOOLEAN, .flag = "--keep-keys",
+     .text = "let keys that were limited to a deleted bucket of this name use the new one"},
     {0},
 };
 
@@ -391,8 +418,8 @@ const struct route s3_routes[] = {
 
     {ROUTE(POST, "buckets", ROLE_OPERATOR, SCOPE_CLOSED, "created bucket"),
      .event_flags = EVENT_EVERYDAY, .id = "createBucket", .summary = "Create a bucket",
-     .body = bucket_fields, .returns = "BucketCreated", .creates = true, .start = admin_catch_up,
-     .finish = admin_bucket_create},
+     .body = bucket_fields, .query = create_options, .returns = "BucketCreated", .creates = true,
+     .start = admin_catch_up, .finish = admin_bucket_create},
 
     {ROUTE(GET, "s3-master-key", ROLE_ADMIN, SCOPE_CLOSED, NO_EVENT), .id = "getS3MasterKey",
      .summary = "Export the master key of S3 encryption", .tag = "s3-keys",

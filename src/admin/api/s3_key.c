@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "gw/s3/s3.h"
 #include "meta/level.h"
+#include "meta/s3_user.h"
 #include "net/seal.h"
 #include "volume/bucket/key_policy.h"
 
@@ -267,6 +268,18 @@ static void admin_s3_key_create(struct admin_op *op)
         admin_submit(op);
 }
 
+/* Whether the key is the only one of a user that existed before it. */
+static bool ends_keyless_time(const struct map *m, const struct map_s3_key *k)
+{
+    const struct map_s3_user *user = map_s3_user_by_name(m, k->user);
+
+    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
+        if (&m->s3_keys[i] != k && strcmp(m->s3_keys[i].user, k->user) == 0)
+            return false;
+    }
+    return user != NULL && user->made_ms != k->made_ms;
+}
+
 /* The answer comes from the map. A repeated request gets the result of the first one, and so the
  * key of that one, not the one that was generated now. */
 static void admin_s3_key_created(struct admin_op *op)
@@ -301,6 +314,13 @@ static void admin_s3_key_created(struct admin_op *op)
     json_t *object = key_json(op, k);
     if (!is_import(op))
         json_object_set_new(object, "secret", json_string(secret));
+    if (ends_keyless_time(op->admin->map, k))
+        json_object_set_new(
+            object, "warning",
+            json_sprintf("%s is an existing S3 user that had no key. This key opens all buckets "
+                         "that it owns or was granted: see skerry s3 user show %s. If it is for "
+                         "somebody else, delete it and use another name",
+                         k->user, k->user));
     json_object_set_new(object, "s3", url != NULL ? json_string(url) : json_null());
     admin_answer(op, 201, object);
 }

@@ -11,6 +11,7 @@
 #include "admin/api/user.h"
 #include "admin/json.h"
 #include "backup/cluster/origins.h"
+#include "backup/cluster/s3_users.h"
 #include "client/access.h"
 #include "host/api.h"
 #include "meta/level.h"
@@ -301,5 +302,7 @@ int describe_cluster(struct worker *w, json_t **out, struct problem *p)
                   "pools", pools, "settings", describe_settings(m), "users", describe_users(m),
                   "s3_keys", describe_s3_keys(w), "s3_master_key", master_key,
                   "s3_retained_until_ms", (json_int_t)retained_ms, "origins", origins_describe(m));
+    if (m->level >= META_LEVEL_RIGHTS)
+        json_object_set_new(*out, "s3_users", s3_users_describe(m));
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "admin/api/backup.h"
 #include "admin/api/user.h"
 #include "admin/json.h"
+#include "backup/cluster/s3_users.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "client/access.h"
@@ -245,7 +246,7 @@ static const char *check_config(const json_t *config)
         if (!is_s3_key(json_array_get(keys, i)))
             return "S3 key";
     }
-    return NULL;
+    return s3_users_are_valid(config) ? NULL : "S3 user";
 }
 
 static const char *check_buckets(const struct plan *plan)

@@ -17,6 +17,7 @@
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/rights.h"
+#include "backup/cluster/s3_users.h"
 #include "base/text.h"
 #include "client/access.h"
 #include "host/api.h"
@@ -162,8 +163,10 @@ static int install_exports(const struct rights *r, const struct plan_item *item,
     return result;
 }
 
-static int add_s3_key(struct worker *w, const json_t *k, struct problem *p)
+/* A key is left out if its user was deleted since, unless the operator has named it. */
+static int add_s3_key(const struct rights *r, const json_t *k, struct problem *p)
 {
+    struct worker *w = r->w;
     char secret[SEAL_LONG_TEXT];
     const struct meta_s3_key_add add = {.access = body_text(k, "id"),
                                         .sealed = secret,
@@ -175,6 +178,11 @@ static int add_s3_key(struct worker *w, const json_t *k, struct problem *p)
                                         .made_ms = body_number(k, "made_ms", 0),
                                         .changed_ms = body_number(k, "changed_ms", 0)};
 
+    if (plan_names_right(r->plan, BACKUP_KEY_PREFIX, add.access) &&
+        s3_users_revive(w, r->plan->config, add.user, p) < 0)
+        return -1;
+    if (!s3_users_has_same(worker_map(w), r->plan->config, add.user))
+        return 0;
     if (reseal(w, add.access, body_text(k, "secret"), secret, p) < 0)
         return -1;
     return worker_command(w, (struct meta_command){.kind = META_S3_KEY_ADD, .s3_key_add = add}, p);
@@ -205,6 +213,8 @@ static int install_s3_keys(const struct rights *r, struct problem *p)
     struct worker *w = r->w;
     char access[META_S3_ACCESS_MAX];
 
+    if (s3_users_install(w, r->plan->config, p) < 0)
+        return -1;
     for (uint32_t i = 0; i < worker_map(w)->s3_keys_count;) {
         str_copy(access, sizeof(access), worker_map(w)->s3_keys[i].access);
         const json_t *k = find_s3_key(keys, access);
@@ -213,14 +223,14 @@ static int install_s3_keys(const struct rights *r, struct problem *p)
         else if (worker_command(w,
                                 (struct meta_command){.kind = META_S3_KEY_DELETE, .access = access},
                                 p) < 0 ||
-                 (k != NULL && add_s3_key(w, k, p) < 0))
+                 (k != NULL && add_s3_key(r, k, p) < 0))
             return -1;
     }
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *k = json_array_get(keys, i);
         const char *id = body_text(k, "id");
         if (map_s3_key_by_access(worker_map(w), id) == NULL &&
-            rights_admit(r, BACKUP_KEY_PREFIX, id) && add_s3_key(w, k, p) < 0)
+            rights_admit(r, BACKUP_KEY_PREFIX, id) && add_s3_key(r, k, p) < 0)
             return -1;
     }
     return 0;
@@ -234,7 +244,7 @@ static int install_named_s3_keys(const struct rights *r, struct problem *p)
         const char *id = api_text_of(json_array_get(keys, i), "id");
         if (plan_names_right(r->plan, BACKUP_KEY_PREFIX, id) &&
             map_s3_key_by_access(worker_map(r->w), id) == NULL &&
-            add_s3_key(r->w, json_array_get(keys, i), p) < 0)
+            add_s3_key(r, json_array_get(keys, i), p) < 0)
             return -1;
     }
     return 0;

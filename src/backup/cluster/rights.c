@@ -7,6 +7,7 @@
 #include "admin/api/user.h"
 #include "backup/cluster/grants.h"
 #include "backup/cluster/remarks.h"
+#include "backup/cluster/s3_users.h"
 #include "client/access.h"
 #include "host/api.h"
 #include "meta/level.h"
@@ -209,9 +210,13 @@ int rights_check(const struct rights *r, struct problem *p)
             return refuse_missing(plan->granted[i].name, p);
     }
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        if (plan_names_right(plan, BACKUP_KEY_PREFIX, api_text_of(json_array_get(keys, i), "id")) &&
-            plan->buckets_count == 0 && map_volume_of_buckets(m) == NULL)
+        const json_t *key = json_array_get(keys, i);
+        if (!plan_names_right(plan, BACKUP_KEY_PREFIX, api_text_of(key, "id")))
+            continue;
+        if (plan->buckets_count == 0 && map_volume_of_buckets(m) == NULL)
             return refuse_missing("volume of buckets", p);
+        if (s3_users_check_name(m, plan->config, api_text_of(key, "user"), p) < 0)
+            return -1;
     }
     return check_users(r, p);
 }

@@ -18,8 +18,10 @@
 #include <sys/param.h>
 
 #include "backup/browse/object.h"
+#include "backup/cluster/s3_users.h"
 #include "base/text.h"
 #include "meta/s3.h"
+#include "meta/s3_user.h"
 
 /* Gateways supply the condition key with every request. This worker does not. */
 #define GUARD_START "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Sid\":\"IncompleteSkerryRestore"
@@ -290,7 +292,7 @@ static int inspect(struct restoring *r, bool *exists, uint64_t *job, struct prob
     const struct bucket_request request = {
         .op = BUCKET_CONFIGURATION, .action = ACTION_GET_POLICY, .bucket = text_slice(r->name)};
     struct bucket_reply reply = {.status = -EREMOTE, .number = catalog != NULL ? catalog->id : 0};
-    char found[GUARD_SIZE] = "", expected[GUARD_SIZE];
+    char found[GUARD_SIZE] = "", expected[GUARD_SIZE], owner[META_NAME_MAX];
 
     *exists = false;
     *job = 0;
@@ -305,15 +307,18 @@ static int inspect(struct restoring *r, bool *exists, uint64_t *job, struct prob
         if (live_query_buckets(r->l, &request, &reply, p) < 0)
             return -1;
     }
-    if (reply.status != 0)
-        return reply.status == -ENXIO ? 0 : live_fail(r->l, reply.status, p);
+    if (reply.status != 0) /* a cycle of forwards has no bucket */
+        return reply.status == -ENXIO || reply.status == -EREMOTE
+                   ? 0
+                   : live_fail(r->l, reply.status, p);
     *exists = true;
     const struct slice policy = bucket_settings_find(reply.entries, BUCKET_POLICY);
     if (policy.len > 0 && policy.len < sizeof(found))
         memcpy(found, policy.base, policy.len);
     const uint64_t named = strtoull(found + strlen(GUARD_START), NULL, 10);
+    map_s3_user_title(worker_map(r->l->w), r->source.reply.user, owner);
     if (slice_equals(policy, guard_of(r, named, expected)) &&
-        slice_equals(reply.user, r->source.reply.user))
+        slice_equals(reply.user, text_slice(owner)))
         *job = named;
     return 0;
 }
@@ -340,30 +345,29 @@ static uint32_t choose_shard(const struct restoring *r)
     return s3_volumes_pick(&among, r->name, strlen(r->name));
 }
 
-/* After inspect(). Only the catalog may forward the name, so that no chain of forwards is a cycle. */
 static int make(struct restoring *r, struct problem *p)
 {
     const struct map_volume *catalog = map_volume_of_buckets(worker_map(r->l->w));
-    const uint32_t shard = choose_shard(r);
+    const uint32_t catalog_id = catalog != NULL ? catalog->id : r->l->volume;
     uint8_t bytes[GUARD_SIZE + 16];
     struct pairs list = {bytes, 0, sizeof(bytes)};
     char guard[GUARD_SIZE];
-    struct bucket_reply reply = {.status = -EREMOTE, .number = r->l->volume};
+    struct bucket_reply reply = {.status = -EREMOTE, .number = catalog_id};
 
     check(bucket_settings_add(&list, BUCKET_POLICY, guard_of(r, r->l->w->job.id, guard)));
-    struct bucket_request request = {
-        .op = BUCKET_MAKE,
-        .action = ACTION_CREATE_BUCKET,
-        .access = r->source.reply.access & (BUCKET_BLOCK | BUCKET_OWNERSHIP),
-        .shard = catalog != NULL && catalog->id == r->l->volume && shard != catalog->id ? shard : 0,
-        .settings = pairs_slice(&list)};
+    struct bucket_request request = {.op = BUCKET_MAKE,
+                                     .action = ACTION_CREATE_BUCKET,
+                                     .access =
+                                         r->source.reply.access & (BUCKET_BLOCK | BUCKET_OWNERSHIP),
+                                     .settings = pairs_slice(&list)};
+    bucket_make_aim(&request, catalog_id, choose_shard(r), worker_map(r->l->w)->level);
+    if (s3_users_adopt(r->l->w, r->source.reply.user, p) < 0)
+        return -1;
     for (int hops = 0; reply.status == -EREMOTE && hops <= MAP_BUCKET_VOLUMES_MAX; hops++) {
         r->l->volume = (uint32_t)reply.number;
         if (query(r, &request, &reply, p) < 0)
             return -1;
-        request.shard = 0;
-        request.forwarder = r->l->volume;
-        request.begun_epoch = r->l->call.owner_epoch;
+        bucket_make_follow(&request, &reply, r->l->volume, r->l->call.owner_epoch);
     }
     if (reply.status == -EEXIST)
         return name_is_taken(r, p);

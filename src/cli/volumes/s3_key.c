@@ -82,6 +82,7 @@ int cli_s3_key_import(struct cli *c, struct problem *p)
         printf("Imported the key.\n\n");
         print_key(reply);
     }
+    cli_print_warning(reply);
     json_decref(reply);
     return 0;
 }

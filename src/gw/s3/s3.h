@@ -60,7 +60,7 @@ struct s3_ticket {
 struct s3_key {
     char access[S3_ACCESS_KEY_SIZE];
     char secret[S3_SECRET_SIZE];
-    char user[META_NAME_MAX]; /* whose buckets and objects it makes */
+    char user[META_NAME_MAX]; /* the ID (meta/s3_user.h) whose buckets and objects it makes */
     uint64_t volume;          /* the catalog; in a request, the volume that is asked next */
     struct s3_volumes volumes, for_new; /* all, from the catalog on; s3_volumes_for_new() */
     bool audits_objects;                /* SETTING_AUDIT_S3_OBJECTS */
@@ -72,10 +72,15 @@ struct s3_key {
     bool is_read_only;
     char scope[META_NAME_MAX]; /* scope_covers() */
     struct s3_master master;
-    uint32_t id; /* another key may get its name, but not this */
+    uint32_t id;      /* another key may get its name, but not this */
+    uint32_t level;   /* the cluster's */
+    uint64_t made_ms; /* for bucket_request.key_made_ms */
     bool has_expired;
     struct slice policy; /* the backend's memory, until its loop goes on; see s3_key_keep() */
 };
+
+/* The name by which clients know the key's user. */
+struct slice s3_key_user_name(const struct s3_key *key);
 
 struct s3_backend {
     /* -ENOENT: there is none; -EAGAIN: not known yet. `access` NULL: somebody without a key, whose

@@ -115,8 +115,8 @@ static const char *act(struct controller *c, const struct claim *b, const struct
     if (action == RESOURCE_CONFLICT)
         return pass_format(
             pass, "Secret %s exists and has no valid key: delete it, or set secretName", b->secret);
-    if (action == RESOURCE_CREATE)
-        reply = pass_skerry(pass, &c->leader, "POST", "buckets",
+    if (action == RESOURCE_CREATE) /* the resource's key comes first, and may outlive a bucket */
+        reply = pass_skerry(pass, &c->leader, "POST", "buckets?keep_keys=true",
                             json_pack("{s:s, s:s}", "name", b->name, "user", b->user));
     else if (action == RESOURCE_UPDATE && preset_differs(b))
         reply = pass_skerry(pass, &c->leader, "PATCH",

@@ -222,6 +222,7 @@ void apply_host_set(struct meta_state *s, const struct meta_command *c, struct m
     if (a->sets_read_only)
         h.read_only = a->read_only;
     state_host_put(s, &h);
+    apply_scope_check_host(s, h.id);
     r->id = h.id;
 }
 

@@ -323,5 +323,6 @@ void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struc
         return;
     }
     apply_pool_drop(s, &p);
+    apply_scopes_end(s, p.name);
     r->id = p.id;
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/state/state_internal.h"
 #include "net/seal.h"
 
@@ -43,6 +44,9 @@ static void key_add(struct meta_state *s, const struct meta_s3_key_add *a, uint6
 {
     struct meta_command volume = {
         .kind = META_VOLUME_CREATE, .name = "s3", .volume_kind = MAP_VOLUME_BUCKETS};
+    const bool has_users = s->cluster.feature_level >= META_LEVEL_RIGHTS;
+    const uint64_t made_ms = a->made_ms != 0 ? a->made_ms : now_ms;
+    struct map_s3_user user = {0};
     struct map_s3_key k;
 
     if (state_s3_key_by_access(s, a->access, &k))
@@ -50,14 +54,18 @@ static void key_add(struct meta_state *s, const struct meta_s3_key_add *a, uint6
     else if (state_count(s, META_TABLE_S3_KEY) >= META_S3_KEYS_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d S3 keys",
                     META_S3_KEYS_MAX);
-    else if (!state_volumes_have_buckets(s))
+    else if ((!has_users || apply_s3_user_for_key(s, a->user, made_ms, &user, r)) &&
+             !state_volumes_have_buckets(s))
         apply_volume_create(s, &volume, r);
     if (r->reason == REASON_VOLUME_NAME_TAKEN)
         r->reason = REASON_BUCKET_VOLUME_NAME_TAKEN;
     if (r->code != 0)
         return;
+    if (has_users)
+        state_s3_user_put(s, &user);
     k = (struct map_s3_key){.id = ++s->cluster.s3_key_last,
-                            .made_ms = a->made_ms != 0 ? a->made_ms : now_ms,
+                            .made_ms = made_ms,
+                            .generation = user.generation,
                             .read_only = a->read_only,
                             .expires_ms = a->expires_ms,
                             .changed_ms = a->changed_ms};

@@ -128,6 +128,7 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
         forget_ended(s, c->time_ms);
     } else {
         r->id = apply_setting_put(s, c);
+        apply_scope_check_user(s, (uint32_t)r->id);
         apply_loss_report(s, c->name);
     }
 }

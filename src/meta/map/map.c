@@ -54,6 +54,7 @@ static const struct table {
     [META_TABLE_VOLUME] = {sizeof(struct map_volume), offsetof(struct meta_row, volume), false},
     [META_TABLE_EXPORT] = {sizeof(struct map_export), offsetof(struct meta_row, export), false},
     [META_TABLE_S3_KEY] = {sizeof(struct map_s3_key), offsetof(struct meta_row, s3_key), false},
+    [META_TABLE_S3_USER] = {sizeof(struct map_s3_user), offsetof(struct meta_row, s3_user), false},
     [META_TABLE_SETTING] = {sizeof(struct map_setting), offsetof(struct meta_row, setting), false},
     [META_TABLE_EVENT] = {sizeof(struct map_event), offsetof(struct meta_row, event), false},
     [META_TABLE_LAYER] = {sizeof(struct map_layer), offsetof(struct meta_row, layer), false},
@@ -87,6 +88,7 @@ static_assert(offsetof(struct map_client, id) == 0, "items begin with their key"
 static_assert(offsetof(struct map_volume, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_export, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_s3_key, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_s3_user, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_trashed, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_note, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_attachment, id) == 0, "items begin with their key");
@@ -630,6 +632,8 @@ static void map_point(struct map_full *f)
     m->exports_count = f->blocks[META_TABLE_EXPORT]->count;
     m->s3_keys = (void *)f->blocks[META_TABLE_S3_KEY]->items;
     m->s3_keys_count = f->blocks[META_TABLE_S3_KEY]->count;
+    m->s3_users = (void *)f->blocks[META_TABLE_S3_USER]->items;
+    m->s3_users_count = f->blocks[META_TABLE_S3_USER]->count;
     m->settings = (void *)f->blocks[META_TABLE_SETTING]->items;
     m->settings_count = f->blocks[META_TABLE_SETTING]->count;
     m->events = (void *)f->blocks[META_TABLE_EVENT]->items;

@@ -463,6 +463,7 @@ struct map_s3_key {
     uint64_t expires_ms;             /* 0: never */
     uint64_t changed_ms;             /* when its policy or expiry was last changed; 0: never */
     char policy[META_S3_POLICY_MAX]; /* volume/bucket/key_policy.h. Empty: none */
+    uint32_t generation;             /* of its user (meta/s3_user.h); 0 counts as 1 */
 };
 
 /* What holds for the whole cluster, and may end by itself. */
@@ -525,6 +526,7 @@ struct map {
     uint8_t cluster[16];
     uint32_t nodes_count, osds_count, pools_count, pgs_count, images_count, clients_count;
     uint32_t volumes_count, exports_count, s3_keys_count, settings_count, events_count;
+    uint32_t s3_users_count;
     uint32_t layers_count, snapshots_count, trash_count, notes_count, attachments_count;
     uint32_t sessions_count, backup_targets_count, backup_jobs_count, backup_points_count;
     uint32_t backup_trials_count, backup_origins_count, hosts_count;
@@ -538,6 +540,7 @@ struct map {
     struct map_volume *volumes;
     struct map_export *exports;
     struct map_s3_key *s3_keys;
+    struct map_s3_user *s3_users; /* meta/s3_user.h */
     struct map_setting *settings;
     struct map_event *events;
     struct map_layer *layers;

@@ -12,6 +12,9 @@ enum {
     SCOPE_TEXT_MAX = HOST_SCOPE_MAX - 1
 }; /* of a user's two texts together, to fit its setting */
 
+/* Takes the place of a deleted pool in a scope (apply_pool_scope.c). No pool can have this name. */
+#define SCOPE_POOL_DELETED "(deleted)"
+
 /* An empty text limits nothing. */
 struct scope {
     char pool[SCOPE_TEXT_MAX + 1], prefix[SCOPE_TEXT_MAX + 1];

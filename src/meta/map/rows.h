@@ -10,6 +10,7 @@
 #include "meta/map/map_backup_trial.h"
 #include "meta/map/map_writer.h"
 #include "meta/pack.h"
+#include "meta/s3_user.h"
 
 enum meta_table {
     META_TABLE_CLUSTER = 1, /* key 0 */
@@ -37,7 +38,8 @@ enum meta_table {
     META_TABLE_BACKUP_TRIAL,
     META_TABLE_BACKUP_ORIGIN,
     META_TABLE_WRITER,
-    META_TABLE_LAST = META_TABLE_WRITER
+    META_TABLE_S3_USER,
+    META_TABLE_LAST = META_TABLE_S3_USER
 };
 
 struct meta_row_cluster {
@@ -63,6 +65,7 @@ struct meta_row {
         struct map_volume volume;
         struct map_export export;
         struct map_s3_key s3_key;
+        struct map_s3_user s3_user;
         struct map_setting setting;
         struct map_event event;
         struct map_layer layer;

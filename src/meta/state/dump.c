@@ -313,6 +313,7 @@ char *meta_dump_json(struct meta *m)
                             "pool", pool_table(map), "pg", pg_table(map), "image", image_table(map),
                             "client", client_table(map), "volume", volume_table(map), "export",
                             export_table(map), "s3_key", s3_key_table(map));
+    json_object_set_new(all, "s3_user", PLAIN_TABLE(S3_USER, map->s3_users, map->s3_users_count));
     json_object_set_new(all, "setting", setting_table(map));
     json_object_set_new(all, "event", event_table(map));
     json_object_set_new(all, "layer", PLAIN_TABLE(LAYER, map->layers, map->layers_count));

@@ -232,8 +232,14 @@ static void apply_level_raise(struct meta_state *s, const struct meta_command *c
         s->cluster.feature_level > META_LEVEL_FIRST || s->cluster.image_last > 0;
     const bool brings_nfs4 =
         s->cluster.feature_level < META_LEVEL_NFS4 && c->level >= META_LEVEL_NFS4;
+    const bool brings_rights =
+        s->cluster.feature_level < META_LEVEL_RIGHTS && c->level >= META_LEVEL_RIGHTS;
     state_schema_raise(s, c->level);
     state_cluster_changed(s);
+    if (brings_rights) {
+        apply_s3_users_begin(s);
+        apply_scopes_check(s);
+    }
     if (is_upgrade && brings_nfs4)
         keep_nfs_version(s, c->time_ms);
     if (!is_upgrade && c->level >= META_LEVEL_PLACEMENT)

@@ -63,6 +63,8 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_EXPORT_FIND] = "SELECT * FROM export WHERE volume = ? AND ip = ? AND bits = ?",
     [Q_EXPORT_OF_VOLUME] = "SELECT id FROM export WHERE volume = ? ORDER BY id",
     [Q_S3_KEY_BY_ACCESS] = "SELECT * FROM s3_key WHERE access = ?",
+    [Q_S3_KEY_OF_USER] = "SELECT id FROM s3_key WHERE user = ? ORDER BY id",
+    [Q_S3_USER_BY_NAME] = "SELECT * FROM s3_user WHERE name = ?",
     [Q_CLIENT_BY_JOIN] = "SELECT * FROM client WHERE join_id = ? ORDER BY id LIMIT 1",
     [Q_CLIENT_BEFORE] = clients_before,
     [Q_CLIENT_OLDEST] = "SELECT id FROM client WHERE node = 0 ORDER BY id LIMIT 1",

@@ -48,6 +48,8 @@ enum state_query {
     Q_EXPORT_FIND,
     Q_EXPORT_OF_VOLUME,
     Q_S3_KEY_BY_ACCESS,
+    Q_S3_KEY_OF_USER,
+    Q_S3_USER_BY_NAME,
     Q_CLIENT_BY_JOIN,
     Q_CLIENT_BEFORE,
     Q_CLIENT_OLDEST,

@@ -148,7 +148,15 @@ bool state_s3_key_get(struct meta_state *s, uint32_t id, struct map_s3_key *out)
 bool state_s3_key_by_access(struct meta_state *s, const char *access, struct map_s3_key *out);
 void state_s3_key_put(struct meta_state *s, const struct map_s3_key *k);
 void state_s3_key_delete(struct meta_state *s, uint32_t id);
+uint64_t *state_s3_keys_of(struct meta_state *s, const char *user,
+                           uint32_t *count); /* free() them */
 
+bool state_s3_user_by_name(struct meta_state *s, const char *name, struct map_s3_user *out);
+void state_s3_user_put(struct meta_state *s, const struct map_s3_user *u);
+
+bool state_setting_get(struct meta_state *s, uint32_t id, struct map_setting *out);
+/* The IDs of the records with this prefix, which ends in a slash; free() them. */
+uint64_t *state_settings_of_kind(struct meta_state *s, const char *prefix, uint32_t *count);
 bool state_setting_by_name(struct meta_state *s, const char *name, struct map_setting *out);
 uint32_t state_setting_last(struct meta_state *s); /* the highest id */
 /* How many names begin so, of those that have not ended. */
@@ -369,6 +377,17 @@ bool apply_volume_may_lose_data(struct meta_state *s, uint32_t volume, struct me
 void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_s3_key_seal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_s3_key_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+
+/* apply_s3_user.c. The user that a new key would belong to. The caller stores it. False: refused. */
+bool apply_s3_user_for_key(struct meta_state *s, const char *name, uint64_t made_ms,
+                           struct map_s3_user *out, struct meta_result *r);
+void apply_s3_users_begin(struct meta_state *s); /* from the keys, when their level is reached */
+
+/* apply_pool_scope.c. Each check ends a scope whose pool does not exist. */
+void apply_scope_check_user(struct meta_state *s, uint32_t setting); /* which may be any record */
+void apply_scope_check_host(struct meta_state *s, uint32_t host);
+void apply_scopes_check(struct meta_state *s);
+void apply_scopes_end(struct meta_state *s, const char *deleted_pool); /* and its join tokens */
 
 void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Without a look at how many there are; its id. */

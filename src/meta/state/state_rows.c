@@ -815,6 +815,27 @@ void state_s3_key_delete(struct meta_state *s, uint32_t id)
     row_delete(s, META_TABLE_S3_KEY, id);
 }
 
+uint64_t *state_s3_keys_of(struct meta_state *s, const char *user, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_S3_KEY_OF_USER);
+    db_bind_text(st, 1, user);
+    return db_ids(st, count);
+}
+
+/* ---- S3 user ---- */
+
+bool state_s3_user_by_name(struct meta_state *s, const char *name, struct map_s3_user *out)
+{
+    sqlite3_stmt *st = db_query(s, Q_S3_USER_BY_NAME);
+    db_bind_text(st, 1, name);
+    return TAKE(st, S3_USER, out);
+}
+
+void state_s3_user_put(struct meta_state *s, const struct map_s3_user *u)
+{
+    row_put(s, META_TABLE_S3_USER, u);
+}
+
 /* ---- backups ---- */
 
 bool state_backup_target_get(struct meta_state *s, uint32_t id, struct map_backup_target *out)
@@ -925,6 +946,23 @@ uint64_t *state_session_clients_of_host(struct meta_state *s, uint32_t host, uin
 }
 
 /* ---- setting ---- */
+
+bool state_setting_get(struct meta_state *s, uint32_t id, struct map_setting *out)
+{
+    return GET(s, SETTING, id, out);
+}
+
+/* In ASCII, '0' follows '/'. */
+uint64_t *state_settings_of_kind(struct meta_state *s, const char *prefix, uint32_t *count)
+{
+    char end[META_NAME_MAX];
+    sqlite3_stmt *st = db_query(s, Q_SETTING_BETWEEN);
+
+    snprintf(end, sizeof(end), "%.*s0", (int)strlen(prefix) - 1, prefix);
+    db_bind_text(st, 1, prefix);
+    db_bind_text(st, 2, end);
+    return db_ids(st, count);
+}
 
 bool state_setting_by_name(struct meta_state *s, const char *name, struct map_setting *out)
 {

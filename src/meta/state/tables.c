@@ -21,6 +21,7 @@
 #define VOLUME(m)  MEMBER(struct map_volume, m)
 #define EXPORT(m)  MEMBER(struct map_export, m)
 #define KEY(m)     MEMBER(struct map_s3_key, m)
+#define S3_USER(m) MEMBER(struct map_s3_user, m)
 #define SETTING(m) MEMBER(struct map_setting, m)
 #define EVENT(m)   MEMBER(struct map_event, m)
 #define LAYER(m)   MEMBER(struct map_layer, m)
@@ -206,6 +207,17 @@ static const struct column s3_key_columns[] = {
     {"expires_ms", COLUMN_INTEGER, KEY(expires_ms), .level = META_LEVEL_S3_KEYS},
     {"changed_ms", COLUMN_INTEGER, KEY(changed_ms), .level = META_LEVEL_S3_KEYS},
     {"policy", COLUMN_TEXT, KEY(policy), .level = META_LEVEL_S3_KEYS},
+    {"generation", COLUMN_INTEGER, KEY(generation), .level = META_LEVEL_RIGHTS},
+};
+
+static const struct column s3_user_columns[] = {
+    ID(struct map_s3_user),
+    {"name", COLUMN_TEXT, S3_USER(name), .is_unique = true},
+    {"generation", COLUMN_INTEGER, S3_USER(generation), .min = 1, .max = S3_GENERATION_MAX},
+    {"generation_last", COLUMN_INTEGER, S3_USER(generation_last), .min = 1,
+     .max = S3_GENERATION_MAX},
+    {"made_ms", COLUMN_INTEGER, S3_USER(made_ms)},
+    {"is_deleted", COLUMN_BOOL, S3_USER(is_deleted)},
 };
 
 static const struct column setting_columns[] = {
@@ -465,6 +477,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_BACKUP_TRIAL] = LATER_TABLE(backup_trial, META_LEVEL_TRIALS),
     [META_TABLE_BACKUP_ORIGIN] = LATER_TABLE(backup_origin, META_LEVEL_FAILOVER),
     [META_TABLE_WRITER] = LATER_TABLE(writer, META_LEVEL_LOCKOUT),
+    [META_TABLE_S3_USER] = LATER_TABLE(s3_user, META_LEVEL_RIGHTS),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,

@@ -27,6 +27,7 @@ static struct permit_question question(const struct bucket_call *c, const struct
         .action = action,
         .user = req->user,
         .scope = req->scope,
+        .is_after_key = bucket->is_after_key,
         .is_read_only = req->is_read_only,
         .key_policy = c->key_policy,
         .allows_public = req->reads_public,

@@ -23,63 +23,6 @@ int bucket_call_keep(struct bucket_call *c, sqlite3_stmt *st, int i, size_t max,
     return 0;
 }
 
-void buckets_set_shards(struct buckets *b, const struct map *map)
-{
-    if (b->restored.revision == map->revision)
-        return;
-    b->restored.revision = map->revision;
-    const struct map_volume *catalog = map_volume_of_buckets(map);
-    const struct map_note *note = catalog != NULL ? map_note(map, catalog->image) : NULL;
-    b->restored.stamp = note != NULL ? note->quarantine : 0;
-    b->restored.count = 0;
-    for (uint32_t i = 0; i < map->volumes_count; i++) {
-        if (map->volumes[i].first_id == 0 || b->restored.count == MAP_BUCKET_VOLUMES_MAX)
-            continue;
-        b->restored.ids[b->restored.count] = map->volumes[i].id;
-        b->restored.first_ids[b->restored.count++] = map->volumes[i].first_id;
-    }
-}
-
-static uint64_t renumber(const struct buckets *b, const uint32_t *from, const uint32_t *to,
-                         uint64_t shard)
-{
-    for (uint32_t i = 0; i < b->restored.count; i++) {
-        if (from[i] == shard)
-            return to[i];
-    }
-    return shard;
-}
-
-/* Of a bucket that is not here: -EREMOTE or -ENXIO. */
-static int forward_find(struct bucket_call *c, struct slice name)
-{
-    sqlite3_stmt *st = c->b->queries[BUCKET_FORWARD_GET];
-    bool found = false;
-    int rc = query_bind_bytes(st, 1, name);
-
-    if (rc == 0)
-        rc = query_row(st, &found);
-    if (rc != 0 || !found)
-        return rc != 0 ? rc : -ENXIO;
-    c->reply->number =
-        renumber(c->b, c->b->restored.first_ids, c->b->restored.ids, query_column(st, 0));
-    sqlite3_reset(st);
-    return -EREMOTE;
-}
-
-static int forward_add(struct bucket_call *c)
-{
-    const uint64_t first_id =
-        renumber(c->b, c->b->restored.ids, c->b->restored.first_ids, c->req->shard);
-    sqlite3_stmt *st = bucket_query(c->b, BUCKET_FORWARD_ADD, 1, (int64_t[]){(int64_t)first_id});
-    int rc = query_bind_bytes(st, 2, c->req->bucket);
-
-    if (rc == 0)
-        rc = query_run(st);
-    c->reply->number = c->req->shard;
-    return rc != 0 ? rc : -EREMOTE;
-}
-
 int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out)
 {
     sqlite3_stmt *st = c->b->queries[BUCKET_ROW_GET];
@@ -89,7 +32,7 @@ int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out
     if (rc == 0)
         rc = query_row(st, &found);
     if (rc != 0 || !found)
-        return rc != 0 ? rc : forward_find(c, name);
+        return rc != 0 ? rc : bucket_forward_find(c, name);
     *out = (struct bucket_row){.number = query_column(st, 0),
                                .name = name,
                                .made_ns = sqlite3_column_int64(st, 1),
@@ -135,6 +78,21 @@ static int buckets_count(struct buckets *b, uint64_t *count)
     return rc;
 }
 
+/* The key that creates the bucket may use it, even if it was made for an earlier one. */
+static int exclude_earlier_keys(struct bucket_call *c)
+{
+    uint8_t value[BUCKET_KEY_FLOOR_SIZE];
+    uint64_t floor_ms;
+    const int rc = bucket_floor_read(c, &floor_ms);
+
+    if (rc != 0 || floor_ms == 0 || c->req->keeps_keys != 0)
+        return rc;
+    put_u64(value, floor_ms);
+    put_u64(value + sizeof(uint64_t), c->req->key_made_ms);
+    return bucket_setting_write(c, c->bucket.number, BUCKET_KEY_FLOOR,
+                                (struct slice){value, sizeof(value)});
+}
+
 static int bucket_add(struct bucket_call *c)
 {
     uint64_t number;
@@ -152,6 +110,10 @@ static int bucket_add(struct bucket_call *c)
         rc = bucket_access_set(c, c->req->access);
     if (rc == 0 && c->b->restored.stamp != 0)
         rc = bucket_quarantine_lift(c);
+    if (rc == 0)
+        rc = bucket_forward_end(c);
+    if (rc == 0)
+        rc = exclude_earlier_keys(c);
     return rc != 0 ? rc : bucket_settings_write(c);
 }
 
@@ -183,7 +145,9 @@ static int make(struct bucket_call *c)
     if (rc == -ENXIO && bucket_acl_conflicts(c->req, c->req->user))
         return -EOPNOTSUPP;
     if (rc == -ENXIO && c->req->shard != 0 && c->req->action == ACTION_CREATE_BUCKET)
-        return forward_add(c);
+        return bucket_forward_add(c);
+    if (rc == -ENXIO && c->b->is_full)
+        return -ENOSPC;
     if (rc == -ENXIO)
         rc = c->req->bucket.len == 0 ? -EINVAL : buckets_count(c->b, &count);
     if (rc == 0 && count >= BUCKET_BUCKETS_MAX)
@@ -256,6 +220,8 @@ int bucket_drop(struct bucket_call *c)
     if (rc == 0)
         rc = bucket_order_set_gone(c, (struct slice){0});
     if (rc == 0)
+        rc = bucket_floor_raise(c);
+    if (rc == 0)
         rc = bucket_run(c->b, BUCKET_SETTING_DROP, c->bucket.number);
     if (rc == 0)
         rc = bucket_run(c->b, BUCKET_UNFINISHED_DROP, c->bucket.number);
@@ -308,20 +274,21 @@ static int (*const operations[BUCKET_OP_LAST + 1])(struct bucket_call *c) = {
     [BUCKET_PURGE_STOP] = bucket_purge_stop,
 };
 
-/* What was begun may be completed: its bytes are there. */
+/* What was begun may be completed: its bytes are there. And a full volume still hands a name on. */
 static bool adds_something(const struct bucket_request *req)
 {
     const enum bucket_op op = req->op;
 
-    return (op == BUCKET_SETTING_SET && req->object.headers.len > 0) || op == BUCKET_MAKE ||
-           op == BUCKET_BEGIN || op == BUCKET_PUT || op == BUCKET_COPY || op == BUCKET_UPLOAD ||
-           op == BUCKET_PART_PUT || op == BUCKET_PART_COPY;
+    return (op == BUCKET_SETTING_SET && req->object.headers.len > 0) ||
+           (op == BUCKET_MAKE && req->turn == 0) || op == BUCKET_BEGIN || op == BUCKET_PUT ||
+           op == BUCKET_COPY || op == BUCKET_UPLOAD || op == BUCKET_PART_PUT ||
+           op == BUCKET_PART_COPY;
 }
 
 /* Its bucket may be in another pool. */
 static int refuse_as_full(struct bucket_call *c)
 {
-    const int rc = forward_find(c, c->req->bucket);
+    const int rc = bucket_forward_find(c, c->req->bucket);
 
     return rc == -ENXIO ? -ENOSPC : rc;
 }
@@ -342,15 +309,25 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
                     uint8_t *memory)
 {
     struct bucket_call c = {.b = b, .req = req, .reply = reply, .memory = memory};
+    struct bucket_request bound;
 
     *reply = (struct bucket_reply){0};
     if (req->op < BUCKET_MAKE || req->op > BUCKET_OP_LAST) {
         reply->status = -EINVAL;
         return 0;
     }
-    if (req->action != ACTION_NONE && b->level < META_LEVEL_VERSIONS) {
+    if ((req->action != ACTION_NONE && b->level < META_LEVEL_VERSIONS) ||
+        (req->action == ACTION_CREATE_BUCKET && req->turn != 0 && b->level < META_LEVEL_RIGHTS)) {
         reply->status = -EAGAIN;
         return 0;
+    }
+    if (bucket_names_concern(&b->names, req)) {
+        bound = *req;
+        c.req = &bound;
+        if (!bucket_names_bind(&b->names, &bound)) {
+            reply->status = -EINVAL;
+            return 0;
+        }
     }
     if (req->key_policy.len > 0 && (c.key_policy = bucket_key_policy(b, req->key_policy)) == NULL) {
         reply->status = -EACCES;
@@ -364,11 +341,15 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
         *reply = (struct bucket_reply){.status = rc,
                                        .mine = reply->mine,
                                        .number = rc == -EREMOTE ? reply->number : 0,
+                                       .turn = rc == -EREMOTE ? reply->turn : 0,
+                                       .object.id = rc == -EREMOTE ? reply->object.id : 0,
                                        .version = reply->version,
                                        .is_marker = reply->is_marker,
                                        .attrs.until_ms = reply->attrs.until_ms};
     else
         reply->bucket_owner = c.bucket.user;
+    if (b->names.users_count > 0)
+        bucket_names_show(&b->names, reply);
     reply->is_extended = req->action != ACTION_NONE;
     return 0;
 }

@@ -5,9 +5,9 @@
  * requests in one transaction; gateways send it requests as bytes. A bucket lies on one volume.
  *
  * Shards. A volume may forward a name to another one: -EREMOTE, with that volume in reply.number. The
- * search begins at the catalog. A forward is stored only where the bucket does not exist, and stays
- * for good. So only the last volume of the chain can have the bucket, and it alone creates and
- * deletes it.
+ * search begins at the catalog. A forward is stored only where the bucket does not exist. So only the
+ * last volume of the chain can have the bucket, and it alone creates and deletes it, or hands its name
+ * on. While a name is on its way back, the chain is a cycle, and the bucket does not exist.
  *
  * Content. The bytes of an object are a list of segments. A segment is a range of a *content*: the
  * bytes that a gateway has written under a number of their own (volume_io.file). A small segment
@@ -188,11 +188,16 @@ enum bucket_setting {
     BUCKET_LOCATION,      /* text */
     BUCKET_ACL,           /* permit.h; set by MAKE and ACCESS */
     BUCKET_SETTING_COUNT,
+    /* Keys made up to the first u64 (ms) were limited to an earlier bucket of this name, except the
+     * one made at the second, which has created this one. */
+    BUCKET_KEY_FLOOR = 240,
     /* Level 6 (quarantine.c). CONFIGURATION gives its cause as text; in CONFIGURE, it lifts it. */
     BUCKET_QUARANTINE = 253,
     BUCKET_PURGE_STATE = 254, /* purge.c */
     BUCKET_ACCESS_BITS = 255  /* the owner's: see ACCESS */
 };
+
+enum { BUCKET_KEY_FLOOR_SIZE = 16 };
 
 /* Settings as pairs, whose names are one byte. */
 bool bucket_settings_add(struct pairs *list, enum bucket_setting kind, struct slice value);
@@ -287,9 +292,17 @@ struct bucket_request {
     struct bucket_etag match;
     /* COPY, PART_COPY: the object source_id under this name, else -ESTALE: look again. */
     struct slice source_bucket, source_key;
-    uint64_t source_id, source_from, source_len; /* PART_COPY: this range of it */
-    bool set_headers;                            /* COPY: else those of the source */
-    uint64_t id;                                 /* GET; 0: whichever is there */
+    uint64_t source_id;
+    union {
+        uint64_t source_from;  /* PART_COPY: this range of it */
+        uint64_t key_floor_ms; /* MAKE: see bucket_make_follow() */
+    };
+    union {
+        uint64_t source_len;
+        uint64_t destination; /* MAKE: see bucket_make_aim() */
+    };
+    bool set_headers; /* COPY: else those of the source */
+    uint64_t id;      /* GET; 0: whichever is there */
     union {
         uint64_t from; /* GET */
         uint64_t
@@ -299,7 +312,15 @@ struct bucket_request {
         uint64_t upload;
         uint64_t shard; /* MAKE, extended: if the name is free, forward it to this volume instead */
     };
-    uint32_t part, after_part;
+    union {
+        uint32_t part;
+        uint32_t turn; /* MAKE, level 6: of the forward that has sent it here */
+    };
+    union {
+        uint32_t after_part;
+        uint32_t
+            keeps_keys; /* MAKE, not 0: keys for an earlier bucket of this name work here too */
+    };
     /* COMPLETE: bit n is part n. `id` is the highest object.id of these parts, as PARTS told them,
      * else -EBADMSG: a part that was put anew has a higher one, so these are the parts that the
      * gateway has looked at, and made the etag of. It takes none that is newer than its first PARTS. */
@@ -323,6 +344,7 @@ struct bucket_request {
     bool copies_tags;
     struct slice scope, context;      /* permit.h */
     struct slice key_policy;          /* level 4: key_policy.h */
+    uint64_t key_made_ms;             /* level 6: of a key with a scope; or 0 */
     struct slice expected_owner;      /* of the bucket */
     uint64_t version, source_version; /* 0: the current one */
     uint64_t nonce;                   /* of the contents */
@@ -363,6 +385,7 @@ struct bucket_reply {
     uint64_t number;
     union {
         uint64_t upload;
+        uint64_t turn; /* MAKE, -EREMOTE: of that forward. object.id is the name's key floor */
         uint64_t bytes_freeing; /* TOTALS: garbage. Up to release 0.3 it is 0 */
     };
     /* Of PUT, GET, COPY, COMPLETE, PART_…; REMOVE: what was there (id 0: nothing). Headers: only of
@@ -383,6 +406,13 @@ struct bucket_reply {
     int64_t expires_s; /* by the lifecycle rule `expiry_rule`; 0: never */
     struct slice expiry_rule;
 };
+
+/* Prepares a MAKE for the catalog. The bucket is to lie on `shard`; 0: on the catalog. Below feature
+ * level 6, a name that has left the catalog stays where it is. */
+void bucket_make_aim(struct bucket_request *make, uint64_t catalog, uint64_t shard, uint32_t level);
+/* Prepares it for the next volume, after -EREMOTE from this volume's owner of this epoch. */
+void bucket_make_follow(struct bucket_request *make, const struct bucket_reply *reply,
+                        uint64_t volume, uint64_t epoch);
 
 /* False: there is none. `at` begins at 0. */
 bool bucket_segment_next(struct slice segments, size_t *at, struct bucket_segment *out);
@@ -412,10 +442,10 @@ void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s);
 void buckets_set_compliance_max(struct buckets *b, int64_t ms);  /* of new retention; 0: none */
 void buckets_pause_lifecycle(struct buckets *b, bool is_paused); /* and purges */
 
-/* A restore gives shards new numbers. The table `forward` keeps those that they first had.
- * It may also put all buckets in quarantine. */
+/* Copies what requests need of the map: the numbers that restored shards first had, which the table
+ * `forward` keeps, their quarantine, and what names.h needs. */
 struct map;
-void buckets_set_shards(struct buckets *b, const struct map *map);
+void buckets_set_map(struct buckets *b, const struct map *map);
 
 /* One request. A refusal is a reply, and changes nothing. The reply's slices point into `memory`
  * (BUCKET_REPLY_MAX bytes) and into `b`, until its next call. */

@@ -13,7 +13,8 @@
  *               request_slices; of COMPLETE the bits of the parts; with an action, the extension:
  *               0 u64 version, 8 u64 source_version, 16 u64 nonce, 24 i64 guarded, 32 u8 read-only,
  *               33 u8 bypasses governance, 34 u16[4] bytes of the last request_slices; those;
- *               with the flag HAS_KEY_POLICY, its u16 bytes and its text; attrs
+ *               with the flag HAS_KEY_POLICY, its u16 bytes and its text; with
+ *               HAS_KEY_TIME, u64 key_made_ms; attrs
  * attrs         nothing, or 0 u8 storage class, 1 u8 retention, 2 u8 hold, 3 u8 0, 4 i64 until,
  *               12 u16[3] bytes of tags, ACL and cipher; then those. Also a column of the tables
  *
@@ -29,7 +30,7 @@
  *
  * Valid: the lengths add up to all bytes, each within the limits of bucket.h. Feature level 1 has no
  * access (always 0), and not the flag READS_PUBLIC. COPIES_TAGS and HAS_KEY_POLICY need level 4, as does
- * a body at 112.
+ * a body at 112. HAS_KEY_TIME needs level 6, as does a MAKE with anything at 4, 8, 72 or 80.
  */
 
 #include "volume/bucket/internal.h"
@@ -55,7 +56,7 @@ enum {
     READS_PUBLIC = 16,
     COPIES_TAGS = 32,
     HAS_KEY_POLICY = 64,
-    REQUEST_FLAGS = 127,
+    HAS_KEY_TIME = 128,
 
     MINE = 1, /* of a reply */
     MORE = 2,
@@ -91,7 +92,7 @@ static const struct {
 
 enum {
     BARE_REQUEST = REQUEST_HEADER + 3 * BUCKET_USER_MAX + BUCKET_NAME_MAX + BUCKET_KEY_MAX +
-                   EXTENSION_HEADER + BUCKET_CONTEXT_MAX + 2 + BUCKET_KEY_POLICY_MAX,
+                   EXTENSION_HEADER + BUCKET_CONTEXT_MAX + 2 + BUCKET_KEY_POLICY_MAX + 8,
     EVERY_REQUEST = BARE_REQUEST + BUCKET_ATTRS_MAX,
     SOURCE_MAX = BUCKET_NAME_MAX + BUCKET_KEY_MAX,
     CONTENTS_SIZE = BUCKET_CONTENTS_MAX * CONTENT_SIZE,
@@ -221,6 +222,11 @@ static struct slice request_slice_of(const struct bucket_request *req, size_t i)
     return *(const struct slice *)(const void *)((const uint8_t *)req + request_slices[i].at);
 }
 
+static bool has_key_time(const struct bucket_request *req)
+{
+    return req->key_made_ms != 0 && req->action != ACTION_NONE;
+}
+
 /* 0: something is too long. */
 static size_t request_size(const struct bucket_request *req)
 {
@@ -232,7 +238,7 @@ static size_t request_size(const struct bucket_request *req)
     if (req->key_policy.len > 0)
         size += 2 + req->key_policy.len;
     if (req->action != ACTION_NONE)
-        size += EXTENSION_HEADER + attrs_size(&req->attrs);
+        size += EXTENSION_HEADER + attrs_size(&req->attrs) + (has_key_time(req) ? 8 : 0);
     for (size_t i = 0; i < (req->action != ACTION_NONE ? ALL_SLICES : REQUEST_SLICES); i++) {
         struct slice s = request_slice_of(req, i);
         if (s.len > request_slices[i].max)
@@ -247,7 +253,8 @@ static uint8_t request_flags(const struct bucket_request *req)
     return (uint8_t)((req->if_absent ? IF_ABSENT : 0) | (req->if_match ? IF_MATCH : 0) |
                      (req->if_match_any ? IF_MATCH_ANY : 0) | (req->set_headers ? SET_HEADERS : 0) |
                      (req->reads_public ? READS_PUBLIC : 0) | (req->copies_tags ? COPIES_TAGS : 0) |
-                     (req->key_policy.len > 0 ? HAS_KEY_POLICY : 0));
+                     (req->key_policy.len > 0 ? HAS_KEY_POLICY : 0) |
+                     (has_key_time(req) ? HAS_KEY_TIME : 0));
 }
 
 static void extension_put(const struct bucket_request *req, uint8_t *out)
@@ -268,6 +275,10 @@ static void extension_put(const struct bucket_request *req, uint8_t *out)
     if (req->key_policy.len > 0) {
         put_u16(p, (uint16_t)req->key_policy.len);
         p = put_slice(p + 2, req->key_policy);
+    }
+    if (has_key_time(req)) {
+        put_u64(p, req->key_made_ms);
+        p += 8;
     }
     bucket_attrs_put(&req->attrs, p);
 }
@@ -294,6 +305,11 @@ static bool extension_take(const uint8_t *p, const uint8_t *end, uint8_t flags,
         if (len == 0 || len > BUCKET_KEY_POLICY_MAX || len > (size_t)(end - rest))
             return false;
         out->key_policy = take_slice(&rest, len);
+    }
+    if (flags & HAS_KEY_TIME) {
+        out->key_made_ms = end - rest >= 8 ? get_u64(take_slice(&rest, 8).base) : 0;
+        if (out->key_made_ms == 0)
+            return false;
     }
     return bucket_attrs_get((struct slice){rest, (size_t)(end - rest)}, &out->attrs);
 }
@@ -347,9 +363,9 @@ static bool request_is_whole(struct slice bytes)
     const uint8_t *p = bytes.base;
 
     if (bytes.len < REQUEST_HEADER || p[0] < BUCKET_MAKE || p[0] > BUCKET_OP_LAST ||
-        p[1] > REQUEST_FLAGS || get_u16(p + 2) > BUCKET_CONTENTS_MAX ||
-        p[140] > BUCKET_SETTING_LAST || p[143] >= ACTION_COUNT ||
-        (p[143] == ACTION_NONE && (p[1] & HAS_KEY_POLICY)))
+        get_u16(p + 2) > BUCKET_CONTENTS_MAX || p[140] > BUCKET_SETTING_LAST ||
+        p[143] >= ACTION_COUNT ||
+        (p[143] == ACTION_NONE && (p[1] & (HAS_KEY_POLICY | HAS_KEY_TIME))))
         return false;
     size_t size = REQUEST_HEADER + (size_t)get_u16(p + 2) * CONTENT_SIZE;
     for (size_t i = 0; i < REQUEST_SLICES; i++) {

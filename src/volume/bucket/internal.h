@@ -11,6 +11,7 @@
 #include "meta/map/map.h"
 #include "volume/bucket/bucket.h"
 #include "volume/bucket/document.h"
+#include "volume/bucket/names.h"
 #include "volume/query.h"
 
 /* ---- rows.c: the tables ---- */
@@ -83,7 +84,7 @@ enum bucket_query {
     BUCKET_VERSION_NEWER,
     BUCKET_PURGE_LIST,
     BUCKET_FORWARD_GET,
-    BUCKET_FORWARD_ADD,
+    BUCKET_FORWARD_SET,
     BUCKET_UNFINISHED_GET,
     BUCKET_UNFINISHED_START,
     BUCKET_UNFINISHED_ADD,
@@ -144,12 +145,13 @@ struct buckets {
         uint64_t revision; /* of the map */
         uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX], first_ids[MAP_BUCKET_VOLUMES_MAX];
         uint64_t stamp; /* quarantine.c; 0: none */
-    } restored;         /* buckets_set_shards() */
+    } restored;         /* buckets_set_map() */
     struct {
         uint64_t bucket; /* that had the last step */
         /* No pass that waits has ended before this. 0: unknown; INT64_MAX: there is no purge. */
         int64_t ended_ms;
     } purge;
+    struct bucket_names names;
     uint64_t parsed_uses;
     struct bucket_parsed policies[BUCKET_PARSED_SLOTS], lifecycles[BUCKET_PARSED_SLOTS];
     struct bucket_parsed key_policies[BUCKET_PARSED_SLOTS]; /* `bucket` is a hash of the text */
@@ -232,6 +234,7 @@ struct bucket_row {
     uint8_t access;
     bool is_purged;
     enum bucket_quarantine quarantine;
+    bool is_after_key; /* the request's key was limited to an earlier bucket of this name */
     struct slice settings[BUCKET_SETTING_COUNT];
 };
 
@@ -269,6 +272,14 @@ int bucket_call_open_key(struct bucket_call *c); /* … of an operation with a k
 int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out); /* -ENXIO */
 int bucket_head(struct bucket_call *c);
 int bucket_drop(struct bucket_call *c);
+
+/* ---- forward.c ---- */
+
+int bucket_forward_find(struct bucket_call *c, struct slice name); /* -EREMOTE or -ENXIO */
+int bucket_forward_add(struct bucket_call *c); /* to the request's shard: -EREMOTE */
+int bucket_forward_end(struct bucket_call *c); /* the request creates its bucket here */
+int bucket_floor_read(struct bucket_call *c, uint64_t *floor_ms); /* for a MAKE */
+int bucket_floor_raise(struct bucket_call *c); /* the request deletes its bucket */
 
 /* ---- overwrite.c ---- */
 

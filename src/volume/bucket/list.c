@@ -138,11 +138,15 @@ static int entry_next(struct lister *l, struct bucket_entry *out)
     return 0;
 }
 
-static bool entry_put(struct lister *l, const struct bucket_entry *e)
+static bool entry_put(struct lister *l, struct bucket_entry *e)
 {
     uint8_t *out = l->c->memory + l->len;
-    size_t len = bucket_entry_put(out, BUCKET_LIST_MAX - l->len, e);
+    char user[META_NAME_MAX];
 
+    if (l->c->b->names.users_count > 0)
+        e->user = bucket_names_show_user(&l->c->b->names, e->user, user);
+    const size_t len = bucket_entry_put(out, BUCKET_LIST_MAX - l->len, e);
+    e->user = (struct slice){0};
     l->len += len;
     return len > 0;
 }
@@ -152,7 +156,7 @@ static bool mentions(struct slice setting, struct slice user)
     return setting.len > 0 && memmem(setting.base, setting.len, user.base, user.len) != NULL;
 }
 
-/* Only another user's bucket has settings that matter here. */
+/* Settings matter here only in another user's bucket, or to a key with a scope. */
 static int bucket_is_hidden(struct lister *l, const struct bucket_entry *e, bool *is_hidden)
 {
     struct bucket_call *c = l->c;
@@ -161,10 +165,10 @@ static int bucket_is_hidden(struct lister *l, const struct bucket_entry *e, bool
     int rc = 0;
 
     c->bucket = (struct bucket_row){.number = e->object.id, .name = e->name, .user = e->user};
-    if (!is_candidate) {
+    if (!is_candidate || c->req->key_made_ms != 0) {
         rc = bucket_settings_load(c, &c->bucket);
         l->searched += SEARCH_BUCKET_COST + c->kept - kept;
-        is_candidate = mentions(c->bucket.settings[BUCKET_POLICY], c->req->user) ||
+        is_candidate = is_candidate || mentions(c->bucket.settings[BUCKET_POLICY], c->req->user) ||
                        mentions(c->bucket.settings[BUCKET_ACL], c->req->user);
     }
     *is_hidden = rc == 0 && (!is_candidate || bucket_may(c, ACTION_LIST_BUCKETS, NULL) != 0);

@@ -98,8 +98,9 @@ struct slice scope_snapshot(struct slice scope)
                       : (struct slice){0};
 }
 
-bool scope_covers(struct slice scope, struct slice bucket)
+enum scope_match scope_match(struct slice scope, struct slice bucket)
 {
+    enum scope_match match = SCOPE_MATCH_NONE;
     const char *p = scope.base;
     const size_t snapshot_len = scope_snapshot(scope).len;
 
@@ -107,10 +108,17 @@ bool scope_covers(struct slice scope, struct slice bucket)
     for (size_t from = 0, end = 0; from < scope.len; from = ++end) {
         while (end < scope.len && p[end] != ',')
             end++;
-        if (wildcard_matches((struct slice){p + from, end - from}, bucket, false))
-            return true;
+        if (slice_equals((struct slice){p + from, end - from}, bucket))
+            match = SCOPE_MATCH_NAME;
+        else if (wildcard_matches((struct slice){p + from, end - from}, bucket, false))
+            return SCOPE_MATCH_PATTERN;
     }
-    return scope.len == 0;
+    return scope.len == 0 ? SCOPE_MATCH_PATTERN : match;
+}
+
+bool scope_covers(struct slice scope, struct slice bucket)
+{
+    return scope_match(scope, bucket) != SCOPE_MATCH_NONE;
 }
 
 /* ---- ACLs ---- */
@@ -212,7 +220,10 @@ static bool user_may(const struct permit_question *q)
 
 static enum policy_effect key_effect(const struct permit_question *q)
 {
-    if ((q->is_read_only && !actions[q->action].only_reads) || !scope_covers(q->scope, q->bucket))
+    const enum scope_match match = scope_match(q->scope, q->bucket);
+
+    if ((q->is_read_only && !actions[q->action].only_reads) || match == SCOPE_MATCH_NONE ||
+        (match == SCOPE_MATCH_NAME && q->is_after_key))
         return POLICY_DENY;
     return q->key_policy != NULL ? policy_evaluate(POLICY_OF_KEY, q) : POLICY_ALLOW;
 }

@@ -89,6 +89,9 @@ bool acl_grants_others(struct slice acl, struct slice owner);
 
 /* Is the name among a key's buckets: patterns, separated by commas? Empty: all are. */
 bool scope_covers(struct slice scope, struct slice bucket);
+/* How it is. A pattern with a wildcard counts before the exact name. */
+enum scope_match { SCOPE_MATCH_NONE, SCOPE_MATCH_NAME, SCOPE_MATCH_PATTERN };
+enum scope_match scope_match(struct slice scope, struct slice bucket);
 /* From level 4 on, a scope may end with @SNAPSHOT: the key reads that instead. Empty: it does not. */
 struct slice scope_snapshot(struct slice scope);
 
@@ -104,6 +107,7 @@ struct permit_question {
     enum bucket_action action;
     bool is_read_only;  /* the key */
     bool allows_public; /* the gateway */
+    bool is_after_key;  /* the bucket: its exact name in the scope means an earlier one */
     struct slice user, scope;
     struct json_t *key_policy; /* from key_policy_parse(), or NULL */
     uint64_t version;          /* that the request names, or 0 */

@@ -233,6 +233,37 @@ bool policy_tests_existence(json_t *policy)
     return false;
 }
 
+static bool rename_principal(json_t *item, policy_rename *rename, const void *arg)
+{
+    char buffer[BUCKET_USER_MAX + 1];
+    const struct slice old = principal_user(item), new = rename(arg, old, buffer);
+
+    if (slice_equals(old, new))
+        return false;
+    const char *text = json_string_value(item), *at = old.base;
+    json_t *renamed = json_sprintf("%.*s%.*s%s", (int)(at - text), text, (int)new.len,
+                                   (const char *)new.base, at + old.len);
+    check(json_string_set(item, json_string_value(renamed)) == 0);
+    json_decref(renamed);
+    return true;
+}
+
+bool policy_rename_users(json_t *policy, policy_rename *rename, const void *arg)
+{
+    bool has_changed = false;
+    const char *kind;
+    json_t *s, *list;
+
+    for (size_t i = 0; (s = statement_at(policy, i)) != NULL; i++) {
+        json_object_foreach(element_of(s, "NotPrincipal").value, kind, list)
+        {
+            for (size_t n = 0; document_item(list, n) != NULL; n++)
+                has_changed |= rename_principal(document_item(list, n), rename, arg);
+        }
+    }
+    return has_changed;
+}
+
 static bool is_basic_action(json_t *item)
 {
     return covers_an_action(document_text(item), false) || !is_action(item); /* or implied */

@@ -33,6 +33,11 @@ bool policy_is_public(json_t *policy);
 
 bool policy_tests_existence(json_t *policy); /* by CONDITION_OBJECT_EXISTS */
 
+/* Replaces the user in each principal, and returns whether any has changed. `rename` returns its
+ * argument, or a text in `dst`, which has BUCKET_USER_MAX + 1 bytes. */
+typedef struct slice policy_rename(const void *arg, struct slice user, char *dst);
+bool policy_rename_users(json_t *policy, policy_rename *rename, const void *arg);
+
 enum policy_effect policy_evaluate(enum policy_kind kind, const struct permit_question *q);
 
 /* Does the bucket's policy allow the user this action, on any object or version and any condition? */

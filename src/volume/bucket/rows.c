@@ -232,7 +232,7 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
                           " ORDER BY number <= ?1, number",
 
     [BUCKET_FORWARD_GET] = "SELECT volume FROM forward WHERE name = ?1",
-    [BUCKET_FORWARD_ADD] = "INSERT INTO forward VALUES (?2, ?1)",
+    [BUCKET_FORWARD_SET] = "REPLACE INTO forward VALUES (?2, ?1)",
 
     [BUCKET_UNFINISHED_GET] = "SELECT bytes FROM unfinished WHERE bucket = ?1",
     [BUCKET_UNFINISHED_START] =
@@ -393,5 +393,6 @@ void buckets_close(struct buckets *b)
         bucket_parsed_free(&b->key_policies[i]);
         bucket_parsed_free(&b->lifecycles[i]);
     }
+    bucket_names_free(&b->names);
     free(b);
 }

@@ -106,6 +106,15 @@ uint8_t bucket_encryption_options(struct slice setting)
     return setting.len > at ? ((const uint8_t *)setting.base)[at] : 0;
 }
 
+static bool is_below_floor(uint64_t key_made_ms, struct slice floor)
+{
+    const uint8_t *p = floor.base;
+
+    return key_made_ms != 0 &&
+           (floor.len != BUCKET_KEY_FLOOR_SIZE ||
+            (key_made_ms <= get_u64(p) && key_made_ms != get_u64(p + sizeof(uint64_t))));
+}
+
 int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
 {
     sqlite3_stmt *st =
@@ -119,6 +128,8 @@ int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
         const struct slice value = query_column_bytes(st, 1);
         if (kind == BUCKET_ACCESS_BITS && value.len > 0)
             bucket->access = *(const uint8_t *)value.base;
+        else if (kind == BUCKET_KEY_FLOOR)
+            bucket->is_after_key = is_below_floor(c->req->key_made_ms, value);
         else if (kind == BUCKET_PURGE_STATE)
             bucket->is_purged = value.len > 0;
         else if (kind == BUCKET_QUARANTINE)
@@ -273,7 +284,9 @@ int bucket_configure(struct bucket_call *c)
     if (rc == 0 && lifts && c->req->user.len > 0)
         rc = -EACCES;
     if (rc == 0 && c->req->id != 0 &&
-        c->req->id != bucket_rules_version(now[BUCKET_POLICY], now[BUCKET_LIFECYCLE]))
+        c->req->id !=
+            bucket_rules_version(bucket_names_show_policy(&c->b->names, now[BUCKET_POLICY]),
+                                 now[BUCKET_LIFECYCLE]))
         rc = -ECANCELED;
     if (rc == 0)
         rc = bucket_settings_check(c);
@@ -291,6 +304,9 @@ int bucket_configuration(struct bucket_call *c)
 
     if (rc != 0)
         return rc;
+    if (c->req->action == ACTION_GET_POLICY || c->req->user.len == 0) /* nobody else sees it */
+        c->bucket.settings[BUCKET_POLICY] =
+            bucket_names_show_policy(&c->b->names, c->bucket.settings[BUCKET_POLICY]);
     for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL; kind++)
         check(bucket_settings_add(&list, kind, c->bucket.settings[kind]));
     if (c->bucket.quarantine != QUARANTINE_NONE)

@@ -74,7 +74,8 @@ CREATIONS = [
     ("POST", "backup-targets/off/demote"),
 ]
 NAMES = {"images": "a", "snapshots": "a@s", "volumes": "v", "pools": "p", "osds": "osd.1", "nodes": "one",
-         "settings": "trash.keep", "health": "PAUSED", "trash": "c", "buckets": "bucket", "backup-targets": "off"}
+         "settings": "trash.keep", "health": "PAUSED", "trash": "c", "buckets": "bucket", "backup-targets": "off",
+         "s3-users": "ann"}
 DELETIONS = [
     ("DELETE", "backup-targets/off/schedule"),
     ("DELETE", "backup-targets/off/verify"),
@@ -99,6 +100,8 @@ DELETIONS = [
     ("DELETE", "buckets/bucket"),
     ("POST", "buckets", {"name": "forced"}),
     ("POST", "buckets/forced/deletion"),
+    ("DELETE", "s3-users/ann"),
+    ("POST", "s3-users/ann/restore"),
     ("DELETE", "volumes/s3"),
     ("DELETE", "users/u"),
     ("POST", "tokens", {"id": "00ffffffff000001", "client": True, "prefix": "vms/"}),

@@ -199,6 +199,10 @@ class Forms(ConsoleTest):
         self.go("buckets")
         self.act("Delete", row(name), confirm=name)
         self.assertNotIn(key, run("skerry s3 key list"))
+        self.see(name, part("S3 users"))
+        self.go(f"buckets/user:{name}")
+        self.act("Delete", HEADER, confirm=name)
+        self.assertNotIn(name, run("skerry s3 user list"))
 
     def test_schedules_are_added_changed_and_removed(self):
         name = f"{self.tag}-timed"

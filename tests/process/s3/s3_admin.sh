@@ -29,7 +29,7 @@ cli s3 key delete "$(jq -r .s3_key "$dir/demo/demo.json")" >/dev/null || fail "s
 grep -q InvalidAccessKeyId "$dir/aws.out" || fail "a deleted key is refused as $(cat "$dir/aws.out")"
 cli volume delete s3 --yes >/dev/null || fail "volume delete of the demo's buckets"
 cli -o json bucket list | jq -e '. == []' >/dev/null || fail "buckets before there is a key"
-refused 3 'no S3 user yet' "$skerry" --admin "$(of 0 admin)" bucket create photos
+refused 3 'no S3 user has a key' "$skerry" --admin "$(of 0 admin)" bucket create photos
 refused 3 'no bucket "photos"' "$skerry" --admin "$(of 0 admin)" bucket delete photos
 
 # Keys: the secret is told once.
@@ -72,6 +72,7 @@ cli -o json s3 key list | jq -e 'map(.user) == ["ann", "bob", "carl"]' >/dev/nul
 twice POST buckets '{"name":"twice","user":"carl"}' >/dev/null
 twice DELETE buckets/twice >/dev/null
 twice DELETE "s3-keys/$(jq -r .id <<<"$carl")" >/dev/null
+twice DELETE s3-users/carl >/dev/null
 
 # Buckets.
 refused 2 'who should own the bucket' "$skerry" --admin "$(of 0 admin)" bucket create photos

@@ -42,6 +42,12 @@ the_release_stores() {
     cli image import --diff "$dir/old.diff" replica
     cli volume create files
     cli export add files 10.0.0.0/8 --read-only
+    cli s3 key create keyless >"$dir/keyless"
+    cli bucket create left-behind --user keyless
+    cli s3 key delete "$(jq -r .id "$dir/keyless")"
+    cli pool create gone --pgs 1
+    cli user create tenant --role operator --pool gone
+    cli pool delete gone
     cli image create trashed 1M
     cli image delete trashed --yes
     cli backup target add off "$dir/repository" --new-key "$dir/key"
@@ -52,6 +58,7 @@ the_release_stores() {
 a_mixed_cluster_waits() {
     refused 1 'not every node of the cluster can do this yet' "$new" --dir "$(of 0 dir)" image admit running --all
     fails_with '.reason == "upgrade_unfinished"' image move stored --pool pairs || fail "an image moves in a mixed cluster"
+    fails_with '.reason == "upgrade_unfinished"' s3 user delete demo || fail "an S3 user is deleted in a mixed cluster"
     fails_with '.code == "changed"' image export running "$dir/torn" || fail "a mixed cluster exports beside a writer"
     cli image export stored "$dir/idle" >/dev/null || fail "a mixed cluster does not export an idle image"
 }
@@ -72,6 +79,12 @@ a_chain_of_diffs_goes_on() {
     cli image export stored@new "$dir/new.diff" --since old >/dev/null
     cli image import --diff "$dir/new.diff" replica >/dev/null || fail "the release's base is refused"
     io replica "read -P 2 0 4k" || fail "the diff is not applied"
+}
+
+s3_users_get_records_and_orphaned_scopes_end() {
+    until_true 20 says 'map(.name) == ["demo", "keyless"]' s3 user list || fail "the S3 users have no records"
+    says '.warning' s3 key create keyless || fail "a bucket changes hands silently"
+    says 'map(select(.name == "tenant").pool) == ["(deleted)"]' user list || fail "a scope outlives its pool"
 }
 
 the_releases_schedule_is_not_repeated() {
@@ -112,6 +125,7 @@ upgrade 2
 until_true 60 says '.level == 6' status || fail "the level does not rise"
 a_running_guest_is_exported_and_locked_out
 a_chain_of_diffs_goes_on
+s3_users_get_records_and_orphaned_scopes_end
 the_releases_schedule_is_not_repeated
 settings_destroy_nothing_that_the_release_has_stored
 the_releases_image_moves_and_its_merge_waits

@@ -55,6 +55,18 @@ def use_new_s3_key(soak, dice):
         bucket.key = soak.s3_key
 
 
+@tenant_action("DELETE s3-users/{name}", "POST s3-users/{name}/restore")
+def reuse_s3_user_name(soak, dice):
+    name = f"passing-{dice.getrandbits(32)}"
+    soak.admin("POST", "s3-keys", {"user": name})
+    soak.admin("DELETE", f"s3-users/{name}")
+    soak.admin("POST", "s3-keys", {"user": name})
+    assert soak.admin("GET", f"s3-users/{name}")["id"] == f"{name}~2"
+    soak.admin("DELETE", f"s3-users/{name}")
+    assert soak.admin("POST", f"s3-users/{name}~1/restore")["id"] == name
+    soak.admin("DELETE", f"s3-users/{name}")
+
+
 @tenant_action()
 def snapshot_buckets(soak, dice):
     with soak.space.held():

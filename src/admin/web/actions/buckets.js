@@ -1,4 +1,4 @@
-// What can be done with S3 buckets and access keys.
+// What can be done with S3 buckets, users and access keys.
 
 import { defineAction } from '../core/action.js';
 import { exactSize, shell } from '../core/format.js';
@@ -15,7 +15,7 @@ export const createBucket = () => defineAction({
   command: ['bucket', 'create'],
   fields: [
     nameField(),
-    { key: 'user', label: 'Owner', flag: '--user', value: users()[0], suggestions: users, hint: 'A user who has an access key.' },
+    { key: 'user', label: 'Owner', flag: '--user', value: users()[0], suggestions: users, hint: 'An existing S3 user.' },
   ],
   done: bucket => navigate('buckets', bucket.name),
 });
@@ -89,7 +89,8 @@ export const createKey = () => defineAction({
     presetField({ value: 'objects-only' }),
     expiryField('never'),
   ],
-  done: ({ id, secret = '' }) => [
+  done: ({ id, secret = '', warning }) => [
+    warning && notice('warn', warning),
     notice('warn', 'Save the secret now. It will not be shown again.'),
     copyLine('Access key', id),
     copyLine('Secret', secret),
@@ -119,4 +120,16 @@ export const deleteKey = ({ id, user }) => defineAction({
   command: ['s3', 'key', 'delete', id],
   warning: `Clients that use this key will lose access. The buckets and objects of ${user} are kept.`,
   confirm: user,
+});
+
+/** @param {api.S3User} user */
+export const deleteS3User = ({ name }) => defineAction({
+  label: 'Delete',
+  title: `Delete S3 user ${name}`,
+  route: 'DELETE s3-users/{name}',
+  name,
+  command: ['s3', 'user', 'delete', name],
+  warning: 'Its keys stop working, and a later user of this name gets none of its grants. A user that owns buckets cannot be deleted.',
+  confirm: name,
+  done: () => navigate('buckets'),
 });

@@ -189,11 +189,8 @@ bool s3_shard_follow(struct s3_server *s, uint64_t catalog, struct s3_meta *m)
         m->volume = catalog;
     else
         return false;
-    if (m->request.op == BUCKET_MAKE) {
-        m->request.shard = 0;
-        m->request.forwarder = asked;
-        m->request.begun_epoch = m->owner_epoch;
-    }
+    if (m->request.op == BUCKET_MAKE)
+        bucket_make_follow(&m->request, &m->reply, asked, m->owner_epoch);
     m->hops++;
     hint_set(s, m->request.bucket, m->volume != catalog ? m->volume : 0);
     return true;

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "gw/s3/s3.h"
 #include "meta/level.h"
+#include "meta/s3_user.h"
 #include "net/seal.h"
 
 /* Longer than any failover; clients of S3 wait for about as long. */
@@ -68,6 +69,7 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
     follow_map(b, map);
     *out = (struct s3_key){.user = BUCKET_STRANGER,
                            .master = b->master,
+                           .level = map->level,
                            .knows_versions = map->level >= META_LEVEL_VERSIONS,
                            .knows_rules = map->level >= META_LEVEL_S3_RULES,
                            .knows_all_sums = map->level >= META_LEVEL_S3_SUMS,
@@ -80,7 +82,9 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
     if (k == NULL)
         return 0;
     str_copy(out->access, sizeof(out->access), k->access);
-    str_copy(out->user, sizeof(out->user), k->user);
+    s3_user_id(k->user, k->generation, out->user);
+    if (k->scope[0] != '\0' && map->level >= META_LEVEL_RIGHTS)
+        out->made_ms = k->made_ms;
     str_copy(out->scope, sizeof(out->scope), k->scope);
     out->is_read_only = k->read_only;
     out->id = k->id;

@@ -63,7 +63,7 @@ enum s3_step s3_ownership_take_header(struct s3_request *r)
         if (s3_slice_is(name, s3_xml_ownerships[i].name))
             q->access |= s3_xml_ownerships[i].bits;
     }
-    return bucket_acl_conflicts(q, s3_slice(r->key.user))
+    return bucket_acl_conflicts(q, s3_key_user_name(&r->key))
                ? s3_refuse(r, S3_ACL_WITH_OWNERSHIP, NULL)
                : S3_GO_ON;
 }

@@ -54,8 +54,10 @@ static enum s3_step make_run(struct s3_request *r)
 
     if (r->state == NEW) {
         r->key.volume = r->key.volumes.ids[0]; /* a hint may be from before a rollback */
-        r->meta.request.shard =
-            s3_volumes_pick(&r->key.for_new, r->target.bucket.base, r->target.bucket.len);
+        bucket_make_aim(
+            &r->meta.request, r->key.volume,
+            s3_volumes_pick(&r->key.for_new, r->target.bucket.base, r->target.bucket.len),
+            r->key.level);
         return read_configuration(r) == S3_REFUSED ? S3_REFUSED : ask_once(r, BUCKET_MAKE);
     }
     bool is_there = r->state == ASKED && r->meta.result == 0 && r->meta.reply.status == -EEXIST;

@@ -386,7 +386,7 @@ static enum s3_step buckets_run(struct s3_request *r)
     if (gather(r) == S3_WAIT)
         return S3_WAIT;
     s3_xml_out_init(&out, XML_MAX, "ListAllMyBucketsResult");
-    put_owner(&out, "Owner", s3_slice(r->key.user));
+    put_owner(&out, "Owner", s3_key_user_name(&r->key));
     s3_xml_begin(&out, "Buckets");
     while (bucket_entry_next(r->meta.reply.entries, &at, &e)) {
         if (is_wanted(r, &e))

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "meta/s3_user.h"
 
 #define GRANTEE "Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
@@ -56,7 +57,7 @@ static enum s3_error add_named(struct pairs *acl, struct slice kind, struct slic
     if (wildcard_matches(text_slice("EmailAddress"), kind, true))
         return S3_UNRESOLVABLE_GRANT;
     if (wildcard_matches(text_slice("ID"), kind, true) && s3_slice_copy(name, user, sizeof(user)) &&
-        name_is_valid(user))
+        s3_user_parse(name, &(struct s3_user_ref){0}))
         return add(acl, user, bits);
     for (size_t i = 0; i < COUNT_OF(groups); i++) {
         if (wildcard_matches(text_slice("URI"), kind, true) && s3_slice_is(name, groups[i].uri))

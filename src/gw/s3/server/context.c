@@ -176,6 +176,7 @@ void s3_context_describe(struct s3_request *r)
     q->reads_public = !r->server->config.is_private;
     q->scope = s3_slice(r->key.scope);
     q->key_policy = r->key.policy;
+    q->key_made_ms = r->key.made_ms;
     q->is_read_only = r->key.is_read_only;
     q->expected_owner = s3_header(&r->headers, "x-amz-expected-bucket-owner");
     q->bypasses_governance = s3_header_is_true(&r->headers, "x-amz-bypass-governance-retention");

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "gw/s3/internal.h"
+#include "meta/s3_user.h"
 
 /*
  * Every request passes here, in this order: its target, whose key it is signed with, whether it is,
@@ -108,6 +109,12 @@ void s3_key_keep(struct s3_request *r, const struct s3_key *key)
     r->key = *key;
     if (key->policy.len > 0)
         r->key.policy.base = memcpy(r->key_policy, key->policy.base, key->policy.len);
+}
+
+struct slice s3_key_user_name(const struct s3_key *key)
+{
+    return (struct slice){key->user,
+                          (size_t)(strchrnul(key->user, S3_GENERATION_MARK) - key->user)};
 }
 
 enum s3_step s3_key_check_expiry(struct s3_request *r)
