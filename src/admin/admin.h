@@ -233,6 +233,7 @@ struct admin_config {
     void (*volume_ask)(void *arg, struct admin_ask *q);
     void (*osds)(void *arg, struct admin_osds *q);
     void (*say)(void *arg, struct admin_say *q);
+    bool (*recovery_key_is_stored)(void *arg); /* as a backup target's key; may be NULL */
     bool (*node_is_up)(void *arg, uint32_t node);
     void *arg;
 };

@@ -734,10 +734,12 @@ const struct cli_command cli_commands[] = {
      "then for example `aws --ca-bundle skerry.pem`.",
      cli_ca_show},
     {"ca", "rotate", "", 0, 0, ROUTE_OPTIONS("POST authority"),
-     "replace the CA and all node certificates online",
+     "replace the CA, node certificates and master keys online",
      "Use it to invalidate the credentials of a removed or compromised node. Waits for every node, "
      "so start or remove any that are down or never started. Joins are refused meanwhile, and "
-     "earlier join tokens stop working. HTTPS clients need the new `skerry ca show`.",
+     "earlier join tokens stop working. HTTPS clients need the new `skerry ca show`. Encrypted "
+     "disks and S3 objects are then rewrapped. The command waits up to 30 s for that, and names "
+     "what is left.",
      cli_ca_rotate},
     {"disk", "list", "", 0, 0, NULL, "list this host's block devices",
      "Shows which are free, and what uses the others. `disk add` accepts free ones without --yes.",
@@ -1147,7 +1149,8 @@ const struct cli_command cli_commands[] = {
      "or NAME~NUMBER as `bucket list` shows it.",
      cli_run_route},
     {"s3", "master-key", "", 0, 0, NULL, "export the master key of S3 encryption",
-     "Prints the key that protects all SSE-S3 objects, in hexadecimal. Keep it secret.",
+     "Prints the key that protects all SSE-S3 objects, in hexadecimal. Keep it secret. `ca rotate` "
+     "replaces it; -o json also has the former keys.",
      cli_s3_master_key},
     {"bucket", "create", "NAME", 1, 1, ROUTE_OPTIONS("POST buckets"), "create an S3 bucket",
      "S3 clients can create buckets, too.", cli_bucket_create},

@@ -246,6 +246,29 @@ void kek_prefer_former(struct kek *kek)
     }
 }
 
+bool kek_master_opens(const struct master_key *master, const struct key_slots *slots)
+{
+    struct kek kek = {.name = DISK_MASTER_NAME};
+    struct disk_key key;
+
+    memcpy(kek.bytes, master->bytes, KEK_SIZE);
+    const bool opens =
+        master->is_known && kek_is_master(slots->kek_name) && key_slots_unwrap(slots, &kek, &key);
+    explicit_bzero(&kek, sizeof(kek));
+    explicit_bzero(&key, sizeof(key));
+    return opens;
+}
+
+const struct master_key *kek_source_master_of(const struct kek_source *s,
+                                              const struct key_slots *slots)
+{
+    const struct master_keyring_link *link = master_keyring_first(s->others);
+
+    while (link != NULL && !kek_master_opens(&link->key, slots))
+        link = link->next;
+    return link != NULL ? &link->key : &s->master;
+}
+
 int kek_source_unlock(const struct kek_source *s, const char *path, const struct key_slots *slots,
                       struct disk_key *out, struct problem *p)
 {
@@ -253,7 +276,10 @@ int kek_source_unlock(const struct kek_source *s, const char *path, const struct
 
     if (!key_slots_are_used(slots))
         return 0;
-    int result = kek_source_find(s, slots->kek_name, &kek, p);
+    struct kek_source chosen = *s;
+    chosen.master = *kek_source_master_of(s, slots);
+    int result = kek_source_find(&chosen, slots->kek_name, &kek, p);
+    explicit_bzero(&chosen, sizeof(chosen));
     if (result < 0) {
         snprintf(p->message, sizeof(p->message),
                  "%.200s is encrypted, and its key %s is not available", path, slots->kek_name);
@@ -262,7 +288,10 @@ int kek_source_unlock(const struct kek_source *s, const char *path, const struct
             problem_set(p, PROBLEM_FAILED, "disk_key_wrong",
                         "%.200s is encrypted, and the key %s does not open it", path, kek.name);
         problem_why(p, "it was wrapped with a different key of that name");
-        problem_action(p, "restore the original key");
+        problem_action(p, "%s",
+                       kek_is_master(kek.name)
+                           ? "use a node directory that has seen the last skerry ca rotate"
+                           : "restore the original key");
     }
     explicit_bzero(&kek, sizeof(kek));
     return result;

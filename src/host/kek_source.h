@@ -20,6 +20,7 @@ struct kek_source {
     const char *dir;     /* has a file for each key */
     const char *command; /* prints a key that has no file; empty: none */
     struct master_key master;
+    const struct master_keyring *others; /* former and later master keys; or NULL */
 };
 
 bool kek_is_master(const char *name);
@@ -33,6 +34,12 @@ int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struc
 
 /* Makes a wrap with this key one that release 0.4 can open. The key unwraps the same disks as before. */
 void kek_prefer_former(struct kek *kek);
+
+/* False: this master key is unknown, or does not wrap these slots. */
+bool kek_master_opens(const struct master_key *master, const struct key_slots *slots);
+/* The source's master key that wraps these slots. If none does, its current one. */
+const struct master_key *kek_source_master_of(const struct kek_source *s,
+                                              const struct key_slots *slots);
 
 /* Succeeds at once if the disk is not encrypted. `path` is for the message. */
 int kek_source_unlock(const struct kek_source *s, const char *path, const struct key_slots *slots,

@@ -224,6 +224,16 @@ static int dir_refuse_taken(const char *dir, struct problem *p)
     return -1;
 }
 
+/* Disks and log devices may be in it, so only the operator can tell what may go. */
+static int dir_refuse_erased(const char *dir, struct problem *p)
+{
+    problem_set(p, PROBLEM_EXISTS, "node_exists", "%.200s held a node that was removed", dir);
+    problem_why(p, "init and join need an empty directory");
+    problem_action(p, "empty it, except for node.conf, or choose another --dir. First move away "
+                      "files *.logdev of disks that another node has taken over");
+    return -1;
+}
+
 int nodedir_create(const char *dir, struct problem *p)
 {
     char path[NODEDIR_PATH_MAX];
@@ -235,6 +245,8 @@ int nodedir_create(const char *dir, struct problem *p)
     }
     if (access(path, F_OK) == 0)
         return dir_refuse_taken(dir, p);
+    if (file_is_there(dir, NODEDIR_REMOVED))
+        return dir_refuse_erased(dir, p);
     if (dir_refuse_foreign(dir, p) < 0 || dir_make_private(dir, p) < 0)
         return -1;
     static const char *const leftovers[] = {"authority", "node-keys"}; /* of an earlier attempt */
@@ -401,6 +413,15 @@ static bool identity_is_newer(const char *text)
 
 static int dir_has_no_node(const char *dir, struct problem *p)
 {
+    if (file_is_there(dir, NODEDIR_REMOVED)) {
+        problem_set(p, PROBLEM_NOT_FOUND, "no_node",
+                    "the node in %.200s was removed from the cluster", dir);
+        problem_why(p, "it was drained and removed, and has erased its secrets and its state");
+        problem_action(p,
+                       "to add this host again, empty that directory, and run skerry join with a "
+                       "token from skerry token create");
+        return -1;
+    }
     problem_set(p, PROBLEM_NOT_FOUND, "no_node", "there is no node in %.200s", dir);
     if (file_is_there(dir, "joining")) {
         problem_why(p, "skerry join was started there, but has not finished");

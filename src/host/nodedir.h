@@ -9,6 +9,8 @@
  *   host-key, node-keys   host/keyring.h
  *   history       there once the cluster has been recovered (host/history.h)
  *   outdated      there if the cluster has found out that this directory is an old copy
+ *   drained       there while the node's drain is complete (node/security/removal.h)
+ *   removed       there once the node has begun to erase itself (host/erase.h)
  *   pid           of the running node; removed by an orderly stop
  *   ports         JSON: where the node listens, kept so that a restart listens there again
  *   joining       the join_id while a join is under way: a second attempt is the same join
@@ -41,6 +43,8 @@
 #define NODEDIR_REJOIN_ADVICE                                                                    \
     "join again from a new directory if the other nodes have a quorum, or else see skerry help " \
     "recover. Keep this directory and the disks: they may hold the only copy of some data"
+
+#define NODEDIR_REMOVED "removed"
 
 enum { IDENTITY_CONTACTS_MAX = 8, NODEDIR_PATH_MAX = 4096 };
 

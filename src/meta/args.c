@@ -7,12 +7,14 @@
 
 #include "base/text.h"
 #include "meta/command.h"
+#include "meta/disk_key.h"
 #include "meta/leader/withhold.h"
 #include "meta/level.h"
 #include "meta/lineage.h"
 #include "meta/map/map_backup.h"
 #include "meta/map/map_session.h"
 #include "meta/property.h"
+#include "meta/s3.h"
 #include "meta/s3_user.h"
 #include "meta/stop.h"
 #include "net/seal.h"
@@ -73,6 +75,53 @@ static void disks_record_validate(const struct meta_command *c, struct meta_resu
             d->key_worked_ms > INT64_MAX)
             meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid record of a disk");
     }
+}
+
+/* ---- master_key_put, master_key_use, rewrap_report ---- */
+
+static const struct meta_arg master_key_put_fields[] = {
+    ARG(master_key_put, key),
+    ARG_TEXT(master_key_put, name, META_NAME_MAX),
+    ARG_TEXT(master_key_put, sealed, SEAL_TEXT),
+    ARG_TEXT(master_key_put, was, SEAL_TEXT),
+    ARG_TEXT(master_key_put, rotation, KEYS_PRINT),
+};
+
+static void master_key_put_validate(const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_master_key_put *a = &c->master_key_put;
+
+    if (a->key == 0 || a->key > INT64_MAX || !seal_is_text(a->sealed) ||
+        !is_printable_ascii(a->sealed) || !is_printable_ascii(a->rotation) ||
+        (strcmp(a->name, DISK_MASTER_SETTING) != 0 && strcmp(a->name, S3_MASTER_SETTING) != 0))
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid master key");
+}
+
+static const struct meta_arg master_key_use_fields[] = {
+    ARG(master_key_use, key),
+    ARG(master_key_use, was_key),
+    ARG_TEXT(master_key_use, was, SEAL_TEXT),
+};
+
+static void master_key_use_validate(const struct meta_command *c, struct meta_result *r)
+{
+    const struct meta_master_key_use *a = &c->master_key_use;
+
+    if (a->key > INT64_MAX || a->was_key == 0 || a->was_key > INT64_MAX || a->was_key == a->key)
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid master key");
+}
+
+static const struct meta_arg rewrap_report_fields[] = {
+    ARG(rewrap_report, osd),
+    ARG(rewrap_report, volume),
+    ARG(rewrap_report, epoch),
+    ARG_TEXT(rewrap_report, sealed, SEAL_TEXT),
+};
+
+static void rewrap_report_validate(const struct meta_command *c, struct meta_result *r)
+{
+    if ((c->rewrap_report.osd == 0) == (c->rewrap_report.volume == 0))
+        meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "name either an OSD or a volume");
 }
 
 /* ---- osds_withhold ---- */

@@ -329,6 +329,28 @@ struct meta_move_report {
     const char *obstacle;
 };
 
+/*
+ * Adds a row to the table of master keys: see struct map_master_key. A rotation adds one key of each
+ * name, and further ones are skipped. A row that exists only gets the new seal, if its old one is `was`.
+ */
+struct meta_master_key_put {
+    uint64_t key;
+    const char *name, *sealed, *was, *rotation;
+};
+
+/* Makes a key current, if its setting still holds `was`. The key `was_key` stays as a row. */
+struct meta_master_key_use {
+    uint64_t key, was_key;
+    const char *was;
+};
+
+/* No former master key opens this disk, or these buckets, any more. Refused unless `sealed` is still current. */
+struct meta_rewrap_report {
+    uint32_t osd, volume; /* one of them */
+    uint32_t epoch;       /* of the volume's image; 0 asks for another pass */
+    const char *sealed;
+};
+
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
 #define META_TYPED_COMMANDS(X) \
@@ -393,6 +415,9 @@ struct meta_move_report {
     X(META_S3_USER_PUT, s3_user_put, META_LEVEL_RIGHTS) \
     X(META_S3_USER_DELETE, s3_user_delete, META_LEVEL_RIGHTS) \
     X(META_S3_USER_RESTORE, s3_user_restore, META_LEVEL_RIGHTS) \
+    X(META_MASTER_KEY_PUT, master_key_put, META_LEVEL_NEW_KEYS) \
+    X(META_MASTER_KEY_USE, master_key_use, META_LEVEL_NEW_KEYS) \
+    X(META_REWRAP_REPORT, rewrap_report, META_LEVEL_NEW_KEYS) \
     /* end of the list */
 /* clang-format on */
 

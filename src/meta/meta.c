@@ -416,9 +416,15 @@ int meta_resolve(struct meta *m, net_endpoint e, struct loop_addr *out)
 static const char outdated[] = "this node runs from an old copy of its directory: a process from "
                                "another copy of its directory runs, or has run since";
 
-static const char removed[] =
-    "this node was removed from the cluster; to add this host again, give "
-    "it a new node directory and `skerry join`";
+static void end_as_removed(struct meta *m)
+{
+    if (!m->stopped && m->config.removed != NULL)
+        m->config.removed(m->config.arg);
+    meta_fatal(m,
+               "this node was removed from the cluster; to add this host again, give it a new node "
+               "directory and `skerry join`",
+               -ENOENT);
+}
 
 void meta_peer_up(struct meta *m, net_endpoint e, uint32_t incarnation)
 {
@@ -438,7 +444,7 @@ void meta_peer_lost(struct meta *m, net_endpoint e, uint32_t incarnation, int wh
     if (why == -ESTALE)
         meta_fatal(m, outdated, why);
     if (why == -ENOENT)
-        meta_fatal(m, removed, why);
+        end_as_removed(m);
     if (net_endpoint_kind(e) != NET_CONTROL || net_endpoint_id(e) > META_NODES_MAX)
         return;
     m->linked[net_endpoint_id(e)] = 0;
@@ -659,7 +665,7 @@ static void own_done(struct meta_call *call)
     else if (code == -ESTALE)
         meta_fatal(m, outdated, code);
     else if (code == -ENOENT)
-        meta_fatal(m, removed, code);
+        end_as_removed(m);
     else if (code == -EEXIST || code == -EINVAL)
         meta_fatal(m, call->result.message, code);
     if (code == 0 && m->own_step == META_OWN_DONE)
@@ -690,7 +696,7 @@ static bool own_is_all_told(struct meta *m)
 static void own_run(struct meta *m, uint64_t now)
 {
     if (own_is_gone(m) && !m->stopped)
-        meta_fatal(m, removed, -ENOENT);
+        end_as_removed(m);
     if (m->own_busy || m->stopped || now < m->own_not_before_ns)
         return;
     if (own_is_all_told(m)) {

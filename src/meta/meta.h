@@ -123,6 +123,9 @@ down_after_ms */
     struct raft_core_config raft; /* only the tunables snapshot_entries, trailing_entries and
                                      segment_size are taken */
     void (*fatal)(void *arg, const char *what, int error); /* the node must stop */
+    /* Optional, just before `fatal`: the cluster's state, or a node that has proven its key, says
+     * that this node was removed. */
+    void (*removed)(void *arg);
     void *arg;
 };
 

@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "meta/internal.h"
 #include "meta/level.h"
-#include "meta/master_key.h"
 
 enum { DEADLINE_MS = 5000, RETRY_MS = 1000 };
 
@@ -36,6 +35,12 @@ void s3_master_get(const struct map *m, const struct keys *keys, struct s3_maste
 int64_t s3_guarded_ms(const struct map *m)
 {
     return strtoll(value_of(m, S3_GUARD_SETTING), NULL, 10);
+}
+
+bool s3_volume_has_old_keys(const struct map *m, const struct map_volume *v)
+{
+    return v->kind == MAP_VOLUME_BUCKETS && master_key_has_formers(m, S3_MASTER_SETTING) &&
+           (v->rewrapped_epoch == 0 || map_is_rolled_back_since(m, v->image, v->rewrapped_epoch));
 }
 
 /* ---- Shards ---- */

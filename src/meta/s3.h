@@ -15,8 +15,7 @@
 #ifndef META_S3_H
 #define META_S3_H
 
-#include "meta/map/map.h"
-#include "net/keys.h"
+#include "meta/master_key.h"
 
 #define S3_MASTER_SETTING  "s3/master-key"
 #define S3_HOLDERS_SETTING "s3/master-key-holders" /* the last node that has confirmed, or "all" */
@@ -25,10 +24,14 @@
 struct s3_master {
     bool is_known, is_everywhere;
     uint8_t key[32];
+    const struct master_keyring *others; /* a gateway's: former and later keys; or NULL */
 };
 
 void s3_master_get(const struct map *m, const struct keys *keys, struct s3_master *out);
 int64_t s3_guarded_ms(const struct map *m); /* 0: there is no guard */
+
+/* Whether a former master key may still open objects of this volume. A rollback brings such objects back. */
+bool s3_volume_has_old_keys(const struct map *m, const struct map_volume *v);
 
 /* Volumes of buckets, by id. */
 struct s3_volumes {

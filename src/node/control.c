@@ -133,6 +133,7 @@ static int control_start_meta(struct node *n)
                                .refusals_ignored = n->conf.refusals_ignored,
                                .program = SKERRY_VERSION,
                                .fatal = control_fatal,
+                               .removed = node_on_removed,
                                .arg = n};
     memcpy(meta.secret, n->identity.secret, sizeof(meta.secret));
     if (!n->identity.founder)
@@ -144,6 +145,7 @@ static int control_start_meta(struct node *n)
     node_key_watch_open(n);
     meta_set_keys(n->meta, &n->rotation.keys);
     node_host_keys_start(n);
+    node_removal_start(n);
     node_state_copy_open(n);
     if (n->identity.founder)
         meta_init_cluster(n->meta, n->identity.cluster, n->identity.replicas);
@@ -238,6 +240,7 @@ static int admin_open_on_loop(void *arg)
                                   .disk_add = node_disk_add,
                                   .disk_grow = node_disk_grow,
                                   .disk_rewrap = node_disk_rewrap,
+                                  .recovery_key_is_stored = node_recovery_key_is_stored,
                                   .try_keys = node_try_keys,
                                   .disks = node_disks_list,
                                   .image_fence = node_image_fence,
@@ -411,4 +414,5 @@ void node_control_free(struct node *n)
         net_destroy(n->control_net);
     if (n->health != NULL)
         node_health_close(n->health);
+    master_keyring_free(&n->disk_keys.keyring);
 }

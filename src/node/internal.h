@@ -61,6 +61,8 @@
 #include "volume/owner.h"
 #include "volume/volume.h"
 #include "node/security/host_keys.h"
+#include "node/security/master_keys.h"
+#include "node/security/removal.h"
 
 enum {
     NODE_OSDS_MAX = ADMIN_OSDS_MAX,
@@ -185,6 +187,7 @@ struct rotation {
     struct meta_call call;
     bool is_proposing;
     char was[META_NAME_MAX], value[META_NAME_MAX];
+    struct master_key_change changes[MASTER_KEY_KINDS];
 };
 
 /* A loop of the client protocols. */
@@ -213,6 +216,7 @@ struct volumes_loop {
     char name[16]; /* "volumes", "volumes.1" */
     struct client_net client;
     struct owners *owners;
+    struct keys keys; /* this loop's copy of rotation.keys */
 };
 
 /*
@@ -276,6 +280,8 @@ struct node {
     struct state_copy *state_copy;
     struct disk_records disk_records;
     struct key_watch key_watch;
+    struct disk_keys disk_keys;
+    struct node_removal removal;
     struct node_console console;
     struct node_listen listen;
     struct map_feed control_settings;

@@ -146,6 +146,7 @@ static int node_identify(struct node *n, struct problem *p)
 static int node_prepare(struct node *n, const struct node_options *c, struct problem *p)
 {
     if (node_conf_read(c, &n->conf, p) < 0 || node_default_admin(&n->conf, p) < 0 ||
+        node_removal_check(n->conf.dir, p) < 0 ||
         nodedir_read_identity(n->conf.dir, &n->identity, p) < 0 ||
         nodedir_require_node(n->conf.dir, &n->identity, p) < 0 ||
         nodedir_lock(n->conf.dir, p) < 0 || node_check_space(n->conf.dir, p) < 0 ||

@@ -4,7 +4,8 @@
  * The cluster's master key, which wraps the keys of its disks, is in the cluster's state. But the
  * recovery copies of that state are on the encrypted disks themselves. So each disk whose key the
  * cluster has wrapped also has the master key in its superblocks, encrypted for the recovery key: a
- * box (rescue/box.h) without its padding.
+ * box (rescue/box.h) without its padding. It is the key that wraps this disk, and is replaced in the
+ * same write as the wrapping.
  */
 
 #ifndef RESCUE_ESCROW_H

@@ -391,10 +391,28 @@ static int rebuild(struct run *r, struct problem *p)
     return result_explain(r, salvage_rebuild(s), p);
 }
 
+/* Older rows may return, with a former master key. They stay readable, so a failure stops no salvage. */
+static void ask_for_rewrap(struct run *r)
+{
+    const struct map_setting *master = map_setting(map_of(r), S3_MASTER_SETTING);
+    char sealed[SEAL_TEXT];
+    struct problem ignored;
+
+    if (r->volume.rewrapped_epoch == 0 || master == NULL)
+        return;
+    str_copy(sealed, sizeof(sealed), master->value);
+    image_io_command(
+        &r->io,
+        &(struct meta_command){.kind = META_REWRAP_REPORT,
+                               .rewrap_report = {.volume = r->volume.id, .sealed = sealed}},
+        &ignored);
+}
+
 static int install(struct run *r, struct problem *p)
 {
     char name[META_NAME_MAX];
 
+    ask_for_rewrap(r);
     if (result_explain(r, salvage_install(&r->salvage), p) < 0)
         return -1;
     if (r->salvage.findings.has_leftover) {

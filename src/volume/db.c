@@ -15,6 +15,7 @@
 #include "volume/page_walk.h"
 #include "volume/query.h"
 #include "volume/reclaim.h"
+#include "volume/rewrap.h"
 #include "volume/spill.h"
 #include "volume/tables.h"
 
@@ -92,8 +93,9 @@ struct db {
     uint64_t misses, touch_end_ns;   /* vfs_misses() at the last batch; see DB_TOUCH_MS */
     bool is_new_epoch;               /* no request was executed in it yet */
     bool has_met_damage;
-    bool cleaning_fails; /* the last attempt to clean the tables did */
-    int disk_error;      /* the first, of what does not go through vfs; 0: none */
+    struct rewrap *rewrap; /* or NULL */
+    bool cleaning_fails;   /* the last attempt to clean the tables did */
+    int disk_error;        /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     uint8_t memory[TABLES_REPLY_MAX], reply[TABLES_REPLY_MAX];
 };
@@ -740,6 +742,22 @@ static int clean_tables(struct db *db, bool *has_more)
     return result;
 }
 
+static int clean_keys(struct db *db, bool *has_more)
+{
+    *has_more = false;
+    if (db->rewrap == NULL || !rewrap_has_work(db->rewrap))
+        return 0;
+    struct bucket_cursor at = db->rewrap->cursor;
+    int result = db_begin(db);
+    if (result == 0)
+        result = db_error(db, buckets_rewrap(db->tables.buckets, &at));
+    result = db_commit(db, result);
+    if (result == 0)
+        db->rewrap->cursor = at;
+    *has_more = true; /* rows, or the report */
+    return result;
+}
+
 /* A round of reclaim.h. What the scan has found before a lost page is still freed. */
 static int db_free_garbage(struct db *db, bool waits)
 {
@@ -815,8 +833,8 @@ int db_make_room(struct db *db, struct db_time now)
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)
 {
-    int (*const steps[])(struct db *, bool *) = {clean_replies, clean_tables, clean_spills,
-                                                 clean_garbage, clean_wal};
+    int (*const steps[])(struct db *, bool *) = {clean_replies, clean_tables,  clean_keys,
+                                                 clean_spills,  clean_garbage, clean_wal};
 
     db->now = now;
     *has_more = false;
@@ -863,6 +881,12 @@ void db_set_map(struct db *db, const struct map *map)
 {
     if (db->tables.buckets != NULL)
         buckets_set_map(db->tables.buckets, map);
+}
+
+void db_set_rewrap(struct db *db, struct rewrap *rewrap)
+{
+    db->rewrap = rewrap;
+    buckets_set_keys(db->tables.buckets, &rewrap->keys);
 }
 
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)

@@ -143,6 +143,10 @@ void db_pause_lifecycle(struct db *db, bool is_paused);
 bool db_lifecycle_fails(const struct db *db);          /* as of db_clean() */
 void db_set_map(struct db *db, const struct map *map); /* as buckets_set_map() */
 
+/* Of buckets: requests use its keys, and db_clean() advances its pass. Borrowed until the database is closed. */
+struct rewrap;
+void db_set_rewrap(struct db *db, struct rewrap *rewrap);
+
 /* As the disks are now: what STATFS shows, and whether new things are refused. */
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full);
 

@@ -21,6 +21,7 @@
 #include "volume/fetch.h"
 #include "volume/reader.h"
 #include "volume/relief.h"
+#include "volume/rewrap.h"
 #include "volume/schedule.h"
 #include "volume/snapdir.h"
 #include "volume/ticket.h"
@@ -152,6 +153,7 @@ struct owned {
     struct strain strain;
 
     uint64_t ticket_last; /* that was given out */
+    struct rewrap rewrap; /* of buckets */
 
     struct writes writes; /* of files */
     bool has_to_renew;    /* one of them does not end */
@@ -195,6 +197,7 @@ struct owners {
     struct readers readers;
     struct list orphans; /* zeroer_abandon() */
     struct damage_teller teller;
+    struct rewrap_reporter rewrap_reporter;
 
     /* Only on the first loop. */
     struct task news_task;
@@ -723,14 +726,30 @@ static void owned_agree_on_time(struct owned *v, uint64_t now)
         v->now.wall_ns = agreed_ms * (int64_t)NS_PER_MS;
 }
 
+static void owned_follow_keys(struct owned *v)
+{
+    struct owners *o = v->owners;
+
+    rewrap_follow_map(&v->rewrap, o->map, o->config.keys, v->volume);
+    if (!v->rewrap.keys.current.is_known)
+        return;
+    db_set_rewrap(v->db, &v->rewrap);
+    if (v->state == OWNED_SERVING)
+        rewrap_report(&v->rewrap, &o->rewrap_reporter, o->loop, o->config.meta, v->volume,
+                      client_handle_epoch(v->image));
+}
+
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))
 {
     v->now = owners_time(v->owners);
     const uint64_t now = v->now.steady_ns;
 
     v->level = v->owners->map->level;
-    if (v->kind == MAP_VOLUME_BUCKETS && v->db != NULL)
+    if (v->kind == MAP_VOLUME_BUCKETS && v->db != NULL) {
         owned_agree_on_time(v, now);
+        if (v->owners->map->master_keys_count > 0)
+            owned_follow_keys(v);
+    }
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->cache_bytes = cache_share_update(&v->cache, owners_cache_bytes(v->owners), now);
@@ -807,6 +826,7 @@ static void owned_free(struct owned *v)
     cluster_disk_thaw(&v->disk);
     if (v->db != NULL)
         db_close(v->db);
+    rewrap_free(&v->rewrap);
     list_remove(&v->link);
     free(v);
     allocator_request_trim();
@@ -871,6 +891,7 @@ static void owned_step_fencing(struct owned *v)
     cluster_disk_init(&v->disk, v->worker, v->owners->loop, client, v->image);
     v->state = OWNED_OPENING;
     v->serve_at_ns = 0;
+    rewrap_restart(&v->rewrap);
     owned_start_job(v, job_open);
 }
 

@@ -25,6 +25,7 @@
 
 enum { OWNERS_LOOPS_MAX = PLACES_LOOPS_MAX };
 
+struct keys;
 struct owners;
 
 enum {
@@ -38,9 +39,10 @@ struct owners_config {
     struct client *client;
     struct meta_access *meta;
     uint32_t node;
-    struct net *net;      /* of this loop; the first one's takes the requests */
-    uint64_t host_memory; /* bytes, for the setting volume.cache */
-    uint64_t cache_bytes; /* in tests: of each volume, whatever that says; or 0 */
+    const struct keys *keys; /* that open the S3 master keys; only this loop changes them */
+    struct net *net;         /* of this loop; the first one's takes the requests */
+    uint64_t host_memory;    /* bytes, for the setting volume.cache */
+    uint64_t cache_bytes;    /* in tests: of each volume, whatever that says; or 0 */
 
     /* Which loop this is, and how many there are beside the first. Those are opened before the
      * first, which is told of them. */

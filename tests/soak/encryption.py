@@ -22,6 +22,7 @@ class Encryption:
     def __init__(self, soak):
         self.soak, self.logs, self.plain = soak, soak.folder / "ssd", []
         self.soak.advice.intended.add("DISK_NOT_ENCRYPTED")  # one disk in five is the scan's control
+        self.soak.advice.intended.add("DISK_KEY_OLD")  # a disk may be away during a rotation
         self.kinds = itertools.repeat({})
 
     def set_up(self):

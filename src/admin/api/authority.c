@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "meta/level.h"
+#include "meta/s3.h"
 
 enum { OVERLAP_MAX_S = 366 * 86400 };
 
@@ -41,6 +42,24 @@ void authority_put(enum authority_step step, const char *print, uint64_t seconds
 
 /* ---- Handlers ---- */
 
+/* What a master key from before the last rotation may still open. */
+static json_t *describe_rewrap(const struct map *m)
+{
+    json_t *disks = json_array(), *volumes = json_array();
+    char name[24];
+
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+        snprintf(name, sizeof(name), "osd.%u", o->id);
+        if (o->has_old_key)
+            json_array_append_new(disks, json_pack("{s:s, s:b}", "name", name, "up", o->up));
+    }
+    for (uint32_t i = 0; i < m->volumes_count; i++) {
+        if (s3_volume_has_old_keys(m, &m->volumes[i]))
+            json_array_append_new(volumes, json_string(m->volumes[i].name));
+    }
+    return json_pack("{s:o, s:o}", "disks", disks, "volumes", volumes);
+}
+
 /* A node that is down, or was never started, keeps the cluster at its step: it would be shut out. */
 static void admin_authority(struct admin_op *op)
 {
@@ -61,10 +80,15 @@ static void admin_authority(struct admin_op *op)
     enum authority_step step = is_known ? s.step : AUTHORITY_SETTLED;
     if (!op->looks && !admin_shows_result(op))
         step = AUTHORITY_WANTED; /* this map is from before it began */
+    const bool is_stored =
+        a->config.recovery_key_is_stored != NULL && a->config.recovery_key_is_stored(a->config.arg);
     admin_answer(op, 200,
-                 json_pack("{s:s, s:o, s:o, s:b}", "state", states[step], "until",
+                 json_pack("{s:s, s:o, s:o, s:b, s:o?, s:b}", "state", states[step], "until",
                            admin_json_time(is_overlap ? s.seconds : 0), "waits_for", waits,
-                           "cancelled", is_known && step == s.step && authority_is_cancelled(&s)));
+                           "cancelled", is_known && step == s.step && authority_is_cancelled(&s),
+                           "old_keys",
+                           m != NULL && m->level >= META_LEVEL_NEW_KEYS ? describe_rewrap(m) : NULL,
+                           "recovery_key_is_backup_key", is_stored));
 }
 
 struct authority_change {

@@ -20,6 +20,23 @@ enum {
     S3_ASK_SIZE = BUCKET_REQUEST_MAX + BUCKET_REPLY_MAX,
 };
 
+static json_t *other_master_keys(const struct admin *a, const struct s3_master *current)
+{
+    char digits[2 * MASTER_KEY_SIZE + 1];
+    struct master_keyring ring = {NULL};
+    json_t *all = json_array();
+
+    master_keyring_update(&ring, a->map, a->config.keys, S3_MASTER_SETTING);
+    for (const struct master_keyring_link *k = master_keyring_first(&ring); k != NULL;
+         k = k->next) {
+        hex_encode(k->key.bytes, MASTER_KEY_SIZE, digits, sizeof(digits));
+        if (memcmp(k->key.bytes, current->key, MASTER_KEY_SIZE) != 0)
+            json_array_append_new(all, json_string(digits));
+    }
+    master_keyring_free(&ring);
+    return all;
+}
+
 static void admin_s3_master_key(struct admin_op *op)
 {
     struct s3_master master;
@@ -36,7 +53,8 @@ static void admin_s3_master_key(struct admin_op *op)
     }
     hex_encode(master.key, sizeof(master.key), digits, sizeof(digits));
     admin_answer(op, 200,
-                 json_pack("{s:s, s:b}", "key", digits, "on_all_nodes", master.is_everywhere));
+                 json_pack("{s:s, s:b, s:o}", "key", digits, "on_all_nodes", master.is_everywhere,
+                           "other_keys", other_master_keys(op->admin, &master)));
 }
 
 /* ---- Buckets: asked of their owner, once the map is up to date ---- */

@@ -250,6 +250,12 @@ const struct health_code health_codes[] = {
      "has the error.",
      "Do not restart the node. Restore the key, or provide a new one and run `skerry osd rewrap "
      "OSD KEY` on that node, which does not need the old key."},
+    {"DISK_KEY_OLD", STATUS_WARN,
+     "An encrypted disk still has the cluster's key from before `skerry ca rotate`, so a copy of a "
+     "node directory from that time opens it.",
+     "The disk has been down since the rotation.",
+     "Bring the disk back, and its node rewraps it. If it will not return, remove its OSD, and "
+     "erase or destroy the disk."},
     {"DISK_NOT_ENCRYPTED", STATUS_WARN,
      "The setting `disk.encrypt` is on, but some disks hold unencrypted data.",
      "They were added before the setting was turned on, or with `--no-encrypt`.",

@@ -33,6 +33,12 @@ static bool has_lost_key(const struct status_input *in, const struct map_osd *o)
     return o->up && o->disk.key_fails;
 }
 
+static bool is_away_with_old_key(const struct status_input *in, const struct map_osd *o)
+{
+    (void)in;
+    return !o->up && o->has_old_key;
+}
+
 static bool is_plain(const struct status_input *in, const struct map_osd *o)
 {
     (void)in;
@@ -104,6 +110,20 @@ static void check_lost_keys(const struct status_input *in, struct status_report 
                disks.node, disks.first->id, status_likewise(c));
 }
 
+static void check_old_keys(const struct status_input *in, struct status_report *r)
+{
+    const struct disk_list disks = list_disks(in, is_away_with_old_key);
+
+    if (disks.count == 0)
+        return;
+    struct status_check *c = status_add(r, "DISK_KEY_OLD", STATUS_WARN);
+    c->count = disks.count;
+    status_say(c->message, "a node directory from before ca rotate still opens: %s", disks.text);
+    status_say(c->action,
+               "bring osd.%u back, and it is rewrapped; or remove it, and erase the disk%s",
+               disks.first->id, status_likewise(c));
+}
+
 static void check_plain(const struct status_input *in, struct status_report *r)
 {
     if (map_config(in->map, SETTING_DISK_ENCRYPT) == 0)
@@ -123,5 +143,6 @@ void status_check_disk_keys(const struct status_input *in, struct status_report 
 {
     check_locked(in, r);
     check_lost_keys(in, r);
+    check_old_keys(in, r);
     check_plain(in, r);
 }

@@ -23,6 +23,7 @@
     X(copy)              \
     X(schedule)          \
     X(ca_rotation)       \
+    X(rewrap)            \
     X(deletion)          \
     X(scrub)             \
     X(lifecycle)         \

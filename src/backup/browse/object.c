@@ -1,14 +1,10 @@
 #include "backup/browse/object.h"
 
-#include <gnutls/crypto.h>
-#include <gnutls/gnutls.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "admin/body.h"
+#include "backup/cluster/master_keys.h"
 #include "base/check.h"
-#include "meta/s3.h"
-#include "net/seal.h"
 
 /* ---- Listing ---- */
 
@@ -168,25 +164,14 @@ int object_read_segment(const struct place *place, const struct bucket_segment *
 
 /* ---- Encryption ---- */
 
-/* The point has the master key's phrase, sealed with the repository's key (cluster/describe.c). The
- * master key is the phrase's SHA-256 (meta/master_key.c). */
 int object_unlock(const struct place *place, const struct backup_key *repository_key,
                   struct s3_cipher *cipher, struct problem *p)
 {
-    const char *sealed = body_text(place->point->config, "s3_master_key");
-    char phrase[META_S3_SECRET_MAX];
-    uint8_t master[S3_CIPHER_KEY];
-    struct keys keys;
+    struct master_keyring ring = {NULL};
 
-    keys_init(&keys, repository_key->bytes);
-    const bool is_unlocked =
-        sealed != NULL && seal_is_text(sealed) &&
-        seal_open(&keys, S3_MASTER_SETTING, sealed, phrase, sizeof(phrase)) &&
-        gnutls_hash_fast(GNUTLS_DIG_SHA256, phrase, strlen(phrase), master) == 0 &&
-        s3_cipher_unwrap(cipher, master);
-    gnutls_memset(&keys, 0, sizeof(keys));
-    gnutls_memset(phrase, 0, sizeof(phrase));
-    gnutls_memset(master, 0, sizeof(master));
+    master_keys_of_point(place->point->config, repository_key, &ring);
+    const bool is_unlocked = s3_cipher_unwrap_any(cipher, &ring);
+    master_keyring_free(&ring);
     return is_unlocked
                ? 0
                : backup_fail(p, BACKUP_DAMAGED,

@@ -10,6 +10,7 @@
 
 #include "admin/api/user.h"
 #include "admin/json.h"
+#include "backup/cluster/master_keys.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/s3_users.h"
 #include "client/access.h"
@@ -304,5 +305,8 @@ int describe_cluster(struct worker *w, json_t **out, struct problem *p)
                   "s3_retained_until_ms", (json_int_t)retained_ms, "origins", origins_describe(m));
     if (m->level >= META_LEVEL_RIGHTS)
         json_object_set_new(*out, "s3_users", s3_users_describe(m));
-    return 0;
+    if (master_keys_describe(w, *out, p) == 0)
+        return 0;
+    json_decref(*out);
+    return -1;
 }

@@ -14,6 +14,7 @@
 
 #include "admin/api/backup.h"
 #include "admin/api/user.h"
+#include "backup/cluster/master_keys.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/rights.h"
@@ -104,14 +105,13 @@ static int publish(const struct rights *r, const struct plan_item *items, uint32
     struct worker *w = r->w;
     const struct plan *plan = r->plan;
     const struct map_image *copy = map_backup_copy(worker_map(w), w->job.id, items->key);
-    const char *master = body_text(plan->config, "s3_master_key");
     const bool is_buckets = items->volume_kind == MAP_VOLUME_BUCKETS;
     struct meta_backup_part parts[MAP_BUCKET_VOLUMES_MAX];
     struct meta_property properties[META_PROPERTIES_MAX];
     char master_key[SEAL_LONG_TEXT] = "";
 
     if ((items->volume_kind == 0 && install_rules(r, items, copy->id, p) < 0) ||
-        (is_buckets && master != NULL && reseal(w, S3_MASTER_SETTING, master, master_key, p) < 0))
+        (is_buckets && master_keys_install(w, plan->config, master_key, p) < 0))
         return -1;
     for (uint32_t i = 0; i < count; i++) {
         const json_t *info = items[i].volume_kind != 0 ? items[i].info : NULL;

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/cluster/master_keys.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/rights.h"
@@ -23,7 +24,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/level.h"
-#include "meta/s3.h"
 #include "net/seal.h"
 
 enum { MANIFEST_MAX = 256 << 20, ATTEMPTS_AT_A_POINT = 3 };
@@ -142,18 +142,12 @@ static int take_back(struct worker *w, const struct plan_item *copy, bool is_pla
 
 /* ---- Failback ---- */
 
-/* Their snapshots stay, and could not be read with another master key. */
+/* Their snapshots stay, and could not be read with unrelated master keys. */
 static bool are_same_buckets(const struct worker *w, const struct plan *theirs,
                              const struct plan *own)
 {
-    const char *sealed = body_text(own->config, "s3_master_key");
-    char a[META_S3_SECRET_MAX], b[META_S3_SECRET_MAX];
-
-    return sealed == NULL ||
-           (described_secret(w, S3_MASTER_SETTING, sealed, a, sizeof(a)) &&
-            described_secret(w, S3_MASTER_SETTING, body_text(theirs->config, "s3_master_key"), b,
-                             sizeof(b)) &&
-            strcmp(a, b) == 0);
+    return body_text(own->config, "s3_master_key") == NULL ||
+           master_keys_are_related(w, own->config, theirs->config);
 }
 
 /* Lists the cluster's own images and volumes that the other site's plan lacks. */

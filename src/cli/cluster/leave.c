@@ -582,7 +582,7 @@ static void say_removed(const json_t *osds, size_t count, struct problem *p)
     }
 }
 
-static void print_node_removed(const char *name, const json_t *reply)
+static void print_node_removed(const char *name, const json_t *reply, bool erases)
 {
     printf("Removed %s from the cluster. %s\n", name,
            cli_number_of(reply, NULL, "pgs_lost") > 0
@@ -594,10 +594,13 @@ static void print_node_removed(const char *name, const json_t *reply)
            json_is_true(json_object_get(reply, "keys_enforced"))
                ? "Its key and its join tokens are revoked."
                : "The shared secret in it still admits any host, until skerry host enforce.");
-    printf(
-        "It still knows the CA's key, the S3 keys and master key, NVMe secrets, disk keys, and "
-        "the keys and credentials of backups. If it may be in other hands, run skerry ca rotate, "
-        "and replace the S3 keys, NVMe secrets and backup credentials.\n");
+    printf("%s the CA's key, the S3 keys and master key, NVMe secrets, disk keys, and the keys and "
+           "credentials of backups. If it may be in other hands, run skerry ca rotate, and replace "
+           "the S3 keys, NVMe secrets and backup credentials.\n",
+           erases
+               ? "It erases its secrets now, or at its next start. A copy of its directory still "
+                 "knows"
+               : "It still knows");
 }
 
 static int remove_with_disks(struct cli *c, const json_t *report, struct problem *p)
@@ -610,6 +613,9 @@ static int remove_with_disks(struct cli *c, const json_t *report, struct problem
     if (osds_of(c, c->args[0], &osds, p) < 0)
         return -1;
     announce_damage(c);
+    struct problem ignored;
+    const bool erases = !lost && cli_node_is(c, c->args[0], "leaving", true) &&
+                        api_needs_level(&c->target, META_LEVEL_NEW_KEYS, &ignored) == 0;
     while (removed < json_array_size(osds) &&
            remove_osd(c, json_string_value(json_array_get(osds, removed)), lost, &reply, p) == 0) {
         pgs_lost += cli_number_of(reply, NULL, "pgs_lost");
@@ -630,7 +636,7 @@ static int remove_with_disks(struct cli *c, const json_t *report, struct problem
     json_object_set_new(reply, "pgs_lost", json_integer(pgs_lost));
     cli_add_dependents(reply, report);
     if (!cli_print_json(c, reply)) {
-        print_node_removed(c->args[0], reply);
+        print_node_removed(c->args[0], reply, erases);
         cli_print_dependents("These depended on it, and are cut off:", report);
     }
     cli_warn_of_unconfirmed_nodes(reply);

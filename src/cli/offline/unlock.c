@@ -4,7 +4,9 @@
 #include "cli/offline/offline.h"
 #include "host/kek_source.h"
 #include "node/config/conf.h"
+#include "rescue/copy.h"
 #include "rescue/escrow.h"
+#include "rescue/scan.h"
 
 static bool is_encrypted_disk(struct loop *loop, const char *path, struct store_format *out)
 {
@@ -17,20 +19,74 @@ static bool is_encrypted_disk(struct loop *loop, const char *path, struct store_
     return result == 0 && key_slots_are_used(&out->slots);
 }
 
-/* Any of the command's disks will do: this one may have been absent when the recovery key was set. */
-static int master_from_escrow(const struct cli *c, struct loop *loop, const uint8_t cluster[16],
-                              struct master_key *out, struct problem *p)
+static void ignore_finding(void *arg, const struct inspect_finding *f)
 {
+    (void)arg, (void)f;
+}
+
+/* Adds the master keys in a disk's copy of the cluster's state, if it can be read. */
+static void masters_from_copy(struct loop *loop, const char *path, const struct disk_key *disk_key,
+                              const struct rescue_key *key, struct master_keyring *ring)
+{
+    const struct inspect_config config = {
+        .loop = loop, .path = path, .key = disk_key, .skips_tree = true, .found = ignore_finding};
+    char error[INSPECT_ERROR_MAX];
+    struct rescue_scan scan = {0};
+    struct inspect_report report;
+    struct copy_secrets secrets;
+    const struct map *map;
+    struct inspect *in;
+
+    if (inspect_open(&config, &in, error) < 0)
+        return;
+    if (inspect_check(in, &report, error) == 0 && report.has_state)
+        rescue_scan_add_disk(&scan, in, &report, path);
+    if (scan.count > 0 && rescue_copy_open(key, box_slice(scan.disks[0].head),
+                                           box_slice(scan.disks[0].base), &secrets, &map) == 0) {
+        master_keyring_update(ring, map, &secrets.keys, DISK_MASTER_SETTING);
+        map_free(map);
+    }
+    explicit_bzero(&secrets, sizeof(secrets));
+    rescue_scan_free(&scan);
+    inspect_close(in);
+}
+
+/* Another disk has the same master key in its escrow, or a later one. Then its copy of the state has both. */
+static void master_from_other_disk(struct loop *loop, const char *path,
+                                   const struct rescue_key *key, const struct store_format *disk,
+                                   struct master_key *out)
+{
+    struct master_keyring ring = {NULL};
+    struct kek_source source = {.others = &ring};
     struct store_format other;
+    struct disk_key disk_key;
+    struct problem ignored;
+
+    if (!is_encrypted_disk(loop, path, &other) ||
+        memcmp(other.cluster, disk->cluster, sizeof(other.cluster)) != 0 ||
+        !kek_is_master(other.slots.kek_name) || !escrow_open(&other.slots, key, &source.master))
+        return;
+    if (!kek_master_opens(&source.master, &disk->slots) &&
+        kek_source_unlock(&source, path, &other.slots, &disk_key, &ignored) == 0)
+        masters_from_copy(loop, path, &disk_key, key, &ring);
+    *out = *kek_source_master_of(&source, &disk->slots);
+    master_keyring_free(&ring);
+    explicit_bzero(&source, sizeof(source));
+    explicit_bzero(&disk_key, sizeof(disk_key));
+}
+
+/* Any of the command's disks will do: this one may have been absent when the recovery key was set. */
+static int master_from_escrow(const struct cli *c, struct loop *loop,
+                              const struct store_format *disk, struct master_key *out,
+                              struct problem *p)
+{
     struct rescue_key key;
 
     if (cli_read_recovery_key(cli_value(c, "--key"), &key, p) < 0)
         return -1;
-    for (int i = 0; i < c->args_count && !out->is_known; i++) {
-        if (is_encrypted_disk(loop, c->args[i], &other) &&
-            memcmp(other.cluster, cluster, sizeof(other.cluster)) == 0)
-            escrow_open(&other.slots, &key, out);
-    }
+    escrow_open(&disk->slots, &key, out);
+    for (int i = 0; i < c->args_count && !kek_master_opens(out, &disk->slots); i++)
+        master_from_other_disk(loop, c->args[i], &key, disk, out);
     explicit_bzero(&key, sizeof(key));
     if (out->is_known)
         return 0;
@@ -41,7 +97,7 @@ static int master_from_escrow(const struct cli *c, struct loop *loop, const uint
 }
 
 static int master_from_state(const char *dir, const char *path, const uint8_t cluster[16],
-                             struct master_key *out, struct problem *p)
+                             struct master_key *out, struct master_keyring *ring, struct problem *p)
 {
     struct problem cause = {.message = "the node directory belongs to another cluster"};
     const struct map *map;
@@ -58,6 +114,7 @@ static int master_from_state(const char *dir, const char *path, const uint8_t cl
         return -1;
     }
     master_key_get(map, &keys, DISK_MASTER_SETTING, out);
+    master_keyring_update(ring, map, &keys, DISK_MASTER_SETTING);
     map_free(map);
     return 0;
 }
@@ -69,7 +126,9 @@ int offline_unlock(const struct cli *c, struct loop *loop, const char *path, str
     const struct node_options options = {.target = {.dir = c->target.dir}};
     struct store_format disk;
     struct node_conf conf;
-    struct kek_source source = {.dir = dir != NULL ? dir : conf.key_dir,
+    struct master_keyring ring = {NULL};
+    struct kek_source source = {.others = &ring,
+                                .dir = dir != NULL ? dir : conf.key_dir,
                                 .command = command != NULL ? command : conf.key_command};
 
     memset(out, 0, sizeof(*out));
@@ -77,14 +136,15 @@ int offline_unlock(const struct cli *c, struct loop *loop, const char *path, str
         return 0;
     const bool needs_master = kek_is_master(disk.slots.kek_name);
     int result = needs_master && cli_value(c, "--key") != NULL
-                     ? master_from_escrow(c, loop, disk.cluster, &source.master, p)
+                     ? master_from_escrow(c, loop, &disk, &source.master, p)
                      : node_conf_read(&options, &conf, p);
     if (result == 0 && needs_master && !source.master.is_known)
-        result = master_from_state(conf.dir, path, disk.cluster, &source.master, p);
+        result = master_from_state(conf.dir, path, disk.cluster, &source.master, &ring, p);
     if (result == 0)
         result = kek_source_unlock(&source, path, &disk.slots, out, p);
     if (result < 0 && p->kind == PROBLEM_FAILED)
         p->kind = PROBLEM_USAGE; /* exit code 1 would say that the disk is damaged */
+    master_keyring_free(&ring);
     explicit_bzero(&source, sizeof(source));
     return result;
 }

@@ -123,6 +123,7 @@ struct s3_volumes_backend {
     uint64_t revision;
     struct s3_volumes all, for_new;
     struct s3_master master;
+    struct master_keyring keyring;
     int64_t guarded_ms;
     struct meta_access *meta;
     struct list unguarded; /* s3_meta.link: they wait for `guard` */
@@ -135,6 +136,7 @@ void s3_volumes_backend_init(struct s3_volumes_backend *b, struct loop *loop, st
                              const struct keys *keys);
 /* On its loop: they have changed. */
 void s3_volumes_backend_set_keys(struct s3_volumes_backend *b, const struct keys *keys);
+void s3_volumes_backend_deinit(struct s3_volumes_backend *b); /* after s3_server_close() */
 
 struct s3_server;
 

@@ -278,6 +278,18 @@ static bool is_any_up(const struct map_osd *osds, uint32_t count)
     return false;
 }
 
+/* `store export` may need the directory of a node that has lost a disk (node/security/removal.h). */
+static void note_lost_disk(struct meta_state *s, uint32_t node)
+{
+    struct state_node n;
+
+    if (s->cluster.feature_level < META_LEVEL_NEW_KEYS || !state_node_get(s, node, &n) ||
+        !n.map.leaving)
+        return;
+    n.map.has_lost_disk = true;
+    state_node_put(s, &n);
+}
+
 void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     uint32_t pgs_count, osds_count;
@@ -295,6 +307,8 @@ void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct
         } else {
             forget_all(s, o.id, pgs, pgs_count, osds, osds_count, r);
             state_osd_delete(s, o.id);
+            if (c->lost)
+                note_lost_disk(s, o.node);
         }
     }
     free(osds);
@@ -313,6 +327,7 @@ void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct
     if (n.map.leaving == c->leaving)
         return;
     n.map.leaving = c->leaving;
+    n.map.has_lost_disk = false;
     state_node_put(s, &n);
 }
 

@@ -226,6 +226,24 @@ static void run_seal_disks(struct meta *m, const struct map *map, uint64_t now)
     duty_start(&m->seal, now);
 }
 
+/* The same for the table of master keys. Its newest may have a secret that this node does not show yet. */
+static void run_seal_master_keys(struct meta *m, const struct map *map, uint64_t now)
+{
+    char sealed[SEAL_TEXT];
+
+    if (m->keys.step == KEYS_SPREAD || duty_is_busy(m, &m->seal, now))
+        return;
+    for (uint32_t i = 0; i < map->master_keys_count; i++) {
+        const struct map_master_key *k = &map->master_keys[i];
+        if (!master_key_reseal(m->config.loop, &m->keys, k->name, k->sealed, sealed))
+            continue;
+        m->seal.call.command = (struct meta_command){
+            .kind = META_MASTER_KEY_PUT, .master_key_put = {k->id, k->name, sealed, k->sealed, ""}};
+        duty_start(&m->seal, now);
+        return;
+    }
+}
+
 /* False: it has the current seal, or cannot be opened. */
 static bool reseal(struct meta *m, const struct seal_id *current, const char *name, const char *was,
                    char sealed[SEAL_LONG_TEXT])
@@ -478,6 +496,7 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
     run_hash(m, now);
     run_seal(m, map, now);
     run_seal_disks(m, map, now);
+    run_seal_master_keys(m, map, now);
     run_seal_attachments(m, map, now);
     run_seal_backups(m, map, now);
     run_trash(m, map, now);

@@ -77,6 +77,8 @@ static const struct table {
                                  offsetof(struct meta_row, backup_trial), true},
     [META_TABLE_BACKUP_ORIGIN] = {sizeof(struct map_backup_origin),
                                   offsetof(struct meta_row, backup_origin), true},
+    [META_TABLE_MASTER_KEY] = {sizeof(struct map_master_key), offsetof(struct meta_row, master_key),
+                               true},
 };
 
 static_assert(offsetof(struct map_node, id) == 0, "items begin with their key");
@@ -99,6 +101,7 @@ static_assert(offsetof(struct map_backup_job, id) == 0, "items begin with their 
 static_assert(offsetof(struct map_backup_point, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_trial, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_origin, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_master_key, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_host_key, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_setting, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_event, id) == 0, "items begin with their key");
@@ -664,6 +667,8 @@ static void map_point(struct map_full *f)
     m->backup_origins_count = f->blocks[META_TABLE_BACKUP_ORIGIN]->count;
     m->hosts = (void *)f->blocks[META_TABLE_HOST]->items;
     m->hosts_count = f->blocks[META_TABLE_HOST]->count;
+    m->master_keys = (void *)f->blocks[META_TABLE_MASTER_KEY]->items;
+    m->master_keys_count = f->blocks[META_TABLE_MASTER_KEY]->count;
     m->images_by_name = (const void *)f->blocks[BLOCK_NAMES]->items;
 }
 

@@ -42,6 +42,7 @@ struct map_node {
     bool leaving;          /* is drained: gets no data and no volumes, and votes only if needed */
     uint8_t stop_phase;    /* enum stop_phase (meta/stop.h), of this incarnation */
     struct loop_addr nvme; /* its NVMe/TCP portal; port 0: it has none */
+    bool has_lost_disk;    /* since its drain began, one of its OSDs was removed as lost */
 };
 
 enum { MAP_DISK_PATH_MAX = 192, MAP_DISK_LABEL_MAX = 48, MAP_DISK_KEY_MAX = 64 };
@@ -82,6 +83,7 @@ struct map_osd {
     char class[META_CLASS_MAX]; /* hdd, ssd, nvme or another word; empty: nobody knows */
     char tags[META_NAME_MAX];   /* words, ascending, with commas between them */
     struct map_disk disk;
+    bool has_old_key; /* a master key that was replaced may still open it (meta/master_key.h) */
 };
 
 enum { MAP_OSD_OUT = 1000 };
@@ -410,6 +412,7 @@ struct map_volume {
     uint64_t bytes_max, files_max; /* 0: no limit */
     uint32_t first_id; /* of restored buckets: the number by which their shards know it; 0: `id` */
     uint64_t moved_ms; /* since 1970: when an operator chose this owner; 0: the leader did */
+    uint32_t rewrapped_epoch; /* in which all its objects had the current master key; 0: in none */
 };
 
 /* Addresses that begin with the first `bits` of `ip`; the others are 0. IPv4 as ::ffff:a.b.c.d, so
@@ -508,6 +511,16 @@ struct map_session {
     bool is_dirty;       /* the client may have write-back data */
 };
 
+/* A former, current or coming master key (meta/master_key.h). Rows are never deleted. */
+struct map_master_key {
+    uint64_t id;                /* master_key_id() */
+    char name[META_NAME_MAX];   /* of the setting that holds the current key of this kind */
+    char sealed[META_NAME_MAX]; /* as that setting would hold it */
+    char rotation
+        [META_NAME_MAX]; /* the fingerprint of the CA secret whose rotation made it; or empty */
+    bool is_next;        /* nothing has been wrapped with it yet */
+};
+
 /* A machine that may connect. Its ID tells a node from a client host (net/host_id.h). */
 struct map_host_key {
     uint32_t id;
@@ -530,6 +543,7 @@ struct map {
     uint32_t layers_count, snapshots_count, trash_count, notes_count, attachments_count;
     uint32_t sessions_count, backup_targets_count, backup_jobs_count, backup_points_count;
     uint32_t backup_trials_count, backup_origins_count, hosts_count;
+    uint32_t master_keys_count;
     uint32_t writers_count;
     struct map_node *nodes;
     struct map_osd *osds;
@@ -556,6 +570,7 @@ struct map {
     struct map_backup_origin *backup_origins;
     struct map_backup_trial *backup_trials; /* map_backup_trial.h */
     struct map_host_key *hosts;             /* nodes come first */
+    struct map_master_key *master_keys;
     uint64_t client_last; /* highest client id ever given: an id <= this and not in clients[] is
                              gone (fenced) */
     uint64_t image_last;  /* the same for images and layers: gone means deleted */

@@ -39,7 +39,8 @@ enum meta_table {
     META_TABLE_BACKUP_ORIGIN,
     META_TABLE_WRITER,
     META_TABLE_S3_USER,
-    META_TABLE_LAST = META_TABLE_S3_USER
+    META_TABLE_MASTER_KEY,
+    META_TABLE_LAST = META_TABLE_MASTER_KEY
 };
 
 struct meta_row_cluster {
@@ -81,6 +82,7 @@ struct meta_row {
         struct map_host_key host;
         struct map_backup_trial backup_trial;
         struct map_backup_origin backup_origin;
+        struct map_master_key master_key;
     };
 };
 

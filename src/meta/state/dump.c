@@ -151,10 +151,11 @@ static json_t *volume_table(const struct map *m)
     for (uint32_t i = 0; i < m->volumes_count; i++) {
         const struct map_volume *v = &m->volumes[i];
         json_array_append_new(
-            array, json_pack("{s:I, s:s, s:i, s:o, s:I, s:I, s:I}", "id", (json_int_t)v->id, "name",
-                             v->name, "kind", (int)v->kind, "image", id_text(v->image), "owner",
-                             (json_int_t)v->owner, "bytes_max", (json_int_t)v->bytes_max,
-                             "files_max", (json_int_t)v->files_max));
+            array,
+            json_pack("{s:I, s:s, s:i, s:o, s:I, s:I, s:I, s:I}", "id", (json_int_t)v->id, "name",
+                      v->name, "kind", (int)v->kind, "image", id_text(v->image), "owner",
+                      (json_int_t)v->owner, "bytes_max", (json_int_t)v->bytes_max, "files_max",
+                      (json_int_t)v->files_max, "rewrapped_epoch", (json_int_t)v->rewrapped_epoch));
     }
     return array;
 }
@@ -334,6 +335,9 @@ char *meta_dump_json(struct meta *m)
     json_object_set_new(all, "backup_origin",
                         PLAIN_TABLE(BACKUP_ORIGIN, map->backup_origins, map->backup_origins_count));
     json_object_set_new(all, "host", PLAIN_TABLE(HOST, map->hosts, map->hosts_count));
+    json_object_set_new(
+        all, "master_key",
+        hide_sealed(PLAIN_TABLE(MASTER_KEY, map->master_keys, map->master_keys_count), "sealed"));
     check(all != NULL);
     char *text = json_dumps(all, JSON_INDENT(2));
     json_decref(all);

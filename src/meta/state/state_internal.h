@@ -258,6 +258,10 @@ uint64_t *state_backup_ids(struct meta_state *s, enum meta_table table, uint32_t
 void state_backup_put(struct meta_state *s, enum meta_table table, const void *row);
 void state_backup_delete(struct meta_state *s, enum meta_table table, uint64_t id);
 
+bool state_master_key_get(struct meta_state *s, uint64_t id, struct map_master_key *out);
+uint64_t *state_master_keys(struct meta_state *s, uint32_t *count);
+void state_master_key_put(struct meta_state *s, const struct map_master_key *k);
+
 bool state_host_get(struct meta_state *s, uint32_t id, struct map_host_key *out);
 bool state_host_by_key(struct meta_state *s, const uint8_t *key, struct map_host_key *out);
 bool state_host_by_name(struct meta_state *s, const char *name, struct map_host_key *out);

@@ -879,6 +879,23 @@ void state_backup_delete(struct meta_state *s, enum meta_table table, uint64_t i
     row_delete(s, table, id);
 }
 
+/* ---- master_key ---- */
+
+bool state_master_key_get(struct meta_state *s, uint64_t id, struct map_master_key *out)
+{
+    return GET(s, MASTER_KEY, id, out);
+}
+
+uint64_t *state_master_keys(struct meta_state *s, uint32_t *count)
+{
+    return db_ids(db_table_query(s, Q_ALL, META_TABLE_MASTER_KEY), count);
+}
+
+void state_master_key_put(struct meta_state *s, const struct map_master_key *k)
+{
+    row_put(s, META_TABLE_MASTER_KEY, k);
+}
+
 /* ---- host ---- */
 
 bool state_host_get(struct meta_state *s, uint32_t id, struct map_host_key *out)

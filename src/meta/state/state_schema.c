@@ -75,6 +75,7 @@ static const struct definition {
     {NULL, META_TABLE_WRITER},
     {"CREATE INDEX writer_name ON writer(name)", META_TABLE_WRITER},
     {NULL, META_TABLE_S3_USER},
+    {NULL, META_TABLE_MASTER_KEY},
 };
 
 static const char *sql_type(const struct column *c)

@@ -37,6 +37,7 @@
 #define TRIAL(m)   MEMBER(struct map_backup_trial, m)
 #define ORIGIN(m)  MEMBER(struct map_backup_origin, m)
 #define HOST(m)    MEMBER(struct map_host_key, m)
+#define MASTER(m)  MEMBER(struct map_master_key, m)
 
 static const struct column node_columns[] = {
     ID(struct map_node),
@@ -51,6 +52,7 @@ static const struct column node_columns[] = {
     {"nvme_ip", COLUMN_BYTES, NODE(map.nvme.ip), .level = META_LEVEL_ATTACH},
     {"nvme_port", COLUMN_INTEGER, NODE(map.nvme.port), .level = META_LEVEL_ATTACH},
     {"stop_phase", COLUMN_INTEGER, NODE(map.stop_phase), .level = META_LEVEL_SHUTDOWN},
+    {"has_lost_disk", COLUMN_BOOL, NODE(map.has_lost_disk), .level = META_LEVEL_NEW_KEYS},
 };
 
 static const struct column osd_columns[] = {
@@ -78,6 +80,7 @@ static const struct column osd_columns[] = {
     {"is_locked", COLUMN_BOOL, OSD(disk.is_locked), .level = META_LEVEL_DISKS},
     {"withheld", COLUMN_INTEGER, OSD(withheld), .max = WITHHOLD_STEPS_MAX,
      .level = META_LEVEL_PLACEMENT},
+    {"has_old_key", COLUMN_BOOL, OSD(has_old_key), .level = META_LEVEL_NEW_KEYS},
 };
 
 static const struct column pool_columns[] = {
@@ -179,6 +182,7 @@ static const struct column volume_columns[] = {
     {"files_max", COLUMN_INTEGER, VOLUME(files_max), .level = META_LEVEL_TENANTS},
     {"first_id", COLUMN_INTEGER, VOLUME(first_id), .level = META_LEVEL_BACKUP},
     {"moved_ms", COLUMN_INTEGER, VOLUME(moved_ms), .level = META_LEVEL_BALANCE},
+    {"rewrapped_epoch", COLUMN_INTEGER, VOLUME(rewrapped_epoch), .level = META_LEVEL_NEW_KEYS},
 };
 
 static const struct column export_columns[] = {
@@ -430,6 +434,14 @@ static const struct column backup_origin_columns[] = {
     {"pending_job", COLUMN_INTEGER, ORIGIN(pending_job), .level = META_LEVEL_REVIVAL},
 };
 
+static const struct column master_key_columns[] = {
+    ID(struct map_master_key),
+    {"name", COLUMN_TEXT, MASTER(name)},
+    {"sealed", COLUMN_TEXT, MASTER(sealed)},
+    {"rotation", COLUMN_TEXT, MASTER(rotation)},
+    {"is_next", COLUMN_BOOL, MASTER(is_next)},
+};
+
 static const struct column host_columns[] = {
     ID(struct map_host_key),
     {"name", COLUMN_TEXT, HOST(name)},
@@ -478,6 +490,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_BACKUP_ORIGIN] = LATER_TABLE(backup_origin, META_LEVEL_FAILOVER),
     [META_TABLE_WRITER] = LATER_TABLE(writer, META_LEVEL_LOCKOUT),
     [META_TABLE_S3_USER] = LATER_TABLE(s3_user, META_LEVEL_RIGHTS),
+    [META_TABLE_MASTER_KEY] = LATER_TABLE(master_key, META_LEVEL_NEW_KEYS),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,

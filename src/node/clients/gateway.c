@@ -480,8 +480,10 @@ void node_gateway_free(struct node *n)
             nvme_server_close(n->gateways[i].nvme);
     }
     nbd_tls_close(n->nbd_tls);
-    for (uint32_t i = 0; i < n->gateways_count; i++)
+    for (uint32_t i = 0; i < n->gateways_count; i++) {
         gateway_free(&n->gateways[i]);
+        s3_volumes_backend_deinit(&n->gateways[i].s3_backend);
+    }
     node_fences_free(n);
     node_snapshots_free(n);
     node_usages_free(n);

@@ -76,7 +76,9 @@ static int volumes_open_on_loop(void *arg)
     int result = client_net_open(&v->client, &net, meta_access(n->meta), n->identity.node);
     if (result < 0)
         return result;
+    v->keys = n->rotation.keys; /* main changes those, and waits for this call */
     struct owners_config owners = {.loop = v->thread.loop,
+                                   .keys = &v->keys,
                                    .client = v->client.client,
                                    .meta = meta_access(n->meta),
                                    .node = n->identity.node,

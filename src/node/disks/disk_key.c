@@ -4,12 +4,14 @@
 #include <gnutls/crypto.h>
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "base/pool.h"
+#include "base/text.h"
 #include "io/wait.h"
 #include "node/internal.h"
 #include "rescue/escrow.h"
 
-enum { REWRAP_WAIT_MS = 10000, REWRAP_POLL_MS = 10 };
+enum { REWRAP_WAIT_MS = 10000, REWRAP_POLL_MS = 10, RENEW_RETRY_S = 5 };
 
 /* What it takes to wrap a disk's key. */
 struct wrapper {
@@ -19,16 +21,21 @@ struct wrapper {
     bool has_level, may_roll_back, encrypts_by_default, has_recovery_key;
     uint8_t recovery_key[RECOVERY_KEY_SIZE];
     char new_master[SEAL_TEXT]; /* to propose, if the cluster has none */
+    char sealed[SEAL_TEXT];     /* source.master, as it is stored */
 };
 
 static struct kek_source kek_source_of(const struct node *n)
 {
-    return (struct kek_source){.dir = n->conf.key_dir, .command = n->conf.key_command};
+    return (struct kek_source){
+        .dir = n->conf.key_dir, .command = n->conf.key_command, .others = &n->disk_keys.keyring};
 }
 
 void node_disk_master(struct node *n, struct master_key *out)
 {
-    master_key_get(meta_map(n->meta), &n->rotation.keys, DISK_MASTER_SETTING, out);
+    const struct map *m = meta_map(n->meta);
+
+    master_key_get(m, &n->rotation.keys, DISK_MASTER_SETTING, out);
+    master_keyring_update(&n->disk_keys.keyring, m, &n->rotation.keys, DISK_MASTER_SETTING);
 }
 
 /* ---- Wrapping ---- */
@@ -44,7 +51,9 @@ static int wrapper_init_on_control(void *arg)
     w->may_roll_back = m->level < META_LEVEL_DISKS;
     w->encrypts_by_default = map_config(m, SETTING_DISK_ENCRYPT) != 0;
     w->has_recovery_key = recovery_key_get(m, w->recovery_key);
-    if (!w->source.master.is_known)
+    if (w->source.master.is_known)
+        str_copy(w->sealed, sizeof(w->sealed), map_setting(m, DISK_MASTER_SETTING)->value);
+    else
         master_key_create(n->control.loop, &n->rotation.keys, DISK_MASTER_SETTING, w->new_master);
     return 0;
 }
@@ -159,7 +168,7 @@ int node_disk_key_create(struct node *n, const struct admin_disk *d, struct disk
                               ? w.encrypts_by_default || name[0] != '\0'
                               : d->encrypt == ADMIN_ENCRYPT_YES;
     int result = encrypts ? wrapper_choose(&w, name[0] != '\0' ? name : DISK_MASTER_NAME, p) : 0;
-    if (encrypts && result == 0)
+    if (encrypts && result == 0 && !kek_is_master(w.kek.name))
         result = refuse_overwritten_kek(n, &w.kek, p);
     if (encrypts && result == 0) {
         check(gnutls_rnd(GNUTLS_RND_KEY, key->bytes, sizeof(key->bytes)) == 0);
@@ -208,6 +217,7 @@ int node_osd_unlock(struct node_osd *o, const struct key_slots *slots, struct pr
     source.master = o->keys.master;
     const int result = kek_source_unlock(&source, "it", slots, &o->keys.key, p);
     o->keys.slots = *slots;
+    o->keys.master = *kek_source_master_of(&source, slots);
     node_disk_note(o, result == 0);
     explicit_bzero(&source, sizeof(source));
     return result;
@@ -230,20 +240,28 @@ int node_osd_escrow(struct node_osd *o, const uint8_t public_key[RECOVERY_KEY_SI
 
 struct rewrap_job {
     struct node_job job;
-    struct admin_disk *d;
+    struct admin_disk *d; /* NULL: a renewal, which only replaces a former master key */
     struct node_osd *osd;
+    uint32_t id;
     struct wrapper wrapper;
     uint8_t salt[KEY_SALT_SIZE]; /* identifies the slots that this job made */
 };
 
+static bool has_former_master(const struct key_slots *slots, const struct master_key *current)
+{
+    return kek_is_master(slots->kek_name) && !kek_master_opens(current, slots);
+}
+
+/* 0: every superblock has the slots that the job asks for. */
 static int rewrap_on_loop(void *arg)
 {
     struct rewrap_job *j = arg;
     struct osd_keys *k = &j->osd->keys;
-    const bool is_open = j->osd->osd != NULL && j->osd->id == j->d->osd;
+    const bool is_open = j->osd->osd != NULL && j->osd->id == j->id;
     const int result = is_open ? osd_rewrap(j->osd->osd, &k->slots) : -ENODEV;
 
-    if (result < 0 || memcmp(k->slots.salt, j->salt, sizeof(j->salt)) == 0)
+    if (result < 0 || memcmp(k->slots.salt, j->salt, sizeof(j->salt)) == 0 ||
+        (j->d == NULL && !has_former_master(&k->slots, &j->wrapper.source.master)))
         return result;
     k->master = j->wrapper.source.master;
     wrapper_wrap(&j->wrapper, &k->key, &k->slots);
@@ -252,30 +270,35 @@ static int rewrap_on_loop(void *arg)
     return osd_rewrap(j->osd->osd, &k->slots);
 }
 
-static void rewrap_run(struct node_job *job)
+static int rewrap(struct rewrap_job *j, const char *key_name)
 {
-    struct rewrap_job *j = container_of(job, struct rewrap_job, job);
-    struct problem *p = &job->problem;
+    struct problem *p = &j->job.problem;
     int result = -EINPROGRESS;
 
-    if (catch_up(job->node, p) < 0)
-        return;
-    wrapper_init(&j->wrapper, job->node);
-    if (wrapper_choose(&j->wrapper, j->d->key_name, p) < 0)
-        return;
+    if (catch_up(j->job.node, p) < 0)
+        return -1;
+    wrapper_init(&j->wrapper, j->job.node);
+    if (wrapper_choose(&j->wrapper, key_name, p) < 0)
+        return -1;
     const struct poller poller = poller_start(REWRAP_POLL_MS, REWRAP_WAIT_MS);
     while (result == -EINPROGRESS && poller_wait(&poller))
         result = node_thread_call(&j->osd->thread, rewrap_on_loop, j);
-    if (result == -ENOKEY) {
-        refuse_unencrypted(j->d->osd, p);
-    } else if (result < 0) {
-        problem_set(p, PROBLEM_FAILED, "osd_failed", "osd.%u did not finish rewrapping its key",
-                    j->d->osd);
-        problem_why(p, "its disk has failed, or does not respond");
-        problem_action(p, "keep both keys, and repeat the command when the OSD is up");
-    } else {
+    if (result == -ENOKEY)
+        return j->d != NULL ? refuse_unencrypted(j->id, p) : 0;
+    if (result == 0)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "osd_failed", "osd.%u did not finish rewrapping its key", j->id);
+    problem_why(p, "its disk has failed, or does not respond");
+    problem_action(p, "keep both keys, and repeat the command when the OSD is up");
+    return -1;
+}
+
+static void rewrap_run(struct node_job *job)
+{
+    struct rewrap_job *j = container_of(job, struct rewrap_job, job);
+
+    if (rewrap(j, j->d->key_name) == 0)
         node_disk_records_await(job->node);
-    }
 }
 
 static void rewrap_done(struct node_job *job)
@@ -298,6 +321,78 @@ void node_disk_rewrap(void *node, struct admin_disk *d)
         return;
     }
     struct rewrap_job *j = mem_zalloc(sizeof(*j));
-    *j = (struct rewrap_job){.job = {.run = rewrap_run, .done = rewrap_done}, .d = d, .osd = o};
+    *j = (struct rewrap_job){
+        .job = {.run = rewrap_run, .done = rewrap_done}, .d = d, .osd = o, .id = d->osd};
     node_job_start(node, &j->job);
+}
+
+/* ---- Renewing: after a CA rotation has replaced the master key (meta/master_key.h) ---- */
+
+static void renew_run(struct node_job *job)
+{
+    struct rewrap_job *j = container_of(job, struct rewrap_job, job);
+    const struct meta_command report = {
+        .kind = META_REWRAP_REPORT, .rewrap_report = {.osd = j->id, .sealed = j->wrapper.sealed}};
+    struct meta_result result;
+
+    if (rewrap(j, DISK_MASTER_NAME) < 0)
+        return;
+    node_command(job->node, &report, NODE_COMMAND_MS, &result);
+    if (result.code != 0)
+        problem_set(&job->problem, PROBLEM_FAILED, "refused", "%s", strerror(-result.code));
+}
+
+static void renew_done(struct node_job *job)
+{
+    struct rewrap_job *j = container_of(job, struct rewrap_job, job);
+    struct node *n = job->node;
+
+    n->disk_keys.is_renewing = false;
+    if (job->problem.kind != PROBLEM_NONE) {
+        log_warn("node", "osd.%u may still have the cluster's former key: %s", j->id,
+                 job->problem.message);
+        n->disk_keys.retry_ns = loop_now(n->control.loop) + RENEW_RETRY_S * NS_PER_S;
+    }
+    explicit_bzero(j, sizeof(*j));
+    free(j);
+}
+
+/* By the map that the OSD has, so that its disk's copy of the state has the new key before its slots
+ * need it. A disk that was added during the switch has a former key without being marked. */
+static bool needs_renewal(struct node *n, struct node_osd *o)
+{
+    const struct map *m = feeds_map(&o->relay.feeds);
+    const struct map_osd *row = m != NULL ? map_osd(m, o->id) : NULL;
+    struct master_key current;
+    struct disk_note note;
+
+    if (o->outcome != NODE_OSD_SERVING || row == NULL ||
+        !master_key_has_formers(m, DISK_MASTER_SETTING))
+        return false;
+    master_key_get(m, &n->rotation.keys, DISK_MASTER_SETTING, &current);
+    node_disk_note_get(o, &note);
+    const bool is_needed =
+        current.is_known && (row->has_old_key || has_former_master(&note.slots, &current));
+    explicit_bzero(&current, sizeof(current));
+    return is_needed;
+}
+
+bool node_disks_renew_keys(struct node *n)
+{
+    struct disk_keys *k = &n->disk_keys;
+
+    if (k->is_renewing || loop_now(n->control.loop) < k->retry_ns)
+        return true;
+    for (uint32_t i = 0; i < n->osds_count; i++) {
+        struct node_osd *o = n->osds[k->turn++ % n->osds_count];
+        if (!needs_renewal(n, o))
+            continue;
+        struct rewrap_job *j = mem_zalloc(sizeof(*j));
+        *j = (struct rewrap_job){
+            .job = {.run = renew_run, .done = renew_done}, .osd = o, .id = o->id};
+        k->is_renewing = true;
+        node_job_start(n, &j->job);
+        return true;
+    }
+    return false;
 }

@@ -13,9 +13,17 @@ struct node_osd;
 
 /* Belongs to the OSD's loop. Only `master` is set before, on the control loop. */
 struct osd_keys {
-    struct master_key master;
+    struct master_key master; /* once it is unlocked: the one that wraps it, if any does */
     struct disk_key key;
     struct key_slots slots; /* that the superblocks have, or are about to get */
+};
+
+/* The control loop's. Any thread may read the keyring. */
+struct disk_keys {
+    struct master_keyring keyring;
+    bool is_renewing;  /* the worker has a job that moves a disk to the current master key */
+    uint32_t turn;     /* the place in the table of OSDs at which the next search begins */
+    uint64_t retry_ns; /* after a failure */
 };
 
 /* ---- On the worker, with a current map ---- */
@@ -29,7 +37,11 @@ int node_disk_key_check(struct node *n, const struct admin_disk *d, const struct
 
 /* ---- On the control loop ---- */
 
+/* The current master key. It also brings the keyring up to date. */
 void node_disk_master(struct node *n, struct master_key *out);
+/* Rewraps the serving disks that have a former master key, one after the other, and tells the cluster.
+ * Call it now and then. True: it is not done. */
+bool node_disks_renew_keys(struct node *n);
 /* admin's disk_rewrap: hands it to the worker. */
 void node_disk_rewrap(void *node, struct admin_disk *d);
 

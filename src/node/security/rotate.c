@@ -11,6 +11,8 @@
  * confirmed the current one. So it waits for a node that is down, even one that has joined and
  * never started.
  *
+ * The last two steps also replace the master keys of disks and S3 objects (master_keys.h).
+ *
  * No node can join meanwhile: it might have only the old secret, and would get the new one. The
  * rotation can be cancelled until nodes may present certificates of the new secret. All nodes then
  * forget that secret.
@@ -193,6 +195,8 @@ static bool all_is_sealed(const struct node *n, const struct map *map)
     }
     for (uint32_t i = 0; i < map->backup_targets_count; i++)
         left += !seal_has_id(map->backup_targets[i].sealed, &id);
+    for (uint32_t i = 0; i < map->master_keys_count; i++)
+        left += !seal_has_id(map->master_keys[i].sealed, &id);
     const struct map_setting *disks = map_setting(map, DISK_MASTER_SETTING);
     left += disks != NULL && !seal_has_id(disks->value, &id);
     const struct map_setting *master = map_setting(map, S3_MASTER_SETTING);
@@ -210,12 +214,17 @@ static void lead(struct node *n, const struct map *map, const struct authority_s
         return;
     }
     r->made[0] = '\0';
-    if (s->step == AUTHORITY_SETTLED || keys_done(&r->keys, s->print) == KEYS_WANTED ||
-        !all_are_done(n, map, s))
+    const enum keys_step done = keys_done(&r->keys, s->print);
+    if (s->step == AUTHORITY_SETTLED || done == KEYS_WANTED)
+        return;
+    const bool has_next_keys =
+        s->step == AUTHORITY_USE && done >= KEYS_USE && node_master_keys_prepare(n, map, s->print);
+    if (!all_are_done(n, map, s))
         return;
     if (s->step == AUTHORITY_SPREAD)
         propose(n, s, AUTHORITY_USE, s->print, s->seconds != 0 ? now_s + s->seconds : 0);
-    else if (s->step == AUTHORITY_ONLY || all_is_sealed(n, map))
+    else if (s->step == AUTHORITY_USE ? has_next_keys && all_is_sealed(n, map)
+                                      : node_master_keys_switch(n, map, s->print))
         propose(n, s, s->step + 1, s->print, s->seconds);
 }
 
@@ -276,6 +285,7 @@ static int look_on_control(void *arg)
 
     if (!authority_get(map, &s))
         return 0;
+    l->is_busy = node_disks_renew_keys(n);
     meta_raft_status(n->meta, &raft);
     if (raft.leading)
         lead(n, map, &s);
@@ -292,7 +302,7 @@ static int look_on_control(void *arg)
     l->is_cancelled = authority_is_cancelled(&s) && meta_map_shows_start(n->meta, map) &&
                       keys_drop_next(&l->keys);
     l->is_changed |= l->is_cancelled;
-    l->is_busy = s.step != AUTHORITY_SETTLED;
+    l->is_busy |= s.step != AUTHORITY_SETTLED;
     r->is_offered = false;
     return 0;
 }
@@ -321,6 +331,19 @@ static int changed_on_gateway(void *arg)
     return 0;
 }
 
+struct new_volume_keys {
+    struct volumes_loop *volumes;
+    const struct keys *keys;
+};
+
+static int changed_on_volumes(void *arg)
+{
+    const struct new_volume_keys *k = arg;
+
+    k->volumes->keys = *k->keys;
+    return 0;
+}
+
 bool node_rotate(struct node *n)
 {
     struct look l = {.node = n};
@@ -331,6 +354,9 @@ bool node_rotate(struct node *n)
         for (uint32_t i = 0; i < n->gateways_count; i++)
             node_thread_call(&n->gateways[i].thread, changed_on_gateway,
                              &(struct new_keys){&n->gateways[i], &l.keys});
+        for (uint32_t i = 0; i < n->volumes_count; i++)
+            node_thread_call(&n->volumes[i].thread, changed_on_volumes,
+                             &(struct new_volume_keys){&n->volumes[i], &l.keys});
         node_thread_call(&n->control, changed_on_control, &l);
         log_info("node", "%s",
                  l.is_cancelled ? "the CA rotation was cancelled"

@@ -211,7 +211,10 @@ enum bucket_encryption_option {
     BUCKET_BLOCKS_NONE = 2, /* this and the next are only reported back */
     BUCKET_KEY_ENABLED = 4,
 };
-enum { BUCKET_CIPHER_SSE_C = 2 }; /* the first byte of such a bucket_attrs.cipher */
+enum {
+    BUCKET_CIPHER_SSE_S3 = 1,
+    BUCKET_CIPHER_SSE_C
+}; /* the first byte of such a bucket_attrs.cipher */
 uint8_t bucket_encryption_options(struct slice setting);
 
 enum bucket_retention { BUCKET_UNRETAINED, BUCKET_GOVERNANCE, BUCKET_COMPLIANCE };

@@ -126,8 +126,9 @@ struct buckets {
     sqlite3 *db;
     uint32_t level; /* what may be stored (schema.h) */
     sqlite3_stmt *queries[BUCKET_QUERY_COUNT];
-    struct pins *pins; /* or NULL */
-    uint64_t left;     /* bytes, on the disks */
+    struct pins *pins;              /* or NULL */
+    const struct bucket_keys *keys; /* or NULL */
+    uint64_t left;                  /* bytes, on the disks */
     bool is_full;
     /* Of BUCKET_NUMBERS, by the owner's epoch: a rollback takes the counter back, and clients keep ids of uploads. */
     uint64_t number_min;
@@ -340,6 +341,13 @@ int bucket_sweep_restart(struct bucket_call *c, bool has_rules);
 int bucket_sweep(struct buckets *b, struct ages ages, bool *has_more);
 int bucket_sweeps(struct bucket_call *c);
 void bucket_expiry_tell(struct bucket_call *c, const struct bucket_object_row *row);
+
+/* ---- rewrap.c ---- */
+
+/* Gives encoded attributes the current master key, in place. False: they stay as they are. */
+bool bucket_attrs_rewrap(const struct buckets *b, uint8_t *bytes, size_t len);
+/* Whether both hold the same key, even if different master keys wrap it. */
+bool bucket_ciphers_match(const struct buckets *b, struct slice one, struct slice other);
 
 /* ---- purge.c ---- */
 

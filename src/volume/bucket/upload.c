@@ -18,10 +18,12 @@
 int bucket_upload(struct bucket_call *c)
 {
     uint8_t attrs[BUCKET_ATTRS_MAX];
-    const struct slice bytes[] = {c->req->key, c->req->user, c->req->object.headers,
-                                  bucket_attrs_put(&c->req->attrs, attrs), c->req->context};
+    const struct slice stored = bucket_attrs_put(&c->req->attrs, attrs);
+    const struct slice bytes[] = {c->req->key, c->req->user, c->req->object.headers, stored,
+                                  c->req->context};
     int rc = bucket_call_open_key(c);
 
+    bucket_attrs_rewrap(c->b, attrs, stored.len);
     if (rc == 0)
         rc = bucket_may_create(c);
     if (rc == 0)
@@ -195,7 +197,7 @@ static int part_open(struct bucket_call *c, uint64_t size)
         return -EINVAL;
     int rc = bucket_upload_open(c, &upload);
     if (rc == 0 && c->req->object.size > 0 &&
-        !slice_equals(upload.attrs.cipher, c->req->attrs.cipher))
+        !bucket_ciphers_match(c->b, upload.attrs.cipher, c->req->attrs.cipher))
         rc = -EKEYREJECTED;
     if (rc != 0)
         return rc;

@@ -7,6 +7,7 @@
 #include "volume/bucket/internal.h"
 
 #include "base/check.h"
+#include "base/mutant.h"
 
 bool bucket_has_versions(const struct bucket_row *bucket)
 {
@@ -110,6 +111,9 @@ int bucket_version_write(struct bucket_call *c, const struct bucket_object_row *
                                   bucket_attrs_put(&row->attrs, attrs)};
     sqlite3_stmt *st = bucket_query(c->b, is_current(row) ? BUCKET_OBJECT_SET : BUCKET_VERSION_SET,
                                     COUNT_OF(values), values);
+
+    if (row->attrs.cipher.len > 0 && RULE(rewrap_on_write))
+        bucket_attrs_rewrap(c->b, attrs, bytes[COUNT_OF(bytes) - 1].len);
     int rc = query_bind_slices(st, COUNT_OF(values) + 1, COUNT_OF(bytes), bytes);
 
     return rc != 0 ? rc : query_run(st);

@@ -45,12 +45,6 @@ cli -o json node remove n2 | jq -e '.name == "n2" and .removed' >/dev/null || fa
 until_true 10 has_no_files "$(of 1 pid)" || fail "a node that was removed runs on"
 grep -q "was removed from the cluster" "$dir/demo/n2.log" || fail "it does not say why it ends"
 until_true 30 is_whole 0 || fail "not whole after a node left"
-: >"$dir/demo/n2.log" # it may have been refused before it ended, too
-node_restart 1
-until_true 20 has_no_files "${pids[-1]}" || fail "a node that was removed comes back"
-grep -q "handshake refused by the peer: its node was removed" "$dir/demo/n2.log" || fail "a node that was removed is let in"
-until_true 10 grep -q "handshake refused: its node was removed.* claims=[a-z]*.2 " "$dir"/demo/n[1345].log ||
-    fail "nobody says that a node that was removed has tried to come back"
 
 # ---- Dead for good ----
 
@@ -71,6 +65,11 @@ cli status | awk 'length > 80 { exit 1 }' || fail "status is wider than 80 colum
 { timeout 5 "${ask[@]}" status --watch || true; } | grep -c ^health | grep -q '[23]' || fail "status --watch does not go on"
 refused 6 "may still need" "${ask[@]}" osd remove osd.3
 cli node remove n3 --lost >/dev/null || fail "a dead node is not removed"
+node_restart 2
+until_true 20 has_no_files "${pids[-1]}" || fail "a node that was removed comes back"
+grep -q "handshake refused by the peer: its node was removed" "$dir/demo/n3.log" || fail "a node that was removed is let in"
+until_true 10 grep -q "handshake refused: its node was removed.* claims=[a-z]*.3 " "$dir"/demo/n[145].log ||
+    fail "nobody says that a node that was removed has tried to come back"
 
 # ---- Nowhere to go: three hosts are left, for three copies ----
 

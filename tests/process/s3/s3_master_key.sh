@@ -31,9 +31,11 @@ found=$(tr -d '\0' <"$(disk_of 0)" | LC_ALL=C grep -ao 'text:[a-z3-]*[0-9]*;' | 
 [[ $found = *plain10\;*plain20000\;* && $found != *hidden* ]] || fail "the disk has: $found"
 key=$(cli -o json s3 key create ann --preset append-only --expires 9d | jq -r .id)
 limits=$(cli s3 key show "$key")
-master=$(cli s3 master-key)
-[ ${#master} = 64 ] || fail "no master key"
+first=$(cli s3 master-key)
+[ ${#first} = 64 ] || fail "no master key"
 for _ in 1 2; do cli ca rotate >/dev/null || fail "ca rotate"; done
+master=$(cli s3 master-key)
+[ "$master" != "$first" ] || fail "the master key was not replaced"
 
 for node in 0 1 2; do node_kill $node; done
 "$skerry" recover --dir "$(of 2 dir)" --yes >/dev/null || fail "recover"

@@ -39,6 +39,7 @@ new_program() { # COMMAND: with the new nodes
     demo_start
     same 0 "after the upgrade"
     [ "$old_level" = 1 ] || same_without_a_node
+    [ "$old_level" -lt 5 ] || same_with_new_keys
     if [ "$1" = late ]; then
         migrate_disks || fail "the disks of the release do not migrate"
         until_true 30 have_superblock_6 || fail "the disks of the release are not upgraded"
@@ -61,6 +62,19 @@ new_program() { # COMMAND: with the new nodes
     done
     demo_stop
     "$new" store verify "$dir/demo/n1/disk" >"$dir/verify.out" || fail "a disk is damaged: $(cat "$dir/verify.out")"
+}
+
+# What the release has encrypted stays readable. So do its restore points and its standby, which `more` uses.
+same_with_new_keys() {
+    local before after
+    until_true 30 is_upgraded || fail "the level does not rise"
+    before=$(cli s3 master-key | sha256sum)
+    cli -o json ca rotate --overlap 1h | jq -e '.old_keys == {disks: [], volumes: []}' >/dev/null ||
+        fail "the release's disks and objects are not rewrapped"
+    after=$(cli s3 master-key | sha256sum)
+    [ "$after" != "$before" ] || fail "the master key is the release's"
+    sed -i "s/^$before\$/$after/" "$dir/shown"
+    same 0 "after a rotation"
 }
 
 # Only a degraded read uses the parity that the release has written.

@@ -665,6 +665,17 @@ static void a_lost_key_is_reported_while_its_disk_runs(void **state)
     assert_non_null(strstr(world_judge(&w, "DISK_KEY_LOST")->action, "osd rewrap osd.2"));
 }
 
+static void an_old_key_is_reported_while_its_disk_is_down(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.osds[1].has_old_key = true;
+    assert_null(world_judge(&w, "DISK_KEY_OLD"));
+    w.osds[1].up = false;
+    assert_int_equal(world_judge(&w, "DISK_KEY_OLD")->count, 1);
+}
+
 static void disks_of_other_nodes_without_room_are_told(void **state)
 {
     (void)state;
@@ -1161,6 +1172,7 @@ int main(void)
         cmocka_unit_test(a_missing_disk_is_replaced_only_if_others_have_its_data),
         cmocka_unit_test(each_refused_disk_has_its_own_reason),
         cmocka_unit_test(a_lost_key_is_reported_while_its_disk_runs),
+        cmocka_unit_test(an_old_key_is_reported_while_its_disk_is_down),
         cmocka_unit_test(disks_of_other_nodes_without_room_are_told),
         cmocka_unit_test(a_disk_with_a_large_reserve_warns_before_it_is_full),
         cmocka_unit_test(a_log_that_fills_up_is_told),

@@ -25,6 +25,8 @@ static void follow_map(struct s3_volumes_backend *b, const struct map *map)
     s3_volumes_of(map, 0, &b->all);
     s3_volumes_for_new(map, &b->for_new);
     s3_master_get(map, &b->keys, &b->master);
+    master_keyring_update(&b->keyring, map, &b->keys, S3_MASTER_SETTING);
+    b->master.others = &b->keyring;
     if (s3_guarded_ms(map) > b->guarded_ms)
         b->guarded_ms = s3_guarded_ms(map);
 }
@@ -325,8 +327,16 @@ void s3_volumes_backend_init(struct s3_volumes_backend *b, struct loop *loop, st
     list_init(&b->unguarded);
 }
 
+/* A rotation's last step comes after its new master key. Requests in flight may meet that key. */
 void s3_volumes_backend_set_keys(struct s3_volumes_backend *b, const struct keys *keys)
 {
     b->keys = *keys;
     b->revision = 0;
+    if (b->client != NULL)
+        master_keyring_update(&b->keyring, client_map(b->client), keys, S3_MASTER_SETTING);
+}
+
+void s3_volumes_backend_deinit(struct s3_volumes_backend *b)
+{
+    master_keyring_free(&b->keyring);
 }

@@ -9,6 +9,7 @@
 #define SOURCE_SSE "x-amz-copy-source-server-side-encryption"
 
 static_assert((int)S3_SSE_C == (int)BUCKET_CIPHER_SSE_C, "a bucket can block it");
+static_assert((int)S3_SSE_S3 == (int)BUCKET_CIPHER_SSE_S3, "its owner rewraps it");
 
 struct customer_headers {
     const char *algorithm, *key, *md5;
@@ -111,7 +112,8 @@ enum s3_step s3_unlock(struct s3_request *r, struct s3_cipher *c, bool is_source
     if (mode != S3_SSE_C && !r->key.master.is_known)
         return refuse_without_master(r);
     if (mode != S3_SSE_C)
-        return s3_cipher_unwrap(c, r->key.master.key)
+        return s3_cipher_unwrap(c, r->key.master.key) ||
+                       s3_cipher_unwrap_any(c, r->key.master.others)
                    ? S3_GO_ON
                    : s3_refuse(r, S3_INTERNAL_ERROR,
                                "The object was encrypted with a different master key.");

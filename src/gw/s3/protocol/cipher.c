@@ -4,11 +4,11 @@
 #include <nettle/aes.h>
 #include <nettle/ctr.h>
 #include <nettle/nettle-meta.h>
-#include <nettle/nist-keywrap.h>
 
 #include "base/check.h"
+#include "volume/bucket/object_key.h"
 
-static const uint8_t wrap_iv[8] = {0xa6, 0xa6, 0xa6, 0xa6, 0xa6, 0xa6, 0xa6, 0xa6};
+static_assert(S3_CIPHER_STORED == 1 + OBJECT_KEY_WRAPPED, "owners rewrap what is stored");
 
 void s3_cipher_generate(struct s3_cipher *c)
 {
@@ -27,11 +27,8 @@ uint64_t s3_cipher_nonce(void)
 void s3_cipher_wrap(struct s3_cipher *c, enum s3_cipher_mode mode,
                     const uint8_t with[S3_CIPHER_KEY])
 {
-    struct aes256_ctx aes;
-
     c->stored[0] = (uint8_t)mode;
-    aes256_set_encrypt_key(&aes, with);
-    aes256_keywrap(&aes, wrap_iv, sizeof(c->stored) - 1, c->stored + 1, c->key);
+    object_key_wrap(with, c->key, c->stored + 1);
 }
 
 void s3_cipher_load(struct s3_cipher *c, struct slice stored)
@@ -44,10 +41,12 @@ void s3_cipher_load(struct s3_cipher *c, struct slice stored)
 
 bool s3_cipher_unwrap(struct s3_cipher *c, const uint8_t with[S3_CIPHER_KEY])
 {
-    struct aes256_ctx aes;
+    return object_key_unwrap(with, c->stored + 1, c->key);
+}
 
-    aes256_set_decrypt_key(&aes, with);
-    return aes256_keyunwrap(&aes, wrap_iv, sizeof(c->key), c->key, c->stored + 1) != 0;
+bool s3_cipher_unwrap_any(struct s3_cipher *c, const struct master_keyring *ring)
+{
+    return object_key_unwrap_any(ring, c->stored + 1, c->key);
 }
 
 void s3_cipher_apply(const struct s3_cipher *c, uint64_t nonce, uint64_t offset, uint8_t *data,

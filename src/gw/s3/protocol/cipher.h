@@ -39,6 +39,8 @@ void s3_cipher_wrap(struct s3_cipher *c, enum s3_cipher_mode mode,
 void s3_cipher_load(struct s3_cipher *c, struct slice stored);
 bool s3_cipher_unwrap(struct s3_cipher *c,
                       const uint8_t with[S3_CIPHER_KEY]); /* false: wrong key */
+struct master_keyring;
+bool s3_cipher_unwrap_any(struct s3_cipher *c, const struct master_keyring *ring); /* may be NULL */
 
 /* Encrypts or decrypts in place the bytes at `offset` of a content. Does nothing if it is plain. */
 void s3_cipher_apply(const struct s3_cipher *c, uint64_t nonce, uint64_t offset, uint8_t *data,
