@@ -29,7 +29,7 @@ mapfile -t check < <(jq -r '.[0] | (.Healthcheck // .Config.Healthcheck).Test[1:
 # shellcheck disable=SC2016 # the other shell knows them
 inside=(unshare --mount sh -c 'mount -t proc none "$0/proc" && mount --bind /dev "$0/dev" && exec chroot "$@"'
     "$root" "--userspec=$(config .User)" "$root" env -i "${env[@]}")
-"${inside[@]}" which mkfs.ext4 mkfs.xfs modprobe mount >/dev/null || fail "the CSI driver lacks a tool"
+"${inside[@]}" which mkfs.ext4 mkfs.xfs modprobe mount nft >/dev/null || fail "the CSI driver lacks a tool"
 "${inside[@]}" "${entry[@]}" init --name one --replicas 1 --listen "127.0.0.1:$(free_port)" >"$dir/init.out" || fail "init"
 ports=(--nbd "127.0.0.1:$(free_port)" --nfs "127.0.0.1:$(free_port)" --s3 "127.0.0.1:$(free_port)" --http "127.0.0.1:$(free_port)")
 "${inside[@]}" "${entry[@]}" "${command[@]}" "${ports[@]}" >"$dir/node.log" 2>&1 &

@@ -455,6 +455,10 @@ static const struct cli_option csi_node_options[] = {
      "this worker's address as Skerry sees it, or a network that contains it (required)"},
     {"--state", "DIR", "directory on the worker for records of staged volumes (required)"},
     {"--nfs", "HOST[:PORT]", "NFS address for shared volumes; it should survive a storage node"},
+    {"--firewall-ports", "PORTS", "more ports to keep pods off, besides those of NVMe and NFS"},
+    {"--allow-to", "NETWORKS", "other servers, which pods may reach at those ports"},
+    {"--allow-from", "NETWORKS", "trusted pods, which may use those ports as this worker"},
+    {"--no-firewall", NULL, "do not keep pods off those ports, and remove the nftables table"},
     {NULL, NULL, NULL},
 };
 

@@ -1,6 +1,7 @@
 """The chart renders, rejects bad values, and its values schema agrees with the CRDs."""
 
 import json
+import re
 import shutil
 import subprocess
 import tempfile
@@ -9,6 +10,7 @@ from pathlib import Path
 import yaml
 
 CHART = Path(__file__).resolve().parents[2] / "deploy/helm/skerry"
+RANDOM_KEY = re.compile(r"generated-key: .*")
 
 
 def values_schema(schema):
@@ -49,12 +51,26 @@ def check_reused_values():
         shutil.copytree(CHART, folder, dirs_exist_ok=True)
         shutil.copy(Path(__file__).with_name("values-0.3.yaml"), f"{folder}/values.yaml")
         old, new = (render("image.tag=x", chart) for chart in (folder, CHART))
-    assert old.returncode == 0 and old.stdout == new.stdout, old.stderr
+    assert old.returncode == 0 and RANDOM_KEY.sub("", old.stdout) == RANDOM_KEY.sub("", new.stdout), old.stderr
+
+
+def check_access():
+    def options(values):
+        return kinds(values)["DaemonSet"]["spec"]["template"]["spec"]["containers"][0]["args"][7:]
+
+    assert options("image.tag=x") == []
+    assert options("csi.firewall.enabled=false") == ["--no-firewall"]
+    assert options("cluster.gateways.nfs.port=2050,csi.firewall.ports={99},csi.firewall.allowTo={10.0.0.0/8,fd00::/8},"
+                   "csi.firewall.allowFrom={10.1.0.7}") == [
+        "--allow-from=10.1.0.7", "--allow-to=10.0.0.0/8,fd00::/8", "--firewall-ports=99,2050"]
+    assert kinds("operator.enabled=false")["Secret"]["data"] != kinds("operator.enabled=false")["Secret"]["data"]
+    assert "Secret" not in kinds("csi.generateKey=false")
 
 
 def check():
     check_requests()
     check_reused_values()
+    check_access()
     classes = ",".join(f"{part}.priorityClassName=high" for part in ("operator", "cluster", "csi.controller", "csi.node"))
     plain = render(f"{classes},priorityQuota=false").stdout
     assert plain.count("high") == 4 and "-critical" not in plain

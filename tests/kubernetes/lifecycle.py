@@ -3,6 +3,7 @@
 Until the chart is reinstalled, the operator exits after every single write to Kubernetes or Skerry.
 """
 
+import base64
 import json
 import os
 import random
@@ -31,7 +32,7 @@ CLUSTER, POOLS, BUCKETS = f"{CRDS}/skerryclusters/skerry", f"{CRDS}/skerrypools"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 ATTACHMENTS = "/apis/storage.k8s.io/v1/volumeattachments"
 PATIENCE = int(os.environ.get("PATIENCE", 300))
-STEPS = ("schemas access volumes pools buckets restore service failure drain upgrade grow replace shrink renumber "
+STEPS = ("schemas key access volumes pools buckets restore service failure drain upgrade grow replace shrink renumber "
          "reinstall").split()
 BLOCK, BLOCKS = 64 << 10, 256
 
@@ -241,6 +242,7 @@ class Test:
         assert all("encrypted" in osd["tags"] for osd in self.skerry("GET", "osds"))
         until(lambda: kube("GET", f"{CLASSES}/skerry")["parameters"] == {"pool": "default"})
         self.skerry("POST", "images", {"name": "load", "size_bytes": BLOCK * BLOCKS})
+        self.skerry("POST", "images/load/allow", {"who": API_ADDRESS, "access": "write"})
         self.load.start()
 
     def schemas(self):
@@ -254,6 +256,16 @@ class Test:
         table = run("kubectl", "get", "skerry")
         print(table)
         assert re.search(r"skerry +True +\w+ +3/3 +3 ", table)
+
+    def key(self):
+        """The chart's DH-HMAC-CHAP key survives an upgrade, and so does one that the user has created."""
+        def keys():
+            return [kube("GET", f"{CORE}/secrets/skerry-csi-{name}")["data"] for name in ("generated-key", "dhchap")]
+
+        kube("POST", f"{CORE}/secrets", {"metadata": {"name": "skerry-csi-dhchap"}, "stringData": {"dhchap-key": "k" * 32}})
+        before = keys()
+        self.helm("upgrade")
+        assert keys() == before and len(base64.b64decode(before[0]["generated-key"])) == 32
 
     def access(self):
         for account in "skerry-operator", "skerry-node":
@@ -372,7 +384,7 @@ class Test:
             return subprocess.run(["ip", "netns", "exec", host, "nfs-ls", url], capture_output=True, timeout=PATIENCE).returncode == 0
 
         self.skerry("POST", "volumes", {"name": "shared"})
-        self.skerry("POST", "exports", {"volume": "shared", "network": self.hosts["h1"].address, "any_port": True})
+        self.skerry("POST", "exports", {"volume": "shared", "network": self.hosts["h1"].address})
         for address, endpoint in ("10.96.0.2", "h2"), ("10.96.0.3", "h1"):
             for host in "h1", "h2":
                 self.hosts[host].route_service(address, self.hosts[endpoint].address)

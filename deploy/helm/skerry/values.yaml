@@ -52,6 +52,18 @@ csi:
   nfsAddress: ""
   # The network from which workers reach Skerry, such as 10.1.0.0/24. Default: their node addresses.
   storageNetwork: ""
+  # Generates the key with which workers authenticate. Your own, in the Secret skerry-csi-dhchap, takes precedence.
+  # Turn this off and create your own if the chart is rendered without access to the cluster, as by `helm template`.
+  generateKey: true
+  # Keeps pods from using their worker's address at NVMe and NFS ports, with nftables.
+  firewall:
+    enabled: true
+    # The networks of other NFS or NVMe servers that pods connect to themselves.
+    allowTo: []
+    # The networks of pods that are exempt. They can reach all claims of their worker.
+    allowFrom: []
+    # More ports to guard.
+    ports: []
   kubeletDir: /var/lib/kubelet
   # For pools that the operator does not manage: {name, parameters, default, reclaimPolicy, mountOptions}.
   storageClasses: []

@@ -17,7 +17,11 @@ int cli_csi(struct cli *c, struct problem *p)
                                       .name = cli_value(c, "--name"),
                                       .address = cli_value(c, "--address"),
                                       .state = cli_value(c, "--state"),
-                                      .nfs = cli_value(c, "--nfs")};
+                                      .nfs = cli_value(c, "--nfs"),
+                                      .has_no_firewall = cli_value(c, "--no-firewall") != NULL,
+                                      .firewall_ports = cli_value(c, "--firewall-ports"),
+                                      .allow_to = cli_value(c, "--allow-to"),
+                                      .allow_from = cli_value(c, "--allow-from")};
 
     return csi_run(&config, p);
 }

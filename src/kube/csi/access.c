@@ -108,11 +108,16 @@ static int check_other_hosts(struct csi_call *c, const struct csi_grant *g, cons
     return writer != NULL ? check_migration_source(c, g, image, writer) : 0;
 }
 
+/* An attachment keeps the secrets that it has. One without gets none later, unless the image demands
+ * them: a first secret would close the paths that a pod is using. */
 static int attach(struct csi_call *c, const struct csi_grant *g, const json_t *image)
 {
-    if (csi_worker_attachment(&g->worker, image) == NULL && check_other_hosts(c, g, image) < 0)
+    const bool is_new = csi_worker_attachment(&g->worker, image) == NULL;
+
+    if (is_new && check_other_hosts(c, g, image) < 0)
         return -1;
-    const bool needs_dhchap = map_labels_match(api_text_of(image, "labels"), CSI_DHCHAP_LABEL);
+    const bool needs_dhchap = (is_new && g->worker.can_authenticate) ||
+                              map_labels_match(api_text_of(image, "labels"), CSI_DHCHAP_LABEL);
     const struct csi_secrets *secrets =
         needs_dhchap ? csi_secrets_derive(c, g->volume.id, g->worker.nqn) : NULL;
     if (needs_dhchap && secrets == NULL)
@@ -165,9 +170,10 @@ static int detach(struct csi_call *c, const struct csi_volume *v, const struct c
 int csi_controller_publish(struct csi_call *c)
 {
     const Csi__ControllerPublishRequest *q = c->request;
-    struct csi_grant g = {.is_read_only =
-                              q->readonly || csi_mode_is_read_only(q->volume_capability),
-                          .is_exclusive = !csi_mode_is_shared(q->volume_capability)};
+    struct csi_grant g = {
+        .is_read_only = q->readonly || csi_mode_is_read_only(q->volume_capability),
+        .is_exclusive = !csi_mode_is_shared(q->volume_capability),
+        .needs_any_port = csi_capability_has_option(c, q->volume_capability, "noresvport")};
     const json_t *row = csi_volume_find(c, q->volume_id, &g.volume);
 
     if (row == NULL || csi_worker_parse(c, q->node_id, &g.worker) < 0 ||

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "host/api.h"
 #include "io/wait.h"
+#include "kube/csi/firewall.h"
 
 enum {
     PATHS_WANTED = 3,
@@ -107,6 +108,14 @@ static bool is_listed(struct csi_call *c, const struct csi_path *path, const jso
     return false;
 }
 
+static int guard_portals(struct csi_call *c, const json_t *portals)
+{
+    for (size_t n = 0; n < json_array_size(portals); n++)
+        csi_firewall_add_port(
+            json_integer_value(json_object_get(json_array_get(portals, n), "port")));
+    return csi_firewall_ensure(c);
+}
+
 /* Fails only if that leaves no live path. A dead path is dropped only while another one works. */
 static int update_paths(struct csi_call *c, const struct csi_attachment *a, const json_t *row)
 {
@@ -120,6 +129,9 @@ static int update_paths(struct csi_call *c, const struct csi_attachment *a, cons
 
     if (needs_dhchap && (secrets == NULL || csi_initiator_check_dhchap(c) < 0))
         return live_count > 0 ? 0 : -1;
+    /* A new device needs the firewall or a secret. One that is in use must keep its paths. */
+    if (guard_portals(c, portals) < 0 && !needs_dhchap && d->paths_count == 0)
+        return -1;
     csi_set_error(c, GRPC_UNAVAILABLE, "no storage node serves %s over NVMe/TCP", a->volume.id);
     for (size_t n = 0; n < json_array_size(portals) && live_count < PATHS_WANTED; n++) {
         const json_t *portal = json_array_get(portals, n);

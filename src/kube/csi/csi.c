@@ -11,6 +11,8 @@
 #include "base/text.h"
 #include "io/log_stderr.h"
 #include "kube/csi/attachment.h"
+#include "kube/csi/firewall.h"
+#include "kube/csi/mounts.h"
 #include "kube/csi/server.h"
 #include "kube/rest.h"
 #include "meta/map/map.h"
@@ -87,15 +89,35 @@ static int configure(struct csi_config *k, char address[MAP_NETWORK_STR], struct
     return k->is_node ? configure_node(k, address, p) : 0;
 }
 
-/* The plugin starts anyway, since NFS volumes need no NVMe. */
-static void report_initiator(const struct csi_driver *driver)
+/* The plugin starts without NVMe or nftables too: some volumes need neither, and all can be unmounted. */
+static int prepare_worker(struct csi_call *c)
 {
+    struct csi_worker self;
+
+    if (csi_firewall_configure(c) < 0 || csi_worker_parse(c, csi_worker_id(c), &self) < 0)
+        return -1;
+    if (csi_initiator_load(c) < 0)
+        log_warn("csi", "block volumes will not work here: %s", c->text);
+    const json_t *ports = csi_connected_ports(c, self.nqn);
+    for (size_t n = 0; n < json_array_size(ports); n++)
+        csi_firewall_add_port(json_integer_value(json_array_get(ports, n)));
+    csi_firewall_add_port(csi_nfs_port(c));
+    return csi_firewall_keep(c);
+}
+
+static int serve_node(const struct csi_driver *driver, struct problem *p)
+{
+    csi_handler *const chores[CSI_CHORES] = {csi_attachments_repair, csi_firewall_keep};
     struct csi_call c;
 
     csi_call_init(&c, driver, 0);
-    if (csi_initiator_load(&c) < 0)
-        log_warn("csi", "block volumes will not work here: %s", c.text);
+    const int result = prepare_worker(&c);
+    if (result < 0) {
+        problem_set(p, PROBLEM_USAGE, "usage", "%.300s", c.text);
+        problem_action(p, "see skerry help csi");
+    }
     csi_call_deinit(&c);
+    return result < 0 ? -1 : csi_serve(driver, chores, p);
 }
 
 int csi_run(const struct csi_config *config, struct problem *p)
@@ -103,6 +125,7 @@ int csi_run(const struct csi_config *config, struct problem *p)
     char endpoints[PATH_MAX], token[PATH_MAX], ca[PATH_MAX], address[MAP_NETWORK_STR];
     struct rest_client cluster = {.endpoints_file = endpoints, .token_file = token, .ca_file = ca};
     struct csi_driver driver = {.config = *config, .cluster = &cluster};
+    csi_handler *const no_chores[CSI_CHORES] = {NULL};
 
     if (configure(&driver.config, address, p) < 0)
         return -1;
@@ -111,9 +134,7 @@ int csi_run(const struct csi_config *config, struct problem *p)
     snprintf(ca, sizeof(ca), "%s/ca.crt", config->cluster);
     log_set(log_stderr(), LOG_INFO, config->is_node ? config->name : "controller");
     json_object_seed(0); /* before there are threads */
-    if (config->is_node)
-        report_initiator(&driver);
-    const int result = csi_serve(&driver, config->is_node ? csi_attachments_repair : NULL, p);
+    const int result = config->is_node ? serve_node(&driver, p) : csi_serve(&driver, no_chores, p);
     rest_close(&cluster);
     return result;
 }

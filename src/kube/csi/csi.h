@@ -19,6 +19,8 @@ struct csi_config {
 
     /* A node's. */
     const char *name, *address, *state, *nfs;
+    bool has_no_firewall;
+    const char *firewall_ports, *allow_to, *allow_from; /* lists, separated by commas */
 };
 
 /* Serves until SIGTERM or SIGINT. -1: it could not start. */

@@ -62,12 +62,12 @@ static const char *export_path(struct csi_call *c, const struct csi_volume *v, c
     return csi_format(c, "exports/%s:%s", csi_escape(c, v->name), csi_escape(c, network));
 }
 
-/* The kubelet applies fsGroup as root, and a Service may translate the source port. */
+/* The kubelet applies fsGroup as root. A Service's NAT keeps a privileged source port privileged. */
 static const json_t *add_export(struct csi_call *c, const struct csi_grant *g)
 {
     json_t *body = json_pack("{s:s, s:s, s:s, s:b, s:b}", "volume", g->volume.name, "network",
-                             g->worker.address, "squash", "none", "any_port", true, "read_only",
-                             g->is_read_only);
+                             g->worker.address, "squash", "none", "any_port", g->needs_any_port,
+                             "read_only", g->is_read_only);
 
     return csi_api(c, "POST", body, "exports");
 }
@@ -118,7 +118,8 @@ static int check_exclusive(struct csi_call *c, const struct csi_grant *g, const 
                     e.network);
 }
 
-/* Changes nothing that is in place: below level 4, the attacher repeats this call every minute. */
+/* Changes nothing that is in place: below level 4, the attacher repeats this call every minute. So an
+ * export of release 0.5 keeps any_port, on which its mounts may depend. */
 static int hold(struct csi_call *c, const struct csi_grant *g, const struct export_view *e)
 {
     const json_t *row = e->row;
@@ -126,7 +127,7 @@ static int hold(struct csi_call *c, const struct csi_grant *g, const struct expo
     if (row != NULL && json_is_true(json_object_get(row, "read_only")) != g->is_read_only)
         return csi_fail(c, GRPC_ALREADY_EXISTS, "%s is already exported %s to %s", g->volume.id,
                         g->is_read_only ? "read-write" : "read-only", g->worker.address);
-    if (!json_is_true(json_object_get(row, "any_port")) ||
+    if ((g->needs_any_port && !json_is_true(json_object_get(row, "any_port"))) ||
         strcmp(api_text_of(row, "squash"), "none") != 0)
         row = add_export(c, g);
     if (row == NULL)

@@ -21,6 +21,7 @@ struct csi_grant {
     struct csi_volume volume;
     struct csi_worker worker;
     bool is_read_only, is_exclusive;
+    bool needs_any_port; /* its mount options ask for an unprivileged source port */
 };
 
 /* Exports the volume to the worker's address, and withdraws it from the worker's earlier ones. */

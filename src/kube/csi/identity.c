@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "kube/csi/initiator.h"
 #include "kube/csi/methods.h"
 #include "kube/csi/names.h"
 
@@ -101,6 +102,10 @@ int csi_node_info(struct csi_call *c)
     Csi__NodeInfo *r = c->response;
 
     r->node_id = csi_worker_id(c);
+    if (csi_secrets_have_key(c) && csi_initiator_has_dhchap(c))
+        r->node_id = csi_worker_id_marked(c, r->node_id);
+    else
+        log_info("csi", "this worker lacks the DH-HMAC-CHAP key or a kernel that can use it");
     r->max_volumes_per_node = VOLUMES_PER_WORKER;
     return 0;
 }

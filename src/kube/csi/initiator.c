@@ -110,6 +110,20 @@ struct csi_device csi_device_read(struct csi_call *c, const json_t *subsystems, 
     return strcmp(attribute(c, dir, "subsysnqn"), nqn) == 0 ? d : (struct csi_device){0};
 }
 
+const json_t *csi_connected_ports(struct csi_call *c, const char *host_nqn)
+{
+    json_t *ports = csi_keep(c, json_array());
+    size_t count;
+    const char **dirs = children(c, "/sys/class/nvme", &count);
+
+    for (size_t n = 0; n < count; n++) {
+        const char *port = strstr(attribute(c, dirs[n], "address"), "trsvcid=");
+        if (port != NULL && strcmp(attribute(c, dirs[n], "hostnqn"), host_nqn) == 0)
+            json_array_append_new(ports, json_integer(strtoll(strchr(port, '=') + 1, NULL, 10)));
+    }
+    return ports;
+}
+
 /* ---- Connecting ---- */
 
 int csi_initiator_load(struct csi_call *c)
@@ -140,14 +154,31 @@ int csi_initiator_check_dhchap(struct csi_call *c)
                     "CONFIG_NVME_HOST_AUTH");
 }
 
-/* Many kernels let every user read them, in pods too. */
+/* Older kernels list the options even if they were built without the code, so this looks for that. */
+bool csi_initiator_has_dhchap(struct csi_call *c)
+{
+    FILE *symbols = csi_initiator_check_dhchap(c) == 0 ? fopen("/proc/kallsyms", "re") : NULL;
+    char line[ATTRIBUTE_MAX];
+    bool is_found = false;
+
+    if (symbols == NULL)
+        return false;
+    csi_step(c, "reading the kernel's symbols");
+    while (!is_found && fgets(line, sizeof(line), symbols) != NULL)
+        is_found = strstr(line, " nvme_auth_negotiate") != NULL;
+    fclose(symbols);
+    return is_found;
+}
+
+/* Many kernels let every user read them, in pods too. Sysfs refuses even root a file without read
+ * permission, and a pod cannot restore that on its read-only mount. */
 static void hide_secrets(struct csi_call *c, const char *nqn)
 {
     const struct csi_device d = csi_device_read(c, csi_subsystems(c), nqn);
 
     for (uint32_t n = 0; n < d.paths_count; n++) {
-        chmod(csi_format(c, "%s/dhchap_secret", d.paths[n].dir), 0600);
-        chmod(csi_format(c, "%s/dhchap_ctrl_secret", d.paths[n].dir), 0600);
+        chmod(csi_format(c, "%s/dhchap_secret", d.paths[n].dir), 0200);
+        chmod(csi_format(c, "%s/dhchap_ctrl_secret", d.paths[n].dir), 0200);
     }
 }
 

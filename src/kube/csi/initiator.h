@@ -26,7 +26,12 @@ struct csi_device {
 };
 
 int csi_initiator_load(struct csi_call *c);
+/* The first refuses kernels that are known to lack DH-HMAC-CHAP. The second asks for proof of it. */
 int csi_initiator_check_dhchap(struct csi_call *c);
+bool csi_initiator_has_dhchap(struct csi_call *c);
+
+/* The target ports of this host's paths, as an array. */
+const json_t *csi_connected_ports(struct csi_call *c, const char *host_nqn);
 
 /* The connected subsystems, for csi_device_read(). */
 const json_t *csi_subsystems(struct csi_call *c);

@@ -34,13 +34,17 @@ static const char *why_abnormal(const json_t *pool)
     return NULL;
 }
 
-/* The attacher publishes a volume again if a worker's current id is missing here. */
+/* The attacher publishes a volume again if a worker's current id is missing here. The
+ * cluster does not know which workers can authenticate, so each is listed with both ids. */
 static void set_published(struct csi_call *c, Csi__VolumeStatus *status, const json_t *ids)
 {
-    status->n_published_node_ids = json_array_size(ids);
-    status->published_node_ids = csi_alloc(c, json_array_size(ids) * sizeof(char *));
-    for (size_t n = 0; n < json_array_size(ids); n++)
-        status->published_node_ids[n] = (char *)json_string_value(json_array_get(ids, n));
+    status->n_published_node_ids = 2 * json_array_size(ids);
+    status->published_node_ids = csi_alloc(c, status->n_published_node_ids * sizeof(char *));
+    for (size_t n = 0; n < json_array_size(ids); n++) {
+        const char *id = json_string_value(json_array_get(ids, n));
+        status->published_node_ids[2 * n] = (char *)id;
+        status->published_node_ids[2 * n + 1] = csi_worker_id_marked(c, id);
+    }
 }
 
 static Csi__VolumeEntry *entry_of(struct csi_call *c, const json_t *row, bool is_shared,

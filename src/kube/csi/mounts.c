@@ -133,6 +133,15 @@ static const char *split_port(char *text, const char **port)
     return text + (text[0] == '[');
 }
 
+long long csi_nfs_port(struct csi_call *c)
+{
+    const char *server = c->driver->config.nfs, *port = "";
+
+    if (server != NULL && server[0] != '\0')
+        split_port(csi_format(c, "%s", server), &port);
+    return strtoll(port, NULL, 10);
+}
+
 /* Asks for the server's root with version 4.2, without mounting it. Only a refusal of that version, by
  * this kernel or by a cluster that is not upgraded yet, means 4.1: a passing error must not cost
  * a pod its extended attributes. */

@@ -28,6 +28,7 @@ int csi_mount_find(struct csi_call *c, const char *path, const struct csi_mount 
 int csi_mount_bind(struct csi_call *c, const char *from, const char *to, bool is_file,
                    bool is_read_only);
 int csi_mount_nfs(struct csi_call *c, const char *volume, const char *path, const char *options);
+long long csi_nfs_port(struct csi_call *c); /* of the driver's NFS address; 0 without one */
 /* Succeeds if nothing is mounted there. */
 int csi_unmount(struct csi_call *c, const char *path);
 

@@ -110,6 +110,11 @@ char *csi_worker_id(struct csi_call *c)
     return csi_format(c, "%s@%s", csi_word(c, c->driver->config.name), c->driver->config.address);
 }
 
+char *csi_worker_id_marked(struct csi_call *c, const char *id)
+{
+    return csi_format(c, "%s/%d", id, strchr(id, ':') != NULL ? 128 : 32);
+}
+
 int csi_worker_parse(struct csi_call *c, const char *id, struct csi_worker *out)
 {
     const size_t len = strcspn(id, "@/");
@@ -124,6 +129,7 @@ int csi_worker_parse(struct csi_call *c, const char *id, struct csi_worker *out)
     out->name = name;
     out->address = address;
     out->nqn = csi_format(c, NQN_PREFIX "%s", name);
+    out->can_authenticate = strchr(id, '/') != NULL;
     return 0;
 }
 

@@ -4,11 +4,14 @@
  *
  *   volume     IMAGE, or volume:VOLUME for a shared (NFS) one
  *   snapshot   a volume's id, @, and the snapshot's name
- *   worker     NAME@ADDRESS
+ *   worker     NAME@ADDRESS, followed by /32 or /128 if it can authenticate
  *   host NQN   nqn.2026-01.io.skerry:csi:NAME
  *
  * They hold names rather than refs (Skerry's own IDs, meta/ref.h), because a ref means something
  * else in another cluster. An id that cannot be parsed is NOT_FOUND.
+ *
+ * A worker's id is all that the controller learns about it. The prefix length is the only mark that
+ * the controller of release 0.5 accepts there: given any other, it would skip the worker's detach.
  */
 
 #ifndef KUBE_CSI_NAMES_H
@@ -30,6 +33,7 @@ struct csi_volume {
 struct csi_worker {
     const char *name, *address;
     const char *nqn;
+    bool can_authenticate; /* its kernel has DH-HMAC-CHAP, and its plugin has the key */
 };
 
 /* The text itself if it is short and fit for any name, or else a hash of it. */
@@ -49,7 +53,8 @@ char *csi_snapshot_source(struct csi_call *c, const json_t *row);
 char *csi_snapshot_id(struct csi_call *c, const json_t *row);
 json_t *csi_snapshot_find(struct csi_call *c, const char *id, const char *pool); /* "": any pool */
 
-char *csi_worker_id(struct csi_call *c); /* of this one */
+char *csi_worker_id(struct csi_call *c);                        /* of this one, without the mark */
+char *csi_worker_id_marked(struct csi_call *c, const char *id); /* as if it could authenticate */
 int csi_worker_parse(struct csi_call *c, const char *id, struct csi_worker *out);
 /* Its row among the attachments of an image. NULL if it has none, which is not an error. */
 const json_t *csi_worker_attachment(const struct csi_worker *w, const json_t *image);

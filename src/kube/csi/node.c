@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "kube/csi/file_system.h"
+#include "kube/csi/firewall.h"
 #include "kube/csi/methods.h"
 #include "kube/csi/options.h"
 
@@ -138,7 +139,8 @@ static int stage(struct csi_call *c, struct csi_attachment *a, const Csi__Volume
         return csi_fail(c, GRPC_ALREADY_EXISTS, "%s is staged as %s", a->volume.id, (*out)->type);
     if (*out != NULL || k->mount == NULL)
         return 0;
-    if (is_shared && csi_volume_find(c, a->volume.id, &a->volume) == NULL)
+    if (is_shared &&
+        (csi_volume_find(c, a->volume.id, &a->volume) == NULL || csi_firewall_ensure(c) < 0))
         return -1;
     const char *options = mount_options(c, k);
     const int result = is_shared ? csi_mount_nfs(c, a->volume.name, path, options)

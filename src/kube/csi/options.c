@@ -99,6 +99,19 @@ bool csi_mode_is_read_only(const Csi__VolumeCapability *k)
            mode_of(k) == CSI__MODE__MULTI_NODE_READER_ONLY;
 }
 
+/* A flag may hold several options. */
+bool csi_capability_has_option(struct csi_call *c, const Csi__VolumeCapability *k,
+                               const char *mount_option)
+{
+    const char *wanted = csi_format(c, ",%s,", mount_option);
+
+    for (size_t n = 0; k->mount != NULL && n < k->mount->n_mount_flags; n++) {
+        if (strstr(csi_format(c, ",%s,", k->mount->mount_flags[n]), wanted) != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool csi_capability_needs_nfs(const Csi__VolumeCapability *k)
 {
     return csi_mode_is_shared(k) && k->block == NULL;

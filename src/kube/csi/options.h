@@ -24,6 +24,8 @@ int csi_parameters_parse(struct csi_call *c, Csi__Entry *const *entries, size_t 
 
 bool csi_mode_is_shared(const Csi__VolumeCapability *k);
 bool csi_mode_is_read_only(const Csi__VolumeCapability *k);
+bool csi_capability_has_option(struct csi_call *c, const Csi__VolumeCapability *k,
+                               const char *mount_option);
 bool csi_capability_needs_nfs(const Csi__VolumeCapability *k); /* files on several workers */
 /* Can a volume of this kind be used that way? */
 int csi_capability_check(struct csi_call *c, const Csi__VolumeCapability *k, bool is_shared);

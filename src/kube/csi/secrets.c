@@ -3,6 +3,7 @@
 #include <gnutls/crypto.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "io/whole_file.h"
@@ -19,10 +20,18 @@ static void derive(const char *key, size_t key_len, const char *purpose,
     dhchap_secret_format(&secret, dst);
 }
 
+static const char *key_path(struct csi_call *c)
+{
+    const char *own = csi_format(c, "%s/dhchap-key", c->driver->config.cluster);
+    const char *generated = csi_format(c, "%s/generated-key", c->driver->config.cluster);
+
+    return access(own, F_OK) < 0 && access(generated, F_OK) == 0 ? generated : own;
+}
+
 const struct csi_secrets *csi_secrets_derive(struct csi_call *c, const char *volume_id,
                                              const char *host_nqn)
 {
-    const char *path = csi_format(c, "%s/dhchap-key", c->driver->config.cluster);
+    const char *path = key_path(c);
     struct csi_secrets *secrets = NULL;
     size_t len;
     char *key;
@@ -48,4 +57,9 @@ const struct csi_secrets *csi_secrets_derive(struct csi_call *c, const char *vol
     explicit_bzero(key, len);
     free(key);
     return secrets;
+}
+
+bool csi_secrets_have_key(struct csi_call *c)
+{
+    return csi_secrets_derive(c, "", "") != NULL;
 }

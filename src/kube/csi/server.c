@@ -60,6 +60,11 @@ struct connection {
     struct grpc *grpc;
 };
 
+struct chore {
+    struct csi_method method;
+    uint64_t due_ms; /* UINT64_MAX while it runs */
+};
+
 struct server {
     const struct csi_driver *driver;
     int listen_fd, wake_fd;
@@ -67,9 +72,8 @@ struct server {
     uint32_t connections_count;
     struct list jobs; /* the oldest first */
     uint32_t jobs_count;
-    struct csi_method chore;
-    uint64_t chore_ms; /* when it is due; UINT64_MAX while it runs */
-    uint64_t stop_ms;  /* when to give up on running calls; 0 until a signal has come */
+    struct chore chores[CSI_CHORES];
+    uint64_t stop_ms; /* when to give up on running calls; 0 until a signal has come */
 };
 
 static uint64_t earlier(uint64_t a, uint64_t b)
@@ -95,8 +99,10 @@ static struct job *job_new(struct server *s, uint64_t timeout_ms)
 
 static void job_free(struct server *s, struct job *j)
 {
-    if (j->method == &s->chore)
-        s->chore_ms = monotonic_ms() + CHORE_MS;
+    for (struct chore *k = s->chores; k < s->chores + CSI_CHORES; k++) {
+        if (j->method == &k->method)
+            k->due_ms = monotonic_ms() + CHORE_MS;
+    }
     list_remove(&j->link);
     s->jobs_count--;
     csi_call_deinit(&j->call);
@@ -209,9 +215,11 @@ static int step_jobs(struct server *s)
     const uint64_t now_ms = monotonic_ms();
     uint64_t next_ms = now_ms + IDLE_MS;
 
-    if (s->chore.run != NULL && s->stop_ms == 0 && now_ms >= s->chore_ms) {
-        job_new(s, CALL_MS_MAX)->method = &s->chore;
-        s->chore_ms = UINT64_MAX;
+    for (struct chore *k = s->chores; k < s->chores + CSI_CHORES; k++) {
+        if (k->method.run != NULL && s->stop_ms == 0 && now_ms >= k->due_ms) {
+            job_new(s, CALL_MS_MAX)->method = &k->method;
+            k->due_ms = UINT64_MAX;
+        }
     }
     for (struct list *link = s->jobs.next, *next; link != &s->jobs; link = next) {
         struct job *j = container_of(link, struct job, link);
@@ -352,13 +360,15 @@ static void server_run(struct server *s)
         connection_close(s, &s->connections[0]);
 }
 
-int csi_serve(const struct csi_driver *driver, csi_handler *chore, struct problem *p)
+int csi_serve(const struct csi_driver *driver, csi_handler *const chores[CSI_CHORES],
+              struct problem *p)
 {
     struct server s = {.driver = driver,
                        .listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
-                       .wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC),
-                       .chore = {.name = "background work", .run = chore}};
+                       .wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)};
 
+    for (uint32_t n = 0; n < CSI_CHORES; n++)
+        s.chores[n].method = (struct csi_method){.name = "background work", .run = chores[n]};
     list_init(&s.jobs);
     interrupt_catch();
     const int result = s.wake_fd < 0 ? -EMFILE : listen_at(s.listen_fd, driver->config.socket);

@@ -8,7 +8,11 @@
 
 #include "kube/csi/call.h"
 
-/* Serves until SIGTERM or SIGINT. `chore`, unless NULL, runs like a call every few seconds. */
-int csi_serve(const struct csi_driver *driver, csi_handler *chore, struct problem *p);
+enum { CSI_CHORES = 2 };
+
+/* Serves until SIGTERM or SIGINT. Each chore that is not NULL runs like a call every few seconds,
+ * without waiting for the others. */
+int csi_serve(const struct csi_driver *driver, csi_handler *const chores[CSI_CHORES],
+              struct problem *p);
 
 #endif /* KUBE_CSI_SERVER_H */

@@ -205,7 +205,7 @@ def test_access_follows_a_worker_to_its_new_address():
         for address in ("10.0.0.1", "fd00::7", "fd00::7"):
             csi.attach(volume, f"a@{address}", kind, mode=mode)
             assert admitted(volume) == [address] and csi.published()[volume] == [f"a@{address}"]
-        assert csi("ControllerGetVolume", volume_id=volume).status.published_node_ids == ["a@fd00::7"]
+        assert csi("ControllerGetVolume", volume_id=volume).status.published_node_ids == ["a@fd00::7", "a@fd00::7/128"]
         csi.attach(volume, "b@fd00::7", kind, "FAILED_PRECONDITION", "SINGLE_NODE_WRITER")
         csi.detach(volume, "a@10.0.0.9")
         csi("DeleteVolume", volume_id=volume)
@@ -362,11 +362,44 @@ def test_a_class_with_authentication_never_attaches_without_it():
     assert "at least 32" in csi.attach(volume, worker, "ext4", "FAILED_PRECONDITION")
     assert not skerry(f"image attachments {volume}")["attachments"]
     key.write_text("k" * 32)
+    key.with_name("generated-key").write_text("g" * 32)  # the user's own key takes precedence
     assert csi.attach(volume, worker, "ext4").ByteSize() == 0
     secrets = [format_secret(hmac.digest(b"k" * 32, f"{role} {volume} nqn.2026-01.io.skerry:csi:w".encode(), "sha256"))
                for role in ("host", "controller")]
     assert skerry.connect(volume, worker, authenticate=Dhchap(*secrets)).read() == bytes(4096)
     assert "csi-auth" not in skerry(f"image show {csi.create('chap-copy', source=volume)}")["labels"]
+
+
+def test_a_worker_that_can_authenticate_must_do_so_from_its_next_attachment():
+    def authentication():
+        (row,) = skerry(f"image attachments {volume}")["attachments"]
+        return row["authentication"]
+
+    volume, plain, marked = csi.create("default", "raw"), "w@127.0.0.1", "w@127.0.0.1/32"
+    (DIR / "operator/dhchap-key").unlink(missing_ok=True)
+    (DIR / "operator/generated-key").write_text("g" * 32)
+    csi.attach(volume, plain, "raw")
+    with contextlib.closing(skerry.connect(volume, plain)) as path:
+        assert csi.published(marked=True)[volume] == [marked]
+        csi.attach(volume, marked, "raw")  # its plugin was upgraded
+        assert authentication() == "none" and path.write(bytes(4096)) == 0
+    csi.detach(volume, marked)
+    for worker in (marked, marked, plain, "w@fd00::7/128"):
+        csi.attach(volume, worker, "raw")
+        assert authentication() == "mutual"
+    csi.detach(volume, marked)
+    (DIR / "operator/generated-key").unlink()
+    assert "skerry-csi-dhchap" in csi.attach(volume, marked, "raw", "FAILED_PRECONDITION")
+
+
+def test_an_export_admits_unprivileged_ports_only_if_a_mount_may_need_them():
+    volume = csi.create("ports", "shared")
+    skerry("export add k8s-ports 10.0.0.2 --any-port --squash none")  # as release 0.5 made them
+    for worker in (A, B):
+        csi.attach(volume, worker, "shared")
+    csi("ControllerPublishVolume", volume_id=volume, node_id="c@10.0.0.3",
+        volume_capability=capability("shared") | {"mount": {"mount_flags": ["noatime", "hard,noresvport"]}})
+    assert {row["holders"]: row["any_port"] for row in skerry("export list k8s-ports")} == {"a": False, "b": True, "c": True}
 
 
 def test_a_revoked_token_is_not_taken_for_a_deleted_volume():

@@ -13,10 +13,16 @@ FILES = DIR / "files"  # /x in a guest
 NFS = "10.96.0.10"  # every node has it, and a guest's route picks one, as kube-proxy would for a Service
 
 
-def plugged_node(k):
+def namespace():
+    """A new network namespace: the process that holds it, and the command that enters it."""
     holder = str(spawn("namespaces", "unshare", "--net", "sleep", "infinity").pid)
     until(lambda: os.readlink(f"/proc/{holder}/ns/net") != os.readlink("/proc/self/ns/net"))
-    node = Node(f"n{k}", f"10.0.2.1{k}", ("nsenter", "--net", "--target", holder))
+    return holder, ("nsenter", "--net", "--target", holder)
+
+
+def plugged_node(k):
+    holder, enter = namespace()
+    node = Node(f"n{k}", f"10.0.2.1{k}", enter)
     run("ip", "link", "add", f"port{k}", "master", "bridge0", "up", "type", "veth", "peer", "eth0", "netns", holder)
     run(*node.enter, "ip", "-batch", "-",
         input=f"link set lo up\nlink set eth0 up\naddr add {node.address}/24 dev eth0\naddr add {NFS} dev lo\n")
@@ -30,9 +36,9 @@ def start_network():
     FILES.mkdir()
 
 
-def start_storage():
+def start_storage(more_conf=""):
     nodes = [plugged_node(k) for k in (1, 2, 3)]
-    start_cluster(nodes)
+    start_cluster(nodes, more_conf)
     return nodes
 
 

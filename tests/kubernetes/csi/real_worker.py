@@ -47,7 +47,7 @@ def pack_image(root, tags, **config):
 def make_images(busybox, archive):
     """Under the tutorial's names, so that nothing is pulled."""
     work = DIR / "images"
-    copy_programs(work / "skerry", "skerry", "mount", "modprobe", "mkfs.ext4", "e2fsck", "resize2fs")
+    copy_programs(work / "skerry", "skerry", "mount", "modprobe", "nft", "mkfs.ext4", "e2fsck", "resize2fs")
     run("install", "-D", busybox, work / "busybox/bin/busybox")
     for applet in ("sh", "sleep", "date", "dd", "cmp", "cat"):
         (work / "busybox/bin" / applet).symlink_to("busybox")

@@ -90,6 +90,10 @@ def new(name, kind, mode=None, **options):
     return Use(a, csi.create(f"{name}-{kind}", kind, mode=mode, **options), kind, mode)
 
 
+def locked_out(volume):
+    return [row["host"].split(":")[-1] for row in nodes[0].get(f"images/{volume}/attachments")["locked_out"]]
+
+
 def rot(marker):
     """Damages every block on the nodes' disks that begins with it."""
     for node in nodes:
@@ -288,10 +292,15 @@ def test_a_raw_volume_migrates_back_to_a_worker_that_still_has_it_staged():
         source.write("here")
         destination.write("there")
         source.write("stale", succeeds=False)
+        source.publish(suffix="2")  # the first pod may still hold writes for the device
+        assert locked_out(source.volume) == [a.name]
+        source.write("stale", succeeds=False)
+        source.unpublish(suffix="2")
         source.unpublish()
         source.publish()
+        assert locked_out(source.volume) == [] and source.read() == "there"
         source.write("back")
-        assert destination.read() == "back"
+        assert destination.read() == "back" and locked_out(source.volume) == [b.name]
 
 
 def test_the_manuals_rules_keep_a_worker_out_of_a_guests_lvm():
@@ -340,6 +349,9 @@ def test_a_volume_follows_all_nodes_to_new_nvme_addresses():
             node.start()
         use.write("found", timeout=90)
         assert use.read() == "found"
+        assert str(nodes[0].nvme_port) in a.sh("/x/bin/nft list ruleset")
+        a.restart_plugin()
+        assert str(nodes[0].nvme_port) in a.sh("/x/bin/nft list ruleset")
 
 
 def test_paths_follow_a_replaced_node():
@@ -374,13 +386,36 @@ def test_workers_authenticate_if_their_kernel_can():
             a.sh("echo 1 >$(grep -l optimized /sys/class/nvme/*/nvme*/ana_state | cut -d/ -f-5)/delete_controller")
             assert use.read() == "proved"
             use.stage()
-            assert a.sh("stat -c %a /sys/class/nvme/*/dhchap*").split() == ["600"] * 6
+            assert a.sh("stat -c %a /sys/class/nvme/*/dhchap*").split() == ["200"] * 6
+            assert "DHHC" not in a.sh("cat /sys/class/nvme/*/dhchap*", succeeds=False)
             assert a.sh("dmesg").count("controller authenticated") == 4
             assert "DHHC" not in a.sh("cat /var/lib/csi/*")
     else:
         assert "CONFIG_NVME_HOST_AUTH" in use.stage("UNAVAILABLE")  # Linux 6.1 takes the options, but cannot use them
         use.release()
     assert "DHHC" not in a.sh("dmesg; cat /var/log/csi") + "".join(log.read_text() for log in DIR.glob("*.log"))
+
+
+def test_by_default_a_worker_needs_to_authenticate_or_to_have_a_firewall():
+    can_authenticate, key = os.environ.get("SKERRY_GUEST_DEBIAN") == "13", os.urandom(16).hex()
+    (DIR / "operator/dhchap-key").write_text(key)
+    b.sh(f"printf {key} >/x/viewer/dhchap-key")
+    with Use(b, csi.create("earlier", "raw"), "raw") as earlier:
+        b.sh("mv /x/bin/nft /x/nft; /x/nft flush ruleset")
+        b.id = b.plugin("NodeGetInfo").node_id
+        assert b.id.endswith("/32") == can_authenticate
+        csi.attach(earlier.volume, b.id, "raw")
+        earlier.publish()
+        earlier.write("still")
+        use = Use(b, csi.create("later", "raw"), "raw")
+        if can_authenticate:
+            use.stage()
+            assert "controller authenticated" in b.sh("dmesg")
+        else:
+            assert "csi.firewall.enabled" in use.stage("FAILED_PRECONDITION")
+        b.sh("mv /x/nft /x/bin/nft")
+        with use:
+            use.write("fine")
 
 
 def test_nothing_is_left_on_the_workers():
@@ -391,7 +426,7 @@ def test_nothing_is_left_on_the_workers():
 start_network()
 nodes = start_storage()
 csi = Controller()
-copy_programs(FILES, "skerry", "socat")
+copy_programs(FILES, "skerry", "socat", "nft")
 shutil.copytree(DIR / "viewer", FILES / "viewer")
 a, b = Worker(101), Worker(102, options=["--udev"])
 a.set_up()

@@ -104,7 +104,7 @@ class Node:
     def start(self):
         self.process = spawn(
             self.name, *self.enter, self.program, "node", "--dir", self.dir, "--config", DIR / "node.conf",
-            "--admin", f"{self.dir}.sock", "--nbd", "127.0.0.1:0", "--s3", "off",
+            "--admin", f"{self.dir}.sock", "--nbd", f"{self.address}:{10809 if self.enter else 0}", "--s3", "off",
             "--http", f"{self.address}:{7480 if self.enter else 0}",
             *(["--nfs", "0.0.0.0:2049", "--nvme", f"{self.address}:{self.nvme_port}"] if self.enter else
               ["--nfs", "off", "--nvme", "127.0.0.1:0"]))
@@ -135,10 +135,10 @@ class Node:
                 and status["osds"]["up"] == status["raft"]["voters"] == 3)
 
 
-def start_cluster(nodes):
+def start_cluster(nodes, more_conf=""):
     """Also writes the two Secrets of the driver, as the directories `operator` and `viewer`."""
     first = nodes[0]
-    (DIR / "node.conf").write_text("[http]\ntls = on\napi = on\n[nfs]\nportmapper = off\n[node]\nbusy_poll = off\n")
+    (DIR / "node.conf").write_text("[http]\ntls = on\napi = on\n[nfs]\nportmapper = off\n[node]\nbusy_poll = off\n" + more_conf)
     for node in nodes:
         node.set_up(first)
     for node in nodes:
@@ -212,12 +212,13 @@ class ControllerClient(Plugin):
     def detach(self, volume, worker):
         return self("ControllerUnpublishVolume", volume_id=volume, node_id=worker)
 
-    def published(self):
-        """Each volume's workers. The attacher publishes again if it misses one."""
+    def published(self, marked=False):
+        """Each volume's workers, with or without the mark for authentication. The attacher publishes again if it misses one."""
         workers, token = {}, ""
         while True:
             page = self("ListVolumes", max_entries=5, starting_token=token)
-            workers |= {entry.volume.volume_id: sorted(entry.status.published_node_ids) for entry in page.entries}
+            workers |= {entry.volume.volume_id: sorted(id for id in entry.status.published_node_ids if ("/" in id) == marked)
+                        for entry in page.entries}
             if not (token := page.next_token):
                 return workers
 

@@ -90,4 +90,5 @@ spec:
             sources:
               - secret: {name: {{ $csi.controllerSecret | quote }}}
               - secret: {name: skerry-csi-dhchap, optional: true, items: [{key: dhchap-key, path: dhchap-key}]}
+              - secret: {name: skerry-csi-generated-key, optional: true}
 {{- end }}

@@ -1,5 +1,13 @@
 {{- if .Values.csi.enabled }}
 {{- $csi := .Values.csi }}
+{{- /* With --reuse-values, the values may be those of a chart that had no firewall. */}}
+{{- $firewall := $csi.firewall | default dict }}
+{{- $ports := $firewall.ports | default list }}
+{{- range list "nvme" "nfs" }}
+{{- with and $.Values.operator.enabled (dig "gateways" . "port" 0 ($.Values.cluster | default dict)) }}
+{{- $ports = append $ports . }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -39,6 +47,14 @@ spec:
             {{- else if .Values.operator.enabled }}
             - --nfs=skerry-nfs.{{ .Release.Namespace }}.svc
             {{- end }}
+            {{- if not (dig "enabled" true $firewall) }}
+            - --no-firewall
+            {{- end }}
+            {{- range $option, $list := dict "firewall-ports" $ports "allow-to" $firewall.allowTo "allow-from" $firewall.allowFrom }}
+            {{- if $list }}
+            - {{ printf "--%s=%s" $option (join "," $list) | quote }}
+            {{- end }}
+            {{- end }}
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
@@ -58,4 +74,5 @@ spec:
             sources:
               - secret: {name: {{ $csi.nodeSecret | quote }}}
               - secret: {name: skerry-csi-dhchap, optional: true, items: [{key: dhchap-key, path: dhchap-key}]}
+              - secret: {name: skerry-csi-generated-key, optional: true}
 {{- end }}
