@@ -245,9 +245,9 @@ bool admin_image_size(json_int_t size, struct problem *p);
 void admin_take_writers(struct admin_op *op);
 /* The labels and the description of the body; empty if absent. */
 bool admin_take_note(struct admin_op *op, struct problem *p);
-/* {who, access} as a setting. Returns its value, or NULL (allow.c). */
-const char *admin_parse_rule(json_t *body, uint64_t image, char setting[META_NAME_MAX],
-                             struct problem *p);
+/* {who, access}, without an ID. `removes`: the access is "default" (allow.c). */
+bool admin_parse_rule(const struct map *m, json_t *body, struct map_rule *out, bool *removes,
+                      struct problem *p);
 
 void admin_image_created(struct admin_op *op);
 json_t *admin_image_rules(const struct map *m, uint64_t image);

@@ -135,7 +135,8 @@ static bool creates(struct admin_op *op, json_t *body, struct problem *p)
         return forbid(op, p);
     if (own[0] != '\0' && json_object_get(body, "pool") == NULL)
         json_object_set_new(body, "pool", json_string(own));
-    return names(op, body, p);
+    return names(op, body, p) &&
+           pin_value(op, json_object_get(body, "access_from"), an_image, "image", p);
 }
 
 static bool takes_snapshots(struct admin_op *op, json_t *body, struct problem *p)

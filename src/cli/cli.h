@@ -163,7 +163,7 @@ int cli_add_disk(struct cli *c, const char *name, const char *key_name, json_t *
                  struct problem *p);
 /* Nothing if nobody has it open. */
 void cli_print_clients_of(struct cli *c, const char *image);
-void cli_print_rules(const json_t *rules); /* of an image, if there are any */
+void cli_print_rules(const json_t *image); /* of an image, if there are any */
 /* What an erasure-coded pool survives, in words (pool.c). */
 void cli_pool_say_code(const json_t *pool);
 
@@ -228,6 +228,7 @@ int cli_image_create(struct cli *c, struct problem *p);
 int cli_image_list(struct cli *c, struct problem *p);
 int cli_image_show(struct cli *c, struct problem *p);
 int cli_image_allow(struct cli *c, struct problem *p);
+int cli_image_unrestrict(struct cli *c, struct problem *p);
 int cli_image_deny(struct cli *c, struct problem *p);
 int cli_image_flatten(struct cli *c, struct problem *p);
 int cli_image_fence(struct cli *c, struct problem *p);

@@ -858,15 +858,21 @@ const struct cli_command cli_commands[] = {
      "many.",
      cli_image_set},
     {"image", "allow", "IMAGE CLIENTS", 2, 2, image_allow_options,
-     "restrict an image to certain clients",
+     "let certain clients open an image, and no others",
      "CLIENTS is a network such as 10.0.0.0/8, an address, key:NAME for a TLS key (see [nbd] "
-     "`keys` in skerry.conf), or all. Key rules take precedence, then the most specific network. "
-     "An image without rules is open to everyone.",
+     "`keys` in skerry.conf), user:NAME@NODE or user:UID@NODE for a user of a node, or all. Key "
+     "rules take precedence, then user rules, then the most specific network. The first rule "
+     "restricts the image: root on a node, mappings and the hosts in nbd.allow then need a rule "
+     "too.",
      cli_image_allow},
     {"image", "deny", "IMAGE CLIENTS", 2, 2, image_deny_options, "deny clients access to an image",
-     "Disconnects them. Once an image has rules, clients that match none are denied too; admit "
-     "them with `skerry image allow IMAGE all`.",
+     "Disconnects them. Clients that match no rule are denied too, even after the last rule is "
+     "removed; see `skerry image unrestrict`.",
      cli_image_deny},
+    {"image", "unrestrict", "IMAGE", 1, 1, NULL, "remove all access rules of an image",
+     "Like a new image, it then opens to mappings, to privileged users of a node over loopback, "
+     "and to the hosts in nbd.allow. A closed image stays closed.",
+     cli_image_unrestrict},
     {"image", "attach", "NAME [HOST]", 1, 2, ROUTE_OPTIONS("POST images/{name}/attach"),
      "let a host use an image, and close it to others",
      "HOST is a node's name, an IP address or an NVMe host's NQN; the default is the node that is "
@@ -921,7 +927,9 @@ const struct cli_command cli_commands[] = {
      cli_image_move},
     {"image", "clone", "IMAGE@SNAPSHOT NAME", 2, 2, image_clone_options,
      "create a copy-on-write clone of a snapshot",
-     "A clone is instant, and uses no space until written.", cli_image_clone},
+     "A clone is instant, and uses no space until written. It inherits its source's access rules, "
+     "closure and --writers.",
+     cli_image_clone},
     {"image", "flatten", "IMAGE|volume:NAME", 1, 1, NULL, "make a clone independent of its parent",
      "Copies the shared data in the background while the clone stays online; it then uses as much "
      "space as a full copy. See `skerry jobs` and `skerry jobs cancel IMAGE`.",
@@ -940,7 +948,7 @@ const struct cli_command cli_commands[] = {
     {"image", "copy", "IMAGE[@SNAPSHOT] NAME", 2, 2, image_copy_options,
      "copy an image, optionally to another pool",
      "Unlike a clone, a copy shares no data. It is of one point in time, even while a guest "
-     "writes. Access rules, limits and other settings are not copied, so anyone can open the copy. "
+     "writes. It inherits access rules, closure and --writers, but no limits or other settings. "
      "Run it on a node or client host; --background needs a node.",
      cli_image_copy},
     {"image", "delete", "NAME", 1, 1, image_delete_options, "delete an image",

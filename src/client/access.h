@@ -1,20 +1,26 @@
 /*
- * Access rules: which clients may open an image, and whether they may write to it. A rule names
- * clients by their network address, or by the TLS key that they presented (gw/nbd/tls.h). An image
- * without rules is open to everybody. Once it has a rule, a client that matches none is refused. A
- * rule for the client's key takes precedence, and then the rule for the smallest network.
+ * Decides who may open an image, and whether they may write to it.
  *
- * A rule is stored in the cluster state as the setting "allow/IMAGE/WHO", where IMAGE is the
- * image's ID, and is deleted with its image. All functions are pure.
+ * A1 An *ordinary* image is neither restricted nor closed. It opens to programs that have a host
+ *    key, to a node's privileged users over loopback or the unix socket, to the hosts in the setting
+ *    nbd.allow, and to clients with a kept grant (meta/map/map_rule.h).
+ * A2 An unprivileged user of a node is not its host. Of the rules for networks, only `all` admits
+ *    such a user, and to no more than it leaves to the host.
+ * A3 An image that has had a rule is *restricted*. It opens only to clients that match one: that for
+ *    their key, else for their user, else for the smallest network. A *closed* image needs an
+ *    attachment of the client's host as well, which is enough for the host while there is no rule.
+ * A4 A clone or copy inherits the rules and both states (meta/apply/apply_provision.c).
+ *
+ * Until a node has handed over its grants (meta/visits.h), every client is a host, and may open
+ * every ordinary image. All functions are pure.
  */
 
 #ifndef CLIENT_ACCESS_H
 #define CLIENT_ACCESS_H
 
 #include "io/ident.h"
-#include "meta/map/map.h"
-
-enum access_right { ACCESS_NONE, ACCESS_READ, ACCESS_WRITE };
+#include "meta/map/map_rule.h"
+#include "meta/visits.h"
 
 struct access_visitor {
     struct loop_addr address; /* port 0: a unix socket, which counts as 127.0.0.1 */
@@ -22,34 +28,42 @@ struct access_visitor {
     struct ident ident;       /* its user, if it runs on a node */
 };
 
-enum { ACCESS_WHO_MAX = 80 };
+/* For a client of the NBD gateway of node `home`. */
+enum access_right access_peer_right(const struct map *m, uint64_t image, uint32_t home,
+                                    const struct access_visitor *v);
 
-struct access_rule {
-    char who[ACCESS_WHO_MAX]; /* "10.0.0.0/8", "key:NAME" or "all" */
-    enum access_right right;
-};
+/* For a program with the key of a node or client host. It needs no attachment for a snapshot. */
+enum access_right access_member_right(const struct map *m, uint64_t image, bool is_snapshot,
+                                      uint32_t node, const struct access_visitor *v);
 
-/* As it is written everywhere. NULL, or why this means nobody. */
-const char *access_rule_who(const char *text, char who[ACCESS_WHO_MAX]);
-
-/* The setting. */
-void access_rule_name(uint64_t image, const char *who, char name[META_NAME_MAX]);
-const char *access_rule_value(enum access_right right);
-
-/* False: this setting is no rule of that image. */
-bool access_rule_of(const struct map_setting *t, uint64_t image, struct access_rule *out);
-
-enum access_right access_rules_right(const struct map *m, uint64_t image,
-                                     const struct access_visitor *v);
+/* What rules for users give an unprivileged user of a node. An NVMe host without a secret needs that. */
+enum access_right access_user_right(const struct map *m, uint64_t image, uint32_t home,
+                                    const struct access_visitor *v);
 
 /* As much of `right` as a closed image leaves to this host. */
 enum access_right access_attached_right(const struct map *m, uint64_t image,
                                         const struct map_host *host, enum access_right right);
-/* Both of these, for a program on the machine of a node. It needs no attachment for a snapshot. */
-enum access_right access_member_right(const struct map *m, uint64_t image, bool is_snapshot,
-                                      uint32_t node, const struct access_visitor *v);
 
 /* Is it a client host that may only read? */
 bool access_host_is_read_only(const struct map *m, uint32_t id);
+
+enum { ACCESS_ADVICE_MAX = 640 };
+
+/*
+ * The command that would admit a client whom access_peer_right() refuses; empty if none would.
+ * `export` is the valid name or ref that it asked for, so that it learns no other.
+ */
+void access_advise(const struct map *m, uint64_t image, const char *export, uint32_t home,
+                   const struct access_visitor *v, char dst[ACCESS_ADVICE_MAX]);
+
+/* The cluster has the level of grants, but this node has not handed over its own yet. */
+bool access_awaits_grants(const struct map *m, uint32_t home);
+
+enum { ACCESS_VISITS_MAX = 2 };
+
+/* The grants that a client earns by opening an image with this right. Returns their number. */
+uint32_t access_visits(const struct map *m, uint64_t image, uint32_t home,
+                       const struct access_visitor *v, enum access_right right,
+                       struct visit out[ACCESS_VISITS_MAX]);
 
 #endif /* CLIENT_ACCESS_H */

@@ -277,6 +277,12 @@ uint32_t client_home(const struct client *c)
     return c->config.home;
 }
 
+void client_report_visit(struct client *c, const struct visit *visit)
+{
+    if (c->config.meta->visit != NULL)
+        c->config.meta->visit(c->config.meta, visit);
+}
+
 const struct map *client_map_since_start(struct client *c)
 {
     const bool is_new =

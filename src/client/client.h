@@ -59,7 +59,9 @@ void client_peer_lost(struct client *c, net_endpoint e, uint32_t incarnation,
 bool client_is_revoked(const struct client *c);
 
 const struct map *client_map(struct client *c); /* NULL before the first */
-uint32_t client_home(const struct client *c);   /* as configured */
+/* See meta/visits.h. It does nothing outside a node. */
+void client_report_visit(struct client *c, const struct visit *visit);
+uint32_t client_home(const struct client *c); /* as configured */
 /* NULL also while it may lack what was done before the client was opened: a node begins with the map of its last
  * snapshot. For those who refuse somebody by what a map does not have. */
 const struct map *client_map_since_start(struct client *c);

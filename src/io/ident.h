@@ -17,6 +17,8 @@
 #define IDENT_GROUP  "skerry"
 #define IDENT_NO_UID UINT32_MAX /* the user is unknown; no account has this uid */
 
+enum { IDENT_NAME_MAX = 33 }; /* with the terminator */
+
 enum ident_kind {
     IDENT_REMOTE, /* another machine, of which only the address is known */
     IDENT_HOST,   /* a privileged user */
@@ -29,6 +31,7 @@ struct ident {
     /* 0: the user is on this machine. Otherwise the user is on the machine of this member of the
      * cluster, which has been asked about the connection. */
     uint32_t node;
+    char name[IDENT_NAME_MAX]; /* empty: it is unknown, or was not looked up */
 };
 
 struct ident_lookup {

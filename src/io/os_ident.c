@@ -1,7 +1,7 @@
 /*
  * The real back ends' part of io/ident.h. The kernel names the user. Unless that settles it, a *job*
  * does what is slow on a thread: it searches for a socket that sock_diag has missed, and asks the
- * name service for the user's groups.
+ * name service for the user's name and groups.
  */
 
 #include "io/ident.h"
@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <grp.h>
 #include <pthread.h>
+#include <pwd.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,7 @@ enum {
     THREADS_MAX = 16, /* further jobs wait, so that a hung name service cannot pile up threads */
     OVERFLOW_UID = 65534,
     UID_MAP_MAX = 16 << 10,
+    USER_ENTRY_MAX = 16 << 10,
     GROUP_ENTRY_MAX = 1 << 20, /* it lists all members */
 };
 
@@ -102,6 +104,16 @@ static bool job_user_is_in_group(struct ident_job *job)
     return count > 0 && has_gid(job->gids, (size_t)count, gid);
 }
 
+static void find_name(struct ident *who)
+{
+    char text[USER_ENTRY_MAX];
+    struct passwd entry, *found = NULL;
+
+    if (getpwuid_r(who->uid, &entry, text, sizeof(text), &found) == 0 && found != NULL &&
+        strlen(entry.pw_name) < sizeof(who->name))
+        memcpy(who->name, entry.pw_name, strlen(entry.pw_name) + 1);
+}
+
 static void job_release(struct ident_job *job)
 {
     if (atomic_fetch_sub(&job->holders, 1) == 1)
@@ -115,6 +127,8 @@ static void *job_run(void *arg)
 
     if (job->needs_search && tcp_owner_search(&job->from, &job->to, &uid))
         job->result = ident_of_uid(uid);
+    if (may_be_in_group(&job->result))
+        find_name(&job->result);
     if (may_be_in_group(&job->result) && job_user_is_in_group(job))
         job->result.kind = IDENT_HOST;
     atomic_fetch_sub(&threads_count, 1);

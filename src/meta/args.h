@@ -17,6 +17,7 @@
 #include "meta/args_backup.h"
 #include "meta/map/map.h"
 #include "meta/args_host.h"
+#include "meta/args_rule.h"
 
 /* A new value for a property of an image (meta/property.h). */
 struct meta_property {
@@ -418,6 +419,9 @@ struct meta_rewrap_report {
     X(META_MASTER_KEY_PUT, master_key_put, META_LEVEL_NEW_KEYS) \
     X(META_MASTER_KEY_USE, master_key_use, META_LEVEL_NEW_KEYS) \
     X(META_REWRAP_REPORT, rewrap_report, META_LEVEL_NEW_KEYS) \
+    X(META_RULE_SET, rule_set, META_LEVEL_GRANTS) \
+    X(META_RULES_CLEAR, rules_clear, META_LEVEL_GRANTS) \
+    X(META_GRANTS_KEEP, grants_keep, META_LEVEL_GRANTS) \
     /* end of the list */
 /* clang-format on */
 

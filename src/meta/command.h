@@ -233,6 +233,10 @@ enum meta_image_flag {
     META_IMAGE_ONE_HOST = 8,
     META_IMAGE_WRITES_BACK = 16,
     META_IMAGE_CLOSED = 32, /* only for META_IMAGE_PROVISION */
+    /* From META_LEVEL_GRANTS: */
+    META_IMAGE_RESTRICTED = 64, /* only for META_BACKUP_PUBLISH */
+    META_IMAGE_TURNS = 128,     /* a clone does not inherit its source's policy for writers */
+    META_IMAGE_EMPTY = 256,     /* it is no clone, and inherits only who may open its source */
 };
 
 enum meta_retire_flag {

@@ -21,12 +21,13 @@
 #include "meta/map/follow.h"
 #include "meta/map/watch.h"
 #include "meta/meta.h"
-#include "meta/seeds.h"
 #include "meta/programs.h"
 #include "meta/reach.h"
 #include "meta/replies.h"
 #include "meta/reports.h"
+#include "meta/seeds.h"
 #include "meta/state/state.h"
+#include "meta/visits.h"
 #include "net/keys.h"
 
 enum {
@@ -81,6 +82,24 @@ struct meta_duty {
     bool busy;
     uint64_t revision; /* its effect shows in maps from here on */
     uint64_t not_before_ns;
+};
+
+enum meta_grants_state { GRANTS_RECORDING, GRANTS_SETTLING, GRANTS_HANDING_OVER };
+
+/* meta_grants.c */
+struct meta_grants {
+    enum meta_grants_state state;
+    struct visits visits;
+    _Atomic(struct visit_note *) inbox; /* from the gateways' threads */
+    bool has_seen_upgrade;              /* this node has run while the level was lower */
+    uint64_t settled_ns;
+    uint64_t raisable_ns; /* while leading: since when the level could rise; 0: it cannot */
+    struct meta_call call;
+    bool is_calling;
+    uint64_t revision; /* from which maps show the last call */
+    const struct map_rule *rules_seen;
+    uint32_t rules_seen_count;
+    bool has_unclaimed;
 };
 
 enum meta_own_step { META_OWN_INIT, META_OWN_ADD, META_OWN_SET, META_OWN_DONE };
@@ -157,6 +176,7 @@ struct meta {
     uint32_t voters_stuck;                           /* a bit for each of these */
     uint8_t *linked; /* by node id: we are connected; what there is to go by without a leader */
     uint64_t alive_revision; /* the leader's then */
+    struct meta_grants grants;
     struct reports reports;
     struct meta_refusals refusals[META_NODES_MAX + 1]; /* by node id */
     struct lives lives;
@@ -194,6 +214,14 @@ void meta_heard(struct meta *m, uint32_t node, uint32_t incarnation, const struc
 
 /* To `node`; 0: to whoever can. */
 void meta_hand_over(struct meta *m, uint32_t node);
+
+/* meta_grants.c */
+void meta_grants_open(struct meta *m); /* before the state applies its log */
+void meta_grants_close(struct meta *m);
+void meta_grants_visit(struct meta_access *a, const struct visit *visit); /* from any thread */
+void meta_grants_run(struct meta *m);
+/* On the leader, at each tick. `level` is what the cluster could rise to, or 0. */
+bool meta_grants_delay_level(struct meta *m, const struct map *map, uint32_t level, uint64_t now);
 
 /* meta_serve.c */
 void meta_serve_close(struct meta *m);

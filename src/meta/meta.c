@@ -788,6 +788,7 @@ static void tick_step(struct task *task)
     own_run(m, now);
     meta_beat_run(m, now);
     meta_s3_run(m, now);
+    meta_grants_run(m);
     meta_lead_run(m, now, &next);
     step_down_run(m, now);
     loop_timer_start(m->config.loop, &m->timer, next);
@@ -844,8 +845,11 @@ static void open_parts(struct meta *m)
 {
     struct loop *l = m->config.loop;
 
-    m->access = (struct meta_access){
-        .submit = access_submit, access_feed_add, access_feed_remove, access_report};
+    m->access = (struct meta_access){.submit = access_submit,
+                                     access_feed_add,
+                                     access_feed_remove,
+                                     access_report,
+                                     meta_grants_visit};
     feeds_init(&m->feeds, l);
     watch_init(&m->watch, l);
     replies_init(&m->replies);
@@ -930,8 +934,10 @@ int meta_open(const struct meta_config *config, struct meta **out)
     open_parts(m);
     m->leader_ns = m->level_ns = loop_now(config->loop);
     int error = meta_state_open(&env, &m->state);
-    if (error == 0)
+    if (error == 0) {
+        meta_grants_open(m);
         error = open_raft(m);
+    }
     if (error < 0) {
         task_cancel(&m->publish); /* the loop lives on */
         task_cancel(&m->propose);
@@ -954,6 +960,7 @@ void meta_close(struct meta *m)
         meta_state_close(m->state);
     meta_serve_close(m);
     meta_beat_close(m);
+    meta_grants_close(m);
     lives_deinit(&m->lives);
     duties_deinit(&m->duties);
     expiry_deinit(&m->expiry);

@@ -63,6 +63,8 @@ struct meta_call {
     bool here, nowhere, urgent, answered, sent, retry;
 };
 
+struct visit;
+
 struct meta_access {
     void (*submit)(struct meta_access *a, struct meta_call *c);
     void (*feed_add)(struct meta_access *a, struct map_feed *f);
@@ -71,6 +73,8 @@ struct meta_access {
     /* `osd` of `incarnation` cannot be reached: its address refused (it is certainly gone), or
      * nothing was heard of it. A hint to the leader. */
     void (*report)(struct meta_access *a, uint32_t osd, uint32_t incarnation, bool refused);
+    /* A gateway has admitted a client that is to get a grant (meta/visits.h). NULL outside nodes. */
+    void (*visit)(struct meta_access *a, const struct visit *visit);
     _Atomic int64_t agreed_offset_ms; /* from loop_now() to the cluster's time; 0: unknown */
     /* From then on, the map may lack a failover: it comes from another node, which has not confirmed it
      * since (meta/map/follow.h). 0: never. */

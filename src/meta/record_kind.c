@@ -34,7 +34,7 @@ const struct meta_record_kind meta_record_kinds[] = {
 
     /* A user's role, scope and token hash, which admits nobody. The routes `users` omit the hash. */
     {USER_SETTING_PREFIX, .max = META_SETTINGS_MAX, .is_backed_up = true, .ends = ENDS_BY_REQUEST},
-    /* "allow/IMAGE/WHO": an access rule (client/access.h). The API shows it with its image. */
+    /* "allow/IMAGE/WHO": an access rule below META_LEVEL_GRANTS (map/map_rule.h). */
     {RULE_SETTING_PREFIX, .subject = SUBJECT_IMAGE, .max = META_RULES_MAX, .hosts = HOSTS_OF_IMAGE,
      .is_backed_up = true, .ends = ENDS_WITH_IMAGE},
     /* A join token that was issued (admin/api/token.h). The route `tokens` lists it. */

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "meta/map/map.h"
+#include "meta/map/map_nvme.h"
 #include "meta/record_kind.h"
 
 #define MINUTE (60 * NS_PER_S)
@@ -79,6 +79,9 @@ const struct setting settings[SETTINGS] = {
     [SETTING_NBD_PORT] = {"nbd.port", SETTING_COUNT, true, 0, 1, 65535,
                           "the port, usually 10809, on which each node serves NBD at its own "
                           "address; `off` closes it and ends its connections"},
+    [SETTING_NBD_ALLOW] = {"nbd.allow", SETTING_NETWORKS, true, 0, 1, 1,
+                           "the hosts that may open, over NBD, every image that is not closed and "
+                           "has never had an access rule"},
     [SETTING_NFS_PORT] = {"nfs.port", SETTING_COUNT, true, 0, 1, 65535,
                           "the port, usually 2049, on which each node serves NFS at its own "
                           "address; `off` closes it and ends its connections"},
@@ -197,6 +200,7 @@ static const char *word_of(const struct setting *s, uint64_t value)
     return s->kind == SETTING_LEVEL       ? levels[value]
            : s->kind == SETTING_OWNERSHIP ? ownerships[value]
            : s->kind == SETTING_SWITCH    ? "on"
+           : s->kind == SETTING_NETWORKS  ? "all"
                                           : NULL;
 }
 
@@ -225,6 +229,9 @@ static bool value_parse(const struct setting *s, const char *text, uint64_t *out
     case SETTING_SWITCH:
     case SETTING_OWNERSHIP:
         return word_parse(s, text, out);
+    case SETTING_NETWORKS:
+        *out = 1;
+        return strcmp(text, "all") == 0 || map_networks_check(text) == NULL;
     }
     return false;
 }
@@ -237,7 +244,8 @@ static const char *zero_word(const struct setting *s)
 
 bool setting_parse(const struct setting *s, const char *text, uint64_t *out)
 {
-    if (zero_word(s) != NULL && strcasecmp(text, zero_word(s)) == 0) {
+    if ((zero_word(s) != NULL && strcasecmp(text, zero_word(s)) == 0) ||
+        (s->kind == SETTING_NETWORKS && text[0] == '\0')) {
         *out = 0;
         return true;
     }
@@ -274,6 +282,14 @@ void setting_format(const struct setting *s, uint64_t value, char *dst, size_t d
                  s->kind == SETTING_PERCENT ? "%" : "");
 }
 
+void setting_format_current(const struct map *m, enum setting_id id, char dst[SETTING_TEXT_MAX])
+{
+    if (settings[id].kind == SETTING_NETWORKS && map_config(m, id) != 0)
+        str_copy(dst, SETTING_TEXT_MAX, m->config.networks);
+    else
+        setting_format(&settings[id], map_config(m, id), dst, SETTING_TEXT_MAX);
+}
+
 void setting_takes(const struct setting *s, char *dst, size_t dst_size)
 {
     static const char *const kinds[] = {[SETTING_TIME] = "a time",
@@ -291,6 +307,10 @@ void setting_takes(const struct setting *s, char *dst, size_t dst_size)
         snprintf(dst, dst_size, "on or off");
     else if (s->kind == SETTING_OWNERSHIP)
         snprintf(dst, dst_size, "ObjectWriter, BucketOwnerPreferred, BucketOwnerEnforced or off");
+    else if (s->kind == SETTING_NETWORKS)
+        snprintf(dst, dst_size,
+                 "networks or addresses such as 10.0.1.0/24,10.0.9.5 (up to 128 characters), all "
+                 "or off");
     else if (zero_word(s) != NULL)
         snprintf(dst, dst_size, "%s from %s to %s, or %s", kinds[s->kind], min, max, zero_word(s));
     else
@@ -311,8 +331,11 @@ static void read_row(struct setting_values *v, const struct map_setting *row)
 
     if (strncmp(row->name, prefix, sizeof(prefix) - 1) == 0) {
         const struct setting *s = setting_find(row->name + sizeof(prefix) - 1);
-        if (s != NULL && setting_parse(s, row->value, &value))
-            take(v, (enum setting_id)(s - settings), value);
+        if (s == NULL || !setting_parse(s, row->value, &value))
+            return;
+        take(v, (enum setting_id)(s - settings), value);
+        if (s->kind == SETTING_NETWORKS)
+            str_copy(v->networks, sizeof(v->networks), row->value);
         return;
     }
     for (uint32_t i = 0; i < COUNT_OF(pauses); i++) {

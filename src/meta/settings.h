@@ -40,6 +40,7 @@ enum setting_id {
     SETTING_LOG_LEVEL,
     SETTING_CONSOLE_PORT,
     SETTING_NBD_PORT,
+    SETTING_NBD_ALLOW,
     SETTING_NFS_PORT,
     SETTING_NVME_PORT,
     SETTING_S3_PORT,
@@ -71,7 +72,7 @@ enum setting_id {
     SETTINGS_ALL
 };
 
-enum { SETTINGS_MAX = 60, SETTING_TEXT_MAX = 64 };
+enum { SETTINGS_MAX = 60, SETTING_TEXT_MAX = 129 };
 
 static_assert((int)SETTINGS <= (int)SETTINGS_MAX, "nobody learns more of them");
 static_assert((int)SETTINGS_ALL <= 64, "a word has a bit for each");
@@ -85,6 +86,7 @@ enum setting_kind {
     SETTING_LEVEL,     /* enum log_level */
     SETTING_SWITCH,    /* 1: on */
     SETTING_OWNERSHIP, /* enum setting_ownership */
+    SETTING_NETWORKS,  /* 1: setting_values.networks has them */
 };
 
 enum setting_ownership { OWNERSHIP_WRITER = 1, OWNERSHIP_PREFERRED, OWNERSHIP_ENFORCED };
@@ -107,6 +109,9 @@ void setting_key(enum setting_id id, char *dst, size_t dst_size);
 bool setting_parse(const struct setting *s, const char *text, uint64_t *out);
 /* As short as it can be, and so that it is parsed to the same value. */
 void setting_format(const struct setting *s, uint64_t value, char *dst, size_t dst_size);
+/* The value that counts in this map, which may be NULL. */
+struct map;
+void setting_format_current(const struct map *m, enum setting_id id, char dst[SETTING_TEXT_MAX]);
 /* "a time from 1m to 30d, or off" */
 void setting_takes(const struct setting *s, char *dst, size_t dst_size);
 
@@ -114,6 +119,7 @@ void setting_takes(const struct setting *s, char *dst, size_t dst_size);
 struct setting_values {
     uint64_t is_set;
     uint64_t of[SETTINGS_ALL];
+    char networks[SETTING_TEXT_MAX]; /* of nbd.allow: "all", or separated by commas */
 };
 
 struct map_setting;

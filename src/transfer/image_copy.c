@@ -68,6 +68,8 @@ static int create(struct copy *k, uint64_t size, struct problem *p)
 {
     struct client_handle *to;
 
+    image_new_set_source(&k->new, client_map(k->io.way.net.client),
+                         client_handle_id(k->source.handle));
     if (image_new_create(&k->new, &k->io, k->io.transfer->to, size, p) < 0)
         return -1;
     k->is_new = true;

@@ -219,6 +219,9 @@ static int run(struct job *j, const struct transfer *t, struct problem *p)
         return order_delete(j, p);
     if (j->order.has_lost_data)
         return problem_set(p, PROBLEM_FAILED, "data_lost", "%s", j->order.trouble);
+    const struct map_snapshot *last = map_snapshot(job_map(j), j->order.last);
+    if (last != NULL)
+        image_new_set_source(&j->new, job_map(j), last->image);
     j->io.gives_up = true; /* other background copies are queued behind this run */
     if (take_over(j, image, p) < 0) {
         /* After any other error, another run has taken over, and its order must stay. */
@@ -296,6 +299,7 @@ static int create_job(struct job *j, const struct transfer *t, uint64_t *size, s
     const struct map_snapshot *first = find_first_snapshot(m, last, with_snapshots, p);
     if (first == NULL)
         return -1;
+    image_new_set_source(&j->new, m, last->image);
     *size = last->size;
     j->order = (struct copy_order){.number = (uint32_t)m->image_last + 1,
                                    .last = last->id,

@@ -207,8 +207,12 @@ struct image_new {
     char name[META_NAME_MAX];      /* the image's final name */
     char temp_name[META_NAME_MAX]; /* its name until it is complete */
     char id[24];                   /* its ID; empty: any image with the temporary name matches */
+    uint64_t source;               /* the image whose access it inherits; 0: none */
+    bool has_many_writers;         /* once it is complete */
 };
 
+/* Before the image is created or finished: it is to be no more open than `source`. */
+void image_new_set_source(struct image_new *n, const struct map *m, uint64_t source);
 /* Fails if a background copy is creating an image of this name. */
 int image_new_check_no_job(const struct image_io *io, const char *name, struct problem *p);
 /* Creates the image as NAME.unready, so that nobody uses it before it is complete. */

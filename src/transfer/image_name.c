@@ -10,6 +10,7 @@
 #include "meta/convert.h"
 #include "meta/copy.h"
 #include "meta/level.h"
+#include "meta/ref.h"
 
 static const char suffix[] = ".unready";
 
@@ -49,6 +50,16 @@ static int image_patch(const struct transfer *t, const char *name, json_t *chang
     return result;
 }
 
+void image_new_set_source(struct image_new *n, const struct map *m, uint64_t source)
+{
+    const struct map_image *row = map_image(m, source);
+
+    if (m->level < META_LEVEL_GRANTS)
+        return;
+    n->source = source;
+    n->has_many_writers = row != NULL && row->many_writers;
+}
+
 int image_new_create_named(struct image_new *n, const struct transfer *t, uint64_t size,
                            struct problem *p)
 {
@@ -68,6 +79,9 @@ int image_new_create_named(struct image_new *n, const struct transfer *t, uint64
     json_t *body = json_pack("{s:s, s:I}", "name", n->temp_name, "size_bytes", (json_int_t)size);
     if (pool != NULL)
         json_object_set_new(body, "pool", json_string(pool));
+    if (n->source != 0)
+        json_object_set_new(body, "access_from",
+                            json_sprintf(REF_PREFIX "%llu", (unsigned long long)n->source));
     int result = api_request(&t->target, "POST", "images", body, &reply, p);
     if (result == 0)
         snprintf(n->id, sizeof(n->id), "%s", api_text_of(reply, "id"));
@@ -137,7 +151,9 @@ int image_new_open(const struct image_new *n, struct image_io *io, struct client
 
 int image_new_finish(const struct image_new *n, const struct transfer *t, struct problem *p)
 {
-    if (image_new_check(n, t, p) < 0)
+    if (image_new_check(n, t, p) < 0 ||
+        (n->has_many_writers &&
+         image_patch(t, n->temp_name, json_pack("{s:s}", "writers", "many"), p) < 0))
         return -1;
     if (image_new_rename(t, n->temp_name, n->name, p) == 0)
         return 0;

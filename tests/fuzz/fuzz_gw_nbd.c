@@ -16,7 +16,7 @@ static void answer_export(struct nbd_negotiation *n, struct nbd_terms *terms)
     if (n->name[0] == 'd' || n->name[0] == 'e')
         nbd_negotiation_found(n, terms, "a disk");
     else if (n->name[0] == 'r')
-        nbd_negotiation_refused(n);
+        nbd_negotiation_refused(n, "skerry image allow vm1 10.0.0.1");
     else
         nbd_negotiation_not_found(n);
 }

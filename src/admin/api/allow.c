@@ -1,19 +1,21 @@
-/* The route that sets an image's access rules, which say which clients may open it over NBD. */
+/* Routes that set an image's access rules, which say which clients may open it over NBD. */
 
 #include "admin/internal.h"
 
 #include <string.h>
 
 #include "admin/json.h"
-#include "client/access.h"
+#include "meta/level.h"
+#include "meta/map/map_rule.h"
 
 struct allow {
-    uint64_t image;
-    char setting[META_NAME_MAX];
+    struct map_rule rule;
+    struct map_setting setting; /* below META_LEVEL_GRANTS */
 };
 
 static const struct field rule_fields[] = {
-    {"who", FIELD_STRING, .is_required = true, .text = "a network, an address, key:NAME or all"},
+    {"who", FIELD_STRING, .is_required = true,
+     .text = "a network, an address, key:NAME, user:NAME-OR-UID@NODE or all"},
     {"access", FIELD_STRING, .is_required = true, .choices = "write|read|none|default",
      .text = "what they may do; default removes the rule", .code = "invalid_access",
      .message = "access must be write, read, none or default, not"},
@@ -26,44 +28,40 @@ static const char *const access_names[] = {
 json_t *admin_image_rules(const struct map *m, uint64_t image)
 {
     json_t *list = json_array();
-    struct access_rule r;
+    char who[RULE_WHO_MAX];
+    struct map_rule r;
 
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (access_rule_of(&m->settings[i], image, &r))
-            json_array_append_new(
-                list, json_pack("{s:s, s:s}", "who", r.who, "access", access_names[r.right]));
+    for (uint32_t cursor = 0; map_rule_next(m, image, &cursor, &r);) {
+        rule_who_format(m, &r.who, who);
+        json_array_append_new(list, json_pack("{s:s, s:s, s:o*}", "who", who, "access",
+                                              access_names[r.right], "kept",
+                                              r.is_kept ? json_true() : NULL));
     }
     return list;
 }
 
-/* "default": there is to be no rule. */
-static const char *value_of(const char *access)
+bool admin_parse_rule(const struct map *m, json_t *body, struct map_rule *out, bool *removes,
+                      struct problem *p)
 {
-    for (int right = ACCESS_NONE; right <= ACCESS_WRITE; right++) {
-        if (strcmp(access, access_names[right]) == 0)
-            return access_rule_value((enum access_right)right);
-    }
-    return "";
-}
-
-const char *admin_parse_rule(json_t *body, uint64_t image, char setting[META_NAME_MAX],
-                             struct problem *p)
-{
-    char who[ACCESS_WHO_MAX];
-
     if (!body_validate(body, rule_fields, p))
-        return NULL;
-    const char *text = body_text(body, "who");
-    const char *access = body_text(body, "access");
-    const char *why = access_rule_who(text, who), *value = value_of(access);
-    if (why != NULL) {
-        problem_set(p, PROBLEM_USAGE, "invalid_client", "\"%.100s\" is not a valid client", text);
-        problem_why(p, "%s", why);
-        problem_action(p, "use a network such as 10.0.0.0/8, an address, key:NAME or all");
-        return NULL;
+        return false;
+    const char *text = body_text(body, "who"), *access = body_text(body, "access");
+    *out = (struct map_rule){0};
+    *removes = strcmp(access, "default") == 0;
+    for (size_t right = 0; right < COUNT_OF(access_names); right++) {
+        if (strcmp(access, access_names[right]) == 0)
+            out->right = (uint8_t)right;
     }
-    access_rule_name(image, who, setting);
-    return value;
+    const char *why = rule_who_parse(m, text, &out->who);
+    if (why == NULL && out->who.kind == RULE_OF_NEXT_USER && !*removes)
+        why = "only an upgrade makes such a grant";
+    if (why == NULL)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_client", "\"%.100s\" is not a valid client", text);
+    problem_why(p, "%s", why);
+    problem_action(p,
+                   "use a network such as 10.0.0.0/8, an address, key:NAME, user:NAME@NODE or all");
+    return false;
 }
 
 static void admin_image_allow(struct admin_op *op)
@@ -71,28 +69,49 @@ static void admin_image_allow(struct admin_op *op)
     const struct map_image *i = map_image_by_name(op->admin->map, op->name);
     struct allow *a = admin_memory(op, sizeof(*a));
     struct problem p;
+    bool removes;
 
     if (i == NULL) {
         admin_answer_not_found(op, "image");
         return;
     }
-    a->image = i->id;
-    const char *value = admin_parse_rule(op->body, i->id, a->setting, &p);
-    op->u.call.command =
-        (struct meta_command){.kind = META_SETTING_SET, .name = a->setting, .value = value};
-    if (value == NULL)
+    if (!admin_parse_rule(op->admin->map, op->body, &a->rule, &removes, &p)) {
         admin_answer_problem(op, &p);
+        return;
+    }
+    a->rule.id = i->id << 32;
+    rule_to_setting(&a->rule, &a->setting);
+    if (op->admin->map->level >= META_LEVEL_GRANTS || rule_who_is_user(&a->rule.who))
+        op->u.call.command = (struct meta_command){.kind = META_RULE_SET,
+                                                   .rule_set = meta_rule_set_of(&a->rule, removes)};
     else
-        admin_submit(op);
+        op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
+                                                   .name = a->setting.name,
+                                                   .value = removes ? "" : a->setting.value};
+    admin_submit(op);
+}
+
+static void admin_image_unrestrict(struct admin_op *op)
+{
+    const struct map_image *i = admin_current_image(op);
+
+    if (i == NULL)
+        return;
+    struct allow *a = admin_memory(op, sizeof(*a));
+    a->rule.id = i->id << 32;
+    op->u.call.command = (struct meta_command){.kind = META_RULES_CLEAR, .rules_clear = {i->id}};
+    admin_submit(op);
 }
 
 static void admin_image_allowed(struct admin_op *op)
 {
-    const struct allow *a = op->memory;
+    const struct map *m = op->admin->map;
+    const uint64_t image = ((const struct allow *)op->memory)->rule.id >> 32;
 
     admin_answer(op, 200,
-                 json_pack("{s:s, s:o}", "name", op->name, "allowed",
-                           admin_image_rules(op->admin->map, a->image)));
+                 json_pack("{s:s, s:o, s:b}", "name", op->name, "allowed",
+                           admin_image_rules(m, image), "restricted",
+                           map_image_is_restricted(m, image)));
 }
 
 /* ---- Routes ---- */
@@ -102,5 +121,10 @@ const struct route allow_routes[] = {
      .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "setAccessRule",
      .summary = "Set an access rule", .body = rule_fields, .returns = "ImageRules",
      .start = admin_image_allow, .finish = admin_image_allowed},
+
+    {ROUTE(DELETE, "images/{name}/allow", ROLE_OPERATOR, SCOPE_IMAGE, "removed all rules of image"),
+     .event_flags = EVENT_EVERYDAY, .id = "unrestrictImage",
+     .summary = "Remove all access rules, and end the restriction", .returns = "ImageRules",
+     .start = admin_image_unrestrict, .finish = admin_image_allowed},
     {0},
 };

@@ -14,23 +14,26 @@
 #include "admin/api/fields.h"
 #include "admin/json.h"
 #include "base/text.h"
-#include "client/access.h"
 #include "meta/level.h"
-#include "meta/record_kind.h"
+#include "meta/map/map_rule.h"
 #include "meta/ref.h"
 
 /* In the op's memory. */
 struct creation {
-    char rules[META_PROVISION_RULES_MAX * (ACCESS_WHO_MAX + 4)];
+    char rules[META_PROVISION_RULES_MAX * (RULE_WHO_MAX + 4)];
+    bool has_user_rules;
     char source[REF_MAX];
     struct meta_command live_clone;
 };
 
 /* ---- The body ---- */
 
-static bool take_rules(const json_t *list, struct creation *k, struct problem *p)
+static bool take_rules(const struct map *m, const json_t *list, struct creation *k,
+                       struct problem *p)
 {
-    char setting[META_NAME_MAX];
+    char word[RULE_WHO_MAX];
+    struct map_rule rule;
+    bool removes;
     size_t len = 0;
 
     if (json_array_size(list) > META_PROVISION_RULES_MAX) {
@@ -40,12 +43,14 @@ static bool take_rules(const json_t *list, struct creation *k, struct problem *p
         return false;
     }
     for (size_t n = 0; n < json_array_size(list); n++) {
-        const char *value = admin_parse_rule(json_array_get(list, n), 0, setting, p);
-        if (value == NULL)
+        if (!admin_parse_rule(m, json_array_get(list, n), &rule, &removes, p))
             return false;
-        if (value[0] != '\0')
-            len += (size_t)snprintf(k->rules + len, sizeof(k->rules) - len, "%s %s ",
-                                    setting + strlen(RULE_SETTING_PREFIX "0/"), value);
+        if (removes)
+            continue;
+        k->has_user_rules |= rule_who_is_user(&rule.who);
+        rule_who_to_word(&rule.who, word);
+        len += (size_t)snprintf(k->rules + len, sizeof(k->rules) - len, "%s %s ", word,
+                                rule_right_word(rule.right));
     }
     return true;
 }
@@ -66,7 +71,7 @@ static bool take_body(struct admin_op *op, const json_t *body, struct problem *p
     return admin_take_name(op, body_text(body, "name"), p) &&
            (size == NULL || admin_image_size(json_integer_value(size), p)) &&
            admin_take_pool(op, body_text(body, "pool"), p) && admin_take_note(op, p) &&
-           take_rules(json_object_get(body, "allow"), k, p);
+           take_rules(op->admin->map, json_object_get(body, "allow"), k, p);
 }
 
 /* False: it is answered. */
@@ -74,10 +79,44 @@ static bool take_request(struct admin_op *op)
 {
     struct problem p;
 
-    if (take_body(op, op->body, &p))
+    if (!take_body(op, op->body, &p)) {
+        admin_answer_problem(op, &p);
+        return false;
+    }
+    return !((const struct creation *)op->memory)->has_user_rules ||
+           admin_has_level(op, META_LEVEL_GRANTS);
+}
+
+/* Without a flag, "turns" would mean the policy of the source. */
+static void take_turns(struct admin_op *op)
+{
+    const char *writers = body_text(op->body, "writers");
+
+    if (writers != NULL && strcmp(writers, "turns") == 0 && !admin_is_of_volume(op) &&
+        op->admin->map->level >= META_LEVEL_GRANTS)
+        op->u.call.command.set |= META_IMAGE_TURNS;
+}
+
+/* False: it is answered, or will be started again. */
+static bool take_access_source(struct admin_op *op)
+{
+    const char *name = body_text(op->body, "access_from");
+    struct problem p;
+
+    if (name == NULL)
         return true;
-    admin_answer_problem(op, &p);
-    return false;
+    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_GRANTS))
+        return false;
+    const struct map_image *source = map_image_by_name(op->admin->map, name);
+    if (source == NULL) {
+        problem_set(&p, PROBLEM_NOT_FOUND, "image_not_found", "there is no image \"%.130s\"", name);
+        admin_answer_problem(op, &p);
+        return false;
+    }
+    op->u.call.command.image = source->id;
+    op->u.call.command.set |= META_IMAGE_EMPTY;
+    take_turns(op);
+    return true;
 }
 
 /* If not, a command of an earlier release will do, also during an upgrade. */
@@ -129,7 +168,7 @@ static void admin_image_create(struct admin_op *op)
 {
     struct meta_command *c = &op->u.call.command;
 
-    if (!take_request(op) || admin_answer_existing(op, false, ""))
+    if (!take_request(op) || !take_access_source(op) || admin_answer_existing(op, false, ""))
         return;
     if (!has_options(c, META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST)) {
         c->kind = META_IMAGE_CREATE;
@@ -167,6 +206,7 @@ static void admin_snapshot_clone(struct admin_op *op)
     if (admin_answer_existing(op, admin_is_of_volume(op), source))
         return;
     c->image = t->id;
+    take_turns(op);
     if (c->size == 0 && !has_options(c, 0))
         c->kind = META_IMAGE_CLONE;
     admin_submit(op);
@@ -186,6 +226,7 @@ static void admin_image_clone(struct admin_op *op)
     map_image_ref(op->admin->map, i->id, k->source);
     if (admin_answer_existing(op, i->volume != 0, k->source))
         return;
+    take_turns(op);
     k->live_clone = op->u.call.command;
     k->live_clone.image = i->id;
     admin_request_id(op, k->live_clone.request_id);
@@ -240,6 +281,8 @@ static const struct field create_fields[] = {
     {READ_ONLY_FIELD},
     {CLOSED_FIELD},
     {ALLOW_FIELD},
+    {"access_from", FIELD_STRING,
+     .text = "for a copy: it inherits this image's access rules, closure and writers=one"},
     {0},
 };
 
@@ -248,7 +291,7 @@ static const struct field clone_fields[] = {
     {"name", FIELD_STRING, .is_required = true, .text = "the clone's name"},
     {"size_bytes", FIELD_INTEGER, .text = "make it larger than its source", .flag = "--size",
      .value = "SIZE", .form = FLAG_SIZE},
-    {WRITERS_FIELD, .text = "as for image create"},
+    {WRITERS_FIELD, .text = "as for image create; by default, as its source"},
     {LABELS_FIELD, .value = "LABELS"},
     {EXIST_OK_FIELD},
     {DESCRIPTION_FIELD},

@@ -42,6 +42,8 @@ static void admin_image(struct admin_op *op)
         json_t *image = admin_json_image(op->admin->map, i, op->admin->endpoints.nbd);
         admin_put_image_usage(op, i, image);
         json_object_set_new(image, "allowed", admin_image_rules(op->admin->map, i->id));
+        json_object_set_new(image, "restricted",
+                            json_boolean(map_image_is_restricted(op->admin->map, i->id)));
         admin_answer(op, 200, image);
     }
 }

@@ -63,7 +63,7 @@ json_t *setting_to_json(const struct setting *s, const struct map *m)
     const enum setting_id id = (enum setting_id)(s - settings);
     char value[SETTING_TEXT_MAX], usual[SETTING_TEXT_MAX], takes[SETTING_TEXT_MAX * 3];
 
-    setting_format(s, map_config(m, id), value, sizeof(value));
+    setting_format_current(m, id, value);
     setting_format(s, s->usual, usual, sizeof(usual));
     setting_takes(s, takes, sizeof(takes));
     return json_pack("{s:s, s:s, s:b, s:s, s:s, s:s}", "name", s->name, "value", value, "set",
@@ -155,7 +155,9 @@ static bool take_value(struct admin_op *op, const struct setting *s, char dst[SE
     uint64_t value = 0;
     const char *text = body_text(op->body, "value");
     bool fits = setting_parse(s, text, &value);
-    if (fits) {
+    if (fits && s->kind == SETTING_NETWORKS && value != 0) {
+        str_copy(dst, SETTING_TEXT_MAX, text);
+    } else if (fits) {
         setting_format(s, value, dst, SETTING_TEXT_MAX);
     } else {
         setting_takes(s, takes, sizeof(takes));

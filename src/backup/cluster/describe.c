@@ -13,10 +13,10 @@
 #include "backup/cluster/master_keys.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/s3_users.h"
-#include "client/access.h"
 #include "host/api.h"
-#include "meta/level.h"
 #include "meta/convert.h"
+#include "meta/level.h"
+#include "meta/map/map_rule.h"
 #include "meta/property.h"
 #include "meta/record_kind.h"
 #include "meta/ref.h"
@@ -35,6 +35,7 @@ const struct described_flag described_flags[] = {
     {"read_only", META_IMAGE_READ_ONLY},
     {"protected", META_IMAGE_PROTECTED},
     {"closed", META_IMAGE_CLOSED},
+    {"restricted", META_IMAGE_RESTRICTED},
     {0},
 };
 
@@ -98,6 +99,21 @@ static json_t *describe_properties(const struct map_note *note, bool is_volume)
     return all;
 }
 
+/* Kept grants have their own list, since release 0.5 would take them for rules that restrict. */
+static json_t *describe_rules(const struct map *m, uint64_t image, bool are_kept)
+{
+    json_t *rules = json_object();
+    char who[RULE_WHO_MAX];
+    struct map_rule r;
+
+    for (uint32_t cursor = 0; map_rule_next(m, image, &cursor, &r);) {
+        rule_who_format(m, &r.who, who);
+        if (r.is_kept == are_kept && r.who.kind != RULE_OF_NEXT_USER)
+            json_object_set_new(rules, who, json_string(rule_right_word(r.right)));
+    }
+    return rules;
+}
+
 static void describe_device(const struct map *m, const struct map_image *i, json_t *info)
 {
     const struct map_note *note = map_note(m, i->id);
@@ -107,18 +123,13 @@ static void describe_device(const struct map *m, const struct map_image *i, json
     const uint32_t flags =
         (i->many_writers ? META_IMAGE_MANY_WRITERS : 0) | (i->one_host ? META_IMAGE_ONE_HOST : 0) |
         (is_read_only ? META_IMAGE_READ_ONLY : 0) | (i->is_protected ? META_IMAGE_PROTECTED : 0) |
-        (i->is_closed ? META_IMAGE_CLOSED : 0);
-    json_t *rules = json_object();
-    struct access_rule rule;
+        (i->is_closed ? META_IMAGE_CLOSED : 0) | (i->is_restricted ? META_IMAGE_RESTRICTED : 0);
 
     for (const struct described_flag *f = described_flags; f->name != NULL; f++)
         json_object_set_new(info, f->name, json_boolean(flags & f->flag));
     json_object_set_new(info, "4k_blocks", json_boolean(i->has_4k_blocks));
-    for (uint32_t n = 0; n < m->settings_count; n++) {
-        if (is_backed_up(&m->settings[n]) && access_rule_of(&m->settings[n], i->id, &rule))
-            json_object_set_new(rules, rule.who, json_string(access_rule_value(rule.right)));
-    }
-    json_object_set_new(info, "rules", rules);
+    json_object_set_new(info, "rules", describe_rules(m, i->id, false));
+    json_object_set_new(info, "kept_rules", describe_rules(m, i->id, true));
 }
 
 static json_t *describe_export(const struct map_export *e)
@@ -170,7 +181,7 @@ json_t *describe_image(const struct map *m, const struct map_image *i)
 
 void describe_grants(const struct worker *w, const struct map_image *i, json_t *info)
 {
-    static const char *const keys[] = {"rules", "exports"};
+    static const char *const keys[] = {"rules", "kept_rules", "restricted", "exports"};
     const struct map *m = worker_map(w);
     const struct map_backup_target *t = map_backup_target(m, w->job.target);
     json_t *now = describe_image(m, i);

@@ -5,15 +5,15 @@
 
 #include "backup/cluster/plan.h"
 #include "base/pool.h"
-#include "client/access.h"
 #include "host/api.h"
+#include "meta/map/map_rule.h"
 
 /* ---- Access rules ---- */
 
 static enum access_right right_of(const json_t *value)
 {
     for (enum access_right right = ACCESS_READ; right <= ACCESS_WRITE; right++) {
-        if (strcmp(json_string_value(value), access_rule_value(right)) == 0)
+        if (strcmp(json_string_value(value), rule_right_word(right)) == 0)
             return right;
     }
     return ACCESS_NONE;
@@ -21,7 +21,7 @@ static enum access_right right_of(const json_t *value)
 
 static void set_rule(json_t *rules, const char *who, enum access_right right)
 {
-    json_object_set_new(rules, who, json_string(access_rule_value(right)));
+    json_object_set_new(rules, who, json_string(rule_right_word(right)));
 }
 
 /* Without a rule that limits them, its clients could get more from a wider one. */
@@ -145,18 +145,26 @@ json_t *grants_common_exports(const json_t *then, const json_t *now)
     return common;
 }
 
-bool grants_are_in(const json_t *part, const json_t *whole)
+static bool rules_are_in(const json_t *part, const json_t *whole, const char *key)
 {
-    json_t *rules = json_object_get(part, "rules"), *value;
-    const json_t *exports = json_object_get(part, "exports");
-    size_t count, matched = 0;
+    json_t *rules = json_object_get(part, key), *value;
     const char *who;
 
     json_object_foreach(rules, who, value)
     {
-        if (!json_equal(value, json_object_get(json_object_get(whole, "rules"), who)))
+        if (!json_equal(value, json_object_get(json_object_get(whole, key), who)))
             return false;
     }
+    return true;
+}
+
+bool grants_are_in(const json_t *part, const json_t *whole)
+{
+    const json_t *exports = json_object_get(part, "exports");
+    size_t count, matched = 0;
+
+    if (!rules_are_in(part, whole, "rules") || !rules_are_in(part, whole, "kept_rules"))
+        return false;
     struct export_entry *all = match_exports(exports, json_object_get(whole, "exports"), &count);
     for (size_t i = 0; i < count; i++)
         matched += all[i].is_common;

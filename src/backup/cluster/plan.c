@@ -10,8 +10,8 @@
 #include "backup/cluster/s3_users.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "client/access.h"
 #include "host/api.h"
+#include "meta/map/map_rule.h"
 #include "meta/property.h"
 #include "meta/record_kind.h"
 #include "meta/state/state.h"
@@ -127,29 +127,36 @@ bool plan_user(const json_t *described, struct map_setting *out)
 
 /* ---- Checks. Each returns NULL, or what is not valid. ---- */
 
+static const char *check_rules(json_t *rules)
+{
+    enum access_right right;
+    struct rule_who parsed;
+    const char *who;
+    json_t *value;
+
+    if (!json_is_object(rules) || json_object_size(rules) > META_IMAGE_RULES_MAX)
+        return "list of access rules";
+    json_object_foreach(rules, who, value)
+    {
+        if (!rule_right_of_word(api_text_of(rules, who), &right) ||
+            rule_who_parse(NULL, who, &parsed) != NULL || parsed.kind == RULE_OF_NEXT_USER)
+            return "access rule";
+    }
+    return NULL;
+}
+
 static const char *check_device(const struct plan_item *item)
 {
     const uint32_t flags = plan_flags(item);
-    json_t *rules = json_object_get(item->info, "rules"), *value;
-    char normal[ACCESS_WHO_MAX];
-    const char *who;
+    json_t *kept = json_object_get(item->info, "kept_rules");
 
     if (item->size == 0 || item->size > META_IMAGE_SIZE_MAX)
         return "size";
     if ((flags & META_IMAGE_MANY_WRITERS) != 0 &&
         (flags & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0)
         return "mode of writers";
-    if (!json_is_object(rules) || json_object_size(rules) > META_RULES_MAX)
-        return "list of access rules";
-    json_object_foreach(rules, who, value)
-    {
-        bool is_right = false;
-        for (enum access_right right = ACCESS_NONE; right <= ACCESS_WRITE; right++)
-            is_right |= strcmp(api_text_of(rules, who), access_rule_value(right)) == 0;
-        if (!is_right || access_rule_who(who, normal) != NULL)
-            return "access rule";
-    }
-    return NULL;
+    const char *wrong = check_rules(json_object_get(item->info, "rules"));
+    return wrong == NULL && kept != NULL ? check_rules(kept) : wrong;
 }
 
 static const char *check_volume(const struct plan_item *item)

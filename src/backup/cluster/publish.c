@@ -20,10 +20,10 @@
 #include "backup/cluster/rights.h"
 #include "backup/cluster/s3_users.h"
 #include "base/text.h"
-#include "client/access.h"
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/level.h"
+#include "meta/map/map_rule.h"
 #include "meta/s3.h"
 #include "net/seal.h"
 
@@ -43,31 +43,49 @@ static int reseal(const struct worker *w, const char *name, const char *describe
 
 /* ---- Data ---- */
 
-/* Sets a rule, or with "" removes it. */
-static int set_rule(struct worker *w, uint64_t image, const char *who, const char *right,
-                    struct problem *p)
+/* Leaves out a rule that this cluster cannot store, or whose node it lacks. */
+static int set_rule(struct worker *w, uint64_t image, const char *who, const char *word,
+                    bool is_kept, struct problem *p)
 {
-    char name[META_NAME_MAX], normal[ACCESS_WHO_MAX];
+    struct map_rule rule = {.id = image << 32, .is_kept = is_kept};
+    enum access_right right;
+    struct map_setting t;
 
-    check(access_rule_who(who, normal) == NULL);
-    access_rule_name(image, normal, name);
+    check(rule_right_of_word(word, &right));
+    rule.right = (uint8_t)right;
+    if (rule_who_parse(worker_map(w), who, &rule.who) != NULL || (is_kept && right == ACCESS_NONE))
+        return 0;
+    if (worker_map(w)->level >= META_LEVEL_GRANTS)
+        return worker_command(w,
+                              (struct meta_command){.kind = META_RULE_SET,
+                                                    .rule_set = meta_rule_set_of(&rule, false)},
+                              p);
+    if (is_kept || rule_who_is_user(&rule.who))
+        return 0;
+    rule_to_setting(&rule, &t);
     return worker_command(
-        w, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = right}, p);
+        w, (struct meta_command){.kind = META_SETTING_SET, .name = t.name, .value = t.value}, p);
 }
 
 static int install_rules(const struct rights *r, const struct plan_item *item, uint64_t image,
                          struct problem *p)
 {
-    json_t *rules = rights_rules(r, item), *right;
     const char *who;
     int result = 0;
 
-    json_object_foreach(rules, who, right)
-    {
-        if (result == 0)
-            result = set_rule(r->w, image, who, json_string_value(right), p);
+    /* Below that level, only a rule restricts an image, and those for users are left out. */
+    if (worker_map(r->w)->level < META_LEVEL_GRANTS &&
+        (plan_flags(item) & META_IMAGE_RESTRICTED) != 0)
+        result = set_rule(r->w, image, "all", rule_right_word(ACCESS_NONE), false, p);
+    for (int are_kept = 0; are_kept <= 1; are_kept++) {
+        json_t *rules = rights_rules(r, item, are_kept), *right;
+        json_object_foreach(rules, who, right)
+        {
+            if (result == 0)
+                result = set_rule(r->w, image, who, json_string_value(right), are_kept, p);
+        }
+        json_decref(rules);
     }
-    json_decref(rules);
     return result;
 }
 

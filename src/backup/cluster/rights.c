@@ -8,9 +8,9 @@
 #include "backup/cluster/grants.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/s3_users.h"
-#include "client/access.h"
 #include "host/api.h"
 #include "meta/level.h"
+#include "meta/map/map_rule.h"
 #include "meta/ref.h"
 
 /* ---- Whether the cluster is a living one ---- */
@@ -130,19 +130,24 @@ static json_t *describe_present(const struct rights *r, const struct plan_item *
     case GRANTS_UNCHANGED:
         return json_incref(item->info);
     case GRANTS_CHANGED:
-        return json_pack("{s:{s:s}}", "rules", "all", access_rule_value(ACCESS_NONE));
+        return json_pack("{s:{s:s}}", "rules", "all", rule_right_word(ACCESS_NONE));
     case GRANTS_UNKNOWN:
         break;
     }
     return json_object();
 }
 
-json_t *rights_rules(const struct rights *r, const struct plan_item *item)
+json_t *rights_rules(const struct rights *r, const struct plan_item *item, bool are_kept)
 {
+    const char *key = are_kept ? "kept_rules" : "rules";
     json_t *present = describe_present(r, item);
-    json_t *rules = grants_common_rules(json_object_get(item->info, "rules"),
-                                        json_object_get(present, "rules"));
+    json_t *rules =
+        grants_common_rules(json_object_get(item->info, key), json_object_get(present, key));
 
+    /* The original has got a rule since the point, and lost it again. */
+    if (json_object_size(rules) == 0 && body_flag(present, "restricted") &&
+        !body_flag(item->info, "restricted"))
+        json_object_set_new(rules, "all", json_string(rule_right_word(ACCESS_NONE)));
     json_decref(present);
     return rules;
 }

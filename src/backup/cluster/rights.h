@@ -33,8 +33,8 @@ int rights_check(const struct rights *r, struct problem *p);
 /* Whether a user, key or setting that the cluster lacks comes back. `prefix`: BACKUP_USER_PREFIX, ... */
 bool rights_admit(const struct rights *r, const char *prefix, const char *name);
 
-/* The rules that the item gets, as a new object in the form of its description's. */
-json_t *rights_rules(const struct rights *r, const struct plan_item *item);
+/* The rules or kept grants that the item gets, as a new object in the form of its description's. */
+json_t *rights_rules(const struct rights *r, const struct plan_item *item, bool are_kept);
 /* The exports that the item gets, as a new array. The most specific come first, so that no host ever
  * has the options of a wider network. */
 json_t *rights_exports(const struct rights *r, const struct plan_item *item);

@@ -136,7 +136,7 @@ static int request(struct cli *c, const char *route, struct problem *p)
         if (cli_value(c, "--from") != NULL)
             print_connect_commands(c, json_object_get(image, "nvme"));
         else if (!json_is_true(json_object_get(image, "closed")))
-            printf("Image %s is open: only NVMe hosts need an attachment.\n",
+            printf("Image %s is not closed: only NVMe hosts need an attachment.\n",
                    cli_text_of(image, "name"));
     }
     json_decref(image);

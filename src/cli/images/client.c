@@ -1,6 +1,6 @@
 /*
  * `skerry client list` shows which clients have which images open. `skerry image allow` and
- * `image deny` set the rules for which clients may open an image.
+ * `image deny` set, and `image unrestrict` removes, the rules for which clients may open an image.
  */
 
 #include <stdio.h>
@@ -56,36 +56,55 @@ void cli_print_clients_of(struct cli *c, const char *image)
 
 /* ---- Who may ---- */
 
-void cli_print_rules(const json_t *rules)
+void cli_print_rules(const json_t *image)
 {
     static const struct cli_column columns[] = {
         {"CLIENTS", "who", CLI_TEXT},
         {"MAY", "access", CLI_TEXT},
+        {"KEPT BY THE UPGRADE", "kept", CLI_YESNO},
     };
+    const json_t *rules = json_object_get(image, "allowed");
+    bool has_kept = false;
 
+    for (size_t n = 0; n < json_array_size(rules); n++)
+        has_kept |= json_is_true(json_object_get(json_array_get(rules, n), "kept"));
     if (json_array_size(rules) > 0)
-        cli_print_table(rules, columns, COUNT_OF(columns));
+        cli_print_table(rules, columns, COUNT_OF(columns) - !has_kept);
+    else if (json_is_true(json_object_get(image, "restricted")))
+        printf("Image %s has no rules, and stays restricted until skerry image unrestrict.\n",
+               cli_text_of(image, "name"));
+}
+
+/* A node of release 0.5 does not say whether the image is restricted. */
+static int request_rules(struct cli *c, const char *route, json_t *body, struct problem *p)
+{
+    json_t *reply;
+
+    if (cli_request(c, route, c->args[0], body, &reply, p) < 0)
+        return -1;
+    const json_t *restricted = json_object_get(reply, "restricted");
+    const bool has_rules = json_array_size(json_object_get(reply, "allowed")) > 0;
+    if (!cli_print_json(c, reply)) {
+        if (has_rules && !json_is_false(restricted))
+            printf("Image %s has these rules now. Clients that match none cannot open it:\n",
+                   c->args[0]);
+        else if (!json_is_true(restricted))
+            printf("No rule restricts image %s now.\n", c->args[0]);
+        cli_print_rules(reply);
+    }
+    json_decref(reply);
+    return 0;
 }
 
 static int set_rule(struct cli *c, const char *access, struct problem *p)
 {
-    json_t *reply, *body = json_pack("{s:s, s:s}", "who", c->args[1], "access", access);
+    return request_rules(c, "POST images/{name}/allow",
+                         json_pack("{s:s, s:s}", "who", c->args[1], "access", access), p);
+}
 
-    if (cli_request(c, "POST images/{name}/allow", c->args[0], body, &reply, p) < 0)
-        return -1;
-    const json_t *rules = json_object_get(reply, "allowed");
-    if (cli_print_json(c, reply)) {
-        json_decref(reply);
-        return 0;
-    }
-    if (json_array_size(rules) > 0)
-        printf("Image %s has these rules now. Clients that match none cannot open it:\n",
-               c->args[0]);
-    else
-        printf("Everybody can open image %s now.\n", c->args[0]);
-    cli_print_rules(rules);
-    json_decref(reply);
-    return 0;
+int cli_image_unrestrict(struct cli *c, struct problem *p)
+{
+    return request_rules(c, "DELETE images/{name}/allow", NULL, p);
 }
 
 int cli_image_allow(struct cli *c, struct problem *p)

@@ -219,7 +219,7 @@ int cli_image_show(struct cli *c, struct problem *p)
         cli_endpoint_hide_unusable(c, reply);
         cli_print_object(reply, columns, COUNT_OF(columns));
         print_notes(reply);
-        cli_print_rules(json_object_get(reply, "allowed"));
+        cli_print_rules(reply);
         cli_print_attachments(reply);
         cli_print_lockouts(reply);
         cli_print_clients_of(c, c->args[0]);

@@ -124,9 +124,39 @@ static void say_names(const char *before, const json_t *names, char *dst, size_t
     dst[0] = '\0';
     for (size_t i = 0; i < json_array_size(names); i++) {
         const size_t len = strlen(dst);
-        snprintf(dst + len, dst_size - len, "%s %s", i == 0 ? before : "",
-                 json_string_value(json_array_get(names, i)));
+        const char *name = json_string_value(json_array_get(names, i));
+        if (i > 0 &&
+            len + strlen(name) + sizeof("  and 4294967295 more (see -o json)") > dst_size) {
+            snprintf(dst + len, dst_size - len, " and %zu more (see -o json)",
+                     json_array_size(names) - i);
+            return;
+        }
+        snprintf(dst + len, dst_size - len, "%s %s", i == 0 ? before : "", name);
     }
+}
+
+static void print_closing(const json_t *closing)
+{
+    json_t *unused = json_array(), *used = json_array(), *image;
+    char names[400];
+    size_t index;
+
+    json_array_foreach(closing, index, image)
+    {
+        const bool is_used = json_array_size(json_object_get(image, "keeps")) > 0;
+        json_array_append(is_used ? used : unused, json_object_get(image, "image"));
+    }
+    say_names(":", used, names, sizeof(names));
+    if (json_array_size(used) > 0)
+        cli_print_line("will close", STATUS_INDENT,
+                       "to NBD clients without a grant, except those that have it open%s", names);
+    say_names(":", unused, names, sizeof(names));
+    if (json_array_size(unused) > 0)
+        cli_print_line("will close", STATUS_INDENT,
+                       "to NBD clients without a grant, and none has it open (see nbd.allow)%s",
+                       names);
+    json_decref(unused);
+    json_decref(used);
 }
 
 static void print_upgrade(const json_t *s)
@@ -140,6 +170,7 @@ static void print_upgrade(const json_t *s)
     say_names("; version unknown:", json_object_get(upgrade, "unknown"), unknown, sizeof(unknown));
     cli_print_line("upgrade", STATUS_INDENT, "under way, and any node can still go back%s%s", old,
                    unknown);
+    print_closing(json_object_get(upgrade, "closing"));
 }
 
 static void print_conversions(const json_t *s)

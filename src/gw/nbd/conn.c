@@ -41,8 +41,13 @@ static void conn_on_lookup(struct loop_timer *timer)
 
 /* ---- Refusals ---- */
 
-void nbd_conn_audit_refusal(const struct nbd_conn *c, const char *action, const char *image,
-                            const char *result)
+static struct access_visitor conn_as_visitor(const struct nbd_conn *c)
+{
+    return (struct access_visitor){c->address, stage_key_name(&c->socket.stage), c->ident};
+}
+
+static void conn_audit(const struct nbd_conn *c, const char *action, const char *image,
+                       const char *result, const char *detail)
 {
     char from[LOOP_ADDR_STR];
 
@@ -53,13 +58,26 @@ void nbd_conn_audit_refusal(const struct nbd_conn *c, const char *action, const 
                                      .actor = {.via = "nbd", .user = key, .from = from},
                                      .action = action,
                                      .target = image,
-                                     .result = result});
+                                     .result = result,
+                                     .detail = detail});
+}
+
+void nbd_conn_audit_refusal(const struct nbd_conn *c, const char *action, const char *image,
+                            const char *result)
+{
+    conn_audit(c, action, image, result, NULL);
 }
 
 static void conn_refuse_export(struct nbd_conn *c)
 {
-    nbd_conn_audit_refusal(c, "open", c->negotiation.name, "not_allowed");
-    nbd_negotiation_refused(&c->negotiation);
+    struct nbd_backend *b = c->server->backend;
+    const struct access_visitor v = conn_as_visitor(c);
+    char command[ACCESS_ADVICE_MAX] = "";
+
+    if (b->advise != NULL)
+        b->advise(b, c->negotiation.name, &v, command);
+    conn_audit(c, "open", c->negotiation.name, "not_allowed", command[0] != 0 ? command : NULL);
+    nbd_negotiation_refused(&c->negotiation, command);
 }
 
 /* ---- The socket ---- */
@@ -131,7 +149,7 @@ static bool conn_take_received(struct nbd_conn *c)
 enum access_right nbd_conn_right(const struct nbd_conn *c, uint64_t image)
 {
     struct nbd_backend *b = c->server->backend;
-    const struct access_visitor v = {c->address, stage_key_name(&c->socket.stage), c->ident};
+    const struct access_visitor v = conn_as_visitor(c);
 
     return b->right == NULL ? ACCESS_WRITE : b->right(b, image, &v);
 }
@@ -163,6 +181,15 @@ static void conn_tell_found(struct nbd_conn *c, struct nbd_opened *opened)
         nbd_negotiation_found(n, &opened->terms, opened->description);
 }
 
+static void conn_tell_admitted(const struct nbd_conn *c)
+{
+    struct nbd_backend *b = c->server->backend;
+    const struct access_visitor v = conn_as_visitor(c);
+
+    if (b->admitted != NULL)
+        b->admitted(b, c->image, &v, c->terms.is_read_only ? ACCESS_READ : ACCESS_WRITE);
+}
+
 static void conn_take_image(struct nbd_conn *c)
 {
     const struct nbd_backend *b = c->server->backend;
@@ -181,6 +208,7 @@ static void conn_take_image(struct nbd_conn *c)
     c->image = c->opened.image;
     gw_share_open(&c->share, &c->server->buffers, &c->task, c->opened.pool, c->image);
     c->terms = c->opened.terms;
+    conn_tell_admitted(c);
     nbd_export_join(c, n->name);
 }
 

@@ -22,11 +22,22 @@ static void describe(const struct map *map, uint64_t image, uint64_t size, const
              pool == NULL ? "?" : pool->name);
 }
 
+/* The newest of the two. */
+static const struct map *images_map(const struct nbd_images_backend *b)
+{
+    const struct map *map = client_map(b->client);
+
+    return b->rules != NULL && b->rules->revision >= map->revision ? b->rules : map;
+}
+
 static int images_open(struct nbd_backend *b, const char *name, struct nbd_opened *out)
 {
-    struct client *client = container_of(b, struct nbd_images_backend, base)->client;
+    const struct nbd_images_backend *images = container_of(b, struct nbd_images_backend, base);
+    struct client *client = images->client;
 
-    if (client_map_since_start(client) == NULL)
+    if (client_map_since_start(client) == NULL ||
+        (images->via == SESSION_VIA_NBD &&
+         access_awaits_grants(images_map(images), client_home(client))))
         return -EAGAIN;
     if (!ref_or_name_is_valid(name) && !nbd_name_is_snapshot(name))
         return -ENOENT;
@@ -62,7 +73,9 @@ static bool is_listed(const struct map *map, const struct map_image *i)
 
 static bool images_next(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed *out)
 {
-    const struct map *map = client_map(container_of(b, struct nbd_images_backend, base)->client);
+    /* An older map may lack the rules that hide an image. */
+    const struct map *map =
+        client_map_since_start(container_of(b, struct nbd_images_backend, base)->client);
     uint32_t low = 0, high = map == NULL ? 0 : map->images_count;
 
     while (low < high) {
@@ -97,11 +110,7 @@ static enum access_right images_right(struct nbd_backend *b, uint64_t image,
 
     if (is_trashed(i, image))
         return ACCESS_NONE;
-    const struct map *map = client_map(i->client);
-    if (i->rules != NULL && i->rules->revision >= map->revision)
-        map = i->rules;
-    const struct map_host host = map_host_of_peer(map, client_home(i->client), &v->address);
-    return access_attached_right(map, image, &host, access_rules_right(map, image, v));
+    return access_peer_right(images_map(i), image, client_home(i->client), v);
 }
 
 /* Of "IMAGE@SNAPSHOT", or IMAGE. */
@@ -112,6 +121,29 @@ static const struct map_image *image_named(const struct map *map, const char *na
     str_copy(image, sizeof(image), name);
     image[strcspn(image, "@")] = 0;
     return map == NULL ? NULL : map_image_by_name(map, image);
+}
+
+static void images_advise(struct nbd_backend *b, const char *name, const struct access_visitor *v,
+                          char dst[ACCESS_ADVICE_MAX])
+{
+    const struct nbd_images_backend *images = container_of(b, struct nbd_images_backend, base);
+    const struct map *map = images_map(images);
+    const struct map_image *i = image_named(map, name);
+
+    if (i != NULL && images->via == SESSION_VIA_NBD)
+        access_advise(map, i->id, name, client_home(images->client), v, dst);
+}
+
+static void images_admitted(struct nbd_backend *b, uint64_t image, const struct access_visitor *v,
+                            enum access_right right)
+{
+    const struct nbd_images_backend *images = container_of(b, struct nbd_images_backend, base);
+    struct visit visits[ACCESS_VISITS_MAX];
+    const uint32_t count =
+        access_visits(images_map(images), image, client_home(images->client), v, right, visits);
+
+    for (uint32_t n = 0; n < count; n++)
+        client_report_visit(images->client, &visits[n]);
 }
 
 static uint64_t images_image_of(struct nbd_backend *b, const char *name)
@@ -166,6 +198,8 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
                  .close = images_close,
                  .next = images_next,
                  .right = images_right,
+                 .advise = images_advise,
+                 .admitted = images_admitted,
                  .begin = images_begin,
                  .end = client_session_close,
                  .find_snapshot = client_snapshot_find,

@@ -46,6 +46,12 @@ struct nbd_backend {
     /* What may a client do with this image? NULL: all. */
     enum access_right (*right)(struct nbd_backend *b, uint64_t image,
                                const struct access_visitor *v);
+    /* As access_advise(), for a client that right() refuses. May be NULL. */
+    void (*advise)(struct nbd_backend *b, const char *export, const struct access_visitor *v,
+                   char dst[ACCESS_ADVICE_MAX]);
+    /* The client has the image open with this right. May be NULL. */
+    void (*admitted)(struct nbd_backend *b, uint64_t image, const struct access_visitor *v,
+                     enum access_right right);
     /* A snapshot of this image, or "IMAGE@SNAPSHOT", as client_snapshot_find(). */
     int (*find_snapshot)(const struct client_handle *handle, const char *name, uint32_t *out);
     /* The image of "IMAGE@SNAPSHOT", also if it has no such snapshot. 0: there is none. NULL: no

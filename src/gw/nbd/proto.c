@@ -1,5 +1,7 @@
 #include "gw/nbd/proto.h"
 
+#include <stdio.h>
+
 #include "base/check.h"
 #include "gw/nbd/be.h"
 
@@ -508,15 +510,17 @@ void nbd_negotiation_not_found(struct nbd_negotiation *n)
         answer_error(n, ANSWER_ERR_UNKNOWN, "there is no image with this name (LIST shows them)");
 }
 
-void nbd_negotiation_refused(struct nbd_negotiation *n)
+void nbd_negotiation_refused(struct nbd_negotiation *n, const char *command)
 {
-    check(n->ask == NBD_ASK_EXPORT);
+    char text[NBD_OUT_MAX - ANSWER_HEADER_SIZE];
 
+    check(n->ask == NBD_ASK_EXPORT);
+    snprintf(text, sizeof(text), "this client may not open the image: %s%s",
+             command[0] != 0 ? "grant it with " : "`skerry image show` says who may", command);
     if (n->option == OPT_EXPORT_NAME)
         n->ask = NBD_ASK_CLOSE;
     else
-        answer_error(n, ANSWER_ERR_POLICY,
-                     "this client may not open the image: `skerry image show` says who may");
+        answer_error(n, ANSWER_ERR_POLICY, text);
 }
 
 void nbd_negotiation_busy(struct nbd_negotiation *n, const char *why)

@@ -91,7 +91,8 @@ size_t nbd_negotiation_feed(struct nbd_negotiation *n, const uint8_t *data, size
 void nbd_negotiation_found(struct nbd_negotiation *n, struct nbd_terms *terms,
                            const char *description);
 void nbd_negotiation_not_found(struct nbd_negotiation *n);
-void nbd_negotiation_refused(struct nbd_negotiation *n); /* not for this client */
+/* Not for this client. `command` would change that, and may be empty. */
+void nbd_negotiation_refused(struct nbd_negotiation *n, const char *command);
 /* The client may not have it now: `why` is a sentence of less than NBD_DESCRIPTION_MAX. */
 void nbd_negotiation_busy(struct nbd_negotiation *n, const char *why);
 /* With NBD_ASK_EXPORT: the client wants to begin, not only to hear of it. */

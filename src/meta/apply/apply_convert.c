@@ -37,6 +37,7 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "meta/apply/apply_absent.h"
+#include "meta/apply/apply_rule.h"
 #include "meta/convert.h"
 #include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
@@ -424,6 +425,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
         return;
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
+    apply_rules_move(s, x.image.id, x.copy.id);
     apply_attachments_move(s, x.image.id, x.copy.id);
     apply_writers_move(s, x.image.id, x.copy.id);
     copy_warnings(s, &x);

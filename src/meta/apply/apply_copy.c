@@ -109,6 +109,19 @@ bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
            refuse(i, r);
 }
 
+/* A complete copy needs its write lease no more, so it may get its source's --writers many. */
+bool apply_copy_allows_update(struct meta_state *s, const struct map_image *i,
+                              const struct meta_image_update *u, struct meta_result *r)
+{
+    struct copy_order o;
+
+    if (!order_of(s, i->name, &o))
+        return true;
+    return (s->cluster.feature_level >= META_LEVEL_GRANTS && copy_is_complete(&o) &&
+            u->set == META_IMAGE_MANY_WRITERS && u->properties_count == 0) ||
+           refuse(i, r);
+}
+
 /* J4. The pool of the copy may be converted meanwhile. */
 bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
                                 struct meta_result *r)

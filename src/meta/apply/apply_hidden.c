@@ -69,7 +69,8 @@ void apply_hidden_collect(struct meta_state *s, uint64_t image)
     apply_image_drop(s, image);
 }
 
-/* Its labels and its id stay: kept snapshots are found by them. */
+/* Its labels and its id stay: kept snapshots are found by them. So do its rows of access rules, which
+ * clones of those snapshots inherit. */
 static void forget_settings(struct meta_state *s, uint64_t image)
 {
     struct map_note before, n = {.id = image};

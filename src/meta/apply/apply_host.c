@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "meta/apply/apply_rule.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 #include "net/token.h"
@@ -249,6 +250,7 @@ void apply_host_revoke(struct meta_state *s, uint32_t host)
                                              : state_session_clients_of_host(s, host, &count);
     apply_attachments_drop_host(s, host);
     apply_writers_of_removed(s, host);
+    apply_rules_of_removed(s, host);
     for (uint32_t i = 0; i < count; i++) {
         if (state_client_get(s, clients[i], &client))
             state_client_delete(s, clients[i]);

@@ -403,7 +403,7 @@ static bool image_may_be_set(struct meta_state *s, const struct meta_image_updat
         meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "this property cannot be set on a volume");
     else if (update_find(u, "snapshot_every_seconds") != NULL)
         apply_shards_of(s, i, &shards, r); /* refuses a single shard */
-    return r->code == 0 && apply_copy_spares(s, i, r);
+    return r->code == 0 && apply_copy_allows_update(s, i, u, r);
 }
 
 static void image_update(struct meta_state *s, const struct meta_image_update *u,

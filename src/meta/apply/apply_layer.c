@@ -24,10 +24,11 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "meta/apply/apply_absent.h"
+#include "meta/apply/apply_rule.h"
 #include "meta/convert.h"
 #include "meta/level.h"
-#include "meta/snapshot_name.h"
 #include "meta/s3.h"
+#include "meta/snapshot_name.h"
 #include "meta/state/state_internal.h"
 
 /* ---- The tree of one root ---- */
@@ -470,12 +471,14 @@ void apply_clone_make(struct meta_state *s, const struct meta_command *c,
         apply_volume_clone(s, c, t, from->volume, r);
         return;
     }
-    if (!apply_image_may_be_named(s, c->name, 0, r))
+    if (!apply_image_may_be_named(s, c->name, 0, r) || !apply_rules_may_inherit(s, from, r))
         return;
     memset(&i, 0, sizeof(i));
     str_copy(i.name, sizeof(i.name), c->name);
-    if (apply_image_make_on(s, t, &i, r))
-        r->id = i.id;
+    if (!apply_image_make_on(s, t, &i, r))
+        return;
+    apply_rules_inherit(s, from, i.id);
+    r->id = i.id;
 }
 
 void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

@@ -2,12 +2,17 @@
  * The command that creates or clones an image or volume together with its labels and access rules.
  * Nobody sees the image without them, even if the command's sender dies. Everything is validated
  * before the first row changes.
+ *
+ * From META_LEVEL_GRANTS, a clone or a copy inherits its source's rules, closure and policy for
+ * writers. Rules or a policy in the command replace the inherited ones.
  */
 
 #include <errno.h>
 #include <stdio.h>
 
 #include "base/text.h"
+#include "meta/apply/apply_rule.h"
+#include "meta/level.h"
 #include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
@@ -18,7 +23,7 @@ struct rules {
     } all[META_PROVISION_RULES_MAX];
 };
 
-/* "WHO RIGHT WHO RIGHT ", both as their setting spells them (client/access.h). */
+/* "WHO RIGHT WHO RIGHT ", both as their setting spells them (meta/map/map_rule.h). */
 static bool parse_rules(const char *text, struct rules *out)
 {
     for (out->count = 0; *text != '\0'; out->count++) {
@@ -32,11 +37,48 @@ static bool parse_rules(const char *text, struct rules *out)
     return true;
 }
 
-static void put_rules(struct meta_state *s, uint64_t image, const struct rules *rules)
+static bool has_grants(const struct meta_state *s)
+{
+    return s->cluster.feature_level >= META_LEVEL_GRANTS;
+}
+
+static bool rule_at(struct meta_state *s, const struct rules *rules, uint32_t n,
+                    struct map_rule *out)
+{
+    enum access_right right;
+
+    *out = (struct map_rule){0};
+    if (!rule_who_of_word(rules->all[n].who, &out->who) ||
+        !rule_right_of_word(rules->all[n].right, &right))
+        return false;
+    out->right = (uint8_t)right;
+    return !rule_who_is_user(&out->who) ||
+           state_node_get(s, out->who.node, &(struct state_node){0});
+}
+
+static bool rules_are_valid(struct meta_state *s, const struct rules *rules)
+{
+    for (uint32_t n = 0; n < rules->count && has_grants(s); n++) {
+        if (!rule_at(s, rules, n, &(struct map_rule){0}))
+            return false;
+    }
+    return true;
+}
+
+static void put_rules(struct meta_state *s, uint64_t image, const struct rules *rules,
+                      uint64_t time_ms)
 {
     char name[META_NAME_MAX];
+    struct map_rule rule;
 
+    if (rules->count > 0)
+        state_rules_delete(s, image);
     for (uint32_t n = 0; n < rules->count; n++) {
+        if (has_grants(s)) {
+            check(rule_at(s, rules, n, &rule));
+            apply_rule_put(s, image, rule, time_ms);
+            continue;
+        }
         snprintf(name, sizeof(name), RULE_SETTING_PREFIX "%llu/%s", (unsigned long long)image,
                  rules->all[n].who);
         apply_setting_put(s, &(struct meta_command){.name = name, .value = rules->all[n].right});
@@ -51,7 +93,7 @@ static bool parse_options(struct meta_state *s, const struct meta_command *c,
     if (!map_labels_parse(c->tags, s->cluster.feature_level, labels))
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
                     "labels are words like team=web, with commas between them");
-    else if (!parse_rules(c->access, rules))
+    else if (!parse_rules(c->access, rules) || !rules_are_valid(s, rules))
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the access rules are not valid");
     else if (rules->count > 0 &&
              state_settings_like(s, kind->name, c->time_ms) + rules->count > kind->max)
@@ -60,7 +102,7 @@ static bool parse_options(struct meta_state *s, const struct meta_command *c,
     else if ((c->set & META_IMAGE_MANY_WRITERS) != 0 &&
              (c->set & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0)
         meta_refuse(r, -EINVAL, REASON_MANY_WRITERS, "an image with many writers cannot be closed");
-    return r->code == 0;
+    return r->code == 0 && apply_rules_have_space(s, rules->count, r);
 }
 
 /* An empty head is skipped, so that a template does not get one layer deeper with each live clone. */
@@ -111,13 +153,57 @@ static void resume_source(struct meta_state *s, struct map_image *i, uint32_t cl
     state_image_put(s, i);
 }
 
+static bool suits_source(struct meta_state *s, const struct meta_command *c,
+                         const struct map_image *from, struct meta_result *r)
+{
+    if (has_grants(s) && from->is_closed && (c->set & META_IMAGE_MANY_WRITERS) != 0)
+        meta_refuse(r, -EINVAL, REASON_MANY_WRITERS,
+                    "it would be closed like its source, so it cannot have many writers");
+    return r->code == 0;
+}
+
+/* A copy's writer relies on the write lease, so it sets --writers many itself when it has finished. */
+static void make_empty(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_image from;
+
+    if (!state_image_get(s, c->image, &from) || from.volume != 0) {
+        meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
+                    "the source was deleted or has moved meanwhile");
+        return;
+    }
+    if (!suits_source(s, c, &from, r) || !apply_rules_may_inherit(s, &from, r))
+        return;
+    apply_image_create(s, c, r);
+    from.many_writers = false;
+    if (r->code == 0)
+        apply_rules_inherit(s, &from, r->id);
+}
+
+/* `i` has what it has inherited. */
+static void take_flags(const struct meta_state *s, const struct meta_command *c,
+                       struct map_image *i)
+{
+    const uint32_t policies = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST | META_IMAGE_TURNS;
+
+    if ((c->set & policies) != 0 || !has_grants(s)) {
+        i->many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
+        i->one_host = (c->set & META_IMAGE_ONE_HOST) != 0;
+    }
+    i->read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
+    i->is_closed |= (c->set & META_IMAGE_CLOSED) != 0;
+    i->many_writers &= !i->is_closed;
+    i->is_restricted |= has_grants(s) && c->access[0] != '\0';
+}
+
 /* Returns whether the clone is a volume. */
 static bool make_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_snapshot t = {0};
     struct map_image from = {0};
 
-    if (!find_source(s, c, &t, &from, r) || (from.volume != 0 && !suits_volume(c, r)))
+    if (!find_source(s, c, &t, &from, r) || (from.volume != 0 && !suits_volume(c, r)) ||
+        !suits_source(s, c, &from, r))
         return false;
     if (c->size != 0 && (c->size < t.size || c->size > META_IMAGE_SIZE_MAX)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
@@ -144,7 +230,9 @@ void apply_image_provision(struct meta_state *s, const struct meta_command *c,
 
     if (!parse_options(s, c, labels, &rules, r))
         return;
-    if (c->image != 0)
+    if (has_grants(s) && (c->set & META_IMAGE_EMPTY) != 0 && !is_volume)
+        make_empty(s, c, r);
+    else if (c->image != 0)
         is_volume = make_clone(s, c, r);
     else if (!is_volume)
         apply_image_create(s, c, r);
@@ -153,14 +241,11 @@ void apply_image_provision(struct meta_state *s, const struct meta_command *c,
     if (r->code != 0)
         return;
     state_image_get(s, is_volume && state_volume_get(s, (uint32_t)r->id, &v) ? v.image : r->id, &i);
-    i.many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
-    i.one_host = (c->set & META_IMAGE_ONE_HOST) != 0;
-    i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
-    i.is_closed = (c->set & META_IMAGE_CLOSED) != 0;
+    take_flags(s, c, &i);
     state_image_put(s, &i);
     state_note_get(s, i.id, &n);
     memcpy(n.labels, labels, sizeof(n.labels));
     str_copy(n.description, sizeof(n.description), c->value);
     state_note_put(s, &n);
-    put_rules(s, i.id, &rules);
+    put_rules(s, i.id, &rules, c->time_ms);
 }

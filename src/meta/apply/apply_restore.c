@@ -384,6 +384,7 @@ static void adopt(struct meta_state *s, const struct meta_command *c,
     apply_attachments_drop(s, i.id);
     state_sessions_clear(s, i.id);
     state_image_delete_rules(s, i.id);
+    state_rules_delete(s, i.id);
     if (i.volume != 0)
         apply_volume_drop(s, i.volume);
     struct map_image copy = {.id = i.id,
@@ -583,6 +584,7 @@ static void publish_image(const struct meta_backup_publish *a, struct map_image 
     i->read_only = (a->flags & META_IMAGE_READ_ONLY) != 0;
     i->is_protected = (a->flags & META_IMAGE_PROTECTED) != 0;
     i->is_closed = (a->flags & META_IMAGE_CLOSED) != 0;
+    i->is_restricted |= (a->flags & META_IMAGE_RESTRICTED) != 0;
     i->has_4k_blocks = a->has_4k_blocks;
 }
 

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "meta/apply/apply_rule.h"
 #include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
@@ -102,6 +103,8 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
     bool is_there = state_setting_by_name(s, c->name, &t);
     const char *slash = strchr(c->name, '/'); /* after the row's kind, as in user/ann */
 
+    if (apply_rule_setting(s, c, r))
+        return;
     if (!name_is_valid(c->name))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a setting");
     else if (!is_there && is_orphan(s, c->name))
@@ -118,9 +121,6 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
         return;
     if (apply_sets_config(c, SETTING_TRASH_KEEP))
         apply_trash_keep_promises(s);
-    if (meta_record_kind_of(c->name)->ends == ENDS_WITH_IMAGE &&
-        strcmp(is_there ? t.value : "", c->value) != 0)
-        apply_revocation_note(s, meta_record_subject_id(c->name, SUBJECT_IMAGE));
     if (c->value[0] == '\0') {
         r->id = is_there ? t.id : 0;
         if (is_there)

@@ -486,7 +486,8 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
         start_cancel(m, now);
     if (out->late_held != 0 && !duty_is_busy(m, &m->cancel, now))
         start_thaw(m, now);
-    if (out->level != 0 && !duty_is_busy(m, &m->level, now))
+    if (!meta_grants_delay_level(m, feeds_map(&m->feeds), out->level, now) && out->level != 0 &&
+        !duty_is_busy(m, &m->level, now))
         start_level(m, now);
     if (out->hand_to != 0 && m->step_down_until_ns == 0) {
         log_info("meta", "node.%u shall lead in our place", out->hand_to);

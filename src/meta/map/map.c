@@ -64,6 +64,7 @@ static const struct table {
     [META_TABLE_NOTE] = {sizeof(struct map_note), offsetof(struct meta_row, note), true},
     [META_TABLE_ATTACHMENT] = {sizeof(struct map_attachment), offsetof(struct meta_row, attachment),
                                true},
+    [META_TABLE_RULE] = {sizeof(struct map_rule), offsetof(struct meta_row, rule), true},
     [META_TABLE_SESSION] = {sizeof(struct map_session), offsetof(struct meta_row, session), true},
     [META_TABLE_WRITER] = {sizeof(struct map_writer), offsetof(struct meta_row, writer), true},
     [META_TABLE_BACKUP_TARGET] = {sizeof(struct map_backup_target),
@@ -94,6 +95,7 @@ static_assert(offsetof(struct map_s3_user, id) == 0, "items begin with their key
 static_assert(offsetof(struct map_trashed, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_note, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_attachment, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_rule, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_session, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_writer, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_backup_target, id) == 0, "items begin with their key");
@@ -475,6 +477,15 @@ const struct map_session *map_sessions_of(const struct map *m, uint64_t image, u
     return *count > 0 ? &m->sessions[first] : NULL;
 }
 
+const struct map_rule *map_rules_of(const struct map *m, uint64_t image, uint32_t *count)
+{
+    const struct table *t = &tables[META_TABLE_RULE];
+    const uint32_t first = find_place(t, m->rules, m->rules_count, image << 32);
+
+    *count = find_place(t, m->rules, m->rules_count, image << 32 | UINT32_MAX) - first;
+    return *count > 0 ? &m->rules[first] : NULL;
+}
+
 const struct map_writer *map_writers_of(const struct map *m, uint64_t image, uint32_t *count)
 {
     const struct table *t = &tables[META_TABLE_WRITER];
@@ -651,6 +662,8 @@ static void map_point(struct map_full *f)
     m->notes_count = f->blocks[META_TABLE_NOTE]->count;
     m->attachments = (void *)f->blocks[META_TABLE_ATTACHMENT]->items;
     m->attachments_count = f->blocks[META_TABLE_ATTACHMENT]->count;
+    m->rules = (void *)f->blocks[META_TABLE_RULE]->items;
+    m->rules_count = f->blocks[META_TABLE_RULE]->count;
     m->sessions = (void *)f->blocks[META_TABLE_SESSION]->items;
     m->sessions_count = f->blocks[META_TABLE_SESSION]->count;
     m->writers = (void *)f->blocks[META_TABLE_WRITER]->items;

@@ -43,6 +43,7 @@ struct map_node {
     uint8_t stop_phase;    /* enum stop_phase (meta/stop.h), of this incarnation */
     struct loop_addr nvme; /* its NVMe/TCP portal; port 0: it has none */
     bool has_lost_disk;    /* since its drain began, one of its OSDs was removed as lost */
+    bool owes_grants;      /* it has not handed over the upgrade's grants yet (meta/visits.h) */
 };
 
 enum { MAP_DISK_PATH_MAX = 192, MAP_DISK_LABEL_MAX = 48, MAP_DISK_KEY_MAX = 64 };
@@ -213,6 +214,7 @@ struct map_image {
     bool is_protected;  /* it cannot be deleted */
     bool one_host;      /* a second one is refused for as long as one has it open (apply_lock.c) */
     bool is_closed;     /* to all but its attached hosts (apply_attachment.c) */
+    bool is_restricted; /* it has had an access rule (map_rule.h) */
     bool has_4k_blocks; /* NVMe hosts see physical blocks of 4 KiB, not 512 bytes */
     bool pen_has_session; /* its holder recorded a session, so records tell whether it is in use */
     uint32_t pen_attachment; /* the number under which the pen was taken; 0: none */
@@ -545,6 +547,7 @@ struct map {
     uint32_t backup_trials_count, backup_origins_count, hosts_count;
     uint32_t master_keys_count;
     uint32_t writers_count;
+    uint32_t rules_count;
     struct map_node *nodes;
     struct map_osd *osds;
     struct map_pool *pools;
@@ -561,6 +564,7 @@ struct map {
     struct map_snapshot *snapshots;
     struct map_trashed *trash;
     struct map_note *notes;
+    struct map_rule *rules; /* map_rule.h */
     struct map_attachment *attachments;
     struct map_session *sessions;
     struct map_writer *writers;               /* map_writer.h */

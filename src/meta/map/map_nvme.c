@@ -93,18 +93,22 @@ const char *map_networks_check(const char *list)
     return error;
 }
 
-bool map_attachment_admits(const struct map_attachment *a, const char *host_nqn,
-                           const struct loop_addr *peer)
+bool map_networks_have(const char *list, const struct loop_addr *address)
 {
     struct map_network network;
 
-    if (!map_attachment_is_nvme(a) || strcmp(a->nqn, host_nqn) != 0)
-        return false;
-    for (const char *list = a->networks; list != NULL;) {
-        if (networks_next(&list, &network) == NULL && map_network_has(&network, peer))
+    while (list != NULL) {
+        if (networks_next(&list, &network) == NULL && map_network_has(&network, address))
             return true;
     }
     return false;
+}
+
+bool map_attachment_admits(const struct map_attachment *a, const char *host_nqn,
+                           const struct loop_addr *peer)
+{
+    return map_attachment_is_nvme(a) && strcmp(a->nqn, host_nqn) == 0 &&
+           map_networks_have(a->networks, peer);
 }
 
 const struct map_attachment *map_subsystem_attachment(const struct map *m, struct map_subsystem s,

@@ -52,5 +52,6 @@ uint32_t map_subsystem_portals(const struct map *m, struct map_subsystem s,
 bool map_nqn_is_valid(const char *nqn);
 /* Checks a comma-separated list of networks. NULL, or what is wrong with it. */
 const char *map_networks_check(const char *list);
+bool map_networks_have(const char *list, const struct loop_addr *address);
 
 #endif /* META_MAP_MAP_NVME_H */

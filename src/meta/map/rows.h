@@ -8,6 +8,7 @@
 #define META_MAP_ROWS_H
 
 #include "meta/map/map_backup_trial.h"
+#include "meta/map/map_rule.h"
 #include "meta/map/map_writer.h"
 #include "meta/pack.h"
 #include "meta/s3_user.h"
@@ -40,7 +41,8 @@ enum meta_table {
     META_TABLE_WRITER,
     META_TABLE_S3_USER,
     META_TABLE_MASTER_KEY,
-    META_TABLE_LAST = META_TABLE_MASTER_KEY
+    META_TABLE_RULE,
+    META_TABLE_LAST = META_TABLE_RULE
 };
 
 struct meta_row_cluster {
@@ -74,6 +76,7 @@ struct meta_row {
         struct map_trashed trashed;
         struct map_note note;
         struct map_attachment attachment;
+        struct map_rule rule;
         struct map_session session;
         struct map_writer writer;
         struct map_backup_target backup_target;

@@ -22,6 +22,7 @@ static const enum view_rule rules[META_TABLE_LAST + 1] = {
     [META_TABLE_TRASH] = VIEW_SOME_ROWS,
     [META_TABLE_NOTE] = VIEW_SOME_ROWS,
     [META_TABLE_ATTACHMENT] = VIEW_SOME_ROWS,
+    [META_TABLE_RULE] = VIEW_SOME_ROWS,
     [META_TABLE_SESSION] = VIEW_SOME_ROWS,
     [META_TABLE_WRITER] = VIEW_SOME_ROWS,
 
@@ -67,7 +68,7 @@ static uint64_t image_of_row(const struct map *m, const struct meta_row *row)
     if (row->table == META_TABLE_SNAPSHOT)
         return row->snapshot.image;
     if (row->table == META_TABLE_ATTACHMENT || row->table == META_TABLE_SESSION ||
-        row->table == META_TABLE_WRITER)
+        row->table == META_TABLE_WRITER || row->table == META_TABLE_RULE)
         return row->key >> 32;
     check(row->table == META_TABLE_IMAGE || row->table == META_TABLE_TRASH ||
           row->table == META_TABLE_NOTE);
@@ -125,6 +126,8 @@ void view_each_dependent(const struct map *old, const struct map *m, uint64_t im
     each(arg, META_TABLE_NOTE, image);
     for (const struct map_attachment *a = map_attachments_of(m, image, &count); count > 0; count--)
         each(arg, META_TABLE_ATTACHMENT, a[count - 1].id);
+    for (const struct map_rule *r = map_rules_of(m, image, &count); count > 0; count--)
+        each(arg, META_TABLE_RULE, r[count - 1].id);
     for (const struct map_session *t = map_sessions_of(m, image, &count); count > 0; count--)
         each(arg, META_TABLE_SESSION, t[count - 1].id);
     for (const struct map_writer *w = map_writers_of(m, image, &count); count > 0; count--)

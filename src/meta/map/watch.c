@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "meta/level.h"
 #include "meta/map/view.h"
 #include "meta/state/tables.h"
 
@@ -20,7 +21,8 @@ struct watcher {
 
 enum {
     TICK_MS = 250,
-    WATCHERS_RESERVED = 256, /* so that client hosts cannot keep the map from nodes */
+    RULE_KEY_FIRST = 1 << 30, /* far beyond the IDs of real settings */
+    WATCHERS_RESERVED = 256,  /* so that client hosts cannot keep the map from nodes */
 };
 
 /* ---- Rows of a map ---- */
@@ -38,6 +40,22 @@ struct chunk {
 };
 
 /* False: there is no room for it. */
+static bool chunk_put(struct chunk *c, const struct map *m, struct meta_row *row)
+{
+    if (c->rows.len + META_ROW_MAX > WATCH_ROWS_MAX) {
+        c->more = true;
+        return false;
+    }
+    if (c->view != NULL)
+        view_filter(c->view, m, row);
+    if (c->is_first && !row->present)
+        return true;
+    meta_row_put(&c->rows, row, c->level);
+    c->table = row->table;
+    c->key = row->key;
+    return true;
+}
+
 static bool chunk_add(struct chunk *c, const struct map *m, uint32_t table, uint64_t key)
 {
     struct meta_row row;
@@ -46,18 +64,25 @@ static bool chunk_add(struct chunk *c, const struct map *m, uint32_t table, uint
         return true;
     if (c->view != NULL && view_rule_of((enum meta_table)table) <= VIEW_NO_ROWS)
         return true;
-    if (c->rows.len + META_ROW_MAX > WATCH_ROWS_MAX) {
-        c->more = true;
-        return false;
-    }
     map_row_get(m, (enum meta_table)table, key, &row);
-    if (c->view != NULL)
-        view_filter(c->view, m, &row);
-    if (c->is_first && !row.present)
+    return chunk_put(c, m, &row);
+}
+
+/* Programs of release 0.5 look for access rules among the settings. These keys hold for one map
+ * only, so such a reader starts over whenever a rule changes. */
+static bool chunk_rules_as_settings(struct chunk *c, const struct map *m, const struct watcher *w)
+{
+    const bool is_resumed = w->table == META_TABLE_SETTING && w->key >= RULE_KEY_FIRST;
+
+    if (c->level >= META_LEVEL_GRANTS || c->level < META_LEVEL_SETTINGS ||
+        w->table > META_TABLE_SETTING)
         return true;
-    meta_row_put(&c->rows, &row, c->level);
-    c->table = table;
-    c->key = key;
+    for (uint64_t n = is_resumed ? w->key - RULE_KEY_FIRST + 1 : 0; n < m->rules_count; n++) {
+        struct meta_row row = {META_TABLE_SETTING, RULE_KEY_FIRST + n, .present = true};
+        rule_to_setting(&m->rules[n], &row.setting);
+        if (!m->rules[n].is_kept && !chunk_put(c, m, &row))
+            return false;
+    }
     return true;
 }
 
@@ -88,6 +113,8 @@ static void chunk_all(struct chunk *c, const struct map *m, const struct watcher
             if (!chunk_add(c, m, table, map_row_key(m, (enum meta_table)table, i)))
                 return;
         }
+        if (table == META_TABLE_SETTING && !chunk_rules_as_settings(c, m, w))
+            return;
     }
 }
 
@@ -161,6 +188,18 @@ static bool scope_has_changed(const struct watch *w, uint32_t host, uint64_t sin
     return since < w->pools_revision;
 }
 
+static bool rules_have_changed(const struct watch *w, uint64_t since)
+{
+    for (uint64_t n = w->log_count; n > 0 && w->log_count - n < WATCH_LOG_MAX; n--) {
+        const struct watch_touched *t = &w->log[(n - 1) % WATCH_LOG_MAX];
+        if (t->revision <= since)
+            break;
+        if (t->table == META_TABLE_RULE)
+            return true;
+    }
+    return false;
+}
+
 static void serve(struct watch *w, const struct watcher *asker)
 {
     struct chunk c = {.level = asker->req->version, .is_first = asker->all};
@@ -188,6 +227,7 @@ static void serve(struct watch *w, const struct watcher *asker)
         if (asker->all)
             chunk_all(&c, w->map, asker);
         else if (asker->since < w->floor ||
+                 (c.level < META_LEVEL_GRANTS && rules_have_changed(w, asker->since)) ||
                  (c.view != NULL && scope_has_changed(w, from, asker->since)))
             reset = true;
         else

@@ -323,6 +323,7 @@ char *meta_dump_json(struct meta *m)
     json_object_set_new(all, "trash", PLAIN_TABLE(TRASH, map->trash, map->trash_count));
     json_object_set_new(all, "note", PLAIN_TABLE(NOTE, map->notes, map->notes_count));
     json_object_set_new(all, "attachment", attachment_table(map));
+    json_object_set_new(all, "rule", PLAIN_TABLE(RULE, map->rules, map->rules_count));
     json_object_set_new(all, "session", PLAIN_TABLE(SESSION, map->sessions, map->sessions_count));
     json_object_set_new(all, "writer", PLAIN_TABLE(WRITER, map->writers, map->writers_count));
     json_object_set_new(all, "backup_target", backup_target_table(map));

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "meta/apply/apply_rule.h"
 #include "meta/audit.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
@@ -234,6 +235,8 @@ static void apply_level_raise(struct meta_state *s, const struct meta_command *c
         s->cluster.feature_level < META_LEVEL_NFS4 && c->level >= META_LEVEL_NFS4;
     const bool brings_rights =
         s->cluster.feature_level < META_LEVEL_RIGHTS && c->level >= META_LEVEL_RIGHTS;
+    const bool brings_grants =
+        s->cluster.feature_level < META_LEVEL_GRANTS && c->level >= META_LEVEL_GRANTS;
     state_schema_raise(s, c->level);
     state_cluster_changed(s);
     if (brings_rights) {
@@ -242,6 +245,8 @@ static void apply_level_raise(struct meta_state *s, const struct meta_command *c
     }
     if (is_upgrade && brings_nfs4)
         keep_nfs_version(s, c->time_ms);
+    if (brings_grants)
+        apply_rules_begin(s, c->time_ms);
     if (!is_upgrade && c->level >= META_LEVEL_PLACEMENT)
         apply_first_pool_is_new(s);
     r->id = c->level;
@@ -361,12 +366,17 @@ static void apply_command(struct meta_state *s, uint64_t index, const struct met
 
     s->touched = false;
     s->cluster_changed = false;
+    if (s->visits != NULL && s->cluster.feature_level < META_LEVEL_GRANTS) {
+        s->command = c;
+        apply_visits_see(s, c);
+    }
     if (is_zero(s->cluster.uuid) && c->kind != META_CLUSTER_INIT && c->kind != META_STATE_HASH)
         meta_refuse(r, -EAGAIN, REASON_NOT_READY, "the cluster is not initialised yet");
     else if (meta_command_level(c) > s->cluster.feature_level && c->kind != META_LEVEL_RAISE)
         meta_refuse(r, -ENOTSUP, REASON_LEVEL_TOO_LOW, META_LEVEL_REFUSAL);
     else
         apply_if_valid(s, c, r);
+    s->command = NULL;
     /* Nodes of all releases at this level must store and send the same result. */
     r->reason = reason_at_level(r->reason, s->cluster.feature_level);
     check(r->code == 0 || !s->touched); /* a refused command changes nothing */
@@ -442,6 +452,11 @@ void meta_state_apply(struct meta_state *s, uint64_t index, struct slice entry)
     state_commit(s);
     if (s->cluster.entries % META_HASH_EVERY == 0)
         mark_hash(s);
+}
+
+void meta_state_record_visits(struct meta_state *s, struct visits *v)
+{
+    s->visits = v;
 }
 
 uint64_t meta_state_hash(struct meta_state *s)

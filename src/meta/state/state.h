@@ -37,7 +37,7 @@ enum {
     META_EXPORTS_MAX = 4096,
     META_S3_KEYS_MAX = 1000,
     META_SETTINGS_MAX = 1000, /* of each kind: users, mutes, ... */
-    META_RULES_MAX = 8192,    /* of who may use images */
+    META_RULES_MAX = 8192,    /* access rules as settings, below META_LEVEL_GRANTS */
     META_TOKENS_MAX = 8192,   /* that are revoked; a join is never refused for their number */
     META_SNAPSHOTS_MAX = 1 << 14,
     META_TRASH_MAX = 4096,  /* images; then the first one goes for a new one */
@@ -57,6 +57,10 @@ int meta_state_open(const struct meta_state_env *env, struct meta_state **out);
 void meta_state_close(struct meta_state *s);
 
 void meta_state_apply(struct meta_state *s, uint64_t index, struct slice entry);
+
+struct visits;
+/* `v` learns of the sessions that end below META_LEVEL_GRANTS (meta/visits.h). NULL: nobody does. */
+void meta_state_record_visits(struct meta_state *s, struct visits *v);
 
 /* The whole database; malloc'd. */
 int meta_state_serialize(struct meta_state *s, void **buf, size_t *len);

@@ -52,6 +52,12 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_SESSION_LAST] = "SELECT id FROM session WHERE id BETWEEN ? AND ? ORDER BY id DESC LIMIT 1",
     [Q_SESSION_OF_CLIENT] = "SELECT * FROM session WHERE client = ? ORDER BY serial",
     [Q_SESSION_BY_SERIAL] = "SELECT * FROM session WHERE client = ? AND serial = ?",
+    [Q_RULE_BETWEEN] = "SELECT * FROM rule WHERE id BETWEEN ? AND ? ORDER BY id",
+    [Q_RULE_COUNT] = "SELECT count(*) FROM rule WHERE id BETWEEN ? AND ?",
+    [Q_RULE_LAST] = "SELECT id FROM rule WHERE id BETWEEN ? AND ? ORDER BY id DESC LIMIT 1",
+    [Q_RULE_BY_WHO] = ("SELECT * FROM rule WHERE id BETWEEN ? AND ? AND node = ? AND uid = ? AND "
+                       "name = ? AND ip = ? AND bits = ? AND kind = ?"),
+    [Q_RULE_OF_NODE] = "SELECT id FROM rule WHERE node = ? ORDER BY id",
     [Q_WRITER_BETWEEN] = "SELECT * FROM writer WHERE id BETWEEN ? AND ? ORDER BY id",
     [Q_WRITER_BY_NAME] = "SELECT * FROM writer WHERE name = ? ORDER BY id",
     [Q_WRITER_OF_HOST] = "SELECT * FROM writer WHERE host_node = ? ORDER BY id",

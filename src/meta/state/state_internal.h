@@ -65,7 +65,7 @@ struct state_hash_mark {
     uint64_t index, hash;
 };
 
-enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 272, STATE_PGS_KEPT = 1024 };
+enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 320, STATE_PGS_KEPT = 1024 };
 
 struct meta_state {
     struct meta_state_env env;
@@ -79,9 +79,11 @@ struct meta_state {
     struct state_hash_mark marks[STATE_HASH_MARKS]; /* what this replica held when */
     uint32_t marks_next;
     uint8_t *arena;
-    struct state_pg *pgs_kept;    /* STATE_PGS_KEPT places */
-    struct state_change *changes; /* the last META_CHANGES_KEPT, by number */
-    uint64_t changes_written;     /* the table has them up to here */
+    struct state_pg *pgs_kept;          /* STATE_PGS_KEPT places */
+    struct state_change *changes;       /* the last META_CHANGES_KEPT, by number */
+    uint64_t changes_written;           /* the table has them up to here */
+    struct visits *visits;              /* is told of sessions that end; may be NULL */
+    const struct meta_command *command; /* that is being applied, if `visits` is to see it */
 };
 
 uint32_t state_count(struct meta_state *s, enum meta_table table); /* looks at all of its rows */
@@ -94,6 +96,7 @@ bool state_node_new_by_join(struct meta_state *s, const uint8_t join_id[16],
 bool state_node_by_join(struct meta_state *s, const uint8_t join_id[16], struct state_node *out);
 void state_node_put(struct meta_state *s, const struct state_node *n);
 void state_node_delete(struct meta_state *s, uint32_t id);
+uint64_t *state_node_ids(struct meta_state *s, uint32_t *count); /* ascending; free() them */
 
 bool state_osd_get(struct meta_state *s, uint32_t id, struct map_osd *out);
 bool state_osd_by_uuid(struct meta_state *s, const uint8_t uuid[16], struct map_osd *out);
@@ -124,6 +127,18 @@ uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count);
 uint64_t *state_images_moving(struct meta_state *s, uint32_t *count); /* to another pool */
 uint64_t *state_images_like(struct meta_state *s, const char *prefix, uint32_t *count);
 /* Who may open one image may open the other instead. */
+/* ---- Access rules. Lists are by ID, ascending; free() them. ---- */
+struct map_rule *state_rules_of(struct meta_state *s, uint64_t image, uint32_t *count);
+uint64_t *state_rules_of_node(struct meta_state *s, uint32_t node, uint32_t *count);
+struct map_setting *state_rule_settings(struct meta_state *s, uint32_t *count); /* of all images */
+uint32_t state_rules_count(struct meta_state *s, uint64_t image);
+bool state_rule_find(struct meta_state *s, uint64_t image, const struct rule_who *who,
+                     struct map_rule *out);
+uint64_t state_rule_next_id(struct meta_state *s, uint64_t image);
+void state_rule_put(struct meta_state *s, const struct map_rule *r);
+void state_rule_delete(struct meta_state *s, uint64_t id);
+void state_rules_delete(struct meta_state *s, uint64_t image);
+/* The same as settings, below META_LEVEL_GRANTS. */
 void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to);
 void state_image_delete_rules(struct meta_state *s, uint64_t id);
 void state_image_put(struct meta_state *s, const struct map_image *i);
@@ -587,6 +602,8 @@ bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *
                                struct meta_result *r);
 bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
                               const struct meta_command *c, struct meta_result *r);
+bool apply_copy_allows_update(struct meta_state *s, const struct map_image *i,
+                              const struct meta_image_update *u, struct meta_result *r);
 bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
                                 struct meta_result *r);
 

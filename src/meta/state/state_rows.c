@@ -9,6 +9,7 @@
 #include "meta/record_kind.h"
 #include "meta/recovery_key.h"
 #include "meta/ref.h"
+#include "meta/visits.h"
 
 /* ---- Rows of any table: `row` is the struct that the table's columns name ---- */
 
@@ -147,6 +148,11 @@ bool state_node_by_join(struct meta_state *s, const uint8_t join_id[16], struct 
 void state_node_put(struct meta_state *s, const struct state_node *n)
 {
     row_put(s, META_TABLE_NODE, n);
+}
+
+uint64_t *state_node_ids(struct meta_state *s, uint32_t *count)
+{
+    return db_ids(db_table_query(s, Q_ALL, META_TABLE_NODE), count);
 }
 
 void state_node_delete(struct meta_state *s, uint32_t id)
@@ -411,6 +417,12 @@ void state_session_put(struct meta_state *s, const struct map_session *t)
 
 void state_session_delete(struct meta_state *s, uint64_t id)
 {
+    const struct meta_command *c = s->command;
+    struct map_session t;
+
+    if (c != NULL && GET(s, SESSION, id, &t))
+        visits_see_session_end(s->visits, &t, c->time_ms,
+                               c->kind == META_CLIENT_REMOVE || c->kind == META_NODE_SET);
     row_delete(s, META_TABLE_SESSION, id);
 }
 
@@ -476,6 +488,103 @@ static void sessions_prune_client(struct meta_state *s, uint64_t client)
     db_bind_u64(st, 1, client);
     struct map_session *all = sessions_read(st, &count);
     sessions_prune(s, all, count);
+}
+
+/* ---- rule ---- */
+
+static sqlite3_stmt *rules_query(struct meta_state *s, uint32_t query, uint64_t image)
+{
+    sqlite3_stmt *st = db_query(s, query);
+
+    db_bind_u64(st, 1, image << 32);
+    db_bind_u64(st, 2, image << 32 | UINT32_MAX);
+    return st;
+}
+
+uint32_t state_rules_count(struct meta_state *s, uint64_t image)
+{
+    return has_table(s, META_TABLE_RULE) ? db_count(rules_query(s, Q_RULE_COUNT, image)) : 0;
+}
+
+struct map_rule *state_rules_of(struct meta_state *s, uint64_t image, uint32_t *count)
+{
+    *count = state_rules_count(s, image);
+    if (*count == 0)
+        return NULL;
+    struct map_rule *all = mem_zalloc(*count * sizeof(*all));
+    sqlite3_stmt *st = rules_query(s, Q_RULE_BETWEEN, image);
+    for (uint32_t n = 0; n < *count && db_step(st); n++)
+        db_read_row(st, META_TABLE_RULE, &all[n], sizeof(*all));
+    db_finish(st);
+    return all;
+}
+
+uint64_t *state_rules_of_node(struct meta_state *s, uint32_t node, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_RULE_OF_NODE);
+
+    db_bind_u64(st, 1, node);
+    return db_ids(st, count);
+}
+
+struct map_setting *state_rule_settings(struct meta_state *s, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_SETTING_BETWEEN);
+
+    db_bind_text(st, 1, RULE_SETTING_PREFIX);
+    db_bind_text(st, 2, RULE_SETTING_PREFIX "~");
+    uint64_t *ids = db_ids(st, count);
+    struct map_setting *all = mem_zalloc((*count + 1) * sizeof(*all));
+    for (uint32_t n = 0; n < *count; n++)
+        check(GET(s, SETTING, ids[n], &all[n]));
+    free(ids);
+    return all;
+}
+
+bool state_rule_find(struct meta_state *s, uint64_t image, const struct rule_who *who,
+                     struct map_rule *out)
+{
+    sqlite3_stmt *st = rules_query(s, Q_RULE_BY_WHO, image);
+
+    db_bind_u64(st, 3, who->node);
+    db_bind_u64(st, 4, who->uid);
+    db_bind_text(st, 5, who->name);
+    db_bind_blob(st, 6, who->network.ip, sizeof(who->network.ip));
+    db_bind_u64(st, 7, who->network.bits);
+    db_bind_u64(st, 8, who->kind);
+    return db_take_row(st, META_TABLE_RULE, out, sizeof(*out));
+}
+
+uint64_t state_rule_next_id(struct meta_state *s, uint64_t image)
+{
+    sqlite3_stmt *st = rules_query(s, Q_RULE_LAST, image);
+    uint64_t id = image << 32 | (db_step(st) ? ((uint32_t)db_u64(st, 0) + 1) % UINT32_MAX : 0);
+    struct map_rule taken;
+
+    db_finish(st);
+    while (row_get(s, META_TABLE_RULE, id, &taken, sizeof(taken)))
+        id++;
+    return id;
+}
+
+void state_rule_put(struct meta_state *s, const struct map_rule *r)
+{
+    row_put(s, META_TABLE_RULE, r);
+}
+
+void state_rule_delete(struct meta_state *s, uint64_t id)
+{
+    row_delete(s, META_TABLE_RULE, id);
+}
+
+void state_rules_delete(struct meta_state *s, uint64_t image)
+{
+    uint32_t count;
+    struct map_rule *all = state_rules_of(s, image, &count);
+
+    for (uint32_t n = 0; n < count; n++)
+        state_rule_delete(s, all[n].id);
+    free(all);
 }
 
 /* ---- writer ---- */
@@ -671,6 +780,7 @@ void state_image_delete(struct meta_state *s, uint64_t id)
         row_delete(s, META_TABLE_NOTE, id);
     row_delete(s, META_TABLE_IMAGE, id);
     state_sessions_clear(s, id);
+    state_rules_delete(s, id);
     state_image_delete_rules(s, id);
 }
 

@@ -76,6 +76,8 @@ static const struct definition {
     {"CREATE INDEX writer_name ON writer(name)", META_TABLE_WRITER},
     {NULL, META_TABLE_S3_USER},
     {NULL, META_TABLE_MASTER_KEY},
+    {NULL, META_TABLE_RULE},
+    {"CREATE INDEX rule_who ON rule(node, uid, name, ip, bits, kind)", META_TABLE_RULE},
 };
 
 static const char *sql_type(const struct column *c)

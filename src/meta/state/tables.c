@@ -29,6 +29,7 @@
 #define TRASHED(m) MEMBER(struct map_trashed, m)
 #define NOTE(m)    MEMBER(struct map_note, m)
 #define ATTACH(m)  MEMBER(struct map_attachment, m)
+#define ACCESS(m)  MEMBER(struct map_rule, m)
 #define SESSION(m) MEMBER(struct map_session, m)
 #define WRITER(m)  MEMBER(struct map_writer, m)
 #define TARGET(m)  MEMBER(struct map_backup_target, m)
@@ -53,6 +54,7 @@ static const struct column node_columns[] = {
     {"nvme_port", COLUMN_INTEGER, NODE(map.nvme.port), .level = META_LEVEL_ATTACH},
     {"stop_phase", COLUMN_INTEGER, NODE(map.stop_phase), .level = META_LEVEL_SHUTDOWN},
     {"has_lost_disk", COLUMN_BOOL, NODE(map.has_lost_disk), .level = META_LEVEL_NEW_KEYS},
+    {"owes_grants", COLUMN_BOOL, NODE(map.owes_grants), .level = META_LEVEL_GRANTS},
 };
 
 static const struct column osd_columns[] = {
@@ -157,6 +159,7 @@ static const struct column image_columns[] = {
     {"pen_has_session", COLUMN_BOOL, IMAGE(pen_has_session), .level = META_LEVEL_SESSIONS},
     {"first_filled", COLUMN_INTEGER, IMAGE(first_fill.filled), .level = META_LEVEL_ABSENT},
     {"first_is_damaged", COLUMN_BOOL, IMAGE(first_fill.is_damaged), .level = META_LEVEL_ABSENT},
+    {"is_restricted", COLUMN_BOOL, IMAGE(is_restricted), .level = META_LEVEL_GRANTS},
 };
 
 static const struct column client_columns[] = {
@@ -336,6 +339,19 @@ static const struct column attachment_columns[] = {
      .level = META_LEVEL_DHCHAP},
 };
 
+static const struct column rule_columns[] = {
+    ID(struct map_rule),
+    {"kind", COLUMN_INTEGER, ACCESS(who.kind), .max = RULE_KIND_LAST},
+    {"ip", COLUMN_BYTES, ACCESS(who.network.ip)},
+    {"bits", COLUMN_INTEGER, ACCESS(who.network.bits), .max = 128},
+    {"name", COLUMN_TEXT, ACCESS(who.name)},
+    {"uid", COLUMN_INTEGER, ACCESS(who.uid)},
+    {"node", COLUMN_INTEGER, ACCESS(who.node)},
+    {"access", COLUMN_INTEGER, ACCESS(right), .max = ACCESS_WRITE},
+    {"is_kept", COLUMN_BOOL, ACCESS(is_kept)},
+    {"made_ms", COLUMN_INTEGER, ACCESS(made_ms)},
+};
+
 static const struct column session_columns[] = {
     ID(struct map_session),
     {"client", COLUMN_INTEGER, SESSION(client)},
@@ -491,6 +507,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_WRITER] = LATER_TABLE(writer, META_LEVEL_LOCKOUT),
     [META_TABLE_S3_USER] = LATER_TABLE(s3_user, META_LEVEL_RIGHTS),
     [META_TABLE_MASTER_KEY] = LATER_TABLE(master_key, META_LEVEL_NEW_KEYS),
+    [META_TABLE_RULE] = LATER_TABLE(rule, META_LEVEL_GRANTS),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,

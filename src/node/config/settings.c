@@ -40,8 +40,9 @@ static void settings_on_gateway(struct map_feed *f, const struct map *map)
     struct gateway *g = container_of(f, struct gateway, settings);
 
     /* Tables that have not changed are shared with the map before. */
-    const bool is_new =
-        g->map == NULL || g->map->settings != map->settings || g->map->trash != map->trash;
+    const bool is_new = g->map == NULL || g->map->settings != map->settings ||
+                        g->map->trash != map->trash || g->map->rules != map->rules ||
+                        g->map->nodes != map->nodes;
     const bool may_close =
         is_new || g->map->attachments != map->attachments || g->map->images != map->images;
 
@@ -87,7 +88,10 @@ json_t *node_say_settings(void *gateway)
         enum setting_id id = (enum setting_id)i;
         uint64_t value = map_config(g->map, id);
         bool own = is_own(n, id, &value);
-        setting_format(&settings[i], value, text, sizeof(text));
+        if (own)
+            setting_format(&settings[i], value, text, sizeof(text));
+        else
+            setting_format_current(g->map, id, text);
         const enum listen_kind kind = listen_kind_of(&settings[i]);
         json_object_set_new(all, settings[i].name,
                             kind != LISTEN_KINDS

@@ -25,6 +25,7 @@ CREATIONS = [
     ("POST", "images", {"name": "a", "size_bytes": 1 << 20}),
     ("PATCH", "images/a", {"iops": 1000}),
     ("POST", "images/a/allow", {"who": "all", "access": "write"}),
+    ("DELETE", "images/a/allow"),
     ("POST", "images/a/lock", {"host": "10.0.0.1"}),
     ("DELETE", "images/a/lock"),
     ("POST", "images/a/fence"),

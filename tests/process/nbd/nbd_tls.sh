@@ -109,11 +109,13 @@ exec 7>&-
 unset "pids[-1]"
 refused 1 "opt_go" nbdinfo "$ben"
 cli image deny disk key:ben --forget >/dev/null
-cli image deny disk 10.9.9.0/24 --forget | grep -q Everybody || fail "the last rule is not forgotten"
-may false "$ann" || fail "an image without rules is not for everybody"
+cli image deny disk 10.9.9.0/24 --forget >/dev/null
+refused 1 "opt_go" nbdinfo "$ann"
+cli image unrestrict disk >/dev/null
+may false "$ann" || fail "an unrestricted image does not open"
 cli image allow disk all >/dev/null
 cli image delete disk --yes --now >/dev/null
-"$skerry" --admin "$dir/n.sock" meta dump | has '"allow/' && fail "rules of an image stay when it is deleted"
+"$skerry" --admin "$dir/n.sock" meta dump | jq -e '.rule == []' >/dev/null || fail "rules of an image stay when it is deleted"
 stop
 
 printf '[nbd]\ntls = on\nkeys = %s\n' "$dir/none" >"$dir/node.conf"

@@ -261,6 +261,13 @@ def restrict_image(soak, dice):
         soak.admin("POST", f"{image.path}/allow", {"who": CLIENT, "access": "default"})
 
 
+@tenant_action("DELETE images/{name}/allow")
+def unrestrict_image(soak, dice):
+    with some(soak, dice, Image, lambda image: image.protocol == "nbd").use() as image:
+        soak.admin("DELETE", f"{image.path}/allow")
+        image.step()
+
+
 @tenant_action("DELETE images/{name}/now")
 def delete_clone_at_once(soak, dice):
     soak.admin("DELETE", f"{live_clone(soak, dice).path}/now")

@@ -183,7 +183,7 @@ static void expect_images(uint32_t count)
     assert_int_equal(seen->notes_count, count);
     assert_int_equal(seen->attachments_count, count);
     assert_int_equal(seen->sessions_count, count);
-    assert_int_equal(seen->settings_count, count);
+    assert_int_equal(seen->rules_count, count);
     assert_int_equal(seen->pgs_count, full->pgs_count);
 }
 
