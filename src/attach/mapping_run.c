@@ -855,7 +855,7 @@ static int mapping_open(struct mapping *m)
         return -1;
     client_cache_use(m->way.net.client, &keeper_of_machine);
     nbd_images_backend_init(&m->backend, m->way.net.client);
-    m->backend.base.needs_ident = false; /* the socket's permissions decide */
+    m->backend.base.client = NULL; /* the socket's permissions decide */
     m->backend.via = SESSION_VIA_MAP;
     m->backend.mode = m->config->is_read_only ? SESSION_READ_ONLY : SESSION_WRITABLE;
     m->images = m->backend.base;

@@ -39,6 +39,8 @@ struct ident_lookup {
     struct ident_job *job; /* private */
 };
 
+enum { IDENT_POLL_MS = 2 }; /* between two calls of ident_poll() */
+
 /* Who has made this accepted connection? */
 void ident_start(struct ident_lookup *q, const struct loop_conn *c);
 

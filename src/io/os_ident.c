@@ -184,7 +184,7 @@ void ident_cancel(struct ident_lookup *q)
 static bool is_own_address(const struct loop_addr *from, const struct loop_addr *to)
 {
     return loop_addr_is_loopback(from) || memcmp(from->ip, to->ip, sizeof(to->ip)) == 0 ||
-           route_is_local(from);
+           route_may_be_local(from);
 }
 
 void os_ident_tcp(struct ident_lookup *q, struct loop *l, const struct loop_addr *from,

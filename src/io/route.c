@@ -1,5 +1,6 @@
 #include "io/route.h"
 
+#include <errno.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
 #include <unistd.h>
@@ -27,7 +28,7 @@ uint32_t route_mtu(const struct loop_addr *addr)
 }
 
 /* Binding a socket would not tell: hosts with floating addresses often allow binding to any. */
-bool route_is_local(const struct loop_addr *addr)
+bool route_may_be_local(const struct loop_addr *addr)
 {
     const bool is_v4 = loop_addr_is_v4(addr);
     const size_t size = is_v4 ? sizeof(struct in_addr) : sizeof(struct in6_addr);
@@ -42,7 +43,9 @@ bool route_is_local(const struct loop_addr *addr)
     struct rtmsg found;
 
     memcpy(request.ip, addr->ip + unused, size);
-    return netlink_call(NETLINK_ROUTE, RTM_GETROUTE, &request, sizeof(request) - unused, &found,
-                        sizeof(found)) == 0 &&
-           found.rtm_type == RTN_LOCAL;
+    const int error = netlink_call(NETLINK_ROUTE, RTM_GETROUTE, &request, sizeof(request) - unused,
+                                   &found, sizeof(found));
+    if (error != 0)
+        return error == -EMFILE || error == -ENFILE || error == -ENOMEM || error == -ENOBUFS;
+    return found.rtm_type == RTN_LOCAL;
 }

@@ -8,7 +8,8 @@
 /* The largest IP packet that this host would send to `addr`; 0: unknown. */
 uint32_t route_mtu(const struct loop_addr *addr);
 
-/* Is this an address of this host, on any interface? */
-bool route_is_local(const struct loop_addr *addr);
+/* Is this an address of this host, on any interface? Also true if the process lacks the descriptor or
+ * the memory to find out. */
+bool route_may_be_local(const struct loop_addr *addr);
 
 #endif /* IO_ROUTE_H */

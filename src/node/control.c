@@ -32,7 +32,8 @@ static void control_handle(void *arg, struct rpc_request *req)
     }
     if (n->meta != NULL &&
         (node_login_handle(n, req) || node_say_handle(n, req) || node_rotate_handle(n, req) ||
-         node_key_watch_handle(n, req) || probes_handle(&n->health->probes, req)))
+         node_key_watch_handle(n, req) || probes_handle(&n->health->probes, req) ||
+         ident_service_handle(&n->ident_service, req)))
         return;
     if (n->meta != NULL)
         meta_handle(n->meta, req);
@@ -143,6 +144,7 @@ static int control_start_meta(struct node *n)
         return result;
     n->health = node_health_open(n);
     node_key_watch_open(n);
+    ident_service_init(&n->ident_service, n->control.loop);
     meta_set_keys(n->meta, &n->rotation.keys);
     node_host_keys_start(n);
     node_removal_start(n);
@@ -406,6 +408,7 @@ void node_control_free(struct node *n)
         admin_close(n->admin);
     if (n->meta != NULL)
         node_key_watch_close(n);
+    ident_service_deinit(&n->ident_service);
     if (n->meta != NULL)
         meta_close(n->meta);
     if (n->acceptor != NULL)

@@ -44,6 +44,7 @@
 #include "io/child.h"
 #include "io/disks.h"
 #include "meta/state/state.h"
+#include "net/ident_service.h"
 #include "net/removed.h"
 #include "node/cluster_stop.h"
 #include "node/config/conf.h"
@@ -282,6 +283,7 @@ struct node {
     struct key_watch key_watch;
     struct disk_keys disk_keys;
     struct node_removal removal;
+    struct ident_service ident_service;
     struct node_console console;
     struct node_listen listen;
     struct map_feed control_settings;

@@ -608,6 +608,8 @@ static void demo_print_tries(const struct demo *d, const struct demo_node *a)
     char exe[DEMO_WORD_MAX], admin[DEMO_WORD_MAX];
     shell_word(d->exe, exe, sizeof(exe));
     printf("\nTry:\n");
+    if (geteuid() == 0 && getenv("SUDO_USER") != NULL)
+        printf("  sudo -s    # first, since this demo belongs to root\n");
     printf("  export SKERRY_ADMIN=%s\n", shell_word(a->admin, admin, sizeof(admin)));
     printf("  %s status\n", exe);
     printf("  %s image create vol1 %u%s\n", exe, mib == 1024 ? 1 : mib, mib == 1024 ? "G" : "M");

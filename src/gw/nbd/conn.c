@@ -43,7 +43,7 @@ static void conn_on_lookup(struct loop_timer *timer)
 
 static struct access_visitor conn_as_visitor(const struct nbd_conn *c)
 {
-    return (struct access_visitor){c->address, stage_key_name(&c->socket.stage), c->ident};
+    return (struct access_visitor){c->address, stage_key_name(&c->socket.stage), c->visitor.ident};
 }
 
 static void conn_audit(const struct nbd_conn *c, const char *action, const char *image,
@@ -111,7 +111,7 @@ static void conn_close_socket(struct nbd_conn *c)
         place_set_busy(&c->place); /* it makes room already */
     loop_timer_stop(l, &c->deadline);
     loop_timer_stop(l, &c->lookup);
-    ident_cancel(&c->ident_lookup);
+    visitor_stop(&c->visitor);
     gw_socket_close(&c->socket);
     conn_wake(c);
 }
@@ -372,37 +372,52 @@ static bool conn_encrypt(struct nbd_conn *c)
     return true;
 }
 
+/* If the client's node has only now named its user, that user may have fewer rights, or earn a grant. */
+static void conn_on_visitor(struct visitor *v)
+{
+    struct nbd_conn *c = container_of(v, struct nbd_conn, visitor);
+
+    if (c->state == NBD_CONN_TRANSMITTING)
+        nbd_conn_check_right(c);
+    if (c->state == NBD_CONN_TRANSMITTING)
+        conn_tell_admitted(c);
+    conn_wake(c);
+}
+
+static struct visitor_config conn_visitor_config(const struct nbd_conn *c)
+{
+    return (struct visitor_config){.loop = c->server->loop,
+                                   .conn = c->socket.conn,
+                                   .client = c->server->backend->client,
+                                   .net = c->server->net,
+                                   .changed = conn_on_visitor};
+}
+
+static void conn_identify(struct nbd_conn *c)
+{
+    const struct visitor_config config = conn_visitor_config(c);
+
+    if (config.client != NULL)
+        visitor_start(&c->visitor, &config);
+    else
+        c->visitor.is_identified = true;
+}
+
 static void conn_start_transmission(struct nbd_conn *c)
 {
+    const struct visitor_config config = conn_visitor_config(c);
+
+    visitor_watch(&c->visitor, &config);
     loop_timer_stop(c->server->loop, &c->deadline);
     c->state = NBD_CONN_TRANSMITTING;
     c->progress_ns = nbd_conn_now(c);
-}
-
-/* False: the client's user is still being looked up. */
-static bool conn_identify(struct nbd_conn *c)
-{
-    struct loop *l = c->server->loop;
-
-    if (c->is_identified)
-        return true;
-    if (!ident_poll(&c->ident_lookup)) {
-        loop_timer_start(l, &c->lookup, loop_now(l) + NS_PER_MS);
-        return false;
-    }
-    loop_timer_stop(l, &c->lookup);
-    c->is_identified = true;
-    c->ident = c->ident_lookup.result;
-    if (c->ident.kind != IDENT_REMOTE && c->address.port != 0 && loop_conn_is_over(c->socket.conn))
-        c->ident = (struct ident){.kind = IDENT_USER, .uid = IDENT_NO_UID};
-    return true;
 }
 
 static void conn_negotiate(struct nbd_conn *c)
 {
     struct nbd_negotiation *n = &c->negotiation;
 
-    for (bool goes_on = conn_identify(c); goes_on;) {
+    for (bool goes_on = c->visitor.is_identified; goes_on;) {
         if (c->socket.is_sending || c->socket.is_receiving)
             return;
         if (n->out_len > 0) {
@@ -624,7 +639,8 @@ static void conn_free(struct nbd_conn *c)
 /* Everything that is lent out must come back first. */
 static bool conn_can_be_freed(const struct nbd_conn *c)
 {
-    return gw_socket_is_over(&c->socket) && c->ops_count == 0 && c->look != NBD_LOOK_ASKED;
+    return gw_socket_is_over(&c->socket) && c->ops_count == 0 && c->look != NBD_LOOK_ASKED &&
+           visitor_is_idle(&c->visitor);
 }
 
 /* Record what has happened. False: nothing more can be done with this socket. */
@@ -700,8 +716,6 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     list_init(&c->finished);
     list_init(&c->export_link);
     loop_conn_peer(socket, &c->address);
-    if (s->backend->needs_ident)
-        ident_start(&c->ident_lookup, socket);
     c->opening = gw_server_opening(&s->base);
     c->is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
     gw_socket_init(&c->socket, s->loop, socket, &c->task, c->rx, sizeof(c->rx));
@@ -710,6 +724,7 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     list_push(&s->conns, &c->link);
     place_enter(&s->places, &c->place, c->address.ip);
     c->opened_ns = loop_now(s->loop);
+    conn_identify(c);
     nbd_negotiation_init(&c->negotiation);
     c->negotiation.tls = conn_tls_rule(c);
     nbd_conn_set_deadline(c, NBD_HANDSHAKE_MS);

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "gw/nbd/nbd.h"
 #include "gw/nbd/proto.h"
+#include "gw/visitor.h"
 #include "meta/copy.h"
 #include "meta/ref.h"
 
@@ -110,7 +111,11 @@ static enum access_right images_right(struct nbd_backend *b, uint64_t image,
 
     if (is_trashed(i, image))
         return ACCESS_NONE;
-    return access_peer_right(images_map(i), image, client_home(i->client), v);
+    const struct map *map = images_map(i);
+    const struct map_host host = map_host_of_peer(map, client_home(i->client), &v->address);
+    if (visitor_lacks_proof(map, image, &host, &v->ident))
+        return ACCESS_NONE;
+    return access_peer_right(map, image, client_home(i->client), v);
 }
 
 /* Of "IMAGE@SNAPSHOT", or IMAGE. */
@@ -214,7 +219,7 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
                  .cancel_lease = client_session_cancel_lease,
                  .look = images_look,
                  .size = client_handle_size,
-                 .needs_ident = true},
+                 .client = client},
         .client = client,
         .via = SESSION_VIA_NBD,
         .mode = SESSION_WRITABLE,

@@ -12,6 +12,7 @@
 #include "gw/places.h"
 #include "gw/server.h"
 #include "gw/socket.h"
+#include "gw/visitor.h"
 
 enum {
     NBD_CONNECTIONS_DEFAULT = 1024,
@@ -151,9 +152,6 @@ struct nbd_conn {
     bool is_over;             /* while nothing was read from it */
     uint64_t progress_ns;     /* something was read last */
     struct loop_addr address; /* the client's */
-    struct ident ident;       /* known before the negotiation begins */
-    struct ident_lookup ident_lookup;
-    bool is_identified;
 
     struct nbd_negotiation negotiation;
     uint64_t list_cursor;
@@ -193,6 +191,8 @@ struct nbd_conn {
     struct nbd_request *writing; /* whose data the socket brings */
     struct nbd_piece *filling;
 
+    struct visitor visitor; /* is identified before the negotiation begins */
+
     uint32_t magic_sent; /* bytes of the next reply that have left ahead of it */
     uint8_t early_header[NBD_CHUNK_SIZE];
     int iov_count;
@@ -210,6 +210,7 @@ struct nbd_server {
     atomic_bool look_is_posted;
     struct loop *loop;
     struct nbd_backend *backend;
+    struct net *net;     /* may be NULL */
     struct nbd_tls *tls; /* NULL: nobody can encrypt */
     bool tls_required;
     struct list conns;
@@ -225,8 +226,9 @@ struct nbd_server {
 struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket);
 void nbd_conn_refuse(struct nbd_conn *c, const char *why); /* it has just been started */
 void nbd_server_end_conns(struct nbd_server *s);
-void nbd_conn_end(struct nbd_conn *c);     /* answer what is in flight, then close */
-uint64_t nbd_conn_now(struct nbd_conn *c); /* asks the clock once a turn */
+void nbd_conn_check_right(struct nbd_conn *c); /* drops it if it may do less than before */
+void nbd_conn_end(struct nbd_conn *c);         /* answer what is in flight, then close */
+uint64_t nbd_conn_now(struct nbd_conn *c);     /* asks the clock once a turn */
 void nbd_conn_set_deadline(struct nbd_conn *c, uint64_t ms);
 void nbd_conn_audit_refusal(const struct nbd_conn *c, const char *action, const char *image,
                             const char *result);

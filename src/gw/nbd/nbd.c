@@ -123,6 +123,7 @@ int nbd_server_create(const struct nbd_server_config *config, struct nbd_server 
         conns_max = GW_LISTENERS_MAX;
     s->loop = config->loop;
     s->backend = config->backend;
+    s->net = config->net;
     s->tls = config->tls;
     s->tls_required = config->tls_required;
     gw_server_init(&s->base, s->loop, &protocol, conns_max);
@@ -183,7 +184,7 @@ static bool right_is_enough(const struct nbd_conn *c, enum access_right right)
     return right == ACCESS_WRITE || (right == ACCESS_READ && c->terms.is_read_only);
 }
 
-static void conn_check_right(struct nbd_conn *c)
+void nbd_conn_check_right(struct nbd_conn *c)
 {
     if (right_is_enough(c, nbd_conn_right(c, c->image)))
         return;
@@ -197,7 +198,7 @@ void nbd_server_look_at_rights(struct nbd_server *s)
     list_for_each (pos, &s->conns) {
         struct nbd_conn *c = container_of(pos, struct nbd_conn, link);
         if (c->export != NULL) /* it has its right already, though it may not have heard so */
-            conn_check_right(c);
+            nbd_conn_check_right(c);
     }
 }
 
@@ -208,7 +209,7 @@ void nbd_server_look_at_attachments(struct nbd_server *s, const struct map *m, u
         const struct map_host host = map_host_of_peer(m, node, &c->address);
         if (c->export != NULL &&
             !right_is_enough(c, access_attached_right(m, c->image, &host, ACCESS_WRITE)))
-            conn_check_right(c);
+            nbd_conn_check_right(c);
     }
 }
 

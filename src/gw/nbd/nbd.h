@@ -78,7 +78,8 @@ struct nbd_backend {
     void (*look)(struct nbd_backend *b, struct client_look *l, uint64_t deadline_ns);
     /* How large it is now. NULL: as large as when it was opened. */
     uint64_t (*size)(const struct client_handle *handle);
-    bool needs_ident; /* right() looks at the visitor's `ident` */
+    /* For identifying visitors (gw/visitor.h). NULL: right() does not look at their `ident`. */
+    struct client *client;
 };
 
 /* The images of a cluster. */

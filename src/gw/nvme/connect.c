@@ -6,7 +6,9 @@
  */
 
 #include "base/audit.h"
+#include "base/mutant.h"
 #include "gw/nvme/internal.h"
+#include "meta/level.h"
 
 enum {
     LOOK_MS = 3000,
@@ -17,6 +19,51 @@ enum {
     CONTROLLER_DYNAMIC = 0xffff,
 };
 
+/* ---- Users of nodes ---- */
+
+static bool users_are_checked(const struct nvme_queue *q)
+{
+    return client_map(q->server->client)->level >= META_LEVEL_GRANTS;
+}
+
+static bool is_unprivileged(const struct nvme_queue *q)
+{
+    return q->visitor.ident.kind == IDENT_USER && users_are_checked(q);
+}
+
+/* Any user can claim the host's NQN, so only a secret admits an unprivileged one. */
+bool nvme_connect_admits_user(const struct nvme_queue *q, const struct map_attachment *a)
+{
+    return !is_unprivileged(q) || map_attachment_has_secret(a) || !RULE(nvme_user_needs_secret);
+}
+
+static void connect_on_visitor(struct visitor *v)
+{
+    struct nvme_queue *q = container_of(v, struct nvme_queue, visitor);
+
+    if (q->state == NVME_QUEUE_READY && is_unprivileged(q) && !q->is_authenticated)
+        nvme_queue_close(q);
+    nvme_queue_wake(q);
+}
+
+static struct visitor_config connect_visitor_config(const struct nvme_queue *q)
+{
+    return (struct visitor_config){.loop = q->server->loop,
+                                   .conn = q->socket.conn,
+                                   .client = q->server->client,
+                                   .net = q->server->config.net,
+                                   .changed = connect_on_visitor};
+}
+
+void nvme_connect_identify(struct nvme_queue *q)
+{
+    const struct visitor_config config = connect_visitor_config(q);
+
+    visitor_start(&q->visitor, &config);
+}
+
+/* ---- The command ---- */
+
 static void connect_answer(struct nvme_queue *q, uint16_t status, uint32_t result)
 {
     struct nvme_request *r = q->connect.request;
@@ -26,6 +73,16 @@ static void connect_answer(struct nvme_queue *q, uint16_t status, uint32_t resul
     nvme_request_reply(r);
     q->state = status == NVME_OK ? NVME_QUEUE_READY : NVME_QUEUE_REFUSED;
     q->server->status.refused_total += status != NVME_OK;
+}
+
+/* The queue stays on this loop. One that was admitted before users were checked is not cut off later. */
+static void connect_admit(struct nvme_queue *q)
+{
+    const struct visitor_config config = connect_visitor_config(q);
+
+    if (users_are_checked(q))
+        visitor_watch(&q->visitor, &config);
+    connect_answer(q, NVME_OK, q->controller->id);
 }
 
 static bool nqn_get(char out[MAP_NQN_MAX], const uint8_t *field)
@@ -87,7 +144,9 @@ const struct map_attachment *nvme_connect_attachment(const struct nvme_queue *q)
 
     if (m == NULL || !map_subsystem_parse(m->cluster, q->connect.subsystem_nqn, &subsystem))
         return NULL;
-    return map_subsystem_attachment(m, subsystem, q->connect.host_nqn, &q->peer);
+    const struct map_attachment *a =
+        map_subsystem_attachment(m, subsystem, q->connect.host_nqn, &q->peer);
+    return a != NULL && nvme_connect_admits_user(q, a) ? a : NULL;
 }
 
 static void connect_on_looked(struct client_look *look)
@@ -124,11 +183,18 @@ void nvme_connect_log_refusal(const struct nvme_queue *q, const char *code, cons
         .detail = why});
 }
 
-/* The answer is the same whether or not the subsystem exists. */
+/* The answer is the same whether or not the subsystem exists. An unknown user may be a kernel whose
+ * socket could not be looked up just now, so it may try again. */
 static void connect_refuse_host(struct nvme_queue *q)
 {
-    nvme_connect_log_refusal(q, "not_attached", NULL);
-    connect_answer(q, NVME_CONNECT_INVALID_HOST, 0);
+    const bool may_retry = is_unprivileged(q) && q->visitor.ident.uid == IDENT_NO_UID;
+
+    nvme_connect_log_refusal(q, "not_attached",
+                             is_unprivileged(q) ? "an unprivileged user of a node needs a secret: "
+                                                  "skerry image attach --dhchap-secret-file"
+                                                : NULL);
+    connect_answer(q, may_retry ? NVME_CONNECT_INVALID_HOST & ~NVME_DNR : NVME_CONNECT_INVALID_HOST,
+                   0);
 }
 
 /* The listener cannot evict a queue that has come this far, so a subsystem's oldest unproven one makes way. */
@@ -212,7 +278,7 @@ static void connect_io_queue(struct nvme_queue *q, const struct map_attachment *
         c->queues[q->id] = q;
         q->controller = c;
         gw_share_open(&q->share, q->server->config.buffers, &q->task, c->pool, c->image);
-        connect_answer(q, NVME_OK, c->id);
+        connect_admit(q);
     }
 }
 
@@ -255,10 +321,11 @@ bool nvme_connect_step(struct nvme_queue *q)
 {
     if (q->state == NVME_QUEUE_LOOKING && !q->connect.is_looking)
         q->state = NVME_QUEUE_ROUTING;
-    if (q->state == NVME_QUEUE_ROUTING && gw_socket_can_move(&q->socket))
+    if (q->state == NVME_QUEUE_ROUTING && q->visitor.is_identified &&
+        gw_socket_can_move(&q->socket))
         return connect_route(q);
     if (q->state == NVME_QUEUE_PROMOTING &&
         (!is_being_promoted(q->controller) || q->unready_ms >= PROMOTION_MS))
-        connect_answer(q, NVME_OK, q->controller->id);
+        connect_admit(q);
     return true;
 }

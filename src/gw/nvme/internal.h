@@ -14,6 +14,7 @@
 #include "gw/places.h"
 #include "gw/server.h"
 #include "gw/socket.h"
+#include "gw/visitor.h"
 #include "meta/map/map_nvme.h"
 
 enum {
@@ -124,6 +125,7 @@ struct nvme_queue {
     struct nvme_piece *filling;
     uint8_t *page; /* the data of an admin command; the next one waits until it is sent */
 
+    struct visitor visitor; /* is identified before its Connect is routed */
     struct gw_socket socket;
     uint32_t iov_count, tx_len, batch_len;
     struct iovec iov[NVME_IOV_MAX];
@@ -249,6 +251,9 @@ bool nvme_connect_step(struct nvme_queue *q); /* false: it has moved to another 
 /* Goes on after the authentication, and completes its last command. */
 void nvme_connect_resume(struct nvme_request *r, bool is_authenticated);
 const struct map_attachment *nvme_connect_attachment(const struct nvme_queue *q); /* or NULL */
+void nvme_connect_identify(struct nvme_queue *q);
+/* Given that the attachment admits the queue's NQN and address: does it admit its user? */
+bool nvme_connect_admits_user(const struct nvme_queue *q, const struct map_attachment *a);
 void nvme_connect_log_refusal(const struct nvme_queue *q, const char *code, const char *why);
 
 /* auth.c */

@@ -60,7 +60,8 @@ static void log_discovery(const struct nvme_queue *q, const struct window *w, ui
 
     for (uint32_t n = 0; n < m->attachments_count; n++) {
         const struct map_attachment *a = &m->attachments[n];
-        if (!map_attachment_admits(a, q->connect.host_nqn, &q->peer))
+        if (!map_attachment_admits(a, q->connect.host_nqn, &q->peer) ||
+            !nvme_connect_admits_user(q, a))
             continue;
         const struct map_subsystem subsystem = map_subsystem_of(m, a);
         const uint32_t count = map_subsystem_portals(m, subsystem, NULL, NULL, portals);

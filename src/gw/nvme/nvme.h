@@ -23,6 +23,7 @@ enum { NVME_UNPROVEN_MAX = 64 }; /* connections to one subsystem that have not a
 struct nvme_server_config {
     struct loop *loop;
     struct client *client;
+    struct net *net;            /* the client's; NULL: no member is asked who its hosts are */
     struct gw_buffers *buffers; /* from gw_block_buffers_init(); may be shared with NBD */
     uint32_t node;
     struct keys keys;               /* unseal the attachments' secrets */

@@ -210,6 +210,7 @@ void nvme_queue_close(struct nvme_queue *q)
     if (q->server == q->front)
         place_set_busy(&q->place);
     nvme_auth_abandon(q);
+    visitor_stop(&q->visitor);
     gw_buffer_stop_waiting(&q->share);
     gw_socket_close(&q->socket);
     nvme_queue_wake(q);
@@ -241,7 +242,8 @@ static void queue_step_closed(struct nvme_queue *q)
     if (!gw_socket_is_over(&q->socket))
         return;
     queue_free_idle_pieces(q);
-    if (q->ops_count > 0 || q->connect.is_looking || nvme_auth_is_busy(q))
+    if (q->ops_count > 0 || q->connect.is_looking || nvme_auth_is_busy(q) ||
+        !visitor_is_idle(&q->visitor))
         return;
     while (!list_empty(&q->requests))
         nvme_request_free(container_of(q->requests.next, struct nvme_request, link));
@@ -362,6 +364,7 @@ struct nvme_queue *nvme_queue_create(struct nvme_server *s, struct loop_conn *so
     loop_conn_peer(socket, &q->peer);
     gw_socket_init(&q->socket, s->loop, socket, &q->task, q->rx, sizeof(q->rx));
     place_enter(&s->places, &q->place, q->peer.ip);
+    nvme_connect_identify(q);
     nvme_server_adopt(s, q);
     return q;
 }

@@ -168,6 +168,7 @@ static int gateway_nvme_on_loop(void *arg)
     struct nvme_server_config nvme = {
         .loop = g->thread.loop,
         .client = g->client.client,
+        .net = g->client.net,
         .buffers = g->nbd != NULL ? nbd_server_buffers(g->nbd) : &g->nvme_buffers,
         .node = n->identity.node,
         .keys = n->rotation.keys,

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "meta/level.h"
 #include "tests/nvme_world.h"
 
 static uint8_t payload[WORLD_SIZE];
@@ -186,6 +187,27 @@ static void data_beyond_an_r2t_ends_the_connection(void **arg)
     assert_int_equal(get_u32(world_disk + 4), 0);
 }
 
+static uint16_t connect_on_the_node(uint32_t uid)
+{
+    struct host_queue *q = &world.queues[world.queues_count++];
+
+    sim_loop_set_user(world.loop, uid);
+    host_open(q, world.loop, &world.portal);
+    host_put_connect(q, world.subsystem, WORLD_HOST, 0, 0);
+    return world_await(q).status;
+}
+
+static void an_unprivileged_user_of_the_node_is_not_its_host(void **arg)
+{
+    const uint32_t level = world.map.level;
+
+    (void)arg;
+    assert_int_equal(connect_on_the_node(1000), NVME_OK);
+    world.map.level = META_LEVEL_GRANTS;
+    assert_int_equal(connect_on_the_node(1000), NVME_CONNECT_INVALID_HOST);
+    world.map.level = level;
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -202,6 +224,7 @@ int main(void)
         TEST(a_host_can_shut_down_after_closing_its_io_queues),
         TEST(a_host_that_stops_inside_a_write_is_dropped),
         TEST(strangers_make_way_for_attached_hosts),
+        TEST(an_unprivileged_user_of_the_node_is_not_its_host),
         TEST(data_beyond_an_r2t_ends_the_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
