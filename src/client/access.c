@@ -116,7 +116,7 @@ static enum access_right rules_right(const struct map *m, uint64_t image, const 
     return has_default && !is_restricted ? ACCESS_WRITE : v.right;
 }
 
-static enum access_right gateway_rules_right(const struct map *m, uint64_t image, uint32_t home,
+enum access_right access_gateway_rules_right(const struct map *m, uint64_t image, uint32_t home,
                                              const struct access_visitor *v)
 {
     struct peer p = gateway_peer(home, v);
@@ -150,7 +150,7 @@ enum access_right access_peer_right(const struct map *m, uint64_t image, uint32_
 {
     const struct map_host host = map_host_of_peer(m, home, &v->address);
 
-    return access_attached_right(m, image, &host, gateway_rules_right(m, image, home, v));
+    return access_attached_right(m, image, &host, access_gateway_rules_right(m, image, home, v));
 }
 
 enum access_right access_user_right(const struct map *m, uint64_t image, uint32_t home,
@@ -238,7 +238,7 @@ void access_advise(const struct map *m, uint64_t image, const char *export, uint
     dst[0] = '\0';
     if (name_len >= META_NAME_MAX) /* a ref with many leading zeros */
         return;
-    if (gateway_rules_right(m, image, home, v) == ACCESS_NONE) {
+    if (access_gateway_rules_right(m, image, home, v) == ACCESS_NONE) {
         if (!who_to_allow(m, image, &p, &who))
             return;
         rule_who_format(m, &who, text);

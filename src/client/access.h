@@ -32,6 +32,10 @@ struct access_visitor {
 enum access_right access_peer_right(const struct map *m, uint64_t image, uint32_t home,
                                     const struct access_visitor *v);
 
+/* The same without looking for an attachment of the client's host. */
+enum access_right access_gateway_rules_right(const struct map *m, uint64_t image, uint32_t home,
+                                             const struct access_visitor *v);
+
 /* For a program with the key of a node or client host. It needs no attachment for a snapshot. */
 enum access_right access_member_right(const struct map *m, uint64_t image, bool is_snapshot,
                                       uint32_t node, const struct access_visitor *v);

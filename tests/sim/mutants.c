@@ -141,7 +141,7 @@ static const struct mutant_case cases[] = {
          TEST(test_gw_visitor, a_member_that_was_down_is_asked_when_it_returns)),
     CASE("no_attachment_needs_proof", "M4", "a member's address opens its attachments",
          TEST(test_gw_visitor, a_members_address_alone_only_continues_its_nbd_clients)),
-    CASE("no_nvme_user_needs_secret", "M4", "any user of a node can claim its NQN",
+    CASE("no_nvme_user_needs_grant", "M4", "any user of a node can claim its NQN",
          TEST(test_gw_nvme, an_unprivileged_user_of_the_node_is_not_its_host)),
     CASE("no_lease_wait", "R6a", "a candidate does not wait for grants to run out", .seed = 1),
     CASE("no_boot_grant", "R6a", "what was granted before a restart is forgotten", .seed = 13),

@@ -23,26 +23,67 @@ enum {
 
 static bool users_are_checked(const struct nvme_queue *q)
 {
-    return client_map(q->server->client)->level >= META_LEVEL_GRANTS;
+    const struct map *m = client_map(q->server->client);
+
+    return m->level >= META_LEVEL_GRANTS && !access_awaits_grants(m, q->server->config.node);
 }
 
 static bool is_unprivileged(const struct nvme_queue *q)
 {
-    return q->visitor.ident.kind == IDENT_USER && users_are_checked(q);
+    return q->visitor.ident.kind == IDENT_USER && !q->predates_checks && users_are_checked(q);
 }
 
-/* Any user can claim the host's NQN, so only a secret admits an unprivileged one. */
+static enum access_right right_of_attachment(const struct map_attachment *a)
+{
+    return a->read_only ? ACCESS_READ : ACCESS_WRITE;
+}
+
+/* Any user can claim the host's NQN, so an unprivileged one needs a secret or a rule as well. */
 bool nvme_connect_admits_user(const struct nvme_queue *q, const struct map_attachment *a)
 {
-    return !is_unprivileged(q) || map_attachment_has_secret(a) || !RULE(nvme_user_needs_secret);
+    if (!is_unprivileged(q) || map_attachment_has_secret(a) || !RULE(nvme_user_needs_grant))
+        return true;
+    const struct access_visitor v = {.address = q->peer, .ident = q->visitor.ident};
+    return access_gateway_rules_right(client_map(q->server->client), a->id >> 32,
+                                      q->server->config.node, &v) >= right_of_attachment(a);
 }
 
+/* A user who has an image open during the upgrade keeps a grant for it (meta/visits.h), even if its
+ * node names it only afterwards. */
+static void connect_report_user(const struct nvme_queue *q)
+{
+    const struct access_visitor v = {.address = q->peer, .ident = q->visitor.ident};
+    const struct map_attachment *a = nvme_connect_attachment(q);
+    const uint32_t home = q->server->config.node;
+    struct visit visits[ACCESS_VISITS_MAX];
+
+    if (v.ident.kind != IDENT_USER || v.ident.uid == IDENT_NO_UID || a == NULL ||
+        map_attachment_has_secret(a))
+        return;
+    uint32_t count = access_visits(client_map(q->server->client), a->id >> 32, home, &v,
+                                   right_of_attachment(a), visits);
+    if (count == 0 && q->predates_checks && v.ident.node != 0) {
+        visits[count++] = (struct visit){.key = {.image = a->id >> 32,
+                                                 .node = v.ident.node,
+                                                 .uid = v.ident.uid,
+                                                 .kind = RULE_OF_UID},
+                                         .right = (uint8_t)right_of_attachment(a)};
+        memcpy(visits[0].key.ip, q->peer.ip, sizeof(q->peer.ip));
+    }
+    for (uint32_t n = 0; n < count; n++)
+        client_report_visit(q->server->client, &visits[n]);
+}
+
+/* The controller looks at its queues' users in each of its steps. */
 static void connect_on_visitor(struct visitor *v)
 {
     struct nvme_queue *q = container_of(v, struct nvme_queue, visitor);
 
-    if (q->state == NVME_QUEUE_READY && is_unprivileged(q) && !q->is_authenticated)
-        nvme_queue_close(q);
+    if (q->state == NVME_QUEUE_READY) {
+        connect_report_user(q);
+        if (q->controller->queues[0] != NULL)
+            nvme_queue_wake(q->controller->queues[0]);
+    }
     nvme_queue_wake(q);
 }
 
@@ -75,13 +116,14 @@ static void connect_answer(struct nvme_queue *q, uint16_t status, uint32_t resul
     q->server->status.refused_total += status != NVME_OK;
 }
 
-/* The queue stays on this loop. One that was admitted before users were checked is not cut off later. */
+/* The queue stays on this loop. */
 static void connect_admit(struct nvme_queue *q)
 {
     const struct visitor_config config = connect_visitor_config(q);
 
-    if (users_are_checked(q))
-        visitor_watch(&q->visitor, &config);
+    q->predates_checks = !users_are_checked(q);
+    connect_report_user(q);
+    visitor_watch(&q->visitor, &config);
     connect_answer(q, NVME_OK, q->controller->id);
 }
 
@@ -190,9 +232,10 @@ static void connect_refuse_host(struct nvme_queue *q)
     const bool may_retry = is_unprivileged(q) && q->visitor.ident.uid == IDENT_NO_UID;
 
     nvme_connect_log_refusal(q, "not_attached",
-                             is_unprivileged(q) ? "an unprivileged user of a node needs a secret: "
-                                                  "skerry image attach --dhchap-secret-file"
-                                                : NULL);
+                             is_unprivileged(q)
+                                 ? "an unprivileged user of a node also needs a secret, or "
+                                   "skerry image allow IMAGE user:UID@NODE"
+                                 : NULL);
     connect_answer(q, may_retry ? NVME_CONNECT_INVALID_HOST & ~NVME_DNR : NVME_CONNECT_INVALID_HOST,
                    0);
 }

@@ -82,6 +82,8 @@ static const char *attachment_refusal(const struct map_attachment *a,
         const struct nvme_queue *q = c->queues[id];
         if (q != NULL && !map_attachment_admits(a, q->connect.host_nqn, &q->peer))
             return "the host is no longer attached from this address";
+        if (q != NULL && !nvme_connect_admits_user(q, a))
+            return "its user may not use the image";
         if (q != NULL && nvme_queue_must_authenticate(q, a))
             return "the host has to authenticate now";
     }

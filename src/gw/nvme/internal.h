@@ -101,6 +101,7 @@ struct nvme_queue {
     struct nvme_auth *auth; /* an exchange that is under way */
     struct loop_addr peer;
     bool is_authenticated;
+    bool predates_checks;   /* admitted during the upgrade, so its user needs no grant */
     uint32_t opening;       /* gw_server_opening() */
     bool is_discovery_only; /* it came to the discovery port */
     struct nvme_framing framing;

@@ -126,7 +126,7 @@ class NodeIsUp(unittest.TestCase):
             done = subprocess.run([*contained, sys.executable, "-c", client], cwd="/", capture_output=True, check=False)
             self.assertEqual(done.returncode, code, done.stderr)
 
-    def test_nvme_admits_an_unprivileged_user_only_with_a_secret(self):
+    def test_nvme_admits_an_unprivileged_user_with_a_secret(self):
         secret = new_secret()
         (DIR / "secret").write_text(secret)
         plain, guarded = create_for_nvme("nvme1"), create_for_nvme("nvme2", f"--dhchap-secret-file {DIR}/secret")
@@ -139,6 +139,15 @@ class NodeIsUp(unittest.TestCase):
             controller(ALICE, portal, guarded, authenticate=Dhchap(secret)).close()
             log = controller(ALICE, portal, nvme_host.DISCOVERY, queues=0).log(0x70, 8192)
             self.assertEqual([name.encode() in log for name in (plain, guarded)], [False, True])
+
+    def test_nvme_follows_a_rule_for_a_user(self):
+        subsystem = create_for_nvme("nvme4")
+        cli(f"image allow nvme4 user:{ALICE}@n1 --read-only")
+        self.assertRaises(nvme_host.Refused, controller, ALICE, N2, subsystem)
+        cli(f"image allow nvme4 user:{ALICE}@n1")
+        program = controller(ALICE, N2, subsystem)
+        cli(f"image deny nvme4 user:{ALICE}@n1")
+        program.admin.ends()
 
     def test_nfs_admits_an_unprivileged_user_only_with_any_port(self):
         cli("volume create files")

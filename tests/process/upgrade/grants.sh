@@ -51,7 +51,7 @@ nvme_host() { # UID IMAGE
 the_release_serves() {
     local image
     demo_start --size 256M
-    for image in last idle early roots attached remote nvme stopped ruled; do cli image create $image 1M; done
+    for image in last idle early roots attached remote nvme spdk stopped ruled; do cli image create $image 1M; done
     cli image attach attached n3
     cli image allow ruled all
     cli volume create files
@@ -65,6 +65,7 @@ the_release_serves() {
     client attached guest busy 1001 2 attached
     client remote remote_host 10.0.0.7 remote
     client nvme nvme_host 0 nvme
+    client spdk nvme_host 1004 spdk
     PAUSE_SECONDS=0.3 python3 "$PYTHONPATH/nfs_load.py" files 1200 "$(of 2 nfs.port)" "$(of 1 nfs.port)" >"$dir/nfs.out" 2>&1 &
     nfs=$!
     "$old" --dir "$(of 0 dir)" map ruled --foreground --socket "$dir/map.sock" >"$dir/map.out" 2>&1 &
@@ -104,6 +105,7 @@ grants_are_exact_and_restrict_nobody() {
     until_true 10 has_kept idle '["user:1002@n3"]' || fail "the idle guest has not claimed its grant"
     until_true 10 has_kept early '["user:1003@n1"]' || fail "the first node's guest has not claimed its grant"
     has_kept last '["user:1001@n3"]' || fail "the busy guest has no grant"
+    has_kept spdk '["user:1004@n3"]' || fail "the unprivileged NVMe host has no grant"
     has_kept remote '["10.0.0.7"]' || fail "the remote host has no grant"
     has_kept roots '[]' || fail "root's image has a grant"
     user_gets read 0 last 1
