@@ -55,9 +55,10 @@ run "$skerry" --admin "$admin" status | grep -q '^writable  *yes' || fail "it is
 run "$skerry" --admin "$admin" status | grep -q '^survives another failure  *yes' || fail "it would not survive"
 run "$skerry" --admin "$admin" image create vol1 64M >/dev/null
 head -c 20M /dev/urandom >"$dir/data"
+chmod 644 "$dir/data"
 truncate -s 64M "$dir/data"
 qemu-img convert -n -f raw -O raw "$dir/data" "$(of 0 nbd)/vol1"
-qemu-img compare -q -f raw -F raw "$dir/data" "$(of 2 nbd)/vol1" || fail "another node reads other data"
+run qemu-img compare -q -f raw -F raw "$dir/data" "$(of 2 nbd)/vol1" || fail "another node reads other data"
 run "$skerry" --admin "$admin" -o json image list | jq -e '.[0].name == "vol1" and .[0].size_bytes == 67108864 and (.[0].id | type) == "string"' >/dev/null || fail "image list"
 refused 4 'an image named .* already exists' "$skerry" --admin "$admin" image create vol1 64M
 grep -q 'why: ' "$dir/refused.out" && grep -q 'do: ' "$dir/refused.out" || fail "no word on why an image exists and what to do"
