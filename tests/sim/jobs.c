@@ -1,6 +1,7 @@
 #include "tests/sim/jobs.h"
 
 #include <signal.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 enum { SEED_LIMIT_S = 600 }; /* of CPU time: one that spins is killed, and counts as dead */
+enum { REAP_EVERY_MS = 50 };
 
 /* Shared by the processes: which job is next, and where each of them is. */
 struct board {
@@ -20,6 +22,7 @@ struct board {
         uint32_t job;
         uint64_t seed; /* of the job, counted from 0 */
         bool busy;
+        bool gave_way;                   /* it has ended on purpose, and the next process goes on */
         struct job_result result, again; /* what is known, should it die */
     } places[64];
 };
@@ -102,6 +105,12 @@ static void child_run(struct jobs *js, struct place *place)
         while (place->seed < job_count(job)) {
             bool held = job_run_seed(js, place);
             place->seed = !held && job->until_caught ? job_count(job) : place->seed + 1;
+            /* A failed seed may leave memory behind, which would count against the next ones. */
+            place->gave_way = !held;
+            if (place->gave_way) {
+                fflush(NULL);
+                _exit(0);
+            }
         }
         place->busy = false;
     }
@@ -142,41 +151,45 @@ static void read_results(struct jobs *js, void (*each)(void *arg, const struct j
 {
     struct job_result result;
 
-    while (read(js->pipe[0], &result, sizeof(result)) == sizeof(result))
+    while (recv(js->pipe[0], &result, sizeof(result), MSG_DONTWAIT) == sizeof(result))
         each(arg, &result);
 }
 
-/* Until every child of this round has ended; whoever died in the middle is started again. */
+/* A child that ends before the work is done is replaced at once, so that no CPU stays idle. */
 void jobs_run(const struct job *jobs, uint32_t count, uint32_t processes,
               void (*each)(void *arg, const struct job_result *result), void *arg)
 {
     struct jobs js = {.jobs = jobs, .count = count};
     pid_t pids[COUNT_OF(js.board->places)];
     struct job_result result;
-    bool again = true;
 
     if (processes > COUNT_OF(js.board->places))
         processes = COUNT_OF(js.board->places);
     js.board =
         mmap(NULL, sizeof(*js.board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     check(js.board != MAP_FAILED);
-    while (again) {
-        again = false;
-        check(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, js.pipe) == 0);
-        for (uint32_t i = 0; i < processes; i++)
-            pids[i] = child_start(&js, i);
-        close(js.pipe[1]);
+    check(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, js.pipe) == 0);
+    for (uint32_t i = 0; i < processes; i++)
+        pids[i] = child_start(&js, i);
+    for (uint32_t running = processes; running > 0;) {
+        poll(&(struct pollfd){.fd = js.pipe[0], .events = POLLIN}, 1, REAP_EVERY_MS);
         read_results(&js, each, arg);
         for (uint32_t i = 0; i < processes; i++) {
             int status;
-            check(waitpid(pids[i], &status, 0) == pids[i]);
-            if (!js.board->places[i].busy)
+            if (pids[i] == 0 || waitpid(pids[i], &status, WNOHANG) != pids[i])
                 continue;
-            child_died(&js, i, status, &result);
-            each(arg, &result);
-            again = true;
+            read_results(&js, each, arg);
+            struct place *place = &js.board->places[i];
+            if (place->busy && !place->gave_way) {
+                child_died(&js, i, status, &result);
+                each(arg, &result);
+            }
+            place->gave_way = false;
+            pids[i] = place->busy ? child_start(&js, i) : 0;
+            running -= !place->busy;
         }
-        close(js.pipe[0]);
     }
+    close(js.pipe[0]);
+    close(js.pipe[1]);
     munmap(js.board, sizeof(*js.board));
 }
