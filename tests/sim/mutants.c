@@ -557,7 +557,7 @@ static const struct mutant_case cases[] = {
     CASE("no_pen_needs_path", "R17", "the state gives the pen to a deposed path",
          TEST(test_meta_attachment, only_the_promoted_path_gets_the_pen)),
     CASE("controller_retakes_pen", "R17", "a controller that has lost the pen takes it again",
-         .set = {"nvme=1"}, .seed = 1),
+         TEST(test_gw_nvme, a_controller_does_not_retake_a_lost_write_lease)),
     CASE("no_path_release", "R17", "a closed controller stays the active path",
          TEST(test_gw_nvme, a_standby_serves_only_after_the_drain)),
     CASE("no_keep_alive_timeout", "R17", "a controller whose host is gone stays the active path",

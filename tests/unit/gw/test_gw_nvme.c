@@ -136,6 +136,22 @@ static void a_vacated_path_serves_until_another_is_promoted(void **arg)
     assert_true(io->is_closed && io[-1].is_closed);
 }
 
+/* From META_LEVEL_LOCKOUT on, the cluster would refuse it too, so no seed notices. */
+static void a_controller_does_not_retake_a_lost_write_lease(void **arg)
+{
+    assert_int_equal(call(*arg, NVME_WRITE, 512), NVME_OK);
+    const uint32_t successor = world.image.pen_attachment + 1;
+
+    world.image.pen_attachment = successor;
+    world.image.pen++;
+    world.image.epoch++;
+    world_publish();
+    world_run(100);
+    host_put_io(*arg, NVME_WRITE, 2, 512, payload);
+    world_run(5000);
+    assert_int_equal(world.image.pen_attachment, successor);
+}
+
 static void a_host_can_shut_down_after_closing_its_io_queues(void **arg)
 {
     struct host_queue *io = *arg, *admin = io - 1;
@@ -221,6 +237,7 @@ int main(void)
         TEST(a_path_without_keep_alives_is_replaced),
         TEST(a_node_that_cannot_drain_lets_another_one_try),
         TEST(a_vacated_path_serves_until_another_is_promoted),
+        TEST(a_controller_does_not_retake_a_lost_write_lease),
         TEST(a_host_can_shut_down_after_closing_its_io_queues),
         TEST(a_host_that_stops_inside_a_write_is_dropped),
         TEST(strangers_make_way_for_attached_hosts),
