@@ -32,6 +32,7 @@ struct absence {
     enum ending ending;
     uint32_t absent, victim; /* places of two disks that share a PG, on different nodes */
     bool may_lose;           /* data of the pool, by what has happened so far */
+    bool left_during_jobs;
     uint64_t missed_objects; /* as last reported … */
     uint32_t steady_s;       /* … for so long */
 };
@@ -224,6 +225,7 @@ static void jobs_start_before_node_leaves(struct absence *a)
     await_moment(&a->scene, has_checked_lower_layers, RACE_US);
     MARK_IF(!has_no_jobs(a->scene.run), node_leaves_during_a_layer_job);
     node_leave(a, true);
+    a->left_during_jobs = true;
     a->may_lose = a->images.is_coded && a->ending == ENDING_LOSS;
 }
 
@@ -342,6 +344,10 @@ static void end_with_loss(struct absence *a)
         node_return(a);
         await_moment(s, absent_disk_is_up, CATCH_UP_US);
     }
+    /* The jobs' writes in flight were answered without the absent disk. As an heir it may lack them,
+     * since the jobs start over (L10). The images' contents are checked all the same. */
+    if (a->left_during_jobs)
+        memset(r->acked, 0, sizeof(r->acked));
     run_note(r, "during an absence, lost is osd", osd, 0);
     r->cluster.options.keeps_lost = true; /* only the operator removes it */
     victim->lost = true;
