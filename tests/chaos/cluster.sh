@@ -5,6 +5,7 @@
 #
 #   cluster_net 5                 namespaces 1 to 5, and c
 #   cluster_start [INIT OPTION..] init, join and run them, without disks
+#   allow_nbd                     all of these hosts may open images over NBD
 #   disk K [SIZE]                 node K gets a disk
 #   kill_node K; back K           gone at once; and again there
 #   cut A B; cut_both A B; mend   what A sends to B goes nowhere; all is well again
@@ -114,6 +115,9 @@ cluster_start() { # [INIT OPTION...]
     done
     for k in $(seq "$nodes"); do until_true 30 leads "$k" || fail "node $k does not start"; done
     [ -z "$memory" ] || until_true 20 cli 1 config set disk.memory "$memory" || fail "disk.memory is not $memory"
+}
+allow_nbd() { # release 0.5 lacks the setting, and needs none
+    ! "$skerry" help --settings | has nbd.allow || until_true 20 cli 1 config set nbd.allow 10.77.0.0/24 || fail "nbd.allow is not set"
 }
 remove_ssd() { rm -rf "$ssd"; }
 disk() { # K [SIZE [NAME]]

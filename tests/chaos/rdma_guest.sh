@@ -98,6 +98,7 @@ for k in $(seq "$nodes") c; do ip netns attach "$prefix$k" $$; done
 printf '[net]\ntls = off\nrdma = rxe0\n' >"$dir/node.conf"
 # shellcheck disable=SC2119
 cluster_start
+allow_nbd
 for k in $(seq "$nodes"); do disk "$k" 128M; done
 until_true 60 is_whole 1 || fail "not whole at first"
 for image in vol:8M served:16M large:1M; do

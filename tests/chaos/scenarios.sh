@@ -8,6 +8,7 @@ five() {
     local k
     cluster_net 5
     cluster_start
+    allow_nbd
     for k in ${*:-1 2 3 4 5}; do disk "$k" 512M; done
     until_true 60 is_whole 1 || fail "not whole at first"
 }
@@ -277,6 +278,7 @@ scenario_all_but_one_corrupt() {
     local k count
     cluster_net 5
     cluster_start
+    allow_nbd
     for k in 1 2 3; do # restarted, so that they look at their disks often
         kill_node $k
         printf '[disk]\nscrub_period = 1m\n' >>"$dir/n$k/node.conf"
@@ -325,6 +327,7 @@ scenario_quorum_lost() {
     local k before
     cluster_net 5
     cluster_start --replicas 2
+    allow_nbd
     for k in 1 2; do disk $k 512M; done
     until_true 60 is_whole 1 || fail "not whole at first"
     five_vote() { cli 1 -o json status | jq -e '.raft.voters == 5'; }

@@ -112,6 +112,7 @@ scenario_weather() {
     draw_memory
     cluster_net 5
     cluster_start
+    allow_nbd
     for k in $(seq "$nodes"); do disk "$k" "$weather_disk"; done
     until_true 60 is_whole 1 || fail "not whole at first"
     if [ -n "$ec" ]; then

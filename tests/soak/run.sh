@@ -45,6 +45,7 @@ for k in $(seq "$nodes"); do # any five of them are in three racks
 done
 nodes=5
 cluster_start --replicas 3
+allow_nbd
 
 mkfifo "$dir/calls" "$dir/replies"
 exec {calls}<>"$dir/calls" {replies}<>"$dir/replies"

@@ -179,16 +179,21 @@ def mapping_again_repairs_it_without_the_local_node(image):
 
 
 def live_clones_of_an_idle_image_miss_no_write(image):
+    def attached(clone):
+        assert fails(connected, OUTSIDERS[0], clone), "the clone of a closed image is open"
+        cli(1, f"image attach {clone} {OUTSIDERS[0]}")
+        return connected(OUTSIDERS[0], clone)
+
     for letter in "ab":
         write(mapped(1, image), letter.encode())
         cli(1, f"unmap {image} --detach")
         for number in "12":  # the second shares the layer of the first
             cli(1, f"image clone {image} idle-{letter}{number} --live")
     for clone in ("a1", "a2", "b1", "b2"):
-        assert holds(connected(OUTSIDERS[0], f"idle-{clone}"), clone[0].encode())
+        assert holds(attached(f"idle-{clone}"), clone[0].encode())
     cli(1, f"bench {image} --pattern write --ops 1 --yes")
     cli(1, f"image clone {image} idle-benched --live")
-    assert not holds(connected(OUTSIDERS[0], "idle-benched"), b"b")
+    assert not holds(attached("idle-benched"), b"b")
 
 
 def nvme_hosts_are_known_by_nqn(image):

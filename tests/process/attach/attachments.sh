@@ -10,6 +10,7 @@
 
 cluster_net 3
 cluster_start --replicas 3
+allow_nbd
 for k in 1 2 3; do disk $k 256M; done
 until_true 60 is_whole 1 || fail "not whole"
 in_space c ip address add 10.77.0.101/24 dev "$(in_space c ip -j route get "$(addr 1)" | jq -r '.[0].dev')"

@@ -16,5 +16,6 @@ ip link set lo up
 for host in 10.0.0.7 10.0.0.8; do ip address add "$host" dev lo; done
 demo_start --size 256M
 until_true 60 is_whole 0 || fail "the cluster does not become whole"
+"$skerry" --admin "$(of 0 admin)" config set nbd.allow 10.0.0.7,10.0.0.8 >/dev/null
 /usr/bin/python3 -B "$(dirname "$0")/lockout.py" "$dir/demo" "$build/tests/process" "${@:2}" || fail "see above"
 demo_stop

@@ -13,6 +13,7 @@ need mkfs.xfs qemu-system-x86_64
 
 cluster_net 3
 cluster_start --replicas 3
+allow_nbd
 for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "not whole"
 cli 1 image create vol 320M >/dev/null # mkfs.xfs wants 300 MB

@@ -46,6 +46,7 @@ quietly image resize "$image" 16M
 qemu-io -f raw -c "write -P 8 0 4k" "$(of 1 nbd)/$image" >/dev/null || fail "the attached host cannot write"
 holds "$snapshot" 7 || fail "the conversion has lost the snapshot's ref"
 quietly image copy "$snapshot" copy
+quietly image attach copy n2 # it is closed, like its source
 holds copy 7 || fail "a copy by ref differs"
 quietly snapshot create old@later
 quietly image export "$snapshot" "$dir/first.diff" --diff

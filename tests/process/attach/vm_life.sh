@@ -46,6 +46,7 @@ make_disk >"$dir/disk.out" 2>&1
 
 cluster_net 3
 cluster_start --replicas 3
+allow_nbd
 for k in 1 2 3; do disk $k 1G; done
 until_true 60 is_whole 1 || fail "not whole"
 on_host() { in_space "$1" "$skerry" --dir "$dir/n$1" --admin "$dir/n$1.sock" "${@:2}"; }

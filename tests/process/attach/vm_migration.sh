@@ -24,6 +24,7 @@ cp "$here/vm_guest/verify" "$dir/first/init"
 
 cluster_net 3
 cluster_start --replicas 3
+allow_nbd
 for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "not whole"
 for image in "${images[@]}"; do cli 1 image create "$image" 4M >/dev/null; done

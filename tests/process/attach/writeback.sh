@@ -19,6 +19,7 @@ ip address add 10.9.9.1/32 dev lo
 
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
+cli config set nbd.allow 10.9.9.1 >/dev/null
 address=$(cli -o json node list | jq -er '.[0].address')
 others=("$(node_pid "$(of 1 dir)")" "$(node_pid "$(of 2 dir)")")
 says_lost() { # TEXT: by another node's word

@@ -169,7 +169,7 @@ refused 0 'move back' "${convert[@]}" --cancel
 is_as_before 2+1
 
 # A clone gets all that it shows.
-quiet image clone big@two child
+quiet image clone big@two child --writers turns
 cp "$dir/big@two.raw" "$dir/child.raw"
 both child "write -P 3 21M 5000"
 said | sed 's/"clone_of": "big@two"/"clone_of": null/' >"$dir/said"

@@ -33,6 +33,7 @@ is_plain() { timeout 20 nbdinfo "$1" 2>&1 | grep -q 'without TLS'; }
 start "tls = required"
 until_true 20 cli disk add "$dir/disk" --size 512M || fail "disk add"
 cli image create disk 64M >/dev/null || fail "image create"
+cli config set nbd.allow 10.9.9.1 >/dev/null
 mkdir "$dir/pki" "$dir/others"
 "$skerry" ca show --dir "$dir/n" >"$dir/pki/ca-cert.pem" || fail "ca show"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj "/CN=other" \

@@ -253,12 +253,13 @@ def use_other_protocol(soak, dice):
 def restrict_image(soak, dice):
     with some(soak, dice, Image, lambda image: image.protocol == "nbd").use() as image:
         image.release()
-        soak.admin("POST", f"{image.path}/allow", {"who": CLIENT, "access": "write"})
+        soak.admin("POST", f"{image.path}/allow", {"who": CLIENT, "access": "write"})  # it stays: nbd.allow no longer applies
+        soak.admin("POST", f"{image.path}/allow", {"who": "192.0.2.0/24", "access": "read"})
         soak.admin("POST", f"{image.path}/lock", {"host": CLIENT})
         image.step()
         image.release()
         soak.admin("DELETE", f"{image.path}/lock")
-        soak.admin("POST", f"{image.path}/allow", {"who": CLIENT, "access": "default"})
+        soak.admin("POST", f"{image.path}/allow", {"who": "192.0.2.0/24", "access": "default"})
 
 
 @tenant_action("DELETE images/{name}/allow")

@@ -48,7 +48,7 @@ class Image(Subject):
         self.disk = None
 
     def release(self):
-        """Leaves the image unused, and open to any host."""
+        """Leaves the image unused, and open to the NBD client."""
         self.disconnect()
         if self.subsystem:
             self.admin("POST", f"{self.path}/detach", {"all": True})
