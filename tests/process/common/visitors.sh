@@ -22,6 +22,7 @@ user_gets() { # read|refused UID IMAGE [NODE]
     local got=read
     setpriv --reuid "$2" --regid "$2" --clear-groups timeout 60 qemu-io -r -f raw -c "read 0 512" \
         "$(of "${4:-0}" nbd)/$3" >"$dir/user.out" 2>&1 ||
-        got=$(has 'Denied by server' <"$dir/user.out" && echo refused || cat "$dir/user.out")
+        got=$(cat "$dir/user.out")
+    [[ $got != *'Denied by server'* ]] || got=refused
     [ "$got" = "$1" ] || fail "user $2 and image $3: $got instead of $1"
 }
