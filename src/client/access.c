@@ -153,17 +153,6 @@ enum access_right access_peer_right(const struct map *m, uint64_t image, uint32_
     return access_attached_right(m, image, &host, access_gateway_rules_right(m, image, home, v));
 }
 
-enum access_right access_user_right(const struct map *m, uint64_t image, uint32_t home,
-                                    const struct access_visitor *v)
-{
-    const struct peer p = gateway_peer(home, v);
-    const struct verdict verdict = judge(m, image, &p);
-
-    if (!is_enforced(m, home))
-        return ACCESS_WRITE;
-    return rule_who_is_user(&verdict.match.who) ? verdict.right : ACCESS_NONE;
-}
-
 bool access_host_is_read_only(const struct map *m, uint32_t id)
 {
     const struct map_host_key *host = map_client_host(m, id);

@@ -40,10 +40,6 @@ enum access_right access_gateway_rules_right(const struct map *m, uint64_t image
 enum access_right access_member_right(const struct map *m, uint64_t image, bool is_snapshot,
                                       uint32_t node, const struct access_visitor *v);
 
-/* What rules for users give an unprivileged user of a node. An NVMe host without a secret needs that. */
-enum access_right access_user_right(const struct map *m, uint64_t image, uint32_t home,
-                                    const struct access_visitor *v);
-
 /* As much of `right` as a closed image leaves to this host. */
 enum access_right access_attached_right(const struct map *m, uint64_t image,
                                         const struct map_host *host, enum access_right right);

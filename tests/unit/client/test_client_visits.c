@@ -248,12 +248,12 @@ static void an_nvme_initiator_in_user_space_keeps_its_image(void **state)
     OK(w, META_SESSION_SET, .session_set = set);
     restart_node();
     finish_upgrade();
-    assert_int_equal(access_user_right(map_of(w), set.image, 1, &user), ACCESS_WRITE);
+    assert_int_equal(access_gateway_rules_right(map_of(w), set.image, 1, &user), ACCESS_WRITE);
     assert_int_equal(access_visits(map_of(w), set.image, 1, &user, ACCESS_WRITE, claim), 1);
     visits_add(&visits, claim);
     hand_over();
-    assert_int_equal(access_user_right(map_of(w), set.image, 1, &user), ACCESS_WRITE);
-    assert_int_equal(access_user_right(map_of(w), set.image, 1, &stranger), ACCESS_NONE);
+    assert_int_equal(access_gateway_rules_right(map_of(w), set.image, 1, &user), ACCESS_WRITE);
+    assert_int_equal(access_gateway_rules_right(map_of(w), set.image, 1, &stranger), ACCESS_NONE);
     assert_int_equal(right_of(w, "vm", user), ACCESS_NONE);
 }
 
