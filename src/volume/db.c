@@ -752,6 +752,11 @@ static int clean_keys(struct db *db, bool *has_more)
     if (result == 0)
         result = db_error(db, buckets_rewrap(db->tables.buckets, &at));
     result = db_commit(db, result);
+    if (result == 0 && bucket_cursor_is_at_end(&at)) {
+        result = db_error(db, vfs_erase_old_pages(db->vfs));
+        if (result < 0)
+            return db_roll_back(db, result);
+    }
     if (result == 0)
         db->rewrap->cursor = at;
     *has_more = true; /* rows, or the report */

@@ -728,6 +728,14 @@ void vfs_set_wal_room(struct vfs *v, uint64_t bytes)
 }
 
 /* The WAL on the disk starts over only with the next commit, so one is made that changes nothing. */
+static int wal_restart(struct vfs *v)
+{
+    const int result = sqlite3_wal_checkpoint(v->db, "main");
+
+    return result != SQLITE_OK ? result
+                               : sqlite3_exec(v->db, "PRAGMA application_id = 0", NULL, NULL, NULL);
+}
+
 int vfs_age_wal(struct vfs *v, uint64_t now_ns)
 {
     if (v->wal.packed == NULL || v->wal_room == 0 ||
@@ -737,8 +745,39 @@ int vfs_age_wal(struct vfs *v, uint64_t now_ns)
         v->wal_long_ns = now_ns;
     if (now_ns < v->wal_long_ns + VFS_WAL_LONG_S * NS_PER_S)
         return 0;
-    vfs_checkpoint(v);
-    return sqlite3_exec(v->db, "PRAGMA application_id = 0", NULL, NULL, NULL);
+    return v->disk.write != NULL ? wal_restart(v) : SQLITE_OK;
+}
+
+/* Nothing beyond the last record counts, so a crash may leave any part of this undone (V8). */
+static int wal_zero_beyond_end(struct vfs *v)
+{
+    static const uint8_t zeros[VFS_BLOCK];
+    struct vfs_region *r = &v->wal;
+    const uint64_t end = wal_truncate(r->packed, wal_size(r->packed));
+    const uint64_t blocks_end = roundup(end, (uint64_t)VFS_BLOCK);
+    int result = region_write(r, zeros, end, (uint32_t)(blocks_end - end));
+
+    if (result == 0)
+        result = region_flush(r);
+    region_cut(r, blocks_end);
+    memset(v->buf, 0, VFS_WRITE_MAX);
+    for (uint64_t at = blocks_end; result == 0 && at < r->stored; at += VFS_WRITE_MAX) {
+        v->writes[0] = (struct volume_write){.buf = v->buf,
+                                             .offset = r->begin + at,
+                                             .len = (uint32_t)MIN(r->stored - at, VFS_WRITE_MAX),
+                                             .is_zero = true};
+        result = disk_write(v, 1);
+    }
+    return result;
+}
+
+int vfs_erase_old_pages(struct vfs *v)
+{
+    check(v->disk.write != NULL);
+    const int result = wal_restart(v);
+    if (result != SQLITE_OK || v->wal.packed == NULL)
+        return result;
+    return wal_zero_beyond_end(v) < 0 ? SQLITE_IOERR_WRITE : SQLITE_OK;
 }
 
 /* ---- Opening ---- */

@@ -133,6 +133,9 @@ void vfs_set_wal_room(struct vfs *v, uint64_t bytes);
  * The second empties a WAL that has been long for VFS_WAL_LONG_S, and returns what SQLite says. */
 void vfs_checkpoint(struct vfs *v);
 int vfs_age_wal(struct vfs *v, uint64_t now_ns);
+/* Outside a transaction: leaves no earlier version of a page on the disk, neither in the database nor in a
+ * packed WAL. Returns what SQLite says. */
+int vfs_erase_old_pages(struct vfs *v);
 
 /* Where the database is on the disk. Once a read-only disk is open, nothing else is read. */
 struct vfs_range {

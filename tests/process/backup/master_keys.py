@@ -23,23 +23,23 @@ def objects(site, bucket="safe"):
             for row in client.list_objects_v2(Bucket=bucket)["Contents"]}
 
 
-def disk():
-    return (pathlib.Path(a.node["dir"]) / "disk").read_bytes()
+def disk(site):
+    return (pathlib.Path(site.node["dir"]) / "disk").read_bytes()
 
 
-def object_keys(key):
+def object_keys(stored, key):
     """Those on the disk that this master key opens. In a row, one follows its length and its mode."""
     found = set()
-    for match in re.finditer(rb"\x29\x00\x01(?=(.{40}))", disk(), re.DOTALL):
+    for match in re.finditer(rb"\x29\x00\x01(?=(.{40}))", stored, re.DOTALL):
         with contextlib.suppress(InvalidUnwrap):
             found.add(aes_key_unwrap(bytes.fromhex(key), match[1]))
     return found
 
 
-def has_all_under(key, keys):
+def count_under(stored, key, keys):
     """The log of a database stores only the bytes that have changed, so a piece of each is enough."""
-    stored, wrapped = disk(), [aes_key_wrap(bytes.fromhex(key), each) for each in keys]
-    return all(any(each[at:at + 8] in stored for at in range(0, 40, 8)) for each in wrapped)
+    wrapped = [aes_key_wrap(bytes.fromhex(key), each) for each in keys]
+    return sum(any(each[at:at + 8] in stored for at in range(0, 40, 8)) for each in wrapped)
 
 
 def rewrapped_epoch():
@@ -51,13 +51,27 @@ def is_rewrapped(site):
     return all(job["kind"] != "rewrap" for job in site("jobs"))
 
 
+step("a disk that is filled after a rotation gets no old wrapping")
+c = Site("c", size="128M")
+c.s3().create_bucket(Bucket="safe")
+for name, data in OBJECTS.items():
+    c.s3().put_object(Bucket="safe", Key=name, Body=data, **SSE)
+first = master(c)
+keys = object_keys(disk(c), first)
+assert len(keys) == len(OBJECTS) and c("ca", "rotate")["old_keys"]["volumes"] == []
+c("osd", "replace", "osd.1", DIR / "new-disk", "--size", "128M")
+filled = (DIR / "new-disk").read_bytes()
+assert count_under(filled, master(c), keys) == len(keys)
+assert count_under(filled, first, keys) == 0, "the former master key opens objects on the new disk"
+c.stop()
+
 s3.create_bucket(Bucket="safe")
 for name, data in OBJECTS.items():
     s3.put_object(Bucket="safe", Key=name, Body=data, **SSE)
 upload = {"Bucket": "safe", "Key": "parts"}
 upload["UploadId"] = s3.create_multipart_upload(**upload, **SSE)["UploadId"]
 first = master(a)
-keys = object_keys(first)
+keys = object_keys(disk(a), first)
 assert len(keys) == len(OBJECTS) + 1, len(keys)
 a("snapshot", "create", "volume:s3@before")
 a("backup", "target", "add", "off", REPOSITORY, "--new-key", KEY)
@@ -70,7 +84,7 @@ rotation = a("ca", "rotate")
 second = master(a)
 assert second != first, "the master key is the same"
 assert rotation["old_keys"] == {"disks": [], "volumes": []} and not rotation["recovery_key_is_backup_key"], rotation
-assert has_all_under(second, keys)
+assert count_under(disk(a), second, keys) == len(keys)
 part = s3.upload_part(**upload, PartNumber=1, Body=b"part")
 s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]})
 assert objects(a) == OBJECTS | {"parts": b"part"}
@@ -80,7 +94,7 @@ a("recovery-key", "set", KEY)
 assert a("ca", "rotate")["recovery_key_is_backup_key"]
 third = master(a)
 assert sorted(a("s3", "master-key")["other_keys"]) == sorted([first, second])
-assert has_all_under(third, keys)
+assert count_under(disk(a), third, keys) == len(keys)
 last_pass = rewrapped_epoch()
 a("snapshot", "rollback", "volume:s3@before", "--yes")
 assert objects(a) == OBJECTS

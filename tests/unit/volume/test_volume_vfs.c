@@ -251,6 +251,68 @@ static void a_torn_restart_of_the_wal_undoes_nothing(void **state)
     }
 }
 
+static bool disk_has(const struct lossy *d, const char *text)
+{
+    for (uint64_t i = 0; i <= d->blocks.mask; i++) {
+        for (struct hash_link *l = d->blocks.buckets[i]; l != NULL; l = l->next) {
+            const struct lossy_block *b = container_of(l, struct lossy_block, by_number);
+            if (memmem(b->data, VFS_BLOCK, text, strlen(text)) != NULL)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* The power fails in the erasure's call `calls`, if it has that many. Returns whether it had fewer. */
+static bool erase_old_pages(uint64_t calls)
+{
+    struct prng p;
+    struct lossy disk = {.calls_left = UINT64_MAX, .p = &p};
+    const struct volume_disk volume = {.read = lossy_read, .write = lossy_write, .arg = &disk};
+    struct vfs *v;
+
+    prng_init(&p, seed);
+    hash_init(&disk.blocks, 0);
+    assert_int_equal(vfs_open(&volume, &v), 0);
+    vfs_pack_wal(v);
+    assert_true(run_sql(vfs_db(v), "CREATE TABLE t (v); INSERT INTO t VALUES ('former 1')"));
+    vfs_checkpoint(v);
+    for (int i = 0; i < 99; i++)
+        assert_true(run_sql(vfs_db(v), "INSERT INTO t VALUES ('former 2')"));
+    assert_true(run_sql(vfs_db(v), "UPDATE t SET v = 'latter 3'"));
+    assert_true(disk_has(&disk, "former 1") && disk_has(&disk, "former 2"));
+    disk.calls_left = calls;
+    const int result = vfs_erase_old_pages(v);
+    const bool has_ended = !disk.failed;
+    assert_true(has_ended == (result == SQLITE_OK));
+    disk.failed = false;
+    disk.calls_left = UINT64_MAX;
+    for (int i = 0; has_ended && i < 99; i++) { /* the WAL grows over its old blocks */
+        assert_false(disk_has(&disk, "former"));
+        assert_true(run_sql(vfs_db(v), "INSERT INTO t VALUES ('latter 3')"));
+    }
+    vfs_close(v);
+    assert_int_equal(vfs_open(&volume, &v), 0);
+    assert_int_equal(number_of(vfs_db(v), "SELECT count(*) FROM t WHERE v = 'latter 3'"),
+                     has_ended ? 199 : 100);
+    assert_int_equal(vfs_erase_old_pages(v), SQLITE_OK);
+    assert_false(disk_has(&disk, "former"));
+    vfs_close(v);
+    lossy_free(&disk);
+    return has_ended;
+}
+
+static void old_pages_are_erased_and_a_crash_meanwhile_loses_nothing(void **state)
+{
+    (void)state;
+    for (seed = 1; seed <= 10; seed++) {
+        uint64_t calls = 0;
+        while (!erase_old_pages(calls))
+            calls++;
+        assert_true(calls >= 4);
+    }
+}
+
 /* It is refused, the next one is not, and nothing of it is written then. */
 static void a_transaction_has_a_limit_of_bytes(void **state)
 {
@@ -383,6 +445,7 @@ int main(void)
         cmocka_unit_test(scans_are_read_ahead_and_look_ups_are_not),
         cmocka_unit_test(free_pages_go_back_to_the_pool),
         cmocka_unit_test(a_torn_restart_of_the_wal_undoes_nothing),
+        cmocka_unit_test(old_pages_are_erased_and_a_crash_meanwhile_loses_nothing),
         cmocka_unit_test(a_transaction_has_a_limit_of_bytes),
         cmocka_unit_test(no_synced_transaction_is_lost_and_none_is_there_in_part),
     };
