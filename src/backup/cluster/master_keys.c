@@ -31,23 +31,22 @@ static bool reseal(const struct keys *from, const char *sealed, const uint8_t to
     return is_open;
 }
 
+/* Also a next key: a recovered state may have missed the switch to it, though objects have it. */
 int master_keys_describe(const struct worker *w, json_t *config, struct problem *p)
 {
     const struct map *m = worker_map(w);
     char sealed[SEAL_LONG_TEXT];
 
-    if (!master_key_has_formers(m, S3_MASTER_SETTING))
-        return 0;
-    json_t *others = json_array();
-    json_object_set_new(config, OTHER_KEYS, others);
     for (uint32_t i = 0; i < m->master_keys_count; i++) {
         const struct map_master_key *k = &m->master_keys[i];
-        if (k->is_next || strcmp(k->name, S3_MASTER_SETTING) != 0)
+        if (strcmp(k->name, S3_MASTER_SETTING) != 0)
             continue;
         if (!reseal(&w->io.way.keys, k->sealed, w->key.bytes, sealed))
             return problem_set(p, PROBLEM_FAILED, "key_not_readable",
                                "a former S3 master key is not sealed with this node's secret");
-        json_array_append_new(others, json_string(sealed));
+        if (json_object_get(config, OTHER_KEYS) == NULL)
+            json_object_set_new(config, OTHER_KEYS, json_array());
+        json_array_append_new(json_object_get(config, OTHER_KEYS), json_string(sealed));
     }
     return 0;
 }
