@@ -416,7 +416,7 @@ static int dir_has_no_node(const char *dir, struct problem *p)
     if (file_is_there(dir, NODEDIR_REMOVED)) {
         problem_set(p, PROBLEM_NOT_FOUND, "no_node",
                     "the node in %.200s was removed from the cluster", dir);
-        problem_why(p, "it was drained and removed, and has erased its secrets and its state");
+        problem_why(p, "it has erased its secrets and its state");
         problem_action(p,
                        "to add this host again, empty that directory, and run skerry join with a "
                        "token from skerry token create");

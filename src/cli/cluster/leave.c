@@ -598,8 +598,8 @@ static void print_node_removed(const char *name, const json_t *reply, bool erase
            "credentials of backups. If it may be in other hands, run skerry ca rotate, and replace "
            "the S3 keys, NVMe secrets and backup credentials.\n",
            erases
-               ? "It erases its secrets now, or at its next start. A copy of its directory still "
-                 "knows"
+               ? "It erases its secrets when it learns of this, unless it has lost a disk or has "
+                 "not seen its disks emptied. A copy of its directory still knows"
                : "It still knows");
 }
 
@@ -614,7 +614,8 @@ static int remove_with_disks(struct cli *c, const json_t *report, struct problem
         return -1;
     announce_damage(c);
     struct problem ignored;
-    const bool erases = !lost && cli_node_is(c, c->args[0], "leaving", true) &&
+    const bool erases = !lost &&
+                        (cli_node_is(c, c->args[0], "leaving", true) || !node_is_down(c)) &&
                         api_needs_level(&c->target, META_LEVEL_NEW_KEYS, &ignored) == 0;
     while (removed < json_array_size(osds) &&
            remove_osd(c, json_string_value(json_array_get(osds, removed)), lost, &reply, p) == 0) {

@@ -283,8 +283,7 @@ static void note_lost_disk(struct meta_state *s, uint32_t node)
 {
     struct state_node n;
 
-    if (s->cluster.feature_level < META_LEVEL_NEW_KEYS || !state_node_get(s, node, &n) ||
-        !n.map.leaving)
+    if (s->cluster.feature_level < META_LEVEL_NEW_KEYS || !state_node_get(s, node, &n))
         return;
     n.map.has_lost_disk = true;
     state_node_put(s, &n);

@@ -42,7 +42,7 @@ struct map_node {
     bool leaving;          /* is drained: gets no data and no volumes, and votes only if needed */
     uint8_t stop_phase;    /* enum stop_phase (meta/stop.h), of this incarnation */
     struct loop_addr nvme; /* its NVMe/TCP portal; port 0: it has none */
-    bool has_lost_disk;    /* since its drain began, one of its OSDs was removed as lost */
+    bool has_lost_disk;    /* since `leaving` last changed, an OSD of it was removed as lost */
     bool owes_grants;      /* it has not handed over the upgrade's grants yet (meta/visits.h) */
 };
 

@@ -12,9 +12,9 @@ static bool osd_is_needed(const struct map *m, uint32_t osd)
     return false;
 }
 
-bool map_node_is_drained(const struct map *m, const struct map_node *n)
+bool map_node_is_empty(const struct map *m, const struct map_node *n)
 {
-    if (m->level < META_LEVEL_NEW_KEYS || !n->leaving || n->has_lost_disk)
+    if (m->level < META_LEVEL_NEW_KEYS || n->has_lost_disk)
         return false;
     for (uint32_t i = 0; i < m->osds_count; i++) {
         if (m->osds[i].node == n->id && osd_is_needed(m, m->osds[i].id))

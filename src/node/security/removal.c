@@ -37,9 +37,10 @@ static void follow_map(struct node *n, const struct map *map)
 
     if (self == NULL || !meta_map_shows_start(n->meta, map))
         return;
-    r->is_drained = map_node_is_drained(map, self);
-    if (r->is_recorded != r->is_drained && record_drained(n->conf.dir, r->is_drained))
-        r->is_recorded = r->is_drained;
+    r->is_empty = map_node_is_empty(map, self);
+    const bool is_drained = r->is_empty && self->leaving;
+    if (r->is_recorded != is_drained && record_drained(n->conf.dir, is_drained))
+        r->is_recorded = is_drained;
 }
 
 static void on_map(struct map_feed *feed, const struct map *map)
@@ -56,7 +57,7 @@ void node_removal_start(struct node *n)
 
     r->is_recorded =
         nodedir_path(n->conf.dir, DRAINED_FILE, path, sizeof(path)) && stat(path, &st) == 0;
-    r->is_drained = r->is_recorded;
+    r->is_empty = r->is_recorded;
     r->feed = (struct map_feed){.loop = n->control.loop, .on_map = on_map};
     meta->feed_add(meta, &r->feed);
 }
@@ -67,7 +68,7 @@ void node_on_removed(void *node)
     struct problem p;
 
     follow_map(n, meta_map(n->meta)); /* the feed may not have had it yet */
-    if (!n->removal.is_drained)
+    if (!n->removal.is_empty)
         log_warn("node",
                  "this node was not drained, or has lost a disk, so its directory keeps the "
                  "cluster's secrets: delete it once no data needs to be saved");

@@ -1,10 +1,10 @@
 /*
- * A drained node erases its secrets when it learns that it was removed (host/erase.h).
+ * An empty node erases its secrets when it learns that it was removed (host/erase.h).
  *
  * That takes two independent facts, so that no single message can make a member erase itself:
  *
- *   - Its own map has shown its drain as complete (map_node_is_drained()). The file `drained`
- *     remembers that, for a node that is switched off before it is removed.
+ *   - Its own map has shown it as empty (map_node_is_empty()). The file `drained` remembers that
+ *     after `node drain`, for a node that is switched off before it is removed.
  *   - The cluster says that it was removed: by a map, or through a node that has proven its key.
  *
  * Any other removed node keeps its directory, which `store export` and `recover` may need.
@@ -23,7 +23,7 @@ struct node;
 
 struct node_removal {
     struct map_feed feed;
-    bool is_drained;  /* by the last map that had this node, in this run or an earlier one */
+    bool is_empty;    /* by the last map that had this node; until then, by the file */
     bool is_recorded; /* the file `drained` exists */
 };
 

@@ -50,6 +50,16 @@ erasure() {
     node_restart 5
     ends "${pids[-1]}"
     is_intact "$home" || fail "a lost node has erased itself"
+
+    echo "a running node without disks needs no drain"
+    home=$dir/witness
+    "$skerry" token create --dir "$(of 0 dir)" | "$skerry" join - --dir "$home" --name witness --listen "127.0.0.1:$(free_port)" >/dev/null
+    "$skerry" node --dir "$home" --admin "$home/admin.sock" --nbd off --nfs off --s3 off --http off >"$dir/witness.log" 2>&1 &
+    pids+=($!)
+    until_true 30 "$skerry" --admin "$home/admin.sock" volume create seen || fail "the witness does not start"
+    until_true 30 on 0 node remove witness || fail "the witness is not removed"
+    ends "${pids[-1]}"
+    ! has_secrets "$home" || fail "a node that was removed in order keeps its secrets"
 }
 
 disks() {

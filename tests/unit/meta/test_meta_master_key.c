@@ -1,4 +1,4 @@
-/* Replacing master keys in the replicated state, and when a node counts as drained. */
+/* Replacing master keys in the replicated state, and when a node counts as empty. */
 
 #include "base/text.h"
 #include "meta/disk_key.h"
@@ -222,12 +222,12 @@ static void buckets_are_marked_by_each_new_key_until_they_report_it(void **state
     world_close(&w);
 }
 
-/* ---- Drained nodes ---- */
+/* ---- Empty nodes ---- */
 
-static bool is_drained(struct world *w, uint32_t node)
+static bool is_empty(struct world *w, uint32_t node)
 {
     struct map *m = map_of(w);
-    const bool is = map_node_is_drained(m, map_node(m, node));
+    const bool is = map_node_is_empty(m, map_node(m, node));
 
     map_free(m);
     return is;
@@ -242,29 +242,25 @@ static void open_with_two_nodes(struct world *w, uint32_t level)
         assert_int_equal(APPLY(w, META_OSD_ADD, .node = 2, .uuid = {osd}, .size = 1 << 30), 0);
 }
 
-static void only_an_empty_node_that_has_lost_no_disk_is_drained(void **state)
+static void a_node_is_empty_if_none_of_its_disks_is_needed_or_lost(void **state)
 {
     struct world w;
 
     (void)state;
     open_with_two_nodes(&w, META_LEVEL_LAST);
-    assert_false(is_drained(&w, 2));
-    for (uint32_t node = 1; node <= 2; node++)
-        assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = node, .leaving = true), 0);
-    assert_false(is_drained(&w, 1));
-    assert_true(is_drained(&w, 2));
+    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 1, .leaving = true), 0);
+    assert_false(is_empty(&w, 1));
+    assert_true(is_empty(&w, 2));
     assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd = 2), 0);
-    assert_true(is_drained(&w, 2));
+    assert_true(is_empty(&w, 2));
     assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd = 3, .lost = true), 0);
-    assert_false(is_drained(&w, 2));
-    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 2, .leaving = false), 0);
-    assert_false(is_drained(&w, 2));
+    assert_false(is_empty(&w, 2));
     assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 2, .leaving = true), 0);
-    assert_true(is_drained(&w, 2));
+    assert_true(is_empty(&w, 2));
     world_close(&w);
 }
 
-static void below_its_level_no_key_is_replaced_and_no_node_is_drained(void **state)
+static void below_its_level_no_key_is_replaced_and_no_node_is_empty(void **state)
 {
     struct world w;
 
@@ -273,7 +269,7 @@ static void below_its_level_no_key_is_replaced_and_no_node_is_drained(void **sta
     assert_int_equal(put_next(&w, DISK_MASTER_SETTING, "next", "one"), -ENOTSUP);
     assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 2, .leaving = true), 0);
     assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd = 3, .lost = true), 0);
-    assert_false(is_drained(&w, 2));
+    assert_false(is_empty(&w, 2));
     world_close(&w);
 }
 
@@ -284,8 +280,8 @@ int main(void)
         cmocka_unit_test(a_disk_with_an_external_key_is_not_marked),
         cmocka_unit_test(a_stale_seal_replaces_neither_a_row_nor_the_current_key),
         cmocka_unit_test(buckets_are_marked_by_each_new_key_until_they_report_it),
-        cmocka_unit_test(only_an_empty_node_that_has_lost_no_disk_is_drained),
-        cmocka_unit_test(below_its_level_no_key_is_replaced_and_no_node_is_drained),
+        cmocka_unit_test(a_node_is_empty_if_none_of_its_disks_is_needed_or_lost),
+        cmocka_unit_test(below_its_level_no_key_is_replaced_and_no_node_is_empty),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
