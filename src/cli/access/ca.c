@@ -127,7 +127,8 @@ static void print_rewrap(const json_t *reply)
     if (list_rewrapping(reply, running))
         printf("Still being rewrapped with new master keys: %s. See skerry jobs.\n", running);
     else if (down[0] == '\0')
-        printf("Nothing is left to rewrap: no current disk or S3 object has an old master key.\n");
+        printf("Nothing is left to rewrap. The free space of unencrypted disks may still have S3 "
+               "objects' keys in their old wrapping.\n");
     if (down[0] != '\0')
         printf("These disks are down, and keep the old key until they return: %s.\n", down);
 }
