@@ -13,7 +13,6 @@ import re
 import signal
 import sys
 import time
-import traceback
 
 import access_clients as clients
 import access_hosts as hosts
@@ -481,8 +480,8 @@ def intrude(account, grant, make_credential):
     return lambda: summary([max((result() for result in results), key=clients.LEVELS.index) for results in started])
 
 
-def try_row(row):
-    """Returns what each of PARTIES gets of the owner's target."""
+def start_row(row):
+    """The function that this returns waits for what each of PARTIES gets of the owner's target."""
     owned = row.grant(OWNER)
     other = None if row.neighbour else row.grant(NEIGHBOUR)
     account, credential = row.neighbour() if row.neighbour else (other.holder, other.credential)
@@ -497,7 +496,7 @@ def try_row(row):
             time.sleep(0.1)
     results = [intrude(STRANGER.root, owned, owned.forge), intrude(Account(owned.node, "nobody"), owned, owned.forge),
                intrude(account, owned, lambda: credential)]
-    return [*(result() for result in results), granted]
+    return lambda: [*(result() for result in results), granted]
 
 
 def read_table(page):
@@ -508,6 +507,13 @@ def read_table(page):
     body = list(itertools.takewhile(lambda cells: len(cells) > 1, table[head + 2:]))
     assert [tuple(cells[:2]) for cells in body] == list(rows), {tuple(cells[:2]) for cells in body} ^ set(rows) or "the order differs"
     return {tuple(cells[:2]): cells[2:] for cells in body}
+
+
+def judge(name, result):
+    found, wanted = result(), expected[name]
+    verdict = "ok" if found == wanted else f"FAILED, the page says {', '.join(wanted)}"
+    print(f"{': '.join(name)}: {', '.join(found)}: {verdict}", flush=True)
+    return found == wanted
 
 
 expected = read_table(sys.argv[1])
@@ -522,16 +528,9 @@ skerry("console on")
 OWNER.enrol()
 NEIGHBOUR.enrol()
 
-failures = 0
-for name, wanted in expected.items():
-    if re.search(sys.argv[2], title := ": ".join(name)):
-        began = time.monotonic()
-        try:
-            found = try_row(rows[name])
-        except AssertionError:
-            traceback.print_exc()
-            found = ["error"]
-        verdict = "ok" if found == wanted else f"FAILED, the page says {', '.join(wanted)}"
-        print(f"{title}: {', '.join(found)} ({time.monotonic() - began:.1f} s): {verdict}", flush=True)
-        failures += found != wanted
-sys.exit(failures > 0)
+# Refused clients retry for a while, so a row is judged only at the end. The exception is the first, since the next sets nbd.allow.
+first, *others = [name for name in expected if re.search(sys.argv[2], ": ".join(name))]
+verdicts = [judge(first, start_row(rows[first]))]
+started = {name: start_row(rows[name]) for name in others}
+verdicts += [judge(name, result) for name, result in started.items()]
+sys.exit(not all(verdicts))
