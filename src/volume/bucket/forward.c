@@ -1,10 +1,10 @@
 /*
- * Moves a bucket's name between volumes (../README.md, B16), and keeps what must outlast the bucket.
+ * Moves a bucket's name between volumes (../README.md, B17), and keeps what must outlast the bucket.
  *
  * The table `forward` has up to two rows for a name. One says where the name went and in which
  * *turn*, as turn << 32 | volume; the volume 0 means that it has come back. Rows from below feature
  * level 6 have no turn, and count as the first. The other row, under the name and an @, has the
- * name's *key floor* (B17).
+ * name's *key floor* (B18).
  */
 
 #include "volume/bucket/internal.h"

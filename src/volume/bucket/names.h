@@ -1,6 +1,6 @@
 /*
- * Keeps the rights of a deleted S3 user or bucket from a later one of its name (../README.md, B17
- * and B18).
+ * Keeps the rights of a deleted S3 user or bucket from a later one of its name (../README.md, B18
+ * and B19).
  *
  * Requests and replies name users by their titles, and the database by their IDs (meta/s3_user.h).
  * Only bucket_request.user is an ID already, since the gateway alone knows whose key has signed.
