@@ -1,38 +1,79 @@
 #include "backup/cluster/origins.h"
 
+#include <stdio.h>
+
 #include "backup/cluster/remarks.h"
 #include "host/api.h"
 #include "meta/convert.h"
 #include "meta/level.h"
 #include "meta/ref.h"
 
+#define BY_NAME_MARK '~' /* before a cluster's ID, in the origins of a restore by name */
+
 /* ---- At the site that takes over ---- */
+
+json_t *origins_by_name(const struct map *m, const char *owner)
+{
+    json_t *numbers = json_object();
+
+    for (uint32_t n = 0; n < m->backup_origins_count; n++) {
+        const struct map_backup_origin *o = &m->backup_origins[n];
+        if (o->cluster[0] == BY_NAME_MARK && strcmp(o->cluster + 1, owner) == 0)
+            json_object_set_new(numbers, o->ref, json_integer((json_int_t)o->id));
+    }
+    return numbers;
+}
+
+/* Leaves out the items whose refs are keys of `known`, which may be NULL. */
+static int record(struct worker *w, const struct plan *plan, const char *cluster,
+                  const json_t *known, struct problem *p)
+{
+    struct meta_backup_origin batch[MAP_BACKUP_ORIGINS_BATCH];
+
+    for (uint32_t i = 0; i < plan->count;) {
+        const bool is_first = i == 0 && plan->is_everything;
+        uint32_t count = 0;
+        for (; i < plan->count && count < COUNT_OF(batch); i++) {
+            const char *ref = body_text(plan->items[i].info, "ref");
+            if (ref != NULL && strlen(ref) < MAP_BACKUP_REF_SIZE &&
+                json_object_get(known, ref) == NULL)
+                batch[count++] = (struct meta_backup_origin){plan->items[i].key, ref};
+        }
+        const struct meta_command command = {
+            .kind = META_BACKUP_ORIGINS,
+            .backup_origins = {WORKER_TURN(w), cluster, batch, count, is_first}};
+        if (worker_command(w, command, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Only an object's first restore is recorded, so that repeated ones do not fill the table. */
+static int record_by_name(struct worker *w, const struct plan *plan, const char *owner,
+                          struct problem *p)
+{
+    char cluster[MAP_BACKUP_CLUSTER_SIZE];
+
+    if (worker_map(w)->level < META_LEVEL_REVIVAL || plan->is_renamed ||
+        snprintf(cluster, sizeof(cluster), "%c%s", BY_NAME_MARK, owner) >= (int)sizeof(cluster))
+        return 0;
+    json_t *known = origins_by_name(worker_map(w), owner);
+    const int result = record(w, plan, cluster, known, p);
+    json_decref(known);
+    return result;
+}
 
 int origins_record(struct worker *w, const struct plan *plan, struct problem *p)
 {
     const char *owner = body_text(plan->manifest, "owner");
-    struct meta_backup_origin batch[MAP_BACKUP_ORIGINS_BATCH];
 
     if (owner == NULL && w->repo != NULL)
         owner = backup_repo_owner(w->repo);
-    if (worker_map(w)->level < META_LEVEL_FAILOVER || !plan->is_everything || plan->point == 0 ||
-        owner == NULL || strlen(owner) >= MAP_BACKUP_CLUSTER_SIZE || strcmp(owner, w->owner) == 0)
+    if (worker_map(w)->level < META_LEVEL_FAILOVER || plan->point == 0 || owner == NULL ||
+        strlen(owner) >= MAP_BACKUP_CLUSTER_SIZE || strcmp(owner, w->owner) == 0)
         return 0;
-    for (uint32_t i = 0; i < plan->count;) {
-        const bool is_first = i == 0;
-        uint32_t count = 0;
-        for (; i < plan->count && count < COUNT_OF(batch); i++) {
-            const char *ref = body_text(plan->items[i].info, "ref");
-            if (ref != NULL && strlen(ref) < MAP_BACKUP_REF_SIZE)
-                batch[count++] = (struct meta_backup_origin){plan->items[i].key, ref};
-        }
-        const struct meta_command record = {
-            .kind = META_BACKUP_ORIGINS,
-            .backup_origins = {WORKER_TURN(w), owner, batch, count, is_first}};
-        if (worker_command(w, record, p) < 0)
-            return -1;
-    }
-    return 0;
+    return plan->is_everything ? record(w, plan, owner, NULL, p)
+                               : record_by_name(w, plan, owner, p);
 }
 
 json_t *origins_describe(const struct map *m)
@@ -42,6 +83,8 @@ json_t *origins_describe(const struct map *m)
 
     for (uint32_t n = 0; n < m->backup_origins_count; n++) {
         const struct map_backup_origin *o = &m->backup_origins[n];
+        if (o->cluster[0] == BY_NAME_MARK)
+            continue;
         const struct map_image *i = map_image_by_ref(m, (uint32_t)o->id);
         const bool exists = i != NULL && !map_image_is_deleted(i);
         if (exists)

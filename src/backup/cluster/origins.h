@@ -7,6 +7,9 @@
  *     "origins": {ID OF CLUSTER A: {REF IN A: REF IN B, or null if B has deleted it}}
  *
  * So site A, when it follows B, can tell what B has renamed or deleted from what B has never had.
+ *
+ * A restore by name takes nothing over. Its origins are kept apart, and only show a later restore
+ * that the cluster has had the object and its rights before (rights.h).
  */
 
 #ifndef BACKUP_CLUSTER_ORIGINS_H
@@ -16,6 +19,9 @@
 
 /* Before the first of the plan's copies is published. */
 int origins_record(struct worker *w, const struct plan *plan, struct problem *p);
+
+/* Returns the numbers of the images that were restored by name from that cluster, by their refs there. */
+json_t *origins_by_name(const struct map *m, const char *owner);
 
 /* The value of "origins", or NULL if there are none. */
 json_t *origins_describe(const struct map *m);

@@ -215,16 +215,17 @@ static const json_t *find_s3_key(const json_t *keys, const char *access)
     return NULL;
 }
 
-/* If the point has the same key, the later change of its policy and expiry wins. Another key with
- * that ID may have replaced the point's because its secret had leaked. */
+/* `k` is the point's key with that ID, or NULL. If it is the same key, the later change of its policy
+ * and expiry wins. Another key may have replaced the point's because its secret had leaked. */
 static bool key_stays(const struct rights *r, const json_t *k, const struct map_s3_key *own)
 {
+    if (k == NULL)
+        return rights_keep_key(r, own);
     if (own->made_ms != body_number(k, "made_ms", own->made_ms))
         return !rights_admit(r, BACKUP_KEY_PREFIX, own->access);
     return own->changed_ms >= body_number(k, "changed_ms", 0);
 }
 
-/* The cluster had no buckets, so its other keys are leftovers, or were revoked at the other site. */
 static int install_s3_keys(const struct rights *r, struct problem *p)
 {
     const json_t *keys = json_object_get(r->plan->config, "s3_keys");
@@ -236,7 +237,7 @@ static int install_s3_keys(const struct rights *r, struct problem *p)
     for (uint32_t i = 0; i < worker_map(w)->s3_keys_count;) {
         str_copy(access, sizeof(access), worker_map(w)->s3_keys[i].access);
         const json_t *k = find_s3_key(keys, access);
-        if (k != NULL && key_stays(r, k, &worker_map(w)->s3_keys[i]))
+        if (key_stays(r, k, &worker_map(w)->s3_keys[i]))
             i++;
         else if (worker_command(w,
                                 (struct meta_command){.kind = META_S3_KEY_DELETE, .access = access},

@@ -6,6 +6,7 @@
 #include "admin/api/backup.h"
 #include "admin/api/user.h"
 #include "backup/cluster/grants.h"
+#include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/s3_users.h"
 #include "host/api.h"
@@ -49,12 +50,42 @@ static bool has_preceded(const struct worker *w, const struct plan *plan, json_t
     return successors != NULL;
 }
 
+/* Adds the items that an earlier job has restored by name. A deleted one gets an empty ref. */
+static void find_repeated(const struct worker *w, const struct plan *plan, const char *owner,
+                          json_t *originals)
+{
+    const struct map *m = worker_map(w);
+    json_t *numbers = origins_by_name(m, owner);
+
+    for (const struct plan_item *item = plan->items; item < plan->items + plan->count; item++) {
+        const char *theirs = api_text_of(item->info, "ref");
+        const json_t *number = json_object_get(numbers, theirs);
+        char ref[REF_MAX] = "";
+        if (number == NULL || json_object_get(originals, theirs) != NULL)
+            continue;
+        const struct map_image *i = map_image_by_ref(m, (uint32_t)json_integer_value(number));
+        if (i != NULL &&
+            (i == map_backup_copy(m, w->job.id, item->key) || i == plan_rival(m, item)))
+            continue; /* an earlier worker of this job has recorded it */
+        if (i != NULL)
+            map_image_ref(m, i->id, ref);
+        json_object_set_new(originals, theirs, json_string(ref));
+    }
+    json_decref(numbers);
+}
+
+static bool doubts_grants_of(const struct rights *r, const struct plan_item *item)
+{
+    return r->doubts_grants ||
+           json_object_get(r->originals, api_text_of(item->info, "ref")) != NULL;
+}
+
 void rights_open(struct rights *r, struct worker *w, const struct plan *plan)
 {
     *r = (struct rights){.w = w, .plan = plan};
     /* Point 0 is the cluster's own, from when its failback began. That took the grants away. */
     if (w->job.kind != MAP_BACKUP_RESTORE) {
-        r->doubts_config = plan->point == 0;
+        r->doubts_config = r->doubts_keys = plan->point == 0;
         return;
     }
     const char *owner = backup_repo_owner(w->repo);
@@ -63,8 +94,10 @@ void rights_open(struct rights *r, struct worker *w, const struct plan *plan)
         r->originals = json_object();
         is_living = has_preceded(w, plan, r->originals);
         is_living |= has_succeeded(worker_map(w), owner, r->originals);
+        find_repeated(w, plan, owner, r->originals);
     }
     r->doubts_grants = r->doubts_config = is_living;
+    r->doubts_keys = is_living || (plan->buckets_count > 0 && doubts_grants_of(r, plan->items));
 }
 
 void rights_close(struct rights *r)
@@ -75,7 +108,17 @@ void rights_close(struct rights *r)
 
 bool rights_admit(const struct rights *r, const char *prefix, const char *name)
 {
-    return plan_names_right(r->plan, prefix, name) || !r->doubts_config;
+    const bool doubts = strcmp(prefix, BACKUP_KEY_PREFIX) == 0 ? r->doubts_keys : r->doubts_config;
+
+    return plan_names_right(r->plan, prefix, name) || !doubts;
+}
+
+/* A later key may have replaced one that is left out. Any other key is a leftover of buckets that
+ * are gone, or was revoked at the other site. */
+bool rights_keep_key(const struct rights *r, const struct map_s3_key *own)
+{
+    return r->doubts_keys && r->plan->point != 0 &&
+           (r->originals == NULL || own->made_ms > r->plan->point_ms);
 }
 
 /* ---- The grants of an image or a volume ---- */
@@ -85,12 +128,12 @@ static bool is_named(const struct rights *r, const struct plan_item *item)
     return plan_names_right(r->plan, BACKUP_ACCESS_PREFIX, item->source);
 }
 
-/* A restore by name from another cluster records no origin, so there only the name is left. */
+/* Where the cluster has no origin for the item, only its name is left. */
 static const struct map_image *find_original(const struct rights *r, const struct plan_item *item)
 {
     const char *ref = api_text_of(item->info, "ref");
 
-    if (!r->doubts_grants)
+    if (!doubts_grants_of(r, item))
         return r->plan->is_renamed ? described_image(worker_map(r->w), item->source) : NULL;
     return described_image(worker_map(r->w),
                            r->originals != NULL ? api_text_of(r->originals, ref) : ref);
@@ -106,7 +149,7 @@ static enum history history_of(const struct rights *r, const struct plan_item *i
     const char *ref = strstr(api_text_of(item->info, "ref"), REF_PREFIX);
     uint32_t number;
 
-    if (!r->doubts_grants)
+    if (!doubts_grants_of(r, item))
         return GRANTS_UNCHANGED;
     if (t == NULL || r->originals != NULL || body_number(as_of, "target", 0) != t->id ||
         ref == NULL || !ref_parse(ref, &number))
@@ -164,7 +207,8 @@ json_t *rights_exports(const struct rights *r, const struct plan_item *item)
 
 bool rights_need_quarantine(const struct rights *r)
 {
-    return r->doubts_grants && r->plan->buckets_count > 0 && !is_named(r, &r->plan->items[0]);
+    return r->plan->buckets_count > 0 && doubts_grants_of(r, r->plan->items) &&
+           !is_named(r, r->plan->items);
 }
 
 /* ---- Before the restore ---- */
@@ -291,12 +335,13 @@ static json_t *find_left_out(const struct rights *r)
     const struct plan *plan = r->plan;
     json_t *all = json_array();
 
-    if (r->doubts_config)
+    if (r->doubts_keys)
         find_users_and_keys(r, all);
     if (rights_need_quarantine(r))
         leave_out(all, BACKUP_ACCESS_PREFIX, plan->items[0].source);
     for (uint32_t i = plan->buckets_count; i < plan->count; i++) {
-        if ((r->doubts_grants || plan->is_renamed) && lacks_grants(r, &plan->items[i]))
+        if ((doubts_grants_of(r, &plan->items[i]) || plan->is_renamed) &&
+            lacks_grants(r, &plan->items[i]))
             leave_out(all, BACKUP_ACCESS_PREFIX, plan->items[i].source);
     }
     if (r->doubts_config)

@@ -9,6 +9,8 @@
  * - the operator names it, such as user:ann or access:vm1; or
  * - the *original* of the image or volume still has it; or
  * - the original is deleted, and lost no grant after the point (meta/apply/apply_revocation.c).
+ *
+ * Any other cluster counts as a living one for those objects that it has restored by name before.
  */
 
 #ifndef BACKUP_CLUSTER_RIGHTS_H
@@ -20,8 +22,9 @@ struct rights {
     struct worker *w;
     const struct plan *plan;
     bool doubts_grants; /* those of images, volumes and buckets */
-    bool doubts_config; /* users, keys and settings */
-    json_t *originals;  /* this cluster's refs, by the point's; NULL: they are the same */
+    bool doubts_config; /* users and settings */
+    bool doubts_keys;
+    json_t *originals; /* this cluster's refs, by the point's; NULL: they are the same */
 };
 
 void rights_open(struct rights *r, struct worker *w, const struct plan *plan);
@@ -32,6 +35,8 @@ int rights_check(const struct rights *r, struct problem *p);
 
 /* Whether a user, key or setting that the cluster lacks comes back. `prefix`: BACKUP_USER_PREFIX, ... */
 bool rights_admit(const struct rights *r, const char *prefix, const char *name);
+/* Whether one of the cluster's S3 keys that the point lacks outlasts the restore of the buckets. */
+bool rights_keep_key(const struct rights *r, const struct map_s3_key *own);
 
 /* The rules or kept grants that the item gets, as a new object in the form of its description's. */
 json_t *rights_rules(const struct rights *r, const struct plan_item *item, bool are_kept);

@@ -20,6 +20,7 @@
 #include "backup/browse/object.h"
 #include "backup/cluster/s3_users.h"
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/s3.h"
 #include "meta/s3_user.h"
 
@@ -360,6 +361,9 @@ static int make(struct restoring *r, struct problem *p)
                                      .access =
                                          r->source.reply.access & (BUCKET_BLOCK | BUCKET_OWNERSHIP),
                                      .settings = pairs_slice(&list)};
+    /* Under its own name, this is the bucket for which the keys were made. */
+    request.keeps_keys =
+        worker_map(r->l->w)->level >= META_LEVEL_RIGHTS && strcmp(r->name, r->from->bucket) == 0;
     bucket_make_aim(&request, catalog_id, choose_shard(r), worker_map(r->l->w)->level);
     if (s3_users_adopt(r->l->w, r->source.reply.user, p) < 0)
         return -1;

@@ -104,8 +104,10 @@ assert (allowed(b, "revoked"), allowed(b, "untouched"), exports(b, "home")) == (
 assert admits(b, stayer) and not admits(b, leaver) and accepts(b, kept) and not accepts(b, leaked)
 
 step("restoring everything revives nothing, and says so")
+replacement = a("s3", "key", "create", "ann")
 delete_data(a)
 job = a("backup", "restore", "off", "--all", "--point", point)
+assert accepts(a, replacement)
 assert not admits(a, leaver) and admits(a, stayer) and not accepts(a, leaked) and accepts(a, kept)
 assert (allowed(a, "revoked"), allowed(a, "untouched"), exports(a, "home")) == ([], both, [])
 assert not is_public(a, "docs") and not is_public(a, "site") and a("bucket", "show", "docs")["quarantine"] == "restore"
@@ -127,6 +129,13 @@ a("backup", "restore", "off", *names, "--point", point)
 assert accepts(a, leaked) and (allowed(a, "revoked"), exports(a, "home")) == (both, networks)
 assert a("config", "get", "trash.keep")["value"] == "3h"
 until(lambda: is_public(a, "docs"))
+
+step("a bucket that comes back under its name has its keys again")
+limited = a("s3", "key", "create", "ann", "--bucket", "site")
+a.s3(kept).delete_object(Bucket="site", Key="k")
+a("bucket", "delete", "site")
+a("backup", "restore", "off", "bucket:site", "--point", point)
+assert a.s3(limited).get_object(Bucket="site", Key="k")["Body"].read() == b"data"
 
 step("a failback follows the removal of a user")
 b("user", "delete", "stayer")
@@ -151,3 +160,21 @@ delete_data(c)
 job = c("backup", "restore", "off", "--all", "user:stayer", "access:untouched", "--point", point)
 assert not admits(c, leaver) and admits(c, stayer) and (allowed(c, "revoked"), allowed(c, "untouched")) == ([], both)
 assert "user:leaver" in left_out(job), job
+c.stop()
+
+step("a restore by name brings the rights of another cluster's objects only once")
+d = Site("d", empty=True)
+d("backup", "target", "add", "off", OFF, "--key", KEY)
+for name in "revoked", "volume:home", "volume:s3":
+    assert not left_out(d("backup", "restore", "off", name, "--point", point))
+assert (allowed(d, "revoked"), exports(d, "home")) == (both, networks) and accepts(d, leaked) and is_public(d, "docs")
+d("image", "deny", "revoked", "10.0.0.1", "--forget")
+d("s3", "key", "delete", leaked["id"])
+replacement = d("s3", "key", "create", "ann")
+d("image", "rename", "revoked", "before")
+for volume in "home", "s3":
+    d("volume", "delete", volume, "--yes")
+job = d("backup", "restore", "off", *IMAGES, "volume:home", "volume:s3", "--point", point)
+assert (allowed(d, "revoked"), allowed(d, "untouched"), exports(d, "home")) == (both[1:], both, [])
+assert not accepts(d, leaked) and accepts(d, kept) and accepts(d, replacement) and not is_public(d, "docs")
+assert left_out(job) == {f"key:{leaked['id']}", "access:volume:s3", "access:revoked", "access:volume:home"}, job
