@@ -549,7 +549,6 @@ int cli_s3_key_create(struct cli *c, struct problem *p)
         return -1;
     if (!cli_print_json(c, reply))
         print_new_key(c, reply);
-    cli_print_warning(reply);
     json_decref(reply);
     return 0;
 }

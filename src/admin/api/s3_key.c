@@ -252,13 +252,37 @@ static struct meta_command create_command(const struct admin_op *op, const struc
                                  .read_only = k->read_only};
 }
 
+/* A user without keys may have left, and the new key may be meant for somebody else of that name. */
+static bool user_is_meant(const struct admin_op *op, struct problem *p)
+{
+    const struct map *m = op->admin->map;
+    const struct map_s3_user *user = map_s3_user_by_name(m, op->subject);
+
+    if (user == NULL || user->is_deleted || body_flag(op->query.values, "existing_user"))
+        return true;
+    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
+        if (strcmp(m->s3_keys[i].user, user->name) == 0)
+            return true;
+    }
+    problem_set(p, PROBLEM_EXISTS, "s3_user_exists", "the S3 user %.128s exists, but has no key",
+                user->name);
+    problem_reason(p, REASON_NAME_TAKEN);
+    problem_why(p, "a new key would open all buckets that this user owns or was granted");
+    problem_action(p, "if the key is for the same user, add --existing-user; otherwise choose "
+                      "another name, or first run skerry s3 user delete");
+    return false;
+}
+
 static void admin_s3_key_create(struct admin_op *op)
 {
+    if (admin_look_first(op))
+        return;
     struct map_s3_key *k = admin_memory(op, sizeof(*k));
     struct problem p;
 
     if (!take_scope(op, k, &p) || !admin_take_name(op, body_text(op->body, "user"), &p) ||
-        !take_policy(op, k, &p) || !take_expiry(op, k, &p) || !take_credentials(op, k, &p)) {
+        !take_policy(op, k, &p) || !take_expiry(op, k, &p) || !take_credentials(op, k, &p) ||
+        !user_is_meant(op, &p)) {
         admin_answer_problem(op, &p);
         return;
     }
@@ -266,18 +290,6 @@ static void admin_s3_key_create(struct admin_op *op)
     op->u.call.command = create_command(op, k);
     if (op->u.call.command.kind != META_S3_KEY_ADD || admin_has_level(op, META_LEVEL_S3_KEYS))
         admin_submit(op);
-}
-
-/* Whether the key is the only one of a user that existed before it. */
-static bool ends_keyless_time(const struct map *m, const struct map_s3_key *k)
-{
-    const struct map_s3_user *user = map_s3_user_by_name(m, k->user);
-
-    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
-        if (&m->s3_keys[i] != k && strcmp(m->s3_keys[i].user, k->user) == 0)
-            return false;
-    }
-    return user != NULL && user->made_ms != k->made_ms;
 }
 
 /* The answer comes from the map. A repeated request gets the result of the first one, and so the
@@ -314,13 +326,6 @@ static void admin_s3_key_created(struct admin_op *op)
     json_t *object = key_json(op, k);
     if (!is_import(op))
         json_object_set_new(object, "secret", json_string(secret));
-    if (ends_keyless_time(op->admin->map, k))
-        json_object_set_new(
-            object, "warning",
-            json_sprintf("%s is an existing S3 user that had no key. This key opens all buckets "
-                         "that it owns or was granted: see skerry s3 user show %s. If it is for "
-                         "somebody else, delete it and use another name",
-                         k->user, k->user));
     json_object_set_new(object, "s3", url != NULL ? json_string(url) : json_null());
     admin_answer(op, 201, object);
 }
@@ -401,13 +406,20 @@ static const struct field key_fields[] = {
     {0},
 };
 
+static const struct field create_options[] = {
+    {"existing_user", FIELD_BOOLEAN, .flag = "--existing-user",
+     .text = "let the key have the buckets and grants of a user that has no key left"},
+    {0},
+};
+
 const struct route s3_key_routes[] = {
     {ROUTE(GET, "s3-keys", ROLE_VIEWER, SCOPE_CLOSED, NO_EVENT), .id = "listS3Keys",
      .summary = "List S3 keys", .lists = "S3Key", .start = admin_catch_up, .finish = admin_s3_keys},
 
     {ROUTE(POST, "s3-keys", ROLE_OPERATOR, SCOPE_CLOSED, "created an S3 key for"),
-     .id = "createS3Key", .summary = "Create an S3 key", .body = key_fields, .returns = "S3Key",
-     .creates = true, .start = admin_s3_key_create, .finish = admin_s3_key_created},
+     .id = "createS3Key", .summary = "Create an S3 key", .body = key_fields,
+     .query = create_options, .returns = "S3Key", .creates = true, .start = admin_s3_key_create,
+     .finish = admin_s3_key_created},
 
     {ROUTE(DELETE, "s3-keys/{name}", ROLE_OPERATOR, SCOPE_CLOSED, "deleted the S3 key"),
      .id = "deleteS3Key", .summary = "Delete an S3 key", .returns = "S3KeyDeleted",

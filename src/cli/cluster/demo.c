@@ -522,8 +522,8 @@ static void demo_make_key(struct demo *d)
     if (d->again && demo_old_key(d))
         return;
     d->s3_key[0] = '\0';
-    if (api_call(d->nodes[0].admin, "POST", "s3-keys", json_pack("{s:s}", "user", "demo"), 30,
-                 &reply, &p) < 0) {
+    if (api_call(d->nodes[0].admin, "POST", "s3-keys?existing_user=true",
+                 json_pack("{s:s}", "user", "demo"), 30, &reply, &p) < 0) {
         fprintf(stderr, "cannot create an S3 key: %s\n", p.message);
         return;
     }

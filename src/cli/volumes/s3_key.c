@@ -82,7 +82,6 @@ int cli_s3_key_import(struct cli *c, struct problem *p)
         printf("Imported the key.\n\n");
         print_key(reply);
     }
-    cli_print_warning(reply);
     json_decref(reply);
     return 0;
 }

@@ -95,7 +95,7 @@ static json_t *issue_key(struct controller *c, const struct claim *b)
 {
     struct pass *pass = &c->pass;
     const json_t *key = pass_skerry(
-        pass, &c->leader, "POST", "s3-keys",
+        pass, &c->leader, "POST", "s3-keys?existing_user=true",
         json_pack("{s:s, s:s, s:s*}", "user", b->user, "buckets", b->name, "preset", preset_of(b)));
 
     return key != NULL ? pass_kube(pass, "POST", b->secrets, secret_manifest(pass, b, key)) : NULL;

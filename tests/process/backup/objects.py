@@ -160,7 +160,7 @@ step("on a cluster that has its own buckets and master key")
 other = Site("other")
 other("backup", "target", "add", "old", REPO, "--key", KEY)
 other("backup", "restore", "old", "bucket:photos", "--point", first)
-assert describe(other.s3(other("s3", "key", "create", "ann")), "photos") == photos
+assert describe(other.s3(other("s3", "key", "create", "ann", "--existing-user")), "photos") == photos
 other.stop()
 
 step("without a cluster, keys that are no paths are skipped, and can be had singly")

@@ -117,8 +117,13 @@ def a_user_outlives_its_last_key():
     first = cli("s3", "key", "create", "ann")
     cli("bucket", "create", "anns", "--user", "ann")
     cli("s3", "key", "delete", first["id"])
+    cli("s3", "key", "create", "ann", fails="s3_user_exists")
+    with open(f"{DIR}/credentials", "w") as file:
+        json.dump({"accessKey": "newcomer", "secretKey": "its-secret"}, file)
+    cli("s3", "key", "import", "ann", file.name, fails="s3_user_exists")
+    assert cli("s3", "user", "show", "ann")["keys"] == []
+    cli("s3", "key", "import", "ann", file.name, "--existing-user")
     second = cli("s3", "key", "create", "ann")
-    assert "warning" in second and "warning" not in first and "warning" not in cli("s3", "key", "create", "ann")
     eventually(lambda: outcome(client(0, second["id"], second["secret"]).head_bucket, Bucket="anns") == "OK")
     cli("s3", "user", "delete", "ann", fails="s3_user_has_buckets")
     assert cli("s3", "user", "show", "ann")["buckets"] == ["anns"]
@@ -162,7 +167,7 @@ def a_new_user_gets_nothing_of_a_deleted_one():
     cli("s3", "user", "restore", "bob~1", fails="name_taken")
     cli("s3", "user", "delete", "bob")
     cli("s3", "user", "restore", "bob~1")
-    user("bob").head_bucket(Bucket="bobs")
+    user("bob", "--existing-user").head_bucket(Bucket="bobs")
     cli("snapshot", "delete", "volume:s3@with-bob")
 
 

@@ -83,7 +83,7 @@ a_chain_of_diffs_goes_on() {
 
 s3_users_get_records_and_orphaned_scopes_end() {
     until_true 20 says 'map(.name) == ["demo", "keyless"]' s3 user list || fail "the S3 users have no records"
-    says '.warning' s3 key create keyless || fail "a bucket changes hands silently"
+    fails_with '.code == "s3_user_exists"' s3 key create keyless || fail "a bucket changes hands"
     says 'map(select(.name == "tenant").pool) == ["(deleted)"]' user list || fail "a scope outlives its pool"
 }
 

@@ -89,8 +89,14 @@ export const createKey = () => defineAction({
     presetField({ value: 'objects-only' }),
     expiryField('never'),
   ],
-  done: ({ id, secret = '', warning }) => [
-    warning && notice('warn', warning),
+  queryFields: [{
+    key: 'existing_user',
+    label: 'Existing user',
+    flag: '--existing-user',
+    type: 'checkbox',
+    hint: 'Needed for a user that has no key left. The key opens its buckets and grants.',
+  }],
+  done: ({ id, secret = '' }) => [
     notice('warn', 'Save the secret now. It will not be shown again.'),
     copyLine('Access key', id),
     copyLine('Secret', secret),
