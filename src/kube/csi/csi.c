@@ -98,7 +98,7 @@ static int prepare_worker(struct csi_call *c)
         return -1;
     if (csi_initiator_load(c) < 0)
         log_warn("csi", "block volumes will not work here: %s", c->text);
-    const json_t *ports = csi_connected_ports(c, self.nqn);
+    const json_t *ports = csi_adopt_paths(c, self.nqn);
     for (size_t n = 0; n < json_array_size(ports); n++)
         csi_firewall_add_port(json_integer_value(json_array_get(ports, n)));
     csi_firewall_add_port(csi_nfs_port(c));

@@ -31,7 +31,7 @@ static struct {
 
 static const char *with_rule(struct csi_call *c, const char *rules, const char *rule)
 {
-    return csi_format(c, "%sadd rule %s %s\n", rules, CHAIN, rule);
+    return csi_format(c, "%s%s\n", rules, rule);
 }
 
 /* Returns rules that accept each network of the list, or NULL if one is not valid. */
@@ -60,7 +60,13 @@ static const char *exemptions(struct csi_call *c, const char *list, bool is_sour
 }
 
 /* Matches TCP, and the UDP that NFSv3's locks may use. Their names would need /etc/protocols. */
-static const char *match_ports(struct csi_call *c)
+static const char *match_ports(struct csi_call *c, const char *ports)
+{
+    return csi_format(c, "meta l4proto { %d, %d } th dport { %s }", IPPROTO_TCP, IPPROTO_UDP,
+                      ports);
+}
+
+static const char *guarded_ports(struct csi_call *c)
 {
     const char *ports = "";
 
@@ -68,24 +74,45 @@ static const char *match_ports(struct csi_call *c)
         if (firewall.is_guarded[port])
             ports = csi_list_with(c, ports, csi_format(c, "%u", port));
     }
-    return csi_format(c, "meta l4proto { %d, %d } th dport { %s }", IPPROTO_TCP, IPPROTO_UDP,
-                      ports);
+    return ports;
 }
 
-/* nft applies these as one transaction, so no packet meets an empty chain. Replies are let through
- * because NAT may give any client one of the guarded ports. Source NAT has priority 100. */
-static const char *commands(struct csi_call *c)
+/* Replies are let through because NAT may give any client one of the guarded ports. A storage node
+ * on this host need not be root, and asks portmappers: from a port that exports refuse. */
+static const char *all_rules(struct csi_call *c)
 {
     const struct csi_config *k = &c->driver->config;
-    const char *ports = match_ports(c);
+    const char *ports = match_ports(c, guarded_ports(c));
+    const char *portmapper = match_ports(c, csi_format(c, "%d", PORT_PORTMAPPER));
     const char *rules = csi_format(c, "%s%s", exemptions(c, k->allow_to, false),
                                    exemptions(c, k->allow_from, true));
 
     rules = with_rule(c, rules, "ct direction reply accept");
     rules = with_rule(c, rules, csi_format(c, "%s meta iif != 0 ct status snat drop", ports));
-    rules = with_rule(c, rules, csi_format(c, "%s meta skuid != 0 drop", ports));
-    return csi_format(c, "add table %s\nadd chain %s { %s }\nflush chain %s\n%s", TABLE, CHAIN,
-                      "type filter hook postrouting priority 200; policy accept;", CHAIN, rules);
+    rules =
+        with_rule(c, rules, csi_format(c, "%s th sport >= %d accept", portmapper, IPPORT_RESERVED));
+    return with_rule(c, rules, csi_format(c, "%s meta skuid != 0 drop", ports));
+}
+
+/*
+ * nft applies these as one transaction, so no packet meets an empty chain. Source NAT has priority
+ * 100. The rules are in the chain's braces because `add rule` would read the sets of all tables,
+ * and nft before 1.1.2 crashes on those that a later one has written, such as the host's.
+ */
+static const char *commands(struct csi_call *c, const char *rules)
+{
+    return csi_format(c, "add table %s\nadd chain %s { %s }\nflush chain %s\nadd chain %s {\n%s}",
+                      TABLE, CHAIN, "type filter hook postrouting priority 200; policy accept;",
+                      CHAIN, CHAIN, rules);
+}
+
+/* An old nft silently ignores the rules in a chain's braces, and so accepts even a wrong one. */
+static int write_table(struct csi_call *c)
+{
+    if (CSI_RUN(c, "nft", "--check", commands(c, "jump missing\n")) == 0)
+        return csi_fail(c, GRPC_FAILED_PRECONDITION,
+                        "this image's nft is too old: use Debian 12's, or 1.0.7 or later");
+    return CSI_RUN(c, "nft", commands(c, all_rules(c)));
 }
 
 /* ---- The kernel ---- */
@@ -121,7 +148,7 @@ static int ensure_locked(struct csi_call *c)
     if (before != 0 && before == firewall.generation)
         return 0;
     firewall.generation = 0;
-    if (CSI_RUN(c, "nft", commands(c)) < 0)
+    if (write_table(c) < 0)
         return csi_fail(c, GRPC_FAILED_PRECONDITION,
                         "cannot keep this worker's pods off the storage ports. Use a kernel with "
                         "nftables, or deny pods those ports with a NetworkPolicy and set "
@@ -149,9 +176,12 @@ int csi_firewall_configure(struct csi_call *c)
                             "\"%.100s\" in --firewall-ports is not a port from 1 to 65535", each);
         csi_firewall_add_port((long long)port);
     }
-    /* An earlier run may have left the table. Without nftables, there is none to delete. */
-    if (k->has_no_firewall && CSI_RUN(c, "nft", "delete table " TABLE) == 0)
+    /* An earlier run may have left the table. Without nftables, there is none. Deleting it can
+     * crash nft as `add rule` does, so it is emptied first. */
+    if (k->has_no_firewall && CSI_RUN(c, "nft", "flush table " TABLE) == 0) {
+        (void)CSI_RUN(c, "nft", "delete table " TABLE);
         log_info("csi", "removed the firewall");
+    }
     return 0;
 }
 

@@ -6,7 +6,7 @@
  * `inet skerry` drops two kinds of packets to those ports, whatever their destination address:
  *
  *   - those that the worker forwards with a translated source address;
- *   - those from a local socket that is not root's.
+ *   - those from a local socket that is not root's, except from a high port to a portmapper.
  *
  * Its chain runs after source NAT, not at the forward hook. So it also sees what IPVS sends, and
  * lets through what keeps its own address, such as a mount of an NFS server that runs in a pod.

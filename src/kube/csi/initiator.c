@@ -110,7 +110,15 @@ struct csi_device csi_device_read(struct csi_call *c, const json_t *subsystems, 
     return strcmp(attribute(c, dir, "subsysnqn"), nqn) == 0 ? d : (struct csi_device){0};
 }
 
-const json_t *csi_connected_ports(struct csi_call *c, const char *host_nqn)
+/* Many kernels let every user read them, in pods too. Sysfs refuses even root a file without read
+ * permission, and a pod cannot restore that on its read-only mount. */
+static void hide_path_secrets(struct csi_call *c, const char *dir)
+{
+    chmod(csi_format(c, "%s/dhchap_secret", dir), 0200);
+    chmod(csi_format(c, "%s/dhchap_ctrl_secret", dir), 0200);
+}
+
+const json_t *csi_adopt_paths(struct csi_call *c, const char *host_nqn)
 {
     json_t *ports = csi_keep(c, json_array());
     size_t count;
@@ -118,8 +126,10 @@ const json_t *csi_connected_ports(struct csi_call *c, const char *host_nqn)
 
     for (size_t n = 0; n < count; n++) {
         const char *port = strstr(attribute(c, dirs[n], "address"), "trsvcid=");
-        if (port != NULL && strcmp(attribute(c, dirs[n], "hostnqn"), host_nqn) == 0)
-            json_array_append_new(ports, json_integer(strtoll(strchr(port, '=') + 1, NULL, 10)));
+        if (port == NULL || strcmp(attribute(c, dirs[n], "hostnqn"), host_nqn) != 0)
+            continue;
+        hide_path_secrets(c, dirs[n]);
+        json_array_append_new(ports, json_integer(strtoll(strchr(port, '=') + 1, NULL, 10)));
     }
     return ports;
 }
@@ -170,16 +180,12 @@ bool csi_initiator_has_dhchap(struct csi_call *c)
     return is_found;
 }
 
-/* Many kernels let every user read them, in pods too. Sysfs refuses even root a file without read
- * permission, and a pod cannot restore that on its read-only mount. */
 static void hide_secrets(struct csi_call *c, const char *nqn)
 {
     const struct csi_device d = csi_device_read(c, csi_subsystems(c), nqn);
 
-    for (uint32_t n = 0; n < d.paths_count; n++) {
-        chmod(csi_format(c, "%s/dhchap_secret", d.paths[n].dir), 0200);
-        chmod(csi_format(c, "%s/dhchap_ctrl_secret", d.paths[n].dir), 0200);
-    }
+    for (uint32_t n = 0; n < d.paths_count; n++)
+        hide_path_secrets(c, d.paths[n].dir);
 }
 
 static const char *port_of(struct csi_call *c, const json_t *portal)

@@ -30,8 +30,9 @@ int csi_initiator_load(struct csi_call *c);
 int csi_initiator_check_dhchap(struct csi_call *c);
 bool csi_initiator_has_dhchap(struct csi_call *c);
 
-/* The target ports of this host's paths, as an array. */
-const json_t *csi_connected_ports(struct csi_call *c, const char *host_nqn);
+/* Hides the secrets of the paths that an earlier plugin has connected, and returns their target
+ * ports as an array. */
+const json_t *csi_adopt_paths(struct csi_call *c, const char *host_nqn);
 
 /* The connected subsystems, for csi_device_read(). */
 const json_t *csi_subsystems(struct csi_call *c);

@@ -21,6 +21,8 @@ NAT = f"""table inet kubernetes {{
     chain host {{ type nat hook output priority -100; ip daddr {SERVICE} dnat ip to 10.0.2.12; }}
     chain out {{ type nat hook postrouting priority 100; iifname pod masquerade; ct status dnat masquerade fully-random; }}
 }}"""
+NODE_PORT = "table inet ports { chain services { type nat hook prerouting priority -100; tcp dport 32049 redirect to 2049; }; }"
+HERE = pathlib.Path(__file__).parent
 plugin = None
 
 
@@ -64,7 +66,7 @@ def start_plugin(*options):
 
 
 def visit(where, uid, *way):
-    return run(*where, sys.executable, "-B", pathlib.Path(__file__).with_name("visit.py"), str(uid), *map(str, way))
+    return run(*where, sys.executable, "-B", HERE / "visit.py", str(uid), *map(str, way))
 
 
 def outcomes(where, uid, ways):
@@ -73,7 +75,7 @@ def outcomes(where, uid, ways):
 
 def test_without_the_plugin_a_pod_passes_for_its_worker():
     """Or the other tests would prove nothing."""
-    until(lambda: outcomes(pod, ROOT, REMOTE) == ["reached"] * 3)
+    until(lambda: outcomes(pod, ROOT, REMOTE) == UNGUARDED)
     until(lambda: visit(pod, ROOT, "tcp", NAS6, 2049) == "reached")
 
 
@@ -95,9 +97,13 @@ def test_an_unprivileged_process_in_the_workers_network_does_not():
     assert outcomes(worker, NOBODY, [*REMOTE, *LOCAL, ("tcp", NAS6, 2049)]) == ["dropped"] * 6
 
 
+def test_an_unprivileged_storage_node_on_the_worker_reaches_portmappers():
+    assert visit(worker, NOBODY, "tcp", NAS, 111) == "reached"
+
+
 def test_nbd_opens_no_claim_even_to_a_pod_that_it_admits():
     nodes[0]("image create scratch 1M")
-    nodes[0](f"image allow scratch {nodes[0].address}")
+    nodes[0]("image allow scratch all")
     until(lambda: visit(pod, ROOT, "nbd", nodes[1].address, 10809, "scratch") == "reached")
     assert visit(pod, ROOT, "nbd", nodes[1].address, 10809, block) == "refused"
 
@@ -122,10 +128,47 @@ def test_exemptions_open_only_what_they_name():
         assert outcomes(where, NOBODY, [("tcp", NAS, 2049), ("tcp", NAS6, 2049)]) == ["reached"] * 2
         assert outcomes(where, NOBODY, [REMOTE[0], ("tcp", nodes[1].address, 7480)]) == ["dropped"] * 2
     start_plugin("--allow-from", "10.244.0.0/24")
-    assert outcomes(pod, ROOT, [*REMOTE, ("tcp", NAS6, 2049)]) == ["reached"] * 3 + ["dropped"]
+    assert outcomes(pod, ROOT, [*REMOTE, ("tcp", NAS6, 2049)]) == [*UNGUARDED, "dropped"]
     assert visit(worker, NOBODY, *REMOTE[0]) == "dropped"
     start_plugin("--no-firewall")
-    assert visit(worker, NOBODY, *REMOTE[0]) == "reached"
+    assert visit(worker, NOBODY, *REMOTE[0]) == "refused"
+
+
+def test_a_node_port_is_guarded_once_it_is_named():
+    way = "nfs", nodes[1].address, 32049, "k8s-files"
+    start_plugin()
+    assert visit(pod, ROOT, *way) == "reached"
+    start_plugin("--firewall-ports", "32049")
+    assert visit(pod, ROOT, *way) == "dropped"
+
+
+def test_the_firewall_comes_and_goes_beside_the_sets_of_a_newer_nft():
+    stop_plugin()
+    run(*worker, "nft", f"flush ruleset\n{NAT}")
+    run(*worker, sys.executable, HERE / "newer_set.py")
+    start_plugin()
+    assert outcomes(pod, ROOT, REMOTE) == ["dropped"] * 3
+    start_plugin("--no-firewall")
+    assert outcomes(pod, ROOT, REMOTE) == UNGUARDED
+
+
+def test_secrets_that_an_earlier_plugin_left_readable_are_hidden():
+    """A folder stands in for sysfs, in this test's mount namespace."""
+    names = "dhchap_secret", "dhchap_ctrl_secret"
+    own, other = (DIR / f"class/nvme/nvme{n}" for n in (0, 1))
+    for path, host in ((own, row["host"]), (other, "nqn.2026-01.com.example:other")):
+        path.mkdir(parents=True)
+        (path / "hostnqn").write_text(host)
+        (path / "address").write_text(f"traddr={NAS},trsvcid=7480")
+        for name in names:
+            (path / name).touch(0o600)
+    run("mount", "--bind", DIR / "class", "/sys/class")
+    try:
+        start_plugin()
+    finally:
+        run("umount", "/sys/class")
+    assert [(path / name).stat().st_mode & 0o777 for path in (own, other) for name in names] == [0o200, 0o200, 0o600, 0o600]
+    assert visit(worker, NOBODY, "tcp", nodes[1].address, 7480) == "dropped"
 
 
 def test_wrong_options_are_named():
@@ -134,17 +177,23 @@ def test_wrong_options_are_named():
         assert result.returncode == 2 and option in result.stderr and value in result.stderr, result
 
 
-def test_a_shared_volume_is_not_mounted_without_nftables():
+def test_a_shared_volume_is_not_mounted_without_nftables_or_if_nft_ignores_the_rules():
+    def refusal():
+        start_plugin()
+        return kubelet("NodeStageVolume", "FAILED_PRECONDITION", volume_id=shared, staging_target_path=f"{DIR}/staging",
+                       volume_capability=capability("shared"))
+
     (DIR / "bin/nft").unlink()
-    start_plugin()
-    assert "csi.firewall.enabled" in kubelet("NodeStageVolume", "FAILED_PRECONDITION", volume_id=shared,
-                                             staging_target_path=f"{DIR}/staging", volume_capability=capability("shared"))
+    assert "csi.firewall.enabled" in refusal()
+    (DIR / "bin/nft").symlink_to(shutil.which("true"))
+    assert "1.0.7" in refusal()
 
 
 start_network()
 nodes = start_storage("[nfs]\nhairpin = on\n")
 worker = nodes[0].enter
 pod = plug_pod()
+run(*nodes[1].enter, "nft", NODE_PORT)
 servers = [socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True) for port in (111, 2049)]
 (DIR / "bin").mkdir()
 (DIR / "bin/nft").symlink_to(shutil.which("nft"))
@@ -156,4 +205,5 @@ csi.attach(shared, f"w@{nodes[0].address}", "shared")
 LOCAL, REMOTE = ([("nvme", node.address, 4420, row["nvme"]["nqn"], row["host"]), ("nfs", node.address, 2049, "k8s-files")]
                  for node in nodes[:2])
 REMOTE.append(("nfs", SERVICE, 2049, "k8s-files"))
+UNGUARDED = ["refused", "reached", "reached"]  # this worker is a node, so NVMe can ask it who is connecting
 run_tests(globals())
