@@ -125,6 +125,7 @@ enum access_right access_gateway_rules_right(const struct map *m, uint64_t image
         p.is_unprivileged = false;
         return rules_right(m, image, &p, true);
     }
+    p.is_unprivileged &= !(v->predates_checks && RULE(late_user_stays_connected));
     const bool is_own = v->ident.kind == IDENT_HOST && loop_addr_is_loopback(&p.address);
     const bool is_named = map_allows_address(m, &p.address) || !RULE(host_needs_grant);
     return rules_right(m, image, &p, !p.is_unprivileged && (is_own || is_named));
@@ -254,36 +255,22 @@ bool access_awaits_grants(const struct map *m, uint32_t home)
     return node != NULL && node->owes_grants && RULE(closing_awaits_grants);
 }
 
-uint32_t access_visits(const struct map *m, uint64_t image, uint32_t home,
-                       const struct access_visitor *v, enum access_right right,
-                       struct visit out[ACCESS_VISITS_MAX])
+bool access_visit(const struct map *m, uint64_t image, uint32_t home,
+                  const struct access_visitor *v, enum access_right right, struct visit *out)
 {
     const struct peer p = gateway_peer(home, v);
     const bool has_uid = p.is_unprivileged && v->ident.uid != IDENT_NO_UID;
-    struct visit visit = {.key = {.image = image, .node = p.node}, .right = (uint8_t)right};
-    uint32_t count = 0;
 
-    memcpy(visit.key.ip, p.address.ip, sizeof(visit.key.ip));
-    if (is_enforced(m, home)) {
-        visit.is_claim = true;
-        if (!has_uid || judge(m, image, &p).match.who.kind != RULE_OF_NEXT_USER)
-            return 0;
+    *out =
+        (struct visit){.key = {.image = image, .kind = RULE_OF_NETWORK}, .right = (uint8_t)right};
+    memcpy(out->key.ip, p.address.ip, sizeof(out->key.ip));
+    if (p.is_unprivileged) {
+        out->key.kind = has_uid ? RULE_OF_UID : RULE_OF_NEXT_USER;
+        out->key.node = p.node;
+        out->key.uid = has_uid ? v->ident.uid : 0;
     }
-    if (has_uid) {
-        visit.key.kind = RULE_OF_UID;
-        visit.key.uid = v->ident.uid;
-        out[count++] = visit;
-        return count;
-    }
-    /* A node that still ran release 0.5 has not said which of its users has connected. */
-    if (v->ident.kind == IDENT_REMOTE)
-        visit.key.node = visits_node_at(m, visit.key.ip);
-    visit.key.kind = RULE_OF_NEXT_USER;
-    if (v->ident.kind != IDENT_HOST && visit.key.node != 0)
-        out[count++] = visit;
-    visit.key.kind = RULE_OF_NETWORK;
-    visit.key.node = 0;
-    if (!p.is_unprivileged && !loop_addr_is_loopback(&p.address))
-        out[count++] = visit;
-    return count;
+    if (!is_enforced(m, home))
+        return p.is_unprivileged || !loop_addr_is_loopback(&p.address);
+    out->is_claim = judge(m, image, &p).match.who.kind == RULE_OF_NEXT_USER;
+    return has_uid && (out->is_claim || v->predates_checks);
 }

@@ -26,6 +26,9 @@ struct access_visitor {
     struct loop_addr address; /* port 0: a unix socket, which counts as 127.0.0.1 */
     const char *key;          /* its name; NULL: none was shown */
     struct ident ident;       /* its user, if it runs on a node */
+    /* It was admitted during the upgrade, when its node could not name its user. So it goes on
+     * counting as that host, and its user earns a grant once it is named. */
+    bool predates_checks;
 };
 
 /* For a client of the NBD gateway of node `home`. */
@@ -59,11 +62,8 @@ void access_advise(const struct map *m, uint64_t image, const char *export, uint
 /* The cluster has the level of grants, but this node has not handed over its own yet. */
 bool access_awaits_grants(const struct map *m, uint32_t home);
 
-enum { ACCESS_VISITS_MAX = 2 };
-
-/* The grants that a client earns by opening an image with this right. Returns their number. */
-uint32_t access_visits(const struct map *m, uint64_t image, uint32_t home,
-                       const struct access_visitor *v, enum access_right right,
-                       struct visit out[ACCESS_VISITS_MAX]);
+/* The grant that a client earns by opening an image with this right. False: it earns none. */
+bool access_visit(const struct map *m, uint64_t image, uint32_t home,
+                  const struct access_visitor *v, enum access_right right, struct visit *out);
 
 #endif /* CLIENT_ACCESS_H */

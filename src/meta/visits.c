@@ -150,7 +150,8 @@ void visits_see_node_stop(struct visits *v, uint32_t node, uint64_t time_ms)
     }
 }
 
-uint32_t visits_node_at(const struct map *m, const uint8_t ip[16])
+/* The node that has this address; 0: none has. */
+static uint32_t node_at(const struct map *m, const uint8_t ip[16])
 {
     for (uint32_t n = 0; n < m->nodes_count; n++) {
         if (memcmp(m->nodes[n].addr.ip, ip, sizeof(m->nodes[n].addr.ip)) == 0)
@@ -185,7 +186,7 @@ static uint32_t node_of_missing(const struct map *m, const struct departure *d, 
     const struct map_attachment *a = map_attachment(m, d->key.image, d->attachment);
     if (d->key.kind == SESSION_VIA_NVME && (a == NULL || map_attachment_has_secret(a)))
         return 0;
-    const uint32_t node = d->key.node != 0 ? d->key.node : visits_node_at(m, d->key.ip);
+    const uint32_t node = d->key.node != 0 ? d->key.node : node_at(m, d->key.ip);
     const struct map_image *i = map_image(m, d->key.image);
     if (map_node(m, node) == NULL || i == NULL || !map_image_is_device(i))
         return 0;

@@ -3,7 +3,8 @@
  * *kept grant* (meta/map/map_rule.h). Nothing new can be stored below that level, so every node
  * keeps this in memory, and *hands it over* once the level is reached (meta_grants.c).
  *
- * G1 A *visit* is a client that this node's gateway has admitted. Its user is known.
+ * G1 A *visit* is a client that this node's gateway has admitted. If it runs on a node of release
+ *    0.5, its user gets a grant only once that node is upgraded, and names it.
  * G2 A *departure* is a session that has ended, perhaps at a gateway of release 0.5. It is seen in
  *    the Raft log, which a node replays when it starts: so even a single node learns whom its own
  *    stop has cut off. Only the host of a session is known, and not the user.
@@ -80,8 +81,5 @@ uint32_t visits_changes(const struct map *m, const struct visit *visit,
                         struct meta_rule_set out[VISIT_CHANGES_MAX]);
 /* Has this grant of a next user waited long enough? */
 bool visits_claim_has_lapsed(const struct map *m, const struct map_rule *r, uint64_t now_ms);
-
-/* The node that has this address; 0: none has. */
-uint32_t visits_node_at(const struct map *m, const uint8_t ip[16]);
 
 #endif /* META_VISITS_H */

@@ -4,6 +4,7 @@
 #include "base/audit.h"
 #include "base/log.h"
 #include "gw/nbd/internal.h"
+#include "meta/level.h"
 #include "meta/ref.h"
 
 /*
@@ -43,7 +44,8 @@ static void conn_on_lookup(struct loop_timer *timer)
 
 static struct access_visitor conn_as_visitor(const struct nbd_conn *c)
 {
-    return (struct access_visitor){c->address, stage_key_name(&c->socket.stage), c->visitor.ident};
+    return (struct access_visitor){c->address, stage_key_name(&c->socket.stage), c->visitor.ident,
+                                   c->predates_checks};
 }
 
 static void conn_audit(const struct nbd_conn *c, const char *action, const char *image,
@@ -208,6 +210,8 @@ static void conn_take_image(struct nbd_conn *c)
     c->image = c->opened.image;
     gw_share_open(&c->share, &c->server->buffers, &c->task, c->opened.pool, c->image);
     c->terms = c->opened.terms;
+    c->predates_checks = b->client != NULL && c->visitor.ident.kind == IDENT_REMOTE &&
+                         client_map(b->client)->level < META_LEVEL_GRANTS;
     conn_tell_admitted(c);
     nbd_export_join(c, n->name);
 }

@@ -143,12 +143,10 @@ static void images_admitted(struct nbd_backend *b, uint64_t image, const struct 
                             enum access_right right)
 {
     const struct nbd_images_backend *images = container_of(b, struct nbd_images_backend, base);
-    struct visit visits[ACCESS_VISITS_MAX];
-    const uint32_t count =
-        access_visits(images_map(images), image, client_home(images->client), v, right, visits);
+    struct visit visit;
 
-    for (uint32_t n = 0; n < count; n++)
-        client_report_visit(images->client, &visits[n]);
+    if (access_visit(images_map(images), image, client_home(images->client), v, right, &visit))
+        client_report_visit(images->client, &visit);
 }
 
 static uint64_t images_image_of(struct nbd_backend *b, const char *name)

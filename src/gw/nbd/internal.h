@@ -192,6 +192,7 @@ struct nbd_conn {
     struct nbd_piece *filling;
 
     struct visitor visitor; /* is identified before the negotiation begins */
+    bool predates_checks;   /* as in struct access_visitor */
 
     uint32_t magic_sent; /* bytes of the next reply that have left ahead of it */
     uint8_t early_header[NBD_CHUNK_SIZE];

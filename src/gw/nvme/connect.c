@@ -52,26 +52,17 @@ bool nvme_connect_admits_user(const struct nvme_queue *q, const struct map_attac
  * node names it only afterwards. */
 static void connect_report_user(const struct nvme_queue *q)
 {
-    const struct access_visitor v = {.address = q->peer, .ident = q->visitor.ident};
+    const struct access_visitor v = {
+        .address = q->peer, .ident = q->visitor.ident, .predates_checks = q->predates_checks};
     const struct map_attachment *a = nvme_connect_attachment(q);
-    const uint32_t home = q->server->config.node;
-    struct visit visits[ACCESS_VISITS_MAX];
+    struct visit visit;
 
     if (v.ident.kind != IDENT_USER || v.ident.uid == IDENT_NO_UID || a == NULL ||
         map_attachment_has_secret(a))
         return;
-    uint32_t count = access_visits(client_map(q->server->client), a->id >> 32, home, &v,
-                                   right_of_attachment(a), visits);
-    if (count == 0 && q->predates_checks && v.ident.node != 0) {
-        visits[count++] = (struct visit){.key = {.image = a->id >> 32,
-                                                 .node = v.ident.node,
-                                                 .uid = v.ident.uid,
-                                                 .kind = RULE_OF_UID},
-                                         .right = (uint8_t)right_of_attachment(a)};
-        memcpy(visits[0].key.ip, q->peer.ip, sizeof(q->peer.ip));
-    }
-    for (uint32_t n = 0; n < count; n++)
-        client_report_visit(q->server->client, &visits[n]);
+    if (access_visit(client_map(q->server->client), a->id >> 32, q->server->config.node, &v,
+                     right_of_attachment(a), &visit))
+        client_report_visit(q->server->client, &visit);
 }
 
 /* The controller looks at its queues' users in each of its steps. */

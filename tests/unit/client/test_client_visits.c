@@ -73,13 +73,11 @@ static void restart_node(void)
 /* As a gateway does. Returns the client's right. */
 static enum access_right open_as(struct access_visitor v)
 {
-    struct visit all[ACCESS_VISITS_MAX];
     const enum access_right right = right_of(w, "vm", v);
-    const uint32_t count =
-        right != ACCESS_NONE ? access_visits(map_of(w), image(w, "vm").id, 1, &v, right, all) : 0;
+    struct visit visit;
 
-    for (uint32_t n = 0; n < count; n++)
-        visits_add(&visits, &all[n]);
+    if (right != ACCESS_NONE && access_visit(map_of(w), image(w, "vm").id, 1, &v, right, &visit))
+        visits_add(&visits, &visit);
     return right;
 }
 
@@ -183,6 +181,30 @@ static void a_guest_that_has_returned_leaves_nothing_to_claim(void **state)
     assert_int_equal(state_count(w->state, META_TABLE_RULE), 0);
 }
 
+static struct access_visitor user_of_other_node(uint32_t uid)
+{
+    return (struct access_visitor){.address = address_of("10.0.0.2"),
+                                   .ident = {IDENT_USER, .uid = uid, .node = 2}};
+}
+
+/* Its node runs release 0.5 when it connects, and names it only after this gateway has closed. */
+static void a_user_who_is_named_late_keeps_its_image(void **state)
+{
+    struct access_visitor guest = user_of_other_node(QEMU);
+
+    (void)state;
+    open_as(host_at("10.0.0.2"));
+    finish_upgrade();
+    assert_int_equal(right_of(w, "vm", user_of_other_node(NOBODY)), ACCESS_NONE);
+    guest.predates_checks = true;
+    assert_int_equal(open_as(guest), ACCESS_WRITE);
+    hand_over();
+    assert_int_equal(right_of(w, "vm", user_of_other_node(QEMU)), ACCESS_WRITE);
+    assert_int_equal(right_of(w, "vm", user_of_other_node(NOBODY)), ACCESS_NONE);
+    allow(w, "vm", "user:107@m", "no");
+    assert_int_equal(right_of(w, "vm", guest), ACCESS_NONE);
+}
+
 static bool has_lapsed(uint64_t now_ms)
 {
     const struct map *m = map_of(w);
@@ -239,7 +261,7 @@ static void an_nvme_initiator_in_user_space_keeps_its_image(void **state)
                                    .host_node = 1,
                                    .via = SESSION_VIA_NVME,
                                    .mode = SESSION_WRITING};
-    struct visit claim[ACCESS_VISITS_MAX];
+    struct visit claim;
 
     (void)state;
     OK(w, META_IMAGE_ATTACH, .name = "vm", .by = "nqn.2014-08.org.example:host",
@@ -249,8 +271,8 @@ static void an_nvme_initiator_in_user_space_keeps_its_image(void **state)
     restart_node();
     finish_upgrade();
     assert_int_equal(access_gateway_rules_right(map_of(w), set.image, 1, &user), ACCESS_WRITE);
-    assert_int_equal(access_visits(map_of(w), set.image, 1, &user, ACCESS_WRITE, claim), 1);
-    visits_add(&visits, claim);
+    assert_true(access_visit(map_of(w), set.image, 1, &user, ACCESS_WRITE, &claim));
+    visits_add(&visits, &claim);
     hand_over();
     assert_int_equal(access_gateway_rules_right(map_of(w), set.image, 1, &user), ACCESS_WRITE);
     assert_int_equal(access_gateway_rules_right(map_of(w), set.image, 1, &stranger), ACCESS_NONE);
@@ -268,6 +290,7 @@ int main(void)
         TEST(a_finished_job_gets_no_grant),
         TEST(an_idle_guest_claims_its_grant_once),
         TEST(a_guest_that_has_returned_leaves_nothing_to_claim),
+        TEST(a_user_who_is_named_late_keeps_its_image),
         TEST(a_probe_is_not_the_guests_return),
         TEST(a_grant_gives_no_more_than_the_rules),
         TEST(a_user_keeps_an_attached_image_only_while_it_is_attached),
