@@ -2,9 +2,9 @@
 
 const struct listen_protocol listen_protocols[LISTEN_KINDS] = {
     [LISTEN_NBD] = {"nbd", "NBD", SETTING_NBD_PORT, 10809,
-                    "unless its node file requires TLS keys, a node's NBD has no authentication or "
-                    "encryption: any host that reaches the port can read and overwrite every "
-                    "image that is neither closed nor restricted with skerry image allow"},
+                    "an NBD client also needs a grant: skerry image allow, an attachment or the "
+                    "setting nbd.allow. Without TLS keys, NBD believes its address; without TLS, "
+                    "it is not encrypted"},
     [LISTEN_NVME] =
         {"nvme", "NVMe/TCP", SETTING_NVME_PORT, 4420,
          "NVMe/TCP is not encrypted, and has no authentication unless an attachment has "

@@ -97,7 +97,7 @@ nfs_opens_with_its_side_protocols() {
 
 nbd_opens_with_its_guards() {
     write() { client qemu-io -f raw -c "write 0 4k" "nbd://192.0.2.1/$1" >/dev/null 2>&1; }
-    says "no authentication" config set nbd.port 10809
+    says "nbd.allow" config set nbd.port 10809
     is_closed 2 t 10809 || fail "the setting overrides a node file's off"
     says "nbd://192.0.2.1:10809/open" image create open 16M
     ! write open || fail "an open port is a grant"
