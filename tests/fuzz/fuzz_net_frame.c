@@ -1,4 +1,4 @@
-/* A header of any bytes is refused or means the same when written again. */
+/* A header, or a message of wire_ident.h, is refused or means the same when written again. */
 
 #include <string.h>
 
@@ -7,14 +7,33 @@
 #include "base/crc32c.h"
 #include "net/frame.h"
 #include "net/rpc.h"
+#include "net/wire_ident.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_ident(const uint8_t *data, size_t size)
+{
+    uint8_t body[WIRE_IDENT_REPLY + 1] = {0}, again[WIRE_IDENT_REPLY];
+    const size_t len = size < sizeof(body) ? size : sizeof(body);
+    struct ident who;
+
+    memcpy(body, data, len);
+    const struct loop_addr addr = wire_ident_get_addr(body);
+    wire_ident_put_addr(again, &addr);
+    check(memcmp(body, again, WIRE_IDENT_ADDR) == 0);
+    if (!wire_ident_get_reply((struct slice){body, len}, &who))
+        return;
+    check(who.kind <= IDENT_USER && memchr(who.name, 0, sizeof(who.name)) != NULL);
+    wire_ident_put_reply(again, &who);
+    check(len == sizeof(again) && memcmp(body, again, len) == 0);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint8_t header[FRAME_HEADER] = {0}, again[FRAME_HEADER];
     struct frame f;
 
+    try_ident(data, size);
     memcpy(header, data, size < sizeof(header) ? size : sizeof(header));
     frame_decode(header, &f);
 
