@@ -162,22 +162,6 @@ static bool pool_create(struct absence *a)
     return scene_await(&a->scene, pool_is_active, "the pool of an absence");
 }
 
-/* While any disk is down, a rebuild waits an hour before it gives up a row (osd/recovery/stuck.c). */
-static bool dead_disks_are_removed(struct run *r)
-{
-    const struct map *map = map_of(r);
-    struct meta_result result;
-
-    for (const struct map_osd *osd = map->osds; osd < map->osds + map->osds_count; osd++) {
-        if (osd->up || r->cluster.osds[cluster_find_osd(&r->cluster, osd->id)].id == osd->id)
-            continue;
-        const struct meta_command remove = {.kind = META_OSD_REMOVE, .osd = osd->id, .lost = true};
-        cluster_command(&r->cluster, 0, &remove, &result);
-        return false;
-    }
-    return true;
-}
-
 static void draw_disks(struct absence *a)
 {
     struct run *r = a->scene.run;
@@ -428,7 +412,7 @@ bool absences_run(struct run *r)
         return false;
     a->images.scene = s;
     a->images.is_coded = r->coded.k == 2;
-    if (!scene_await(s, dead_disks_are_removed, "the removal of dead disks") || !pool_create(a))
+    if (!scene_remove_dead_disks(s) || !pool_create(a))
         return true;
     draw_disks(a);
     absence_images_create(&a->images);

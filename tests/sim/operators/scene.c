@@ -80,6 +80,26 @@ bool scene_is_active(struct run *r)
     return checks_all_active(r);
 }
 
+static bool dead_disks_are_removed(struct run *r)
+{
+    const struct map *map = cluster_newest_map(&r->cluster);
+    struct meta_result result;
+
+    for (const struct map_osd *osd = map->osds; osd < map->osds + map->osds_count; osd++) {
+        if (osd->up || r->cluster.osds[cluster_find_osd(&r->cluster, osd->id)].id == osd->id)
+            continue;
+        const struct meta_command remove = {.kind = META_OSD_REMOVE, .osd = osd->id, .lost = true};
+        cluster_command(&r->cluster, 0, &remove, &result);
+        return false;
+    }
+    return true;
+}
+
+bool scene_remove_dead_disks(struct scene *s)
+{
+    return scene_await(s, dead_disks_are_removed, "the removal of dead disks");
+}
+
 /* ---- Probes ---- */
 
 static void probe_on_done(struct client_op *op)

@@ -33,6 +33,10 @@ void scene_step(struct run *r);
 bool scene_await(struct scene *s, bool (*holds)(struct run *r), const char *what);
 bool scene_is_whole(struct run *r);
 bool scene_is_active(struct run *r);
+
+/* Removes the disks that earlier faults have left dead. While any disk is down, a rebuild waits an
+ * hour before it gives up a row (osd/recovery/stuck.c). False: the run has failed. */
+bool scene_remove_dead_disks(struct scene *s);
 uint32_t scene_node_of(struct run *r, uint32_t osd); /* its index */
 
 /* A write fills the block with `value`. By default, zeros cover the whole object, and so delete it. */

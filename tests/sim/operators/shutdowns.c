@@ -364,6 +364,8 @@ bool shutdowns_run(struct run *r)
         run_knob(r, KNOB_SHUTDOWN, is_drawn ? 1 + prng_below(&s->prng, UINT64_C(2) * LOADS) : 0);
     if (kind == 0 || run_knob(r, KNOB_OBJECT_KIB, 0) != 0 || !cluster_raft_is_whole(&r->cluster))
         return false;
+    if (!scene_remove_dead_disks(s))
+        return true;
     lower_min_size(s);
     const uint32_t most = most_on_one_node(r);
     if (most == 0)
