@@ -112,6 +112,11 @@ until_true 60 is_placed 0 || fail "the new disks do not get their share"
 
 # ---- More lost than there are copies ----
 
+# Among five hosts, no PG need lie on n2, n3 and n4. Among four, a quarter of them do.
+cli osd out osd.5 >/dev/null
+is_empty() { cli meta dump | jq -e 'all(.pg[]; (.in_sync + .target | index(5)) == null)'; }
+until_true 60 is_empty || fail "a disk that is out is not emptied"
+until_true 60 is_placed 0 || fail "the other disks do not take its share"
 cli image create old 32M >/dev/null
 nbd=$(of 0 nbd)/old
 qemu-io -f raw -c "write -P 1 0 32M" "$nbd" >/dev/null
@@ -122,6 +127,7 @@ pid2=$(node_pid "$dir/n2") pid3=$(node_pid "$dir/n3")
 kill -KILL "$pid2" "$pid3"
 node_restart 3
 until_true 60 sh -c "'$skerry' --admin '$(of 0 admin)' status | grep -q PG_BLOCKED" || fail "nothing is blocked"
+until_true 30 cli osd in osd.5 || fail "a disk is not taken in again"
 osd_of() { cli -o json osd list | jq -r ".[] | select(.node == \"$1\") | .name"; }
 cli osd remove "$(osd_of n2)" --lost --yes | has Removed || fail "a lost disk is not removed"
 refused 6 "the newest data of .* is on .* alone" "${ask[@]}" osd remove "$(osd_of n3)" --lost
