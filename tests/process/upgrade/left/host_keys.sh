@@ -16,6 +16,8 @@ refused 3 "there is no image" "$new" --dir "$dir/client" image export released "
 
 node_kill 2
 "$new" join "$early" --dir "$dir/n4" --name n4 --listen "127.0.0.1:$(free_port)" >/dev/null || fail "an old token is refused"
+# If n3 has led, its successor asks n2 only after that has sent a heartbeat.
+until_true 20 says '.[1].up and (.[2].up | not)' node list || fail "n2 is not seen, or n3 still is"
 refused 6 "n3 does not answer" "${run[@]}" host enforce --yes
 node_restart 2 "$new"
 until_true 60 is_whole 2 || fail "n3 does not come back"
