@@ -54,6 +54,7 @@ begin() {
     local k
     cluster_net 3
     cluster_start --replicas 3
+    allow_nbd
     for k in 1 2 3; do disk $k; done
     all_are_whole
     cli 1 image create vm 64M >/dev/null
@@ -141,6 +142,7 @@ takeover() {
     for k in 1 2 3; do stop_node $k; done
     for k in 1 2 3; do start $k; done
     all_are_whole
+    allow_nbd
     all_encrypt
     is_unreadable || fail "what nodes say can still be read"
     tool_works

@@ -217,7 +217,7 @@ def read_chunk(name, asked, missing, is_structured):
     if cookie not in asked:
         raise Wrong(f"a chunk for {cookie:x}")
     request = _, asked_flags, offset, size = asked[cookie]
-    left = missing.setdefault(cookie, size)
+    left = missing.setdefault(cookie, size if request[0] in (READ, STATUS) else 0)
     if kind in (DATA, HOLE):
         at, count = struct.unpack(">QI", (yield 12)) if kind == HOLE else (*struct.unpack(">Q", (yield 8)), length - 8)
         data = bytes(count) if kind == HOLE else (yield count)
