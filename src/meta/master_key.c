@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/pool.h"
+#include "meta/s3.h"
 
 enum { PHRASE_SIZE = SEAL_PLAIN_MAX + 1 };
 
@@ -99,6 +100,12 @@ bool master_key_has_formers(const struct map *m, const char *name)
             return true;
     }
     return false;
+}
+
+bool master_key_former_opens(const struct map *m, const struct map_volume *v)
+{
+    return v->kind == MAP_VOLUME_BUCKETS && master_key_has_formers(m, S3_MASTER_SETTING) &&
+           (v->rewrapped_epoch == 0 || map_is_rolled_back_since(m, v->image, v->rewrapped_epoch));
 }
 
 /* ---- Keyrings ---- */

@@ -50,6 +50,8 @@ uint64_t master_key_id(const struct keys *keys, const char *name, const char *se
 
 /* Whether anything may be wrapped with another key than the current one. */
 bool master_key_has_formers(const struct map *m, const char *name);
+/* Whether a former master key may still open objects of this volume. A rollback brings such objects back. */
+bool master_key_former_opens(const struct map *m, const struct map_volume *v);
 
 /* ---- The opened rows of one name. One thread adds to them, and any may read them meanwhile. ---- */
 

@@ -37,12 +37,6 @@ int64_t s3_guarded_ms(const struct map *m)
     return strtoll(value_of(m, S3_GUARD_SETTING), NULL, 10);
 }
 
-bool s3_volume_has_old_keys(const struct map *m, const struct map_volume *v)
-{
-    return v->kind == MAP_VOLUME_BUCKETS && master_key_has_formers(m, S3_MASTER_SETTING) &&
-           (v->rewrapped_epoch == 0 || map_is_rolled_back_since(m, v->image, v->rewrapped_epoch));
-}
-
 /* ---- Shards ---- */
 
 static uint32_t pool_of(const struct map *m, const struct map_volume *v)

@@ -30,9 +30,6 @@ struct s3_master {
 void s3_master_get(const struct map *m, const struct keys *keys, struct s3_master *out);
 int64_t s3_guarded_ms(const struct map *m); /* 0: there is no guard */
 
-/* Whether a former master key may still open objects of this volume. A rollback brings such objects back. */
-bool s3_volume_has_old_keys(const struct map *m, const struct map_volume *v);
-
 /* Volumes of buckets, by id. */
 struct s3_volumes {
     uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX];

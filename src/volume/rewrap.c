@@ -26,7 +26,7 @@ void rewrap_follow_map(struct rewrap *r, const struct map *m, const struct keys 
         rewrap_restart(r);
     r->revision = m->revision;
     r->keys.current = current;
-    r->is_wanted = s3_volume_has_old_keys(m, v);
+    r->is_wanted = master_key_former_opens(m, v);
     str_copy(r->sealed, sizeof(r->sealed), map_setting(m, S3_MASTER_SETTING)->value);
     master_keyring_update(&r->keys.all, m, keys, S3_MASTER_SETTING);
     explicit_bzero(&current, sizeof(current));

@@ -54,7 +54,7 @@ static json_t *describe_rewrap(const struct map *m)
             json_array_append_new(disks, json_pack("{s:s, s:b}", "name", name, "up", o->up));
     }
     for (uint32_t i = 0; i < m->volumes_count; i++) {
-        if (s3_volume_has_old_keys(m, &m->volumes[i]))
+        if (master_key_former_opens(m, &m->volumes[i]))
             json_array_append_new(volumes, json_string(m->volumes[i].name));
     }
     return json_pack("{s:o, s:o}", "disks", disks, "volumes", volumes);

@@ -24,7 +24,7 @@ static void list_rewrap(const struct job_view *view, struct job_list *list)
         count++;
     }
     for (const struct map_volume *v = m->volumes; v < m->volumes + m->volumes_count; v++) {
-        if (!s3_volume_has_old_keys(m, v))
+        if (!master_key_former_opens(m, v))
             continue;
         status_list(left, v->name);
         count++;

@@ -24,6 +24,12 @@ struct client { /* nobody looks at its map */
     int unused;
 };
 
+const struct map *client_map(struct client *c)
+{
+    (void)c;
+    return NULL;
+}
+
 const struct map *client_map_since_start(struct client *c)
 {
     (void)c;

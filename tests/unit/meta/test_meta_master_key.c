@@ -187,7 +187,7 @@ static void a_stale_seal_replaces_neither_a_row_nor_the_current_key(void **state
 static bool has_old_keys(struct world *w, uint32_t volume)
 {
     struct map *m = map_of(w);
-    const bool has = s3_volume_has_old_keys(m, map_volume(m, volume));
+    const bool has = master_key_former_opens(m, map_volume(m, volume));
 
     map_free(m);
     return has;

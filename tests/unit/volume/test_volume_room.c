@@ -262,6 +262,12 @@ static void an_empty_clone_gives_way_for_its_original(void **state)
 
 /* ---- The trash in virtual time, with stand-ins for the OSDs, a volume and Raft ---- */
 
+const struct map *client_map(struct client *c)
+{
+    (void)c;
+    return NULL;
+}
+
 void client_usage_start(struct client *c, struct client_usage *u)
 {
     (void)c;
