@@ -227,11 +227,15 @@ static const struct cli_option image_list_options[] = {
 
 static const struct cli_option image_allow_options[] = {
     {"--read-only", NULL, "refuse writes"},
+    {FLAGS_OF("POST images/{name}/allow")},
+    CONSENT_OPTIONS("POST images/{name}/allow"),
     {NULL, NULL, NULL},
 };
 
 static const struct cli_option image_deny_options[] = {
     {"--forget", NULL, "remove the rule for CLIENTS, so that other rules apply"},
+    {FLAGS_OF("POST images/{name}/allow")},
+    CONSENT_OPTIONS("POST images/{name}/allow"),
     {NULL, NULL, NULL},
 };
 
@@ -863,11 +867,12 @@ const struct cli_command cli_commands[] = {
      "`keys` in skerry.conf), user:NAME@NODE or user:UID@NODE for a user of a node, or all. Key "
      "rules take precedence, then user rules, then the most specific network. The first rule "
      "restricts the image: root on a node, mappings and the hosts in nbd.allow then need a rule "
-     "too.",
+     "too. If one of them has the image open, add --keep-clients, or --yes to disconnect it.",
      cli_image_allow},
     {"image", "deny", "IMAGE CLIENTS", 2, 2, image_deny_options, "deny clients access to an image",
      "Disconnects them. Clients that match no rule are denied too, even after the last rule is "
-     "removed; see `skerry image unrestrict`.",
+     "removed; see `skerry image unrestrict`. If this is the first rule, other hosts that have the "
+     "image open keep it, unless you add --yes.",
      cli_image_deny},
     {"image", "unrestrict", "IMAGE", 1, 1, NULL, "remove all access rules of an image",
      "Like a new image, it then opens to mappings, to privileged users of a node over loopback, "

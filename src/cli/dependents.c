@@ -169,6 +169,7 @@ static const struct removal {
     {"image", "deny", "GET images/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
     {"image", "detach", "GET images/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
     {"image", "fence", "GET images/{name}/dependents", running_on_argument, "These had it open:"},
+    {"image", "unrestrict", "GET images/{name}/dependents", running_on_argument, MAY_BE_CUT_OFF},
     {"pool", "delete", "GET pools/{name}/dependents", of_argument,
      "These are limited to that pool, so they can no longer use any image:"},
     {"s3", "key delete", "GET s3-keys/{name}/dependents", of_argument, CUT_OFF},

@@ -727,7 +727,7 @@ static const struct meta_arg grants_keep_fields[] = {
 static void grants_keep_validate(const struct meta_command *c, struct meta_result *r)
 {
     for (uint32_t n = 0; n < c->grants_keep.changes_count && r->code == 0; n++)
-        rule_validate(&c->grants_keep.changes[n], true, r);
+        rule_validate(&c->grants_keep.changes[n], n > 0, r);
 }
 
 static const struct meta_arg session_end_fields[] = {

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "admin/bystanders.h"
+#include "admin/consent.h"
 #include "admin/json.h"
 #include "meta/level.h"
 #include "meta/map/map_rule.h"
@@ -11,9 +13,13 @@
 struct allow {
     struct map_rule rule;
     struct map_setting setting; /* below META_LEVEL_GRANTS */
+    struct bystanders bystanders;
+    struct meta_rule_set changes[1 + BYSTANDERS_MAX];
 };
 
-static const struct field rule_fields[] = {
+static const struct field allow_fields[] = {
+    {"keep_clients", FIELD_BOOLEAN, .flag = "--keep-clients",
+     .text = "with the first rule, also admit the hosts that have the image open"},
     {"who", FIELD_STRING, .is_required = true,
      .text = "a network, an address, key:NAME, user:NAME-OR-UID@NODE or all"},
     {"access", FIELD_STRING, .is_required = true, .choices = "write|read|none|default",
@@ -21,6 +27,7 @@ static const struct field rule_fields[] = {
      .message = "access must be write, read, none or default, not"},
     {0},
 };
+static const struct field *const rule_fields = allow_fields + 1; /* those of the rule itself */
 
 static const char *const access_names[] = {
     [ACCESS_NONE] = "none", [ACCESS_READ] = "read", [ACCESS_WRITE] = "write"};
@@ -40,11 +47,9 @@ json_t *admin_image_rules(const struct map *m, uint64_t image)
     return list;
 }
 
-bool admin_parse_rule(const struct map *m, json_t *body, struct map_rule *out, bool *removes,
-                      struct problem *p)
+static bool parse_rule(const struct map *m, const json_t *body, struct map_rule *out, bool *removes,
+                       struct problem *p)
 {
-    if (!body_validate(body, rule_fields, p))
-        return false;
     const char *text = body_text(body, "who"), *access = body_text(body, "access");
     *out = (struct map_rule){0};
     *removes = strcmp(access, "default") == 0;
@@ -64,8 +69,47 @@ bool admin_parse_rule(const struct map *m, json_t *body, struct map_rule *out, b
     return false;
 }
 
+bool admin_parse_rule(const struct map *m, json_t *body, struct map_rule *out, bool *removes,
+                      struct problem *p)
+{
+    return body_validate(body, rule_fields, p) && parse_rule(m, body, out, removes, p);
+}
+
+/* A denial is urgent and means only those whom it names. So it keeps the others by itself, unless
+ * that would admit somebody new. */
+static bool keeps_bystanders(const struct admin_op *op, const struct allow *a)
+{
+    return !a->bystanders.has_more && (body_flag(op->body, "keep_clients") ||
+                                       (a->rule.right == ACCESS_NONE &&
+                                        op->consent != CONSENT_ANY && !a->bystanders.opens_port));
+}
+
+static struct meta_command command_keeping_bystanders(struct allow *a)
+{
+    a->changes[0] = meta_rule_set_of(&a->rule, false);
+    for (uint32_t n = 0; n < a->bystanders.count; n++)
+        a->changes[1 + n] = meta_rule_set_of(&a->bystanders.grants[n], false);
+    return (struct meta_command){.kind = META_GRANTS_KEEP,
+                                 .grants_keep = {a->changes, 1 + a->bystanders.count}};
+}
+
+/* False: the request is answered instead. */
+static bool may_disconnect_bystanders(struct admin_op *op, const struct bystanders *b)
+{
+    struct consent_loss loss = {0};
+    char text[PROBLEM_TEXT_MAX];
+
+    bystanders_describe(b, op->name, &loss, text);
+    if (consent_allows(op->consent, &loss))
+        return true;
+    admin_answer_loss(op, text, consent_code(&loss));
+    return false;
+}
+
 static void admin_image_allow(struct admin_op *op)
 {
+    if (admin_look_first(op)) /* so that the map has every session */
+        return;
     const struct map_image *i = map_image_by_name(op->admin->map, op->name);
     struct allow *a = admin_memory(op, sizeof(*a));
     struct problem p;
@@ -75,13 +119,19 @@ static void admin_image_allow(struct admin_op *op)
         admin_answer_not_found(op, "image");
         return;
     }
-    if (!admin_parse_rule(op->admin->map, op->body, &a->rule, &removes, &p)) {
+    if (!parse_rule(op->admin->map, op->body, &a->rule, &removes, &p)) {
         admin_answer_problem(op, &p);
         return;
     }
     a->rule.id = i->id << 32;
     rule_to_setting(&a->rule, &a->setting);
-    if (op->admin->map->level >= META_LEVEL_GRANTS || rule_who_is_user(&a->rule.who))
+    if (!removes)
+        bystanders_find(op->admin->map, &a->rule, &a->bystanders);
+    if (a->bystanders.count > 0 && keeps_bystanders(op, a))
+        op->u.call.command = command_keeping_bystanders(a);
+    else if (a->bystanders.count > 0 && !may_disconnect_bystanders(op, &a->bystanders))
+        return;
+    else if (op->admin->map->level >= META_LEVEL_GRANTS || rule_who_is_user(&a->rule.who))
         op->u.call.command = (struct meta_command){.kind = META_RULE_SET,
                                                    .rule_set = meta_rule_set_of(&a->rule, removes)};
     else
@@ -119,8 +169,8 @@ static void admin_image_allowed(struct admin_op *op)
 const struct route allow_routes[] = {
     {ROUTE(POST, "images/{name}/allow", ROLE_OPERATOR, SCOPE_IMAGE, "changed who may open image"),
      .event_flags = EVENT_EVERYDAY | EVENT_BODY, .id = "setAccessRule",
-     .summary = "Set an access rule", .body = rule_fields, .returns = "ImageRules",
-     .start = admin_image_allow, .finish = admin_image_allowed},
+     .summary = "Set an access rule", .query = consent_fields, .body = allow_fields,
+     .returns = "ImageRules", .start = admin_image_allow, .finish = admin_image_allowed},
 
     {ROUTE(DELETE, "images/{name}/allow", ROLE_OPERATOR, SCOPE_IMAGE, "removed all rules of image"),
      .event_flags = EVENT_EVERYDAY, .id = "unrestrictImage",

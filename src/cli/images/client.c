@@ -61,7 +61,7 @@ void cli_print_rules(const json_t *image)
     static const struct cli_column columns[] = {
         {"CLIENTS", "who", CLI_TEXT},
         {"MAY", "access", CLI_TEXT},
-        {"KEPT BY THE UPGRADE", "kept", CLI_YESNO},
+        {"KEPT", "kept", CLI_YESNO},
     };
     const json_t *rules = json_object_get(image, "allowed");
     bool has_kept = false;

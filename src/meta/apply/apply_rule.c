@@ -119,15 +119,16 @@ void apply_rules_clear(struct meta_state *s, const struct meta_command *c, struc
     r->id = i.id;
 }
 
-/* A grant whose image or node is gone is left out. */
+/* A grant whose image or node is gone is left out. The first change may instead be an operator's
+ * rule, whose bystanders get the grants (admin/bystanders.h): if that is refused, so are they. */
 void apply_grants_keep(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_grants_keep *a = &c->grants_keep;
     struct state_node node;
 
-    (void)r;
-    for (uint32_t n = 0; n < a->changes_count; n++)
-        change_rule(s, &a->changes[n], c->time_ms, &(struct meta_result){0});
+    for (uint32_t n = 0; n < a->changes_count && r->code == 0; n++)
+        change_rule(s, &a->changes[n], c->time_ms,
+                    a->changes[n].is_kept ? &(struct meta_result){0} : r);
     if (state_node_get(s, a->done_by, &node) && node.map.owes_grants) {
         node.map.owes_grants = false;
         state_node_put(s, &node);

@@ -47,6 +47,72 @@ the_refusals_command_grants_access() {
     refused 2 invalid_client "$skerry" --dir "$(of 0 dir)" -o json image allow named user:nobody@elsewhere
 }
 
+is_asked() { refused 6 needs_yes "$skerry" --dir "$(of 0 dir)" -o json "$@"; }
+has_clients() { says "map(select(.image == \"$2\")) | length == $1" client list; } # COUNT IMAGE
+
+start_guests() { # IMAGE: on a host in nbd.allow, and over loopback
+    local address
+    cli image create "$1" 1M --writers many
+    guests=()
+    for address in 10.0.0.7 127.0.0.1; do
+        visit $address 0 "$1" "$dir/$1.done" 2>/dev/null &
+        guests+=($!)
+    done
+    until_true 20 has_clients 2 "$1" || fail "the guests do not start"
+}
+
+the_first_rule_spares_running_clients() {
+    local code guest
+    start_guests busy
+    is_asked image allow busy 10.0.0.8
+    cli image allow busy 10.0.0.7 >"$dir/refusal" 2>&1 && fail "root's client is cut off"
+    jq -e '.error.message | contains("127.0.0.1") and (contains("10.0.0.7") | not)' "$dir/refusal" || fail "it names other clients"
+    code=$(jq -r .error.confirm "$dir/refusal")
+    is_asked image allow busy 10.0.0.8 --confirm "$code"
+    says '.restricted != true' image show busy || fail "a refused rule restricts the image"
+    says '.allowed | map([.who, .kept]) | sort == [["10.0.0.7", true], ["10.0.0.8", null], ["127.0.0.1", true]]' \
+        image allow busy 10.0.0.8 --keep-clients || fail "the running clients get no grants"
+    host_gets write 10.0.0.8 busy
+    host_gets refused 127.0.0.9 busy
+    cli image allow busy 192.0.2.1
+    touch "$dir/busy.done"
+    for guest in "${guests[@]}"; do wait "$guest" || fail "a running client was cut off"; done
+
+    start_guests denied
+    cli image deny denied 10.0.0.7
+    until_true 20 has_clients 1 denied || fail "a denial leaves another number of clients"
+    wait "${guests[0]}" && fail "a denied client goes on"
+    touch "$dir/denied.done"
+    wait "${guests[1]}" || fail "a denial cuts another client off"
+
+    start_guests taken
+    code=$(cli image allow taken 10.0.0.8 2>&1 | jq -r .error.confirm) || true
+    cli image allow taken 10.0.0.8 --confirm "$code"
+    until_true 20 has_clients 0 taken || fail "clients stay without a rule"
+    wait "${guests[@]}" || true
+}
+
+the_first_rule_spares_a_mapping() {
+    local mapping guest
+    cli image create mapped 1M
+    "$skerry" --dir "$(of 1 dir)" map mapped --socket "$dir/mapped.sock" --foreground &
+    mapping=$!
+    until_true 20 test -S "$dir/mapped.sock" || fail "the mapping does not start"
+    mkfifo "$dir/commands"
+    qemu-io -f raw "nbd+unix:///mapped?socket=$dir/mapped.sock" <"$dir/commands" >"$dir/io.log" 2>&1 &
+    guest=$!
+    exec 7>"$dir/commands"
+    until_true 20 has_clients 1 mapped || fail "the guest does not start"
+    is_asked image allow mapped 10.0.0.8
+    cli image allow mapped 10.0.0.8 --keep-clients
+    echo "write 0 4k" >&7
+    exec 7>&-
+    wait $guest
+    has "wrote 4096" <"$dir/io.log" || fail "the mapping was cut off"
+    kill $mapping
+    wait $mapping
+}
+
 the_last_rule_opens_nothing() {
     cli image create lost 1M --allow 10.0.0.7
     cli image deny lost 10.0.0.7 --forget
@@ -95,6 +161,8 @@ until_true 60 is_whole 0 || fail "the cluster does not become whole"
 {
     an_open_port_grants_nothing
     the_refusals_command_grants_access
+    the_first_rule_spares_running_clients
+    the_first_rule_spares_a_mapping
     the_last_rule_opens_nothing
     clones_and_copies_are_no_more_open
     a_restore_keeps_the_restriction
