@@ -41,9 +41,30 @@ static json_t *make_body(const struct cli *c, const char *name)
                      rules != NULL ? parse_rules(rules) : NULL);
 }
 
+/* Without a grant, a node's NBD port admits only its own clients, and only over loopback. */
+static void print_next_step(const struct cli *c, const json_t *image)
+{
+    const char *name = cli_text_of(image, "name"), *url = cli_text_of(image, "nbd");
+    char buffer[CLI_WORD_MAX];
+    const char *word = shell_word(url, buffer, sizeof(buffer));
+
+    if (json_is_true(json_object_get(image, "closed")))
+        printf("Next: skerry map %s --attach\n", name);
+    else if (!cli_endpoint_is_usable(c, url))
+        printf("Next: skerry map %s\n", name);
+    else if (cli_value(c, "--allow") != NULL)
+        printf("Next, as a client that its rules admit: qemu-img info %s\n", word);
+    else if (cli_endpoint_is_loopback(url))
+        printf("Next: qemu-img info %s\n", word);
+    else
+        printf("Next: skerry map %s\n"
+               "Or, on a host with a grant (such as skerry image allow %s ADDRESS): qemu-img info "
+               "%s\n",
+               name, name, word);
+}
+
 int cli_image_create(struct cli *c, struct problem *p)
 {
-    char word[CLI_WORD_MAX];
     uint64_t size;
 
     if (cli_parse_size(c->args[1], "SIZE", &size, p) < 0)
@@ -60,13 +81,7 @@ int cli_image_create(struct cli *c, struct problem *p)
                 cli_text_of(reply, "pool"));
         if (cli_text_of(reply, "warning")[0] != '\0')
             printf("Warning: %s.\n", cli_text_of(reply, "warning"));
-        if (json_is_true(json_object_get(reply, "closed")))
-            printf("Next: skerry map %s --attach\n", cli_text_of(reply, "name"));
-        else if (cli_endpoint_is_usable(c, cli_text_of(reply, "nbd")))
-            printf("Next: qemu-img info %s\n",
-                   shell_word(cli_text_of(reply, "nbd"), word, sizeof(word)));
-        else
-            printf("Next: skerry map %s\n", cli_text_of(reply, "name"));
+        print_next_step(c, reply);
     }
     json_decref(reply);
     return 0;

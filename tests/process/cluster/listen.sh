@@ -100,6 +100,7 @@ nbd_opens_with_its_guards() {
     says "nbd.allow" config set nbd.port 10809
     is_closed 2 t 10809 || fail "the setting overrides a node file's off"
     says "nbd://192.0.2.1:10809/open" image create open 16M
+    grep -q "image allow open" "$dir/said" || fail "the hint for an open port names no grant"
     ! write open || fail "an open port is a grant"
     ask 1 config set nbd.allow 192.0.2.4 >/dev/null
     write open || fail "a client cannot write"
