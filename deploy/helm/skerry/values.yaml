@@ -64,6 +64,9 @@ csi:
     allowFrom: []
     # More ports to guard.
     ports: []
+  # The servers that `nfs` volumes in pod specs may name, spelled as they are there. Leave Skerry out.
+  # "*" admits all, so that such pods can reach the shared claims of their worker.
+  inlineNfsServers: []
   kubeletDir: /var/lib/kubelet
   # For pools that the operator does not manage: {name, parameters, default, reclaimPolicy, mountOptions}.
   storageClasses: []
