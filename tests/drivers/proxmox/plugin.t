@@ -251,6 +251,23 @@ part 'templates, linked clones and renaming' => sub {
     unlike on($A, 'skerry maps'), qr/-13\d-/, 'nothing stays mapped';
 };
 
+part "a linked clone keeps its template's rules, and migrates despite --writers one" => sub {
+    my $base = pve($A, vdisk_create_base => pve($A, vdisk_alloc => 'sk', 138, 'raw', undef, 1024));
+    output(qw(skerry image set --writers one), image($base));
+    output(qw(skerry image allow), image($base), '10.77.0.101');
+    my $clone = pve($A, vdisk_clone => $base, 139);
+    my $path  = activate($A, $clone);
+    on $A, "vm start $path 0";
+
+    my ($command) = (eval { activate($B, $clone) } // $@) =~ /(skerry image allow .*)/;
+    is $command, 'skerry image allow ' . image($clone) . ' 10.77.0.102', 'a host without a rule is refused';
+    output(split q{ }, $command // 'false');
+    activate($B, $clone);
+    on $B, "vm start $path " . on($A, 'vm progress; vm stop');
+    works $B, "count=\$(vm stop); vm verify $path \$count", 'no block is lost';
+    pve($B, vdisk_free => $_) for $clone, $base;
+};
+
 part 'deleted templates and snapshots are unmapped on other hosts' => sub {
     my ($deleted, $kept) =
         map { pve($A, vdisk_create_base => pve($A, vdisk_alloc => 'sk', $_, 'raw', undef, 1024)) } 135, 136;
