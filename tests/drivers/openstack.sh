@@ -17,11 +17,12 @@ logs=${SKERRY_LOGS:-}
 
 cluster_net 3
 for k in 1 2 3; do
-    printf '[http]\nlisten = %s:7480\ntls = on\napi = on\n[nvme]\nlisten = 0.0.0.0:4420\n' "$(addr $k)" >"$dir/n$k.conf"
+    printf '[http]\nlisten = %s:7480\ntls = on\napi = on\n' "$(addr $k)" >"$dir/n$k.conf"
 done
 cluster_start --replicas 3
 for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "the cluster did not become healthy"
+cli 1 config set nvme.port 4420 >/dev/null
 cli 1 pool create other --replicas 3 >/dev/null
 cli 1 -o json user create cinder --role operator --prefix cinder/ | jq -r .token >"$dir/token"
 "$skerry" ca show --dir "$dir/n1" >"$dir/ca.pem"
