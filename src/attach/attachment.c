@@ -10,6 +10,7 @@
 #include "admin/api/attachment.h"
 #include "attach/device_host.h"
 #include "attach/device_link.h"
+#include "client/access.h"
 #include "host/api.h"
 #include "io/child.h"
 #include "io/wait.h"
@@ -31,7 +32,7 @@ struct job {
     char dir[NODEDIR_PATH_MAX], folder[NODEDIR_PATH_MAX];
     bool is_snapshot;
     char ref[REF_MAX], name[MAPPING_NAME_MAX];
-    uint64_t size;
+    uint64_t image, size;
     uint32_t epoch, attachment;
     pid_t replaced;     /* the mapping process that is being restarted, or -1 */
     struct child child; /* the mapping process, if this command started it */
@@ -81,6 +82,7 @@ static int job_resolve(struct job *j, const char *name, struct problem *p)
         return -1;
     mapping_ref_of(job_map(j), h, j->ref);
     mapping_name_of(job_map(j), h, j->name);
+    j->image = client_handle_id(h);
     j->size = client_handle_size(h);
     j->epoch = client_handle_epoch(h);
     j->attachment = client_handle_attachment(h);
@@ -164,6 +166,18 @@ static int attach_through_node(const struct job *j, const struct meta_command *c
     return -1;
 }
 
+/* A host that the rules refuse must not attach: it would close the image, or fence its writer, and
+ * then fail to map it. */
+static int check_rules(const struct job *j, struct problem *p)
+{
+    const struct access_visitor host = {.address = cluster_host(&j->io.way),
+                                        .ident.kind = IDENT_HOST};
+
+    if (access_rules_refuse_member(job_map(j), j->image, &host))
+        return mapping_refuse_by_rules(&j->io.way, j->name, p);
+    return 0;
+}
+
 static int attach(struct job *j, bool is_read_only, enum meta_other_hosts others, struct problem *p)
 {
     const struct meta_command c = {
@@ -172,10 +186,12 @@ static int attach(struct job *j, bool is_read_only, enum meta_other_hosts others
 
     j->attachment = 0;
     if (j->is_snapshot)
-        return 0;
+        return check_rules(j, p);
     if (map_host_title(job_map(j), job_host(j).node) == NULL)
         return problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed",
                            "this host's node was removed from the cluster");
+    if (check_rules(j, p) < 0)
+        return -1;
     if (attachment_may_disturb_writer(job_map(j), job_image(j), &c) &&
         attach_through_node(j, &c, p) < 0)
         return -1;

@@ -106,6 +106,8 @@ struct mapping_config {
 
 /* Serves the image until the process is stopped, or the device is detached. */
 int mapping_run(const struct mapping_config *config, struct problem *p);
+/* Sets the problem that the access rules of an image or snapshot refuse this host. Returns -1. */
+int mapping_refuse_by_rules(const struct cluster_way *way, const char *name, struct problem *p);
 
 /* ---- The service ---- */
 

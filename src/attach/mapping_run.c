@@ -389,32 +389,34 @@ static int serve_nbd(struct mapping *m)
     return m->config->socket != NULL ? 0 : start_thread(m);
 }
 
+int mapping_refuse_by_rules(const struct cluster_way *way, const char *name, struct problem *p)
+{
+    const struct loop_addr address = cluster_host(way);
+    char host[MAP_NETWORK_STR];
+
+    map_ip_format(address.ip, host);
+    problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed", "this host may not open %.200s", name);
+    problem_why(p, "the image's access rules allow only other hosts");
+    problem_action(p, "skerry image allow %.*s %s", (int)strcspn(name, "@"), name, host);
+    return -1;
+}
+
 /* Fails the mapping because this host may not open the image. This happens at the start, and not
  * when a client connects, so that the command can report it. */
 static void refuse(struct mapping *m)
 {
     const struct map_image *row =
         map_image(client_map(m->way.net.client), client_handle_id(m->handle));
-    char host[META_NAME_MAX];
 
-    cluster_host_name(&m->way, host);
-    /* Access rules name a client host by its address. */
-    if (host_is_client(client_home(m->way.net.client))) {
-        const struct loop_addr address = cluster_host(&m->way);
-        map_ip_format(address.ip, host);
-    }
-    problem_set(m->problem, PROBLEM_NOT_PERMITTED, "not_allowed", "this host may not open %.200s",
-                m->config->image);
     if (row->is_closed && client_handle_attachment(m->handle) == 0 &&
         !client_handle_is_snapshot(m->handle)) {
+        problem_set(m->problem, PROBLEM_NOT_PERMITTED, "not_allowed",
+                    "this host may not open %.200s", m->config->image);
         problem_why(m->problem, "the image is closed to all but its attached hosts");
         problem_action(m->problem, "skerry map %.200s --attach", m->config->image);
-        fail(m);
-        return;
+    } else {
+        mapping_refuse_by_rules(&m->way, m->config->image, m->problem);
     }
-    problem_why(m->problem, "the image's access rules allow only other hosts");
-    problem_action(m->problem, "skerry image allow %.100s %s", m->config->image,
-                   host[0] != '\0' ? host : "127.0.0.1");
     fail(m);
 }
 

@@ -176,6 +176,14 @@ enum access_right access_member_right(const struct map *m, uint64_t image, bool 
     return access_attached_right(m, image, &host, right);
 }
 
+bool access_rules_refuse_member(const struct map *m, uint64_t image, const struct access_visitor *v)
+{
+    const struct peer p = host_peer(v);
+    const struct verdict verdict = judge(m, image, &p);
+
+    return verdict.has_operator_rules && verdict.right == ACCESS_NONE;
+}
+
 /* ---- Advice ---- */
 
 static struct rule_who who_of_address(const struct loop_addr *address)

@@ -43,6 +43,10 @@ enum access_right access_gateway_rules_right(const struct map *m, uint64_t image
 enum access_right access_member_right(const struct map *m, uint64_t image, bool is_snapshot,
                                       uint32_t node, const struct access_visitor *v);
 
+/* Whether the image's rules refuse such a program, so that no attachment would let it in. */
+bool access_rules_refuse_member(const struct map *m, uint64_t image,
+                                const struct access_visitor *v);
+
 /* As much of `right` as a closed image leaves to this host. */
 enum access_right access_attached_right(const struct map *m, uint64_t image,
                                         const struct map_host *host, enum access_right right);

@@ -148,6 +148,20 @@ def closing_is_never_a_surprise(image):
     assert holds(connected(OUTSIDERS[0], image), b"b")
 
 
+def a_host_that_the_rules_refuse_fences_nobody(image):
+    cli(1, f"image allow {image} 10.77.0.1")
+    owner = mapped(1, image)
+    write(owner, b"a")
+    cli(1, f"snapshot create {image}@s")
+    for name in (image, f"{image}@s"):
+        error = json.loads(cli(2, f"map {name} --attach --exclusive --socket {DIR}/unused", 5))["error"]
+        assert (error["code"], error["action"]) == ("not_allowed", f"skerry image allow {image} 10.77.0.2"), error
+    assert hosts(image) == ["n1"]
+    write(owner, b"b")
+    cli(2, error["action"].removeprefix("skerry "))
+    assert holds(mapped(2, image, "--exclusive"), b"b")
+
+
 def diff_is_imported_only_while_detached(image):
     cli(1, f"snapshot create {image}@empty")
     write(mapped(1, image), b"a")
@@ -229,7 +243,7 @@ failures = 0
 for number, scenario in enumerate((migration_disturbs_neither_host, frozen_host_writes_nothing,
                                    frozen_host_gets_no_lease, outsiders_share_a_gateway, closing_is_never_a_surprise,
                                    diff_is_imported_only_while_detached, nvme_hosts_are_known_by_nqn,
-                                   live_clones_of_an_idle_image_miss_no_write,
+                                   live_clones_of_an_idle_image_miss_no_write, a_host_that_the_rules_refuse_fences_nobody,
                                    mapping_again_repairs_it_without_the_local_node)):
     try:
         scenario(cli(1, f"image create vm{number} 8M")["name"])
