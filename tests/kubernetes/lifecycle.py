@@ -170,8 +170,8 @@ class Test:
             return []
         self.operator_starts += 1
         # Once a new credential was lost, it takes three writes in a row: delete it, create another, store that.
-        last = container.log.read_text()[-60:] if container.log.exists() else ""
-        return ["--max-changes", "3" if re.search('POST /api/v1/(users|s3-keys)"$', last) else "1"]
+        last = container.log.read_text()[-100:] if container.log.exists() else ""
+        return ["--max-changes", "3" if re.search(r'POST /api/v1/(users|s3-keys)(\?.*)?"$', last) else "1"]
 
     def on_stop(self, pod):
         """A node that serves is stopped only while all other pods are ready, and Skerry agrees."""
