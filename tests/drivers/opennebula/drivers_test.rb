@@ -208,6 +208,24 @@ class DriversTest < Minitest::Test
     on A, "vm write #{disk} 1"
   end
 
+  def test_a_clone_keeps_the_rules_of_its_image_and_migrates_despite_writers_one
+    ds('cp', 92, { PATH: pattern(1) })
+    skerry('image', 'set', 'one-92', '--writers', 'one')
+    skerry('image', 'allow', 'one-92', '10.77.0.101')
+    image = deploy(92)
+    on A, "vm start #{disk} 0"
+    migrate('pre', A, B, refused: "skerry image allow #{image} 10.77.0.102")
+    migrate('fail', A, B)
+    assert_equal [A], attached(image)
+
+    skerry('image', 'allow', image, '10.77.0.102')
+    migrate('pre', A, B)
+    on B, "vm start #{disk} #{on A, 'vm progress; vm stop'}"
+    migrate('post', A, B)
+    on B, "count=$(vm stop); vm verify #{disk} $count"
+    disk_action('delete', B)
+  end
+
   def test_live_migration_with_mixed_datastores_and_a_node_killed
     image = deploy(90)
     on A, "cp /x/pattern2 #{folder}/disk.3; vm start #{disk} 0" # the context disk
