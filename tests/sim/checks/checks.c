@@ -23,7 +23,7 @@ enum {
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
     /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
     MEMORY_MIB_MAX = 384, /* for each OSD */
-    NFS_MIB = 40,         /* reserved by an NFS gateway */
+    NFS_MIB = 48,         /* reserved by an NFS gateway */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
     CONVERT_MIB = 64,     /* buffers of a conversion or copy, which any node may be running */
     CRYPT_MIB = 18,       /* bounce buffers of an encrypted disk and its log device */
