@@ -361,6 +361,6 @@ class Commands(Forms):
         self.go("events")  # The command may delete what the page shows.
         self.see_no(DIALOG)
         output = run(command)
-        if not re.match("skerry (image|volume|bucket) delete", command):
+        if not re.match("skerry (image|volume|bucket|s3 user) delete", command):
             self.go(place)
         return output
