@@ -8,9 +8,9 @@
 /* Adds, replaces or removes an image's rule for one client: see struct map_rule. */
 struct meta_rule_set {
     uint64_t image;
+    const char *name;
     uint32_t kind, bits, uid, node, right;
     uint8_t ip[16];
-    const char *name;
     bool is_kept, removes;
 };
 

@@ -3,7 +3,7 @@
 #include "tests/unit/client/access_world.h"
 
 #define MINUTE ((uint64_t)60000)
-#define DAY    (24 * 60 * MINUTE)
+#define DAY    (MINUTE * 60 * 24)
 #define STOP   DAY /* when the node's earlier program stops */
 #define START  (STOP + MINUTE)
 #define RAISE  (START + MINUTE)

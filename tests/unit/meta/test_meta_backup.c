@@ -273,7 +273,7 @@ static void a_job_remembers_what_it_has_published_until_it_waits_for_a_name(void
 
 static bool is_revoked(struct world *w, uint64_t number, bool is_volume, uint32_t run)
 {
-    struct map_backup_target t;
+    struct map_backup_target t = {0};
     uint32_t count;
     uint64_t *ids = state_backup_ids(w->state, META_TABLE_BACKUP_TARGET, &count);
 
