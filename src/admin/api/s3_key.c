@@ -281,9 +281,14 @@ static void admin_s3_key_create(struct admin_op *op)
     struct problem p;
 
     if (!take_scope(op, k, &p) || !admin_take_name(op, body_text(op->body, "user"), &p) ||
-        !take_policy(op, k, &p) || !take_expiry(op, k, &p) || !take_credentials(op, k, &p) ||
-        !user_is_meant(op, &p)) {
+        !take_policy(op, k, &p) || !take_expiry(op, k, &p) || !take_credentials(op, k, &p)) {
         admin_answer_problem(op, &p);
+        return;
+    }
+    if (!user_is_meant(op, &p)) {
+        /* No key has this ID, so the command only fetches the result of a repeated request. */
+        op->u.call.command = (struct meta_command){.kind = META_S3_KEY_DELETE, .access = "-"};
+        admin_submit_missing(op, &p);
         return;
     }
     key_seal(op->admin, k);

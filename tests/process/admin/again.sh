@@ -104,7 +104,12 @@ for noun in images pools volumes exports s3-keys buckets; do
     [ $noun != s3-keys ] || path=$path$(jq -r .id "$dir/answer")
     expect 200 1 "" DELETE "$path"
     expect "$gone" 2 "gone $noun" POST $noun "$body"
-    expect 201 0 "again $noun" POST $noun "$body"
+    query=
+    if [ $noun = s3-keys ]; then
+        expect "409 s3_user_exists" 0 "newcomer" POST $noun "$body"
+        query='?existing_user=true'
+    fi
+    expect 201 0 "again $noun" POST "$noun$query" "$body"
     expect "$gone" 1 "gone $noun" POST $noun "$body" # another one has its name now
 done
 
