@@ -342,7 +342,7 @@ static int install_users(const struct rights *r, struct problem *p)
         if (add_setting(w, &t, p) < 0)
             return -1;
     }
-    remark_names(w, "Tokens that still name their old pool, and must be created again", &unmoved);
+    remark_names(w, "Tokens that could not follow their pool, and must be created again", &unmoved);
     return 0;
 }
 

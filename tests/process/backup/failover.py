@@ -73,7 +73,7 @@ assert "stale" in promotion["result"] and "web" not in promotion["result"], prom
 assert b("image", "show", "late")["pool"] == "quick"
 
 step("a token follows its pool, unless it would gain access")
-assert {row["name"]: row["pool"] for row in b("user", "list") if row["pool"]} == {"fast-user": "quick", "shared-user": "shared"}
+assert {row["name"]: row["pool"] for row in b("user", "list") if row["pool"]} == {"fast-user": "quick", "shared-user": "(deleted)"}
 assert "shared-user" in promotion["result"] and "fast-user" not in promotion["result"], promotion
 
 step("a failback follows renames and deletions, and spares what the other site has never had")
