@@ -55,10 +55,10 @@ start_guests() { # IMAGE: on a host in nbd.allow, and over loopback
     cli image create "$1" 1M --writers many
     guests=()
     for address in 10.0.0.7 127.0.0.1; do
-        visit $address 0 "$1" "$dir/$1.done" 2>/dev/null &
-        guests+=($!)
+        visit $address 0 "$1" "$dir/$1.done" 2>>"$dir/guests.log" &
+        guests+=($!) pids+=($!)
     done
-    until_true 20 has_clients 2 "$1" || fail "the guests do not start"
+    until_true 20 has_clients 2 "$1" || { cli client list >&2; fail "the guests of $1 do not start"; }
 }
 
 the_first_rule_spares_running_clients() {

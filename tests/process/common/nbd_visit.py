@@ -32,12 +32,13 @@ def is_refusal(error):
 
 def keep_writing(source, port, image, until):
     handle, rounds = None, 0
+    offset = int(source.split(".")[-1]) * 4096  # hosts that share an image each have a block
     while not os.path.exists(until) or handle is None:
         data = rounds.to_bytes(8, "little") * 512
         try:
             handle = handle or connect(source, port, image)
-            handle.pwrite(data, 0)
-            assert handle.pread(len(data), 0) == data
+            handle.pwrite(data, offset)
+            assert handle.pread(len(data), offset) == data
             rounds += 1
         except (ConnectionError, nbd.Error) as error:
             assert not is_refusal(error) and (handle is None or not handle.aio_is_ready()), error
