@@ -41,12 +41,12 @@ static bool is_moving(const struct map *m, const struct map_image *i)
 static void move_begin(struct admin_op *op)
 {
     const struct map_image *i = image_to_move(op);
-    const struct map *m = op->admin->map;
-    const char *name = body_text(op->body, "pool");
     struct problem p;
 
     if (i == NULL)
         return;
+    const struct map *m = op->admin->map;
+    const char *name = body_text(op->body, "pool");
     const struct map_pool *pool = admin_find_pool(m, name);
     if (pool == NULL) {
         problem_set(&p, PROBLEM_NOT_FOUND, "pool_not_found", "there is no pool \"%.100s\"", name);

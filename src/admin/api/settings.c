@@ -110,8 +110,8 @@ static const json_t *said_by(const json_t *nodes, const char *name)
 /* First it catches up, then it asks all nodes. */
 static void admin_setting(struct admin_op *op)
 {
-    const struct setting *s = take_setting(op);
     const struct map *m = op->admin->map;
+    const struct setting *s = take_setting(op);
 
     if (s == NULL)
         return;
