@@ -119,7 +119,7 @@ assert "key-0007" in lost and len(lost) < 70 and listed == set(bodies) - lost, (
 assert all(read(s3, Bucket="photos", Key=key) == bodies[key] for key in sorted(listed)[::20])
 s3.put_object(Bucket="photos", Key="key-0007", Body=b"new" * 2000)
 assert outcome(s3.list_objects_v2, Bucket=found[0]["bucket"]) == "AccessDenied"
-finder = user(found[0]["user"])
+finder = user(found[0]["user"], "--existing-user")
 assert {read(finder, Bucket=f["bucket"], Key=f["key"]) for f in found} == {bodies[key] for key in lost}
 PYTHON
 
