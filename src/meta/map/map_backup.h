@@ -36,7 +36,6 @@ struct map_backup_target {
     char
         location[MAP_BACKUP_JSON_SIZE]; /* JSON: the keys of POST backup-targets, without secrets */
     char sealed[MAP_BACKUP_SEALED_SIZE]; /* net/seal.h: the key in hex, then the S3 secret */
-    uint32_t run_last;                   /* the highest run number that was given out */
     uint64_t listed_ms;    /* when its points were recorded; 0: it has never been opened */
     uint64_t stored_bytes; /* the packs that its points need, plus `extra_bytes` */
     bool is_foreign;       /* another cluster writes the repository */
@@ -51,6 +50,7 @@ struct map_backup_target {
     /* A summary of the grants that were removed or narrowed (apply_revocation.c): */
     uint64_t revoked_images; /* a map_backup_image_bit() for each image or volume that lost one */
     uint32_t revoked_run;    /* `run_last` when that last happened */
+    uint32_t run_last;       /* the highest run number that was given out */
 };
 
 /* `number` is that of the image's or volume's ref. Several may share a bit. */
