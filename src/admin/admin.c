@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/api/room.h"
+#include "admin/api/storage/room.h"
 #include "admin/health/takeover.h"
 #include "admin/json.h"
 #include "base/log.h"

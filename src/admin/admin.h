@@ -261,7 +261,7 @@ void admin_host_token(const struct admin *a, const struct map_host_key *host,
                       char dst[HTTP_TOKEN_MAX]);
 
 /* Called on its loop: from now on, answer every request, waiting ones included, with "this node is
- * stopping". With `is_cluster_stop`, the request that ordered the stop goes on waiting (api/shutdown.h). */
+ * stopping". With `is_cluster_stop`, the request that ordered the stop goes on waiting (api/cluster/shutdown.h). */
 void admin_refuse(struct admin *a, bool is_cluster_stop);
 bool admin_idle(struct admin *a);
 void admin_close(struct admin *a); /* admin_idle(), or its loop has stopped for good */

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "admin/api/user.h"
+#include "admin/api/access/user.h"
 
 enum { CALLERS_MAX = 128, CALLERS_KEPT_MS = 10 * 60 * 1000 };
 

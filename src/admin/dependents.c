@@ -12,7 +12,7 @@
 
 #include "admin/admin.h"
 #include "admin/body.h"
-#include "admin/api/user.h"
+#include "admin/api/access/user.h"
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"

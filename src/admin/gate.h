@@ -1,6 +1,6 @@
 /*
  * Authenticates requests to the admin API. Over HTTPS, a request carries a token (`Authorization:
- * Bearer`), which identifies a user and so a role (admin/api/user.h). Requests on the Unix socket
+ * Bearer`), which identifies a user and so a role (admin/api/access/user.h). Requests on the Unix socket
  * were admitted by the kernel, and may do everything.
  *
  * A client host gets a token from each node that it logs in to (host/login.h). The token is a MAC
@@ -15,7 +15,7 @@
 #ifndef ADMIN_GATE_H
 #define ADMIN_GATE_H
 
-#include "admin/api/user.h"
+#include "admin/api/access/user.h"
 #include "admin/callers.h"
 #include "admin/http.h"
 

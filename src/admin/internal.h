@@ -64,7 +64,7 @@ struct admin_op {
     bool was_held;               /* it arrived before the map showed this start of the node */
     bool exist_ok, has_collided; /* if its name is taken, it starts again, once */
     bool is_unchanged;           /* it found its work done, so there is no event */
-    bool outlasts_stop;          /* it reports on the stop of the cluster (api/shutdown.h) */
+    bool outlasts_stop; /* it reports on the stop of the cluster (api/cluster/shutdown.h) */
     enum admin_state state;
     bool looks;                    /* its command changes nothing */
     bool has_looked, starts_again; /* admin_look_again() */
@@ -98,7 +98,7 @@ struct admin_op {
     struct meta_call note;
     void (*begin)(struct admin_op *op); /* once it is noted */
     struct admin_osds *osds;            /* what the disks say, if they were asked */
-    struct stop_keys *stop_keys;        /* api/stop_keys.h */
+    struct stop_keys *stop_keys;        /* api/cluster/stop_keys.h */
     struct usage *usage;                /* of layers, if it was asked for */
     union {
         struct meta_call call;
@@ -274,7 +274,7 @@ const struct map_image *admin_image_of_subject(const struct map *m, const char *
 
 /* ---- volume.c ---- */
 
-/* api/property.c. After the check, the body's properties and the command's `set` and `clear` are
+/* api/image/property.c. After the check, the body's properties and the command's `set` and `clear` are
  * submitted for the image that the path names, or with MAP_VOLUME_PREFIX for the volume. */
 bool admin_check_properties(struct admin_op *op, struct problem *p);
 void admin_submit_properties(struct admin_op *op, const char *prefix);

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/api/room.h"
+#include "admin/api/storage/room.h"
 #include "admin/jobs/job.h"
 #include "base/text.h"
 #include "meta/convert.h"

@@ -53,7 +53,8 @@ json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image 
 
 /* Adds "closed" and "attachments" (attachment.c). */
 void admin_json_put_attachments(const struct map *m, const struct map_image *i, json_t *object);
-json_t *admin_json_lockouts(const struct map *m, const struct map_image *i); /* api/lockout.c */
+json_t *admin_json_lockouts(const struct map *m,
+                            const struct map_image *i); /* api/access/lockout.c */
 
 /* Who has an image open. `from`: its address, or the way that it came. */
 json_t *admin_json_client(const struct gw_client *c, const char *from, uint64_t now_s);

@@ -10,7 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "admin/api/damage.h"
+#include "admin/api/storage/damage.h"
 #include "meta/advice.h"
 
 /* ---- What the request is about ---- */

@@ -8,7 +8,7 @@
 
 #include <assert.h>
 
-#include "admin/api/user.h"
+#include "admin/api/access/user.h"
 #include "admin/field.h"
 #include "admin/scope.h"
 

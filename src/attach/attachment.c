@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/api/attachment.h"
+#include "admin/api/access/attachment.h"
 #include "attach/device_host.h"
 #include "attach/device_link.h"
 #include "client/access.h"

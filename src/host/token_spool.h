@@ -1,5 +1,5 @@
 /*
- * Join tokens are made offline, so their records (admin/api/token.h) wait in the file `token-spool`
+ * Join tokens are made offline, so their records (admin/api/cluster/token.h) wait in the file `token-spool`
  * (host/spool.h) until the node can store them in the cluster's state. A record is the body of POST tokens.
  */
 

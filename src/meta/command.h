@@ -381,7 +381,7 @@ void meta_result_set(struct meta_result *r, int code, const char *fmt, ...)
 void meta_refuse(struct meta_result *r, int code, enum reason reason, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Of the settings that list join tokens (admin/api/token.h). */
+/* Of the settings that list join tokens (admin/api/cluster/token.h). */
 #define META_TOKEN_RECORD_PREFIX "issued/"
 /* The setting that says that a token (net/token.h) has been used, and by which join, or is revoked. */
 void meta_token_setting(const char *token_name, char dst[META_NAME_MAX]);

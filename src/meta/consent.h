@@ -3,7 +3,7 @@
  * sentence and a *code*. The code is a hash of the facts in that sentence. A request that carries a
  * code is applied only if it would still destroy just that. Pure.
  *
- * Commands are described in apply/apply_consent.c, and a bucket's rules in admin/api/bucket_rules.c.
+ * Commands are described in apply/apply_consent.c, and a bucket's rules in admin/api/s3/bucket_rules.c.
  */
 
 #ifndef META_CONSENT_H

@@ -37,13 +37,13 @@ const struct meta_record_kind meta_record_kinds[] = {
     /* "allow/IMAGE/WHO": an access rule below META_LEVEL_GRANTS (map/map_rule.h). */
     {RULE_SETTING_PREFIX, .subject = SUBJECT_IMAGE, .max = META_RULES_MAX, .hosts = HOSTS_OF_IMAGE,
      .is_backed_up = true, .ends = ENDS_WITH_IMAGE},
-    /* A join token that was issued (admin/api/token.h). The route `tokens` lists it. */
+    /* A join token that was issued (admin/api/cluster/token.h). The route `tokens` lists it. */
     {META_TOKEN_RECORD_PREFIX, .max = META_TOKENS_MAX, .ends = ENDS_BY_EXPIRY},
     /* A join token that is revoked, or the join that has used it. A join ignores the quota.
      * With the join's ID, the used token would obtain the cluster's secrets again. */
     {TOKEN_SETTING_PREFIX, .max = META_TOKENS_MAX, .secrecy = SECRECY_SECRET,
      .ends = ENDS_BY_EXPIRY},
-    /* The progress of a CA rotation (admin/api/authority.h). */
+    /* The progress of a CA rotation (admin/api/cluster/authority.h). */
     {AUTHORITY_SETTING, .max = META_SETTINGS_MAX, .ends = ENDS_NEVER},
     /* Only host keys admit a node. Client hosts always require them, so they need not see this. */
     {META_ENFORCED_SETTING, .max = META_SETTINGS_MAX, .ends = ENDS_NEVER},

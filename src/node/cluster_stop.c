@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/api/shutdown.h"
+#include "admin/api/cluster/shutdown.h"
 #include "admin/health/probes.h"
 #include "base/log.h"
 #include "base/pool.h"

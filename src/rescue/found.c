@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/api/authority.h"
+#include "admin/api/cluster/authority.h"
 #include "host/history.h"
 #include "host/setup.h"
 #include "osd/keep.h"

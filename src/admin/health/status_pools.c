@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/api/drain.h"
+#include "admin/api/storage/drain.h"
 #include "admin/health/status.h"
 #include "base/plural.h"
 #include "base/pool.h"

@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "admin/api/authority.h"
+#include "admin/api/cluster/authority.h"
 #include "admin/health/status.h"
 
 enum { PATIENCE_MS = 60000 };

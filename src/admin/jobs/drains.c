@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/api/drain.h"
+#include "admin/api/storage/drain.h"
 #include "base/pool.h"
 #include "base/plural.h"
 

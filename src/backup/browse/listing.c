@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 #include "admin/body.h"
 #include "admin/json.h"
 #include "backup/browse/escape.h"

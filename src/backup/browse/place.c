@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 #include "admin/body.h"
 #include "backup/browse/escape.h"
 #include "base/text.h"

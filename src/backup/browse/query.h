@@ -1,6 +1,6 @@
 /*
  * Answers the admin API's queries about the contents of restore points. A node never contacts a
- * backup target itself, so it runs `skerry backup read` for each (admin/api/backup_contents.c).
+ * backup target itself, so it runs `skerry backup read` for each (admin/api/backup/backup_contents.c).
  */
 
 #ifndef BACKUP_BROWSE_QUERY_H

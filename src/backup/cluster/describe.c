@@ -8,7 +8,7 @@
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 
-#include "admin/api/user.h"
+#include "admin/api/access/user.h"
 #include "admin/json.h"
 #include "backup/cluster/master_keys.h"
 #include "backup/cluster/origins.h"

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/api/backup.h"
-#include "admin/api/user.h"
+#include "admin/api/backup/backup.h"
+#include "admin/api/access/user.h"
 #include "admin/json.h"
 #include "backup/cluster/s3_users.h"
 #include "base/pool.h"

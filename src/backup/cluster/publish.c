@@ -12,8 +12,8 @@
 #include <gnutls/gnutls.h>
 #include <stdio.h>
 
-#include "admin/api/backup.h"
-#include "admin/api/user.h"
+#include "admin/api/backup/backup.h"
+#include "admin/api/access/user.h"
 #include "backup/cluster/master_keys.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 #include "backup/browse/listing.h"
 #include "backup/cluster/remarks.h"
 #include "backup/cluster/rights.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/api/backup.h"
-#include "admin/api/user.h"
+#include "admin/api/backup/backup.h"
+#include "admin/api/access/user.h"
 #include "backup/cluster/grants.h"
 #include "backup/cluster/origins.h"
 #include "backup/cluster/remarks.h"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 #include "admin/json.h"
 #include "backup/cluster/work.h"
 #include "base/pool.h"

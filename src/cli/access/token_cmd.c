@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/api/host.h"
+#include "admin/api/access/host.h"
 #include "base/key_text.h"
 #include "base/text.h"
 #include "host/credentials.h"

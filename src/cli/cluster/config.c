@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/api/settings.h"
+#include "admin/api/cluster/settings.h"
 #include "admin/listen.h"
 #include "base/check.h"
 #include "cli/cli.h"

@@ -8,7 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "admin/api/shutdown.h"
+#include "admin/api/cluster/shutdown.h"
 #include "base/plural.h"
 #include "base/text.h"
 #include "cli/request.h"

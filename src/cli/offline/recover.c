@@ -14,7 +14,7 @@
 #include "host/history.h"
 #include "host/nodedir.h"
 #include "raft/core.h"
-#include "admin/api/host.h"
+#include "admin/api/access/host.h"
 #include "cli/access/host.h"
 
 static int stand_alone(const char *dir, const struct identity *id, bool is_look,

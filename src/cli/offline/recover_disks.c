@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/api/host.h"
+#include "admin/api/access/host.h"
 #include "base/plural.h"
 #include "cli/access/host.h"
 #include "cli/access/recovery_key.h"

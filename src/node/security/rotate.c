@@ -26,7 +26,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/api/authority.h"
+#include "admin/api/cluster/authority.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "gw/certificate.h"

@@ -2,7 +2,7 @@
 
 #include <semaphore.h>
 
-#include "admin/api/token.h"
+#include "admin/api/cluster/token.h"
 #include "base/log.h"
 #include "host/token_spool.h"
 #include "meta/level.h"

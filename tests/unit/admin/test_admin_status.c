@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "admin/api/drain.h"
+#include "admin/api/storage/drain.h"
 #include "meta/problem.h"
 #include "admin/health/status.h"
 #include "meta/level.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/api/drain.h"
+#include "admin/api/storage/drain.h"
 #include "admin/health/status.h"
 
 enum { NODES_MAX = 8 };

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "admin/api/authority.h"
+#include "admin/api/cluster/authority.h"
 #include "base/pool.h"
 #include "meta/map/map_absent.h"
 #include "osd/keep.h"

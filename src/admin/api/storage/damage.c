@@ -1,4 +1,4 @@
-#include "admin/api/damage.h"
+#include "admin/api/storage/damage.h"
 
 #include <stdio.h>
 #include <stdlib.h>

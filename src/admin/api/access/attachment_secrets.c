@@ -1,4 +1,4 @@
-#include "admin/api/attachment_secrets.h"
+#include "admin/api/access/attachment_secrets.h"
 
 #include <string.h>
 

@@ -10,12 +10,12 @@
  * host out need it.
  */
 
-#include "admin/api/attachment.h"
+#include "admin/api/access/attachment.h"
 
 #include <errno.h>
 #include <string.h>
 
-#include "admin/api/attachment_secrets.h"
+#include "admin/api/access/attachment_secrets.h"
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "meta/level.h"

@@ -1,4 +1,4 @@
-#include "admin/api/authority.h"
+#include "admin/api/cluster/authority.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * order its keys, names and rules differently, or spell out a default.
  */
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 
 #include "admin/body.h"
 #include "meta/retention.h"

@@ -10,16 +10,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/api/dependents.h"
-#include "admin/api/drain.h"
-#include "admin/api/stop_keys.h"
+#include "admin/api/cluster/dependents.h"
+#include "admin/api/storage/drain.h"
+#include "admin/api/cluster/stop_keys.h"
 #include "admin/health/probes.h"
 #include "admin/json.h"
 #include "base/check.h"
 #include "base/plural.h"
 #include "base/pool.h"
-#include "admin/api/damage.h"
-#include "admin/api/host.h"
+#include "admin/api/storage/damage.h"
+#include "admin/api/access/host.h"
 #include "meta/level.h"
 
 /* ---- Names ---- */

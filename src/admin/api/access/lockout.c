@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "admin/api/attachment.h"
+#include "admin/api/access/attachment.h"
 #include "admin/json.h"
 #include "meta/level.h"
 #include "meta/map/map_writer.h"

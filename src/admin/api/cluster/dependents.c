@@ -3,7 +3,7 @@
  * node, an image or a protocol, were removed, stopped or turned off.
  */
 
-#include "admin/api/dependents.h"
+#include "admin/api/cluster/dependents.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "admin/api/fields.h"
-#include "admin/api/room.h"
+#include "admin/api/storage/room.h"
 #include "admin/in_use.h"
 #include "admin/json.h"
 #include "base/plural.h"

@@ -2,7 +2,7 @@
 
 #include "admin/internal.h"
 
-#include "admin/api/room.h"
+#include "admin/api/storage/room.h"
 #include "admin/json.h"
 #include "base/pool.h"
 #include "meta/level.h"

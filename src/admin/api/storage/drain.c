@@ -1,4 +1,4 @@
-#include "admin/api/drain.h"
+#include "admin/api/storage/drain.h"
 
 #include <stdio.h>
 #include <stdlib.h>

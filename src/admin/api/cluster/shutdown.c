@@ -1,9 +1,9 @@
-#include "admin/api/shutdown.h"
+#include "admin/api/cluster/shutdown.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/api/stop_keys.h"
+#include "admin/api/cluster/stop_keys.h"
 #include "admin/internal.h"
 #include "meta/level.h"
 #include "meta/map/map_coverage.h"

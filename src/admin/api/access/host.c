@@ -1,4 +1,4 @@
-#include "admin/api/host.h"
+#include "admin/api/access/host.h"
 
 #include <stdio.h>
 

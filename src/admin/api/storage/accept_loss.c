@@ -8,7 +8,7 @@
  *   3. a part of the index that is lost on every member of a placement group (meta/index_loss.h).
  */
 
-#include "admin/api/damage.h"
+#include "admin/api/storage/damage.h"
 #include "admin/internal.h"
 #include "base/check.h"
 #include "base/plural.h"

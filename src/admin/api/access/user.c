@@ -1,4 +1,4 @@
-#include "admin/api/user.h"
+#include "admin/api/access/user.h"
 
 #include <gnutls/crypto.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * shows, so only admins may ask.
  */
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 
 #include <errno.h>
 #include <signal.h>

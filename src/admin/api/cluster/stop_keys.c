@@ -1,4 +1,4 @@
-#include "admin/api/stop_keys.h"
+#include "admin/api/cluster/stop_keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "admin/api/bucket_rules.h"
+#include "admin/api/s3/bucket_rules.h"
 
 #include <stdlib.h>
 #include <string.h>

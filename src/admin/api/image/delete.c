@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/api/dependents.h"
+#include "admin/api/cluster/dependents.h"
 #include "admin/in_use.h"
 #include "admin/json.h"
 #include "meta/level.h"

@@ -3,7 +3,7 @@
  * or a restore. The request's body is stored as the job's specification.
  */
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * uses.
  */
 
-#include "admin/api/settings.h"
+#include "admin/api/cluster/settings.h"
 
 #include <stdio.h>
 #include <string.h>

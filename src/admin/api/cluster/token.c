@@ -4,12 +4,12 @@
  * used or revoked.
  */
 
-#include "admin/api/token.h"
+#include "admin/api/cluster/token.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/api/host.h"
+#include "admin/api/access/host.h"
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"

@@ -3,7 +3,7 @@
  * their restore points. These routes never contact a target: only worker processes do.
  */
 
-#include "admin/api/backup.h"
+#include "admin/api/backup/backup.h"
 
 #include <gnutls/gnutls.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/api/bucket_rules.h"
+#include "admin/api/s3/bucket_rules.h"
 #include "admin/json.h"
 #include "base/text.h"
 #include "gw/s3/protocol/grants.h"

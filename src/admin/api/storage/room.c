@@ -2,7 +2,7 @@
  * Formats the capacity and free space of pools, and of the disks of all nodes, for the admin API.
  */
 
-#include "admin/api/room.h"
+#include "admin/api/storage/room.h"
 
 #include <stdio.h>
 #include <stdlib.h>
