@@ -17,7 +17,7 @@ install_proxmox() { # ROOT
 install_opennebula() { # ROOT
     local home=$1/usr/share/skerry-opennebula remotes=$1/var/lib/one/remotes action
     install -D -m 644 -t "$home/lib" "$deploy"/opennebula/lib/*.rb
-    install -m 644 -t "$home" "$deploy"/opennebula/{oned.conf,sudoers-0.4}
+    install -m 644 -t "$home" "$deploy/opennebula/oned.conf"
     install -t "$home" "$deploy/opennebula/driver"
     install -D -t "$1/usr/lib/skerry-opennebula" "$deploy/opennebula/device"
     install -D -m 440 "$deploy/opennebula/sudoers" "$1/etc/sudoers.d/skerry-opennebula"
@@ -37,7 +37,6 @@ install_openstack() { # ROOT
 build() { # PLATFORM PACKAGE
     local root=$work/$1
     install -D -m 644 -t "$root/DEBIAN" "$deploy/$1"/DEBIAN/*
-    find "$root/DEBIAN" -name 'post*' -exec chmod 755 {} +
     sed -i "s/@VERSION@/$version/g" "$root/DEBIAN/control"
     install -D -m 644 "$deploy/../LICENSE" "$root/usr/share/doc/$2/copyright"
     install -m 644 "$deploy/../docs/how-to/use-$1.md" "$root/usr/share/doc/$2/README.md"

@@ -20,7 +20,7 @@ lint() {
 
 status=0
 headers=$(files h | paste -sd '|')
-lint sh shellcheck .ci/run deploy/opennebula/{device,DEBIAN/post*} tests/drivers/bin/{count-step,skerry,sudo,sync}
+lint sh shellcheck .ci/run deploy/opennebula/device tests/drivers/bin/{count-step,skerry,sudo,sync}
 lint pm perlcritic --quiet tests/drivers/bin/ssh tests/drivers/proxmox/plugin.t tests/process/upgrade/released/proxmox.t
 lint rb rubocop --cache false --format emacs deploy/opennebula/driver
 lint py flake8

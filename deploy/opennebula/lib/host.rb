@@ -10,8 +10,7 @@ module Skerry
 
     EXIT_SSH_FAILED = 255
     FREEZE_COMMANDS = { 'AGENT' => %w[domfsfreeze domfsthaw], 'SUSPEND' => %w[suspend resume] }.freeze
-    # A host with an earlier package has no wrapper, and its sudo rule allows skerry itself.
-    AS_ROOT = 'c=/usr/lib/skerry-opennebula/device; [ -x $c ] || c=skerry; exec sudo -n $c "$@"'
+    AS_ROOT = %w[sudo -n /usr/lib/skerry-opennebula/device].freeze
 
     # Splits OpenNebula's HOST:PATH.
     def self.locate(location)
@@ -48,7 +47,7 @@ module Skerry
 
     # OpenNebula calls no driver when it resumes a VM after its host has rebooted, so mappings persist.
     def attach(image, *options) = map(image, '--persist', '--wait-for-space', *options)
-    def detach(image) = shell(AS_ROOT, 'unmap', image, '--detach')
+    def detach(image) = run(*AS_ROOT, 'unmap', image, '--detach')
 
     def with_snapshot(snapshot)
       map(snapshot)
@@ -74,7 +73,7 @@ module Skerry
 
     private
 
-    def map(image, *options) = shell(AS_ROOT, 'map', image, '--attach', '--no-probe', *options)
+    def map(image, *options) = run(*AS_ROOT, 'map', image, '--attach', '--no-probe', *options)
 
     # A freeze that failed may have taken effect, or found the guest frozen by an interrupted action.
     def resume(thaw, domain, may_fail)

@@ -19,7 +19,6 @@ Json = dict[str, Any]
 CONNECT_SECONDS = 3
 REPLY_SECONDS = 25  # a node gives a fence 20 s
 PAGE_ROWS = 1000
-GUESSED_ATTEMPTS = 8  # a second apart; the cluster gives a snapshot 5 s
 
 
 class ApiError(exception.VolumeBackendAPIException):
@@ -36,10 +35,6 @@ class Unavailable(ApiError):
 
 class Busy(ApiError):
     """Refused until a snapshot or a shrink of the image has ended."""
-
-
-class MaybeBusy(Busy):
-    """Nodes of 0.3 give no reason, and use the same codes for some permanent refusals."""
 
 
 def path_of(*parts: str) -> str:
@@ -61,13 +56,11 @@ class Api:
             headers["Idempotency-Key"] = str(uuid.uuid4())
         deadline = time.monotonic() + self._timeout
         first = index = self._preferred
-        guesses = 0
         while True:
             try:
                 return self._send(method, f"{self._endpoints[index]}/api/v1/{path}", json=body, params=query, headers=headers)
-            except Busy as error:
-                guesses += isinstance(error, MaybeBusy)
-                if time.monotonic() >= deadline or guesses == GUESSED_ATTEMPTS:
+            except Busy:
+                if time.monotonic() >= deadline:
                     raise
                 headers["Idempotency-Key"] = str(uuid.uuid4())  # the old one would replay the refusal
                 first = index  # pause, then ask this node again
@@ -103,9 +96,6 @@ class Api:
             raise Unavailable(data=text)
         if problem.get("reason") in ("busy", "snapshot_in_progress", "shrink_in_progress"):
             raise Busy(data=text)
-        busy_in_0_3 = (428, "in_use") if url.endswith("/clone") else (500, "snapshot_failed")
-        if "reason" not in problem and (response.status_code, code) == busy_in_0_3:
-            raise MaybeBusy(data=text)
         # Not every 404: a wrong URL must not pass for a successful delete or detach.
         if code in ("image_not_found", "snapshot_not_found"):
             raise NotFound(data=text)

@@ -171,7 +171,7 @@ class SkerryDriver(driver.VolumeDriver):
     def create_volume_from_snapshot(self, volume: Volume, snapshot: Snapshot) -> None:
         self._clone(self._snapshot_path(snapshot, "clone"), volume, snapshot.volume)
 
-    @coordination.synchronized("skerry-{src_vref.id}")  # nodes of 0.3 refuse a second snapshot or clone
+    @coordination.synchronized("skerry-{src_vref.id}")  # an image takes one snapshot at a time
     def create_cloned_volume(self, volume: Volume, src_vref: Volume) -> None:
         self._clone(self._image_path(src_vref, "clone"), volume, src_vref)
 

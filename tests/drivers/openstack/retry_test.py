@@ -50,11 +50,6 @@ class Retries(unittest.TestCase):
         self.assertEqual(attempts("snapshots", 500, code="snapshot_failed", reason="limit_reached"), (1, 1, False))
         self.assertEqual(attempts("images/a/delete", 428, code="in_use", action="try again in a moment"), (1, 1, False))
 
-    def test_a_node_of_0_3_gets_a_few_attempts(self):
-        few = api["GUESSED_ATTEMPTS"]
-        self.assertEqual(attempts("snapshots", 500, code="snapshot_failed"), (few, few, False))
-        self.assertEqual(attempts("images/a/clone", 428, code="in_use"), (few, few, False))
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -63,10 +63,6 @@ spec:
             - --leader-election-namespace={{ $.Release.Namespace }}
             {{- if eq $name "resizer" }}
             - --handle-volume-inuse-error=false
-            {{- else if eq $name "attacher" }}
-            # Below feature level 4, it patches up to 4,096 VolumeAttachments a minute.
-            - --kube-api-qps=100
-            - --kube-api-burst=200
             {{- else if eq $name "snapshotter" }}
             - --feature-gates=CSIVolumeGroupSnapshot=false
             {{- else if eq $name "provisioner" }}
