@@ -2,7 +2,7 @@
 # What programs and people depend on is still there: commands, options, exit codes, JSON, routes, metrics, files, protocols,
 # libskerry's ABI, the drivers' options, the chart's values and the custom resources.
 #
-#   tests/process/upgrade/interface.sh BUILD_DIR                  compares with each tests/fixtures/interface-COMMIT.txt
+#   tests/process/upgrade/interface.sh BUILD_DIR                  compares with the last release's tests/fixtures/interface-COMMIT.txt
 #   tests/process/upgrade/interface.sh BUILD_DIR --mixed          the same, with the last release's commands on our nodes, and the reverse
 #   tests/process/upgrade/interface.sh BUILD_DIR --write FILE     writes such a file, from a release's build and its source tree
 #
@@ -34,13 +34,7 @@ record() {
 
 # check COMMANDS [NODES [DISK_TOOLS]]; $excuses: files of lines that need not hold
 excuses=(tests/fixtures/interface.excused)
-compare() {
-    local commit
-    for commit in "${releases[@]}"; do
-        [ "${release_levels[$commit]}" -le "$level" ] || continue
-        python3 -m interface compare "tests/fixtures/interface-$commit.txt" "$dir/recording" "${excuses[@]}" || return
-    done
-}
+compare() { python3 -m interface compare "tests/fixtures/interface-$last_release.txt" "$dir/recording" "${excuses[@]}"; }
 check() {
     record "$dir/recording" "$@"
     compare && return

@@ -133,7 +133,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         for part in "deploy", "src/kube/csi", "src/lib", "tests/drivers/proxmox":
             shutil.copytree(TOP / part, pathlib.Path(folder, part))
-        api = declared.read_api(TOP, pathlib.Path(sys.argv[1], "skerry").resolve())
+        api = declared.read_api(pathlib.Path(sys.argv[1], "skerry").resolve())
         pathlib.Path(folder, "openapi.json").write_text(json.dumps(api))
         if wrong := "".join(wrong_verdicts(pathlib.Path(folder))):
             sys.exit(wrong)

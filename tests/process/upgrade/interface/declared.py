@@ -34,17 +34,15 @@ def operation_facts(operation: Json, api: Json) -> Iterator[str]:
     for name, part in inputs.items():
         for fact in fields(ACCEPTS, name, part["schema"], api):
             yield fact
-            if name == "body":  # release 0.3 enforced these ranges without describing them
+            if name == "body":  # the recording of 0.5 has each of these facts without its range too
                 yield re.sub(r'"(minimum|maximum)": \d+, ', "", fact)
     for status, response in operation["responses"].items():
         for media in response.get("content", {}).values():
             yield from fields(RETURNS, status, media["schema"], api)
 
 
-def read_api(tree: pathlib.Path, program: pathlib.Path) -> Json:
-    """Release 0.3 kept the whole description in a file."""
-    api: Json = json.loads((tree / "src/admin/api/openapi.json").read_text())
-    return api if api["paths"] else dict(json.loads(library.output(program, "help", "--openapi")))
+def read_api(program: pathlib.Path) -> Json:
+    return dict(json.loads(library.output(program, "help", "--openapi")))
 
 
 def record_api(facts: Facts, api: Json) -> None:
@@ -123,7 +121,7 @@ def record_cinder(facts: Facts, tree: pathlib.Path) -> None:
 
 def record(tree: pathlib.Path, shared_library: pathlib.Path) -> Facts:
     facts = Facts()
-    record_api(facts, read_api(tree, shared_library.with_name("skerry")))
+    record_api(facts, read_api(shared_library.with_name("skerry")))
     for part in record_chart, record_resources, record_csi, record_proxmox, record_opennebula, record_cinder, library.record_header:
         part(facts, tree)
     library.record_symbols(facts, shared_library)
