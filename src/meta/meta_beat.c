@@ -41,8 +41,7 @@ static size_t beat_put(struct meta *m, uint64_t now)
     uint32_t nodes[REACH_MAX];
     struct pack p;
 
-    bool is_long = (m->beat_version >= META_LEVEL_PENS && m->config.level >= META_LEVEL_PENS) ||
-                   MUTANT(beat_says_too_much);
+    bool is_long = m->beat_version >= META_LEVEL_PENS && m->config.level >= META_LEVEL_PENS;
 
     pack_init(&p, m->beat_body, META_BEAT_MAX);
     pack_array(&p, is_long ? 8 : 5);

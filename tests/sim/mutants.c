@@ -30,8 +30,8 @@ static const struct mutant_case cases[] = {
     CASE("own_store_not_awaited", "R2", "an answer does not wait for the primary's own store",
          .seed = 1),
     CASE("order_unchecked", "R2", "a sub-write is applied on top of whatever there is",
-         .set = {"subwrite_ms=100", "slow_nets=60", "scrub_s=2", "pgs=8", "upgrade=0", "disks=1",
-                 "only=1", "partitions=20", "depositions=20", "gap_ms=600"},
+         .set = {"subwrite_ms=100", "slow_nets=60", "scrub_s=2", "pgs=8", "disks=1", "only=1",
+                 "partitions=20", "depositions=20", "gap_ms=600"},
          .seed = 11),
     CASE("no_durable_retry", "R2", "a sub-write that comes again is acked before it is durable",
          .seed = 2),
@@ -91,7 +91,7 @@ static const struct mutant_case cases[] = {
     CASE("busy_member_is_skipped", "R2", "a write is acknowledged without a member that is busy",
          .set = {"busy=1", "slow_disks=40"}, .seed = 1),
     CASE("queued_session_ignores_writes", "R8", "a queued session does not note what is written",
-         .set = {"busy=1", "crashes=30", "pgs=16", "upgrade=0", "format=2"}, .seed = 1),
+         .set = {"busy=1", "crashes=30", "pgs=16"}, .seed = 1),
     CASE("cuts_not_counted", "R7", "who reaches the most does not lead",
          .set = {"core=1", "rest=7"}, TEST(test_meta_duties, who_reaches_more_nodes_leads)),
     CASE("no_one_site", "R18", "each PG stays on the site of its primary when the link fails",
@@ -297,8 +297,8 @@ static const struct mutant_case cases[] = {
     CASE("no_lease_for_pens", "R15", "that the pen stays is promised without a lease",
          TEST(test_osd_near, nothing_is_promised_without_leases)),
     CASE("no_end_of_promise", "C17", "the near copy is read when the promise is over",
-         .set = {"near=1", "only=1", "five=0", "join_s=0", "upgrade=0", "coded=0", "disks=1",
-                 "burst_den=1000", "partitions=30", "gap_ms=300"},
+         .set = {"near=1", "only=1", "five=0", "join_s=0", "coded=0", "disks=1", "burst_den=1000",
+                 "partitions=30", "gap_ms=300"},
          .seed = 5),
     CASE("no_near_beside_writes", "C17", "the near copy is read while we write to the object",
          TEST(test_client_near, what_we_are_writing_is_read_from_the_primary)),
@@ -319,8 +319,8 @@ static const struct mutant_case cases[] = {
          "a copy is called complete in another life than it was checked in",
          TEST(test_osd_near, a_copy_is_complete_in_the_life_in_which_it_was_checked)),
     CASE("no_map_of_near_reader", "C17", "a near copy answers by an older map than it is asked by",
-         .set = {"near=1", "only=1", "five=0", "join_s=0", "upgrade=0", "coded=0", "disks=1",
-                 "burst_den=1000", "storage_cuts=30", "gap_ms=300", "subwrite_ms=100"},
+         .set = {"near=1", "only=1", "five=0", "join_s=0", "coded=0", "disks=1", "burst_den=1000",
+                 "storage_cuts=30", "gap_ms=300", "subwrite_ms=100"},
          .seed = 2),
     CASE("no_map_of_near_writer", "C17",
          "a near copy answers although it was changed by a newer map",
@@ -336,7 +336,7 @@ static const struct mutant_case cases[] = {
     CASE("no_digest_of_layers", "C27", "a digest leaves out the layers below",
          TEST(test_osd_near, a_digest_covers_the_layers_below)),
     CASE("shrink_fences_late", "R11", "deleting the tail of an image cuts off its new writer",
-         .set = {"files=1", "upgrade=0"}, .seed = 1),
+         .set = {"files=1"}, .seed = 1),
     CASE("no_tail_check", "R11", "late zeros of a shrink hit an image that has grown again",
          TEST(test_osd_fence, late_zeros_of_a_shrink_wipe_nothing)),
     CASE("no_map_of_growth", "R11", "a write is accepted where zeros of a shrink still are",
@@ -656,7 +656,7 @@ static const struct mutant_case cases[] = {
     CASE("no_frozen_view", "V16", "a check reads pages of different moments",
          TEST(test_volume_owner, a_check_sees_one_moment_and_stops_nobody)),
     CASE("no_spilled_bytes", "F20", "an inline file loses its row without being written",
-         .set = {"files=1", "upgrade=0"}, .seed = 1),
+         .set = {"files=1"}, .seed = 1),
     CASE("no_hold_during_spill", "F20", "a spill lands after its file was changed or freed",
          TEST(test_volume_owner, a_file_is_neither_truncated_nor_freed_during_its_spill)),
     CASE("failed_piece_counts", "Q2", "garbage in a dead PG is forgotten",
@@ -722,8 +722,6 @@ static const struct mutant_case cases[] = {
          .set = {"upgrade=1"}, .seed = 5),
     CASE("level_not_asked", "levels", "a leader proposes what the feature level does not allow",
          .set = {"upgrade=1", "movers=1"}, .seed = 1),
-    CASE("beat_says_too_much", "levels", "a heartbeat has fields that its reader does not know",
-         .set = {"upgrade=1"}, .seed = 1),
     CASE("columns_too_soon", "levels", "a table has the columns of a later feature level",
          .set = {"upgrade=1", "snapshot_entries=100000"}, .seed = 1),
     CASE("log_not_flushed", "Raft", "Raft's log is not flushed",
@@ -1052,8 +1050,8 @@ static void options_for(struct run_options *options, const struct run_options *o
     options->knobs.own[KNOB_CODED] = 0; /* unless the rule is one of shards */
     if (o->knobs.own[KNOB_LOOPS] == KNOB_UNSET)
         options->knobs.own[KNOB_LOOPS] = 1;
-    if (o->knobs.own[KNOB_FORMAT] == KNOB_UNSET) /* their seeds were chosen for its timing */
-        options->knobs.own[KNOB_FORMAT] = PAGING_OLD;
+    if (o->knobs.own[KNOB_UPGRADE] == KNOB_UNSET)
+        options->knobs.own[KNOB_UPGRADE] = 0;
     for (uint32_t i = 0; i < MUTANT_SETS_MAX; i++)
         check(cases[mutant].set[i] == NULL || knobs_set(&options->knobs, cases[mutant].set[i]));
 }

@@ -248,7 +248,7 @@ static struct cluster_options run_cluster_options(struct run *r)
         .nodes = r->nodes_count,
         .has_sites = r->layouts.kind != LAYOUT_FLAT,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
-        .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,
+        .level = r->upgrade.is_on ? UPGRADE_OLD_LEVEL : 0,
         .voter_dead_ms = r->weights[FAULT_WIPE] != 0 ? VOTER_DEAD_MS : 0,
     };
 
@@ -263,7 +263,7 @@ static bool run_limit_recovery(struct run *r)
         .kind = META_SETTING_SET, .name = "config.recovery.groups_max", .value = "1"};
     struct meta_result result;
 
-    return !r->has_busy_disks || r->upgrade.is_on || cluster_command(&r->cluster, 0, &set, &result);
+    return !r->has_busy_disks || cluster_command(&r->cluster, 0, &set, &result);
 }
 
 static bool run_setup(struct run *r)
@@ -370,6 +370,7 @@ static void run_under_faults(struct run *r)
         fabric_step(r);
     }
     fabric_end(r);
+    r->upgrade.has_regretted = true; /* the endings expect no crash but their own */
     r->result->weak = !run_counts(r) || sim_now(r->sim) - begin < RUN_S_MIN * NS_PER_S;
     r->result->simulated_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
 }
@@ -465,7 +466,7 @@ static void run_settle_disks(struct run *r)
     while (!run_failed(r) && !paging_settle(r) && sim_now(r->sim) < limit)
         run_for(r, STEP_MS * NS_PER_MS);
     if (!run_failed(r) && !paging_settle(r))
-        run_fail(r, "a disk was still migrating or growing %d s after healing", HEAL_LIMIT_S);
+        run_fail(r, "a disk was still growing %d s after healing", HEAL_LIMIT_S);
     if (r->paging.grows)
         run_wait_whole(r, "a disk has grown");
 }
@@ -651,7 +652,6 @@ static void run_rot_apart(struct run *r)
 {
     faults_heal(r);
     run_wait_whole(r, "healing");
-    r->upgrade.has_regretted = true; /* no node goes back to the old program any more */
     if (!upgrade_is_over(r))
         run_upgrade(r);
     for (uint32_t i = 0; i < 3 && !run_failed(r); i++) {

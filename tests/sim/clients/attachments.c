@@ -7,7 +7,6 @@
 #include "base/mark.h"
 #include "base/pool.h"
 #include "client/internal.h"
-#include "meta/level.h"
 #include "tests/sim/checks/checks.h"
 
 #define IMAGE "attached"
@@ -267,7 +266,7 @@ void attachments_step(struct attachments *s)
         const struct map *map = n->running && !n->stopped ? client_map(n->client) : NULL;
         if (map == NULL && a->handle != NULL)
             continue; /* attachments_lost() is about to be called */
-        if (map == NULL || map->level < META_LEVEL_ATTACH || s->is_stopping)
+        if (map == NULL || s->is_stopping)
             disconnect(a);
         else
             actor_start(a);

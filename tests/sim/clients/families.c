@@ -8,7 +8,6 @@
 #include "base/mark.h"
 #include "base/pool.h"
 #include "client/internal.h"
-#include "meta/level.h"
 #include "tests/sim/checks/checks.h"
 
 enum { MEMBERS_MAX = 5, BLOCKS = 4, BLOCK = 4096, SIZE = BLOCKS * BLOCK, CALL_LIMIT_S = 4 };
@@ -276,7 +275,7 @@ void families_step(struct families *f)
     f->node = (uint32_t)prng_below(&f->prng, CLUSTER_FOUNDERS);
     struct cluster_node *n = node_of(f);
     const struct map *m = n->running && !n->stopped ? client_map(n->client) : NULL;
-    if (m == NULL || m->level < META_LEVEL_PROVISION)
+    if (m == NULL)
         return;
     f->is_busy = true;
     f->look = (struct client_look){.done = on_looked};

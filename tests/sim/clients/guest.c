@@ -337,7 +337,7 @@ static bool guest_make_image(struct guest *g, struct cluster_node *n)
 
     if (image != NULL && map_note(map, image->id) != NULL)
         return true;
-    if (g->is_calling || map == NULL || map->level < META_LEVEL_NOTES)
+    if (g->is_calling || map == NULL)
         return false;
     g->is_calling = true;
     g->call = (struct meta_call){.loop = n->control_loop,

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "tests/sim/checks/checks.h"
 
 enum {
@@ -61,15 +60,12 @@ static void image_on_call(struct meta_call *c)
 
 static void image_ask(struct image *m, struct cluster_node *n, enum meta_kind kind)
 {
-    const struct map *map = client_map(n->client);
-    bool is_named = kind == META_IMAGE_DELETE && map != NULL && map->level >= META_LEVEL_LAYERS;
-
     m->calling = true;
     m->call = (struct meta_call){
         .loop = n->control_loop,
         .command = {.kind = kind,
                     .name = m->name,
-                    .image = is_named ? client_handle_id(m->handle) : 0,
+                    .image = kind == META_IMAGE_DELETE ? client_handle_id(m->handle) : 0,
                     .size = IMAGE_BYTES,
                     .pool = m->images->run->pool},
         .deadline_ns = loop_now(n->control_loop) + CALL_LIMIT_S * NS_PER_S,

@@ -7,7 +7,6 @@
 #include "base/mark.h"
 #include "base/pool.h"
 #include "client/net.h"
-#include "meta/level.h"
 #include "meta/map/map_writer.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/clients/nbd.h"
@@ -54,7 +53,6 @@ struct mover_block {
     bool asked;       /* for it, by this connection */
     uint64_t value;   /* to be written; 0: zeros */
     uint64_t holds;   /* by the last answered write */
-    bool is_unsure; /* that write had no pen: an earlier one that came late may have followed it */
     uint64_t call_ns, asked_ns, next_ns;
     bool looked; /* behind movers_stop() */
 };
@@ -62,9 +60,8 @@ struct mover_block {
 struct mover {
     struct movers *movers;
     char name[16];
-    uint32_t node, host;   /* where it is connected to, and from */
-    struct nbd_link *link; /* NULL: it is about to connect */
-    bool has_pen;          /* what it writes by this one ends what earlier ones still send (R15) */
+    uint32_t node, host;     /* where it is connected to, and from */
+    struct nbd_link *link;   /* NULL: it is about to connect */
     struct nbd_link *silent; /* one that was left, and its gateway was not told; or NULL */
     uint64_t next_ns;        /* not before then */
     struct mover_block blocks[BLOCKS];
@@ -216,7 +213,7 @@ static void block_check(struct mover *m, uint32_t i, const uint8_t *data)
 
     for (uint32_t at = 0; at < places[i].len; at += 8) {
         uint64_t found = get_u64(data + at);
-        if (found == b->holds || b->is_unsure)
+        if (found == b->holds)
             continue;
         run_fail(m->movers->run, "%s: block %u was %llu by the last answer, and reads %llu",
                  m->name, i, (unsigned long long)b->holds, (unsigned long long)found);
@@ -254,8 +251,7 @@ static void mover_on_answer(void *arg, uint64_t cookie, uint32_t error, const ui
         block_check(m, i, data);
     } else if (!block_is_passed_by(b)) {
         b->holds = b->value;
-        b->is_unsure = !m->has_pen;
-        m->has_written |= b->kind == NBD_WRITE && m->has_pen;
+        m->has_written |= b->kind == NBD_WRITE;
         m->predecessor_is_out |= m->has_written && m->predecessor_wrote;
     }
     b->wants = false;
@@ -334,7 +330,6 @@ static void mover_connect(struct mover *m)
         .arg = m,
     };
 
-    m->has_pen = upgrade_is_over(r) && n->level != META_LEVEL_FIRST;
     sim_host_addr(n->host, SERVICES_NBD_PORT, &config.addr);
     m->link = nbd_open(&config);
 }

@@ -6,7 +6,6 @@
 
 #include "base/pool.h"
 #include "client/internal.h"
-#include "meta/level.h"
 #include "tests/sim/checks/checks.h"
 
 enum {
@@ -283,7 +282,7 @@ void residents_step(struct residents *all)
         s->wants_pen = true;
         if (s->state == READING || s->state == WRITING)
             s->state = CLOSING;
-    } else if (!all->is_busy && map->level >= META_LEVEL_LAYERS) {
+    } else if (!all->is_busy) {
         all->is_busy = true;
         all->node = s->node;
         if (what == 4)

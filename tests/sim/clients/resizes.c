@@ -7,7 +7,6 @@
 #include "base/mark.h"
 #include "base/pool.h"
 #include "client/internal.h"
-#include "meta/level.h"
 #include "tests/sim/checks/checks.h"
 
 #define IMAGE "resized"
@@ -207,7 +206,7 @@ void resizes_step(struct resizes *s)
     const struct map *map = n->running && !n->stopped ? client_map(n->client) : NULL;
     if (map == NULL && s->handle != NULL)
         return; /* resizes_lost() is about to be called */
-    if (map == NULL || map->level < META_LEVEL_TAILS || may_stop(s))
+    if (map == NULL || may_stop(s))
         disconnect(s);
     else if (s->stage == CREATE || s->stage == SHRINK || s->stage == GROW)
         command_start(s, n);

@@ -7,7 +7,6 @@
 #include "base/pool.h"
 #include "client/net.h"
 #include "client/session.h"
-#include "meta/level.h"
 #include "tests/sim/checks/checks.h"
 
 #define IMAGE "contested"
@@ -85,7 +84,7 @@ static void prepare(struct rival *v)
                     .set = META_IMAGE_ONE_HOST},
     };
 
-    if (map == NULL || map->level < META_LEVEL_SESSIONS) {
+    if (map == NULL) {
         go_on(v, v->stage, 100);
         return;
     }

@@ -332,7 +332,6 @@ void cluster_open_osd(struct cluster_osd *o)
         .subwrite_timeout_ms = options->subwrite_ms,
         .memory = options->memory,
         .checks_pins = options->checks_pins,
-        .keeps_format = options->keeps_format,
         .recovery_window = options->recovery_window,
         .slow_period_ms = 250,
         .slow_out_ms = 2000,
@@ -614,7 +613,8 @@ void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, cons
     struct store_format format = {.osd = o->id,
                                   .size = osd_bytes(c),
                                   .object_size = CLUSTER_OBJECT,
-                                  .is_paged = !c->options.old_format};
+                                  .is_paged = true,
+                                  .is_upgraded = true};
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));

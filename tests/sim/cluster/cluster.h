@@ -167,9 +167,8 @@ struct cluster_options {
     bool volumes, gateways, nfs, nvme; /* of which these */
     bool log_devices, own_log_devices;
     bool defrags_all, defrags_reads;
-    uint32_t relays;               /* network loops of each client */
-    bool confirms_all;             /* every read without a pen tries the local replica (C27) */
-    bool old_format, keeps_format; /* of new stores; and they do not migrate by themselves */
+    uint32_t relays;   /* network loops of each client */
+    bool confirms_all; /* every read without a pen tries the local replica (C27) */
     bool checks_pins;
     bool log_device_pages; /* log devices have space for some index pages */
     bool encrypts;

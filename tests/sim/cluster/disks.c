@@ -197,9 +197,8 @@ bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
         return false;
     /* Half of the damage passes the second checksum, so only the client notices it on a first read. */
     const uint32_t bit = (uint32_t)prng_below(p, 8ull * STORE_BLOCK);
-    return bit % 2 == 0 && o->object->store->super.is_paged
-               ? view_flip_past_crc(o, slot, bit, VIEW_CRC_64)
-               : view_flip_slot(o, slot, bit);
+    return bit % 2 == 0 ? view_flip_past_crc(o, slot, bit, VIEW_CRC_64)
+                        : view_flip_slot(o, slot, bit);
 }
 
 /* S, if all of it run and have it sound in this version. None is about to leave, with what it alone has. */
@@ -260,7 +259,7 @@ bool disk_damage_log(struct cluster_osd *o, struct prng *p, uint64_t most)
 {
     const struct store *s = o->object->store;
 
-    if (!s->super.is_paged || !s->super.is_upgraded || s->durable_said < s->tail)
+    if (s->durable_said < s->tail)
         return false;
     const uint64_t first = s->tail + prng_below(p, s->durable_said + 1 - s->tail);
     for (uint64_t n = first; n < first + most && n <= s->durable_said; n++) {

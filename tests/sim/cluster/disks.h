@@ -39,7 +39,7 @@ uint64_t disks_end_defrag(struct cluster *c);
 /* A bit of the block rots on every device that holds it. False: on none. */
 bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit);
 
-/* Up to `most` adjacent blocks of an upgraded store's log go bad, and a later one vouches for them. False: none did. */
+/* Up to `most` adjacent blocks of a store's log go bad, and a later one vouches for them. False: none did. */
 bool disk_damage_log(struct cluster_osd *o, struct prng *p, uint64_t most);
 
 /* A write of data is lost or goes astray, after so many that do not, if what the disk holds can be

@@ -110,8 +110,8 @@ static void volumes_end(struct cluster_node *n)
 static enum access_right (*right_by_grants)(struct nbd_backend *b, uint64_t image,
                                             const struct access_visitor *v);
 
-/* The simulated hosts stand for those in nbd.allow. A run may begin at a level that has no settings, so
- * they get the same rights as the node's root instead. Closed images still go by their address. */
+/* The simulated hosts stand for those in nbd.allow. They get the same rights as the node's root.
+ * Closed images still go by their address. */
 static enum access_right right_of_named_host(struct nbd_backend *b, uint64_t image,
                                              const struct access_visitor *v)
 {

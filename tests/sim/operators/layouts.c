@@ -1,7 +1,6 @@
 #include "tests/sim/operators/layouts.h"
 
 #include "base/mark.h"
-#include "meta/level.h"
 #include "tests/sim/operators/scene.h"
 
 enum { SETTLE_S = 4, START_LIMIT_S = 60 };
@@ -127,7 +126,7 @@ struct meta_command layouts_change(const struct map_pool *pool)
 
 static bool may_change(const struct shares *s, const struct map *map)
 {
-    return !s->is_over && map->level >= META_LEVEL_PLACEMENT && pool_in(map) != NULL;
+    return !s->is_over && pool_in(map) != NULL;
 }
 
 static bool next_teams(struct run *r, struct shares *s, const struct map *map,

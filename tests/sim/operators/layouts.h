@@ -27,7 +27,7 @@ struct layouts {
     uint64_t settled_ns;        /* by then the leader has planned for their last command */
 };
 
-/* Before coded_init(), upgrade_init() and faults_init(). */
+/* Before coded_init() and faults_init(). */
 void layouts_init(struct run *r);
 bool layouts_have_knob(uint32_t knob);
 

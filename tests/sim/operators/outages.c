@@ -328,7 +328,7 @@ void outages_run(struct run *r)
 {
     static struct scene s;
 
-    if ((r->layouts.kind == LAYOUT_FLAT && !r->layouts.leads.is_on) || !upgrade_is_over(r))
+    if (r->layouts.kind == LAYOUT_FLAT && !r->layouts.leads.is_on)
         return;
     scene_init(&s, r, 0x6f7574616765ull, 0);
     if (!heal(&s) || !await_for(&s, LEAD_LIMIT_S, are_disks_sound, "sound disks before an outage"))

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/mark.h"
-#include "meta/level.h"
 #include "tests/sim/operators/scene.h"
 #include "volume/fs/fs.h"
 #include "volume/volume.h"
@@ -41,8 +40,7 @@ static bool next_command(struct run *r, struct shares *s, const struct map *map,
         *out = every_second;
         return true;
     }
-    if (s->is_over || home == NULL || map->level < META_LEVEL_BALANCE ||
-        run_knob(r, KNOB_OWNERS, 0) != 2)
+    if (s->is_over || home == NULL || run_knob(r, KNOB_OWNERS, 0) != 2)
         return false;
     const uint32_t node = map->nodes[prng_below(&s->prng, map->nodes_count)].id;
     *out = (struct meta_command){.kind = META_VOLUME_MOVE, .volume_move = {home->id, node}};

@@ -7,7 +7,7 @@
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/faults/faults.h"
 
-enum { STEP_MS = 20, GROW_GAP_MS = 8000, GROWTHS_MAX = 2, MIGRATE_WITHIN_S = 45 };
+enum { STEP_MS = 20, GROW_GAP_MS = 8000, GROWTHS_MAX = 2 };
 enum { ROTS_MAX = 8 }; /* per disk: the charge for lost pages would fill its small index */
 
 void paging_init(struct run *r, struct cluster_options *options)
@@ -19,63 +19,47 @@ void paging_init(struct run *r, struct cluster_options *options)
 
     views_reset();
     prng_init(p, mix64(r->result->seed ^ 0x706167696e67ull));
-    const uint64_t tenth = prng_below(p, 10);
-    g->format = (enum paging_format)run_knob(r, KNOB_FORMAT,
-                                             tenth == 0  ? PAGING_OLD
-                                             : tenth < 3 ? PAGING_MIGRATES
-                                                         : PAGING_PAGED);
+    options->encrypts = run_knob(r, KNOB_ENCRYPTED, prng_chance(p, 1, 10)) != 0;
     options->memory =
         run_knob(r, KNOB_MEMORY_KIB, budgets_kib[prng_below(p, COUNT_OF(budgets_kib))]) << 10;
     options->recovery_window =
         (uint32_t)run_knob(r, KNOB_WINDOW, windows[prng_below(p, COUNT_OF(windows))]);
     options->checks_pins = prng_chance(p, 1, 2);
     options->log_device_pages = prng_chance(p, 1, 2);
-    options->old_format = g->format != PAGING_PAGED || r->upgrade.is_on;
-    options->encrypts = run_knob(r, KNOB_ENCRYPTED, 0) != 0 && !options->old_format;
-    options->keeps_format =
-        g->format == PAGING_OLD || (g->format == PAGING_MIGRATES && !r->upgrade.is_on);
     const bool is_free = run_knob(r, KNOB_ONLY, 0) == 0;
     g->grows = run_knob(r, KNOB_GROWTH, prng_chance(p, 1, 5) && is_free) != 0;
     g->rot_gap_ms = run_knob(r, KNOB_PAGE_ROT_MS,
                              prng_chance(p, 1, 3) && is_free && coded_spares_data(r) ? 1500 : 0);
-    for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
-        g->disks[i].migrate_ns = prng_below(p, MIGRATE_WITHIN_S * NS_PER_S);
-    if (run_knob(r, KNOB_SCATTER, prng_chance(p, 1, 2) && g->format != PAGING_OLD) != 0)
+    if (run_knob(r, KNOB_SCATTER, prng_chance(p, 1, 2)) != 0)
         r->scatter = scatter_create(r);
-    run_note(r, "format of the stores, and their budget in KiB", g->format, options->memory >> 10);
+    run_note(r, "the stores: budget in KiB, encrypted", options->memory >> 10, options->encrypts);
 }
 
-/* ---- Migration and growth ---- */
+/* ---- Growth ---- */
 
 static void mark_status(const struct osd_status *st)
 {
     MARK_IF(st->store.checkpoints_total > 0, store_makes_a_checkpoint);
     MARK_IF(st->store.throttled_total > 0, write_waits_for_a_checkpoint);
     MARK_IF(st->store.misses_total > 0, look_up_reads_a_page);
-    MARK_IF(st->store.is_migrating && st->store.objects > 0, store_migrates_under_load);
     MARK_IF(st->store.logdev_page_bytes > 0, pages_lie_on_the_log_device);
     MARK_IF(st->index_misses_total > st->index_hits_total + 100, most_requests_miss);
 }
 
-/* False: it is still migrating or growing. */
+/* False: it is still growing. */
 static bool disk_step(struct run *r, uint32_t place)
 {
     struct paging_disk *d = &r->paging.disks[place];
     struct cluster_osd *o = &r->cluster.osds[place];
-    const bool migrates = r->paging.format != PAGING_OLD;
     struct osd_status st;
 
     if (!disk_serves(o))
         return true;
-    if (migrates && o->object->config.keeps_format && sim_now(r->sim) >= d->migrate_ns) {
-        o->object->config.keeps_format = false;
-        store_migrate(o->object->store);
-    }
     osd_status(o->object, &st);
     mark_status(&st);
     if (d->osd != o->id)
         d->wanted_bytes = 0;
-    if (d->wanted_bytes != 0 && st.store.is_paged && !st.store.is_migrating) {
+    if (d->wanted_bytes != 0) {
         struct loop_file *file = o->object->store->file;
         if (loop_file_size(file) < d->wanted_bytes &&
             loop_file_resize(file, d->wanted_bytes, false) != 0)
@@ -85,7 +69,7 @@ static bool disk_step(struct run *r, uint32_t place)
             d->wanted_bytes = 0;
         }
     }
-    return !migrates || (st.store.is_paged && !st.store.is_migrating && d->wanted_bytes == 0);
+    return d->wanted_bytes == 0;
 }
 
 static void grow_a_disk(struct run *r, uint32_t place)
@@ -103,10 +87,8 @@ bool paging_settle(struct run *r)
 {
     bool is_settled = true;
 
-    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
-        r->paging.disks[i].migrate_ns = 0;
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
         is_settled = disk_step(r, i) && is_settled;
-    }
     return is_settled;
 }
 

@@ -1,5 +1,5 @@
 /*
- * The paged index in a seed: its budget, migration from the old format, growing disks, and rotting pages.
+ * The stores in a seed: their budget, encryption, growing disks, and rotting index pages.
  * All choices come from a random stream of their own.
  */
 
@@ -10,10 +10,7 @@
 
 struct run;
 
-enum paging_format { PAGING_OLD, PAGING_MIGRATES, PAGING_PAGED };
-
 struct paging_disk {
-    uint64_t migrate_ns;
     uint64_t wanted_bytes; /* while it grows */
     uint32_t osd;          /* … its id then */
     uint32_t growths, rots;
@@ -22,7 +19,6 @@ struct paging_disk {
 
 struct paging {
     struct prng prng;
-    enum paging_format format;
     bool grows;
     bool has_lost_pages; /* some disk may have */
     uint64_t rot_gap_ms; /* 0: no page rots */
@@ -31,7 +27,7 @@ struct paging {
 
 void paging_init(struct run *r, struct cluster_options *options);
 void paging_step(struct run *r); /* under faults */
-/* After healing. True: all migrations and growths have ended; until then, call it at every step. */
+/* After healing. True: no disk is growing; until then, call it at every step. */
 bool paging_settle(struct run *r);
 void paging_expect_damage(struct run *r, uint32_t place);
 /* An index is damaged, or may be on a disk that is down. */

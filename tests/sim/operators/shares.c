@@ -1,7 +1,6 @@
 #include "tests/sim/operators/shares.h"
 
 #include "base/mark.h"
-#include "meta/level.h"
 #include "tests/sim/run.h"
 
 enum { GAP_MS = 15000, DEADLINE_S = 5, HALF = MAP_OSD_OUT / 2, QUOTA = 1 << 20 };
@@ -38,7 +37,7 @@ static uint32_t choose_node(struct run *r, const struct shares *s, const struct 
         const bool may_answer =
             n->running && !n->stopped && n->stop.state == STOP_NONE && !s->requests[i].is_open;
         *map = may_answer ? meta_map(n->meta) : NULL;
-        if (*map != NULL && (*map)->level >= META_LEVEL_LEAVING && (*map)->osds_count > 0)
+        if (*map != NULL && (*map)->osds_count > 0)
             return i;
     }
     return CLUSTER_NODES;

@@ -1,7 +1,6 @@
 #include "tests/sim/operators/splits.h"
 
 #include "base/mark.h"
-#include "meta/level.h"
 #include "tests/sim/run.h"
 
 enum { GAP_MS = 12000, DEADLINE_S = 5, PGS_MOST = 64, PGS_OWN = 8, PGS_OWN_MOST = 16 };
@@ -32,7 +31,7 @@ static uint32_t choose_node(struct run *r, const struct map **map)
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         const struct cluster_node *n = &r->cluster.nodes[i];
         *map = n->running && !n->stopped && n->stop.state == STOP_NONE ? meta_map(n->meta) : NULL;
-        if (*map != NULL && (*map)->level >= META_LEVEL_SPLIT)
+        if (*map != NULL)
             return i;
     }
     return CLUSTER_NODES;

@@ -13,12 +13,9 @@ void upgrade_init(struct run *r)
     struct upgrade *u = &r->upgrade;
 
     prng_init(&u->prng, mix64(r->result->seed ^ 0x75706772616465ull));
-    u->is_on = run_knob(r, KNOB_UPGRADE, prng_chance(&u->prng, 1, 4)) != 0 && r->coded.k == 0 &&
-               r->machines == NULL && r->sessions == NULL && r->multipath == NULL &&
-               r->rivals == NULL &&
-               r->layouts.kind == LAYOUT_FLAT; /* level 1 has no pens, locks or sites */
+    u->is_on = run_knob(r, KNOB_UPGRADE, prng_chance(&u->prng, 1, 4)) != 0;
     u->all_ns = (15 + prng_below(&u->prng, 30)) * NS_PER_S;
-    u->level = u->is_on ? META_LEVEL_FIRST : META_LEVEL_LAST;
+    u->level = u->is_on ? UPGRADE_OLD_LEVEL : META_LEVEL_LAST;
     u->regrets = nobody;
     for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
         u->is_registered[i] = true;
@@ -26,7 +23,7 @@ void upgrade_init(struct run *r)
 
 static bool is_old(const struct cluster_node *n)
 {
-    return n->level == META_LEVEL_FIRST;
+    return n->level == UPGRADE_OLD_LEVEL;
 }
 
 bool upgrade_has_all(const struct run *r)
@@ -77,14 +74,14 @@ void upgrade_install(struct run *r, uint32_t index)
 
     if (!u->is_on)
         return;
-    n->level = begins_old(r, index) ? META_LEVEL_FIRST : 0;
+    n->level = begins_old(r, index) ? UPGRADE_OLD_LEVEL : 0;
     if (was_old != is_old(n))
         run_note(r, was_old ? "upgraded: node" : "back to its old program: node", index + 1, 0);
     MARK_IF(!was_old && is_old(n), node_goes_back_to_its_old_program);
     MARK_IF(is_old(n) && u->snapshot_is_new[index], old_program_reads_a_snapshot_of_the_new_one);
     if (u->regrets == index)
         u->regrets = nobody;
-    if (upgrade_has_all(r) && !r->stopping && !u->has_regretted)
+    if (upgrade_has_all(r) && !u->has_regretted)
         regret(r, index);
 }
 

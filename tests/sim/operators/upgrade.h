@@ -1,9 +1,11 @@
 /*
  * Programs of two levels side by side (meta/level.h), in a part of the seeds. The nodes begin with
- * one of level 1, as release 0.1 was: it says so in handshakes, and stops at an entry or a snapshot
- * that needs more. Whoever starts again may have been upgraded meanwhile, or gone back, and the
- * operator restarts nodes for that alone. From some time on he restarts those that are left, one by
- * one. Then the level rises by itself.
+ * one of the previous level: it says so in handshakes, and stops at an entry or a snapshot that needs
+ * more. Whoever starts again may have been upgraded meanwhile, or gone back, and the operator restarts
+ * nodes for that alone. From some time on he restarts those that are left, one by one. Then the level
+ * rises by itself. Every workload and operator runs meanwhile.
+ *
+ * The old program is today's code, limited to that level. Clients on other hosts have the new one.
  */
 
 #ifndef TESTS_SIM_UPGRADE_H
@@ -14,6 +16,7 @@
 
 struct run;
 
+enum { UPGRADE_OLD_LEVEL = META_LEVEL_LAST - 1 };
 enum { UPGRADE_SNAPSHOT = 60 }; /* entries between snapshots: each program reads the other's */
 
 struct upgrade {
