@@ -613,6 +613,8 @@ static void admin_start(struct admin_op *op)
     } else if (op->admin->refusing) {
         problem_set(&p, PROBLEM_UNREACHABLE, "stopping", "this node is stopping");
         problem_action(&p, "ask another node, or wait until this one is back");
+    } else if (meta_is_held(op->admin->config.meta, &p)) {
+        /* It has described the problem. */
     } else if (op->admin->map == NULL && !admin_is_alone(op)) {
         problem_set(&p, PROBLEM_UNREACHABLE, "starting", "this node has no cluster state yet");
         problem_why(&p, "it has not heard from a leader since it started");

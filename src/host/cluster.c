@@ -10,7 +10,6 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "net/tls.h"
 #include "host/keyring.h"
 #include "host/loops.h"
@@ -118,7 +117,7 @@ static void on_map(struct map_feed *feed, const struct map *map)
     struct nodedir_peers contacts = {0};
     struct host_list nodes;
 
-    if (map->hosts_count == 0) /* the cluster is not upgraded, or is just being founded */
+    if (map->hosts_count == 0) /* no node has registered its key yet */
         return;
     map_node_keys(map, &nodes);
     cluster_choose_contacts(map, c->id.node, &contacts);
@@ -231,6 +230,8 @@ int cluster_fail_unreachable(const struct cluster_way *c, struct problem *p)
 {
     char tried[260];
 
+    if (c->net.remote != NULL && meta_remote_has_version_problem(c->net.remote, p))
+        return -1;
     list_contacts(c, tried, sizeof(tried));
     problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node of the cluster answers");
     problem_why(p, "tried %s%s", tried,
@@ -265,8 +266,8 @@ void cluster_advise_rejoin(const char *dir, const struct identity *id, struct pr
 int cluster_check_member(const struct cluster_way *c, struct problem *p)
 {
     const struct map *map = client_map(c->net.client);
-    const bool has_left = map != NULL && map->level >= META_LEVEL_HOSTS && c->id.node != 0 &&
-                          c->id.node <= map->node_last && map_node(map, c->id.node) == NULL;
+    const bool has_left = map != NULL && c->id.node != 0 && c->id.node <= map->node_last &&
+                          map_node(map, c->id.node) == NULL;
 
     if (!has_left && !client_is_revoked(c->net.client))
         return 0;
@@ -321,8 +322,7 @@ int cluster_may_write(const struct cluster_way *c, const struct client_handle *h
     if (note == NULL || note->holder[0] == '\0')
         return 0;
     if (!map_is_claimed(map, note) &&
-        (note->is_reserved ? strcmp(note->holder, host) == 0
-                           : takes_over && map->level >= META_LEVEL_SESSIONS))
+        (note->is_reserved ? strcmp(note->holder, host) == 0 : takes_over))
         return 0;
     problem_set(p, PROBLEM_SAFETY, "in_use", "%.50s has image %.80s for itself", note->holder,
                 name);

@@ -191,10 +191,8 @@ static int join_failed(const struct join *j, struct problem *p)
     } else if (j->answer.code == -EADDRINUSE) {
         problem_set(p, PROBLEM_EXISTS, "address_taken", "%.150s", j->answer.message);
         problem_action(p, "give this host an address of its own, or choose another with --listen");
-    } else if (j->answer.code == -ENOTSUP) {
+    } else if (j->answer.code == -ENOTSUP) { /* release 0.5 holds it back (meta/migrate.h) */
         problem_before_upgrade(p);
-        problem_action(p, "until then, join with the token that skerry token show prints on a node "
-                          "of the cluster");
     } else if (j->answer.code != -EAGAIN) {
         problem_set(p, problem_of_errno(j->answer.code), "refused",
                     "the cluster refuses this node: %.150s", j->answer.message);
@@ -203,6 +201,8 @@ static int join_failed(const struct join *j, struct problem *p)
                     "the cluster has no leader at the moment, so no node can join");
         problem_why(p, "its nodes answer, but a majority of its voters is not running");
         problem_action(p, "follow the advice of skerry status there, and run this command again");
+    } else if (j->last_error == -EPROTONOSUPPORT) {
+        problem_other_version(p);
     } else {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable",
                     "no node of the cluster answered in time (the first is %s)", addr);

@@ -29,7 +29,8 @@ struct search {
     uint64_t begun_ns;
     struct login_reply reply;
     bool is_found;
-    bool is_off, has_no_leader, is_refused, is_removed; /* as some node has said */
+    bool is_off, has_no_leader, is_refused, is_removed,
+        has_other_version; /* as some node has said */
 };
 
 static int on_resolve(void *arg, net_endpoint peer, struct loop_addr *out)
@@ -56,6 +57,7 @@ static void on_peer_lost(void *arg, net_endpoint peer, uint32_t incarnation, int
     struct search *s = arg;
 
     (void)peer, (void)incarnation;
+    s->has_other_version |= why == -EPROTONOSUPPORT;
     s->is_removed |= why == -ENOENT;
     s->is_refused |= why == -EACCES || why == -ENOENT;
 }
@@ -140,6 +142,8 @@ static int say_why_not(const struct search *s, const struct cluster_way *way, st
         } else {
             problem_action(p, "check skerry host list on a node; a removed host has to join again");
         }
+    } else if (s->has_other_version) {
+        problem_other_version(p);
     } else {
         cluster_fail_unreachable(way, p);
     }

@@ -21,6 +21,7 @@
 #include "meta/map/follow.h"
 #include "meta/map/watch.h"
 #include "meta/meta.h"
+#include "meta/migrate.h"
 #include "meta/programs.h"
 #include "meta/reach.h"
 #include "meta/replies.h"
@@ -33,9 +34,10 @@
 enum {
     /* [node, incarnation, [[osd, incarnation]...], [nodes it does not reach], [nodes that reach it
      * and not the leader]] -> [leader, revision, [live nodes], [voters]].
-     * If both know level 2 also, at their ends: program, stamp of the programs it knows, how far its
-     * clock leads -> programs (meta/programs.h), the leader's time in ms, its verdict on all clocks
-     * (meta/clocks.h). */
+     * At their ends follow: program, stamp of the programs it knows, how far its clock leads ->
+     * programs (meta/programs.h), the leader's time in ms, its verdict on all clocks (meta/clocks.h),
+     * a bit for each voter that is stuck. Release 0.5 leaves those out of its first heartbeat to a
+     * node, and then they are left out of the answer. */
     META_RPC_HEARTBEAT = 121,
     META_RPC_LEADER = 125, /* one-way, no body: who sends it leads */
 
@@ -44,7 +46,7 @@ enum {
     META_OSDS_SERVED_MAX = 256,
     META_CALLS_MAX = 4096, /* beyond, requests of others are answered -EBUSY */
     META_PATH_MAX = 4096,
-    META_BEAT_MAX = 16 << 10, /* bytes of a heartbeat, or of its answer to a program of level 1 */
+    META_BEAT_MAX = 16 << 10, /* bytes of a heartbeat, or of the nodes in its answer */
     META_BEAT_ANSWER_MAX = 256 << 10,
     META_TICK_MS = 100,
     META_STEP_DOWN_MS = 1000, /* then it is given up, and this node leads on */
@@ -112,6 +114,7 @@ struct meta {
     bool stopped; /* fatal was called */
     struct raft_core *raft;
     struct meta_state *state;
+    struct migration migration;
     struct feeds feeds;
     struct calls calls;
     struct watch watch;
@@ -207,6 +210,8 @@ struct meta {
 /* meta.c */
 void meta_fatal(struct meta *m, const char *what, int error);
 bool meta_leading(struct meta *m);
+/* Like meta_map(), but it may be withheld (meta/migrate.h): only its nodes may be used. */
+const struct map *meta_newest_map(struct meta *m);
 uint32_t meta_leader(struct meta *m);                /* 0: none known */
 void meta_set_hint(struct meta *m, uint32_t leader); /* as somebody has said */
 void meta_leader_has_called(struct meta *m, uint32_t leader);

@@ -6,7 +6,11 @@
  * A program announces the highest level that it supports as its protocol version, in the handshake
  * of each connection (NET_VERSION). The leader raises the cluster's level when every node supports
  * a higher one (leader/duties.c), and the level never falls. So until the last node has been
- * upgraded, every node can go back to its previous program.
+ * upgraded, every node can go back to its previous program. A new cluster starts at the last level.
+ *
+ * This program serves from META_LEVEL_OLDEST on, the level of the previous release: it connects to
+ * no older program, and publishes no older map (meta/migrate.h). Only the state machine, which
+ * replays logs from level 1, and the readers of stored data may ask about lower levels.
  *
  * Levels 1 to 5 (releases 0.1 to 0.5) are frozen: nothing may be added to them.
  *
@@ -147,10 +151,12 @@ enum {
     META_LEVEL_RIGHTS = 6,      /* rights end with their pool, bucket, S3 user or image */
     META_LEVEL_REVIVAL = 6,     /* a restore or a salvage revives no right that was removed */
     META_LEVEL_NEW_KEYS = 6,    /* a rotation replaces the keys of disks and objects too */
+    META_LEVEL_OLDEST = 5,      /* the lowest at which this program serves */
     META_LEVEL_LAST = 6
 };
 
 static_assert((int)META_LEVEL_LAST == (int)NET_VERSION, "the handshake tells the level");
+static_assert((int)META_LEVEL_OLDEST == (int)NET_VERSION_OLDEST, "and refuses older programs");
 
 /* With -ENOTSUP, for what needs a higher level than the cluster has. */
 #define META_LEVEL_REFUSAL "not every node of the cluster can do this yet"

@@ -126,13 +126,16 @@ bool meta_leading(struct meta *m)
 
 /* ---- Maps ---- */
 
-static const struct map *current_map(void *arg)
+const struct map *meta_newest_map(struct meta *m)
 {
-    struct meta *m = arg;
-    return feeds_map(&m->feeds);
+    return m->migration.withheld != NULL ? m->migration.withheld : feeds_map(&m->feeds);
 }
 
-/* Below META_LEVEL_LEAVING nobody is removed, and node_last is 0. */
+static const struct map *current_map(void *arg)
+{
+    return meta_newest_map(arg);
+}
+
 static void shut_out_removed(struct meta *m, const struct map *map)
 {
     for (uint32_t id = 1; id <= map->node_last; id++) {
@@ -143,12 +146,16 @@ static void shut_out_removed(struct meta *m, const struct map *map)
 
 static void take_map(struct meta *m, const struct map *map, struct slice rows, bool whole)
 {
-    const struct map *old = feeds_map(&m->feeds);
-    bool moved = old == NULL || old->nodes != map->nodes;
+    const struct map *old = meta_newest_map(m);
+    const bool is_first = feeds_map(&m->feeds) == NULL;
+    const bool moved = old == NULL || old->nodes != map->nodes;
+    const bool is_published = !migration_withholds(&m->migration, map);
 
-    watch_publish(&m->watch, map, rows, whole);
-    feeds_publish(&m->feeds, map);
-    if (moved) {
+    if (is_published) {
+        watch_publish(&m->watch, map, rows, whole || is_first);
+        feeds_publish(&m->feeds, map);
+    }
+    if (moved || (is_first && is_published)) {
         shut_out_removed(m, map);
         net_kick(m->config.net);
         follow_kick(&m->follow);
@@ -161,12 +168,12 @@ static void take_map(struct meta *m, const struct map *map, struct slice rows, b
 static void publish_step(struct task *task)
 {
     struct meta *m = container_of(task, struct meta, publish);
-    const struct map *old = feeds_map(&m->feeds);
+    const struct map *old = meta_newest_map(m);
     uint64_t revision = meta_state_revision(m->state);
     struct map *map;
     struct pack rows;
 
-    if (!m->stopped && meta_state_level(m->state) >= META_LEVEL_HISTORY)
+    if (!m->stopped && meta_state_level(m->state) >= META_LEVEL_OLDEST)
         raft_core_anchor_log(m->raft);
     if (m->stopped || revision == 0 || (old != NULL && revision <= old->revision))
         return;
@@ -236,7 +243,7 @@ static void on_leader(void *arg, uint32_t leader)
  * all that we knew may be gone. */
 static bool any_node(struct meta *m, uint32_t place, net_endpoint *out)
 {
-    const struct map *map = feeds_map(&m->feeds);
+    const struct map *map = meta_newest_map(m);
     uint32_t nodes = map == NULL ? 0 : map->nodes_count;
     uint32_t heard = m->heard_next < META_HEARD_MAX ? m->heard_next : META_HEARD_MAX;
     uint32_t count = m->contacts_count + nodes + heard;
@@ -334,7 +341,7 @@ static bool follow_is_second_best(void *arg, net_endpoint e)
  * and their registration may wait for us to answer them there. */
 void meta_heard(struct meta *m, uint32_t node, uint32_t incarnation, const struct loop_addr *addr)
 {
-    const struct map *map = feeds_map(&m->feeds);
+    const struct map *map = meta_newest_map(m);
     const struct map_node *n = map == NULL ? NULL : map_node(map, node);
     struct meta_contact *c = NULL;
 
@@ -369,7 +376,7 @@ void meta_set_seeds(struct meta *m, const struct meta_seeds *seeds)
 
 static int resolve_control(struct meta *m, uint64_t id, struct loop_addr *out)
 {
-    const struct map *map = feeds_map(&m->feeds);
+    const struct map *map = meta_newest_map(m);
     const struct map_node *n = map == NULL ? NULL : map_node(map, (uint32_t)id);
     uint64_t place = id - (net_endpoint_id(meta_contact_endpoint(0)));
 
@@ -557,9 +564,7 @@ static int64_t ahead_ms(void *arg)
 
 static bool own_can_tell_life(struct meta *m)
 {
-    const struct map *map = feeds_map(&m->feeds);
-
-    return m->config.node_life != 0 && map != NULL && map->level >= META_LEVEL_LIFE;
+    return m->config.node_life != 0 && meta_map(m) != NULL;
 }
 
 /* A node without a location is where its name says, and only the state knows that name: it may have
@@ -591,8 +596,7 @@ static bool own_portal_is_outdated(struct meta *m)
 {
     const struct map *map = feeds_map(&m->feeds);
 
-    if (map == NULL || map->level < META_LEVEL_ATTACH || map->revision < m->own_revision ||
-        m->config.nvme_is_pending)
+    if (map == NULL || map->revision < m->own_revision || m->config.nvme_is_pending)
         return false;
     const struct map_node *n = map_node(map, m->config.node);
     const struct loop_addr portal = own_portal(m);
@@ -708,6 +712,8 @@ static void own_run(struct meta *m, uint64_t now)
         m->founder = false;
         m->own_step = META_OWN_INIT;
     }
+    if (m->own_step == META_OWN_ADD && meta_map(m) == NULL)
+        return; /* a new cluster gets its level first */
     own_begin(m);
 }
 
@@ -729,6 +735,11 @@ bool meta_map_shows_start(const struct meta *m, const struct map *map)
     const struct map_node *self = map != NULL ? map_node(map, m->config.node) : NULL;
 
     return self != NULL && self->incarnation >= m->config.node_incarnation;
+}
+
+bool meta_is_held(const struct meta *m, struct problem *p)
+{
+    return migration_is_held(&m->migration, p);
 }
 
 /* ---- The tick ---- */
@@ -778,6 +789,16 @@ static void look_at_raft(struct meta *m, uint64_t now)
     calls_kick(&m->calls);
 }
 
+static void look_at_migration(struct meta *m, uint64_t now)
+{
+    const struct map *withheld = m->migration.withheld;
+    const bool is_leader_older = !meta_leading(m) && meta_hears_leader(m) && m->beat_version != 0 &&
+                                 m->beat_version < m->config.level;
+
+    if (withheld != NULL && is_leader_older && withheld->revision >= m->alive_revision)
+        migration_note_held(&m->migration, now);
+}
+
 static void tick_step(struct task *task)
 {
     struct meta *m = container_of(task, struct meta, tick);
@@ -787,6 +808,7 @@ static void tick_step(struct task *task)
     look_at_raft(m, now);
     own_run(m, now);
     meta_beat_run(m, now);
+    look_at_migration(m, now);
     meta_s3_run(m, now);
     meta_grants_run(m);
     meta_lead_run(m, now, &next);
@@ -920,6 +942,7 @@ int meta_open(const struct meta_config *config, struct meta **out)
     keys_init(&m->keys, config->secret);
     if (m->config.level == 0)
         m->config.level = META_LEVEL_LAST;
+    check(m->config.level >= META_LEVEL_OLDEST);
     if (m->config.heartbeat_ms == 0)
         m->config.heartbeat_ms = HEARTBEAT_MS;
     if (m->config.location == NULL)
@@ -969,6 +992,7 @@ void meta_close(struct meta *m)
     watch_deinit(&m->watch);
     replies_deinit(&m->replies);
     feeds_deinit(&m->feeds);
+    migration_deinit(&m->migration);
     free(m->entry);
     free(m);
 }

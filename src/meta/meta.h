@@ -101,6 +101,7 @@ static inline int64_t meta_agreed_ms(const struct meta_access *a, uint64_t now_n
 /* ---- A node's own ---- */
 
 struct meta;
+struct problem;
 
 struct meta_config {
     struct loop *loop;
@@ -122,8 +123,8 @@ struct meta_config {
 down_after_ms */
     uint32_t election_ms, raft_heartbeat_ms; /* 0: raft's defaults */
     bool refusals_ignored;                   /* duties.h */
-    uint32_t level;      /* the highest that this program knows (meta/level.h); 0: all there are */
-    const char *program; /* its version, for people; NULL: it does not say */
+    uint32_t level; /* the highest that this program knows, from META_LEVEL_OLDEST; 0: the last */
+    const char *program;          /* its version, for people; NULL: it does not say */
     struct raft_core_config raft; /* only the tunables snapshot_entries, trailing_entries and
                                      segment_size are taken */
     void (*fatal)(void *arg, const char *what, int error); /* the node must stop */
@@ -170,8 +171,11 @@ int meta_judge(struct meta *m, const struct net_claim *claim);
 bool meta_is_registered(const struct meta *m);
 /* Then the map shows all that was done before. Until then it may be that of our last snapshot, weeks old. It may be NULL. */
 bool meta_map_shows_start(const struct meta *m, const struct map *map);
-/* The program that a node runs, as the leader last said: its version ("" if it does not say, as
- * those of release 0.1), and the highest feature level that it knows; 0: nothing is known. */
+/* True: an older leader holds the cluster at a level that this program does not serve at, so there
+ * is no map. `p` says what to do (meta/migrate.h). */
+bool meta_is_held(const struct meta *m, struct problem *p);
+/* The program that a node runs, as the leader last said: its version ("" if it has not said yet),
+ * and the highest feature level that it knows; 0: nothing is known. */
 uint32_t meta_node_program(struct meta *m, uint32_t node, const char **version);
 /* By what the leader last said; when none is heard, by whom we are connected to. */
 bool meta_node_is_up(struct meta *m, uint32_t node);
@@ -248,6 +252,8 @@ int meta_remote_open(const struct meta_remote_config *config, struct meta_remote
 void meta_remote_introduce(struct meta_remote *m, const char *user, const char *tool);
 void meta_remote_close(struct meta_remote *m);
 struct meta_access *meta_remote_access(struct meta_remote *m);
+/* True: there is no map because of the nodes' version, and `p` says what to do. */
+bool meta_remote_has_version_problem(const struct meta_remote *m, struct problem *p);
 int meta_remote_resolve(struct meta_remote *m, net_endpoint e, struct loop_addr *out);
 
 #endif /* META_META_H */

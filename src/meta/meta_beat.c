@@ -10,11 +10,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mark.h"
-#include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/internal.h"
-#include "meta/level.h"
 #include "meta/pack.h"
 
 /* ---- Sending heartbeats ---- */
@@ -41,10 +39,8 @@ static size_t beat_put(struct meta *m, uint64_t now)
     uint32_t nodes[REACH_MAX];
     struct pack p;
 
-    bool is_long = m->beat_version >= META_LEVEL_PENS && m->config.level >= META_LEVEL_PENS;
-
     pack_init(&p, m->beat_body, META_BEAT_MAX);
-    pack_array(&p, is_long ? 8 : 5);
+    pack_array(&p, 8);
     pack_u64(&p, m->config.node);
     pack_u64(&p, m->config.node_incarnation);
     pack_array(&p, m->osds_count);
@@ -55,11 +51,9 @@ static size_t beat_put(struct meta *m, uint64_t now)
     }
     pack_nodes(&p, nodes, reach_list(&m->missed, now, nodes));
     pack_nodes(&p, nodes, reach_list(&m->strays, now, nodes));
-    if (is_long) {
-        pack_str(&p, m->config.program);
-        pack_u64(&p, m->programs.stamp);
-        clocks_lead_put(&m->clock, &p);
-    }
+    pack_str(&p, m->config.program);
+    pack_u64(&p, m->programs.stamp);
+    clocks_lead_put(&m->clock, &p);
     check(!p.failed);
     return p.len;
 }
@@ -120,7 +114,6 @@ static void take_clocks(struct meta *m, struct unpack *u)
     agree_on_time(m);
 }
 
-/* [leader, revision, [live nodes], [voters]], and perhaps programs, clocks, and a bit for each voter that is stuck */
 static void beat_take_answer(struct meta *m, uint64_t now)
 {
     struct unpack u;
@@ -130,9 +123,7 @@ static void beat_take_answer(struct meta *m, uint64_t now)
     PROBE(heartbeat_is_answered, m);
     m->beat_version = m->beat.reply_version;
     unpack_init(&u, m->beat.reply_body);
-    uint32_t fields = unpack_array(&u, 8);
-    if (fields < 4)
-        return;
+    unpack_array_exact(&u, 8);
     uint32_t leader = unpack_u32(&u);
     uint64_t revision = unpack_u64(&u, UINT64_MAX);
     uint32_t count = unpack_array(&u, META_NODES_MAX);
@@ -150,14 +141,9 @@ static void beat_take_answer(struct meta *m, uint64_t now)
     m->voters_count = unpack_array(&u, RAFT_SERVERS_MAX);
     for (uint32_t i = 0; i < m->voters_count; i++)
         m->voters[i] = unpack_u32(&u);
-    m->voters_stuck = 0;
-    if (fields == 8) {
-        programs_get(&m->programs, &u);
-        take_clocks(m, &u);
-        m->voters_stuck = unpack_u32(&u);
-    } else if (m->beat_version == META_LEVEL_FIRST) { /* it tells of no programs */
-        programs_heard(&m->programs, m->beat_to, m->beat_version, NULL);
-    }
+    programs_get(&m->programs, &u);
+    take_clocks(m, &u);
+    m->voters_stuck = unpack_u32(&u);
     m->alive_ns = now;
 }
 
@@ -270,7 +256,7 @@ uint32_t meta_node_program(struct meta *m, uint32_t node, const char **version)
 {
     const struct program *p = programs_of(&m->programs, node);
     /* A leader reports the level of its connection to each node, which is never above its own. */
-    const bool is_capped = !meta_leading(m) && m->beat_version > META_LEVEL_FIRST &&
+    const bool is_capped = !meta_leading(m) && m->beat_version != 0 &&
                            m->beat_version < m->config.level && p->level == m->beat_version &&
                            node != m->beat_to;
 
@@ -366,7 +352,7 @@ void meta_beat_handle(struct meta *m, struct rpc_request *req)
     struct unpack u;
 
     unpack_init(&u, req->body);
-    bool is_long = unpack_array(&u, req->version >= META_LEVEL_PENS ? 8 : 5) == 8;
+    bool is_long = unpack_array(&u, 8) == 8;
     uint32_t node = unpack_u32(&u);
     uint32_t incarnation = unpack_u32(&u);
     uint32_t count = unpack_array(&u, META_OSDS_SERVED_MAX);

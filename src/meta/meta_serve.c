@@ -81,7 +81,7 @@ static void say_too_old(const struct meta *m, char *dst, size_t size)
 
 /*
  * A node that keeps the log stops at the entry that raised the level. One that only follows would
- * go on, and write without pens. So its start is not registered; this result ends every program.
+ * go on by rules that no longer hold. So its start is not registered; this result ends every program.
  */
 static void refuse_to_register(struct meta *m, struct rpc_request *req)
 {
@@ -139,8 +139,8 @@ static void stamp(struct served *s, struct meta_command *c)
 {
     const struct map *map = meta_map(s->meta);
 
-    s->is_stamped = meta_has_origin(c) || s->sender.origin.host != 0 ||
-                    (map != NULL && map->level >= META_LEVEL_ORIGIN);
+    /* Without a map, the state may be too old to take an origin (meta/migrate.h). */
+    s->is_stamped = meta_has_origin(c) || s->sender.origin.host != 0 || map != NULL;
     if (s->is_stamped)
         c->origin = s->sender.origin;
 }
@@ -376,9 +376,7 @@ static bool is_refused_to_join(struct meta *m, struct rpc_request *req,
                             "this token is from before skerry ca rotate: use skerry token create");
     } else if (is_too_old(m, req)) {
         say_too_old(m, r.message, sizeof(r.message));
-        /* To programs of level 4 and later, -ENOTSUP only means that the cluster is too old. */
-        meta_refuse_to_join(
-            m, req, req->version >= META_LEVEL_REASONS ? -EPROTONOSUPPORT : -ENOTSUP, r.message);
+        meta_refuse_to_join(m, req, -EPROTONOSUPPORT, r.message);
     } else if (memcmp(join->join_id, meta_map(m)->cluster, sizeof(join->join_id)) == 0) {
         /* Everybody with a token knows that one. */
         meta_refuse_to_join(m, req, -EINVAL,

@@ -68,6 +68,17 @@ bool problem_has_reason(const struct problem *p, enum reason reason)
     return reason_by_name(p->reason) == reason;
 }
 
+int problem_other_version(struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "refused",
+                "the cluster runs a release of skerry that this one cannot work with");
+    problem_why(p,
+                "this is release 0.%d, and a release works only with the one before and after it",
+                NET_VERSION);
+    problem_action(p, "install the cluster's release on this host, or upgrade the cluster");
+    return -1;
+}
+
 int problem_before_upgrade(struct problem *p)
 {
     problem_set(p, PROBLEM_FAILED, "refused", META_LEVEL_REFUSAL);

@@ -57,6 +57,9 @@ void problem_action(struct problem *p, const char *fmt, ...) __attribute__((form
 void problem_reason(struct problem *p, enum reason reason);
 bool problem_has_reason(const struct problem *p, enum reason reason);
 
+/* The nodes and this program share no protocol version. Returns -1. */
+int problem_other_version(struct problem *p);
+
 /* The cluster's feature level is too low for it. Returns -1. */
 int problem_before_upgrade(struct problem *p);
 

@@ -1,7 +1,6 @@
 /*
  * The version of Skerry that each node runs, for display. The leader learns it from heartbeats, and
- * sends the list in its replies to the nodes that lack the newest one. Release 0.1 reports no
- * version, and is recognized by the feature level of its connection.
+ * sends the list in its replies to the nodes that lack the newest one.
  *
  * Threading: the control loop. Memory: a few bytes for each node.
  */

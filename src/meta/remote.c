@@ -11,10 +11,10 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "meta/calls.h"
-#include "meta/level.h"
 #include "meta/map/feeds.h"
 #include "meta/map/follow.h"
 #include "meta/meta.h"
+#include "meta/migrate.h"
 #include "meta/reports.h"
 
 struct meta_remote {
@@ -24,6 +24,7 @@ struct meta_remote {
     struct loop_addr *contacts;
     uint32_t contacts_count;
     uint32_t leader; /* as the node we follow says */
+    struct migration migration;
     struct feeds feeds;
     struct calls calls;
     struct follow follow;
@@ -99,7 +100,7 @@ static void sign(void *arg, struct meta_origin *origin)
     struct meta_remote *m = arg;
     const struct map *map = feeds_map(&m->feeds);
 
-    if (m->tool[0] != '\0' && map != NULL && map->level >= META_LEVEL_ORIGIN)
+    if (m->tool[0] != '\0' && map != NULL)
         *origin =
             (struct meta_origin){.actor = {.via = "native", .claim = m->user}, .action = m->tool};
 }
@@ -107,7 +108,7 @@ static void sign(void *arg, struct meta_origin *origin)
 static const struct map *current_map(void *arg)
 {
     struct meta_remote *m = arg;
-    return feeds_map(&m->feeds);
+    return m->migration.withheld != NULL ? m->migration.withheld : feeds_map(&m->feeds);
 }
 
 static void on_map(void *arg, const struct map *map, struct slice rows, bool whole)
@@ -115,8 +116,22 @@ static void on_map(void *arg, const struct map *map, struct slice rows, bool who
     struct meta_remote *m = arg;
 
     (void)rows, (void)whole;
+    if (migration_withholds(&m->migration, map)) { /* only a node of release 0.5 passes it on */
+        migration_note_held(&m->migration, loop_now(m->loop));
+        return;
+    }
     feeds_publish(&m->feeds, map);
     net_kick(m->net);
+}
+
+bool meta_remote_has_version_problem(const struct meta_remote *m, struct problem *p)
+{
+    if (migration_is_held(&m->migration, p))
+        return true;
+    if (feeds_map(&m->feeds) != NULL || !m->follow.has_met_other_version)
+        return false;
+    problem_other_version(p);
+    return true;
 }
 
 int meta_remote_resolve(struct meta_remote *m, net_endpoint e, struct loop_addr *out)
@@ -228,6 +243,7 @@ void meta_remote_close(struct meta_remote *m)
     follow_deinit(&m->follow);
     calls_deinit(&m->calls);
     feeds_deinit(&m->feeds);
+    migration_deinit(&m->migration);
     free(m->contacts);
     free(m);
 }

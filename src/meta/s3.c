@@ -6,7 +6,6 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "meta/internal.h"
-#include "meta/level.h"
 
 enum { DEADLINE_MS = 5000, RETRY_MS = 1000 };
 
@@ -178,8 +177,8 @@ void meta_s3_run(struct meta *m, uint64_t now)
 {
     const struct map *map = meta_map(m);
 
-    if (map == NULL || map->level < META_LEVEL_VERSIONS || !meta_is_registered(m) || m->s3.busy ||
-        now < m->s3.not_before_ns || map->revision < m->s3.revision)
+    if (map == NULL || !meta_is_registered(m) || m->s3.busy || now < m->s3.not_before_ns ||
+        map->revision < m->s3.revision)
         return;
     const bool has_master = map_setting(map, S3_MASTER_SETTING) != NULL;
     const int64_t guarded_ms = s3_guarded_ms(map);

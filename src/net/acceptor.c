@@ -197,6 +197,16 @@ static bool slot_encrypts_alone(const struct slot *s)
            kind != NET_JOINER && kind != NET_CLIENT;
 }
 
+static void slot_report_older(const struct slot *s)
+{
+    const struct net_acceptor_config *c = &s->acceptor->config;
+    const struct hello *h = &s->shake.hello;
+
+    if (c->older != NULL)
+        c->older(c->arg, &(struct net_older){h->peer_version, h->node, h->from, h->target, h->life,
+                                             s->peer});
+}
+
 static void slot_route(struct slot *s)
 {
     struct net_acceptor *a = s->acceptor;
@@ -204,13 +214,17 @@ static void slot_route(struct slot *s)
     bool is_bare = stage_is_bare(&s->shake.stage, a->config.identity.tls);
     const enum lending lending = acceptor_lending(a, n);
     const enum hello_verdict trust = trust_judge_client(&s->shake);
-    enum hello_verdict verdict = is_bare                                    ? HELLO_NEEDS_TLS
+    const bool is_older = s->shake.hello.version < net_oldest_of(&a->config.identity);
+    enum hello_verdict verdict = is_older                                   ? HELLO_BAD_VERSION
+                                 : is_bare                                  ? HELLO_NEEDS_TLS
                                  : slot_encrypts_alone(s)                   ? HELLO_NO_TLS
                                  : n == NULL || trust == HELLO_BAD_ENDPOINT ? HELLO_BAD_ENDPOINT
                                  : lending == LEND_NOT                      ? HELLO_BUSY
                                                                             : slot_judge(s, trust);
 
     s->awaits_turn = false;
+    if (is_older && trust == HELLO_OK)
+        slot_report_older(s);
     if (verdict == HELLO_OTHER_HISTORY && (trust == HELLO_OK || trust_knows_secret(&s->shake)))
         slot_report_rival(s, trust != HELLO_OK);
     if (verdict != HELLO_OK) {
@@ -324,9 +338,10 @@ static void slot_step_shaking(struct slot *s)
         slot_route(s);
     } else {
         struct refusal *last = &s->acceptor->refusals[(h->from + h->target) % REFUSALS];
+        char why[HELLO_REFUSAL_STR];
         if (refusal_is_news(last, h, loop_now(acceptor_loop(s->acceptor))))
             slot_log(s, h->refused_by_peer ? "handshake refused by the peer" : "handshake refused",
-                     hello_verdict_text(h->verdict));
+                     hello_refusal_text(h, why));
         if (!slot_must_only_wait(s))
             slot_audit(s, "refused", hello_verdict_text(h->verdict));
         slot_close(s);
@@ -413,7 +428,7 @@ static void slot_start(struct slot *s, struct loop_conn *conn)
     struct hello_config h = {
         .identity = a->config.identity,
         .incarnation = a->config.incarnation,
-        .version_min = NET_VERSION_FIRST,
+        .version_min = 1, /* an older program is refused once it has proven who it is */
         .version_max = net_version_of(&a->config.identity),
         .features = rdma_permitted_device(&a->config.identity) != NULL ? HELLO_RDMA : 0,
     };

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
+#include <stdio.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -75,6 +76,29 @@ const char *hello_verdict_text(enum hello_verdict v)
 
     check((unsigned)v < HELLO_VERDICTS);
     return text[v];
+}
+
+bool hello_met_older(const struct hello *h)
+{
+    return h->verdict == HELLO_BAD_VERSION && h->peer_version < NET_VERSION_OLDEST;
+}
+
+const char *hello_refusal_text(const struct hello *h, char dst[HELLO_REFUSAL_STR])
+{
+    const char *verdict = hello_verdict_text(h->verdict);
+
+    if (h->verdict != HELLO_BAD_VERSION)
+        return verdict;
+    if (hello_met_older(h))
+        snprintf(
+            dst, HELLO_REFUSAL_STR,
+            "%s: the peer runs release 0.%u of skerry; install 0.%d or 0.%d there, and restart "
+            "that node, mapping or program",
+            verdict, h->peer_version, NET_VERSION_OLDEST, NET_VERSION);
+    else
+        snprintf(dst, HELLO_REFUSAL_STR,
+                 "%s: the peer runs a much newer release of skerry; upgrade this host", verdict);
+    return dst;
 }
 
 int hello_verdict_error(enum hello_verdict v)
@@ -254,7 +278,8 @@ static bool endpoint_kind_is(net_endpoint e, enum net_kind first, enum net_kind 
 
 static enum hello_verdict hello_judge(struct hello *h)
 {
-    h->version = hello_negotiate(&h->config, get_u16(h->in + 6), get_u16(h->in + 8));
+    h->peer_version = get_u16(h->in + 8);
+    h->version = hello_negotiate(&h->config, get_u16(h->in + 6), h->peer_version);
     if (h->version == 0)
         return HELLO_BAD_VERSION;
     if (memcmp(h->in + 16, h->config.identity.cluster, 16) != 0)
@@ -312,6 +337,7 @@ static void hello_on_reply(struct hello *h)
         hello_refuse(h, HELLO_MALFORMED, false);
         return;
     }
+    h->peer_version = get_u16(h->in + 8);
     enum hello_verdict v = hello_peer_verdict(h, 12);
     if (v == HELLO_OUTDATED || v == HELLO_REMOVED || v == HELLO_OTHER_HISTORY)
         v = HELLO_MALFORMED; /* a node ends by these, and the peer has proven nothing yet */

@@ -90,10 +90,11 @@ struct hello {
     bool refused_by_peer; /* the verdict is the peer's word, not ours */
 
     /* What the peer said. It is authentic from HELLO_AWAIT_ROUTE or HELLO_AWAIT_WELCOME on. */
-    uint16_t version;
-    uint32_t features;   /* that both have */
-    net_endpoint from;   /* server: the client */
-    net_endpoint target; /* server: whom the client wants */
+    uint16_t version;      /* the highest that both know */
+    uint16_t peer_version; /* its own highest; also with HELLO_BAD_VERSION */
+    uint32_t features;     /* that both have */
+    net_endpoint from;     /* server: the client */
+    net_endpoint target;   /* server: whom the client wants */
     uint32_t node;
     uint32_t incarnation;
     uint64_t life;    /* 0: it does not say */
@@ -127,6 +128,13 @@ void hello_decide(struct hello *h, enum hello_verdict verdict, uint32_t node, ui
 
 /* "another cluster", for log lines. */
 const char *hello_verdict_text(enum hello_verdict v);
+
+/* Whether it was refused because the peer's version is below NET_VERSION_OLDEST. */
+bool hello_met_older(const struct hello *h);
+
+/* The verdict's text for a handshake that was refused. If the versions differ, it names the side to upgrade. */
+enum { HELLO_REFUSAL_STR = 200 };
+const char *hello_refusal_text(const struct hello *h, char dst[HELLO_REFUSAL_STR]);
 
 /* What calls that waited for the connection end with. */
 int hello_verdict_error(enum hello_verdict v);

@@ -342,7 +342,6 @@ struct peer {
     uint32_t attempts; /* in the kernel, abandoned ones too */
     struct loop_timer timer;
     uint32_t shakes_late; /* handshakes in a row that took too long */
-    bool needs_tls; /* it has refused a plain hello, as release 0.2 does from its own address */
     uint64_t backoff_ns;
     uint64_t not_before_ns;
     struct refusal refusal;
@@ -432,6 +431,12 @@ struct net {
 static inline uint16_t net_version_of(const struct net_identity *i)
 {
     return i->version != 0 ? i->version : NET_VERSION;
+}
+
+/* The lowest version of its peers. Only a test gives an identity a version below that. */
+static inline uint16_t net_oldest_of(const struct net_identity *i)
+{
+    return net_version_of(i) < NET_VERSION_OLDEST ? net_version_of(i) : NET_VERSION_OLDEST;
 }
 
 /* Has the net served this endpoint before net_rename(), rather than now? On any thread. */

@@ -58,7 +58,7 @@ static void net_take_arrival(struct net *n, struct arrival *a)
     } else {
         hello_decide(&s->hello, HELLO_OK, n->config.identity.node, n->config.incarnation);
         if (s->hello.features & HELLO_RDMA)
-            stage_rdma_start(&s->stage, &n->rdma, true, s->hello.version, NULL);
+            stage_rdma_start(&s->stage, &n->rdma, true, NULL);
         conn_create(n, s, NULL);
     }
     a->msg.run = a->returned;

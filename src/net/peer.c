@@ -195,7 +195,7 @@ static void attempt_shake(struct attempt *a)
         .self = n->config.self,
         .target = a->endpoint,
         .incarnation = n->config.incarnation,
-        .version_min = NET_VERSION_FIRST,
+        .version_min = net_oldest_of(&n->config.identity),
         .version_max = net_version_of(&n->config.identity),
         .features = rdma_is_wise(&n->rdma, a->peer->no_rdma_until_ns) ? HELLO_RDMA : 0,
     };
@@ -206,7 +206,7 @@ static void attempt_shake(struct attempt *a)
     const bool proves_key = net_tls_proves_key(h.identity.tls);
     if (proves_key && !encrypts)
         h.features |= HELLO_PLAIN;
-    if (encrypts || proves_key || a->peer->needs_tls)
+    if (encrypts || proves_key)
         a->shake.error = stage_tls_start(&a->shake.stage, n->config.identity.tls, false);
     hello_client_init(&a->shake.hello, &h);
     a->shaking = a->is_reached = true;
@@ -226,7 +226,7 @@ bool refusal_is_news(struct refusal *last, const struct hello *h, uint64_t now)
 }
 
 /* A client stays in the history of the first node that welcomes it. Its other attempts may have begun
- * before that, and older releases compare nothing, so we do not rely on the server's verdict. */
+ * before that, so we do not rely on the server's verdict. */
 static bool attempt_meets_rival(struct attempt *a, bool is_trusted)
 {
     const struct hello *h = &a->shake.hello;
@@ -283,13 +283,18 @@ static void attempt_judge(struct attempt *a)
     if (h->state == HELLO_REFUSED && h->verdict == HELLO_NEEDS_TLS && h->refused_by_peer &&
         !net_tls_is_off(a->net->config.identity.tls)) {
         net_tls_demand(a->net->config.identity.tls); /* the peer has heard of it earlier than we */
-        a->peer->needs_tls = true;
         attempt_finish(a, -EPIPE);
     } else if (h->state == HELLO_REFUSED) {
+        char why[HELLO_REFUSAL_STR];
         if (refusal_is_news(&a->peer->refusal, h, loop_now(net_loop(a->net))))
             log_warn("net", "handshake refused by %s: %s self=%s peer=%s addr=%s",
-                     h->refused_by_peer ? "the peer" : "us", hello_verdict_text(h->verdict),
+                     h->refused_by_peer ? "the peer" : "us", hello_refusal_text(h, why),
                      a->net->name, endpoint, addr);
+        if (hello_met_older(h) && config->older != NULL)
+            config->older(config->arg, &(struct net_older){.version = h->peer_version,
+                                                           .from = config->self,
+                                                           .target = a->endpoint,
+                                                           .addr = a->addr});
         attempt_finish(a, hello_verdict_error(h->verdict));
     } else if (a->shake.error == -EACCES) {
         if (refusal_is_news(&a->peer->refusal, h, loop_now(net_loop(a->net))))
@@ -367,8 +372,7 @@ static struct conn *attempt_into_conn(struct attempt *a)
     const struct hello *h = &a->shake.hello;
 
     if (h->features & HELLO_RDMA)
-        stage_rdma_start(&a->shake.stage, &a->net->rdma, false, h->version,
-                         &a->peer->no_rdma_until_ns);
+        stage_rdma_start(&a->shake.stage, &a->net->rdma, false, &a->peer->no_rdma_until_ns);
     struct conn *c = conn_create(a->net, &a->shake, a->peer);
     attempt_free(a);
     return c;

@@ -25,8 +25,6 @@
 #include "net/rpc.h"
 #include "net/tls.h"
 
-enum { VERSION_FULL_PROOF = 3 };
-
 /* A state is named after what it awaits. */
 enum rdma_state {
     RDMA_ANSWER,   /* the other side's offer */
@@ -81,7 +79,6 @@ struct rdma_conn {
     struct loop_op said, heard; /* the secrets, over the pair */
     bool has_said, has_heard;
     struct iovec said_iov[2];
-    uint32_t proof_len;
     uint8_t proof[RDMA_MESSAGE_BYTES]; /* as received: our secret, and padding */
 
     struct rdma_wanted receive, send;
@@ -260,7 +257,7 @@ static void proof_say(struct rdma_conn *c)
     static uint8_t zeros[RDMA_MESSAGE_BYTES - RDMA_SECRET];
 
     c->said_iov[0] = (struct iovec){c->peer.secret, RDMA_SECRET};
-    c->said_iov[1] = (struct iovec){zeros, c->proof_len - RDMA_SECRET};
+    c->said_iov[1] = (struct iovec){zeros, sizeof(zeros)};
     rdma_pipe_send(&c->pipe, &c->said, c->said_iov, 2);
 }
 
@@ -286,7 +283,7 @@ static int pair_connect(struct rdma_conn *c)
         return error;
     loop_timer_stop(c->home->loop, &c->timer);
     if (error == 0) {
-        rdma_pipe_receive(&c->pipe, &c->heard, c->proof, c->proof_len);
+        rdma_pipe_receive(&c->pipe, &c->heard, c->proof, sizeof(c->proof));
         return 0;
     }
     say_plain(c, "the device has no route to it");
@@ -298,7 +295,7 @@ static bool proof_is_there(struct rdma_conn *c)
 {
     if (!c->has_heard)
         return false;
-    return c->heard.result == c->proof_len &&
+    return c->heard.result == RDMA_MESSAGE_BYTES &&
            gnutls_memcmp(c->proof, c->own.secret, RDMA_SECRET) == 0;
 }
 
@@ -594,8 +591,7 @@ static void rdma_stage_move(struct stage *s, struct loop *to)
 
 static const struct stage_ops stage_rdma = {rdma_recv, rdma_send, rdma_close, rdma_stage_move};
 
-void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint16_t version,
-                      uint64_t *avoid_until)
+void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint64_t *avoid_until)
 {
     struct rdma_conn *c = mem_zalloc(sizeof(*c));
 
@@ -604,7 +600,6 @@ void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint16_t 
     c->is_server = is_server;
     c->is_welcome = is_server;
     c->avoid_until = avoid_until;
-    c->proof_len = version >= VERSION_FULL_PROOF ? RDMA_MESSAGE_BYTES : RDMA_SECRET;
     task_init(&c->task, rdma_step);
     loop_timer_init(&c->timer, on_late);
     loop_op_init(&c->rx, on_rx);

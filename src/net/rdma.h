@@ -13,8 +13,8 @@
  *                       <=  the client's secret, over the pair
  *       offer: yes, or no                       ->
  *
- * From protocol version 3 on, each secret is padded to a message of the full size, so that a path
- * that drops large packets fails here.
+ * Each secret is padded to a message of the full size, so that a path that drops large packets
+ * fails here.
  *
  * After "yes", all traffic goes over the pair. The TCP connection stays open, because its end shows
  * that the peer's process has exited, which no RDMA device reports. After "no", or if a step fails
@@ -59,8 +59,7 @@ void rdma_deinit(struct rdma *r); /* the loop is dead; before its pools are free
  * The connection has been welcomed, and no op is in flight. For a server, the first send is the welcome itself.
  * `avoid_until`: set if it failed; of a client, who asks rdma_is_wise() before the next hello.
  */
-void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint16_t version,
-                      uint64_t *avoid_until);
+void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint64_t *avoid_until);
 
 bool rdma_is_wise(const struct rdma *r, uint64_t avoid_until);
 

@@ -4,8 +4,6 @@
 #include "io/socket.h"
 #include "net/internal.h"
 
-enum { VERSION_WITH_RINGS = 4 };
-
 /* In the host's byte order. The data from `tail` to the server's `head` is not taken yet. */
 struct ring_memory {
     uint64_t name; /* in another IPC namespace, the id may be that of some other segment */
@@ -35,9 +33,9 @@ void reply_ring_close(struct conn *c)
 /* Other nodes get none: they share a host only in tests, which should take the usual path. */
 static bool ring_suits(const struct conn *c)
 {
-    return net_serves_disk(c->net) && c->version >= VERSION_WITH_RINGS &&
-           c->remote_advertise.port == 0 && !stage_is_encrypted(&c->stage) &&
-           c->stage.rdma == NULL && loop_conn_is_local(c->stage.conn);
+    return net_serves_disk(c->net) && c->remote_advertise.port == 0 &&
+           !stage_is_encrypted(&c->stage) && c->stage.rdma == NULL &&
+           loop_conn_is_local(c->stage.conn);
 }
 
 static void ring_open(struct conn *c, uint64_t now)

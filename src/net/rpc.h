@@ -52,8 +52,8 @@ enum {
     NET_BODY_INLINE = 512,    /* the body of an answer up to this size needs no buffer of the
                                * caller */
     /* Of the protocols: what calls and answers may say. Connections use the highest that both sides
-     * know. */
-    NET_VERSION_FIRST = 1,
+     * know. Version N is that of release 0.N, and the handshake refuses those before the previous one. */
+    NET_VERSION_OLDEST = 5,
     NET_VERSION = 6,
 };
 
@@ -105,7 +105,7 @@ struct net_identity {
 struct net_claim {
     uint32_t node;
     uint32_t starts; /* how often it was started: the incarnation of its control endpoint */
-    uint64_t life;   /* of its process; 0: it does not say, as programs of release 0.1 */
+    uint64_t life;   /* of its process; 0: it is no node */
     struct loop_addr advertise;
 };
 
@@ -115,6 +115,15 @@ struct net_rival {
     uint32_t node; /* 0: it is a client */
     struct loop_addr addr;
     bool is_unlisted; /* we do not know its key: it is reported, but never followed */
+};
+
+/* A process that was refused because its version is below NET_VERSION_OLDEST. */
+struct net_older {
+    uint16_t version;
+    uint32_t node; /* that it runs on; 0: unknown */
+    net_endpoint from, target;
+    uint64_t life;
+    struct loop_addr addr;
 };
 
 struct net_config {
@@ -147,6 +156,7 @@ struct net_config {
      * connection is closed. See the acceptor's. */
     int (*judge)(void *arg, const struct net_claim *claim);
     void (*rival)(void *arg, const struct net_rival *rival); /* optional: one has refused us */
+    void (*older)(void *arg, const struct net_older *older); /* optional: likewise; unproven */
     void *arg;
 };
 
@@ -359,6 +369,8 @@ struct net_acceptor_config {
      * -EAGAIN: not yet. */
     int (*judge)(void *arg, const struct net_claim *claim);
     void (*rival)(void *arg, const struct net_rival *rival); /* optional: we have refused one */
+    void (*older)(void *arg,
+                  const struct net_older *older); /* optional: likewise; it is a member */
     void *arg;
 };
 

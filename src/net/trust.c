@@ -3,8 +3,6 @@
 #include "net/grant.h"
 #include "net/hosts.h"
 
-enum { VERSION_HOST_KEYS = 4 };
-
 static bool is_enforced(struct net_tls *tls)
 {
     return tls != NULL && net_tls_hosts(tls)->is_enforced;
@@ -68,9 +66,7 @@ static enum hello_verdict refuse_stranger(const struct shake *s)
         return HELLO_REMOVED;
     if (s->stage.tls == NULL)
         return HELLO_NEEDS_TLS;
-    return h->version < VERSION_HOST_KEYS || net_endpoint_kind(h->from) == NET_JOINER
-               ? HELLO_BAD_SECRET
-               : HELLO_UNKNOWN_KEY;
+    return net_endpoint_kind(h->from) == NET_JOINER ? HELLO_BAD_SECRET : HELLO_UNKNOWN_KEY;
 }
 
 enum hello_verdict trust_judge_client(const struct shake *s)

@@ -5,7 +5,6 @@
 
 #include "base/mark.h"
 #include "base/pool.h"
-#include "meta/level.h"
 #include "meta/record_kind.h"
 #include "meta/stop.h"
 
@@ -60,7 +59,7 @@ bool balance_watch(struct balance *b, const struct balance_view *view)
         node_change_life(n, life, view->now);
         b->calm_ns = view->now;
     }
-    if (view->is_disturbed || map->level < META_LEVEL_BALANCE)
+    if (view->is_disturbed)
         b->calm_ns = view->now;
     return period_ns != 0 && view->now - b->calm_ns >= period_ns;
 }

@@ -8,8 +8,6 @@
  * - A node that fails soon after it got a volume must stay up twice as long for its next one.
  * - An operator's move suspends all of this for BALANCE_HOLD_S, since moving any other volume could
  *   defeat its purpose. Afterwards, such a volume is the last to leave its node.
- * - Nothing moves below META_LEVEL_BALANCE: an older leader would not respect an operator's move, and
- *   older nodes are about to be restarted.
  *
  * Pure. A zeroed struct balance is ready for use. A new leader starts afresh.
  */

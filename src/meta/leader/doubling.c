@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "meta/map/map_coverage.h"
 
 enum {
@@ -104,8 +103,6 @@ const struct map_pool *doubling_wanted(const struct map *map)
     const struct map_pool *wanted = NULL;
     uint64_t promised = 0;
 
-    if (map->level < META_LEVEL_SPLIT)
-        return NULL;
     for (uint32_t i = 0; i < map->pools_count; i++) {
         if (is_doubling(&map->pools[i]))
             return NULL;

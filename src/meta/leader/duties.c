@@ -12,7 +12,6 @@
 #include "meta/leader/doubling.h"
 #include "meta/leader/plan.h"
 #include "meta/leader/stand_in.h"
-#include "meta/level.h"
 #include "meta/map/map_coverage.h"
 #include "meta/missed.h"
 #include "meta/state/state.h"
@@ -391,8 +390,6 @@ static bool *find_usable(struct duties *d, uint64_t now, const struct map *map)
 static void list_given_up(struct duties *d, uint64_t now, const struct map *map,
                           struct duties_out *out)
 {
-    if (map->level < META_LEVEL_LEAVING)
-        return;
     for (uint32_t i = 0; i < map->osds_count && out->given_up_count < DUTIES_DOWN_MAX; i++) {
         const struct map_osd *m = &map->osds[i];
         if (m->up || m->failed || m->given_up || m->incarnation == 0 || is_usable(d, now, map, m))

@@ -9,7 +9,6 @@
 
 #include "base/text.h"
 #include "meta/internal.h"
-#include "meta/level.h"
 
 enum { COPY_TOLD_S = 86400, COPY_AGAIN_S = 60, COPY_WAIT_MS = 10000 };
 
@@ -27,7 +26,7 @@ static void tell(struct meta *m, const struct net_claim *claim, uint64_t now)
 
     loop_addr_format(&claim->advertise, at, sizeof(at));
     bool is_told = strcmp(at, m->copied_at) == 0 && now - m->copied_ns < COPY_AGAIN_S * NS_PER_S;
-    if (m->copied_busy || is_told || map == NULL || map->level < META_LEVEL_SETTINGS)
+    if (m->copied_busy || is_told || map == NULL)
         return;
     m->copied_busy = true;
     m->copied_ns = now;
@@ -58,13 +57,13 @@ static enum lives_sign sign_of(struct meta *m, uint32_t node, uint64_t now)
 
 int meta_judge(struct meta *m, const struct net_claim *claim)
 {
-    const struct map *map = meta_map(m);
+    const struct map *map = meta_newest_map(m);
     const struct map_node *n = map != NULL ? map_node(map, claim->node) : NULL;
     uint64_t now = loop_now(m->config.loop);
     int result;
 
     if (claim->life == 0 || claim->node == 0 || claim->node > META_NODES_MAX)
-        return 0; /* a program of release 0.1, or a tool */
+        return 0; /* a tool */
     if (claim->node == m->config.node)
         result = claim->life == m->config.node_life ? 0 : -ESTALE; /* we are */
     else

@@ -160,12 +160,21 @@ static void start_thaw(struct meta *m, uint64_t now)
     duty_start(&m->cancel, now);
 }
 
-static void start_level(struct meta *m, uint64_t now)
+static void start_level(struct meta *m, uint32_t level, uint64_t now)
 {
-    log_info("meta", "every node knows feature level %u: the cluster's rises", m->duties_out.level);
-    m->level.call.command =
-        (struct meta_command){.kind = META_LEVEL_RAISE, .level = m->duties_out.level};
+    log_info("meta", "the cluster's feature level rises to %u", level);
+    m->level.call.command = (struct meta_command){.kind = META_LEVEL_RAISE, .level = level};
     duty_start(&m->level, now);
+}
+
+/* The only duty of a leader whose map is withheld (meta/migrate.h). */
+static void run_migration(struct meta *m, uint64_t now)
+{
+    const uint32_t level =
+        migration_next_level(&m->migration, meta_state_revision(m->state), m->config.level);
+
+    if (level != 0 && !duty_is_busy(m, &m->level, now))
+        start_level(m, level, now);
 }
 
 static void run_hash(struct meta *m, uint64_t now)
@@ -181,32 +190,27 @@ static void run_hash(struct meta *m, uint64_t now)
     duty_start(&m->hash, now);
 }
 
-/* Secrets that were stored before the cluster's level had seals, or are sealed with what nodes show no longer. One
+/* Secrets that release 0.1 stored in plain text, or that are sealed with what nodes show no longer. One
  * at a time. */
 static void run_seal(struct meta *m, const struct map *map, uint64_t now)
 {
     uint8_t nonce[SEAL_NONCE];
     char plain[META_S3_SECRET_MAX], sealed[SEAL_LONG_TEXT];
-    const bool is_typed = map->level >= META_LEVEL_S3_KEYS;
     struct seal_id id;
 
-    if (map->level < META_LEVEL_SEALED || duty_is_busy(m, &m->seal, now))
+    if (duty_is_busy(m, &m->seal, now))
         return;
     seal_id_of(keys_shown(&m->keys), &id);
     for (uint32_t i = 0; i < map->s3_keys_count; i++) {
         const struct map_s3_key *k = &map->s3_keys[i];
         if (seal_has_id(k->secret, &id) ||
-            !seal_open(&m->keys, k->access, k->secret, plain, sizeof(plain)) ||
-            (!is_typed && strlen(plain) > SEAL_PLAIN_MAX))
+            !seal_open(&m->keys, k->access, k->secret, plain, sizeof(plain)))
             continue;
         loop_random(m->config.loop, nonce, sizeof(nonce));
         check(seal_close_long(keys_shown(&m->keys), k->access, nonce, plain, sealed));
         gnutls_memset(plain, 0, sizeof(plain));
-        m->seal.call.command = is_typed ? (struct meta_command){.kind = META_S3_KEY_RESEAL,
-                                                                .s3_key_reseal = {k->id, sealed}}
-                                        : (struct meta_command){.kind = META_S3_KEY_SEAL,
-                                                                .access = k->access,
-                                                                .secret = sealed};
+        m->seal.call.command =
+            (struct meta_command){.kind = META_S3_KEY_RESEAL, .s3_key_reseal = {k->id, sealed}};
         duty_start(&m->seal, now);
         return;
     }
@@ -448,6 +452,8 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
     struct duties_out *out = &m->duties_out;
 
     raft_core_status(m->raft, &status);
+    if (status.leading && !m->stopped)
+        run_migration(m, now);
     if (map == NULL || m->stopped)
         return;
     if (!m->duties.leading || !status.leading) {
@@ -488,7 +494,7 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
         start_thaw(m, now);
     if (!meta_grants_delay_level(m, feeds_map(&m->feeds), out->level, now) && out->level != 0 &&
         !duty_is_busy(m, &m->level, now))
-        start_level(m, now);
+        start_level(m, out->level, now);
     if (out->hand_to != 0 && m->step_down_until_ns == 0) {
         log_info("meta", "node.%u shall lead in our place", out->hand_to);
         meta_hand_over(m, out->hand_to);

@@ -126,6 +126,7 @@ static bool take_answer(struct follow *f)
     const struct map *base = f->base(f->arg);
     struct unpack u;
 
+    f->has_met_other_version |= f->rpc.status == -EPROTONOSUPPORT;
     if (f->rpc.status != 0)
         return false;
     if (base != NULL && f->rpc.reply_version < base->level && f->rpc.reply_version < NET_VERSION)

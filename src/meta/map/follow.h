@@ -36,6 +36,9 @@ struct follow {
     uint64_t exists;
     _Atomic uint64_t *doubt_ns; /* gets the time at which the confirmation ends. May be NULL */
 
+    bool
+        has_met_other_version; /* a node shares no protocol version with us; for the owner to read */
+
     /* Private. */
     bool running, sent;
     uint32_t attempt;      /* failures in a row */

@@ -3,8 +3,6 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "meta/level.h"
-
 const struct backup_flaw_words backup_flaw_words[BACKUP_FLAWS] = {
     [BACKUP_FLAW_UNREACHABLE] = {"unreachable", "cannot reach the target",
                                  "a route to the endpoint, and trust in its certificate",
@@ -74,7 +72,7 @@ bool map_backup_trial_is_due(const struct map *m, const struct map_backup_target
                              uint64_t now_ms)
 {
     /* Until a target has been opened, it may have no repository yet. */
-    if (m->level < META_LEVEL_TRIALS || t->listed_ms == 0)
+    if (t->listed_ms == 0)
         return false;
     const struct map_backup_trial *trial = map_backup_trial(m, t->id, node);
     return trial == NULL || (trial->due_ms != 0 && trial->due_ms <= now_ms);

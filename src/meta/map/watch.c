@@ -74,8 +74,7 @@ static bool chunk_rules_as_settings(struct chunk *c, const struct map *m, const 
 {
     const bool is_resumed = w->table == META_TABLE_SETTING && w->key >= RULE_KEY_FIRST;
 
-    if (c->level >= META_LEVEL_GRANTS || c->level < META_LEVEL_SETTINGS ||
-        w->table > META_TABLE_SETTING)
+    if (c->level >= META_LEVEL_GRANTS || w->table > META_TABLE_SETTING)
         return true;
     for (uint64_t n = is_resumed ? w->key - RULE_KEY_FIRST + 1 : 0; n < m->rules_count; n++) {
         struct meta_row row = {META_TABLE_SETTING, RULE_KEY_FIRST + n, .present = true};

@@ -13,7 +13,6 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "node/internal.h"
 
 enum { RETRY_MS = 2000 };
@@ -145,8 +144,7 @@ void node_listen_say_endpoints(const struct node *n, json_t *row)
 {
     const struct map *m = meta_map(n->meta);
     const struct loop_addr own = own_address(n, 1);
-    const bool can_open =
-        m != NULL && m->level >= META_LEVEL_LISTEN && !loop_addr_is_loopback(&own);
+    const bool can_open = m != NULL && !loop_addr_is_loopback(&own);
     json_t *openable = json_array(), *failed = json_array();
 
     for (enum listen_kind kind = 0; kind < LISTEN_KINDS; kind++) {
@@ -280,7 +278,7 @@ static void round_start(struct node *n, bool is_retry)
     if (l->is_in_round || !meta_map_shows_start(n->meta, m))
         return;
     for (enum listen_kind kind = 0; kind < LISTEN_KINDS; kind++) {
-        const bool follows = m->level >= META_LEVEL_LISTEN && node_listen_follows_setting(n, kind);
+        const bool follows = node_listen_follows_setting(n, kind);
         l->wanted[kind] = follows ? (uint16_t)map_config(m, listen_protocols[kind].setting) : 0;
         is_due |= l->wanted[kind] != l->ports[kind].number;
     }

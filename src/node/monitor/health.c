@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "node/internal.h"
 
 enum { HEALTH_TICK_MS = 1000, HEALTH_PAUSE_MS = 5000, HEALTH_JOBS_MS = 2500 };
@@ -26,10 +25,8 @@ static void health_report_index(struct index_troubles *all, const struct admin_o
 static void health_report_obstacles(struct peer_report *own, const struct map *m,
                                     const struct obstacles *set)
 {
-    for (uint32_t i = 0; i < set->count; i++) {
-        if (obstacle_is_known_at(set->items[i], m->level))
-            obstacles_add(&own->obstacles, m, set->items[i]);
-    }
+    for (uint32_t i = 0; i < set->count; i++)
+        obstacles_add(&own->obstacles, m, set->items[i]);
 }
 
 static void health_report_osds(struct peer_report *own, const struct map *m,
@@ -132,7 +129,7 @@ static void health_on_volumes_loop(struct loop_msg *msg)
 
 static void health_ask_volumes(struct node_health *h, const struct map *m)
 {
-    if (m == NULL || m->level < META_LEVEL_FULLNESS || m->volumes_count == 0) {
+    if (m == NULL || m->volumes_count == 0) {
         h->probes.own.full_volumes = (struct full_volumes){0};
         h->probes.own.strained = (struct strained_volumes){0};
         h->volume_obstacles.count = 0;

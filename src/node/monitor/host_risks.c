@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "host/io_flusher.h"
-#include "meta/level.h"
 #include "net/hosts.h"
 #include "net/tls.h"
 
@@ -56,7 +55,7 @@ struct host_risks node_host_risks(struct node *n, const struct map *m)
     struct host_risks risks = {0};
     struct loop_addr keyless[HOSTS_KEYLESS_MAX];
 
-    if (m == NULL || m->level < META_LEVEL_DISK_CLAIM)
+    if (m == NULL)
         return risks;
     risks.has_tls_off = n->conf.tls == CONF_TLS_OFF;
     risks.has_keyless_peers = net_hosts_keyless(net_tls_hosts(n->net_identity.tls),

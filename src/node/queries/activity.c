@@ -16,7 +16,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "io/log_stderr.h"
-#include "meta/level.h"
 #include "node/queries/dependents.h"
 
 enum {
@@ -527,7 +526,7 @@ void node_say(void *node, struct admin_say *q)
 {
     struct node *n = node;
     const struct map *m = meta_map(n->meta);
-    const uint32_t nodes = m != NULL && m->level >= META_LEVEL_SETTINGS ? m->nodes_count : 0;
+    const uint32_t nodes = m != NULL ? m->nodes_count : 0;
     struct say_all *s = mem_zalloc(sizeof(*s) + nodes * sizeof(s->calls[0]));
 
     *s = (struct say_all){.node = n, .q = q, .what = (uint8_t)q->what};

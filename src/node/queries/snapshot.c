@@ -26,8 +26,6 @@ static void snapshot_on_control(struct loop_msg *msg)
 
     s->result = j->snapshot.result;
     s->reason = j->snapshot.reason;
-    if (s->result == -EBUSY && s->reason == REASON_NONE) /* below META_LEVEL_REASONS */
-        s->reason = REASON_BUSY;
     s->cloned = j->snapshot.cloned;
     str_copy(s->message, sizeof(s->message), j->snapshot.message);
     free(j);

@@ -15,7 +15,6 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "gw/nbd/keys.h"
-#include "meta/level.h"
 #include "net/tls.h"
 #include "node/internal.h"
 
@@ -40,20 +39,20 @@ int node_encrypt_open(struct node *n, struct problem *p)
     return node_keys_open(n, p) < 0 ? -1 : node_host_keys_open(n, p);
 }
 
-static int level_on_control(void *arg)
+static int has_map_on_control(void *arg)
 {
     const struct node *n = arg;
-    const struct map *map = meta_map(n->meta);
 
-    return map != NULL ? (int)map->level : 0;
+    return meta_map(n->meta) != NULL;
 }
 
+/* A directory of release 0.1, or a new one, does not say yet that the cluster encrypts. */
 void node_demand_tls(struct node *n)
 {
     struct problem p;
 
     if (n->is_encrypted || n->conf.tls == CONF_TLS_OFF ||
-        node_thread_call(&n->control, level_on_control, n) < META_LEVEL_TLS)
+        !node_thread_call(&n->control, has_map_on_control, n))
         return;
     n->is_encrypted = true;
     net_tls_demand(n->net_identity.tls);

@@ -2,7 +2,6 @@
 
 #include "base/log.h"
 #include "host/keyring.h"
-#include "meta/level.h"
 #include "meta/map/map_keys.h"
 #include "net/hosts.h"
 #include "net/tls.h"
@@ -62,7 +61,7 @@ static void register_key(struct node *n, const struct map *map)
 
     k->is_registered |= row != NULL && (fingerprint_equal(row->key, k->own) ||
                                         fingerprint_equal(row->next_key, k->own));
-    if (k->is_registered || k->is_registering || map->level < META_LEVEL_HOSTS)
+    if (k->is_registered || k->is_registering)
         return;
     k->is_registering = true;
     k->call = (struct meta_call){.loop = n->control.loop, .done = on_registered};

@@ -5,7 +5,6 @@
 #include "admin/api/cluster/token.h"
 #include "base/log.h"
 #include "host/token_spool.h"
-#include "meta/level.h"
 #include "node/internal.h"
 
 enum { SUBMIT_MS = 2000 };
@@ -25,9 +24,8 @@ static void on_submitted(struct meta_call *call)
 static int can_store_on_control(void *arg)
 {
     struct node *n = arg;
-    const struct map *m = meta_map(n->meta);
 
-    return m != NULL && m->level >= META_LEVEL_TOKEN_LIST && meta_hears_leader(n->meta);
+    return meta_map(n->meta) != NULL && meta_hears_leader(n->meta);
 }
 
 /* False: there is nothing to submit. Usually `token create` has stored the record itself. */

@@ -125,7 +125,7 @@ static void a_node_that_joins_gets_volumes_once_it_has_a_disk(void **unused)
     expect_counts("3333");
 }
 
-static void nothing_moves_during_restarts_cuts_or_an_upgrade_or_if_it_is_off(void **unused)
+static void nothing_moves_during_restarts_or_cuts_or_if_it_is_off(void **unused)
 {
     (void)unused;
     begin("330");
@@ -136,9 +136,6 @@ static void nothing_moves_during_restarts_cuts_or_an_upgrade_or_if_it_is_off(voi
     w.view.is_disturbed = true;
     assert_int_equal(pass_s(1000), 0);
     w.view.is_disturbed = false;
-    w.map.level = META_LEVEL_BALANCE - 1;
-    assert_int_equal(pass_s(1000), 0);
-    w.map.level = META_LEVEL_BALANCE;
     assert_int_equal(pass_s(PERIOD_S - 1), 0);
     w.map.config.is_set = UINT64_C(1) << SETTING_VOLUME_BALANCE;
     assert_int_equal(pass_s(1000), 0);
@@ -237,7 +234,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(owners_even_out_one_move_in_each_period_and_then_stay),
         cmocka_unit_test(a_node_that_joins_gets_volumes_once_it_has_a_disk),
-        cmocka_unit_test(nothing_moves_during_restarts_cuts_or_an_upgrade_or_if_it_is_off),
+        cmocka_unit_test(nothing_moves_during_restarts_or_cuts_or_if_it_is_off),
         cmocka_unit_test(a_node_that_is_down_drained_or_stopping_gets_nothing_and_stops_nobody),
         cmocka_unit_test(a_node_that_keeps_failing_waits_twice_as_long_each_time),
         cmocka_unit_test(a_node_that_never_lasts_an_hour_ends_up_with_nothing),

@@ -32,6 +32,7 @@ struct viewer {
     const struct map *map; /* the last one */
     uint64_t revision;     /* its */
     uint32_t maps;
+    uint32_t first_level;
 };
 
 struct node {
@@ -67,6 +68,7 @@ struct world {
     uint32_t nodes_count;
     uint32_t snapshot_entries, trailing_entries;
     struct list commands;
+    bool holds_level;  /* nodes that start from now on never raise it */
     uint32_t reporter; /* the host from which reports seem to come */
 };
 
@@ -86,6 +88,9 @@ static void viewer_on_map(struct map_feed *f, const struct map *map)
     struct viewer *v = container_of(f, struct viewer, feed);
 
     assert_true(map->revision > v->revision);
+    assert_true(map->level >= META_LEVEL_OLDEST);
+    if (v->maps == 0)
+        v->first_level = map->level;
     v->map = map;
     v->revision = map->revision;
     v->maps++;
@@ -195,6 +200,8 @@ static void node_start(struct node *n)
     config.net = n->net;
     sim_host_addr(n->host, PORT, &config.advertise);
     assert_int_equal(meta_open(&config, &n->meta), 0);
+    if (w->holds_level)
+        n->meta->level.not_before_ns = UINT64_MAX;
     for (uint32_t i = 0; i < n->peers_count; i++)
         meta_add_contact(n->meta, &n->peers[i].addr, n->peers[i].node);
     sim_host_addr(w->nodes[1].host, PORT, &first);
@@ -459,7 +466,7 @@ static uint64_t await_level(struct world *w)
 
 /* ---- Growing ---- */
 
-static void world_found(struct world *w)
+static void world_bootstrap(struct world *w)
 {
     struct node *n = &w->nodes[1];
     struct loop *loop = sim_loop_create(n->host);
@@ -470,7 +477,12 @@ static void world_found(struct world *w)
     sim_host_crash(n->host, false);
     loop_destroy(loop);
     node_start(n);
-    assert_true(within(w, 10000, is_registered, n));
+}
+
+static void world_found(struct world *w)
+{
+    world_bootstrap(w);
+    assert_true(within(w, 10000, is_registered, &w->nodes[1]));
 }
 
 struct joiner {
@@ -645,12 +657,6 @@ static void a_join_that_is_asked_twice_gives_one_number_and_a_taken_name_none(vo
     world_deinit(&w);
 }
 
-static bool leader_takes_tokens(void *arg)
-{
-    struct node *leader = world_leader(arg);
-    return leader != NULL && meta_state_level(leader->meta->state) >= META_LEVEL_TOKENS;
-}
-
 /* The secrets are for a join whose own the token is, also if the cluster knows that join already. */
 static void a_token_tells_the_secret_to_one_join_only(void **unused)
 {
@@ -667,7 +673,6 @@ static void a_token_tells_the_secret_to_one_join_only(void **unused)
                      0);
     world_found(&w);
     world_join(&w, 2);
-    assert_true(within(&w, 30000, leader_takes_tokens, &w));
     await_level(&w);
     for (int i = 0; i < 4; i++)
         tokens[i] =
@@ -1120,14 +1125,14 @@ static void the_level_rises_when_the_last_node_is_upgraded(void **unused)
 {
     (void)unused;
     struct world w;
-    struct meta_command image = {.kind = META_IMAGE_SET, .name = "vm"};
+    const struct meta_command recent = {.kind = META_GRANTS_KEEP};
     const char *program;
 
     world_init(&w, 12, 3);
     w.snapshot_entries = 20;
     w.trailing_entries = 5;
     for (uint32_t id = 1; id <= 3; id++)
-        w.nodes[id].level = META_LEVEL_FIRST;
+        w.nodes[id].level = META_LEVEL_OLDEST;
     world_found(&w);
     world_join(&w, 2);
     world_join(&w, 3);
@@ -1138,17 +1143,17 @@ static void the_level_rises_when_the_last_node_is_upgraded(void **unused)
         node_restart_as(&w.nodes[id], 0);
         add_clients_everywhere(&w);
     }
-    assert_int_equal(node_command(&w.nodes[1], &image).code, -ENOTSUP);
+    assert_int_equal(node_command(&w.nodes[1], &recent).code, -ENOTSUP);
     assert_int_equal(meta_node_program(w.nodes[2].meta, 2, &program), META_LEVEL_LAST);
-    node_restart_as(&w.nodes[1], META_LEVEL_FIRST); /* and back */
+    node_restart_as(&w.nodes[1], META_LEVEL_OLDEST); /* and back */
     add_clients_everywhere(&w);
     node_restart_as(&w.nodes[1], 0);
     add_clients_everywhere(&w);
-    assert_int_equal(meta_state_level(await_leader(&w)->meta->state), META_LEVEL_FIRST);
+    assert_int_equal(meta_state_level(await_leader(&w)->meta->state), META_LEVEL_OLDEST);
 
     node_restart_as(&w.nodes[3], 0);
     assert_true(within(&w, 10000, level_has_risen, &w));
-    assert_int_equal(node_command(&w.nodes[1], &image).code, -ENOENT);
+    assert_int_equal(node_command(&w.nodes[1], &recent).code, 0);
     pass_ms(&w, 2000);
     for (uint32_t id = 1; id <= 3; id++) {
         assert_int_equal(meta_node_program(w.nodes[1].meta, id, &program), META_LEVEL_LAST);
@@ -1239,7 +1244,7 @@ static void an_old_program_is_not_let_back_in(void **unused)
     assert_true(within(&w, 10000, level_has_risen, &w));
     assert_int_equal(members_as(await_leader(&w), RAFT_CORE_VOTER), 5);
     node_crash(n, false);
-    n->level = META_LEVEL_FIRST;
+    n->level = META_LEVEL_OLDEST;
     node_start(n);
     within(&w, 20000, has_stopped, n);
     assert_false(meta_is_registered(n->meta));
@@ -2083,24 +2088,6 @@ static void the_report_of_a_client_host_does_not_make_an_osd_dead(void **unused)
     world_deinit(&w);
 }
 
-/* A log of an earlier level may go back to a program that does not maintain the anchor. */
-static void the_log_is_anchored_only_from_its_feature_level(void **unused)
-{
-    (void)unused;
-    for (uint16_t level = META_LEVEL_HISTORY - 1; level <= META_LEVEL_HISTORY; level++) {
-        struct world w;
-        uint8_t anchor[8];
-        world_init(&w, 25, 1);
-        w.nodes[1].level = level;
-        world_found(&w);
-        pass_ms(&w, 2000);
-        assert_int_equal(
-            sim_disk_peek(w.nodes[1].host, "node/raft/term", 32, anchor, sizeof(anchor)), 0);
-        assert_int_equal(get_u64(anchor), level == META_LEVEL_HISTORY);
-        world_deinit(&w);
-    }
-}
-
 static void a_new_leader_blames_nobody_for_the_time_before_it(void **unused)
 {
     (void)unused;
@@ -2243,8 +2230,9 @@ static void random_start(struct world *w, struct node *n, bool is_upgraded)
     bool has_risen = is_upgraded;
 
     for (uint32_t id = 1; id <= 3; id++)
-        has_risen |= w->nodes[id].loop != NULL && meta_state_level(w->nodes[id].meta->state) > 1;
-    n->level = has_risen || prng_below(sim_prng(w->sim), 3) > 0 ? 0 : META_LEVEL_FIRST;
+        has_risen |= w->nodes[id].loop != NULL &&
+                     meta_state_level(w->nodes[id].meta->state) == META_LEVEL_LAST;
+    n->level = has_risen || prng_below(sim_prng(w->sim), 3) > 0 ? 0 : META_LEVEL_OLDEST;
     node_start(n);
 }
 
@@ -2302,7 +2290,7 @@ static void heal_all(struct world *w)
 {
     sim_net_heal_all(w->sim);
     for (uint32_t id = 1; id <= 3; id++) {
-        if (w->nodes[id].level == META_LEVEL_FIRST)
+        if (w->nodes[id].level == META_LEVEL_OLDEST)
             node_crash(&w->nodes[id], false);
         if (w->nodes[id].loop == NULL)
             random_start(w, &w->nodes[id], true);
@@ -2347,7 +2335,7 @@ static void random_run(uint64_t seed)
     w.snapshot_entries = seed % 2 == 0 ? 20 : 0;
     w.trailing_entries = seed % 2 == 0 ? 10 : 0;
     for (uint32_t id = 1; id <= 3; id++)
-        w.nodes[id].level = META_LEVEL_FIRST;
+        w.nodes[id].level = META_LEVEL_OLDEST;
     world_found(&w);
     world_join(&w, 2);
     world_join(&w, 3);
@@ -2473,6 +2461,193 @@ static void after_random_faults_a_large_cluster_calms_down_by_itself(void **unus
         many_run(strtoull(wanted, NULL, 10));
 }
 
+/* ---- States of releases 0.1 to 0.4 (meta/migrate.h) ---- */
+
+static void a_new_cluster_begins_at_the_last_level_of_its_program(void **unused)
+{
+    (void)unused;
+    for (uint16_t level = META_LEVEL_OLDEST; level <= META_LEVEL_LAST; level++) {
+        struct world w;
+        uint8_t anchor[8];
+        world_init(&w, 25, 1);
+        w.nodes[1].level = level;
+        world_found(&w);
+        assert_int_equal(w.nodes[1].viewer.first_level, level);
+        assert_int_equal(
+            sim_disk_peek(w.nodes[1].host, "node/raft/term", 32, anchor, sizeof(anchor)), 0);
+        assert_int_equal(get_u64(anchor), 1); /* its log is anchored */
+        world_deinit(&w);
+    }
+}
+
+static void on_old_call_done(struct meta_call *call)
+{
+    call->done = NULL;
+}
+
+static bool old_call_is_done(void *arg)
+{
+    return ((struct meta_call *)arg)->done == NULL;
+}
+
+/* As an old program would: this one sends nothing before its start is registered. */
+static void old_command(struct node *n, struct meta_command command)
+{
+    struct meta_call call = {.loop = n->loop, .command = command, .done = on_old_call_done};
+
+    calls_start(&n->meta->calls, &call, true);
+    assert_true(within(n->world, 10000, old_call_is_done, &call));
+    assert_int_equal(call.result.code, 0);
+}
+
+static void on_assigned(struct raft_proposal *p)
+{
+    assert_int_equal(p->result, 0);
+}
+
+/* Nodes 1 to 3 vote, and run as release 0.5 does while it waits for node 4, which has left. */
+static void world_open_held(struct world *w, uint32_t level, bool has_snapshots)
+{
+    struct node *first = &w->nodes[1];
+
+    world_init(w, 26, 4);
+    w->snapshot_entries = has_snapshots ? 4 : 0;
+    w->trailing_entries = has_snapshots ? 2 : 0;
+    w->holds_level = true;
+    for (uint32_t id = 1; id <= 4; id++)
+        w->nodes[id].level = META_LEVEL_OLDEST;
+    world_bootstrap(w);
+    pass_ms(w, 2000);
+    for (uint32_t id = 1; id <= 4; id++) {
+        struct meta_command add = {.kind = META_NODE_ADD,
+                                   .name = w->nodes[id].name,
+                                   .location = "",
+                                   .join_id = {5, (uint8_t)id}};
+        if (id == 1)
+            memcpy(add.join_id, w->identity.cluster, sizeof(add.join_id));
+        sim_host_addr(w->nodes[id].host, PORT, &add.addr);
+        old_command(first, add);
+    }
+    old_command(first, (struct meta_command){.kind = META_LEVEL_RAISE, .level = level});
+    for (uint32_t id = 2; id <= 4; id++) {
+        node_start(&w->nodes[id]);
+        assert_true(within(w, 20000, is_registered, &w->nodes[id]));
+    }
+    node_crash(&w->nodes[4], false);
+    for (uint32_t id = 2; id <= 3; id++) {
+        struct raft_proposal promotion = {.done = on_assigned};
+        raft_core_assign(first->meta->raft, &promotion, id, RAFT_CORE_VOTER);
+        pass_ms(w, 5000);
+    }
+    assert_true(voters_are_three(w));
+    for (uint32_t id = 1; id <= 3; id++) {
+        struct node *n = &w->nodes[id];
+        assert_int_equal(meta_state_level(n->meta->state), level);
+        assert_null(meta_map(n->meta));
+        for (uint32_t other = 1; other <= 3; other++) {
+            n->peers[other - 1].node = other;
+            sim_host_addr(w->nodes[other].host, PORT, &n->peers[other - 1].addr);
+        }
+        n->peers_count = 3;
+    }
+    w->holds_level = false;
+}
+
+static void node_start_upgraded(struct node *n)
+{
+    node_crash(n, false);
+    n->level = 0;
+    node_start(n);
+}
+
+static bool has_map(void *arg)
+{
+    return ((struct viewer *)arg)->map != NULL;
+}
+
+static void migrate_stopped_cluster(uint32_t level, bool has_snapshots)
+{
+    struct world w;
+
+    world_open_held(&w, level, has_snapshots);
+    for (uint32_t id = 1; id <= 3; id++)
+        node_crash(&w.nodes[id], false);
+    node_start_upgraded(&w.nodes[3]);
+    pass_ms(&w, 5000);
+    assert_int_equal(w.nodes[3].viewer.maps, 0);
+
+    node_start_upgraded(&w.nodes[2]);
+    assert_true(within(&w, 10000, has_map, &w.nodes[3].viewer));
+    add_client(&w.nodes[3]);
+    node_start_upgraded(&w.nodes[1]);
+    await_level(&w);
+    pass_ms(&w, 10000);
+    assert_int_equal(meta_map(w.nodes[1].meta)->level, META_LEVEL_OLDEST);
+
+    node_start_upgraded(&w.nodes[4]);
+    assert_true(within(&w, 30000, level_has_risen, &w));
+    await_level(&w);
+    world_deinit(&w);
+}
+
+static void an_old_state_is_served_with_a_quorum_and_gets_the_last_level_with_all(void **unused)
+{
+    (void)unused;
+    for (uint32_t level = META_LEVEL_FIRST; level < META_LEVEL_OLDEST; level++) {
+        migrate_stopped_cluster(level, false);
+        migrate_stopped_cluster(level, true);
+    }
+}
+
+static void a_node_says_that_an_older_leader_holds_the_level_until_it_leads(void **unused)
+{
+    (void)unused;
+    struct world w;
+    struct node *upgraded = &w.nodes[2];
+    struct problem p;
+
+    world_open_held(&w, META_LEVEL_OLDEST - 1, false);
+    node_start_upgraded(upgraded);
+    pass_ms(&w, 5000);
+    assert_int_equal(upgraded->viewer.maps, 0);
+    assert_true(meta_is_held(upgraded->meta, &p));
+    assert_true(problem_has_reason(&p, REASON_UPGRADE_UNFINISHED));
+
+    meta_hand_over(w.nodes[1].meta, upgraded->id);
+    assert_true(within(&w, 5000, has_map, &upgraded->viewer));
+    assert_false(meta_is_held(upgraded->meta, &p));
+    await_level(&w);
+    world_deinit(&w);
+}
+
+/* Release 0.5 passes its map on at any level, so the test does that in its place. */
+static void a_client_takes_no_old_map_and_says_why(void **unused)
+{
+    (void)unused;
+    struct world w;
+    struct problem p;
+
+    world_open_held(&w, META_LEVEL_OLDEST - 1, false);
+    struct meta *source = w.nodes[2].meta;
+    const struct map *old = source->migration.withheld;
+    meta_access(source)->feed_remove(meta_access(source), &w.nodes[2].viewer.feed);
+    pass_ms(&w, 100);
+    source->migration.withheld = NULL;
+    watch_publish(&source->watch, old, (struct slice){0}, true);
+    feeds_publish(&source->feeds, old);
+    client_open(&w);
+    pass_ms(&w, 5000);
+    assert_int_equal(w.client.viewer.maps, 0);
+    assert_true(meta_remote_has_version_problem(w.client.remote, &p));
+    assert_true(problem_has_reason(&p, REASON_UPGRADE_UNFINISHED));
+
+    w.nodes[1].meta->level.not_before_ns = 0;
+    assert_true(within(&w, 10000, has_map, &w.client.viewer));
+    assert_true(within(&w, 5000, client_is_level, &w));
+    assert_false(meta_remote_has_version_problem(w.client.remote, &p));
+    world_deinit(&w);
+}
+
 static bool first_level_has_risen(void *arg)
 {
     return meta_state_level(((struct world *)arg)->nodes[1].meta->state) == META_LEVEL_LAST;
@@ -2486,7 +2661,7 @@ static void an_old_program_that_was_cut_off_gets_and_changes_nothing(void **unus
     struct node *old = &w.nodes[8], *follower = &w.nodes[9];
 
     world_init(&w, 14, 9);
-    w.nodes[1].level = old->level = META_LEVEL_FIRST;
+    w.nodes[1].level = old->level = META_LEVEL_OLDEST;
     world_found(&w);
     for (uint32_t id = 2; id <= 7; id++)
         world_join(&w, id);
@@ -2542,6 +2717,10 @@ int main(void)
         cmocka_unit_test(a_node_that_was_down_for_a_while_is_sent_the_log),
         cmocka_unit_test(a_node_that_was_down_for_long_is_sent_a_snapshot),
         cmocka_unit_test(the_level_rises_when_the_last_node_is_upgraded),
+        cmocka_unit_test(a_new_cluster_begins_at_the_last_level_of_its_program),
+        cmocka_unit_test(an_old_state_is_served_with_a_quorum_and_gets_the_last_level_with_all),
+        cmocka_unit_test(a_node_says_that_an_older_leader_holds_the_level_until_it_leads),
+        cmocka_unit_test(a_client_takes_no_old_map_and_says_why),
         cmocka_unit_test(a_wrong_clock_is_known_everywhere_whoever_leads),
         cmocka_unit_test(the_trash_is_purged_only_if_most_clocks_say_so),
         cmocka_unit_test(the_trash_keeps_what_a_node_with_an_old_clock_deletes),
@@ -2571,7 +2750,6 @@ int main(void)
         cmocka_unit_test(an_osd_whose_host_is_silent_is_down_after_a_while_and_not_dead),
         cmocka_unit_test(an_osd_that_refuses_connections_but_stays_connected_is_not_dead),
         cmocka_unit_test(the_report_of_a_client_host_does_not_make_an_osd_dead),
-        cmocka_unit_test(the_log_is_anchored_only_from_its_feature_level),
         cmocka_unit_test(a_new_leader_blames_nobody_for_the_time_before_it),
         cmocka_unit_test(a_new_leader_notices_at_once_that_a_node_outside_raft_was_killed),
         cmocka_unit_test(a_client_can_neither_speak_for_a_node_nor_stop_the_cluster),

@@ -44,6 +44,7 @@ static void world_open(struct world *w, uint32_t nodes)
                                       .weight = 100};
     }
     w->map = (struct map){.revision = 1,
+                          .level = META_LEVEL_LAST,
                           .nodes_count = nodes,
                           .nodes = w->nodes,
                           .osds_count = nodes,
@@ -366,16 +367,16 @@ static void the_level_rises_when_all_nodes_know_the_next(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 3);
-    w.d.level = 3;
-    w.map.level = 1;
+    w.d.level = META_LEVEL_LAST + 1;
+    w.map.level = META_LEVEL_OLDEST;
     w.nodes[2].incarnation = 0; /* it has never started */
-    duties_level(&w.d, 2, 1);
+    duties_level(&w.d, 2, META_LEVEL_OLDEST);
     pass_ms(&w, 1000);
     assert_int_equal(w.out.level, 0);
-    duties_level(&w.d, 2, 2);
+    duties_level(&w.d, 2, META_LEVEL_LAST);
     pass_ms(&w, 1000);
-    assert_int_equal(w.out.level, 2);
-    w.map.level = 2;
+    assert_int_equal(w.out.level, META_LEVEL_LAST);
+    w.map.level = META_LEVEL_LAST;
     pass_ms(&w, 1000);
     assert_int_equal(w.out.level, 0);
     world_close(&w);
@@ -386,16 +387,16 @@ static void a_node_that_is_down_delays_the_next_level_for_an_hour(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 3);
-    w.d.level = 2;
-    w.map.level = 1;
-    duties_level(&w.d, 3, 2);
+    w.d.level = META_LEVEL_LAST;
+    w.map.level = META_LEVEL_OLDEST;
+    duties_level(&w.d, 3, META_LEVEL_LAST);
     w.silent[2] = true;
     w.osds[1].up = false;
     w.osds[1].dead_incarnation = 1;
     pass_ms(&w, (DUTIES_LEVEL_S - 10) * 1000);
     assert_int_equal(w.out.level, 0);
     pass_ms(&w, 20 * 1000);
-    assert_int_equal(w.out.level, 2);
+    assert_int_equal(w.out.level, META_LEVEL_LAST);
     world_close(&w);
 }
 
@@ -595,7 +596,6 @@ static void add_uneven_volumes(struct world *w, struct map_volume volumes[2])
     add_pgs(w);
     for (uint32_t i = 0; i < 2; i++)
         volumes[i] = (struct map_volume){.id = i + 1, .image = 1, .owner = 1};
-    w->map.level = META_LEVEL_BALANCE;
     w->map.volumes = volumes;
     w->map.volumes_count = 2;
     w->map.images = &image;
@@ -1583,14 +1583,14 @@ static void the_level_rises_when_every_node_knows_the_next(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 3);
-    w.d.level = 2;
-    w.map.level = 1;
+    w.d.level = META_LEVEL_LAST;
+    w.map.level = META_LEVEL_OLDEST;
     run(&w);
     assert_int_equal(w.out.level, 0); /* nobody has said anything yet */
-    assert_int_equal(level_of(&w, 2, 1), 0);
-    assert_int_equal(level_of(&w, 3, 2), 2);
-    w.map.level = 2;
-    assert_int_equal(level_of(&w, 3, 2), 0);
+    assert_int_equal(level_of(&w, META_LEVEL_LAST, META_LEVEL_OLDEST), 0);
+    assert_int_equal(level_of(&w, META_LEVEL_LAST + 1, META_LEVEL_LAST), META_LEVEL_LAST);
+    w.map.level = META_LEVEL_LAST;
+    assert_int_equal(level_of(&w, META_LEVEL_LAST + 1, META_LEVEL_LAST), 0);
     world_close(&w);
 }
 
@@ -1599,14 +1599,14 @@ static void a_node_that_has_started_again_says_anew_what_it_knows(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 3);
-    w.d.level = 2;
-    w.map.level = 1;
-    assert_int_equal(level_of(&w, 2, 2), 2);
+    w.d.level = META_LEVEL_LAST;
+    w.map.level = META_LEVEL_OLDEST;
+    assert_int_equal(level_of(&w, META_LEVEL_LAST, META_LEVEL_LAST), META_LEVEL_LAST);
     w.nodes[1].incarnation++; /* it is registered, and no heartbeat has come so far */
     run(&w);
     assert_int_equal(w.out.level, 0);
-    assert_int_equal(level_of(&w, 1, 2), 0);
-    assert_int_equal(level_of(&w, 2, 2), 2);
+    assert_int_equal(level_of(&w, META_LEVEL_OLDEST, META_LEVEL_LAST), 0);
+    assert_int_equal(level_of(&w, META_LEVEL_LAST, META_LEVEL_LAST), META_LEVEL_LAST);
     world_close(&w);
 }
 
@@ -1615,9 +1615,9 @@ static void a_node_that_may_come_back_with_its_old_program_is_waited_for(void **
     (void)unused;
     struct world w;
     world_open(&w, 3);
-    w.d.level = 2;
-    w.map.level = 1;
-    assert_int_equal(level_of(&w, 2, 2), 2);
+    w.d.level = META_LEVEL_LAST;
+    w.map.level = META_LEVEL_OLDEST;
+    assert_int_equal(level_of(&w, META_LEVEL_LAST, META_LEVEL_LAST), META_LEVEL_LAST);
 
     w.silent[2] = true;
     refuse_twice(&w, 20); /* its process is gone, though it spoke a moment ago */
@@ -1627,7 +1627,7 @@ static void a_node_that_may_come_back_with_its_old_program_is_waited_for(void **
     pass_ms(&w, 1000 * (DUTIES_LEVEL_S - 1));
     assert_int_equal(w.out.level, 0);
     pass_ms(&w, 2000);
-    assert_int_equal(w.out.level, 2);
+    assert_int_equal(w.out.level, META_LEVEL_LAST);
     world_close(&w);
 }
 
@@ -1637,15 +1637,15 @@ static void what_a_node_said_before_the_last_one_was_upgraded_does_not_count(voi
     (void)unused;
     struct world w;
     world_open(&w, 3);
-    w.d.level = 2;
-    w.map.level = 1;
-    assert_int_equal(level_of(&w, 2, 1), 0);
+    w.d.level = META_LEVEL_LAST;
+    w.map.level = META_LEVEL_OLDEST;
+    assert_int_equal(level_of(&w, META_LEVEL_LAST, META_LEVEL_OLDEST), 0);
     w.silent[2] = true;
     pass_ms(&w, 500);
-    assert_int_equal(level_of(&w, 2, 2), 0);
+    assert_int_equal(level_of(&w, META_LEVEL_LAST, META_LEVEL_LAST), 0);
     w.silent[2] = false;
     pass_ms(&w, 100);
-    assert_int_equal(w.out.level, 2);
+    assert_int_equal(w.out.level, META_LEVEL_LAST);
     world_close(&w);
 }
 
@@ -1850,7 +1850,6 @@ static void a_change_of_the_leader_moves_no_copy(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 4);
-    w.map.level = 2;
     add_pgs(&w);
     w.osds[3].held_back = MAP_OSD_OUT;
     assert_int_equal(targets_soon(&w), 0);
@@ -1889,7 +1888,6 @@ static void who_was_up_in_between_is_not_down_since_before(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 4);
-    w.map.level = 2;
     add_pgs(&w);
     duties_lead(&w.d, false);
     take_down(&w, 3);
@@ -1911,7 +1909,6 @@ static void who_is_down_is_given_up_in_time_whoever_leads(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 4);
-    w.map.level = 2;
     add_pgs(&w);
     pass_ms(&w, 1000);
     take_down(&w, 3);
@@ -1937,7 +1934,6 @@ static void a_large_disk_has_more_time_while_it_starts(void **unused)
     const struct meta_osd_state starting = {.osd = 3};
     struct world w;
     world_open(&w, 4);
-    w.map.level = 2;
     add_pgs(&w);
     pass_ms(&w, 1000);
     w.osds[2].size = 1000ull << 30;
@@ -1956,7 +1952,6 @@ static void time_in_which_all_slept_does_not_count(void **unused)
     (void)unused;
     struct world w;
     world_open(&w, 4);
-    w.map.level = 2;
     add_pgs(&w);
     pass_ms(&w, 1000);
     take_down(&w, 3);
@@ -2000,7 +1995,6 @@ static void a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves(void
     static struct map_pg pgs[64];
     struct world w;
     world_open(&w, 10);
-    w.map.level = META_LEVEL_SPLIT;
     w.pool = (struct map_pool){.id = 1, .replicas = 1, .min_size = 1, .pg_count = COUNT_OF(pgs)};
     w.map.pools_count = 1;
     w.map.pgs = pgs;

@@ -346,7 +346,7 @@ static void a_pool_with_few_pgs_for_its_disks_doubles_them(void **unused)
 {
     static struct map_osd osds[200];
     struct map_pool p = {.id = 1, .replicas = 3, .pg_count = 64};
-    struct map m = {.level = META_LEVEL_SPLIT, .pools = &p, .pools_count = 1};
+    struct map m = {.level = META_LEVEL_LAST, .pools = &p, .pools_count = 1};
     struct setting_values limited = {.is_set = 1ull << SETTING_POOL_GROUPS_MAX,
                                      .of = {[SETTING_POOL_GROUPS_MAX] = 8192}};
     (void)unused;
@@ -361,9 +361,6 @@ static void a_pool_with_few_pgs_for_its_disks_doubles_them(void **unused)
     p.pg_count = 32;
     assert_null(doubling_wanted(&m)); /* somebody wanted it so */
     p.pg_count = 64;
-    m.level = META_LEVEL_SPLIT - 1;
-    assert_null(doubling_wanted(&m));
-    m.level = META_LEVEL_SPLIT;
 
     make_map(&m, osds, 3, 16ull << 40);
     assert_null(doubling_wanted(&m));
@@ -388,7 +385,7 @@ static void pools_on_other_disks_keep_none_from_doubling(void **unused)
     static struct map_osd osds[200];
     struct map_pool pools[2] = {{.id = 1, .replicas = 3, .pg_count = 64, .class = "ssd"},
                                 {.id = 2, .replicas = 3, .pg_count = 8192, .class = "hdd"}};
-    struct map m = {.level = META_LEVEL_SPLIT, .pools = pools, .pools_count = 2};
+    struct map m = {.level = META_LEVEL_LAST, .pools = pools, .pools_count = 2};
     (void)unused;
 
     make_map(&m, osds, COUNT_OF(osds), 1ull << 40);
@@ -404,7 +401,7 @@ static void no_pool_wants_more_pgs_than_there_may_be(void **unused)
     static struct map_osd osds[3000];
     struct map_pool pools[2] = {{.id = 1, .replicas = 1, .pg_count = 64},
                                 {.id = 2, .replicas = 1, .pg_count = META_PGS_MAX - 127}};
-    struct map m = {.level = META_LEVEL_SPLIT, .pools = pools, .pools_count = 2};
+    struct map m = {.level = META_LEVEL_LAST, .pools = pools, .pools_count = 2};
     (void)unused;
 
     make_map(&m, osds, COUNT_OF(osds), 1ull << 40);
@@ -418,7 +415,7 @@ static void one_pool_doubles_at_a_time(void **unused)
     static struct map_osd osds[10];
     struct map_pool pools[2] = {{.id = 1, .replicas = 1, .pg_count = 64},
                                 {.id = 2, .replicas = 1, .pg_count = 100, .pg_turn = 128}};
-    struct map m = {.level = META_LEVEL_SPLIT, .pools = pools, .pools_count = 2};
+    struct map m = {.level = META_LEVEL_LAST, .pools = pools, .pools_count = 2};
     (void)unused;
 
     make_map(&m, osds, COUNT_OF(osds), 1ull << 30);

@@ -169,6 +169,24 @@ static void both_sides_learn_that_no_version_is_common(void **state)
     assert_int_equal(hello_verdict_error(w.client.verdict), -EPROTONOSUPPORT);
 }
 
+static void a_client_learns_the_version_of_a_server_that_is_too_old(void **state)
+{
+    struct world w;
+    char text[HELLO_REFUSAL_STR];
+
+    (void)state;
+    world_init(&w);
+    w.server_config.version_min = 1;
+    w.server_config.version_max = 3;
+    world_start(&w);
+    world_run(&w);
+    assert_true(hello_met_older(&w.client));
+    assert_false(hello_met_older(&w.server));
+    assert_int_equal(w.client.peer_version, 3);
+    assert_int_equal(w.server.peer_version, NET_VERSION);
+    assert_non_null(strstr(hello_refusal_text(&w.client, text), "0.3"));
+}
+
 static void both_sides_learn_that_it_is_another_cluster(void **state)
 {
     struct world w;
@@ -363,6 +381,7 @@ int main(void)
         cmocka_unit_test(bytes_may_come_one_by_one),
         cmocka_unit_test(the_highest_common_version_is_used),
         cmocka_unit_test(both_sides_learn_that_no_version_is_common),
+        cmocka_unit_test(a_client_learns_the_version_of_a_server_that_is_too_old),
         cmocka_unit_test(both_sides_learn_that_it_is_another_cluster),
         cmocka_unit_test(both_sides_learn_that_the_secret_is_another),
         cmocka_unit_test(a_made_up_proof_is_refused),

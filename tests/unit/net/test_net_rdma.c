@@ -421,17 +421,6 @@ static void a_path_that_drops_large_packets_fails_no_call(void **state)
     world_close(w);
 }
 
-static void a_peer_of_version_2_gets_the_short_test_message(void **state)
-{
-    struct world *w = world_open(true, true);
-
-    (void)state;
-    w->client.net->config.identity.version = 2;
-    assert_transport(w, true);
-    assert_true(w->client.net->rdma.figures.sent + w->server.net->rdma.figures.sent < 2048);
-    world_close(w);
-}
-
 /* Calls follow each other without a gap, and none may fail or wait for a trial. */
 static void keep_busy(struct world *w, uint32_t seconds)
 {
@@ -743,7 +732,6 @@ int main(void)
         cmocka_unit_test(a_path_over_which_nothing_is_fetched_is_left_too),
         cmocka_unit_test(a_path_that_loses_answers_of_a_page_is_left_too),
         cmocka_unit_test(a_path_that_drops_large_packets_fails_no_call),
-        cmocka_unit_test(a_peer_of_version_2_gets_the_short_test_message),
         cmocka_unit_test(a_busy_connection_returns_to_rdma_after_an_outage),
         cmocka_unit_test(a_connection_may_be_lost_during_a_trial),
         cmocka_unit_test(the_status_of_a_failed_completion_is_logged),

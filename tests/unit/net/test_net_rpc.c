@@ -914,6 +914,26 @@ static void another_secret_or_cluster_gets_nobody_in(void **state)
     }
 }
 
+static void a_program_older_than_the_previous_release_is_refused_in_both_roles(void **state)
+{
+    struct world *w = &world;
+
+    (void)state;
+    for (uint16_t version = 1; version <= NET_VERSION_OLDEST; version++) {
+        const int status = version < NET_VERSION_OLDEST ? -EPROTONOSUPPORT : 0;
+        world_init(w, 19);
+        struct node *current = node_create(w, 1, NET_OSD);
+        w->identity.version = version;
+        struct node *old = node_create(w, 2, NET_OSD);
+        assert_int_equal(call(old, (struct spec){.to = 1, .kind = KIND_ECHO})->status, status);
+        assert_int_equal(call(current, (struct spec){.to = 2, .kind = KIND_ECHO})->status, status);
+        assert_int_equal(current->handled + old->handled, status == 0 ? 2 : 0);
+        assert_int_equal(current->lost_why, status);
+        assert_int_equal(old->lost_why, status);
+        world_deinit(w);
+    }
+}
+
 static void an_endpoint_that_is_not_served_there_is_lost_until_it_is(void **state)
 {
     struct world *w = &world;
@@ -2043,6 +2063,7 @@ int main(void)
         cmocka_unit_test(another_incarnation_is_told_so_without_being_handled),
         cmocka_unit_test(an_answer_that_does_not_fit_hurts_only_its_call),
         cmocka_unit_test(another_secret_or_cluster_gets_nobody_in),
+        cmocka_unit_test(a_program_older_than_the_previous_release_is_refused_in_both_roles),
         cmocka_unit_test(an_endpoint_that_is_not_served_there_is_lost_until_it_is),
         cmocka_unit_test(too_many_calls_to_one_peer_are_refused),
         cmocka_unit_test(requests_beyond_the_limit_wait_in_the_socket),
