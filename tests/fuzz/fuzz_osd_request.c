@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "io/sim/sim.h"
+#include "meta/level.h"
 #include "osd/ec/shards.h"
 #include "tests/unit/osd/mock_pages.h"
 
@@ -273,7 +274,8 @@ struct store_space store_space(const struct store *s)
 void store_status(struct store *s, struct store_status *out)
 {
     (void)s;
-    *out = (struct store_status){.data_bytes = 1ull << 30,
+    *out = (struct store_status){.is_paged = true,
+                                 .data_bytes = 1ull << 30,
                                  .free_bytes = 1ull << 30,
                                  .log_bytes = 1ull << 20,
                                  .log_free_bytes = 1ull << 20};
@@ -382,6 +384,7 @@ static void publish(bool active)
                              .nodes = nodes,
                              .osds_count = 2,
                              .osds = osds,
+                             .level = META_LEVEL_LAST,
                              .pools_count = 2,
                              .pools = pools,
                              .pgs_count = 2,

@@ -3,7 +3,7 @@
  * moves, a net that only notes the calls, a cluster state made of four tables.
  *
  * Three OSDs, one pool of four PGs and objects of 16 KiB, one image "disk" of 1 MiB.
- * The PG with number n has OSD n % 3 + 1 as its primary.
+ * The PG with number n has OSD n % 3 + 1 as its primary. The cluster is at the last feature level.
  */
 
 #ifndef TESTS_CLIENT_WORLD_H
@@ -19,6 +19,7 @@
 #include "base/prng.h"
 #include "client/internal.h"
 #include "io/loop_internal.h"
+#include "meta/level.h"
 #include "net/wire_osd.h"
 
 enum {
@@ -44,6 +45,7 @@ struct world {
     bool holds_looks;
     uint64_t id_last;
     uint32_t reports, kicks;
+    uint32_t notices_shown, notices_withdrawn;
     uint32_t report_osd, report_incarnation;
 
     struct map map;
@@ -74,6 +76,11 @@ static uint64_t world_now(struct loop *l)
     return ((struct world *)l)->now;
 }
 
+static uint64_t world_wall_ms(struct loop *l)
+{
+    return world_now(l) / NS_PER_MS;
+}
+
 static void world_random(struct loop *l, void *buf, size_t len)
 {
     for (size_t i = 0; i < len; i++)
@@ -88,6 +95,7 @@ static void world_woken(struct loop *l)
 static const struct loop_backend world_backend = {
     .name = "hand",
     .now = world_now,
+    .wall_ms = world_wall_ms,
     .random = world_random,
     .woken = world_woken,
 };
@@ -146,7 +154,9 @@ static void world_submit(struct meta_access *a, struct meta_call *call)
         w->look_call = call;
         return;
     }
-    if (call->command.kind == META_LOOK) {
+    if (call->command.kind == META_SETTING_SET)
+        ++*(call->command.value[0] != '\0' ? &w->notices_shown : &w->notices_withdrawn);
+    if (call->command.kind == META_LOOK || call->command.kind == META_SETTING_SET) {
         call->result = (struct meta_result){.revision = w->map.revision};
         call->done(call);
         return;
@@ -254,6 +264,7 @@ static void world_make_map(struct world *w)
                                   .epoch = 1};
     w->by_name = WORLD_IMAGE;
     w->map = (struct map){
+        .level = META_LEVEL_LAST,
         .nodes_count = WORLD_OSDS,
         .osds_count = WORLD_OSDS,
         .pools_count = 1,

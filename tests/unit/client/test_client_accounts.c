@@ -7,7 +7,6 @@
 
 #include <cmocka.h>
 
-#include "meta/level.h"
 #include "tests/unit/client/client_world.h"
 
 enum { IMAGES = 8, OPS = 2000, DEPTH = 8 };
@@ -97,7 +96,6 @@ static void images_take_turns_at_a_slow_disk(void **state)
 static void extent_queries_for_a_dead_pg_block_no_other_image(void **state)
 {
     (void)state;
-    w.map.level = META_LEVEL_EXTENTS;
     set_active(0, false);
     for (uint32_t i = 1; i < IMAGES; i++)
         start(i, CLIENT_EXTENTS, 0, 4096, 100);
@@ -115,7 +113,7 @@ static void large_discards_for_a_dead_pg_block_no_other_image(void **state)
     for (uint32_t i = IMAGES; i-- > 0;)
         start(i, CLIENT_ZERO, 0, (uint64_t)OBJECTS * WORLD_OBJECT, i == 0 ? 1 : 10);
     for (; w.calls_count > 0; world_answer(&w, 0, 0, true))
-        sent += get_u64(w.calls[0]->body.base) == WORLD_IMAGE;
+        sent += w.calls[0]->kind == WIRE_OSD_ZERO && get_u64(w.calls[0]->body.base) == WORLD_IMAGE;
     assert_int_equal(sent, OBJECTS - OBJECTS / WORLD_PGS);
     assert_in_range(client_lanes_count_parts(w.client), 1, IMAGES * WORLD_PARTS / 2);
     for (set_active(0, true); w.calls_count > 0;)

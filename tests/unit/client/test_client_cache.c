@@ -108,6 +108,7 @@ static void a_write_into_a_lost_block_is_lost_and_no_other(void **state)
     assert_true(is_done(&flush));
     assert_int_equal(flush.result, -EIO);
     assert_int_equal(w.client->status.cache_losses_total, 1);
+    assert_int_equal(w.notices_shown, 1);
     start(&w, &flush, CLIENT_FLUSH, 0);
     assert_true(is_done(&flush));
     assert_int_equal(flush.result, 0);

@@ -10,7 +10,6 @@
 /* cmocka wants the four above first */
 #include <cmocka.h>
 
-#include "meta/level.h"
 #include "tests/unit/client/client_world.h"
 
 enum { OBJECTS = WORLD_SIZE / WORLD_OBJECT, BLOCKS = WORLD_SIZE / WIRE_BLOCK, SNAPSHOT = 3 };
@@ -21,8 +20,6 @@ static bool data[BLOCKS], changed[BLOCKS];
 static void begin(struct world *w)
 {
     world_init(w);
-    w->map.level = META_LEVEL_EXTENTS;
-    world_publish(w);
     memset(buf, 0x55, sizeof(buf));
     for (uint32_t i = 0; i < BLOCKS; i++) {
         data[i] = i % 64 < 32 && i % 7 != 0;
@@ -159,7 +156,7 @@ static void an_empty_range_grows_as_far_as_every_pg_says(void **state)
 
 enum { MANY_PGS = 32, SCOUTED = 16 };
 
-static void start_among_many(struct world *w, struct client_op *op, uint32_t level)
+static void start_among_many(struct world *w, struct client_op *op)
 {
     static struct map_pg pgs[MANY_PGS];
 
@@ -172,7 +169,6 @@ static void start_among_many(struct world *w, struct client_op *op, uint32_t lev
     }
     w->map.pgs = pgs;
     w->map.pgs_count = w->pool.pg_count = MANY_PGS;
-    w->map.level = level;
     world_publish(w);
     *op = (struct client_op){.kind = CLIENT_EXTENTS,
                              .handle = w->disk,
@@ -188,7 +184,7 @@ static void start_among_many(struct world *w, struct client_op *op, uint32_t lev
 /* Each primary is asked once, from its first object on. */
 static void start_scouts(struct world *w, struct client_op *op)
 {
-    start_among_many(w, op, META_LEVEL_GAPS);
+    start_among_many(w, op);
     assert_int_equal(w->calls_count, WORLD_OSDS);
     for (uint32_t i = 0; i < WORLD_OSDS; i++) {
         struct wire_osd_extents q;
@@ -249,21 +245,6 @@ static void pgs_are_asked_unless_the_primaries_of_one_map_cover_the_range(void *
         assert_int_equal(op.len, SCOUTED * WORLD_OBJECT);
         world_deinit(&w);
     }
-}
-
-static void osds_of_earlier_releases_get_no_new_flag(void **state)
-{
-    struct world w;
-    struct client_op op;
-    struct wire_osd_extents q;
-
-    (void)state;
-    begin(&w);
-    start_among_many(&w, &op, META_LEVEL_GAPS - 1);
-    assert_int_equal(w.calls_count, SCOUTED);
-    wire_osd_extents_get(w.calls[0]->body.base, &q);
-    assert_int_equal(q.io.flags, 0);
-    world_deinit(&w);
 }
 
 static void a_read_does_not_wait_behind_questions(void **state)
@@ -328,25 +309,6 @@ static void what_is_damaged_or_refused_is_asked_again(void **state)
     world_deinit(&w);
 }
 
-static void who_may_not_know_the_question_has_data_everywhere(void **state)
-{
-    struct world w;
-    struct client_op op;
-
-    (void)state;
-    begin(&w);
-    w.map.level = META_LEVEL_EXTENTS - 1;
-    world_publish(&w);
-    start(&w, &op, 100, WORLD_SIZE - 200);
-    assert_int_equal(w.calls_count, 0);
-    assert_int_equal(w.done_count, 1);
-    assert_int_equal(op.result, 0);
-    const struct client_extent e = client_extents_next(&op, 100);
-    assert_true(e.has_data && e.has_changed);
-    assert_int_equal(e.len, WORLD_SIZE - 200);
-    world_deinit(&w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -354,11 +316,9 @@ int main(void)
         cmocka_unit_test(an_empty_range_grows_as_far_as_every_pg_says),
         cmocka_unit_test(a_hole_costs_one_request_for_each_primary),
         cmocka_unit_test(pgs_are_asked_unless_the_primaries_of_one_map_cover_the_range),
-        cmocka_unit_test(osds_of_earlier_releases_get_no_new_flag),
         cmocka_unit_test(a_read_does_not_wait_behind_questions),
         cmocka_unit_test(any_range_may_be_asked_about),
         cmocka_unit_test(what_is_damaged_or_refused_is_asked_again),
-        cmocka_unit_test(who_may_not_know_the_question_has_data_everywhere),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

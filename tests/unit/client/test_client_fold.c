@@ -1,4 +1,4 @@
-/* Who asks whether a layer has become one with the one below (client/fold.c, fold_batch.c). */
+/* How flattens and merges of layers are completed (client/flatten.c, merge.c). */
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,12 +8,11 @@
 #include <cmocka.h>
 
 #include "client/internal.h"
-#include "meta/level.h"
 #include "tests/unit/client/client_world.h"
 
 enum { OTHER_IMAGE = WORLD_IMAGE + 1, OTHER_LAYER = 20, LAYER = 30, NODE = 2 };
 
-/* Two layers fold, each of an image in a pool of its own: this node leads only the first PG of the
+/* Two layers are being flattened, each of an image in a pool of its own: this node leads only the first PG of the
  * second pool. */
 struct fold_world {
     struct world w;
@@ -37,8 +36,10 @@ static void fold_begin(struct fold_world *f)
     f->images[0] = f->images[1] = f->w.image;
     f->images[1].id = f->images[1].root = OTHER_IMAGE;
     f->images[1].pool = 2;
-    f->layers[0] = (struct map_layer){.id = OTHER_LAYER, .root = OTHER_IMAGE, .folds = true};
-    f->layers[1] = (struct map_layer){.id = LAYER, .root = WORLD_IMAGE, .folds = true};
+    f->layers[0] = (struct map_layer){
+        .id = OTHER_LAYER, .root = OTHER_IMAGE, .pool = 2, .flattens = OTHER_IMAGE};
+    f->layers[1] =
+        (struct map_layer){.id = LAYER, .root = WORLD_IMAGE, .pool = 1, .flattens = WORLD_IMAGE};
     f->w.map.pools = f->pools;
     f->w.map.pools_count = 2;
     f->w.map.pgs = f->pgs;
@@ -70,7 +71,7 @@ static void a_layer_is_asked_about_again_beside_those_of_other_nodes(void **stat
 
     fold_begin(&f);
     assert_int_equal(fold_is_asked(&f), OTHER_LAYER);
-    world_pass(&f.w, 3201); /* nobody answers about either layer */
+    world_pass(&f.w, 3001); /* nobody answers about either layer */
     assert_int_equal(fold_is_asked(&f), 0);
     world_pass(&f.w, 200);
     assert_int_equal(fold_is_asked(&f), OTHER_LAYER);
@@ -95,19 +96,16 @@ static void what_takes_long_is_asked_about_less_often(void **state)
     world_deinit(&f.w);
 }
 
-/* Each would take its whole time, and folds would wait for their turn. */
 static void a_flatten_that_is_paused_is_not_asked_about(void **state)
 {
     struct fold_world f;
     (void)state;
 
     fold_begin(&f);
-    f.layers[0].folds = false;
-    f.layers[0].flattens = OTHER_IMAGE;
     f.w.map.config.is_set |= (uint64_t)1 << SETTING_PAUSE_FLATTEN;
     f.w.map.config.of[SETTING_PAUSE_FLATTEN] = 1;
     world_publish(&f.w);
-    world_pass(&f.w, 3201);
+    world_pass(&f.w, 3001);
     world_pass(&f.w, 200);
     assert_int_equal(fold_is_asked(&f), 0);
     f.w.map.config.of[SETTING_PAUSE_FLATTEN] = 0;
@@ -124,17 +122,13 @@ static void a_flatten_that_waits_for_a_disk_is_not_asked_about(void **state)
     (void)state;
 
     fold_begin(&f);
-    f.layers[0] = (struct map_layer){
-        .id = OTHER_LAYER, .root = OTHER_IMAGE, .pool = 2, .flattens = OTHER_IMAGE};
-    f.layers[1].folds = false;
-    f.w.map.level = META_LEVEL_ABSENT;
     f.pools[1].replicas = 2;
     pg->set_count = pg->former_count = 1;
     pg->set[0] = NODE;
     pg->former[0].osd = 1;
     f.w.osds[0].up = false;
     world_publish(&f.w);
-    world_pass(&f.w, 3201);
+    world_pass(&f.w, 3001);
     world_pass(&f.w, 200);
     assert_int_equal(fold_is_asked(&f), 0);
     pg->former_count = 0;
@@ -159,7 +153,6 @@ static void batch_begin(struct world *w, uint32_t count)
                                         .pool = 1,
                                         .folds = true};
     w->client->config.node = 1;
-    w->map.level = META_LEVEL_MERGES;
     w->map.layers = merging;
     w->map.layers_count = count;
     world_publish(w);
@@ -253,7 +246,6 @@ static void only_an_empty_lower_layer_is_dropped_while_a_disk_is_awaited(void **
     world_init(&w);
     w.pool.departures = 4;
     batch_begin(&w, 3);
-    w.map.level = META_LEVEL_ABSENT;
     w.pool.replicas = 2;
     w.pool.departures = 5;
     w.pgs[0].set_count = w.pgs[0].former_count = 1;

@@ -10,7 +10,6 @@
 /* cmocka wants the four above first */
 #include <cmocka.h>
 
-#include "meta/level.h"
 #include "tests/unit/client/client_world.h"
 
 enum { OBJECTS = WORLD_SIZE / WORLD_OBJECT };
@@ -18,13 +17,6 @@ enum { OBJECTS = WORLD_SIZE / WORLD_OBJECT };
 static uint8_t page[4096], disk[WORLD_SIZE];
 static uint8_t damage;   /* to the third byte of an answer, on its way */
 static uint32_t stay_ms; /* that OSDs promise: who serves the first object */
-
-static void begin(struct world *w)
-{
-    world_init(w);
-    w->map.level = META_LEVEL_HOLES;
-    world_publish(w);
-}
 
 /* The call in flight to this OSD of that kind; fails if there is none. */
 static uint32_t call_of(const struct world *w, uint16_t kind, uint32_t osd)
@@ -97,7 +89,7 @@ static void an_answer_that_was_damaged_on_its_way_makes_no_hole(void **state)
     struct client_op op;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     damage = 1 << (17 - 16);
     for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++, damage = 0)
@@ -113,7 +105,7 @@ static void zeros_go_only_where_something_may_be(void **state)
     struct client_op op;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &op, CLIENT_ZERO, 100, WORLD_SIZE - 200, NULL);
     assert_int_equal(w.calls_count, WORLD_OSDS);
     for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++) {
@@ -148,7 +140,7 @@ static void who_says_nothing_gets_zeros(void **state)
     uint64_t of_three = 0;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     for (uint32_t i = 0; i < OBJECTS; i++)
         of_three |= (uint64_t)(w.pgs[world_pg_number(i)].primary == 3) << i;
     for (uint32_t how = 0; how < 4; how++) {
@@ -181,7 +173,7 @@ static void who_looks_at_less_is_asked_again(void **state)
     struct wire_osd_holes h;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     answer(&w, 1, OBJECTS, 1ull << 50);
     answer(&w, 2, 21, 1ull << 50);
@@ -197,29 +189,13 @@ static void who_looks_at_less_is_asked_again(void **state)
     world_deinit(&w);
 }
 
-static void nobody_is_asked_who_may_not_know_the_question(void **state)
-{
-    struct world w;
-    struct client_op op;
-
-    (void)state;
-    begin(&w);
-    w.map.level = META_LEVEL_HOLES - 1;
-    world_publish(&w);
-    world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
-    assert_int_equal(count_calls(&w, WIRE_OSD_HOLES), 0);
-    assert_int_equal(answer_zeros(&w), UINT64_MAX);
-    assert_int_equal(w.done_count, 1);
-    world_deinit(&w);
-}
-
 static void nobody_else_waits_for_zeros_of_many_objects(void **state)
 {
     struct world w;
     struct client_op first, second, few, write;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &first, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     world_start(&w, &second, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     world_start(&w, &few, CLIENT_ZERO, 0, 2ull * WORLD_OBJECT, NULL);
@@ -250,7 +226,7 @@ static void zeros_may_end_when_they_had_much_to_do(void **state)
         .kind = CLIENT_ZERO, .len = WORLD_SIZE, .work_max = 2, .done = world_on_done};
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     op.handle = w.disk;
     client_op_start(w.client, &op);
     world_run(&w);
@@ -270,7 +246,7 @@ static void where_much_is_there_less_is_asked_about(void **state)
     struct world w;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     w.image.size = (uint64_t)WIRE_HOLES_MAX * 2 * WORLD_OBJECT;
     world_publish(&w);
     assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
@@ -293,7 +269,7 @@ static void only_what_had_begun_shares_a_question(void **state)
     struct wire_osd_holes h;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     for (uint32_t i = 0; i < 2; i++) {
         ops[i] = (struct client_op){.kind = CLIENT_ZERO, .len = len, .done = world_on_done};
         ops[i].handle = w.disk;
@@ -324,7 +300,7 @@ static void zeros_may_end_after_a_long_way(void **state)
         .kind = CLIENT_ZERO, .len = WORLD_SIZE, .work_max = 40, .done = world_on_done};
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     op.handle = w.disk;
     client_op_start(w.client, &op);
     world_run(&w);
@@ -344,7 +320,7 @@ static void zeros_of_many_objects_wait_for_nobody(void **state)
     struct client_op read, write, op;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &read, CLIENT_READ, 0, WORLD_SIZE, disk);
     world_start(&w, &write, CLIENT_WRITE, 0, WORLD_SIZE, disk);
     assert_int_equal(w.calls_count, 2 * (WORLD_PARTS - WORLD_PARTS / 4));
@@ -362,7 +338,7 @@ static void a_flush_does_not_wait_for_zeros_of_many_objects(void **state)
     struct client_op op, flush;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     world_start(&w, &flush, CLIENT_FLUSH, 0, 0, NULL);
     assert_int_equal(w.done_count, 1);
@@ -377,7 +353,7 @@ static void who_leads_nothing_is_not_asked(void **state)
     struct client_op op;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     for (uint32_t i = 0; i < WORLD_PGS; i++)
         w.pgs[i].primary = i % 2 + 1;
     world_publish(&w);
@@ -396,7 +372,7 @@ static void zeros_that_fail_leave_their_turn(void **state)
     struct client_op op, next;
 
     (void)state;
-    begin(&w);
+    world_init(&w);
     world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++)
         answer(&w, osd, OBJECTS, UINT64_MAX);
@@ -419,7 +395,7 @@ enum { PIECE = 33, LONG = 8 * PIECE };
 /* The disk has more objects, and we have its pen: nothing else was asked. */
 static void begin_long(struct world *w)
 {
-    begin(w);
+    world_init(w);
     stay_ms = WIRE_PEN_STAY_MS;
     w->image.size = (uint64_t)LONG * WORLD_OBJECT;
     world_publish(w);
@@ -519,7 +495,7 @@ static void nothing_is_known_longer_without_a_promise(void **state)
     assert_int_equal(zero_piece(&w, 1), LONG - PIECE);
     assert_int_equal(zero_piece(&w, 2), LONG - 2 * PIECE);
     world_deinit(&w);
-    begin(&w); /* nor without the pen */
+    world_init(&w); /* nor without the pen */
     stay_ms = WIRE_PEN_STAY_MS;
     w.image.size = (uint64_t)LONG * WORLD_OBJECT;
     world_publish(&w);
@@ -572,7 +548,6 @@ int main(void)
         cmocka_unit_test(where_much_is_there_less_is_asked_about),
         cmocka_unit_test(who_says_nothing_gets_zeros),
         cmocka_unit_test(who_looks_at_less_is_asked_again),
-        cmocka_unit_test(nobody_is_asked_who_may_not_know_the_question),
         cmocka_unit_test(nobody_else_waits_for_zeros_of_many_objects),
         cmocka_unit_test(zeros_may_end_when_they_had_much_to_do),
         cmocka_unit_test(only_what_had_begun_shares_a_question),

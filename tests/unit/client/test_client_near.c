@@ -21,7 +21,6 @@ static void begin_without_pen(struct world *w)
 {
     world_init(w);
     w->client->config.home = 1;
-    w->map.level = META_LEVEL_NEAR;
     for (uint32_t i = 0; i < WORLD_PGS; i++) {
         w->pgs[i].primary = PRIMARY;
         for (w->pgs[i].set_count = 0; w->pgs[i].set_count < WORLD_OSDS; w->pgs[i].set_count++)
@@ -149,7 +148,9 @@ static void a_primary_on_our_node_needs_fresh_leases_except_for_the_writer(void 
     struct world w;
     begin_without_pen(&w);
     w.client->config.home = PRIMARY;
-    assert_false(read_asks_for_fresh_leases(&w)); /* older OSDs do not know the flag */
+    w.map.level = META_LEVEL_FRESH_READS - 1;
+    world_publish(&w);
+    assert_false(read_asks_for_fresh_leases(&w)); /* OSDs of 0.5 do not know the flag */
     w.map.level = META_LEVEL_FRESH_READS;
     world_publish(&w);
     assert_true(read_asks_for_fresh_leases(&w));
@@ -172,7 +173,6 @@ static void any_primary_needs_fresh_leases_while_the_map_is_in_doubt(void **stat
     struct world w;
     begin_without_pen(&w);
     w.client->config.home = HOST_CLIENT_BASE;
-    w.map.level = META_LEVEL_FRESH_READS;
     world_publish(&w);
     w.meta.map_doubt_ns = w.now + 100 * NS_PER_MS;
     assert_false(read_asks_for_fresh_leases(&w));
@@ -188,29 +188,11 @@ static bool accepts_stored_crcs(const struct world *w)
     return (world_io(last(w, WIRE_OSD_READ)).flags & WIRE_OSD_STORED_CRCS) != 0;
 }
 
-/* OSDs of release 0.4 refuse the flag if it comes from a client host. */
-static void stored_checksums_are_accepted_only_from_their_level_on(void **state)
-{
-    (void)state;
-    for (uint32_t level = META_LEVEL_STORED_CRCS - 1; level <= META_LEVEL_STORED_CRCS; level++) {
-        struct world w;
-        begin_without_pen(&w);
-        w.map.level = level;
-        world_publish(&w);
-        start_read(&w);
-        assert_int_equal(accepts_stored_crcs(&w), level == META_LEVEL_STORED_CRCS);
-        answer_read(&w);
-        world_deinit(&w);
-    }
-}
-
 static void a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check(void **state)
 {
     (void)state;
     struct world w;
     begin(&w);
-    w.map.level = META_LEVEL_STORED_CRCS;
-    world_publish(&w);
     assert_int_equal(start_read(&w), NEAR);
     assert_true(accepts_stored_crcs(&w));
     world_answer_read(&w, place_of(&w, WIRE_OSD_READ), disk, 1);
@@ -342,8 +324,8 @@ static void whatever_goes_wrong_the_primary_is_asked_at_once(void **state)
         assert_int_equal(start_read(&w), NEAR);
         if (errors[i] != 0)
             world_answer(&w, place_of(&w, WIRE_OSD_READ), errors[i], true);
-        else
-            world_answer_read(&w, place_of(&w, WIRE_OSD_READ), disk, 7); /* a bit is wrong */
+        for (int k = 0; k < 2 && errors[i] == 0; k++) /* a bit is wrong, also after a full check */
+            world_answer_read(&w, place_of(&w, WIRE_OSD_READ), disk, 7);
         assert_int_equal(asked(&w), PRIMARY);
         answer_read(&w);
         assert_int_equal(reading.result, 0);
@@ -388,17 +370,26 @@ static void a_copy_that_leaves_is_not_waited_for(void **state)
     world_deinit(&w);
 }
 
-static void long_reads_many_reads_and_rotating_disks_are_spread(void **state)
+static void a_long_read_of_one_large_object_goes_to_the_primary(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    w.disk->object_size = w.pool.object_size = 2 * WIRE_NEAR_LEN_MAX;
+    world_start(&w, &reading, CLIENT_READ, 0, WIRE_NEAR_LEN_MAX, buf);
+    assert_int_equal(asked(&w), NEAR);
+    answer_read(&w);
+    world_start(&w, &reading, CLIENT_READ, 0, WIRE_NEAR_LEN_MAX + WIRE_BLOCK, buf);
+    assert_int_equal(asked(&w), PRIMARY);
+    world_deinit(&w);
+}
+
+static void many_reads_and_rotating_disks_are_spread(void **state)
 {
     (void)state;
     struct client_op second;
     struct world w;
     begin(&w);
-    world_start(&w, &reading, CLIENT_READ, 0, 128 << 10, buf);
-    while (w.calls_count > 0) {
-        assert_int_equal(asked(&w), PRIMARY);
-        answer_read(&w);
-    }
     strcpy(w.osds[NEAR - 1].class, "hdd");
     assert_int_equal(read_block(&w), PRIMARY);
     strcpy(w.osds[NEAR - 1].class, "ssd");
@@ -411,12 +402,11 @@ static void long_reads_many_reads_and_rotating_disks_are_spread(void **state)
     world_deinit(&w);
 }
 
-static void long_reads_stay_local_once_all_osds_take_them(void **state)
+static void long_reads_stay_local(void **state)
 {
     (void)state;
     struct world w;
     begin(&w);
-    w.map.level = META_LEVEL_LONG_NEAR;
     world_start(&w, &reading, CLIENT_READ, 0, 256 << 10, buf);
     while (reading.state != CLIENT_OP_DONE) {
         assert_int_equal(asked(&w), NEAR);
@@ -433,13 +423,14 @@ enum { CALL_OF_PRIMARY, CALL_OF_COPY }; /* in the order of sending */
 static void begin_confirmed_read(struct world *w)
 {
     begin_without_pen(w);
-    w->map.level = META_LEVEL_DIGESTS;
     w->client->near.confirms_all = true;
     assert_int_equal(start_read(w), NEAR);
     assert_int_equal(w->calls_count, 2);
     assert_int_equal(net_endpoint_id(w->calls[CALL_OF_PRIMARY]->to), PRIMARY);
-    assert_int_equal(world_io(w->calls[CALL_OF_PRIMARY]).flags, WIRE_OSD_DIGEST);
-    assert_int_equal(world_io(w->calls[CALL_OF_COPY]).flags, WIRE_OSD_DIGEST | WIRE_OSD_NEAR);
+    assert_int_equal(world_io(w->calls[CALL_OF_PRIMARY]).flags,
+                     WIRE_OSD_DIGEST | WIRE_OSD_STORED_CRCS);
+    assert_int_equal(world_io(w->calls[CALL_OF_COPY]).flags,
+                     WIRE_OSD_DIGEST | WIRE_OSD_NEAR | WIRE_OSD_STORED_CRCS);
 }
 
 static void answer_with_digest(struct world *w, uint32_t place, uint64_t digest)
@@ -465,7 +456,7 @@ static void expect_plain_read_of_primary(struct world *w)
 {
     assert_int_equal(w->calls_count, 1);
     assert_int_equal(asked(w), PRIMARY);
-    assert_int_equal(world_io(w->calls[0]).flags, 0);
+    assert_int_equal(world_io(w->calls[0]).flags, WIRE_OSD_STORED_CRCS);
     assert_int_equal(w->client->legs.used + w->client->near.copy_reads, 0);
     answer_read(w);
     assert_int_equal(reading.result, 0);
@@ -523,18 +514,6 @@ static void a_digest_of_an_earlier_epoch_is_not_waited_for(void **state)
     world_deinit(&w);
 }
 
-static void older_osds_are_not_asked_for_digests(void **state)
-{
-    (void)state;
-    struct world w;
-    begin_without_pen(&w);
-    w.map.level = META_LEVEL_DIGESTS - 1;
-    w.client->near.confirms_all = true;
-    start_read(&w);
-    expect_plain_read_of_primary(&w);
-    world_deinit(&w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -543,7 +522,6 @@ int main(void)
         cmocka_unit_test(only_the_handle_that_has_written_reads_the_local_replica),
         cmocka_unit_test(a_primary_on_our_node_needs_fresh_leases_except_for_the_writer),
         cmocka_unit_test(any_primary_needs_fresh_leases_while_the_map_is_in_doubt),
-        cmocka_unit_test(stored_checksums_are_accepted_only_from_their_level_on),
         cmocka_unit_test(a_near_copy_that_fails_its_checksums_is_asked_once_for_a_full_check),
         cmocka_unit_test(a_replica_in_the_readers_site_is_read_if_the_primary_is_elsewhere),
         cmocka_unit_test(a_promise_ends_with_its_epoch),
@@ -554,13 +532,13 @@ int main(void)
         cmocka_unit_test(whatever_goes_wrong_the_primary_is_asked_at_once),
         cmocka_unit_test(a_slow_copy_is_left_alone_whatever_it_says_afterwards),
         cmocka_unit_test(a_copy_that_leaves_is_not_waited_for),
-        cmocka_unit_test(long_reads_stay_local_once_all_osds_take_them),
-        cmocka_unit_test(long_reads_many_reads_and_rotating_disks_are_spread),
+        cmocka_unit_test(long_reads_stay_local),
+        cmocka_unit_test(a_long_read_of_one_large_object_goes_to_the_primary),
+        cmocka_unit_test(many_reads_and_rotating_disks_are_spread),
         cmocka_unit_test(the_copy_counts_when_the_primary_has_sent_the_same_digest),
         cmocka_unit_test(a_copy_with_another_digest_does_not_count),
         cmocka_unit_test(the_primary_is_read_if_either_refuses),
         cmocka_unit_test(a_digest_of_an_earlier_epoch_is_not_waited_for),
-        cmocka_unit_test(older_osds_are_not_asked_for_digests),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -279,8 +279,10 @@ static void writes_that_wait_for_space_probe_in_turn_and_resume_together(void **
     world_answer(&w, 0, 0, true);
     assert_int_equal(w.done_count, 3);
     assert_int_equal(ops[0].result | ops[1].result | ops[2].result, 0);
+    assert_true(w.notices_shown > 0 && w.notices_withdrawn == 0);
     world_pass(&w, 3000);
     assert_false(client_is_waiting_for_space(w.client));
+    assert_int_equal(w.notices_withdrawn, 1);
     world_deinit(&w);
 }
 

@@ -7,7 +7,6 @@
 
 #include <cmocka.h>
 
-#include "meta/level.h"
 #include "tests/unit/client/client_world.h"
 
 enum { OBJECT = 256 << 10, BLOCKS = OBJECT / WIRE_BLOCK, CHUNK = 16 << 10, NAME = 77 };
@@ -191,7 +190,6 @@ static void parts_of_blocks_go_through_the_primary(void **state)
 static void who_has_the_pen_asks_one_shard_alone(void **state)
 {
     (void)state;
-    world.map.level = META_LEVEL_NEAR;
     world_take_pen(&world, 0);
     start_read(CHUNK, WIRE_BLOCK);
     assert_int_equal(world.calls[0]->kind, WIRE_OSD_PEN);
@@ -201,7 +199,7 @@ static void who_has_the_pen_asks_one_shard_alone(void **state)
 
     start_read(CHUNK, WIRE_BLOCK);
     assert_int_equal(world.calls_count, 1);
-    assert_int_equal(world_io(world.calls[0]).flags, WIRE_OSD_NEAR);
+    assert_int_equal(world_io(world.calls[0]).flags, WIRE_OSD_NEAR | WIRE_OSD_STORED_CRCS);
     answer_rows(0, NAME);
     assert_true(world.done_count == 1 && op.result == 0);
     assert_memory_equal(got, object + CHUNK, WIRE_BLOCK);

@@ -437,19 +437,6 @@ static void a_detach_ends_the_sessions_of_a_dead_host(void **state)
     assert_int_equal(try_delete(), 0);
 }
 
-static void open_sessions_are_recorded_when_the_level_rises(void **state)
-{
-    (void)state;
-    rig_open(META_LEVEL_SESSIONS - 1, META_IMAGE_ONE_HOST);
-    open_writer(a);
-    assert_int_equal(a->commands, 3); /* its id, the claim and the pen */
-    fall_silent(a);
-    assert_int_equal(open_as(b, SESSION_VIA_MAP), -EBUSY);
-    apply(&rig.state, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST});
-    come_back(a);
-    assert_int_equal(records(), 1);
-}
-
 static void io_and_reconnects_cost_few_commands(void **state)
 {
     (void)state;
@@ -1192,7 +1179,6 @@ int main(void)
         TEST(an_open_without_quorum_is_recorded_later),
         TEST(a_fence_removes_only_the_records_of_the_dead),
         TEST(a_detach_ends_the_sessions_of_a_dead_host),
-        TEST(open_sessions_are_recorded_when_the_level_rises),
         TEST(io_and_reconnects_cost_few_commands),
         TEST(many_hosts_take_turns_to_be_recorded),
         TEST(a_host_has_an_image_until_its_last_session_ends),

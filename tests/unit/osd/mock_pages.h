@@ -22,7 +22,8 @@ static struct mock_pages {
     uint64_t stable_wanted, stable_logged;
     uint64_t budget;
     uint32_t wakes_count, loads;
-    bool is_cold, is_held, scan_is_loaded, is_migrating, has_migrated, logs_stable;
+    bool is_cold, is_held, scan_is_loaded, is_migrating;
+    bool is_old; /* it has the format of release 0.3, without pages */
     bool there_is_inexact, is_upgraded;
     bool can_adopt, has_many_links;
     bool holds_pins; /* unlike is_held, it lets scans go on */
@@ -260,11 +261,11 @@ void store_upgrade(struct store *s)
     pages.is_upgraded = true;
 }
 
-/* The mock has no sums, so its lists are whole. */
+/* No lane's sum is known, so the mock's lists are whole. */
 bool store_has_sums(struct store *s, uint64_t pg)
 {
     (void)s, (void)pg;
-    return false;
+    return !pages.is_old && pages.unknown == 0;
 }
 
 bool store_has_paged_out(struct store *s, uint64_t pg)
@@ -302,8 +303,7 @@ uint64_t store_digest_without_shard(uint64_t digest, uint32_t shard)
 void store_migrate(struct store *s)
 {
     (void)s;
-    pages.is_migrating |= !pages.has_migrated;
-    pages.has_migrated = true;
+    pages.is_migrating = pages.is_old;
 }
 
 #endif /* TESTS_OSD_MOCK_PAGES_H */

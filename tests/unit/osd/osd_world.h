@@ -4,7 +4,8 @@
  * (The functions of store/ and net/ that osd/ calls are defined here and take
  * the place of the libraries'.)
  *
- * The world: OSDs 1 to 3 of one pool with one PG, epoch 5, primary 1, which is us.
+ * The world: OSDs 1 to 3 of one pool with one PG, epoch 5, primary 1, which is us. The cluster is at
+ * the last feature level, and all stores are paged. A joiner grants each reservation of space by itself.
  *
  * With SKERRY_TEST_COLD set, every look-up misses (mock_pages.h).
  */
@@ -21,6 +22,7 @@
 #include <cmocka.h>
 
 #include "io/sim/sim.h"
+#include "meta/level.h"
 #include "osd/recovery/recovery.h"
 #include "tests/unit/osd/mock_pages.h"
 
@@ -119,6 +121,9 @@ static struct world {
     /* If set, it lists single layers. */
     uint32_t (*list_layer)(struct store_cursor *cursor, struct store_object *out);
     struct task turn;
+    struct task granter;
+    bool has_old_members;    /* other stores are unpaged, unless a test's list says otherwise */
+    bool holds_reservations; /* the test answers them */
     struct request requests[REQUESTS_MAX];
     size_t requests_count;
 } * world;
@@ -442,7 +447,7 @@ void store_status(struct store *s, struct store_status *out)
     (void)s;
     *out = (struct store_status){.failed = world->store_failed,
                                  .is_moving = world->store_moves,
-                                 .is_paged = pages.logs_stable,
+                                 .is_paged = !pages.is_old,
                                  .memory_bytes = pages.budget,
                                  .is_migrating = pages.is_migrating,
                                  .data_bytes = 1ull << 30,
@@ -471,6 +476,21 @@ void rpc_call_start(struct net *n, struct rpc_call *c)
     (void)n;
     assert_true(world->calls_count < CALLS_MAX);
     world->calls[world->calls_count++] = c;
+    if (c->kind == WIRE_RESERVE && !world->holds_reservations)
+        loop_wake(world->loop, &world->granter);
+}
+
+static inline void grant_reservations(struct task *task)
+{
+    (void)task;
+    for (size_t i = 0; i < world->calls_count; i++) {
+        struct rpc_call *c = world->calls[i];
+        if (c == NULL || c->kind != WIRE_RESERVE)
+            continue;
+        world->calls[i] = NULL;
+        c->status = 0;
+        c->done(c);
+    }
 }
 
 void rpc_send_start(struct net *n, struct rpc_call *c)
@@ -536,9 +556,11 @@ static inline void world_submit(struct meta_access *a, struct meta_call *c)
         world->proposal = c;
         return;
     }
+    c->result = (struct meta_result){.revision = world->map.revision};
     if (c->command.kind == META_OSD_UP)
         world->incarnation_to_be_up = c->command.incarnation;
-    c->result = (struct meta_result){.revision = world->map.revision};
+    else if (c->command.kind != META_OSD_DOWN)
+        c->result.revision++; /* a report, which the current map cannot show yet */
     c->done(c);
 }
 
@@ -616,6 +638,7 @@ static inline void world_make_map(void)
         w->osds[i] = (struct map_osd){.id = i + 1, .node = i + 1, .incarnation = 1, .up = true};
     }
     w->map = (struct map){.revision = 10,
+                          .level = META_LEVEL_LAST,
                           .nodes_count = 3,
                           .nodes = w->nodes,
                           .osds_count = 3,
@@ -643,6 +666,7 @@ static inline void world_create(void)
     world->sim = sim_create(&sim);
     world->host = sim_host_create(world->sim, 1);
     world->loop = sim_loop_create(world->host);
+    task_init(&world->granter, grant_reservations);
     pages_init(world->loop, getenv("SKERRY_TEST_COLD") != NULL);
     world->access = (struct meta_access){
         .submit = world_submit, .feed_add = world_feed_add, .report = world_report};
@@ -751,6 +775,8 @@ static inline void answer(uint16_t kind, uint32_t osd, int status, const void *b
     void *at = c->body_buf != NULL ? c->body_buf : c->inline_body;
     if (len > 0)
         memcpy(at, body, len);
+    if (kind == WIRE_LIST && len >= WIRE_LIST_HEAD && !world->has_old_members)
+        ((uint8_t *)at)[4] |= WIRE_LIST_LOGS_STABLE;
     c->status = status;
     c->reply_revision =
         world->answers_revision != 0 ? world->answers_revision : world->map.revision;

@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/session.h"
 
@@ -19,7 +18,6 @@ static void begin(uint32_t layer)
     head = (struct map_layer){.id = HEAD, .root = IMAGE, .image = IMAGE, .pool = 1};
     world->layer = store_layer(IMAGE, layer);
     world->version = osd_version(4, 1);
-    world->map.level = META_LEVEL_ABSENT;
     world->map.layers = &head;
     world->map.layers_count = 1;
     world->map.image_last = SNAPSHOT;
@@ -145,8 +143,7 @@ static void a_joiner_gets_the_lower_object_before_the_deletion_of_the_upper(void
 
     (void)state;
     begin(0);
-    world->map.level = META_LEVEL_LAYERS; /* the plainest recovery: no sums, and no reservation */
-    world->present = 0;                   /* so nothing has to be read */
+    world->present = 0; /* so nothing has to be read */
     head.folds = true;
     lose_osd_3();
     world_run(30);

@@ -576,6 +576,13 @@ static void nothing_above_a_known_W_was_trimmed(void **state)
     assert_null(world->proposal);
 }
 
+static void nothing_above_the_W_of_an_unmigrated_disk_was_trimmed(void **state)
+{
+    pages.is_old = world->has_old_members = true;
+    world_run(600);
+    nothing_above_a_known_W_was_trimmed(state);
+}
+
 static void what_one_alone_has_beside_the_newest_is_copied(void **state)
 {
     (void)state;
@@ -1183,6 +1190,7 @@ int main(void)
         TEST(what_one_alone_has_beside_the_newest_is_copied),
         TEST(one_copy_accuses_no_two_of_having_what_was_deleted),
         TEST(nothing_above_a_known_W_was_trimmed),
+        TEST(nothing_above_the_W_of_an_unmigrated_disk_was_trimmed),
         TEST(a_candidate_that_lacks_something_waits_while_nobody_else_can_lead),
         TEST(what_all_of_the_set_has_lost_is_lost),
         TEST(who_has_dropped_what_was_acknowledged_leaves),

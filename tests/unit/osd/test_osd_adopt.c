@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "osd/scrub/scrub.h"
 
 enum { OTHER = 8, HEAD = 9 };
@@ -24,7 +23,6 @@ static void make_source(void)
     world->map.layers = layers;
     world->map.layers_count = 2;
     world->map.image_last = HEAD;
-    world->map.level = META_LEVEL_ADOPT;
     world->image.head = HEAD;
     world_publish();
 }
@@ -113,15 +111,6 @@ static void the_source_stays_if_its_adoption_finds_no_space(void **state)
     for (uint32_t turn = 0; turn < 30 && world->writes_count == 0; turn++)
         world_run(100);
     expect_adoption(0);
-}
-
-static void below_level_5_a_merge_copies(void **state)
-{
-    (void)state;
-    lead();
-    world->map.level = META_LEVEL_ADOPT - 1;
-    merge();
-    expect_copy();
 }
 
 static void a_merge_copies_if_the_store_has_too_many_links(void **state)
@@ -292,7 +281,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_source_is_deleted_once_every_member_has_adopted_it),
         TEST(the_source_stays_if_its_adoption_finds_no_space),
-        TEST(below_level_5_a_merge_copies),
         TEST(a_merge_copies_if_the_store_has_too_many_links),
         TEST(a_merge_copies_if_the_log_is_nearly_full),
         TEST(zeros_that_were_written_as_data_become_holes),

@@ -2,8 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
-
 enum { STEP_MS = 100, LIMIT_MS = OSD_BUSY_WRITE_S * 1000 };
 
 /* ---- At the primary. OSD 3 never answers the first write. ---- */
@@ -196,7 +194,6 @@ static void only_an_hdd_that_works_through_a_queue_is_busy(void **state)
 
     (void)state;
     follow_osd_2();
-    world->map.level = META_LEVEL_BUSY;
     assert_in_range(report_of(busy), 1, 150);
     assert_int_equal(report_of((struct disk){.queued = 32}), 0);
     assert_int_equal(report_of((struct disk){.queued = 32, .completions_per_s = 10}), 0);
@@ -205,8 +202,6 @@ static void only_an_hdd_that_works_through_a_queue_is_busy(void **state)
         report_of((struct disk){.is_flash = true, .queued = 32, .completions_per_s = 100}), 0);
     assert_int_equal(
         report_of((struct disk){.writes_hang = true, .queued = 32, .completions_per_s = 100}), 0);
-    world->map.level = META_LEVEL_BUSY - 1;
-    assert_int_equal(report_of(busy), 0);
 }
 
 int main(void)

@@ -2,8 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
-
 #define DOMAINS_TEST(f) cmocka_unit_test_setup_teardown(f, setup_domains, teardown)
 
 static struct map_osd osds[4];
@@ -16,7 +14,6 @@ static int setup_domains(void **state)
     osds[3] = (struct map_osd){.id = 4, .node = 2, .incarnation = 1, .up = true};
     world->map.osds = osds;
     world->map.osds_count = COUNT_OF(osds);
-    world->map.level = META_LEVEL_COVERAGE;
     return 0;
 }
 
@@ -86,16 +83,12 @@ static void rebalancing_within_a_host_ends_during_an_outage(void **state)
     assert_int_equal(proposed()->kind, META_PG_SHRINK);
 }
 
-static void a_replaced_disk_drops_its_data_once_all_primaries_expect_that(void **state)
+static void a_replaced_disk_drops_its_data(void **state)
 {
     (void)state;
     osds[3].node = 1;
     world->version = osd_version(4, 7);
     world->pg.primary = 2;
-    world->map.level = META_LEVEL_COVERAGE - 1;
-    place("24", "423");
-    assert_int_equal(world->writes_count, 0);
-    world->map.level = META_LEVEL_COVERAGE;
     place("24", "423");
     assert_int_equal(world->writes_count, 1);
     assert_int_equal(world->writes[0]->kind, STORE_PURGE);
@@ -127,11 +120,12 @@ static void a_full_holder_does_not_block_another_missing_shard(void **state)
     (void)state;
     use_erasure_coding(4);
     world->pool.domain = MAP_DOMAIN_OSD;
+    world->holds_reservations = true;
     place("12", "1243");
     assert_int_equal(joiner(), 3);
     answer_list(3, 1);
     world_run(30);
-    answer(call_to(WIRE_RESERVE, 3) != NULL ? WIRE_RESERVE : WIRE_PUSH, 3, -ENOSPC, NULL, 0);
+    answer(WIRE_RESERVE, 3, -ENOSPC, NULL, 0);
     world_run(6000);
     assert_int_equal(joiner(), 4);
     assert_int_equal(osd_recovery_position(osd_pg_find(world->osd, PG_ID)), 3);
@@ -143,7 +137,7 @@ int main(void)
         DOMAINS_TEST(a_replaced_disk_leaves_while_a_host_is_down),
         DOMAINS_TEST(the_only_member_in_a_domain_stays),
         DOMAINS_TEST(a_second_replica_on_a_host_stays_until_another_host_has_one),
-        DOMAINS_TEST(a_replaced_disk_drops_its_data_once_all_primaries_expect_that),
+        DOMAINS_TEST(a_replaced_disk_drops_its_data),
         DOMAINS_TEST(rebalancing_within_a_host_ends_during_an_outage),
         DOMAINS_TEST(a_move_yields_to_a_host_that_returns),
         DOMAINS_TEST(a_primary_frees_its_shard_while_a_host_is_down),

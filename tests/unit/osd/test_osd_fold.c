@@ -111,19 +111,13 @@ static enum wire_merge_report merge_report(uint32_t lower)
     return r->answer[0];
 }
 
-/* Is nothing left of the layer? The questions of level 4 and of level 5 get the same answer. */
+/* Is nothing left of the layer? */
 static bool layer_is_done(void)
 {
-    struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
-    struct wire_osd_fence f = {.image = IMAGE, .image_epoch = 1, .count = 1, .attempt = HEAD};
+    const enum wire_merge_report report = merge_report(0);
 
-    wire_osd_fence_put(r->body, &f);
-    r->req.body.len = WIRE_FENCE_SIZE;
-    world_handle(&r->req);
-    assert_true(r->answered);
-    assert_int_equal(r->status, 0);
-    assert_int_equal(merge_report(0), r->answer[0] ? WIRE_MERGE_UPPER_EMPTY : WIRE_MERGE_PENDING);
-    return r->answer[0] == 1;
+    assert_true(report == WIRE_MERGE_UPPER_EMPTY || report == WIRE_MERGE_PENDING);
+    return report == WIRE_MERGE_UPPER_EMPTY;
 }
 
 static void a_layer_is_done_when_nothing_is_left_of_it(void **state)

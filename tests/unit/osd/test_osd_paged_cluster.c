@@ -9,7 +9,6 @@
 
 #include "base/crc32c.h"
 #include "meta/index_loss.h"
-#include "meta/level.h"
 #include "meta/loss.h"
 #include "meta/record_kind.h"
 #include "osd/recovery/session.h"
@@ -191,23 +190,36 @@ static uint32_t count_errors(void)
 
 struct setup {
     uint32_t replicas, data_shards, min_size;
-    uint32_t level;     /* 0: the newest */
+    bool lacks_sums;
     uint64_t memory;    /* of each store */
     uint64_t disk_ns;   /* of each operation; 0: random */
     uint64_t osd_bytes; /* 0: few */
 };
 
+/* A disk of release 0.4 has no sums until it has counted its lanes. Here that never ends. */
+static bool lacks_sums;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
+bool __real_store_has_sums(struct store *s, uint64_t pg);
+bool __wrap_store_has_sums(struct store *s, uint64_t pg);
+
+bool __wrap_store_has_sums(struct store *s, uint64_t pg)
+{
+    return !lacks_sums && __real_store_has_sums(s, pg);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
 static void begin_with(struct setup setup)
 {
     const struct cluster_options options = {.nodes = NODES,
                                             .bare = true,
-                                            .level = setup.level,
                                             .memory = setup.memory,
                                             .osd_bytes = setup.osd_bytes,
                                             .checks_pins = true,
                                             .recovery_window = WINDOW};
 
     memset(&w, 0, sizeof(w));
+    lacks_sums = setup.lacks_sums;
     views_reset();
     w.sim = sim_create(&(struct sim_config){
         .seed = 1, .disk_ns_min = setup.disk_ns, .disk_ns_max = setup.disk_ns});
@@ -351,30 +363,13 @@ static void a_cold_write_to_shards_waits_for_one_page_read(void **state)
     assert_int_equal(page_reads_in_series(setup), 1);
 }
 
-static void before_the_upgrade_a_cold_write_waits_for_two(void **state)
-{
-    const struct setup setup = {.replicas = 3, .min_size = 2, .level = META_LEVEL_PREFETCH - 1};
-
-    (void)state;
-    assert_int_equal(page_reads_in_series(setup), 2);
-}
-
-static void before_the_upgrade_a_cold_write_to_shards_waits_for_two(void **state)
-{
-    const struct setup setup = {
-        .replicas = 3, .data_shards = 2, .min_size = 2, .level = META_LEVEL_PREFETCH - 1};
-
-    (void)state;
-    assert_int_equal(page_reads_in_series(setup), 2);
-}
-
 /* ---- Peering and recovery ---- */
 
 /* Without sums, which would spare the same reads. */
 static void peering_after_a_full_stop_reads_only_recent_pages(void **state)
 {
     (void)state;
-    begin_with((struct setup){3, 0, 2, .level = META_LEVEL_LANE_SUMS - 1, .memory = 64 << 10});
+    begin_with((struct setup){3, 0, 2, .lacks_sums = true, .memory = 64 << 10});
     const uint32_t epoch = the_pg()->epoch;
     for (uint32_t i = 1; i < NODES; i++)
         page_out(i);
@@ -607,7 +602,7 @@ static void a_window_survives_a_stall_of_the_joiner(void **state)
 static void without_sums_a_rebuild_samples_its_size_unless_that_is_refused(void **state)
 {
     (void)state;
-    begin_with((struct setup){2, 0, 1, .level = META_LEVEL_LANE_SUMS - 1, .memory = 64 << 10});
+    begin_with((struct setup){2, 0, 1, .lacks_sums = true, .memory = 64 << 10});
     const uint32_t node = secondary();
     stop_one(node);
     take_out(node);
@@ -879,8 +874,8 @@ static void peering_without_a_stable_version_lists_only_what_differs(void **stat
     for (uint32_t i = 0; i < 2; i++) {
         if (i > 0)
             teardown(state);
-        begin_with((struct setup){3, 0, 2, META_LEVEL_LANE_SUMS - i, .memory = 8 << 20,
-                                  .osd_bytes = 1 << 30});
+        begin_with(
+            (struct setup){3, 0, 2, .lacks_sums = i > 0, .memory = 8 << 20, .osd_bytes = 1 << 30});
         plant_many(9 * OBJECTS);
         reads[i] = restart_without_stable();
         assert_int_equal(count_errors(), 0);
@@ -1054,8 +1049,8 @@ static void a_resumed_recovery_reads_no_pages_for_what_it_has_copied(void **stat
     for (uint32_t i = 0; i < 2; i++) {
         if (i > 0)
             teardown(state);
-        begin_with((struct setup){3, 0, 2, META_LEVEL_LANE_SUMS - i, .memory = 8 << 20,
-                                  .osd_bytes = 1 << 30});
+        begin_with(
+            (struct setup){3, 0, 2, .lacks_sums = i > 0, .memory = 8 << 20, .osd_bytes = 1 << 30});
         const uint32_t node = secondary();
         stop_one(node);
         write_new_objects(MISSED);
@@ -1480,8 +1475,6 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(a_cold_write_waits_for_one_page_read),
         TEST(a_cold_write_to_shards_waits_for_one_page_read),
-        TEST(before_the_upgrade_a_cold_write_waits_for_two),
-        TEST(before_the_upgrade_a_cold_write_to_shards_waits_for_two),
         TEST(peering_after_a_full_stop_reads_only_recent_pages),
         TEST(a_member_catches_up_through_a_window_while_clients_write),
         TEST(a_replica_that_has_discarded_its_log_gets_only_the_newer_objects),

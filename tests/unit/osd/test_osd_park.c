@@ -1,6 +1,5 @@
 /* Requests that wait for pages of the index, and the memory budget. */
 
-#include "meta/level.h"
 #include "osd/prefetch.h"
 #include "tests/unit/osd/osd_world.h"
 
@@ -128,7 +127,6 @@ static void the_first_parked_write_of_an_object_tells_each_member(void **state)
     struct store_id id = {0};
 
     (void)state;
-    world->map.level = META_LEVEL_PREFETCH;
     lead();
     client_write(1);
     client_write(2);
@@ -144,7 +142,6 @@ static void the_first_parked_write_of_an_object_tells_each_member(void **state)
 static void a_parked_read_tells_no_member(void **state)
 {
     (void)state;
-    world->map.level = META_LEVEL_PREFETCH;
     lead();
     client_read();
     assert_int_equal(count_prefetches(), 0);
@@ -153,7 +150,6 @@ static void a_parked_read_tells_no_member(void **state)
 static void a_primary_drops_prefetches_that_the_net_does_not_take(void **state)
 {
     (void)state;
-    world->map.level = META_LEVEL_PREFETCH;
     lead();
     for (uint64_t object = 0; object < OSD_PREFETCH_SENDS_MAX; object++)
         osd_prefetch_send(world->osd, PG_ID, &(struct store_id){IMAGE, object});
@@ -339,31 +335,6 @@ static void only_lasting_misses_say_that_the_budget_is_too_small(void **state)
     assert_false(warns_after(0, 0, 0));
 }
 
-static void a_store_migrates_only_when_the_level_has_risen(void **state)
-{
-    (void)state;
-    world->map.level = META_LEVEL_PAGED - 1;
-    world_publish();
-    assert_false(pages.has_migrated);
-    world->map.level = META_LEVEL_PAGED;
-    world_publish();
-    assert_true(pages.has_migrated);
-}
-
-static void a_store_that_has_migrated_is_upgraded_when_the_level_rises(void **state)
-{
-    (void)state;
-    world->map.level = META_LEVEL_STORE - 1;
-    for (uint32_t i = 0; i < 2; i++) {
-        pages.is_migrating = false;
-        world_publish();
-    }
-    assert_true(world->osd->memory.is_past_migration && !pages.is_upgraded);
-    world->map.level = META_LEVEL_STORE;
-    world_publish();
-    assert_true(pages.is_upgraded);
-}
-
 static uint32_t migrating_osd;
 
 static bool lock_migration(void *arg, bool is_wanted)
@@ -379,14 +350,15 @@ static void the_disks_of_a_node_migrate_in_turn(void **state)
     (void)state;
     world->osd->config.lock_migration = lock_migration;
     migrating_osd = 2;
-    world->map.level = META_LEVEL_PAGED;
+    world->osd->memory.is_past_migration = false;
+    pages.is_old = true;
     world_publish();
     assert_false(pages.is_migrating);
     migrating_osd = 0;
     world_run(600);
     assert_true(pages.is_migrating);
     assert_int_equal(migrating_osd, SELF);
-    pages.is_migrating = false;
+    pages.is_old = false;
     world_run(600);
     assert_int_equal(migrating_osd, 0);
 }
@@ -424,8 +396,6 @@ int main(void)
         TEST(an_unknown_object_is_neither_read_nor_taken_for_zeros),
         TEST(the_disks_of_a_node_share_a_quarter_of_its_memory),
         TEST(only_lasting_misses_say_that_the_budget_is_too_small),
-        TEST(a_store_migrates_only_when_the_level_has_risen),
-        TEST(a_store_that_has_migrated_is_upgraded_when_the_level_rises),
         TEST(the_disks_of_a_node_migrate_in_turn),
         TEST(a_new_image_lists_nothing),
     };

@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
@@ -876,12 +875,10 @@ static void a_last_replica_takes_the_session_of_another_pg_once(void **state)
     assert_null(last->recovery);
 }
 
-/* Earlier releases take no lease from an answer that is longer than they expect. */
-static void we_report_our_clients_but_not_during_an_upgrade(void **state)
+static void a_member_reports_that_it_serves_clients(void **state)
 {
     (void)state;
     follow_osd_2();
-    world->map.level = META_LEVEL_ALLOCATION;
     assert_int_equal(ask_for_lease(1000, 0)->answer[1 + WIRE_SPACE_SIZE], 0);
     for (uint32_t i = 0; i < PACE_REQUESTS_MIN; i++) {
         sub_write(2, 6, osd_version(6, i + 1), world->version);
@@ -891,11 +888,6 @@ static void we_report_our_clients_but_not_during_an_upgrade(void **state)
     const struct request *pushed = push(6, 1);
     answer_store(PACE_REQUESTS_MIN, 0);
     assert_int_equal(pushed->answer[0], WIRE_LOAD_CLIENTS);
-    world->map.level = META_LEVEL_ALLOCATION - 1;
-    assert_int_equal(ask_for_lease(1000, 0)->req.reply_body.len, 1);
-    pushed = push(6, 2);
-    answer_store(PACE_REQUESTS_MIN + 1, 0);
-    assert_true(pushed->answered && pushed->req.reply_body.len == 0);
 }
 
 /* ---- Moves ---- */
@@ -1230,7 +1222,7 @@ int main(void)
         TEST(what_clients_add_in_a_pause_is_copied_at_once),
         TEST(a_last_replica_yields_to_nobody),
         TEST(a_last_replica_takes_the_session_of_another_pg_once),
-        TEST(we_report_our_clients_but_not_during_an_upgrade),
+        TEST(a_member_reports_that_it_serves_clients),
         TEST(a_move_leaves_sessions_to_who_lacks_a_copy),
         TEST(a_primary_that_is_not_wanted_hands_over),
         TEST(of_seven_copies_one_leaves_before_the_next_comes),

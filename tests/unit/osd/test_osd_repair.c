@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "osd/scrub/scrub.h"
 
 /* ---- What a client reads ---- */
@@ -24,17 +23,40 @@ static void answer_fetch(struct rpc_call *c, uint64_t version)
     world_run(1);
 }
 
+static void fail_read(void)
+{
+    struct store_read *sr = world->read;
+
+    assert_non_null(sr);
+    world->read = NULL;
+    sr->version = world->version;
+    sr->result = -EBADMSG;
+    sr->done(sr);
+    world_run(1);
+}
+
+/* Fails a repair's fetch, and then the salvage of single blocks. Former members are not reached. */
+static void fail_repair(void)
+{
+    for (;;) {
+        const uint32_t osd = call_to(WIRE_FETCH, 2) != NULL ? 2 : 3;
+        if (world->read != NULL)
+            fail_read();
+        else if (call_to(WIRE_FETCH, osd) != NULL)
+            answer(WIRE_FETCH, osd, map_pg_has(&world->pg, osd) ? -EBADMSG : -EPIPE, NULL, 0);
+        else
+            break;
+    }
+    world_forget_answered_calls();
+}
+
 static struct rpc_call *read_what_is_rotten(void)
 {
     activate();
     grant_leases();
     world->version = osd_version(4, 7);
     struct request *r = client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK);
-    struct store_read *sr = world->read;
-    world->read = NULL;
-    sr->result = -EBADMSG;
-    sr->done(sr);
-    world_run(1);
+    fail_read();
     assert_int_equal(r->status, -EAGAIN);
     struct rpc_call *fetch = call_to(WIRE_FETCH, 2);
     assert_non_null(fetch);
@@ -77,19 +99,13 @@ static void a_recovery_that_fails_for_bit_rot_does_not_end_the_repair(void **sta
 static void what_no_member_gives_back_is_an_error_of_the_read(void **state)
 {
     (void)state;
-    struct rpc_call *fetch = read_what_is_rotten();
+    read_what_is_rotten();
     for (uint32_t i = 0; i < 6; i++) {
-        answer(WIRE_FETCH, (uint32_t)net_endpoint_id(fetch->to), -EBADMSG, NULL, 0);
-        world_run(1);
+        fail_repair();
         struct request *r = client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK);
-        struct store_read *sr = world->read;
-        world->read = NULL;
-        sr->result = -EBADMSG;
-        sr->done(sr);
-        world_run(1);
+        fail_read();
         assert_int_equal(r->status, i < 5 ? -EAGAIN : -ENODATA);
-        fetch = call_to(WIRE_FETCH, i % 2 == 0 ? 3 : 2);
-        assert_non_null(fetch);
+        assert_non_null(call_to(WIRE_FETCH, i % 2 == 0 ? 3 : 2));
     }
 }
 
@@ -102,15 +118,6 @@ static int read_alone(int error)
     sr->done(sr);
     world_run(1);
     return r->status;
-}
-
-static void fail_all_fetches(void)
-{
-    for (uint32_t i = 0; i < 16; i++) {
-        if (call_to(WIRE_FETCH, 2 + i % 2) != NULL)
-            answer(WIRE_FETCH, 2 + i % 2, -EBADMSG, NULL, 0);
-    }
-    world_run(1);
 }
 
 static void of_many_lost_objects_that_are_read_in_turn_each_is_an_error(void **state)
@@ -127,7 +134,7 @@ static void of_many_lost_objects_that_are_read_in_turn_each_is_an_error(void **s
             osd_repair_start(osd_pg_find(world->osd, PG_ID), &id) == -ENODATA)
             ended |= 1u << id.object;
         world_run(1);
-        fail_all_fetches();
+        fail_repair();
     }
     assert_int_equal(ended, (1u << count) - 1);
 }
@@ -144,12 +151,12 @@ static void what_was_lost_and_is_overwritten_is_not_lost_when_it_rots_here(void 
     for (uint32_t i = 0; i < 6; i++) {
         assert_int_equal(osd_repair_start(pg, &id), -EAGAIN);
         world_run(1);
-        fail_all_fetches();
+        fail_repair();
     }
     world_run(11000);
     assert_int_equal(osd_repair_start(pg, &id), -ENODATA);
     world_run(1);
-    fail_all_fetches();
+    fail_repair();
     world->version++;
     world_run(11000);
     assert_int_equal(osd_repair_start(pg, &id), -EAGAIN);
@@ -242,7 +249,8 @@ static void read_what_only_osd_3_has(uint32_t seconds)
     for (uint32_t i = 0; i < seconds; i++) {
         grant_leases_for(1000);
         assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
-        answer(WIRE_FETCH, 2, -EBADMSG, NULL, 0);
+        assert_non_null(call_to(WIRE_FETCH, 2));
+        fail_repair();
     }
 }
 
@@ -332,7 +340,8 @@ static void what_scrub_finds_is_repaired_by_a_member_too(void **state)
     world_run(500);
     assert_null(call_to(WIRE_FETCH, 3));
     world_run(600);
-    answer(WIRE_FETCH, 3, -EBADMSG, NULL, 0);
+    assert_non_null(call_to(WIRE_FETCH, 3));
+    fail_repair();
     world_run(1100);
     answer_fetch(call_to(WIRE_FETCH, 2), osd_version(4, 7));
     assert_int_equal(world->writes_count, 1);
@@ -347,10 +356,7 @@ static void what_scrub_finds_is_repaired_by_a_member_too(void **state)
 static void others_fail_too(uint32_t seconds)
 {
     for (uint32_t i = 0; i < seconds * 10; i++) {
-        for (uint32_t osd = 2; osd <= 3; osd++) {
-            if (call_to(WIRE_FETCH, osd) != NULL)
-                answer(WIRE_FETCH, osd, -EBADMSG, NULL, 0);
-        }
+        fail_repair();
         world_run(100);
     }
 }
@@ -498,21 +504,15 @@ static void a_mending_push_that_comes_late_changes_nothing(void **state)
 
 /* ---- Objects that are written all the time ---- */
 
-static void overtake_a_repair(uint32_t level)
+static void an_overtaken_repair_has_writes_held_back(void **state)
 {
-    world->map.level = level;
+    (void)state;
     world->version = osd_version(4, 7);
     world->pg.active = true;
     follow_osd_2();
     scrub_finds_a_bad_block();
     answer_fetch(call_to(WIRE_FETCH, 2), osd_version(4, 8));
     world_run(1100);
-}
-
-static void an_overtaken_repair_has_writes_held_back(void **state)
-{
-    (void)state;
-    overtake_a_repair(META_LEVEL_COVERAGE);
     assert_null(call_to(WIRE_FETCH, 3));
     answer(WIRE_HOLD, 2, 0, NULL, 0);
     answer_fetch(call_to(WIRE_FETCH, 3), osd_version(4, 7));
@@ -520,14 +520,6 @@ static void an_overtaken_repair_has_writes_held_back(void **state)
     answer_store(0, 0);
     assert_int_equal(repaired(), 1);
     assert_int_equal(get_u64((const uint8_t *)call_to(WIRE_HOLD, 2)->body.base + 16), 0);
-}
-
-static void an_earlier_release_is_not_asked_for_a_hold(void **state)
-{
-    (void)state;
-    overtake_a_repair(META_LEVEL_COVERAGE - 1);
-    assert_null(call_to(WIRE_HOLD, 2));
-    assert_non_null(call_to(WIRE_FETCH, 3));
 }
 
 static struct request *hold(uint32_t member, bool holds)
@@ -587,7 +579,6 @@ int main(void)
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
         TEST(an_overtaken_repair_has_writes_held_back),
-        TEST(an_earlier_release_is_not_asked_for_a_hold),
         TEST(a_hold_ends_by_release_timeout_or_a_new_primary),
         TEST(a_loss_is_told_once_each_time_it_is_found),
         TEST(what_has_no_other_copy_leaves_room_for_other_repairs),

@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "store/lost.h"
 
 enum { BLOCKS = 2, JOINER = 3 };
@@ -27,7 +26,6 @@ static void begin(uint32_t ours, uint32_t second, uint32_t third)
     const uint32_t bad[] = {0, ours, second, third};
     uint8_t data[STORE_BLOCK];
 
-    world->map.level = META_LEVEL_SALVAGE;
     world->version = osd_version(4, 7);
     for (uint32_t i = 0; i < COUNT_OF(world->osds); i++)
         world->osds[i].weight = 100;
@@ -217,16 +215,6 @@ static void a_repair_gives_no_block_up(void **state)
     scrub_finds_it();
     assert_false(is_copied_within(90));
     assert_int_equal(world->losses_told, 1);
-}
-
-static void programs_of_the_first_release_are_not_asked_for_blocks(void **state)
-{
-    (void)state;
-    activate();
-    begin(1, 3, 2);
-    world->map.level = META_LEVEL_FIRST;
-    scrub_finds_it();
-    assert_false(is_copied_within(10));
 }
 
 /* ---- Recoveries ---- */
@@ -527,7 +515,6 @@ int main(void)
         TEST(a_repair_gives_no_block_up),
         TEST(who_has_left_and_is_not_reached_hides_no_loss),
         TEST(a_repair_asks_who_has_left_while_a_copy_is_missing),
-        TEST(programs_of_the_first_release_are_not_asked_for_blocks),
         TEST(a_lost_block_keeps_a_joiner_out_for_a_minute),
         TEST(what_may_be_the_last_good_copy_is_not_replaced),
         TEST(who_has_left_is_asked_before_a_block_is_given_up),

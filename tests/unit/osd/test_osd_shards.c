@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "meta/missed.h"
 #include "osd/ec/shards.h"
 #include "osd/layers/layers.h"
@@ -64,6 +63,7 @@ static void expect_commit_when_W_goes(uint64_t from, uint64_t to)
 static void a_version_is_committed_when_W_has_passed_it(void **state)
 {
     (void)state;
+    world->pg.active = true;
     follow_osd_2();
     const struct request *r = sub_write_of_shard(WIRE_SUB_DATA, osd_version(6, 2), 0);
     assert_int_equal(world->writes[0]->kind, STORE_PREPARE);
@@ -72,9 +72,27 @@ static void a_version_is_committed_when_W_has_passed_it(void **state)
     expect_commit_when_W_goes(osd_version(6, 1), osd_version(6, 2));
 }
 
+/* A map without the activation may also lack a hold, or a record of missed objects (E20). */
+static void a_member_commits_nothing_until_its_map_shows_the_activation(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    sub_write_of_shard(WIRE_SUB_DATA, osd_version(6, 2), 0);
+    answer_store(0, 0);
+    ask_for_lease(1000, osd_version(6, 2));
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    world->pg.active = true;
+    world_publish();
+    world_run(600);
+    assert_int_equal(world->writes_count, 2);
+    assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
+}
+
 static void what_an_activation_brings_is_committed_when_that_is_in_force(void **state)
 {
     (void)state;
+    world->pg.active = true;
     follow_osd_2();
     sub_write_of_shard(WIRE_SUB_DATA, osd_version(5, 1), osd_version(6, 1));
     answer_store(0, 0);
@@ -1192,6 +1210,7 @@ static void a_returner_gives_the_version_below_a_write_that_went_back(void **sta
 static void a_joiner_commits_nothing_while_objects_are_missing(void **state)
 {
     (void)state;
+    world->pg.active = true;
     follow_osd_2();
     sub_write_of_shard(WIRE_SUB_DATA, osd_version(6, 2), 0);
     answer_store(0, 0);
@@ -1226,9 +1245,8 @@ static void a_returner_repairs_its_stand_ins_when_k_others_are_up(void **state)
 }
 
 /* OSD 3 has left S, and OSD 2 is down. Is OSD 3 asked for its list within so many seconds? */
-static bool returner_is_asked(uint32_t level, uint32_t seconds)
+static bool returner_is_asked(uint32_t seconds)
 {
-    world->map.level = level;
     world->osds[1].up = false;
     world->pg.set_count = 2;
     world->pg.stale[0] = (struct map_stale){3, osd_version(4, 1)};
@@ -1242,21 +1260,15 @@ static bool returner_is_asked(uint32_t level, uint32_t seconds)
 static void a_shard_that_left_makes_up_for_a_member_that_stays_down(void **state)
 {
     (void)state;
-    assert_false(returner_is_asked(META_LEVEL_RETURNS, 9));
-    assert_true(returner_is_asked(META_LEVEL_RETURNS, 3));
-}
-
-static void a_shard_that_left_counts_only_after_the_upgrade(void **state)
-{
-    (void)state;
-    assert_false(returner_is_asked(META_LEVEL_RETURNS - 1, 30));
-    assert_true(returner_is_asked(META_LEVEL_RETURNS, 3));
+    assert_false(returner_is_asked(9));
+    assert_true(returner_is_asked(3));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CODED_TEST(a_version_is_committed_when_W_has_passed_it),
+        CODED_TEST(a_member_commits_nothing_until_its_map_shows_the_activation),
         CODED_TEST(what_an_activation_brings_is_committed_when_that_is_in_force),
         CODED_TEST(an_earlier_round_takes_nothing_back),
         CODED_TEST(two_shards_that_have_nothing_outvote_one_that_was_put_back),
@@ -1311,7 +1323,6 @@ int main(void)
         CODED_TEST(a_joiner_commits_nothing_while_objects_are_missing),
         CODED_TEST(a_returner_repairs_its_stand_ins_when_k_others_are_up),
         CODED_TEST(a_shard_that_left_makes_up_for_a_member_that_stays_down),
-        CODED_TEST(a_shard_that_left_counts_only_after_the_upgrade),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

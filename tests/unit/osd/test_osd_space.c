@@ -2,8 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
-
 /* Two PGs are to move to our disk, which has 1 GiB free, and 972 MiB of that for clients. */
 static int setup_newcomer(void **state)
 {
@@ -50,17 +48,6 @@ static void urgent_rebuilds_go_before_moves_and_the_trash(void **state)
     assert_int_equal(reserve_as(1, 990, WIRE_RESERVE_BLOCKED), 0);
     assert_int_equal(reserve_as(1, 1000, WIRE_RESERVE_BLOCKED), -ENOSPC);
     assert_int_equal(reserve_as(1, 1, WIRE_RESERVE_BLOCKED + 1), -EINVAL);
-}
-
-static void no_space_report_is_sent_during_an_upgrade(void **state)
-{
-    struct wire_space_report report;
-
-    (void)state;
-    world->map.level = META_LEVEL_ALLOCATION - 1;
-    assert_false(osd_disk_report_make(world->osd, &report));
-    world->map.level = META_LEVEL_ALLOCATION;
-    assert_true(osd_disk_report_make(world->osd, &report));
 }
 
 static void two_moves_do_not_get_the_same_space(void **state)
@@ -120,7 +107,6 @@ static bool activates_beside_a_full_disk(void)
 static void a_pg_without_space_for_a_replica_serves_reads_only(void **state)
 {
     (void)state;
-    world->map.level = META_LEVEL_READ_ONLY;
     assert_false(activates_beside_a_full_disk()); /* OSD 3 may only be restarting */
     world->osds[2].given_up = true;
     assert_true(activates_beside_a_full_disk());
@@ -141,14 +127,6 @@ static void a_pg_without_space_for_a_replica_serves_reads_only(void **state)
     assert_int_equal(world->writes_count, 0);
 }
 
-static void no_pg_goes_below_min_size_during_an_upgrade(void **state)
-{
-    (void)state;
-    world->map.level = META_LEVEL_READ_ONLY - 1;
-    world->osds[2].given_up = true;
-    assert_false(activates_beside_a_full_disk());
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -158,9 +136,7 @@ int main(void)
                                         setup_newcomer, teardown),
         cmocka_unit_test_setup_teardown(urgent_rebuilds_go_before_moves_and_the_trash,
                                         setup_newcomer, teardown),
-        TEST(no_space_report_is_sent_during_an_upgrade),
         TEST(a_pg_without_space_for_a_replica_serves_reads_only),
-        TEST(no_pg_goes_below_min_size_during_an_upgrade),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

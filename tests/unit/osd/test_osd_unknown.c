@@ -2,7 +2,6 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "meta/level.h"
 #include "osd/scrub/scrub.h"
 
 static struct osd_pg *the_pg(void)
@@ -38,7 +37,6 @@ static void lose_a_page(void)
 static void a_tombstone_stays_until_the_logged_w_covers_it(void **state)
 {
     (void)state;
-    pages.logs_stable = true;
     activate();
     client_write(1);
     answer_write(0);
@@ -53,7 +51,6 @@ static void a_tombstone_stays_until_the_logged_w_covers_it(void **state)
 static void a_joiner_does_not_log_w(void **state)
 {
     (void)state;
-    pages.logs_stable = true;
     world->pg.set[0] = 3;
     world->pg.set_count = 2;
     follow_osd_2();
@@ -83,6 +80,8 @@ static void find_a_lone_object(uint8_t flags_of_2, uint64_t logged_by_3)
 static void an_old_logged_w_does_not_revive_what_unmigrated_disks_have_trimmed(void **state)
 {
     (void)state;
+    pages.is_old = world->has_old_members = true;
+    world_run(600);
     find_a_lone_object(0, osd_version(4, 1));
     expect_proposal(META_PG_EXPEL, 3);
 }
@@ -154,7 +153,7 @@ static void a_list_waits_for_its_page_but_not_as_long_as_the_asker(void **state)
     assert_false(r->answered);
     world_run(200);
     assert_true(r->answered && r->status == 0);
-    assert_int_equal(r->answer[4], WIRE_LIST_MORE);
+    assert_int_equal(r->answer[4], WIRE_LIST_MORE | WIRE_LIST_LOGS_STABLE);
 }
 
 static void a_list_that_has_waited_is_fenced_by_a_newer_epoch(void **state)
@@ -182,7 +181,7 @@ static void only_a_complete_member_lists_a_range(void **state)
     pages.unknown = 1;
     const struct request *r = ask_for_list(q);
     assert_true(r->answered && r->status == 0);
-    assert_int_equal(r->answer[4], WIRE_LIST_UNKNOWN);
+    assert_int_equal(r->answer[4], WIRE_LIST_UNKNOWN | WIRE_LIST_LOGS_STABLE);
 }
 
 /* ---- Unknown objects ---- */
@@ -278,7 +277,6 @@ static void a_copied_object_needs_the_joiner_until_its_write_ends(void **state)
     world_run(30);
     answer(WIRE_PUSH, 3, 0, NULL, 0);
     const struct request *r = client_write(1);
-    world->map.level = META_LEVEL_PAGED;
     world->osd->config.recovery_window = 1;
     world_run(30);
     answer_store(0, 0);
@@ -293,7 +291,6 @@ static void a_copied_object_needs_the_joiner_until_its_write_ends(void **state)
 static void open_a_window(void)
 {
     activate();
-    world->map.level = META_LEVEL_PAGED;
     world->osd->config.recovery_window = 2;
     lose_osd_3();
     keep_leases(30);
@@ -313,6 +310,7 @@ static void fail_pushes(uint32_t seconds, int error)
 static void a_window_ends_only_after_errors_without_progress(void **state)
 {
     (void)state;
+    world->holds_reservations = true;
     open_a_window();
     answer(WIRE_LIST, 3, -EPIPE, NULL, 0);
     keep_leases(600);

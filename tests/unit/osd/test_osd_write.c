@@ -585,6 +585,7 @@ static void a_primary_forgets_tombstones_too(void **state)
 {
     (void)state;
     activate();
+    pages.stable_logged = osd_version(5, 1); /* so only the members hold the tombstone back */
     client_write(1);
     answer_store(0, 0);
     answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
