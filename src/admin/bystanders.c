@@ -10,17 +10,6 @@
 
 enum { NAMED_MAX = 4 };
 
-static bool has_operator_rules(const struct map *m, uint64_t image)
-{
-    struct map_rule r;
-
-    for (uint32_t cursor = 0; map_rule_next(m, image, &cursor, &r);) {
-        if (!r.is_kept)
-            return true;
-    }
-    return false;
-}
-
 /* A privileged user at this address. */
 static struct access_visitor visitor_at(const uint8_t ip[16])
 {
@@ -88,7 +77,7 @@ void bystanders_find(const struct map *m, const struct map_rule *rule, struct by
     const struct map_session *all = map_sessions_of(m, rule->id >> 32, &count);
 
     memset(out, 0, sizeof(*out));
-    if (m->level < META_LEVEL_GRANTS || has_operator_rules(m, rule->id >> 32))
+    if (m->level < META_LEVEL_GRANTS || map_image_has_operator_rules(m, rule->id >> 32))
         return;
     for (uint32_t n = 0; n < count; n++) {
         const struct map_session *t = &all[n];

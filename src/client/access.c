@@ -24,7 +24,6 @@ struct verdict {
     enum access_right right;
     bool has_match;
     struct map_rule match;
-    bool has_operator_rules;
 };
 
 static enum access_right lesser(enum access_right a, enum access_right b)
@@ -87,7 +86,6 @@ static struct verdict judge(const struct map *m, uint64_t image, const struct pe
 
     for (uint32_t cursor = 0; map_rule_next(m, image, &cursor, &r);) {
         const int weight = weight_of(&r.who, p);
-        v.has_operator_rules |= !r.is_kept;
         if (rule_who_is_all(&r.who))
             of_all = r.right;
         if (weight > best) {
@@ -107,13 +105,13 @@ static enum access_right rules_right(const struct map *m, uint64_t image, const 
                                      bool has_default)
 {
     const struct map_image *row = map_image(m, image);
-    const struct verdict v = judge(m, image, p);
+    const bool has_rules = map_image_has_operator_rules(m, image);
     const bool is_restricted =
-        v.has_operator_rules || (row != NULL && row->is_restricted && RULE(restriction_lasts));
+        has_rules || (row != NULL && row->is_restricted && RULE(restriction_lasts));
 
-    if (row != NULL && row->is_closed && !v.has_operator_rules && !p->is_unprivileged)
+    if (row != NULL && row->is_closed && !has_rules && !p->is_unprivileged)
         return ACCESS_WRITE; /* an attachment is grant enough */
-    return has_default && !is_restricted ? ACCESS_WRITE : v.right;
+    return has_default && !is_restricted ? ACCESS_WRITE : judge(m, image, p).right;
 }
 
 enum access_right access_gateway_rules_right(const struct map *m, uint64_t image, uint32_t home,
@@ -179,9 +177,8 @@ enum access_right access_member_right(const struct map *m, uint64_t image, bool 
 bool access_rules_refuse_member(const struct map *m, uint64_t image, const struct access_visitor *v)
 {
     const struct peer p = host_peer(v);
-    const struct verdict verdict = judge(m, image, &p);
 
-    return verdict.has_operator_rules && verdict.right == ACCESS_NONE;
+    return map_image_has_operator_rules(m, image) && judge(m, image, &p).right == ACCESS_NONE;
 }
 
 /* ---- Advice ---- */

@@ -263,6 +263,17 @@ bool map_rule_next(const struct map *m, uint64_t image, uint32_t *cursor, struct
     return false;
 }
 
+bool map_image_has_operator_rules(const struct map *m, uint64_t image)
+{
+    struct map_rule r;
+
+    for (uint32_t cursor = 0; map_rule_next(m, image, &cursor, &r);) {
+        if (!r.is_kept)
+            return true;
+    }
+    return false;
+}
+
 bool map_image_is_restricted(const struct map *m, uint64_t image)
 {
     const struct map_image *row = map_image(m, image);

@@ -69,6 +69,7 @@ const struct map_rule *map_rules_of(const struct map *m, uint64_t image,
                                     uint32_t *count); /* rows */
 /* The image's next rule, as a row or a setting. *cursor begins at 0. False: there are no more. */
 bool map_rule_next(const struct map *m, uint64_t image, uint32_t *cursor, struct map_rule *out);
+bool map_image_has_operator_rules(const struct map *m, uint64_t image); /* not just kept grants */
 bool map_image_is_restricted(const struct map *m, uint64_t image);
 /* The rule for the smallest network that has this address. False: there is none. */
 bool map_rule_for_address(const struct map *m, uint64_t image, const struct loop_addr *address,
