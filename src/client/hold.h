@@ -5,8 +5,9 @@
  * the host leaves in order.
  *
  * A hold compares what its sessions need with what the cluster was told, and sends the difference,
- * one command at a time. It outlives its sessions until the record and the claim are released, so
- * no session has to wait for a quorum in order to end.
+ * one command at a time and without a deadline, so that none has an unknown outcome.
+ * It outlives its sessions until the record and the claim are released, so no session has to wait
+ * for a quorum in order to end.
  */
 
 #ifndef CLIENT_HOLD_H
