@@ -257,8 +257,8 @@ static void client_map_step(struct task *task)
     list_for_each (pos, &c->parts_open)
         client_part_see_map(container_of(pos, struct client_part, link));
     client_fence_see_map(c);
-    client_folds_see_map(c);
-    client_fold_batch_see_map(c);
+    client_flattens_see_map(c);
+    client_merges_see_map(c);
     client_pens_see_map(c);
     client_paths_wake(c);
     client_holds_wake(c);
@@ -418,7 +418,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->fences);
     list_init(&c->snapshots);
     list_init(&c->usages);
-    client_folds_open(c);
+    client_flattens_open(c);
     list_init(&c->pens);
     list_init(&c->paths);
     list_init(&c->caches);
@@ -462,7 +462,7 @@ void client_close(struct client *c)
     while (!list_empty(&c->fences))
         client_fence_free(container_of(c->fences.next, struct client_fence, link));
     client_snapshots_free(c);
-    client_fold_batch_free(c);
+    client_merges_free(c);
     client_usages_free(c);
     client_pens_close(c);
     client_caches_close(c);

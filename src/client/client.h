@@ -144,13 +144,12 @@ struct client_fence {
     const struct map_host *host; /* … for this host (W1); NULL: for no host that is tracked */
     const char *name;            /* … which would reconnect by this name; or NULL */
     bool drains;                 /* `epoch` has already ended: only wait for its writes */
-    bool shares;          /* no epoch ends. The image has many writers, and done() says that nobody
+    bool shares;      /* no epoch ends. The image has many writers, and done() says that nobody
                                relies on a pen any more that it had before */
-    uint32_t attempt;     /* 0; or the epoch goes on, and all that has ended is what was under way
+    uint32_t attempt; /* 0; or the epoch goes on, and all that has ended is what was under way
                                before this attempt at a snapshot (client_snapshot) */
-    bool folds;           /* `attempt` is a layer, and nothing is to be left of it (fold.c) */
-    bool flattens;        /* … or, with `folds`, it is to have all that is below it */
-    uint64_t deadline_ns; /* must be set */
+    bool flattens;    /* `attempt` is a layer, which is to have all that is below it (flatten.c) */
+    uint64_t deadline_ns;   /* must be set */
     uint8_t request_id[16]; /* the same again: the recorded new epoch is waited for. Zero: none */
     void *owner;            /* the caller's */
     void (*done)(struct client_fence *f);
@@ -264,7 +263,7 @@ struct client_pen_take {
     void (*done)(struct client_pen_take *t);
     /* Valid in done(). */
     int result;
-    bool is_shared; /* the image has many writers, or the cluster no pens yet: nobody has it */
+    bool is_shared; /* the image has many writers: nobody has it */
 
     /* Private. */
     struct list link;
@@ -301,7 +300,7 @@ enum client_op_kind {
     CLIENT_READ = 1,
     CLIENT_WRITE,
     CLIENT_ZERO,
-    CLIENT_FLUSH,
+    CLIENT_FLUSH, /* waits for its handle's earlier writes, but not for large zeroings */
     CLIENT_EXTENTS,
     CLIENT_OBJECTS
 };

@@ -2,7 +2,6 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 
 /*
  * Reads from a local replica that the primary confirms (C27 in README.md, which has the argument).
@@ -19,7 +18,7 @@ bool client_confirm_begin(struct client_part *p)
     struct client *c = p->client;
     const bool is_worth_it = p->op->handle->volume != 0 && p->len >= CONFIRM_LEN_MIN;
 
-    if ((!is_worth_it && !c->near.confirms_all) || c->map->level < META_LEVEL_DIGESTS)
+    if (!is_worth_it && !c->near.confirms_all)
         return false;
     p->confirm = pool_get(client_legs(c));
     return p->confirm != NULL;

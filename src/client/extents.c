@@ -5,7 +5,6 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "meta/level.h"
 
 /*
  * Extent queries: which blocks of a range are allocated, and which have changed since a snapshot.
@@ -95,7 +94,7 @@ static bool place_scouts(struct client_op *op, const struct map *m, const struct
     const uint64_t parts = l.count < map_pool_period(pool) ? l.count : map_pool_period(pool);
     uint8_t *starts = op->buf;
 
-    if (m->level < META_LEVEL_GAPS || image == NULL || parts <= PARTS_PER_SCOUT)
+    if (image == NULL || parts <= PARTS_PER_SCOUT)
         return false;
     bool *leads = mem_zalloc((m->osds_count + 1) * sizeof(*leads));
     uint32_t left = find_primaries(m, pool->id, leads);
@@ -136,11 +135,6 @@ void client_extents_begin(struct client *c, struct client_op *op)
     const struct map_pool *pool = map_pool(c->map, op->handle->pool);
 
     begin_round(op, pool, pool != NULL && place_scouts(op, c->map, pool) ? c->map->revision : 0);
-    if (c->map->level >= META_LEVEL_EXTENTS)
-        return;
-    op->empty_end = 0;
-    memset(op->buf, UINT8_MAX, client_extents_size(op->handle, op->offset, op->len));
-    op->cut = op->len;
 }
 
 void client_extents_cut(struct client_op *op, struct client_part *p)
@@ -184,9 +178,9 @@ void client_extents_ask(struct client_part *p)
         .since = p->op->since, .count = p->count, .stride = p->op->turn, .reach = reach_of(p)};
 
     wire_osd_io_get(p->body, &q.io);
-    if (p->op->only_changes && p->client->map->level >= META_LEVEL_PAGED)
+    if (p->op->only_changes)
         q.io.flags |= WIRE_OSD_CHANGES;
-    if (p->op->may_be_coarse && p->client->map->level >= META_LEVEL_GAPS)
+    if (p->op->may_be_coarse)
         q.io.flags |= WIRE_OSD_COARSE;
     if (p->op->scout_revision != 0)
         q.io.flags |= WIRE_OSD_ALL_PGS;

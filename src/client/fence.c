@@ -31,7 +31,7 @@
 
 enum {
     FENCE_ROUND_MS = 10,
-    FENCE_ROUND_MAX_MS = 200, /* of a job: OSDs remember for longer what they have done */
+    FENCE_ROUND_MAX_MS = 200, /* of a flatten: OSDs remember for longer what they have done */
     FENCE_SOON_MS = 20,
     FENCE_TRY_MS = 500
 };
@@ -163,7 +163,7 @@ static void fence_see_splits(struct client_fence *f, const struct map *map, uint
 {
     const uint32_t count = map_pool(map, pool)->pg_count;
 
-    if (f->attempt == 0 || f->folds || count <= f->pgs_count)
+    if (f->attempt == 0 || f->flattens || count <= f->pgs_count)
         return;
     f->pgs = mem_realloc(f->pgs, count * sizeof(*f->pgs));
     memset(f->pgs + f->pgs_count, 0, (count - f->pgs_count) * sizeof(*f->pgs));
@@ -187,13 +187,13 @@ static struct fence_ask *fence_ask_of(struct client_fence *f, uint32_t osd)
     return NULL;
 }
 
-/* Whom we ask first may be only a moment behind us. But a job (`folds`) may take hours. */
+/* Whom we ask first may be only a moment behind us. But a flatten may take hours. */
 static uint64_t fence_round_ns(const struct client_fence *f)
 {
     const uint64_t asked_ms = (loop_now(f->client->loop) - f->bumped_ns) / NS_PER_MS;
     uint64_t ms = asked_ms < FENCE_SOON_MS ? 1 : FENCE_ROUND_MS;
 
-    if (f->folds && asked_ms / 4 > ms)
+    if (f->flattens && asked_ms / 4 > ms)
         ms = asked_ms / 4 < FENCE_ROUND_MAX_MS ? asked_ms / 4 : FENCE_ROUND_MAX_MS;
     return ms * NS_PER_MS;
 }
@@ -229,10 +229,9 @@ static void fence_ask_for(struct client_fence *f, struct fence_ask *a, uint32_t 
 
     a->first = first;
     a->count = left < WIRE_FENCE_PGS_MAX ? left : WIRE_FENCE_PGS_MAX;
-    struct wire_osd_fence body = {f->image, f->folds ? f->pgs_count : f->epoch_next, a->first,
-                                  a->count, f->attempt};
+    struct wire_osd_fence body = {f->image, f->epoch_next, a->first, a->count, f->attempt};
     if (f->flattens)
-        body.image_epoch |= WIRE_FENCE_FLATTENS;
+        body.image_epoch = f->pgs_count | WIRE_FENCE_FLATTENS;
     wire_osd_fence_put(a->body, &body);
     rpc_call_clear(&a->call);
     a->call.to = net_endpoint_make(NET_OSD, a->osd);
@@ -267,7 +266,7 @@ static void fence_look_at_pgs(struct client_fence *f, const struct map *map, uin
         /* Whoever led it may have writes on their way. */
         if (f->attempt != 0 && !pg->active && RULE(snapshot_waits_for_pgs))
             continue;
-        if (!f->folds && !fence_needs_word(f, pg) &&
+        if (!f->flattens && !fence_needs_word(f, pg) &&
             (!pg->active || pg->activated != f->pgs[i].activated)) {
             MARK_IF(!pg->active, fence_of_an_inactive_pg);
             f->pgs[i].inactive = !pg->active;
@@ -292,7 +291,7 @@ static void fence_step_asking(struct client_fence *f)
         return;
     }
     bool known = image != NULL && image->epoch + MUTANT(fence_before_the_map) >= f->epoch_next &&
-                 (f->folds || image->pending == f->attempt);
+                 (f->flattens || image->pending == f->attempt);
     if (known || (image != NULL && MUTANT(fence_by_old_map))) {
         if (f->pgs == NULL)
             fence_begin_asking(f, map, image->pool);

@@ -6,7 +6,6 @@
 #include "base/crc32c.h"
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 
 /*
  * Skips holes when a range of many objects is zeroed, as when a new disk is formatted or a file is
@@ -26,8 +25,7 @@
  *
  * Other users send each piece only when the previous one is done: 32,768 pieces for a terabyte. So
  * if the first two pieces are consecutive, the query covers as many of the next objects as it can,
- * and its replies are reused for a short time. C10 in README.md says why that is safe, and when the
- * reuse ends.
+ * and its replies are reused for a short time. C10 in README.md says why that is safe.
  */
 
 enum {
@@ -196,8 +194,6 @@ static void holes_ask(struct client_lane *l)
 {
     struct client_holes *h = &l->holes;
 
-    if (l->client->map->level < META_LEVEL_HOLES)
-        return;
     holes_make_asks(l);
     uint32_t leaders = holes_find_leaders(l);
     if (h->count < leaders * WORTH_OBJECTS)

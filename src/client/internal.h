@@ -324,18 +324,17 @@ struct client {
     struct list fences;
     struct list snapshots;
     struct list usages;
-    struct client_fold {
+    struct client_flatten {
         struct client_fence fence;
         struct meta_call call;
         struct loop_timer timer;
         bool is_busy;
-        uint32_t layer;
-        char event[160]; /* for when it was flattened */
+        struct meta_merge_step step; /* names the layer that was asked about last */
+        char event[160];             /* for when it was flattened */
         uint32_t pool;
         uint64_t departures; /* the pool's, when the primaries were first asked */
-        struct meta_merge_step step;
-        struct fold_batch *batch; /* NULL: no map has had a layer */
-    } fold;
+    } flatten;
+    struct merge_batch *merges; /* NULL: no map has had a layer */
     struct list pens;
     struct list paths;
     struct keeper *keeper; /* NULL: there are no caches */
@@ -491,7 +490,7 @@ static inline void client_backlog_wake(const struct client_op *op)
 
 /* notice.c */
 enum client_notice { CLIENT_NOTICE_LOSS, CLIENT_NOTICE_SPACE };
-/* Publishes or withdraws it. False: the last one is still pending, or the cluster is too old. */
+/* Publishes or withdraws it. False: the last one is still pending. */
 bool client_notice_set(struct client *c, enum client_notice kind, uint64_t image, bool is_shown);
 bool client_notice_is_pending(const struct client *c, enum client_notice kind, uint64_t image);
 bool client_notice_is_shown(const struct client *c, enum client_notice kind, uint64_t image);
@@ -512,15 +511,15 @@ struct fence_pg {
 void client_fence_see_map(struct client *c);
 void client_fence_free(struct client_fence *f); /* what it has allocated */
 
-/* fold.c */
-void client_folds_open(struct client *c);
-/* The pool's merges and flattens must not end now, for the sake of an absent disk (L10). */
-bool client_folds_wait(const struct client *c, uint32_t pool);
-void client_folds_see_map(struct client *c);
+/* flatten.c */
+void client_flattens_open(struct client *c);
+void client_flattens_see_map(struct client *c);
 
-/* fold_batch.c */
-void client_fold_batch_see_map(struct client *c);
-void client_fold_batch_free(struct client *c);
+/* merge.c */
+/* The pool's merges and flattens must not end now, for the sake of an absent disk (L10). */
+bool client_layers_wait(const struct client *c, uint32_t pool);
+void client_merges_see_map(struct client *c);
+void client_merges_free(struct client *c);
 
 /* snapshot.c */
 void client_snapshots_free(struct client *c);

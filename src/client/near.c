@@ -189,8 +189,7 @@ static bool near_may_help(const struct client_part *p)
 {
     const struct client *c = p->client;
 
-    return p->route.serves && c->map->level >= META_LEVEL_NEAR &&
-           map_config(c->map, SETTING_READ_NEAR_MAX) != 0 &&
+    return p->route.serves && map_config(c->map, SETTING_READ_NEAR_MAX) != 0 &&
            loop_turn_ns(c->loop) >= c->near.paused_ns;
 }
 
@@ -213,18 +212,12 @@ bool client_near_begin(struct client_part *p, const struct map_osd *osd)
     return true;
 }
 
-static bool near_fits(const struct client_part *p)
-{
-    return p->client->map->level >= META_LEVEL_LONG_NEAR ? p->len <= WIRE_NEAR_LEN_MAX
-                                                         : p->op->len <= WIRE_NEAR_LEN_MAX_2;
-}
-
 /* Many reads at once go to the primaries: all disks together do more than ours. */
 const struct map_osd *client_near_begin_copy(struct client_part *p)
 {
     struct client *c = p->client;
 
-    if (c->config.home == 0 || host_is_client(c->config.home) || !near_fits(p) ||
+    if (c->config.home == 0 || host_is_client(c->config.home) || p->len > WIRE_NEAR_LEN_MAX ||
         c->near.copy_reads >= map_config(c->map, SETTING_READ_NEAR_MAX))
         return NULL;
     const struct map_osd *osd = near_member(p);

@@ -9,14 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "meta/level.h"
-
 static const struct {
     const char *prefix;
-    uint32_t level, shown_s;
+    uint32_t shown_s;
 } kinds[] = {
-    [CLIENT_NOTICE_LOSS] = {META_LOSS_SETTING, META_LEVEL_SETTINGS, META_LOSS_SHOWN_S},
-    [CLIENT_NOTICE_SPACE] = {META_SPACE_SETTING, META_LEVEL_SPACE_WAIT, META_SPACE_SHOWN_S},
+    [CLIENT_NOTICE_LOSS] = {META_LOSS_SETTING, META_LOSS_SHOWN_S},
+    [CLIENT_NOTICE_SPACE] = {META_SPACE_SETTING, META_SPACE_SHOWN_S},
 };
 
 /* One that is on its way. It may outlive every handle. */
@@ -73,7 +71,7 @@ static struct meta_command command_of_client_host(enum client_notice kind, uint6
 /* It has no deadline: a host in trouble has often been cut off, and may still be. */
 bool client_notice_set(struct client *c, enum client_notice kind, uint64_t image, bool is_shown)
 {
-    if (c->map->level < kinds[kind].level || client_notice_is_pending(c, kind, image))
+    if (client_notice_is_pending(c, kind, image))
         return false;
 
     const struct map_node *node =

@@ -8,7 +8,6 @@
 #include "base/mutant.h"
 #include "base/state.h"
 #include "client/access.h"
-#include "meta/level.h"
 
 /*
  *        +--------timer, or the map names another route-------+
@@ -229,8 +228,7 @@ static uint32_t part_crcs_size(const struct client_part *p)
 /* After a mismatch the OSD must check the CRC-32C too, or it would never repair a damaged one. */
 static bool part_accepts_stored_crcs(const struct client_part *p)
 {
-    return p->op->kind == CLIENT_READ && p->client->map->level >= META_LEVEL_STORED_CRCS &&
-           (!p->has_failed_crc || !RULE(full_check_after_mismatch));
+    return p->op->kind == CLIENT_READ && (!p->has_failed_crc || !RULE(full_check_after_mismatch));
 }
 
 /* Only before the first attempt (C28). If the caller changes the data later, the OSD has to notice. */
@@ -285,9 +283,7 @@ static void part_start_call(struct client_part *p)
 
 static uint32_t part_flags(const struct client_part *p)
 {
-    const bool is_trim = p->op->is_trim && p->client->map->level >= META_LEVEL_TRIMS;
-
-    return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (is_trim ? WIRE_OSD_TRIM : 0) |
+    return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (p->op->is_trim ? WIRE_OSD_TRIM : 0) |
            (p->near != 0 ? WIRE_OSD_NEAR : 0) | (p->confirm != NULL ? WIRE_OSD_DIGEST : 0) |
            (p->op->handle->has_tail ? WIRE_OSD_TAIL : 0) |
            (part_accepts_stored_crcs(p) ? WIRE_OSD_STORED_CRCS : 0);

@@ -179,14 +179,13 @@ static void pen_refuse_some(struct client_pen *p, const struct map_image *row)
     }
 }
 
-/* Each handle writes on in `epoch`, or in its own. */
+/* Each handle writes on in `epoch`. */
 static void pen_share(struct client_pen *p, uint32_t epoch)
 {
     for (struct list *pos = p->takes.next, *next; pos != &p->takes; pos = next) {
         struct client_pen_take *t = container_of(pos, struct client_pen_take, link);
         next = pos->next;
-        if (epoch != 0)
-            client_handle_set_epoch(t->handle, epoch);
+        client_handle_set_epoch(t->handle, epoch);
         t->handle->shares_pen = true;
         take_answer(t, 0, true);
     }
@@ -350,19 +349,6 @@ static void pen_step_looking(struct client_pen *p)
         pen_begin_taking(p, row);
 }
 
-/* Not every node knows of pens (meta/level.h). A handle writes on in its own epoch then; once
- * somebody has taken the pen, that epoch is over. */
-static void pen_do_without(struct client_pen *p)
-{
-    const struct map_image *row = pen_row(p);
-
-    MARK(pen_is_not_known_yet);
-    p->state = PEN_LOOKING;
-    if (row != NULL)
-        pen_refuse_some(p, row);
-    pen_share(p, 0);
-}
-
 /* It may have had one writer again meanwhile, in another epoch. */
 static void pen_step_sharing(struct client_pen *p)
 {
@@ -386,10 +372,6 @@ static void pen_step_taking(struct client_pen *p)
         return;
     MARK_IF(p->fence.result == -ESTALE, pen_was_taken_by_another);
     MARK_IF(p->fence.result == -ETIMEDOUT, pen_is_not_taken_in_time);
-    if (p->fence.result == -ENOTSUP) {
-        pen_do_without(p);
-        return;
-    }
     if (p->fence.result != 0) {
         pen_look_again(p);
         return;

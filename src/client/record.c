@@ -9,14 +9,10 @@
 #include <errno.h>
 
 #include "base/mutant.h"
-#include "meta/level.h"
 
+/* After so many changes in a period, a record stays until its sessions have been quiet for a moment.
+ * So a client that reconnects in a loop costs a bounded number of maps. */
 enum { PERIOD_MS = 1000, PERIOD_CHANGES_MAX = 32, LINGER_MS = 25 };
-
-static bool cluster_keeps_records(const struct client_hold *h)
-{
-    return h->client->map->level >= META_LEVEL_SESSIONS;
-}
 
 /* ---- What is wanted ---- */
 
@@ -109,7 +105,7 @@ bool record_is_sufficient(const struct client_hold *h)
 {
     const struct hold_record *r = &h->record;
 
-    return !cluster_keeps_records(h) || !r->wanted.is_open ||
+    return !r->wanted.is_open ||
            (is_answer_in_map(h) && covers(r->told, r->wanted) && !has_to_be_restored(h));
 }
 
@@ -117,7 +113,7 @@ bool record_allows_cache(const struct client_hold *h)
 {
     const struct map_session *row = record_row(h);
 
-    return !cluster_keeps_records(h) || !RULE(record_before_cache) ||
+    return !RULE(record_before_cache) ||
            (h->record.told.is_dirty && is_answer_in_map(h) && row != NULL && row->is_dirty);
 }
 
@@ -127,8 +123,6 @@ bool record_is_due(const struct client_hold *h)
 {
     const struct hold_record *r = &h->record;
 
-    if (!cluster_keeps_records(h))
-        return false;
     if (!record_is_sufficient(h))
         return is_answer_in_map(h);
     /* A process that exits with a dirty record would strand it. */

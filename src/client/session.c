@@ -8,7 +8,6 @@
 #include "base/state.h"
 #include "base/text.h"
 #include "client/hold.h"
-#include "meta/level.h"
 
 enum {
     LOOK_MS = 1000,
@@ -319,8 +318,7 @@ void client_session_take_lease(struct client_session *s, enum session_take how)
     if (s->config.via == SESSION_VIA_TOOL)
         client_handle_set_tool(s->handle);
     s->lease = SESSION_LEASE_ASKED;
-    s->is_exclusive = s->awaits_exclusion =
-        how == SESSION_TAKE_ALONE && s->client->map->level >= META_LEVEL_SESSIONS;
+    s->is_exclusive = s->awaits_exclusion = how == SESSION_TAKE_ALONE;
     s->take = (struct client_pen_take){.handle = s->handle,
                                        .has_come = how == SESSION_TAKE_ARRIVED,
                                        .name = s->hold->writer.name,

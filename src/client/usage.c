@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "meta/level.h"
-
 /*
  * Asks the OSDs how many blocks they store of each of a list of layers, and adds up the replies.
  * The layers go in batches, each to all OSDs that are up, in parallel.
@@ -124,7 +122,7 @@ void client_usage_start(struct client *c, struct client_usage *u)
     check(u->done != NULL && u->deadline_ns != 0);
 
     u->client = c;
-    u->result = c->map == NULL || c->map->level < META_LEVEL_EXTENTS ? -EOPNOTSUPP : 0;
+    u->result = c->map == NULL ? -EAGAIN : 0;
     u->begun = u->asks_left = u->asks_count = 0;
     u->asks = NULL;
     task_init(&u->task, usage_on_end);

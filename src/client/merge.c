@@ -1,6 +1,5 @@
 /*
- * Advances the merges of snapshot layers in batches, from feature level 5 (L9 in
- * docs/design/DESIGN.md). Below that level, fold.c asks about one layer at a time.
+ * Advances the merges of snapshot layers in batches (L9 in docs/design/DESIGN.md).
  *
  *   RESTING --> ASKING --> COMMITTING --> ANNOUNCING --> RESTING
  *                  '--nothing to commit--------------------^
@@ -25,6 +24,7 @@
 #include "base/mutant.h"
 #include "base/state.h"
 #include "meta/level.h"
+#include "meta/map/map_absent.h"
 
 enum {
     ASK_MS = 1000,
@@ -46,13 +46,13 @@ static const uint32_t batch_moves[] = {
 };
 
 struct batch_ask {
-    struct fold_batch *batch;
+    struct merge_batch *batch;
     uint32_t pgs_count;
     uint8_t *body; /* NULL: the OSD leads no PG of the pool */
     struct rpc_call call;
 };
 
-struct fold_batch {
+struct merge_batch {
     struct client *client;
     struct task task;
     struct loop_timer pause;
@@ -73,11 +73,16 @@ struct fold_batch {
     struct meta_call call;
 };
 
-static void batch_move(struct fold_batch *b, enum batch_state next)
+static void batch_move(struct merge_batch *b, enum batch_state next)
 {
     check(state_may_move(batch_moves, b->state, next));
     b->state = next;
     loop_wake(b->client->loop, &b->task);
+}
+
+bool client_layers_wait(const struct client *c, uint32_t pool)
+{
+    return map_pool_awaited(c->map, pool) != 0 && RULE(commit_waits_for_absent);
 }
 
 /* ---- Choosing ---- */
@@ -90,7 +95,7 @@ static const struct map_osd *primary_of(const struct map *m, uint32_t pool, uint
 }
 
 /* Fills in the merges of the next round, and returns their pool. NULL: the cycle is over. */
-static const struct map_pool *batch_choose(struct fold_batch *b)
+static const struct map_pool *batch_choose(struct merge_batch *b)
 {
     const struct map *m = b->client->map;
 
@@ -114,7 +119,7 @@ static const struct map_pool *batch_choose(struct fold_batch *b)
 
 /* ---- Asking ---- */
 
-static void batch_note_silence(struct fold_batch *b)
+static void batch_note_silence(struct merge_batch *b)
 {
     for (uint32_t i = 0; i < b->merges_count && RULE(report_of_every_pg); i++)
         b->reports[i] |= 1u << WIRE_MERGE_PENDING;
@@ -122,7 +127,7 @@ static void batch_note_silence(struct fold_batch *b)
 
 static void batch_on_reply(struct rpc_call *call)
 {
-    struct fold_batch *b = container_of(call, struct batch_ask, call)->batch;
+    struct merge_batch *b = container_of(call, struct batch_ask, call)->batch;
     const uint8_t *reports = call->reply_body.base;
 
     if (call->status == 0 && call->reply_body.len == b->merges_count) {
@@ -146,7 +151,7 @@ static void ask_add_pg(struct batch_ask *a, uint32_t number)
 
 static void ask_start(struct batch_ask *a, uint32_t osd, const struct map_pool *pool)
 {
-    struct fold_batch *b = a->batch;
+    struct merge_batch *b = a->batch;
     struct client *c = b->client;
 
     wire_osd_merges_put(a->body, pool->id, pool->pg_count, b->merges, b->merges_count);
@@ -161,7 +166,7 @@ static void ask_start(struct batch_ask *a, uint32_t osd, const struct map_pool *
     rpc_call_start(c->config.net, &a->call);
 }
 
-static void batch_ask(struct fold_batch *b, const struct map_pool *pool)
+static void batch_ask(struct merge_batch *b, const struct map_pool *pool)
 {
     const struct map *m = b->client->map;
 
@@ -187,7 +192,7 @@ static void batch_ask(struct fold_batch *b, const struct map_pool *pool)
     batch_move(b, BATCH_ASKING);
 }
 
-static void batch_free_asks(struct fold_batch *b)
+static void batch_free_asks(struct merge_batch *b)
 {
     for (uint32_t i = 0; i < b->asks_count; i++)
         free(b->asks[i].body);
@@ -200,13 +205,13 @@ static void batch_free_asks(struct fold_batch *b)
 
 static void batch_on_result(struct meta_call *call)
 {
-    struct fold_batch *b = container_of(call, struct fold_batch, call);
+    struct merge_batch *b = container_of(call, struct merge_batch, call);
 
     b->waits--;
     loop_wake(b->client->loop, &b->task);
 }
 
-static void batch_submit(struct fold_batch *b, enum batch_state next, struct meta_command command)
+static void batch_submit(struct merge_batch *b, enum batch_state next, struct meta_command command)
 {
     struct client *c = b->client;
 
@@ -231,7 +236,7 @@ static enum meta_merge_finding finding_of(uint8_t reports)
 
 /* ---- The machine ---- */
 
-static void batch_step_resting(struct fold_batch *b)
+static void batch_step_resting(struct merge_batch *b)
 {
     struct loop *loop = b->client->loop;
     const uint64_t now = loop_now(loop);
@@ -252,7 +257,7 @@ static void batch_step_resting(struct fold_batch *b)
     }
 }
 
-static struct meta_command batch_command(const struct fold_batch *b, uint32_t count)
+static struct meta_command batch_command(const struct merge_batch *b, uint32_t count)
 {
     if (b->client->map->level < META_LEVEL_ABSENT)
         return (struct meta_command){.kind = META_MERGES_ADVANCE,
@@ -261,9 +266,9 @@ static struct meta_command batch_command(const struct fold_batch *b, uint32_t co
                                  .layers_advance = {b->steps, count, b->pool, b->departures}};
 }
 
-static void batch_step_asking(struct fold_batch *b)
+static void batch_step_asking(struct merge_batch *b)
 {
-    const bool waits = client_folds_wait(b->client, b->pool);
+    const bool waits = client_layers_wait(b->client, b->pool);
     uint32_t count = 0;
 
     batch_free_asks(b);
@@ -281,7 +286,7 @@ static void batch_step_asking(struct fold_batch *b)
 }
 
 /* Other nodes learn of a commit from the next entry, so one follows that changes nothing. */
-static void batch_step_committing(struct fold_batch *b)
+static void batch_step_committing(struct merge_batch *b)
 {
     if (b->call.result.code != 0) {
         batch_move(b, BATCH_RESTING);
@@ -292,7 +297,7 @@ static void batch_step_committing(struct fold_batch *b)
     batch_submit(b, BATCH_ANNOUNCING, (struct meta_command){.kind = META_LOOK});
 }
 
-static void batch_check(const struct fold_batch *b)
+static void batch_check(const struct merge_batch *b)
 {
     check((b->asks != NULL) == (b->state == BATCH_ASKING));
     if (b->state == BATCH_RESTING)
@@ -303,7 +308,7 @@ static void batch_check(const struct fold_batch *b)
 
 static void batch_step(struct task *task)
 {
-    struct fold_batch *b = container_of(task, struct fold_batch, task);
+    struct merge_batch *b = container_of(task, struct merge_batch, task);
 
     batch_check(b);
     if (b->waits > 0)
@@ -326,27 +331,27 @@ static void batch_step(struct task *task)
 
 static void batch_on_pause(struct loop_timer *t)
 {
-    struct fold_batch *b = container_of(t, struct fold_batch, pause);
+    struct merge_batch *b = container_of(t, struct merge_batch, pause);
 
     loop_wake(b->client->loop, &b->task);
 }
 
-void client_fold_batch_see_map(struct client *c)
+void client_merges_see_map(struct client *c)
 {
-    if (c->config.node == 0 || c->map->level < META_LEVEL_MERGES || c->map->layers_count == 0)
+    if (c->config.node == 0 || c->map->layers_count == 0)
         return;
-    if (c->fold.batch == NULL) {
-        c->fold.batch = mem_zalloc(sizeof(*c->fold.batch));
-        c->fold.batch->client = c;
-        task_init(&c->fold.batch->task, batch_step);
-        loop_timer_init(&c->fold.batch->pause, batch_on_pause);
+    if (c->merges == NULL) {
+        c->merges = mem_zalloc(sizeof(*c->merges));
+        c->merges->client = c;
+        task_init(&c->merges->task, batch_step);
+        loop_timer_init(&c->merges->pause, batch_on_pause);
     }
-    loop_wake(c->loop, &c->fold.batch->task);
+    loop_wake(c->loop, &c->merges->task);
 }
 
-void client_fold_batch_free(struct client *c)
+void client_merges_free(struct client *c)
 {
-    if (c->fold.batch != NULL)
-        batch_free_asks(c->fold.batch);
-    free(c->fold.batch);
+    if (c->merges != NULL)
+        batch_free_asks(c->merges);
+    free(c->merges);
 }
