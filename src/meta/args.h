@@ -17,6 +17,7 @@
 #include "meta/args_backup.h"
 #include "meta/map/map.h"
 #include "meta/args_host.h"
+#include "meta/args_loss.h"
 #include "meta/args_rule.h"
 
 /* A new value for a property of an image (meta/property.h). */
@@ -422,6 +423,10 @@ struct meta_rewrap_report {
     X(META_RULE_SET, rule_set, META_LEVEL_GRANTS) \
     X(META_RULES_CLEAR, rules_clear, META_LEVEL_GRANTS) \
     X(META_GRANTS_KEEP, grants_keep, META_LEVEL_GRANTS) \
+    X(META_DOUBT_SET, doubt_set, META_LEVEL_LOSS_TABLES) \
+    X(META_INDEX_LOSS_SET, index_loss_set, META_LEVEL_LOSS_TABLES) \
+    X(META_MISSED_SET, missed_set, META_LEVEL_LOSS_TABLES) \
+    X(META_LOSS_ACCEPT, loss_accept, META_LEVEL_LOSS_TABLES) \
     /* end of the list */
 /* clang-format on */
 

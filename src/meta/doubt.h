@@ -3,7 +3,7 @@
  * which is down may hold. Such a PG stays inactive until that member returns, or an operator accepts
  * the loss.
  *
- * Only the PG's primary can tell. It reports the doubt in the setting "doubt.POOL.NUMBER", with the
+ * Only the PG's primary can tell. It reports the doubt in a struct map_doubt, with the
  * PG's epoch and the members it waits for. A report counts only while the map agrees with both.
  *
  * Pure. Threading: any.
@@ -13,20 +13,7 @@
 #define META_DOUBT_H
 
 #include "meta/command.h"
-#include "meta/map/map.h"
-
-enum { DOUBT_TEXT_MAX = 48 };
-
-struct doubt_report {
-    char name[DOUBT_TEXT_MAX], value[DOUBT_TEXT_MAX];
-};
-
-/* `awaited` has a bit for each index of pg->set. */
-struct doubt_report doubt_report_make(const struct map_pg *pg, uint32_t awaited);
-/* The id of the PG that the setting reports on; 0 if it is not a report. */
-uint64_t doubt_report_pg(const struct map_setting *setting);
-/* The same for any setting that is named PREFIX, then POOL.NUMBER. */
-uint64_t doubt_setting_pg(const struct map_setting *setting, const char *prefix);
+#include "meta/map/map_loss.h"
 
 /* The members that are down: a bit for each index of pg->set. */
 uint32_t doubt_members_down(const struct map *m, const struct map_pg *pg);

@@ -1,71 +1,14 @@
 #include "meta/missed.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/pool.h"
+#include "base/prng.h"
 #include "meta/map/readers.h"
-#include "meta/record_kind.h"
-
-static const char record_prefix[] = MISSED_SETTING_PREFIX;
-static const char acceptance_prefix[] = MISSED_ACCEPTED_SETTING_PREFIX;
 
 /* ---- Records ---- */
-
-enum { FIXED_NUMBERS = 7 };
-
-/* The value has hexadecimal numbers: epoch, version, acceptance, objects, the hold's three, and as many images
- * as fit. "+" stands for more images. */
-struct missed_setting missed_record_encode(const struct missed_record *r)
-{
-    struct missed_setting s;
-    uint32_t i = 0;
-
-    static_assert(4 * 9 + 3 * 17 + sizeof(" ffffffff +") <= META_NAME_MAX, "an image fits");
-    snprintf(s.name, sizeof(s.name), "%s%u.%x.%u", record_prefix, (uint32_t)(r->pg >> 32),
-             (uint32_t)r->pg, r->osd);
-    size_t len = (size_t)snprintf(
-        s.value, sizeof(s.value), "%x %" PRIx64 " %" PRIx64 " %x %" PRIx64 " %x %x", r->epoch,
-        r->above, r->acceptance, r->objects, r->hold.above, r->hold.epoch, r->hold.witnesses);
-    for (; i < r->images_count && len + sizeof(" ffffffff +") <= sizeof(s.value); i++)
-        len += (size_t)snprintf(s.value + len, sizeof(s.value) - len, " %x", r->images[i]);
-    if (r->has_more_images || i < r->images_count)
-        snprintf(s.value + len, sizeof(s.value) - len, " +");
-    return s;
-}
-
-bool missed_record_decode(const struct map_setting *setting, struct missed_record *out)
-{
-    const uint64_t pg = doubt_setting_pg(setting, record_prefix);
-    uint64_t numbers[FIXED_NUMBERS + MISSED_IMAGES_MAX];
-    const char *at = setting->value;
-    uint32_t count = 0;
-
-    if (pg == 0)
-        return false;
-    for (char *end; count < COUNT_OF(numbers); count++, at = end) {
-        numbers[count] = strtoull(at, &end, 16);
-        if (end == at)
-            break;
-    }
-    if (count < FIXED_NUMBERS)
-        return false;
-    *out = (struct missed_record){
-        .pg = pg,
-        .osd = (uint32_t)strtoul(strrchr(setting->name, '.') + 1, NULL, 10),
-        .epoch = (uint32_t)numbers[0],
-        .above = numbers[1],
-        .acceptance = numbers[2],
-        .objects = (uint32_t)numbers[3],
-        .hold = {numbers[4], (uint32_t)numbers[5], (uint32_t)numbers[6]},
-        .has_more_images = strchr(at, '+') != NULL,
-    };
-    for (uint32_t i = FIXED_NUMBERS; i < count; i++)
-        out->images[out->images_count++] = (uint32_t)numbers[i];
-    return true;
-}
 
 bool missed_record_add_image(struct missed_record *r, uint32_t image)
 {
@@ -81,27 +24,20 @@ bool missed_record_add_image(struct missed_record *r, uint32_t image)
     return true;
 }
 
-/* ---- Acceptance ---- */
-
-struct missed_setting missed_acceptance_make(uint32_t pool, uint64_t revision)
+uint64_t missed_digest(const struct missed_record *r)
 {
-    struct missed_setting s;
+    if (r == NULL)
+        return 0;
+    const uint64_t numbers[] = {r->epoch,          r->above,        r->acceptance,
+                                r->objects,        r->hold.above,   r->hold.epoch,
+                                r->hold.witnesses, r->images_count, r->has_more_images};
+    uint64_t digest = mix64(r->id);
 
-    snprintf(s.name, sizeof(s.name), "%s%u", acceptance_prefix, pool);
-    snprintf(s.value, sizeof(s.value), "%" PRIx64, revision);
-    return s;
-}
-
-uint64_t missed_acceptance_of(const struct map_setting *setting)
-{
-    return setting != NULL ? strtoull(setting->value, NULL, 16) : 0;
-}
-
-uint64_t missed_acceptance(const struct map *m, uint32_t pool)
-{
-    const struct missed_setting s = missed_acceptance_make(pool, 0);
-
-    return missed_acceptance_of(map_setting(m, s.name));
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        digest = mix64(digest ^ numbers[i]);
+    for (uint32_t i = 0; i < r->images_count; i++)
+        digest = mix64(digest ^ r->images[i]);
+    return digest | 1;
 }
 
 bool missed_is_open(const struct map *m, const struct missed_record *r)
@@ -111,7 +47,7 @@ bool missed_is_open(const struct map *m, const struct missed_record *r)
     if (pg == NULL || map_pg_position(pg, r->osd) == pg->holders_count)
         return false;
     return (!pg->active || map_pg_has(pg, r->osd) || r->hold.witnesses != 0) &&
-           !missed_is_accepted(r, missed_acceptance(m, (uint32_t)(r->pg >> 32)));
+           !missed_is_accepted(r, map_acceptance(m, (uint32_t)(r->pg >> 32), LOSS_OF_MISSED));
 }
 
 /* ---- Holders ---- */
@@ -179,30 +115,30 @@ struct missed_summary missed_summarize(const struct map *m, uint32_t pool)
 {
     struct missed_summary s = {.pool = NULL};
     uint32_t *objects = NULL; /* by PG number: two returners may have missed the same ones */
-    struct missed_record r;
     bool is_complete = true;
 
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (!missed_record_decode(&m->settings[i], &r) || r.objects == 0 || !missed_is_open(m, &r))
+    for (uint32_t i = 0; i < m->missed_count; i++) {
+        const struct missed_record *r = &m->missed[i];
+        if (r->objects == 0 || !missed_is_open(m, r))
             continue;
-        pool = pool != 0 ? pool : (uint32_t)(r.pg >> 32);
-        s.has_other_pools = s.has_other_pools || r.pg >> 32 != pool;
-        if (r.pg >> 32 != pool)
+        pool = pool != 0 ? pool : (uint32_t)(r->pg >> 32);
+        s.has_other_pools = s.has_other_pools || r->pg >> 32 != pool;
+        if (r->pg >> 32 != pool)
             continue;
         if (s.pool == NULL) {
             s.pool = map_pool(m, pool);
             objects = mem_zalloc(s.pool->pg_count * sizeof(*objects));
         }
-        uint32_t *counted = &objects[(uint32_t)r.pg];
+        uint32_t *counted = &objects[(uint32_t)r->pg];
         s.pgs += *counted == 0;
-        summary_add_record(m, &r, &s);
-        if (r.objects > *counted) {
-            s.objects += r.objects - *counted;
-            *counted = r.objects;
+        summary_add_record(m, r, &s);
+        if (r->objects > *counted) {
+            s.objects += r->objects - *counted;
+            *counted = r->objects;
         }
-        for (uint32_t k = 0; k < r.images_count; k++)
-            is_complete = names_add(m, r.images[k], s.names) && is_complete;
-        is_complete = is_complete && !r.has_more_images;
+        for (uint32_t k = 0; k < r->images_count; k++)
+            is_complete = names_add(m, r->images[k], s.names) && is_complete;
+        is_complete = is_complete && !r->has_more_images;
     }
     free(objects);
     const size_t len = strlen(s.names);

@@ -5,10 +5,10 @@
  * (store/lost.h). Requests for these objects wait until a disk with the real shards is back, or an
  * operator accepts the loss.
  *
- * The setting "missed.POOL.NUMBER.OSD" records that. The primary that is activating the PG creates
- * the record before it sends a stand-in. The OSD then counts its stand-ins into the record, and
- * deletes the record when none is left. A record quotes "missed-accepted.POOL", which each
- * acceptance changes, so no acceptance covers objects that are counted later.
+ * A struct missed_record says that. The primary that is activating the PG creates the record before
+ * it sends a stand-in. The OSD then counts its stand-ins into the record, and deletes the record
+ * when none is left. A record quotes the pool's latest acceptance, so no acceptance covers objects
+ * that are counted later.
  *
  * A record may also have a *hold*, which keeps the versions that were in flight from being
  * committed (E19, osd/recovery/held.c).
@@ -21,48 +21,15 @@
 
 #include "meta/doubt.h"
 
-enum { MISSED_IMAGES_MAX = 8 };
-
-/* No OSD commits a version between `above` and the beginning of `epoch`, unless it is a deletion. */
-struct missed_hold {
-    uint64_t above;
-    uint32_t epoch;
-    uint32_t witnesses; /* the positions of S at that time, a bit for each; 0: nothing is held */
-};
-
 static inline bool missed_hold_covers(const struct missed_hold *h, uint64_t version)
 {
     return h->witnesses != 0 && version > h->above && version >> 32 < h->epoch;
 }
 
-struct missed_record {
-    uint64_t pg;
-    uint32_t osd;
-    uint32_t epoch;      /* of the last activation that sends stand-ins; 0: it is over */
-    uint64_t above;      /* every stand-in has a higher version */
-    uint64_t acceptance; /* the pool's, when the objects were counted */
-    uint32_t objects;    /* 0: they are not counted yet */
-    struct missed_hold hold;
-    uint32_t images_count;
-    uint32_t images[MISSED_IMAGES_MAX]; /* that read those objects (meta/map/readers.h) */
-    bool has_more_images;
-};
-
-struct missed_setting {
-    char name[META_NAME_MAX], value[META_NAME_MAX];
-};
-
-struct missed_setting missed_record_encode(const struct missed_record *r);
-/* False: the setting is no such record. */
-bool missed_record_decode(const struct map_setting *setting, struct missed_record *out);
 /* Returns true if the image is new to the record, and fits. */
 bool missed_record_add_image(struct missed_record *r, uint32_t image);
-
-/* The setting that accepts the loss of all counted objects of the pool. */
-struct missed_setting missed_acceptance_make(uint32_t pool, uint64_t revision);
-/* What records quote of that setting, which may be NULL. */
-uint64_t missed_acceptance_of(const struct map_setting *setting);
-uint64_t missed_acceptance(const struct map *m, uint32_t pool);
+/* Equal for equal records, and 0 only for NULL. Commands in the log carry it, so it is frozen. */
+uint64_t missed_digest(const struct missed_record *r);
 
 static inline bool missed_is_accepted(const struct missed_record *r, uint64_t acceptance)
 {

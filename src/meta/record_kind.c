@@ -12,9 +12,6 @@
 #include "meta/s3.h"
 #include "meta/state/state.h"
 
-static const char outlives_pool[] = "it outlives its pool, and keeps counting towards the quota";
-static const char fewer_than_pgs[] =
-    "a cluster may have more placement groups than the quota allows: the others wait for a place";
 static const char fewer_than_images[] =
     "a cluster may have more images than the quota allows: the others are not reported";
 
@@ -96,25 +93,19 @@ const struct meta_record_kind meta_record_kinds[] = {
 
     /* ---- Data that may be lost, and `pool accept-loss` ---- */
 
-    /* A placement group in doubt (doubt.h). */
-    {DOUBT_SETTING_PREFIX, .max = META_SETTINGS_MAX, .ends = ENDS_BY_WRITER,
-     .flaw = fewer_than_pgs},
-    /* A placement group that has lost index pages (index_loss.h), and the acceptance of that. */
-    {INDEX_LOST_SETTING_PREFIX, .max = META_SETTINGS_MAX, .ends = ENDS_BY_WRITER,
-     .flaw = fewer_than_pgs},
+    /* Below META_LEVEL_LOSS_TABLES only: level5_records.h. */
+    {DOUBT_SETTING_PREFIX, .max = META_SETTINGS_MAX, .ends = ENDS_BY_WRITER},
+    {INDEX_LOST_SETTING_PREFIX, .max = META_SETTINGS_MAX, .ends = ENDS_BY_WRITER},
     {INDEX_ACCEPTED_SETTING_PREFIX, .subject = SUBJECT_POOL, .max = META_SETTINGS_MAX,
-     .trigger = TRIGGER_POOL_LOSS, .trigger_level = META_LEVEL_PAGED, .ends = ENDS_NEVER,
-     .flaw = outlives_pool},
-    /* The objects that a returning shard has missed (missed.h), and the acceptance of that. */
-    {MISSED_SETTING_PREFIX, .max = META_SETTINGS_MAX, .ends = ENDS_BY_WRITER,
-     .flaw = fewer_than_pgs},
+     .trigger = TRIGGER_POOL_LOSS, .trigger_level = META_LEVEL_PAGED, .ends = ENDS_NEVER},
+    {MISSED_SETTING_PREFIX, .max = META_SETTINGS_MAX, .ends = ENDS_BY_WRITER},
     {MISSED_ACCEPTED_SETTING_PREFIX, .subject = SUBJECT_POOL, .max = META_SETTINGS_MAX,
-     .trigger = TRIGGER_POOL_LOSS, .trigger_level = META_LEVEL_RETURNS, .ends = ENDS_NEVER,
-     .flaw = outlives_pool},
+     .trigger = TRIGGER_POOL_LOSS, .trigger_level = META_LEVEL_RETURNS, .ends = ENDS_NEVER},
+
     /* How often a pool has lost data (loss.h). Only apply writes it, and ignores the quota.
      * Imports and copies compare it before they report success, also on client hosts. */
     {POOL_LOSS_SETTING_PREFIX, .subject = SUBJECT_POOL, .max = META_SETTINGS_MAX,
-     .hosts = HOSTS_ALL, .ends = ENDS_NEVER, .flaw = outlives_pool},
+     .hosts = HOSTS_ALL, .ends = ENDS_WITH_POOL},
 };
 
 const size_t meta_record_kinds_count = COUNT_OF(meta_record_kinds);

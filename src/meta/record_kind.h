@@ -69,6 +69,7 @@ enum meta_record_end {
     ENDS_BY_WRITER,  /* its writer deletes it when the job or the condition is over */
     ENDS_BY_EXPIRY,
     ENDS_WITH_IMAGE, /* apply deletes it with its image, and moves it when the image is converted */
+    ENDS_WITH_POOL,  /* from META_LEVEL_LOSS_TABLES, apply deletes it with its pool */
 };
 
 struct meta_record_kind {

@@ -15,6 +15,7 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "base/state.h"
+#include "meta/loss_command.h"
 #include "meta/map/map_coverage.h"
 #include "meta/map/needs.h"
 #include "meta/missed.h"
@@ -706,8 +707,8 @@ struct osd {
     uint32_t changes_count;
     bool proposing;
     struct {
-        struct doubt_report report; /* being sent */
-        uint64_t next_ns, revision; /* the next one waits for this time, and this map */
+        struct loss_command_memory memory; /* of the report being sent */
+        uint64_t next_ns, revision;        /* the next one waits for this time, and this map */
     } doubts;
     struct osd_missed *missed;
     struct osd_purge *purge;

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "meta/apply/apply_absent.h"
 #include "meta/apply/apply_disk.h"
+#include "meta/apply/apply_loss_record.h"
 #include "meta/level.h"
 #include "meta/map/map_absent.h"
 #include "meta/pool_rule.h"
@@ -306,6 +307,7 @@ void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct
         } else {
             forget_all(s, o.id, pgs, pgs_count, osds, osds_count, r);
             state_osd_delete(s, o.id);
+            apply_loss_records_forget_osd(s, o.id);
             if (c->lost)
                 note_lost_disk(s, o.node);
         }

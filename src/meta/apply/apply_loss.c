@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "meta/doubt.h"
+#include "meta/apply/apply_loss_record.h"
 #include "meta/level.h"
 #include "meta/loss.h"
 #include "meta/missed.h"
@@ -35,29 +35,27 @@ void apply_loss_in_pool(struct meta_state *s, uint32_t pool)
 /* Primaries expel members that have answered. Only `pool accept-loss` expels one that a PG in doubt waits for. */
 void apply_loss_by_expulsion(struct meta_state *s, const struct map_pg *g, uint32_t expelled)
 {
-    const struct doubt_report report = doubt_report_make(g, 0);
-    struct map_setting t;
+    struct meta_row report;
     struct map_osd o;
 
     if (s->cluster.feature_level >= META_LEVEL_JOBS && state_osd_get(s, expelled, &o) && !o.up &&
-        state_setting_by_name(s, report.name, &t))
+        apply_loss_record_get(s, META_TABLE_DOUBT, g->id, &report))
         apply_loss_in_pool(s, (uint32_t)(g->id >> 32));
 }
 
 bool apply_has_missed_objects(struct meta_state *s, const struct map_pg *g)
 {
-    struct missed_record r;
-    struct map_setting t;
+    const uint64_t accepted = acceptance_id((uint32_t)(g->id >> 32), LOSS_OF_MISSED);
+    struct meta_row row;
 
     if (s->cluster.feature_level < META_LEVEL_RETURNS || g->holders_count == 0)
         return false;
-    struct missed_setting named = missed_acceptance_make((uint32_t)(g->id >> 32), 0);
     const uint64_t acceptance =
-        missed_acceptance_of(state_setting_by_name(s, named.name, &t) ? &t : NULL);
+        apply_loss_record_get(s, META_TABLE_ACCEPTANCE, accepted, &row) ? row.acceptance.stamp : 0;
     for (uint8_t i = 0; i < g->holders_count; i++) {
-        named = missed_record_encode(&(struct missed_record){.pg = g->id, .osd = g->holders[i]});
-        if (state_setting_by_name(s, named.name, &t) && missed_record_decode(&t, &r) &&
-            (map_pg_has(g, r.osd) || r.hold.witnesses != 0) && !missed_is_accepted(&r, acceptance))
+        const struct missed_record *r = &row.missed;
+        if (apply_loss_record_get(s, META_TABLE_MISSED, missed_id(g->id, g->holders[i]), &row) &&
+            (map_pg_has(g, r->osd) || r->hold.witnesses != 0) && !missed_is_accepted(r, acceptance))
             return true;
     }
     return false;

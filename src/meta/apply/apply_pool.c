@@ -7,6 +7,7 @@
 #include "base/plural.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/apply/apply_loss_record.h"
 #include "meta/leader/withhold.h"
 #include "meta/level.h"
 #include "meta/pool_rule.h"
@@ -298,6 +299,7 @@ void apply_pool_drop(struct meta_state *s, const struct map_pool *p)
     for (uint32_t i = 0; i < p->pg_count; i++)
         state_pg_delete(s, (uint64_t)p->id << 32 | i);
     state_pool_delete(s, p->id);
+    apply_loss_records_forget_pool(s, p->id);
 }
 
 void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

@@ -459,6 +459,10 @@ static bool (*const rules[META_KIND_LAST + 1])(struct review *v, const struct me
     [META_POOL_SHORTAGE] = nodes_only,
     [META_POOL_DEFINE] = nodes_only,
     [META_POOL_REGROUPED] = nodes_only,
+    [META_DOUBT_SET] = nodes_only,
+    [META_INDEX_LOSS_SET] = nodes_only,
+    [META_MISSED_SET] = nodes_only,
+    [META_LOSS_ACCEPT] = nodes_only,
 };
 
 enum host_rule host_rule_of(enum meta_kind kind)

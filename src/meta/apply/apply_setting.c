@@ -13,6 +13,7 @@
 
 #include "base/text.h"
 #include "meta/apply/apply_rule.h"
+#include "meta/level5_records.h"
 #include "meta/record_kind.h"
 #include "meta/state/state_internal.h"
 
@@ -103,7 +104,7 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
     bool is_there = state_setting_by_name(s, c->name, &t);
     const char *slash = strchr(c->name, '/'); /* after the row's kind, as in user/ann */
 
-    if (apply_rule_setting(s, c, r))
+    if (apply_rule_setting(s, c, r) || apply_level5_late_setting(s, c, r))
         return;
     if (!name_is_valid(c->name))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a setting");

@@ -15,6 +15,7 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/plural.h"
+#include "meta/apply/apply_loss_record.h"
 #include "meta/state/state_internal.h"
 
 /* ---- How many there are to be ---- */
@@ -61,7 +62,7 @@ bool apply_pg_count(struct meta_state *s, struct map_pool *p, uint32_t pg_count,
 
 /* ---- One PG ---- */
 
-/* Whoever has a copy is there to split it. A record of missed objects would cover only one half. */
+/* Whoever has a copy is there to split it. Missed objects are restored or given up first. */
 static bool is_whole(struct meta_state *s, const struct map_pool *p, const struct map_pg *g)
 {
     for (uint8_t i = 0; i < g->set_count; i++) {
@@ -85,6 +86,7 @@ static void split(struct meta_state *s, struct map_pg *g, uint64_t id)
     g->split = g->epoch;
     state_pg_put(s, g);
     state_pg_put(s, &other);
+    apply_loss_records_split(s, g, id);
 }
 
 void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

@@ -450,15 +450,14 @@ static const struct meta_pg_target *planned_for(const struct duties *d, const st
 static uint32_t *find_witnesses(const struct map *map)
 {
     uint32_t *witnesses = NULL;
-    struct missed_record r;
 
-    for (uint32_t i = 0; i < map->settings_count; i++) {
-        if (!missed_record_decode(&map->settings[i], &r) || r.hold.witnesses == 0 ||
-            !missed_is_open(map, &r))
+    for (uint32_t i = 0; i < map->missed_count; i++) {
+        const struct missed_record *r = &map->missed[i];
+        if (r->hold.witnesses == 0 || !missed_is_open(map, r))
             continue;
         if (witnesses == NULL)
             witnesses = mem_zalloc(map->pgs_count * sizeof(*witnesses));
-        witnesses[map_pg(map, r.pg) - map->pgs] |= r.hold.witnesses;
+        witnesses[map_pg(map, r->pg) - map->pgs] |= r->hold.witnesses;
     }
     return witnesses;
 }

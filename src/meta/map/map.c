@@ -8,7 +8,7 @@
 #include "base/place.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level5_records.h"
 #include "meta/map/diff.h"
 #include "meta/map/rows.h"
 #include "meta/ref.h"
@@ -37,6 +37,7 @@ enum { BLOCK_NAMES = 0 }; /* the blocks array: images by name here, then each ta
 struct map_full {
     struct map map; /* First: a map pointer is a map_full pointer. */
     struct block *blocks[META_TABLE_LAST + 1];
+    struct level5_view *level5; /* NULL from META_LEVEL_LOSS_TABLES on */
 };
 
 /* Where a table's items lie in a row, and how they are keyed. */
@@ -80,6 +81,12 @@ static const struct table {
                                   offsetof(struct meta_row, backup_origin), true},
     [META_TABLE_MASTER_KEY] = {sizeof(struct map_master_key), offsetof(struct meta_row, master_key),
                                true},
+    [META_TABLE_DOUBT] = {sizeof(struct map_doubt), offsetof(struct meta_row, doubt), true},
+    [META_TABLE_INDEX_LOSS] = {sizeof(struct map_index_loss), offsetof(struct meta_row, index_loss),
+                               true},
+    [META_TABLE_MISSED] = {sizeof(struct missed_record), offsetof(struct meta_row, missed), true},
+    [META_TABLE_ACCEPTANCE] = {sizeof(struct map_acceptance), offsetof(struct meta_row, acceptance),
+                               true},
 };
 
 static_assert(offsetof(struct map_node, id) == 0, "items begin with their key");
@@ -109,6 +116,10 @@ static_assert(offsetof(struct map_setting, id) == 0, "items begin with their key
 static_assert(offsetof(struct map_event, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_layer, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_snapshot, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_doubt, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_index_loss, id) == 0, "items begin with their key");
+static_assert(offsetof(struct missed_record, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_acceptance, id) == 0, "items begin with their key");
 
 static uint64_t item_key(const struct table *t, const void *item)
 {
@@ -495,6 +506,44 @@ const struct map_writer *map_writers_of(const struct map *m, uint64_t image, uin
     return *count > 0 ? &m->writers[first] : NULL;
 }
 
+const struct map_doubt *map_doubt(const struct map *m, uint64_t pg)
+{
+    return find(META_TABLE_DOUBT, m->doubts, m->doubts_count, pg);
+}
+
+const struct map_index_loss *map_index_loss(const struct map *m, uint64_t pg)
+{
+    return find(META_TABLE_INDEX_LOSS, m->index_losses, m->index_losses_count, pg);
+}
+
+const struct missed_record *map_missed(const struct map *m, uint64_t pg, uint32_t osd)
+{
+    return find(META_TABLE_MISSED, m->missed, m->missed_count, missed_id(pg, osd));
+}
+
+uint32_t map_missed_after(const struct map *m, uint64_t id)
+{
+    return find_place(&tables[META_TABLE_MISSED], m->missed, m->missed_count, id + 1);
+}
+
+const struct missed_record *map_missed_of(const struct map *m, uint64_t pg, uint32_t *count)
+{
+    const uint32_t first = map_missed_after(m, missed_id(pg, 0)); /* no OSD has the ID 0 */
+
+    *count = 0;
+    while (first + *count < m->missed_count && m->missed[first + *count].pg == pg)
+        ++*count;
+    return *count > 0 ? &m->missed[first] : NULL;
+}
+
+uint64_t map_acceptance(const struct map *m, uint32_t pool, enum loss_kind kind)
+{
+    const struct map_acceptance *a = find(META_TABLE_ACCEPTANCE, m->acceptances,
+                                          m->acceptances_count, acceptance_id(pool, kind));
+
+    return a != NULL ? a->stamp : 0;
+}
+
 const struct map_layer *map_layer(const struct map *m, uint32_t id)
 {
     return find(META_TABLE_LAYER, m->layers, m->layers_count, id);
@@ -682,6 +731,14 @@ static void map_point(struct map_full *f)
     m->hosts_count = f->blocks[META_TABLE_HOST]->count;
     m->master_keys = (void *)f->blocks[META_TABLE_MASTER_KEY]->items;
     m->master_keys_count = f->blocks[META_TABLE_MASTER_KEY]->count;
+    m->doubts = (void *)f->blocks[META_TABLE_DOUBT]->items;
+    m->doubts_count = f->blocks[META_TABLE_DOUBT]->count;
+    m->index_losses = (void *)f->blocks[META_TABLE_INDEX_LOSS]->items;
+    m->index_losses_count = f->blocks[META_TABLE_INDEX_LOSS]->count;
+    m->missed = (void *)f->blocks[META_TABLE_MISSED]->items;
+    m->missed_count = f->blocks[META_TABLE_MISSED]->count;
+    m->acceptances = (void *)f->blocks[META_TABLE_ACCEPTANCE]->items;
+    m->acceptances_count = f->blocks[META_TABLE_ACCEPTANCE]->count;
     m->images_by_name = (const void *)f->blocks[BLOCK_NAMES]->items;
 }
 
@@ -1055,8 +1112,12 @@ int map_build(const struct map *old, struct slice rows, uint64_t revision, struc
     map_point(f);
     f->blocks[BLOCK_NAMES] = o != NULL ? names_follow(o, &f->map, &t) : names_build(&f->map);
     map_point(f);
-    if (o == NULL || o->blocks[META_TABLE_SETTING] != f->blocks[META_TABLE_SETTING])
+    const bool has_same_settings =
+        o != NULL && o->blocks[META_TABLE_SETTING] == f->blocks[META_TABLE_SETTING];
+    if (!has_same_settings)
         settings_read(&f->map.config, f->map.settings, f->map.settings_count);
+    if (level5_is_in_force(f->map.level))
+        f->level5 = level5_view_attach(&f->map, has_same_settings ? o->level5 : NULL);
     free(t.rows);
     *out = &f->map;
     return 0;
@@ -1072,5 +1133,6 @@ void map_free(const struct map *m)
         if (f->blocks[i] != NULL)
             block_unref(f->blocks[i]);
     }
+    level5_view_release(f->level5);
     free(f);
 }

@@ -548,6 +548,7 @@ struct map {
     uint32_t master_keys_count;
     uint32_t writers_count;
     uint32_t rules_count;
+    uint32_t doubts_count, index_losses_count, missed_count, acceptances_count;
     struct map_node *nodes;
     struct map_osd *osds;
     struct map_pool *pools;
@@ -575,6 +576,10 @@ struct map {
     struct map_backup_trial *backup_trials; /* map_backup_trial.h */
     struct map_host_key *hosts;             /* nodes come first */
     struct map_master_key *master_keys;
+    struct map_doubt *doubts; /* these four: map_loss.h */
+    struct map_index_loss *index_losses;
+    struct missed_record *missed;
+    struct map_acceptance *acceptances;
     uint64_t client_last; /* highest client id ever given: an id <= this and not in clients[] is
                              gone (fenced) */
     uint64_t image_last;  /* the same for images and layers: gone means deleted */

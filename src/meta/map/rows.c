@@ -14,9 +14,9 @@ static void put_ids(struct pack *p, const uint32_t *ids, uint8_t count)
         pack_u64(p, ids[i]);
 }
 
-static uint8_t get_ids(struct unpack *u, uint32_t *ids)
+static uint8_t get_ids(struct unpack *u, uint32_t *ids, size_t size)
 {
-    uint32_t count = unpack_array(u, META_MEMBERS_MAX);
+    uint32_t count = unpack_array(u, (uint32_t)(size / sizeof(*ids)));
 
     for (uint32_t i = 0; i < count; i++)
         ids[i] = unpack_u32(u);
@@ -129,7 +129,7 @@ static void put_column(struct pack *p, const struct column *c, const void *item,
     case COLUMN_BYTES:
         pack_bin(p, at, c->size);
         return;
-    case COLUMN_OSDS:
+    case COLUMN_IDS:
         put_ids(p, at, *count);
         return;
     case COLUMN_STALE:
@@ -168,8 +168,8 @@ static void get_column(struct unpack *u, const struct column *c, void *item)
     case COLUMN_BYTES:
         unpack_bin_exact(u, at, c->size);
         return;
-    case COLUMN_OSDS:
-        *count = get_ids(u, at);
+    case COLUMN_IDS:
+        *count = get_ids(u, at, c->size);
         return;
     case COLUMN_STALE:
         *count = get_stale(u, at, c->size);

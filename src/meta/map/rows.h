@@ -8,6 +8,7 @@
 #define META_MAP_ROWS_H
 
 #include "meta/map/map_backup_trial.h"
+#include "meta/map/map_loss.h"
 #include "meta/map/map_rule.h"
 #include "meta/map/map_writer.h"
 #include "meta/pack.h"
@@ -42,7 +43,11 @@ enum meta_table {
     META_TABLE_S3_USER,
     META_TABLE_MASTER_KEY,
     META_TABLE_RULE,
-    META_TABLE_LAST = META_TABLE_RULE
+    META_TABLE_DOUBT,
+    META_TABLE_INDEX_LOSS,
+    META_TABLE_MISSED,
+    META_TABLE_ACCEPTANCE,
+    META_TABLE_LAST = META_TABLE_ACCEPTANCE
 };
 
 struct meta_row_cluster {
@@ -86,6 +91,10 @@ struct meta_row {
         struct map_backup_trial backup_trial;
         struct map_backup_origin backup_origin;
         struct map_master_key master_key;
+        struct map_doubt doubt;
+        struct map_index_loss index_loss;
+        struct missed_record missed;
+        struct map_acceptance acceptance;
     };
 };
 

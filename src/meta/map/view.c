@@ -38,6 +38,10 @@ static const enum view_rule rules[META_TABLE_LAST + 1] = {
     [META_TABLE_BACKUP_TRIAL] = VIEW_NO_ROWS,
     [META_TABLE_BACKUP_ORIGIN] = VIEW_NO_ROWS,
     [META_TABLE_MASTER_KEY] = VIEW_NO_ROWS,
+    [META_TABLE_DOUBT] = VIEW_NO_ROWS,
+    [META_TABLE_INDEX_LOSS] = VIEW_NO_ROWS,
+    [META_TABLE_MISSED] = VIEW_NO_ROWS,
+    [META_TABLE_ACCEPTANCE] = VIEW_NO_ROWS,
 };
 
 enum view_rule view_rule_of(enum meta_table table)

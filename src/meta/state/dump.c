@@ -249,7 +249,7 @@ static json_t *column_value(const struct column *c, const uint8_t *row)
         return json_string((const char *)row + c->offset);
     case COLUMN_BYTES:
         return hex_text(row + c->offset, c->size);
-    case COLUMN_OSDS:
+    case COLUMN_IDS:
     case COLUMN_STALE:
     case COLUMN_CLAIMS:
         return json_integer(row[c->count]);
@@ -339,6 +339,12 @@ char *meta_dump_json(struct meta *m)
     json_object_set_new(
         all, "master_key",
         hide_sealed(PLAIN_TABLE(MASTER_KEY, map->master_keys, map->master_keys_count), "sealed"));
+    json_object_set_new(all, "doubt", PLAIN_TABLE(DOUBT, map->doubts, map->doubts_count));
+    json_object_set_new(all, "index_loss",
+                        PLAIN_TABLE(INDEX_LOSS, map->index_losses, map->index_losses_count));
+    json_object_set_new(all, "missed", PLAIN_TABLE(MISSED, map->missed, map->missed_count));
+    json_object_set_new(all, "acceptance",
+                        PLAIN_TABLE(ACCEPTANCE, map->acceptances, map->acceptances_count));
     check(all != NULL);
     char *text = json_dumps(all, JSON_INDENT(2));
     json_decref(all);

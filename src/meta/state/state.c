@@ -9,6 +9,7 @@
 #include "meta/apply/apply_rule.h"
 #include "meta/audit.h"
 #include "meta/level.h"
+#include "meta/level5_records.h"
 #include "meta/state/state_internal.h"
 #include "meta/state/tables.h"
 
@@ -237,8 +238,12 @@ static void apply_level_raise(struct meta_state *s, const struct meta_command *c
         s->cluster.feature_level < META_LEVEL_RIGHTS && c->level >= META_LEVEL_RIGHTS;
     const bool brings_grants =
         s->cluster.feature_level < META_LEVEL_GRANTS && c->level >= META_LEVEL_GRANTS;
+    const bool brings_loss_tables =
+        level5_is_in_force(s->cluster.feature_level) && !level5_is_in_force(c->level);
     state_schema_raise(s, c->level);
     state_cluster_changed(s);
+    if (brings_loss_tables)
+        apply_level5_convert(s);
     if (brings_rights) {
         apply_s3_users_begin(s);
         apply_scopes_check(s);

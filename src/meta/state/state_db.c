@@ -188,6 +188,7 @@ sqlite3_stmt *db_table_query(struct meta_state *s, enum state_table_query q, enu
         [Q_DELETE] = "DELETE FROM %s WHERE id = ?",
         [Q_COUNT] = "SELECT COUNT(*) FROM %s",
         [Q_ALL] = "SELECT * FROM %s ORDER BY id",
+        [Q_KEYS_BETWEEN] = "SELECT id FROM %s WHERE id BETWEEN ? AND ? ORDER BY id",
     };
     uint32_t place = Q_OF_TABLES + (uint32_t)table * Q_EACH_TABLE + q;
     char sql[SQL_MAX];
@@ -354,12 +355,12 @@ static uint64_t number_scan(const char **at)
     return value;
 }
 
-static uint8_t ids_scan(const char *text, uint32_t *ids)
+static uint8_t ids_scan(const char *text, uint32_t *ids, size_t size)
 {
     uint8_t count = 0;
 
     while (*text != '\0') {
-        check(count < META_MEMBERS_MAX);
+        check(count < size / sizeof(*ids));
         ids[count++] = (uint32_t)number_scan(&text);
         if (*text == ',')
             text++;
@@ -445,7 +446,7 @@ static void bind_list(sqlite3_stmt *st, int at, const struct column *c, const vo
     uint8_t count = *((const uint8_t *)row + c->count);
     char text[LIST_TEXT_MAX];
 
-    if (c->type == COLUMN_OSDS)
+    if (c->type == COLUMN_IDS)
         ids_print(list, count, text);
     else if (c->type == COLUMN_CLAIMS)
         claims_print(list, count, text);
@@ -478,7 +479,7 @@ void db_bind_row(struct meta_state *s, sqlite3_stmt *st, enum meta_table table, 
         case COLUMN_BYTES:
             db_bind_blob(st, at, member, c->size);
             break;
-        case COLUMN_OSDS:
+        case COLUMN_IDS:
         case COLUMN_STALE:
         case COLUMN_CLAIMS:
             bind_list(st, at, c, row);
@@ -505,8 +506,8 @@ static void read_column(sqlite3_stmt *st, int at, const struct column *c, void *
     case COLUMN_BYTES:
         db_bin(st, at, member, c->size);
         break;
-    case COLUMN_OSDS:
-        *count = ids_scan((const char *)sqlite3_column_text(st, at), member);
+    case COLUMN_IDS:
+        *count = ids_scan((const char *)sqlite3_column_text(st, at), member, c->size);
         break;
     case COLUMN_STALE:
         *count = stale_scan((const char *)sqlite3_column_text(st, at), member, c->size);

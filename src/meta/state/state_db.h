@@ -98,7 +98,7 @@ enum state_query {
     Q_OF_TABLES,
 };
 
-enum state_table_query { Q_GET, Q_PUT, Q_DELETE, Q_COUNT, Q_ALL, Q_EACH_TABLE };
+enum state_table_query { Q_GET, Q_PUT, Q_DELETE, Q_COUNT, Q_ALL, Q_KEYS_BETWEEN, Q_EACH_TABLE };
 
 static_assert(Q_OF_TABLES + Q_EACH_TABLE * (META_TABLE_LAST + 1) <= STATE_QUERIES_MAX,
               "room for the prepared queries");

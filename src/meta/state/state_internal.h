@@ -295,6 +295,10 @@ void state_request_put(struct meta_state *s, const uint8_t id[16], const struct 
 
 /* Of a table that holds just what maps show, and needs no checks. */
 void state_row_put(struct meta_state *s, enum meta_table table, const void *row);
+void state_row_delete(struct meta_state *s, enum meta_table table, uint64_t key);
+/* Ascending, with `first` and `last`; free() them. */
+uint64_t *state_keys_between(struct meta_state *s, enum meta_table table, uint64_t first,
+                             uint64_t last, uint32_t *count);
 
 /* Reads one row for the change log's readers; row->present tells if it is there. */
 void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key,

@@ -1429,6 +1429,21 @@ void state_row_put(struct meta_state *s, enum meta_table table, const void *row)
     row_put(s, table, row);
 }
 
+void state_row_delete(struct meta_state *s, enum meta_table table, uint64_t key)
+{
+    row_delete(s, table, key);
+}
+
+uint64_t *state_keys_between(struct meta_state *s, enum meta_table table, uint64_t first,
+                             uint64_t last, uint32_t *count)
+{
+    sqlite3_stmt *st = db_table_query(s, Q_KEYS_BETWEEN, table);
+
+    db_bind_u64(st, 1, first);
+    db_bind_u64(st, 2, last);
+    return db_ids(st, count);
+}
+
 void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key, struct meta_row *row)
 {
     struct state_node node;

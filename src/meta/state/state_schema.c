@@ -78,6 +78,10 @@ static const struct definition {
     {NULL, META_TABLE_MASTER_KEY},
     {NULL, META_TABLE_RULE},
     {"CREATE INDEX rule_who ON rule(node, uid, name, ip, bits, kind)", META_TABLE_RULE},
+    {NULL, META_TABLE_DOUBT},
+    {NULL, META_TABLE_INDEX_LOSS},
+    {NULL, META_TABLE_MISSED},
+    {NULL, META_TABLE_ACCEPTANCE},
 };
 
 static const char *sql_type(const struct column *c)
@@ -87,7 +91,7 @@ static const char *sql_type(const struct column *c)
     case COLUMN_BOOL:
         return "INTEGER";
     case COLUMN_TEXT:
-    case COLUMN_OSDS:
+    case COLUMN_IDS:
     case COLUMN_STALE:
     case COLUMN_CLAIMS:
         return "TEXT";

@@ -39,6 +39,9 @@
 #define ORIGIN(m)  MEMBER(struct map_backup_origin, m)
 #define HOST(m)    MEMBER(struct map_host_key, m)
 #define MASTER(m)  MEMBER(struct map_master_key, m)
+#define DOUBT(m)   MEMBER(struct map_doubt, m)
+#define INDEX(m)   MEMBER(struct map_index_loss, m)
+#define MISSED(m)  MEMBER(struct missed_record, m)
 
 static const struct column node_columns[] = {
     ID(struct map_node),
@@ -121,11 +124,11 @@ static const struct column pg_columns[] = {
     {"prim", COLUMN_INTEGER, PG(primary)},
     {"activated", COLUMN_INTEGER, PG(activated)},
     {"active", COLUMN_BOOL, PG(active)},
-    {"members", COLUMN_OSDS, PG(set), .count = offsetof(struct map_pg, set_count)},
-    {"target", COLUMN_OSDS, PG(target), .count = offsetof(struct map_pg, target_count)},
+    {"members", COLUMN_IDS, PG(set), .count = offsetof(struct map_pg, set_count)},
+    {"target", COLUMN_IDS, PG(target), .count = offsetof(struct map_pg, target_count)},
     {"stale", COLUMN_STALE, PG(stale), .count = offsetof(struct map_pg, stale_count)},
     {"split", COLUMN_INTEGER, PG(split), .level = META_LEVEL_SPLIT},
-    {"holders", COLUMN_OSDS, PG(holders), .count = offsetof(struct map_pg, holders_count),
+    {"holders", COLUMN_IDS, PG(holders), .count = offsetof(struct map_pg, holders_count),
      .level = META_LEVEL_CODES},
     {"site_turns", COLUMN_INTEGER, PG(site_turns), .level = META_LEVEL_PLACEMENT},
     {"former", COLUMN_STALE, PG(former), .count = offsetof(struct map_pg, former_count),
@@ -470,6 +473,39 @@ static const struct column host_columns[] = {
     {"read_only", COLUMN_BOOL, HOST(read_only)},
 };
 
+static const struct column doubt_columns[] = {
+    ID(struct map_doubt),
+    {"epoch", COLUMN_INTEGER, DOUBT(epoch)},
+    {"awaited", COLUMN_INTEGER, DOUBT(awaited)},
+};
+
+static const struct column index_loss_columns[] = {
+    ID(struct map_index_loss),
+    {"prim", COLUMN_INTEGER, INDEX(primary)},
+    {"serial", COLUMN_INTEGER, INDEX(serial)},
+    {"acceptance", COLUMN_INTEGER, INDEX(acceptance)},
+};
+
+static const struct column missed_columns[] = {
+    ID(struct missed_record),
+    {"pg", COLUMN_INTEGER, MISSED(pg)},
+    {"osd", COLUMN_INTEGER, MISSED(osd)},
+    {"epoch", COLUMN_INTEGER, MISSED(epoch)},
+    {"above", COLUMN_INTEGER, MISSED(above)},
+    {"acceptance", COLUMN_INTEGER, MISSED(acceptance)},
+    {"objects", COLUMN_INTEGER, MISSED(objects)},
+    {"hold_above", COLUMN_INTEGER, MISSED(hold.above)},
+    {"hold_epoch", COLUMN_INTEGER, MISSED(hold.epoch)},
+    {"hold_witnesses", COLUMN_INTEGER, MISSED(hold.witnesses)},
+    {"images", COLUMN_IDS, MISSED(images), .count = offsetof(struct missed_record, images_count)},
+    {"has_more_images", COLUMN_BOOL, MISSED(has_more_images)},
+};
+
+static const struct column acceptance_columns[] = {
+    ID(struct map_acceptance),
+    {"stamp", COLUMN_INTEGER, MEMBER(struct map_acceptance, stamp)},
+};
+
 #define TABLE(name, constraint)                                        \
     {                                                                  \
 #name, name##_columns, constraint, COUNT_OF(name##_columns), 0 \
@@ -508,6 +544,10 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_S3_USER] = LATER_TABLE(s3_user, META_LEVEL_RIGHTS),
     [META_TABLE_MASTER_KEY] = LATER_TABLE(master_key, META_LEVEL_NEW_KEYS),
     [META_TABLE_RULE] = LATER_TABLE(rule, META_LEVEL_GRANTS),
+    [META_TABLE_DOUBT] = LATER_TABLE(doubt, META_LEVEL_LOSS_TABLES),
+    [META_TABLE_INDEX_LOSS] = LATER_TABLE(index_loss, META_LEVEL_LOSS_TABLES),
+    [META_TABLE_MISSED] = LATER_TABLE(missed, META_LEVEL_LOSS_TABLES),
+    [META_TABLE_ACCEPTANCE] = LATER_TABLE(acceptance, META_LEVEL_LOSS_TABLES),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,
@@ -538,7 +578,7 @@ static bool column_is_empty(const struct column *c, const uint8_t *row)
         return memcmp(row + c->offset, zeros, c->size) == 0;
     case COLUMN_TEXT:
         return row[c->offset] == '\0';
-    case COLUMN_OSDS:
+    case COLUMN_IDS:
     case COLUMN_STALE:
     case COLUMN_CLAIMS:
         return row[c->count] == 0;

@@ -19,7 +19,7 @@ enum column_type {
     COLUMN_BOOL,
     COLUMN_TEXT,   /* char[size], with its terminator */
     COLUMN_BYTES,  /* uint8_t[size]; 16 if it is newer than its table */
-    COLUMN_OSDS,   /* uint32_t[META_MEMBERS_MAX]; how many is at `count` */
+    COLUMN_IDS,    /* uint32_t[], up to META_MEMBERS_MAX; how many is at `count` */
     COLUMN_STALE,  /* struct map_stale[], up to META_STALE_MAX; how many is at `count` */
     COLUMN_CLAIMS, /* struct map_claim[META_CLAIMS_MAX]; the same way */
 };

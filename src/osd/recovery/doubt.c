@@ -68,7 +68,6 @@ static bool pg_names(const struct map_pg *pg, uint32_t osd)
 bool osd_is_dispensable(const struct map *m, uint32_t osd)
 {
     const struct map_osd *row = map_osd(m, osd);
-    struct missed_record missed;
 
     if (row == NULL || row->up)
         return false;
@@ -78,8 +77,8 @@ bool osd_is_dispensable(const struct map *m, uint32_t osd)
             return false;
     }
     /* It may have the shards that stand-ins wait for, even if it has lost its position. */
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (missed_record_decode(&m->settings[i], &missed) && missed_is_open(m, &missed))
+    for (uint32_t i = 0; i < m->missed_count; i++) {
+        if (missed_is_open(m, &m->missed[i]))
             return false;
     }
     return true;

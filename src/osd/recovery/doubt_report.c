@@ -2,50 +2,54 @@
 
 #include "osd/recovery/recovery.h"
 
-#include <string.h>
-
-#include "base/text.h"
 #include "meta/index_loss.h"
-#include "meta/level.h"
+#include "meta/loss_command.h"
 #include "osd/scrub/scrub.h"
 
 enum { REPORT_PERIOD_S = 1, REPORT_TIMEOUT_S = 3 };
 
-/* A report on a PG of ours that waits no longer, or on one whose pool is gone. */
-static bool find_outdated(struct osd *o, struct doubt_report *out)
+/* False: the map has the right report on this PG, or none is due. The same holds for the next one. */
+static bool doubt_needs_update(const struct osd_pg *pg, struct map_doubt *out)
 {
-    for (uint32_t i = 0; i < o->map->settings_count; i++) {
-        const uint64_t in_doubt = doubt_report_pg(&o->map->settings[i]);
-        const uint64_t id = in_doubt != 0 ? in_doubt : index_loss_pg(&o->map->settings[i]);
-        if (id == 0)
-            continue;
-        const struct osd_pg *pg = osd_pg_find(o, id);
-        if (map_pg(o->map, id) == NULL ||
-            (pg != NULL && pg->mine &&
-             (in_doubt != 0 ? osd_peering_awaited(pg) : osd_pg_unknown(pg)) == 0)) {
-            out->value[0] = '\0';
-            return str_copy(out->name, sizeof(out->name), o->map->settings[i].name);
-        }
-    }
-    return false;
+    const struct map *m = pg->osd->map;
+    const struct map_doubt *stored = map_doubt(m, pg->id);
+
+    *out = (struct map_doubt){pg->id, pg->view.epoch, osd_peering_awaited(pg)};
+    if (out->awaited == 0)
+        return stored != NULL;
+    return out->awaited == doubt_members_down(m, &pg->view) &&
+           (stored == NULL || stored->epoch != out->epoch || stored->awaited != out->awaited);
 }
 
-static bool find_unreported(struct osd *o, struct doubt_report *out)
+static bool index_needs_update(const struct osd_pg *pg, struct map_index_loss *out)
 {
+    const struct map *m = pg->osd->map;
+
+    if (osd_unknown_is_lost(pg)) {
+        *out = index_loss_report(m, &pg->view, pg->unknown.lost);
+        return index_loss_state(m, &pg->view, pg->unknown.lost) == INDEX_LOSS_UNREPORTED;
+    }
+    *out = (struct map_index_loss){.id = pg->id};
+    return map_index_loss(m, pg->id) != NULL && osd_pg_unknown(pg) == 0;
+}
+
+static bool find_update(struct osd *o, struct meta_command *out)
+{
+    struct loss_command_memory *memory = &o->doubts.memory;
+    struct map_index_loss index;
+    struct map_doubt doubt;
+
     list_for_each (pos, &o->ours) {
         const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
-        if (pg->mine && osd_unknown_is_lost(pg) &&
-            index_loss_state(o->map, &pg->view, pg->unknown.lost) == INDEX_LOSS_UNREPORTED) {
-            *out = index_loss_report(o->map, &pg->view, pg->unknown.lost);
-            return true;
-        }
-        const uint32_t awaited = osd_peering_awaited(pg);
-        if (awaited == 0 || awaited != doubt_members_down(o->map, &pg->view))
+        if (!pg->mine)
             continue;
-        *out = doubt_report_make(&pg->view, awaited);
-        const struct map_setting *setting = map_setting(o->map, out->name);
-        if (setting == NULL || strcmp(setting->value, out->value) != 0)
-            return true;
+        if (index_needs_update(pg, &index))
+            *out = loss_command_index(o->map, &index, memory);
+        else if (doubt_needs_update(pg, &doubt))
+            *out = loss_command_doubt(o->map, &doubt, memory);
+        else
+            continue;
+        return true;
     }
     return false;
 }
@@ -64,18 +68,17 @@ static void report_on_done(struct meta_call *call)
 
 void osd_doubt_reports_step(struct osd *o, uint64_t now)
 {
-    struct doubt_report *report = &o->doubts.report;
+    struct meta_command command;
 
     if (now < o->doubts.next_ns || o->proposing || o->map->revision < o->doubts.revision)
         return;
     o->doubts.next_ns = now + REPORT_PERIOD_S * NS_PER_S;
-    if (o->map->level < META_LEVEL_SETTINGS ||
-        (!find_outdated(o, report) && !find_unreported(o, report)))
+    if (!loss_command_for_orphan(o->map, &o->doubts.memory, &command) && !find_update(o, &command))
         return;
     o->proposing = true;
     o->propose_call = (struct meta_call){
         .loop = o->loop,
-        .command = {.kind = META_SETTING_SET, .name = report->name, .value = report->value},
+        .command = command,
         .deadline_ns = now + REPORT_TIMEOUT_S * NS_PER_S,
         .done = report_on_done,
     };

@@ -15,7 +15,7 @@
  * The PG's primary removes a record's hold on versions in flight when k witnesses are in the
  * in-sync set, and agree (held.c).
  *
- * Each change of a record names the value that it replaces, so a late change cannot undo that of a
+ * Each change of a record names the record that it replaces, so a late change cannot undo that of a
  * later primary.
  */
 
@@ -24,7 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "meta/loss_command.h"
 #include "meta/map/readers.h"
 #include "meta/missed.h"
 #include "osd/ec/shards.h"
@@ -38,14 +38,6 @@ enum {
     COMMAND_TIMEOUT_S = 3,
 };
 
-/* The open records of one map. Requests ask for them, so they are decoded only once. */
-struct open_records {
-    uint64_t revision;
-    struct missed_record *items;
-    uint32_t count;
-    bool has_holds;
-};
-
 /* A layer in which the walk has found a missed object. */
 struct damaged_layer {
     uint64_t id;
@@ -53,21 +45,21 @@ struct damaged_layer {
 };
 
 struct osd_missed {
-    struct open_records open;
-    uint32_t setting_id;       /* of the last record that this round has looked at */
-    uint64_t round_ns;         /* when the round began; 0: none is under way */
-    uint64_t round_next_ns;    /* when the next one may */
-    uint64_t next_ns;          /* nothing is done before then … */
-    uint64_t revision;         /* … or with an older map than this */
-    uint64_t idle_revision;    /* this map has no record to look after */
-    bool has_wishes;           /* some candidate of ours may wait for a record */
-    bool has_queued;           /* repairs, in this round */
-    struct missed_setting set; /* the command in flight */
-    char was[META_NAME_MAX];   /* the record's value when its walk began */
+    uint64_t holds_revision;           /* of the map that `has_holds` describes */
+    bool has_holds;                    /* some open record has one */
+    uint64_t record_id;                /* of the last record that this round has looked at */
+    uint64_t round_ns;                 /* when the round began; 0: none is under way */
+    uint64_t round_next_ns;            /* when the next one may */
+    uint64_t next_ns;                  /* nothing is done before then … */
+    uint64_t revision;                 /* … or with an older map than this */
+    uint64_t idle_revision;            /* this map has no record to look after */
+    bool has_wishes;                   /* some candidate of ours may wait for a record */
+    bool has_queued;                   /* repairs, in this round */
+    struct loss_command_memory memory; /* of the command in flight */
 
     /* The walk. */
     bool is_walking, is_accepted, is_activated, logs;
-    struct missed_record found;
+    struct missed_record was, found; /* when it began, and so far */
     struct store_cursor cursor;
     struct damaged_layer *layers; /* ascending by layer_order() */
     uint32_t layers_count;
@@ -76,74 +68,61 @@ struct osd_missed {
 
 /* ---- What others ask ---- */
 
-static const struct map_setting *record_find(const struct osd_pg *pg, uint32_t osd,
-                                             struct missed_record *out)
-{
-    const struct missed_setting named =
-        missed_record_encode(&(struct missed_record){.pg = pg->id, .osd = osd});
-    const struct map_setting *setting = map_setting(pg->osd->map, named.name);
-
-    return setting != NULL && missed_record_decode(setting, out) ? setting : NULL;
-}
-
-static void open_records_load(struct open_records *open, const struct map *m)
-{
-    struct missed_record r;
-
-    *open = (struct open_records){.revision = m->revision, .items = open->items};
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (!missed_record_decode(&m->settings[i], &r) || !missed_is_open(m, &r))
-            continue;
-        if (open->count == 0)
-            open->items = mem_realloc(open->items, (m->settings_count - i) * sizeof(r));
-        open->items[open->count++] = r;
-        open->has_holds = open->has_holds || r.hold.witnesses != 0;
-    }
-}
-
-static const struct open_records *open_records(const struct osd *o)
-{
-    if (o->missed->open.revision != o->map->revision)
-        open_records_load(&o->missed->open, o->map);
-    return &o->missed->open;
-}
-
 bool osd_missed_is_open(const struct osd_pg *pg)
 {
-    const struct open_records *open = open_records(pg->osd);
+    uint32_t count;
+    const struct missed_record *records = map_missed_of(pg->osd->map, pg->id, &count);
 
-    for (uint32_t i = 0; i < open->count; i++) {
-        if (open->items[i].pg == pg->id)
+    for (uint32_t i = 0; i < count; i++) {
+        if (missed_is_open(pg->osd->map, &records[i]))
             return true;
     }
     return false;
 }
 
+static bool record_holds(const struct map *m, const struct missed_record *r)
+{
+    return r->hold.witnesses != 0 && missed_is_open(m, r);
+}
+
+/* Requests ask this, so it is worked out once for each map. */
 bool osd_missed_has_holds(const struct osd *o)
 {
-    return open_records(o)->has_holds;
+    struct osd_missed *m = o->missed;
+
+    if (m->holds_revision == o->map->revision)
+        return m->has_holds;
+    m->holds_revision = o->map->revision;
+    m->has_holds = false;
+    for (uint32_t i = 0; i < o->map->missed_count && !m->has_holds; i++)
+        m->has_holds = record_holds(o->map, &o->map->missed[i]);
+    return m->has_holds;
 }
 
 uint32_t osd_missed_witnesses(const struct osd *o, uint64_t pg, uint64_t version)
 {
-    const struct open_records *open = open_records(o);
+    uint32_t count = 0;
+    const struct missed_record *records =
+        osd_missed_has_holds(o) ? map_missed_of(o->map, pg, &count) : NULL;
 
-    for (uint32_t i = 0; open->has_holds && i < open->count; i++) {
-        if (open->items[i].pg == pg && missed_hold_covers(&open->items[i].hold, version))
-            return open->items[i].hold.witnesses;
+    for (uint32_t i = 0; i < count; i++) {
+        if (record_holds(o->map, &records[i]) && missed_hold_covers(&records[i].hold, version))
+            return records[i].hold.witnesses;
     }
     return 0;
 }
 
 uint64_t osd_missed_held_above(const struct osd_pg *pg)
 {
-    const struct open_records *open = open_records(pg->osd);
+    const struct osd *o = pg->osd;
     uint64_t above = UINT64_MAX;
+    uint32_t count = 0;
+    const struct missed_record *records =
+        osd_missed_has_holds(o) ? map_missed_of(o->map, pg->id, &count) : NULL;
 
-    for (uint32_t i = 0; open->has_holds && i < open->count; i++) {
-        const struct missed_record *r = &open->items[i];
-        if (r->pg == pg->id && r->hold.witnesses != 0 && r->hold.above < above)
-            above = r->hold.above;
+    for (uint32_t i = 0; i < count; i++) {
+        if (record_holds(o->map, &records[i]) && records[i].hold.above < above)
+            above = records[i].hold.above;
     }
     return above;
 }
@@ -158,15 +137,15 @@ bool osd_missed_awaits_return(const struct osd_pg *pg)
 
 bool osd_missed_record(struct osd_pg *pg, uint32_t osd, uint64_t above, struct missed_hold hold)
 {
-    struct missed_record r;
-    const bool is_open = record_find(pg, osd, &r) != NULL && missed_is_open(pg->osd->map, &r);
+    const struct missed_record *r = map_missed(pg->osd->map, pg->id, osd);
+    const bool is_open = r != NULL && missed_is_open(pg->osd->map, r);
 
-    if (is_open && r.epoch == pg->view.epoch && r.above <= above &&
-        (hold.witnesses == 0 || (r.hold.epoch == hold.epoch && r.hold.above <= hold.above)))
+    if (is_open && r->epoch == pg->view.epoch && r->above <= above &&
+        (hold.witnesses == 0 || (r->hold.epoch == hold.epoch && r->hold.above <= hold.above)))
         return true;
     /* A record has one hold. That of an earlier activation has other witnesses, and must end first. */
-    if (is_open && hold.witnesses != 0 && r.hold.witnesses != 0 &&
-        r.hold.epoch <= pg->view.activated)
+    if (is_open && hold.witnesses != 0 && r->hold.witnesses != 0 &&
+        r->hold.epoch <= pg->view.activated)
         return false;
     pg->missed_wish = (struct osd_missed_wish){osd, pg->view.epoch, above, hold};
     pg->osd->missed->has_wishes = true;
@@ -188,20 +167,14 @@ static void command_on_done(struct meta_call *call)
     loop_wake(o->loop, &o->task);
 }
 
-/* Replaces the value `was`, or creates the record if that is empty. */
-static void command_send(struct osd *o, const struct missed_record *r, bool deletes)
+/* Replaces `was` (NULL: there is no record yet) by `r` (NULL: deletes it). */
+static void command_send(struct osd *o, const struct missed_record *was,
+                         const struct missed_record *r)
 {
-    struct osd_missed *m = o->missed;
-
-    m->set = missed_record_encode(r);
     o->proposing = true;
     o->propose_call = (struct meta_call){
         .loop = o->loop,
-        .command = {.kind = META_SETTING_SET,
-                    .name = m->set.name,
-                    .value = deletes ? "" : m->set.value,
-                    .was = m->was,
-                    .is_new = m->was[0] == '\0'},
+        .command = loss_command_missed(o->map, was, r, &o->missed->memory),
         .deadline_ns = loop_now(o->loop) + COMMAND_TIMEOUT_S * NS_PER_S,
         .done = command_on_done,
     };
@@ -213,25 +186,24 @@ static void wish_send(struct osd_pg *pg)
 {
     const struct osd_missed_wish *wish = &pg->missed_wish;
     struct osd *o = pg->osd;
-    struct missed_record r = {.pg = pg->id, .osd = wish->osd, .above = wish->above};
-    const struct map_setting *old = record_find(pg, wish->osd, &r);
-    struct missed_hold hold = wish->hold;
+    const struct missed_record *old = map_missed(o->map, pg->id, wish->osd);
+    struct missed_record r = {.id = missed_id(pg->id, wish->osd),
+                              .pg = pg->id,
+                              .osd = wish->osd,
+                              .epoch = wish->epoch,
+                              .above = wish->above,
+                              .hold = wish->hold};
 
-    if (r.hold.witnesses != 0 && missed_is_open(o->map, &r)) {
-        if (hold.witnesses == 0)
-            hold = r.hold;
-        else if (r.hold.above < hold.above)
-            hold.above = r.hold.above;
+    if (old != NULL && old->above < r.above)
+        r.above = old->above;
+    if (old != NULL && record_holds(o->map, old)) {
+        if (r.hold.witnesses == 0)
+            r.hold = old->hold;
+        else if (old->hold.above < r.hold.above)
+            r.hold.above = old->hold.above;
     }
-    str_copy(o->missed->was, sizeof(o->missed->was), old != NULL ? old->value : "");
-    o->missed->is_walking = false; /* it has lost its `was`, and is repeated in the next round */
-    command_send(o,
-                 &(struct missed_record){.pg = pg->id,
-                                         .osd = wish->osd,
-                                         .epoch = wish->epoch,
-                                         .above = r.above < wish->above ? r.above : wish->above,
-                                         .hold = hold},
-                 false);
+    o->missed->is_walking = false; /* its record may change: the next round repeats it */
+    command_send(o, old, &r);
 }
 
 /* False: no candidate waits for a record. */
@@ -391,13 +363,12 @@ static void walk_end(struct osd_pg *pg)
     struct osd_missed *m = o->missed;
 
     walk_record_images(o);
-    const struct missed_setting found = missed_record_encode(&m->found);
     m->is_walking = false;
     if (m->is_accepted ||
         (m->found.objects == 0 && m->is_activated && hold_is_needless(pg, &m->found)))
-        command_send(o, &m->found, true);
-    else if (strcmp(found.value, m->was) != 0)
-        command_send(o, &m->found, false);
+        command_send(o, &m->was, NULL);
+    else if (loss_command_changes_missed(o->map, &m->was, &m->found))
+        command_send(o, &m->was, &m->found);
     else
         osd_walk_on(o);
 }
@@ -430,13 +401,15 @@ static void walk_step(struct osd *o)
 static void walk_begin(struct osd *o, const struct missed_record *r, const struct map_pg *pg)
 {
     struct osd_missed *m = o->missed;
-    const uint64_t acceptance = missed_acceptance(o->map, (uint32_t)(r->pg >> 32));
+    const uint64_t acceptance = map_acceptance(o->map, (uint32_t)(r->pg >> 32), LOSS_OF_MISSED);
 
     m->is_walking = true;
     m->is_accepted = missed_is_accepted(r, acceptance);
     m->is_activated = pg->activated >= r->epoch;
     m->logs = r->epoch != 0 && (m->is_activated || m->is_accepted); /* once */
-    m->found = (struct missed_record){.pg = r->pg,
+    m->was = *r;
+    m->found = (struct missed_record){.id = r->id,
+                                      .pg = r->pg,
                                       .osd = r->osd,
                                       .epoch = m->is_activated ? 0 : r->epoch,
                                       .above = r->above,
@@ -450,10 +423,10 @@ static void walk_begin(struct osd *o, const struct missed_record *r, const struc
 
 /* ---- A round ---- */
 
-/* Its pool is gone, or its OSD has lost its position. Either way, the OSD may never run again. */
+/* Its OSD has lost its position, and may never run again. So the primary deletes it. */
 static bool record_is_void(const struct missed_record *r, const struct map_pg *pg)
 {
-    return pg == NULL || map_pg_position(pg, r->osd) == pg->holders_count;
+    return map_pg_position(pg, r->osd) == pg->holders_count;
 }
 
 /*
@@ -471,42 +444,41 @@ static bool hold_can_end(const struct missed_hold *h, const struct osd_pg *pg)
            (absent == 0 || h->epoch > pg->view.activated);
 }
 
-static void hold_end(struct osd_pg *pg, struct missed_record *r)
+static void hold_end(struct osd_pg *pg, const struct missed_record *r)
 {
+    struct missed_record released = *r;
+
     if (pg->has_refuted && RULE(activation_for_refuted)) {
         osd_pg_rotate(pg);
         return;
     }
     MARK(hold_ends);
-    r->hold = (struct missed_hold){.witnesses = 0};
-    command_send(pg->osd, r, false);
+    released.hold = (struct missed_hold){.witnesses = 0};
+    command_send(pg->osd, r, &released);
 }
 
 /* Begins with the next record that is ours, or that we are to change as primary. False: there is none. */
 static bool round_step(struct osd *o)
 {
     struct osd_missed *m = o->missed;
-    struct missed_record r;
 
-    for (uint32_t i = 0; i < o->map->settings_count; i++) {
-        const struct map_setting *setting = &o->map->settings[i];
-        if (setting->id <= m->setting_id || !missed_record_decode(setting, &r))
+    for (uint32_t i = map_missed_after(o->map, m->record_id); i < o->map->missed_count; i++) {
+        const struct missed_record *r = &o->map->missed[i];
+        const struct map_pg *pg = map_pg(o->map, r->pg);
+        if (pg == NULL)
             continue;
-        const struct map_pg *pg = map_pg(o->map, r.pg);
-        const bool is_void = record_is_void(&r, pg);
-        struct osd_pg *own = osd_pg_find(o, r.pg);
-        const bool ends_hold = !is_void && hold_can_end(&r.hold, own);
-        if (is_void ? pg != NULL && pg->primary != o->config.id
-                    : r.osd != o->config.id && !ends_hold)
+        const bool is_void = record_is_void(r, pg);
+        struct osd_pg *own = osd_pg_find(o, r->pg);
+        const bool ends_hold = !is_void && hold_can_end(&r->hold, own);
+        if (is_void ? pg->primary != o->config.id : r->osd != o->config.id && !ends_hold)
             continue;
-        m->setting_id = setting->id;
-        str_copy(m->was, sizeof(m->was), setting->value);
+        m->record_id = r->id;
         if (is_void)
-            command_send(o, &r, true);
+            command_send(o, r, NULL);
         else if (ends_hold)
-            hold_end(own, &r);
+            hold_end(own, r);
         else
-            walk_begin(o, &r, pg);
+            walk_begin(o, r, pg);
         return true;
     }
     return false;
@@ -518,10 +490,10 @@ static void round_end(struct osd *o, uint64_t now)
     struct osd_missed *m = o->missed;
     const uint64_t pause_ns = m->has_queued ? 0 : PAUSE_PER_WALK * (now - m->round_ns);
 
-    m->idle_revision = m->setting_id == 0 && !osd_missed_has_holds(o) ? o->map->revision : 0;
+    m->idle_revision = m->record_id == 0 && !osd_missed_has_holds(o) ? o->map->revision : 0;
     m->round_next_ns = now + PAUSE_S * NS_PER_S +
                        (pause_ns < PAUSE_S_MAX * NS_PER_S ? pause_ns : PAUSE_S_MAX * NS_PER_S);
-    m->setting_id = 0;
+    m->record_id = 0;
     m->round_ns = 0;
     m->has_queued = false;
 }
@@ -553,7 +525,6 @@ void osd_missed_close(struct osd *o)
 {
     if (o->missed == NULL)
         return;
-    free(o->missed->open.items);
     free(o->missed->layers);
     free(o->missed);
 }

@@ -7,6 +7,7 @@
 #include "base/pool.h"
 #include "meta/map/map_absent.h"
 #include "meta/map/readers.h"
+#include "meta/loss_command.h"
 #include "meta/missed.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/operators/absence_images.h"
@@ -113,14 +114,7 @@ static bool absent_disk_is_up(struct run *r)
 
 static bool has_missed_records(struct run *r)
 {
-    const struct map *map = map_of(r);
-    struct missed_record record;
-
-    for (uint32_t i = 0; i < map->settings_count; i++) {
-        if (missed_record_decode(&map->settings[i], &record))
-            return true;
-    }
-    return false;
+    return map_of(r)->missed_count > 0;
 }
 
 static bool has_recovered(struct run *r)
@@ -282,12 +276,10 @@ static void operator_accept(struct absence *a)
     if (missed.pool->id == a->images.pool && !r->exceeded)
         run_fail(r, "objects of %s are missing, though nobody wrote to them", missed.names);
     r->exceeded = true;
-    const struct missed_setting accept =
-        missed_acceptance_make(missed.pool->id, map_of(r)->revision);
-    cluster_command(&r->cluster, a->images.node,
-                    &(struct meta_command){
-                        .kind = META_SETTING_SET, .name = accept.name, .value = accept.value},
-                    &result);
+    struct loss_command_memory memory;
+    const struct meta_command accept =
+        loss_command_accept(map_of(r), missed.pool->id, LOSS_OF_MISSED, &memory);
+    cluster_command(&r->cluster, a->images.node, &accept, &result);
 }
 
 /* Like `osd remove --lost`, it first names what will be damaged. It is refused until enough shards are up. */

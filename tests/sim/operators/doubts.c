@@ -78,13 +78,7 @@ static bool is_in_doubt(struct run *r)
 
 static bool has_no_reports(struct run *r)
 {
-    const struct map *map = cluster_newest_map(&r->cluster);
-
-    for (uint32_t i = 0; i < map->settings_count; i++) {
-        if (doubt_report_pg(&map->settings[i]) != 0)
-            return false;
-    }
-    return true;
+    return cluster_newest_map(&r->cluster)->doubts_count == 0;
 }
 
 /* ---- Probes ---- */

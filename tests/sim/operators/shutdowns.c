@@ -1,5 +1,6 @@
 #include "tests/sim/operators/shutdowns.h"
 
+#include "meta/loss_command.h"
 #include "meta/missed.h"
 #include "osd/pg.h"
 #include "tests/sim/faults/faults.h"
@@ -50,14 +51,8 @@ static bool goes_on(struct run *r)
 static bool has_no_records(struct run *r)
 {
     const struct map *map = cluster_newest_map(&r->cluster);
-    struct missed_record record;
 
-    for (uint32_t i = 0; i < map->settings_count; i++) {
-        if (missed_record_decode(&map->settings[i], &record) ||
-            doubt_report_pg(&map->settings[i]) != 0)
-            return false;
-    }
-    return true;
+    return map->missed_count == 0 && map->doubts_count == 0;
 }
 
 /* ---- The shutdown ---- */
@@ -248,13 +243,12 @@ static void operator_accepts(struct shutdown *d, uint32_t node)
     if ((d->load == LOAD_IDLE && r->files == NULL) || r->coded.k == 0)
         run_fail(r, "a loss is reported after a shutdown, though no shard has missed a write");
     r->exceeded = true;
-    const struct missed_setting accepts = missed_acceptance_make(missed.pool->id, map->revision);
+    struct loss_command_memory memory;
+    const struct meta_command accepts =
+        loss_command_accept(map, missed.pool->id, LOSS_OF_MISSED, &memory);
     run_note(r, "the operator gives up missed objects", missed.objects, 0);
     MARK(operator_gives_up_missed_objects);
-    cluster_command(&r->cluster, node,
-                    &(struct meta_command){
-                        .kind = META_SETTING_SET, .name = accepts.name, .value = accepts.value},
-                    &result);
+    cluster_command(&r->cluster, node, &accepts, &result);
 }
 
 static void end_with_replacement(struct shutdown *d, uint32_t place)

@@ -597,18 +597,18 @@ static void a_locked_disk_is_one_problem_and_is_not_given_up(void **state)
 static void a_held_write_is_being_repaired_only_if_its_witnesses_can_rejoin(void **state)
 {
     (void)state;
-    struct map_setting setting = {.id = 1};
     struct world w;
     world_init(&w);
     w.pool.data_shards = w.pool.pg_count = 2;
     w.pool.replicas = w.pgs[0].holders_count = 4;
     memcpy(w.pgs[0].holders, (uint32_t[]){1, 2, 3, 4}, 4 * sizeof(uint32_t));
-    const struct missed_setting record = missed_record_encode(&(struct missed_record){
-        .pg = w.pgs[0].id, .osd = 2, .objects = 1, .hold.witnesses = 1 << 0 | 1 << 3});
-    memcpy(setting.name, record.name, sizeof(record.name));
-    memcpy(setting.value, record.value, sizeof(record.value));
-    w.map.settings = &setting;
-    w.map.settings_count = 1;
+    struct missed_record record = {.id = missed_id(w.pgs[0].id, 2),
+                                   .pg = w.pgs[0].id,
+                                   .osd = 2,
+                                   .objects = 1,
+                                   .hold.witnesses = 1 << 0 | 1 << 3};
+    w.map.missed = &record;
+    w.map.missed_count = 1;
     assert_non_null(strstr(world_judge(&w, "OBJECTS_MISSING")->action, "pool accept-loss"));
 
     w.map.nodes_count = w.map.osds_count = 4;

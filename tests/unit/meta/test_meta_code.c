@@ -2,7 +2,7 @@
 
 #include "tests/unit/meta/meta_state_world.h"
 
-#include "meta/missed.h"
+#include "meta/loss_command.h"
 
 static int create_coded(struct world *w, uint32_t k, uint32_t n, uint32_t min_size)
 {
@@ -198,39 +198,28 @@ static void a_code_gets_no_wider_domains_than_it_finds_enough_of(void **unused)
     world_close(&w);
 }
 
-static void put_setting(struct world *w, struct missed_setting s)
+static void put_missed(struct world *w, const struct missed_record *was,
+                       const struct missed_record *record)
 {
-    struct meta_command c = {.kind = META_SETTING_SET, .name = s.name, .value = s.value};
+    struct loss_command_memory memory;
+    struct map *m = map_now(w);
+    const struct meta_command c = loss_command_missed(m, was, record, &memory);
 
     assert_int_equal(apply(w, &c)->code, 0);
+    map_free(m);
 }
 
-static void a_record_of_missed_objects_fits_a_setting(void **unused)
+/* Returns the stamp. */
+static uint64_t accept_missed(struct world *w)
 {
-    struct missed_record most = {.pg = UINT64_MAX,
-                                 .osd = UINT32_MAX,
-                                 .epoch = UINT32_MAX,
-                                 .above = UINT64_MAX,
-                                 .acceptance = UINT64_MAX,
-                                 .objects = UINT32_MAX,
-                                 .hold = {UINT64_MAX, UINT32_MAX, UINT32_MAX}},
-                         read;
-    struct map_setting setting;
-    (void)unused;
+    struct loss_command_memory memory;
+    struct map *m = map_now(w);
+    const struct meta_command c = loss_command_accept(m, 1, LOSS_OF_MISSED, &memory);
+    const uint64_t stamp = m->revision;
 
-    for (uint32_t i = 0; i <= MISSED_IMAGES_MAX; i++)
-        assert_int_equal(missed_record_add_image(&most, UINT32_MAX - i), i < MISSED_IMAGES_MAX);
-    const struct missed_setting written = missed_record_encode(&most);
-    memcpy(setting.name, written.name, sizeof(setting.name));
-    memcpy(setting.value, written.value, sizeof(setting.value));
-    assert_true(missed_record_decode(&setting, &read));
-    assert_true(read.has_more_images && read.images_count > 0);
-    assert_memory_equal(&read.hold, &most.hold, sizeof(most.hold));
-    const struct missed_setting again = missed_record_encode(&read);
-    assert_string_equal(again.name, written.name);
-    assert_string_equal(again.value, written.value);
-    strcpy(setting.value, "1 2 x");
-    assert_false(missed_record_decode(&setting, &read));
+    assert_int_equal(apply(w, &c)->code, 0);
+    map_free(m);
+    return stamp;
 }
 
 static void a_disk_that_may_hold_missed_objects_is_removed_only_with_consent(void **unused)
@@ -241,17 +230,16 @@ static void a_disk_that_may_hold_missed_objects_is_removed_only_with_consent(voi
     const uint32_t member = world_with_coded_pg(&w), other = member % 3 + 1;
     shrink_by(&w, member);
     assert_int_equal(osd_down(&w, member, 1, true), 0);
-    struct missed_record record = {.pg = pg_now(&w).id, .osd = other};
+    const struct missed_record uncounted = {.id = missed_id(PG, other), .pg = PG, .osd = other};
+    struct missed_record counted = uncounted;
     const struct meta_command c = {.kind = META_OSD_REMOVE, .osd = member, .lost = true};
-    put_setting(&w, missed_record_encode(&record));
-    put_setting(
-        &w, missed_acceptance_make((uint32_t)(record.pg >> 32), 7)); /* they are not counted yet */
+    put_missed(&w, NULL, &uncounted);
+    counted.acceptance = accept_missed(&w);
     assert_int_equal(apply(&w, &c)->code, -ENOTRECOVERABLE);
-    record.objects = 1;
-    record.acceptance = 7;
-    put_setting(&w, missed_record_encode(&record));
+    counted.objects = 1;
+    put_missed(&w, &uncounted, &counted);
     assert_int_equal(apply(&w, &c)->code, -ENOTRECOVERABLE);
-    put_setting(&w, missed_acceptance_make((uint32_t)(record.pg >> 32), 8));
+    accept_missed(&w);
     assert_int_equal(apply(&w, &c)->code, 0);
     world_close(&w);
 }
@@ -284,7 +272,6 @@ int main(void)
         cmocka_unit_test(no_osd_is_given_up_without_which_k_shards_are_not_left),
         cmocka_unit_test(a_member_that_is_down_does_not_count_as_a_shard_that_is_left),
         cmocka_unit_test(a_code_gets_no_wider_domains_than_it_finds_enough_of),
-        cmocka_unit_test(a_record_of_missed_objects_fits_a_setting),
         cmocka_unit_test(a_disk_that_may_hold_missed_objects_is_removed_only_with_consent),
         cmocka_unit_test(of_k_members_only_one_that_is_down_is_expelled),
     };

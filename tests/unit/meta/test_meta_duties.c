@@ -1807,22 +1807,10 @@ static void with_fewer_copies_those_stay_that_are_there(void **unused)
     world_close(&w);
 }
 
-static void record_missed(struct world *w, struct map_setting *setting, struct missed_record record)
-{
-    const struct missed_setting text = missed_record_encode(&record);
-
-    memcpy(setting->name, text.name, sizeof(setting->name));
-    memcpy(setting->value, text.value, sizeof(setting->value));
-    w->map.settings = setting;
-    w->map.settings_count = 1;
-    w->map.revision++;
-}
-
 /* OSD 2 has returned to a 2+1 PG, which holds a write that only OSD 3 can decide. */
 static void a_drained_disk_stays_a_target_while_a_held_write_needs_it(void **unused)
 {
     (void)unused;
-    struct map_setting setting = {.id = 1};
     struct world w;
     world_open(&w, 4);
     add_pgs(&w);
@@ -1830,16 +1818,18 @@ static void a_drained_disk_stays_a_target_while_a_held_write_needs_it(void **unu
     w.pool.data_shards = g->set_count = 2;
     g->holders_count = 3;
     memcpy(g->holders, g->set, 3 * sizeof(g->holders[0]));
-    struct missed_record record = {.pg = g->id, .osd = 2, .objects = 1};
+    struct missed_record record = {.id = missed_id(g->id, 2), .pg = g->id, .osd = 2, .objects = 1};
     record.hold = (struct missed_hold){.epoch = 1, .witnesses = 1 << 0 | 1 << 2};
-    record_missed(&w, &setting, record);
+    w.map.missed = &record;
+    w.map.missed_count = 1;
+    w.map.revision++;
     w.nodes[2].leaving = true;
     take_targets(&w);
     assert_true(map_pg_is_target(g, 3));
     assert_false(map_pg_is_target(&w.pgs[1], 3));
 
     record.hold.witnesses = 0;
-    record_missed(&w, &setting, record);
+    w.map.revision++;
     take_targets(&w);
     assert_false(map_pg_is_target(g, 3));
     world_close(&w);

@@ -3,9 +3,9 @@
 #include "tests/unit/meta/meta_state_world.h"
 
 #include "meta/copy.h"
-#include "meta/doubt.h"
 #include "meta/level.h"
 #include "meta/loss.h"
+#include "meta/loss_command.h"
 
 static void set(struct world *w, const char *name, const char *value)
 {
@@ -59,12 +59,14 @@ static bool expulsion_taints_an_image(uint32_t level, bool is_in_doubt)
     set(&w, "copy/queued", "2 3 0 0 3 0 0 ");
     const struct map_pg pg = pg_now(&w);
     const uint32_t member = pg.primary == 1 ? 2 : 1;
-    const struct doubt_report report = doubt_report_make(&pg, 1);
+    struct loss_command_memory memory;
+    const struct meta_command report = loss_command_doubt(
+        &(struct map){.level = level}, &(struct map_doubt){pg.id, pg.epoch, 1}, &memory);
     assert_int_equal(osd_down(&w, member, osd_now(&w, member).incarnation, true), 0);
-    if (is_in_doubt)
-        set(&w, report.name, report.value);
     const struct meta_pg_change expel = change_of(&w, META_PG_EXPEL, 1, member, 0, 0);
     w.state->cluster.feature_level = level;
+    if (is_in_doubt)
+        assert_int_equal(apply(&w, &report)->code, 0);
     assert_int_equal(send_change(&w, &expel), 1);
     w.state->cluster.feature_level = META_LEVEL_LAST;
 
@@ -81,6 +83,8 @@ static bool expulsion_taints_an_image(uint32_t level, bool is_in_doubt)
 static void an_accepted_loss_concerns_the_copies_that_have_begun(void **state)
 {
     (void)state;
+    assert_true(expulsion_taints_an_image(META_LEVEL_LAST, true));
+    assert_false(expulsion_taints_an_image(META_LEVEL_LAST, false));
     assert_true(expulsion_taints_an_image(META_LEVEL_JOBS, true));
     assert_false(expulsion_taints_an_image(META_LEVEL_JOBS, false));
     assert_false(expulsion_taints_an_image(META_LEVEL_JOBS - 1, true));

@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "meta/index_loss.h"
 #include "meta/loss.h"
+#include "meta/loss_command.h"
 #include "meta/record_kind.h"
 #include "osd/recovery/session.h"
 #include "store/index/lane_sum.h"
@@ -121,10 +122,10 @@ static bool loss_is_reported(void)
 
 static void submit_acceptance(void)
 {
+    struct loss_command_memory memory;
+
     AWAIT(loss_is_reported());
-    const struct doubt_report setting = index_loss_acceptance(the_map(), (uint32_t)(w.pg >> 32));
-    command((struct meta_command){
-        .kind = META_SETTING_SET, .name = setting.name, .value = setting.value});
+    command(loss_command_accept(the_map(), (uint32_t)(w.pg >> 32), LOSS_OF_INDEX, &memory));
 }
 
 static void accept_loss(void)

@@ -1158,14 +1158,17 @@ static void leave_set(void)
 
 static void record_with_hold(uint32_t osd, struct missed_hold hold)
 {
-    static struct map_setting setting = {.id = 1};
-    const struct missed_setting record = missed_record_encode(&(struct missed_record){
-        .pg = PG_ID, .osd = osd, .objects = 1, .images_count = 1, .images = {IMAGE}, .hold = hold});
+    static struct missed_record record;
 
-    memcpy(setting.name, record.name, sizeof(setting.name));
-    memcpy(setting.value, record.value, sizeof(setting.value));
-    world->map.settings = &setting;
-    world->map.settings_count = 1;
+    record = (struct missed_record){.id = missed_id(PG_ID, osd),
+                                    .pg = PG_ID,
+                                    .osd = osd,
+                                    .objects = 1,
+                                    .images_count = 1,
+                                    .images = {IMAGE},
+                                    .hold = hold};
+    world->map.missed = &record;
+    world->map.missed_count = 1;
     world_publish();
 }
 
@@ -1219,7 +1222,7 @@ static void a_joiner_commits_nothing_while_objects_are_missing(void **state)
     ask_for_lease(1000, osd_version(7, 0));
     world_run(1000);
     assert_int_equal(world->writes_count, 1);
-    world->map.settings_count = 0;
+    world->map.missed_count = 0;
     world_publish();
     world_run(1000);
     assert_int_equal(world->writes_count, 2);

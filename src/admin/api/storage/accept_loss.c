@@ -12,15 +12,15 @@
 #include "admin/internal.h"
 #include "base/check.h"
 #include "base/plural.h"
-#include "base/text.h"
 #include "meta/doubt.h"
 #include "meta/index_loss.h"
+#include "meta/loss_command.h"
 #include "meta/missed.h"
 
 struct acceptance {
     uint32_t pgs, pgs_left; /* in this command; beyond what it can hold */
-    uint32_t count;         /* of changes; 0: the command is `setting` */
-    struct missed_setting setting;
+    uint32_t count;         /* of changes; 0: the loss is of another kind than a doubt */
+    struct loss_command_memory memory;
     struct missed_summary missed; /* no objects: the loss is of another kind */
     struct meta_pg_change changes[META_LIST_MAX];
 };
@@ -44,14 +44,10 @@ static void gather_changes(const struct map *m, uint32_t pool, struct acceptance
     a->missed = missed_summarize(m, pool);
     if (a->missed.objects > 0) {
         a->pgs = a->missed.pgs;
-        a->setting = missed_acceptance_make(pool, m->revision);
         return;
     }
     for (uint32_t cursor = 0; (pg = index_loss_next(m, &cursor)) != NULL;)
         a->pgs += pg->id >> 32 == pool;
-    const struct doubt_report index = index_loss_acceptance(m, pool);
-    str_copy(a->setting.name, sizeof(a->setting.name), index.name);
-    str_copy(a->setting.value, sizeof(a->setting.value), index.value);
 }
 
 static void refuse(struct admin_op *op, const struct acceptance *a)
@@ -106,8 +102,9 @@ static void admin_accept_loss(struct admin_op *op)
         return;
     }
     if (a->count == 0)
-        op->u.call.command = (struct meta_command){
-            .kind = META_SETTING_SET, .name = a->setting.name, .value = a->setting.value};
+        op->u.call.command =
+            loss_command_accept(op->admin->map, pool->id,
+                                a->missed.objects > 0 ? LOSS_OF_MISSED : LOSS_OF_INDEX, &a->memory);
     else
         op->u.call.command = (struct meta_command){
             .kind = META_PG_CHANGE, .list_count = a->count, .changes = a->changes};

@@ -52,12 +52,10 @@ static void add_record(const struct map *m, const struct missed_record *r, struc
 
 static void add_missed(const struct map *m, const bool *is_lost, struct names *names)
 {
-    struct missed_record r;
-
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (missed_record_decode(&m->settings[i], &r) && missed_is_open(m, &r) &&
-            loses_former_holder(m, map_pg(m, r.pg), is_lost))
-            add_record(m, &r, names);
+    for (uint32_t i = 0; i < m->missed_count; i++) {
+        const struct missed_record *r = &m->missed[i];
+        if (missed_is_open(m, r) && loses_former_holder(m, map_pg(m, r->pg), is_lost))
+            add_record(m, r, names);
     }
 }
 
@@ -115,12 +113,11 @@ struct damage_lists admin_list_damage(const struct map *m, const bool *is_lost)
 struct damage_lists admin_list_missed(const struct map *m, uint32_t pool)
 {
     struct names names = {.certain = json_object(), .possible = json_object()};
-    struct missed_record r;
 
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (missed_record_decode(&m->settings[i], &r) && r.pg >> 32 == pool &&
-            missed_is_open(m, &r))
-            add_record(m, &r, &names);
+    for (uint32_t i = 0; i < m->missed_count; i++) {
+        const struct missed_record *r = &m->missed[i];
+        if (r->pg >> 32 == pool && missed_is_open(m, r))
+            add_record(m, r, &names);
     }
     return lists_of(names);
 }
