@@ -68,6 +68,7 @@ struct mover {
 
     /* Since `host` took over: */
     bool has_written;        /* it was answered a write */
+    bool may_be_unnamed;     /* a gateway may have taken the lease for it below level 6 */
     bool predecessor_wrote;  /* the other host had been, so it has a writer row */
     bool predecessor_is_out; /* and it has been fenced or overwritten since */
     struct nbd_link *zombie; /* by which that host comes back for the image; or NULL */
@@ -272,8 +273,8 @@ static void mover_change_host(struct mover *m)
 
     zombie_end(m);
     m->host = (m->host + 1) % HOSTS;
-    /* During an upgrade, a gateway may still take the lease without naming the host. */
-    m->predecessor_wrote = m->has_written && !ms->run->upgrade.is_on;
+    m->predecessor_wrote = m->has_written && !m->may_be_unnamed;
+    m->may_be_unnamed = !upgrade_has_reached_gateways(ms->run);
     m->has_written = m->predecessor_is_out = false;
     m->has_changed_hosts = true;
     if (m->predecessor_wrote && prng_chance(&ms->prng, 1, 3))
@@ -466,9 +467,12 @@ struct movers *movers_create(struct run *r)
 
 bool movers_setup(struct movers *ms)
 {
+    const struct meta_command allow = {
+        .kind = META_SETTING_SET, .name = "config.nbd.allow", .value = "all"};
     struct meta_result result;
 
     for (uint32_t i = 0; ms != NULL && i < MOVERS; i++) {
+        ms->all[i].may_be_unnamed = !upgrade_has_reached_gateways(ms->run);
         struct meta_command image = {.kind = META_IMAGE_CREATE,
                                      .name = ms->all[i].name,
                                      .size = ms->sweeps ? SWEPT_BYTES : IMAGE_BYTES,
@@ -476,7 +480,7 @@ bool movers_setup(struct movers *ms)
         if (!cluster_command(&ms->run->cluster, 0, &image, &result))
             return false;
     }
-    return true;
+    return ms == NULL || cluster_command(&ms->run->cluster, 0, &allow, &result);
 }
 
 void movers_free(struct movers *ms)

@@ -107,21 +107,6 @@ static void volumes_end(struct cluster_node *n)
 
 /* ---- Block devices ---- */
 
-static enum access_right (*right_by_grants)(struct nbd_backend *b, uint64_t image,
-                                            const struct access_visitor *v);
-
-/* The simulated hosts stand for those in nbd.allow. They get the same rights as the node's root.
- * Closed images still go by their address. */
-static enum access_right right_of_named_host(struct nbd_backend *b, uint64_t image,
-                                             const struct access_visitor *v)
-{
-    const struct access_visitor root = {.ident.kind = IDENT_HOST};
-    const struct map_image *i =
-        map_image(client_map(container_of(b, struct nbd_images_backend, base)->client), image);
-
-    return right_by_grants(b, image, i != NULL && i->is_closed ? v : &root);
-}
-
 static void gateway_start(struct cluster_node *n)
 {
     struct nbd_images_backend *backend = mem_zalloc(sizeof(*backend));
@@ -134,8 +119,6 @@ static void gateway_start(struct cluster_node *n)
     struct loop_addr bound;
 
     nbd_images_backend_init(backend, n->client);
-    right_by_grants = backend->base.right;
-    backend->base.right = right_of_named_host;
     sim_host_addr(n->host, SERVICES_NBD_PORT, &config.listen);
     check(nbd_server_create(&config, &n->nbd, &bound) == 0);
     n->nbd_backend = backend;

@@ -346,7 +346,9 @@ void fault_wipe(struct run *r)
     uint64_t outage = faults_outage_ns(p);
 
     if (r->restart_ns[i] != 0 || r->raft_disk_ns[i] != 0 || !atlas_allows(r, FAULT_WIPE) ||
-        !faults_hears_leader(r, i) || !cluster_raft_is_whole(&r->cluster) || !upgrade_is_over(r))
+        !faults_hears_leader(r, i) || !cluster_raft_is_whole(&r->cluster))
+        return;
+    if (!upgrade_is_over(r) && !r->leavers.is_on) /* the level waits until its old id is removed */
         return;
     faults_begun(r, FAULT_WIPE, outage);
     run_note(r, "wiped, and to join again: node", i + 1, 0);

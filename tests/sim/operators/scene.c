@@ -19,7 +19,7 @@ void scene_init(struct scene *s, struct run *r, uint64_t salt, uint64_t offset)
 bool scene_is_ordinary(const struct run *r)
 {
     for (uint32_t knob = 0; knob < KNOBS; knob++) {
-        if (knob != KNOB_CODED && !layouts_have_knob(knob) &&
+        if (knob != KNOB_CODED && knob != KNOB_UPGRADE && !layouts_have_knob(knob) &&
             r->options->knobs.own[knob] != KNOB_UNSET)
             return false;
     }

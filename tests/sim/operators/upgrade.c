@@ -40,6 +40,17 @@ bool upgrade_is_over(const struct run *r)
     return r->upgrade.level == META_LEVEL_LAST;
 }
 
+bool upgrade_has_reached_gateways(const struct run *r)
+{
+    for (const struct cluster_node *n = r->cluster.nodes; n < r->cluster.nodes + CLUSTER_NODES;
+         n++) {
+        const struct map *map = n->running && !n->stopped ? client_map(n->client) : NULL;
+        if (map != NULL && map->level < META_LEVEL_LAST)
+            return false;
+    }
+    return upgrade_is_over(r);
+}
+
 /* ---- Which program a node begins with ---- */
 
 static bool begins_old(struct run *r, uint32_t index)
@@ -137,6 +148,8 @@ static void look_at_node(struct run *r, uint32_t i)
     const struct cluster_node *n = &r->cluster.nodes[i];
     struct raft_core_status st;
 
+    if (n->id == 0) /* it was wiped */
+        u->is_registered[i] = false;
     if (!n->running || n->stopped)
         return;
     meta_raft_status(n->meta, &st);

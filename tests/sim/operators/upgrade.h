@@ -46,6 +46,8 @@ void upgrade_look(struct run *r);
 bool upgrade_has_all(const struct run *r);
 /* The level has risen, or there is none to rise: who is silent is not waited for. */
 bool upgrade_is_over(const struct run *r);
+/* The level has risen, and no running gateway has a map from before that. */
+bool upgrade_has_reached_gateways(const struct run *r);
 /* A node has stopped. True: its old program came back too late, and is replaced. */
 bool upgrade_takes_stop(struct run *r, uint32_t index);
 
