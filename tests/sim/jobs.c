@@ -45,7 +45,11 @@ static uint64_t job_seed(const struct job *job, uint64_t number)
 {
     if (job->first == 0)
         return job->from + number;
-    return number == 0 ? job->first : job->from + number - 1;
+    if (number == 0)
+        return job->first;
+    const uint64_t seed = job->from + number - 1;
+    return seed +
+           (job->from <= job->first && job->first <= seed); /* the first does not run twice */
 }
 
 /* ---- In a child ---- */

@@ -9,16 +9,15 @@
  *                                  exit 0 when every mutant was caught by the generator.
  *                                  With --mutant NAME only this one; with --table from several
  *                                  beginnings, and without the seeds that are known to catch them
- *   run --tests                    the mutants that a test of the one rule catches instead, and
- * which run --self-test                what finds a failure works: a mutant's seed fails, and is
- * shrunk
+ *   run --tests                    the mutants that a test of the one rule catches instead
+ *   run --self-test                what finds a failure works: a mutant's seed fails, and is shrunk
  *
  *   --trace            what happens, in lines on stderr; when a register fails, its story too
  *   --story N          the story of register N, on stderr
  *   --set KNOB=VALUE   of the generator, by hand (an unknown one gives the list)
  *   --faults 1,8,64    only these faults begin (numbers as --trace shows them); none: none
  *   --shrink           a failing seed: which of its faults are needed
- *   --seconds S        simulated seconds under faults, at least (60)
+ *   --seconds S        simulated seconds under faults, at least (run.h has the default)
  *   --mutant NAME      with this rule left out; exit 0 when a seed caught it
  *   --jobs J           processes at once (1)
  *   --beyond           more is lost than may be: nobody must lie, and nothing need go on
@@ -472,7 +471,8 @@ static int self_test(struct options *o)
     struct shrunk *s = mem_zalloc(sizeof(*s));
     struct job job = {.options = &o->run, .from = 1, .count = MUTANT_SEEDS, .until_caught = true};
 
-    check(mutants_find("no_lease_check", &o->run.mutant));
+    /* It fails as soon as two OSDs serve, and the knob keeps the runs that hold from drawing endings. */
+    check(mutants_find("no_lease_wait", &o->run.mutant) && knobs_set(&o->run.knobs, "core=0"));
     jobs_run(&job, 1, 1, first_on_result, &caught);
     if (!caught.held)
         shrink_seed(&o->run, caught.seed, o->jobs, s);

@@ -1067,7 +1067,7 @@ static void control_on_result(void *arg, const struct job_result *j)
            (unsigned long long)fate->seed, j->run.why);
 }
 
-/* Seeds that are made for a mutant must hold when nothing is left out. */
+/* A seed that has newly caught a mutant must hold when nothing is left out. */
 static void run_controls(struct mutant_fate *fates, uint32_t count, struct run_options *options,
                          uint32_t processes)
 {
@@ -1077,7 +1077,7 @@ static void run_controls(struct mutant_fate *fates, uint32_t count, struct run_o
 
     for (uint32_t i = 0; i < count; i++) {
         uint32_t m = fates[i].mutant;
-        if (!fates[i].caught || cases[m].set[0] == NULL)
+        if (!fates[i].caught || fates[i].seed == cases[m].seed)
             continue;
         options[m].mutant = 0;
         of[jobs_count] = &fates[i];
@@ -1115,8 +1115,7 @@ int mutants_run(const struct run_options *o, uint64_t from, uint64_t count, uint
         }
     }
     jobs_run(jobs, jobs_count, processes, mutants_on_result, fates);
-    if (table)
-        run_controls(fates, jobs_count, options, processes);
+    run_controls(fates, jobs_count, options, processes);
     clock_gettime(CLOCK_MONOTONIC, &end);
     for (uint32_t i = 0; i < jobs_count; i++)
         caught += fates[i].caught;

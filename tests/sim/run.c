@@ -73,7 +73,7 @@ void run_fail(struct run *r, const char *format, ...)
 
 void run_options_init(struct run_options *o)
 {
-    *o = (struct run_options){.seconds = RUN_S_MIN, .story = REGISTERS};
+    *o = (struct run_options){.story = REGISTERS};
     memset(&o->knobs, 0xff, sizeof(o->knobs)); /* KNOB_UNSET */
 }
 
@@ -346,11 +346,27 @@ static uint64_t run_burst_den(const struct run *r, uint64_t begin)
     return run_knob(r, KNOB_BURST_DEN, run_is_ahead(r, begin) ? 80 : 25);
 }
 
+/* Ordinary seeds draw these endings too, after the full time. */
+static uint64_t run_seconds(const struct run *r)
+{
+    static const enum knob endings[] = {KNOB_ABSENCE,  KNOB_CROWDING,   KNOB_DOUBT,     KNOB_OUTAGE,
+                                        KNOB_SHUTDOWN, KNOB_SUSPENSION, KNOB_WRONG_MOVE};
+
+    if (r->options->seconds != 0)
+        return r->options->seconds;
+    for (size_t i = 0; i < COUNT_OF(endings); i++) {
+        const uint64_t set = r->options->knobs.own[endings[i]];
+        if (set != KNOB_UNSET && (set != 0 || endings[i] == KNOB_OUTAGE)) /* 0 is an outage too */
+            return RUN_S_BEFORE_ENDING;
+    }
+    return RUN_S_MIN;
+}
+
 static void run_under_faults(struct run *r)
 {
     struct prng *p = &r->tides;
     uint64_t begin = sim_now(r->sim);
-    uint64_t end = begin + r->options->seconds * NS_PER_S;
+    uint64_t end = begin + run_seconds(r) * NS_PER_S;
     uint64_t limit = r->options->listed_only ? end : begin + RUN_S_MAX * NS_PER_S;
     uint32_t burst_left = 0;
 
@@ -371,7 +387,7 @@ static void run_under_faults(struct run *r)
     }
     fabric_end(r);
     r->upgrade.has_regretted = true; /* the endings expect no crash but their own */
-    r->result->weak = !run_counts(r) || sim_now(r->sim) - begin < RUN_S_MIN * NS_PER_S;
+    r->result->weak = !run_counts(r);
     r->result->simulated_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
 }
 
@@ -408,7 +424,7 @@ static void run_for(struct run *r, uint64_t ns)
 {
     uint64_t end = sim_now(r->sim) + ns;
 
-    while (sim_now(r->sim) < end) {
+    while (!run_failed(r) && sim_now(r->sim) < end) {
         run_until(r, sim_now(r->sim) + STEP_MS * NS_PER_MS);
         checks_step(r);
         faults_due(r);

@@ -13,9 +13,9 @@
  *     checksums, and nobody else anything of it; space is accounted exactly; the nodes' cluster
  *     states have the same hash; no node stopped by itself.
  *
- * A seed is *weak* if it simulated less than 60 s under faults, acknowledged fewer than 2,000
- * operations on contended registers, or had fewer than 5 faults that hit something. A seed goes on
- * under faults until it is not (for at most RUN_S_MAX). A fault hit something if, between
+ * A seed runs under faults for 60 s, or for 15 s if a knob chooses its ending. It is *weak* if it
+ * acknowledged fewer than 2,000 operations on contended registers, or had fewer than 5 faults that hit
+ * something, and goes on until it is not (for at most RUN_S_MAX). A fault hit something if, between
  * its beginning and shortly after its end, a client had to try again, an operation's fate became
  * unknown, or a PG got a new epoch.
  */
@@ -59,6 +59,7 @@
 
 enum {
     RUN_S_MIN = 60,
+    RUN_S_BEFORE_ENDING = 15, /* instead, if a knob chooses the ending */
     RUN_S_MAX = 240,
     RUN_S_CALM = 180, /* a seed that is still weak then has its faults further apart */
     RUN_CALM_GAP_MS = 4000,
@@ -209,7 +210,7 @@ struct knobs {
 };
 
 struct run_options {
-    uint64_t seconds; /* under faults, at least */
+    uint64_t seconds; /* under faults, at least; 0: the usual time */
     uint32_t mutant;  /* the rule that is left out (mutants.h); 0: none */
     bool beyond;      /* more is lost than may be: it must not lie, and need not go on */
     bool is_recorded; /* it has found a bug once, and so draws no layout, teams or lead */

@@ -137,7 +137,7 @@ static void shrink_time(struct shrinker *s)
 void shrink_print_command(FILE *f, const struct run_options *o, uint64_t seed)
 {
     fprintf(f, "tests/sim/run %llu", (unsigned long long)seed);
-    if (o->seconds != RUN_S_MIN || o->listed_only)
+    if (o->seconds != 0)
         fprintf(f, " --seconds %llu", (unsigned long long)o->seconds);
     if (o->mutant != 0)
         fprintf(f, " --mutant %s", mutants_case(o->mutant)->name);
@@ -164,9 +164,11 @@ void shrink_seed(const struct run_options *o, uint64_t seed, uint32_t processes,
         all.listed_only = true;
         all.listed_count = out->last.begun_count;
         memcpy(all.listed, out->last.begun, sizeof(all.listed));
-        if (took_s > all.seconds)
+        if (took_s != 0) /* or its process has died under faults */
             all.seconds = took_s;
     }
+    if (all.seconds == 0)
+        all.seconds = RUN_S_MIN;
     out->begun = all.listed_count;
     printf("shrink: %u faults: %s\n", out->begun, out->last.why);
     if (shrinker_first(&s, &all, 1) != 0) {

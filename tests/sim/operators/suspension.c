@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/mark.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/operators/scene.h"
 #include "volume/fs/fs.h"
@@ -334,5 +335,6 @@ void suspension_run(struct run *r)
         history_deinit(&s.registers[i]);
     run_until(r, sim_now(r->sim) + LEASES_END_S * NS_PER_S);
     r->suspended = NULL;
-    scene_await(&s.scene, scene_is_whole, "a whole cluster after a suspension");
+    if (scene_await(&s.scene, scene_is_whole, "a whole cluster after a suspension"))
+        MARK_IF(r->files != NULL, cluster_with_a_volume_returns_from_a_suspension);
 }
