@@ -385,6 +385,7 @@ static void run_under_faults(struct run *r)
         faults_step(r);
         fabric_step(r);
     }
+    workers_burst(r, false);
     fabric_end(r);
     r->upgrade.has_regretted = true; /* the endings expect no crash but their own */
     r->result->weak = !run_counts(r);
