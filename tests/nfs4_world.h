@@ -36,7 +36,6 @@ static inline struct world *world_create(void)
     w->server_loop = sim_loop_create(server);
     w->client_loop = sim_loop_create(sim_host_create(w->sim, 2));
     w->memory = nfs_memory_create(w->server_loop);
-    check(fs_upgrade(w->memory->fs, META_LEVEL_LAST) == 0);
     for (int i = 0; i < GATEWAYS; i++) {
         struct nfs_server_config config = {.loop = w->server_loop,
                                            .backend = &w->memory->backend,

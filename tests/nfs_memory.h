@@ -256,12 +256,6 @@ static int nfs_memory_check_v4(struct nfs_backend *b)
     return 0;
 }
 
-static uint32_t nfs_memory_level(struct nfs_backend *b)
-{
-    (void)b;
-    return META_LEVEL_LAST;
-}
-
 static void nfs_memory_add(struct nfs_memory *m, struct nfs_meta *meta, struct volume_io *io)
 {
     check(m->jobs_count < COUNT_OF(m->jobs));
@@ -301,7 +295,7 @@ static struct nfs_memory *nfs_memory_create(struct loop *loop)
 
     m->backend = (struct nfs_backend){
         nfs_memory_find_export, nfs_memory_next, nfs_memory_ask, nfs_memory_submit, NULL,
-        nfs_memory_check_v4,    nfs_memory_level};
+        nfs_memory_check_v4};
     m->loop = loop;
     m->export = (struct nfs_export){.squash = NFS_SQUASH_NONE, .any_port = true};
     prng_init(&m->prng, 1);
@@ -311,7 +305,7 @@ static struct nfs_memory *nfs_memory_create(struct loop *loop)
     nfs_memory_sql(m, "BEGIN");
     check(fs_format(m->db, (int64_t)loop_wall_ms(loop) * 1000000, 0777) == 0);
     nfs_memory_sql(m, "COMMIT");
-    check(fs_open(m->db, &m->fs) == 0);
+    check(fs_open(m->db, &m->fs) == 0 && fs_upgrade(m->fs, META_LEVEL_LAST) == 0);
     fs_set_room(m->fs,
                 &(struct room_of_pool){
                     .total = UINT64_C(1) << 40, .left = UINT64_MAX, .small_left = UINT64_MAX},

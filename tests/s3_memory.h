@@ -251,10 +251,6 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
                              "someone",
                              S3_MEMORY_VOLUME,
                              .volumes = {1, {S3_MEMORY_VOLUME}},
-                             .knows_access = true,
-                             .knows_versions = true,
-                             .knows_rules = true,
-                             .knows_all_sums = true,
                              .master = {true, true, {1}}};
     prng_init(&m->prng, 1);
     task_init(&m->task, s3_memory_step);

@@ -11,7 +11,6 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "meta/level.h"
 #include "tests/nfs_memory.h"
 
 static struct loop *bench_loop;
@@ -98,7 +97,6 @@ int main(int argc, char **argv)
         return 1;
     }
     struct nfs_memory *memory = nfs_memory_create(bench_loop);
-    check(fs_upgrade(memory->fs, META_LEVEL_LAST) == 0);
     code = parse_options(argc, argv, &config, &memory->export);
     if (code != 0)
         return code;

@@ -13,7 +13,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "gw/certificate.h"
-#include "meta/level.h"
 #include "meta/ref.h"
 
 enum {
@@ -620,10 +619,6 @@ static void admin_start(struct admin_op *op)
         problem_why(&p, "it has not heard from a leader since it started");
         problem_action(&p, "wait a moment; if that does not help, check that the other nodes run "
                            "and can be reached");
-    } else if (strcmp(op->req->method, "GET") != 0 && ref_is_valid(op->name) &&
-               admin_map_since_start(op->admin) != NULL &&
-               op->admin->map->level < META_LEVEL_REFS) {
-        problem_before_upgrade(&p);
     } else {
         subject_note(op);
         if (op->route->method != ROUTE_GET && admin_map_since_start(op->admin) == NULL)

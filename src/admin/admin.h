@@ -195,7 +195,7 @@ enum admin_say_what {
     ADMIN_SAY_ENDPOINTS,
     ADMIN_SAY_PATHS,
     ADMIN_SAY_HOST_KEYS,
-    ADMIN_SAY_DEPENDENTS /* from META_LEVEL_DEPENDENTS on */
+    ADMIN_SAY_DEPENDENTS
 };
 enum { ADMIN_SAY_LIST_MAX = 1024 }; /* rows of a node: of all its loops together */
 enum { ADMIN_SAYS = ADMIN_SAY_DEPENDENTS + 1 };

@@ -6,7 +6,6 @@
 #include "admin/internal.h"
 #include "base/redact.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "net/seal.h"
 #include "meta/consent.h"
 
@@ -45,8 +44,6 @@ struct meta_origin admin_origin(struct admin_op *op)
 {
     struct admin_origin *o = &op->origin;
 
-    if (op->admin->map == NULL || op->admin->map->level < META_LEVEL_ORIGIN)
-        return (struct meta_origin){0};
     o->peer = op->req->peer;
     str_copy(o->by, sizeof(o->by), op->req->by);
     snprintf(o->target, sizeof(o->target), "%.*s", META_ORIGIN_TEXT_MAX - 1,

@@ -32,7 +32,7 @@ void admin_audit_resolve(struct admin_op *op);
 /* The name of an image or a volume's data that is given by name or by ref. False: there is none. */
 bool admin_audit_image_name(const struct map *m, const char *given, char dst[MAP_SUBJECT_MAX]);
 
-/* For the commands of `op`. Empty below META_LEVEL_ORIGIN. */
+/* For the commands of `op`. */
 struct meta_origin admin_origin(struct admin_op *op);
 
 /* Before the response is sent. `response` may be NULL. */

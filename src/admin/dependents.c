@@ -16,7 +16,6 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/map/map_session.h"
 #include "meta/ref.h"
 #include "volume/bucket/permit.h"
@@ -311,8 +310,7 @@ static void offer_answers(const struct search *s)
 }
 
 /* Whether the subject may have dependents that only this list of the nodes' answers shows. */
-static bool needs_list(const struct map *m, const struct dependents_subject *t,
-                       enum list_index list)
+static bool needs_list(const struct dependents_subject *t, enum list_index list)
 {
     switch (t->of) {
     case DEPENDENTS_OF_CLUSTER:
@@ -323,11 +321,10 @@ static bool needs_list(const struct map *m, const struct dependents_subject *t,
                         : is_same(t->name, "s3") ? LIST_S3
                                                  : LIST_CLIENTS);
     case DEPENDENTS_OF_HOST:
-        return false;
     case DEPENDENTS_OF_POOL:
     case DEPENDENTS_OF_IMAGE:
     case DEPENDENTS_OF_SNAPSHOT:
-        return list == LIST_CLIENTS && m->level < META_LEVEL_SESSIONS;
+        return false; /* the map has their sessions */
     case DEPENDENTS_OF_VOLUME:
         return list == LIST_MOUNTS || list == LIST_S3;
     case DEPENDENTS_OF_EXPORT:
@@ -342,10 +339,10 @@ static bool needs_list(const struct map *m, const struct dependents_subject *t,
     never("an unknown subject");
 }
 
-bool dependents_need_survey(const struct map *m, const struct dependents_subject *s)
+bool dependents_need_survey(const struct dependents_subject *s)
 {
     for (enum list_index list = 0; list < LISTS; list++) {
-        if (needs_list(m, s, list))
+        if (needs_list(s, list))
             return true;
     }
     return false;
@@ -359,8 +356,8 @@ static json_t *list_unanswered(const struct search *s)
         const bool is_concerned = s->subject->of != DEPENDENTS_OF_NODES || s->subject->nodes[i];
         bool lacks_list = false;
         for (enum list_index list = 0; list < LISTS; list++)
-            lacks_list |= needs_list(s->map, s->subject, list) &&
-                          !is_complete(s->answers[i], lists[list].key);
+            lacks_list |=
+                needs_list(s->subject, list) && !is_complete(s->answers[i], lists[list].key);
         if (lacks_list && is_concerned && s->map->nodes[i].incarnation > 0)
             json_array_append_new(names, json_string(s->map->nodes[i].name));
     }

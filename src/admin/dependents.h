@@ -41,7 +41,7 @@ struct dependents_subject {
 
 struct dependents_input {
     const struct map *map;
-    /* To ADMIN_SAY_DEPENDENTS, or below its level to ADMIN_SAY_CLIENTS. NULL: no node was asked. */
+    /* To ADMIN_SAY_DEPENDENTS. NULL: no node was asked. */
     const json_t *answers;
     const struct path_watch *paths; /* just updated; only for DEPENDENTS_OF_NODES */
     bool (*node_is_up)(void *arg, uint32_t node);
@@ -49,7 +49,7 @@ struct dependents_input {
 };
 
 /* False if the map alone knows all dependents of the subject. */
-bool dependents_need_survey(const struct map *m, const struct dependents_subject *s);
+bool dependents_need_survey(const struct dependents_subject *s);
 
 json_t *dependents_find(const struct dependents_input *in, const struct dependents_subject *s);
 
@@ -63,7 +63,7 @@ enum { DEPENDENTS_TEXT = 280 };
 void dependents_format(const json_t *rows, char dst[DEPENDENTS_TEXT]);
 
 /* True, with the problem, if removing the node would cut off a running client, or if the node
- * `must_answer` and has not. It must if it is up, from META_LEVEL_DEPENDENTS. */
+ * `must_answer` and has not. It must if it is up. */
 bool dependents_prevent_removal(const json_t *report, const char *node, bool must_answer,
                                 struct problem *p);
 

@@ -5,26 +5,7 @@
 
 #include "admin/admin.h"
 #include "admin/body.h"
-#include "meta/level.h"
 #include "meta/map/map_writer.h"
-
-/* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
-static const char *find_crowded_node(const json_t *clients)
-{
-    const char *last = "";
-    const json_t *row;
-    size_t n, count = 0;
-
-    json_array_foreach(clients, n, row)
-    {
-        const char *node = body_text_or_empty(row, "node");
-        count = strcmp(node, last) == 0 ? count + 1 : 1;
-        last = node;
-        if (count == ADMIN_SAY_LIST_MAX)
-            return node;
-    }
-    return NULL;
-}
 
 /* It may have the image mounted while none of its paths is connected. NULL: there is none. */
 static const char *find_nvme_host(const struct map *m, uint64_t image)
@@ -39,16 +20,6 @@ static const char *find_nvme_host(const struct map *m, uint64_t image)
     return NULL;
 }
 
-/* Might only a node know of some client? A mapping of an earlier release may have run through the upgrade. */
-static bool depends_on_nodes(const struct map *m)
-{
-    for (uint32_t n = 0; n < m->clients_count && !m->clients[n].is_recent; n++) {
-        if (m->clients[n].node == 0 && !m->clients[n].can_expire)
-            return true;
-    }
-    return m->level < META_LEVEL_SESSIONS;
-}
-
 /* A mapping or vhost server has no address in its name. */
 static void explain_row(const json_t *row, char why[PROBLEM_TEXT_MAX])
 {
@@ -59,7 +30,7 @@ static void explain_row(const json_t *row, char why[PROBLEM_TEXT_MAX])
              node[0] != '\0' ? " on node " : "", node);
 }
 
-static bool is_reported(const struct map *m, const struct map_image *i, const json_t *clients,
+static bool is_reported(const struct map_image *i, const json_t *clients,
                         char why[PROBLEM_TEXT_MAX])
 {
     const size_t len = strlen(i->name);
@@ -69,21 +40,17 @@ static bool is_reported(const struct map *m, const struct map_image *i, const js
     json_array_foreach(clients, n, row)
     {
         const char *open = body_text_or_empty(row, "image");
-        if (strcmp(open, "*") == 0 && depends_on_nodes(m))
-            snprintf(why, PROBLEM_TEXT_MAX, "node %.128s does not say whether a client has it open",
-                     body_text_or_empty(row, "node"));
-        else if (strncmp(open, i->name, len) == 0 && (open[len] == '\0' || open[len] == '@') &&
-                 !json_is_true(json_object_get(row, "recorded")))
+        if (strncmp(open, i->name, len) == 0 && (open[len] == '\0' || open[len] == '@') &&
+            !json_is_true(json_object_get(row, "recorded"))) {
             explain_row(row, why);
-        else
-            continue;
-        return true;
+            return true;
+        }
     }
     return false;
 }
 
 /* Guesses, for clients without a session. */
-static bool may_be_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
+static bool may_be_in_use(const struct map *m, const struct map_image *i,
                           char why[PROBLEM_TEXT_MAX])
 {
     const uint64_t pen = i->pen_has_session ? 0 : i->pen;
@@ -96,11 +63,7 @@ static bool may_be_in_use(const struct map *m, const struct map_image *i, const 
                  note->holder, i->name);
         return true;
     }
-    const char *crowded = depends_on_nodes(m) ? find_crowded_node(clients) : NULL;
-    if (crowded != NULL)
-        snprintf(why, PROBLEM_TEXT_MAX,
-                 "node %.128s has too many clients to tell whether one has it open", crowded);
-    else if (writer != NULL && !writer->fenced && writer->node == 0)
+    if (writer != NULL && !writer->fenced && writer->node == 0)
         snprintf(why, PROBLEM_TEXT_MAX,
                  "a program such as skerry vhost or map may write to it (if that has crashed: "
                  "skerry image fence %s)",
@@ -139,10 +102,10 @@ bool image_is_in_use(const struct map *m, const struct map_image *i, enum sessio
                  nvme_host);
         return true;
     }
-    if (is_reported(m, i, clients, why)) /* first, since a node names the connection */
+    if (is_reported(i, clients, why)) /* first, since a node names the connection */
         return true;
     if (session == NULL)
-        return may_be_in_use(m, i, clients, why);
+        return may_be_in_use(m, i, why);
     explain(m, session, why);
     return true;
 }

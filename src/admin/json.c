@@ -11,7 +11,6 @@
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/leader/withhold.h"
-#include "meta/level.h"
 #include "meta/property.h"
 #include "meta/ref.h"
 #include "meta/space.h"
@@ -157,14 +156,6 @@ json_t *admin_json_status(const struct status_report *r, const struct map *m,
 
 /* ---- Rows ---- */
 
-static json_t *json_program(const struct admin_program *p)
-{
-    if (p->version[0] != '\0')
-        return json_string(p->version);
-    /* Release 0.1 never tells its version; later ones do once a heartbeat has been answered. */
-    return p->level == META_LEVEL_FIRST ? json_string("0.1") : json_null();
-}
-
 json_t *admin_json_node(const struct map_node *n, bool up, const struct admin_program *program,
                         const struct raft_core_status *raft)
 {
@@ -183,7 +174,8 @@ json_t *admin_json_node(const struct map_node *n, bool up, const struct admin_pr
                         json_string(n->incarnation == 0 ? "never started"
                                     : up                ? "up"
                                                         : "down"));
-    json_object_set_new(object, "version", json_program(program));
+    json_object_set_new(object, "version",
+                        program->version[0] != '\0' ? json_string(program->version) : json_null());
     json_object_set_new(object, "level",
                         program->level == 0 ? json_null() : json_count(program->level));
     json_object_set_new(object, "voter", json_boolean(voter));
@@ -258,7 +250,7 @@ static json_t *text_or_null(const char *text)
     return text[0] != '\0' ? problem_text(text) : json_null();
 }
 
-/* What this node knows of its own disks comes first: it is newer, and also there below META_LEVEL_DISKS. */
+/* What this node knows of its own disks comes first: it is newer. */
 static void osd_disk(json_t *object, const struct map_osd *o, const struct admin_osd_row *row)
 {
     const struct map_disk *d = &o->disk;
@@ -457,9 +449,7 @@ static json_t *replicas_that_fit(const struct map *m, const struct map_pool *p,
             per_share = (double)space / (double)room.stored / share;
     }
     const double by_size = per_share * shares;
-    const double by_space = m->level >= META_LEVEL_PLACEMENT && room.stored > 0
-                                ? fit_by_free_space(m, p, t, room.stored)
-                                : 0;
+    const double by_space = room.stored > 0 ? fit_by_free_space(m, p, t, room.stored) : 0;
     const double fit = by_size > by_space ? by_size : by_space;
     return json_count(fit < META_REPLICAS_MAX ? (uint64_t)fit : META_REPLICAS_MAX);
 }
@@ -653,23 +643,23 @@ const char *admin_squash_name(uint32_t squash)
     return squash == MAP_SQUASH_NONE ? "none" : squash == MAP_SQUASH_ROOT ? "root" : "all";
 }
 
-json_t *admin_json_export(const struct map *m, const char *volume, const struct map_export *e)
+json_t *admin_json_export(const char *volume, const struct map_export *e)
 {
     char network[MAP_NETWORK_STR];
     map_network_format(&e->network, network, sizeof(network));
-    return json_pack(
-        "{s:s, s:s, s:s, s:b, s:b, s:I, s:I, s:b, s:s*}", "volume", volume, "network", network,
-        "squash", admin_squash_name(e->squash), "read_only", e->read_only, "any_port", e->any_port,
-        "anon_uid", (json_int_t)(e->has_anon ? e->anon_uid : MAP_NOBODY), "anon_gid",
-        (json_int_t)(e->has_anon ? e->anon_gid : MAP_NOBODY), "server_groups", e->server_groups,
-        "holders", m->level >= META_LEVEL_HOLDERS ? e->holders : NULL);
+    return json_pack("{s:s, s:s, s:s, s:b, s:b, s:I, s:I, s:b, s:s}", "volume", volume, "network",
+                     network, "squash", admin_squash_name(e->squash), "read_only", e->read_only,
+                     "any_port", e->any_port, "anon_uid",
+                     (json_int_t)(e->has_anon ? e->anon_uid : MAP_NOBODY), "anon_gid",
+                     (json_int_t)(e->has_anon ? e->anon_gid : MAP_NOBODY), "server_groups",
+                     e->server_groups, "holders", e->holders);
 }
 
 void admin_json_exports(const struct map *m, const struct map_volume *v, json_t *array)
 {
     for (uint32_t i = 0; i < m->exports_count; i++)
         if (m->exports[i].volume == v->id)
-            json_array_append_new(array, admin_json_export(m, v->name, &m->exports[i]));
+            json_array_append_new(array, admin_json_export(v->name, &m->exports[i]));
 }
 
 json_t *admin_json_volume(const struct map *m, const struct map_volume *v)

@@ -63,7 +63,7 @@ json_t *admin_json_client(const struct gw_client *c, const char *from, uint64_t 
 json_t *admin_json_volume(const struct map *m, const struct map_volume *v);
 void admin_json_exports(const struct map *m, const struct map_volume *v,
                         json_t *array); /* appends */
-json_t *admin_json_export(const struct map *m, const char *volume, const struct map_export *e);
+json_t *admin_json_export(const char *volume, const struct map_export *e);
 const char *admin_squash_name(uint32_t squash); /* of enum map_squash */
 
 json_t *admin_json_bucket(const struct bucket_entry *e);

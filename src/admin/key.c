@@ -15,7 +15,6 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "meta/level.h"
 
 enum { KEY_DIGEST = 32 };
 
@@ -70,17 +69,11 @@ static void key_on_noted(struct meta_call *c)
     loop_wake(op->admin->config.loop, &op->task);
 }
 
-/* It has one, and the cluster notes what is asked under it. */
-static bool key_is_noted(const struct admin_op *op)
-{
-    return op->req->key[0] != '\0' && op->admin->map->level >= META_LEVEL_KEYS;
-}
-
 void admin_begin(struct admin_op *op, void (*begin)(struct admin_op *op))
 {
     struct meta_access *access = meta_access(op->admin->config.meta);
 
-    if (!key_is_noted(op)) {
+    if (op->req->key[0] == '\0') {
         begin(op);
         return;
     }
@@ -118,7 +111,7 @@ void admin_noted(struct admin_op *op)
 
 void admin_submit_missing(struct admin_op *op, const struct problem *p)
 {
-    if (!key_is_noted(op)) {
+    if (op->req->key[0] == '\0') {
         admin_answer_problem(op, p);
         return;
     }

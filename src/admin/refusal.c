@@ -80,25 +80,8 @@ static const struct map_image *image_of_request(const struct admin_op *op,
 
 /* ---- Advice ---- */
 
-/* Below feature level 4, -EBUSY has no reason. The image tells a lasting refusal from a passing one,
- * which Cinder's driver of release 0.3 retries only if the advice says so. `i` may be NULL. */
-static enum reason guess_why_busy(enum meta_kind kind, const struct map_image *i)
-{
-    const bool deletes =
-        kind == META_IMAGE_DELETE || kind == META_IMAGE_TRASH || kind == META_IMAGE_RETIRE;
-    const bool changes = kind == META_IMAGE_CHANGE || kind == META_IMAGE_ROLLBACK;
-
-    if (i != NULL && i->is_protected && (deletes || changes))
-        return REASON_PROTECTED;
-    if (i != NULL && i->read_only && changes)
-        return REASON_READ_ONLY;
-    if (changes || kind == META_IMAGE_PROVISION || kind == META_IMAGE_SET)
-        return REASON_BUSY;
-    return REASON_NONE;
-}
-
 /* What an errno means if the leader has given no reason that has advice. */
-static enum reason fallback_reason(const struct meta_call *call, const struct map_image *i)
+static enum reason fallback_reason(const struct meta_call *call)
 {
     switch (call->result.code) {
     case -EEXIST:
@@ -107,9 +90,6 @@ static enum reason fallback_reason(const struct meta_call *call, const struct ma
         return REASON_COPY_IN_PROGRESS;
     case -ENOTRECOVERABLE:
         return REASON_LAST_COPY;
-    case -EBUSY:
-        return call->result.reason == REASON_NONE ? guess_why_busy(call->command.kind, i)
-                                                  : REASON_NONE;
     default:
         return REASON_NONE;
     }
@@ -142,7 +122,7 @@ static void advise(const struct admin_op *op, const struct meta_call *call, stru
     else if (!advice_give(p, reason, &subject) && p->kind == PROBLEM_NOT_FOUND)
         advise_on_missing(op, subject.noun, noun_not_found(op, &call->command), p);
     else if (p->action[0] == '\0')
-        advice_give(p, fallback_reason(call, i), &subject);
+        advice_give(p, fallback_reason(call), &subject);
 
     if (i != NULL && reason == REASON_HAS_SNAPSHOTS)
         admin_advise_on_snapshots(op->admin->map, i, p);
@@ -223,7 +203,5 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         describe_refusal(op, call, &p);
         advise(op, call, &p);
     }
-    if (r->code == -EBUSY && r->reason == REASON_NONE)
-        scope_filter_unexplained(op, &call->command, &p);
     admin_answer_problem(op, &p);
 }

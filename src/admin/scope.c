@@ -309,30 +309,3 @@ void scope_filter_problem(const struct admin_op *op, struct problem *p)
         problem_action(p, "delete or flatten them first, or delete it with --any-order");
     }
 }
-
-static bool is_deletion(enum meta_kind kind)
-{
-    return kind == META_IMAGE_DELETE || kind == META_IMAGE_TRASH || kind == META_IMAGE_PURGE ||
-           kind == META_IMAGE_RETIRE || kind == META_VOLUME_DELETE;
-}
-
-/* The map may have changed since the refusal, so it only chooses among messages that are safe. */
-void scope_filter_unexplained(const struct admin_op *op, const struct meta_command *c,
-                              struct problem *p)
-{
-    const struct map *m = op->admin->map;
-    char ref[REF_MAX];
-
-    if (!scope_is_limited(&op->scope) || !is_deletion(c->kind))
-        return;
-    const uint64_t id = c->image != 0                       ? c->image
-                        : route_is_in(op->route, "volumes") ? subject_find_volume(m, op->name, ref)
-                                                            : subject_find_image(m, op->name, ref);
-    const struct map_image *i = map_image(m, id);
-    const bool is_protected = i != NULL && i->is_protected;
-
-    snprintf(p->message, sizeof(p->message), "%.140s %s", op->name_sent,
-             is_protected ? "is protected" : "is in use, or has snapshots or clones");
-    if (!is_protected && map_clone_of(m, id) != NULL)
-        problem_reason(p, REASON_HAS_CLONES);
-}

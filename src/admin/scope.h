@@ -51,8 +51,5 @@ bool scope_admit(struct admin_op *op);
 /* Before a request that succeeded is answered: removes what belongs to others. */
 void scope_filter_answer(struct admin_op *op, json_t *body);
 void scope_filter_problem(const struct admin_op *op, struct problem *p);
-/* Below META_LEVEL_REASONS nothing tells whether the message of an -EBUSY names a foreign clone. */
-void scope_filter_unexplained(const struct admin_op *op, const struct meta_command *c,
-                              struct problem *p);
 
 #endif /* ADMIN_SCOPE_H */

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "admin/internal.h"
-#include "meta/level.h"
 
 #define REF_OF_NOTHING REF_PREFIX "0"
 
@@ -159,7 +158,7 @@ const char *subject_ref(const struct admin_op *op, const char *name)
 {
     const char *ref = json_string_value(json_object_get(op->refs, name));
 
-    return ref != NULL && op->admin->map->level >= META_LEVEL_REFS ? ref : name;
+    return ref != NULL ? ref : name;
 }
 
 static bool replace_ref(char *message, size_t size, const char *ref, const char *name)

@@ -29,7 +29,7 @@ void subject_note(struct admin_op *op);
 bool subject_pin(struct admin_op *op);
 
 /* What to use for a name from the request. If nothing had the name, nothing will ever have this
- * reference. Below META_LEVEL_REFS it is `name` itself. */
+ * reference. */
 const char *subject_ref(const struct admin_op *op, const char *name);
 
 /* A refusal may quote such a reference: puts the sender's name in its place. */

@@ -14,7 +14,6 @@
 #include "host/api.h"
 #include "io/child.h"
 #include "io/wait.h"
-#include "meta/level.h"
 #include "transfer/image_io.h"
 
 enum {
@@ -112,8 +111,6 @@ static int submit(struct job *j, struct meta_command c, struct problem *p)
 {
     const struct map_host host = job_host(j);
 
-    if (job_map(j)->level < META_LEVEL_ATTACH)
-        return problem_before_upgrade(p);
     c.name = j->ref;
     c.node = host.node;
     memcpy(c.addr.ip, host.ip, sizeof(host.ip));

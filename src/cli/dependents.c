@@ -19,12 +19,8 @@ json_t *cli_dependents_of(const struct cli *c, const char *route, const char *na
     struct problem p = {0};
     json_t *report;
 
-    if (cli_send(c, route, name, NULL, &report, &p) == 0)
-        return report;
-    /* After any other error, the command itself fails too, and explains it. */
-    if (strcmp(p.code, "no_such_route") == 0 && !c->json)
-        fprintf(stderr, "warning: this node runs an older version, and cannot list dependents\n");
-    return NULL;
+    /* After an error, the command itself fails too, and explains it. */
+    return cli_send(c, route, name, NULL, &report, &p) == 0 ? report : NULL;
 }
 
 static void warn_of_unanswered(const json_t *nodes)

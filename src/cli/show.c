@@ -35,12 +35,6 @@ int cli_show_list(struct cli *c, const char *path, const struct cli_column *colu
 
     if (cli_api(c, "GET", path, NULL, &all, p) < 0)
         return -1;
-    /* A node of release 0.2 ignores a query, and lists everything. Its rows have no ref. */
-    if (strchr(path, '?') != NULL && json_array_size(all) > 0 &&
-        json_object_get(json_array_get(all, 0), "ref") == NULL) {
-        json_decref(all);
-        return problem_before_upgrade(p);
-    }
     shown = json_array();
     json_array_foreach(all, i, row)
     {

@@ -1,12 +1,5 @@
 #include "meta/obstacles.h"
 
-#include "meta/level.h"
-
-bool obstacle_is_known_at(struct obstacle o, uint32_t level)
-{
-    return o.cause <= OBSTACLE_MOVE_NO_SPACE ? level >= META_LEVEL_JOBS : level > META_LEVEL_JOBS;
-}
-
 static bool is_of_layer(struct obstacle o)
 {
     return o.cause != OBSTACLE_MOVE_NO_SPACE && o.cause != OBSTACLE_CLEANING_FAILS;

@@ -28,7 +28,6 @@ struct obstacles {
     } items[OBSTACLES_MAX];
 };
 
-bool obstacle_is_known_at(struct obstacle o, uint32_t level); /* may it be sent? */
 bool obstacles_has(const struct obstacles *set, struct obstacle o);
 /* Drops those of layers whose job is over. If the set is still full, `o` is left out. */
 void obstacles_add(struct obstacles *set, const struct map *m, struct obstacle o);

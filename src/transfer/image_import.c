@@ -674,9 +674,6 @@ static int import_diff(struct import *m, struct problem *p)
         wrong = "its snapshot has a name that is not possible here";
     if (wrong != NULL)
         return diff_problem(m, wrong, p);
-    if (head->to[0] == '_' &&
-        api_needs_level(&m->io.transfer->target, META_LEVEL_UNDERSCORE, p) < 0)
-        return -1;
     m->io.total = head->size;
     if ((head->from[0] != '\0' ? open_existing(m, m->io.transfer->to, p)
                                : create(m, head->size, p)) < 0)

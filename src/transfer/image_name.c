@@ -118,9 +118,6 @@ int image_new_create(struct image_new *n, const struct image_io *io, const char 
                            (int)(sizeof(n->temp_name) - sizeof(suffix)));
     snprintf(n->name, sizeof(n->name), "%s", name);
     snprintf(n->temp_name, sizeof(n->temp_name), "%s%s", name, suffix);
-    /* Renaming needs this level. */
-    if (api_needs_level(&io->transfer->target, META_LEVEL_NOTES, p) < 0)
-        return -1;
     return image_new_create_named(n, io->transfer, size, p);
 }
 

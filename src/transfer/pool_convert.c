@@ -18,7 +18,6 @@
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
-#include "meta/level.h"
 #include "meta/map/map_backup.h"
 
 enum {
@@ -767,8 +766,6 @@ static int run(struct job *j, struct problem *p)
         api_request(&j->transfer->target, "GET", "images", NULL, &j->images, p) < 0 ||
         find_pools(j, p) < 0)
         return -1;
-    if (convert_map(&j->k)->level < META_LEVEL_CODES)
-        return problem_before_upgrade(p);
     const bool is_dry = j->options->is_dry;
     if (j->cancels)
         return is_dry ? print_cancel_plan(j) : cancel(j, p);

@@ -16,7 +16,6 @@
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
-#include "meta/level.h"
 #include "transfer/volume_read.h"
 
 /* A volume's clients wait during its final copy. So its changes are first copied in up to
@@ -102,13 +101,8 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 /* Takes over the destination image, and fences the writes of earlier runs (V3). */
 static int claim_destination(struct convert *k, struct problem *p)
 {
-    if (submit(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0) {
-        if (k->io.call.result.code == -EPERM && convert_map(k)->level < META_LEVEL_S3_RETAINED)
-            problem_action(
-                p, "finish the upgrade, since nodes of release 0.3 cannot move such buckets; "
-                   "then run skerry pool convert with --resume or --cancel");
+    if (submit(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0)
         return -1;
-    }
     const uint64_t copy = k->io.call.result.id >> 32;
     if (image_io_fence(&k->io, copy, (uint32_t)k->io.call.result.id, p) < 0)
         return -1;

@@ -16,7 +16,6 @@
 
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/s3.h"
 #include "transfer/volume_read.h"
 #include "transfer/volume_relink.h"
@@ -362,7 +361,7 @@ static int volume_find(struct run *r, struct problem *p)
         return -1;
     }
     r->volume = *volume;
-    return map_of(r)->level < META_LEVEL_DAMAGE ? problem_before_upgrade(p) : 0;
+    return 0;
 }
 
 static int rebuild(struct run *r, struct problem *p)

@@ -2,7 +2,6 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 
 /*
  * The steps of a job that zeroes the tail of a shrunk image:
@@ -154,13 +153,11 @@ static void on_fenced(struct client_fence *f)
         job_open(j);
 }
 
-/* While some OSDs may ignore WIRE_OSD_TAIL, only a new epoch stops late zeros. Then we take the pen:
- * writers have to reconnect, readers go on. */
+/* Drains the epochs before the shrink. A new epoch would cut off the writer that has come since. */
 static void job_fence(struct cut_job *j, uint32_t epoch)
 {
     const struct cut *c = j->cut;
-    const bool drains =
-        client_map(c->client)->level >= META_LEVEL_TAILS && !MUTANT(shrink_fences_late);
+    const bool drains = !MUTANT(shrink_fences_late);
 
     j->is_busy = true;
     j->fence = (struct client_fence){.image = j->image,

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 #include "meta/record_kind.h"
 
 enum { SHOWN_DAYS = 30, TELL_MS = 10000 };
@@ -42,8 +41,7 @@ bool damage_tell(struct damage_teller *t, struct loop *loop, struct meta_access 
 
     if (t->is_busy)
         return false;
-    if (m->level < META_LEVEL_DAMAGE ||
-        damage_is_marked(m, DAMAGE_FOUND, volume, now_ms) == is_damaged)
+    if (damage_is_marked(m, DAMAGE_FOUND, volume, now_ms) == is_damaged)
         return true;
     damage_mark_name(DAMAGE_FOUND, volume, t->name);
     t->call = (struct meta_call){

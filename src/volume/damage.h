@@ -1,6 +1,6 @@
 /*
  * Records in the cluster state that a volume's database is damaged or being salvaged. Both marks
- * are settings that expire, from feature level 4.
+ * are settings that expire.
  *
  * The node that runs the database sets DAMAGE_FOUND when it meets damage, for `skerry status`. A
  * salvage, or a check that finds nothing, removes that mark. A running salvage renews

@@ -992,12 +992,11 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
 {
     const int result = db_error(db, tables_upgrade(&db->tables, cluster_level));
 
-    if (result == 0 && cluster_level >= META_LEVEL_PACKED_WAL)
+    if (result == 0)
         vfs_pack_wal(db->vfs);
-    if (cluster_level >= META_LEVEL_LONG_WAL)
-        vfs_allow_long_wal(db->vfs);
+    vfs_allow_long_wal(db->vfs);
     /* Buckets can be rolled back, and a rollback waits for no lease. */
-    if (cluster_level >= META_LEVEL_OWNER_LEASE && db->tables.files != NULL)
+    if (db->tables.files != NULL)
         db->lease_ns = DB_LEASE_MS * NS_PER_MS;
     return result;
 }

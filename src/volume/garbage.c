@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 #include "volume/fs/fs.h"
 
@@ -74,7 +73,7 @@ void garbage_survey_start(struct garbage_survey *g, const struct map *map)
     free(g->asks);
     g->asks = mem_zalloc((map->volumes_count + 1) * sizeof(*g->asks));
     g->asks_count = g->asks_left = map->volumes_count;
-    g->has_gaps = map->volumes_count > 0 && map->level < META_LEVEL_GARBAGE;
+    g->has_gaps = false;
     for (uint32_t i = 0; i < map->volumes_count; i++) {
         const struct map_volume *v = &map->volumes[i];
         const struct map_image *image = map_image(map, v->image);

@@ -17,7 +17,7 @@
 struct garbage_survey {
     struct volumes_config config; /* set by the caller; the rest begins as zeros */
 
-    bool has_gaps; /* of the last survey: an owner gave no answer, or may run an older release */
+    bool has_gaps; /* of the last survey: an owner gave no answer */
 
     struct volumes *volumes;
     struct garbage_ask *asks;

@@ -9,7 +9,6 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "io/allocator.h"
-#include "meta/level.h"
 #include "volume/account.h"
 #include "volume/admit.h"
 #include "volume/bucket/bucket.h"
@@ -1087,13 +1086,11 @@ static void owned_plan_without_room(struct owned *v)
         v->clean_at_ns = loop_now(v->owners->loop) + OWNER_CLEAN_FULL_S * NS_PER_S;
 }
 
-/* A removed file gets no new WRITEs. Gateways of release 0.1 do not announce theirs. */
+/* A removed file gets no new WRITEs. */
 static void owned_clean(struct owned *v)
 {
-    if (v->owners->map->level > META_LEVEL_FIRST) {
-        free(v->written);
-        v->written = writes_open_files(&v->writes, &v->written_count);
-    }
+    free(v->written);
+    v->written = writes_open_files(&v->writes, &v->written_count);
     v->clean_at_ns = loop_now(v->owners->loop) + OWNER_CLEAN_MS * NS_PER_MS;
     owned_start_job(v, job_clean);
 }

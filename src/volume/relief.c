@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/mark.h"
 #include "base/pool.h"
-#include "meta/level.h"
 #include "meta/space.h"
 
 enum {
@@ -154,7 +153,7 @@ static bool is_our_turn(const struct relief *r, const struct map *map)
 {
     for (uint32_t i = 0; i < map->osds_count; i++) {
         if (map->osds[i].up)
-            return map->osds[i].node == r->node && map->level >= META_LEVEL_PLACEMENT;
+            return map->osds[i].node == r->node;
     }
     return false;
 }

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "meta/space.h"
 
 enum { ROUND_MS = 1000, ANSWER_MS = 1000 };
@@ -95,7 +94,7 @@ static void room_on_timer(struct loop_timer *timer)
     struct room *r = container_of(timer, struct room, timer);
 
     loop_timer_start(r->loop, &r->timer, loop_period_end(r->loop, ROUND_MS * NS_PER_MS));
-    if (r->is_asking || r->map->level < META_LEVEL_ROOM)
+    if (r->is_asking)
         return;
     r->next = 0;
     r->begun_ns = loop_now(r->loop);

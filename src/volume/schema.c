@@ -15,11 +15,11 @@ static int level_read(sqlite3 *db, uint32_t *level)
         rc = query_row(st, &found);
     *level = found ? (uint32_t)query_column(st, 0) : 0;
     sqlite3_finalize(st);
-    if (rc != 0 || *level == META_LEVEL_FIRST)
+    if (rc != 0 || *level == SCHEMA_LEVEL_FIRST)
         return rc;
     if (*level == 0)
         return -ENOENT;
-    return *level >= META_LEVEL_SCHEMA && *level <= META_LEVEL_LAST ? 0 : -EPROTONOSUPPORT;
+    return *level >= SCHEMA_LEVEL_SECOND && *level <= META_LEVEL_LAST ? 0 : -EPROTONOSUPPORT;
 }
 
 static int has_column(sqlite3 *db, const char *table, const char *column, bool *found)
@@ -58,7 +58,7 @@ int schema_upgrade(sqlite3 *db, uint32_t cluster_level, uint32_t *level)
     const uint32_t next = cluster_level < META_LEVEL_LAST ? cluster_level : META_LEVEL_LAST;
     char sql[64];
 
-    if (next <= *level || next < META_LEVEL_SCHEMA)
+    if (next <= *level)
         return 0;
     sqlite3_snprintf(sizeof(sql), sql, "PRAGMA user_version = %u", next);
     const int rc = sqlite3_exec(db, sql, NULL, NULL, NULL);

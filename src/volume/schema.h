@@ -8,7 +8,8 @@
  *
  * The *level* of a database says what may be stored in it. It follows the cluster's feature level,
  * and is kept in PRAGMA user_version, so programs that do not know it refuse the database. Level 2
- * is stored as 1: it brought nothing that release 0.1 would damage.
+ * is stored as 1. A database is raised to the cluster's level before its first change, so the levels
+ * below 5 are only read: in old snapshots, and while a volume has no space for that commit.
  *
  * Functions return 0, an -errno where they say so, or an error of SQLite (> 0).
  */
@@ -19,6 +20,13 @@
 #include <sqlite3.h>
 #include <stddef.h>
 #include <stdint.h>
+
+enum {
+    SCHEMA_LEVEL_FIRST = 1,
+    SCHEMA_LEVEL_SECOND = 3,
+    SCHEMA_LEVEL_PINS = 4,  /* buckets have the column `pins_since` */
+    SCHEMA_LEVEL_OPENS = 5, /* file systems have tables of opens, statds and extended attributes */
+};
 
 struct schema_step {
     const char *table, *column; /* the step was applied if this column exists */

@@ -7,7 +7,6 @@
 #include "base/crc32c.h"
 #include "base/pool.h"
 #include "meta/convert.h"
-#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 
 enum {
@@ -216,7 +215,7 @@ enum snapdir_route snapdir_begin(struct snapdir_call *call, const struct map *ma
 {
     struct fs_request req;
 
-    if (map->level < META_LEVEL_SNAPDIR || fs_request_decode(r->request, &req) != 0)
+    if (fs_request_decode(r->request, &req) != 0)
         return SNAPDIR_LIVE;
     const bool is_shown = map_config(map, SETTING_NFS_SNAPSHOT_FOLDER) != 0;
     if (!snapdir_has(req.file) && !snapdir_has(req.to_folder)) {

@@ -9,12 +9,10 @@
  * The ids of a client rise, and it has done with all below the floor; or the floor is 0 (db.h).
  * With a floor and without `changes`, no reply is kept: the request may be done again, but not
  * below the floor. Without a request, `ticket` is the number of tickets (ticket.h) that are wanted,
- * and the answer's data is the first of them, a u64. Older programs send the ticket 0, ignore one
- * that they get, and answer -EPROTO to a request for some. Answer: body = u32 image epoch of the
- * owner; data = the reply, encoded likewise.
+ * and the answer's data is the first of them, a u64. Answer: body = u32 image epoch of the owner;
+ * data = the reply, encoded likewise.
  *
- * `level` is the feature level in the gateway's map, or 0 up to release 0.2. An owner whose map is
- * behind it answers -EAGAIN.
+ * `level` is the feature level in the gateway's map. An owner whose map is behind it answers -EAGAIN.
  *
  * Flag 2, from level 6: the gateway's map is in doubt, so the owner's read lease does not count (V3).
  *
@@ -26,7 +24,7 @@
  *
  * Status: 0; -EAGAIN: not now, or not here: try again, under the same id; -EPROTO: it is not a
  * request; -ECANCELED: its id is below a floor that was given before, or its contents were begun before a rollback;
- * -EINPROGRESS: a check with an id needs another step (reader.h). Release 0.2 neither sends nor heeds that id.
+ * -EINPROGRESS: a check with an id needs another step (reader.h).
  * A check of a database that cannot be read gets an error for which damage_explains() holds.
  */
 

@@ -82,7 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(sqlite3_open(":memory:", &db) == SQLITE_OK);
     check(sqlite3_exec(db, "BEGIN", NULL, NULL, NULL) == SQLITE_OK);
     check(fs_format(db, 1000, 0777) == 0 && fs_open(db, &fs) == 0);
-    check(fs_upgrade(fs, size % 4 == 0 ? META_LEVEL_FIRST : META_LEVEL_LAST) == 0);
+    check(fs_upgrade(fs, META_LEVEL_LAST) == 0);
     fs_set_room(fs, &(struct room_of_pool){.left = UINT64_MAX}, false);
     for (int64_t now = 1001; size >= 2; now++) {
         size_t len = get_u16(data) < size - 2 ? get_u16(data) : size - 2;

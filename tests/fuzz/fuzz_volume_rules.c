@@ -47,7 +47,6 @@ static void evaluate(struct slice text, struct slice pairs)
 
     check((q.policy == NULL) == (why != NULL));
     (void)policy_fault_in(q.policy, q.bucket);
-    (void)policy_is_extended(q.policy);
     const bool user_may = permit(&q);
     q.key_policy = key_policy_parse(text, &why);
     (void)policy_fault_in(q.key_policy, (struct slice){0});

@@ -13,7 +13,6 @@
 #include "base/redact.h"
 #include "base/text.h"
 #include "meta/convert.h"
-#include "meta/level.h"
 
 enum {
     EVENTS_EVERY_MS = 2000,
@@ -271,7 +270,7 @@ static void events_on_timer(struct loop_timer *timer)
     struct raft_core_status raft;
 
     loop_timer_start(a->config.loop, timer, loop_now(a->config.loop) + EVENTS_EVERY_MS * NS_PER_MS);
-    if (a->map == NULL || a->map->level < META_LEVEL_SETTINGS)
+    if (a->map == NULL)
         return;
     meta_group(a->config.meta, &raft);
     e->leading = raft.leader == a->config.node ? e->leading + 1 : 0;
@@ -459,7 +458,7 @@ void events_note_change(struct events *e, const struct admin_op *op, const json_
     redact(n.text);
     snprintf(n.by, sizeof(n.by), "%.40s%s%.70s", user, user[0] != '\0' ? " at " : "",
              e->admin->config.node_name);
-    if (e->admin->map != NULL && e->admin->map->level >= META_LEVEL_SETTINGS)
+    if (e->admin->map != NULL)
         note_send(e, META_EVENT_ADD, &n, false);
 }
 

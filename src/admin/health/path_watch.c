@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 
 enum {
     PERIOD_MS_MIN = 3000, /* plus 1 ms per attachment: the surveys' load stays constant */
@@ -14,7 +13,7 @@ enum {
 
 uint64_t path_watch_period_ms(const struct map *m)
 {
-    for (uint32_t i = 0; m->level >= META_LEVEL_PATHS && i < m->attachments_count; i++) {
+    for (uint32_t i = 0; i < m->attachments_count; i++) {
         if (map_attachment_is_nvme(&m->attachments[i]))
             return PERIOD_MS_MIN + m->nodes_count * PERIOD_MS_PER_NODE + m->attachments_count;
     }

@@ -7,17 +7,7 @@
 #include "meta/pack.h"
 #include "net/removed.h"
 
-enum {
-    REPORT_FIELDS_MIN = 5,
-    REPORT_FIELDS_VOLUMES = 6,
-    REPORT_FIELDS_OBSTACLES = 7,
-    REPORT_FIELDS_RISKS = 8,
-    REPORT_FIELDS_INDEX = 9,
-    REPORT_FIELDS_LISTEN = 10,
-    REPORT_FIELDS_LATER_INDEX = 11,
-    REPORT_FIELDS_STRAINED = 12,
-    REPORT_FIELDS = 13
-};
+enum { REPORT_FIELDS_MIN = 12, REPORT_FIELDS = 13 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
 {
@@ -205,22 +195,14 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
         r.links[i].fault = (uint32_t)unpack_u64(&u, UINT8_MAX);
         r.links[i].mtu = unpack_u32(&u);
     }
-    if (fields >= REPORT_FIELDS_VOLUMES)
-        full_volumes_get(&u, &r.full_volumes);
-    if (fields >= REPORT_FIELDS_OBSTACLES)
-        obstacles_get(&u, &r.obstacles);
-    if (fields >= REPORT_FIELDS_RISKS)
-        risks_get(&u, &r.risks);
-    if (fields >= REPORT_FIELDS_INDEX)
-        index_get(&u, &r.index);
-    if (fields >= REPORT_FIELDS_LISTEN)
-        listen_errors_get(&u, r.listen_errors);
-    if (fields >= REPORT_FIELDS_LATER_INDEX) {
-        unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
-        troubles_get(&u, &r.index, INDEX_ON_HDD, INDEX_TROUBLES);
-    }
-    if (fields >= REPORT_FIELDS_STRAINED)
-        strained_get(&u, &r.strained);
+    full_volumes_get(&u, &r.full_volumes);
+    obstacles_get(&u, &r.obstacles);
+    risks_get(&u, &r.risks);
+    index_get(&u, &r.index);
+    listen_errors_get(&u, r.listen_errors);
+    unpack_array_exact(&u, 2 * (INDEX_TROUBLES - INDEX_ON_HDD));
+    troubles_get(&u, &r.index, INDEX_ON_HDD, INDEX_TROUBLES);
+    strained_get(&u, &r.strained);
     if (fields >= REPORT_FIELDS)
         r.rdma_obstacle = (uint8_t)unpack_u64(&u, INT8_MAX);
     if (u.failed)

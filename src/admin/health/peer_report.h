@@ -11,7 +11,7 @@
  *    [for each enum strain_kind: volumes, the worst one, its percent],
  *    enum rdma_obstacle]
  *
- * Release 0.3 sends only the first five, and release 0.5 all but the last.
+ * Release 0.5 sends all but the last.
  *
  * Later versions may append fields and add kinds of fault: both are ignored. A report fits into the
  * smallest IPv6 packet, so it also crosses a link that drops large ones. Pure.
@@ -60,7 +60,7 @@ enum index_trouble {
     INDEX_THRASHING,
     INDEX_DAMAGED,
     INDEX_CANNOT_MIGRATE,
-    INDEX_ON_HDD, /* release 0.4 accepts no further one in the same array */
+    INDEX_ON_HDD, /* from here on, they are in a later array */
     INDEX_DEFRAG_NO_SPACE,
     INDEX_DEFRAG_NO_ALLOWANCE,
     INDEX_TROUBLES

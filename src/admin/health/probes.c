@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "io/route.h"
-#include "meta/level.h"
 
 enum {
 
@@ -44,7 +43,6 @@ struct probe_peer {
     struct loop_op knock;
     bool is_knocking, knock_failed;
 
-    bool is_old; /* its release does not probe */
     struct peer_report report;
     uint64_t report_ns, probed_us_ns; /* 0: never */
 };
@@ -144,7 +142,6 @@ static void probe_step(struct task *task)
     }
     switch (peer->state) {
     case PROBE_REPORT:
-        peer->is_old = peer->call.status == -ENOSYS;
         if (peer->call.status == 0)
             probe_take_report(peer, peer->call.reply_body);
         peer->mtu = probe_mtu(peer);
@@ -243,8 +240,7 @@ static void probes_judge(struct probes *p, const struct map_node *n)
         return;
     if (!is_recent(p, peer->report_ns))
         p->all_report = false;
-    if (peer->rounds == 0 || peer->outcome != LINK_OK ||
-        (!peer->is_old && !is_recent(p, peer->probed_us_ns)))
+    if (peer->rounds == 0 || peer->outcome != LINK_OK || !is_recent(p, peer->probed_us_ns))
         p->links_verified = false;
 }
 
@@ -263,13 +259,12 @@ static void probes_list_reports(struct probes *p)
     }
 }
 
-/* Older releases would log each knock as a failed handshake. */
 static void probes_knock(struct probes *p, const struct map *m)
 {
     const uint32_t cycle = m->nodes_count > KNOCK_RUNS_MIN ? m->nodes_count : KNOCK_RUNS_MIN;
     const uint64_t turn = (p->runs++ + p->own.node) % cycle;
 
-    if (m->level >= META_LEVEL_LINKS && turn < m->nodes_count && is_probed(p, &m->nodes[turn]))
+    if (turn < m->nodes_count && is_probed(p, &m->nodes[turn]))
         knock_start(probes_peer(p, m->nodes[turn].id));
 }
 

@@ -7,7 +7,7 @@
 #include "admin/health/status.h"
 #include "base/plural.h"
 
-/* Without a quorum, and below META_LEVEL_DISKS, there is no record. A node's report names only one disk. */
+/* Without a quorum there is no record. A node's report names only one disk. */
 static bool is_reported_locked(const struct status_input *in, const struct map_osd *o)
 {
     for (uint32_t i = 0; in->probes != NULL && i < in->probes->reports_count; i++) {

@@ -9,7 +9,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/leader/duties.h"
-#include "meta/level.h"
 #include "meta/map/map_coverage.h"
 #include "meta/missed.h"
 
@@ -207,7 +206,7 @@ static bool status_has_returners(const struct map *m)
         const uint32_t members = status_members_up(m, pg).count;
         if (pool != NULL && members > 0 && members < pool->data_shards &&
             members + (uint32_t)__builtin_popcount(missed_returners(m, pg)) >= pool->min_size)
-            return m->level >= META_LEVEL_RETURNS;
+            return true;
     }
     return false;
 }

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/map/map_backup.h"
 
 enum {
@@ -83,7 +82,6 @@ const struct job_kind job_kind_backup = {
     .title = "backup job",
     WORKER,
     .pause = "backup",
-    .pause_level = META_LEVEL_BACKUP,
     .paused_text = "backups are neither taken nor verified",
     CANCEL("The job {} is cancelled. Earlier restore points are not affected."),
 };
@@ -100,7 +98,6 @@ const struct job_kind job_kind_restore = {
     .title = "restore",
     WORKER,
     .pause = "restore",
-    .pause_level = META_LEVEL_BACKUP,
     .paused_text = "nothing is restored",
     CANCEL("The restore {} is cancelled, and its incomplete images and volumes are deleted."),
 };

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 
 static void list_deletions(const struct job_view *view, struct job_list *list)
@@ -35,7 +34,6 @@ const struct job_kind job_kind_bucket_deletion = {
     .title = "deletion of bucket",
     .list = list_deletions,
     .pause = "lifecycle",
-    .pause_level = META_LEVEL_JOBS,
     .cancel = {.route = "DELETE buckets/{name}/deletion",
                .done = "Bucket {} stays, with the objects that it still has."},
 };

@@ -7,7 +7,6 @@
 
 #include "admin/json.h"
 #include "meta/convert.h"
-#include "meta/level.h"
 
 enum { PATIENCE_COPYING_MS = 600000 }; /* progress may be recorded only every 2 GiB */
 
@@ -67,7 +66,6 @@ const struct job_kind job_kind_convert = {
     .title = "conversion of pool",
     .list = list_conversions,
     .pause = "convert",
-    .pause_level = META_LEVEL_JOBS,
     .paused_text = "no pool is converted in the background",
     .cancel = {.refusal = "a conversion is cancelled with its own command",
                .action = "on a node: skerry pool convert {} --cancel"},

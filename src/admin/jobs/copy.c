@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "meta/copy.h"
-#include "meta/level.h"
 
 enum {
     RETRY_S = 60,
@@ -61,7 +60,6 @@ const struct job_kind job_kind_copy = {
     .title = "copy to",
     .list = list_copies,
     .pause = "copy",
-    .pause_level = META_LEVEL_JOBS,
     .paused_text = "no image is copied in the background",
     .held_up_code = "COPY_HELD_UP",
     .held_up_text = "image copies are held up",

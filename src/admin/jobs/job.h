@@ -111,7 +111,7 @@ struct job_kind {
     const char *held_up_code, *held_up_text; /* a health check for any obstacle at once; or NULL */
     struct job_cancel cancel;
     struct job_worker worker; /* optional */
-    uint32_t pause_level;     /* the feature level from which all nodes obey the pause */
+    uint32_t pause_level;     /* from this feature level all nodes obey the pause; 0: always */
 };
 
 #define X(name) extern const struct job_kind job_kind_##name;

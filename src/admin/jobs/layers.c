@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "meta/map/map_absent.h"
 
 enum {
@@ -104,8 +103,6 @@ static void set_progress(const struct listing *s, const struct map_layer *l, str
         return;
     job->progress = probes->layer_steps + 1;
     job->queue_ms = (uint64_t)s->flattens * COMMIT_MS;
-    if (s->view->map->level < META_LEVEL_MERGES)
-        job->queue_ms += (uint64_t)s->merges * COMMIT_MS;
 }
 
 /* ---- Flattens ---- */
@@ -229,7 +226,6 @@ const struct job_kind job_kind_merge = {
     .title = "snapshot deletion of",
     .list = list_merges,
     .pause = "merge",
-    .pause_level = META_LEVEL_JOBS,
     .paused_text = "deleted snapshots are not merged",
     .cancel = {.why = "the snapshot is deleted, and its data is partly overwritten"},
 };

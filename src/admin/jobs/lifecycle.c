@@ -9,7 +9,6 @@
 
 #include <stdio.h>
 
-#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 
 enum { CLEANING_PATIENCE_MS = 60000 };
@@ -52,6 +51,5 @@ const struct job_kind job_kind_lifecycle = {
     .title = "lifecycle passes of",
     .list = list_passes,
     .pause = "lifecycle",
-    .pause_level = META_LEVEL_JOBS,
     .cancel = {.why = "the bucket's lifecycle rules would start it again"},
 };

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "admin/health/status.h"
-#include "meta/level.h"
 #include "meta/space.h"
 #include "base/plural.h"
 
@@ -67,10 +66,10 @@ static void describe_full_osd(const struct map *m, uint32_t osd, char *dst, size
                  "emptied: skerry trash purge --all",
                  osd);
     else
-        snprintf(dst, dst_size, "osd.%u has no space for more replicas: %s", osd,
-                 m->level >= META_LEVEL_PLACEMENT
-                     ? "unless the cluster finds another disk for them, delete data or add disks"
-                     : "delete data, add disks, or lower its share with skerry osd reweight");
+        snprintf(dst, dst_size,
+                 "osd.%u has no space for more replicas: unless the cluster finds another disk for "
+                 "them, delete data or add disks",
+                 osd);
 }
 
 static void list_recovery(const struct job_view *view, struct job_list *list)

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "meta/level.h"
 #include "meta/state/state.h"
 #include "volume/schedule.h"
 
@@ -51,7 +50,6 @@ const struct job_kind job_kind_schedule = {
     .title = "snapshot schedule of",
     .list = list_due,
     .pause = "schedule",
-    .pause_level = META_LEVEL_JOBS,
     .paused_text = "scheduled snapshots are neither taken nor deleted",
     .cancel = {.why = "its schedule would start it again",
                .action = "change or end the schedule: see skerry help snapshot schedule"},

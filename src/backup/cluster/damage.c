@@ -13,7 +13,6 @@
 
 #include "backup/repo/verify.h"
 #include "base/pool.h"
-#include "meta/level.h"
 
 bool damage_affects(const struct backup_retained *point)
 {
@@ -21,31 +20,6 @@ bool damage_affects(const struct backup_retained *point)
 }
 
 /* ---- Reporting ---- */
-
-/* Below META_LEVEL_EVIDENCE the state has only a flag, which is set by sending the whole list. */
-static int flag_point(struct worker *w, uint64_t point, struct problem *p)
-{
-    const struct map_backup_target *t = map_backup_target(worker_map(w), w->job.target);
-    uint32_t count;
-    const struct map_backup_point *rows =
-        map_backup_points_of(worker_map(w), w->job.target, &count);
-
-    if (t == NULL || count == 0)
-        return 0;
-    struct meta_backup_listed *points = mem_zalloc(count * sizeof(*points));
-    for (uint32_t i = 0; i < count; i++)
-        points[i] = (struct meta_backup_listed){.run = (uint32_t)rows[i].id,
-                                                .objects = rows[i].objects,
-                                                .time_ms = rows[i].time_ms,
-                                                .is_partial = rows[i].is_partial,
-                                                .is_damaged = (uint32_t)rows[i].id == point};
-    const struct meta_command list = {
-        .kind = META_BACKUP_LIST,
-        .backup_list = {WORKER_TURN(w), points, count, t->stored_bytes, t->is_foreign}};
-    const int result = worker_command(w, list, p);
-    free(points);
-    return result;
-}
 
 void worker_record_damage(struct worker *w, uint64_t point, uint32_t object)
 {
@@ -55,10 +29,7 @@ void worker_record_damage(struct worker *w, uint64_t point, uint32_t object)
                           object != 0 ? object : MAP_BACKUP_SUSPECT_FILE}};
     struct problem ignored;
 
-    if (worker_map(w)->level >= META_LEVEL_EVIDENCE)
-        worker_command(w, damage, &ignored);
-    else
-        flag_point(w, point, &ignored);
+    worker_command(w, damage, &ignored);
 }
 
 /* ---- Reviewing ---- */

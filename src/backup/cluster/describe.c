@@ -209,13 +209,13 @@ const struct map_image *described_image(const struct map *m, const char *subject
 
 /* ---- The cluster ---- */
 
-/* Leaves out the defaults, so that a cluster below META_LEVEL_PLACEMENT can still create the pool. */
-static void describe_placement(const struct map *m, const struct map_pool *pool, json_t *object)
+/* Leaves out the defaults. */
+static void describe_placement(const struct map_pool *pool, json_t *object)
 {
     char teams[ADMIN_TEAMS_MAX];
 
     admin_teams_name(pool->teams, teams);
-    if (m->level >= META_LEVEL_PLACEMENT && pool->teams != MAP_TEAMS_AUTO)
+    if (pool->teams != MAP_TEAMS_AUTO)
         json_object_set_new(object, "teams", json_string(teams));
     if (map_pool_per_domain(pool) > 1)
         json_object_set_new(object, "per_domain", json_integer(pool->per_domain));
@@ -224,7 +224,7 @@ static void describe_placement(const struct map *m, const struct map_pool *pool,
 }
 
 /* As POST pools takes it. */
-static json_t *describe_pool(const struct map *m, const struct map_pool *pool)
+static json_t *describe_pool(const struct map_pool *pool)
 {
     char domain[ADMIN_DOMAIN_MAX];
 
@@ -242,7 +242,7 @@ static json_t *describe_pool(const struct map *m, const struct map_pool *pool)
     json_object_set_new(object, "min_size", json_integer(pool->min_size));
     if (pool->quota != 0)
         json_object_set_new(object, "quota_bytes", json_integer((json_int_t)pool->quota));
-    describe_placement(m, pool, object);
+    describe_placement(pool, object);
     return object;
 }
 
@@ -308,7 +308,7 @@ int describe_cluster(struct worker *w, json_t **out, struct problem *p)
         is_backed_up(map_setting(m, S3_GUARD_SETTING)) ? s3_guarded_ms(m) : 0;
     json_t *pools = json_array();
     for (uint32_t i = 0; i < m->pools_count; i++)
-        json_array_append_new(pools, describe_pool(m, &m->pools[i]));
+        json_array_append_new(pools, describe_pool(&m->pools[i]));
     *out =
         json_pack("{s:i, s:o, s:o, s:o, s:o, s:o*, s:I, s:o*}", "version", DESCRIPTION_VERSION,
                   "pools", pools, "settings", describe_settings(m), "users", describe_users(m),

@@ -69,8 +69,8 @@ int origins_record(struct worker *w, const struct plan *plan, struct problem *p)
 
     if (owner == NULL && w->repo != NULL)
         owner = backup_repo_owner(w->repo);
-    if (worker_map(w)->level < META_LEVEL_FAILOVER || plan->point == 0 || owner == NULL ||
-        strlen(owner) >= MAP_BACKUP_CLUSTER_SIZE || strcmp(owner, w->owner) == 0)
+    if (plan->point == 0 || owner == NULL || strlen(owner) >= MAP_BACKUP_CLUSTER_SIZE ||
+        strcmp(owner, w->owner) == 0)
         return 0;
     return plan->is_everything ? record(w, plan, owner, NULL, p)
                                : record_by_name(w, plan, owner, p);

@@ -13,7 +13,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
-#include "meta/level.h"
 #include "meta/retention.h"
 
 /* ---- Retention ---- */
@@ -128,7 +127,7 @@ static int record_pruning(struct worker *w, struct backup_run *run, struct probl
         .backup_pruned = {WORKER_TURN(w), stats.bytes_left > needed ? stats.bytes_left - needed : 0,
                           stats.removals_denied}};
 
-    return worker_map(w)->level >= META_LEVEL_EVIDENCE ? worker_command(w, pruned, p) : 0;
+    return worker_command(w, pruned, p);
 }
 
 int prune_free_space(struct worker *w, struct backup_run *run, struct problem *p)

@@ -25,7 +25,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/api.h"
-#include "meta/level.h"
 
 enum {
     ATTEMPTS = 4, /* at a group: a failover or a shrink may be in the way for a moment */
@@ -64,9 +63,7 @@ int run_begin(struct worker *w, uint64_t lock_s, bool makes_point, struct backup
                                              .owner = w->owner,
                                              .lock_s = lock_s,
                                              .makes_no_point = !makes_point,
-                                             .may_lack_claim = true,
-                                             .may_revoke_claims =
-                                                 worker_map(w)->level >= META_LEVEL_EVIDENCE};
+                                             .may_lack_claim = true};
     return backup_run_begin(w->repo, &config, out, p) < 0 ? -1 : damage_review(w, *out, p);
 }
 

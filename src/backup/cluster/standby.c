@@ -23,7 +23,6 @@
 #include "backup/cluster/roster.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "net/seal.h"
 
 enum { MANIFEST_MAX = 256 << 20, ATTEMPTS_AT_A_POINT = 3 };
@@ -472,7 +471,7 @@ static int catch_up(struct worker *w, uint64_t *newer, struct problem *p)
     w->patience_ms = LOOK_PATIENCE_MS;
     if (worker_open_repo(w, false, p) == 0 &&
         backup_points_poll(w->repo, w->job.point, newer, p) == 0 &&
-        (*newer == 0 || worker_map(w)->level < META_LEVEL_FAILOVER || fetch(w, *newer, p) == 0))
+        (*newer == 0 || fetch(w, *newer, p) == 0))
         return 0;
     const struct problem cause = *p;
     if (worker_must_stop(w, p))

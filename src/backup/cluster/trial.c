@@ -15,7 +15,6 @@
 
 #include "backup/cluster/worker.h"
 #include "base/pool.h"
-#include "meta/level.h"
 
 #define FLAW(name) (1u << BACKUP_FLAW_##name)
 
@@ -47,8 +46,6 @@ static int record(struct worker *w, const struct backup_trial *trial, bool with_
 {
     char message[MAP_BACKUP_MESSAGE_SIZE] = "";
 
-    if (worker_map(w)->level < META_LEVEL_TRIALS)
-        return 0;
     if (trial->flaws != 0)
         describe_error(&trial->errors[__builtin_ctz(trial->flaws)], message);
     const struct meta_command command = {
@@ -118,7 +115,7 @@ int trial_before_run(struct worker *w, struct problem *p)
     const struct map_backup_trial *last = map_backup_trial(m, w->job.target, own_node(w));
     const uint32_t doubted = w->job.every_s == 0 ? UINT32_MAX : STOP_A_RUN | SPEAK_FOR_THEMSELVES;
 
-    if (m->level < META_LEVEL_TRIALS || (last != NULL && (last->flaws & doubted) == 0) ||
+    if ((last != NULL && (last->flaws & doubted) == 0) ||
         strcmp(backup_repo_owner(w->repo), w->owner) != 0)
         return 0;
     return try_target(w, false, true, STOP_A_RUN, p);

@@ -6,7 +6,6 @@
 #include "backup/repo/writer.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/level.h"
 
 /*
  * Each checkpoint leaves a pack of index pages, which costs the next run a request. So the interval
@@ -118,14 +117,14 @@ static int pass(struct worker *w, struct backup_run *run, struct backup_writer_c
                 uint64_t from_key, struct problem *p)
 {
     struct pass x = {.w = w, .saved_ns = loop_now(w->io.loop), .interval_ms = CHECKPOINT_MS_FIRST};
-    struct chunk_source source = {
-        .snapshot = run_snapshot_of(w, config.description.info, "snapshot"),
-        .since = run_snapshot_of(w, config.description.info, "since"),
-        .from_key = from_key,
-        .put = on_chunk,
-        .zero = on_zeros,
-        .lost = worker_map(w)->level >= META_LEVEL_UNREADABLE ? on_lost : NULL,
-        .arg = &x};
+    struct chunk_source source = {.snapshot =
+                                      run_snapshot_of(w, config.description.info, "snapshot"),
+                                  .since = run_snapshot_of(w, config.description.info, "since"),
+                                  .from_key = from_key,
+                                  .put = on_chunk,
+                                  .zero = on_zeros,
+                                  .lost = on_lost,
+                                  .arg = &x};
 
     if (source.snapshot == 0)
         return problem_set(p, PROBLEM_FAILED, "deleted", "its snapshot was dropped meanwhile");

@@ -17,7 +17,6 @@
 #include "host/api.h"
 #include "host/interrupt.h"
 #include "io/whole_file.h"
-#include "meta/level.h"
 #include "net/seal.h"
 
 enum { REPORT_MS = 2000, DOUBT_MS = 1000, POLL_MS = 20, CA_FILE_MAX = 1 << 20 };
@@ -218,7 +217,7 @@ static int check_identity(struct worker *w, struct problem *p)
     const struct map_backup_target *t = map_backup_target(worker_map(w), w->job.target);
     char id[MAP_BACKUP_REPOSITORY_SIZE];
 
-    if (t == NULL || worker_map(w)->level < META_LEVEL_EVIDENCE)
+    if (t == NULL)
         return 0;
     hex_encode(backup_repo_id(w->repo), BACKUP_ID_SIZE, id, sizeof(id));
     const bool is_new = t->repository[0] == '\0';
@@ -329,7 +328,7 @@ static int worker_connect(struct worker *w, struct problem *p)
         return -1;
     w->io.gives_up = true; /* or a pool that is down would hold up the others */
     uuid_encode(worker_map(w)->cluster, w->owner);
-    return worker_map(w)->level >= META_LEVEL_BACKUP ? 0 : problem_before_upgrade(p);
+    return 0;
 }
 
 static void worker_free(struct worker *w)
@@ -478,8 +477,6 @@ static int try_named(struct worker *w, const char *name, struct problem *p)
     if (t == NULL)
         return problem_set(p, PROBLEM_NOT_FOUND, "backup_target_not_found",
                            "there is no backup target \"%.100s\"", name);
-    if (worker_map(w)->level < META_LEVEL_TRIALS)
-        return problem_before_upgrade(p);
     w->job.target = t->id;
     return trial_by_voter(w, open_target(w, true, &opening) < 0 ? &opening : NULL, p);
 }

@@ -284,8 +284,8 @@ static bool stop_older_runs(struct backup_run *run, struct stored_files *files)
 {
     if (run->has_claim)
         return list_unchanged(run, files);
-    if (!run->may_revoke_claims || !list_unchanged(run, files) ||
-        remove_in_order(run, files, true, 0) < 0 || !list_unchanged(run, files))
+    if (!list_unchanged(run, files) || remove_in_order(run, files, true, 0) < 0 ||
+        !list_unchanged(run, files))
         return false;
     run->revoked = run->survey.failed_run;
     return true;

@@ -166,7 +166,6 @@ int backup_run_begin(struct backup_repo *r, const struct backup_run_config *conf
     run->repo = r;
     run->number = config->number;
     run->lock_s = (int64_t)config->lock_s;
-    run->may_revoke_claims = config->may_revoke_claims;
     run->makes_no_point = config->makes_no_point;
     /* The marker's lock comes first, so that a target without locks is refused before any work. */
     if (claim(run, config->may_lack_claim, p) < 0 || load_parent(run, p) < 0 ||

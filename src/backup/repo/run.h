@@ -28,10 +28,9 @@ struct backup_run_config {
     uint64_t lock_s; /* the point and all that it needs cannot be deleted for so long; 0: no lock */
     bool makes_no_point; /* so it locks nothing, and `lock_s` only tells which files are locked */
     /* If the target refuses the claim, the run begins without one. It can then save nothing, but
-     * backup_run_free_space() may make space for the next. */
+     * backup_run_free_space() may make space for the next. For that it stops older runs by
+     * deleting their claims (K13). */
     bool may_lack_claim;
-    /* Without a claim, it may stop older runs by deleting theirs (K13). Release 0.4 ignores that. */
-    bool may_revoke_claims;
 };
 
 struct backup_run_stats {

@@ -23,7 +23,7 @@ struct backup_run {
     struct packer packer;
     struct backup_run_stats stats;
     bool has_writer;
-    bool has_claim, may_revoke_claims, makes_no_point;
+    bool has_claim, makes_no_point;
     struct rank stored;     /* the parent, or the last head that this run is known to have stored */
     uint64_t revoked;       /* a run that is stopped, so that its unknown packs are garbage (K13) */
     struct problem refusal; /* of the claim */

@@ -532,12 +532,11 @@ static bool ignores_clients(struct cli *c)
 static int check_clients(struct cli *c, json_t **report, struct problem *p)
 {
     struct problem refusal;
-    const bool nodes_answer = api_needs_level(&c->target, META_LEVEL_DEPENDENTS, &refusal) == 0;
 
     for (unsigned seconds = 0;; seconds += LEAVE_POLL_S) {
         *report = cli_dependents_of(c, "GET nodes/{name}/dependents", c->args[0]);
         const bool is_down = node_is_down(c);
-        if (!dependents_prevent_removal(*report, c->args[0], nodes_answer && !is_down, &refusal) ||
+        if (!dependents_prevent_removal(*report, c->args[0], !is_down, &refusal) ||
             ignores_clients(c))
             return 0;
         const bool is_silent = json_array_size(json_object_get(*report, "unanswered")) > 0;

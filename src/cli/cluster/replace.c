@@ -13,7 +13,6 @@
 #include "cli/cluster/encryption.h"
 #include "cli/request.h"
 #include "meta/disk_key.h"
-#include "meta/level.h"
 
 static int get_osd(struct cli *c, const char *name, json_t **reply, struct problem *p)
 {
@@ -216,7 +215,7 @@ static int replace_osd(struct cli *c, const json_t *old, struct problem *p)
     const char *name = cli_text_of(old, "name");
     json_t *added, *reply;
 
-    if (may_be_replaced(old, p) < 0 || api_needs_level(&c->target, META_LEVEL_LEAVING, p) < 0)
+    if (may_be_replaced(old, p) < 0)
         return -1;
     int result = add_in_place(c, old, &added, p);
     if (result == 0 && added != NULL && !c->json)

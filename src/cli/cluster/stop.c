@@ -22,12 +22,7 @@ static int request_stop(const struct cli *c, const char *admin, json_t **reply, 
 
     if (api_call(admin, "POST", "shutdown", body, REQUEST_S, reply, p) == 0)
         return 0;
-    if (strcmp(p->code, "no_such_route") == 0)
-        problem_before_upgrade(p);
-    if (problem_has_reason(p, REASON_UPGRADE_UNFINISHED))
-        problem_action(p, "finish the upgrade (skerry status names the nodes that it waits for), "
-                          "or run systemctl stop skerry on all nodes at the same time");
-    else if (strcmp(p->code, "no_quorum") == 0)
+    if (strcmp(p->code, "no_quorum") == 0)
         problem_action(p, "without a quorum the order does not matter: run systemctl stop skerry "
                           "on each node");
     else if (strcmp(p->code, "unreachable") == 0 && cli_value(c, "--yes") != NULL)

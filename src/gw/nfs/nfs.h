@@ -72,7 +72,6 @@ struct nfs_backend {
     void (*cancel)(struct nfs_meta *m, struct volume_io *io);
     /* 0: version 4.1 is offered; -ENOTSUP: it is not; -EAGAIN: not known yet. NULL: it is not. */
     int (*check_v4)(struct nfs_backend *b);
-    uint32_t (*level)(struct nfs_backend *b); /* of the cluster; may be NULL without version 4.1 */
 };
 
 /* The volumes of a cluster. */

@@ -2,7 +2,6 @@
 
 #include "base/text.h"
 #include "gw/nfs/nfs.h"
-#include "meta/level.h"
 
 /* Volumes and exports by the newest map; metadata as bytes to the volume's owner. */
 
@@ -147,14 +146,7 @@ static int backend_check_v4(struct nfs_backend *b)
 
     if (map == NULL)
         return -EAGAIN;
-    return map->level >= META_LEVEL_NFS4 && map_config(map, SETTING_NFS_V4) != 0 ? 0 : -ENOTSUP;
-}
-
-static uint32_t backend_level(struct nfs_backend *b)
-{
-    const struct map *map = backend_map(b);
-
-    return map != NULL ? map->level : META_LEVEL_FIRST;
+    return map_config(map, SETTING_NFS_V4) != 0 ? 0 : -ENOTSUP;
 }
 
 void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
@@ -162,7 +154,7 @@ void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
 {
     *b = (struct nfs_volumes_backend){
         .base = {backend_find_export, backend_next, backend_ask, backend_submit, backend_cancel,
-                 backend_check_v4, backend_level},
+                 backend_check_v4},
         .loop = loop,
         .client = client,
         .volumes = volumes,

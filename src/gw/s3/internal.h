@@ -494,7 +494,6 @@ extern const char *const s3_retention_names[BUCKET_COMPLIANCE + 1];
 bool s3_retention_parse(struct slice text, uint8_t *mode); /* empty: BUCKET_UNRETAINED */
 const char *s3_class_name(uint32_t storage_class);
 bool s3_version_parse(struct slice text, uint64_t *version); /* base NULL: 0 */
-enum s3_error s3_version_read(const struct s3_request *r, struct slice text, uint64_t *version);
 const char *s3_version_text(uint64_t version, char out[S3_ID_SIZE]);
 enum s3_step s3_attrs_take_headers(struct s3_request *r); /* of a new object; ACL and cipher too */
 void s3_attrs_keep(struct s3_request *r);                 /* from the reply, into r->found */
@@ -551,7 +550,6 @@ void s3_body_free(struct s3_request *r);
 
 /* Always S3_REFUSED. */
 enum s3_step s3_refuse(struct s3_request *r, enum s3_error error, const char *detail);
-enum s3_step s3_refuse_below_level(struct s3_request *r);
 enum s3_step s3_answer_empty(struct s3_request *r, unsigned status); /* always S3_GO_ON */
 enum s3_step s3_answer_xml(struct s3_request *r, struct s3_xml_out *out, const char *root);
 void s3_answer_data(struct s3_request *r, unsigned status, struct MHD_Response *response);
@@ -597,8 +595,7 @@ enum s3_step s3_stored_from_headers(struct s3_request *r);
 void s3_stored_drop_sums(struct s3_request *r);
 struct slice s3_stored_find(struct slice stored, const char *name);
 bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *text);
-bool s3_may_store_sum(const struct s3_request *r, enum s3_sum_kind kind);
-/* The kind that x-amz-checksum-algorithm names, if an object can have it. */
+/* The kind that x-amz-checksum-algorithm names. */
 enum s3_step s3_sum_choose(struct s3_request *r, struct slice algorithm, enum s3_sum_kind *kind);
 
 extern const struct s3_op s3_op_list_buckets, s3_op_make_bucket, s3_op_head_bucket,

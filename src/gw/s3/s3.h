@@ -64,11 +64,7 @@ struct s3_key {
     uint64_t volume;          /* the catalog; in a request, the volume that is asked next */
     struct s3_volumes volumes, for_new; /* all, from the catalog on; s3_volumes_for_new() */
     bool audits_objects;                /* SETTING_AUDIT_S3_OBJECTS */
-    bool knows_access;         /* its owners know enum bucket_access and enum bucket_setting */
-    bool knows_versions;       /* … and the extension of requests */
-    bool knows_rules;          /* … and META_LEVEL_S3_RULES */
-    bool knows_all_sums;       /* META_LEVEL_S3_SUMS */
-    uint8_t default_ownership; /* s3_default_ownership() */
+    uint8_t default_ownership;          /* s3_default_ownership() */
     bool is_read_only;
     char scope[META_NAME_MAX]; /* scope_covers() */
     struct s3_master master;

@@ -45,7 +45,7 @@ static int is_lost(struct csi_call *c, const struct csi_volume *v, const json_t 
 
     if (strcmp(state, "active") == 0 || strcmp(state, "unused") == 0)
         return 0;
-    /* A host's only path serves on after it is vacated, and release 0.3 reports no state. */
+    /* A host's only path serves on after it is vacated. */
     const json_t *clients = csi_api(c, "GET", NULL, "clients");
     if (clients == NULL)
         return -1;

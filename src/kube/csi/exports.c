@@ -118,8 +118,8 @@ static int check_exclusive(struct csi_call *c, const struct csi_grant *g, const 
                     e.network);
 }
 
-/* Changes nothing that is in place: below level 4, the attacher repeats this call every minute. So an
- * export of release 0.5 keeps any_port, on which its mounts may depend. */
+/* Changes nothing that is in place. So an export of release 0.5 keeps any_port, on which its mounts
+ * may depend. */
 static int hold(struct csi_call *c, const struct csi_grant *g, const struct export_view *e)
 {
     const json_t *row = e->row;
@@ -132,8 +132,7 @@ static int hold(struct csi_call *c, const struct csi_grant *g, const struct expo
         row = add_export(c, g);
     if (row == NULL)
         return -1;
-    const bool records_holders = json_is_string(json_object_get(row, "holders"));
-    if (e->is_held || !records_holders)
+    if (e->is_held)
         return 0;
     return set_holders(c, &g->volume, g->worker.address,
                        csi_list_with(c, e->others, g->worker.name));

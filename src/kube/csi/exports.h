@@ -6,8 +6,8 @@
  * was published at that address. An export has several holders when an address passes to another
  * worker before Kubernetes has moved or detached the first. It is removed with its last holder.
  *
- * An export without holders belongs to whichever worker has its address. It was made below feature
- * level 4, by hand, or by an interrupted call.
+ * An export without holders belongs to whichever worker has its address. It was made before release
+ * 0.4, by hand, or by an interrupted call.
  *
  * `row` is the volume as the admin API shows it.
  */

@@ -73,7 +73,7 @@ int bucket_may(struct bucket_call *c, enum bucket_action action,
     return decide(&c->bucket, &q);
 }
 
-/* Below feature level 3, others can only read and list. All else needs the bucket's owner. */
+/* In a request without an action, others can only read and list. All else needs the bucket's owner. */
 static enum bucket_action action_of(const struct bucket_request *req)
 {
     if (req->action != ACTION_NONE)

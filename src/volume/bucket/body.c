@@ -9,7 +9,6 @@
 #include "volume/bucket/internal.h"
 
 #include "base/check.h"
-#include "meta/level.h"
 #include "volume/ticket.h"
 
 /* From here on, the number of an inline row is that of the body which it holds whole (B14). */
@@ -39,9 +38,8 @@ static int segment_add(struct buckets *b, uint64_t body, const struct bucket_seg
 {
     struct bucket_segment s = *segment;
     uint8_t nonce[sizeof(s.nonce)];
-    const uint64_t row =
-        is_whole && body >= WHOLE_MIN && b->level >= META_LEVEL_WHOLE_ROWS ? body : 0;
-    int rc = s.number == 0 && b->level >= META_LEVEL_VERSIONS ? inline_add(b, &s, row) : 0;
+    const uint64_t row = is_whole && body >= WHOLE_MIN ? body : 0;
+    int rc = s.number == 0 ? inline_add(b, &s, row) : 0;
 
     if (rc != 0)
         return rc;

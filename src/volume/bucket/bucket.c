@@ -316,8 +316,7 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
         reply->status = -EINVAL;
         return 0;
     }
-    if ((req->action != ACTION_NONE && b->level < META_LEVEL_VERSIONS) ||
-        (req->action == ACTION_CREATE_BUCKET && req->turn != 0 && b->level < META_LEVEL_RIGHTS)) {
+    if (req->action == ACTION_CREATE_BUCKET && req->turn != 0 && b->level < META_LEVEL_RIGHTS) {
         reply->status = -EAGAIN;
         return 0;
     }

@@ -19,7 +19,7 @@
  * BUCKET_BEGUN_S become garbage. A gateway that knows earlier that it does not need a number says
  * so (BUCKET_FORGET).
  *
- * From feature level 4 on, a GET pins the object's body for BUCKET_PIN_S, and a reader that takes longer
+ * A GET pins the object's body for BUCKET_PIN_S, and a reader that takes longer
  * renews that (BUCKET_PIN). If the reply names no body, the bytes stay readable for BUCKET_GARBAGE_S,
  * and a slower reader has to ask for the segments again: -ENOENT says that they may be gone.
  *
@@ -30,7 +30,7 @@
  *
  * A bucket belongs to a user. What others may do there is decided by permit.h.
  *
- * From feature level 3 on, requests name their `action`. Only those have the fields that are marked
+ * Users' requests name their `action`. Only those have the fields that are marked
  * as the extension, and get them in their reply.
  */
 
@@ -62,7 +62,7 @@ enum {
     BUCKET_DOCUMENT_MAX = 20 << 10,                    /* a policy, or lifecycle rules as text */
     BUCKET_PACKED_MAX = 60 << 10,                      /* longer lifecycle rules, compressed */
     BUCKET_SETTINGS_MAX = BUCKET_PACKED_MAX + 256,     /* of one request */
-    BUCKET_SETTINGS_SHORT = BUCKET_DOCUMENT_MAX + 256, /* … below level 4 */
+    BUCKET_SETTINGS_SHORT = BUCKET_DOCUMENT_MAX + 256, /* … in a request of the usual size */
     BUCKET_RULE_MAX = 255,                             /* the ID of a lifecycle rule */
     BUCKET_LEASED_MAX = 4 << 20,   /* a content up to this size is begun without a commit */
     BUCKET_REQUEST_MAX = 28 << 10, /* bytes of an encoded request; of an encoded reply: */
@@ -142,15 +142,13 @@ enum bucket_op {
     /* As TOTALS; and does it all fit together? An entry for each fault (BUCKET_FAULTS_MAX), whose
      * name says what, and `more`. -EFBIG: too much to be checked. Reads everything. */
     BUCKET_CHECK,
-    /* What a gateway keeps with `bucket`, in its own form: `setting`. Owners of release 0.1 answer
-     * -EPROTO. */
+    /* What a gateway keeps with `bucket`, in its own form: `setting`. */
     BUCKET_SETTING_SET, /* object.headers; empty: none */
     BUCKET_SETTING_GET, /* reply.object.headers */
     /* The bits `access_mask` of the bucket, or of the object if there is a key, become those of
      * `access`. As with all that makes something: -EACCES: BUCKET_BLOCKS_PUBLIC; -EOPNOTSUPP:
      * BUCKET_OWNER_ENFORCED */
     BUCKET_ACCESS,
-    /* Feature level 3. */
     BUCKET_PERMIT, /* whether a stranger's action would be allowed; for others, only `expected_owner` */
     BUCKET_VERSIONS, /* as LIST; `version`: continue after this one of the key `after` */
     /* `settings`, and what ACCESS would do; all or none.
@@ -162,7 +160,7 @@ enum bucket_op {
     /* An entry for each bucket with lifecycle rules. Of its current or last pass: `objects` were
      * examined, object.size removed; object.modified_ns: when the next one is due, 0 while it runs */
     BUCKET_SWEEPS,
-    /* Feature level 4. body, begun_epoch. -ENOENT: some of its bytes may have been freed */
+    /* body, begun_epoch. -ENOENT: some of its bytes may have been freed */
     BUCKET_PIN,
     /* Feature level 5, for the administrator. `id` is the object.id from HEAD. As DROP; but a bucket
      * with objects is emptied in the background (reply.more), and dropped then. Meanwhile SWEEPS has
@@ -181,7 +179,7 @@ enum bucket_setting {
     BUCKET_LOCK,          /* bucket_lock_put() */
     BUCKET_POLICY,        /* policy.h */
     BUCKET_LIFECYCLE,     /* lifecycle.h */
-    BUCKET_ENCRYPTION,    /* "AES256"; from level 4 on, then perhaps a byte of options */
+    BUCKET_ENCRYPTION,    /* "AES256", then perhaps a byte of options */
     BUCKET_QUOTA_BYTES,   /* u64 */
     BUCKET_QUOTA_OBJECTS, /* u64 */
     BUCKET_TAGS,          /* pairs */
@@ -342,11 +340,11 @@ struct bucket_request {
      * part of the object from that one on. */
     enum bucket_action action;
     bool is_read_only, bypasses_governance;
-    /* Level 4: a copy takes its source's tags. Its GET is refused unless they may be read, and the
+    /* A copy takes its source's tags. Its GET is refused unless they may be read, and the
      * copy itself gets -ESTALE unless they are still those in `attrs`. */
     bool copies_tags;
     struct slice scope, context;      /* permit.h */
-    struct slice key_policy;          /* level 4: key_policy.h */
+    struct slice key_policy;          /* key_policy.h */
     uint64_t key_made_ms;             /* level 6: of a key with a scope; or 0 */
     struct slice expected_owner;      /* of the bucket */
     uint64_t version, source_version; /* 0: the current one */
@@ -389,7 +387,7 @@ struct bucket_reply {
     union {
         uint64_t upload;
         uint64_t turn; /* MAKE, -EREMOTE: of that forward. object.id is the name's key floor */
-        uint64_t bytes_freeing; /* TOTALS: garbage. Up to release 0.3 it is 0 */
+        uint64_t bytes_freeing; /* TOTALS: garbage */
     };
     /* Of PUT, GET, COPY, COMPLETE, PART_…; REMOVE: what was there (id 0: nothing). Headers: only of
      * GET, PARTS, SETTING_GET, and BEGIN of a copied part. HEAD: as an entry of ALL. */
@@ -402,7 +400,7 @@ struct bucket_reply {
 
     bool is_extended;
     bool is_marker;            /* also of a refusal, like `version` */
-    bool must_encrypt;         /* BEGIN; from level 4 on, GET */
+    bool must_encrypt;         /* BEGIN, GET */
     uint64_t version;          /* 0: the bucket never had versioning */
     struct bucket_attrs attrs; /* GET, PARTS; HEAD: the ACL; BEGIN of a part: the upload's cipher */
     struct slice bucket_owner;

@@ -28,9 +28,8 @@
  * entry         0 u8 flags, 1 u8 bytes of user, 2 u16 of name, 4 u32 part,
  *               8 u64 upload, 16 u64 objects, 24 object; then name, user, headers
  *
- * Valid: the lengths add up to all bytes, each within the limits of bucket.h. Feature level 1 has no
- * access (always 0), and not the flag READS_PUBLIC. COPIES_TAGS and HAS_KEY_POLICY need level 4, as does
- * a body at 112. HAS_KEY_TIME needs level 6, as does a MAKE with anything at 4, 8, 72 or 80.
+ * Valid: the lengths add up to all bytes, each within the limits of bucket.h. HAS_KEY_TIME needs
+ * level 6, as does a MAKE with anything at 4, 8, 72 or 80.
  */
 
 #include "volume/bucket/internal.h"

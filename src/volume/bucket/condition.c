@@ -252,37 +252,6 @@ const char *condition_fault(json_t *condition)
     return json_is_object(condition) ? NULL : "Condition must be an object.";
 }
 
-static bool has_fraction(json_t *values)
-{
-    char word[WORD_SIZE];
-    json_t *value;
-
-    for (size_t i = 0; (value = document_item(values, i)) != NULL; i++) {
-        if (wildcard_matches(text_slice("*.*"), value_text(value, word), false))
-            return true;
-    }
-    return false;
-}
-
-bool condition_is_extended(json_t *condition)
-{
-    const char *name, *key;
-    json_t *block, *values;
-
-    json_object_foreach(condition, name, block)
-    {
-        const struct test t = test_parse(name);
-        check(t.how != NULL);
-        json_object_foreach(block, key, values)
-        {
-            if ((condition_key_flags(key) & KEY_EXTENDED) || t.for_any || t.for_all ||
-                (t.how->type == NUMBER && has_fraction(values)))
-                return true;
-        }
-    }
-    return false;
-}
-
 bool condition_tests_existence(json_t *condition)
 {
     const char *name, *key;

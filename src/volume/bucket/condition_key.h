@@ -9,7 +9,6 @@ enum { CONDITION_WORD_SIZE = 64 };
 
 enum condition_key_flag {
     KEY_FROM_UPLOAD = 1, /* a multipart upload keeps the value that it started with */
-    KEY_EXTENDED = 2,    /* it needs META_LEVEL_S3_RULES */
 };
 
 /* In any case of letters. -1: there is no such key. */

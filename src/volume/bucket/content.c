@@ -6,7 +6,6 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 
 static int garbage_add(struct buckets *b, uint64_t content, uint64_t len, int64_t stamp_ns)
 {
@@ -78,13 +77,12 @@ int bucket_begin(struct bucket_call *c)
     if (rc != 0)
         return rc;
     c->reply->must_encrypt = !is_part && bucket_must_encrypt(c);
-    if (is_part && c->req->source_id != 0 && c->b->level >= META_LEVEL_S3_RULES)
+    if (is_part && c->req->source_id != 0)
         c->reply->object.headers = upload.object.headers; /* they name its checksum */
     if (len == 0 || len > BUCKET_CONTENT_MAX)
         len = BUCKET_CONTENT_MAX;
-    return len <= BUCKET_LEASED_MAX && c->b->level >= META_LEVEL_VERSIONS
-               ? lease_take(c, &c->reply->number)
-               : begun_add(c, len, &c->reply->number);
+    return len <= BUCKET_LEASED_MAX ? lease_take(c, &c->reply->number)
+                                    : begun_add(c, len, &c->reply->number);
 }
 
 int bucket_content_forget(struct buckets *b, uint64_t number, int64_t stamp_ns)

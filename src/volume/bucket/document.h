@@ -10,13 +10,12 @@
 json_t *document_parse(struct slice text); /* NULL: it is not a JSON object */
 
 /*
- * A stored document is compact JSON; or, from level 4 on, gzip of that if it is longer than
+ * A stored document is compact JSON, or gzip of that if it is longer than
  * BUCKET_DOCUMENT_MAX. Every request reads its bucket's settings, so they must stay small.
  */
 enum { DOCUMENT_UNPACKED_MAX = 1 << 20 };
 struct slice document_pack(const json_t *root, uint8_t *out, size_t size); /* empty: too long */
 json_t *document_unpack(struct slice stored);                              /* as document_parse() */
-bool document_is_compressed(struct slice stored);
 
 /* Is it an object whose members are all among `names`, which are separated by spaces? */
 bool document_has_only(json_t *object, const char *names);

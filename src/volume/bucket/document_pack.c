@@ -50,7 +50,7 @@ static size_t gunzip(struct slice stored, uint8_t *out, size_t size)
     return len;
 }
 
-bool document_is_compressed(struct slice stored)
+static bool is_compressed(struct slice stored)
 {
     return slice_starts_with(stored, text_slice("\x1f\x8b"));
 }
@@ -69,7 +69,7 @@ struct slice document_pack(const json_t *root, uint8_t *out, size_t size)
 
 json_t *document_unpack(struct slice stored)
 {
-    if (!document_is_compressed(stored))
+    if (!is_compressed(stored))
         return document_parse(stored);
     uint8_t *text = mem_zalloc(DOCUMENT_UNPACKED_MAX);
     json_t *root =

@@ -1,8 +1,8 @@
 /*
  * Keeps the data of deleted or replaced S3 objects from being freed while downloads may read it
  * (../README.md, Q5 to Q8). A download *pins* its object's *body*, the list of its data segments
- * (pins.h). Downloads that began below feature level 4 have no pins, and rely on a timer that
- * delays freeing by BUCKET_GARBAGE_S.
+ * (pins.h). Downloads from a database below SCHEMA_LEVEL_PINS have no pins, and rely on a timer
+ * that delays freeing by BUCKET_GARBAGE_S.
  */
 
 #include "volume/bucket/internal.h"
@@ -10,7 +10,7 @@
 #include <errno.h>
 
 #include "base/mutant.h"
-#include "meta/level.h"
+#include "volume/schema.h"
 #include "volume/bucket/pins.h"
 
 void buckets_set_pins(struct buckets *b, struct pins *pins)
@@ -24,7 +24,7 @@ void buckets_set_pins(struct buckets *b, struct pins *pins)
 
 struct pins *bucket_pins(const struct buckets *b)
 {
-    return b->level >= META_LEVEL_PINS ? b->pins : NULL;
+    return b->level >= SCHEMA_LEVEL_PINS ? b->pins : NULL;
 }
 
 void bucket_pin_body(struct bucket_call *c, uint64_t body)
@@ -67,7 +67,7 @@ int bucket_pin(struct bucket_call *c)
     return rc;
 }
 
-/* Downloads from before feature level 4 rely on the timer. So `pins_since` goes from 0 to the time when
+/* Downloads from before SCHEMA_LEVEL_PINS rely on the timer. So `pins_since` goes from 0 to the time when
  * pins came into use, and to BUCKET_NO_WAIT once the timer has run out for those downloads. */
 static bool timer_has_run_out(struct ages ages, int64_t since_ns)
 {

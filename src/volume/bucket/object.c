@@ -5,7 +5,6 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 
 static_assert(sizeof(struct bucket_etag) == 18, "no gaps: they are compared as bytes");
 
@@ -409,7 +408,7 @@ int bucket_get(struct bucket_call *c)
         rc = bucket_may(c, ACTION_GET_TAGS, &row);
     if (rc != 0)
         return rc;
-    c->reply->must_encrypt = c->b->level >= META_LEVEL_S3_RULES && bucket_must_encrypt(c);
+    c->reply->must_encrypt = bucket_must_encrypt(c);
     c->reply->object = row.object;
     c->reply->user =
         (c->bucket.access & BUCKET_OWNERSHIP) == BUCKET_OWNER_ENFORCED ? c->bucket.user : row.user;

@@ -92,7 +92,7 @@ bool scope_covers(struct slice scope, struct slice bucket);
 /* How it is. A pattern with a wildcard counts before the exact name. */
 enum scope_match { SCOPE_MATCH_NONE, SCOPE_MATCH_NAME, SCOPE_MATCH_PATTERN };
 enum scope_match scope_match(struct slice scope, struct slice bucket);
-/* From level 4 on, a scope may end with @SNAPSHOT: the key reads that instead. Empty: it does not. */
+/* A scope may end with @SNAPSHOT: the key reads that instead. Empty: it does not. */
 struct slice scope_snapshot(struct slice scope);
 
 /* The only name in a request's context if its condition keys did not fit. */

@@ -10,7 +10,7 @@
 
 /* Actions of AWS and MinIO for features that Skerry lacks. No request has them. */
 static const struct {
-    bool is_on_object, is_extended;
+    bool is_on_object;
     const char *names;
 } unsupported_actions[] = {
     {.names = "s3:PutBucketWebsite s3:DeleteBucketWebsite s3:GetBucketLogging s3:PutBucketLogging "
@@ -19,8 +19,7 @@ static const struct {
     {.is_on_object = true,
      .names = "s3:ReplicateObject s3:ReplicateDelete s3:ReplicateTags s3:RestoreObject "
               "s3:GetObjectTorrent"},
-    {.is_extended = true,
-     .names =
+    {.names =
          "s3:GetAccelerateConfiguration s3:PutAccelerateConfiguration s3:GetAnalyticsConfiguration "
          "s3:PutAnalyticsConfiguration s3:GetIntelligentTieringConfiguration "
          "s3:PutIntelligentTieringConfiguration s3:GetInventoryConfiguration "
@@ -32,7 +31,6 @@ static const struct {
          "s3:UpdateBucketMetadataJournalTableConfiguration s3:ListTagsForResource s3:TagResource "
          "s3:UntagResource s3:PauseReplication"},
     {.is_on_object = true,
-     .is_extended = true,
      .names = "s3:GetObjectVersionForReplication s3:GetObjectVersionTorrent s3:InitiateReplication "
               "s3:ObjectOwnerOverrideToBucketOwner s3:UpdateObjectEncryption"},
 };
@@ -127,15 +125,14 @@ static bool pattern_covers(struct slice pattern, enum bucket_action action)
            wildcard_matches_word(pattern, action_name(action, true));
 }
 
-static bool covers_an_action(struct slice pattern, bool with_extended)
+static bool covers_an_action(struct slice pattern)
 {
     for (enum bucket_action a = ACTION_NONE + 1; a < ACTION_COUNT; a++) {
         if (pattern_covers(pattern, a))
             return true;
     }
     for (size_t i = 0; i < COUNT_OF(unsupported_actions); i++) {
-        if ((with_extended || !unsupported_actions[i].is_extended) &&
-            wildcard_matches_word(pattern, unsupported_actions[i].names))
+        if (wildcard_matches_word(pattern, unsupported_actions[i].names))
             return true;
     }
     return false;
@@ -143,7 +140,7 @@ static bool covers_an_action(struct slice pattern, bool with_extended)
 
 static bool is_action(json_t *item)
 {
-    return covers_an_action(document_text(item), true);
+    return covers_an_action(document_text(item));
 }
 
 static bool is_action_to_allow(json_t *item)
@@ -262,23 +259,6 @@ bool policy_rename_users(json_t *policy, policy_rename *rename, const void *arg)
         }
     }
     return has_changed;
-}
-
-static bool is_basic_action(json_t *item)
-{
-    return covers_an_action(document_text(item), false) || !is_action(item); /* or implied */
-}
-
-bool policy_is_extended(json_t *policy)
-{
-    json_t *s;
-
-    for (size_t i = 0; (s = statement_at(policy, i)) != NULL; i++) {
-        if (!all_are(element_of(s, "NotAction").value, is_basic_action) ||
-            condition_is_extended(json_object_get(s, "Condition")))
-            return true;
-    }
-    return false;
 }
 
 /* ---- Evaluation ---- */

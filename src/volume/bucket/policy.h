@@ -25,9 +25,6 @@ json_t *policy_parse(struct slice text, const char **why); /* of a bucket */
 const char *policy_mistake_at(json_t *policy, size_t index, struct slice bucket);
 const char *policy_fault_in(json_t *policy, struct slice bucket); /* the first of them */
 
-/* Does it use anything that needs META_LEVEL_S3_RULES? */
-bool policy_is_extended(json_t *policy);
-
 /* Does it allow something to everyone, from anywhere? */
 bool policy_is_public(json_t *policy);
 
@@ -48,7 +45,6 @@ bool policy_may_allow(const struct permit_question *q);
 const char *condition_fault(json_t *condition); /* NULL: it is understood */
 bool condition_holds(json_t *condition, const struct permit_question *q, bool if_unknown);
 bool condition_limits_callers(json_t *condition);
-bool condition_is_extended(json_t *condition);
 bool condition_tests_existence(json_t *condition);
 bool condition_has_impossible_date(json_t *condition);
 /* Can such a request have all of its keys? */

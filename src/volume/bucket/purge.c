@@ -15,7 +15,6 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 
 enum { ROWS_PER_STEP = 250, PASSES_PER_DAY = 24, STATE_HEADER = 33 };
 
@@ -71,8 +70,6 @@ static int state_write(struct bucket_call *c, const struct state *s)
 
 static int open_for_administrator(struct bucket_call *c)
 {
-    if (c->b->level < META_LEVEL_PURGE)
-        return -EAGAIN;
     return c->req->user.len > 0 ? -EACCES : bucket_call_open(c);
 }
 
@@ -234,8 +231,7 @@ int bucket_purge(struct buckets *b, bool *has_more)
     struct purge p = {.request = {.op = BUCKET_REMOVE, .if_match_any = true}};
     bool found;
 
-    if (b->level < META_LEVEL_PURGE || b->sweep_is_paused || b->purge.ended_ms == INT64_MAX ||
-        !is_due(b, b->purge.ended_ms))
+    if (b->sweep_is_paused || b->purge.ended_ms == INT64_MAX || !is_due(b, b->purge.ended_ms))
         return 0;
     p.call = (struct bucket_call){.b = b, .req = &p.request, .reply = &reply};
     int rc = purge_load(&p, &found);

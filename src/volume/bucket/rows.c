@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 #include "volume/schema.h"
 #include "volume/volume.h"
 
@@ -345,7 +344,7 @@ int buckets_open(sqlite3 *db, struct buckets **out)
     uint32_t level;
     int rc = schema_open(db, steps, COUNT_OF(steps), &level);
 
-    if (rc == 0 && level >= META_LEVEL_PINS)
+    if (rc == 0 && level >= SCHEMA_LEVEL_PINS)
         rc = schema_open(db, &pins_step, 1, &level);
     if (rc == 0)
         rc = sqlite3_exec(db, leftovers, NULL, NULL, NULL);
@@ -371,7 +370,7 @@ int buckets_open(sqlite3 *db, struct buckets **out)
 
 int buckets_upgrade(struct buckets *b, uint32_t cluster_level)
 {
-    const bool gains_pins = b->level < META_LEVEL_PINS && cluster_level >= META_LEVEL_PINS;
+    const bool gains_pins = b->level < SCHEMA_LEVEL_PINS && cluster_level >= SCHEMA_LEVEL_PINS;
     int rc = gains_pins ? schema_open(b->db, &pins_step, 1, &b->level) : 0;
     int64_t last[2] = {0};
 

@@ -136,7 +136,7 @@ int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
             bucket->quarantine = bucket_quarantine_of(c->b, value);
         else if (kind < BUCKET_SETTING_COUNT && c->req->action == ACTION_NONE &&
                  c->req->user.len > 0)
-            rc = -EAGAIN; /* its gateway has yet to learn of feature level 3 */
+            rc = -EAGAIN; /* it names no action, so the settings cannot judge it */
         else if (kind < BUCKET_SETTING_COUNT)
             rc = bucket_call_keep(c, st, 1, value_max(kind), &bucket->settings[kind]);
         if (rc == 0)

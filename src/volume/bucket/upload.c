@@ -11,7 +11,6 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 
 /* ---- uploads ---- */
 
@@ -367,7 +366,7 @@ static int parts_join(struct bucket_call *c, uint64_t body)
     if (rc == 0)
         rc = part_next(st, &part);
     while (rc == 0 && part.number != 0) {
-        if (is_chosen(c->req, part.number) && c->b->level >= META_LEVEL_VERSIONS)
+        if (is_chosen(c->req, part.number))
             rc = boundary_add(c->b, body, ++count, at, &part);
         if (rc == 0 && is_chosen(c->req, part.number))
             rc = bucket_body_append(c->b, body, &at, part.object.id, 0, part.object.size);

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "meta/level.h"
+#include "volume/schema.h"
 #include "volume/tally.h"
 
 enum {
@@ -283,7 +283,7 @@ static int check_all(struct checker *k, const struct fs_totals *t)
                   number_never_given);
     if (rc == 0)
         rc = each(k, holes_and_locks, wrong_holes_or_locks);
-    if (rc == 0 && k->fs->level >= META_LEVEL_NFS42)
+    if (rc == 0 && k->fs->level >= SCHEMA_LEVEL_OPENS)
         rc = each(k, xattrs, check_xattr);
     for (k->first = FS_ROOT; rc == 0 && k->first <= t->file_last;) {
         rc = check_window(k);

@@ -225,11 +225,11 @@ struct fs_reply {
     uint64_t trim_file, trim_from;
     union { /* the same place on the wire */
         uint64_t trim_end;
-        uint64_t bytes_freeing; /* STATFS: size of the dead extents. Up to release 0.2 it is 0 */
+        uint64_t bytes_freeing; /* STATFS: size of the dead extents */
     };
     union {                  /* the same place on the wire */
         uint64_t cuts;       /* WRITE_CHECK: how often the file was cut, for WRITTEN */
-        uint64_t bytes_used; /* STATFS: by files of this volume. Release 0.1 does not say it */
+        uint64_t bytes_used; /* STATFS: by files of this volume */
     };
 };
 

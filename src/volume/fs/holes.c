@@ -9,22 +9,20 @@
 
 #include "volume/fs/internal.h"
 
-#include "meta/level.h"
-
 enum { HOLES_PER_FILE = 65536 };
 
 struct hole {
     uint64_t from, end;
 };
 
-bool fs_hole_is_recorded(const struct fs *fs, uint64_t len, uint64_t file_size)
+bool fs_hole_is_recorded(uint64_t len, uint64_t file_size)
 {
-    return len > file_size / HOLES_PER_FILE && fs->level >= META_LEVEL_SPARSE;
+    return len > file_size / HOLES_PER_FILE;
 }
 
 static int hole_put(struct fs *fs, struct fs_node *n, struct hole h)
 {
-    if (h.from >= h.end || !fs_hole_is_recorded(fs, h.end - h.from, n->attr.size))
+    if (h.from >= h.end || !fs_hole_is_recorded(h.end - h.from, n->attr.size))
         return 0;
     n->attr.used -= h.end - h.from;
     return query_run(fs_query(fs, FS_HOLE_ADD, 3,
@@ -104,7 +102,7 @@ int fs_hole_punch(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end)
     int rc = holes_find(fs, n, (struct hole){range.from - (range.from > 0), range.end + 1}, &span,
                         &bytes);
     span = (struct hole){fs_used(span.from), fs_block_start(span.end)};
-    if (rc != 0 || !fs_hole_is_recorded(fs, span.end - span.from, n->attr.size))
+    if (rc != 0 || !fs_hole_is_recorded(span.end - span.from, n->attr.size))
         return rc;
     rc = fs_holes_remove(fs, n, span.from, span.end);
     return rc != 0 ? rc : fs_hole_add(fs, n, span.from, span.end);

@@ -7,7 +7,6 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 
 static bool may_be_inline(const struct fs_node *n)
 {
@@ -69,8 +68,7 @@ static int inline_set(struct fs *fs, uint64_t file, struct slice bytes)
 /* The file is empty or has `len` bytes inline, and the WRITE leaves it small. */
 static bool write_fits(const struct fs_call *c, size_t len)
 {
-    return c->fs->level >= META_LEVEL_INLINE && c->at[0]->attr.size == len &&
-           c->req->offset + c->req->len <= FS_INLINE_MAX;
+    return c->at[0]->attr.size == len && c->req->offset + c->req->len <= FS_INLINE_MAX;
 }
 
 int fs_inline_read(struct fs_call *c)

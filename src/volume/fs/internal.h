@@ -168,7 +168,7 @@ static inline uint64_t fs_block_start(uint64_t offset)
 
 /* ---- holes.c: sparse files. Changes update n->attr.used and the totals ---- */
 
-bool fs_hole_is_recorded(const struct fs *fs, uint64_t len, uint64_t file_size);
+bool fs_hole_is_recorded(uint64_t len, uint64_t file_size);
 /* The file has just grown over this range without a write. */
 int fs_hole_add(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end);
 /* This range of the file was zeroed. */

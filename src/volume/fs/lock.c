@@ -9,7 +9,6 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "meta/level.h"
 #include "volume/fs/internal.h"
 
 enum { RESULT_MAX = FS_LOCK_SIZE + 2 * FS_LOCK_TEXT_KEPT };
@@ -135,8 +134,6 @@ static int file_check(struct fs_call *c)
     const struct fs_request *req = c->req;
     struct fs_node n;
 
-    if (c->fs->level < META_LEVEL_LOCKS)
-        return -ENOLCK;
     const int rc = fs_node_get(c->fs, req->file, &n);
     if (rc != 0)
         return rc;
@@ -411,8 +408,6 @@ int fs_lock_observe(struct fs_call *c)
     struct lock_counts counts = {0};
     uint64_t confirmed = 0;
 
-    if (c->fs->level < META_LEVEL_MONITORS)
-        return -ENOLCK;
     if (l->client == 0 || l->boot == 0)
         return -EINVAL;
     int rc = lock_statd_get(&c->fs->locks, l->client, c->req->cookie, &confirmed);

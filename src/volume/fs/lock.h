@@ -23,10 +23,9 @@
  *                   ranges went.
  *   FS_LOCK_LIST    cookie and offset: holder and `last` of the previous result, or 0; count: bytes
  *                   at most. Results: locks; `end`.
- *   FS_LOCK_CLOSE   file, client, open: deletes the holders of that open, up to its seqid. Level 4.
+ *   FS_LOCK_CLOSE   file, client, open: deletes the holders of that open, up to its seqid.
  *                   From level 5 it also ends the open, as FS_CLOSE does.
  *   FS_LOCK_BREAK * cookie: revokes this holder, if it exists. files_total: how many ranges went.
- *                   Level 4.
  *   FS_LOCK_CLIENTS cookie: the client of the previous result, or 0; count: bytes at most. Results:
  *                   for each client without a lease, a holder of its latest boot; `end`. Level 5.
  *   FS_LOCK_OBSERVE client, boot: what the statd at the client's address shows; cookie: the node that
@@ -38,7 +37,7 @@
  * that names a client renews its lease.
  *
  * FS_REVOKED: the named holder does not exist, or belongs to another client or file.
- * -ENOLCK: a limit is reached, or the cluster is below feature level 3.
+ * -ENOLCK: a limit is reached.
  */
 
 #ifndef VOLUME_FS_LOCK_H
@@ -67,7 +66,7 @@ struct fs_lock {
         /* Without a lease. It rises when the client restarts, and FS_LOCK revokes the client's
          * holders of lower boots. */
         uint64_t boot;
-        /* With a lease, from level 4 on. The upper half names the open that the holder belongs to,
+        /* With a lease. The upper half names the open that the holder belongs to,
          * and the lower half is that open's seqid. */
         uint64_t open;
     };

@@ -14,7 +14,7 @@
 
 #include "base/pool.h"
 #include "base/prng.h"
-#include "meta/level.h"
+#include "volume/schema.h"
 
 enum {
     YOUNG_MS = 500,
@@ -33,7 +33,7 @@ struct young {
 
 static bool has_table(const struct fs *fs)
 {
-    return fs->level >= META_LEVEL_OPEN_FILES;
+    return fs->level >= SCHEMA_LEVEL_OPENS;
 }
 
 /* ---- Young opens ---- */

@@ -52,7 +52,7 @@ int fs_quota_check_size(struct fs *fs, const struct fs_node *n, uint64_t size)
 {
     const uint64_t growth = left_of(fs_used(size), fs_used(n->attr.size));
 
-    return fs_hole_is_recorded(fs, growth, size) ? 0 : fs_quota_check(fs, growth, 0);
+    return fs_hole_is_recorded(growth, size) ? 0 : fs_quota_check(fs, growth, 0);
 }
 
 uint64_t fs_quota_release(struct fs *fs, const struct fs_request *req)
@@ -77,7 +77,7 @@ static int growth_of(struct fs *fs, const struct fs_node *n, uint64_t from, uint
     const uint64_t file_end = fs_used(n->attr.size);
     const int rc = fs_holes_count(fs, n, from, end, bytes);
 
-    *bytes += left_of(end, fs_hole_is_recorded(fs, left_of(from, file_end), end) ? from : file_end);
+    *bytes += left_of(end, fs_hole_is_recorded(left_of(from, file_end), end) ? from : file_end);
     return rc;
 }
 

@@ -12,7 +12,6 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "volume/schema.h"
 
 static const char schema[] =
@@ -475,7 +474,7 @@ int fs_open(sqlite3 *db, struct fs **out)
     leases_init(&fs->leases);
     fs_opens_init(&fs->opens);
     rc = queries_prepare(db, queries, FS_QUERY_OF_LEVEL_5, fs->queries);
-    if (rc == SQLITE_OK && level >= META_LEVEL_OPEN_FILES)
+    if (rc == SQLITE_OK && level >= SCHEMA_LEVEL_OPENS)
         rc = level_5_prepare(fs);
     if (rc == SQLITE_OK)
         rc = lock_rows_open(&fs->locks, db);
@@ -489,8 +488,7 @@ int fs_open(sqlite3 *db, struct fs **out)
 
 int fs_upgrade(struct fs *fs, uint32_t cluster_level)
 {
-    const bool gains_tables =
-        fs->level < META_LEVEL_OPEN_FILES && cluster_level >= META_LEVEL_OPEN_FILES;
+    const bool gains_tables = fs->level < SCHEMA_LEVEL_OPENS && cluster_level >= SCHEMA_LEVEL_OPENS;
     const int rc = gains_tables ? level_5_prepare(fs) : 0;
 
     return rc != 0 ? rc : schema_upgrade(fs->db, cluster_level, &fs->level);

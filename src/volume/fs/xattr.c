@@ -9,7 +9,7 @@
 
 #include <errno.h>
 
-#include "meta/level.h"
+#include "volume/schema.h"
 
 /* What a file has. Bytes are those of names and values. */
 struct survey {
@@ -21,7 +21,7 @@ struct survey {
 
 static bool has_table(const struct fs *fs)
 {
-    return fs->level >= META_LEVEL_NFS42;
+    return fs->level >= SCHEMA_LEVEL_OPENS;
 }
 
 static int64_t first_number(uint64_t file)

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "meta/level.h"
+#include "volume/schema.h"
 #include "volume/vfs.h"
 #include "volume/wal.h"
 
@@ -353,7 +354,7 @@ static int preamble_read(struct source *s)
     s->free_trunk = page_u32(page + PREAMBLE_FREE_TRUNK);
     s->free_count = page_u32(page + PREAMBLE_FREE_COUNT);
     s->has_bad_preamble =
-        (level != META_LEVEL_FIRST && (level < META_LEVEL_SCHEMA || level > META_LEVEL_LAST)) ||
+        (level != SCHEMA_LEVEL_FIRST && (level < SCHEMA_LEVEL_SECOND || level > META_LEVEL_LAST)) ||
         page_u32(page + PREAMBLE_PAGES) != s->pages || page_u32(page + PREAMBLE_VACUUM) != 0 ||
         page_u32(page + PREAMBLE_SCHEMA_FORMAT) != 4 || page_u32(page + PREAMBLE_ENCODING) != 1;
     return 0;

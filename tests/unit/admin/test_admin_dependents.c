@@ -168,12 +168,9 @@ static void sessions_make_a_survey_for_an_image_unnecessary(void **state)
     const struct dependents_subject image = {DEPENDENTS_OF_IMAGE, .id = 1};
 
     (void)state;
-    assert_false(dependents_need_survey(&w.map, &image));
+    assert_false(dependents_need_survey(&image));
     expect(find(image, NULL), "mapping two (vm), nbd 10.0.0.5 (vm)", 0);
-    assert_true(
-        dependents_need_survey(&w.map, &(struct dependents_subject){.of = DEPENDENTS_OF_USER}));
-    w.map.level = META_LEVEL_SESSIONS - 1;
-    assert_true(dependents_need_survey(&w.map, &image));
+    assert_true(dependents_need_survey(&(struct dependents_subject){.of = DEPENDENTS_OF_USER}));
 }
 
 static void a_protocol_has_only_its_own_clients(void **state)

@@ -148,22 +148,6 @@ static void the_advice_for_strained_volumes_suits_the_worst_of_them(void **state
     assert_string_equal(check_of_strain(&map, STRAIN_IDS, none, buckets)->code, "VOLUME_IDS_LOW");
 }
 
-static void only_the_first_release_is_known_by_not_telling_its_version(void **state)
-{
-    const struct map_node node = {.id = 1, .name = "n1"};
-    const struct raft_core_status raft = {0};
-    json_t *first =
-        admin_json_node(&node, true, &(struct admin_program){.level = 1, .version = ""}, &raft);
-    json_t *later =
-        admin_json_node(&node, true, &(struct admin_program){.level = 2, .version = ""}, &raft);
-
-    (void)state;
-    assert_string_equal(json_string_value(json_object_get(first, "version")), "0.1");
-    assert_true(json_is_null(json_object_get(later, "version")));
-    json_decref(first);
-    json_decref(later);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,7 +155,6 @@ int main(void)
         cmocka_unit_test(disks_that_cannot_migrate_are_named_by_other_nodes),
         cmocka_unit_test(blocked_defragmentation_is_one_check_that_puts_space_first),
         cmocka_unit_test(the_advice_for_strained_volumes_suits_the_worst_of_them),
-        cmocka_unit_test(only_the_first_release_is_known_by_not_telling_its_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -155,17 +155,6 @@ static void lifecycle_passes_stall_if_their_volume_keeps_failing(void **state)
     assert_int_equal(stalled_after(1, NULL), 0);
 }
 
-static void new_obstacles_are_sent_only_from_level_5(void **state)
-{
-    (void)state;
-    assert_false(obstacle_is_known_at((struct obstacle){1, OBSTACLE_MOVE_NO_SPACE}, 3));
-    assert_true(obstacle_is_known_at((struct obstacle){1, OBSTACLE_MOVE_NO_SPACE}, 4));
-    for (int cause = OBSTACLE_LAYER_STUCK; cause <= OBSTACLE_CLEANING_FAILS; cause++) {
-        assert_false(obstacle_is_known_at((struct obstacle){1, (uint8_t)cause}, 4));
-        assert_true(obstacle_is_known_at((struct obstacle){1, (uint8_t)cause}, 5));
-    }
-}
-
 static void only_an_obstacle_counts_while_a_node_does_not_report(void **state)
 {
     (void)state;
@@ -288,7 +277,6 @@ int main(void)
         TEST(a_stuck_flatten_is_noticed_while_another_advances),
         TEST(a_merge_that_is_stuck_for_no_known_cause_is_noticed_while_another_advances),
         TEST(lifecycle_passes_stall_if_their_volume_keeps_failing),
-        TEST(new_obstacles_are_sent_only_from_level_5),
         TEST(only_an_obstacle_counts_while_a_node_does_not_report),
         TEST(a_conversion_that_is_copying_gets_more_time),
         TEST(a_conversion_may_wait_for_its_turn_but_is_not_hidden_by_another),

@@ -15,7 +15,6 @@
 #include "admin/api/storage/drain.h"
 #include "meta/problem.h"
 #include "admin/health/status.h"
-#include "meta/level.h"
 #include "meta/missed.h"
 
 /* Three nodes with a disk each, one pool of three copies, two PGs, three voters. */
@@ -248,8 +247,6 @@ static void a_disk_can_be_replaced_while_a_host_is_missing(void **state)
             w.pgs[i].target_count = 3;
             memcpy(w.pgs[i].target, (const uint32_t[]){4, 2, 3}, 3 * sizeof(uint32_t));
         }
-        assert_non_null(world_judge(&w, "DRAIN_STUCK")); /* during an upgrade */
-        w.map.level = META_LEVEL_COVERAGE;
         assert_null(world_judge(&w, "DRAIN_STUCK"));
         w.pgs[0].set[w.pgs[0].set_count++] = 4; /* a second shard on the host cannot be spared */
         assert_int_equal(world_judge(&w, "DRAIN_STUCK") != NULL, shards != 0);
@@ -1055,7 +1052,6 @@ static void a_drain_counts_the_space_that_other_pools_can_vacate(void **state)
     w.map.pools_count = 2;
     w.map.osds = osds;
     w.map.osds_count = 5;
-    w.map.level = META_LEVEL_PLACEMENT;
     for (uint32_t osd = 1; osd <= 5; osd++)
         rooms[osd] = (struct room_of_osd){.is_known = true, .now.left = 2 << 20, .pools_count = 1};
     rooms[1].pools[0] = (struct wire_room_pool){.pool = 1, .used = 6 << 20};
@@ -1063,8 +1059,6 @@ static void a_drain_counts_the_space_that_other_pools_can_vacate(void **state)
     assert_true(drain_is_blocked(&w.map, &table, leaving, &block) && block.lacks_room);
     rooms[5].now.left = 20 << 20; /* the HDD beside osd.4 can take pool 2 */
     assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
-    w.map.level = META_LEVEL_PLACEMENT - 1;
-    assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
 }
 
 static void two_shards_in_one_rack_are_told(void **state)

@@ -368,14 +368,11 @@ static void a_marker_that_is_written_again_keeps_its_lock(void **state)
 
 /* ---- Space ---- */
 
-static bool revokes_claims;
-
 /* As `skerry backup prune` does. */
 static int free_space(struct rig *rig, uint64_t number, size_t keeps, struct backup_run_stats *out,
                       struct problem *p)
 {
-    const struct backup_run_config config = {number, "owner", .may_lack_claim = true,
-                                             .may_revoke_claims = revokes_claims};
+    const struct backup_run_config config = {number, "owner", .may_lack_claim = true};
     struct backup_run *run;
 
     if (backup_run_begin(rig->repo, &config, &run, p) < 0)
@@ -389,9 +386,8 @@ static int free_space(struct rig *rig, uint64_t number, size_t keeps, struct bac
     return result;
 }
 
-/* The older run has its claim and its packs, but no head, and commits after the eviction. */
-static void
-a_target_that_refuses_every_upload_is_freed_without_harming_a_running_backup(void **state)
+/* The older run has its claim and its packs, but no head. */
+static void a_target_that_refuses_every_upload_is_freed_and_its_running_backup_fails(void **state)
 {
     struct memory memory = three_points();
     const struct model model = model_for(4);
@@ -413,12 +409,11 @@ a_target_that_refuses_every_upload_is_freed_without_harming_a_running_backup(voi
     assert_true(stats.bytes_removed > 0 && memory_bytes(&memory) < before - stats.bytes_removed);
     assert_int_equal(check_intact_points(other.repo), 1);
 
-    must(end_run(running, &plan, &p));
+    assert_int_equal(end_run(running, &plan, &problem), -1);
     backup_run_close(running);
-    assert_int_equal(check_intact_points(other.repo), 2);
     faults.has_cap = false;
     must(free_space(&rig, 6, 2, &stats, &p));
-    assert_int_equal(check_points(&memory), 4);
+    assert_int_equal(check_points(&memory), POINTS);
     backup_repo_close(other.repo);
     backup_repo_close(rig.repo);
     memory_free(&memory);
@@ -463,11 +458,9 @@ static void free_leftovers(size_t checkpoint_every, bool takes_claims)
     must(write_object(frozen, &plan, &p));
     must(backup_run_prove(frozen, &p));
 
-    revokes_claims = true;
     open_faulty(&rig, &memory, (struct faults){.has_cap = true, .takes_claims = takes_claims});
     for (uint64_t number = 5; number <= 7 && stats.files_evicted > 0; number++)
         assert_int_equal(free_space(&rig, number, POINTS, &stats, &problem), -1);
-    revokes_claims = false;
     assert_int_equal(memory_bytes(&memory), before);
     assert_int_equal(check_points(&memory), POINTS);
 
@@ -580,8 +573,7 @@ int main(void)
         cmocka_unit_test(losing_any_one_file_costs_only_the_points_that_need_it),
         cmocka_unit_test(a_newest_point_that_comes_back_is_whole_and_expires_in_its_time),
         cmocka_unit_test(a_marker_that_is_written_again_keeps_its_lock),
-        cmocka_unit_test(
-            a_target_that_refuses_every_upload_is_freed_without_harming_a_running_backup),
+        cmocka_unit_test(a_target_that_refuses_every_upload_is_freed_and_its_running_backup_fails),
         cmocka_unit_test(only_a_listed_point_that_stays_keeps_a_full_target_from_freeing_packs),
         cmocka_unit_test(a_late_eviction_of_a_draft_harms_no_newer_point),
         cmocka_unit_test(

@@ -74,22 +74,6 @@ static void a_move_that_weakens_nothing_is_not_waited_for(void **state)
     assert_false(convert_is_unsafe(&map, 1));
 }
 
-static void no_image_counts_as_unused_while_a_node_cannot_name_all_clients(void **state)
-{
-    const struct map_image image = {.id = 1, .name = "a"};
-    json_t *clients = json_array();
-    char why[PROBLEM_TEXT_MAX];
-
-    (void)state;
-    json_array_append_new(clients, json_pack("{s:s, s:s}", "image", "b", "node", "n1"));
-    for (uint32_t i = 0; i < 1024; i++) {
-        assert_false(image_is_in_use(&map, &image, SESSION_THREAT_MOVE, clients, why));
-        json_array_append_new(clients, json_pack("{s:s, s:s}", "image", "b", "node", "n2"));
-    }
-    assert_true(image_is_in_use(&map, &image, SESSION_THREAT_MOVE, clients, why));
-    json_decref(clients);
-}
-
 static void a_silent_node_prevents_a_rename_only_if_it_serves_an_nbd_writer(void **state)
 {
     const struct map_image image = {.id = 1, .name = "a"};
@@ -129,8 +113,6 @@ int main(void)
         cmocka_unit_test_setup(a_member_that_is_down_is_waited_for, make_map),
         cmocka_unit_test_setup(two_members_on_one_host_are_waited_for_if_one_is_to_move, make_map),
         cmocka_unit_test_setup(a_move_that_weakens_nothing_is_not_waited_for, make_map),
-        cmocka_unit_test_setup(no_image_counts_as_unused_while_a_node_cannot_name_all_clients,
-                               make_map),
         cmocka_unit_test_setup(a_silent_node_prevents_a_rename_only_if_it_serves_an_nbd_writer,
                                make_map),
     };

@@ -17,7 +17,6 @@
 #include "gw/nfs/nlm/codec.h"
 #include "gw/nfs/proto.h"
 #include "io/sim/sim.h"
-#include "meta/level.h"
 #include "tests/nfs_memory.h"
 
 enum { PEERS = 5, BYTES_MAX = 8 << 20, HELD_MAX = 512, ENOUGH_MS = 200, LOOK_MS = 600 };
@@ -466,8 +465,7 @@ static void rig_init(struct rig *r, uint64_t seed)
     struct sim_config config = {.seed = seed};
 
     memset(r, 0, sizeof(*r));
-    r->backend =
-        (struct nfs_backend){rig_find_export, rig_next, rig_ask, rig_submit, NULL, NULL, NULL};
+    r->backend = (struct nfs_backend){rig_find_export, rig_next, rig_ask, rig_submit, NULL, NULL};
     r->pool = 1;
     r->second_volume = NFS_MEMORY_VOLUME;
     r->sim = sim_create(&config);
@@ -2376,7 +2374,6 @@ static bool is_called_after_a_freeze(bool cancels_elsewhere)
     struct loop_addr at;
     uint8_t file[NFS_HANDLE_SIZE];
 
-    assert_int_equal(fs_upgrade(r->memory->fs, META_LEVEL_LAST), 0);
     loop_conn_local(p->conn, &at);
     at.port = 111;
     assert_int_equal(loop_listen(r->client_loop, &at, &listener, &at), 0);
@@ -2420,14 +2417,6 @@ static void a_frozen_gateway_grants_a_lock_that_still_stands(void **state)
 
 /* ---- Reboot notices ---- */
 
-static uint32_t cluster_level;
-
-static uint32_t level_of_cluster(struct nfs_backend *b)
-{
-    (void)b;
-    return cluster_level;
-}
-
 static bool next_of_two(struct nfs_backend *b, uint64_t *volume, char name[META_NAME_MAX])
 {
     const uint64_t second = ((struct rig *)b)->second_volume;
@@ -2460,34 +2449,28 @@ static void finish_revocation(struct rig *r, uint64_t volume, uint64_t boot, int
     run(r, 2000);
 }
 
-/* Below level 5, a late attempt would revoke the locks of later boots too. */
 static void a_stalled_volume_neither_delays_nor_misses_a_reboot_notice(void **state)
 {
+    struct rig rig, *r = &rig;
+
     (void)state;
-    for (cluster_level = META_LEVEL_MONITORS - 1; cluster_level <= META_LEVEL_MONITORS;
-         cluster_level++) {
-        struct rig rig, *r = &rig;
-        rig_init(r, 1);
-        r->backend.next = next_of_two;
-        r->backend.level = level_of_cluster;
-        r->second_volume = NFS_MEMORY_VOLUME + 1;
-        r->holds = true;
-        for (uint32_t i = 0; i < 2; i++) {
-            struct peer *p = peer_connect(r, i);
-            say_reboot(p, 5 + 2 * i);
-            run(r, i == 0 ? 700 : 200);
-            assert_int_equal(r->held_count, 2);
-            finish_revocation(r, r->second_volume, 5 + 2 * i, 0);
-            assert_true(p->is_closed && p->heard_end == 0);
-        }
-        finish_revocation(r, NFS_MEMORY_VOLUME, 5, -ETIMEDOUT);
-        if (cluster_level == META_LEVEL_MONITORS) {
-            assert_true(r->held_count == 1 && r->held[0].meta->request.plus);
-            finish_revocation(r, NFS_MEMORY_VOLUME, 7, 0);
-        }
-        assert_int_equal(r->held_count, 0);
-        rig_deinit(r);
+    rig_init(r, 1);
+    r->backend.next = next_of_two;
+    r->second_volume = NFS_MEMORY_VOLUME + 1;
+    r->holds = true;
+    for (uint32_t i = 0; i < 2; i++) {
+        struct peer *p = peer_connect(r, i);
+        say_reboot(p, 5 + 2 * i);
+        run(r, i == 0 ? 700 : 200);
+        assert_int_equal(r->held_count, 2);
+        finish_revocation(r, r->second_volume, 5 + 2 * i, 0);
+        assert_true(p->is_closed && p->heard_end == 0);
     }
+    finish_revocation(r, NFS_MEMORY_VOLUME, 5, -ETIMEDOUT);
+    assert_true(r->held_count == 1 && r->held[0].meta->request.plus);
+    finish_revocation(r, NFS_MEMORY_VOLUME, 7, 0);
+    assert_int_equal(r->held_count, 0);
+    rig_deinit(r);
 }
 
 int main(void)

@@ -470,24 +470,6 @@ static void each_operation_is_checked_against_the_export(void **state)
 
 /* ---- Version 4.2 ---- */
 
-static uint32_t level_4(struct nfs_backend *b)
-{
-    (void)b;
-    return META_LEVEL_NFS42 - 1;
-}
-
-static void version_4_2_waits_for_level_5_but_an_old_map_ends_no_session(void **state)
-{
-    (void)state;
-    w->memory->backend.level = level_4;
-    v4_exchange_id(&ann.c, "ann", 2);
-    ASK(ann, NFS4ERR_MINOR_VERS_MISMATCH);
-    v4_begin(&bob.c, NULL);
-    ASK(bob, NFS4_OK);
-    v4_begin(&ann.c, NULL);
-    ASK(ann, V4_DISCONNECTED);
-}
-
 static void version_4_1_gains_nothing_and_4_2_refuses_the_rest(void **state)
 {
     static const uint32_t missing[] = {60, 61, 63, 64, 65, 66, 67, 68, 70, 71};
@@ -689,7 +671,6 @@ int main(void)
         TEST(a_read_only_file_is_truncated_only_while_open_for_writing),
         TEST(one_request_may_read_and_write_several_times),
         TEST(each_operation_is_checked_against_the_export),
-        TEST(version_4_2_waits_for_level_5_but_an_old_map_ends_no_session),
         TEST(version_4_1_gains_nothing_and_4_2_refuses_the_rest),
         TEST(attributes_change_once_and_only_in_a_writable_export),
         TEST(a_value_beyond_the_size_of_a_request_fails_in_setxattr),

@@ -112,15 +112,15 @@ static void an_acl_is_what_its_grants_come_to(void **state)
     static const struct {
         const char *text;
         enum s3_error error;
-        bool is_simple, is_public;
+        bool is_public;
     } all[] = {
-        {ACL(USER("FULL_CONTROL") USER("READ")), S3_OK, true, false},
-        {ACL(GROUP("AllUsers", "READ") USER("FULL_CONTROL")), S3_OK, true, true},
-        {ACL(GROUP("AllUsers", "READ")), S3_OK, false, true},
-        {ACL(USER("READ") USER("WRITE") USER("READ_ACP") USER("WRITE_ACP")), S3_OK, false, false},
-        {ACL(USER("FULL_CONTROL") GROUP("AllUsers", "WRITE")), S3_OK, false, true},
-        {ACL(USER("FULL_CONTROL") GROUP("AuthenticatedUsers", "READ")), S3_OK, false, true},
-        {ACL(""), S3_OK, false, false},
+        {ACL(USER("FULL_CONTROL") USER("READ")), S3_OK, false},
+        {ACL(GROUP("AllUsers", "READ") USER("FULL_CONTROL")), S3_OK, true},
+        {ACL(GROUP("AllUsers", "READ")), S3_OK, true},
+        {ACL(USER("READ") USER("WRITE") USER("READ_ACP") USER("WRITE_ACP")), S3_OK, false},
+        {ACL(USER("FULL_CONTROL") GROUP("AllUsers", "WRITE")), S3_OK, true},
+        {ACL(USER("FULL_CONTROL") GROUP("AuthenticatedUsers", "READ")), S3_OK, true},
+        {ACL(""), S3_OK, false},
         {ACL(GROUP("Others", "READ")), .error = S3_INVALID_GRANTEE},
         {ACL(USER("ALL")), .error = S3_MALFORMED_ACL},
         {ACL("<Grant><Permission>READ</Permission></Grant>"), .error = S3_MALFORMED_ACL},
@@ -138,8 +138,7 @@ static void an_acl_is_what_its_grants_come_to(void **state)
         json_decref(tree);
         if (all[i].error != S3_OK)
             continue;
-        assert_int_equal(s3_grants_are_simple(pairs_slice(&acl), text_slice("ann"), &is_public),
-                         all[i].is_simple);
+        assert_false(s3_grants_are_simple(pairs_slice(&acl), &is_public)); /* it names its users */
         assert_int_equal(acl_is_public(pairs_slice(&acl)), all[i].is_public);
     }
 }

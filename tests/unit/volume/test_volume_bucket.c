@@ -1,7 +1,6 @@
 /* What requests do to buckets, worked out by hand. */
 
 #include "base/check.h"
-#include "meta/level.h"
 #include "tests/unit/volume/volume_bucket_world.h"
 #include "volume/ticket.h"
 
@@ -326,7 +325,7 @@ static void numbers_that_never_come_back_are_garbage(void **state)
     uint64_t len;
 
     (void)state;
-    req.object.size = 77;
+    req.object.size = BUCKET_LEASED_MAX + 77;
     assert_int_equal(ask(w, &req), 0);
     const uint64_t lost = w->r.number, given_up = begin(w);
     assert_int_equal(put_contents(w, &forget, (uint64_t[]){used, given_up}, (uint64_t[]){1, 1}, 2),
@@ -341,7 +340,7 @@ static void numbers_that_never_come_back_are_garbage(void **state)
     req = about(BUCKET_PUT, "late");
     assert_int_equal(put_contents(w, &req, &lost, &mib, 1), -EBADF);
     assert_int_equal(garbage(w, &len), lost);
-    assert_int_equal(len, 77);
+    assert_int_equal(len, BUCKET_LEASED_MAX + 77);
     assert_int_equal(garbage(w, &len), 0);
     world_close(w);
 }
@@ -811,7 +810,6 @@ static void complete_from(struct world *w, const char *key, const char *source)
 static void small_objects_of_earlier_levels_lie_beside_those_of_level_5(void **state)
 {
     static const char *const keys[] = {"old", "level 4", "level 5", "later"};
-    static const uint32_t levels[] = {META_LEVEL_FIRST, 4, 5, 5};
     struct world *w = world_with_bucket();
     char key[16];
 
@@ -819,10 +817,15 @@ static void small_objects_of_earlier_levels_lie_beside_those_of_level_5(void **s
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
         struct bucket_request req = put_of(keys[i], keys[i]);
         req.ticket = ticket_of_epoch(2) + i;
-        assert_int_equal(buckets_upgrade(w->b, levels[i]), 0);
         assert_int_equal(ask(w, &req), 0);
         snprintf(key, sizeof(key), "%zu", i);
         complete_from(w, key, keys[i]);
+        if (i == 0)
+            world_age_small_objects(w);
+        if (i == 1) /* up to release 0.4, all rows of `inline` had low numbers */
+            sql(w, "UPDATE inline SET number = number % 1000 + 1000;"
+                   "UPDATE segment SET offset = offset % 1000 + 1000 WHERE content = 0 AND offset "
+                   "<> 0");
     }
     clean(w);
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
@@ -833,7 +836,7 @@ static void small_objects_of_earlier_levels_lie_beside_those_of_level_5(void **s
     sql(w, "SAVEPOINT unread; DELETE FROM segment");
     for (size_t i = 0; i < COUNT_OF(keys); i++) {
         assert_int_equal(simple(w, BUCKET_GET, keys[i]), 0);
-        assert_int_equal(w->r.segments.len > 0, levels[i] == 5);
+        assert_int_equal(w->r.segments.len > 0, i >= 2);
     }
     sql(w, "ROLLBACK TO unread");
     assert_int_equal(simple(w, BUCKET_REMOVE, "level 5"), 0);
@@ -877,7 +880,7 @@ static void check_finds_what_is_wrong(void **state)
         {"UPDATE part SET segments = 2",
          "a part whose size, or count of segments, is not that of its body"},
         {"UPDATE segment SET at = at + 1 WHERE at > 0", "a body with a gap"},
-        {"UPDATE segment SET bytes = 'longer' WHERE content = 0", "a segment without bytes"},
+        {"UPDATE inline SET data = 'longer'", "a segment without bytes"},
         {"UPDATE segment SET offset = 1", "a segment that its content does not have"},
         {"INSERT INTO garbage SELECT 1, number, len, 0 FROM content LIMIT 1",
          "a content in two states"},

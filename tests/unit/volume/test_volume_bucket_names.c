@@ -17,14 +17,6 @@
     "{\"Statement\":[{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"arn:aws:iam:::user/" who \
     "\",\"eve\"]},\"Action\":\"s3:ListBucket\",\"Resource\":\"arn:aws:s3:::logs\"}]}"
 
-static struct world *world_at(uint32_t level)
-{
-    struct world *w = world_open();
-
-    assert_int_equal(buckets_upgrade(w->b, level), 0);
-    return w;
-}
-
 static void show_map(struct world *w, struct map map)
 {
     static uint64_t revision;
@@ -66,7 +58,7 @@ static struct slice get_policy(struct world *w)
 
 static void a_policy_stays_with_the_user_that_it_named(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_open();
 
     (void)state;
     assert_int_equal(AS(w, "ann", BUCKET_MAKE, ACTION_CREATE_BUCKET), 0);
@@ -109,7 +101,7 @@ static bool acl_shows(struct world *w, const char *user)
 
 static void an_acl_stays_with_the_user_that_it_named(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_open();
 
     (void)state;
     assert_int_equal(AS(w, "ann", BUCKET_MAKE, ACTION_CREATE_BUCKET), 0);
@@ -128,7 +120,7 @@ static void an_acl_stays_with_the_user_that_it_named(void **state)
 
 static void an_owner_is_shown_and_expected_by_its_title(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_open();
     struct bucket_entry e;
 
     (void)state;
@@ -165,7 +157,7 @@ static void a_key_for_a_deleted_bucket_does_not_reach_the_next(void **state)
     static struct map_s3_key keys[] = {{.id = 1, .made_ms = 10, .scope = "photos,logs"},
                                        {.id = 2, .made_ms = 20, .scope = "logs"},
                                        {.id = 3, .made_ms = 30, .scope = "photos"}};
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_open();
 
     (void)state;
     show_map(w, (struct map){.s3_keys = keys, .s3_keys_count = 3});
@@ -278,7 +270,7 @@ static void drop(void)
 static void open_upgraded_volumes(void)
 {
     for (int v = CATALOG; v <= VOLUMES; v++)
-        volumes[v] = world_at(META_LEVEL_RIGHTS - 1);
+        volumes[v] = world_open_at(META_LEVEL_RIGHTS - 1);
     create_on(2, META_LEVEL_RIGHTS - 1);
     for (int v = CATALOG; v <= VOLUMES; v++)
         assert_int_equal(buckets_upgrade(volumes[v]->b, META_LEVEL_RIGHTS), 0);

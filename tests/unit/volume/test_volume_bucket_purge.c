@@ -1,6 +1,5 @@
 /* Deleting a bucket with its objects. */
 
-#include "meta/level.h"
 #include "volume_bucket_world.h"
 
 #define ANN(w, name, ...)                                       \
@@ -14,11 +13,10 @@
 
 enum { DAY_S = 86400, HOUR_MS = 3600 * 1000, NOW_MS = 1000000000 };
 
-static struct world *world_at(uint32_t level)
+static struct world *world_create(void)
 {
     struct world *w = world_open();
 
-    assert_int_equal(buckets_upgrade(w->b, level), 0);
     buckets_set_time(w->b, NOW_MS, DAY_S);
     return w;
 }
@@ -96,14 +94,12 @@ static struct bucket_entry listed(struct world *w)
     return e;
 }
 
-static void only_the_administrator_purges_and_only_at_its_level(void **state)
+static void only_the_administrator_purges(void **state)
 {
-    struct world *w = world_at(META_LEVEL_PURGE - 1);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "b", false);
-    assert_int_equal(purge(w, "b"), -EAGAIN);
-    assert_int_equal(buckets_upgrade(w->b, META_LEVEL_PURGE), 0);
     assert_int_equal(ANN(w, "b", .op = BUCKET_PURGE), -EACCES);
     assert_int_equal(ANN(w, "b", .op = BUCKET_PURGE_STOP), -EACCES);
     assert_int_equal(purge(w, "b"), 0);
@@ -114,7 +110,7 @@ static void only_the_administrator_purges_and_only_at_its_level(void **state)
 
 static void a_late_purge_spares_the_next_bucket_of_its_name(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "b", false);
@@ -131,7 +127,7 @@ static void a_late_purge_spares_the_next_bucket_of_its_name(void **state)
 
 static void a_full_pool_does_not_hold_up_a_purge(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "b", true);
@@ -145,7 +141,7 @@ static void a_full_pool_does_not_hold_up_a_purge(void **state)
 
 static void each_next_owner_goes_on_until_nothing_is_left(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "b", true);
@@ -191,7 +187,7 @@ static void each_next_owner_goes_on_until_nothing_is_left(void **state)
 static void locked_versions_stay_and_never_come_to_light(void **state)
 {
     const struct bucket_attrs none = {0}, held = {.hold = BUCKET_HOLD_ON};
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "b", true);
@@ -237,7 +233,7 @@ static void locked_versions_stay_and_never_come_to_light(void **state)
 
 static void a_marker_that_appears_behind_the_pass_goes_too(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "b", true);
@@ -254,7 +250,7 @@ static void a_marker_that_appears_behind_the_pass_goes_too(void **state)
 
 static void purges_take_turns_and_can_be_paused_and_stopped(void **state)
 {
-    struct world *w = world_at(META_LEVEL_LAST);
+    struct world *w = world_create();
 
     (void)state;
     make(w, "large", false);
@@ -283,7 +279,7 @@ static void purges_take_turns_and_can_be_paused_and_stopped(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_the_administrator_purges_and_only_at_its_level),
+        cmocka_unit_test(only_the_administrator_purges),
         cmocka_unit_test(a_late_purge_spares_the_next_bucket_of_its_name),
         cmocka_unit_test(a_full_pool_does_not_hold_up_a_purge),
         cmocka_unit_test(each_next_owner_goes_on_until_nothing_is_left),

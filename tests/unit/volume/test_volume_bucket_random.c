@@ -12,7 +12,6 @@
 
 #include "base/check.h"
 #include "base/prng.h"
-#include "meta/level.h"
 
 enum {
     STEPS = 20000,
@@ -679,7 +678,7 @@ static void buckets_are_what_the_model_says(void **state)
     s->p = &p;
     for (int i = 0; i < STEPS; i++) {
         if (i == STEPS / 2) /* from here on, old and new rows are mixed */
-            assert_int_equal(buckets_upgrade(w->b, META_LEVEL_LAST), 0);
+            world_age_small_objects(w);
         if (i == 3 * STEPS / 4) /* numbers as an owner gives them (B14) */
             sql(w, "UPDATE total SET number_last = 2 << 39");
         one_step(w, s);

@@ -1,6 +1,5 @@
 /* Rewrapping the keys of encrypted objects with a new master key. */
 
-#include "meta/level.h"
 #include "volume/bucket/internal.h"
 #include "volume/bucket/object_key.h"
 #include "volume/bucket/rewrap.h"
@@ -50,7 +49,6 @@ static struct world *open_versioned(void)
     uint8_t bytes[64];
     struct pairs list = {bytes, 0, sizeof(bytes)};
 
-    assert_int_equal(buckets_upgrade(w->b, META_LEVEL_LAST), 0);
     bucket_settings_add(&list, BUCKET_VERSIONING, text_slice("Enabled"));
     assert_int_equal(ANN(w, "", .op = BUCKET_MAKE, .settings = pairs_slice(&list)), 0);
     return w;

@@ -1,7 +1,6 @@
 /* Policies, leases, late changes to versions, and lifecycle passes, at feature level 3. */
 
 #include "base/check.h"
-#include "meta/level.h"
 #include "volume/bucket/lifecycle.h"
 #include "volume/bucket/policy.h"
 #include "volume_bucket_world.h"
@@ -90,8 +89,6 @@ static struct world *with_bucket(void)
 {
     struct world *w = world_open();
 
-    assert_int_equal(ASK(w, .op = BUCKET_MAKE), -EAGAIN);
-    assert_int_equal(buckets_upgrade(w->b, META_LEVEL_LAST), 0);
     assert_int_equal(ASK(w, .op = BUCKET_MAKE), 0);
     return w;
 }

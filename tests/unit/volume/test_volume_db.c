@@ -12,6 +12,7 @@
 #include <sqlite3.h>
 
 #include "meta/level.h"
+#include "volume/schema.h"
 #include "volume/bucket/bucket.h"
 #include "volume/db.h"
 #include "volume/fs/fs.h"
@@ -726,7 +727,7 @@ static void a_lost_block_of_the_log_counts_only_before_its_end(void **state)
 
 static void a_database_follows_the_level_of_its_cluster(void **state)
 {
-    const uint32_t cluster[] = {1, 2, 3, 2, 99}, stored[] = {1, 1, 3, 3, META_LEVEL_LAST};
+    const uint32_t cluster[] = {5, 6, 5, 99}, stored[] = {5, 6, 6, META_LEVEL_LAST};
     char sql[128];
     struct world w;
 
@@ -1000,10 +1001,10 @@ static void buckets_get_no_new_column_below_level_4(void **state)
     (void)state;
     world_init(&w, MAP_VOLUME_BUCKETS, 1);
     world_open(&w, false);
-    assert_int_equal(db_upgrade(w.db, META_LEVEL_PINS - 1), 0);
+    assert_int_equal(db_upgrade(w.db, SCHEMA_LEVEL_PINS - 1), 0);
     world_sql(&w, "REPLACE INTO total VALUES (1, 0, 0)");
     world_open(&w, false);
-    assert_int_equal(db_upgrade(w.db, META_LEVEL_PINS), 0);
+    assert_int_equal(db_upgrade(w.db, SCHEMA_LEVEL_PINS), 0);
     world_sql(&w, "SELECT pins_since FROM total");
     world_deinit(&w);
 }
@@ -1015,10 +1016,10 @@ static void file_systems_get_no_new_table_below_level_5(void **state)
     (void)state;
     world_init(&w, MAP_VOLUME_FILES, 1);
     world_open(&w, false);
-    assert_int_equal(db_upgrade(w.db, META_LEVEL_MONITORS - 1), 0);
+    assert_int_equal(db_upgrade(w.db, SCHEMA_LEVEL_OPENS - 1), 0);
     world_sql(&w, "CREATE TABLE lock_statd (taken); DROP TABLE lock_statd");
     world_open(&w, false);
-    assert_int_equal(db_upgrade(w.db, META_LEVEL_MONITORS), 0);
+    assert_int_equal(db_upgrade(w.db, SCHEMA_LEVEL_OPENS), 0);
     world_sql(&w, "SELECT boot FROM lock_statd");
     world_deinit(&w);
 }

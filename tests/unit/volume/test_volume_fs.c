@@ -767,14 +767,14 @@ static void statfs_counts_exactly(void **state)
     uint64_t files = w->r.files_total - w->r.files_free, bytes_free = w->r.bytes_free;
     assert_int_equal(files, 1);
     uint64_t file = make(w, FS_CREATE, FS_ROOT, "file", 0644);
-    assert_int_equal(written(w, 0, file, 4096, 1, 0), 0);
+    assert_int_equal(written(w, 0, file, 0, 4097, 0), 0);
     assert_int_equal(simply(w, 0, FS_STATFS, FS_ROOT, ""), 0);
     assert_int_equal(w->r.files_total - w->r.files_free, files + 1);
     assert_int_equal(w->r.bytes_total, 1 << 30);
     assert_int_equal(w->r.bytes_free, bytes_free - 8192);
-    assert_int_equal(written(w, 0, file, 1 << 30, 1, 0), 0); /* holes count */
+    assert_int_equal(written(w, 0, file, 1 << 30, 1, 0), 0); /* holes do not count */
     assert_int_equal(simply(w, 0, FS_STATFS, FS_ROOT, ""), 0);
-    assert_int_equal(w->r.bytes_free, 0);
+    assert_int_equal(w->r.bytes_free, bytes_free - 8192 - 4096);
     world_close(w);
 }
 

@@ -2,8 +2,6 @@
 
 #include "tests/unit/volume/volume_fs_world.h"
 
-#include "meta/level.h"
-
 #define ASK(w, ...) ask(w, &(struct fs_request){__VA_ARGS__})
 #define SECOND      INT64_C(1000000000)
 
@@ -15,7 +13,6 @@ static struct world *world_with_file(void)
 {
     struct world *w = world_open();
 
-    assert_int_equal(fs_upgrade(w->fs, META_LEVEL_LAST), 0);
     fs_set_policy(w->fs, &policy);
     assert_int_equal(ASK(w, .op = FS_CREATE, .file = FS_ROOT, .name = {"f", 1},
                          .set_mask = FS_SET_MODE, .set.mode = 0644),
@@ -229,20 +226,6 @@ static void a_removal_that_is_rolled_back_and_repeated_keeps_the_file(void **sta
     world_close(w);
 }
 
-static void below_level_5_nothing_is_kept(void **state)
-{
-    struct world *w = world_open();
-
-    (void)state;
-    assert_int_equal(fs_upgrade(w->fs, META_LEVEL_OPEN_FILES - 1), 0);
-    assert_int_equal(ASK(w, .op = FS_CREATE, .file = FS_ROOT, .name = {"f", 1}), 0);
-    assert_int_equal(open_file(w, ANN, 1, 1), 0);
-    wait_s(w, 1, ANN);
-    remove_file(w);
-    assert_false(is_kept(w));
-    world_close(w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,7 +237,6 @@ int main(void)
         cmocka_unit_test(the_opens_of_a_silent_client_end_with_its_lease),
         cmocka_unit_test(a_clone_frees_what_only_its_source_has_open),
         cmocka_unit_test(a_removal_that_is_rolled_back_and_repeated_keeps_the_file),
-        cmocka_unit_test(below_level_5_nothing_is_kept),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

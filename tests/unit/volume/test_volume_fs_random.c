@@ -540,14 +540,13 @@ static void compare_attr(struct model *m, const struct fs_attr *got)
     struct fs_attr want = m->files[got->file].a;
 
     assert_true(got->file <= m->file_last);
-    want.used = (want.size + 4095) / 4096 * 4096;
     assert_int_equal(got->type, want.type);
     assert_int_equal(got->mode, want.mode);
     assert_int_equal(got->links, want.links);
     assert_int_equal(got->uid, want.uid);
     assert_int_equal(got->gid, want.gid);
     assert_int_equal(got->size, want.size);
-    assert_int_equal(got->used, want.used);
+    assert_in_range(got->used, 0, (want.size + 4095) / 4096 * 4096); /* the model has no holes */
     assert_int_equal(got->atime_ns, want.atime_ns);
     assert_int_equal(got->mtime_ns, want.mtime_ns);
     assert_int_equal(got->ctime_ns, want.ctime_ns);

@@ -3,7 +3,6 @@
 #include "tests/unit/volume/volume_fs_world.h"
 
 #include "base/prng.h"
-#include "meta/level.h"
 
 #define ASK(w, ...) ask(w, &(struct fs_request){__VA_ARGS__})
 #define MIB         (UINT64_C(1) << 20)
@@ -15,7 +14,6 @@ static struct world *world_with_file(struct fs_policy policy)
 {
     struct world *w = world_open();
 
-    assert_int_equal(fs_upgrade(w->fs, META_LEVEL_LAST), 0);
     fs_set_policy(w->fs, &policy);
     fs_set_room(w->fs,
                 &(struct room_of_pool){.total = 900 * MIB, .left = 800 * MIB, .small_left = 99},

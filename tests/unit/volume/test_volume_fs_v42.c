@@ -3,7 +3,7 @@
 #include "tests/unit/volume/volume_fs_world.h"
 
 #include "base/prng.h"
-#include "meta/level.h"
+#include "volume/schema.h"
 
 #define ASK(w, ...) ask(w, &(struct fs_request){__VA_ARGS__})
 #define MIB         (UINT64_C(1) << 20)
@@ -18,7 +18,6 @@ static struct world *world_with_file(struct fs_policy policy)
 {
     struct world *w = world_open();
 
-    assert_int_equal(fs_upgrade(w->fs, META_LEVEL_LAST), 0);
     fs_set_policy(w->fs, &policy);
     fs_set_room(w->fs, &room, false);
     assert_int_equal(ASK(w, .op = FS_CREATE, .file = FS_ROOT, .name = {"f", 1},
@@ -173,10 +172,9 @@ static void a_listing_shows_each_name_once_while_others_are_removed(void **state
 
 static void a_snapshot_of_level_4_has_no_attributes(void **state)
 {
-    struct world *w = world_open();
+    struct world *w = world_open_at(SCHEMA_LEVEL_OPENS - 1);
 
     (void)state;
-    assert_int_equal(fs_upgrade(w->fs, META_LEVEL_NFS42 - 1), 0);
     assert_int_equal(ASK(w, .op = FS_XATTR_GET, .file = FS_ROOT, .name = {"a", 1}), FS_NO_XATTR);
     assert_true(ASK(w, .op = FS_XATTR_LIST, .file = FS_ROOT) == 0 && w->r.end);
     assert_int_equal(ASK(w, .op = FS_XATTR_SET, .file = FS_ROOT, .name = {"a", 1}), -EOPNOTSUPP);

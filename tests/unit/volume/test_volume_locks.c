@@ -2,8 +2,6 @@
 
 #include "tests/unit/volume/volume_world.h"
 
-#include "meta/level.h"
-
 static struct question question;
 static struct fs_lock result;
 
@@ -37,12 +35,10 @@ static uint64_t on_name(struct world *w, enum fs_op op, const char *name)
     return question.reply.attr.file;
 }
 
-static struct world *world_at(uint32_t level, uint64_t seed, uint64_t *file)
+static struct world *world_with_file(uint64_t seed, uint64_t *file)
 {
     struct world *w = world_create(seed);
 
-    for (uint32_t i = 0; i < PARTIES; i++)
-        w->parties[i].map.level = level;
     *file = on_name(w, FS_CREATE, "file");
     return w;
 }
@@ -159,7 +155,7 @@ static void random_operations_agree_with_a_model_while_owners_die(void **state)
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct model m = {0};
         struct prng p;
-        struct world *w = world_at(META_LEVEL_LOCKS, seed, &m.first_file);
+        struct world *w = world_with_file(seed, &m.first_file);
         on_name(w, FS_CREATE, "second");
         prng_init(&p, seed);
         for (int i = 1; i <= 400; i++) {
@@ -181,7 +177,7 @@ static void a_lease_expires_only_in_a_conflict_and_after_a_full_term(void **stat
 {
     struct fs_lock leased = exclusive(1);
     uint64_t file;
-    struct world *w = world_at(META_LEVEL_LOCKS, 1, &file);
+    struct world *w = world_with_file(1, &file);
 
     (void)state;
     leased.has_lease = true;
@@ -215,7 +211,7 @@ static void leases_run_from_the_takeover_though_nobody_asks(void **state)
     struct fs_lock dead = exclusive(1), alive = exclusive(UINT64_MAX);
     uint8_t heard[8];
     uint64_t file;
-    struct world *w = world_at(META_LEVEL_LOCKS, 1, &file);
+    struct world *w = world_with_file(1, &file);
     const uint64_t second = on_name(w, FS_CREATE, "second");
 
     (void)state;
@@ -238,7 +234,7 @@ static void leases_run_from_the_takeover_though_nobody_asks(void **state)
 static void a_revoked_lock_goes_on_only_when_its_writes_are_fenced(void **state)
 {
     uint64_t file;
-    struct world *w = world_at(META_LEVEL_LOCKS, 1, &file);
+    struct world *w = world_with_file(1, &file);
     const struct fs_request write = {.op = FS_WRITE_CHECK, .file = file, .len = 1 << 16};
 
     (void)state;
@@ -254,16 +250,6 @@ static void a_revoked_lock_goes_on_only_when_its_writes_are_fenced(void **state)
     assert_int_equal(question.call.owner_epoch, 2);
     assert_int_equal(ask(w, FS_LOCK, file, exclusive(2)), 0);
     assert_int_equal(question.call.owner_epoch, 3);
-    world_free(w);
-}
-
-static void there_are_no_locks_before_every_node_knows_them(void **state)
-{
-    uint64_t file;
-    struct world *w = world_at(META_LEVEL_LOCKS - 1, 1, &file);
-
-    (void)state;
-    assert_int_equal(ask(w, FS_LOCK, file, exclusive(1)), -ENOLCK);
     world_free(w);
 }
 
@@ -295,12 +281,9 @@ static void a_confirmed_boot_outlasts_the_owner_and_the_locks(void **state)
 {
     enum { DIRECT = 1, BEHIND_NAT };
     uint64_t file;
-    struct world *w = world_at(META_LEVEL_MONITORS - 1, 1, &file);
+    struct world *w = world_with_file(1, &file);
 
     (void)state;
-    assert_int_equal(tell_boot(w, FS_LOCK_OBSERVE, DIRECT, 5, true), -ENOLCK);
-    w->level = META_LEVEL_MONITORS;
-    tell_all(w);
     assert_int_equal(holders_after_poll(w, DIRECT, 5, true), 0);
     lock_in_boot(w, file, DIRECT, 5);
     lock_in_boot(w, file, BEHIND_NAT, 3);
@@ -320,7 +303,7 @@ static void a_confirmed_boot_outlasts_the_owner_and_the_locks(void **state)
 static void a_higher_boot_counts_only_at_a_node_that_has_confirmed_the_last(void **state)
 {
     uint64_t file;
-    struct world *w = world_at(META_LEVEL_MONITORS, 1, &file);
+    struct world *w = world_with_file(1, &file);
     const struct fs_request elsewhere = {
         .op = FS_LOCK_OBSERVE, .cookie = 2, .lock = {.client = 1, .boot = 7}};
 
@@ -338,7 +321,7 @@ static void each_client_without_a_lease_is_listed_once(void **state)
 {
     const uint64_t clients[] = {UINT64_MAX, 1, 2}; /* in SQLite's signed order */
     uint64_t file;
-    struct world *w = world_at(META_LEVEL_MONITORS, 1, &file);
+    struct world *w = world_with_file(1, &file);
     struct fs_request list = {.op = FS_LOCK_CLIENTS, .count = 250}; /* for one result */
 
     (void)state;
@@ -370,7 +353,6 @@ int main(void)
         cmocka_unit_test(a_lease_expires_only_in_a_conflict_and_after_a_full_term),
         cmocka_unit_test(leases_run_from_the_takeover_though_nobody_asks),
         cmocka_unit_test(a_revoked_lock_goes_on_only_when_its_writes_are_fenced),
-        cmocka_unit_test(there_are_no_locks_before_every_node_knows_them),
         cmocka_unit_test(a_confirmed_boot_outlasts_the_owner_and_the_locks),
         cmocka_unit_test(a_higher_boot_counts_only_at_a_node_that_has_confirmed_the_last),
         cmocka_unit_test(each_client_without_a_lease_is_listed_once),

@@ -350,6 +350,7 @@ static void an_owner_that_reaches_no_osd_answers_nothing(void **state)
     struct world *w = world_create(5);
     assert_int_equal(make_folder(w, "one"), 0);
     w->parties[1].is_cut = true;
+    world_pass(w, DB_LEASE_MS);
     look_up(w, "one"); /* in its cache */
     world_pass(w, 2000);
     assert_false(question.is_done);
@@ -390,6 +391,7 @@ static void nobody_waits_for_who_is_no_more_the_owner(void **state)
     struct world *w = world_create(5);
     assert_int_equal(make_folder(w, "one"), 0);
     w->parties[1].is_cut = true;
+    world_pass(w, DB_LEASE_MS);
     look_up(w, "one");
     world_pass(w, 1000);
     w->owner = 2;
@@ -415,6 +417,7 @@ static void a_database_that_is_broken_is_not_opened_all_the_time(void **state)
     world_tell(w, 2);
     world_pass(w, 30000);
     assert_in_range(w->epoch, 5, 15);
+    assert_true(w->commands > 0); /* it reports the damage */
     world_free(w);
 }
 
@@ -473,6 +476,7 @@ static void who_finishes_answers_what_he_has_and_takes_no_more(void **state)
     (void)state;
     struct world *w = world_create(9);
     assert_int_equal(root_links(w), 2);
+    world_pass(w, DB_LEASE_MS); /* or the loop answers at once */
     look_up(w, "one");
     assert_true(sim_run_until_true(w->sim, request_is_under_way, w, sim_now(w->sim) + NS_PER_S));
     assert_false(owners_finish(w->parties[1].owners));
@@ -1279,21 +1283,6 @@ static struct world *world_create_at(uint32_t level)
     return w;
 }
 
-static void look_ups_share_one_read_from_level_3_on(void **state)
-{
-    (void)state;
-    for (uint32_t level = 2; level <= 3; level++) {
-        struct world *w = world_create_at(level);
-        assert_int_equal(make_folder(w, "one"), 0);
-        world_pass(w, 100);
-        w->reads = 0;
-        for (int i = 0; i < 20; i++)
-            assert_int_equal(root_links(w), 3);
-        assert_int_equal(w->reads, level == 2 ? 20 : 1);
-        world_free(w);
-    }
-}
-
 static void the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt(void **state)
 {
     (void)state;
@@ -1641,7 +1630,6 @@ static void busy_volumes_get_more_of_the_cache(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(look_ups_share_one_read_from_level_3_on),
         cmocka_unit_test(the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt),
         cmocka_unit_test(a_lease_ends_before_the_next_owner_serves),
         cmocka_unit_test(late_inline_bytes_undo_nothing),

@@ -3,6 +3,7 @@
 #include "tests/unit/volume/volume_world.h"
 
 #include "meta/level.h"
+#include "volume/schema.h"
 #include "volume/bucket/bucket.h"
 
 enum { OBJECT = 128 << 10, SIZE = 64 * OBJECT, PIN_MS = BUCKET_PIN_S * 1000, SOON_MS = 2500 };
@@ -29,14 +30,6 @@ static uint64_t freed_after(struct world *w, uint64_t ms)
 }
 
 /* ---- Files ---- */
-
-static struct world *files_create(void)
-{
-    struct world *w = world_create(1);
-
-    set_level(w, META_LEVEL_LAST);
-    return w;
-}
 
 /* It succeeds promptly. */
 static const struct fs_reply *ask(struct world *w, struct fs_request request)
@@ -84,7 +77,7 @@ static uint64_t freeing(struct world *w)
 
 static void only_the_objects_in_a_dead_pg_wait(void **state)
 {
-    struct world *w = files_create();
+    struct world *w = world_create(1);
 
     (void)state;
     w->outage = (struct outage){create_and_remove(w, SIZE), 0, .is_in_map = true};
@@ -100,7 +93,7 @@ static void only_the_objects_in_a_dead_pg_wait(void **state)
 
 static void zeros_that_hang_block_no_request_no_garbage_and_no_handover(void **state)
 {
-    struct world *w = files_create();
+    struct world *w = world_create(1);
 
     (void)state;
     w->outage.file = create_and_remove(w, 1 << 30);
@@ -120,7 +113,7 @@ static void zeros_that_hang_block_no_request_no_garbage_and_no_handover(void **s
 
 static void truncate_beside_a_dead_pg(bool is_in_map)
 {
-    struct world *w = files_create();
+    struct world *w = world_create(1);
     const uint64_t file = create(w, "file", SIZE), other = create(w, "other", SIZE);
     const struct fs_request grow = resize(file, SIZE);
 
@@ -154,7 +147,7 @@ static void only_growth_over_a_tail_waits_for_its_pg(void **state)
 
 static void zeros_that_a_failed_write_may_have_overtaken_are_repeated(void **state)
 {
-    struct world *w = files_create();
+    struct world *w = world_create(1);
     const uint64_t file = w->outage.file = create(w, "file", SIZE);
 
     (void)state;
@@ -170,14 +163,19 @@ static void without_space_for_a_commit_all_garbage_is_freed(void **state)
 {
     enum { EMPTY = 1100, SMALL = 200 };
     const struct fs_request change = {.op = FS_MKDIR, .file = FS_ROOT, .name = {"new", 3}};
-    struct world *w = world_create(1); /* below level 2, garbage piles up */
+    struct world *w = world_create(1);
 
     (void)state;
+    /* Cleaning rests after it has found no space, and meanwhile garbage piles up. */
+    create_and_remove(w, 0);
+    w->has_no_room = true;
+    world_pass(w, SOON_MS);
+    w->has_no_room = false;
     for (int i = 0; i < EMPTY + SMALL; i++)
         create_and_remove(w, i < EMPTY ? 0 : VFS_BLOCK);
     ask(w, resize(create(w, "file", SIZE), 0));
     w->has_no_room = true;
-    set_level(w, META_LEVEL_FIRST + 1);
+    assert_int_equal(w->freed_bytes, 0);
     question_start(w, &waiting, &change, true);
     assert_true(freed_after(w, 500) >= SIZE + SMALL * VFS_BLOCK);
     w->has_no_room = false;
@@ -228,7 +226,7 @@ static struct world *bucket_create(uint32_t level)
 
 static void an_object_that_nobody_reads_is_freed_at_once(void **state)
 {
-    struct world *w = bucket_create(META_LEVEL_PINS);
+    struct world *w = bucket_create(META_LEVEL_LAST);
 
     (void)state;
     assert_int_equal(ASK(w, BUCKET_GET, .from = BUCKET_OBJECT_MAX).object.size, SIZE); /* HEAD */
@@ -242,7 +240,7 @@ static void an_object_that_nobody_reads_is_freed_at_once(void **state)
 
 static void a_download_holds_its_own_object_while_it_renews_the_pin(void **state)
 {
-    struct world *w = bucket_create(META_LEVEL_PINS);
+    struct world *w = bucket_create(META_LEVEL_LAST);
     const struct bucket_reply got = ASK(w, .op = BUCKET_GET);
 
     (void)state;
@@ -268,11 +266,11 @@ static void a_download_holds_its_own_object_while_it_renews_the_pin(void **state
 static void downloads_from_before_an_upgrade_keep_their_timer(void **state)
 {
     enum { TIMER_MS = BUCKET_GARBAGE_S * 1000 };
-    struct world *w = bucket_create(META_LEVEL_PINS - 1);
+    struct world *w = bucket_create(SCHEMA_LEVEL_PINS - 1);
 
     (void)state;
     assert_int_equal(ASK(w, .op = BUCKET_GET).number, 0);
-    set_level(w, META_LEVEL_PINS);
+    set_level(w, META_LEVEL_LAST);
     upload(w, BUCKET_PUT);
     change_owner(w);
     assert_int_equal(freed_after(w, TIMER_MS), 0);
@@ -295,7 +293,7 @@ static void hold(struct world *w, uint64_t body)
 
 static void deleted_objects_are_freed_without_a_commit_once_unpinned(void **state)
 {
-    struct world *w = bucket_create(META_LEVEL_PINS);
+    struct world *w = bucket_create(META_LEVEL_LAST);
     const uint64_t held = ASK(w, .op = BUCKET_GET).number;
 
     (void)state;
@@ -326,7 +324,7 @@ static void deleted_objects_are_freed_without_a_commit_once_unpinned(void **stat
 
 static void an_aborted_upload_is_freed_without_a_commit_except_what_it_shares(void **state)
 {
-    struct world *w = bucket_create(META_LEVEL_PINS);
+    struct world *w = bucket_create(META_LEVEL_LAST);
     const struct bucket_reply live = ASK(w, .op = BUCKET_GET);
     const uint64_t id = ASK(w, .op = BUCKET_UPLOAD).upload;
     const struct bucket_content own = {ASK(w, .op = BUCKET_BEGIN).number, SIZE};
@@ -351,11 +349,11 @@ static void an_aborted_upload_is_freed_without_a_commit_except_what_it_shares(vo
 
 static void a_volume_without_space_can_be_read_after_an_upgrade(void **state)
 {
-    struct world *w = bucket_create(META_LEVEL_PINS - 1);
+    struct world *w = bucket_create(SCHEMA_LEVEL_PINS - 1);
 
     (void)state;
     w->has_no_room = true;
-    w->level = META_LEVEL_PINS;
+    w->level = META_LEVEL_LAST;
     change_owner(w);
     const struct bucket_reply got = ASK(w, .op = BUCKET_GET);
     assert_int_equal(got.object.size, SIZE);

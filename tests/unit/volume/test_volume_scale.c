@@ -24,7 +24,6 @@ struct world {
     struct db *db;
     struct db_time now;
     uint64_t objects, id;
-    uint32_t level;
 };
 
 struct call {
@@ -37,7 +36,7 @@ static void world_open(struct world *w, uint64_t cache_bytes)
     if (w->db != NULL)
         db_close(w->db);
     assert_int_equal(db_open(&w->volume, MAP_VOLUME_BUCKETS, w->now, &w->db), 0);
-    assert_int_equal(db_upgrade(w->db, w->level), 0);
+    assert_int_equal(db_upgrade(w->db, META_LEVEL_LAST), 0);
     db_set_room(w->db, &(struct room_of_pool){.total = UINT64_MAX, .left = UINT64_MAX}, false);
     db_set_cache(w->db, cache_bytes);
     w->disk.reads = w->disk.blocks_read = w->disk.writes = w->disk.blocks_written = 0;
@@ -130,7 +129,6 @@ static int world_setup(void **state)
     struct world *w = *state = mem_zalloc(sizeof(*w));
 
     prng_init(&w->p, 1);
-    w->level = META_LEVEL_LAST;
     w->disk = (struct lossy){.p = &w->p, .calls_left = UINT64_MAX};
     hash_init(&w->disk.blocks, 0);
     w->volume = (struct volume_disk){
@@ -266,19 +264,6 @@ static void a_long_wal_is_emptied_after_a_minute(void **state)
     world_open(w, 200 << 20);
     const struct bucket_reply reply = ask(w, BUCKET_CHECK, 0);
     assert_true(reply.status == 0 && reply.entries.len == 0 && reply.number == w->objects);
-}
-
-static void the_wal_stays_short_while_an_older_release_may_take_over(void **state)
-{
-    enum { CHUNK_BLOCKS = (1 << 20) / VFS_BLOCK };
-    struct world *w = *state;
-
-    w->level = META_LEVEL_LONG_WAL - 1;
-    open_cold(w);
-    db_set_cache(w->db, 200 << 20);
-    put_more(w, 4000);
-    assert_true(takeover_blocks(w) < 6UL * CHUNK_BLOCKS);
-    w->level = META_LEVEL_LAST;
 }
 
 static void a_change_that_does_not_fit_behind_the_wal_is_made_after_a_checkpoint(void **state)
@@ -452,7 +437,6 @@ int main(void)
         cmocka_unit_test(a_check_finds_a_malformed_page_of_objects_whose_rows_are_readable),
         cmocka_unit_test(a_large_cache_halves_what_random_puts_write),
         cmocka_unit_test(a_long_wal_is_emptied_after_a_minute),
-        cmocka_unit_test(the_wal_stays_short_while_an_older_release_may_take_over),
         cmocka_unit_test(a_change_that_does_not_fit_behind_the_wal_is_made_after_a_checkpoint),
         cmocka_unit_test(a_parked_request_needs_one_proof_since_it_came),
         cmocka_unit_test(a_get_of_a_small_object_misses_two_pages),

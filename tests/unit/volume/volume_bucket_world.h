@@ -13,6 +13,7 @@
 #include <cmocka.h>
 #include <sqlite3.h>
 
+#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 
 #define SECOND 1000000000ll
@@ -44,7 +45,8 @@ static void sql(struct world *w, const char *text)
     assert_int_equal(sqlite3_exec(w->db, text, NULL, NULL, NULL), SQLITE_OK);
 }
 
-static struct world *world_open(void)
+/* With a database of that level (volume/schema.h). */
+static struct world *world_open_at(uint32_t level)
 {
     struct world *w = calloc(1, sizeof(*w));
 
@@ -56,8 +58,21 @@ static struct world *world_open(void)
     assert_int_equal(buckets_format(w->db), 0);
     sql(w, "COMMIT");
     assert_int_equal(buckets_open(w->db, &w->b), 0);
+    assert_int_equal(buckets_upgrade(w->b, level), 0);
     sql(w, "BEGIN");
     return w;
+}
+
+static inline struct world *world_open(void)
+{
+    return world_open_at(META_LEVEL_LAST);
+}
+
+/* Stores the small objects as releases 0.1 and 0.2 did: in their rows of `segment`. */
+static inline void world_age_small_objects(struct world *w)
+{
+    sql(w, "UPDATE segment SET bytes = (SELECT data FROM inline WHERE number = offset), offset = 0"
+           " WHERE content = 0 AND offset <> 0; DELETE FROM inline; DELETE FROM boundary");
 }
 
 static void assert_whole(struct world *w)

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 #include <sqlite3.h>
 
+#include "meta/level.h"
 #include "volume/fs/fs.h"
 
 struct world {
@@ -42,7 +43,8 @@ static void sql(struct world *w, const char *text)
     assert_int_equal(sqlite3_exec(w->db, text, NULL, NULL, NULL), SQLITE_OK);
 }
 
-static struct world *world_open(void)
+/* With a database of that level (volume/schema.h). */
+static struct world *world_open_at(uint32_t level)
 {
     struct world *w = calloc(1, sizeof(*w));
 
@@ -53,8 +55,14 @@ static struct world *world_open(void)
     assert_int_equal(fs_format(w->db, w->now, 0777), 0);
     sql(w, "COMMIT");
     assert_int_equal(fs_open(w->db, &w->fs), 0);
+    assert_int_equal(fs_upgrade(w->fs, level), 0);
     sql(w, "BEGIN");
     return w;
+}
+
+static inline struct world *world_open(void)
+{
+    return world_open_at(META_LEVEL_LAST);
 }
 
 static void assert_whole(struct world *w)

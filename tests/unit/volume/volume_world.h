@@ -24,6 +24,7 @@
 #include "base/hash.h"
 #include "base/pool.h"
 #include "io/sim/sim.h"
+#include "meta/level.h"
 #include "volume/adoption.h"
 #include "volume/fs/fs.h"
 #include "volume/layout.h"
@@ -106,6 +107,7 @@ struct world {
     struct outage outage;
     int pages_result; /* of reading pages of the database; -EINPROGRESS: it hangs */
     uint32_t level;
+    uint32_t commands;   /* submitted by owners, and never answered */
     uint64_t hangs_from; /* not 0: handles that are opened now get no answer from this offset on */
     uint32_t epoch, owner; /* by the newest state; owner 0: nobody's */
     uint32_t gateway_starts;
@@ -322,6 +324,13 @@ void client_snapshot_start(struct client *c, struct client_snapshot *s)
     fail();
 }
 
+static void world_submit(struct meta_access *a, struct meta_call *c)
+{
+    (void)a;
+    (void)c;
+    world_current->commands++;
+}
+
 static void world_feed_add(struct meta_access *a, struct map_feed *f)
 {
     container_of(a, struct client, meta)->feed = f;
@@ -492,6 +501,7 @@ static void node_start_lending(struct client *c, struct owners_config config)
     c->first = mem_zalloc(sizeof(*c->first));
     c->first->loop = sim_loop_create(c->host);
     c->first->meta.feed_add = world_feed_add;
+    c->first->meta.submit = world_submit;
     config = (struct owners_config){.loop = c->first->loop,
                                     .client = c->first,
                                     .meta = &c->first->meta,
@@ -571,6 +581,7 @@ static struct world *world_create_of(enum map_volume_kind kind, uint64_t seed)
 
     world_current = w;
     w->kind = kind;
+    w->level = META_LEVEL_LAST;
     w->sim = sim_create(&config);
     w->epoch = 1;
     w->gateway_starts = 1;
@@ -583,6 +594,7 @@ static struct world *world_create_of(enum map_volume_kind kind, uint64_t seed)
         c->node = i;
         c->host = sim_host_create(w->sim, i + 1);
         c->meta.feed_add = world_feed_add;
+        c->meta.submit = world_submit;
         party_start(w, i);
     }
     return w;

@@ -18,7 +18,6 @@
 #include "admin/api/access/attachment_secrets.h"
 #include "admin/internal.h"
 #include "admin/json.h"
-#include "meta/level.h"
 #include "meta/map/map_nvme.h"
 #include "meta/ref.h"
 
@@ -333,11 +332,6 @@ static void start(struct admin_op *op, struct meta_command c)
 
     if (admin_look_first(op))
         return;
-    if (m->level < META_LEVEL_ATTACH) {
-        problem_before_upgrade(&p);
-        admin_answer_problem(op, &p);
-        return;
-    }
     struct request *q = admin_memory(op, sizeof(*q));
     *q = (struct request){.command = c};
     if (op->body != NULL && !parse_body(op, q, &p)) {

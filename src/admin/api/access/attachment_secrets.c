@@ -4,7 +4,6 @@
 
 #include "admin/internal.h"
 #include "gw/nvme/secret.h"
-#include "meta/level.h"
 #include "net/seal.h"
 
 static int seal(const struct admin *a, const char *nqn, const char *whose, const char *text,
@@ -39,10 +38,6 @@ int attachment_take_secrets(const struct admin_op *op, const char *nqn,
     *out = (struct attachment_secrets){.clears = body_flag(op->body, "clear_dhchap")};
     if (host == NULL && controller == NULL && !out->clears)
         return 0;
-    if (op->admin->map->level < META_LEVEL_DHCHAP) {
-        problem_before_upgrade(p);
-        return -1;
-    }
     if (nqn[0] == '\0')
         return problem_set(p, PROBLEM_USAGE, "usage",
                            "only NVMe hosts have DH-HMAC-CHAP secrets: give a host NQN");

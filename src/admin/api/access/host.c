@@ -4,7 +4,6 @@
 
 #include "admin/internal.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/map/map_keys.h"
 
 enum {
@@ -83,7 +82,7 @@ static uint64_t survey_revision_of(const json_t *answers, uint32_t node)
 /* NULL: the request is answered, or will start again. */
 static const struct map_host_key *current_host(struct admin_op *op)
 {
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_HOSTS))
+    if (admin_look_first(op))
         return NULL;
     const struct map_host_key *h = map_host_key_by_name(op->admin->map, op->name);
     if (h == NULL)
@@ -230,7 +229,7 @@ static void host_remove(struct admin_op *op)
 {
     struct problem p;
 
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_HOSTS))
+    if (admin_look_first(op))
         return;
     const struct map_host_key *h = map_host_key_by_name(op->admin->map, op->name);
     op->u.call.command = (struct meta_command){
@@ -276,9 +275,7 @@ void admin_host_revoked(struct admin_op *op)
     struct loop *loop = op->admin->config.loop;
     struct revocation *r = op->memory;
 
-    if (op->admin->map->level < META_LEVEL_HOSTS) {
-        answer_removed(op, 0);
-    } else if (op->state != ADMIN_SAY) {
+    if (op->state != ADMIN_SAY) {
         r = admin_memory(op, sizeof(*r));
         r->revision = op->u.call.result.revision;
         r->deadline_ns = loop_now(loop) + CONFIRM_MS * NS_PER_MS;
@@ -308,7 +305,7 @@ static void answer_enforced(struct admin_op *op)
 
 static void enforce(struct admin_op *op)
 {
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_HOSTS))
+    if (admin_look_first(op))
         return;
     op->is_unchanged = map_keys_are_enforced(op->admin->map);
     if (op->is_unchanged)

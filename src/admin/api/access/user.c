@@ -7,7 +7,6 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/record_kind.h"
 
 enum { TOKEN_RANDOM = 32, TOKEN_TEXT = 72, TOKEN_MIN_S = 60, TOKEN_MAX_S = 10 * 366 * 86400 };
@@ -161,9 +160,7 @@ static bool take_scope(struct admin_op *op, const json_t *body, enum user_role r
 
     if (pool == NULL && prefix == NULL)
         return true;
-    if (op->admin->map->level < META_LEVEL_PROVISION) {
-        problem_before_upgrade(p);
-    } else if (role != ROLE_VIEWER && role != ROLE_OPERATOR) {
+    if (role != ROLE_VIEWER && role != ROLE_OPERATOR) {
         problem_set(p, PROBLEM_USAGE, "invalid_role",
                     "only a viewer or an operator can have a scope");
         problem_action(p, "choose one of these roles, or leave out the pool and the prefix");

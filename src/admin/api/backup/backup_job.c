@@ -254,8 +254,6 @@ static bool check_excerpt(const struct admin_op *op, struct problem *p)
     const json_t *body = op->body, *names = json_object_get(body, "names");
     const char *name = json_string_value(json_array_get(names, 0)), *as = body_text(body, "as");
 
-    if (op->admin->map->level < META_LEVEL_EXCERPTS)
-        return problem_before_upgrade(p) == 0;
     if (json_array_size(names) != 1 || name == NULL ||
         (!names_bucket(name) && without_prefix(name) == name))
         return invalid(p, "a path or a bucket is restored by itself",
@@ -415,8 +413,7 @@ static void order_verify(struct admin_op *op)
 
 static void order_deletion(struct admin_op *op, enum map_backup_job_kind kind)
 {
-    const struct map_backup_target *t =
-        admin_has_level(op, META_LEVEL_EVIDENCE) ? admin_backup_target(op) : NULL;
+    const struct map_backup_target *t = admin_backup_target(op);
     struct problem p;
 
     if (t == NULL)
@@ -515,7 +512,7 @@ static void cancel_job(struct admin_op *op)
 {
     struct problem p;
 
-    if (!admin_has_level(op, META_LEVEL_BACKUP) || admin_look_first(op))
+    if (admin_look_first(op))
         return;
     const struct map_backup_job *j = map_backup_job_by_name(op->admin->map, op->name);
     if (j == NULL || j->every_s == 0) {

@@ -12,7 +12,6 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/map/map_backup_trial.h"
 #include "net/seal.h"
 
@@ -43,7 +42,7 @@ static const struct map_backup_target *find_target(struct admin_op *op)
 
 const struct map_backup_target *admin_backup_target(struct admin_op *op)
 {
-    return admin_has_level(op, META_LEVEL_BACKUP) && !admin_look_first(op) ? find_target(op) : NULL;
+    return admin_look_first(op) ? NULL : find_target(op);
 }
 
 /* ---- Showing ---- */
@@ -95,7 +94,7 @@ static json_t *json_trials(const struct admin *a, uint32_t target, const char *u
     struct raft_core_status raft;
 
     meta_group(a->config.meta, &raft);
-    for (uint32_t i = 0; i < raft.members_count && a->map->level >= META_LEVEL_TRIALS; i++) {
+    for (uint32_t i = 0; i < raft.members_count; i++) {
         const struct map_node *n = map_node(a->map, raft.members[i].id);
         if (n != NULL && raft.members[i].role == RAFT_CORE_VOTER)
             json_array_append_new(list, json_trial(a, target, url != NULL ? url : "", n));
@@ -134,8 +133,6 @@ static void list_targets(struct admin_op *op)
 {
     const struct map *m = op->admin->map;
 
-    if (!admin_has_level(op, META_LEVEL_BACKUP))
-        return;
     json_t *list = json_array();
     for (uint32_t i = 0; i < m->backup_targets_count; i++)
         json_array_append_new(list, json_target(op, &m->backup_targets[i]));
@@ -144,8 +141,7 @@ static void list_targets(struct admin_op *op)
 
 static void show_target(struct admin_op *op)
 {
-    const struct map_backup_target *t =
-        admin_has_level(op, META_LEVEL_BACKUP) ? find_target(op) : NULL;
+    const struct map_backup_target *t = find_target(op);
 
     if (t != NULL)
         admin_answer(op, 200, json_target(op, t));
@@ -153,8 +149,7 @@ static void show_target(struct admin_op *op)
 
 static void list_points(struct admin_op *op)
 {
-    const struct map_backup_target *t =
-        admin_has_level(op, META_LEVEL_BACKUP) ? find_target(op) : NULL;
+    const struct map_backup_target *t = find_target(op);
     uint32_t count;
 
     if (t == NULL)
@@ -256,7 +251,7 @@ static void add_target(struct admin_op *op)
 {
     char plain[SEAL_LONG_PLAIN_MAX + 1];
 
-    if (!admin_has_level(op, META_LEVEL_BACKUP) || !take_key(op, plain))
+    if (!take_key(op, plain))
         return;
     const struct target_texts *texts = make_texts(op, "{}", plain);
     if (texts == NULL)

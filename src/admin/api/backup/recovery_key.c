@@ -25,7 +25,7 @@ static void recovery_key_set(struct admin_op *op)
     uint8_t key[RECOVERY_KEY_SIZE], old[RECOVERY_KEY_SIZE];
     struct problem p;
 
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_RECOVERY_KEY))
+    if (admin_look_first(op))
         return;
     if (!hex_decode(text, key, sizeof(key))) {
         problem_set(&p, PROBLEM_USAGE, "invalid_key", "public_key must have 64 hexadecimal digits");

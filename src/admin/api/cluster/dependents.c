@@ -10,7 +10,6 @@
 
 #include "admin/internal.h"
 #include "base/pool.h"
-#include "meta/level.h"
 
 /* ---- Asking the nodes ---- */
 
@@ -40,7 +39,7 @@ bool admin_has_surveyed_clients(struct admin_op *op, enum dependents_of of)
     if (!has_asked && of == DEPENDENTS_OF_NODES && path_watch_period_ms(m) != 0)
         admin_say(op, ADMIN_SAY_PATHS);
     else
-        admin_say(op, m->level >= META_LEVEL_DEPENDENTS ? ADMIN_SAY_DEPENDENTS : ADMIN_SAY_CLIENTS);
+        admin_say(op, ADMIN_SAY_DEPENDENTS);
     return false;
 }
 
@@ -179,8 +178,7 @@ static void answer_for_collection(struct admin_op *op)
     const bool can_ask = op->state == ADMIN_SAY || meta_hears_leader(op->admin->config.meta);
     if (c->find != NULL && subject.id == 0)
         admin_answer_not_found(op, c->noun);
-    else if (!can_ask || !dependents_need_survey(op->admin->map, &subject) ||
-             admin_has_surveyed_clients(op, c->of))
+    else if (!can_ask || !dependents_need_survey(&subject) || admin_has_surveyed_clients(op, c->of))
         admin_answer(op, 200, admin_dependents(op, &subject));
 }
 

@@ -3,7 +3,6 @@
 #include "admin/internal.h"
 #include "admin/jobs/watch.h"
 #include "admin/json.h"
-#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 
 static void append_job(void *arg, const struct job *job)
@@ -68,7 +67,7 @@ static void admin_jobs(struct admin_op *op)
     op->rows = json_array();
     for (uint32_t k = 0; k < JOB_KINDS; k++)
         job_kind_visit(job_kinds[k], &view, append_job, op);
-    if (buckets != NULL && a->map->level >= META_LEVEL_VERSIONS)
+    if (buckets != NULL)
         admin_bucket_ask(op, buckets, &(struct bucket_request){.op = BUCKET_SWEEPS},
                          ADMIN_ASK_READ);
     else

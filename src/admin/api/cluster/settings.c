@@ -13,7 +13,6 @@
 #include "base/nearest.h"
 #include "base/text.h"
 #include "meta/disk_key.h"
-#include "meta/level.h"
 
 /* ---- Names ---- */
 
@@ -139,8 +138,6 @@ static void submit(struct admin_op *op, const struct setting *s, const char *val
 {
     struct change *c = admin_memory(op, sizeof(*c));
 
-    if (s == &settings[SETTING_DISK_ENCRYPT] && !admin_has_level(op, META_LEVEL_ENCRYPTED_DISKS))
-        return;
     setting_key((enum setting_id)(s - settings), c->name, sizeof(c->name));
     str_copy(c->value, sizeof(c->value), value);
     op->u.call.command =
@@ -175,11 +172,6 @@ static void admin_setting_set(struct admin_op *op)
     struct problem p;
 
     if (s == NULL)
-        return;
-    /* Older nodes would ignore it, and leave gaps in the log. */
-    if (s == &settings[SETTING_AUDIT_S3_OBJECTS] && !admin_has_level(op, META_LEVEL_ORIGIN))
-        return;
-    if (listen_kind_of(s) != LISTEN_KINDS && !admin_has_level(op, META_LEVEL_LISTEN))
         return;
     if (take_value(op, s, value, &p))
         submit(op, s, value);

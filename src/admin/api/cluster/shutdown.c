@@ -5,7 +5,6 @@
 
 #include "admin/api/cluster/stop_keys.h"
 #include "admin/internal.h"
-#include "meta/level.h"
 #include "meta/map/map_coverage.h"
 
 /* What the request keeps while the nodes stop. */
@@ -71,8 +70,7 @@ static void submit_order(struct admin_op *op)
 
 static void shutdown_start(struct admin_op *op)
 {
-    if (!admin_stop_keys_are_tried(op, "") || admin_look_first(op) ||
-        !admin_has_level(op, META_LEVEL_SHUTDOWN) || admin_stop_keys_refuse(op))
+    if (!admin_stop_keys_are_tried(op, "") || admin_look_first(op) || admin_stop_keys_refuse(op))
         return;
     if (body_flag(op->body, "yes"))
         submit_order(op);

@@ -8,7 +8,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/disk_key.h"
-#include "meta/level.h"
 
 /* One allocation, which the op frees. */
 struct stop_keys {
@@ -81,7 +80,7 @@ static void start_trials(struct admin_op *op, const char *names)
 
 bool admin_stop_keys_are_tried(struct admin_op *op, const char *names)
 {
-    if (op->stop_keys == NULL && op->admin->map->level >= META_LEVEL_DISKS)
+    if (op->stop_keys == NULL)
         start_trials(op, names);
     return !op->busy;
 }

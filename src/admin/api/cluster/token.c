@@ -13,7 +13,6 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "net/token.h"
 
 /* ---- Records ---- */
@@ -88,8 +87,6 @@ static void admin_tokens(struct admin_op *op)
     const struct map *m = op->admin->map;
     const uint64_t now_ms = loop_wall_ms(op->admin->config.loop);
 
-    if (!admin_has_level(op, META_LEVEL_TOKEN_LIST))
-        return;
     json_t *list = json_array(), *ended = ended_tokens(m);
     for (const struct map_setting *t = m->settings; t < m->settings + m->settings_count; t++) {
         const char *id = id_in(t, META_TOKEN_RECORD_PREFIX);
@@ -110,7 +107,7 @@ static void admin_token_record(struct admin_op *op)
 
     if (token_record_command(op->body, op->admin->config.node, record, &op->u.call.command, &p) < 0)
         admin_answer_problem(op, &p);
-    else if (admin_has_level(op, META_LEVEL_TOKEN_LIST))
+    else
         admin_submit(op);
 }
 

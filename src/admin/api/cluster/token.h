@@ -18,8 +18,8 @@ struct token_record {
     char name[META_NAME_MAX], value[META_NAME_MAX];
 };
 
-/* From the body of POST tokens, which need not have been validated. The command points into `record`,
- * and needs META_LEVEL_TOKEN_LIST. 0, or -1 with the problem. */
+/* From the body of POST tokens, which need not have been validated. The command points into `record`.
+ * 0, or -1 with the problem. */
 int token_record_command(const json_t *body, uint32_t node, struct token_record *record,
                          struct meta_command *out, struct problem *p);
 

@@ -216,7 +216,7 @@ static void admin_image_clone(struct admin_op *op)
 {
     const struct map_image *i = admin_image_of_subject(op->admin->map, op->name);
 
-    if (admin_look_first(op) || !take_request(op) || !admin_has_level(op, META_LEVEL_PROVISION))
+    if (admin_look_first(op) || !take_request(op))
         return;
     if (i == NULL) {
         clone_of_missing(op, "image");

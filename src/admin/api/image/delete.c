@@ -1,9 +1,6 @@
 /*
  * Routes that delete images and volumes with options, and list hidden parents. A hidden parent is a
  * deleted image or volume whose data is still needed by clones or by kept snapshots.
- *
- * The options have a route of their own, because a node of an earlier release would ignore them on
- * the plain DELETE route.
  */
 
 #include "admin/internal.h"
@@ -14,7 +11,6 @@
 #include "admin/api/cluster/dependents.h"
 #include "admin/in_use.h"
 #include "admin/json.h"
-#include "meta/level.h"
 
 /* In the op's memory. */
 struct deletion {
@@ -120,7 +116,7 @@ static void admin_delete(struct admin_op *op)
     char why[PROBLEM_TEXT_MAX];
     struct problem p;
 
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_PROVISION))
+    if (admin_look_first(op))
         return;
     if (!take_request(op, d, &p)) {
         admin_answer_problem(op, &p);

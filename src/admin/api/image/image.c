@@ -12,7 +12,6 @@
 #include "admin/json.h"
 #include "base/plural.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/ref.h"
 
 enum {
@@ -234,8 +233,7 @@ bool admin_take_note(struct admin_op *op, struct problem *p)
         problem_set(p, PROBLEM_USAGE, "invalid_labels", "\"%.80s\" is not a valid list of labels",
                     labels);
         problem_action(p, "use comma-separated words such as team=web, up to %d characters in all",
-                       op->admin->map->level < META_LEVEL_PROVISION ? META_NAME_MAX - 1
-                                                                    : META_LABELS_MAX - 1);
+                       META_LABELS_MAX - 1);
         return false;
     }
     if (description != NULL && !str_copy(op->description, sizeof(op->description), description)) {

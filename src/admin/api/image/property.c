@@ -57,7 +57,5 @@ void admin_submit_properties(struct admin_op *op, const char *prefix)
         memory->properties[update.properties_count++] = property_of_body(op, c->property);
     }
     *command = (struct meta_command){.kind = META_IMAGE_UPDATE, .image_update = update};
-    if (op->admin->map->level < META_LEVEL_PROPERTIES)
-        property_update_to_legacy(command);
     admin_submit(op);
 }

@@ -9,7 +9,6 @@
 #include "admin/json.h"
 #include "base/text.h"
 #include "meta/leader/trash.h"
-#include "meta/level.h"
 
 static json_t *json_trashed(const struct map *m, const struct map_trashed *t)
 {
@@ -54,8 +53,7 @@ static void image_delete(struct admin_op *op, enum meta_kind kind)
 static void admin_image_delete(struct admin_op *op)
 {
     const struct map *m = op->admin->map;
-    bool has_trash =
-        m != NULL && m->level >= META_LEVEL_TRASH && map_config(m, SETTING_TRASH_KEEP) != 0;
+    bool has_trash = m != NULL && map_config(m, SETTING_TRASH_KEEP) != 0;
 
     image_delete(op, has_trash ? META_IMAGE_TRASH : META_IMAGE_DELETE);
 }

@@ -344,22 +344,16 @@ static json_t *show_rules_version(const struct bucket_reply *r)
     return json_sprintf("%016llx", (unsigned long long)bucket_rules_version_in(r));
 }
 
-static void ask(struct admin_op *op, struct bucket_request *q, enum admin_ask_how how,
-                uint32_t level)
+static void ask(struct admin_op *op, struct bucket_request *q, enum admin_ask_how how)
 {
     const struct map_volume *v = map_volume_of_buckets(op->admin->map);
-    struct problem p;
 
     q->bucket = text_slice(op->name);
     q->action = ACTION_PUT_POLICY; /* any: the administrator may do everything */
-    if (v == NULL || !s3_bucket_name_is_valid(q->bucket)) {
+    if (v == NULL || !s3_bucket_name_is_valid(q->bucket))
         admin_answer_not_found(op, "bucket");
-    } else if (op->admin->map->level < level) {
-        problem_before_upgrade(&p);
-        admin_answer_problem(op, &p);
-    } else {
+    else
         admin_bucket_ask(op, v, q, how);
-    }
 }
 
 static void answer(struct admin_op *op, const struct bucket_reply *r)
@@ -408,8 +402,7 @@ static void admin_bucket_show(struct admin_op *op)
     else if (r.entries.len > 0)
         answer(op, &r);
     else /* at first, or after a change */
-        ask(op, &(struct bucket_request){.op = BUCKET_CONFIGURATION}, ADMIN_ASK_READ,
-            META_LEVEL_VERSIONS);
+        ask(op, &(struct bucket_request){.op = BUCKET_CONFIGURATION}, ADMIN_ASK_READ);
 }
 
 /* False: the request is answered. Otherwise the owner applies `q` only to the rules that were checked. */
@@ -463,19 +456,15 @@ static void change(struct admin_op *op, json_t *body, const struct bucket_reply 
         }
     }
     q.settings = pairs_slice(&list);
-    const bool is_extended =
-        policy_is_extended(json_object_get(body, "policy")) || list.len > BUCKET_SETTINGS_SHORT ||
-        document_is_compressed(bucket_settings_find(q.settings, BUCKET_LIFECYCLE));
     if (json_object_size(body) == 0)
         refuse(op, "properties", "no setting was given");
     else if (!body_check_byte_limit(field_find(fields, "quota_bytes"),
                                     json_object_get(body, "quota_bytes"), &p))
         admin_answer_problem(op, &p);
     else if (now == NULL)
-        ask(op, &(struct bucket_request){.op = BUCKET_CONFIGURATION}, ADMIN_ASK_READ,
-            META_LEVEL_VERSIONS);
+        ask(op, &(struct bucket_request){.op = BUCKET_CONFIGURATION}, ADMIN_ASK_READ);
     else if (check_rules(op, now, &q))
-        ask(op, &q, ADMIN_ASK_CHANGE, is_extended ? META_LEVEL_S3_RULES : META_LEVEL_VERSIONS);
+        ask(op, &q, ADMIN_ASK_CHANGE);
 }
 
 static void admin_bucket_set(struct admin_op *op)

@@ -248,7 +248,7 @@ static bool bucket_place(struct admin_op *op, const char *name, struct bucket_re
                        : s3_volumes_pick(&among, q->bucket.base, q->bucket.len);
     }
     bucket_make_aim(q, catalog->id, q->shard, m->level);
-    q->action = m->level >= META_LEVEL_VERSIONS ? ACTION_CREATE_BUCKET : ACTION_NONE;
+    q->action = ACTION_CREATE_BUCKET;
     if (name == NULL || (pool != NULL && among.count > 0))
         return true;
     problem_set(p, PROBLEM_NOT_FOUND, "volume_not_found",
@@ -369,7 +369,6 @@ static void bucket_end(struct admin_op *op, enum bucket_op how)
     struct bucket_request request = {.op = how, .bucket = {op->name, strlen(op->name)}};
     struct bucket_reply r = {0};
     int result = op->state == ADMIN_ASK ? admin_bucket_reply(op, &r) : 0;
-    struct problem p;
 
     if (admin_bucket_follow(op))
         return;
@@ -385,9 +384,6 @@ static void bucket_end(struct admin_op *op, enum bucket_op how)
     } else if (op->state == ADMIN_ASK) {
         const bool is_deleted = how != BUCKET_PURGE_STOP && !r.more;
         admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "deleted", is_deleted));
-    } else if (how != BUCKET_DROP && op->admin->map->level < META_LEVEL_PURGE) {
-        problem_before_upgrade(&p);
-        admin_answer_problem(op, &p);
     } else if (how == BUCKET_PURGE) {
         request.op = BUCKET_HEAD;
         admin_bucket_ask(op, v, &request, ADMIN_ASK_READ);

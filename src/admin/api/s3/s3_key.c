@@ -8,7 +8,6 @@
 #include "base/date.h"
 #include "base/text.h"
 #include "gw/s3/s3.h"
-#include "meta/level.h"
 #include "meta/s3_user.h"
 #include "net/seal.h"
 #include "volume/bucket/key_policy.h"
@@ -70,10 +69,6 @@ static bool snapshot_is_readable(const struct map *m, const char *name, struct p
 {
     const struct map_volume *v = map_volume_of_buckets(m);
 
-    if (m->level < META_LEVEL_S3_RETAINED) {
-        problem_before_upgrade(p);
-        return false;
-    }
     const struct map_snapshot *t = v != NULL ? map_snapshot_by_name(m, v->image, name) : NULL;
     if (t != NULL && strcmp(t->name, name) == 0) /* not by ID: the shards share only its name */
         return true;
@@ -218,14 +213,11 @@ static bool take_credentials(const struct admin_op *op, struct map_s3_key *k, st
     return false;
 }
 
-/* While nodes of release 0.1 are there, the leader does this later. */
 static void key_seal(struct admin *a, struct map_s3_key *k)
 {
     uint8_t nonce[SEAL_NONCE];
     char sealed[SEAL_LONG_TEXT] = "";
 
-    if (a->map->level < META_LEVEL_SEALED)
-        return;
     loop_random(a->config.loop, nonce, sizeof(nonce));
     check(seal_close_long(keys_shown(a->config.keys), k->access, nonce, k->secret, sealed));
     memcpy(k->secret, sealed, sizeof(sealed));
@@ -293,8 +285,7 @@ static void admin_s3_key_create(struct admin_op *op)
     }
     key_seal(op->admin, k);
     op->u.call.command = create_command(op, k);
-    if (op->u.call.command.kind != META_S3_KEY_ADD || admin_has_level(op, META_LEVEL_S3_KEYS))
-        admin_submit(op);
+    admin_submit(op);
 }
 
 /* The answer comes from the map. A repeated request gets the result of the first one, and so the
@@ -357,7 +348,7 @@ static void admin_s3_key_set(struct admin_op *op)
         admin_answer_problem(op, &p);
     } else if (!take_policy(op, k, &p) || !take_expiry(op, k, &p)) {
         admin_answer_problem(op, &p);
-    } else if (take_path(op) && admin_has_level(op, META_LEVEL_S3_KEYS)) {
+    } else if (take_path(op)) {
         op->u.call.command = (struct meta_command){
             .kind = META_S3_KEY_SET,
             .s3_key_set = {.access = op->subject,

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/level.h"
 
 /* ---- Adding one ---- */
 
@@ -67,23 +66,10 @@ static bool admin_disk_parse(struct admin_op *op, json_t *body, struct problem *
     return admin_disk_parse_key(d, body, p);
 }
 
-/* Until an upgrade has ended a node may go back, and its old program could never open such a disk. */
-static bool admin_disk_is_known_to_all(const struct admin_op *op, struct problem *p)
-{
-    const struct map *map = op->admin->map;
-
-    if (op->u.disk.log[0] == '\0' || (map != NULL && map->level >= META_LEVEL_OWN_LOGS))
-        return true;
-    problem_set(p, PROBLEM_FAILED, "refused",
-                "a disk can only have a log device when all nodes are upgraded");
-    problem_action(p, "skerry status lists the nodes to upgrade");
-    return false;
-}
-
 static void admin_disk_add(struct admin_op *op)
 {
     struct problem p;
-    if (!admin_disk_parse(op, op->body, &p) || !admin_disk_is_known_to_all(op, &p)) {
+    if (!admin_disk_parse(op, op->body, &p)) {
         admin_answer_problem(op, &p);
     } else {
         op->u.disk.done = admin_on_disk;

@@ -8,7 +8,6 @@
 #include "base/plural.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "meta/level.h"
 #include "meta/map/map_coverage.h"
 #include "meta/space.h"
 
@@ -213,8 +212,6 @@ static bool pool_keeps(const struct map *m, const struct map_pool *pool, const b
             const struct map_osd *o = map_osd(m, g->set[i]);
             if (o == NULL || !leaving[o - m->osds] || !o->up)
                 continue;
-            if (m->level < META_LEVEL_COVERAGE) /* its primary may still count disks */
-                return true;
             const bool awaits_placement = map_pg_is_target(g, o->id) && map_pool_takes(pool, o);
             const struct map_coverage c = map_coverage(m, pool, g);
             if (!awaits_placement && c.down + c.arriving == 0 && c.surplus == 0)
@@ -337,7 +334,7 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
     }
     for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
         struct places p = find_places(m, room, pool, leaving, is_stuck);
-        if (p.need.to_move > p.need.room && m->level >= META_LEVEL_PLACEMENT)
+        if (p.need.to_move > p.need.room)
             p = find_places_after_relief(m, room, pool, leaving, is_stuck);
         const enum shortage found = find_obstacle(m, pool, leaving, &p);
         if (found >= told || !pool_needs(m, pool, leaving))

@@ -20,7 +20,6 @@
 #include "base/pool.h"
 #include "admin/api/storage/damage.h"
 #include "admin/api/access/host.h"
-#include "meta/level.h"
 
 /* ---- Names ---- */
 
@@ -443,10 +442,8 @@ static void say_vote_is_needed(const char *node, bool is_up, struct problem *p)
 static bool has_clients(const struct admin_op *op, const struct map_node *n, bool is_up,
                         struct problem *p)
 {
-    const struct map *m = op->admin->map;
     json_t *report = admin_dependents_of_node(op, n);
-    const bool is_prevented =
-        dependents_prevent_removal(report, n->name, is_up && m->level >= META_LEVEL_DEPENDENTS, p);
+    const bool is_prevented = dependents_prevent_removal(report, n->name, is_up, p);
 
     json_decref(report);
     return is_prevented;

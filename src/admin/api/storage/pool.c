@@ -10,7 +10,6 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/leader/plan.h"
-#include "meta/level.h"
 #include "meta/pool_rule.h"
 
 enum {
@@ -222,9 +221,6 @@ static void admin_pool_create(struct admin_op *op)
     bool is_right = admin_take_name(op, body_text(body, "name"), &p) && take_copies(op, body, &p) &&
                     admin_take_class(op, body, &p) && take_quota(op, body, &p) &&
                     take_code(c, body, &p);
-    /* Release 0.1 would go along, but the pool could neither be changed nor deleted. */
-    if (is_right && m->level < META_LEVEL_CLASSES)
-        is_right = problem_before_upgrade(&p) == 0;
     if (!is_right) {
         admin_answer_problem(op, &p);
         return;

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "meta/level.h"
 #include "volume/fs/fs.h"
 
 enum {
@@ -20,13 +19,6 @@ enum {
     ASK_SIZE = FS_REQUEST_MAX + PAGE_BYTES,
     LOCKS_SHOWN_MAX = 10000,
 };
-
-static uint32_t level_needed(enum fs_op op)
-{
-    if (op == FS_SETATTR)
-        return 0;
-    return op == FS_LOCK_BREAK ? META_LEVEL_LOCK_BREAK : META_LEVEL_LOCKS;
-}
 
 /* The first request of an op finds the volume; later ones stay with it. */
 static void owner_ask(struct admin_op *op, const struct fs_request *request, enum admin_ask_how how)
@@ -41,9 +33,6 @@ static void owner_ask(struct admin_op *op, const struct fs_request *request, enu
         admin_answer_not_found(op, "volume");
     } else if (v->kind != MAP_VOLUME_FILES) {
         problem_set(&p, PROBLEM_USAGE, "invalid", "volume %s holds buckets, not files", v->name);
-        admin_answer_problem(op, &p);
-    } else if (m->level < level_needed(request->op)) {
-        problem_before_upgrade(&p);
         admin_answer_problem(op, &p);
     } else {
         const size_t len = fs_request_encode(request, admin_memory(op, ASK_SIZE), ASK_SIZE);

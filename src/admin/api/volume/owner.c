@@ -9,7 +9,6 @@
 #include <errno.h>
 
 #include "admin/json.h"
-#include "meta/level.h"
 #include "meta/sites.h"
 #include "volume/damage.h"
 
@@ -78,7 +77,7 @@ static bool volume_can_move(const struct admin *a, const struct map_pool *pool,
 
 static void admin_volume_move(struct admin_op *op)
 {
-    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_BALANCE))
+    if (admin_look_first(op))
         return;
     const struct map *m = op->admin->map;
     const char *name = body_text(op->body, "node");

@@ -17,7 +17,7 @@
 
 enum {
     VOLUME_USE_MS = 1500,
-    VOLUME_CHECK_MS = 180000, /* for a step; an owner of release 0.2 does it all in one */
+    VOLUME_CHECK_MS = 180000,                      /* for a step */
     VOLUME_ASK_SIZE = FS_REQUEST_MAX + (16 << 10), /* the reply is a few numbers, or faults */
 };
 
@@ -59,8 +59,7 @@ static void volume_ask(struct admin_op *op, bool check, uint64_t timeout_ms)
         admin_volume_ask(op, v, check, timeout_ms);
 }
 
-/* An owner of release 0.1 says what is free as if nothing but its volume were there. */
-static int facts_of_files(struct slice reply, bool says_used, struct volume_facts *out)
+static int facts_of_files(struct slice reply, struct volume_facts *out)
 {
     struct fs_reply r;
     int result = fs_reply_decode(reply, &r);
@@ -68,7 +67,7 @@ static int facts_of_files(struct slice reply, bool says_used, struct volume_fact
     if (result < 0 || r.status < 0)
         return result < 0 ? result : r.status;
     out->files = r.files_total - r.files_free;
-    out->bytes = says_used ? r.bytes_used : r.bytes_total - r.bytes_free;
+    out->bytes = r.bytes_used;
     out->root = r.attr;
     out->freeing = r.bytes_freeing;
     const char *at = r.text.base, *end = at + r.text.len;
@@ -100,13 +99,12 @@ static int volume_facts(const struct admin_op *op, struct volume_facts *out)
     const struct volume_call *call = &op->u.ask.call;
     const struct map_volume *v = map_volume(op->admin->map, (uint32_t)call->volume);
     struct slice reply = {call->reply, call->reply_len};
-    bool is_at_level = op->admin->map->level >= META_LEVEL_ROOM;
 
     *out = (struct volume_facts){.faults = json_array()};
     if (call->result < 0 || v == NULL)
         return call->result < 0 ? call->result : -ENOENT;
     return v->kind == MAP_VOLUME_BUCKETS ? facts_of_buckets(reply, out)
-                                         : facts_of_files(reply, is_at_level, out);
+                                         : facts_of_files(reply, out);
 }
 
 /* The map is up to date. The owner of the volume is asked how much it holds, but does not have to
@@ -224,12 +222,7 @@ static void volume_check_failed(struct admin_op *op, int error)
 {
     struct problem p;
 
-    if (error == -EFBIG) {
-        problem_set(&p, PROBLEM_FAILED, "too_many_files",
-                    "volume %.128s has too many files for a check", op->name);
-        problem_why(&p, "its owner runs an older release, which stops at about 13 million files");
-        problem_action(&p, "upgrade that node");
-    } else if (error == -ENOBUFS) {
+    if (error == -ENOBUFS) {
         problem_set(&p, PROBLEM_FAILED, "check_unfinished",
                     "volume %.128s changed too much during the check", op->name);
         problem_why(&p, "a check keeps the pages that are overwritten meanwhile in memory");
@@ -434,7 +427,7 @@ static json_t *json_new_export(const struct admin_op *op, const struct map_expor
     const struct loop_addr *nfs =
         loop_addr_is_loopback(&client) ? &endpoints->nfs_loopback : &endpoints->nfs;
     const struct map_volume *v = map_volume(op->admin->map, e->volume); /* NFS takes no ref */
-    json_t *object = admin_json_export(op->admin->map, v != NULL ? v->name : op->subject, e);
+    json_t *object = admin_json_export(v != NULL ? v->name : op->subject, e);
     char addr[LOOP_ADDR_STR];
 
     loop_addr_format(nfs, addr, sizeof(addr));

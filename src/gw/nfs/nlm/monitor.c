@@ -19,7 +19,6 @@
 #include "gw/nfs/nlm/callback.h"
 #include "gw/nfs/nlm/nlm.h"
 #include "gw/nfs/rpcbind.h"
-#include "meta/level.h"
 
 enum {
     MONITORS_MAX = 1024,
@@ -46,11 +45,6 @@ struct monitor {
     struct nlm_callback callback;
     uint8_t memory[MONITOR_MEMORY];
 };
-
-bool nlm_volumes_can_monitor(const struct nfs_server *s)
-{
-    return s->backend->level != NULL && s->backend->level(s->backend) >= META_LEVEL_MONITORS;
-}
 
 static void monitor_on_pause(struct loop_timer *timer)
 {
@@ -84,8 +78,7 @@ static void monitor_ask(struct monitor *m, uint64_t boot)
     const bool has_rebooted = m->is_confirmed && boot > m->boot;
     /* Another node's loopback client is not this host, even if both statds have the same number. */
     const bool confirms = boot == m->boot && !(m->is_probe && loop_addr_is_loopback(&m->address));
-    enum fs_op op =
-        boot != 0 && nlm_volumes_can_monitor(m->server) ? FS_LOCK_OBSERVE : FS_LOCK_RENEW;
+    enum fs_op op = boot != 0 ? FS_LOCK_OBSERVE : FS_LOCK_RENEW;
 
     if (has_rebooted)
         op = FS_LOCK_REVOKE;

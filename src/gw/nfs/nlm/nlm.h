@@ -34,7 +34,6 @@ void nlm_monitor_add(const struct nfs_call *call); /* its client has got a lock,
 void nlm_monitors_free(struct nfs_server *s);      /* its loop is dead */
 /* Polls the holder's client once. False: too many are being polled; ask again. */
 bool nlm_monitor_probe(struct nfs_server *s, uint64_t volume, const struct fs_lock *holder);
-bool nlm_volumes_can_monitor(const struct nfs_server *s); /* by the cluster's feature level */
 
 /* sweep.c */
 void nlm_sweep_tick(struct nfs_server *s); /* of the server that has `rpcbind` */

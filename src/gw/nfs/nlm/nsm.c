@@ -76,7 +76,7 @@ static bool revocation_is_repeated(const struct revocation *r)
     const bool was_refused = r->meta.result == 0 && r->meta.reply.status != 0;
 
     return !revocation_has_succeeded(r) && !was_refused && r->boot != 0 &&
-           nlm_volumes_can_monitor(r->server) && !r->server->base.is_stopping;
+           !r->server->base.is_stopping;
 }
 
 static void revocation_step(struct task *task)

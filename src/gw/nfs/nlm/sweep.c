@@ -97,7 +97,7 @@ static void sweep_start_scans(struct nfs_server *s)
 
 void nlm_sweep_tick(struct nfs_server *s)
 {
-    if (!rpcbind_has_seen_statd(s->rpcbind) || !nlm_volumes_can_monitor(s))
+    if (!rpcbind_has_seen_statd(s->rpcbind))
         return;
     for (struct list *pos = s->lock_scans.next, *next; pos != &s->lock_scans; pos = next) {
         struct scan *scan = container_of(pos, struct scan, link);

@@ -10,7 +10,6 @@
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "gw/nfs/v4/internal.h"
-#include "meta/level.h"
 
 enum {
     RESULT_HEADER = 8,  /* opcode and status */
@@ -444,21 +443,10 @@ static void compound_survey(struct nfs4_compound *c)
         c->request_len = NFS_CALL_MAX;
 }
 
-static uint32_t minor_version_max(const struct nfs4_compound *c)
-{
-    struct nfs_backend *b = c->v4->server->backend;
-
-    return b->level(b) >= META_LEVEL_NFS42 ? 2 : 1;
-}
-
-/* Clients try the highest version first, so only 4.0 ends a mount. A session of version 4.2 shows that
- * another gateway has a newer map, and an error would end it (X3). */
+/* Clients try the highest version first, so only 4.0 ends a mount. */
 static void compound_refuse_version(struct nfs4_compound *c)
 {
-    if (c->minor_version == 2 && xdr_get_u32(&c->in) == NFS4_SEQUENCE)
-        nfs4_disconnect(c);
-    else
-        compound_answer(c, NFS4ERR_MINOR_VERS_MISMATCH);
+    compound_answer(c, NFS4ERR_MINOR_VERS_MISMATCH);
     if (c->minor_version == 0)
         nfs_mount_log_old_version(c->call);
 }
@@ -484,7 +472,7 @@ void nfs4_compound_run(struct nfs_call *call)
     xdr_put_opaque(c->out, tag.base, tag.len);
     c->count_at = c->out->len;
     xdr_put_u32(c->out, 0);
-    if (c->minor_version != 1 && c->minor_version != minor_version_max(c)) {
+    if (c->minor_version != 1 && c->minor_version != 2) {
         compound_refuse_version(c);
     } else if (c->ops_count == 0) {
         compound_answer(c, NFS4_OK);

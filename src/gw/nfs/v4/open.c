@@ -12,7 +12,6 @@
  */
 
 #include "gw/nfs/v4/internal.h"
-#include "meta/level.h"
 
 /* ---- Stateids ---- */
 
@@ -91,10 +90,7 @@ static struct nfs4_stateid open_record(struct nfs4_compound *c)
 
 static bool volume_keeps_opens(const struct nfs4_compound *c)
 {
-    struct nfs_backend *b = c->v4->server->backend;
-
-    return c->current.volume != NFS4_ROOT_TREE && !nfs4_is_in_snapshot(&c->current) &&
-           b->level(b) >= META_LEVEL_OPEN_FILES;
+    return c->current.volume != NFS4_ROOT_TREE && !nfs4_is_in_snapshot(&c->current);
 }
 
 /* Makes the call an ACCESS that also opens the file, if the user may have it for `share`. */
@@ -278,9 +274,8 @@ enum nfs4_status nfs4_open(struct nfs4_compound *c)
 static uint64_t open_for_locks(const struct nfs4_compound *c, uint32_t current)
 {
     const struct nfs4_stateid *stateid = &c->op.stateid;
-    struct nfs_backend *b = c->v4->server->backend;
 
-    if (b->level(b) < META_LEVEL_LOCK_BREAK || nfs4_is_in_snapshot(&c->current))
+    if (nfs4_is_in_snapshot(&c->current))
         return 0;
     return stateid->id >> 32 << 32 | (stateid->seqid != 0 ? stateid->seqid : current);
 }

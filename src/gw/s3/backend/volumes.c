@@ -44,7 +44,7 @@ uint8_t s3_default_ownership(const struct map *map)
                                    [OWNERSHIP_PREFERRED] = BUCKET_OWNER_PREFERRED,
                                    [OWNERSHIP_ENFORCED] = BUCKET_OWNER_ENFORCED};
 
-    return map->level >= META_LEVEL_VERSIONS ? bits[map_config(map, SETTING_S3_OWNERSHIP)] : 0;
+    return bits[map_config(map, SETTING_S3_OWNERSHIP)];
 }
 
 static const struct map_s3_key *key_in(struct s3_volumes_backend *b, const struct map *map,
@@ -72,15 +72,11 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
     *out = (struct s3_key){.user = BUCKET_STRANGER,
                            .master = b->master,
                            .level = map->level,
-                           .knows_versions = map->level >= META_LEVEL_VERSIONS,
-                           .knows_rules = map->level >= META_LEVEL_S3_RULES,
-                           .knows_all_sums = map->level >= META_LEVEL_S3_SUMS,
                            .volume = b->all.ids[0],
                            .volumes = b->all,
                            .for_new = b->for_new,
                            .audits_objects = map_config(map, SETTING_AUDIT_S3_OBJECTS) != 0,
-                           .default_ownership = s3_default_ownership(map),
-                           .knows_access = map->level >= META_LEVEL_ACCESS};
+                           .default_ownership = s3_default_ownership(map)};
     if (k == NULL)
         return 0;
     str_copy(out->access, sizeof(out->access), k->access);
@@ -138,7 +134,7 @@ static void guard_extend(struct s3_volumes_backend *b, struct s3_meta *m)
         return;
     b->guard_ms =
         until_ms + (slack_ms >= 0 && slack_ms < GUARD_SLACK_MS ? slack_ms : GUARD_SLACK_MS);
-    const int name_len = map->level >= META_LEVEL_S3_RETAINED ? (int)m->request.bucket.len : 0;
+    const int name_len = (int)m->request.bucket.len;
     snprintf(b->guard_text, sizeof(b->guard_text), "%lld%s%.*s", (long long)b->guard_ms,
              name_len > 0 ? " " : "", name_len, (const char *)m->request.bucket.base);
     str_copy(b->guard_was, sizeof(b->guard_was), row != NULL ? row->value : "");

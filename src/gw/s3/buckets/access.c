@@ -18,11 +18,7 @@ static enum s3_step change(struct s3_request *r, uint8_t mask, uint8_t access)
         return s3_reply_check(r) == S3_REFUSED
                    ? S3_REFUSED
                    : s3_answer_empty(r, strcmp(r->method, "DELETE") == 0 ? 204 : 200);
-    if (!r->key.knows_access && access != 0)
-        return s3_refuse_below_level(r);
     r->state = ASKED;
-    if (!r->key.knows_access)
-        return s3_ask(r, BUCKET_HEAD); /* there is nothing to take away */
     r->meta.request.access = access;
     r->meta.request.access_mask = mask;
     return s3_ask(r, BUCKET_ACCESS);
@@ -59,7 +55,7 @@ enum s3_step s3_ownership_take_header(struct s3_request *r)
         q->access |= r->key.default_ownership;
         return S3_GO_ON; /* the bucket may exist, so the volume's owner checks the ACL */
     }
-    for (size_t i = 0; i < COUNT_OF(s3_xml_ownerships) && r->key.knows_access; i++) {
+    for (size_t i = 0; i < COUNT_OF(s3_xml_ownerships); i++) {
         if (s3_slice_is(name, s3_xml_ownerships[i].name))
             q->access |= s3_xml_ownerships[i].bits;
     }

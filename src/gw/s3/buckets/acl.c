@@ -8,15 +8,11 @@
 
 enum { NEW, ASKED };
 
-/* Below feature level 3 only an owner sets ACLs, and only simple ones. */
 static enum s3_step take_grants(struct s3_request *r, struct slice acl)
 {
     bool is_public;
-    const bool is_simple =
-        s3_grants_are_simple(acl, s3_slice(r->key.knows_versions ? "" : r->key.user), &is_public);
+    const bool is_simple = s3_grants_are_simple(acl, &is_public);
 
-    if (is_simple ? is_public && !r->key.knows_access : !r->key.knows_versions)
-        return s3_refuse_below_level(r);
     if (r->server->config.is_private && acl_is_public(acl))
         return s3_refuse(r, S3_ACCESS_DENIED, "Nothing can be made public on this server.");
     r->has_acl = acl.len > 0;

@@ -28,8 +28,6 @@ static enum s3_step read_configuration(struct s3_request *r)
         s3_setting_add(r, BUCKET_VERSIONING, s3_slice("Enabled"));
         s3_setting_add(r, BUCKET_LOCK, bucket_lock_put((struct bucket_lock){0}, lock));
     }
-    if (!r->key.knows_versions && r->settings.len > 0)
-        return s3_refuse_below_level(r);
     if (location.len > 0 && !s3_slice_is(location, S3_REGION))
         s3_setting_add(r, BUCKET_LOCATION, location);
     return s3_ownership_take_header(r);
@@ -41,7 +39,7 @@ static enum s3_step reset_access(struct s3_request *r)
     const bool names_ownership = s3_header(&r->headers, "x-amz-object-ownership").base != NULL;
     const uint8_t mask = BUCKET_PUBLIC_READ | (names_ownership ? BUCKET_OWNERSHIP : 0);
 
-    r->meta.request.action = r->key.knows_versions ? ACTION_PUT_BUCKET_ACL : ACTION_NONE;
+    r->meta.request.action = ACTION_PUT_BUCKET_ACL;
     r->meta.request.access &= mask;
     r->state = RESETS;
     return s3_acl_ask(r, mask);
@@ -68,11 +66,11 @@ static enum s3_step make_run(struct s3_request *r)
         return s3_refuse(r, S3_BUCKET_ALREADY_OWNED_BY_YOU, NULL); /* it would not get them */
     if (is_there && r->key.policy.len > 0) /* which may not allow what follows */
         return s3_refuse(r, S3_BUCKET_ALREADY_OWNED_BY_YOU, NULL);
-    if (is_there && r->key.knows_access)
+    if (is_there)
         return reset_access(r);
     if (r->state == ASKED && r->meta.result == 0 && r->meta.reply.status == -EOPNOTSUPP)
         return s3_refuse(r, S3_ACL_WITH_OWNERSHIP, NULL);
-    if (!is_there && s3_reply_check(r) == S3_REFUSED)
+    if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
     memcpy(path + 1, r->target.bucket.base, r->target.bucket.len);
     path[1 + r->target.bucket.len] = '\0';

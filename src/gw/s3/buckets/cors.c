@@ -50,7 +50,7 @@ static void ask_on_loop(struct loop_msg *msg)
     struct s3_key nobody;
 
     m->result = b->find_key(b, NULL, &nobody);
-    if (m->result != 0 || nobody.volume == 0 || !nobody.knows_access) {
+    if (m->result != 0 || nobody.volume == 0) {
         s3_ask_is_done(r); /* no bucket has rules */
         return;
     }
@@ -165,12 +165,11 @@ static enum s3_step preflight_run(struct s3_request *r)
                                       : s3_answer_empty(r, 200);
 }
 
-/* Owners of release 0.1 know nothing of rules. They still say whose the bucket is. */
 static enum s3_step ask(struct s3_request *r, enum bucket_op op)
 {
     r->state = ASKED;
     r->meta.request.setting = BUCKET_CORS;
-    return s3_ask(r, r->key.knows_access ? op : BUCKET_HEAD);
+    return s3_ask(r, op);
 }
 
 static enum s3_step put_run(struct s3_request *r)
@@ -179,8 +178,6 @@ static enum s3_step put_run(struct s3_request *r)
 
     if (r->state == ASKED)
         return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 200);
-    if (!r->key.knows_access)
-        return s3_refuse_below_level(r);
     r->meta.request.object.headers = (struct slice){rules->bytes, rules->len};
     return ask(r, BUCKET_SETTING_SET);
 }

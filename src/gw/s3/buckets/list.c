@@ -104,7 +104,7 @@ static void put_object(struct s3_request *r, struct s3_xml_out *out, const struc
     s3_xml_put_key(out, "Key", e->name, is_url(r));
     if (is_version) {
         s3_xml_put_str(out, "VersionId", s3_version_text(e->version, id));
-        s3_xml_put_bool(out, "IsLatest", e->is_latest || !r->key.knows_versions);
+        s3_xml_put_bool(out, "IsLatest", e->is_latest);
     }
     put_date(out, "LastModified", e->object.modified_ns);
     if (!e->is_marker) {
@@ -233,9 +233,7 @@ static enum s3_step versions_run(struct s3_request *r)
         r->meta.request.after = param(r, "key-marker");
         if (marker.len > 0 && !s3_version_parse(marker, &r->meta.request.version))
             return s3_refuse(r, S3_INVALID_ARGUMENT, "version-id-marker is not a version.");
-        return read_scope(r, "max-keys") == S3_REFUSED
-                   ? S3_REFUSED
-                   : ask(r, r->key.knows_versions ? BUCKET_VERSIONS : BUCKET_LIST);
+        return read_scope(r, "max-keys") == S3_REFUSED ? S3_REFUSED : ask(r, BUCKET_VERSIONS);
     }
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;

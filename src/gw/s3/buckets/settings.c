@@ -26,7 +26,7 @@ void s3_setting_add(struct s3_request *r, enum bucket_setting kind, struct slice
 
 enum s3_step s3_settings_ask(struct s3_request *r)
 {
-    return s3_ask(r, r->key.knows_versions ? BUCKET_CONFIGURATION : BUCKET_HEAD);
+    return s3_ask(r, BUCKET_CONFIGURATION);
 }
 
 struct slice s3_setting(const struct s3_request *r, enum bucket_setting kind)
@@ -85,7 +85,7 @@ static enum s3_step read_policy(struct s3_request *r, json_t *tree)
     const struct slice text = {r->body.document, r->body.len};
     const char *why;
     json_t *policy = policy_parse(text, &why);
-    const bool is_public = policy_is_public(policy), is_extended = policy_is_extended(policy);
+    const bool is_public = policy_is_public(policy);
 
     (void)tree; /* it is not XML */
     if (why == NULL)
@@ -93,8 +93,6 @@ static enum s3_step read_policy(struct s3_request *r, json_t *tree)
     json_decref(policy);
     if (why != NULL)
         return s3_refuse(r, S3_MALFORMED_POLICY, why);
-    if (is_extended && !r->key.knows_rules)
-        return s3_refuse_below_level(r);
     if (is_public && r->server->config.is_private)
         return s3_refuse(r, S3_ACCESS_DENIED, "Nothing can be made public on this server.");
     return store(r, text);
@@ -112,8 +110,7 @@ static enum s3_step read_lifecycle(struct s3_request *r, json_t *tree)
     const struct slice packed = document_pack(tree, bytes, sizeof(bytes));
     const char *why = lifecycle_fault(packed);
     if (why == NULL)
-        return document_is_compressed(packed) && !r->key.knows_rules ? s3_refuse_below_level(r)
-                                                                     : store(r, packed);
+        return store(r, packed);
     return s3_refuse(r,
                      why == lifecycle_malformed        ? S3_MALFORMED_XML
                      : why == lifecycle_no_transitions ? S3_NOT_IMPLEMENTED
@@ -156,10 +153,8 @@ static enum s3_step read_encryption(struct s3_request *r, json_t *tree)
     if (!document_has_only(
             rule, "ApplyServerSideEncryptionByDefault BucketKeyEnabled BlockedEncryptionTypes"))
         return s3_refuse(r, S3_NOT_IMPLEMENTED, "The rule has an unsupported element.");
-    if (!r->key.knows_rules && (options & BUCKET_BLOCKS_SSE_C))
-        return s3_refuse_below_level(r);
     value[len] = options;
-    return store(r, (struct slice){value, len + (r->key.knows_rules && options != 0)});
+    return store(r, (struct slice){value, len + (options != 0)});
 }
 
 enum s3_step s3_setting_add_tags(struct s3_request *r, json_t *set)
@@ -248,8 +243,6 @@ static enum s3_step put_run(struct s3_request *r)
         return s3_reply_check(r) == S3_REFUSED
                    ? S3_REFUSED
                    : s3_answer_empty(r, kind == BUCKET_POLICY || kind == BUCKET_TAGS ? 204 : 200);
-    if (!r->key.knows_versions)
-        return s3_refuse_below_level(r);
     r->state = ASKED;
     return kinds[kind].read(r, r->body.tree) == S3_REFUSED ? S3_REFUSED
                                                            : s3_ask(r, BUCKET_CONFIGURE);
@@ -261,7 +254,7 @@ static enum s3_step drop_run(struct s3_request *r)
         return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 204);
     r->state = ASKED;
     store(r, (struct slice){0});
-    return s3_ask(r, r->key.knows_versions ? BUCKET_CONFIGURE : BUCKET_HEAD);
+    return s3_ask(r, BUCKET_CONFIGURE);
 }
 
 static enum s3_step get_run(struct s3_request *r)

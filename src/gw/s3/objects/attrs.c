@@ -55,14 +55,6 @@ const char *s3_version_text(uint64_t version, char out[S3_ID_SIZE])
     return version == 0 || version == BUCKET_NULL_VERSION ? "null" : out;
 }
 
-enum s3_error s3_version_read(const struct s3_request *r, struct slice text, uint64_t *version)
-{
-    return s3_version_parse(text, version) &&
-                   (r->key.knows_versions || *version == 0 || *version == BUCKET_NULL_VERSION)
-               ? S3_OK
-               : S3_NO_SUCH_VERSION;
-}
-
 /* Both or neither. Dates are shown from nanoseconds, which end in the year 2262. */
 static bool read_retention(struct slice mode, struct slice until, struct bucket_attrs *attrs)
 {
@@ -93,9 +85,6 @@ enum s3_step s3_attrs_take_headers(struct s3_request *r)
     if (s3_tags_from_header(s3_header(&r->headers, "x-amz-tagging"), &tags) != S3_OK)
         return s3_refuse(r, S3_INVALID_TAG, NULL);
     attrs->tags = pairs_slice(&tags);
-    if (!r->key.knows_versions &&
-        (attrs->storage_class != 0 || attrs->retention != 0 || attrs->hold != 0 || tags.len > 0))
-        return s3_refuse_below_level(r);
     return s3_acl_take_header(r) == S3_REFUSED ? S3_REFUSED : s3_encrypt_as_asked(r);
 }
 
@@ -187,8 +176,6 @@ static enum s3_step put_run(struct s3_request *r)
 {
     if (r->state == ASKED)
         return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 200);
-    if (!r->key.knows_versions)
-        return s3_refuse_below_level(r);
     const enum s3_error error = read_document(r);
     r->state = ASKED;
     return error != S3_OK ? s3_refuse(r, error, NULL) : s3_ask(r, BUCKET_AMEND);
@@ -199,7 +186,7 @@ static enum s3_step drop_run(struct s3_request *r)
     if (r->state == ASKED)
         return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 204);
     r->state = ASKED;
-    return s3_ask(r, r->key.knows_versions ? BUCKET_AMEND : BUCKET_GET);
+    return s3_ask(r, BUCKET_AMEND);
 }
 
 static enum s3_step get_run(struct s3_request *r)
@@ -220,7 +207,7 @@ static enum s3_step get_run(struct s3_request *r)
         return s3_acl_answer(r);
     if (action != ACTION_GET_TAGS &&
         (action == ACTION_GET_HOLD ? attrs->hold : attrs->retention) == 0)
-        return s3_refuse(r, r->key.knows_versions ? S3_NO_RETENTION : S3_BUCKET_WITHOUT_LOCK, NULL);
+        return s3_refuse(r, S3_NO_RETENTION, NULL);
     s3_xml_out_init(&out, S3_XML_BODY_MAX, r->route->root);
     if (action == ACTION_GET_TAGS) {
         s3_tags_put(&out, attrs->tags);

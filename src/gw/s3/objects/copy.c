@@ -43,13 +43,13 @@ static enum s3_step read_source(struct s3_request *r)
     r->more = c;
     if (r->body.len > 0)
         return s3_refuse(r, S3_INVALID_REQUEST, "A copy request must not have a body.");
-    r->meta.request.copies_tags = r->key.knows_rules && copies_tags(r);
+    r->meta.request.copies_tags = copies_tags(r);
     enum s3_error error =
         s3_copy_source_parse(&c->source, s3_header(&r->headers, "x-amz-copy-source"));
     if (error != S3_OK)
         return s3_refuse(r, error, NULL);
     struct slice version = s3_param(&c->source.params, "versionId");
-    if (s3_version_read(r, version, &r->meta.request.source_version) != S3_OK)
+    if (!s3_version_parse(version, &r->meta.request.source_version))
         return s3_refuse(r, S3_NO_SUCH_VERSION, NULL);
     if (!s3_bucket_name_is_valid(c->source.bucket))
         return s3_refuse(r, S3_INVALID_BUCKET_NAME, NULL);
@@ -62,7 +62,7 @@ static void name_source(struct s3_request *r)
     const struct copy *c = r->more;
     struct bucket_request *q = &r->meta.request;
 
-    q->action = r->key.knows_versions ? ACTION_GET : ACTION_NONE;
+    q->action = ACTION_GET;
     r->key.volume = c->source_volume;
     q->bucket = c->source.bucket;
     q->key = c->source.key;

@@ -65,7 +65,8 @@ static enum s3_step ask_next(struct s3_request *r, struct delete_many *d)
         const struct s3_xml_key *k = &said->keys[d->next];
         uint64_t version = 0;
         if (k->version.len > 0)
-            d->errors[d->next] = s3_version_read(r, k->version, &version);
+            d->errors[d->next] =
+                s3_version_parse(k->version, &version) ? S3_OK : S3_NO_SUCH_VERSION;
         if (d->errors[d->next] == S3_OK)
             prepare(r, d, d->next, version);
     }

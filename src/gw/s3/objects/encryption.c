@@ -56,8 +56,6 @@ enum s3_step s3_encrypt(struct s3_request *r, enum s3_cipher_mode mode,
 {
     uint8_t customer[S3_SUM_MAX];
 
-    if (!r->key.knows_versions)
-        return s3_refuse_below_level(r);
     if (mode == S3_SSE_S3 && !r->key.master.is_everywhere)
         return refuse_without_master(r);
     if (mode == S3_SSE_C && read_customer_key(r, &own, customer) == S3_REFUSED)

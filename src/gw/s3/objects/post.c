@@ -26,8 +26,6 @@ static enum s3_step post_admit(struct s3_request *r)
     struct post *p = r->more = mem_zalloc(sizeof(*p));
     const enum s3_error error = s3_form_init(&p->form, s3_header(&r->headers, "content-type"));
 
-    if (!r->key.knows_versions)
-        return s3_refuse_below_level(r);
     if (!r->auth.is_anonymous || r->auth.payload != S3_PAYLOAD_UNSIGNED)
         return s3_refuse(r, S3_METHOD_NOT_ALLOWED,
                          "A form is signed in its fields, not in headers.");

@@ -98,8 +98,7 @@ enum s3_step s3_put_begun(struct s3_request *r)
 /* A part has to learn whether its upload is encrypted, so even a small one asks for a content. */
 static enum s3_step admit_data(struct s3_request *r)
 {
-    const bool may_have_key =
-        r->op == &s3_op_put_part && (r->key.knows_versions || s3_has_customer_key(r));
+    const bool may_have_key = r->op == &s3_op_put_part;
 
     if (r->state == PUT_BEGINS)
         return s3_put_begun(r);

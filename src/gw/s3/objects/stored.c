@@ -64,17 +64,9 @@ bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *te
     return false;
 }
 
-/* A gateway of release 0.4 would drop these when it copies an object or completes an upload. */
-bool s3_may_store_sum(const struct s3_request *r, enum s3_sum_kind kind)
-{
-    return r->key.knows_all_sums || (kind != S3_MD5 && kind != S3_SHA512);
-}
-
 enum s3_step s3_sum_choose(struct s3_request *r, struct slice algorithm, enum s3_sum_kind *kind)
 {
-    if (!s3_sum_kind_parse(algorithm, kind))
-        return s3_refuse(r, S3_UNKNOWN_CHECKSUM, NULL);
-    return s3_may_store_sum(r, *kind) ? S3_GO_ON : s3_refuse_below_level(r);
+    return s3_sum_kind_parse(algorithm, kind) ? S3_GO_ON : s3_refuse(r, S3_UNKNOWN_CHECKSUM, NULL);
 }
 
 static bool is_meta(struct slice name)

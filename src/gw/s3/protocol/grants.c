@@ -129,7 +129,7 @@ static bool is_permission(struct slice value, uint8_t bits)
     return slice_equals(value, (struct slice){&bits, 1});
 }
 
-bool s3_grants_are_simple(struct slice acl, struct slice owner, bool *is_public)
+bool s3_grants_are_simple(struct slice acl, bool *is_public)
 {
     bool has_owner = acl.len == 0;
     struct slice who, what;
@@ -138,9 +138,7 @@ bool s3_grants_are_simple(struct slice acl, struct slice owner, bool *is_public)
     for (size_t at = 0; pairs_next(acl, &at, &who, &what);) {
         if (s3_slice_is(who, ACL_EVERYONE) && is_permission(what, ACL_READ))
             *is_public = true;
-        else if (s3_slice_is(who, ACL_OWNER) ||
-                 (owner.len > 0 &&
-                  (slice_equals(who, owner) || s3_slice_is(who, ACL_BUCKET_OWNER))))
+        else if (s3_slice_is(who, ACL_OWNER))
             has_owner = has_owner || is_permission(what, ACL_FULL_CONTROL);
         else
             return false;

@@ -13,8 +13,8 @@
 enum s3_error s3_grants_from_headers(const struct s3_pairs *headers, struct pairs *out);
 enum s3_error s3_grants_from_tree(json_t *policy, struct pairs *out); /* AccessControlPolicy */
 
-/* Does it come to `private` or `public-read`, if `owner` (or nobody, if empty) is the owner? */
-bool s3_grants_are_simple(struct slice acl, struct slice owner, bool *is_public);
+/* Does it come to `private` or `public-read`, whoever the owner is? */
+bool s3_grants_are_simple(struct slice acl, bool *is_public);
 
 void s3_grants_put(struct s3_xml_out *out, struct slice acl, struct slice owner,
                    struct slice bucket_owner);

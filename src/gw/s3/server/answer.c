@@ -15,11 +15,6 @@ enum s3_step s3_refuse(struct s3_request *r, enum s3_error error, const char *de
     return S3_REFUSED;
 }
 
-enum s3_step s3_refuse_below_level(struct s3_request *r)
-{
-    return s3_refuse(r, S3_NOT_IMPLEMENTED, "Not all nodes of the cluster are upgraded.");
-}
-
 void s3_answer_header(struct s3_request *r, const char *name, const char *value)
 {
     /* Refuses what would break the header: then it is missing. */

@@ -203,11 +203,10 @@ static unsigned sets_of(const struct s3_request *r)
     return sets;
 }
 
-/* The owner of the buckets compares it. Below feature level 3 it must name who asks. */
-static bool may_be_owner(const struct s3_request *r, struct slice value)
+/* The owner of the buckets compares it. */
+static bool may_be_owner(struct slice value)
 {
-    return r->key.knows_versions ? value.len > 0 && value.len <= BUCKET_USER_MAX
-                                 : s3_slice_is(value, r->key.user);
+    return value.len > 0 && value.len <= BUCKET_USER_MAX;
 }
 
 static enum s3_step check_header(struct s3_request *r, unsigned sets, const struct s3_pair *header)
@@ -218,7 +217,7 @@ static enum s3_step check_header(struct s3_request *r, unsigned sets, const stru
         if (!is_named(a->name, header->name))
             continue;
         if ((a->judged_on & sets) == 0 || (a->words != NULL && is_one_of(value, a->words)) ||
-            (a->why == other_owner && may_be_owner(r, value)))
+            (a->why == other_owner && may_be_owner(value)))
             return S3_GO_ON;
         return s3_refuse(r, a->error, a->why);
     }

@@ -90,8 +90,6 @@ static enum s3_step begin_sums(struct s3_request *r)
     if (md5.base != NULL && !s3_sum_parse(S3_MD5, md5, digest))
         return s3_refuse(r, S3_INVALID_DIGEST, NULL);
     b->has_sum = r->put.has_sum;
-    if (b->has_sum && r->op->body == S3_BODY_DATA && !s3_may_store_sum(r, r->put.sum_kind))
-        return s3_refuse_below_level(r);
     if (!b->has_sum && r->op->body == S3_BODY_DATA) {
         r->put.has_sum = true; /* as S3 does, so that whoever reads the object can compare */
         r->put.sum_kind = S3_CRC64NVME;

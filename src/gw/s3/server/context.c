@@ -82,8 +82,7 @@ static bool add_copy_source(struct pairs *context, const struct s3_request *r)
     struct s3_target t;
     uint64_t version;
 
-    if (!r->key.knows_rules || s3_copy_source_parse(&t, header) != S3_OK ||
-        !s3_bucket_name_is_valid(t.bucket) ||
+    if (s3_copy_source_parse(&t, header) != S3_OK || !s3_bucket_name_is_valid(t.bucket) ||
         !s3_version_parse(s3_param(&t.params, "versionId"), &version))
         return add(context, CONTEXT_SOURCE, header);
     snprintf(text, sizeof(text), "%.*s/%.*s?versionId=%s", (int)t.bucket.len,
@@ -155,8 +154,7 @@ static struct slice gather(struct s3_request *r)
         fits = fits && add_headers(&context, r, headers_of_changes, COUNT_OF(headers_of_changes));
     if (r->op->kind == S3_KIND_COPY)
         fits = fits && add_copy_source(&context, r);
-    if (r->key.knows_rules)
-        fits = fits && add_extended(&context, r);
+    fits = fits && add_extended(&context, r);
 
     for (size_t i = 0; i < COUNT_OF(params_of_lists) && r->op->kind == S3_KIND_LIST; i++)
         fits = fits && add(&context, params_of_lists[i].key,

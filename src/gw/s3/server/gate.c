@@ -133,46 +133,25 @@ static enum s3_step check_signature(struct s3_request *r)
     return error == S3_OK ? s3_key_check_expiry(r) : s3_refuse(r, error, r->auth.detail);
 }
 
-/* Below feature level 3, where others can only read and list. Who names the owner of a bucket names
- * himself (asked.c): nobody else's will do. */
-static bool may_read_public(const struct s3_request *r)
-{
-    bool is_copy = r->op == &s3_op_copy || r->op == &s3_op_copy_part;
-    const char *owner =
-        is_copy ? "x-amz-source-expected-bucket-owner" : "x-amz-expected-bucket-owner";
-
-    const enum bucket_action action = r->route->action;
-    const bool reads =
-        action == ACTION_GET || (action >= ACTION_LIST && action <= ACTION_LIST_UPLOADS);
-
-    return (reads || is_copy) && r->key.knows_access && !r->server->config.is_private &&
-           s3_header(&r->headers, owner).base == NULL;
-}
-
 static enum s3_step describe(struct s3_request *r)
 {
     struct bucket_request *q = &r->meta.request;
 
     q->bucket = r->target.bucket;
     q->key = r->target.key;
-    if (s3_version_read(r, s3_param(&r->target.params, "versionId"), &q->version) != S3_OK)
+    if (!s3_version_parse(s3_param(&r->target.params, "versionId"), &q->version))
         return s3_refuse(r, S3_NO_SUCH_VERSION, NULL);
     if (r->route->action == ACTION_PUT || q->key.len == 0) {
         if (q->version != 0 && q->version != BUCKET_NULL_VERSION)
             return s3_refuse(r, S3_INVALID_ARGUMENT, "This operation takes no version.");
         q->version = 0;
     }
-    if (r->key.knows_versions)
-        s3_context_describe(r);
-    else
-        q->reads_public = may_read_public(r);
+    s3_context_describe(r);
     return S3_GO_ON;
 }
 
 static enum s3_step ask_permit(struct s3_request *r)
 {
-    if (!r->key.knows_versions)
-        return s3_refuse(r, S3_ACCESS_DENIED, NULL);
     (void)s3_upload_id_parse(s3_param(&r->target.params, "uploadId"), &r->meta.request.upload);
     return s3_ask(r, BUCKET_PERMIT);
 }
