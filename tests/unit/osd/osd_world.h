@@ -96,9 +96,11 @@ static struct world {
     bool has_stand_ins; /* its blocks have the checksum 0 */
     bool is_sparse;     /* only `object` is there; else each that is looked for */
     bool deleted;
-    bool waits;           /* a write of it does, for room */
-    bool is_busy;         /* by its digest */
-    uint64_t empty_layer; /* by its digest; 0: none */
+    bool waits;              /* a write of it does, for room */
+    bool is_busy;            /* by its digest */
+    bool has_old_members;    /* other stores are unpaged, unless a test's list says otherwise */
+    bool holds_reservations; /* the test answers them */
+    uint64_t empty_layer;    /* by its digest; 0: none */
     bool store_failed;
     bool store_moves;
     struct store_activity activity;
@@ -122,8 +124,6 @@ static struct world {
     uint32_t (*list_layer)(struct store_cursor *cursor, struct store_object *out);
     struct task turn;
     struct task granter;
-    bool has_old_members;    /* other stores are unpaged, unless a test's list says otherwise */
-    bool holds_reservations; /* the test answers them */
     struct request requests[REQUESTS_MAX];
     size_t requests_count;
 } * world;
