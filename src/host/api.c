@@ -18,7 +18,6 @@
 #include "host/interrupt.h"
 #include "host/login.h"
 #include "io/whole_file.h"
-#include "meta/level.h"
 #include "meta/ref.h"
 
 enum { API_REPLY_MAX = 256 << 20 };
@@ -313,8 +312,6 @@ int api_needs_level(const struct target *t, uint32_t level, struct problem *p)
 {
     json_t *status;
 
-    if (level <= META_LEVEL_HOSTS && target_is_client_host(t))
-        return 0; /* it could not have joined otherwise, and may not see the status */
     if (api_request(t, "GET", "status", NULL, &status, p) < 0)
         return -1;
     const bool is_there = api_number_of(status, NULL, "level") >= level;

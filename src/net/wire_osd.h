@@ -15,9 +15,9 @@
  *
  * A write with the flag WIRE_OSD_RESERVE may use space that is kept back from others, because what
  * it records gives space back: the database of a volume does so. ZERO with the flag WIRE_OSD_TRIM
- * (feature level 2) is a hint: the client expects nothing of the range until it writes there, and
+ * is a hint: the client expects nothing of the range until it writes there, and
  * parts of blocks may stay as they are. ZERO with the flag WIRE_OSD_TAIL deletes what a shrink has
- * removed, and is refused (-EINVAL) once that is done. OSDs before feature level 3 ignore the flag.
+ * removed, and is refused (-EINVAL) once that is done.
  *
  * Body of OSD_FENCE (R11)
  *    0 u64 image    8 u32 image epoch   12 u32 number of the first PG   16 u32 count   20 u32 attempt
@@ -27,31 +27,31 @@
  * layer that folds, and how many PGs there are as the epoch: … nothing is left of it. With
  * WIRE_FENCE_FLATTENS beside how many there are: … the layer has all that is below it.
  *
- * A READ of a snapshot has its number as seq. READ or ROWS with the flag WIRE_OSD_NEAR (feature level 2) is
+ * A READ of a snapshot has its number as seq. READ or ROWS with the flag WIRE_OSD_NEAR is
  * for a member that does not lead (C17). It answers if its copy is complete, by a map that is at least of
  * the header's revision; -ETIMEDOUT, to READ: its device is slow. Each answer has the revision of the map by which it was given.
  *
- * READ of a replicated object with the flag WIRE_OSD_DIGEST (feature level 4) has a u64 digest of all of the object's
+ * READ of a replicated object with the flag WIRE_OSD_DIGEST has a u64 digest of all of the object's
  * layers at the end of its answer's body (C27); -EAGAIN: the object is being changed. The primary answers with nothing
  * else. With WIRE_OSD_NEAR too, a member sends whatever it has, complete or not.
  *
- * READ with the flag WIRE_OSD_STORED_CRCS (feature level 5) lets the OSD send the stored CRC-32C of a block without
+ * READ with the flag WIRE_OSD_STORED_CRCS lets the OSD send the stored CRC-32C of a block without
  * computing it, once the block's second checksum has matched. The client checks the CRC-32C in any case. If that fails,
  * it asks again without the flag, so that the OSD finds and repairs the damage.
  *
  * With the flag WIRE_OSD_FRESH (feature level 6), a primary answers READ, ROWS, EXTENTS and OBJECTS, and a ZERO that finds
  * nothing, only under leases that it has requested after their arrival (R7). HOLES has that flag in its count.
  *
- * Body of OSD_PEN (feature level 2), for the primary of the image's first object
+ * Body of OSD_PEN, for the primary of the image's first object
  *    0 u64 image    8 u32 image epoch
  * Status 0: nobody else gets the pen for WIRE_PEN_STAY_MS after the question was sent.
  *
- * The body of OSD_ROOM (feature level 2) has for each pool that has reached its quota
+ * The body of OSD_ROOM has for each pool that has reached its quota
  *    0 u32 pool    4 u64 bytes that it holds
  * An OSD believes its own node. The answer's body is struct wire_osd_room, a u64 each; but
  * scrub_permille and flags are a u32 each.
  *
- * Body of OSD_HOLES (feature level 2): which of these objects hold nothing?
+ * Body of OSD_HOLES: which of these objects hold nothing?
  *    0 u64 image    8 u64 first object   16 u32 image epoch   20 u32 count (of one file's)
  * The answer's body:
  *    0 u32 so many of them were looked at
@@ -61,38 +61,38 @@
  * block of the object is there, and nobody is changing that. So whoever asks all OSDs knows of every
  * hole; of the others nothing is said.
  *
- * Body of OSD_EXTENTS (feature level 2): what have these objects of one PG, and what has changed?
+ * Body of OSD_EXTENTS: what have these objects of one PG, and what has changed?
  *    0 as of OSD_READ, of the first object, from its beginning to its end
  *   56 u32 the snapshot since which; 0: since there was nothing
  *   60 u32 count   64 u32 from one object to the next
- *   68 u32 reach: 0, or how many objects to look at if the first `count` are empty. Release 0.2 ignores it
+ *   68 u32 reach: 0, or how many objects to look at if the first `count` are empty
  * The answer's body is a u32 count, of those that were looked at, one at least, and a u32 crc32c of
  * the data. That has two bitmaps for each object, with a bit for each of its blocks, lowest first:
  * something may be there; it may have changed. What was cleared is known as surely as by a READ.
  * An answer without data, to a question with a reach, counts objects that are empty and unchanged.
- * With the flag WIRE_OSD_CHANGES (feature level 4), they may be only unchanged.
- * With WIRE_OSD_COARSE (feature level 5), all bits of an object may be set if its entry would cost a seek.
- * With WIRE_OSD_ALL_PGS (feature level 5), the stride is 1, and the question is about those of the objects
+ * With the flag WIRE_OSD_CHANGES, they may be only unchanged.
+ * With WIRE_OSD_COARSE, all bits of an object may be set if its entry would cost a seek.
+ * With WIRE_OSD_ALL_PGS, the stride is 1, and the question is about those of the objects
  * that the OSD leads, in any PG, by the map of the header's revision. The answer has no data. It counts
  * objects in a row, of which those are all empty and unchanged; 0 if the OSD cannot tell.
  *
- * Body of OSD_OBJECTS (feature level 2): which objects of this PG may have changed?
+ * Body of OSD_OBJECTS: which objects of this PG may have changed?
  *    0 as of OSD_EXTENTS, of any object of the PG; count and stride are 0
  *   72 u64 the cursor of the last answer; 0: from the beginning
  * The answer's body is a u64 cursor, which is 0 at the end, and a u32 crc32c of the data. That has a u64
  * for each object. Objects may be named twice. One that was in its layer all the while is named.
  *
- * Body of OSD_ROWS (feature level 2): what one shard has of a range of whole blocks (E17).
+ * Body of OSD_ROWS: what one shard has of a range of whole blocks (E17).
  *    0 as of OSD_READ; the primary is asked with the flag WIRE_OSD_LEADS   56 u32 position
  * The answer's body:
  *    0 u64 the name of what shows there; WIRE_ROWS_HOLE: nothing does, and no data comes
  *    8 u32 wire_rows_sum() of the rows' checksums, which are seeded with the row
  * Its data is the shard's rows of the range, if it has any. Only the primary's name is as sure as a READ.
  *
- * Body of OSD_USAGE (feature level 2): a u64 for each layer, as the store names it. The answer's data
+ * Body of OSD_USAGE: a u64 for each layer, as the store names it. The answer's data
  * is how many blocks each of them has on this OSD, a u64 each.
  *
- * Body of OSD_MERGES (feature level 5): how far are these merges, in these PGs?
+ * Body of OSD_MERGES: how far are these merges, in these PGs?
  *    0 u32 pool    4 u32 how many PGs the pool has    8 u32 how many merges follow, at least one
  *   12 for each merge: u32 number of the upper layer, u32 number of the lower layer
  *      to the end: a u32 number for each PG, at least one
@@ -321,7 +321,7 @@ static inline uint32_t wire_merges_pg(const struct wire_osd_merges *q, uint32_t 
     return get_u32(q->body + wire_osd_merges_size(q->merges_count, index));
 }
 
-/* Flags of struct wire_osd_room, from feature level 5. */
+/* Flags of struct wire_osd_room. */
 enum {
     WIRE_ROOM_REFUSES_MOVES =
         1, /* it has lately had no space for a PG that was to be copied to it */
