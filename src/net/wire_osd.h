@@ -169,7 +169,6 @@ enum {
     WIRE_HOLES_MAX = 32768, /* objects that one question is about */
     WIRE_HOLES_ANSWER = 12,
     WIRE_NEAR_LEN_MAX = 128 << 10,
-    WIRE_NEAR_LEN_MAX_2 = 64 << 10, /* at feature level 2 */
     WIRE_PEN_SIZE = 12,
     WIRE_PEN_STAY_MS = 50, /* what an answer promises at most */
     WIRE_EXTENTS_SIZE = 72,

@@ -23,22 +23,17 @@ static uint8_t get_ids(struct unpack *u, uint32_t *ids, size_t size)
     return (uint8_t)count;
 }
 
-/* ---- cluster: [uuid, default replicas, client_last, image_last], from level 2 on
- * [.., level, osd_last, node_last] ---- */
+/* ---- cluster: [uuid, default replicas, client_last, image_last, level, osd_last, node_last] ---- */
 
-enum { CLUSTER_FIELDS = 4, CLUSTER_FIELDS_2 = 7 };
+enum { CLUSTER_FIELDS = 7 };
 
-static void put_cluster(struct pack *p, const struct meta_row_cluster *c, uint32_t level)
+static void put_cluster(struct pack *p, const struct meta_row_cluster *c)
 {
-    bool is_first = level < META_LEVEL_PENS;
-
-    pack_array(p, is_first ? CLUSTER_FIELDS : CLUSTER_FIELDS_2);
+    pack_array(p, CLUSTER_FIELDS);
     pack_bin(p, c->cluster, sizeof(c->cluster));
     pack_u64(p, c->default_replicas);
     pack_u64(p, c->client_last);
     pack_u64(p, c->image_last);
-    if (is_first)
-        return;
     pack_u64(p, c->level);
     pack_u64(p, c->osd_last);
     pack_u64(p, c->node_last);
@@ -46,16 +41,15 @@ static void put_cluster(struct pack *p, const struct meta_row_cluster *c, uint32
 
 static void get_cluster(struct unpack *u, struct meta_row *r)
 {
-    uint32_t count = unpack_array(u, CLUSTER_FIELDS_2);
-
+    unpack_array_exact(u, CLUSTER_FIELDS);
     unpack_bin_exact(u, r->cluster.cluster, sizeof(r->cluster.cluster));
     r->cluster.default_replicas = unpack_u32(u);
     r->cluster.client_last = unpack_u64(u, UINT64_MAX);
     r->cluster.image_last = unpack_u64(u, UINT64_MAX);
-    r->cluster.level = count > CLUSTER_FIELDS ? unpack_u32(u) : META_LEVEL_FIRST;
-    r->cluster.osd_last = count > CLUSTER_FIELDS ? unpack_u32(u) : 0;
-    r->cluster.node_last = count > CLUSTER_FIELDS ? unpack_u32(u) : 0;
-    if (r->key != 0 || (count != CLUSTER_FIELDS && count != CLUSTER_FIELDS_2))
+    r->cluster.level = unpack_u32(u);
+    r->cluster.osd_last = unpack_u32(u);
+    r->cluster.node_last = unpack_u32(u);
+    if (r->key != 0)
         u->failed = true;
 }
 
@@ -107,7 +101,7 @@ static uint8_t get_claims(struct unpack *u, struct map_claim *claims)
     return (uint8_t)count;
 }
 
-static void put_column(struct pack *p, const struct column *c, const void *item, uint32_t level)
+static void put_column(struct pack *p, const struct column *c, const void *item)
 {
     const void *at = (const uint8_t *)item + c->offset;
     const uint8_t *count = (const uint8_t *)item + c->count;
@@ -120,11 +114,7 @@ static void put_column(struct pack *p, const struct column *c, const void *item,
         pack_bool(p, *(const bool *)at);
         return;
     case COLUMN_TEXT:
-        /* Older clients would reject the whole map for long labels or secrets, which they never read. */
-        pack_str(p, (level < META_LEVEL_PROVISION || level < c->long_level) &&
-                            strlen(at) >= META_NAME_MAX
-                        ? ""
-                        : at);
+        pack_str(p, at);
         return;
     case COLUMN_BYTES:
         pack_bin(p, at, c->size);
@@ -198,7 +188,7 @@ static void put_item(struct pack *p, const struct table *t, const void *item, ui
     pack_array(p, fields_count(t, level));
     for (uint32_t i = 1; i < columns; i++) {
         if (!t->columns[i].is_inner)
-            put_column(p, &t->columns[i], item, level);
+            put_column(p, &t->columns[i], item);
     }
 }
 
@@ -229,7 +219,7 @@ void meta_row_put(struct pack *p, const struct meta_row *row, uint32_t level)
     if (!row->present)
         pack_nil(p);
     else if (row->table == META_TABLE_CLUSTER)
-        put_cluster(p, &row->cluster, level);
+        put_cluster(p, &row->cluster);
     else
         put_item(p, &meta_tables[row->table], &row->node, level);
 }

@@ -209,7 +209,7 @@ static const struct column export_columns[] = {
 static const struct column s3_key_columns[] = {
     ID(struct map_s3_key),
     {"access", COLUMN_TEXT, KEY(access), .is_unique = true},
-    {"secret", COLUMN_TEXT, KEY(secret), .long_level = META_LEVEL_S3_KEYS},
+    {"secret", COLUMN_TEXT, KEY(secret)},
     {"user", COLUMN_TEXT, KEY(user)},
     {"made_ms", COLUMN_INTEGER, KEY(made_ms)},
     {"scope", COLUMN_TEXT, KEY(scope), .level = META_LEVEL_VERSIONS},

@@ -32,7 +32,6 @@ struct column {
     uint16_t offset, size; /* of the member */
     uint16_t count;        /* where a list says how many it has: a uint8_t */
     uint8_t level;         /* that brings it; 0 is 1 */
-    uint8_t long_level;    /* from which a text may exceed a name's length; 0: see rows.c */
     bool is_unique;
     bool is_inner;        /* the database's alone: no row that travels has it */
     bool is_detail;       /* in `note`: it only qualifies another column, and keeps no row */
