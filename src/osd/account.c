@@ -1,7 +1,12 @@
-#include "osd/pg.h"
+#include "osd/account.h"
 
+#include "base/mark.h"
 #include "base/share.h"
 #include "net/budget.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/read.h"
+#include "osd/write.h"
 
 /*
  * Keeps stalled PGs from using up a primary's request slots, request memory and merge buffers. What

@@ -1,10 +1,27 @@
-#include "osd/ec/shards.h"
+#include "osd/admit.h"
 
 #include <errno.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "net/wire_osd.h"
+#include "osd/account.h"
+#include "osd/blocks.h"
 #include "osd/ec/ec.h"
+#include "osd/fence.h"
+#include "osd/floor.h"
+#include "osd/internal.h"
+#include "osd/layers/fold_toll.h"
 #include "osd/layers/layers.h"
-#include "osd/scrub/scrub.h"
+#include "osd/lease.h"
+#include "osd/min_size.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/scrub/unknown.h"
+#include "osd/space.h"
+#include "osd/trim.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 /*
  * Admission of client requests. Everything that can be checked before a request waits is checked

@@ -1,7 +1,9 @@
 #include "osd/busy.h"
 
+#include "base/mutant.h"
 #include "meta/level.h"
-#include "osd/pg.h"
+#include "osd/internal.h"
+#include "osd/wire.h"
 
 /*
  * A disk that crawls is failing, and not busy. While writes wait, only they count as progress,

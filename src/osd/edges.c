@@ -9,12 +9,20 @@
  * came from, since members apply an object's versions in order (R2).
  */
 
-#include "osd/pg.h"
+#include "osd/edges.h"
 
 #include <errno.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "net/wire_osd.h"
+#include "osd/fence.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/object.h"
+#include "osd/write.h"
 
 static void edge_on_read(struct store_read *r)
 {

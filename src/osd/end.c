@@ -1,6 +1,7 @@
-#include "osd/pg.h"
+#include "osd/internal.h"
 
 #include "osd/keep.h"
+#include "osd/osd.h"
 
 /*
  * Shuts down an OSD that has failed, while its loop and its network endpoint keep running for the

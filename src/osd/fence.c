@@ -1,8 +1,15 @@
-#include "osd/pg.h"
+#include "osd/fence.h"
 
 #include <errno.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/pen.h"
+#include "osd/pg.h"
+#include "osd/write.h"
 
 /*
  * R11: what was begun under an older epoch of an image is refused.

@@ -2,7 +2,14 @@
 
 #include <errno.h>
 
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
+#include "osd/lease.h"
+#include "osd/osd.h"
 #include "osd/pg.h"
+#include "osd/read.h"
 
 enum { FRESH_WAIT_MS = 1000 }; /* half of a client's timeout */
 

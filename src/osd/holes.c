@@ -1,9 +1,24 @@
-#include "osd/pg.h"
+#include "osd/holes.h"
 
 #include <errno.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/prng.h"
+#include "net/wire_osd.h"
+#include "osd/admit.h"
+#include "osd/blocks.h"
+#include "osd/fence.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
 #include "osd/layers/scan.h"
+#include "osd/lease.h"
+#include "osd/object.h"
+#include "osd/park.h"
+#include "osd/pen.h"
+#include "osd/pg.h"
+#include "osd/wire.h"
 
 /*
  * Tells a client which objects of an image are *holes*, which have no data. A client that zeroes

@@ -14,7 +14,10 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
-#include "osd/pg.h"
+#include "base/pool.h"
+#include "osd/internal.h"
+#include "osd/pin.h"
+#include "osd/space.h"
 
 enum keep_state { KEEP_IDLE, KEEP_LOOKING, KEEP_BASE, KEEP_HEAD, KEEP_SWEEPING };
 

@@ -3,8 +3,12 @@
 #include <errno.h>
 
 #include "base/bitmap.h"
+#include "base/mutant.h"
 #include "meta/level.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
 #include "osd/recovery/session.h"
+#include "osd/wire.h"
 
 /*
  * Equal replicas may seem to differ if a disk has several PGs of one lane, since their sums are

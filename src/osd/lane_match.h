@@ -9,7 +9,10 @@
 #ifndef OSD_LANE_MATCH_H
 #define OSD_LANE_MATCH_H
 
-#include "osd/pg.h"
+#include "net/rpc.h"
+#include "osd/wire.h"
+
+struct osd_pg;
 
 enum osd_match_kind {
     /* For comparing members. A lane is equal if it was at any two moments. Writes in flight make

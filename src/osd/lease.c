@@ -1,10 +1,19 @@
-#include "osd/pg.h"
+#include "osd/lease.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/fresh.h"
+#include "osd/internal.h"
+#include "osd/osd.h"
+#include "osd/pg.h"
 #include "osd/recovery/recovery.h"
+#include "osd/space.h"
+#include "osd/wire.h"
 
 /*
  * Leases (R7): every needed member permits the primary to answer reads, for a time L from the

@@ -1,6 +1,11 @@
-#include "osd/ec/shards.h"
+#include "osd/local_pgs.h"
 
 #include <string.h>
+
+#include "osd/ec/shards.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/purge.h"
 
 /*
  * Maintains `osd.ours`, the list of the PGs that concern this OSD: those whose row in the map names

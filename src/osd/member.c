@@ -1,14 +1,31 @@
-#include "osd/ec/shards.h"
+#include "osd/member.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/blocks.h"
+#include "osd/ec/commit.h"
 #include "osd/ec/ec.h"
+#include "osd/ec/shards.h"
+#include "osd/floor.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
-#include "osd/listed.h"
-#include "osd/recovery/recovery.h"
-#include "osd/scrub/scrub.h"
+#include "osd/object_id.h"
+#include "osd/pg.h"
+#include "osd/purge.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/pace.h"
+#include "osd/scrub/unknown.h"
+#include "osd/space.h"
+#include "osd/split.h"
+#include "osd/version.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 /*
  * What a member does for a primary, or for a candidate. Every handler here begins with the promise

@@ -3,9 +3,11 @@
  * store's upgrade, and its migration to the paged index, from which on the budget applies.
  */
 
-#include "osd/pg.h"
+#include "osd/memory.h"
 
 #include "meta/level.h"
+#include "osd/internal.h"
+#include "osd/osd.h"
 
 enum {
     WINDOW_S = 60,

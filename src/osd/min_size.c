@@ -1,3 +1,9 @@
+#include "osd/min_size.h"
+
+#include "base/mark.h"
+#include "meta/map/map_coverage.h"
+#include "osd/group.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 
 /*

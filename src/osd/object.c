@@ -1,9 +1,16 @@
-#include "osd/pg.h"
+#include "osd/object.h"
 
 #include <errno.h>
 
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
-#include "osd/recovery/recovery.h"
+#include "osd/object_id.h"
+#include "osd/pg.h"
+#include "osd/read.h"
+#include "osd/recovery/copy.h"
+#include "osd/write.h"
 
 /*
  * Which uses of one object may be under way together:
@@ -24,29 +31,6 @@
 static struct store_id turn_of(const struct store_id *id)
 {
     return (struct store_id){store_layer_root(id->image), id->object};
-}
-
-static uint64_t object_key(const struct store_id *id)
-{
-    return mix64(id->image) ^ id->object;
-}
-
-struct osd_by_id *osd_by_id_find(const struct hash *table, const struct store_id *id)
-{
-    struct hash_link *l = hash_find(table, object_key(id));
-
-    for (; l != NULL; l = hash_next(l)) {
-        struct osd_by_id *entry = container_of(l, struct osd_by_id, link);
-        if (osd_same_id(&entry->id, id))
-            return entry;
-    }
-    return NULL;
-}
-
-void osd_by_id_add(struct hash *table, struct osd_by_id *entry, const struct store_id *id)
-{
-    entry->id = *id;
-    hash_insert(table, &entry->link, object_key(id));
 }
 
 struct osd_object *osd_object_find(struct osd *o, const struct store_id *id)

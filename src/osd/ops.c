@@ -3,7 +3,13 @@
  * ones. It uses only times that are measured anyway.
  */
 
+#include "osd/ops.h"
+
+#include "osd/internal.h"
+#include "osd/osd.h"
 #include "osd/pg.h"
+#include "osd/read.h"
+#include "osd/write.h"
 
 /* Of a wide code, the longest. */
 static void add_wait(struct osd_op *out, uint32_t osd, bool done, uint64_t ns)

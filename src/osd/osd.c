@@ -1,20 +1,64 @@
-#include "osd/pg.h"
+#include "osd/osd.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "base/prng.h"
 #include "io/allocator.h"
 #include "meta/level.h"
+#include "meta/map/needs.h"
+#include "net/wire_osd.h"
+#include "osd/account.h"
+#include "osd/busy.h"
+#include "osd/ec/commit.h"
 #include "osd/ec/ec.h"
 #include "osd/ec/shards.h"
+#include "osd/fence.h"
+#include "osd/floor.h"
+#include "osd/fresh.h"
+#include "osd/gate.h"
+#include "osd/holes.h"
+#include "osd/internal.h"
 #include "osd/keep.h"
 #include "osd/lane_match.h"
 #include "osd/layers/layers.h"
+#include "osd/lease.h"
+#include "osd/local_pgs.h"
+#include "osd/member.h"
+#include "osd/memory.h"
+#include "osd/object.h"
+#include "osd/park.h"
+#include "osd/peering/peering.h"
+#include "osd/pen.h"
+#include "osd/pg.h"
 #include "osd/prefetch.h"
+#include "osd/purge.h"
+#include "osd/read.h"
+#include "osd/read_queue.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/missed.h"
+#include "osd/recovery/pace.h"
+#include "osd/recovery/queue.h"
 #include "osd/recovery/recovery.h"
+#include "osd/recovery/rejoin.h"
+#include "osd/recovery/stuck.h"
+#include "osd/scrub/repair.h"
 #include "osd/scrub/scrub.h"
+#include "osd/scrub/unknown.h"
+#include "osd/settings.h"
+#include "osd/slow.h"
+#include "osd/space.h"
+#include "osd/split.h"
+#include "osd/stable.h"
+#include "osd/trim.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 /*
  * The OSD as a whole. Its life:
@@ -37,12 +81,6 @@ enum { FORGET_STEP = 128 };
  * paused sees the answers first. */
 enum { HUNG_S = 5, HUNG_TICKS = 5 };
 enum { SLOW_PERIOD_MS = 1000 };
-
-bool osd_sees_lapses(void)
-{
-    return RULE(lapse_check) && RULE(copy_lock) &&
-           !(MUTANT(row_of_last_version) || MUTANT(row_after_reconciling));
-}
 
 /* ---- Looking things up ---- */
 

@@ -2,8 +2,17 @@
 
 #include <stdlib.h>
 
+#include "base/pool.h"
+#include "base/prng.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
+#include "osd/object_id.h"
+#include "osd/osd.h"
 #include "osd/pg.h"
+#include "osd/pin.h"
 #include "osd/prefetch.h"
+#include "osd/read.h"
+#include "osd/wire.h"
 
 enum { PARKED_MAX = 2048, QUEUES = 256, QUERY_OVERDUE_MS = 500 };
 /* With more requests parked, the OSD has other work while it waits, and a PREFETCH only costs. */

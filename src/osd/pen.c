@@ -1,6 +1,15 @@
-#include "osd/pg.h"
+#include "osd/pen.h"
 
 #include <errno.h>
+
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "net/wire_osd.h"
+#include "osd/fence.h"
+#include "osd/internal.h"
+#include "osd/lease.h"
+#include "osd/pg.h"
+#include "osd/wire.h"
 
 /*
  * Promises a client that an image's write lease, which the code calls the *pen*, will not move for

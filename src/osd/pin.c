@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
-#include "osd/pg.h"
+#include "base/pool.h"
+#include "osd/internal.h"
+#include "osd/object_id.h"
 
 static void pin_on_loaded(struct store_pin *pin)
 {

@@ -2,8 +2,12 @@
 
 #include <stdlib.h>
 
+#include "base/pool.h"
 #include "meta/level.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/wire.h"
 
 struct prefetch_send {
     struct osd *osd;

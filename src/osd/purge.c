@@ -8,11 +8,19 @@
  * PG, which its activation waits for.
  */
 
-#include "osd/pg.h"
+#include "osd/purge.h"
 
 #include <stdlib.h>
 
-#include "osd/scrub/scrub.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/internal.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/scrub/unknown.h"
+#include "osd/split.h"
 
 enum { SCAN_MAX = 256, WRITES_MAX = 64 };
 

@@ -1,11 +1,29 @@
-#include "osd/ec/shards.h"
+#include "osd/read.h"
 
 #include <errno.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "base/prng.h"
+#include "net/wire_osd.h"
+#include "osd/account.h"
+#include "osd/admit.h"
 #include "osd/ec/ec.h"
+#include "osd/ec/shards.h"
+#include "osd/fence.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
-#include "osd/scrub/scrub.h"
+#include "osd/lease.h"
+#include "osd/object.h"
+#include "osd/ops.h"
+#include "osd/pg.h"
+#include "osd/read_queue.h"
+#include "osd/recovery/pace.h"
+#include "osd/scrub/repair.h"
+#include "osd/wire.h"
 
 /*
  * A client's read at the primary (R7). First it waits for its turn at the object, so that no write

@@ -2,7 +2,10 @@
 
 #include <errno.h>
 
-#include "osd/pg.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
+#include "osd/osd.h"
+#include "osd/read.h"
 
 static bool is_large_near_read(const struct rpc_request *req)
 {

@@ -8,14 +8,21 @@
  * a second after space was freed.
  */
 
-#include "osd/pg.h"
+#include "osd/room.h"
 
 #include <errno.h>
 
 #include "meta/level.h"
+#include "meta/map/needs.h"
 #include "net/wire_osd.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/pg.h"
+#include "osd/recovery/copy.h"
 #include "osd/recovery/recovery.h"
+#include "osd/space.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 enum {
     BUCKETS_AT_ONCE = 8192,

@@ -3,9 +3,12 @@
  * no request has to look them up.
  */
 
-#include "osd/pg.h"
+#include "osd/settings.h"
 
 #include <string.h>
+
+#include "osd/internal.h"
+#include "osd/osd.h"
 
 static void take_recovery(struct osd *o)
 {

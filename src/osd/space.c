@@ -10,10 +10,24 @@
 
 #include <errno.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/space.h"
+#include "net/wire_osd.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
 #include "osd/ec/ec.h"
 #include "osd/ec/shards.h"
+#include "osd/floor.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/lease.h"
+#include "osd/min_size.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 enum { TOMBSTONES_PART = 64 }; /* of a log: fewer are not worth a stale row */
 

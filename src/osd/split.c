@@ -1,7 +1,14 @@
-#include "osd/pg.h"
+#include "osd/split.h"
 
 #include <stdlib.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "base/prng.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/purge.h"
 #include "osd/scrub/scrub.h"
 
 /*

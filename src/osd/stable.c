@@ -7,9 +7,14 @@
  * an old image could otherwise revive the object.
  */
 
-#include "osd/pg.h"
+#include "osd/stable.h"
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "net/history.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/version.h"
 
 enum { LOG_PERIOD_S = 2 };
 

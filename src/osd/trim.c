@@ -1,3 +1,10 @@
+#include "osd/trim.h"
+
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/prng.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 
 /*

@@ -15,6 +15,8 @@
 #include "io/sim/sim.h"
 #include "meta/level.h"
 #include "osd/ec/shards.h"
+#include "osd/internal.h"
+#include "osd/version.h"
 #include "tests/unit/osd/mock_pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size);

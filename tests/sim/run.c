@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/mark.h"
 #include "base/pool.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/checks/checks.h"

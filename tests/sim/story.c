@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/pool.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "store/internal.h"
 #include "tests/sim/cluster/disks.h"

@@ -3,7 +3,18 @@
 #include <errno.h>
 #include <string.h>
 
-#include "osd/scrub/scrub.h"
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
+#include "osd/internal.h"
+#include "osd/member.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/scrub/repair.h"
+#include "osd/write.h"
 
 /*
  * Parity deltas, which the code calls *changes* (E7 in docs/design/DESIGN.md). For a small write,

@@ -1,7 +1,15 @@
-#include "osd/ec/shards.h"
+#include "osd/ec/commit.h"
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
 #include "meta/level.h"
-#include "osd/recovery/recovery.h"
+#include "osd/ec/shards.h"
+#include "osd/internal.h"
+#include "osd/local_pgs.h"
+#include "osd/pg.h"
+#include "osd/recovery/missed.h"
+#include "osd/version.h"
 
 /*
  * Commits the prepared versions of erasure-coded objects (E4 in docs/design/DESIGN.md). A store

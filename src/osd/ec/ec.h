@@ -3,6 +3,8 @@
 #ifndef OSD_EC_EC_H
 #define OSD_EC_EC_H
 
+#include "osd/ec/code.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 
 void osd_spread(struct osd *o, struct store_object *shard);

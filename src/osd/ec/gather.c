@@ -3,8 +3,17 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/pool.h"
+#include "osd/ec/code.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
 #include "osd/recovery/recovery.h"
+#include "osd/scrub/repair.h"
 #include "osd/scrub/scrub.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 /*
  * Fetches rows of an erasure-coded object from the OSDs that hold its shards. A *row* is a stripe

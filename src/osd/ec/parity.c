@@ -1,8 +1,15 @@
 #include "osd/ec/shards.h"
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "osd/ec/code.h"
 #include "osd/ec/ec.h"
-#include "osd/recovery/recovery.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/recovery/copy.h"
 #include "osd/scrub/scrub.h"
+#include "osd/wire.h"
 
 /*
  * The parity scrub, which checks an object's shards against each other (E14 in

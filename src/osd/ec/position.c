@@ -1,5 +1,9 @@
 #include "osd/ec/shards.h"
 
+#include "osd/internal.h"
+#include "osd/min_size.h"
+#include "osd/peering/peering.h"
+#include "osd/pg.h"
 #include "osd/recovery/recovery.h"
 
 /*

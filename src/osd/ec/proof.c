@@ -2,6 +2,15 @@
 
 #include <errno.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/recovery/missed.h"
+#include "osd/write.h"
+
 /*
  * Keeps writes from destroying *missed objects*: those of which a member that has returned has only
  * stand-ins, which are unreadable blocks (meta/missed.h; E20 in docs/design/DESIGN.md).

@@ -3,7 +3,16 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
+#include "osd/internal.h"
+#include "osd/peering/peering.h"
+#include "osd/pg.h"
+#include "osd/recovery/copy.h"
 #include "osd/recovery/recovery.h"
+#include "osd/recovery/stuck.h"
 #include "store/lost.h"
 
 /*

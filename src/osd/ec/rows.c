@@ -2,6 +2,16 @@
 
 #include <errno.h>
 
+#include "base/pool.h"
+#include "base/prng.h"
+#include "net/wire_osd.h"
+#include "osd/ec/code.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/read.h"
+#include "osd/wire.h"
+
 /*
  * Serves a client's direct read of this OSD's shard (E17 in docs/design/DESIGN.md). The client
  * reads the other shards from their OSDs (client/rows.c). A *row* is a stripe of one block on each

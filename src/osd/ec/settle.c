@@ -2,95 +2,32 @@
 
 #include <errno.h>
 
-#include "osd/recovery/recovery.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/ec/code.h"
+#include "osd/ec/commit.h"
+#include "osd/internal.h"
+#include "osd/peering/decision.h"
+#include "osd/peering/peering.h"
+#include "osd/peering/shards.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/purge.h"
+#include "osd/wire.h"
 
 /*
- * Rolls a version of an erasure-coded object forward or back, when an activation (peering) finds
- * that not all participants have it (E9 in docs/design/DESIGN.md). An object has at most one such
- * version, since each write waits for the one before it (E5).
- *
- *   it is a deletion    the others get the tombstone: it needs no shards, and they may have
- *                       trimmed it already
- *   k shards have it    it rolls forward: the others' shards are computed, and prepared
- *   fewer have it       it rolls back. It was not acknowledged, or all would have it
- *   one has committed   it was on all members: a shard that lacks it has lost it, and is
- *                       *behind* (E10)
+ * Rolls a version of an erasure-coded object forward or back, as an activation has decided
+ * (peering/shards.h). To roll it forward, the missing shards are computed, and prepared.
  *
  * If k shards have the version but cannot read it, it rolls back too. But a version that may have
  * been acknowledged waits for absent members (osd/README.md, "PGs in doubt").
  *
- * Only deletions are committed here. The next primary may reach other members, and decide
+ * Nothing is committed here. The next primary may reach other members, and decide
  * otherwise.
  */
 
 enum { GATHER_TRIES = 3 };
-
-/* ---- The verdict ---- */
-
-static void case_find_newest(const struct code *code, struct osd_case *c)
-{
-    c->newest = (struct osd_seen){.version = 0};
-    c->having = 0;
-    for (uint32_t p = 0; p < code->n; p++) {
-        const struct osd_seen *seen = &c->seen[p];
-        if ((c->parts >> p & 1) == 0 || seen->version < c->newest.version)
-            continue;
-        if (seen->version > c->newest.version) {
-            c->newest = *seen;
-            c->having = 0;
-        }
-        c->having |= 1u << p;
-        code_rows_add(&c->newest.rows, seen->rows);
-        c->newest.makes_holes = c->newest.makes_holes || seen->makes_holes;
-        if (seen->committed > c->newest.committed) {
-            c->newest.committed = seen->committed;
-            c->newest.was_deleted = seen->was_deleted;
-        }
-    }
-    c->lacking = c->parts & ~c->having;
-}
-
-/* Who lacks the newest version that is committed. A tombstone may have been forgotten. */
-static uint32_t case_far_behind(const struct code *code, const struct osd_case *c, uint64_t stable)
-{
-    uint32_t behind = 0;
-
-    if (c->newest.committed <= stable || c->newest.was_deleted || MUTANT(two_behind_gets_one))
-        return 0;
-    for (uint32_t p = 0; p < code->n; p++)
-        behind |= (uint32_t)(c->seen[p].version != c->newest.committed) << p;
-    return behind & c->lacking;
-}
-
-enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, uint64_t stable)
-{
-    case_find_newest(code, c);
-    if (c->newest.version <= stable || c->lacking == 0)
-        return OSD_SETTLED;
-    if (c->newest.is_deleted)
-        return OSD_IS_DELETED;
-    c->behind = (c->behind & c->lacking) | case_far_behind(code, c, stable);
-    c->lacking &= ~c->behind;
-    if (c->newest.committed == c->newest.version)
-        return OSD_SETTLED;
-    const bool is_readable = (uint32_t)__builtin_popcount(c->having) >= code->k;
-    if ((!is_readable && !MUTANT(newest_of_anybody)) || MUTANT(only_what_all_have))
-        return OSD_GOES_BACK;
-    return c->lacking != 0 ? OSD_GOES_ON : OSD_SETTLED;
-}
-
-/* An acknowledged version was durable on every shard, so each one that lacks it must have dropped it. */
-bool osd_settle_may_be_acked(const struct osd_pg *pg, const struct osd_case *c)
-{
-    for (uint32_t left = c->lacking; left != 0; left &= left - 1) {
-        const uint64_t sound = osd_pg_stale_of(pg, pg->view.holders[__builtin_ctz(left)]);
-        if (sound == 0 || sound >= c->newest.version)
-            return false;
-    }
-    return true;
-}
-
-/* ---- Carrying it out ---- */
 
 static void settle_record(struct osd_settling *t, int result)
 {
@@ -121,8 +58,8 @@ static void settle_on_answer(struct rpc_call *call)
     const struct osd_stripe_leg *leg = container_of(call, struct osd_stripe_leg, call);
     struct osd_settling *t = leg->stripe->owner;
 
-    t->behind |= (uint32_t)(call->status == -EILSEQ) << (leg - leg->stripe->legs);
-    t->deaf |= (uint32_t)osd_is_deaf_by(call->status) << (leg - leg->stripe->legs);
+    t->lapsed |= (uint32_t)(call->status == -EILSEQ) << (leg - leg->stripe->legs);
+    t->stalled |= (uint32_t)osd_peering_is_stall(call->status) << (leg - leg->stripe->legs);
     settle_record(t, call->status);
 }
 
@@ -137,23 +74,23 @@ static void settle_on_store(struct store_write *sw)
 
 static uint32_t settle_kind(const struct osd_settling *t)
 {
-    const struct osd_seen *n = &t->of.newest;
+    const struct shard_state *n = &t->of.newest;
 
-    if (!t->goes_on)
+    if (!t->rolls_forward)
         return WIRE_SUB_BACK;
     return n->makes_holes ? WIRE_SUB_ZERO : WIRE_SUB_DATA;
 }
 
 static struct wire_sub_write settle_message(const struct osd_settling *t)
 {
-    const struct osd_case *c = &t->of;
+    const struct shard_object *c = &t->of;
 
     return (struct wire_sub_write){
         .id = c->id,
         .version = c->newest.version,
         .previous = c->newest.was_deleted ? 0 : c->newest.committed,
         .round = t->round,
-        .client = t->goes_on && RULE(record_for_settled_shard) ? c->request.client : 0,
+        .client = t->rolls_forward && RULE(record_for_settled_shard) ? c->request.client : 0,
         .seq = c->request.seq,
         .kind = settle_kind(t),
         .is_of_activation = true,
@@ -163,7 +100,7 @@ static struct wire_sub_write settle_message(const struct osd_settling *t)
 /* As a member asks itself (member.c). */
 static bool settle_fits_own(const struct osd_settling *t)
 {
-    const struct osd_seen *n = &t->of.newest;
+    const struct shard_state *n = &t->of.newest;
     struct store_object own = {.deleted = true};
 
     if (store_is_unknown(t->pg->osd->store, &t->of.id))
@@ -177,10 +114,10 @@ static bool settle_fits_own(const struct osd_settling *t)
 static void settle_self(struct osd_settling *t, uint32_t position)
 {
     struct osd_pg *pg = t->pg;
-    const struct osd_case *c = &t->of;
+    const struct shard_object *c = &t->of;
 
-    if (t->goes_on && !settle_fits_own(t)) {
-        t->behind |= 1u << position;
+    if (t->rolls_forward && !settle_fits_own(t)) {
+        t->lapsed |= 1u << position;
         settle_record(t, -EILSEQ);
         return;
     }
@@ -189,7 +126,7 @@ static void settle_self(struct osd_settling *t, uint32_t position)
                                  .pg = pg->id,
                                  .version = c->newest.version,
                                  .done = settle_on_store};
-    if (t->goes_on) {
+    if (t->rolls_forward) {
         t->sw.kind = c->newest.makes_holes ? STORE_ZERO : STORE_WRITE;
         t->sw.client = c->request.client;
         t->sw.seq = c->request.seq;
@@ -226,7 +163,7 @@ static void settle_other(struct osd_settling *t, uint32_t position)
 
 static void settle_send(struct osd_settling *t)
 {
-    const uint32_t positions = t->goes_on ? t->of.lacking : t->of.having;
+    const uint32_t positions = t->rolls_forward ? t->of.lacking : t->of.having;
     const struct wire_sub_write m = settle_message(t);
 
     t->is_sent = true;
@@ -234,7 +171,7 @@ static void settle_send(struct osd_settling *t)
     for (uint32_t p = 0; p < t->stripe->code.n; p++) {
         if ((positions >> p & 1) == 0)
             continue;
-        t->stripe->legs[p].rows = t->goes_on ? t->of.newest.rows : (struct code_rows){0, 0};
+        t->stripe->legs[p].rows = t->rolls_forward ? t->of.newest.rows : (struct code_rows){0, 0};
         osd_stripe_address(t->stripe, p, &m);
         if (t->pg->view.holders[p] == t->pg->osd->config.id)
             settle_self(t, p);
@@ -246,20 +183,20 @@ static void settle_send(struct osd_settling *t)
 /* Rolling it back could lose an acknowledged write that an absent member would save. */
 static bool settle_is_in_doubt(const struct osd_settling *t)
 {
-    return __builtin_popcount(t->of.parts) < t->pg->view.set_count &&
-           osd_settle_may_be_acked(t->pg, &t->of);
+    return __builtin_popcount(t->of.participants) < t->pg->view.set_count &&
+           shards_may_be_acked(&t->pg->view, t->of.lacking, t->of.newest.version);
 }
 
 /* We have the newest version or the one below it: either way we know which rows the newest has. */
 static void settle_gather(struct osd_settling *t)
 {
-    const struct osd_case *c = &t->of;
+    const struct shard_object *c = &t->of;
     const uint32_t self = map_pg_position(&t->pg->view, t->pg->osd->config.id);
     struct store_object own = {.version = 0};
 
     if (store_is_unknown(t->pg->osd->store, &c->id) ||
         ((c->having >> self & 1) == 0 && !settle_fits_own(t))) {
-        t->behind = 1u << self;
+        t->lapsed = 1u << self;
         t->waits = 1;
         settle_record(t, -EILSEQ);
         return;
@@ -300,7 +237,7 @@ static void settle_step(struct task *task)
         }
         MARK(version_that_nobody_reads_goes_back);
         osd_changes_pause(t->pg);
-        t->goes_on = false;
+        t->rolls_forward = false;
         t->result = 0;
     }
     if (counts && t->result == 0 && !t->is_sent) {
@@ -308,33 +245,33 @@ static void settle_step(struct task *task)
         return;
     }
     if (counts)
-        osd_peering_settled(pg, t->result, t->behind, t->deaf);
+        osd_peering_settled(pg, t->result, t->lapsed, t->stalled);
     osd_stripe_put(t->stripe);
     osd_unpin(&t->pin);
     task_cancel(&t->task);
     pool_put(&pg->osd->coder->settlings, t);
 }
 
-bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verdict verdict,
+bool osd_settle_start(struct osd_pg *pg, const struct shard_object *c, enum object_action action,
                       uint64_t round)
 {
     struct osd_coder *coder = pg->osd->coder;
-    const bool goes_on = verdict == OSD_GOES_ON;
-    const bool has_data = goes_on && !c->newest.makes_holes && c->newest.rows.count > 0;
+    const bool rolls_forward = action == OBJECT_ROLL_FORWARD;
+    const bool has_data = rolls_forward && !c->newest.makes_holes && c->newest.rows.count > 0;
     struct osd_settling *t = pool_get(&coder->settlings);
 
     if (t == NULL)
         return false;
     *t = (struct osd_settling){
-        .pg = pg, .round = round, .of = *c, .goes_on = goes_on, .has_data = has_data};
+        .pg = pg, .round = round, .of = *c, .rolls_forward = rolls_forward, .has_data = has_data};
     t->stripe =
         osd_stripe_get(pg, c->id.object, has_data ? c->newest.rows : (struct code_rows){0, 1});
     if (t->stripe == NULL) {
         pool_put(&coder->settlings, t);
         return false;
     }
-    MARK_IF(goes_on, version_in_flight_goes_on);
-    MARK_IF(!goes_on, version_in_flight_goes_back);
+    MARK_IF(rolls_forward, version_in_flight_goes_on);
+    MARK_IF(!rolls_forward, version_in_flight_goes_back);
     t->stripe->owner = t;
     t->stripe->needs = settle_needs;
     t->stripe->done = settle_on_gathered;

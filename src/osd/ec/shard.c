@@ -4,9 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "base/prng.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
-#include "osd/scrub/scrub.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/scrub/repair.h"
+#include "osd/wire.h"
 
 /*
  * This OSD's own shard of an erasure-coded object: what its index says about the whole object, and

@@ -8,9 +8,22 @@
 #ifndef OSD_EC_SHARDS_H
 #define OSD_EC_SHARDS_H
 
+#include "base/pool.h"
 #include "net/arena.h"
-#include "osd/pg.h"
-#include "osd/recovery/recovery.h"
+#include "net/wire_osd.h"
+#include "osd/ec/code.h"
+#include "osd/member.h"
+#include "osd/peering/decision.h"
+#include "osd/peering/shards.h"
+#include "osd/pin.h"
+#include "osd/read.h"
+#include "osd/recovery/copy.h"
+#include "osd/space.h"
+#include "osd/wire.h"
+#include "osd/write.h"
+
+struct osd;
+struct osd_pg;
 
 enum {
     OSD_STRIPES_MAX = 1024,
@@ -95,14 +108,6 @@ void osd_change_end(struct osd_sub *s);
 void osd_change_help(struct osd_write *w);
 bool osd_change_waits(const struct osd_write *w); /* … for a member that it is to be made from */
 void osd_changes_pause(struct osd_pg *pg); /* a row may be lost: its writers are to hear that */
-
-/* ---- commit.c ---- */
-
-/* This version was prepared, and is committed when W has come to `due`. */
-void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t version, uint64_t due);
-/* For what an activation brings: the next candidate may decide otherwise, until ACTIVATE is in force (E9). */
-uint64_t osd_commit_due_at_activation(uint32_t epoch);
-void osd_commits_step(struct osd_pg *pg);
 
 /* ---- position.c ---- */
 
@@ -222,52 +227,25 @@ void osd_stripe_prepare(struct osd_stripe *s, uint32_t position, struct store_wr
 
 /* ---- settle.c: versions that were in flight, in an activation (E9, E10) ---- */
 
-/* What one participant has listed of an object. */
-struct osd_seen {
-    uint64_t version, committed; /* 0: it has nothing above its W */
-    bool is_deleted, was_deleted, makes_holes;
-    struct code_rows rows; /* that `version` changes, if it is only prepared */
-};
-
-enum osd_verdict {
-    OSD_SETTLED,
-    OSD_GOES_BACK,
-    OSD_GOES_ON,
-    OSD_IS_DELETED, /* the others get the tombstone */
-};
-
-struct osd_case {
-    struct store_id id;
-    uint32_t parts;                        /* a bit for each position that takes part */
-    struct osd_seen seen[CODE_SHARDS_MAX]; /* by position */
-    uint32_t behind; /* lack what is committed: known before, or found by osd_settle_judge() */
-    uint32_t having, lacking;   /* the newest; without those who are behind */
-    struct osd_seen newest;     /* … with all the rows that it changes */
-    struct store_dedup request; /* of the newest; client 0: not known */
-};
-
-/* One that goes back, or on. */
+/* A version that is being rolled forward or back. */
 struct osd_settling {
     struct osd_pg *pg;
     struct task task;
     uint64_t round;
-    struct osd_case of;
+    struct shard_object of;
     struct osd_pin pin;
-    bool goes_on, has_data, is_sent;
-    uint32_t tries;  /* to make the shards */
-    uint32_t behind; /* positions that lack what it goes on top of */
-    uint32_t deaf;   /* … that have not taken it: osd_is_deaf_by() */
+    bool rolls_forward, has_data, is_sent;
+    uint32_t tries;   /* to compute the shards */
+    uint32_t lapsed;  /* positions that lack the version below */
+    uint32_t stalled; /* positions that have not taken it: osd_peering_is_stall() */
     uint32_t waits;
     int result;
     struct osd_stripe *stripe;
     struct store_write sw;
 };
 
-enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, uint64_t stable);
-/* After that: the participants cannot rule out that the newest version was acknowledged. */
-bool osd_settle_may_be_acked(const struct osd_pg *pg, const struct osd_case *c);
 /* osd_peering_settled() follows. False: too much is under way. */
-bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verdict verdict,
+bool osd_settle_start(struct osd_pg *pg, const struct shard_object *c, enum object_action action,
                       uint64_t round);
 
 #endif /* OSD_EC_SHARDS_H */

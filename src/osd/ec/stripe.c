@@ -3,10 +3,23 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "base/share.h"
+#include "net/wire_osd.h"
+#include "osd/account.h"
+#include "osd/admit.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/pg.h"
 #include "osd/scrub/scrub.h"
+#include "osd/space.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 /*
  * Translates clients' reads and writes of an erasure-coded object into rows of its shards, and back

@@ -14,8 +14,16 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/level.h"
-#include "osd/scrub/scrub.h"
+#include "osd/blocks.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
+#include "osd/space.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 enum { WORDS = STORE_BLOCKS_MAX / 64 };
 

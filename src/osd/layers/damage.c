@@ -9,9 +9,16 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/map/map_absent.h"
+#include "net/wire_osd.h"
+#include "osd/admit.h"
+#include "osd/blocks.h"
 #include "osd/ec/ec.h"
-#include "osd/scrub/scrub.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
 
 uint64_t osd_pg_damaged_layer(const struct osd_pg *pg, uint64_t top)
 {

@@ -5,9 +5,21 @@
 #include <string.h>
 
 #include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "net/wire_osd.h"
+#include "osd/admit.h"
+#include "osd/blocks.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
 #include "osd/layers/scan.h"
-#include "osd/scrub/scrub.h"
+#include "osd/lease.h"
+#include "osd/object.h"
+#include "osd/park.h"
+#include "osd/pg.h"
+#include "osd/scrub/unknown.h"
+#include "osd/wire.h"
 
 /*
  * Answers extent queries: which blocks of an image are allocated, and which have changed since a

@@ -3,10 +3,21 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "base/pool.h"
+#include "net/wire_osd.h"
+#include "osd/admit.h"
+#include "osd/blocks.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
+#include "osd/layers/layer_set.h"
 #include "osd/layers/scan.h"
-#include "osd/scrub/scrub.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
+#include "osd/space.h"
+#include "osd/write.h"
 
 /*
  * Flattens a clone's layer (meta/apply/apply_flatten.c): copies into it the data that it inherits

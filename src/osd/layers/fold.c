@@ -17,6 +17,17 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/internal.h"
+#include "osd/layers/layer_set.h"
+#include "osd/layers/layers.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/space.h"
+#include "osd/write.h"
+
 enum {
     LOOKS_MAX = 256, /* layers, PGs and objects in one step */
     REST_MS = 1000,  /* after a pass that has achieved nothing */

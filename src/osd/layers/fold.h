@@ -13,7 +13,11 @@
 #define OSD_LAYERS_FOLD_H
 
 #include "net/arena.h"
-#include "osd/layers/layers.h"
+#include "osd/object.h"
+#include "osd/write.h"
+
+struct osd;
+struct osd_pg;
 
 /* ---- fold_object.c ---- */
 

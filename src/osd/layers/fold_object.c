@@ -22,9 +22,21 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/state.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
+#include "osd/layers/layers.h"
+#include "osd/min_size.h"
+#include "osd/object.h"
+#include "osd/pg.h"
 #include "osd/recovery/recovery.h"
-#include "osd/scrub/scrub.h"
+#include "osd/scrub/repair.h"
+#include "osd/space.h"
+#include "osd/write.h"
 
 enum {
     /* The window may overshoot by an object, objects grow after they are listed, and memory fragments. */

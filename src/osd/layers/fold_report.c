@@ -13,6 +13,12 @@
 
 #include <errno.h>
 
+#include "base/mutant.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
+#include "osd/layers/layers.h"
+#include "osd/pg.h"
+
 /* NULL unless this OSD is its active primary. */
 static const struct osd_pg *led_pg(struct osd *o, const struct wire_osd_merges *q, uint32_t index)
 {

@@ -16,12 +16,17 @@
  * last write may exceed it: if a large one had to fit, small ones would always take the room first.
  */
 
-#include "osd/layers/fold.h"
+#include "osd/layers/fold_toll.h"
 
 #include <errno.h>
 
 #include "base/mark.h"
 #include "base/share.h"
+#include "net/wire_osd.h"
+#include "osd/internal.h"
+#include "osd/layers/fold.h"
+#include "osd/pg.h"
+#include "osd/write.h"
 
 enum {
     WEIGHT_MAX = 4 << 20,          /* a third of the memory for clients' requests */

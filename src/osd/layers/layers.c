@@ -3,7 +3,14 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "net/wire_osd.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/space.h"
 
 /*
  * Chooses the layers for the reads and writes of an image with snapshots. Each *layer* holds what

@@ -3,7 +3,14 @@
 #ifndef OSD_LAYERS_LAYERS_H
 #define OSD_LAYERS_LAYERS_H
 
-#include "osd/pg.h"
+#include "meta/obstacles.h"
+#include "net/wire_osd.h"
+#include "osd/object.h"
+#include "osd/wire.h"
+#include "osd/write.h"
+
+struct osd;
+struct osd_pg;
 
 /* ---- layers.c ---- */
 
@@ -53,9 +60,6 @@ int osd_damage_check_edges(struct osd *o, const struct store_id *top, const stru
 /* The PG's merges and flattens must write nothing now, for the sake of an absent disk (L10). */
 bool osd_layer_jobs_wait(const struct osd_pg *pg);
 
-bool layer_set_has(const struct layer_set *set, uint32_t layer);
-/* A layer stays in the set for at least as long as its merge or flatten is pending. */
-void layer_set_add(struct layer_set *set, const struct map *m, uint32_t layer);
 /* Records how a step of the layer's job went, so that `skerry jobs` can say why it waits. */
 void osd_layer_note_result(struct osd *o, uint32_t layer, int result);
 /* False: a listing of the PG leaves out unknown objects now. Ask at every step, since a repair may
@@ -108,16 +112,6 @@ bool osd_pg_has_folded(const struct osd_pg *pg, uint32_t layer);
 
 /* Something is brought down in this PG, or looked for. */
 bool osd_folds_are_in(const struct osd_pg *pg);
-
-/* ---- fold_toll.c ---- */
-
-/* For a client's write that has arrived. False: too many wait for merges, so it must come again. */
-bool osd_toll_admit(struct osd_write *w);
-void osd_toll_release(struct osd_write *w); /* when it is freed */
-/* For a write that could be answered. True: it is woken once it may be. */
-bool osd_toll_delays(struct osd_write *w);
-/* True: the answer to this write is being delayed, and now goes to `req`. */
-bool osd_toll_takes_retry(struct osd_pg *pg, struct rpc_request *req, const struct wire_osd_io *io);
 
 /* ---- fold_report.c ---- */
 

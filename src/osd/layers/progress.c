@@ -8,8 +8,13 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/pool.h"
 #include "meta/map/map_absent.h"
-#include "osd/scrub/scrub.h"
+#include "osd/internal.h"
+#include "osd/layers/layer_set.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
 
 enum {
     STUCK_TURNS = 6, /* a second or more apart */

@@ -1,5 +1,7 @@
 #include "osd/layers/scan.h"
 
+#include "base/prng.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
 
 /* A layer's number is higher than those of all below it. */

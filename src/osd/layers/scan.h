@@ -10,7 +10,11 @@
 #ifndef OSD_LAYERS_SCAN_H
 #define OSD_LAYERS_SCAN_H
 
-#include "osd/pg.h"
+#include <stdbool.h>
+
+#include "store/store.h"
+
+struct osd;
 
 /* The layers that one or two places of an image's history show, above `floor`. */
 struct layer_range {

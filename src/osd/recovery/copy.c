@@ -1,12 +1,30 @@
-#include "osd/ec/shards.h"
+#include "osd/recovery/copy.h"
 
 #include <errno.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "base/state.h"
+#include "osd/blocks.h"
 #include "osd/ec/ec.h"
+#include "osd/ec/shards.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/member.h"
+#include "osd/object.h"
+#include "osd/object_id.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/purge.h"
 #include "osd/recovery/recovery.h"
+#include "osd/scrub/repair.h"
 #include "osd/scrub/scrub.h"
+#include "osd/space.h"
+#include "osd/split.h"
+#include "osd/wire.h"
 #include "store/lost.h"
 
 /*

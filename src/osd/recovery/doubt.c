@@ -1,6 +1,12 @@
 #include "osd/recovery/recovery.h"
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/missed.h"
+#include "osd/internal.h"
+#include "osd/osd.h"
+#include "osd/pg.h"
 
 /*
  * What the store's start has dropped. If a crash tore a write, it was never answered. If a write

@@ -4,7 +4,10 @@
 
 #include "meta/index_loss.h"
 #include "meta/loss_command.h"
-#include "osd/scrub/scrub.h"
+#include "osd/internal.h"
+#include "osd/peering/peering.h"
+#include "osd/pg.h"
+#include "osd/scrub/unknown.h"
 
 enum { REPORT_PERIOD_S = 1, REPORT_TIMEOUT_S = 3 };
 

@@ -20,9 +20,20 @@
 
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/missed.h"
+#include "osd/admit.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
+#include "osd/ec/commit.h"
 #include "osd/ec/shards.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/pg.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/missed.h"
+#include "osd/wire.h"
 #include "store/lost.h"
 
 /* ---- What is held ---- */

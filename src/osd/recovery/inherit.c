@@ -17,7 +17,14 @@
 
 #include "osd/recovery/session.h"
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/level.h"
+#include "osd/internal.h"
+#include "osd/peering/peering.h"
+#include "osd/pg.h"
+#include "osd/scrub/unknown.h"
+#include "osd/wire.h"
 
 enum { RETURN_S = 3600 };
 

@@ -19,16 +19,26 @@
  * later primary.
  */
 
-#include "osd/recovery/recovery.h"
+#include "osd/recovery/missed.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
 #include "meta/loss_command.h"
 #include "meta/map/readers.h"
 #include "meta/missed.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
 #include "osd/ec/shards.h"
-#include "osd/scrub/scrub.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/recovery/recovery.h"
+#include "osd/scrub/repair.h"
+#include "osd/split.h"
 
 enum {
     WALK_STEP = 256,     /* objects in one turn of the loop */

@@ -10,7 +10,12 @@
 
 #include "osd/recovery/session.h"
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/pg.h"
+#include "osd/recovery/recovery.h"
 
 static bool is_being_merged(const struct osd_recovery *r, const struct store_id *id)
 {

@@ -10,9 +10,15 @@
  * beyond a limit waits for a slot without a session.
  */
 
-#include "osd/recovery/session.h"
+#include "osd/recovery/queue.h"
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/level.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/recovery/session.h"
 
 enum {
     QUEUE_SESSIONS_MIN = 32,

@@ -1,12 +1,39 @@
-#include "osd/recovery/session.h"
+#include "osd/recovery/recovery.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "base/state.h"
 #include "meta/level.h"
+#include "osd/blocks.h"
 #include "osd/ec/shards.h"
+#include "osd/internal.h"
+#include "osd/lane_match.h"
+#include "osd/lease.h"
+#include "osd/listed.h"
+#include "osd/min_size.h"
+#include "osd/object_id.h"
+#include "osd/peering/lapse.h"
+#include "osd/peering/peering.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/pace.h"
+#include "osd/recovery/session.h"
+#include "osd/recovery/stuck.h"
+#include "osd/scrub/move_check.h"
+#include "osd/scrub/repair.h"
 #include "osd/scrub/scrub.h"
+#include "osd/scrub/unknown.h"
+#include "osd/space.h"
+#include "osd/split.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 /*
  * Bringing one member back into S while clients write (R8, R9):
@@ -527,13 +554,13 @@ static void recovery_vet(struct osd_recovery *r)
  */
 static bool recovery_member_has_lapsed(const struct osd_recovery *r)
 {
-    return r->bound > 0 && r->newest < r->cursor.there && osd_sees_lapses();
+    return r->bound > 0 && r->newest < r->cursor.there && lapses_are_detected();
 }
 
 /* w was given to a write of this PG. So all of S had something as new, though its image may be gone by now. */
 static bool recovery_row_is_of_a_write(const struct osd_recovery *r)
 {
-    return (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(r->pg) && osd_sees_lapses() &&
+    return (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(r->pg) && lapses_are_detected() &&
            RULE(row_is_a_write);
 }
 
@@ -546,13 +573,14 @@ static bool recovery_member_may_have_lapsed(const struct osd_recovery *r)
 {
     if (r->newest < r->bound && recovery_row_is_of_a_write(r))
         return true;
-    return r->bound > 0 && r->newest < r->cursor.below && osd_sees_lapses();
+    return r->bound > 0 && r->newest < r->cursor.below && lapses_are_detected();
 }
 
 /* And the other way round: what it has up to w was on all of S, so on us. */
 static bool recovery_we_have_lapsed(const struct osd_recovery *r)
 {
-    return r->bound > 0 && r->ours < r->there && r->cursor.below < r->there && osd_sees_lapses();
+    return r->bound > 0 && r->ours < r->there && r->cursor.below < r->there &&
+           lapses_are_detected();
 }
 
 /*

@@ -1,10 +1,15 @@
-#include "osd/ec/shards.h"
+#include "osd/recovery/rejoin.h"
 
 #include <string.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/state.h"
+#include "osd/ec/shards.h"
+#include "osd/internal.h"
 #include "osd/layers/layers.h"
+#include "osd/lease.h"
 #include "osd/prefetch.h"
-#include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
 
 /*

@@ -8,6 +8,9 @@
 #include <errno.h>
 
 #include "meta/space.h"
+#include "osd/internal.h"
+#include "osd/space.h"
+#include "osd/wire.h"
 
 enum { REFUSAL_SHOWN_S = 30 }; /* a copy that is still wanted is retried several times by then */
 

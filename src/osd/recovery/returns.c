@@ -19,9 +19,16 @@
 
 #include <errno.h>
 
+#include "base/mutant.h"
 #include "meta/level.h"
 #include "meta/missed.h"
 #include "osd/ec/shards.h"
+#include "osd/group.h"
+#include "osd/internal.h"
+#include "osd/peering/peering.h"
+#include "osd/pg.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/missed.h"
 
 enum {
     RETURN_S = 10, /* absent members are awaited so long: two members notice a disk that reverted */

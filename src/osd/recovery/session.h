@@ -6,9 +6,16 @@
 #ifndef OSD_RECOVERY_SESSION_H
 #define OSD_RECOVERY_SESSION_H
 
-#include "osd/listed.h"
-#include "osd/recovery/recovery.h"
+#include "osd/lane_match.h"
+#include "osd/member.h"
+#include "osd/object_id.h"
+#include "osd/pin.h"
 #include "osd/scrub/move_check.h"
+#include "osd/scrub/unknown.h"
+#include "osd/wire.h"
+
+struct osd;
+struct osd_pg;
 
 enum recovery_state {
     RECOVERY_VETTING,
@@ -76,7 +83,7 @@ struct osd_recovery {
     bool has_copied;      /* so the lists are compared, and even a member of 0.1 keeps I6 */
     int lapse;            /* not 0: we may have lost something that another one of S has */
     bool awaits_stand_in; /* it has failed, as a returner may not get one yet */
-    bool activating;      /* R6e: before the PG is active, for peering.c; there is no GROW */
+    bool activating;      /* R6e: before the PG is active, for an activation; there is no GROW */
     enum recovery_state state;
     uint32_t member, incarnation;
     uint32_t position; /* that it gets, of a coded PG */

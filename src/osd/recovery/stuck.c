@@ -1,6 +1,10 @@
-#include "osd/recovery/recovery.h"
+#include "osd/recovery/stuck.h"
 
-#include "osd/scrub/scrub.h"
+#include "osd/internal.h"
+#include "osd/object_id.h"
+#include "osd/pg.h"
+#include "osd/recovery/missed.h"
+#include "osd/scrub/repair.h"
 
 /*
  * Decides when recovery gives up on blocks that no OSD can read (osd/scrub/salvage.c,

@@ -31,7 +31,16 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/level.h"
+#include "osd/internal.h"
+#include "osd/lane_match.h"
+#include "osd/listed.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/wire.h"
+#include "osd/write.h"
 
 enum {
     WINDOW_OBJECTS = 8192,

@@ -14,6 +14,12 @@
 #include "osd/recovery/session.h"
 
 #include "meta/level.h"
+#include "osd/busy.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/recovery/pace.h"
+#include "osd/recovery/recovery.h"
+#include "osd/wire.h"
 
 bool osd_load_report_make(const struct osd *o, struct wire_load_report *out)
 {

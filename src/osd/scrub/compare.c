@@ -4,9 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/pool.h"
+#include "base/state.h"
 #include "osd/ec/ec.h"
+#include "osd/internal.h"
 #include "osd/lane_match.h"
-#include "osd/recovery/recovery.h"
+#include "osd/object.h"
+#include "osd/object_id.h"
+#include "osd/osd.h"
+#include "osd/pg.h"
+#include "osd/recovery/copy.h"
+#include "osd/split.h"
+#include "osd/wire.h"
 
 /*
  * Scrub of the copies against each other. Each OSD reads its own blocks (store/scrub/scrub.c): that finds

@@ -3,6 +3,16 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/mark.h"
+#include "base/pool.h"
+#include "osd/internal.h"
+#include "osd/lease.h"
+#include "osd/object.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
+#include "osd/split.h"
+#include "osd/wire.h"
+
 /*
  * Pauses the writes to an object while a member repairs its replica of it. A member cannot repair
  * an object that is written all the time, because each copy is outdated when it arrives. So it asks

@@ -1,7 +1,14 @@
 #include "osd/scrub/move_check.h"
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "osd/internal.h"
+#include "osd/lane_match.h"
 #include "osd/listed.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
 #include "osd/scrub/scrub.h"
+#include "osd/wire.h"
 
 /*
  * If the comparison ends in a tie, the new replica matches the primary. So an object that only the

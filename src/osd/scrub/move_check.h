@@ -16,7 +16,11 @@
 #define OSD_SCRUB_MOVE_CHECK_H
 
 #include "osd/lane_match.h"
+#include "osd/pin.h"
 #include "osd/scrub/scrub.h"
+#include "osd/wire.h"
+
+struct osd_pg;
 
 struct osd_vet {
     bool has_matched, has_told_all;

@@ -1,9 +1,21 @@
-#include "osd/scrub/scrub.h"
+#include "osd/scrub/repair.h"
 
 #include <errno.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/level.h"
-#include "osd/recovery/recovery.h"
+#include "osd/internal.h"
+#include "osd/object_id.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/missed.h"
+#include "osd/scrub/scrub.h"
+#include "osd/scrub/unknown.h"
+#include "osd/split.h"
+#include "osd/wire.h"
 
 /*
  * An object that our own device does not give back (a bad checksum, an error). The primary fetches

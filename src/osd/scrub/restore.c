@@ -20,8 +20,21 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
+#include "osd/internal.h"
 #include "osd/listed.h"
+#include "osd/member.h"
+#include "osd/pg.h"
+#include "osd/pin.h"
+#include "osd/recovery/copy.h"
 #include "osd/recovery/recovery.h"
+#include "osd/scrub/repair.h"
+#include "osd/scrub/unknown.h"
+#include "osd/space.h"
+#include "osd/wire.h"
 
 enum {
     RETRY_MS = 100, /* times the number of failed passes */

@@ -3,8 +3,17 @@
 #include <errno.h>
 
 #include "base/crc32c.h"
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "meta/level.h"
-#include "osd/recovery/recovery.h"
+#include "osd/blocks.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/recovery/copy.h"
+#include "osd/recovery/stuck.h"
+#include "osd/scrub/repair.h"
+#include "osd/wire.h"
 #include "store/lost.h"
 
 /*

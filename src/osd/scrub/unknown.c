@@ -3,13 +3,21 @@
  * state, and restore.c repairs them (README, "Lost index pages").
  */
 
-#include "osd/scrub/scrub.h"
+#include "osd/scrub/unknown.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/pool.h"
 #include "meta/index_loss.h"
-#include "osd/listed.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
+#include "osd/scrub/repair.h"
+#include "osd/scrub/scrub.h"
+#include "osd/stable.h"
+#include "osd/wire.h"
 
 uint64_t osd_pg_unknown(const struct osd_pg *pg)
 {

@@ -1,6 +1,7 @@
 /* What must hold of a cluster that is whole and quiet. */
 
 #include "meta/internal.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "store/internal.h"
 #include "tests/sim/cluster/disks.h"

@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/run.h"

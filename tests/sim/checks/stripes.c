@@ -1,7 +1,11 @@
 #include "tests/sim/checks/stripes.h"
 
 #include "client/internal.h"
+#include "base/mark.h"
+#include "osd/blocks.h"
+#include "osd/internal.h"
 #include "osd/recovery/recovery.h"
+#include "osd/write.h"
 #include "tests/sim/cluster/disks.h"
 
 /* ---- Versions ---- */

@@ -7,8 +7,9 @@
 
 #include "base/log.h"
 #include "client/internal.h"
-#include "osd/pg.h"
 #include "meta/internal.h"
+#include "osd/internal.h"
+#include "osd/pg.h"
 #include "store/internal.h"
 
 static const struct disk_key disk_key = {{1}};

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/mark.h"
+#include "osd/blocks.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "store/internal.h"
 

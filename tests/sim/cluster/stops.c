@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "gw/nbd/nbd.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "volume/owner.h"
 

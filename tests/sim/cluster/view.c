@@ -3,6 +3,7 @@
 #include <gnutls/crypto.h>
 #include <stdlib.h>
 
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "store/index/lookup.h"
 #include "store/paged/entry.h"

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/mark.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "store/internal.h"
 #include "tests/sim/faults/atlas.h"

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "tests/sim/faults/atlas.h"
 

@@ -2,9 +2,11 @@
 
 #include <stdlib.h>
 
+#include "base/mark.h"
 #include "meta/leader/plan.h"
 #include "meta/leader/withhold.h"
 #include "meta/space.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/operators/scene.h"

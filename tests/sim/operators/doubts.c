@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "base/mark.h"
 #include "meta/doubt.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/operators/scene.h"

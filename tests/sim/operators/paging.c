@@ -1,5 +1,7 @@
 #include "tests/sim/operators/paging.h"
 
+#include "base/mark.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
 #include "store/internal.h"
 #include "tests/sim/cluster/disks.h"

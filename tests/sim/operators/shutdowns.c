@@ -1,5 +1,6 @@
 #include "tests/sim/operators/shutdowns.h"
 
+#include "base/mark.h"
 #include "meta/loss_command.h"
 #include "meta/missed.h"
 #include "osd/pg.h"

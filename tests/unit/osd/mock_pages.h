@@ -8,6 +8,7 @@
 #ifndef TESTS_OSD_MOCK_PAGES_H
 #define TESTS_OSD_MOCK_PAGES_H
 
+#include "osd/object_id.h"
 #include "osd/pg.h"
 
 static struct mock_pages {

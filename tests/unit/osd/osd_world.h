@@ -23,7 +23,10 @@
 
 #include "io/sim/sim.h"
 #include "meta/level.h"
+#include "osd/internal.h"
+#include "osd/peering/peering.h"
 #include "osd/recovery/recovery.h"
+#include "osd/version.h"
 #include "tests/unit/osd/mock_pages.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)

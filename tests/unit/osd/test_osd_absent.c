@@ -2,6 +2,7 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "osd/admit.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/session.h"
 

@@ -2,6 +2,8 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "osd/write.h"
+
 enum { STEP_MS = 100, LIMIT_MS = OSD_BUSY_WRITE_S * 1000 };
 
 /* ---- At the primary. OSD 3 never answers the first write. ---- */

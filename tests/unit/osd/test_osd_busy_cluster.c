@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "osd/internal.h"
+#include "osd/recovery/recovery.h"
 #include "osd/recovery/session.h"
 #include "store/internal.h"
 #include "tests/sim/cluster/view.h"

@@ -10,7 +10,9 @@
 
 #include "base/crc32c.h"
 #include "base/prng.h"
-#include "osd/ec/shards.h"
+#include "osd/blocks.h"
+#include "osd/ec/code.h"
+#include "osd/peering/shards.h"
 
 enum { LEN = 64 };
 
@@ -217,62 +219,62 @@ enum { STABLE = 10, OLD = 11, NEW = 12 };
 
 /* Of a 3+2 code, a letter for each position: `P` has prepared NEW on top of OLD, `C` has committed it, `D`
  * has committed it and it is a tombstone, `d` has prepared that, `o` has OLD, `0` nothing above W, `-` takes no part. */
-static enum osd_verdict judge(const char *shards, struct osd_case *c)
+static enum object_action judge(const char *shards, struct shard_object *c)
 {
-    *c = (struct osd_case){.parts = 0};
+    *c = (struct shard_object){.participants = 0};
     for (uint32_t p = 0; shards[p] != '\0'; p++) {
         const char has = shards[p];
-        c->parts |= (uint32_t)(has != '-') << p;
+        c->participants |= (uint32_t)(has != '-') << p;
         if (has == '-' || has == '0')
             continue;
-        c->seen[p] = (struct osd_seen){.version = has == 'o' ? OLD : NEW,
-                                       .committed = has == 'C' || has == 'D' ? NEW : OLD,
-                                       .is_deleted = has == 'D' || has == 'd',
-                                       .was_deleted = has == 'D',
-                                       .rows = {p, has == 'P'}};
+        c->states[p] = (struct shard_state){.version = has == 'o' ? OLD : NEW,
+                                            .committed = has == 'C' || has == 'D' ? NEW : OLD,
+                                            .is_deleted = has == 'D' || has == 'd',
+                                            .was_deleted = has == 'D',
+                                            .rows = {p, has == 'P'}};
     }
-    return osd_settle_judge(&(struct code){.k = 3, .n = 5}, c, STABLE);
+    return shards_judge(&(struct code){.k = 3, .n = 5}, c, STABLE);
 }
 
 static void a_version_goes_on_if_k_have_it_and_else_back(void **state)
 {
-    struct osd_case c;
+    struct shard_object c;
     (void)state;
 
-    assert_int_equal(judge("oPoPP", &c), OSD_GOES_ON);
+    assert_int_equal(judge("oPoPP", &c), OBJECT_ROLL_FORWARD);
     assert_int_equal(c.lacking, 0x05);
     assert_true(c.newest.rows.first == 1 && c.newest.rows.count == 4);
-    assert_int_equal(judge("oPo-P", &c), OSD_GOES_BACK);
+    assert_int_equal(judge("oPo-P", &c), OBJECT_ROLL_BACK);
     assert_int_equal(c.having, 0x12);
-    assert_int_equal(judge("-PP-P", &c), OSD_SETTLED);
-    assert_int_equal(judge("00000", &c), OSD_SETTLED);
-    assert_int_equal(c.behind, 0);
+    assert_int_equal(judge("-PP-P", &c), OBJECT_KEEP);
+    assert_int_equal(judge("00000", &c), OBJECT_KEEP);
+    assert_int_equal(c.lapsed, 0);
 }
 
 static void who_lacks_what_is_committed_is_behind(void **state)
 {
-    struct osd_case c;
+    struct shard_object c;
     (void)state;
 
-    assert_int_equal(judge("CPoPP", &c), OSD_SETTLED);
-    assert_int_equal(c.behind, 0x04);
-    assert_int_equal(judge("PP0Po", &c), OSD_GOES_ON);
-    assert_int_equal(c.behind, 0x04);
+    assert_int_equal(judge("CPoPP", &c), OBJECT_KEEP);
+    assert_int_equal(c.lapsed, 0x04);
+    assert_int_equal(judge("PP0Po", &c), OBJECT_ROLL_FORWARD);
+    assert_int_equal(c.lapsed, 0x04);
     assert_int_equal(c.lacking, 0x10);
-    assert_int_equal(judge("Doo--", &c), OSD_IS_DELETED);
+    assert_int_equal(judge("Doo--", &c), OBJECT_COPY);
 }
 
 /* It may have been answered, and the others may have forgotten its tombstone since. */
 static void a_deletion_never_goes_back(void **state)
 {
-    struct osd_case c;
+    struct shard_object c;
     (void)state;
 
-    assert_int_equal(judge("dd000", &c), OSD_IS_DELETED);
-    assert_int_equal(c.behind, 0);
-    assert_int_equal(judge("ddd00", &c), OSD_IS_DELETED);
-    assert_int_equal(c.behind, 0);
-    assert_int_equal(judge("ddd--", &c), OSD_SETTLED);
+    assert_int_equal(judge("dd000", &c), OBJECT_COPY);
+    assert_int_equal(c.lapsed, 0);
+    assert_int_equal(judge("ddd00", &c), OBJECT_COPY);
+    assert_int_equal(c.lapsed, 0);
+    assert_int_equal(judge("ddd--", &c), OBJECT_KEEP);
 }
 
 int main(void)

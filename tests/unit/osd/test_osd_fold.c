@@ -3,6 +3,7 @@
 #include "tests/unit/osd/osd_world.h"
 
 #include "osd/layers/fold.h"
+#include "osd/layers/layers.h"
 
 enum { BELOW = 8, HEAD = 9 };
 

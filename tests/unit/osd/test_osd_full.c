@@ -13,7 +13,10 @@
 
 #include <cmocka.h>
 
+#include "base/log.h"
+#include "osd/internal.h"
 #include "osd/pg.h"
+#include "osd/space.h"
 #include "store/internal.h"
 #include "store/paged/pages.h"
 #include "store/paged/space_internal.h"

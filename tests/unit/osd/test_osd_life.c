@@ -2,6 +2,7 @@
  * too slow. */
 
 #include "base/text.h"
+#include "osd/floor.h"
 #include "tests/unit/osd/osd_world.h"
 
 /* ---- Starts ---- */

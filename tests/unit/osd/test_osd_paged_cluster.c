@@ -8,11 +8,15 @@
 #include <cmocka.h>
 
 #include "base/crc32c.h"
+#include "base/log.h"
 #include "meta/index_loss.h"
 #include "meta/loss.h"
 #include "meta/loss_command.h"
 #include "meta/record_kind.h"
+#include "osd/internal.h"
 #include "osd/recovery/session.h"
+#include "osd/stable.h"
+#include "osd/version.h"
 #include "store/index/lane_sum.h"
 #include "store/paged/cache.h"
 #include "tests/sim/cluster/view.h"

@@ -2,6 +2,7 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "base/log.h"
 #include "osd/scrub/scrub.h"
 
 static struct osd_pg *the_pg(void)

@@ -1,6 +1,8 @@
 /* Writes: which members must have them (R2, R5), in which order, at most once (R10), whether there
  * is room (R13), and what is stable (R8). */
 
+#include "osd/admit.h"
+#include "osd/floor.h"
 #include "tests/unit/osd/osd_world.h"
 
 /* ---- Who must have it (R2, R5) ---- */

@@ -8,9 +8,12 @@
 #include <cmocka.h>
 
 #include "base/crc32c.h"
+#include "base/pool.h"
 #include "io/sim/sim.h"
+#include "osd/internal.h"
 #include "osd/keep.h"
 #include "osd/pg.h"
+#include "osd/space.h"
 #include "rescue/scan.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
