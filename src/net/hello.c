@@ -339,6 +339,8 @@ static void hello_on_reply(struct hello *h)
     }
     h->peer_version = get_u16(h->in + 8);
     enum hello_verdict v = hello_peer_verdict(h, 12);
+    if (v == HELLO_BAD_VERSION && memcmp(h->in + 16, h->config.identity.cluster, 16) != 0)
+        v = HELLO_BAD_CLUSTER; /* its release is none of our business */
     if (v == HELLO_OUTDATED || v == HELLO_REMOVED || v == HELLO_OTHER_HISTORY)
         v = HELLO_MALFORMED; /* a node ends by these, and the peer has proven nothing yet */
     if (v != HELLO_OK) {

@@ -172,6 +172,7 @@ static int control_listen_on_loop(void *arg)
                                            .is_closed = true,
                                            .route = control_route,
                                            .rival = node_history_on_rival,
+                                           .older = node_older_on_refused,
                                            .judge = control_judge,
                                            .arg = n};
     return net_acceptor_create(&acceptor, &bound, &n->acceptor);

@@ -53,6 +53,7 @@
 #include "node/disks/disk_record.h"
 #include "node/monitor/health.h"
 #include "node/history.h"
+#include "node/older.h"
 #include "node/disks/key_watch.h"
 #include "node/clients/listen.h"
 #include "node/disks/state_copy.h"
@@ -245,6 +246,7 @@ struct node {
     struct node_host_keys host_keys;
     struct net_removed removed;
     struct node_history history;
+    struct node_older older;
     struct cluster_stop cluster_stop;
     bool is_encrypted; /* all nodes know TLS */
     enum rdma_obstacle rdma_obstacle;

@@ -149,14 +149,17 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
         node_removal_check(n->conf.dir, p) < 0 ||
         nodedir_read_identity(n->conf.dir, &n->identity, p) < 0 ||
         nodedir_require_node(n->conf.dir, &n->identity, p) < 0 ||
-        nodedir_lock(n->conf.dir, p) < 0 || node_check_space(n->conf.dir, p) < 0 ||
-        node_history_open(n, p) < 0 || node_check_log(n, p) < 0 ||
-        node_check_admin(&n->conf, p) < 0 || node_conf_complete(&n->conf, &n->identity, p) < 0)
+        nodedir_lock(n->conf.dir, p) < 0 || node_check_admin(&n->conf, p) < 0 ||
+        node_conf_complete(&n->conf, &n->identity, p) < 0)
         return -1;
 
-    node_make_admin_dir(n->conf.admin);
     log_set(log_stderr(), n->conf.log_level, n->conf.name);
     audit_set_sink(log_stderr_unkept());
+    /* Nothing before this search may write to the directory or the disks. */
+    if (node_older_search(n, p) < 0 || node_check_space(n->conf.dir, p) < 0 ||
+        node_history_open(n, p) < 0 || node_check_log(n, p) < 0)
+        return -1;
+    node_make_admin_dir(n->conf.admin);
     n->is_io_flusher = io_flusher_enable();
     if (n->conf.mistake[0] != '\0')
         log_warn("node", "%s", n->conf.mistake);
@@ -215,6 +218,7 @@ static int node_write_ports(struct node *n, struct problem *p)
     json_object_set_new(ports, "http", node_port_json(n->conf.http_off, &n->conf.http));
     if (n->conf.tls == CONF_TLS_ALWAYS) /* for tools of this host */
         json_object_set_new(ports, "tls_always", json_true());
+    json_object_set_new(ports, NODE_PORTS_VERSION, json_integer(NET_VERSION));
     json_t *from_file = json_array();
     for (size_t i = 0; i < CONF_PORTS; i++) {
         if (n->conf.from_file[i])
@@ -432,7 +436,7 @@ static int node_run(struct node *n, const struct node_options *c, const sigset_t
     log_info("node", "ready node=%u incarnation=%u", n->identity.node, n->incarnation);
     service_notify("READY=1");
     node_wait_signal(n, c, set);
-    return 0;
+    return node_older_result(n, p);
 }
 
 int node_main(const struct node_options *c, struct problem *p)

@@ -7,6 +7,7 @@ here=$(dirname "$0")
 need xz python3
 tar -C "$dir" -xJf "$here/../../fixtures/3e3ae5a/nodes.tar.xz" ./n1
 ln -sfn "$dir/n1/disk" "$dir/n1/osd/1"
+sed -i '1a "protocol_version": 99,' "$dir/n1/ports" # as that version has left it
 mv "$dir/n1" "$dir/whole"
 
 start=("$skerry" node --dir "$dir/n1" --admin "$dir/n1.sock" --listen 127.0.0.1:0 --nbd off --nfs off --s3 off --http off)

@@ -169,6 +169,21 @@ static void both_sides_learn_that_no_version_is_common(void **state)
     assert_int_equal(hello_verdict_error(w.client.verdict), -EPROTONOSUPPORT);
 }
 
+static void an_old_server_of_another_cluster_does_not_count_as_older(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w);
+    w.client_config.version_min = NET_VERSION_OLDEST;
+    w.server_config.version_min = w.server_config.version_max = NET_VERSION_OLDEST - 1;
+    w.server_config.identity.cluster[0] ^= 1;
+    world_start(&w);
+    world_run(&w);
+    assert_refused(&w.client, HELLO_BAD_CLUSTER, true);
+    assert_false(hello_met_older(&w.client));
+}
+
 static void a_client_learns_the_version_of_a_server_that_is_too_old(void **state)
 {
     struct world w;
@@ -382,6 +397,7 @@ int main(void)
         cmocka_unit_test(the_highest_common_version_is_used),
         cmocka_unit_test(both_sides_learn_that_no_version_is_common),
         cmocka_unit_test(a_client_learns_the_version_of_a_server_that_is_too_old),
+        cmocka_unit_test(an_old_server_of_another_cluster_does_not_count_as_older),
         cmocka_unit_test(both_sides_learn_that_it_is_another_cluster),
         cmocka_unit_test(both_sides_learn_that_the_secret_is_another),
         cmocka_unit_test(a_made_up_proof_is_refused),
