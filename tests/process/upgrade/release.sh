@@ -24,7 +24,7 @@ release_files() {
     git -C "$top" archive "$release" "${@:2}" | tar -x -C "$1"
 }
 
-# Sets $old to the program of $release. It is built once, in a folder of its own below the build directory.
+# Sets $old to the program of $release. It is built once, below the build directory, and without optimisation: compiling costs more than running.
 release_program() {
     local tree=$build/release-$release
     if [ -n "${SKERRY_RELEASES:-}" ]; then
@@ -38,7 +38,7 @@ release_program() {
         need git cmake ninja
         rm -rf "$tree"
         release_files "$tree"
-        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE="-O1 -DNDEBUG" -DSKERRY_TESTS=OFF &&
+        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE="-O0 -DNDEBUG" -DSKERRY_TESTS=OFF &&
             ninja -C "$tree/build" skerry; } >"$dir/release.log" 2>&1 || fail "$release cannot be built"
     fi
     exec 9>&-

@@ -73,17 +73,6 @@ leader() { cli -o json status | jq '.raft.leader - 1'; }
 is_upgraded() {
     local i
     for i in 0 1 2; do
-        "$new" --admin "$(of $i admin)" -o json status | jq -e '.upgrade == null' || return 1
-    done
-}
-
-# From here on, most look-ups read index pages.
-migrate_disks() {
-    until_true 30 is_upgraded && cli config set disk.memory 256K >/dev/null && until_true 60 are_paged
-}
-are_paged() {
-    local i
-    for i in 0 1 2; do
-        "$new" --admin "$(of $i admin)" -o json osd list | jq -e 'map(.format | values) | unique == ["paged"]' || return 1
+        "$new" --admin "$(of $i admin)" -o json status | jq -e ".level == $new_level and .upgrade == null" || return 1
     done
 }

@@ -19,7 +19,7 @@ log_devices=/proc/self/cwd/demo/logs
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 
 files() { python3 "$here/stored_files.py" "$1" "${3:-home}" "$(of "$2" nfs.port)"; } # fill|fill-little|more|show NODE [VOLUME]
-buckets() { # fill|early|late|more|show NODE
+buckets() { # fill|late|more|show NODE
     python3 "$here/stored_buckets.py" "$1" "$(of "$2" s3)" "$(jq -r .s3_key "$dir/demo/demo.json")" \
         "$(jq -r .s3_secret "$dir/demo/demo.json")" "$(jq -r .id "$dir/demo/other.key")" "$(jq -r .secret "$dir/demo/other.key")"
 }

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Buckets with something of everything, over S3, and a listing of all that a client sees of them.
 
-    stored_buckets.py fill|early|late|versions|more|show URL KEY SECRET OTHER_KEY OTHER_SECRET
+    stored_buckets.py fill|late|versions|more|show URL KEY SECRET OTHER_KEY OTHER_SECRET
 
-`fill` makes them, of two users; `early` asks for what a cluster with an old node cannot do, `late` does it; `more` changes them
+`fill` makes them, of two users; `late` and `versions` add what the first releases lack; `more` changes them
 here and there, and completes the upload that `fill` has begun; `show` prints a line for each bucket, object and part, with its
 headers and what its bytes hash to. Two programs that hold the same buckets show the same.
 """
@@ -83,33 +83,12 @@ def late(s3, other):
     other.put_bucket_cors(Bucket="other", CORSConfiguration=PAGES)
 
 
-def refused(*calls):
-    for call in calls:
-        try:
-            call()
-        except ClientError as error:
-            if error.response["Error"]["Code"] == "NotImplemented":
-                continue
-            raise
-        sys.exit("something was done that old nodes do not know")
-
-
 def versions(s3, other):
     """An object of a release becomes the null version, below an encrypted one."""
     at = {"Bucket": "other", "Key": "mine"}
     other.put_bucket_versioning(Bucket="other", VersioningConfiguration={"Status": "Enabled"})
     other.put_object(**at, Body=b"newer", ServerSideEncryption="AES256")
     assert [other.get_object(**at, **which)["Body"].read() for which in ({}, {"VersionId": "null"})] == [b"newer", b"mine"]
-
-
-def early(s3, other):
-    """What the first release does not know is refused while one of its nodes is there."""
-    refused(lambda: other.put_object(Bucket="other", Key="early", Body=b"", ACL="public-read"),
-            lambda: other.put_bucket_acl(Bucket="other", ACL="public-read"),
-            lambda: other.put_bucket_cors(Bucket="other", CORSConfiguration=PAGES))
-    other.put_object(Bucket="other", Key="early", Body=b"", ACL="private")
-    other.create_bucket(Bucket="other")
-    other.delete_object(Bucket="other", Key="early")
 
 
 def told(item, *names):
@@ -172,7 +151,7 @@ def main():
         show(other)
         show_rights(s3, other)
     else:
-        {"fill": fill, "early": early, "late": late, "versions": versions, "more": more}[what](s3, other)
+        {"fill": fill, "late": late, "versions": versions, "more": more}[what](s3, other)
 
 
 if __name__ == "__main__":

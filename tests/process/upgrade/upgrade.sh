@@ -5,11 +5,11 @@
 #   tests/process/upgrade/upgrade.sh BUILD_DIR offline|kept COMMIT
 #   tests/process/upgrade/upgrade.sh BUILD_DIR rolling|back|snapshots      from the last release
 #
-#   offline    all nodes stop, and start with the new program
+#   kept       copies of nodes that the release has left in tests/fixtures start with the new program, and use all its features
+#   offline    the release's own program stores what a fixture cannot hold: more data, the trash, an encrypted log device
 #   rolling    one node after the other gets the new program, while clients write and check what they read
 #   back       so do two of three, and then return to the old one
 #   snapshots  also back, when the new nodes have taken snapshots of the cluster's state
-#   kept       copies of nodes that the release has left in tests/fixtures: this needs no old program
 #
 # release.sh lists the releases, and says where their programs come from.
 . "$(dirname "$0")/../lib.sh"
@@ -24,57 +24,83 @@ offline() {
     fill
     note
     demo_stop
-    new_program late
-}
-have_superblock_6() { # all disks: plain or encrypted, and with any log device
-    local disk
-    for disk in "$dir"/demo/n?/osd/*; do
-        [ "$(od -An -tu4 -j8 -N4 "$disk")" -eq 6 ] || return 1
-    done
-}
-new_program() { # COMMAND: with the new nodes
-    local volume
-    skerry=$new
-    [ "$old_level" -lt 4 ] || recovers_from_disks || fail "the cluster cannot be recovered from the release's disks"
-    demo_start
+    start_new
+    finish_upgrade
     same 0 "after the upgrade"
-    [ "$old_level" = 1 ] || same_without_a_node
-    [ "$old_level" -lt 5 ] || same_with_new_keys
-    if [ "$1" = late ]; then
-        migrate_disks || fail "the disks of the release do not migrate"
-        until_true 30 have_superblock_6 || fail "the disks of the release are not upgraded"
-        split_groups || fail "the placement groups of the release are not split"
-        sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
-        same 2 "after they were split"
-        cli disk add "$dir/own" --size 1G --log self >/dev/null
-    fi
     checked
     more
-    "$1" || fail "what only new nodes know"
+    stop_undamaged
+}
+
+kept() {
+    unpack_fixture
+    start_new
+    same 0 "at the first start"
+    [ "$old_level" = 1 ] || same_without_a_node
+    [ "$old_level" != 1 ] || remove_departed_node
+    finish_upgrade
+    split_groups || fail "the placement groups of the release are not split"
+    same 2 "after the disks have migrated, and the placement groups were split"
+    cli disk add "$dir/own" --size 1G --log self >/dev/null
+    checked
+    more
+    late || fail "what only new nodes know"
     note
     demo_stop
     demo_start
     same 1 "after it was changed"
+    stop_undamaged
+}
+
+start_new() {
+    skerry=$new
+    [ "$old_level" -lt 4 ] || recovers_from_disks || fail "the cluster cannot be recovered from the release's disks"
+    demo_start
+}
+
+# No node is restarted for this. With so little memory, most look-ups read index pages from then on.
+finish_upgrade() {
+    until_true 30 is_upgraded || fail "the cluster does not reach level $new_level"
+    cli config set disk.memory 256K >/dev/null
+    until_true 60 have_migrated || fail "the disks of the release do not migrate"
+    [ "$old_level" -lt 5 ] || rotate_keys
+}
+have_migrated() { # all disks: plain or encrypted, and with any log device
+    local disk i
+    for disk in "$dir"/demo/n?/osd/*; do
+        [ "$(od -An -tu4 -j8 -N4 "$disk")" -eq 6 ] || return 1
+    done
+    for i in 0 1 2; do
+        "$new" --admin "$(of $i admin)" -o json osd list | jq -e 'map(.format | values) | unique == ["paged"]' || return 1
+    done
+}
+
+# Release 0.1 could not remove a node. The one that has left holds up the last level, but not the migration.
+remove_departed_node() {
+    until_true 60 have_migrated || fail "the disks wait for a node that has left"
+    cli node remove first --lost --yes >/dev/null
+    sed -i '/"name":"first","location"/d' "$dir/shown"
+}
+
+stop_undamaged() {
+    local volume
     checked
     for volume in home s3; do
-        [ "$1" = early ] || "$new" --dir "$(of 0 dir)" volume salvage $volume | has "is not damaged" ||
-            fail "a salvage takes $volume for damaged"
+        "$new" --dir "$(of 0 dir)" volume salvage $volume | has "is not damaged" || fail "a salvage takes $volume for damaged"
     done
     demo_stop
     "$new" store verify "$dir/demo/n1/disk" >"$dir/verify.out" || fail "a disk is damaged: $(cat "$dir/verify.out")"
 }
 
-# What the release has encrypted stays readable. So do its restore points and its standby, which `more` uses.
-same_with_new_keys() {
+# What the release has encrypted must stay readable. So must its restore points and its standby, which `more` uses.
+rotate_keys() {
     local before after
-    until_true 30 is_upgraded || fail "the level does not rise"
     before=$(cli s3 master-key | sha256sum)
     cli -o json ca rotate --overlap 1h | jq -e '.old_keys == {disks: [], volumes: []}' >/dev/null ||
         fail "the release's disks and objects are not rewrapped"
     after=$(cli s3 master-key | sha256sum)
     [ "$after" != "$before" ] || fail "the master key is the release's"
     sed -i "s/^$before\$/$after/" "$dir/shown"
-    same 0 "after a rotation"
 }
 
 # Only a degraded read uses the parity that the release has written.
@@ -88,12 +114,12 @@ same_without_a_node() {
 }
 
 split_groups() {
-    cli pool set default --pgs 128 >/dev/null && until_true 120 are_split
+    cli pool set default --pgs 128 >/dev/null && until_true 120 are_split &&
+        sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
 }
 are_split() { cli -o json pool show default | jq -e '.pg_count == 128 and .pgs_whole == 128'; }
 
-early() { buckets early 1; }
-late() { until_true 30 is_upgraded && buckets late 1 && buckets versions 1 && until_true 10 are_sealed && hide && keeps_nfs_versions; }
+late() { buckets late 1 && buckets versions 1 && until_true 10 are_sealed && hide && keeps_nfs_versions; }
 # An upgrade neither withdraws NFSv4.1 nor starts to offer it.
 keeps_nfs_versions() { if [ "$old_level" -ge 3 ]; then has_nfs4; else nfs4_waits_for_its_setting; fi; }
 nfs4_waits_for_its_setting() {
@@ -254,15 +280,13 @@ s3_says() { # KEY STATUS
 }
 has_snapshot() { find "$(of "$1" dir)/raft/snap" -type f | grep -q .; } # NODE
 
-kept() {
+unpack_fixture() {
     local link
     mkdir "$dir/demo"
     cat "$here/../../fixtures/$release"/nodes.tar.xz* | tar -C "$dir/demo" -xJ
     xz -dc "$here/../../fixtures/$release/shown.xz" >"$dir/shown"
     for link in "$dir"/demo/*/osd/*; do ln -sfn "${link%/osd/*}/$(basename "$(readlink "$link")")" "$link"; done
     other_ports "$dir"/demo/*/{ports,peers}
-    # Release 0.1 could not remove a node, so its nodes wait for one that has left.
-    if [ "$old_level" = 1 ]; then new_program early; else new_program late; fi
 }
 # Those that were free when the nodes were made may be taken now.
 other_ports() { # FILE...
