@@ -85,7 +85,7 @@ def running(skerry: str, images: int) -> Iterator[Cluster]:
                                  "--nfs", "off", "--s3", "off", "--http", "off"], stderr=subprocess.DEVNULL)
         try:
             cluster = Cluster(f"{folder}/admin", node.pid, images)
-            cluster.await_status("level", 3)
+            cluster.await_status("level", 5)
             cluster.call("POST", "disks", {"path": f"{folder}/disk", "size_bytes": 1 << 28})
             cluster.await_status("writable", True)
             cluster.fill()

@@ -242,8 +242,7 @@ class Hosts(Cluster):
         skerry = self.command(number=number)
         run([*skerry, *enter, "--name", f"n{number}", "--listen", f"{address}:7400"])
         self.configure(home)
-        nvme = ["--nvme", f"{address}:4420"] if "--nvme" in run([self.skerry, "node", "--help"]) else []  # 0.2 has none
-        self.nodes[-1]["pid"] = self.spawn([*skerry, "node", "--nbd", self.nodes[-1]["nbd"], *nvme])
+        self.nodes[-1]["pid"] = self.spawn([*skerry, "node", "--nbd", self.nodes[-1]["nbd"], "--nvme", f"{address}:4420"])
         self.wait_for(home, lambda: subprocess.run([*skerry, "node", "list"], capture_output=True, check=False).returncode == 0)
 
     def start(self, size: int, prepare_disk: PrepareDisk) -> None:

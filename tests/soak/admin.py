@@ -36,7 +36,7 @@ class Admin:
     def __init__(self, soak):
         self.soak, self.nodes, self.journal = soak, soak.nodes, soak.journal
         self.apis, self.succeeded, self.children = {}, {}, set()
-        self.level = self.send(1, "GET", "status")[1]["level"]
+        self.send(1, "GET", "status")  # opens self.apis[1]
         self.routes = {" ".join(route) for route in self.apis[1].operations()}
 
     def send(self, node, *request):

@@ -14,7 +14,7 @@ OBJECT_SIZE = 128 * 1024
 class Memory:
     def __init__(self, soak):
         self.soak, self.dice, self.samples = soak, soak.dice("memory"), {}
-        self.budget = soak.options.memory or (BUDGETS[soak.options.seed % len(BUDGETS)] if soak.admin.level >= 4 else "auto")
+        self.budget = soak.options.memory or BUDGETS[soak.options.seed % len(BUDGETS)]
 
     def set_up(self):
         if self.budget != "auto":

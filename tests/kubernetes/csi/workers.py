@@ -141,7 +141,6 @@ def test_access_modes_are_enforced():
 
 
 def test_a_shared_volume_gets_the_newest_nfs_version_that_the_cluster_offers():
-    until(lambda: nodes[0]("status")["level"] >= 5)
     with new("version", "shared") as use:
         assert "vers=4.2" in use.sh("grep $V /proc/mounts")
         use.sh("fallocate -l 1M $F")

@@ -131,7 +131,7 @@ class Node:
 
     def is_whole(self):
         status = self("status")
-        return (0 < status["pgs"]["total"] == status["pgs"]["whole"] and status["level"] >= 3
+        return (0 < status["pgs"]["total"] == status["pgs"]["whole"]
                 and status["osds"]["up"] == status["raft"]["voters"] == 3)
 
 

@@ -9,9 +9,6 @@ need curl jq
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 
-all_know_all() { cli -o json status | jq -e '.upgrade == null'; }
-until_true 20 all_know_all || fail "the cluster stays at an earlier feature level"
-
 # ask NODE KEY METHOD PATH [BODY]: "STATUS CODE-OF-THE-ERROR"; the answer is in $dir/answer.
 ask() {
     local status

@@ -8,7 +8,7 @@ need jq nfs-cp
 /usr/bin/python3 -c "import jsonschema, nbd" || skip "no python3-jsonschema or python3-libnbd"
 
 export SKERRY_ADMIN=$dir/n.sock
-is_ready() { "$skerry" -o json status | jq -e '.writable and .level >= 3'; }
+is_ready() { "$skerry" -o json status | jq -e .writable; }
 
 "$skerry" init --dir "$dir/n" --name one --replicas 1 --listen 127.0.0.1:0 >/dev/null 2>&1 || fail "init"
 printf '[http]\napi = on\n' >"$dir/node.conf"

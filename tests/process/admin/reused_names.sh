@@ -11,7 +11,7 @@ first=$(of 0 admin) third=$(of 2 admin)
 cli() { "$skerry" --admin "$first" -o json "$@"; }
 run_each() { xargs -L 1 "$skerry" --admin "$1" >/dev/null; }
 signal() { for node in "${@:2}"; do kill "-$1" "$(node_pid "$(of "$node" dir)")"; done; }
-is_current() { cli status | jq -e '.upgrade == null and .raft.voters == 3'; }
+is_current() { cli status | jq -e '.raft.voters == 3'; }
 third_is_down() { cli osd list | jq -e 'any(.up | not)'; }
 inventory() { cli meta dump | jq -c '[.image, .volume, .snapshot, .export, .trash | map([.id, .name, .size_bytes, .read_only])]'; }
 until_true 30 is_current || fail "the cluster is not complete"

@@ -59,7 +59,7 @@ plug() { # another address comes first, so that ours gets another GID index
 printf '[net]\ntls = off\nrdma = rxe0\nrdma_traffic_class = 106\n' >node.conf
 /x/skerry init --dir /tmp/n1 --name n1 --listen $address:7401 >/dev/null 2>&1
 start 1
-until_true 60 grep -q "feature level [2-9]" n1.log || fail "no leader"
+until_true 60 ask 1 node list || fail "no leader"
 for k in 2 3; do
     /x/skerry token create --dir /tmp/n1 | /x/skerry join - --dir /tmp/n$k --name n$k --listen $address:740$k >/dev/null
     start $k

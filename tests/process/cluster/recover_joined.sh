@@ -12,8 +12,6 @@ left=$(of 2 dir)
 ask=("$skerry" --admin "$(of 2 admin)")
 join() { "$skerry" token create --dir "$left" | "$skerry" -o json join - --dir "$dir/new" --name new --listen "127.0.0.1:$(free_port)"; }
 is_in() { "${ask[@]}" -o json node list | jq -e 'all(.up) and length == 2'; }
-is_upgraded() { "${ask[@]}" -o json status | jq -e '.upgrade == null'; }
-until_true 20 is_upgraded || fail "the cluster stays at an earlier feature level"
 "${ask[@]}" pool create single --replicas 1 --pgs 8 >/dev/null
 "${ask[@]}" image create spread 8M --pool single >/dev/null
 qemu-io -f raw -c "write -P 7 0 8M" "$(of 2 nbd)/spread" >/dev/null

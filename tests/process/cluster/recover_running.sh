@@ -15,7 +15,6 @@ io() { timeout 60 qemu-io -f raw -c "$2 0 4M" "$(of "$1" nbd)/kept" >/dev/null |
 images() { ask "$1" -o json image list | jq -c 'map([.name, .id])'; }
 agrees() { [ "$(images "$1")" = "$(images 0)" ]; }
 until_true 30 has_voters 0 3 || fail "no three voters"
-expect 0 20 '.upgrade == null' "the cluster stays at an earlier feature level"
 ask 0 image create kept 4M >/dev/null
 node_kill 0
 until_true 30 ask 1 image create theirs 1M || fail "the others do not go on"

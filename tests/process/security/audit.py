@@ -477,6 +477,4 @@ def stall():
         assert [r["target"] for r in log.find(type="change", node="n1") if r["action"].startswith(action)] == names
 
 
-# ---- upgrade ----
-
 {"lines": lines, "input": misplaced_input, "kills": kills, "stall": stall}[SCENARIO]()

@@ -22,7 +22,6 @@ join() { "$skerry" join - --dir "$dir/$1" --name "$1" --listen "127.0.0.1:$(free
 printf '[http]\ntls = on\n' >>"$dir/node.conf"
 start 1 --nbd 127.0.0.1:0 --http 127.0.0.1:0 --s3 127.0.0.1:0
 until_true 20 ask 1 node list || fail "no leader"
-until_true 20 grep -q "feature level [2-9]: the cluster's rises" "$dir/n1.log" || fail "the cluster stays at feature level 1"
 for k in 2 3; do
     "$skerry" token create --dir "$dir/n1" | join n$k >/dev/null || fail "join of n$k"
     start $k --nbd off --http off --s3 off

@@ -12,7 +12,6 @@ port=$(free_port)
 pids+=($!)
 cli() { "$skerry" --admin "$dir/n1.sock" "$@"; }
 until_true 20 cli node list || fail "no leader"
-until_true 20 grep -q "feature level [2-9]: the cluster's rises" "$dir/n1.log" || fail "the cluster stays at feature level 1"
 
 join() { "$skerry" join - --dir "$dir/$1" --name "$1" --listen "127.0.0.1:$(free_port)"; }
 create() { "$skerry" token create --dir "$dir/n1" "$@"; }

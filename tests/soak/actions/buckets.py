@@ -21,8 +21,6 @@ def use_new_bucket(soak, dice):
 
 @tenant_action("POST buckets/{name}/deletion", "DELETE buckets/{name}/deletion")
 def delete_full_bucket(soak, dice):
-    if soak.admin.level < 5:
-        raise Skip("the feature level is too low")
     with Bucket(soak, dice.choice(MAIN_POOLS), "scratch", versioned=dice.random() < 0.5, largest=200 * KIB).create().use() as bucket:
         with contextlib.suppress(Skip):
             for _ in range(4):

@@ -1,7 +1,6 @@
 """Actions on users, tokens, the CA, settings, health and jobs."""
 
 from actions import cluster_action, tenant_action
-from journal import Skip
 
 SETTINGS = {"scrub.period": "2m", "recovery.groups_max": "2", "rebalance.groups_max": "8", "recovery.copies_max": "16",
             "read.near_max": "off", "volume.cache": "1%", "volume.balance": "2s",
@@ -70,7 +69,7 @@ def cancel_ca_rotation(soak, dice):
 
 @cluster_action()
 def pause_jobs(soak, dice):
-    kinds = ("recovery", "scrub") + (("merge", "lifecycle", "copy") if soak.admin.level >= 4 else ())
+    kinds = ("recovery", "scrub", "merge", "lifecycle", "copy")
     with soak.space.held():
         soak.admin("POST", f"jobs/{dice.choice(kinds)}/pause")
         soak.monitor.sleep(6)
@@ -80,6 +79,4 @@ def pause_jobs(soak, dice):
 @cluster_action("POST recovery-key")
 def replace_recovery_key(soak, dice):
     """From then on, every map waits for a copy on its disk."""
-    if soak.admin.level < 4:
-        raise Skip("the upgrade is unfinished")
     soak.admin("POST", "recovery-key", {"public_key": dice.randbytes(32).hex(), "replace": True})
