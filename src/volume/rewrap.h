@@ -1,6 +1,6 @@
 /*
  * After the S3 master key was replaced, the owner of a volume of buckets makes one pass through its
- * rows, and then tells the cluster (B19 in README.md). The pass is only in memory. It starts again
+ * rows, and then tells the cluster (B20 in README.md). The pass is only in memory. It starts again
  * with each key and whenever the database is opened, and merely reads the rows that are done.
  *
  * Threading: on the owner's loop, while no job runs. Jobs use `keys` and `cursor`.

@@ -433,7 +433,7 @@ static const struct mutant_case cases[] = {
          TEST(test_meta_master_key, a_disk_opens_wherever_two_rotations_are_interrupted)),
     CASE("no_rewrap_of_current_key", "keys", "a late report counts for the next master key",
          TEST(test_meta_master_key, buckets_are_marked_by_each_new_key_until_they_report_it)),
-    CASE("no_rewrap_on_write", "B19", "a slow upload keeps the former master key",
+    CASE("no_rewrap_on_write", "B20", "a slow upload keeps the former master key",
          TEST(test_volume_bucket_rewrap, no_old_key_gets_behind_the_cursor)),
     CASE("no_trash_keeps_promise", "consent", "a shorter trash.keep purges images early",
          TEST(test_meta_consent,

@@ -1,5 +1,5 @@
 /*
- * Wraps the keys of SSE-S3 objects with the current master key (B19 in ../README.md). Their data,
+ * Wraps the keys of SSE-S3 objects with the current master key (B20 in ../README.md). Their data,
  * ids, dates and tickets stay as they are. Results and threading are as in bucket.h.
  */
 

@@ -412,7 +412,7 @@ static void a_target_that_refuses_every_upload_is_freed_and_its_running_backup_f
     assert_int_equal(end_run(running, &plan, &problem), -1);
     backup_run_close(running);
     faults.has_cap = false;
-    must(free_space(&rig, 6, 2, &stats, &p));
+    must(free_space(&rig, 6, 1, &stats, &p));
     assert_int_equal(check_points(&memory), POINTS);
     backup_repo_close(other.repo);
     backup_repo_close(rig.repo);

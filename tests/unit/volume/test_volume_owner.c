@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "meta/level.h"
+#include "volume/db.h"
 #include "volume/admit.h"
 #include "volume/bucket/bucket.h"
 #include "volume/cache.h"
