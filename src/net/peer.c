@@ -218,8 +218,11 @@ bool refusal_is_news(struct refusal *last, const struct hello *h, uint64_t now)
 {
     if (h->verdict == HELLO_EARLY) /* usual after a start */
         return false;
-    if (last->told_ns != 0 && now - last->told_ns < 60 * NS_PER_S && last->from == h->from &&
-        last->target == h->target && last->verdict == h->verdict)
+    /* Old programs come in numbers and try all OSDs, so they would keep displacing each other. */
+    const bool is_same_peer =
+        h->verdict == HELLO_BAD_VERSION || (last->from == h->from && last->target == h->target);
+    if (last->told_ns != 0 && now - last->told_ns < 60 * NS_PER_S && is_same_peer &&
+        last->verdict == h->verdict)
         return false;
     *last = (struct refusal){h->from, h->target, h->verdict, now};
     return true;

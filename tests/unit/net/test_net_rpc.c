@@ -934,6 +934,21 @@ static void a_program_older_than_the_previous_release_is_refused_in_both_roles(v
     }
 }
 
+static void old_programs_that_take_turns_do_not_fill_the_log(void **state)
+{
+    struct refusal last = {0};
+    uint32_t lines = 0;
+
+    (void)state;
+    for (uint64_t second = 1; second <= 120; second++) {
+        const struct hello h = {.verdict = HELLO_BAD_VERSION,
+                                .from = net_endpoint_make(NET_CLIENT, second % 3),
+                                .target = net_endpoint_make(NET_OSD, second % 2)};
+        lines += refusal_is_news(&last, &h, second * S);
+    }
+    assert_int_equal(lines, 2);
+}
+
 static void an_endpoint_that_is_not_served_there_is_lost_until_it_is(void **state)
 {
     struct world *w = &world;
@@ -2063,6 +2078,7 @@ int main(void)
         cmocka_unit_test(another_incarnation_is_told_so_without_being_handled),
         cmocka_unit_test(an_answer_that_does_not_fit_hurts_only_its_call),
         cmocka_unit_test(another_secret_or_cluster_gets_nobody_in),
+        cmocka_unit_test(old_programs_that_take_turns_do_not_fill_the_log),
         cmocka_unit_test(a_program_older_than_the_previous_release_is_refused_in_both_roles),
         cmocka_unit_test(an_endpoint_that_is_not_served_there_is_lost_until_it_is),
         cmocka_unit_test(too_many_calls_to_one_peer_are_refused),
