@@ -2,11 +2,12 @@
 # A cluster of a release is upgraded. What it holds is the same through the new program, in every byte, name
 # and attribute, and can be changed.
 #
-#   tests/process/upgrade/upgrade.sh BUILD_DIR offline|kept COMMIT
+#   tests/process/upgrade/upgrade.sh BUILD_DIR offline|kept|held COMMIT
 #   tests/process/upgrade/upgrade.sh BUILD_DIR rolling|back|snapshots      from the last release
 #
 #   kept       copies of nodes that the release has left in tests/fixtures start with the new program, and use all its features
 #   offline    the release's own program stores what a fixture cannot hold: more data, the trash, an encrypted log device
+#   held       the last release runs the fixture, and waits for a node that has left; the new program does not
 #   rolling    one node after the other gets the new program, while clients write and check what they read
 #   back       so do two of three, and then return to the old one
 #   snapshots  also back, when the new nodes have taken snapshots of the cluster's state
@@ -51,6 +52,40 @@ kept() {
     same 1 "after it was changed"
     stop_undamaged
 }
+
+held() {
+    local leading following i
+    unpack_fixture
+    release_select "$last_release"
+    release_program
+    skerry=$old
+    demo_start
+    nbdcopy "$(of 0 nbd)/plain" "$dir/plain"
+    leading=$(cli -o json status | jq '.raft.leader - 2') # node 1 has left
+    following=$(((leading + 1) % 3))
+    node_stop "$following"
+    node_restart "$following" "$new"
+    until_true 30 is_told_to_upgrade --admin "$(of "$following" admin)" status || fail "a held node does not say so"
+    grep -q 'is at feature level 1' "$dir/demo/n$((following + 1)).log" || fail "the log of a held node does not say so"
+    is_told_to_upgrade --dir "$(of "$leading" dir)" image export plain "$dir/export" || fail "a tool does not say that it is held"
+
+    for i in 0 1 2; do node_stop $i; done
+    skerry=$new
+    for i in "$following" "$leading"; do node_restart "$i" "$new"; done
+    until_true 30 serves_at_level_5 "$leading" || fail "a quorum waits for the other nodes"
+    nbdcopy "$(of "$leading" nbd)/plain" - | cmp - "$dir/plain" || fail "an image has changed"
+    i=$(((leading + 2) % 3))
+    node_restart $i "$new"
+    until_true 60 is_whole $i || fail "a node that was away is not admitted"
+    until_true 60 have_migrated || fail "the disks of the release do not migrate"
+    "$new" --admin "$(of $i admin)" meta dump | jq -e '.host | length == 3' >/dev/null || fail "a node has not registered its key"
+    are_sealed >/dev/null || fail "the secrets of S3 keys are not sealed"
+    for i in 0 1 2; do node_stop $i; done
+}
+is_told_to_upgrade() { # ARGUMENT...
+    ! "$new" -o json "$@" >"$dir/told" 2>&1 && grep -v '^ts=' "$dir/told" | jq -e '.error.reason == "upgrade_unfinished"' >/dev/null
+}
+serves_at_level_5() { "$new" --admin "$(of "$1" admin)" -o json status | jq -e '.level == 5 and .writable'; } # NODE
 
 start_new() {
     skerry=$new
@@ -327,10 +362,10 @@ rolling | back)
     need qemu-storage-daemon
     from_release "$form"
     ;;
-kept)
+kept | held)
     need xz
     cd "$dir"
-    kept
+    "$form"
     ;;
 *) fail "no form $form" ;;
 esac
