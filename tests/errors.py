@@ -34,7 +34,7 @@ def unmatched_reasons(root):
 
 
 def refusals_without_reason(root):
-    for path in sorted([*root.glob("src/meta/apply/*.c"), root / "src/meta/args.c"]):
+    for path in sorted([*root.glob("src/meta/apply/*.c"), *root.glob("src/meta/args/*.c")]):
         for number, line in enumerate(path.read_text().splitlines(), 1):
             if "meta_result_set(" in line:
                 yield f"{path}:{number}: use meta_refuse() with a reason of src/meta/reason.h, such as REASON_ARGUMENT_NOT_VALID"

@@ -127,16 +127,17 @@ static void world_apply(struct loop_msg *msg)
 {
     struct meta_call *call = container_of(msg, struct meta_call, msg);
     const struct meta_command *c = &call->command;
+    const struct meta_image_path *path = &c->image_path;
 
     call->result = (struct meta_result){.id = 1, .revision = world.map.revision + 1};
     if (c->kind == META_IMAGE_PEN) {
-        world.image.pen = c->client;
-        world.image.pen_attachment = c->owner;
+        world.image.pen = c->image_pen.client;
+        world.image.pen_attachment = c->image_pen.attachment;
         call->result.id = ++world.image.epoch;
     } else if (c->kind == META_IMAGE_PATH &&
-               world.attachment.path == (c->client != 0 ? c->hash : c->life)) {
-        world.attachment.path = c->life;
-        world.attachment.path_client = c->client;
+               world.attachment.path == (path->client != 0 ? path->was_path : path->path)) {
+        world.attachment.path = path->path;
+        world.attachment.path_client = path->client;
     }
     world_publish();
     call->done(call);

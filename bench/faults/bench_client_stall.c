@@ -486,8 +486,8 @@ static void finish(struct bench *b)
     client_status(b->way.client, &st);
     enter(b, PHASE_LEAVING, 2 * LEAVE_MS);
     b->leave.loop = b->loop;
-    b->leave.command.kind = META_CLIENT_REMOVE;
-    b->leave.command.client = st.id;
+    b->leave.command =
+        (struct meta_command){.kind = META_CLIENT_REMOVE, .client_remove = {.client = st.id}};
     b->leave.deadline_ns = loop_now(b->loop) + LEAVE_MS * NS_PER_MS;
     b->leave.done = on_left;
     if (st.id != 0)
@@ -509,12 +509,12 @@ static void on_pool(struct meta_call *call)
 static void make_pool(struct bench *b)
 {
     b->leave.loop = b->loop;
-    b->leave.command.kind = META_POOL_CREATE;
-    b->leave.command.name = b->image_name;
-    b->leave.command.replicas = (uint32_t)b->pool_replicas;
-    b->leave.command.min_size = 1;
-    b->leave.command.pg_count = 16;
-    b->leave.command.object_size = 128 << 10;
+    b->leave.command = (struct meta_command){.kind = META_POOL_CREATE,
+                                             .pool_create = {.name = b->image_name,
+                                                             .replicas = (uint32_t)b->pool_replicas,
+                                                             .min_size = 1,
+                                                             .pg_count = 16,
+                                                             .object_size = 128 << 10}};
     b->leave.deadline_ns = loop_now(b->loop) + CONNECT_MS * NS_PER_MS;
     b->leave.done = on_pool;
     meta_remote_access(b->way.remote)->submit(meta_remote_access(b->way.remote), &b->leave);

@@ -222,17 +222,15 @@ static void guest_add(struct path *p, uint32_t node, uint32_t number)
     struct meta_result result;
 
     g->node = &p->cluster.nodes[node];
-    struct meta_command add = {
-        .kind = META_OSD_ADD,
-        .node = g->node->id,
-        .uuid = {8, (uint8_t)node, (uint8_t)number},
-        .size = p->cluster.options.osd_bytes,
-    };
+    struct meta_command add = {.kind = META_OSD_ADD,
+                               .osd_add = {.node = g->node->id,
+                                           .store_uuid = {8, (uint8_t)node, (uint8_t)number},
+                                           .size = p->cluster.options.osd_bytes}};
     check(cluster_command(&p->cluster, 0, &add, &result));
     g->id = (uint32_t)result.id;
     snprintf(g->file, sizeof(g->file), "/osd%u", number);
     g->loop = sim_loop_create(g->node->host);
-    guest_format(g, add.uuid);
+    guest_format(g, add.osd_add.store_uuid);
     guest_open(g);
 }
 
@@ -324,13 +322,12 @@ static uint32_t pool_make(struct path *p)
     struct meta_result result;
     struct meta_command pool = {
         .kind = META_POOL_CREATE,
-        .name = p->is_coded ? "coded" : "path",
-        .replicas = CLUSTER_FOUNDERS,
-        .data_shards = p->is_coded ? 2 : 0,
-        .min_size = 2,
-        .pg_count = p->scale.pgs,
-        .object_size = p->is_coded ? 2 * CLUSTER_OBJECT : CLUSTER_OBJECT,
-    };
+        .pool_create = {.name = p->is_coded ? "coded" : "path",
+                        .replicas = CLUSTER_FOUNDERS,
+                        .data_shards = p->is_coded ? 2 : 0,
+                        .min_size = 2,
+                        .pg_count = p->scale.pgs,
+                        .object_size = p->is_coded ? 2 * CLUSTER_OBJECT : CLUSTER_OBJECT}};
 
     check(cluster_command(&p->cluster, 0, &pool, &result));
     return (uint32_t)result.id;
@@ -343,10 +340,9 @@ static void images_make(struct path *p, uint32_t pool)
     char name[32];
     struct meta_command image = {
         .kind = META_IMAGE_CREATE,
-        .name = name,
-        .pool = pool,
-        .size = p->scale.wanted ? objects * CLUSTER_OBJECT : IMAGE_BYTES,
-    };
+        .image_create = {.name = name,
+                         .pool = pool,
+                         .size = p->scale.wanted ? objects * CLUSTER_OBJECT : IMAGE_BYTES}};
 
     for (uint32_t i = 0; i < p->scale.images; i++) {
         snprintf(name, sizeof(name), p->is_coded ? "coded%u" : "path%u", i);

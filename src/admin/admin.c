@@ -154,7 +154,6 @@ void admin_answer_not_found(struct admin_op *op, const char *noun)
 
 bool admin_take_name(struct admin_op *op, const char *name, struct problem *p)
 {
-    op->u.call.command.name = op->subject;
     if (name_is_valid(name) && str_copy(op->subject, sizeof(op->subject), name))
         return true;
     problem_set(p, PROBLEM_USAGE, "invalid_name", "\"%.150s\" is not a valid name", name);
@@ -164,12 +163,11 @@ bool admin_take_name(struct admin_op *op, const char *name, struct problem *p)
     return false;
 }
 
-bool admin_take_path(struct admin_op *op)
+const char *admin_take_path(struct admin_op *op)
 {
     if (!ref_or_name_is_valid(op->name) || !str_copy(op->subject, sizeof(op->subject), op->name))
-        return false;
-    op->u.call.command.name = subject_ref(op, op->subject);
-    return true;
+        return NULL;
+    return subject_ref(op, op->subject);
 }
 
 const struct map_node *admin_find_node(const struct map *m, const char *name)
@@ -202,11 +200,11 @@ const struct map_pool *admin_find_pool(const struct map *m, const char *name)
 }
 
 /* The default pool may exist before this node has heard of it; then the state looks it up. */
-bool admin_take_pool(struct admin_op *op, const char *name, struct problem *p)
+bool admin_take_pool(struct admin_op *op, const char *name, uint32_t *id, struct problem *p)
 {
     const struct map_pool *pool = admin_find_pool(op->admin->map, name != NULL ? name : "default");
 
-    op->u.call.command.pool = pool != NULL ? pool->id : 0;
+    *id = pool != NULL ? pool->id : 0;
     if (pool != NULL || name == NULL || strcmp(name, "default") == 0)
         return true;
     problem_set(p, PROBLEM_NOT_FOUND, "pool_not_found", "there is no pool \"%.100s\"", name);

@@ -271,6 +271,6 @@ enum { ADMIN_POOL_OBJECT_SIZE = 128 << 10 };
 /* "4+2" for a command that makes a pool, with the object size and min_size that go with it. Whether
  * there is such a code is the state's to say (pool.c). */
 struct problem;
-bool admin_pool_take_code(struct meta_command *c, const char *text, struct problem *p);
+bool admin_pool_take_code(struct meta_pool_define *d, const char *text, struct problem *p);
 
 #endif /* ADMIN_ADMIN_H */

@@ -9,7 +9,7 @@
 #ifndef ADMIN_BYSTANDERS_H
 #define ADMIN_BYSTANDERS_H
 
-#include "meta/args_rule.h"
+#include "meta/args/rule.h"
 #include "meta/consent.h"
 #include "meta/problem.h"
 

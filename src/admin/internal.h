@@ -151,15 +151,15 @@ bool admin_shows_result(const struct admin_op *op);
 
 /* ---- What a request says ---- */
 
-/* The name of something new becomes the command's. */
+/* The name of something new becomes op->subject. */
 bool admin_take_name(struct admin_op *op, const char *name, struct problem *p);
-/* So does the pool; NULL: the default one. */
-bool admin_take_pool(struct admin_op *op, const char *name, struct problem *p);
-/* The command sets these, unless the body says others (pool.c). */
+/* Finds a pool's ID for a command. NULL names the default pool, whose ID may be given as 0. */
+bool admin_take_pool(struct admin_op *op, const char *name, uint32_t *id, struct problem *p);
+/* Sets op->class and op->tags, which the body may then replace (pool.c). */
 void admin_keep_class(struct admin_op *op, const char *class, const char *tags);
 bool admin_take_class(struct admin_op *op, const json_t *body, struct problem *p);
-/* The command gets the reference of the name in the path. False: nothing can have that name. */
-bool admin_take_path(struct admin_op *op);
+/* The name in the path becomes op->subject. Returns its reference, or NULL if nothing can have that name. */
+const char *admin_take_path(struct admin_op *op);
 
 /* The id under which its result is kept. Zeros: it has no Idempotency-Key. */
 void admin_request_id(const struct admin_op *op, uint8_t id[16]);
@@ -180,9 +180,9 @@ void admin_noted(struct admin_op *op);
 /* Proposes u.call.command. The route's finish() runs when the command is carried out and this
  * node's map shows it. A refusal is answered. */
 void admin_submit(struct admin_op *op);
-/* The command has no number, as what the path names is not there. It may be gone by this very request, which comes
- * again: then the state has the result. Else `p` is the answer. */
-void admin_submit_missing(struct admin_op *op, const struct problem *p);
+/* Answers `p` instead of submitting a command of this kind. But if the request is a repeated one, which may itself
+ * have removed what it names, it gets its recorded result. */
+void admin_submit_missing(struct admin_op *op, enum meta_kind kind, const struct problem *p);
 /* Of "osd.3" or "3". 0: not the name of an OSD. */
 uint32_t admin_osd_number(const char *name);
 /* finish() runs with a map that shows everything that was answered anywhere before. */
@@ -234,7 +234,7 @@ bool admin_attachment_refused(struct admin_op *op);
 
 /* ---- create.c ---- */
 
-/* True: exist_ok is satisfied, and the request answered. `source` is a reference, or empty. */
+/* True: what the META_IMAGE_PROVISION would create exists, and the request is answered. `source` is a reference, or empty. */
 bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *source);
 
 /* ---- image.c ---- */
@@ -242,8 +242,9 @@ bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *sour
 /* The image that the path names, after admin_look_first(). NULL: answered, or to be started again. */
 const struct map_image *admin_current_image(struct admin_op *op);
 bool admin_image_size(json_int_t size, struct problem *p);
-void admin_take_writers(struct admin_op *op);
-/* The labels and the description of the body; empty if absent. */
+/* The flag for the body's `writers`, or 0. */
+uint32_t admin_writers_flag(const struct admin_op *op);
+/* Puts the body's labels in op->tags, and its description in op->description; empty if absent. */
 bool admin_take_note(struct admin_op *op, struct problem *p);
 /* {who, access}, without an ID. `removes`: the access is "default" (allow.c). */
 bool admin_parse_rule(const struct map *m, json_t *body, struct map_rule *out, bool *removes,
@@ -274,10 +275,10 @@ const struct map_image *admin_image_of_subject(const struct map *m, const char *
 
 /* ---- volume.c ---- */
 
-/* api/image/property.c. After the check, the body's properties and the command's `set` and `clear` are
+/* api/image/property.c. After the check, the body's properties and the flags in `set` and `clear` are
  * submitted for the image that the path names, or with MAP_VOLUME_PREFIX for the volume. */
 bool admin_check_properties(struct admin_op *op, struct problem *p);
-void admin_submit_properties(struct admin_op *op, const char *prefix);
+void admin_submit_properties(struct admin_op *op, const char *prefix, uint32_t set, uint32_t clear);
 /* Asks its owner how much it holds, or for a check. finish() runs as after admin_ask(). */
 void admin_volume_ask(struct admin_op *op, const struct map_volume *v, bool check,
                       uint64_t timeout_ms);

@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
+#include "meta/record_kind.h"
 
 enum { KEY_DIGEST = 32 };
 
@@ -78,10 +79,10 @@ void admin_begin(struct admin_op *op, void (*begin)(struct admin_op *op))
         return;
     }
     op->begin = begin;
-    op->note =
-        (struct meta_call){.loop = op->admin->config.loop,
-                           .command = {.kind = META_REQUEST_NOTE, .hash = key_asked(op->req)},
-                           .done = key_on_noted};
+    op->note = (struct meta_call){
+        .loop = op->admin->config.loop,
+        .command = {.kind = META_REQUEST_NOTE, .request_note = {.hash = key_asked(op->req)}},
+        .done = key_on_noted};
     op->note.deadline_ns = loop_now(op->note.loop) + ADMIN_COMMAND_MS * NS_PER_MS;
     admin_request_id_for(op, "note", op->note.command.request_id);
     op->state = ADMIN_NOTE;
@@ -94,7 +95,7 @@ void admin_noted(struct admin_op *op)
     const struct meta_result *r = &op->note.result;
     struct problem p;
 
-    if (r->code == 0 && r->id == op->note.command.hash) {
+    if (r->code == 0 && r->id == op->note.command.request_note.hash) {
         op->begin(op);
         return;
     }
@@ -109,7 +110,23 @@ void admin_noted(struct admin_op *op)
     admin_answer_problem(op, &p);
 }
 
-void admin_submit_missing(struct admin_op *op, const struct problem *p)
+/* A command that names nothing, and so changes nothing. Its request ID still finds a recorded result. */
+static struct meta_command command_about_nothing(enum meta_kind kind)
+{
+    if (kind == META_S3_KEY_ADD)
+        return (struct meta_command){.kind = META_S3_KEY_DELETE};
+    if (kind == META_SETTING_SET) /* no user has this name */
+        return (struct meta_command){.kind = META_SETTING_SET,
+                                     .setting_set = {.name = USER_SETTING_PREFIX "-"}};
+    if (kind == META_HOST_REMOVE)
+        return (struct meta_command){.kind = META_HOST_REMOVE, .host_remove = {HOST_CLIENT_BASE}};
+    if (kind == META_IMAGE_PROVISION) /* a clone of no snapshot */
+        return (struct meta_command){.kind = META_IMAGE_PROVISION,
+                                     .image_provision = {.source = UINT64_MAX}};
+    return (struct meta_command){.kind = kind};
+}
+
+void admin_submit_missing(struct admin_op *op, enum meta_kind kind, const struct problem *p)
 {
     if (op->req->key[0] == '\0') {
         admin_answer_problem(op, p);
@@ -118,6 +135,7 @@ void admin_submit_missing(struct admin_op *op, const struct problem *p)
     if (admin_look_first(op)) /* or a refusal of what is there would be kept under the key */
         return;
     op->missing = memcpy(admin_memory(op, sizeof(*p)), p, sizeof(*p));
+    op->u.call.command = command_about_nothing(kind);
     admin_submit(op);
 }
 

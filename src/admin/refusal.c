@@ -17,7 +17,7 @@
 
 static const char *noun_of_command(enum meta_kind kind)
 {
-    if (kind == META_IMAGE_SET || kind == META_IMAGE_UPDATE || kind == META_IMAGE_CLONE)
+    if (kind == META_IMAGE_UPDATE)
         return "image";
     if (kind == META_SNAPSHOT_DELETE || kind == META_IMAGE_ROLLBACK)
         return "snapshot";
@@ -25,8 +25,7 @@ static const char *noun_of_command(enum meta_kind kind)
         return "s3 key";
     if (kind == META_S3_USER_DELETE || kind == META_S3_USER_RESTORE)
         return "s3 user";
-    if (kind == META_POOL_CREATE || kind == META_POOL_SET || kind == META_POOL_DEFINE ||
-        kind == META_POOL_DELETE)
+    if (kind == META_POOL_DEFINE || kind == META_POOL_DELETE)
         return "pool";
     if (kind == META_OSD_SET || kind == META_OSD_REMOVE)
         return "osd";
@@ -53,12 +52,32 @@ static const char *noun_of_request(const struct admin_op *op, enum meta_kind kin
  * creates something can only miss its pool. The first S3 key creates a volume for the buckets. */
 static const char *noun_not_found(const struct admin_op *op, const struct meta_command *c)
 {
-    const bool creates = c->kind == META_IMAGE_CREATE || c->kind == META_VOLUME_CREATE ||
-                         c->kind == META_S3_KEY_LIMITED || c->kind == META_S3_KEY_CREATE ||
-                         c->kind == META_S3_KEY_ADD ||
-                         (c->kind == META_IMAGE_PROVISION && c->image == 0);
+    const bool creates = c->kind == META_S3_KEY_ADD ||
+                         (c->kind == META_IMAGE_PROVISION && c->image_provision.source == 0);
 
     return creates ? "pool" : noun_of_request(op, c->kind);
+}
+
+/* The ID by which the command names an image, or 0. A snapshot's ID finds no image. */
+static uint64_t image_of_command(const struct meta_command *c)
+{
+    if (c->kind == META_IMAGE_CHANGE)
+        return c->image_change.image;
+    if (c->kind == META_IMAGE_RETIRE)
+        return c->image_retire.image;
+    if (c->kind == META_IMAGE_RESTORE)
+        return c->image_restore.image;
+    if (c->kind == META_IMAGE_PURGE)
+        return c->image_purge.image;
+    if (c->kind == META_IMAGE_FLATTEN)
+        return c->image_flatten.image;
+    if (c->kind == META_IMAGE_LOCK)
+        return c->image_lock.image;
+    if (c->kind == META_IMAGE_UNLOCK)
+        return c->image_unlock.image;
+    if (c->kind == META_IMAGE_PROVISION)
+        return c->image_provision.source;
+    return c->kind == META_SNAPSHOT_DELETE ? c->snapshot_delete.snapshot : 0;
 }
 
 /* The image that the command acts on, which may be a volume's, or NULL. */
@@ -67,15 +86,16 @@ static const struct map_image *image_of_request(const struct admin_op *op,
 {
     const struct map *m = op->admin->map;
 
-    if (c->kind == META_IMAGE_ROLLBACK) { /* its `image` is a snapshot's number */
-        const struct map_snapshot *t = map_snapshot(m, (uint32_t)c->image);
+    if (c->kind == META_IMAGE_ROLLBACK) {
+        const struct map_snapshot *t = map_snapshot(m, (uint32_t)c->image_rollback.snapshot);
         return t != NULL ? map_image(m, t->image) : NULL;
     }
     if (route_is_in(op->route, "volumes")) {
         const struct map_volume *v = map_volume_by_name(m, op->name);
         return v != NULL ? map_image(m, v->image) : NULL;
     }
-    return c->image != 0 ? map_image(m, c->image) : map_image_by_name(m, op->name);
+    const uint64_t id = image_of_command(c);
+    return id != 0 ? map_image(m, id) : map_image_by_name(m, op->name);
 }
 
 /* ---- Advice ---- */
@@ -129,7 +149,7 @@ static void advise(const struct admin_op *op, const struct meta_call *call, stru
     else if (i != NULL && reason == REASON_HAS_CLONES)
         admin_advise_on_clone(op, i, p);
     else if (call->command.kind == META_OSD_REMOVE && reason == REASON_LAST_COPY)
-        admin_advise_on_damage(op->admin->map, call->command.osd, p);
+        admin_advise_on_damage(op->admin->map, call->command.osd_remove.osd, p);
 }
 
 /* ---- The error ---- */

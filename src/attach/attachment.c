@@ -106,19 +106,23 @@ static void log_path(const struct job *j, char dst[LOG_PATH_MAX])
 
 /* ---- Commands ---- */
 
+static struct loop_addr host_addr(const struct job *j)
+{
+    const struct map_host host = job_host(j);
+    struct loop_addr addr = {0};
+
+    memcpy(addr.ip, host.ip, sizeof(host.ip));
+    return addr;
+}
+
 /* Submits an attach or detach for this host, and waits until every detached host is fenced. */
 static int submit(struct job *j, struct meta_command c, struct problem *p)
 {
-    const struct map_host host = job_host(j);
-
-    c.name = j->ref;
-    c.node = host.node;
-    memcpy(c.addr.ip, host.ip, sizeof(host.ip));
     if (image_io_command(&j->io, &c, p) < 0) {
         attachment_explain_refusal(&j->io.call.result, j->ref, p);
         return -1;
     }
-    if (c.kind == META_IMAGE_ATTACH && c.set != META_OTHERS_DETACH)
+    if (c.kind == META_IMAGE_ATTACH && c.image_attach.others != META_OTHERS_DETACH)
         return 0;
     if (image_io_look(&j->io, p) < 0)
         return -1;
@@ -131,7 +135,7 @@ static void record_event(struct job *j, enum meta_notice notice)
     const struct map_node *node = map_node(job_map(j), job_host(j).node);
     char text[META_NAME_MAX], by[META_NAME_MAX];
     struct meta_command event = {
-        .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = text, .by = by};
+        .kind = META_EVENT_ADD, .event_add = {.name = META_EVENT_EVERYDAY, .text = text, .by = by}};
     struct problem ignored;
 
     snprintf(text, sizeof(text), "%s image %.80s", meta_notice_verb(notice), j->name);
@@ -147,11 +151,12 @@ static void record_event(struct job *j, enum meta_notice notice)
 
 /* Attaches through the admin API, because only a node can ask the other nodes whether the last
  * writer is still connected. */
-static int attach_through_node(const struct job *j, const struct meta_command *c, struct problem *p)
+static int attach_through_node(const struct job *j, const struct meta_image_attach *a,
+                               struct problem *p)
 {
     json_t *reply, *body = json_pack("{s:o, s:b, s:b}", "host",
                                      json_sprintf(REF_PREFIX "%u", job_host(j).node), "read_only",
-                                     c->read_only, "shared", c->set == META_OTHERS_KEEP);
+                                     a->read_only, "shared", a->others == META_OTHERS_KEEP);
 
     if (api_image_request(&j->transfer.target, "POST", j->ref, "attach", body, &reply, p) == 0) {
         json_decref(reply);
@@ -177,8 +182,12 @@ static int check_rules(const struct job *j, struct problem *p)
 
 static int attach(struct job *j, bool is_read_only, enum meta_other_hosts others, struct problem *p)
 {
-    const struct meta_command c = {
-        .kind = META_IMAGE_ATTACH, .read_only = is_read_only, .set = others};
+    const struct meta_command c = {.kind = META_IMAGE_ATTACH,
+                                   .image_attach = {.name = j->ref,
+                                                    .host_node = job_host(j).node,
+                                                    .host_addr = host_addr(j),
+                                                    .read_only = is_read_only,
+                                                    .others = others}};
     const uint32_t before = j->attachment;
 
     j->attachment = 0;
@@ -189,8 +198,8 @@ static int attach(struct job *j, bool is_read_only, enum meta_other_hosts others
                            "this host's node was removed from the cluster");
     if (check_rules(j, p) < 0)
         return -1;
-    if (attachment_may_disturb_writer(job_map(j), job_image(j), &c) &&
-        attach_through_node(j, &c, p) < 0)
+    if (attachment_may_disturb_writer(job_map(j), job_image(j), &c.image_attach) &&
+        attach_through_node(j, &c.image_attach, p) < 0)
         return -1;
     if (submit(j, c, p) < 0)
         return -1;
@@ -253,7 +262,10 @@ static int unmap_and_detach(struct job *j, const char *name, struct problem *p)
     unlink(log);
     if (job_image(j) == NULL || !job_image(j)->is_closed)
         return 0;
-    if (submit(j, (struct meta_command){.kind = META_IMAGE_DETACH}, p) < 0)
+    const struct meta_command command = {
+        .kind = META_IMAGE_DETACH,
+        .image_detach = {.name = j->ref, .host_node = job_host(j).node, .host_addr = host_addr(j)}};
+    if (submit(j, command, p) < 0)
         return p->kind == PROBLEM_NOT_FOUND ? 0 : -1;
     if (j->attachment != 0)
         record_event(j, META_NOTICE_DETACHED);

@@ -709,9 +709,10 @@ static void replace_old_client(struct mapping *m)
         return;
     }
     m->is_forgetting = true;
-    m->forget = (struct meta_call){.loop = m->loop,
-                                   .command = {.kind = META_CLIENT_REMOVE, .client = before->id},
-                                   .done = on_forgotten};
+    m->forget = (struct meta_call){
+        .loop = m->loop,
+        .command = {.kind = META_CLIENT_REMOVE, .client_remove = {.client = before->id}},
+        .done = on_forgotten};
     meta->submit(meta, &m->forget);
 }
 

@@ -61,11 +61,16 @@ struct meta_command claim_command(struct client_hold *h)
         h->claim.number = ++h->client->holds.serial_last;
     h->claim.rounds_asked += is_wanted;
     name_host(h);
-    return (struct meta_command){.kind = is_wanted ? META_IMAGE_LOCK : META_IMAGE_UNLOCK,
-                                 .image = h->key.image,
-                                 .client = h->client->id,
-                                 .life = h->claim.number,
-                                 .value = h->claim.host};
+    if (!is_wanted)
+        return (struct meta_command){.kind = META_IMAGE_UNLOCK,
+                                     .image_unlock = {.image = h->key.image,
+                                                      .client = h->client->id,
+                                                      .claim = h->claim.number}};
+    return (struct meta_command){.kind = META_IMAGE_LOCK,
+                                 .image_lock = {.image = h->key.image,
+                                                .client = h->client->id,
+                                                .claim = h->claim.number,
+                                                .holder = h->claim.host}};
 }
 
 uint64_t claim_surrender(struct client_hold *h)

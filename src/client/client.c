@@ -44,8 +44,9 @@ static void client_id_ask(struct client *c)
     c->id_call_is_done = false;
     memset(&c->id_call.command, 0, sizeof(c->id_call.command));
     c->id_call.command.kind = META_CLIENT_ADD;
-    c->id_call.command.node = c->config.node;
-    loop_random(c->loop, c->id_call.command.join_id, sizeof(c->id_call.command.join_id));
+    c->id_call.command.client_add.node = c->config.node;
+    loop_random(c->loop, c->id_call.command.client_add.join_id,
+                sizeof(c->id_call.command.client_add.join_id));
     c->config.meta->submit(c->config.meta, &c->id_call);
 }
 

@@ -369,13 +369,16 @@ static struct meta_command fence_command(const struct client_fence *f)
 {
     const struct client *c = f->client;
 
+    if (!f->takes_pen)
+        return (struct meta_command){.kind = META_IMAGE_FENCE,
+                                     .image_fence = {.image = f->image, .epoch = f->epoch}};
     if (f->host == NULL || c->map->level < META_LEVEL_LOCKOUT)
-        return (struct meta_command){.kind = f->takes_pen ? META_IMAGE_PEN : META_IMAGE_FENCE,
-                                     .image = f->image,
-                                     .image_epoch = f->epoch,
-                                     .owner = f->attachment,
-                                     .life = f->path,
-                                     .client = f->takes_pen ? c->id : 0};
+        return (struct meta_command){.kind = META_IMAGE_PEN,
+                                     .image_pen = {.image = f->image,
+                                                   .epoch = f->epoch,
+                                                   .attachment = f->attachment,
+                                                   .path = f->path,
+                                                   .client = c->id}};
     struct meta_image_lease lease = {.image = f->image,
                                      .client = c->id,
                                      .path = f->path,

@@ -42,7 +42,8 @@ static void flatten_on_committed(struct meta_call *call)
 {
     struct client *c = container_of(call, struct client, flatten.call);
     const struct meta_command event = {
-        .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = c->flatten.event, .by = ""};
+        .kind = META_EVENT_ADD,
+        .event_add = {.name = META_EVENT_EVERYDAY, .text = c->flatten.event, .by = ""}};
 
     if (call->result.code == 0 && call->result.id != 0)
         flatten_submit(c, event, flatten_on_event);
@@ -55,7 +56,8 @@ static struct meta_command flatten_command(const struct client *c)
     const struct client_flatten *f = &c->flatten;
 
     if (c->map->level < META_LEVEL_ABSENT)
-        return (struct meta_command){.kind = META_LAYER_FLATTENED, .layer = f->step.upper};
+        return (struct meta_command){.kind = META_LAYER_FLATTENED,
+                                     .layer_flattened = {.layer = f->step.upper}};
     return (struct meta_command){.kind = META_LAYERS_ADVANCE,
                                  .layers_advance = {&f->step, 1, f->pool, f->departures}};
 }

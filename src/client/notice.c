@@ -85,9 +85,10 @@ bool client_notice_set(struct client *c, enum client_notice kind, uint64_t image
     n->call = (struct meta_call){
         .loop = c->loop,
         .command = {.kind = META_SETTING_SET,
-                    .name = n->name,
-                    .value = is_shown ? n->where : "",
-                    .until = loop_wall_ms(c->loop) + kinds[kind].shown_s * 1000ull},
+                    .setting_set = {.name = n->name,
+                                    .value = is_shown ? n->where : "",
+                                    .until_ms =
+                                        loop_wall_ms(c->loop) + kinds[kind].shown_s * 1000ull}},
         .done = notice_on_answer,
     };
     if (host_is_client(c->config.home))

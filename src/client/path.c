@@ -35,11 +35,11 @@ static void path_submit(struct client_path *p, uint64_t client, uint64_t predece
 
     p->call = (struct meta_call){.loop = h->client->loop,
                                  .command = {.kind = META_IMAGE_PATH,
-                                             .image = h->id,
-                                             .owner = h->attachment,
-                                             .life = h->path,
-                                             .hash = predecessor,
-                                             .client = client},
+                                             .image_path = {.image = h->id,
+                                                            .attachment = h->attachment,
+                                                            .path = h->path,
+                                                            .was_path = predecessor,
+                                                            .client = client}},
                                  .done = path_on_answer};
     p->is_calling = true;
     p->needs_release = client != 0;

@@ -74,7 +74,7 @@ static void snapshot_on_ended(struct meta_call *call)
         snapshot_refused(s, &call->result);
     /* -EINVAL: the snapshot's name is no longer allowed. The attempt still holds up writes, so it
      * is ended again, this time as cancelled. */
-    if (call->result.code == -EINVAL && !call->command.cancel) {
+    if (call->result.code == -EINVAL && !call->command.snapshot_end.cancel) {
         MARK(snapshot_is_refused_at_its_end);
         snapshot_end(s);
         return;
@@ -86,13 +86,14 @@ static void snapshot_on_ended(struct meta_call *call)
 
 static void snapshot_end(struct client_snapshot *s)
 {
-    snapshot_submit(s,
-                    &(struct meta_command){.kind = META_SNAPSHOT_END,
-                                           .name = s->name,
-                                           .attempt = s->attempt,
-                                           .by = s->is_scheduled ? "schedule" : "",
-                                           .cancel = s->result != 0 || s->clone != NULL},
-                    snapshot_on_ended);
+    snapshot_submit(
+        s,
+        &(struct meta_command){.kind = META_SNAPSHOT_END,
+                               .snapshot_end = {.name = s->name,
+                                                .attempt = s->attempt,
+                                                .taken_by = s->is_scheduled ? "schedule" : "",
+                                                .cancel = s->result != 0 || s->clone != NULL}},
+        snapshot_on_ended);
 }
 
 /* Writes still wait if the clone was refused, or if this is the recorded result of an earlier attempt. */
@@ -110,7 +111,7 @@ static void snapshot_clone(struct client_snapshot *s)
 {
     struct meta_command command = *s->clone;
 
-    command.life = s->attempt; /* in a clone command, `life` names the snapshot attempt */
+    command.image_provision.attempt = s->attempt;
     snapshot_submit(s, &command, snapshot_on_cloned);
 }
 
@@ -198,7 +199,9 @@ static void snapshot_try(struct client_snapshot *s)
     }
     s->deadline_ns = loop_now(c->loop) + s->timeout_ns;
     snapshot_submit(
-        s, &(struct meta_command){.kind = META_SNAPSHOT_BEGIN, .name = s->name, .value = s->images},
+        s,
+        &(struct meta_command){.kind = META_SNAPSHOT_BEGIN,
+                               .snapshot_begin = {.name = s->name, .images = s->images}},
         snapshot_on_begun);
 }
 

@@ -349,7 +349,8 @@ bool cluster_leave(struct cluster_way *c, struct meta_call *call)
     if (st.id == 0 || client_is_revoked(c->net.client))
         return false;
     client_retire(c->net.client);
-    call->command = (struct meta_command){.kind = META_CLIENT_REMOVE, .client = st.id};
+    call->command =
+        (struct meta_command){.kind = META_CLIENT_REMOVE, .client_remove = {.client = st.id}};
     meta->submit(meta, call);
     return true;
 }

@@ -105,7 +105,7 @@ static void delete_on_map(struct query *q)
     }
     q->u.call = (struct meta_call){
         .loop = s->thread.loop,
-        .command = {.kind = META_SNAPSHOT_DELETE, .image = t->id},
+        .command = {.kind = META_SNAPSHOT_DELETE, .snapshot_delete = {.snapshot = t->id}},
         .deadline_ns = loop_now(s->thread.loop) + DELETE_MS * NS_PER_MS,
         .done = on_deleted,
     };

@@ -1,361 +1,112 @@
 /*
- * Typed commands: each has its own struct of arguments. Every new command is one of these.
+ * The list of commands. The line X(META_NAME, name, level) ties together:
  *
- * The line X(META_NAME, name, level) in META_TYPED_COMMANDS ties together:
+ *     struct meta_name      its arguments, in args/SUBJECT.h; `command.name` holds them
+ *     COMMAND_TYPE(name)    how they are encoded and validated, in args/SUBJECT.c
+ *     apply_name()          what it does to the state, in apply/
  *
- *     struct meta_name    its arguments, here; `command.name` holds them
- *     name_fields[]       how they are encoded, in args.c
- *     name_validate()     what is refused whatever the state is, in args.c
- *     apply_name()        what it does to the state, in apply/
- *
- * The build fails if one is missing. All four are frozen once their feature level is released.
+ * The build fails if one is missing. All three are frozen once their feature level is released.
  */
 
 #ifndef META_ARGS_H
 #define META_ARGS_H
 
-#include "meta/args_backup.h"
-#include "meta/map/map.h"
-#include "meta/args_host.h"
-#include "meta/args_loss.h"
-#include "meta/args_rule.h"
-
-/* A new value for a property of an image (meta/property.h). */
-struct meta_property {
-    const char *key;
-    uint64_t number; /* of an integer or a boolean */
-    const char *text;
-};
-
-enum { META_PROPERTIES_MAX = 64 };
-
-/* Changes the flags and properties that it names, all or none. The result's id is the image's. */
-struct meta_image_update {
-    const char *name;    /* of an image, or MAP_VOLUME_PREFIX and a volume */
-    uint32_t set, clear; /* enum meta_image_flag */
-    const struct meta_property *properties;
-    uint32_t properties_count;
-};
-
-/* Replaces the holders of an export. The result's id is the export's. */
-struct meta_export_hold {
-    const char *volume;
-    uint8_t ip[16]; /* with `bits`, its network */
-    uint32_t bits;
-    const char *holders;
-};
-
-/* META_EXPORT_SET, but an existing export may keep its restrictions. The result's id is the export's. */
-struct meta_export_add {
-    const char *volume;
-    uint8_t ip[16]; /* with `bits`, its network */
-    uint32_t bits;
-    uint32_t squash; /* enum map_squash */
-    uint32_t anon_uid, anon_gid;
-    bool read_only, any_port, server_groups;
-    bool keeps_read_only, keeps_server_groups;
-    bool
-        keeps_squash_all; /* with its anonymous IDs, unless the command has others than MAP_NOBODY */
-};
-
-/* See struct map_s3_key. The first key creates the volume of buckets. The result's id is the key's. */
-struct meta_s3_key_add {
-    const char *access, *sealed, *user, *scope, *policy;
-    bool read_only;
-    uint64_t expires_ms;
-    uint64_t made_ms, changed_ms; /* of a key from a backup; else 0 */
-};
-
-struct meta_s3_key_set {
-    const char *access, *policy;
-    uint64_t expires_ms;
-    bool sets_policy, sets_expiry;
-};
-
-/* By number, because a deleted key's access key ID can be imported again with another secret. */
-struct meta_s3_key_reseal {
-    uint32_t key;
-    const char *sealed;
-};
-
-/*
- * Records an S3 user (meta/s3_user.h) that a bucket or a restore point names. If the name has a row,
- * nothing changes without `merges`. With it, a later generation replaces the row's user, and a
- * deletion of the same generation deletes it. The result's id is the row's.
- */
-struct meta_s3_user_put {
-    const char *name;
-    uint32_t generation, generation_last;
-    uint64_t made_ms; /* 0: now */
-    bool is_deleted, merges;
-};
-
-/* Deletes an S3 user with its keys. The sender has seen that this generation owns no buckets. */
-struct meta_s3_user_delete {
-    const char *name;
-    uint32_t generation;
-};
-
-/* Brings a deleted S3 user back, if no living one has its name. */
-struct meta_s3_user_restore {
-    const char *name;
-    uint32_t generation; /* 0: the one that was deleted last */
-};
-
-/* META_IMAGE_ATTACH for an NVMe host, which changes its secrets in the same step. */
-struct meta_nvme_attach {
-    const char *name;
-    uint64_t snapshot; /* its id, or 0 */
-    const char *nqn, *networks;
-    uint32_t others; /* enum meta_other_hosts */
-    bool read_only;
-    bool clears_secrets;
-    const char *host_secret, *controller_secret; /* sealed; an empty one changes nothing */
-};
-
-/* A secret of an attachment, sealed with the cluster's new secret. */
-struct meta_resealed {
-    uint64_t attachment;
-    const char *was, *sealed;
-};
-
-enum { META_RESEALED_MAX = 64 };
-
-/* Skips the secrets that have changed or gone meanwhile. */
-struct meta_attachment_reseal {
-    const struct meta_resealed *secrets;
-    uint32_t secrets_count;
-};
-
-/* See struct map_disk. */
-struct meta_disk {
-    uint32_t osd;
-    const char *path, *model, *serial, *key_name;
-    uint64_t key_worked_ms;
-    bool key_fails, is_locked;
-};
-
-enum { META_DISKS_MAX = 64 };
-
-/* Replaces the records of a node's disks. Skips the OSDs that have left that node meanwhile. */
-struct meta_disks_record {
-    uint32_t node;
-    const struct meta_disk *disks;
-    uint32_t disks_count;
-};
-
-/* See meta/leader/withhold.h. */
-struct meta_withheld {
-    uint32_t osd;
-    uint32_t was, steps;
-};
-
-enum { META_WITHHELD_MAX = 2048 };
-
-/* Changes nothing if an OSD is gone, or its steps are not `was`. The result's id counts the changes. */
-struct meta_osds_withhold {
-    const struct meta_withheld *osds;
-    uint32_t osds_count;
-};
-
-/* Adds or changes the record of a session: see struct map_session. The result's id is the record's. */
-struct meta_session_set {
-    uint64_t client, serial, image;
-    uint32_t snapshot, attachment, node;
-    uint32_t host_node;
-    uint8_t host_ip[16];
-    uint32_t via, mode;
-    bool is_dirty;
-};
-
-struct meta_session_end {
-    uint64_t client, serial;
-    uint64_t image, claim; /* that is released with it; 0: none */
-};
-
-/* A program is alive. The leader notes that in memory, and does not log it. */
-struct meta_client_renew {
-    uint64_t client;
-};
-
-/* The leader has not heard from it for SETTING_SESSION_TIMEOUT. */
-struct meta_client_expire {
-    uint64_t client;
-};
-
-enum meta_notice {
-    META_NOTICE_LOSS,    /* of write-back data */
-    META_NOTICE_WAITING, /* for space */
-    META_NOTICE_RESUMED,
-    META_NOTICE_ATTACHED,
-    META_NOTICE_TOOK_OVER,
-    META_NOTICE_DETACHED,
-    META_NOTICE_LAST = META_NOTICE_DETACHED
-};
-
-/* How its event begins; NULL: it is no event. */
-const char *meta_notice_verb(enum meta_notice notice);
-
-/* A client host reports something for `skerry status` or `skerry events`. */
-struct meta_image_notice {
-    uint64_t image;
-    uint32_t notice; /* enum meta_notice */
-};
-
-/* Orders every node to stop (meta/stop.h). `node` is the one that was asked, and checks the outcome. */
-struct meta_cluster_stop {
-    uint32_t node, incarnation;
-    const char *by; /* for the event */
-};
-
-/* A node's progress in that stop. */
-struct meta_node_stop {
-    uint32_t node, incarnation;
-    uint32_t phase; /* enum stop_phase */
-};
-
-/*
- * Creates a pool, or changes one. See struct map_pool; the result's id is the pool's. What is not
- * to change is META_KEPT, META_QUOTA_KEPT or META_TEXT_KEPT, but 0 for `replicas`, `min_size` and
- * `pg_count`. meta_pool_define_of() fills it from the untyped commands, which lack the last three.
- */
-struct meta_pool_define {
-    uint32_t pool;                     /* 0: a new one */
-    uint32_t object_size, data_shards; /* only of a new pool, like `name` */
-    uint32_t replicas, min_size, pg_count, domain;
-    uint64_t quota;
-    const char *name, *class, *tags;
-    const char *lead;
-    uint32_t per_domain;
-    uint32_t teams; /* naming them, even as they are, regroups the pool */
-};
-
-/* The leader has written the targets for these teams. Skipped if others were asked for since. */
-struct meta_pool_regrouped {
-    uint32_t pool, teams;
-};
-
-/* What the primaries have reported about a merge (apply/apply_layer.c). These numbers are stored. */
-enum meta_merge_finding {
-    META_MERGE_LOWER_USED = 1,
-    META_MERGE_LOWER_EMPTY,
-    META_MERGE_UPPER_EMPTY,
-    META_MERGE_FLATTENED, /* only in META_LAYERS_ADVANCE: `upper` has all that is below it */
-};
-
-struct meta_merge_step {
-    uint32_t upper, lower; /* the numbers of the layers */
-    uint32_t finding;      /* enum meta_merge_finding */
-};
-
-enum { META_MERGE_STEPS_MAX = 256 };
-
-/* Skips the steps that are outdated. The result's id counts the others. */
-struct meta_merges_advance {
-    const struct meta_merge_step *steps;
-    uint32_t steps_count;
-};
-
-/* The same for merges and flattens of one pool. It is refused if the pool has had other departures
- * than when the primaries were asked (L10). */
-struct meta_layers_advance {
-    const struct meta_merge_step *steps;
-    uint32_t steps_count;
-    uint32_t pool;
-    uint64_t departures;
-};
-
-/* Sets a pool's `needs_space`. The result's id is 1 if that has changed it. */
-struct meta_pool_shortage {
-    uint32_t pool;
-    bool needs_space;
-};
-
-/* An import or a copy records where its snapshot came from: see struct map_snapshot. */
-struct meta_snapshot_inherit {
-    uint32_t snapshot;
-    uint64_t lineage;
-    bool has_known_origin;
-};
-
-/* An operator gives a volume to a node, whoever has it. */
-struct meta_volume_move {
-    uint32_t volume, node;
-};
-
-/* META_IMAGE_PEN for a host, which locks the previous one out (meta/map/map_writer.h). */
-struct meta_image_lease {
-    uint64_t image, client, path;
-    uint32_t epoch, attachment;
-    uint32_t host_node;
-    uint8_t host_ip[16];
-    const char *name; /* by which the host would reconnect; or empty */
-};
-
-/* These numbers are stored. */
-enum meta_writer_news {
-    META_WRITER_WRITES,   /* in `epoch`, and may have no row */
-    META_WRITER_RETURNED, /* it has opened the image through this client */
-    META_WRITER_LEFT,     /* in order, so its row ends */
-};
-
-/* A client reports on a host that it serves. */
-struct meta_writer_report {
-    uint64_t image, client;
-    uint32_t news; /* enum meta_writer_news */
-    uint32_t epoch, attachment;
-    uint32_t host_node;
-    uint8_t host_ip[16];
-    const char *name;
-};
-
-/* Ends a host's lockout from an image, and from its name. The result's id is the image's. */
-struct meta_image_admit {
-    uint64_t image;
-    uint32_t attachment;
-    uint32_t host_node;
-    uint8_t host_ip[16];
-    bool is_for_all;
-};
-
-/* Orders, repeats or cancels the move of an image to another pool. The result's id is the image's. */
-struct meta_image_move {
-    const char *name; /* or its ref */
-    uint32_t pool;    /* 0: cancel */
-};
-
-/* The worker of a move says how far it has come: see struct map_move. */
-struct meta_move_report {
-    uint64_t image;
-    uint32_t pool, state;
-    const char *obstacle;
-};
-
-/*
- * Adds a row to the table of master keys: see struct map_master_key. A rotation adds one key of each
- * name, and further ones are skipped. A row that exists only gets the new seal, if its old one is `was`.
- */
-struct meta_master_key_put {
-    uint64_t key;
-    const char *name, *sealed, *was, *rotation;
-};
-
-/* Makes a key current, if its setting still holds `was`. The key `was_key` stays as a row. */
-struct meta_master_key_use {
-    uint64_t key, was_key;
-    const char *was;
-};
-
-/* No former master key opens this disk, or these buckets, any more. Refused unless `sealed` is still current. */
-struct meta_rewrap_report {
-    uint32_t osd, volume; /* one of them */
-    uint32_t epoch;       /* of the volume's image; 0 asks for another pass */
-    const char *sealed;
-};
+#include "meta/args/attachment.h"
+#include "meta/args/backup.h"
+#include "meta/args/cluster.h"
+#include "meta/args/convert.h"
+#include "meta/args/host.h"
+#include "meta/args/image.h"
+#include "meta/args/loss.h"
+#include "meta/args/master_key.h"
+#include "meta/args/osd.h"
+#include "meta/args/pg.h"
+#include "meta/args/pool.h"
+#include "meta/args/rule.h"
+#include "meta/args/s3.h"
+#include "meta/args/session.h"
+#include "meta/args/setting.h"
+#include "meta/args/snapshot.h"
+#include "meta/args/superseded.h"
+#include "meta/args/volume.h"
 
 /* Append only: the position is the command's number in the log. */
 /* clang-format off */
-#define META_TYPED_COMMANDS(X) \
+#define META_COMMANDS(X) \
+    X(META_CLUSTER_INIT, cluster_init, 1) \
+    X(META_NODE_ADD, node_add, 1) \
+    X(META_NODE_SET, node_set, 1) \
+    X(META_OSD_ADD, osd_add, 1) \
+    X(META_OSD_UP, osd_up, 1) \
+    X(META_OSD_DOWN, osd_down, 1) \
+    X(META_OSD_FAILED, osd_failed, 1) \
+    X(META_POOL_CREATE, pool_create, 1) \
+    X(META_PG_CHANGE, pg_changes, 1) \
+    X(META_PG_TARGET, pg_targets, 1) \
+    X(META_IMAGE_CREATE, image_create, 1) \
+    X(META_IMAGE_DELETE, image_delete, 1) \
+    X(META_CLIENT_ADD, client_add, 1) \
+    X(META_CLIENT_REMOVE, client_remove, 1) \
+    X(META_STATE_HASH, state_hash, 1) \
+    X(META_LOOK, look, 1) \
+    X(META_IMAGE_FENCE, image_fence, 1) \
+    X(META_VOLUME_CREATE, volume_create, 1) \
+    X(META_VOLUME_DELETE, volume_delete, 1) \
+    X(META_VOLUME_OWN, volume_own, 1) \
+    X(META_EXPORT_SET, export_set, 1) \
+    X(META_EXPORT_REMOVE, export_remove, 1) \
+    X(META_S3_KEY_CREATE, s3_key_create, 1) \
+    X(META_S3_KEY_DELETE, s3_key_delete, 1) \
+    X(META_IMAGE_PEN, image_pen, 2) \
+    X(META_IMAGE_SET, image_set, 2) \
+    X(META_LEVEL_RAISE, level_raise, 2) \
+    X(META_OSD_SET, osd_set, 2) \
+    X(META_OSD_GIVE_UP, osd_give_up, 2) \
+    X(META_OSD_REMOVE, osd_remove, 2) \
+    X(META_NODE_DRAIN, node_drain, 2) \
+    X(META_NODE_RENAME, node_rename, 2) \
+    X(META_NODE_REMOVE, node_remove, 2) \
+    X(META_POOL_SET, pool_set, 2) \
+    X(META_POOL_SETTLE, pool_settle, 2) \
+    X(META_POOL_DELETE, pool_delete, 2) \
+    X(META_REQUEST_NOTE, request_note, 2) \
+    X(META_SETTING_SET, setting_set, 2) \
+    X(META_EVENT_ADD, event_add, 2) \
+    X(META_EVENT_END, event_end, 2) \
+    X(META_S3_KEY_SEAL, s3_key_seal, 2) \
+    X(META_POOL_SPLIT, pool_split, 2) \
+    X(META_SNAPSHOT_BEGIN, snapshot_begin, 2) \
+    X(META_SNAPSHOT_END, snapshot_end, 2) \
+    X(META_SNAPSHOT_DELETE, snapshot_delete, 2) \
+    X(META_IMAGE_CLONE, image_clone, 2) \
+    X(META_IMAGE_ROLLBACK, image_rollback, 2) \
+    X(META_LAYER_FOLDED, layer_folded, 2) \
+    X(META_IMAGE_CHANGE, image_change, 2) \
+    X(META_IMAGE_TRASH, image_trash, 2) \
+    X(META_IMAGE_RESTORE, image_restore, 2) \
+    X(META_IMAGE_PURGE, image_purge, 2) \
+    X(META_IMAGE_LOCK, image_lock, 2) \
+    X(META_IMAGE_UNLOCK, image_unlock, 2) \
+    X(META_IMAGE_CUT, image_cut, 2) \
+    X(META_IMAGE_FLATTEN, image_flatten, 2) \
+    X(META_LAYER_FLATTENED, layer_flattened, 2) \
+    X(META_CONVERT_BEGIN, convert_begin, 2) \
+    X(META_CONVERT_AIM, convert_aim, 2) \
+    X(META_CONVERT_COPIED, convert_copied, 2) \
+    X(META_CONVERT_FREEZE, convert_freeze, 2) \
+    X(META_CONVERT_SWITCH, convert_switch, 2) \
+    X(META_CONVERT_END, convert_end, 2) \
+    X(META_NUMBERS_SKIP, numbers_skip, 2) \
+    X(META_IMAGE_ATTACH, image_attach, 3) \
+    X(META_IMAGE_DETACH, image_detach, 3) \
+    X(META_IMAGE_CLOSE, image_close, 3) \
+    X(META_IMAGE_PROVISION, image_provision, 3) \
+    X(META_IMAGE_RETIRE, image_retire, 3) \
+    X(META_VOLUME_CHANGE, volume_change, 3) \
+    X(META_S3_KEY_LIMITED, s3_key_limited, 3) \
+    X(META_NODE_PORTAL, node_portal, 3) \
+    X(META_IMAGE_PATH, image_path, 3) \
+    X(META_PATHS_VACATE, paths_vacate, 3) \
     X(META_IMAGE_UPDATE, image_update, META_LEVEL_PROPERTIES) \
     X(META_EXPORT_HOLD, export_hold, META_LEVEL_HOLDERS) \
     X(META_SESSION_SET, session_set, META_LEVEL_SESSIONS) \
@@ -429,43 +180,5 @@ struct meta_rewrap_report {
     X(META_LOSS_ACCEPT, loss_accept, META_LEVEL_LOSS_TABLES) \
     /* end of the list */
 /* clang-format on */
-
-/* ---- Descriptions, for the codec and the fuzzer ---- */
-
-enum meta_arg_type {
-    META_ARG_BOOL,
-    META_ARG_U32,
-    META_ARG_U64,
-    META_ARG_BYTES, /* uint8_t[size] */
-    META_ARG_TEXT,  /* const char *: at most `size` bytes with the terminator. NULL is sent as "" */
-    META_ARG_LIST,  /* a pointer to at most `size` structs, which contain no lists */
-};
-
-struct meta_arg {
-    const char *key;
-    enum meta_arg_type type;
-    uint32_t offset, size;
-    /* Of a list: */
-    uint32_t count_offset; /* of the uint32_t that holds its length */
-    uint32_t item_size, item_fields_count;
-    const struct meta_arg *item_fields;
-};
-
-struct meta_command;
-struct meta_result;
-
-struct meta_command_type {
-    const char *name;
-    uint32_t level;
-    uint32_t fields_count;
-    const struct meta_arg *fields;
-    void (*validate)(const struct meta_command *c, struct meta_result *r);
-};
-
-/* What META_POOL_CREATE, META_CONVERT_BEGIN or META_POOL_SET asks for. The texts stay the command's. */
-struct meta_pool_define meta_pool_define_of(const struct meta_command *c);
-
-/* NULL if the command is not a typed one. */
-const struct meta_command_type *meta_command_type(uint32_t kind);
 
 #endif /* META_ARGS_H */

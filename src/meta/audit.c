@@ -43,33 +43,40 @@ static bool is_routine(enum meta_kind kind)
            kind == META_MOVE_REPORT;
 }
 
-static bool names_image_by_id(enum meta_kind kind)
+/* 0 if the target is not an image that the command names by its ID. */
+static uint64_t target_image(const struct meta_command *c)
 {
-    return kind == META_IMAGE_PEN || kind == META_IMAGE_FENCE || kind == META_IMAGE_CHANGE ||
-           kind == META_IMAGE_LOCK || kind == META_IMAGE_UNLOCK;
+    if (c->kind == META_SESSION_SET)
+        return c->session_set.image;
+    if (c->kind == META_IMAGE_LEASE)
+        return c->image_lease.image;
+    if (c->kind == META_IMAGE_ADMIT)
+        return c->image_admit.image;
+    if (c->kind == META_IMAGE_PEN)
+        return c->image_pen.image;
+    if (c->kind == META_IMAGE_FENCE)
+        return c->image_fence.image;
+    if (c->kind == META_IMAGE_CHANGE)
+        return c->image_change.image;
+    if (c->kind == META_IMAGE_LOCK)
+        return c->image_lock.image;
+    return c->kind == META_IMAGE_UNLOCK ? c->image_unlock.image : 0;
 }
 
 void meta_audit_target(const struct map *map, const struct meta_command *c,
                        char dst[META_ORIGIN_TEXT_MAX])
 {
-    const struct map_image *image = NULL;
+    const struct map_image *image = map != NULL ? map_image(map, target_image(c)) : NULL;
     const struct map_snapshot *snapshot = NULL;
 
     if (map != NULL && c->kind == META_SESSION_SET) {
-        image = map_image(map, c->session_set.image);
         snapshot = map_snapshot(map, c->session_set.snapshot);
     } else if (map != NULL && c->kind == META_SNAPSHOT_DELETE) {
-        snapshot = map_snapshot(map, (uint32_t)c->image);
+        snapshot = map_snapshot(map, (uint32_t)c->snapshot_delete.snapshot);
         image = snapshot != NULL ? map_image(map, snapshot->image) : NULL;
-    } else if (map != NULL && c->kind == META_IMAGE_LEASE) {
-        image = map_image(map, c->image_lease.image);
-    } else if (map != NULL && c->kind == META_IMAGE_ADMIT) {
-        image = map_image(map, c->image_admit.image);
-    } else if (map != NULL && names_image_by_id(c->kind)) {
-        image = map_image(map, c->image);
     }
-    if (snprintf(dst, META_ORIGIN_TEXT_MAX, "%s%s%s", image != NULL ? image->name : c->name,
-                 snapshot != NULL ? "@" : "",
+    if (snprintf(dst, META_ORIGIN_TEXT_MAX, "%s%s%s",
+                 image != NULL ? image->name : meta_command_subject(c), snapshot != NULL ? "@" : "",
                  snapshot != NULL ? snapshot->name : "") >= META_ORIGIN_TEXT_MAX)
         memcpy(dst + META_ORIGIN_TEXT_MAX - sizeof("..."), "...", sizeof("..."));
 }

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/state.h"
+#include "meta/command_codec.h"
 #include "meta/level.h"
 #include "meta/pack.h"
 
@@ -457,8 +458,7 @@ void calls_unqueue(struct calls *c)
     }
 }
 
-size_t calls_answer_put(void *buf, size_t size, uint32_t leader, const struct meta_result *r,
-                        uint32_t level)
+size_t calls_answer_put(void *buf, size_t size, uint32_t leader, const struct meta_result *r)
 {
     struct pack p;
 
@@ -466,7 +466,7 @@ size_t calls_answer_put(void *buf, size_t size, uint32_t leader, const struct me
     pack_array(&p, 2);
     pack_u64(&p, leader);
     if (r != NULL)
-        meta_result_encode(&p, r, level);
+        meta_result_encode(&p, r);
     else
         pack_nil(&p);
     check(!p.failed);

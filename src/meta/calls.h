@@ -72,7 +72,6 @@ void calls_unqueue(struct calls *c);
 void calls_batch_done(struct calls *c, uint32_t batch, int result);
 
 /* Answer of META_RPC_SUBMIT: [leader, result] with the result as meta_result_encode() has it. */
-size_t calls_answer_put(void *buf, size_t size, uint32_t leader, const struct meta_result *r,
-                        uint32_t level);
+size_t calls_answer_put(void *buf, size_t size, uint32_t leader, const struct meta_result *r);
 
 #endif /* META_CALLS_H */

@@ -192,11 +192,12 @@ struct meta_command level5_command(const struct meta_row *row, const struct miss
     memory->was.value[0] = '\0';
     if (was != NULL)
         encode_missed(was, memory->was.value);
-    return (struct meta_command){.kind = META_SETTING_SET,
-                                 .name = memory->setting.name,
-                                 .value = memory->setting.value,
-                                 .was = memory->was.value,
-                                 .is_new = row->table == META_TABLE_MISSED && was == NULL};
+    return (struct meta_command){
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = memory->setting.name,
+                        .value = memory->setting.value,
+                        .was = memory->was.value,
+                        .is_new = row->table == META_TABLE_MISSED && was == NULL}};
 }
 
 bool level5_command_for_orphan(const struct map *m, struct loss_command_memory *memory,

@@ -611,12 +611,25 @@ void meta_set_portal(struct meta *m, const struct loop_addr *nvme)
 
 static void own_publish_portal(struct meta *m)
 {
-    m->own.command = (struct meta_command){.kind = META_NODE_PORTAL,
-                                           .node = m->config.node,
-                                           .incarnation = m->config.node_incarnation,
-                                           .addr = own_portal(m)};
+    m->own.command =
+        (struct meta_command){.kind = META_NODE_PORTAL,
+                              .node_portal = {.node = m->config.node,
+                                              .incarnation = m->config.node_incarnation,
+                                              .addr = own_portal(m)}};
     m->own_busy = true;
     calls_start(&m->calls, &m->own, true);
+}
+
+static struct meta_command own_registration(const struct meta *m)
+{
+    struct meta_command c = {.kind = META_NODE_SET,
+                             .node_set = {.node = m->config.node,
+                                          .incarnation = m->config.node_incarnation,
+                                          .location = m->config.location,
+                                          .addr = m->config.advertise}};
+
+    memcpy(c.node_set.join_id, m->config.join_id, sizeof(c.node_set.join_id));
+    return c;
 }
 
 static void own_begin(struct meta *m)
@@ -624,29 +637,27 @@ static void own_begin(struct meta *m)
     struct meta_command *c = &m->own.command;
     const char *name = own_name_to_move_to(m);
 
-    *c = (struct meta_command){.name = m->config.node_name, .location = m->config.location};
     switch (m->own_step) {
     case META_OWN_INIT:
-        c->kind = META_CLUSTER_INIT;
-        c->replicas = m->replicas;
-        memcpy(c->cluster, m->cluster, sizeof(c->cluster));
+        *c = (struct meta_command){.kind = META_CLUSTER_INIT,
+                                   .cluster_init = {.default_replicas = m->replicas}};
+        memcpy(c->cluster_init.uuid, m->cluster, sizeof(m->cluster));
         break;
     case META_OWN_ADD:
-        c->kind = META_NODE_ADD;
-        c->addr = m->config.advertise;
-        memcpy(c->join_id, m->cluster, sizeof(c->join_id));
+        *c = (struct meta_command){.kind = META_NODE_ADD,
+                                   .node_add = {.name = m->config.node_name,
+                                                .location = m->config.location,
+                                                .addr = m->config.advertise}};
+        memcpy(c->node_add.join_id, m->cluster, sizeof(m->cluster));
+        break;
+    case META_OWN_SET:
+        *c = own_registration(m);
         break;
     case META_OWN_DONE: /* once more, with what was not known to all, or to us, at first */
-        c->life = own_can_tell_life(m) ? m->config.node_life : 0;
+        *c = own_registration(m);
+        c->node_set.life = own_can_tell_life(m) ? m->config.node_life : 0;
         if (name != NULL && str_copy(m->own_location, sizeof(m->own_location), name))
-            c->location = m->own_location;
-        /* fallthrough */
-    case META_OWN_SET:
-        c->kind = META_NODE_SET;
-        c->node = m->config.node;
-        c->addr = m->config.advertise;
-        c->incarnation = m->config.node_incarnation;
-        memcpy(c->join_id, m->config.join_id, sizeof(c->join_id));
+            c->node_set.location = m->own_location;
         break;
     }
     m->own_busy = true;
@@ -673,7 +684,7 @@ static void own_done(struct meta_call *call)
     else if (code == -EEXIST || code == -EINVAL)
         meta_fatal(m, call->result.message, code);
     if (code == 0 && m->own_step == META_OWN_DONE)
-        m->own_life_told |= call->command.life != 0;
+        m->own_life_told |= call->command.node_set.life != 0;
     else if (code == 0)
         m->own_step++;
     if (code == 0)

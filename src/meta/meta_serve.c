@@ -9,6 +9,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/audit.h"
+#include "meta/command_codec.h"
 #include "meta/host_gate.h"
 #include "meta/internal.h"
 #include "meta/level.h"
@@ -89,7 +90,7 @@ static void refuse_to_register(struct meta *m, struct rpc_request *req)
     uint8_t body[META_RESULT_MAX];
 
     say_too_old(m, r.message, sizeof(r.message));
-    size_t len = calls_answer_put(body, sizeof(body), meta_leader(m), &r, req->version);
+    size_t len = calls_answer_put(body, sizeof(body), meta_leader(m), &r);
     replies_send(&m->replies, req, 0, (struct slice){body, len});
 }
 
@@ -101,8 +102,7 @@ static void on_submitted(struct meta_call *call)
     uint8_t body[META_RESULT_MAX];
     uint32_t leader = meta_leader(s->meta);
     int status = call->nowhere ? -EAGAIN : call->result.code == -ETIMEDOUT ? -EINPROGRESS : 0;
-    size_t len = calls_answer_put(body, sizeof(body), leader, status == 0 ? &call->result : NULL,
-                                  s->req->version);
+    size_t len = calls_answer_put(body, sizeof(body), leader, status == 0 ? &call->result : NULL);
 
     if (s->kind != 0)
         meta_audit_reply(&s->sender.origin, s->is_stamped, s->kind, call->result.code);
@@ -130,7 +130,7 @@ static bool is_refused_to_host(struct meta *m, struct rpc_request *req, struct m
     if (!host_is_client(req->from_host) ||
         host_gate_admit_command(meta_map(m), req, loop_wall_ms(m->config.loop), c, &r))
         return false;
-    size_t len = calls_answer_put(body, sizeof(body), meta_leader(m), &r, req->version);
+    size_t len = calls_answer_put(body, sizeof(body), meta_leader(m), &r);
     replies_send(&m->replies, req, 0, (struct slice){body, len});
     return true;
 }
@@ -290,12 +290,13 @@ static void answer_join(struct served *s, const struct meta_result *r)
  */
 static void take_token(struct served *s, const char *was, void (*done)(struct meta_call *))
 {
-    s->call.command = (struct meta_command){.kind = META_SETTING_SET,
-                                            .name = s->token_setting,
-                                            .value = s->token_owner,
-                                            .was = was,
-                                            .is_new = was[0] == '\0',
-                                            .until = meta_token_kept_ms(s->token)};
+    s->call.command =
+        (struct meta_command){.kind = META_SETTING_SET,
+                              .setting_set = {.name = s->token_setting,
+                                              .value = s->token_owner,
+                                              .was = was,
+                                              .is_new = was[0] == '\0',
+                                              .until_ms = meta_token_kept_ms(s->token)}};
     s->call.done = done;
     calls_start(&s->meta->calls, &s->call, true);
 }
@@ -454,18 +455,17 @@ static void handle_join(struct meta *m, struct rpc_request *req)
         join_by_grant(s);
         return;
     }
-    s->call.command = (struct meta_command){.kind = META_NODE_ADD,
-                                            .name = s->join.name,
-                                            .location = s->join.location,
-                                            .addr = join.addr};
-    memcpy(s->call.command.join_id, join.join_id, sizeof(join.join_id));
+    s->call.command = (struct meta_command){
+        .kind = META_NODE_ADD,
+        .node_add = {.name = s->join.name, .location = s->join.location, .addr = join.addr}};
+    memcpy(s->call.command.node_add.join_id, join.join_id, sizeof(join.join_id));
     s->token = net_endpoint_id(req->from);
     if (s->token != 0) {
         net_token_name(s->token, s->token_name);
         meta_token_setting(s->token_name, s->token_setting);
         hex_encode(join.join_id, sizeof(join.join_id), s->token_owner, sizeof(s->token_owner));
-        s->call.command.value = s->token_name;
-        s->call.command.until = meta_token_kept_ms(s->token);
+        s->call.command.node_add.token_name = s->token_name;
+        s->call.command.node_add.token_kept_ms = meta_token_kept_ms(s->token);
     }
     joiner_init(&s->sender, m, req, s->join.name);
     stamp(s, &s->call.command);

@@ -26,14 +26,4 @@ void property_set(const struct meta_property *p, struct map_note *n); /* a valid
 /* The feature level that the update needs. An unknown key needs a later program. */
 uint32_t property_update_level(const struct meta_image_update *u);
 
-/* ---- META_IMAGE_SET, which has a field for each property of levels 2 and 3 ---- */
-
-/* Turns a META_IMAGE_UPDATE into a META_IMAGE_SET, unless it has a later property. */
-void property_update_to_legacy(struct meta_command *c);
-
-/* The update that a decoded META_IMAGE_SET stands for. It points to `properties`. */
-struct meta_image_update
-property_update_from_legacy(const struct meta_command *c,
-                            struct meta_property properties[META_PROPERTIES_MAX]);
-
 #endif /* META_PROPERTY_H */

@@ -121,11 +121,10 @@ static void replace(struct meta *m, const struct map *map, const char *name, con
 {
     const char *was = value_of(map, name);
 
-    submit(m, &(struct meta_command){.kind = META_SETTING_SET,
-                                     .name = name,
-                                     .value = value,
-                                     .was = was,
-                                     .is_new = was[0] == '\0'});
+    submit(m, &(struct meta_command){
+                  .kind = META_SETTING_SET,
+                  .setting_set = {
+                      .name = name, .value = value, .was = was, .is_new = was[0] == '\0'}});
 }
 
 static void add_shard(struct meta *m, const struct map *map)
@@ -138,10 +137,11 @@ static void add_shard(struct meta *m, const struct map *map)
         return;
     for (uint64_t n = 1; n <= map_config(map, SETTING_S3_SHARDS) && !m->s3.busy; n++) {
         if (numbered_shard(map, n, name) == NULL)
-            submit(m, &(struct meta_command){.kind = META_VOLUME_CREATE,
-                                             .name = name,
-                                             .volume_kind = MAP_VOLUME_BUCKETS,
-                                             .pool = pool_of(map, map_volume_of_buckets(map))});
+            submit(m, &(struct meta_command){
+                          .kind = META_VOLUME_CREATE,
+                          .volume_create = {.name = name,
+                                            .kind = MAP_VOLUME_BUCKETS,
+                                            .pool = pool_of(map, map_volume_of_buckets(map))}});
     }
 }
 

@@ -23,7 +23,7 @@
 #ifndef META_VISITS_H
 #define META_VISITS_H
 
-#include "meta/args_rule.h"
+#include "meta/args/rule.h"
 #include "meta/map/map_session.h"
 
 enum {

@@ -304,22 +304,19 @@ static void osd_register(struct osd *o)
     o->registering = true;
     o->register_call = (struct meta_call){
         .loop = o->loop,
-        .command =
-            {
-                .kind = META_OSD_UP,
-                .osd = o->config.id,
-                .node = o->config.node,
-                .incarnation = o->incarnation,
-                .life = o->life,
-            },
+        .command = {.kind = META_OSD_UP,
+                    .osd_up = {.osd = o->config.id,
+                               .node = o->config.node,
+                               .incarnation = o->incarnation,
+                               .life = o->life}},
         .deadline_ns = loop_now(o->loop) + 10 * NS_PER_S,
         .done = osd_on_registered,
     };
     struct store_status st;
     store_status(o->store, &st);
-    o->register_call.command.size = st.data_bytes;
+    o->register_call.command.osd_up.size = st.data_bytes;
     if (o->map != NULL && o->map->level >= META_LEVEL_CLASSES)
-        o->register_call.command.class = o->config.class;
+        o->register_call.command.osd_up.class = o->config.class;
     o->config.meta->submit(o->config.meta, &o->register_call);
 }
 
@@ -491,12 +488,8 @@ void osd_send_changes(struct osd *o, void (*done)(struct meta_call *c))
     o->proposing = true;
     o->propose_call = (struct meta_call){
         .loop = o->loop,
-        .command =
-            {
-                .kind = META_PG_CHANGE,
-                .list_count = o->changes_count,
-                .changes = o->changes,
-            },
+        .command = {.kind = META_PG_CHANGE,
+                    .pg_changes = {.changes_count = o->changes_count, .changes = o->changes}},
         .deadline_ns = loop_now(o->loop) + 3 * NS_PER_S,
         .done = done,
     };
@@ -856,7 +849,7 @@ static void osd_tick_device(struct osd *o, uint64_t now)
     o->hung_state = (struct meta_osd_state){.osd = o->config.id, .incarnation = o->incarnation};
     o->hung_call = (struct meta_call){
         .loop = o->loop,
-        .command = {.kind = META_OSD_DOWN, .list_count = 1, .osds = &o->hung_state},
+        .command = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = 1, .osds = &o->hung_state}},
         .deadline_ns = now + 10 * NS_PER_S,
         .done = osd_on_told_hung,
     };

@@ -69,10 +69,10 @@ static int order_store(struct job *j, struct problem *p)
 
     copy_order_write(&j->order, &next);
     const struct meta_command set = {.kind = META_SETTING_SET,
-                                     .name = next.name,
-                                     .value = next.value,
-                                     .was = j->stored.value,
-                                     .is_new = j->stored.value[0] == '\0'};
+                                     .setting_set = {.name = next.name,
+                                                     .value = next.value,
+                                                     .was = j->stored.value,
+                                                     .is_new = j->stored.value[0] == '\0'}};
     if (image_io_command(&j->io, &set, p) < 0)
         return -1;
     j->stored = next;
@@ -82,7 +82,8 @@ static int order_store(struct job *j, struct problem *p)
 static int order_delete(struct job *j, struct problem *p)
 {
     const struct meta_command set = {
-        .kind = META_SETTING_SET, .name = j->stored.name, .value = "", .was = j->stored.value};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = j->stored.name, .value = "", .was = j->stored.value}};
 
     return image_io_command(&j->io, &set, p) < 0 && j->io.call.result.code != -ESTALE ? -1 : 0;
 }

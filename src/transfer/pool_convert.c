@@ -32,7 +32,7 @@ struct job {
     const struct transfer *transfer;
     const struct convert_options *options;
     const char *name;
-    struct meta_command wanted; /* the META_CONVERT_BEGIN that the options describe */
+    struct meta_pool_define wanted; /* the new pool, as the options describe it */
     bool cancels, resumes, flattens, is_under_way;
     bool is_handed_over;      /* this call has handed the conversion to the cluster */
     struct map_pool from, to; /* `to` is set only if is_under_way */
@@ -92,11 +92,10 @@ static int take_options(struct job *j, struct problem *p)
     j->flattens = o->cancels || o->flattens;
     j->k.is_unattended = o->is_unattended;
     j->resumes = o->resumes;
-    j->wanted =
-        (struct meta_command){.kind = META_CONVERT_BEGIN,
-                              .replicas = o->replicas,
-                              .min_size = o->replicas != 0 ? map_usual_min_size(o->replicas) : 0,
-                              .object_size = ADMIN_POOL_OBJECT_SIZE};
+    j->wanted = (struct meta_pool_define){
+        .replicas = o->replicas,
+        .min_size = o->replicas != 0 ? map_usual_min_size(o->replicas) : 0,
+        .object_size = ADMIN_POOL_OBJECT_SIZE};
     if (code != NULL && !admin_pool_take_code(&j->wanted, code, p))
         return -1;
     if (code == NULL || (j->wanted.data_shards >= 2 && j->wanted.replicas > j->wanted.data_shards))
@@ -501,9 +500,16 @@ static int begin(struct job *j, struct problem *p)
     warn_of_domain_loss(j);
     if (j->options->is_dry)
         return 0;
-    j->wanted.pool = j->from.id;
-    j->wanted.pg_count = j->from.pg_count < META_PGS_NEW_MAX ? j->from.pg_count : META_PGS_NEW_MAX;
-    if (image_io_command(&j->k.io, &j->wanted, p) == 0)
+    const struct meta_command command = {
+        .kind = META_CONVERT_BEGIN,
+        .convert_begin = {.pool = j->from.id,
+                          .replicas = j->wanted.replicas,
+                          .min_size = j->wanted.min_size,
+                          .pg_count = j->from.pg_count < META_PGS_NEW_MAX ? j->from.pg_count
+                                                                          : META_PGS_NEW_MAX,
+                          .object_size = j->wanted.object_size,
+                          .data_shards = j->wanted.data_shards}};
+    if (image_io_command(&j->k.io, &command, p) == 0)
         return find_pools(j, p);
     if (p->kind == PROBLEM_EXISTS)
         problem_action(p, "the conversion needs that name: move anything that you need out of that "
@@ -634,8 +640,8 @@ static bool is_in_background(const struct job *j)
  * leaves that setting behind, which is harmless. */
 static int end(struct job *j, bool gives_up, struct problem *p)
 {
-    const struct meta_command command = {
-        .kind = META_CONVERT_END, .pool = j->from.id, .cancel = gives_up};
+    const struct meta_command command = {.kind = META_CONVERT_END,
+                                         .convert_end = {.pool = j->from.id, .cancel = gives_up}};
     const bool has_setting = is_in_background(j);
 
     if (image_io_command(&j->k.io, &command, p) < 0 ||

@@ -14,8 +14,8 @@ static int order_set(struct convert *k, const struct map_pool *from, const char 
     char name[META_NAME_MAX];
 
     convert_background_name(from, name);
-    const struct meta_command set = {
-        .kind = META_SETTING_SET, .name = name, .value = value, .was = was};
+    const struct meta_command set = {.kind = META_SETTING_SET,
+                                     .setting_set = {.name = name, .value = value, .was = was}};
     return image_io_command(&k->io, &set, p);
 }
 

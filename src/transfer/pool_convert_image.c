@@ -30,13 +30,6 @@ static int changed(struct problem *p)
         "the image or a snapshot was deleted meanwhile, or another command is converting it");
 }
 
-static int submit(struct convert *k, struct meta_command command, struct problem *p)
-{
-    command.image = k->image;
-    command.ticket = k->ticket;
-    return image_io_command(&k->io, &command, p);
-}
-
 /* ---- The cluster ---- */
 
 int convert_open(struct convert *k, const struct transfer *t, struct problem *p)
@@ -88,20 +81,25 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
     const uint64_t end = piece->op.offset + piece->op.len;
     const struct meta_command so_far = {
         .kind = META_CONVERT_COPIED,
-        .size = k->is_volume ? (piece->op.file << META_FILE_SHIFT) + end / k->object_size : end,
-        .is_partial = true};
+        .convert_copied = {
+            .image = k->image,
+            .ticket = k->ticket,
+            .done = k->is_volume ? (piece->op.file << META_FILE_SHIFT) + end / k->object_size : end,
+            .is_partial = true}};
 
     if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
         return -1;
     if (k->snapshot == 0 || !image_io_note_is_due(&k->io))
         return 0;
-    return image_ring_drain(&k->to, p) < 0 ? -1 : submit(k, so_far, p);
+    return image_ring_drain(&k->to, p) < 0 ? -1 : image_io_command(&k->io, &so_far, p);
 }
 
 /* Takes over the destination image, and fences the writes of earlier runs (V3). */
 static int claim_destination(struct convert *k, struct problem *p)
 {
-    if (submit(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0)
+    const struct meta_command aim = {.kind = META_CONVERT_AIM, .convert_aim = {.image = k->image}};
+
+    if (image_io_command(&k->io, &aim, p) < 0)
         return -1;
     const uint64_t copy = k->io.call.result.id >> 32;
     if (image_io_fence(&k->io, copy, (uint32_t)k->io.call.result.id, p) < 0)
@@ -183,7 +181,9 @@ static int copy_next_delta(struct convert *k, bool is_frozen, struct problem *p)
         return name_unreadable(k, p);
     client_handle_close(k->from.handle);
     client_handle_close(k->to.handle);
-    return k->snapshot != 0 ? submit(k, (struct meta_command){.kind = META_CONVERT_COPIED}, p) : 0;
+    const struct meta_command copied = {.kind = META_CONVERT_COPIED,
+                                        .convert_copied = {.image = k->image, .ticket = k->ticket}};
+    return k->snapshot != 0 ? image_io_command(&k->io, &copied, p) : 0;
 }
 
 static int copy_deltas(struct convert *k, bool is_frozen, struct problem *p)
@@ -199,7 +199,10 @@ static int copy_deltas(struct convert *k, bool is_frozen, struct problem *p)
 
 int convert_thaw(struct convert *k, struct problem *p)
 {
-    return submit(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .thaw = true}, p);
+    const struct meta_command thaw = {.kind = META_CONVERT_FREEZE,
+                                      .convert_freeze = {.image = k->image, .thaw = true}};
+
+    return image_io_command(&k->io, &thaw, p);
 }
 
 int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
@@ -355,8 +358,9 @@ static int freeze_if_unused(struct convert *k, struct problem *p)
     if (is_in_use != 0)
         return is_in_use;
     const struct map_image *i = map_image(convert_map(k), k->image);
-    const struct meta_command freeze = {.kind = META_CONVERT_FREEZE, .image_epoch = i->epoch};
-    return submit(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
+    const struct meta_command freeze = {.kind = META_CONVERT_FREEZE,
+                                        .convert_freeze = {.image = k->image, .epoch = i->epoch}};
+    return image_io_command(&k->io, &freeze, p) < 0 ? leave_or_fail(k, p) : 0;
 }
 
 /* Waits until no write from before the freeze can land. `epoch` is the one that the freeze began. */
@@ -373,19 +377,20 @@ static int stop_writes(struct convert *k, uint32_t epoch, struct problem *p)
  * Returns as convert_image() does. */
 static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
 {
-    struct meta_command command = {.kind = META_CONVERT_SWITCH};
-
     if (stop_writes(k, epoch, p) < 0)
         return -1;
-    command.image_epoch = k->io.fence.epoch_next;
+    const uint32_t fenced_epoch = k->io.fence.epoch_next;
     if (copy_deltas(k, true, p) < 0)
         return -1;
     if (is_unsafe_to_move(k)) {
         str_copy(k->why_left, sizeof(k->why_left), "the new pool has just lost replicas or shards");
         return 1;
     }
-    command.size = k->size;
-    if (submit(k, command, p) < 0)
+    const struct meta_command command = {
+        .kind = META_CONVERT_SWITCH,
+        .convert_switch = {
+            .image = k->image, .ticket = k->ticket, .epoch = fenced_epoch, .size = k->size}};
+    if (image_io_command(&k->io, &command, p) < 0)
         return leave_or_fail(k, p);
     MARK_IF(k->is_volume, volume_moves_to_another_pool);
     MARK_IF(!k->is_volume, image_moves_to_another_pool);

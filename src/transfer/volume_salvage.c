@@ -58,10 +58,10 @@ static int hold_set(struct run *r, bool holds, struct problem *p)
 {
     char name[META_NAME_MAX];
     struct meta_command command = {.kind = META_SETTING_SET,
-                                   .name = name,
-                                   .value = holds ? r->tag : "",
-                                   .was = r->renew_ns != 0 ? r->tag : "",
-                                   .until = loop_wall_ms(r->io.loop) + HOLD_MS};
+                                   .setting_set = {.name = name,
+                                                   .value = holds ? r->tag : "",
+                                                   .was = r->renew_ns != 0 ? r->tag : "",
+                                                   .until_ms = loop_wall_ms(r->io.loop) + HOLD_MS}};
 
     damage_mark_name(DAMAGE_SALVAGING, r->volume.id, name);
     r->renew_ns = holds ? loop_now(r->io.loop) + RENEW_MS * NS_PER_MS : 0;
@@ -420,8 +420,10 @@ static int install(struct run *r, struct problem *p)
         problem_action(&r->unfinished, "run this command again");
     }
     damage_mark_name(DAMAGE_FOUND, r->volume.id, name);
-    return image_io_command(
-        &r->io, &(struct meta_command){.kind = META_SETTING_SET, .name = name, .value = ""}, p);
+    return image_io_command(&r->io,
+                            &(struct meta_command){.kind = META_SETTING_SET,
+                                                   .setting_set = {.name = name, .value = ""}},
+                            p);
 }
 
 /* Rebuilds and installs the database under the hold. If releasing the hold fails, it expires by

@@ -89,7 +89,7 @@ static void job_end(struct cut_job *j)
     client_handle_close(j->handle);
     j->call = (struct meta_call){
         .loop = c->loop,
-        .command = {.kind = META_IMAGE_CUT, .image = j->image, .image_epoch = j->epoch},
+        .command = {.kind = META_IMAGE_CUT, .image_cut = {.image = j->image, .epoch = j->epoch}},
         .deadline_ns = loop_now(c->loop) + CUT_SUBMIT_MS * NS_PER_MS,
         .done = on_done,
     };

@@ -47,9 +47,9 @@ bool damage_tell(struct damage_teller *t, struct loop *loop, struct meta_access 
     t->call = (struct meta_call){
         .loop = loop,
         .command = {.kind = META_SETTING_SET,
-                    .name = t->name,
-                    .value = is_damaged ? "yes" : "",
-                    .until = now_ms + SHOWN_DAYS * UINT64_C(86400000)},
+                    .setting_set = {.name = t->name,
+                                    .value = is_damaged ? "yes" : "",
+                                    .until_ms = now_ms + SHOWN_DAYS * UINT64_C(86400000)}},
         .deadline_ns = loop_now(loop) + TELL_MS * NS_PER_MS,
         .done = teller_on_answer,
     };

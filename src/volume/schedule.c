@@ -149,7 +149,7 @@ static void schedule_delete(struct schedule *s, uint32_t snapshot)
     s->is_busy = true;
     s->call = (struct meta_call){
         .loop = s->loop,
-        .command = {.kind = META_SNAPSHOT_DELETE, .image = snapshot},
+        .command = {.kind = META_SNAPSHOT_DELETE, .snapshot_delete = {.snapshot = snapshot}},
         .deadline_ns = loop_now(s->loop) + SCHEDULE_TAKE_MS * NS_PER_MS,
         .done = on_deleted,
     };

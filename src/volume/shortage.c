@@ -61,11 +61,11 @@ static void shortage_on_recorded(struct meta_call *call)
     if (call->result.code != 0 || call->result.id == 0 || !call->command.pool_shortage.needs_space)
         return;
     log_warn("volume", "%s", s->event);
-    shortage_submit(
-        s,
-        (struct meta_command){
-            .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = s->event, .by = ""},
-        shortage_on_logged);
+    shortage_submit(s,
+                    (struct meta_command){
+                        .kind = META_EVENT_ADD,
+                        .event_add = {.name = META_EVENT_EVERYDAY, .text = s->event, .by = ""}},
+                    shortage_on_logged);
 }
 
 void shortage_look(struct shortage *s)

@@ -102,11 +102,11 @@ static void trash_on_purged(struct meta_call *call)
         return;
     }
     log_info("volume", "%s", t->event);
-    trash_submit(
-        t,
-        (struct meta_command){
-            .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = t->event, .by = ""},
-        trash_on_told);
+    trash_submit(t,
+                 (struct meta_command){
+                     .kind = META_EVENT_ADD,
+                     .event_add = {.name = META_EVENT_EVERYDAY, .text = t->event, .by = ""}},
+                 trash_on_told);
 }
 
 static void trash_on_usage(struct client_usage *usage)
@@ -172,8 +172,9 @@ static void trash_ask(struct trash *t, uint32_t pool)
 static void trash_purge(struct trash *t)
 {
     t->state = TRASH_PURGING;
-    trash_submit(t, (struct meta_command){.kind = META_IMAGE_PURGE, .image = t->image},
-                 trash_on_purged);
+    trash_submit(
+        t, (struct meta_command){.kind = META_IMAGE_PURGE, .image_purge = {.image = t->image}},
+        trash_on_purged);
 }
 
 static bool trash_is_wanted_without_garbage(const struct trash *t, uint64_t now)

@@ -111,8 +111,10 @@ static void yield_on_dropped(struct meta_call *call);
 static void yield_drop(struct yield *y, const struct map_snapshot *s)
 {
     y->last = s->id;
-    yield_submit(y, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = s->id},
-                 yield_on_dropped);
+    yield_submit(
+        y,
+        (struct meta_command){.kind = META_SNAPSHOT_DELETE, .snapshot_delete = {.snapshot = s->id}},
+        yield_on_dropped);
 }
 
 static void yield_on_dropped(struct meta_call *call)
@@ -126,11 +128,11 @@ static void yield_on_dropped(struct meta_call *call)
         yield_drop(y, next);
     } else {
         log_info("volume", "%s", y->event);
-        yield_submit(
-            y,
-            (struct meta_command){
-                .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = y->event, .by = ""},
-            yield_on_told);
+        yield_submit(y,
+                     (struct meta_command){
+                         .kind = META_EVENT_ADD,
+                         .event_add = {.name = META_EVENT_EVERYDAY, .text = y->event, .by = ""}},
+                     yield_on_told);
     }
 }
 

@@ -9,8 +9,10 @@
 #include "base/pool.h"
 #include "host/audit_spool.h"
 #include "meta/audit.h"
+#include "meta/command_codec.h"
 #include "meta/level.h"
 #include "meta/pack.h"
+#include "tests/unit/meta/command_keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -73,12 +75,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     audit_log(&(struct audit_record){(enum audit_type)(data[0] % (AUDIT_REFUSAL + 1)), actor, t[4],
                                      t[5], t[6], t[7], data[1]});
 
+    struct meta_command c = {.kind = (enum meta_kind)(1 + data[0] % META_KIND_LAST),
+                             .origin = {data[1], actor, t[4], t[5]}};
+    command_put_text(&c, "name", t[6]);
+    command_put_text(&c, "value", t[7]);
     pack_init_growing(&p);
-    meta_command_encode(
-        &p, &(struct meta_command){.kind = (enum meta_kind)(1 + data[0] % META_KIND_LAST),
-                                   .origin = {data[1], actor, t[4], t[5]},
-                                   .name = t[6],
-                                   .value = t[7]});
+    meta_command_encode(&p, &c);
     p.base[p.len - 1 - data[1] % p.len] ^= data[2];
     log_command((struct slice){p.base, p.len});
     pack_deinit(&p);

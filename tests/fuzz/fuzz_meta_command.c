@@ -13,10 +13,13 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "meta/command_codec.h"
+#include "meta/command_type.h"
 #include "meta/convert.h"
 #include "meta/level.h"
 #include "meta/property.h"
 #include "meta/state/state_internal.h"
+#include "tests/unit/meta/command_keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -76,27 +79,30 @@ static void apply_command(struct replica *p, const struct meta_command *c)
 static void populate(struct replica *p)
 {
     static const char *const names[NODES] = {"a", "b", "c", "d"};
-    struct meta_command init = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 7};
-    struct meta_command pool = {.kind = META_POOL_CREATE,
-                                .name = "default",
-                                .replicas = 3,
-                                .min_size = 2,
-                                .pg_count = 4,
-                                .object_size = 131072};
-    struct meta_command image = {.kind = META_IMAGE_CREATE, .name = "disk", .size = 1 << 20};
-    struct meta_command volume = {
-        .kind = META_VOLUME_CREATE, .name = "g", .volume_kind = MAP_VOLUME_FILES};
-    struct meta_command client = {.kind = META_CLIENT_ADD, .node = 1};
+    struct meta_command init = {.kind = META_CLUSTER_INIT,
+                                .cluster_init = {.uuid = {7}, .default_replicas = 7}};
+    struct meta_command pool = {
+        .kind = META_POOL_CREATE,
+        .pool_create = {
+            .name = "default", .replicas = 3, .min_size = 2, .pg_count = 4, .object_size = 131072}};
+    struct meta_command image = {.kind = META_IMAGE_CREATE,
+                                 .image_create = {.name = "disk", .size = 1 << 20}};
+    struct meta_command volume = {.kind = META_VOLUME_CREATE,
+                                  .volume_create = {.name = "g", .kind = MAP_VOLUME_FILES}};
+    struct meta_command client = {.kind = META_CLIENT_ADD, .client_add = {.node = 1}};
     struct meta_command key = {
-        .kind = META_S3_KEY_CREATE, .name = "ann", .access = "key", .secret = "secret/secret"};
+        .kind = META_S3_KEY_CREATE,
+        .s3_key_create = {.user = "ann", .access_key = "key", .secret = "secret/secret"}};
 
     apply_command(p, &init);
     for (uint32_t i = 1; i <= NODES; i++) {
-        struct meta_command node = {.kind = META_NODE_ADD, .name = names[i - 1]};
+        struct meta_command node = {.kind = META_NODE_ADD, .node_add = {.name = names[i - 1]}};
         struct meta_command osd = {
-            .kind = META_OSD_ADD, .node = i, .uuid = {(uint8_t)i}, .size = 1ull << 34};
+            .kind = META_OSD_ADD,
+            .osd_add = {.node = i, .store_uuid = {(uint8_t)i}, .size = 1ull << 34}};
         struct meta_command up = {
-            .kind = META_OSD_UP, .osd = i, .node = i, .incarnation = 1, .size = 1ull << 34};
+            .kind = META_OSD_UP,
+            .osd_up = {.osd = i, .node = i, .incarnation = 1, .size = 1ull << 34}};
         apply_command(p, &node);
         apply_command(p, &osd);
         apply_command(p, &up);
@@ -122,7 +128,8 @@ static void replica_open(struct replica *p, struct kept *k, uint32_t level)
     check(meta_state_open(&env, &p->state) == 0);
     populate(p);
     if (level > META_LEVEL_FIRST)
-        apply_command(p, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = level});
+        apply_command(
+            p, &(struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = level}});
     check(p->state->cluster.feature_level == level);
     check(meta_state_serialize(p->state, &k->db, &k->db_len) == 0);
     check(meta_state_restore(p->state, (struct slice){k->db, k->db_len}) == 0);
@@ -173,7 +180,8 @@ static int entry_read(struct slice bytes, bool *huge)
     for (uint32_t i = 0; i < count; i++) {
         if (meta_command_decode(&u, &a, &c) != 0 || meta_command_level(&c) > META_LEVEL_LAST)
             return -1;
-        *huge |= (c.kind == META_POOL_CREATE || c.kind == META_CONVERT_BEGIN) && c.pg_count > 64;
+        *huge |= (c.kind == META_POOL_CREATE && c.pool_create.pg_count > 64) ||
+                 (c.kind == META_CONVERT_BEGIN && c.convert_begin.pg_count > 64);
     }
     return u.failed || unpack_left(&u) >= 8 ? -1 : (int)count;
 }
@@ -306,27 +314,6 @@ static void take_change(struct replica *p, struct input *in, struct meta_pg_chan
 
 enum { LIST_MAX = 8 };
 
-struct lists {
-    struct meta_osd_state osds[LIST_MAX];
-    struct meta_pg_change changes[LIST_MAX];
-    struct meta_pg_target targets[LIST_MAX];
-};
-
-static void take_lists(struct replica *p, struct input *in, struct lists *l, struct meta_command *c)
-{
-    c->list_count = take(in) % (LIST_MAX + 1);
-    c->osds = l->osds;
-    c->changes = l->changes;
-    c->targets = l->targets;
-    for (uint32_t i = 0; i < c->list_count; i++) {
-        l->osds[i] = (struct meta_osd_state){take_number(in), take_number(in), take(in) & 1};
-        if (c->kind == META_PG_CHANGE)
-            take_change(p, in, &l->changes[i]);
-        l->targets[i].pg = 1ull << 32 | take_number(in);
-        l->targets[i].count = c->kind == META_PG_TARGET ? take_set(in, l->targets[i].osds) : 0;
-    }
-}
-
 static uint64_t ticket_of(struct replica *p, uint64_t image)
 {
     struct map_note note;
@@ -356,13 +343,21 @@ static void take_value(struct input *in, const struct meta_arg *f, char *base)
 {
     void *at = base + f->offset;
 
-    if (f->type == META_ARG_BOOL) {
+    if (f->last_choice != 0) {
+        *(uint32_t *)at = 1 + take(in) % f->last_choice;
+    } else if (f->type == META_ARG_BOOL) {
         *(bool *)at = take(in) & 1;
     } else if (f->type == META_ARG_U32) {
         *(uint32_t *)at = take_number(in);
     } else if (f->type == META_ARG_U64) {
         const uint64_t number = take_number(in);
         *(uint64_t *)at = take(in) < 0xf0 ? number : number << 32 | number;
+    } else if (f->type == META_ARG_ADDR) {
+        *(struct loop_addr *)at = (struct loop_addr){.ip = {take(in)}, .port = take(in)};
+    } else if (f->type == META_ARG_NETWORK) {
+        *(struct map_network *)at = (struct map_network){.ip = {take(in)}, .bits = take(in) % 129};
+    } else if (f->type == META_ARG_MEMBERS) {
+        *(uint8_t *)(base + f->count_offset) = take_set(in, at);
     } else if (f->type == META_ARG_BYTES) {
         memset(at, take(in), f->size);
     } else {
@@ -371,7 +366,7 @@ static void take_value(struct input *in, const struct meta_arg *f, char *base)
     }
 }
 
-/* The arguments of any typed command, by its description. */
+/* The arguments of any command, by its description. */
 static void take_args(struct input *in, const struct meta_command_type *type, char *args)
 {
     static uint64_t memory[1024];
@@ -393,69 +388,67 @@ static void take_args(struct input *in, const struct meta_command_type *type, ch
     }
 }
 
-static void take_command(struct replica *p, struct input *in, struct lists *l,
-                         struct meta_command *c)
+static void take_changes(struct replica *p, struct input *in, struct meta_pg_changes *a)
+{
+    static struct meta_pg_change changes[LIST_MAX];
+
+    for (uint32_t i = 0; i < a->changes_count; i++)
+        take_change(p, in, &changes[i]);
+    a->changes = changes;
+}
+
+static void take_targets(struct input *in, struct meta_pg_targets *a)
+{
+    static struct meta_pg_target targets[LIST_MAX];
+
+    for (uint32_t i = 0; i < a->targets_count; i++) {
+        targets[i] = a->targets[i];
+        targets[i].pg = 1ull << 32 | take_number(in);
+    }
+    a->targets = targets;
+}
+
+/* Arguments that small numbers would hardly ever get right. */
+static void take_rare_args(struct replica *p, struct input *in, struct meta_command *c)
+{
+    if (c->kind == META_PG_CHANGE)
+        take_changes(p, in, &c->pg_changes);
+    else if (c->kind == META_PG_TARGET)
+        take_targets(in, &c->pg_targets);
+    else if (c->kind == META_CONVERT_COPIED)
+        c->convert_copied.ticket = ticket_of(p, c->convert_copied.image);
+    else if (c->kind == META_CONVERT_SWITCH)
+        c->convert_switch.ticket = ticket_of(p, c->convert_switch.image);
+    else if (c->kind == META_IMAGE_PROVISION || c->kind == META_IMAGE_RETIRE)
+        command_put_number(c, "set", take(in) % 64);
+    else if (c->kind == META_LEVEL_RAISE)
+        c->level_raise.level = 0; /* a replica keeps the schema of its level */
+    command_put_number(c, "pg_count", take(in) % 20);
+    command_put_number(c, "object_size", 4096u << take(in) % 12);
+    command_put_number(c, "size", (uint64_t)take_number(in) << take(in) % 48);
+}
+
+static void take_command(struct replica *p, struct input *in, struct meta_command *c)
 {
     *c = (struct meta_command){.kind = (enum meta_kind)(1 + take(in) % META_KIND_LAST)};
     if (c->kind == META_STATE_HASH)
         c->kind = META_PG_CHANGE; /* a wrong hash stops a node, and should */
     c->request_id[0] = take(in) % 16;
-    if (meta_command_type(c->kind) != NULL) {
-        take_args(in, meta_command_type(c->kind), (char *)c + META_ARGS_OFFSET);
-        if (meta_command_level(c) > META_LEVEL_LAST)
-            c->kind = META_LOOK; /* no leader would propose it */
-        return;
-    }
-    c->cluster[0] = 7 + (take(in) & 1);
-    c->uuid[0] = take(in) % 8;
-    c->join_id[0] = take(in) % 4;
-    c->name = words[take(in) % COUNT_OF(words)];
-    c->location = words[take(in) % COUNT_OF(words)];
-    c->node = take_number(in);
-    c->osd = take_number(in);
-    c->incarnation = take_number(in);
-    c->pool = take_number(in) % 3;
-    c->replicas = take_number(in);
-    c->min_size = take_number(in);
-    c->data_shards = take(in) % 2 == 0 ? 0 : take_number(in);
-    c->pg_count = take(in) % 20;
-    c->object_size = 4096u << take(in) % 12;
-    c->size = (uint64_t)take_number(in) << take(in) % 48;
-    c->client = take_number(in);
-    c->image = take_number(in);
-    c->image_epoch = take_number(in);
-    c->volume = take_number(in);
-    c->volume_kind = take(in) % 4;
-    c->owner = take_number(in);
-    c->squash = take(in) % 5;
-    c->read_only = take(in) & 1;
-    c->any_port = take(in) & 1;
-    c->files = c->uid = c->gid = c->owner;
-    c->value = words[take(in) % COUNT_OF(words)];
-    c->by = words[take(in) % COUNT_OF(words)];
-    c->until = take_number(in);
-    c->lasts = take(in) & 1;
-    c->network.ip[0] = take(in);
-    c->network.bits = take(in) % 129;
-    take_lists(p, in, l, c);
-    c->lost = take(in) & 1;
-    c->life = ticket_of(p, c->image);
-    if (c->kind == META_IMAGE_PROVISION || c->kind == META_IMAGE_RETIRE) {
-        c->set = take(in) % 64;
-        c->life = take_number(in);
-    }
+    take_args(in, meta_command_type(c->kind), (char *)c + META_ARGS_OFFSET);
+    take_rare_args(p, in, c);
+    if (meta_command_level(c) > META_LEVEL_LAST)
+        *c = (struct meta_command){.kind = META_LOOK}; /* no leader would propose it */
 }
 
 /* Every command makes an entry of its own. */
 static void run_fields(struct replica *a, struct replica *b, struct input *in)
 {
     static uint8_t buf[ENTRY_MAX];
-    static struct lists lists;
     struct meta_command c;
     struct pack p;
 
     for (uint32_t commands = 1; in->at < in->end && commands < 64; commands++) {
-        take_command(a, in, &lists, &c);
+        take_command(a, in, &c);
         pack_init(&p, buf, sizeof(buf));
         meta_entry_begin(&p);
         meta_command_encode(&p, &c);

@@ -135,7 +135,7 @@ static void try_result(struct slice bytes)
     if (meta_result_decode(bytes, &r) < 0)
         return;
     pack_init(&p, buf, sizeof(buf));
-    meta_result_encode(&p, &r, META_LEVEL_LAST);
+    meta_result_encode(&p, &r);
     check(!p.failed);
     check(meta_result_decode((struct slice){buf, p.len}, &again) == 0);
     check(again.code == r.code && again.id == r.id && again.revision == r.revision);

@@ -262,7 +262,8 @@ static struct cluster_options run_cluster_options(struct run *r)
 static bool run_limit_recovery(struct run *r)
 {
     const struct meta_command set = {
-        .kind = META_SETTING_SET, .name = "config.recovery.groups_max", .value = "1"};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = "config.recovery.groups_max", .value = "1"}};
     struct meta_result result;
 
     return !r->has_busy_disks || cluster_command(&r->cluster, 0, &set, &result);
@@ -271,16 +272,16 @@ static bool run_limit_recovery(struct run *r)
 static bool run_setup(struct run *r)
 {
     struct meta_result result;
-    struct meta_command image = {
-        .kind = META_IMAGE_CREATE, .name = "sim", .size = IMAGE_BYTES, .pool = 1};
+    struct meta_command image = {.kind = META_IMAGE_CREATE,
+                                 .image_create = {.name = "sim", .size = IMAGE_BYTES, .pool = 1}};
     struct meta_command pool = {
         .kind = META_POOL_CREATE,
-        .name = "sim",
-        .replicas = CLUSTER_FOUNDERS,
-        .min_size = 2,
-        .pg_count = (uint32_t)run_knob(r, KNOB_PGS, r->splits.pgs),
-        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10) << 10,
-    };
+        .pool_create = {.name = "sim",
+                        .replicas = CLUSTER_FOUNDERS,
+                        .min_size = 2,
+                        .pg_count = (uint32_t)run_knob(r, KNOB_PGS, r->splits.pgs),
+                        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10)
+                                       << 10}};
     const struct cluster_options options = run_cluster_options(r);
 
     if (!cluster_create(&r->cluster, r->sim, &options) || !run_limit_recovery(r)) {
@@ -288,25 +289,25 @@ static bool run_setup(struct run *r)
         return false;
     }
     const bool is_for_all =
-        r->coded.k != 0 || pool.object_size != CLUSTER_OBJECT || options.has_sites;
+        r->coded.k != 0 || pool.pool_create.object_size != CLUSTER_OBJECT || options.has_sites;
     coded_shape_pool(r, &pool);
-    if (is_for_all && pool.pg_count == 0)
-        pool.pg_count = POOL_PGS;
+    if (is_for_all && pool.pool_create.pg_count == 0)
+        pool.pool_create.pg_count = POOL_PGS;
     if (options.has_sites && !layouts_setup(r, &pool))
         return false;
-    if (pool.pg_count != 0 || options.has_sites) {
+    if (options.has_sites || pool.pool_create.pg_count != 0) {
         if (!cluster_command(&r->cluster, 0, &pool, &result)) {
             run_fail(r, "the pool was not created: %.100s", result.message);
             return false;
         }
-        image.pool = (uint32_t)result.id;
+        image.image_create.pool = (uint32_t)result.id;
     }
-    r->pool = is_for_all ? image.pool : 1;
+    r->pool = is_for_all ? image.image_create.pool : 1;
     if (!cluster_command(&r->cluster, 0, &image, &result)) {
         run_fail(r, "the image was not created: %.100s", result.message);
         return false;
     }
-    image.name = FENCES_IMAGE;
+    image.image_create.name = FENCES_IMAGE;
     if (!cluster_command(&r->cluster, 0, &image, &result)) {
         run_fail(r, "the image to be fenced was not created: %.100s", result.message);
         return false;
@@ -687,7 +688,8 @@ static void run_remove_gone_disks(struct run *r)
     for (const struct cluster_osd *o = r->cluster.osds; o < r->cluster.osds + CLUSTER_OSDS; o++) {
         for (uint32_t i = 0; i < o->gone_count; i++) {
             struct meta_command remove = {
-                .kind = META_OSD_REMOVE, .osd = o->gone[i], .lost = true, .may_lose = true};
+                .kind = META_OSD_REMOVE,
+                .osd_remove = {.osd = o->gone[i], .is_lost = true, .may_lose_data = true}};
             struct meta_result result;
             cluster_command(&r->cluster, 0, &remove, &result); /* some are removed already */
         }

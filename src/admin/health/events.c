@@ -50,10 +50,13 @@ static void note_send(struct events *e, enum meta_kind kind, const struct note *
     *n = *from;
     n->events = e;
     list_init(&n->link);
-    n->call = (struct meta_call){
-        .command = {.kind = kind, .name = n->name, .value = n->text, .by = n->by, .lasts = lasts},
-        .loop = e->admin->config.loop,
-        .done = note_on_call};
+    const struct meta_command add = {
+        .kind = META_EVENT_ADD,
+        .event_add = {.name = n->name, .text = n->text, .by = n->by, .is_ongoing = lasts}};
+    const struct meta_command end = {.kind = META_EVENT_END, .event_end = {.name = n->name}};
+    n->call = (struct meta_call){.command = kind == META_EVENT_ADD ? add : end,
+                                 .loop = e->admin->config.loop,
+                                 .done = note_on_call};
     n->call.deadline_ns = loop_now(n->call.loop) + EVENTS_COMMAND_MS * NS_PER_MS;
     list_push(&e->notes, &n->link);
     e->notes_count++;

@@ -31,7 +31,8 @@ static void submit(struct admin_op *op, struct mute *m)
 {
     m->is_submitted = true;
     op->u.call.command = (struct meta_command){
-        .kind = META_SETTING_SET, .name = m->name, .value = m->value, .until = m->until_ms};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = m->name, .value = m->value, .until_ms = m->until_ms}};
     admin_submit(op);
 }
 

@@ -86,14 +86,14 @@ static void read_exports(const json_t *list, struct export_entry *out)
         check(plan_export(json_array_get(list, i), &set));
         out[i] = (struct export_entry){
             .described = json_array_get(list, i),
-            .row = {.network = set.network,
-                    .squash = (uint8_t)set.squash,
-                    .read_only = set.read_only,
-                    .any_port = set.any_port,
-                    .server_groups = (set.set & META_EXPORT_SERVER_GROUPS) != 0,
-                    .has_anon = (set.set & META_EXPORT_ANON) != 0,
-                    .anon_uid = set.uid,
-                    .anon_gid = set.gid}};
+            .row = {.network = set.export_set.network,
+                    .squash = (uint8_t)set.export_set.squash,
+                    .read_only = set.export_set.read_only,
+                    .any_port = set.export_set.any_port,
+                    .server_groups = (set.export_set.flags & META_EXPORT_SERVER_GROUPS) != 0,
+                    .has_anon = (set.export_set.flags & META_EXPORT_ANON) != 0,
+                    .anon_uid = set.export_set.anon_uid,
+                    .anon_gid = set.export_set.anon_gid}};
     }
 }
 

@@ -95,20 +95,21 @@ bool plan_export(const json_t *described, struct meta_command *out)
 {
     *out = (struct meta_command){
         .kind = META_EXPORT_SET,
-        .read_only = body_flag(described, "read_only"),
-        .any_port = body_flag(described, "any_port"),
-        .set = (body_flag(described, "has_anon") ? META_EXPORT_ANON : 0) |
-               (body_flag(described, "server_groups") ? META_EXPORT_SERVER_GROUPS : 0),
-        .uid = (uint32_t)body_number(described, "anon_uid", 0),
-        .gid = (uint32_t)body_number(described, "anon_gid", 0)};
+        .export_set = {.read_only = body_flag(described, "read_only"),
+                       .any_port = body_flag(described, "any_port"),
+                       .flags =
+                           (body_flag(described, "has_anon") ? META_EXPORT_ANON : 0) |
+                           (body_flag(described, "server_groups") ? META_EXPORT_SERVER_GROUPS : 0),
+                       .anon_uid = (uint32_t)body_number(described, "anon_uid", 0),
+                       .anon_gid = (uint32_t)body_number(described, "anon_gid", 0)}};
     for (uint32_t squash = MAP_SQUASH_NONE; squash <= MAP_SQUASH_ALL; squash++) {
         if (strcmp(api_text_of(described, "squash"), admin_squash_name(squash)) == 0)
-            out->squash = squash;
+            out->export_set.squash = squash;
     }
-    return out->squash != 0 && is_at_most(described, "anon_uid", UINT32_MAX) &&
+    return out->export_set.squash != 0 && is_at_most(described, "anon_uid", UINT32_MAX) &&
            is_at_most(described, "anon_gid", UINT32_MAX) &&
            fits(described, "holders", MAP_HOLDERS_MAX) &&
-           map_network_parse(api_text_of(described, "network"), &out->network) == NULL;
+           map_network_parse(api_text_of(described, "network"), &out->export_set.network) == NULL;
 }
 
 bool plan_user(const json_t *described, struct map_setting *out)

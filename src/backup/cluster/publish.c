@@ -63,8 +63,10 @@ static int set_rule(struct worker *w, uint64_t image, const char *who, const cha
     if (is_kept || rule_who_is_user(&rule.who))
         return 0;
     rule_to_setting(&rule, &t);
-    return worker_command(
-        w, (struct meta_command){.kind = META_SETTING_SET, .name = t.name, .value = t.value}, p);
+    return worker_command(w,
+                          (struct meta_command){.kind = META_SETTING_SET,
+                                                .setting_set = {.name = t.name, .value = t.value}},
+                          p);
 }
 
 static int install_rules(const struct rights *r, const struct plan_item *item, uint64_t image,
@@ -158,11 +160,11 @@ static int install_export(struct worker *w, const char *volume, const json_t *ex
     struct meta_command set;
 
     check(plan_export(export, &set));
-    set.name = volume;
+    set.export_set.volume = volume;
     struct meta_command hold = {.kind = META_EXPORT_HOLD,
-                                .export_hold = {volume, .bits = set.network.bits,
+                                .export_hold = {volume, .bits = set.export_set.network.bits,
                                                 .holders = api_text_of(export, "holders")}};
-    memcpy(hold.export_hold.ip, set.network.ip, sizeof(set.network.ip));
+    memcpy(hold.export_hold.ip, set.export_set.network.ip, sizeof(set.export_set.network.ip));
     if (worker_command(w, set, p) < 0)
         return -1;
     return hold.export_hold.holders[0] != '\0' ? worker_command(w, hold, p) : 0;
@@ -186,7 +188,7 @@ static int add_s3_key(const struct rights *r, const json_t *k, struct problem *p
 {
     struct worker *w = r->w;
     char secret[SEAL_LONG_TEXT];
-    const struct meta_s3_key_add add = {.access = body_text(k, "id"),
+    const struct meta_s3_key_add add = {.access_key = body_text(k, "id"),
                                         .sealed = secret,
                                         .user = body_text(k, "user"),
                                         .scope = body_text(k, "buckets"),
@@ -196,12 +198,12 @@ static int add_s3_key(const struct rights *r, const json_t *k, struct problem *p
                                         .made_ms = body_number(k, "made_ms", 0),
                                         .changed_ms = body_number(k, "changed_ms", 0)};
 
-    if (plan_names_right(r->plan, BACKUP_KEY_PREFIX, add.access) &&
+    if (plan_names_right(r->plan, BACKUP_KEY_PREFIX, add.access_key) &&
         s3_users_revive(w, r->plan->config, add.user, p) < 0)
         return -1;
     if (!s3_users_has_same(worker_map(w), r->plan->config, add.user))
         return 0;
-    if (reseal(w, add.access, body_text(k, "secret"), secret, p) < 0)
+    if (reseal(w, add.access_key, body_text(k, "secret"), secret, p) < 0)
         return -1;
     return worker_command(w, (struct meta_command){.kind = META_S3_KEY_ADD, .s3_key_add = add}, p);
 }
@@ -240,7 +242,8 @@ static int install_s3_keys(const struct rights *r, struct problem *p)
         if (key_stays(r, k, &worker_map(w)->s3_keys[i]))
             i++;
         else if (worker_command(w,
-                                (struct meta_command){.kind = META_S3_KEY_DELETE, .access = access},
+                                (struct meta_command){.kind = META_S3_KEY_DELETE,
+                                                      .s3_key_delete = {.access_key = access}},
                                 p) < 0 ||
                  (k != NULL && add_s3_key(r, k, p) < 0))
             return -1;
@@ -277,7 +280,8 @@ static int add_setting(struct worker *w, const struct map_setting *t, struct pro
     return worker_command(
         w,
         (struct meta_command){
-            .kind = META_SETTING_SET, .name = t->name, .value = t->value, .until = t->until_ms},
+            .kind = META_SETTING_SET,
+            .setting_set = {.name = t->name, .value = t->value, .until_ms = t->until_ms}},
         p);
 }
 

@@ -147,8 +147,10 @@ static int pause_lifecycle(struct worker *w, struct problem *p)
 
     setting_key(SETTING_PAUSE_LIFECYCLE, name, sizeof(name));
     snprintf(since, sizeof(since), "%" PRIu64, loop_wall_ms(w->io.loop));
-    return worker_command(
-        w, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = since}, p);
+    return worker_command(w,
+                          (struct meta_command){.kind = META_SETTING_SET,
+                                                .setting_set = {.name = name, .value = since}},
+                          p);
 }
 
 static int conclude(const struct restore *r, bool has_paused, struct problem *p)

@@ -373,7 +373,8 @@ static int record_as_events(struct worker *w, const json_t *all, size_t from, st
         char text[META_NAME_MAX] = "a restore also left out";
         from = append_names(all, from, text, sizeof(text));
         const struct meta_command event = {
-            .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = text, .by = ""};
+            .kind = META_EVENT_ADD,
+            .event_add = {.name = META_EVENT_EVERYDAY, .text = text, .by = ""}};
         if (worker_command(w, event, p) < 0)
             return -1;
     }
@@ -439,8 +440,10 @@ int rights_follow_removals(struct worker *w, const struct plan *last, const stru
             !user_of_setting(own, &user) || strcmp(user.hash, json_string_value(hash)) != 0)
             continue;
         remark_names_add(&deleted, user.name);
-        result = worker_command(
-            w, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = ""}, p);
+        result = worker_command(w,
+                                (struct meta_command){.kind = META_SETTING_SET,
+                                                      .setting_set = {.name = name, .value = ""}},
+                                p);
     }
     remark_names(w, "Deleted users that the other site lacks", &deleted);
     json_decref(before);

@@ -89,7 +89,8 @@ static int delete_snapshots(struct worker *w, const uint32_t *ids, uint32_t coun
                             struct problem *p)
 {
     for (uint32_t i = 0; i < count; i++) {
-        const struct meta_command delete = {.kind = META_SNAPSHOT_DELETE, .image = ids[i]};
+        const struct meta_command delete = {.kind = META_SNAPSHOT_DELETE,
+                                            .snapshot_delete = {.snapshot = ids[i]}};
         if (worker_command(w, delete, p) < 0 && w->io.call.result.code != -ENOENT)
             return -1;
     }

@@ -99,8 +99,10 @@ static int compare(struct verification *v, const struct backup_object *o, struct
     if (damage_save(v->run, p) < 0)
         return -1;
     /* Without its base, the next run compares all of it. */
-    return worker_command(
-        w, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = source.snapshot}, p);
+    return worker_command(w,
+                          (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                                .snapshot_delete = {.snapshot = source.snapshot}},
+                          p);
 }
 
 static int compare_all(struct verification *v, struct problem *p)

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "host/history.h"
 #include "host/nodedir.h"
+#include "meta/command_codec.h"
 #include "meta/level.h"
 #include "meta/pack.h"
 #include "meta/state/state.h"

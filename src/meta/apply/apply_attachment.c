@@ -30,6 +30,7 @@ struct attachments {
     bool is_own[META_IMAGE_HOSTS_MAX]; /* a node that changes its address may come to have two */
     uint32_t count;
     struct map_host host;
+    const char *nqn;                  /* of an NVMe host, or "" */
     const struct map_attachment *own; /* NULL: the host is not attached */
     bool has_other_writer;
     uint32_t snapshot;    /* that the command names, as in map_attachment */
@@ -70,20 +71,25 @@ static bool snapshot_load(struct meta_state *s, uint64_t id, struct attachments 
     return r->code == 0;
 }
 
-static bool attachments_load(struct meta_state *s, const struct meta_command *c,
+static void attachments_init(struct attachments *x, uint32_t node, const struct loop_addr *addr,
+                             const char *nqn)
+{
+    *x = (struct attachments){.host.node = node, .nqn = nqn};
+    memcpy(x->host.ip, addr->ip, sizeof(x->host.ip));
+}
+
+static bool attachments_load(struct meta_state *s, const char *name, uint64_t snapshot,
                              struct attachments *x, struct meta_result *r)
 {
-    *x = (struct attachments){.host.node = c->node};
-    memcpy(x->host.ip, c->addr.ip, sizeof(x->host.ip));
-    if (!apply_image_named(s, c->name, &x->image, r) ||
-        (c->image != 0 && !snapshot_load(s, c->image, x, r)))
+    if (!apply_image_named(s, name, &x->image, r) ||
+        (snapshot != 0 && !snapshot_load(s, snapshot, x, r)))
         return false;
     x->count = state_attachments_of(s, x->image.id, x->all);
     for (uint32_t n = 0; n < x->count; n++) {
         if (x->all[n].snapshot != x->snapshot)
             continue;
         x->peers_count++;
-        x->is_own[n] = is_of_host(s, &x->all[n], &x->host, c->by);
+        x->is_own[n] = is_of_host(s, &x->all[n], &x->host, x->nqn);
         if (x->is_own[n] && x->own == NULL)
             x->own = &x->all[n];
         x->has_other_writer |= !x->is_own[n] && !x->all[n].read_only;
@@ -141,26 +147,26 @@ static bool image_close(struct meta_state *s, struct map_image *i, struct meta_r
     return true;
 }
 
-static bool attach_is_valid(const struct meta_command *c)
+static bool attach_is_valid(const struct meta_image_attach *a)
 {
-    if (c->by[0] == '\0')
-        return c->image == 0 && c->access[0] == '\0';
-    return map_nqn_is_valid(c->by) && map_networks_check(c->access) == NULL &&
-           (c->image == 0 || c->read_only);
+    if (a->nqn[0] == '\0')
+        return a->snapshot == 0 && a->networks[0] == '\0';
+    return map_nqn_is_valid(a->nqn) && map_networks_check(a->networks) == NULL &&
+           (a->snapshot == 0 || a->read_only);
 }
 
-static bool may_attach(struct meta_state *s, const struct meta_command *c,
+static bool may_attach(struct meta_state *s, const struct meta_image_attach *a,
                        const struct attachments *x, struct meta_result *r)
 {
-    const bool adds_row = c->set != META_OTHERS_DETACH || x->peers_count == 0;
+    const bool adds_row = a->others != META_OTHERS_DETACH || x->peers_count == 0;
 
-    if (!attach_is_valid(c)) {
+    if (!attach_is_valid(a)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid NVMe attachment");
     } else if (x->own != NULL) {
-        if (x->own->read_only != c->read_only)
+        if (x->own->read_only != a->read_only)
             meta_refuse(r, -EEXIST, REASON_ATTACHED, "%.64s is already attached to this host %s",
                         x->image.name, x->own->read_only ? "read-only" : "read-write");
-    } else if (x->has_other_writer && !c->read_only && c->set == META_OTHERS_REFUSE) {
+    } else if (x->has_other_writer && !a->read_only && a->others == META_OTHERS_REFUSE) {
         meta_refuse(r, -EUSERS, REASON_ATTACHED, "%.64s is attached read-write to another host",
                     x->image.name);
     } else if (adds_row && x->count == META_IMAGE_HOSTS_MAX) {
@@ -173,7 +179,7 @@ static bool may_attach(struct meta_state *s, const struct meta_command *c,
         apply_has_numbers(s, 2, r); /* the last number is MAP_ATTACHMENT_TOOL */
     }
     if (r->code != 0 || x->image.is_closed || x->image.many_writers || x->snapshot != 0 ||
-        c->set == META_OTHERS_DETACH)
+        a->others == META_OTHERS_DETACH)
         return r->code == 0;
     return apply_sessions_allow(s, &x->image, SESSION_THREAT_OVERWRITE,
                                 r); /* closing cuts a writer off */
@@ -185,28 +191,30 @@ static struct map_attachment attachment_new(struct meta_state *s, const struct m
     struct map_attachment a = {.id = x->image.id << 32 | ++s->cluster.image_last,
                                .host = x->host,
                                .made_ms = c->time_ms,
-                               .read_only = c->read_only,
+                               .read_only = c->image_attach.read_only,
                                .snapshot = x->snapshot};
 
-    str_copy(a.nqn, sizeof(a.nqn), c->by);
+    str_copy(a.nqn, sizeof(a.nqn), c->image_attach.nqn);
     state_cluster_changed(s);
     return a;
 }
 
 void apply_image_attach(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_attach *args = &c->image_attach;
     struct attachments x;
 
-    if (!attachments_load(s, c, &x, r) || !may_attach(s, c, &x, r) ||
+    attachments_init(&x, args->host_node, &args->host_addr, args->nqn);
+    if (!attachments_load(s, args->name, args->snapshot, &x, r) || !may_attach(s, args, &x, r) ||
         (x.snapshot == 0 && !image_close(s, &x.image, r)))
         return;
     for (uint32_t n = 0; n < x.count; n++) {
-        if (!x.is_own[n] && x.all[n].snapshot == x.snapshot && c->set == META_OTHERS_DETACH)
+        if (!x.is_own[n] && x.all[n].snapshot == x.snapshot && args->others == META_OTHERS_DETACH)
             detach(s, &x.image, &x.all[n], r);
     }
     struct map_attachment a = x.own != NULL ? *x.own : attachment_new(s, c, &x);
-    if (x.own == NULL || strcmp(a.networks, c->access) != 0) {
-        str_copy(a.networks, sizeof(a.networks), c->access);
+    if (x.own == NULL || strcmp(a.networks, args->networks) != 0) {
+        str_copy(a.networks, sizeof(a.networks), args->networks);
         state_attachment_put(s, &a);
     }
     if (x.snapshot == 0 && RULE(attach_admits))
@@ -219,14 +227,14 @@ void apply_nvme_attach(struct meta_state *s, const struct meta_command *c, struc
     const struct meta_nvme_attach *n = &c->nvme_attach;
     const char *const given[MAP_SECRETS] = {n->host_secret, n->controller_secret};
     const struct meta_command attach = {.kind = META_IMAGE_ATTACH,
+                                        .image_attach = {.name = n->name,
+                                                         .snapshot = n->snapshot,
+                                                         .nqn = n->nqn,
+                                                         .networks = n->networks,
+                                                         .others = n->others,
+                                                         .read_only = n->read_only},
                                         .time_ms = c->time_ms,
-                                        .origin = c->origin,
-                                        .name = n->name,
-                                        .image = n->snapshot,
-                                        .by = n->nqn,
-                                        .access = n->networks,
-                                        .set = n->others,
-                                        .read_only = n->read_only};
+                                        .origin = c->origin};
     struct map_attachment a;
 
     apply_image_attach(s, &attach, r);
@@ -260,13 +268,15 @@ void apply_attachment_reseal(struct meta_state *s, const struct meta_command *c,
 
 void apply_image_detach(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_detach *a = &c->image_detach;
     struct attachments x;
 
-    if (!attachments_load(s, c, &x, r))
+    attachments_init(&x, a->host_node, &a->host_addr, a->nqn);
+    if (!attachments_load(s, a->name, a->snapshot, &x, r))
         return;
     for (uint32_t n = 0; n < x.count; n++) {
         const bool is_covered = x.snapshot == 0 || x.all[n].snapshot == x.snapshot;
-        if (x.is_own[n] || (c->set == META_OTHERS_DETACH && is_covered))
+        if (x.is_own[n] || (a->others == META_OTHERS_DETACH && is_covered))
             detach(s, &x.image, &x.all[n], r);
     }
     r->id = x.image.id;
@@ -274,11 +284,11 @@ void apply_image_detach(struct meta_state *s, const struct meta_command *c, stru
 
 void apply_image_close(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    struct attachments x;
+    struct attachments x = {.nqn = ""};
 
-    if (!attachments_load(s, c, &x, r))
+    if (!attachments_load(s, c->image_close.name, 0, &x, r))
         return;
-    if (!c->reopen) {
+    if (!c->image_close.reopen) {
         image_close(s, &x.image, r);
     } else if (x.peers_count > 0) {
         meta_refuse(r, -EISCONN, REASON_ATTACHED, "%.64s stays closed while it is attached",

@@ -161,7 +161,8 @@ static void drop_snapshots_of_target(struct meta_state *s, uint32_t target)
     snprintf(prefix, sizeof(prefix), MAP_BACKUP_SNAPSHOT_PREFIX "%u.", target);
     uint64_t *ids = state_snapshots_like(s, prefix, &count);
     for (uint32_t n = 0; n < count; n++)
-        apply_snapshot_delete(s, &(struct meta_command){.image = ids[n]}, &(struct meta_result){0});
+        apply_snapshot_delete(s, &(struct meta_command){.snapshot_delete.snapshot = ids[n]},
+                              &(struct meta_result){0});
     free(ids);
 }
 

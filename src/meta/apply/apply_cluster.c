@@ -17,18 +17,20 @@ static bool is_zero16(const uint8_t id[16])
 
 void apply_cluster_init(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    if (is_zero16(c->cluster) || c->replicas < 1 || c->replicas > META_REPLICAS_MAX) {
+    const struct meta_cluster_init *a = &c->cluster_init;
+
+    if (is_zero16(a->uuid) || a->default_replicas < 1 || a->default_replicas > META_REPLICAS_MAX) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
                     "a cluster needs an id and 1 to %d replicas", META_REPLICAS_MAX);
         return;
     }
     if (!is_zero16(s->cluster.uuid)) {
-        if (memcmp(s->cluster.uuid, c->cluster, 16) != 0)
+        if (memcmp(s->cluster.uuid, a->uuid, 16) != 0)
             meta_refuse(r, -EEXIST, REASON_IDENTITY_CONFLICT, "this is another cluster already");
         return;
     }
-    memcpy(s->cluster.uuid, c->cluster, 16);
-    s->cluster.default_replicas = c->replicas;
+    memcpy(s->cluster.uuid, a->uuid, 16);
+    s->cluster.default_replicas = a->default_replicas;
     state_cluster_changed(s);
 }
 
@@ -41,27 +43,27 @@ void apply_cluster_init(struct meta_state *s, const struct meta_command *c, stru
  * cluster's id) is never given away. The other way round, a join that comes again under another
  * name is still the same one.
  */
-static bool find_joiner(struct meta_state *s, const struct meta_command *c, struct state_node *n)
+static bool find_joiner(struct meta_state *s, const struct meta_node_add *a, struct state_node *n)
 {
-    bool is_named = !is_zero16(c->join_id);
+    bool is_named = !is_zero16(a->join_id);
 
-    if (state_node_by_name(s, c->name, n))
+    if (state_node_by_name(s, a->name, n))
         return n->map.incarnation == 0 && is_named &&
                memcmp(n->join_id, s->cluster.uuid, sizeof(n->join_id)) != 0;
-    if (!is_named || !state_node_new_by_join(s, c->join_id, n))
+    if (!is_named || !state_node_new_by_join(s, a->join_id, n))
         memset(n, 0, sizeof(*n));
     return true;
 }
 
 /* A node that has had a number: it still has that, whatever it is called now, or was removed. The
  * one that began the cluster comes here at each start. */
-static bool is_known(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+static bool is_known(struct meta_state *s, const struct meta_node_add *a, struct meta_result *r)
 {
     struct state_node n;
 
-    if (!is_zero16(c->join_id) && state_node_by_join(s, c->join_id, &n) && n.map.incarnation > 0)
+    if (!is_zero16(a->join_id) && state_node_by_join(s, a->join_id, &n) && n.map.incarnation > 0)
         r->id = n.map.id;
-    else if (memcmp(c->join_id, s->cluster.uuid, 16) == 0 && s->cluster.node_last > 0)
+    else if (memcmp(a->join_id, s->cluster.uuid, 16) == 0 && s->cluster.node_last > 0)
         meta_refuse(r, -ENOENT, REASON_HOST_REMOVED, "this node was removed from the cluster");
     else
         return false;
@@ -69,13 +71,14 @@ static bool is_known(struct meta_state *s, const struct meta_command *c, struct 
 }
 
 /* A token for one join: has another one used it, or is it revoked? */
-static bool token_is_free(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+static bool token_is_free(struct meta_state *s, const struct meta_node_add *a,
+                          struct meta_result *r)
 {
-    char name[META_NAME_MAX], owner[2 * sizeof(c->join_id) + 1];
+    char name[META_NAME_MAX], owner[2 * sizeof(a->join_id) + 1];
     struct map_setting t;
 
-    meta_token_setting(c->value, name);
-    hex_encode(c->join_id, sizeof(c->join_id), owner, sizeof(owner));
+    meta_token_setting(a->token_name, name);
+    hex_encode(a->join_id, sizeof(a->join_id), owner, sizeof(owner));
     if (state_setting_by_name(s, name, &t) && strcmp(t.value, owner) != 0)
         meta_refuse(r, -EACCES, REASON_TOKEN_NOT_VALID, "this token has been used or revoked");
     return r->code == 0;
@@ -83,36 +86,38 @@ static bool token_is_free(struct meta_state *s, const struct meta_command *c, st
 
 static void use_token(struct meta_state *s, const struct meta_command *c)
 {
-    char name[META_NAME_MAX], owner[2 * sizeof(c->join_id) + 1];
-    struct meta_command used = {
-        .name = name, .value = owner, .until = c->until, .time_ms = c->time_ms};
+    const struct meta_node_add *a = &c->node_add;
+    char name[META_NAME_MAX], owner[2 * sizeof(a->join_id) + 1];
+    const struct meta_setting_set used = {
+        .name = name, .value = owner, .until_ms = a->token_kept_ms};
 
-    meta_token_setting(c->value, name);
-    hex_encode(c->join_id, sizeof(c->join_id), owner, sizeof(owner));
-    apply_setting_put(s, &used);
+    meta_token_setting(a->token_name, name);
+    hex_encode(a->join_id, sizeof(a->join_id), owner, sizeof(owner));
+    apply_setting_put(s, &used, c->time_ms);
 }
 
 void apply_node_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_node_add *a = &c->node_add;
     struct state_node n;
-    const char *location = c->location[0] != '\0' ? c->location : c->name;
+    const char *location = a->location[0] != '\0' ? a->location : a->name;
 
-    if (!name_is_valid(c->name) || !name_is_valid(location)) {
+    if (!name_is_valid(a->name) || !name_is_valid(location)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
                     "not a valid name or location for a node");
         return;
     }
-    if (!is_zero16(c->join_id) && state_node_by_name(s, c->name, &n) &&
-        memcmp(n.join_id, c->join_id, sizeof(n.join_id)) == 0) {
+    if (!is_zero16(a->join_id) && state_node_by_name(s, a->name, &n) &&
+        memcmp(n.join_id, a->join_id, sizeof(n.join_id)) == 0) {
         r->id = n.map.id;
         return;
     }
-    if (c->until != 0 && !token_is_free(s, c, r))
+    if (a->token_kept_ms != 0 && !token_is_free(s, a, r))
         return;
-    if (s->cluster.feature_level >= META_LEVEL_LEAVING && is_known(s, c, r))
+    if (s->cluster.feature_level >= META_LEVEL_LEAVING && is_known(s, a, r))
         return;
-    if (!find_joiner(s, c, &n)) {
-        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "a node named %.64s already exists", c->name);
+    if (!find_joiner(s, a, &n)) {
+        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "a node named %.64s already exists", a->name);
         return;
     }
     if (n.map.id == 0 && s->cluster.node_last >= META_NODES_MAX) {
@@ -127,13 +132,13 @@ void apply_node_add(struct meta_state *s, const struct meta_command *c, struct m
     }
     memset(n.map.name, 0, sizeof(n.map.name));
     memset(n.map.location, 0, sizeof(n.map.location));
-    str_copy(n.map.name, sizeof(n.map.name), c->name);
+    str_copy(n.map.name, sizeof(n.map.name), a->name);
     str_copy(n.map.location, sizeof(n.map.location), location);
-    n.map.addr = c->addr;
-    memcpy(n.join_id, c->join_id, sizeof(n.join_id));
+    n.map.addr = a->addr;
+    memcpy(n.join_id, a->join_id, sizeof(n.join_id));
     state_node_put(s, &n);
     r->id = n.map.id;
-    if (c->until != 0)
+    if (a->token_kept_ms != 0)
         use_token(s, c);
 }
 
@@ -176,63 +181,65 @@ static void end_osds(struct meta_state *s, uint32_t node, uint64_t time_ms)
 
 void apply_node_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_node_set *a = &c->node_set;
     struct state_node n, old;
 
-    if (!state_node_get(s, c->node, &n)) {
-        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
+    if (!state_node_get(s, a->node, &n)) {
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", a->node);
         return;
     }
-    if (c->location[0] != '\0' && !name_is_valid(c->location)) {
+    if (a->location[0] != '\0' && !name_is_valid(a->location)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid location");
         return;
     }
-    if (!is_zero16(c->join_id) && memcmp(n.join_id, c->join_id, sizeof(n.join_id)) != 0) {
+    if (!is_zero16(a->join_id) && memcmp(n.join_id, a->join_id, sizeof(n.join_id)) != 0) {
         meta_refuse(r, -EEXIST, REASON_IDENTITY_CONFLICT,
                     "node.%u belongs to another directory: this one's join was aborted, and "
                     "its name taken over. Join again under another name",
-                    c->node);
+                    a->node);
         return;
     }
-    if (c->incarnation < n.map.incarnation) {
+    if (a->incarnation < n.map.incarnation) {
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "node.%u was started again since (start %u)",
-                    c->node, n.map.incarnation);
+                    a->node, n.map.incarnation);
         return;
     }
     /* Also if it has not said its number yet: a start says that last. */
-    if (c->incarnation == n.map.incarnation && n.life != 0 && c->life != n.life) {
+    if (a->incarnation == n.map.incarnation && n.life != 0 && a->life != n.life) {
         meta_refuse(r, -ESTALE, REASON_OUTDATED,
-                    "node.%u was started from another copy of its directory", c->node);
+                    "node.%u was started from another copy of its directory", a->node);
         return;
     }
     old = n;
-    n.map.addr = c->addr;
-    n.life = c->life != 0 || c->incarnation > n.map.incarnation ? c->life : n.life;
-    n.map.incarnation = c->incarnation;
-    if (c->location[0] != '\0') {
+    n.map.addr = a->addr;
+    n.life = a->life != 0 || a->incarnation > n.map.incarnation ? a->life : n.life;
+    n.map.incarnation = a->incarnation;
+    if (a->location[0] != '\0') {
         memset(n.map.location, 0, sizeof(n.map.location));
-        str_copy(n.map.location, sizeof(n.map.location), c->location);
+        str_copy(n.map.location, sizeof(n.map.location), a->location);
     }
     if (n.life != old.life || !loop_addr_equal(&n.map.addr, &old.map.addr) ||
-        c->incarnation > old.map.incarnation || strcmp(n.map.location, old.map.location) != 0)
+        a->incarnation > old.map.incarnation || strcmp(n.map.location, old.map.location) != 0)
         state_node_put(s, &n);
     apply_locks_follow(s, &old.map, &n.map);
-    if (c->incarnation > old.map.incarnation) {
-        fence_clients(s, c->node, c->incarnation);
-        end_osds(s, c->node, c->time_ms);
-        apply_stop_on_restart(s, c->node);
+    if (a->incarnation > old.map.incarnation) {
+        fence_clients(s, a->node, a->incarnation);
+        end_osds(s, a->node, c->time_ms);
+        apply_stop_on_restart(s, a->node);
     }
 }
 
 void apply_node_portal(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_node_portal *a = &c->node_portal;
     struct state_node n;
 
-    if (!state_node_get(s, c->node, &n)) {
-        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
-    } else if (c->incarnation < n.map.incarnation) {
-        meta_refuse(r, -ESTALE, REASON_OUTDATED, "node.%u has restarted since", c->node);
+    if (!state_node_get(s, a->node, &n)) {
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", a->node);
+    } else if (a->incarnation < n.map.incarnation) {
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "node.%u has restarted since", a->node);
     } else {
-        n.map.nvme = c->addr;
+        n.map.nvme = a->addr;
         state_node_put(s, &n);
     }
 }
@@ -266,14 +273,15 @@ static void limit_clients_of_host(struct meta_state *s, uint32_t host)
 
 void apply_client_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_client_add *a = &c->client_add;
     struct state_client client;
     struct state_node n = {0};
 
-    if (c->node != 0 && !state_node_get(s, c->node, &n)) {
-        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
+    if (a->node != 0 && !state_node_get(s, a->node, &n)) {
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", a->node);
         return;
     }
-    if (!is_zero16(c->join_id) && state_client_by_join(s, c->join_id, &client)) {
+    if (!is_zero16(a->join_id) && state_client_by_join(s, a->join_id, &client)) {
         r->id = client.map.id;
         return;
     }
@@ -287,11 +295,11 @@ void apply_client_add(struct meta_state *s, const struct meta_command *c, struct
     }
     memset(&client, 0, sizeof(client));
     client.map.id = ++s->cluster.client_last;
-    client.map.node = c->node;
+    client.map.node = a->node;
     client.map.host = host;
     client.map.is_recent = s->cluster.feature_level >= META_LEVEL_SESSIONS;
     client.node_incarnation = n.map.incarnation;
-    memcpy(client.join_id, c->join_id, sizeof(client.join_id));
+    memcpy(client.join_id, a->join_id, sizeof(client.join_id));
     state_client_put(s, &client);
     state_cluster_changed(s);
     r->id = client.map.id;
@@ -309,11 +317,12 @@ static void client_remove(struct meta_state *s, struct state_client *client)
 
 void apply_client_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_client_remove *a = &c->client_remove;
     struct state_client client;
 
-    if (c->client == 0 || c->client > s->cluster.client_last)
+    if (a->client == 0 || a->client > s->cluster.client_last)
         meta_refuse(r, -ENOENT, REASON_CLIENT_MISSING, "there never was a client %llu",
-                    (unsigned long long)c->client);
-    else if (state_client_get(s, c->client, &client))
+                    (unsigned long long)a->client);
+    else if (state_client_get(s, a->client, &client))
         client_remove(s, &client);
 }

@@ -61,30 +61,30 @@ static void describe_deletion(struct meta_state *s, const char *name, bool wants
                      in_use);
 }
 
-static void describe_shrink(struct meta_state *s, const struct meta_command *c,
+static void describe_shrink(struct meta_state *s, const struct meta_image_change *a,
                             struct consent_loss *loss)
 {
     char before[SIZE_TEXT], after[SIZE_TEXT];
     struct map_image i;
 
-    if (!c->shrink || !state_image_get(s, c->image, &i) || c->size == 0 || c->size >= i.size)
+    if (!a->may_shrink || !state_image_get(s, a->image, &i) || a->size == 0 || a->size >= i.size)
         return;
     const char *in_use = cover_image(s, &i, loss);
-    consent_cover(loss, c->size);
+    consent_cover(loss, a->size);
     size_to_str(i.size, before, sizeof(before));
-    size_to_str(c->size, after, sizeof(after));
+    size_to_str(a->size, after, sizeof(after));
     consent_describe(loss, "shrinking %.48s from %s to %s destroys the data beyond that%s", i.name,
                      before, after, in_use);
 }
 
-static void describe_rollback(struct meta_state *s, const struct meta_command *c,
+static void describe_rollback(struct meta_state *s, const struct meta_image_rollback *a,
                               struct consent_loss *loss)
 {
     char before[SIZE_TEXT], after[SIZE_TEXT], resize[3 * SIZE_TEXT] = "";
     struct map_snapshot t;
     struct map_image i;
 
-    if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, &t) ||
+    if (a->snapshot > UINT32_MAX || !state_snapshot_get(s, (uint32_t)a->snapshot, &t) ||
         !state_image_get(s, t.image, &i))
         return;
     const char *in_use = cover_image(s, &i, loss);
@@ -162,19 +162,19 @@ static void describe_replicas(struct meta_state *s, uint32_t pool, uint32_t repl
                      replicas == 1 ? "loses data with any disk" : "survives fewer failures");
 }
 
-static void describe_setting(struct meta_state *s, const struct meta_command *c,
+static void describe_setting(struct meta_state *s, const struct meta_setting_set *a,
                              struct consent_loss *loss)
 {
     uint64_t day_ns;
 
-    if (!apply_sets_config(c, SETTING_S3_LIFECYCLE_DAY) ||
-        !setting_parse(&settings[SETTING_S3_LIFECYCLE_DAY], c->value, &day_ns) ||
+    if (!apply_sets_config(a->name, SETTING_S3_LIFECYCLE_DAY) ||
+        !setting_parse(&settings[SETTING_S3_LIFECYCLE_DAY], a->value, &day_ns) ||
         day_ns >= apply_config(s, SETTING_S3_LIFECYCLE_DAY))
         return;
     consent_cover(loss, day_ns);
     consent_describe(loss,
                      "with a day of %.20s, the lifecycle rules of all buckets delete objects early",
-                     c->value);
+                     a->value);
 }
 
 /* ---- The retention of backups ---- */
@@ -259,25 +259,27 @@ static void describe_retention(struct meta_state *s, const struct meta_command *
 
 static void describe(struct meta_state *s, const struct meta_command *c, struct consent_loss *loss)
 {
-    if (c->kind == META_IMAGE_TRASH || c->kind == META_IMAGE_DELETE)
-        describe_deletion(s, c->name, c->kind == META_IMAGE_TRASH, loss);
+    if (c->kind == META_IMAGE_TRASH)
+        describe_deletion(s, c->image_trash.name, true, loss);
+    else if (c->kind == META_IMAGE_DELETE)
+        describe_deletion(s, c->image_delete.name, false, loss);
     else if (c->kind == META_IMAGE_RETIRE) /* a hidden parent cannot be restored */
-        describe_deletion(s, c->name,
-                          (c->set & (META_RETIRE_TO_TRASH | META_RETIRE_ANY_ORDER)) ==
-                              META_RETIRE_TO_TRASH,
+        describe_deletion(s, c->image_retire.name,
+                          (c->image_retire.flags &
+                           (META_RETIRE_TO_TRASH | META_RETIRE_ANY_ORDER)) == META_RETIRE_TO_TRASH,
                           loss);
     else if (c->kind == META_IMAGE_CHANGE)
-        describe_shrink(s, c, loss);
+        describe_shrink(s, &c->image_change, loss);
     else if (c->kind == META_IMAGE_ROLLBACK)
-        describe_rollback(s, c, loss);
+        describe_rollback(s, &c->image_rollback, loss);
     else if (c->kind == META_IMAGE_UPDATE)
         describe_schedule(s, c, loss);
     else if (c->kind == META_POOL_SET)
-        describe_replicas(s, c->pool, c->replicas, loss);
+        describe_replicas(s, c->pool_set.pool, c->pool_set.replicas, loss);
     else if (c->kind == META_POOL_DEFINE)
         describe_replicas(s, c->pool_define.pool, c->pool_define.replicas, loss);
     else if (c->kind == META_SETTING_SET)
-        describe_setting(s, c, loss);
+        describe_setting(s, &c->setting_set, loss);
     else if (c->kind == META_BACKUP_JOB_ADD)
         describe_retention(s, c, loss);
 }

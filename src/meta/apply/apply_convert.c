@@ -51,13 +51,12 @@ struct pair {
     uint32_t to; /* the pool */
 };
 
-static bool pair_find(struct meta_state *s, const struct meta_command *c, struct pair *x,
-                      struct meta_result *r)
+static bool pair_find(struct meta_state *s, uint64_t image, struct pair *x, struct meta_result *r)
 {
     struct map_pool from = {0};
 
     memset(x, 0, sizeof(*x));
-    if (!state_image_get(s, c->image, &x->image) || !convert_moves(&x->image)) {
+    if (!state_image_get(s, image, &x->image) || !convert_moves(&x->image)) {
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "the image was deleted meanwhile");
         return false;
     }
@@ -84,11 +83,11 @@ static bool pair_find(struct meta_state *s, const struct meta_command *c, struct
  * Finds the image and its copy, and refuses a command whose ticket is not of the copy's current
  * epoch: it comes from an earlier run of the tool (V3).
  */
-static bool pair_of_ticket(struct meta_state *s, const struct meta_command *c, struct pair *x,
+static bool pair_of_ticket(struct meta_state *s, uint64_t image, uint64_t ticket, struct pair *x,
                            struct meta_result *r)
 {
-    if (pair_find(s, c, x, r) &&
-        (x->copy.id == 0 || c->ticket != convert_ticket(x->copy.id, x->copy.epoch)))
+    if (pair_find(s, image, x, r) &&
+        (x->copy.id == 0 || ticket != convert_ticket(x->copy.id, x->copy.epoch)))
         meta_refuse(r, -ECANCELED, REASON_CONVERSION_IN_PROGRESS,
                     "another command is converting %.64s", x->image.name);
     return r->code == 0;
@@ -123,7 +122,7 @@ static void snapshot_drop(struct meta_state *s, uint64_t id)
 {
     struct meta_result r = {0};
 
-    apply_snapshot_delete(s, &(struct meta_command){.image = id}, &r);
+    apply_snapshot_delete(s, &(struct meta_command){.snapshot_delete.snapshot = id}, &r);
     check(r.code == 0);
 }
 
@@ -228,7 +227,7 @@ static bool copy_make(struct meta_state *s, struct pair *x, struct meta_result *
     x->copy = (struct map_image){.volume = x->image.volume};
     snprintf(x->copy.name, sizeof(x->copy.name), CONVERT_COPY_PREFIX "%llu",
              (unsigned long long)x->image.id);
-    if (!apply_image_make(s, &(struct meta_command){.pool = x->to}, &x->copy, r))
+    if (!apply_image_make(s, x->to, &x->copy, r))
         return false;
     x->note.copy = x->copy.id;
     state_note_put(s, &x->note);
@@ -240,7 +239,7 @@ static bool copy_reset(struct meta_state *s, struct pair *x, uint64_t twin, stru
 {
     if (twin == 0)
         return copy_make(s, x, r);
-    apply_image_rollback(s, &(struct meta_command){.image = twin}, r);
+    apply_image_rollback(s, &(struct meta_command){.image_rollback.snapshot = twin}, r);
     return r->code == 0 && state_image_get(s, x->copy.id, &x->copy);
 }
 
@@ -250,7 +249,7 @@ void apply_convert_aim(struct meta_state *s, const struct meta_command *c, struc
     struct pair x;
     uint32_t since;
 
-    if (!pair_find(s, c, &x, r))
+    if (!pair_find(s, c->convert_aim.image, &x, r))
         return;
     const uint64_t twin = newest_twin(s, x.copy.id, &since);
     if (!next_snapshot(s, x.image.id, since, &next))
@@ -272,22 +271,23 @@ void apply_convert_aim(struct meta_state *s, const struct meta_command *c, struc
 /* The snapshot needs no attempt: the only writer has had all its answers, and its epoch ends. */
 void apply_convert_copied(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_convert_copied *a = &c->convert_copied;
     struct map_snapshot t = {0};
     struct pair x;
     char name[16];
 
-    if (!pair_of_ticket(s, c, &x, r))
+    if (!pair_of_ticket(s, a->image, a->ticket, &x, r))
         return;
     if (!state_snapshot_get(s, x.copy_note.copy_moment, &t))
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
                     "a snapshot of %.64s was deleted meanwhile", x.image.name);
-    else if (!c->is_partial && state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
+    else if (!a->is_partial && state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d snapshots",
                     META_SNAPSHOTS_MAX);
     if (r->code != 0)
         return;
-    if (c->is_partial) {
-        x.copy_note.copy_done = c->size < t.size || x.image.volume != 0 ? c->size : t.size;
+    if (a->is_partial) {
+        x.copy_note.copy_done = a->done < t.size || x.image.volume != 0 ? a->done : t.size;
         state_note_put(s, &x.copy_note);
         return;
     }
@@ -295,7 +295,7 @@ void apply_convert_copied(struct meta_state *s, const struct meta_command *c, st
         return;
     snprintf(name, sizeof(name), "%u", t.id);
     x.copy.size = t.size;
-    apply_snapshot_take(s, &(struct meta_command){.name = name, .by = ""}, &x.copy, r);
+    apply_snapshot_take(s, name, 0, false, &x.copy, r);
     state_image_put(s, &x.copy);
     state_note_put(s, &(struct map_note){.id = x.copy.id, .copy_since = t.id});
     drop_own_snapshots(s, x.image.id, t.id);
@@ -331,10 +331,10 @@ void apply_convert_discard(struct meta_state *s, struct map_image *i, struct map
     drop_own_snapshots(s, i->id, UINT32_MAX);
 }
 
-static bool freeze(struct meta_state *s, const struct meta_command *c, struct pair *x,
+static bool freeze(struct meta_state *s, const struct meta_convert_freeze *a, struct pair *x,
                    struct meta_result *r)
 {
-    if (x->image.epoch != c->image_epoch)
+    if (x->image.epoch != a->epoch)
         meta_refuse(r, -ESTALE, REASON_HAS_CLIENTS, "a client has begun to write to it");
     else if (x->note.demoted != 0)
         meta_refuse(r, -EBUSY, REASON_READ_ONLY, "it is demoted: see skerry standby promote");
@@ -354,13 +354,14 @@ static bool freeze(struct meta_state *s, const struct meta_command *c, struct pa
 
 void apply_convert_freeze(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_convert_freeze *a = &c->convert_freeze;
     struct pair x;
 
-    if (!pair_find(s, c, &x, r))
+    if (!pair_find(s, a->image, &x, r))
         return;
-    if (c->thaw)
+    if (a->thaw)
         thaw(&x.image, &x.note);
-    else if (!freeze(s, c, &x, r))
+    else if (!freeze(s, a, &x, r))
         return;
     state_image_put(s, &x.image);
     state_note_put(s, &x.note);
@@ -371,12 +372,12 @@ void apply_convert_freeze(struct meta_state *s, const struct meta_command *c, st
  * The copy may replace the image only if the image has been frozen ever since the epoch that the
  * tool fenced (V4), and no snapshot is left to copy.
  */
-static bool may_switch(struct meta_state *s, const struct meta_command *c, const struct pair *x,
-                       struct meta_result *r)
+static bool may_switch(struct meta_state *s, const struct meta_convert_switch *a,
+                       const struct pair *x, struct meta_result *r)
 {
     struct map_snapshot t;
 
-    if ((x->note.frozen == 0 || x->image.epoch != c->image_epoch || x->image.size != c->size) &&
+    if ((x->note.frozen == 0 || x->image.epoch != a->epoch || x->image.size != a->size) &&
         RULE(frozen_since))
         meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE, "it was changed meanwhile");
     else if (x->copy_note.copy_moment != 0 || x->image.pending != 0 ||
@@ -401,8 +402,8 @@ static void copy_warning(struct meta_state *s, const char *kind, uint64_t from, 
     snprintf(name, sizeof(name), "%s%llu", kind, (unsigned long long)to);
     if (state_setting_by_name(s, name, &own) && own.until_ms > t.until_ms)
         return;
-    apply_setting_put(s,
-                      &(struct meta_command){.name = name, .value = t.value, .until = t.until_ms});
+    apply_setting_put(
+        s, &(struct meta_setting_set){.name = name, .value = t.value, .until_ms = t.until_ms}, 0);
 }
 
 static void copy_warnings(struct meta_state *s, const struct pair *x)
@@ -418,10 +419,11 @@ static void copy_warnings(struct meta_state *s, const struct pair *x)
 
 void apply_convert_switch(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_convert_switch *a = &c->convert_switch;
     struct map_volume volume;
     struct pair x;
 
-    if (!pair_of_ticket(s, c, &x, r) || !may_switch(s, c, &x, r))
+    if (!pair_of_ticket(s, a->image, a->ticket, &x, r) || !may_switch(s, a, &x, r))
         return;
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
@@ -461,12 +463,12 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
 
 void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_convert_begin *a = &c->convert_begin;
     char name[META_NAME_MAX + sizeof(CONVERT_POOL_SUFFIX)];
-    struct meta_pool_define create = meta_pool_define_of(c);
     struct map_pool from = {0}, to = {0};
 
-    if (!state_pool_get(s, c->pool, &from))
-        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
+    if (!state_pool_get(s, a->pool, &from))
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", a->pool);
     else if (from.converts_to != 0 || from.converts_from != 0)
         meta_refuse(r, -EBUSY, REASON_CONVERSION_IN_PROGRESS,
                     "pool %.64s is already being converted", from.name);
@@ -474,13 +476,19 @@ void apply_convert_begin(struct meta_state *s, const struct meta_command *c, str
         !apply_moves_spare_pool(s, from.id, r))
         return;
     snprintf(name, sizeof(name), "%s" CONVERT_POOL_SUFFIX, from.name);
-    create.name = name;
-    create.domain = from.domain;
-    create.class = from.class;
-    create.tags = from.tags;
-    create.lead = from.lead;
-    create.per_domain = from.per_domain;
-    create.teams = from.teams != MAP_TEAMS_OFF ? from.teams : META_KEPT;
+    const struct meta_pool_define create = {.name = name,
+                                            .object_size = a->object_size,
+                                            .data_shards = a->data_shards,
+                                            .replicas = a->replicas,
+                                            .min_size = a->min_size,
+                                            .pg_count = a->pg_count,
+                                            .domain = from.domain,
+                                            .class = from.class,
+                                            .tags = from.tags,
+                                            .lead = from.lead,
+                                            .per_domain = from.per_domain,
+                                            .teams = from.teams != MAP_TEAMS_OFF ? from.teams
+                                                                                 : META_KEPT};
     apply_pool_add(s, &create, r);
     if (r->code != 0 || !state_pool_get(s, (uint32_t)r->id, &to))
         return;
@@ -564,10 +572,11 @@ void apply_convert_end(struct meta_state *s, const struct meta_command *c, struc
 {
     struct map_pool from = {0}, to = {0};
 
-    if (!state_pool_get(s, c->pool, &from) || !state_pool_get(s, from.converts_to, &to)) {
+    if (!state_pool_get(s, c->convert_end.pool, &from) ||
+        !state_pool_get(s, from.converts_to, &to)) {
         meta_refuse(r, -ENOENT, REASON_JOB_MISSING,
                     "the conversion has finished, or was cancelled");
-    } else if (c->cancel && convert_goes_forward(&from, &to)) {
+    } else if (c->convert_end.cancel && convert_goes_forward(&from, &to)) {
         give_up(s, &from, &to);
     } else if (state_images_of(s, from.id) > 0) {
         meta_refuse(r, -EBUSY, REASON_NOT_EMPTY, "an image was added to pool %.64s meanwhile",

@@ -77,8 +77,8 @@ bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *
     struct copy_order o, before;
     struct map_image i;
 
-    str_copy(t.name, sizeof(t.name), c->name);
-    str_copy(t.value, sizeof(t.value), c->value);
+    str_copy(t.name, sizeof(t.name), c->setting_set.name);
+    str_copy(t.value, sizeof(t.value), c->setting_set.value);
     if (!copy_order_read(&t, &o) || (order_find(s, o.name, &before) && before.number == o.number) ||
         !state_image_by_name(s, o.name, &i))
         return true;
@@ -96,16 +96,16 @@ static bool may_be_named(const struct copy_order *o, const char *name)
 }
 
 bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
-                              const struct meta_command *c, struct meta_result *r)
+                              const struct meta_image_change *a, struct meta_result *r)
 {
     struct map_snapshot moment;
     struct copy_order o;
 
     if (!order_of(s, i->name, &o))
         return true;
-    if (c->name[0] != '\0' && !may_be_named(&o, c->name))
+    if (a->new_name[0] != '\0' && !may_be_named(&o, a->new_name))
         return refuse(i, r);
-    return c->size == 0 || (state_snapshot_get(s, o.moment, &moment) && c->size == moment.size) ||
+    return a->size == 0 || (state_snapshot_get(s, o.moment, &moment) && a->size == moment.size) ||
            refuse(i, r);
 }
 
@@ -151,7 +151,7 @@ void apply_copy_data_is_lost(struct meta_state *s, uint32_t pool)
         o.has_lost_data = true;
         str_copy(o.trouble, sizeof(o.trouble), POOL_LOSS_TEXT ": cancel it, and copy again");
         copy_order_write(&o, &t);
-        apply_setting_put(s, &(struct meta_command){.name = t.name, .value = t.value});
+        apply_setting_put(s, &(struct meta_setting_set){.name = t.name, .value = t.value}, 0);
     }
     free(images);
 }

@@ -107,20 +107,21 @@ static void flatten_begin(struct meta_state *s, const struct meta_command *c,
 
 void apply_image_flatten(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_flatten *a = &c->image_flatten;
     struct map_image i;
     struct map_volume v;
     struct map_layer l = {0};
 
-    if (!state_image_get(s, c->image, &i)) {
+    if (!state_image_get(s, a->image, &i)) {
         meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
-                    (unsigned long long)c->image);
+                    (unsigned long long)a->image);
         return;
     }
     bool is_under_way = layer_of_job(s, &i, &l);
-    if (c->cancel && !is_under_way)
+    if (a->cancel && !is_under_way)
         meta_refuse(r, -ENOENT, REASON_JOB_MISSING, "%.64s is not being flattened",
                     apply_image_title(s, &i, &v));
-    else if (c->cancel)
+    else if (a->cancel)
         apply_flatten_end(s, &i);
     else if (!is_under_way)
         flatten_begin(s, c, &i, r);
@@ -148,9 +149,11 @@ bool apply_flatten_commit(struct meta_state *s, uint32_t number)
 void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
-    if (c->layer <= UINT32_MAX && apply_flatten_commit(s, (uint32_t)c->layer))
-        r->id = c->layer;
+    const struct meta_layer_flattened *a = &c->layer_flattened;
+
+    if (a->layer <= UINT32_MAX && apply_flatten_commit(s, (uint32_t)a->layer))
+        r->id = a->layer;
     else
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being flattened",
-                    (unsigned long long)c->layer);
+                    (unsigned long long)a->layer);
 }

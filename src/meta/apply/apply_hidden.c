@@ -84,10 +84,10 @@ static void forget_settings(struct meta_state *s, uint64_t image)
     state_image_delete_rules(s, image);
 }
 
-static void hide(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+static void hide(struct meta_state *s, struct map_image *i, bool keeps_snapshots, uint64_t time_ms,
                  struct meta_result *r)
 {
-    struct map_trashed t = {.id = i->id, .deleted_ms = c->time_ms, .is_hidden = true};
+    struct map_trashed t = {.id = i->id, .deleted_ms = time_ms, .is_hidden = true};
     struct map_volume v = {0};
 
     check(i->head != 0);
@@ -99,7 +99,7 @@ static void hide(struct meta_state *s, const struct meta_command *c, struct map_
     t.files_max = v.files_max;
     apply_trash_put(s, i, &t);
     forget_settings(s, i->id);
-    if ((c->set & META_RETIRE_KEEP_SNAPSHOTS) == 0)
+    if (!keeps_snapshots)
         apply_layers_of_deleted(s, i);
     apply_head_replace(s, i, newest_snapshot_layer(s, i->id));
     apply_convert_drop_snapshots(s, i->id);
@@ -108,41 +108,38 @@ static void hide(struct meta_state *s, const struct meta_command *c, struct map_
 void apply_image_discard(struct meta_state *s, struct map_image *i, bool keeps_snapshots,
                          uint64_t time_ms)
 {
-    const struct meta_command c = {.set = keeps_snapshots ? META_RETIRE_KEEP_SNAPSHOTS : 0,
-                                   .time_ms = time_ms};
-
     if (!keeps_snapshots && apply_layers_may_go(s, i, LAYERS_FROM_TRASH, &(struct meta_result){0}))
         apply_image_drop(s, i->id);
     else
-        hide(s, &c, i, &(struct meta_result){0});
+        hide(s, i, keeps_snapshots, time_ms, &(struct meta_result){0});
 }
 
 /* The sender has looked for clients without a session. If one has written since, it began an epoch. */
-static bool is_unused(struct meta_state *s, const struct meta_command *c, const struct map_image *i,
-                      struct meta_result *r)
+static bool is_unused(struct meta_state *s, const struct meta_image_retire *a,
+                      const struct map_image *i, struct meta_result *r)
 {
     uint32_t exports = 0;
 
     if (i->volume != 0)
         free(state_exports_of(s, i->volume, &exports));
     if (exports > 0)
-        meta_refuse(r, -EBUSY, REASON_EXPORTED, "%.64s is exported", c->name);
+        meta_refuse(r, -EBUSY, REASON_EXPORTED, "%.64s is exported", a->name);
     else if (state_attachments_of(s, i->id, NULL) > 0)
         meta_refuse(r, -EBUSY, REASON_ATTACHED, "%.64s is attached to a host", i->name);
-    else if (i->volume == 0 && i->epoch != c->image_epoch)
+    else if (i->volume == 0 && i->epoch != a->unused_epoch)
         meta_refuse(r, -EBUSY, REASON_HAS_CLIENTS, "a client may have begun to write to %.64s",
                     i->name);
     return r->code == 0 && apply_sessions_allow(s, i, SESSION_THREAT_DELETE, r);
 }
 
 /* Does anything stand in the way of an ordinary deletion? If so, *why has the refusal. */
-static bool is_needed(struct meta_state *s, const struct meta_command *c, const struct map_image *i,
-                      bool to_trash, struct meta_result *why)
+static bool is_needed(struct meta_state *s, const struct meta_image_retire *a,
+                      const struct map_image *i, bool to_trash, struct meta_result *why)
 {
     const bool drops_snapshots =
-        (c->set & (META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS)) == META_RETIRE_ANY_ORDER;
+        (a->flags & (META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS)) == META_RETIRE_ANY_ORDER;
     const bool must_keep_some =
-        (c->set & META_RETIRE_KEEP_SNAPSHOTS) != 0 &&
+        (a->flags & META_RETIRE_KEEP_SNAPSHOTS) != 0 &&
         state_snapshots_of_image(s, i->id) > apply_move_count_snapshots(s, i->id);
 
     if (to_trash && !must_keep_some)
@@ -152,27 +149,30 @@ static bool is_needed(struct meta_state *s, const struct meta_command *c, const 
 
 void apply_image_retire(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_retire *a = &c->image_retire;
     struct meta_result refusal = {0};
     struct map_image i;
     struct apply_shards shards;
 
-    if (!apply_image_subject(s, c->name, &i)) {
+    if (!apply_image_subject(s, a->name, &i)) {
         meta_refuse(r, -ENOENT, REASON_IMAGE_OR_VOLUME_MISSING, "there is nothing named %.80s",
-                    c->name);
+                    a->name);
         return;
     }
     if (!apply_volume_may_lose_data(s, i.volume, r) || !apply_shards_may_go(s, &i, &shards, r) ||
-        !apply_image_may_go(c, &i, r) || !apply_copy_spares(s, &i, r) ||
-        ((c->set & META_RETIRE_IF_UNUSED) != 0 && !is_unused(s, c, &i, r)))
+        !apply_image_may_go(a->name, a->image, &i, r) || !apply_copy_spares(s, &i, r) ||
+        ((a->flags & META_RETIRE_IF_UNUSED) != 0 && !is_unused(s, a, &i, r)))
         return;
-    const bool to_trash = (c->set & META_RETIRE_TO_TRASH) != 0 && i.volume == 0;
-    const bool is_parent = is_needed(s, c, &i, to_trash, &refusal);
-    if (is_parent && (c->set & META_RETIRE_ANY_ORDER) == 0)
+    const bool to_trash = (a->flags & META_RETIRE_TO_TRASH) != 0 && i.volume == 0;
+    const bool is_parent = is_needed(s, a, &i, to_trash, &refusal);
+    if (is_parent && (a->flags & META_RETIRE_ANY_ORDER) == 0)
         *r = refusal;
     else if (is_parent)
-        hide(s, c, &i, r);
+        hide(s, &i, (a->flags & META_RETIRE_KEEP_SNAPSHOTS) != 0, c->time_ms, r);
     else if (to_trash)
-        apply_image_trash(s, c, r);
+        apply_image_trash(
+            s, &(struct meta_command){.time_ms = c->time_ms, .image_trash = {a->name, a->image}},
+            r);
     else
         apply_image_erase(s, &i, c->time_ms);
     if (r->code != 0)

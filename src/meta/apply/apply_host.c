@@ -25,8 +25,8 @@ static bool is_enforced(struct meta_state *s)
 
 static void enforce(struct meta_state *s, uint64_t time_ms)
 {
-    apply_setting_put(
-        s, &(struct meta_command){.name = META_ENFORCED_SETTING, .value = "1", .time_ms = time_ms});
+    apply_setting_put(s, &(struct meta_setting_set){.name = META_ENFORCED_SETTING, .value = "1"},
+                      time_ms);
 }
 
 static bool host_find(struct meta_state *s, uint32_t id, struct map_host_key *out,
@@ -61,7 +61,7 @@ static uint32_t join_node(struct meta_state *s, const struct meta_command *c, ui
                           struct meta_result *r)
 {
     const struct meta_host_join *a = &c->host_join;
-    struct meta_command add = {.name = a->name, .location = "", .addr.port = (uint16_t)a->port};
+    struct meta_node_add add = {.name = a->name, .location = "", .addr.port = (uint16_t)a->port};
     struct state_node node, namesake;
     const bool is_repeated = state_node_by_join(s, a->join_id, &node);
 
@@ -76,7 +76,7 @@ static uint32_t join_node(struct meta_state *s, const struct meta_command *c, ui
     }
     memcpy(add.addr.ip, a->ip, sizeof(a->ip));
     memcpy(add.join_id, a->join_id, sizeof(a->join_id));
-    apply_node_add(s, &add, r);
+    apply_node_add(s, &(struct meta_command){.node_add = add}, r);
     return (uint32_t)r->id;
 }
 
@@ -148,10 +148,11 @@ void apply_host_join(struct meta_state *s, const struct meta_command *c, struct 
     if (known == 0) /* a repeated join restores no rights that were taken away since */
         put_joiner(s, c, id);
     if (a->token != 0)
-        apply_setting_put(s, &(struct meta_command){.name = setting,
-                                                    .value = owner,
-                                                    .until = meta_token_kept_ms(a->token),
-                                                    .time_ms = c->time_ms});
+        apply_setting_put(s,
+                          &(struct meta_setting_set){.name = setting,
+                                                     .value = owner,
+                                                     .until_ms = meta_token_kept_ms(a->token)},
+                          c->time_ms);
     r->id = id;
 }
 

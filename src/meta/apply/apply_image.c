@@ -8,17 +8,17 @@
 #include "meta/property.h"
 #include "meta/state/state_internal.h"
 
-static bool image_pool(struct meta_state *s, const struct meta_command *c, struct map_pool *p,
+static bool image_pool(struct meta_state *s, uint32_t pool, struct map_pool *p,
                        struct meta_result *r)
 {
-    bool found = c->pool == 0 ? state_pool_by_name(s, "default", p) : state_pool_get(s, c->pool, p);
+    bool found = pool == 0 ? state_pool_by_name(s, "default", p) : state_pool_get(s, pool, p);
 
-    if (!found && c->pool == 0)
+    if (!found && pool == 0)
         meta_refuse(r, -ENOENT, REASON_NO_DEFAULT_POOL,
                     "there is no pool named default yet: name another, or see why "
                     "with `skerry status`");
     else if (!found)
-        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", pool);
     return found;
 }
 
@@ -50,12 +50,12 @@ static bool image_has_room(struct meta_state *s, struct meta_result *r)
     return false;
 }
 
-bool apply_image_make(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+bool apply_image_make(struct meta_state *s, uint32_t pool, struct map_image *i,
                       struct meta_result *r)
 {
     struct map_pool p;
 
-    if (!image_pool(s, c, &p, r))
+    if (!image_pool(s, pool, &p, r))
         return false;
     if (!image_has_room(s, r))
         return false;
@@ -89,27 +89,28 @@ bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t i
     return r->code == 0 && apply_copy_spares_name(s, name, image, r);
 }
 
-void apply_image_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+void apply_image_add(struct meta_state *s, const struct meta_image_provision *a,
+                     struct meta_result *r)
 {
     struct map_image i;
 
-    if (!name_is_valid(c->name)) {
+    if (!name_is_valid(a->name)) {
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for an image");
         return;
     }
-    if (c->size == 0 || c->size > META_IMAGE_SIZE_MAX) {
+    if (a->size == 0 || a->size > META_IMAGE_SIZE_MAX) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an image has 1 byte to 1 EiB");
         return;
     }
-    if (!apply_image_may_be_named(s, c->name, 0, r))
+    if (!apply_image_may_be_named(s, a->name, 0, r))
         return;
     memset(&i, 0, sizeof(i));
-    str_copy(i.name, sizeof(i.name), c->name);
-    i.size = c->size;
-    i.many_writers = c->many_writers;
+    str_copy(i.name, sizeof(i.name), a->name);
+    i.size = a->size;
+    i.many_writers = (a->flags & META_IMAGE_MANY_WRITERS) != 0;
     i.has_4k_blocks = s->cluster.feature_level >= META_LEVEL_BLOCK_SIZE;
-    i.one_host = (c->set & META_IMAGE_ONE_HOST) != 0;
-    if (apply_image_make(s, c, &i, r))
+    i.one_host = (a->flags & META_IMAGE_ONE_HOST) != 0;
+    if (apply_image_make(s, a->pool, &i, r))
         r->id = i.id;
 }
 
@@ -121,16 +122,16 @@ bool apply_image_begin_anew(struct map_image *i, struct meta_result *r)
     return apply_image_next_epoch(i, r);
 }
 
-static void image_may_shrink(const struct map_image *i, const struct meta_command *c,
+static void image_may_shrink(const struct map_image *i, const struct meta_image_change *a,
                              struct meta_result *r)
 {
     char size[32], wanted[32];
 
     size_to_str(i->size, size, sizeof(size));
-    size_to_str(c->size, wanted, sizeof(wanted));
+    size_to_str(a->size, wanted, sizeof(wanted));
     if (i->is_protected)
         meta_refuse(r, -EBUSY, REASON_PROTECTED, "%.64s is protected", i->name);
-    else if (!c->shrink)
+    else if (!a->may_shrink)
         meta_refuse(r, -EINVAL, REASON_WOULD_LOSE_DATA,
                     "%.64s is %s: add --shrink to discard its data beyond %s", i->name, size,
                     wanted);
@@ -155,22 +156,23 @@ bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i, st
 }
 
 static void image_may_change(struct meta_state *s, const struct map_image *i,
-                             const struct meta_command *c, struct meta_result *r)
+                             const struct meta_image_change *a, struct meta_result *r)
 {
-    if (c->was[0] != '\0' && strcmp(c->was, i->name) != 0) {
-        meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "%.64s was renamed meanwhile", c->was);
+    if (a->old_name[0] != '\0' && strcmp(a->old_name, i->name) != 0) {
+        meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE, "%.64s was renamed meanwhile",
+                    a->old_name);
         return;
     }
-    if ((c->name[0] != '\0' && !apply_image_may_be_named(s, c->name, i->id, r)) ||
-        !apply_copy_allows_change(s, i, c, r))
+    if ((a->new_name[0] != '\0' && !apply_image_may_be_named(s, a->new_name, i->id, r)) ||
+        !apply_copy_allows_change(s, i, a, r))
         return;
-    if (c->size > META_IMAGE_SIZE_MAX)
+    if (a->size > META_IMAGE_SIZE_MAX)
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an image has 1 byte to 1 EiB");
-    else if (c->size != 0 && c->size < i->size)
-        image_may_shrink(i, c, r);
-    else if (c->size == i->size && s->cluster.feature_level < META_LEVEL_PROVISION)
+    else if (a->size != 0 && a->size < i->size)
+        image_may_shrink(i, a, r);
+    else if (a->size == i->size && s->cluster.feature_level < META_LEVEL_PROVISION)
         meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "%.64s already has this size", i->name);
-    else if (c->size > i->size)
+    else if (a->size > i->size)
         apply_image_has_no_tail(s, i, r);
 }
 
@@ -178,23 +180,24 @@ static void image_may_change(struct meta_state *s, const struct map_image *i,
  * nobody writes behind the end from then on. */
 void apply_image_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_change *a = &c->image_change;
     struct map_image i;
     struct map_note n;
 
-    if (!state_image_get(s, c->image, &i) || !map_image_is_device(&i)) {
+    if (!state_image_get(s, a->image, &i) || !map_image_is_device(&i)) {
         meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
-                    (unsigned long long)c->image);
+                    (unsigned long long)a->image);
         return;
     }
-    image_may_change(s, &i, c, r);
+    image_may_change(s, &i, a, r);
     if (r->code != 0)
         return;
     const struct map_image before = i;
-    if (c->name[0] != '\0') {
+    if (a->new_name[0] != '\0') {
         memset(i.name, 0, sizeof(i.name));
-        str_copy(i.name, sizeof(i.name), c->name);
+        str_copy(i.name, sizeof(i.name), a->new_name);
     }
-    if (c->size != 0 && c->size < i.size) {
+    if (a->size != 0 && a->size < i.size) {
         if (!apply_image_begin_anew(&i, r))
             return;
         state_note_get(s, i.id, &n);
@@ -204,19 +207,20 @@ void apply_image_change(struct meta_state *s, const struct meta_command *c, stru
     }
     if (strcmp(before.name, i.name) != 0)
         apply_writers_keep_name(s, &before, c->time_ms);
-    i.size = c->size != 0 ? c->size : i.size;
+    i.size = a->size != 0 ? a->size : i.size;
     state_image_put(s, &i);
     r->id = i.id;
 }
 
 void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_cut *a = &c->image_cut;
     struct map_note n;
 
-    if (!state_note_get(s, c->image, &n) || n.tail == 0 || n.cut_epoch != c->image_epoch) {
+    if (!state_note_get(s, a->image, &n) || n.tail == 0 || n.cut_epoch != a->epoch) {
         meta_refuse(r, -ESTALE, REASON_OUTDATED,
                     "image %llu was not cut in its epoch %u, or that is done",
-                    (unsigned long long)c->image, c->image_epoch);
+                    (unsigned long long)a->image, a->epoch);
         return;
     }
     n.tail = 0;
@@ -226,14 +230,14 @@ void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct 
 }
 
 /* It is the one that somebody asked for: a late command spares a new image of that name. */
-bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
+bool apply_image_may_go(const char *name, uint64_t image, const struct map_image *i,
                         struct meta_result *r)
 {
     if (i->is_protected)
         meta_refuse(r, -EBUSY, REASON_PROTECTED, "%.64s is protected", i->name);
-    if (c->image != 0 && c->image != i->id)
+    if (image != 0 && image != i->id)
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
-                    "the image named %.64s was deleted, and there is a new one", c->name);
+                    "the image named %.64s was deleted, and there is a new one", name);
     return r->code == 0;
 }
 
@@ -245,11 +249,12 @@ void apply_image_erase(struct meta_state *s, const struct map_image *i, uint64_t
 
 void apply_image_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_delete *a = &c->image_delete;
     struct map_image i;
 
-    if (!apply_image_named(s, c->name, &i, r))
+    if (!apply_image_named(s, a->name, &i, r))
         return;
-    if (!apply_image_may_go(c, &i, r))
+    if (!apply_image_may_go(a->name, a->image, &i, r))
         return;
     if (s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &i, LAYERS_FOR_GOOD, r))
@@ -261,15 +266,15 @@ void apply_image_delete(struct meta_state *s, const struct meta_command *c, stru
 /* ---- Image epochs (R11) ---- */
 
 /* By compare-and-set: of two who want to follow the same owner, one does. */
-static bool image_in_epoch(struct meta_state *s, const struct meta_command *c, struct map_image *i,
-                           struct meta_result *r)
+static bool image_in_epoch(struct meta_state *s, uint64_t image, uint32_t epoch,
+                           struct map_image *i, struct meta_result *r)
 {
-    if (!state_image_get(s, c->image, i))
+    if (!state_image_get(s, image, i))
         meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
-                    (unsigned long long)c->image);
-    else if (i->epoch != c->image_epoch)
+                    (unsigned long long)image);
+    else if (i->epoch != epoch)
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "the image's epoch is %u, not %u", i->epoch,
-                    c->image_epoch);
+                    epoch);
     return r->code == 0;
 }
 
@@ -288,7 +293,8 @@ void apply_image_fence(struct meta_state *s, const struct meta_command *c, struc
     struct map_image i;
     struct map_note n;
 
-    if (!image_in_epoch(s, c, &i, r) || !apply_image_next_epoch(&i, r))
+    if (!image_in_epoch(s, c->image_fence.image, c->image_fence.epoch, &i, r) ||
+        !apply_image_next_epoch(&i, r))
         return;
     /* A conversion or demotion fences the image that it has frozen, but takes it from nobody. */
     state_note_get(s, i.id, &n);
@@ -306,29 +312,30 @@ void apply_image_fence(struct meta_state *s, const struct meta_command *c, struc
  * Gives a client the image's write lease in a new epoch, by compare-and-set on the current one
  * (R15).
  */
-void apply_image_grant_pen(struct meta_state *s, const struct meta_command *c,
+void apply_image_grant_pen(struct meta_state *s, const struct meta_image_pen *a,
                            struct meta_result *r)
 {
     struct state_client client;
     struct map_image i;
 
-    if (!image_in_epoch(s, c, &i, r))
+    if (!image_in_epoch(s, a->image, a->epoch, &i, r))
         return;
     if (i.volume != 0 || i.many_writers) {
         meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE, "the image has no write lease");
         return;
     }
-    if (!state_client_get(s, c->client, &client)) {
+    if (!state_client_get(s, a->client, &client)) {
         meta_refuse(r, -EPERM, REASON_CLIENT_MISSING, "there is no client %llu",
-                    (unsigned long long)c->client);
+                    (unsigned long long)a->client);
         return;
     }
     if (i.pen_since == 0)
         i.pen_since = i.epoch;
-    if (!apply_image_next_epoch(&i, r) || !apply_attachment_take_pen(s, &i, c->owner, c->life, r))
+    if (!apply_image_next_epoch(&i, r) ||
+        !apply_attachment_take_pen(s, &i, a->attachment, a->path, r))
         return;
-    i.pen = c->client;
-    i.pen_has_session = apply_has_session(s, i.id, c->client);
+    i.pen = a->client;
+    i.pen_has_session = apply_has_session(s, i.id, a->client);
     state_image_put(s, &i);
     r->id = i.epoch;
 }
@@ -406,9 +413,9 @@ static bool image_may_be_set(struct meta_state *s, const struct meta_image_updat
     return r->code == 0 && apply_copy_allows_update(s, i, u, r);
 }
 
-static void image_update(struct meta_state *s, const struct meta_image_update *u,
-                         struct meta_result *r)
+void apply_image_update(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_update *u = &c->image_update;
     const uint32_t changed = u->set | u->clear;
     struct map_image i;
     struct map_note n;
@@ -445,17 +452,4 @@ static void image_update(struct meta_state *s, const struct meta_image_update *u
     r->id = i.id;
     state_image_put(s, &i);
     state_note_put(s, &n);
-}
-
-void apply_image_update(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
-{
-    image_update(s, &c->image_update, r);
-}
-
-void apply_image_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
-{
-    struct meta_property properties[META_PROPERTIES_MAX];
-    const struct meta_image_update u = property_update_from_legacy(c, properties);
-
-    image_update(s, &u, r);
 }

@@ -217,12 +217,13 @@ static bool shards_of_snapshot(struct meta_state *s, const struct map_image *i, 
     return convert_owns_snapshot(name) || apply_shards_of(s, i, out, r);
 }
 
-/* The images that `list` names, one a line, and their shards: each to `each`, until that says no. */
-static void images_each(struct meta_state *s, const char *list, struct meta_result *r,
-                        void (*each)(struct meta_state *s, const struct meta_command *c,
-                                     struct map_image *i, struct meta_result *r),
-                        const struct meta_command *c)
+/* The images that the command names, and their shards: each to `each`, until that says no. */
+static void images_each(struct meta_state *s, const struct meta_snapshot_begin *a,
+                        struct meta_result *r,
+                        void (*each)(struct meta_state *s, const char *snapshot,
+                                     struct map_image *i, struct meta_result *r))
 {
+    const char *list = a->images;
     char name[MAP_SUBJECT_MAX];
     struct apply_shards shards = {0};
     struct map_image i;
@@ -238,23 +239,23 @@ static void images_each(struct meta_state *s, const char *list, struct meta_resu
         list += len + (list[len] == '\n');
         if (!apply_image_subject(s, name, &i))
             meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image named %.80s", name);
-        else if (shards_of_snapshot(s, &i, c->name, &shards, r))
-            each(s, c, &i, r);
+        else if (shards_of_snapshot(s, &i, a->name, &shards, r))
+            each(s, a->name, &i, r);
         for (uint32_t n = 0; n < shards.count && r->code == 0; n++)
-            each(s, c, &shards.images[n], r);
+            each(s, a->name, &shards.images[n], r);
     }
 }
 
-static void snapshot_admit(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+static void snapshot_admit(struct meta_state *s, const char *snapshot, struct map_image *i,
                            struct meta_result *r)
 {
-    snapshot_may_begin(s, c->name, i, r);
+    snapshot_may_begin(s, snapshot, i, r);
 }
 
-static void snapshot_set_pending(struct meta_state *s, const struct meta_command *c,
-                                 struct map_image *i, struct meta_result *r)
+static void snapshot_set_pending(struct meta_state *s, const char *snapshot, struct map_image *i,
+                                 struct meta_result *r)
 {
-    (void)c;
+    (void)snapshot;
     (void)r;
     i->pending = (uint32_t)s->cluster.image_last;
     state_image_put(s, i);
@@ -263,39 +264,41 @@ static void snapshot_set_pending(struct meta_state *s, const struct meta_command
 /* Its number is the attempt's (L2): what is answered to an earlier one counts for nothing. */
 void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    if (!snapshot_name_is_valid(c->name, s->cluster.feature_level) &&
-        !internal_name_has_owner(s, c->name))
+    const struct meta_snapshot_begin *a = &c->snapshot_begin;
+
+    if (!snapshot_name_is_valid(a->name, s->cluster.feature_level) &&
+        !internal_name_has_owner(s, a->name))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a snapshot");
-    else if (c->value[0] == '\0')
+    else if (a->images[0] == '\0')
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no image is named");
-    else if (apply_snapshots_are_at_limit(s, c->name))
+    else if (apply_snapshots_are_at_limit(s, a->name))
         meta_refuse(
             r, -ENOSPC, REASON_LIMIT_REACHED,
             "a cluster has at most %d snapshots, including those in the trash (skerry trash purge)",
             META_SNAPSHOTS_MAX);
     else
         apply_has_numbers(s, 1, r);
-    images_each(s, c->value, r, snapshot_admit, c);
+    images_each(s, a, r, snapshot_admit);
     if (r->code != 0)
         return;
     r->id = ++s->cluster.image_last;
     state_cluster_changed(s);
-    images_each(s, c->value, r, snapshot_set_pending, c);
+    images_each(s, a, r, snapshot_set_pending);
 }
 
-bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
-                         struct meta_result *r)
+bool apply_snapshot_take(struct meta_state *s, const char *name, uint64_t made_ms,
+                         bool is_scheduled, struct map_image *i, struct meta_result *r)
 {
     struct map_snapshot t = {.id = (uint32_t)++s->cluster.image_last,
                              .image = i->id,
                              .root = i->root,
                              .layer = i->head,
                              .size = i->size,
-                             .made_ms = c->time_ms,
-                             .is_scheduled = c->by[0] != '\0',
+                             .made_ms = made_ms,
+                             .is_scheduled = is_scheduled,
                              .has_known_origin = s->cluster.feature_level >= META_LEVEL_LINEAGE};
 
-    str_copy(t.name, sizeof(t.name), c->name);
+    str_copy(t.name, sizeof(t.name), name);
     layer_freeze(s, i->head);
     if (!layer_begin(s, i, i->head, r))
         return false;
@@ -306,23 +309,25 @@ bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, str
 /* Of all images of the attempt, or of none (L2). */
 void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_snapshot_end *a = &c->snapshot_end;
     uint32_t count;
-    uint64_t attempt = MUTANT(any_attempt_ends) ? s->cluster.image_last : c->attempt;
+    uint64_t attempt = MUTANT(any_attempt_ends) ? s->cluster.image_last : a->attempt;
     uint64_t *ids = state_images_pending(s, attempt, &count);
     struct map_image i;
 
     if (count == 0)
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "the snapshot was aborted: try again");
-    else if (!c->cancel)
+    else if (!a->cancel)
         apply_has_numbers(s, 2 * (uint64_t)count, r);
-    for (uint32_t n = 0; n < count && r->code == 0 && !c->cancel; n++) {
+    for (uint32_t n = 0; n < count && r->code == 0 && !a->cancel; n++) {
         if (state_image_get(s, ids[n], &i))
-            snapshot_may_be_named(s, c->name, &i, r);
+            snapshot_may_be_named(s, a->name, &i, r);
     }
     for (uint32_t n = 0; n < count && r->code == 0; n++) {
         if (!state_image_get(s, ids[n], &i))
             continue;
-        if (!c->cancel && !apply_snapshot_take(s, c, &i, r))
+        if (!a->cancel &&
+            !apply_snapshot_take(s, a->name, c->time_ms, a->taken_by[0] != '\0', &i, r))
             break;
         i.pending = 0;
         state_image_put(s, &i);
@@ -331,12 +336,11 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
 }
 
 /* Whoever asks may have looked the name up in an old map. */
-static bool image_has_its_name(const struct meta_command *c, const struct map_image *i,
-                               struct meta_result *r)
+static bool image_has_its_name(const char *name, const struct map_image *i, struct meta_result *r)
 {
-    if (c->was != NULL && c->was[0] != '\0' && strcmp(c->was, i->name) != 0)
+    if (name != NULL && name[0] != '\0' && strcmp(name, i->name) != 0)
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
-                    "the image that was named %.64s has been renamed", c->was);
+                    "the image that was named %.64s has been renamed", name);
     return r->code == 0;
 }
 
@@ -403,18 +407,19 @@ static bool retention_allows_deletion(struct meta_state *s, const struct map_sna
 void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
+    const struct meta_snapshot_delete *a = &c->snapshot_delete;
     struct apply_shards shards = {0};
     struct map_snapshot t, twin;
     struct map_image i;
 
-    if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, &t)) {
+    if (a->snapshot > UINT32_MAX || !state_snapshot_get(s, (uint32_t)a->snapshot, &t)) {
         meta_refuse(r, -ENOENT, REASON_SNAPSHOT_MISSING, "there is no snapshot with number %llu",
-                    (unsigned long long)c->image);
+                    (unsigned long long)a->snapshot);
         return;
     }
     if (!convert_owns_snapshot(t.name) && !map_snapshot_is_internal(&t) &&
         state_image_get(s, t.image, &i) &&
-        (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r) ||
+        (!image_has_its_name(a->image_name, &i, r) || !apply_copy_spares(s, &i, r) ||
          !retention_allows_deletion(s, &t, &i, r) || !apply_shards_of(s, &i, &shards, r)))
         return;
     snapshot_drop(s, &t);
@@ -427,14 +432,14 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
 
 /* ---- Images on snapshots ---- */
 
-bool apply_snapshot_find(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
-                         struct map_image *i, struct meta_result *r)
+bool apply_snapshot_find(struct meta_state *s, uint64_t snapshot, const char *image_name,
+                         struct map_snapshot *t, struct map_image *i, struct meta_result *r)
 {
-    if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, t) ||
+    if (snapshot > UINT32_MAX || !state_snapshot_get(s, (uint32_t)snapshot, t) ||
         !state_image_get(s, t->image, i))
         meta_refuse(r, -ENOENT, REASON_SNAPSHOT_MISSING, "there is no snapshot with number %llu",
-                    (unsigned long long)c->image);
-    return r->code == 0 && image_has_its_name(c, i, r) && apply_copy_spares(s, i, r);
+                    (unsigned long long)snapshot);
+    return r->code == 0 && image_has_its_name(image_name, i, r) && apply_copy_spares(s, i, r);
 }
 
 bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, struct map_image *i,
@@ -452,7 +457,7 @@ bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, str
     i->source_snapshot = t->first_id != 0 ? t->first_id : t->id;
     i->size = t->size;
     i->has_4k_blocks = from.has_4k_blocks;
-    if (!apply_image_make(s, &(struct meta_command){.pool = from.pool}, i, r))
+    if (!apply_image_make(s, from.pool, i, r))
         return false;
     i->root = t->root;
     if (!layer_begin(s, i, t->layer, r))
@@ -461,33 +466,24 @@ bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, str
     return true;
 }
 
-void apply_clone_make(struct meta_state *s, const struct meta_command *c,
+void apply_clone_make(struct meta_state *s, const char *name, uint64_t bytes_max,
                       const struct map_snapshot *t, const struct map_image *from,
                       struct meta_result *r)
 {
     struct map_image i;
 
     if (from->volume != 0) {
-        apply_volume_clone(s, c, t, from->volume, r);
+        apply_volume_clone(s, name, bytes_max, t, from->volume, r);
         return;
     }
-    if (!apply_image_may_be_named(s, c->name, 0, r) || !apply_rules_may_inherit(s, from, r))
+    if (!apply_image_may_be_named(s, name, 0, r) || !apply_rules_may_inherit(s, from, r))
         return;
     memset(&i, 0, sizeof(i));
-    str_copy(i.name, sizeof(i.name), c->name);
+    str_copy(i.name, sizeof(i.name), name);
     if (!apply_image_make_on(s, t, &i, r))
         return;
     apply_rules_inherit(s, from, i.id);
     r->id = i.id;
-}
-
-void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
-{
-    struct map_snapshot t = {0};
-    struct map_image from = {0};
-
-    if (apply_snapshot_find(s, c, &t, &from, r))
-        apply_clone_make(s, c, &t, &from, r);
 }
 
 /* Clients of files keep numbers of files that began later, and these would be given out again. */
@@ -552,9 +548,10 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
     struct map_image i = {0};
     struct apply_shards shards;
 
-    if (!apply_snapshot_find(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
-        !retention_allows_rollback(s, &i, r) || !apply_shards_of(s, &i, &shards, r) ||
-        !apply_has_numbers(s, 1 + shards.count, r))
+    if (!apply_snapshot_find(s, c->image_rollback.snapshot, c->image_rollback.image_name, &t, &i,
+                             r) ||
+        !image_may_roll_back(s, &i, r) || !retention_allows_rollback(s, &i, r) ||
+        !apply_shards_of(s, &i, &shards, r) || !apply_has_numbers(s, 1 + shards.count, r))
         return;
     for (uint32_t n = 0; n < shards.count; n++) {
         if (convert_owns_snapshot(t.name) ||
@@ -687,18 +684,6 @@ void apply_layers_advance(struct meta_state *s, const struct meta_command *c, st
         r->id += step->finding == META_MERGE_FLATTENED ? apply_flatten_commit(s, l.id)
                                                        : merge_advance(s, step);
     }
-}
-
-void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
-{
-    struct map_layer l;
-
-    if (c->layer <= UINT32_MAX && state_layer_get(s, (uint32_t)c->layer, &l) &&
-        map_layer_moves_down(&l))
-        merge_drop_upper(s, &l);
-    else
-        meta_refuse(r, -ESTALE, REASON_OUTDATED, "layer %llu is not being merged",
-                    (unsigned long long)c->layer);
 }
 
 /* ---- Images that go ---- */

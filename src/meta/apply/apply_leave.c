@@ -46,19 +46,20 @@ static bool node_find(struct meta_state *s, uint32_t node, struct state_node *n,
 
 void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_set *a = &c->osd_set;
     struct map_osd o, old;
 
-    if (!osd_find(s, c->osd, &o, r))
+    if (!osd_find(s, a->osd, &o, r))
         return;
-    if (c->held_back > MAP_OSD_OUT && c->held_back != META_KEPT) {
+    if (a->held_back > MAP_OSD_OUT && a->held_back != META_KEPT) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
                     "an OSD gets 0 to 100 %% of the data for its size");
         return;
     }
     old = o;
-    if (c->held_back != META_KEPT)
-        o.held_back = (uint16_t)c->held_back;
-    if (!pool_rule_take_class(c->class, c->tags, o.class, o.tags, r) ||
+    if (a->held_back != META_KEPT)
+        o.held_back = (uint16_t)a->held_back;
+    if (!pool_rule_take_class(a->class, a->tags, o.class, o.tags, r) ||
         !apply_disk_tags(s, &old, &o, r))
         return;
     if (o.held_back != old.held_back || strcmp(o.class, old.class) != 0 ||
@@ -69,10 +70,11 @@ void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct me
 /* What has come up again since is left as it is. */
 void apply_osd_give_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_give_up *a = &c->osd_give_up;
     struct map_osd o;
 
-    for (uint32_t i = 0; i < c->list_count; i++) {
-        if (!state_osd_get(s, c->osds[i].osd, &o) || o.incarnation != c->osds[i].incarnation ||
+    for (uint32_t i = 0; i < a->osds_count; i++) {
+        if (!state_osd_get(s, a->osds[i].osd, &o) || o.incarnation != a->osds[i].incarnation ||
             o.up || o.given_up)
             continue;
         o.given_up = true;
@@ -221,7 +223,7 @@ static struct last_copies find_last_copies(struct meta_state *s, const uint64_t 
     return last;
 }
 
-static bool may_go(struct meta_state *s, const struct meta_command *c, const struct map_osd *o,
+static bool may_go(struct meta_state *s, const struct meta_osd_remove *a, const struct map_osd *o,
                    const uint64_t *pgs, uint32_t count, struct meta_result *r)
 {
     uint32_t dependent = count_dependent(s, pgs, count, o->id);
@@ -230,13 +232,13 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
         return true;
     const struct last_copies last = find_last_copies(s, pgs, count, o->id);
     if (o->up)
-        meta_refuse(r, -EBUSY, c->lost ? REASON_OSD_IS_NOT_LOST : REASON_OSD_HAS_DATA,
+        meta_refuse(r, -EBUSY, a->is_lost ? REASON_OSD_IS_NOT_LOST : REASON_OSD_HAS_DATA,
                     "osd.%u is up and has data of %u %s: drain it", o->id,
                     COUNTED(dependent, "placement group"));
-    else if (!c->lost)
+    else if (!a->is_lost)
         meta_refuse(r, -EBUSY, REASON_OSD_HAS_DATA, "%u %s may still need what is on osd.%u",
                     COUNTED(dependent, "placement group"), o->id);
-    else if (!refuse_shortage(s, pgs, count, o->id, r) && last.count > 0 && !c->may_lose)
+    else if (!refuse_shortage(s, pgs, count, o->id, r) && last.count > 0 && !a->may_lose_data)
         meta_refuse(r, -ENOTRECOVERABLE, REASON_LAST_COPY,
                     "the newest data of %u %s is on osd.%u alone, in pool %.40s%s",
                     COUNTED(last.count, "placement group"), o->id, last.pool.name,
@@ -292,15 +294,16 @@ static void note_lost_disk(struct meta_state *s, uint32_t node)
 
 void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_remove *a = &c->osd_remove;
     uint32_t pgs_count, osds_count;
     struct map_osd o;
 
-    if (!osd_find(s, c->osd, &o, r))
+    if (!osd_find(s, a->osd, &o, r))
         return;
     uint64_t *pgs = state_pgs(s, &pgs_count);
     struct map_osd *osds = state_osds(s, &osds_count);
 
-    if (may_go(s, c, &o, pgs, pgs_count, r)) {
+    if (may_go(s, a, &o, pgs, pgs_count, r)) {
         if (pgs_count > 0 && !is_any_up(osds, osds_count)) {
             meta_refuse(r, -ENODEV, REASON_TOO_FEW_DISKS,
                         "no disk is up that could take over from osd.%u", o.id);
@@ -308,7 +311,7 @@ void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct
             forget_all(s, o.id, pgs, pgs_count, osds, osds_count, r);
             state_osd_delete(s, o.id);
             apply_loss_records_forget_osd(s, o.id);
-            if (c->lost)
+            if (a->is_lost)
                 note_lost_disk(s, o.node);
         }
     }
@@ -320,14 +323,15 @@ void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct
 
 void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_node_drain *a = &c->node_drain;
     struct state_node n;
 
-    if (!node_find(s, c->node, &n, r))
+    if (!node_find(s, a->node, &n, r))
         return;
-    r->id = c->node;
-    if (n.map.leaving == c->leaving)
+    r->id = a->node;
+    if (n.map.leaving == a->is_leaving)
         return;
-    n.map.leaving = c->leaving;
+    n.map.leaving = a->is_leaving;
     n.map.has_lost_disk = false;
     state_node_put(s, &n);
 }
@@ -335,65 +339,67 @@ void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct
 /* Its location is its name unless somebody chose another. */
 void apply_node_rename(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_node_rename *a = &c->node_rename;
     struct state_node n, other;
 
-    if (!node_find(s, c->node, &n, r))
+    if (!node_find(s, a->node, &n, r))
         return;
-    if (!name_is_valid(c->name)) {
+    if (!name_is_valid(a->name)) {
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a node");
         return;
     }
-    r->id = c->node;
-    if (state_node_by_name(s, c->name, &other)) {
-        if (other.map.id != c->node)
+    r->id = a->node;
+    if (state_node_by_name(s, a->name, &other)) {
+        if (other.map.id != a->node)
             meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "a node named %.64s already exists",
-                        c->name);
+                        a->name);
         return;
     }
-    if (state_host_by_name(s, c->name, &(struct map_host_key){0})) {
-        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a host named %.64s already", c->name);
+    if (state_host_by_name(s, a->name, &(struct map_host_key){0})) {
+        meta_refuse(r, -EEXIST, REASON_NAME_TAKEN, "there is a host named %.64s already", a->name);
         return;
     }
     const struct map_node before = n.map;
     if (strcmp(n.map.location, n.map.name) == 0) {
         memset(n.map.location, 0, sizeof(n.map.location));
-        str_copy(n.map.location, sizeof(n.map.location), c->name);
+        str_copy(n.map.location, sizeof(n.map.location), a->name);
     }
     memset(n.map.name, 0, sizeof(n.map.name));
-    str_copy(n.map.name, sizeof(n.map.name), c->name);
+    str_copy(n.map.name, sizeof(n.map.name), a->name);
     state_node_put(s, &n);
-    apply_pools_follow_rename(s, before.name, c->name);
+    apply_pools_follow_rename(s, before.name, a->name);
 }
 
 /* Whoever runs under its number is refused from then on. Who has counted the votes that are left
  * says among how many nodes: two that leave at once must not each count on the other. */
 void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_node_remove *a = &c->node_remove;
     uint32_t osds_count, clients_count, has_osds = 0;
     struct state_node n;
 
-    if (!node_find(s, c->node, &n, r))
+    if (!node_find(s, a->node, &n, r))
         return;
     struct map_osd *osds = state_osds(s, &osds_count);
     for (uint32_t i = 0; i < osds_count; i++)
-        has_osds += osds[i].node == c->node;
+        has_osds += osds[i].node == a->node;
     free(osds);
     if (has_osds > 0) {
         meta_refuse(r, -EBUSY, REASON_NODE_HAS_DISKS, "%.64s still has %u %s first", n.map.name,
                     has_osds, plural(has_osds, "disk: remove it", "disks: remove them"));
         return;
     }
-    if (c->keep != 0 && state_count(s, META_TABLE_NODE) != c->keep + 1) {
+    if (a->nodes_left != 0 && state_count(s, META_TABLE_NODE) != a->nodes_left + 1) {
         meta_refuse(r, -ESTALE, REASON_CHANGED_MEANWHILE,
                     "another node has joined or left meanwhile: try again");
         return;
     }
-    uint64_t *clients = state_clients_before(s, c->node, UINT32_MAX, &clients_count);
+    uint64_t *clients = state_clients_before(s, a->node, UINT32_MAX, &clients_count);
     for (uint32_t i = 0; i < clients_count; i++)
         state_client_delete(s, clients[i]);
     free(clients);
-    apply_host_revoke(s, c->node);
-    state_node_delete(s, c->node);
+    apply_host_revoke(s, a->node);
+    state_node_delete(s, a->node);
 }
 
 /* ---- A majority is lost ---- */

@@ -50,11 +50,12 @@ void apply_level5_convert(struct meta_state *s)
 bool apply_level5_late_setting(struct meta_state *s, const struct meta_command *c,
                                struct meta_result *r)
 {
+    const struct meta_setting_set *a = &c->setting_set;
     struct meta_row record, was;
 
-    if (level5_is_in_force(s->cluster.feature_level) || !level5_is_record(c->name))
+    if (level5_is_in_force(s->cluster.feature_level) || !level5_is_record(a->name))
         return false;
-    if (!level5_decode(c->name, c->value, &record) || !level5_decode(c->name, c->was, &was))
+    if (!level5_decode(a->name, a->value, &record) || !level5_decode(a->name, a->was, &was))
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid record of lost data");
     else
         apply_loss_record_change(

@@ -25,13 +25,13 @@
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 
-static bool image_of_lock(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+static bool image_of_lock(struct meta_state *s, uint64_t image, struct map_image *i,
                           struct meta_result *r)
 {
-    if (state_image_get(s, c->image, i) && map_image_is_device(i))
+    if (state_image_get(s, image, i) && map_image_is_device(i))
         return true;
     meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "there is no image with number %llu",
-                (unsigned long long)c->image);
+                (unsigned long long)image);
     return false;
 }
 
@@ -122,12 +122,12 @@ static bool lock_take_over(struct meta_state *s, struct map_image *i, struct map
 }
 
 /* False: another host has it. */
-static bool lock_is_free(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+static bool lock_is_free(struct meta_state *s, const struct meta_image_lock *a, struct map_image *i,
                          struct map_note *n, struct meta_result *r)
 {
     char node[META_NAME_MAX] = "";
 
-    if (n->holder[0] == '\0' || strcmp(n->holder, c->value) == 0)
+    if (n->holder[0] == '\0' || strcmp(n->holder, a->holder) == 0)
         return true;
     claims_drop_dead(s, n);
     if (!n->is_reserved && n->claims_count == 0)
@@ -173,31 +173,32 @@ static bool claims_replace(struct meta_state *s, const struct map_note *before,
 
 void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    const struct map_claim claim = {c->client, c->life};
+    const struct meta_image_lock *a = &c->image_lock;
+    const struct map_claim claim = {a->client, a->claim};
     struct map_image i;
     struct map_note n;
 
-    if (!image_of_lock(s, c, &i, r))
+    if (!image_of_lock(s, a->image, &i, r))
         return;
-    if (c->value[0] == '\0' || strlen(c->value) >= sizeof(n.holder)) {
+    if (a->holder[0] == '\0' || strlen(a->holder) >= sizeof(n.holder)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a host has a name of 1 to %d bytes",
                     META_NAME_MAX - 1);
         return;
     }
     if (i.is_closed) { /* attachments decide, so a gateway's claim is not recorded */
-        if (c->client == 0)
+        if (a->client == 0)
             meta_refuse(r, -EINVAL, REASON_CLOSED, "%.64s is closed: use skerry image attach",
                         i.name);
         return;
     }
     state_note_get(s, i.id, &n);
     const struct map_note before = n;
-    if (!lock_is_free(s, c, &i, &n, r))
+    if (!lock_is_free(s, a, &i, &n, r))
         return;
     r->id = i.id;
-    if (c->client != 0 && !i.one_host) /* it is only reserved, or the gateway's map is old */
+    if (a->client != 0 && !i.one_host) /* it is only reserved, or the gateway's map is old */
         return;
-    const bool is_new = c->client != 0 && !claims_have(&n, &claim);
+    const bool is_new = a->client != 0 && !claims_have(&n, &claim);
     if (is_new && n.claims_count == META_CLAIMS_MAX && !claims_make_room(s, &i, &n, r))
         return;
     if (is_new && n.claims_count == META_CLAIMS_MAX) {
@@ -208,8 +209,8 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
     }
     n.held_ms = n.held_ms != 0 ? n.held_ms : c->time_ms;
     memset(n.holder, 0, sizeof(n.holder));
-    str_copy(n.holder, sizeof(n.holder), c->value);
-    if (c->client == 0)
+    str_copy(n.holder, sizeof(n.holder), a->holder);
+    if (a->client == 0)
         n.is_reserved = true;
     else if (is_new)
         n.claims[n.claims_count++] = claim;
@@ -229,22 +230,23 @@ void apply_claims_end(struct meta_state *s, struct map_note *n)
 
 void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    const struct map_claim claim = {c->client, c->life};
+    const struct meta_image_unlock *a = &c->image_unlock;
+    const struct map_claim claim = {a->client, a->claim};
     struct map_image i;
     struct map_note n;
 
-    if (!image_of_lock(s, c, &i, r))
+    if (!image_of_lock(s, a->image, &i, r))
         return;
     r->id = i.id;
-    if (!state_note_get(s, i.id, &n) || (c->client != 0 && !claims_have(&n, &claim)))
+    if (!state_note_get(s, i.id, &n) || (a->client != 0 && !claims_have(&n, &claim)))
         return;
-    if (c->client == 0 && i.epoch < UINT32_MAX && claims_replace(s, &n, &(struct map_note){0}) &&
+    if (a->client == 0 && i.epoch < UINT32_MAX && claims_replace(s, &n, &(struct map_note){0}) &&
         apply_image_begin_anew(&i, r))
         state_image_put(s, &i);
     claims_end(&n, &claim);
-    if (c->client == 0)
+    if (a->client == 0)
         n.is_reserved = false;
-    if (c->client == 0 || n.claims_count == 0)
+    if (a->client == 0 || n.claims_count == 0)
         apply_claims_end(s, &n);
     else
         state_note_put(s, &n);

@@ -29,7 +29,7 @@ void apply_loss_in_pool(struct meta_state *s, uint32_t pool)
     pool_loss_setting(pool, name);
     snprintf(value, sizeof(value), "%llu",
              state_setting_by_name(s, name, &t) ? strtoull(t.value, NULL, 10) + 1 : 1);
-    apply_setting_put(s, &(struct meta_command){.name = name, .value = value});
+    apply_setting_put(s, &(struct meta_setting_set){.name = name, .value = value}, 0);
 }
 
 /* Primaries expel members that have answered. Only `pool accept-loss` expels one that a PG in doubt waits for. */

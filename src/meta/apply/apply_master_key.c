@@ -124,7 +124,7 @@ void apply_master_key_use(struct meta_state *s, const struct meta_command *c, st
         key_add(s, a->was_key, k.name, a->was, "");
     k.is_next = false;
     state_master_key_put(s, &k);
-    apply_setting_put(s, &(struct meta_command){.name = k.name, .value = k.sealed});
+    apply_setting_put(s, &(struct meta_setting_set){.name = k.name, .value = k.sealed}, 0);
     if (strcmp(k.name, DISK_MASTER_SETTING) == 0)
         mark_disks(s);
     else

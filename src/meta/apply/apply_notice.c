@@ -21,7 +21,7 @@ void apply_image_notice(struct meta_state *s, const struct meta_command *c, stru
 {
     const uint32_t kind = c->image_notice.notice;
     char name[META_NAME_MAX] = META_EVENT_EVERYDAY, text[META_NAME_MAX] = "";
-    struct meta_command made = {.time_ms = c->time_ms, .name = name, .value = text, .was = ""};
+    struct meta_command made = {.time_ms = c->time_ms};
     struct map_host_key host;
     struct map_image i;
 
@@ -30,13 +30,17 @@ void apply_image_notice(struct meta_state *s, const struct meta_command *c, stru
         meta_refuse(r, -ENOENT, REASON_IMAGE_MISSING, "a notice needs a host and an image");
     } else if (meta_notice_verb(kind) != NULL) {
         snprintf(text, sizeof(text), "%s image %.80s", meta_notice_verb(kind), i.name);
-        made.by = host.name;
+        made.event_add = (struct meta_event_add){.name = name, .text = text, .by = host.name};
         apply_event_add(s, &made, r);
     } else {
         snprintf(name, sizeof(name), "%s%llu", notices[kind].setting, (unsigned long long)i.id);
         if (notices[kind].shown_s != 0)
             snprintf(text, sizeof(text), "on %.100s", host.name);
-        made.until = c->time_ms + notices[kind].shown_s * UINT64_C(1000);
+        made.setting_set = (struct meta_setting_set){
+            .name = name,
+            .value = text,
+            .was = "",
+            .until_ms = c->time_ms + notices[kind].shown_s * UINT64_C(1000)};
         apply_setting_set(s, &made, r);
     }
 }

@@ -20,20 +20,21 @@ static uint32_t weight_of(uint64_t size)
 
 void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_add *a = &c->osd_add;
     static const uint8_t none[16];
     struct state_node n;
     struct map_osd o;
 
-    if (memcmp(c->uuid, none, 16) == 0) {
+    if (memcmp(a->store_uuid, none, 16) == 0) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "an OSD needs the id of its store");
         return;
     }
-    if (state_osd_by_uuid(s, c->uuid, &o)) {
+    if (state_osd_by_uuid(s, a->store_uuid, &o)) {
         r->id = o.id;
         return;
     }
-    if (!state_node_get(s, c->node, &n)) {
-        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
+    if (!state_node_get(s, a->node, &n)) {
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", a->node);
         return;
     }
     if (s->cluster.osd_last >= META_OSDS_MAX) {
@@ -45,10 +46,10 @@ void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct me
     o.id = ++s->cluster.osd_last;
     if (s->cluster.feature_level >= META_LEVEL_LEAVING)
         state_cluster_changed(s);
-    o.node = c->node;
-    o.size = c->size;
-    o.weight = weight_of(c->size);
-    memcpy(o.uuid, c->uuid, sizeof(o.uuid));
+    o.node = a->node;
+    o.size = a->size;
+    o.weight = weight_of(a->size);
+    memcpy(o.uuid, a->store_uuid, sizeof(o.uuid));
     state_osd_put(s, &o);
     r->id = o.id;
 }
@@ -61,10 +62,10 @@ static void mark_up(struct map_osd *o)
 }
 
 /* What somebody has set stays. The device's own word comes late if the cluster was at level 1. */
-static bool take_class(struct map_osd *o, const struct meta_command *c)
+static bool take_class(struct map_osd *o, const struct meta_osd_up *a)
 {
-    return o->class[0] == '\0' && map_class_is_valid(c->class) &&
-           str_copy(o->class, sizeof(o->class), c->class);
+    return o->class[0] == '\0' && map_class_is_valid(a->class) &&
+           str_copy(o->class, sizeof(o->class), a->class);
 }
 
 /* A delayed command cannot undo a growth. */
@@ -89,16 +90,16 @@ static void mark_down(struct map_osd *o, uint64_t time_ms)
  * may go on, having forgotten nothing, unless it was declared dead: then its leases count as void.
  * Another process that comes with it has a disk of before that life, and knows nothing of it.
  */
-static void osd_up_again(struct meta_state *s, const struct meta_command *c, struct map_osd *o,
+static void osd_up_again(struct meta_state *s, const struct meta_osd_up *a, struct map_osd *o,
                          struct meta_result *r)
 {
-    if (o->dead_incarnation >= c->incarnation || o->node != c->node || o->life != c->life) {
+    if (o->dead_incarnation >= a->incarnation || o->node != a->node || o->life != a->life) {
         meta_refuse(r, -ESTALE, REASON_OUTDATED,
-                    "osd.%u was started as incarnation %u already, which is gone", c->osd,
+                    "osd.%u was started as incarnation %u already, which is gone", a->osd,
                     o->incarnation);
         return;
     }
-    bool is_classed = take_class(o, c), has_grown = take_growth(s, o, c->size);
+    bool is_classed = take_class(o, a), has_grown = take_growth(s, o, a->size);
     if (o->up) {
         if (is_classed || has_grown)
             state_osd_put(s, o);
@@ -106,7 +107,7 @@ static void osd_up_again(struct meta_state *s, const struct meta_command *c, str
     }
     mark_up(o);
     state_osd_put(s, o);
-    apply_primary_found(s, c->osd);
+    apply_primary_found(s, a->osd);
     apply_default_pool(s);
 }
 
@@ -116,41 +117,42 @@ static void osd_up_again(struct meta_state *s, const struct meta_command *c, str
  */
 void apply_osd_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_up *a = &c->osd_up;
     struct state_node n;
     struct map_osd o;
 
-    if (!state_osd_get(s, c->osd, &o)) {
-        meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", c->osd);
+    if (!state_osd_get(s, a->osd, &o)) {
+        meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", a->osd);
         return;
     }
-    if (!state_node_get(s, c->node, &n)) {
-        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", c->node);
+    if (!state_node_get(s, a->node, &n)) {
+        meta_refuse(r, -ENOENT, REASON_NODE_MISSING, "there is no node.%u", a->node);
         return;
     }
     if (o.failed) {
         meta_refuse(r, -EIO, REASON_DISK_FAILED,
-                    "the device of osd.%u failed: add a new one in its place", c->osd);
+                    "the device of osd.%u failed: add a new one in its place", a->osd);
         return;
     }
-    if (c->incarnation == o.incarnation && c->incarnation != 0) {
-        osd_up_again(s, c, &o, r);
+    if (a->incarnation == o.incarnation && a->incarnation != 0) {
+        osd_up_again(s, a, &o, r);
         return;
     }
-    if (c->incarnation < o.incarnation || c->incarnation == 0) {
+    if (a->incarnation < o.incarnation || a->incarnation == 0) {
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "osd.%u was started as incarnation %u already",
-                    c->osd, o.incarnation);
+                    a->osd, o.incarnation);
         return;
     }
     o.dead_incarnation = o.incarnation;
-    o.incarnation = c->incarnation;
-    o.life = c->life;
-    o.node = c->node;
+    o.incarnation = a->incarnation;
+    o.life = a->life;
+    o.node = a->node;
     mark_up(&o);
-    o.size = c->size;
-    o.weight = weight_of(c->size);
-    take_class(&o, c);
+    o.size = a->size;
+    o.weight = weight_of(a->size);
+    take_class(&o, a);
     state_osd_put(s, &o);
-    apply_primary_found(s, c->osd);
+    apply_primary_found(s, a->osd);
     apply_default_pool(s);
 }
 
@@ -158,16 +160,17 @@ void apply_osd_up(struct meta_state *s, const struct meta_command *c, struct met
  * already, changes nothing. */
 void apply_osd_down(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_down *a = &c->osd_down;
     struct map_osd o;
     uint32_t lost[META_LIST_MAX];
     uint32_t lost_count = 0;
 
-    if (c->list_count == 0) {
+    if (a->osds_count == 0) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no OSD is named");
         return;
     }
-    for (uint32_t i = 0; i < c->list_count; i++) {
-        const struct meta_osd_state *down = &c->osds[i];
+    for (uint32_t i = 0; i < a->osds_count; i++) {
+        const struct meta_osd_state *down = &a->osds[i];
 
         if (!state_osd_get(s, down->osd, &o) || o.incarnation != down->incarnation)
             continue;
@@ -188,14 +191,15 @@ void apply_osd_down(struct meta_state *s, const struct meta_command *c, struct m
 
 void apply_osd_failed(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_osd_failed *a = &c->osd_failed;
     struct map_osd o;
 
-    if (!state_osd_get(s, c->osd, &o)) {
-        meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", c->osd);
+    if (!state_osd_get(s, a->osd, &o)) {
+        meta_refuse(r, -ENOENT, REASON_OSD_MISSING, "there is no osd.%u", a->osd);
         return;
     }
-    if (c->incarnation != o.incarnation) {
-        meta_refuse(r, -ESTALE, REASON_OUTDATED, "osd.%u is at incarnation %u", c->osd,
+    if (a->incarnation != o.incarnation) {
+        meta_refuse(r, -ESTALE, REASON_OUTDATED, "osd.%u is at incarnation %u", a->osd,
                     o.incarnation);
         return;
     }
@@ -206,5 +210,5 @@ void apply_osd_failed(struct meta_state *s, const struct meta_command *c, struct
     mark_down(&o, c->time_ms);
     state_osd_put(s, &o);
     if (was_up)
-        apply_primary_lost(s, c->osd);
+        apply_primary_lost(s, a->osd);
 }

@@ -609,27 +609,28 @@ static bool pg_turn_to_site(struct meta_state *s, struct apply_sites *sites, str
 }
 
 /* The result's id counts the changes that fitted. */
-void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+void apply_pg_changes(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_pg_changes *a = &c->pg_changes;
     struct apply_sites sites = {.has_sites = false};
 
-    if (c->list_count == 0) {
+    if (a->changes_count == 0) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no change is named");
         return;
     }
-    for (uint32_t i = 0; i < c->list_count; i++) {
+    for (uint32_t i = 0; i < a->changes_count; i++) {
         struct map_pg g;
-        if (c->changes[i].kind == META_PG_BEHIND) {
+        if (a->changes[i].kind == META_PG_BEHIND) {
             if (s->cluster.feature_level >= META_LEVEL_STORE)
-                r->id += pgs_doubt_all(s, &c->changes[i]);
+                r->id += pgs_doubt_all(s, &a->changes[i]);
             continue;
         }
-        if (!state_pg_get(s, c->changes[i].pg, &g) || apply_stop_forbids(s, &g, &c->changes[i]))
+        if (!state_pg_get(s, a->changes[i].pg, &g) || apply_stop_forbids(s, &g, &a->changes[i]))
             continue;
-        if (c->changes[i].kind == META_PG_DOUBT)
-            apply_doubts_of_split(s, &c->changes[i], pg_doubt);
+        if (a->changes[i].kind == META_PG_DOUBT)
+            apply_doubts_of_split(s, &a->changes[i], pg_doubt);
         const struct map_pg before = g;
-        if (!pg_turn_to_site(s, &sites, &g, &c->changes[i]) && !pg_change(s, &g, &c->changes[i]))
+        if (!pg_turn_to_site(s, &sites, &g, &a->changes[i]) && !pg_change(s, &g, &a->changes[i]))
             continue;
         apply_absent_see_set(s, &g, &before);
         state_pg_put(s, &g);
@@ -671,16 +672,17 @@ static bool target_fits(struct meta_state *s, struct known_osds *known,
 }
 
 /* A target is a wish: S follows by GROW and SHRINK, when the data has moved. */
-void apply_pg_target(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+void apply_pg_targets(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_pg_targets *a = &c->pg_targets;
     struct known_osds known = {.next = 0};
 
-    if (c->list_count == 0) {
+    if (a->targets_count == 0) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "no target is named");
         return;
     }
-    for (uint32_t i = 0; i < c->list_count; i++) {
-        const struct meta_pg_target *t = &c->targets[i];
+    for (uint32_t i = 0; i < a->targets_count; i++) {
+        const struct meta_pg_target *t = &a->targets[i];
         struct map_pg g;
         if (!state_pg_get(s, t->pg, &g) || t->count > members_max(&g) || !target_fits(s, &known, t))
             continue;

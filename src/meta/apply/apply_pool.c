@@ -138,13 +138,6 @@ void apply_pool_add(struct meta_state *s, const struct meta_pool_define *c, stru
     r->id = p.id;
 }
 
-void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
-{
-    const struct meta_pool_define define = meta_pool_define_of(c);
-
-    apply_pool_add(s, &define, r);
-}
-
 /*
  * The first pool of a cluster is there as soon as it can be: with the OSD on the last host that it
  * needs. So whoever is told that the OSD serves may make an image at once.
@@ -210,8 +203,8 @@ static void set_min_size(struct meta_state *s, struct map_pool *p, uint32_t min_
         p->min_size = min_size;
 }
 
-static void change_pool(struct meta_state *s, const struct meta_pool_define *c,
-                        struct meta_result *r)
+void apply_pool_change(struct meta_state *s, const struct meta_pool_define *c,
+                       struct meta_result *r)
 {
     struct map_pool p, old;
     uint32_t min_size;
@@ -226,19 +219,12 @@ static void change_pool(struct meta_state *s, const struct meta_pool_define *c,
         state_pool_put(s, &p);
 }
 
-void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
-{
-    const struct meta_pool_define define = meta_pool_define_of(c);
-
-    change_pool(s, &define, r);
-}
-
 void apply_pool_define(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     if (c->pool_define.pool == 0)
         apply_pool_add(s, &c->pool_define, r);
     else
-        change_pool(s, &c->pool_define, r);
+        apply_pool_change(s, &c->pool_define, r);
 }
 
 void apply_pool_regrouped(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -282,7 +268,7 @@ void apply_pool_settle(struct meta_state *s, const struct meta_command *c, struc
 {
     struct map_pool p;
 
-    if (!pool_find(s, c->pool, &p, r) || p.min_size_wanted == 0)
+    if (!pool_find(s, c->pool_settle.pool, &p, r) || p.min_size_wanted == 0)
         return;
     if (!has_copies(s, &p, p.min_size_wanted)) {
         meta_refuse(r, -EAGAIN, REASON_NOT_READY, "not every placement group has %u replicas",
@@ -304,22 +290,23 @@ void apply_pool_drop(struct meta_state *s, const struct map_pool *p)
 
 void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_pool_delete *a = &c->pool_delete;
     struct map_pool p;
 
-    if (!state_pool_by_name(s, c->name, &p)) {
-        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool named %.64s", c->name);
+    if (!state_pool_by_name(s, a->name, &p)) {
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool named %.64s", a->name);
         return;
     }
     if (p.converts_to != 0 || p.converts_from != 0) {
         meta_refuse(r, -EINVAL, REASON_CONVERSION_IN_PROGRESS,
-                    "pool %.64s is being converted: see `skerry jobs`", c->name);
+                    "pool %.64s is being converted: see `skerry jobs`", a->name);
         return;
     }
     if (!apply_moves_spare_pool(s, p.id, r))
         return;
     uint32_t images = state_images_of(s, p.id);
     if (images > 0) {
-        meta_refuse(r, -EBUSY, REASON_POOL_NOT_EMPTY, "pool %.64s has %u %s", c->name, images,
+        meta_refuse(r, -EBUSY, REASON_POOL_NOT_EMPTY, "pool %.64s has %u %s", a->name, images,
                     plural(images, "image or volume: delete it first",
                            "images and volumes: delete them first"));
         return;

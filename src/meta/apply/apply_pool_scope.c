@@ -94,10 +94,12 @@ static void revoke_token(struct meta_state *s, const char *id)
     if (state_setting_by_name(s, name, &(struct map_setting){0}))
         return; /* it is used or revoked */
     /* Without a time, this removes no expired record from under the caller's loop. */
-    apply_setting_put(s,
-                      &(struct meta_command){.name = name,
-                                             .value = "revoked",
-                                             .until = meta_token_kept_ms(net_token_of_name(id))});
+    apply_setting_put(
+        s,
+        &(struct meta_setting_set){.name = name,
+                                   .value = "revoked",
+                                   .until_ms = meta_token_kept_ms(net_token_of_name(id))},
+        0);
 }
 
 void apply_scopes_end(struct meta_state *s, const char *deleted_pool)

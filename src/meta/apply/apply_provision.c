@@ -81,26 +81,28 @@ static void put_rules(struct meta_state *s, uint64_t image, const struct rules *
         }
         snprintf(name, sizeof(name), RULE_SETTING_PREFIX "%llu/%s", (unsigned long long)image,
                  rules->all[n].who);
-        apply_setting_put(s, &(struct meta_command){.name = name, .value = rules->all[n].right});
+        apply_setting_put(s, &(struct meta_setting_set){.name = name, .value = rules->all[n].right},
+                          0);
     }
 }
 
 static bool parse_options(struct meta_state *s, const struct meta_command *c,
                           char labels[META_LABELS_MAX], struct rules *rules, struct meta_result *r)
 {
+    const struct meta_image_provision *a = &c->image_provision;
     const struct meta_record_kind *kind = meta_record_kind_of(RULE_SETTING_PREFIX);
 
-    if (!map_labels_parse(c->tags, s->cluster.feature_level, labels))
+    if (!map_labels_parse(a->labels, s->cluster.feature_level, labels))
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
                     "labels are words like team=web, with commas between them");
-    else if (!parse_rules(c->access, rules) || !rules_are_valid(s, rules))
+    else if (!parse_rules(a->rules, rules) || !rules_are_valid(s, rules))
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the access rules are not valid");
     else if (rules->count > 0 &&
              state_settings_like(s, kind->name, c->time_ms) + rules->count > kind->max)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "images have at most %u rules in total",
                     kind->max);
-    else if ((c->set & META_IMAGE_MANY_WRITERS) != 0 &&
-             (c->set & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0)
+    else if ((a->flags & META_IMAGE_MANY_WRITERS) != 0 &&
+             (a->flags & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0)
         meta_refuse(r, -EINVAL, REASON_MANY_WRITERS, "an image with many writers cannot be closed");
     return r->code == 0 && apply_rules_have_space(s, rules->count, r);
 }
@@ -117,12 +119,12 @@ static uint32_t layer_to_clone(struct meta_state *s, const struct map_image *i)
 }
 
 /* The source of a live clone is a snapshot that never gets a row. */
-static bool find_source(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
-                        struct map_image *from, struct meta_result *r)
+static bool find_source(struct meta_state *s, const struct meta_image_provision *a,
+                        struct map_snapshot *t, struct map_image *from, struct meta_result *r)
 {
-    if (c->life == 0)
-        return apply_snapshot_find(s, c, t, from, r);
-    if (!state_image_get(s, c->image, from) || from->pending != c->life) {
+    if (a->attempt == 0)
+        return apply_snapshot_find(s, a->source, NULL, t, from, r);
+    if (!state_image_get(s, a->source, from) || from->pending != a->attempt) {
         meta_refuse(r, -EAGAIN, REASON_NOT_READY,
                     "the source did not pause its writes in time: try again");
         return false;
@@ -134,9 +136,9 @@ static bool find_source(struct meta_state *s, const struct meta_command *c, stru
     return apply_has_numbers(s, 3, r);
 }
 
-static bool suits_volume(const struct meta_command *c, struct meta_result *r)
+static bool suits_volume(const struct meta_image_provision *a, struct meta_result *r)
 {
-    if (c->set != 0 || c->access[0] != '\0' || c->value[0] != '\0')
+    if (a->flags != 0 || a->rules[0] != '\0' || a->description[0] != '\0')
         meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
                     "of these options, a volume takes only labels and a size");
     return r->code == 0;
@@ -153,67 +155,81 @@ static void resume_source(struct meta_state *s, struct map_image *i, uint32_t cl
     state_image_put(s, i);
 }
 
-static bool suits_source(struct meta_state *s, const struct meta_command *c,
+static bool suits_source(struct meta_state *s, const struct meta_image_provision *a,
                          const struct map_image *from, struct meta_result *r)
 {
-    if (has_grants(s) && from->is_closed && (c->set & META_IMAGE_MANY_WRITERS) != 0)
+    if (has_grants(s) && from->is_closed && (a->flags & META_IMAGE_MANY_WRITERS) != 0)
         meta_refuse(r, -EINVAL, REASON_MANY_WRITERS,
                     "it would be closed like its source, so it cannot have many writers");
     return r->code == 0;
 }
 
+static void make_volume(struct meta_state *s, const struct meta_image_provision *a,
+                        struct meta_result *r)
+{
+    const struct meta_volume_create create = {.name = a->name,
+                                              .kind = a->volume_kind,
+                                              .pool = a->pool,
+                                              .bytes_max = a->bytes_max,
+                                              .files_max = a->files_max};
+
+    apply_volume_create(s, &(struct meta_command){.volume_create = create}, r);
+}
+
 /* A copy's writer relies on the write lease, so it sets --writers many itself when it has finished. */
-static void make_empty(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+static void make_empty(struct meta_state *s, const struct meta_image_provision *a,
+                       struct meta_result *r)
 {
     struct map_image from;
 
-    if (!state_image_get(s, c->image, &from) || from.volume != 0) {
+    if (!state_image_get(s, a->source, &from) || from.volume != 0) {
         meta_refuse(r, -ENOENT, REASON_CHANGED_MEANWHILE,
                     "the source was deleted or has moved meanwhile");
         return;
     }
-    if (!suits_source(s, c, &from, r) || !apply_rules_may_inherit(s, &from, r))
+    if (!suits_source(s, a, &from, r) || !apply_rules_may_inherit(s, &from, r))
         return;
-    apply_image_create(s, c, r);
+    apply_image_add(s, a, r);
     from.many_writers = false;
     if (r->code == 0)
         apply_rules_inherit(s, &from, r->id);
 }
 
 /* `i` has what it has inherited. */
-static void take_flags(const struct meta_state *s, const struct meta_command *c,
+static void take_flags(const struct meta_state *s, const struct meta_image_provision *a,
                        struct map_image *i)
 {
     const uint32_t policies = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST | META_IMAGE_TURNS;
 
-    if ((c->set & policies) != 0 || !has_grants(s)) {
-        i->many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
-        i->one_host = (c->set & META_IMAGE_ONE_HOST) != 0;
+    if ((a->flags & policies) != 0 || !has_grants(s)) {
+        i->many_writers = (a->flags & META_IMAGE_MANY_WRITERS) != 0;
+        i->one_host = (a->flags & META_IMAGE_ONE_HOST) != 0;
     }
-    i->read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
-    i->is_closed |= (c->set & META_IMAGE_CLOSED) != 0;
+    i->read_only = (a->flags & META_IMAGE_READ_ONLY) != 0;
+    i->is_closed |= (a->flags & META_IMAGE_CLOSED) != 0;
     i->many_writers &= !i->is_closed;
-    i->is_restricted |= has_grants(s) && c->access[0] != '\0';
+    i->is_restricted |= has_grants(s) && a->rules[0] != '\0';
 }
 
 /* Returns whether the clone is a volume. */
-static bool make_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+static bool make_clone(struct meta_state *s, const struct meta_image_provision *a,
+                       struct meta_result *r)
 {
     struct map_snapshot t = {0};
     struct map_image from = {0};
 
-    if (!find_source(s, c, &t, &from, r) || (from.volume != 0 && !suits_volume(c, r)) ||
-        !suits_source(s, c, &from, r))
+    if (!find_source(s, a, &t, &from, r) || (from.volume != 0 && !suits_volume(a, r)) ||
+        !suits_source(s, a, &from, r))
         return false;
-    if (c->size != 0 && (c->size < t.size || c->size > META_IMAGE_SIZE_MAX)) {
+    if (a->size != 0 && (a->size < t.size || a->size > META_IMAGE_SIZE_MAX)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID,
                     "a clone has from %llu bytes, like its source, to 1 EiB",
                     (unsigned long long)t.size);
         return false;
     }
-    t.size = c->size != 0 && from.volume == 0 ? c->size : t.size;
-    apply_clone_make(s, c, &t, &from, r);
-    if (r->code == 0 && c->life != 0)
+    t.size = a->size != 0 && from.volume == 0 ? a->size : t.size;
+    apply_clone_make(s, a->name, a->size, &t, &from, r);
+    if (r->code == 0 && a->attempt != 0)
         resume_source(s, &from, t.layer);
     return from.volume != 0;
 }
@@ -221,8 +237,9 @@ static bool make_clone(struct meta_state *s, const struct meta_command *c, struc
 void apply_image_provision(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
+    const struct meta_image_provision *a = &c->image_provision;
     char labels[META_LABELS_MAX] = "";
-    bool is_volume = c->volume_kind != 0;
+    bool is_volume = a->volume_kind != 0;
     struct rules rules = {0};
     struct map_volume v;
     struct map_image i;
@@ -230,22 +247,22 @@ void apply_image_provision(struct meta_state *s, const struct meta_command *c,
 
     if (!parse_options(s, c, labels, &rules, r))
         return;
-    if (has_grants(s) && (c->set & META_IMAGE_EMPTY) != 0 && !is_volume)
-        make_empty(s, c, r);
-    else if (c->image != 0)
-        is_volume = make_clone(s, c, r);
+    if (has_grants(s) && (a->flags & META_IMAGE_EMPTY) != 0 && !is_volume)
+        make_empty(s, a, r);
+    else if (a->source != 0)
+        is_volume = make_clone(s, a, r);
     else if (!is_volume)
-        apply_image_create(s, c, r);
-    else if (suits_volume(c, r))
-        apply_volume_create(s, c, r);
+        apply_image_add(s, a, r);
+    else if (suits_volume(a, r))
+        make_volume(s, a, r);
     if (r->code != 0)
         return;
     state_image_get(s, is_volume && state_volume_get(s, (uint32_t)r->id, &v) ? v.image : r->id, &i);
-    take_flags(s, c, &i);
+    take_flags(s, a, &i);
     state_image_put(s, &i);
     state_note_get(s, i.id, &n);
     memcpy(n.labels, labels, sizeof(n.labels));
-    str_copy(n.description, sizeof(n.description), c->value);
+    str_copy(n.description, sizeof(n.description), a->description);
     state_note_put(s, &n);
     put_rules(s, i.id, &rules, c->time_ms);
 }

@@ -30,7 +30,7 @@ void apply_read_snapshots_drop(struct meta_state *s, uint64_t client)
     uint64_t *ids = state_snapshots_like(s, READ_SNAPSHOT_PREFIX, &count);
     for (uint32_t n = 0; n < count; n++) {
         if (state_snapshot_get(s, (uint32_t)ids[n], &t) && read_snapshot_client(t.name) == client)
-            apply_snapshot_delete(s, &(struct meta_command){.image = t.id},
+            apply_snapshot_delete(s, &(struct meta_command){.snapshot_delete.snapshot = t.id},
                                   &(struct meta_result){0});
     }
     free(ids);

@@ -88,9 +88,7 @@ static void rename_image(struct map_image *i, const char *name)
 static void take_snapshot(struct meta_state *s, const struct meta_command *c, struct map_image *i,
                           const char *name)
 {
-    const struct meta_command named = {.name = name, .by = "", .time_ms = c->time_ms};
-
-    check(apply_snapshot_take(s, &named, i, &(struct meta_result){0}));
+    check(apply_snapshot_take(s, name, c->time_ms, false, i, &(struct meta_result){0}));
     state_image_put(s, i);
 }
 
@@ -175,7 +173,7 @@ static bool copy_make(struct meta_state *s, const struct meta_backup_aim *a, str
     apply_image_drop(s, previous); /* then there is room for another */
     *x = (struct copy){.image = {.volume = a->is_volume ? MAP_BACKUP_COPY_VOLUME : 0}};
     map_backup_copy_name(a->job, a->key, x->image.name);
-    return apply_image_make(s, &(struct meta_command){.pool = a->pool}, &x->image, r);
+    return apply_image_make(s, a->pool, &x->image, r);
 }
 
 void apply_backup_aim(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -202,7 +200,7 @@ void apply_backup_aim(struct meta_state *s, const struct meta_command *c, struct
     if (goes_on) {
         apply_image_next_epoch(&x.image, r);
     } else if (has_base) {
-        apply_image_rollback(s, &(struct meta_command){.image = base.id}, r);
+        apply_image_rollback(s, &(struct meta_command){.image_rollback.snapshot = base.id}, r);
         state_image_get(s, x.image.id, &x.image);
     } else {
         copy_make(s, a, &x, r);
@@ -247,7 +245,7 @@ static void copy_settle(struct meta_state *s, const struct meta_command *c, stru
         const bool had_base = state_snapshot_by_name(s, x->image.id, MAP_STANDBY_SNAPSHOT, &before);
         take_snapshot(s, c, &x->image, MAP_STANDBY_SNAPSHOT);
         if (had_base)
-            apply_snapshot_delete(s, &(struct meta_command){.image = before.id},
+            apply_snapshot_delete(s, &(struct meta_command){.snapshot_delete.snapshot = before.id},
                                   &(struct meta_result){0});
     }
     memcpy(settled.description, x->note.description, sizeof(settled.description));
@@ -546,7 +544,7 @@ static void install_s3_settings(struct meta_state *s, const struct meta_command 
 
     if (a->master_key[0] != '\0') {
         apply_setting_put(
-            s, &(struct meta_command){.name = S3_MASTER_SETTING, .value = a->master_key});
+            s, &(struct meta_setting_set){.name = S3_MASTER_SETTING, .value = a->master_key}, 0);
         if (state_setting_by_name(s, S3_HOLDERS_SETTING, &t))
             state_setting_delete(s, t.id);
     }
@@ -554,7 +552,7 @@ static void install_s3_settings(struct meta_state *s, const struct meta_command 
     if (a->retained_until_ms <= (has_guard ? strtoull(t.value, NULL, 10) : 0))
         return;
     snprintf(until, sizeof(until), "%llu", (unsigned long long)a->retained_until_ms);
-    apply_setting_put(s, &(struct meta_command){.name = S3_GUARD_SETTING, .value = until});
+    apply_setting_put(s, &(struct meta_setting_set){.name = S3_GUARD_SETTING, .value = until}, 0);
 }
 
 static void publish_volume(struct meta_state *s, uint32_t kind, const struct meta_backup_part *part,

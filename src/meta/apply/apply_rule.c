@@ -137,15 +137,16 @@ void apply_grants_keep(struct meta_state *s, const struct meta_command *c, struc
 
 bool apply_rule_setting(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_setting_set *a = &c->setting_set;
     struct map_rule rule;
 
-    if (!has_rules(s) || strncmp(c->name, RULE_SETTING_PREFIX, strlen(RULE_SETTING_PREFIX)) != 0)
+    if (!has_rules(s) || strncmp(a->name, RULE_SETTING_PREFIX, strlen(RULE_SETTING_PREFIX)) != 0)
         return false;
-    if (!rule_of_setting(c->name, c->value, &rule)) {
+    if (!rule_of_setting(a->name, a->value, &rule)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a valid access rule");
         return true;
     }
-    const struct meta_rule_set change = meta_rule_set_of(&rule, c->value[0] == '\0');
+    const struct meta_rule_set change = meta_rule_set_of(&rule, a->value[0] == '\0');
     change_rule(s, &change, c->time_ms, r);
     return true;
 }
@@ -245,11 +246,11 @@ void apply_visits_see(struct meta_state *s, const struct meta_command *c)
     struct state_client client;
     struct map_osd osd;
 
-    if (c->kind == META_CLIENT_REMOVE && state_client_get(s, c->client, &client) &&
+    if (c->kind == META_CLIENT_REMOVE && state_client_get(s, c->client_remove.client, &client) &&
         client.map.node != 0)
         visits_see_node_stop(s->visits, client.map.node, c->time_ms);
-    for (uint32_t n = 0; c->kind == META_OSD_DOWN && n < c->list_count; n++) {
-        if (state_osd_get(s, c->osds[n].osd, &osd))
+    for (uint32_t n = 0; c->kind == META_OSD_DOWN && n < c->osd_down.osds_count; n++) {
+        if (state_osd_get(s, c->osd_down.osds[n].osd, &osd))
             visits_see_node_stop(s->visits, osd.node, c->time_ms);
     }
 }

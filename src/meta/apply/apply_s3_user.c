@@ -69,8 +69,9 @@ static void delete_keys(struct meta_state *s, const struct meta_command *c, cons
 
     for (uint32_t i = 0; i < count; i++) {
         check(state_s3_key_get(s, (uint32_t)ids[i], &key));
-        const struct meta_command command = {
-            .kind = META_S3_KEY_DELETE, .access = key.access, .time_ms = c->time_ms};
+        const struct meta_command command = {.kind = META_S3_KEY_DELETE,
+                                             .s3_key_delete = {.access_key = key.access},
+                                             .time_ms = c->time_ms};
         apply_s3_key_delete(s, &command, &(struct meta_result){0});
     }
     free(ids);

@@ -118,13 +118,14 @@ static bool may_add_client(struct review *v, const struct meta_command *c)
 {
     struct state_client same;
 
-    return c->node == 0 &&
-           (!state_client_by_join(v->state, c->join_id, &same) || same.map.host == v->host.id);
+    return c->client_add.node == 0 &&
+           (!state_client_by_join(v->state, c->client_add.join_id, &same) ||
+            same.map.host == v->host.id);
 }
 
 static bool may_remove_client(struct review *v, const struct meta_command *c)
 {
-    return has_client(v, c->client);
+    return has_client(v, c->client_remove.client);
 }
 
 static bool has_space_for_session(struct review *v, const struct meta_session_set *a)
@@ -175,12 +176,15 @@ static bool may_end_session(struct review *v, const struct meta_command *c)
 
 static bool may_fence(struct review *v, const struct meta_command *c)
 {
-    return has_image(v, c->image) && may_write(v);
+    return has_image(v, c->image_fence.image) && may_write(v);
 }
 
 static bool may_take_pen(struct review *v, const struct meta_command *c)
 {
-    return may_fence(v, c) && has_client(v, c->client) && has_attachment(v, c->owner);
+    const struct meta_image_pen *a = &c->image_pen;
+
+    return has_image(v, a->image) && may_write(v) && has_client(v, a->client) &&
+           has_attachment(v, a->attachment);
 }
 
 static bool may_take_lease(struct review *v, const struct meta_command *c)
@@ -211,30 +215,34 @@ static bool may_admit(struct review *v, const struct meta_command *c)
 
 static bool may_lock(struct review *v, const struct meta_command *c)
 {
-    return may_fence(v, c) && has_client(v, c->client) && strcmp(c->value, v->host.name) == 0;
+    const struct meta_image_lock *a = &c->image_lock;
+
+    return has_image(v, a->image) && may_write(v) && has_client(v, a->client) &&
+           strcmp(a->holder, v->host.name) == 0;
 }
 
 static bool may_unlock(struct review *v, const struct meta_command *c)
 {
-    return may_release(v, c->client, c->image);
-}
-
-static bool names_own_attachment(struct review *v, const struct meta_command *c)
-{
-    return has_image_named(v, c->name) && is_self(v, c->node, c->addr.ip) && c->by[0] == '\0' &&
-           c->image == 0;
+    return may_release(v, c->image_unlock.client, c->image_unlock.image);
 }
 
 /* The first attachment closes an image, and so cuts off its other users. */
 static bool may_attach(struct review *v, const struct meta_command *c)
 {
-    return names_own_attachment(v, c) &&
-           ((c->read_only && v->image.is_closed && c->set != META_OTHERS_DETACH) || may_write(v));
+    const struct meta_image_attach *a = &c->image_attach;
+
+    return has_image_named(v, a->name) && is_self(v, a->host_node, a->host_addr.ip) &&
+           a->nqn[0] == '\0' && a->snapshot == 0 &&
+           ((a->read_only && v->image.is_closed && a->others != META_OTHERS_DETACH) ||
+            may_write(v));
 }
 
 static bool may_detach(struct review *v, const struct meta_command *c)
 {
-    return names_own_attachment(v, c) && c->set == 0;
+    const struct meta_image_detach *a = &c->image_detach;
+
+    return has_image_named(v, a->name) && is_self(v, a->host_node, a->host_addr.ip) &&
+           a->nqn[0] == '\0' && a->snapshot == 0 && a->others == 0;
 }
 
 static bool may_notify(struct review *v, const struct meta_command *c)
@@ -264,7 +272,7 @@ static bool may_begin_snapshot(struct review *v, const struct meta_command *c)
 {
     char name[MAP_SUBJECT_MAX];
 
-    for (const char *list = c->value; *list != '\0';) {
+    for (const char *list = c->snapshot_begin.images; *list != '\0';) {
         const size_t len = strcspn(list, "\n");
         if (len >= sizeof(name))
             return refuse_as_missing(v);
@@ -274,7 +282,7 @@ static bool may_begin_snapshot(struct review *v, const struct meta_command *c)
             return false;
         list += len + (list[len] == '\n');
     }
-    if (!may_name_snapshot(v, c->name))
+    if (!may_name_snapshot(v, c->snapshot_begin.name))
         meta_refuse(v->result, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a snapshot");
     return v->result->code == 0 && may_write(v);
 }
@@ -282,16 +290,18 @@ static bool may_begin_snapshot(struct review *v, const struct meta_command *c)
 /* The name is checked again, since nothing ties it to the one with which the attempt began. */
 static bool may_end_snapshot(struct review *v, const struct meta_command *c)
 {
+    const struct meta_snapshot_end *a = &c->snapshot_end;
     struct map_snapshot taken;
     uint32_t count;
 
-    if (c->attempt == 0 || c->by[0] != '\0' || !may_name_snapshot(v, c->name) || !may_write(v))
+    if (a->attempt == 0 || a->taken_by[0] != '\0' || !may_name_snapshot(v, a->name) ||
+        !may_write(v))
         return false;
-    uint64_t *ids = state_images_pending(v->state, c->attempt, &count);
+    uint64_t *ids = state_images_pending(v->state, a->attempt, &count);
     bool is_allowed = true;
     for (uint32_t n = 0; n < count && is_allowed; n++)
         is_allowed = has_image(v, ids[n]) &&
-                     (c->cancel || !state_snapshot_by_name(v->state, ids[n], c->name, &taken));
+                     (a->cancel || !state_snapshot_by_name(v->state, ids[n], a->name, &taken));
     free(ids);
     return is_allowed;
 }
@@ -305,7 +315,7 @@ static bool may_change_snapshot(struct review *v, uint64_t id)
 
 static bool may_delete_snapshot(struct review *v, const struct meta_command *c)
 {
-    return may_change_snapshot(v, c->image);
+    return may_change_snapshot(v, c->snapshot_delete.snapshot);
 }
 
 static bool may_inherit(struct review *v, const struct meta_command *c)

@@ -200,7 +200,8 @@ void apply_session_set(struct meta_state *s, const struct meta_command *c, struc
 void apply_session_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_session_end *a = &c->session_end;
-    const struct meta_command unlock = {.image = a->image, .client = a->client, .life = a->claim};
+    const struct meta_command unlock = {
+        .image_unlock = {.image = a->image, .client = a->client, .claim = a->claim}};
     struct meta_result ignored = {0}; /* a deleted image has no claims */
     struct map_session t;
 

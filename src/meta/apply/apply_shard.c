@@ -84,8 +84,7 @@ void apply_shard_begin(struct meta_state *s, struct map_image *i)
     for (uint32_t n = 0; n < count; n++) {
         if (!state_snapshot_get(s, (uint32_t)ids[n], &t) || convert_owns_snapshot(t.name))
             continue;
-        const struct meta_command like = {.name = t.name, .time_ms = t.made_ms, .by = ""};
-        check(apply_snapshot_take(s, &like, i, &(struct meta_result){0}));
+        check(apply_snapshot_take(s, t.name, t.made_ms, false, i, &(struct meta_result){0}));
     }
     free(ids);
     state_image_put(s, i);

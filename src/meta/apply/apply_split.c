@@ -91,14 +91,15 @@ static void split(struct meta_state *s, struct map_pg *g, uint64_t id)
 
 void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_pool_split *a = &c->pool_split;
     struct map_pool p;
     struct map_pg g;
 
-    if (!state_pool_get(s, c->pool, &p)) {
-        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", c->pool);
+    if (!state_pool_get(s, a->pool, &p)) {
+        meta_refuse(r, -ENOENT, REASON_POOL_MISSING, "there is no pool with number %u", a->pool);
         return;
     }
-    if (c->pg_count != p.pg_count) {
+    if (a->pg_count != p.pg_count) {
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "the pool has %u placement groups", p.pg_count);
         return;
     }

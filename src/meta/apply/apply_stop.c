@@ -25,7 +25,8 @@ void apply_cluster_stop(struct meta_state *s, const struct meta_command *c, stru
 {
     const struct meta_cluster_stop *stop = &c->cluster_stop;
     const struct meta_command event = {
-        .time_ms = c->time_ms, .name = "change", .value = "stopped the cluster", .by = stop->by};
+        .time_ms = c->time_ms,
+        .event_add = {.name = "change", .text = "stopped the cluster", .by = stop->by}};
     struct state_node n;
 
     if (!get_sender(s, stop->node, stop->incarnation, &n, r))

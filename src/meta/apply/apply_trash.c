@@ -17,13 +17,13 @@
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 
-static bool trashed_find(struct meta_state *s, const struct meta_command *c, struct map_trashed *t,
+static bool trashed_find(struct meta_state *s, uint64_t image, struct map_trashed *t,
                          struct map_image *i, struct meta_result *r)
 {
-    if (state_trashed_get(s, c->image, t) && !t->is_hidden && state_image_get(s, c->image, i))
+    if (state_trashed_get(s, image, t) && !t->is_hidden && state_image_get(s, image, i))
         return true;
     meta_refuse(r, -ENOENT, REASON_NOT_IN_TRASH, "there is no image with number %llu in the trash",
-                (unsigned long long)c->image);
+                (unsigned long long)image);
     return false;
 }
 
@@ -102,9 +102,10 @@ void apply_trash_keep_promises(struct meta_state *s)
 
 void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_trash *a = &c->image_trash;
     struct map_image i;
 
-    if (!apply_image_named(s, c->name, &i, r) || !apply_image_may_go(c, &i, r) ||
+    if (!apply_image_named(s, a->name, &i, r) || !apply_image_may_go(a->name, a->image, &i, r) ||
         !apply_copy_spares(s, &i, r) || !apply_layers_may_go(s, &i, LAYERS_TO_TRASH, r) ||
         !apply_image_next_epoch(&i, r))
         return;
@@ -117,12 +118,13 @@ void apply_image_trash(struct meta_state *s, const struct meta_command *c, struc
 
 void apply_image_restore(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_restore *a = &c->image_restore;
     struct map_trashed t;
     struct map_image i;
 
-    if (!trashed_find(s, c, &t, &i, r))
+    if (!trashed_find(s, a->image, &t, &i, r))
         return;
-    const char *name = c->name[0] != '\0' ? c->name : t.name;
+    const char *name = a->new_name[0] != '\0' ? a->new_name : t.name;
     if (!apply_image_may_be_named(s, name, 0, r)) {
         if (r->reason == REASON_NAME_TAKEN)
             r->reason = REASON_RESTORED_NAME_TAKEN;
@@ -140,7 +142,7 @@ void apply_image_purge(struct meta_state *s, const struct meta_command *c, struc
     struct map_trashed t;
     struct map_image i;
 
-    if (!trashed_find(s, c, &t, &i, r))
+    if (!trashed_find(s, c->image_purge.image, &t, &i, r))
         return;
     str_copy(i.name, sizeof(i.name), t.name); /* for the sentence that refuses it */
     if (!apply_layers_may_go(s, &i, LAYERS_FROM_TRASH, r))

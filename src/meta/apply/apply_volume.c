@@ -22,31 +22,31 @@ static bool volume_find(struct meta_state *s, const char *name, struct map_volum
     return found;
 }
 
-static bool volume_is_valid(struct meta_state *s, const struct meta_command *c,
+static bool volume_is_valid(struct meta_state *s, const struct meta_volume_create *a,
                             struct meta_result *r)
 {
     struct map_volume same;
 
-    if (!name_is_valid(c->name))
+    if (!name_is_valid(a->name))
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a volume");
-    else if (c->volume_kind != MAP_VOLUME_FILES && c->volume_kind != MAP_VOLUME_BUCKETS)
+    else if (a->kind != MAP_VOLUME_FILES && a->kind != MAP_VOLUME_BUCKETS)
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "a volume holds files or buckets");
-    else if (state_volume_by_name(s, c->name, &same))
+    else if (state_volume_by_name(s, a->name, &same))
         meta_refuse(r, -EEXIST, REASON_VOLUME_NAME_TAKEN, "a volume named %.64s already exists",
-                    c->name);
+                    a->name);
     else if (state_count(s, META_TABLE_VOLUME) >= META_VOLUMES_MAX)
         meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d volumes",
                     META_VOLUMES_MAX);
     return r->code == 0;
 }
 
-static bool volume_set_limits(struct map_volume *v, const struct meta_command *c,
+static bool volume_set_limits(struct map_volume *v, uint64_t bytes_max, uint64_t files_max,
                               struct meta_result *r)
 {
-    if (c->quota != META_QUOTA_KEPT)
-        v->bytes_max = c->quota;
-    if (c->files != META_QUOTA_KEPT)
-        v->files_max = c->files;
+    if (bytes_max != META_QUOTA_KEPT)
+        v->bytes_max = bytes_max;
+    if (files_max != META_QUOTA_KEPT)
+        v->files_max = files_max;
     if (v->bytes_max > INT64_MAX || v->files_max > INT64_MAX)
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "the limit is too large");
     else if (v->kind != MAP_VOLUME_FILES && (v->bytes_max != 0 || v->files_max != 0))
@@ -57,21 +57,21 @@ static bool volume_set_limits(struct map_volume *v, const struct meta_command *c
 
 /* The image's name is one that no block device can have, and nobody asks for. t: the snapshot that it
  * begins with, or NULL. */
-static void volume_make(struct meta_state *s, const struct meta_command *c,
+static void volume_make(struct meta_state *s, const struct meta_volume_create *a,
                         const struct map_snapshot *t, struct meta_result *r)
 {
-    struct map_volume v = {.id = s->cluster.volume_last + 1, .kind = (uint8_t)c->volume_kind};
+    struct map_volume v = {.id = s->cluster.volume_last + 1, .kind = (uint8_t)a->kind};
     struct map_image i = {.volume = v.id};
 
-    if (!volume_is_valid(s, c, r) || !volume_set_limits(&v, c, r))
+    if (!volume_is_valid(s, a, r) || !volume_set_limits(&v, a->bytes_max, a->files_max, r))
         return;
-    if (v.kind == MAP_VOLUME_BUCKETS && !apply_shard_may_begin(s, c->name, t != NULL, r))
+    if (v.kind == MAP_VOLUME_BUCKETS && !apply_shard_may_begin(s, a->name, t != NULL, r))
         return;
     snprintf(i.name, sizeof(i.name), "@%u", v.id);
-    if (t != NULL ? !apply_image_make_on(s, t, &i, r) : !apply_image_make(s, c, &i, r))
+    if (t != NULL ? !apply_image_make_on(s, t, &i, r) : !apply_image_make(s, a->pool, &i, r))
         return;
     s->cluster.volume_last = v.id;
-    str_copy(v.name, sizeof(v.name), c->name);
+    str_copy(v.name, sizeof(v.name), a->name);
     v.image = i.id;
     state_volume_put(s, &v);
     if (v.kind == MAP_VOLUME_BUCKETS)
@@ -81,13 +81,12 @@ static void volume_make(struct meta_state *s, const struct meta_command *c,
 
 void apply_volume_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    volume_make(s, c, NULL, r);
+    volume_make(s, &c->volume_create, NULL, r);
 }
 
-void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
+void apply_volume_clone(struct meta_state *s, const char *name, uint64_t bytes_max,
                         const struct map_snapshot *t, uint32_t from, struct meta_result *r)
 {
-    struct meta_command of_its_kind = *c;
     struct map_volume v = {0};
     struct map_trashed hidden;
 
@@ -95,10 +94,11 @@ void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
         v = (struct map_volume){.kind = hidden.volume_kind,
                                 .bytes_max = hidden.bytes_max,
                                 .files_max = hidden.files_max};
-    of_its_kind.volume_kind = v.kind;
-    of_its_kind.quota = c->size != 0 ? c->size : v.bytes_max;
-    of_its_kind.files = v.files_max;
-    volume_make(s, &of_its_kind, t, r);
+    const struct meta_volume_create create = {.name = name,
+                                              .kind = v.kind,
+                                              .bytes_max = bytes_max != 0 ? bytes_max : v.bytes_max,
+                                              .files_max = v.files_max};
+    volume_make(s, &create, t, r);
 }
 
 void apply_volume_drop(struct meta_state *s, uint32_t volume)
@@ -137,7 +137,7 @@ void apply_volume_delete(struct meta_state *s, const struct meta_command *c, str
     struct map_image data = {0};
     struct apply_shards shards;
 
-    if (!volume_find(s, c->name, &v, r) || !apply_volume_may_lose_data(s, v.id, r))
+    if (!volume_find(s, c->volume_delete.name, &v, r) || !apply_volume_may_lose_data(s, v.id, r))
         return;
     if (state_image_get(s, v.image, &data) && s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &data, LAYERS_FOR_GOOD, r))
@@ -152,27 +152,28 @@ void apply_volume_delete(struct meta_state *s, const struct meta_command *c, str
 
 void apply_volume_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    const bool renames = c->value[0] != '\0';
+    const struct meta_volume_change *a = &c->volume_change;
+    const bool renames = a->new_name[0] != '\0';
     struct map_volume v, same;
 
-    if (!volume_find(s, c->name, &v, r) || !volume_set_limits(&v, c, r))
+    if (!volume_find(s, a->name, &v, r) || !volume_set_limits(&v, a->bytes_max, a->files_max, r))
         return;
     if (renames && v.kind == MAP_VOLUME_BUCKETS) {
         meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
                     "a volume of buckets cannot be renamed: shards are found by name");
         return;
     }
-    if (renames && !name_is_valid(c->value)) {
+    if (renames && !name_is_valid(a->new_name)) {
         meta_refuse(r, -EINVAL, REASON_NAME_NOT_VALID, "not a valid name for a volume");
         return;
     }
-    if (renames && state_volume_by_name(s, c->value, &same) && same.id != v.id) {
+    if (renames && state_volume_by_name(s, a->new_name, &same) && same.id != v.id) {
         meta_refuse(r, -EEXIST, REASON_VOLUME_NAME_TAKEN, "a volume named %.64s already exists",
-                    c->value);
+                    a->new_name);
         return;
     }
     if (renames)
-        str_copy(v.name, sizeof(v.name), c->value);
+        str_copy(v.name, sizeof(v.name), a->new_name);
     state_volume_put(s, &v);
     r->id = v.id;
 }
@@ -204,15 +205,16 @@ static void volume_give(struct meta_state *s, struct map_volume *v, uint32_t to,
 /* By compare-and-set: a leader that decided on an old map takes a volume from nobody. */
 void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_volume_own *a = &c->volume_own;
     struct map_volume v;
 
-    if (!volume_get(s, c->volume, &v, r))
+    if (!volume_get(s, a->volume, &v, r))
         return;
-    if (v.owner != c->owner)
+    if (v.owner != a->was_owner)
         meta_refuse(r, -ESTALE, REASON_OUTDATED, "the volume's owner is node.%u, not node.%u",
-                    v.owner, c->owner);
+                    v.owner, a->was_owner);
     else
-        volume_give(s, &v, c->node, 0, r);
+        volume_give(s, &v, a->node, 0, r);
 }
 
 void apply_volume_move(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -227,40 +229,41 @@ void apply_volume_move(struct meta_state *s, const struct meta_command *c, struc
 
 void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_export_set *a = &c->export_set;
     struct map_volume v;
     struct map_export e;
 
-    if (!volume_find(s, c->name, &v, r))
+    if (!volume_find(s, a->volume, &v, r))
         return;
     if (v.kind != MAP_VOLUME_FILES) {
         meta_refuse(r, -EINVAL, REASON_NOT_APPLICABLE,
-                    "volume %.64s holds buckets: it cannot be mounted", c->name);
+                    "volume %.64s holds buckets: it cannot be mounted", a->volume);
         return;
     }
-    if (!map_network_is_valid(&c->network)) {
+    if (!map_network_is_valid(&a->network)) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "not a network: host bits are set");
         return;
     }
-    if (c->squash < MAP_SQUASH_NONE || c->squash > MAP_SQUASH_ALL) {
+    if (a->squash < MAP_SQUASH_NONE || a->squash > MAP_SQUASH_ALL) {
         meta_refuse(r, -EINVAL, REASON_ARGUMENT_NOT_VALID, "squash is none, root or all");
         return;
     }
-    if (!state_export_find(s, v.id, &c->network, &e)) {
+    if (!state_export_find(s, v.id, &a->network, &e)) {
         if (state_count(s, META_TABLE_EXPORT) >= META_EXPORTS_MAX) {
             meta_refuse(r, -ENOSPC, REASON_LIMIT_REACHED, "a cluster has at most %d exports",
                         META_EXPORTS_MAX);
             return;
         }
         e = (struct map_export){
-            .id = ++s->cluster.export_last, .volume = v.id, .network = c->network};
+            .id = ++s->cluster.export_last, .volume = v.id, .network = a->network};
     }
-    e.squash = (uint8_t)c->squash;
-    e.read_only = c->read_only;
-    e.any_port = c->any_port;
-    e.server_groups = (c->set & META_EXPORT_SERVER_GROUPS) != 0;
-    e.has_anon = (c->set & META_EXPORT_ANON) != 0;
-    e.anon_uid = c->uid;
-    e.anon_gid = c->gid;
+    e.squash = (uint8_t)a->squash;
+    e.read_only = a->read_only;
+    e.any_port = a->any_port;
+    e.server_groups = (a->flags & META_EXPORT_SERVER_GROUPS) != 0;
+    e.has_anon = (a->flags & META_EXPORT_ANON) != 0;
+    e.anon_uid = a->anon_uid;
+    e.anon_gid = a->anon_gid;
     apply_revocation_note_export(s, &e, false);
     state_export_put(s, &e);
     r->id = e.id;
@@ -269,12 +272,12 @@ void apply_export_set(struct meta_state *s, const struct meta_command *c, struct
 void apply_export_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_export_add *a = &c->export_add;
-    struct meta_command set = {.name = a->volume,
-                               .network.bits = (uint8_t)a->bits,
-                               .squash = a->squash,
-                               .any_port = a->any_port,
-                               .uid = a->anon_uid,
-                               .gid = a->anon_gid};
+    struct meta_export_set set = {.volume = a->volume,
+                                  .network.bits = (uint8_t)a->bits,
+                                  .squash = a->squash,
+                                  .any_port = a->any_port,
+                                  .anon_uid = a->anon_uid,
+                                  .anon_gid = a->anon_gid};
     struct map_volume v;
     struct map_export old;
 
@@ -283,17 +286,17 @@ void apply_export_add(struct meta_state *s, const struct meta_command *c, struct
         old = (struct map_export){0};
     set.read_only = a->read_only || (a->keeps_read_only && old.read_only);
     if (a->server_groups || (a->keeps_server_groups && old.server_groups))
-        set.set |= META_EXPORT_SERVER_GROUPS;
+        set.flags |= META_EXPORT_SERVER_GROUPS;
     if (a->keeps_squash_all && old.squash == MAP_SQUASH_ALL) {
         set.squash = MAP_SQUASH_ALL;
-        if (old.has_anon && set.uid == MAP_NOBODY && set.gid == MAP_NOBODY) {
-            set.uid = old.anon_uid;
-            set.gid = old.anon_gid;
+        if (old.has_anon && set.anon_uid == MAP_NOBODY && set.anon_gid == MAP_NOBODY) {
+            set.anon_uid = old.anon_uid;
+            set.anon_gid = old.anon_gid;
         }
     }
-    if (set.uid != MAP_NOBODY || set.gid != MAP_NOBODY)
-        set.set |= META_EXPORT_ANON;
-    apply_export_set(s, &set, r);
+    if (set.anon_uid != MAP_NOBODY || set.anon_gid != MAP_NOBODY)
+        set.flags |= META_EXPORT_ANON;
+    apply_export_set(s, &(struct meta_command){.export_set = set}, r);
 }
 
 static bool export_find(struct meta_state *s, const char *volume, const struct map_network *network,
@@ -330,7 +333,7 @@ void apply_export_remove(struct meta_state *s, const struct meta_command *c, str
 {
     struct map_export e;
 
-    if (!export_find(s, c->name, &c->network, &e, r))
+    if (!export_find(s, c->export_remove.volume, &c->export_remove.network, &e, r))
         return;
     apply_revocation_note_export(s, &e, true);
     state_export_delete(s, e.id);

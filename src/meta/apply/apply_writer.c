@@ -309,7 +309,7 @@ static bool is_let_in(struct meta_state *s, uint64_t image, const struct writer_
 }
 
 /* Gives the lease to `w`'s host, and locks the previous one out. */
-static void take_over(struct meta_state *s, const struct meta_command *pen,
+static void take_over(struct meta_state *s, const struct meta_image_pen *pen,
                       const struct map_writer *w, bool is_recorded, struct meta_result *r)
 {
     if (is_recorded && !is_let_in(s, pen->image, &w->key, r))
@@ -326,11 +326,11 @@ static void take_over(struct meta_state *s, const struct meta_command *pen,
 void apply_image_lease(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct meta_image_lease *a = &c->image_lease;
-    const struct meta_command pen = {.image = a->image,
-                                     .image_epoch = a->epoch,
-                                     .client = a->client,
-                                     .owner = a->attachment,
-                                     .life = a->path};
+    const struct meta_image_pen pen = {.image = a->image,
+                                       .epoch = a->epoch,
+                                       .client = a->client,
+                                       .attachment = a->attachment,
+                                       .path = a->path};
     struct map_writer w = {.key = key_of(a->host_node, a->host_ip, a->attachment),
                            .client = a->client,
                            .since_ms = c->time_ms,
@@ -347,22 +347,23 @@ void apply_image_lease(struct meta_state *s, const struct meta_command *c, struc
  */
 void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    const struct meta_image_pen *a = &c->image_pen;
     uint32_t count = 0, n = 0;
     struct map_session *all =
-        keeps_writers(s) ? state_sessions_of(s, c->image, SESSION_WRITABLE, &count) : NULL;
+        keeps_writers(s) ? state_sessions_of(s, a->image, SESSION_WRITABLE, &count) : NULL;
 
-    while (n < count && (all[n].client != c->client || all[n].via == SESSION_VIA_NBD))
+    while (n < count && (all[n].client != a->client || all[n].via == SESSION_VIA_NBD))
         n++;
     if (n < count) {
         const struct map_writer w = {.key = key_of_session(&all[n]),
-                                     .client = c->client,
+                                     .client = a->client,
                                      .since_ms = c->time_ms,
                                      .has_written = true,
                                      .is_inferred = true};
         const bool is_mapping = all[n].via == SESSION_VIA_MAP || all[n].via == SESSION_VIA_VHOST;
-        take_over(s, c, &w, is_mapping && w.key.attachment != 0, r);
+        take_over(s, a, &w, is_mapping && w.key.attachment != 0, r);
     } else {
-        apply_image_grant_pen(s, c, r);
+        apply_image_grant_pen(s, a, r);
     }
     free(all);
 }

@@ -32,14 +32,15 @@ static void tell(struct meta *m, const struct net_claim *claim, uint64_t now)
     m->copied_ns = now;
     snprintf(m->copied_name, sizeof(m->copied_name), META_COPY_SETTING "%u", claim->node);
     memcpy(m->copied_at, at, sizeof(at));
-    m->copied = (struct meta_call){
-        .loop = m->config.loop,
-        .deadline_ns = now + COPY_WAIT_MS * NS_PER_MS,
-        .done = on_told,
-        .command = {.kind = META_SETTING_SET,
-                    .name = m->copied_name,
-                    .value = m->copied_at,
-                    .until = loop_wall_ms(m->config.loop) + COPY_TOLD_S * 1000ull}};
+    m->copied =
+        (struct meta_call){.loop = m->config.loop,
+                           .deadline_ns = now + COPY_WAIT_MS * NS_PER_MS,
+                           .done = on_told,
+                           .command = {.kind = META_SETTING_SET,
+                                       .setting_set = {.name = m->copied_name,
+                                                       .value = m->copied_at,
+                                                       .until_ms = loop_wall_ms(m->config.loop) +
+                                                                   COPY_TOLD_S * 1000ull}}};
     calls_start(&m->calls, &m->copied, false);
 }
 

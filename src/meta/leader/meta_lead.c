@@ -58,7 +58,7 @@ static void start_down(struct meta *m, uint64_t now)
         log_info("meta", "osd.%u is down incarnation=%u dead=%d", out->down[i].osd,
                  out->down[i].incarnation, out->down[i].dead);
     m->down.call.command = (struct meta_command){
-        .kind = META_OSD_DOWN, .list_count = out->down_count, .osds = out->down};
+        .kind = META_OSD_DOWN, .osd_down = {.osds_count = out->down_count, .osds = out->down}};
     duty_start(&m->down, now);
 }
 
@@ -72,23 +72,26 @@ static void start_given_up(struct meta *m, uint64_t now)
         log_warn("meta", "osd.%u was down for %s: its copies are made on other disks",
                  out->given_up[i].osd, time);
     m->given_up.call.command = (struct meta_command){
-        .kind = META_OSD_GIVE_UP, .list_count = out->given_up_count, .osds = out->given_up};
+        .kind = META_OSD_GIVE_UP,
+        .osd_give_up = {.osds_count = out->given_up_count, .osds = out->given_up}};
     duty_start(&m->given_up, now);
 }
 
 static void start_target(struct meta *m, uint64_t now)
 {
-    m->target.call.command = (struct meta_command){.kind = META_PG_TARGET,
-                                                   .list_count = m->duties_out.targets_count,
-                                                   .targets = m->duties_out.targets};
+    m->target.call.command =
+        (struct meta_command){.kind = META_PG_TARGET,
+                              .pg_targets = {.targets_count = m->duties_out.targets_count,
+                                             .targets = m->duties_out.targets}};
     duty_start(&m->target, now);
 }
 
 static void start_change(struct meta *m, uint64_t now)
 {
-    m->change.call.command = (struct meta_command){.kind = META_PG_CHANGE,
-                                                   .list_count = m->duties_out.changes_count,
-                                                   .changes = m->duties_out.changes};
+    m->change.call.command =
+        (struct meta_command){.kind = META_PG_CHANGE,
+                              .pg_changes = {.changes_count = m->duties_out.changes_count,
+                                             .changes = m->duties_out.changes}};
     duty_start(&m->change, now);
 }
 
@@ -102,28 +105,29 @@ static void start_own(struct meta *m, uint64_t now)
         log_info("meta", "volume %u moves from node.%u to node.%u", own->volume, own->owner,
                  own->node);
     m->own_volume.call.command = (struct meta_command){
-        .kind = META_VOLUME_OWN, .volume = own->volume, .owner = own->owner, .node = own->node};
+        .kind = META_VOLUME_OWN,
+        .volume_own = {.volume = own->volume, .was_owner = own->owner, .node = own->node}};
     duty_start(&m->own_volume, now);
 }
 
 static void start_fence(struct meta *m, uint64_t now)
 {
-    m->client.call.command =
-        (struct meta_command){.kind = META_CLIENT_REMOVE, .client = m->duties_out.client};
+    m->client.call.command = (struct meta_command){
+        .kind = META_CLIENT_REMOVE, .client_remove = {.client = m->duties_out.client}};
     duty_start(&m->client, now);
 }
 
 static void start_vacate(struct meta *m, uint64_t now)
 {
-    m->client.call.command =
-        (struct meta_command){.kind = META_PATHS_VACATE, .client = m->duties_out.silent_client};
+    m->client.call.command = (struct meta_command){
+        .kind = META_PATHS_VACATE, .paths_vacate = {.client = m->duties_out.silent_client}};
     duty_start(&m->client, now);
 }
 
 static void start_settle(struct meta *m, uint64_t now)
 {
-    m->settle.call.command =
-        (struct meta_command){.kind = META_POOL_SETTLE, .pool = m->duties_out.settled_pool};
+    m->settle.call.command = (struct meta_command){
+        .kind = META_POOL_SETTLE, .pool_settle = {.pool = m->duties_out.settled_pool}};
     duty_start(&m->settle, now);
 }
 
@@ -136,9 +140,9 @@ static void start_regrouped(struct meta *m, uint64_t now)
 
 static void start_split(struct meta *m, uint64_t now)
 {
-    m->split.call.command = (struct meta_command){.kind = META_POOL_SPLIT,
-                                                  .pool = m->duties_out.split_pool,
-                                                  .pg_count = m->duties_out.split_count};
+    m->split.call.command = (struct meta_command){
+        .kind = META_POOL_SPLIT,
+        .pool_split = {.pool = m->duties_out.split_pool, .pg_count = m->duties_out.split_count}};
     duty_start(&m->split, now);
 }
 
@@ -147,7 +151,8 @@ static void start_cancel(struct meta *m, uint64_t now)
     log_warn("meta", "a snapshot took too long, and is given up attempt=%u",
              m->duties_out.late_attempt);
     m->cancel.call.command = (struct meta_command){
-        .kind = META_SNAPSHOT_END, .attempt = m->duties_out.late_attempt, .cancel = true};
+        .kind = META_SNAPSHOT_END,
+        .snapshot_end = {.attempt = m->duties_out.late_attempt, .cancel = true}};
     duty_start(&m->cancel, now);
 }
 
@@ -155,15 +160,17 @@ static void start_thaw(struct meta *m, uint64_t now)
 {
     log_warn("meta", "a volume took too long to move, and stays in its pool image=%llu",
              (unsigned long long)m->duties_out.late_held);
-    m->cancel.call.command = (struct meta_command){
-        .kind = META_CONVERT_FREEZE, .image = m->duties_out.late_held, .thaw = true};
+    m->cancel.call.command =
+        (struct meta_command){.kind = META_CONVERT_FREEZE,
+                              .convert_freeze = {.image = m->duties_out.late_held, .thaw = true}};
     duty_start(&m->cancel, now);
 }
 
 static void start_level(struct meta *m, uint32_t level, uint64_t now)
 {
     log_info("meta", "the cluster's feature level rises to %u", level);
-    m->level.call.command = (struct meta_command){.kind = META_LEVEL_RAISE, .level = level};
+    m->level.call.command =
+        (struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = level}};
     duty_start(&m->level, now);
 }
 
@@ -185,8 +192,8 @@ static void run_hash(struct meta *m, uint64_t now)
         index == m->hash_index)
         return;
     m->hash_index = index;
-    m->hash.call.command =
-        (struct meta_command){.kind = META_STATE_HASH, .revision = index, .hash = hash};
+    m->hash.call.command = (struct meta_command){.kind = META_STATE_HASH,
+                                                 .state_hash = {.index = index, .hash = hash}};
     duty_start(&m->hash, now);
 }
 
@@ -226,7 +233,8 @@ static void run_seal_disks(struct meta *m, const struct map *map, uint64_t now)
         !master_key_reseal(m->config.loop, &m->keys, row->name, row->value, sealed))
         return;
     m->seal.call.command = (struct meta_command){
-        .kind = META_SETTING_SET, .name = row->name, .value = sealed, .was = row->value};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = row->name, .value = sealed, .was = row->value}};
     duty_start(&m->seal, now);
 }
 
@@ -334,7 +342,8 @@ static void run_trash(struct meta *m, const struct map *map, uint64_t now)
         return;
     log_info("meta", "image %s has been in the trash for long enough: it is deleted",
              map_trashed(map, image)->name);
-    m->purge.call.command = (struct meta_command){.kind = META_IMAGE_PURGE, .image = image};
+    m->purge.call.command =
+        (struct meta_command){.kind = META_IMAGE_PURGE, .image_purge = {.image = image}};
     duty_start(&m->purge, now);
 }
 

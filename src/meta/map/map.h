@@ -1,7 +1,7 @@
 /*
  * The cluster map: an immutable picture of the replicated state at one revision,
  * what every loop and every client decides by. Made from rows, so that a snapshot and a
- * delta are the same thing: a list of rows (meta/README.md has the row encoding).
+ * delta are the same thing: a list of rows (meta/map/rows.h).
  *
  * Arrays are sorted by id; look-ups are binary searches. Nobody changes a map after it was
  * published.

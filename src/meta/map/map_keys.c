@@ -1,6 +1,6 @@
 #include "meta/map/map_keys.h"
 
-#include "meta/args_host.h"
+#include "meta/args/host.h"
 
 bool map_keys_are_enforced(const struct map *m)
 {

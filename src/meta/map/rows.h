@@ -1,7 +1,12 @@
 /*
  * Rows: how state travels from the state machine to maps, and from node to node. A row is the
  * msgpack array [table, key, fields] or [table, key, nil] for one that is gone; a list of rows is
- * rows one after the other, no frame. meta/README.md has the fields of each table.
+ * rows one after the other, no frame. Tables are numbered by enum meta_table.
+ *
+ * The fields are the columns after `id`, in order and without internal ones (state/tables.c). The
+ * cluster's row is [UUID, default replicas, highest client, highest image], followed from level 2
+ * by [level, highest OSD, highest node]. A client or image whose ID was issued but has no row is
+ * fenced or deleted.
  */
 
 #ifndef META_MAP_ROWS_H

@@ -359,13 +359,13 @@ int meta_rebuild(struct rebuild *r, void **snapshot, size_t *len)
     skip_numbers(s, r);
     keep_layers(s, r);
     snprintf(origin, sizeof(origin), "%" PRIu64, r->origin);
-    apply_setting_put(s, &(struct meta_command){.name = RECOVERY_ORIGIN_SETTING,
-                                                .value = origin,
-                                                .time_ms = r->time_ms});
+    apply_setting_put(s,
+                      &(struct meta_setting_set){.name = RECOVERY_ORIGIN_SETTING, .value = origin},
+                      r->time_ms);
     if (r->setting.name[0] != '\0')
-        apply_setting_put(s, &(struct meta_command){.name = r->setting.name,
-                                                    .value = r->setting.value,
-                                                    .time_ms = r->time_ms});
+        apply_setting_put(
+            s, &(struct meta_setting_set){.name = r->setting.name, .value = r->setting.value},
+            r->time_ms);
     s->cluster.change_floor = s->cluster.revision;
     state_commit(s);
     result = meta_state_serialize(s, snapshot, len);

@@ -8,6 +8,8 @@
 #include "base/pool.h"
 #include "meta/apply/apply_rule.h"
 #include "meta/audit.h"
+#include "meta/command_codec.h"
+#include "meta/command_type.h"
 #include "meta/level.h"
 #include "meta/level5_records.h"
 #include "meta/state/state_internal.h"
@@ -179,24 +181,23 @@ static void state_stop(struct meta_state *s, const char *what, int error)
  * The leader says which hash its state had after entry `revision` of the log. Who applied that
  * entry while running remembers its own; who was restored since has nothing to compare.
  */
-static void apply_state_hash(struct meta_state *s, const struct meta_command *c,
-                             struct meta_result *r)
+void apply_state_hash(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     (void)r;
     for (uint32_t i = 0; i < STATE_HASH_MARKS; i++) {
         const struct state_hash_mark *m = &s->marks[i];
-        if (m->index != c->revision || m->index == 0 || m->hash == c->hash)
+        if (m->index != c->state_hash.index || m->index == 0 || m->hash == c->state_hash.hash)
             continue;
         char what[128];
         snprintf(what, sizeof(what),
                  "state differs from the leader's at log index %llu: ours %016llx, theirs %016llx",
                  (unsigned long long)m->index, (unsigned long long)m->hash,
-                 (unsigned long long)c->hash);
+                 (unsigned long long)c->state_hash.hash);
         state_stop(s, what, -EUCLEAN);
     }
 }
 
-static void apply_look(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+void apply_look(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     (void)s;
     (void)c;
@@ -204,11 +205,10 @@ static void apply_look(struct meta_state *s, const struct meta_command *c, struc
 }
 
 /* Its result is what is kept. */
-static void apply_request_note(struct meta_state *s, const struct meta_command *c,
-                               struct meta_result *r)
+void apply_request_note(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     (void)s;
-    r->id = c->hash;
+    r->id = c->request_note.hash;
 }
 
 /* Linux mounts with version 4.1 as soon as it is offered. That is for the operator to decide. */
@@ -219,28 +219,26 @@ static void keep_nfs_version(struct meta_state *s, uint64_t time_ms)
 
     setting_key(SETTING_NFS_V4, name, sizeof(name));
     if (!state_setting_by_name(s, name, &chosen))
-        apply_setting_put(s,
-                          &(struct meta_command){.name = name, .value = "off", .time_ms = time_ms});
+        apply_setting_put(s, &(struct meta_setting_set){.name = name, .value = "off"}, time_ms);
 }
 
-static void apply_level_raise(struct meta_state *s, const struct meta_command *c,
-                              struct meta_result *r)
+void apply_level_raise(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     r->id = s->cluster.feature_level;
-    if (c->level <= s->cluster.feature_level)
+    if (c->level_raise.level <= s->cluster.feature_level)
         return;
     /* A new cluster skips level 2, before it has any image. */
     const bool is_upgrade =
         s->cluster.feature_level > META_LEVEL_FIRST || s->cluster.image_last > 0;
     const bool brings_nfs4 =
-        s->cluster.feature_level < META_LEVEL_NFS4 && c->level >= META_LEVEL_NFS4;
+        s->cluster.feature_level < META_LEVEL_NFS4 && c->level_raise.level >= META_LEVEL_NFS4;
     const bool brings_rights =
-        s->cluster.feature_level < META_LEVEL_RIGHTS && c->level >= META_LEVEL_RIGHTS;
+        s->cluster.feature_level < META_LEVEL_RIGHTS && c->level_raise.level >= META_LEVEL_RIGHTS;
     const bool brings_grants =
-        s->cluster.feature_level < META_LEVEL_GRANTS && c->level >= META_LEVEL_GRANTS;
+        s->cluster.feature_level < META_LEVEL_GRANTS && c->level_raise.level >= META_LEVEL_GRANTS;
     const bool brings_loss_tables =
-        level5_is_in_force(s->cluster.feature_level) && !level5_is_in_force(c->level);
-    state_schema_raise(s, c->level);
+        level5_is_in_force(s->cluster.feature_level) && !level5_is_in_force(c->level_raise.level);
+    state_schema_raise(s, c->level_raise.level);
     state_cluster_changed(s);
     if (brings_loss_tables)
         apply_level5_convert(s);
@@ -252,101 +250,23 @@ static void apply_level_raise(struct meta_state *s, const struct meta_command *c
         keep_nfs_version(s, c->time_ms);
     if (brings_grants)
         apply_rules_begin(s, c->time_ms);
-    if (!is_upgrade && c->level >= META_LEVEL_PLACEMENT)
+    if (!is_upgrade && c->level_raise.level >= META_LEVEL_PLACEMENT)
         apply_first_pool_is_new(s);
-    r->id = c->level;
+    r->id = c->level_raise.level;
 }
 
 #define APPLIER(kind, name, level) [kind] = apply_##name,
 
 static void (*const appliers[META_KIND_LAST + 1])(struct meta_state *s,
                                                   const struct meta_command *c,
-                                                  struct meta_result *r) = {
-    [META_CLUSTER_INIT] = apply_cluster_init,
-    [META_NODE_ADD] = apply_node_add,
-    [META_NODE_SET] = apply_node_set,
-    [META_NODE_PORTAL] = apply_node_portal,
-    [META_OSD_ADD] = apply_osd_add,
-    [META_OSD_UP] = apply_osd_up,
-    [META_OSD_DOWN] = apply_osd_down,
-    [META_OSD_FAILED] = apply_osd_failed,
-    [META_POOL_CREATE] = apply_pool_create,
-    [META_PG_CHANGE] = apply_pg_change,
-    [META_PG_TARGET] = apply_pg_target,
-    [META_IMAGE_CREATE] = apply_image_create,
-    [META_IMAGE_DELETE] = apply_image_delete,
-    [META_CLIENT_ADD] = apply_client_add,
-    [META_CLIENT_REMOVE] = apply_client_remove,
-    [META_STATE_HASH] = apply_state_hash,
-    [META_LOOK] = apply_look,
-    [META_IMAGE_FENCE] = apply_image_fence,
-    [META_VOLUME_CREATE] = apply_volume_create,
-    [META_VOLUME_DELETE] = apply_volume_delete,
-    [META_VOLUME_CHANGE] = apply_volume_change,
-    [META_VOLUME_OWN] = apply_volume_own,
-    [META_EXPORT_SET] = apply_export_set,
-    [META_EXPORT_REMOVE] = apply_export_remove,
-    [META_S3_KEY_CREATE] = apply_s3_key_create,
-    [META_S3_KEY_DELETE] = apply_s3_key_delete,
-    [META_IMAGE_PEN] = apply_image_pen,
-    [META_IMAGE_SET] = apply_image_set,
-    [META_LEVEL_RAISE] = apply_level_raise,
-    [META_OSD_SET] = apply_osd_set,
-    [META_OSD_GIVE_UP] = apply_osd_give_up,
-    [META_OSD_REMOVE] = apply_osd_remove,
-    [META_NODE_DRAIN] = apply_node_drain,
-    [META_NODE_RENAME] = apply_node_rename,
-    [META_NODE_REMOVE] = apply_node_remove,
-    [META_POOL_SET] = apply_pool_set,
-    [META_POOL_SETTLE] = apply_pool_settle,
-    [META_POOL_SPLIT] = apply_pool_split,
-    [META_POOL_DELETE] = apply_pool_delete,
-    [META_REQUEST_NOTE] = apply_request_note,
-    [META_SETTING_SET] = apply_setting_set,
-    [META_EVENT_ADD] = apply_event_add,
-    [META_EVENT_END] = apply_event_end,
-    [META_S3_KEY_LIMITED] = apply_s3_key_create,
-    [META_S3_KEY_SEAL] = apply_s3_key_seal,
-    [META_SNAPSHOT_BEGIN] = apply_snapshot_begin,
-    [META_SNAPSHOT_END] = apply_snapshot_end,
-    [META_SNAPSHOT_DELETE] = apply_snapshot_delete,
-    [META_IMAGE_CLONE] = apply_image_clone,
-    [META_IMAGE_ROLLBACK] = apply_image_rollback,
-    [META_LAYER_FOLDED] = apply_layer_folded,
-    [META_IMAGE_CHANGE] = apply_image_change,
-    [META_IMAGE_TRASH] = apply_image_trash,
-    [META_IMAGE_RESTORE] = apply_image_restore,
-    [META_IMAGE_PROVISION] = apply_image_provision,
-    [META_IMAGE_RETIRE] = apply_image_retire,
-    [META_IMAGE_PURGE] = apply_image_purge,
-    [META_IMAGE_LOCK] = apply_image_lock,
-    [META_IMAGE_UNLOCK] = apply_image_unlock,
-    [META_IMAGE_CUT] = apply_image_cut,
-    [META_IMAGE_FLATTEN] = apply_image_flatten,
-    [META_LAYER_FLATTENED] = apply_layer_flattened,
-    [META_CONVERT_BEGIN] = apply_convert_begin,
-    [META_CONVERT_AIM] = apply_convert_aim,
-    [META_CONVERT_COPIED] = apply_convert_copied,
-    [META_CONVERT_FREEZE] = apply_convert_freeze,
-    [META_CONVERT_SWITCH] = apply_convert_switch,
-    [META_CONVERT_END] = apply_convert_end,
-    [META_NUMBERS_SKIP] = apply_numbers_skip,
-    [META_IMAGE_ATTACH] = apply_image_attach,
-    [META_IMAGE_DETACH] = apply_image_detach,
-    [META_IMAGE_CLOSE] = apply_image_close,
-    [META_IMAGE_PATH] = apply_image_path,
-    [META_PATHS_VACATE] = apply_paths_vacate,
-    /* clang-format off */
-    META_TYPED_COMMANDS(APPLIER)
-    /* clang-format on */
-};
+                                                  struct meta_result *r) = {META_COMMANDS(APPLIER)};
 
 static void apply_if_valid(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
     const struct meta_command_type *type = meta_command_type(c->kind);
 
-    if (apply_scope_allows(s, c, r) && type != NULL)
+    if (apply_scope_allows(s, c, r) && type->validate != NULL)
         type->validate(c, r);
     if (r->code == 0 && apply_has_consent(s, c, r))
         appliers[c->kind](s, c, r);
@@ -407,7 +327,7 @@ static void mark_hash(struct meta_state *s)
 static bool is_beyond(const struct meta_state *s, const struct meta_command *c)
 {
     return meta_command_level(c) > s->env.level ||
-           (c->kind == META_LEVEL_RAISE && c->level > s->env.level);
+           (c->kind == META_LEVEL_RAISE && c->level_raise.level > s->env.level);
 }
 
 /* All commands of the entry; false when one cannot be understood. */

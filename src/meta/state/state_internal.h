@@ -334,51 +334,15 @@ void state_keys_since(struct meta_state *s, uint64_t since, state_visit *each, v
 
 #define APPLY_PROTOTYPE(kind, name, level) \
     void apply_##name(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-META_TYPED_COMMANDS(APPLY_PROTOTYPE)
+META_COMMANDS(APPLY_PROTOTYPE)
 
-void apply_cluster_init(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_node_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_node_portal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_node_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* apply_stop.c: a node has a new incarnation; a PG change would drop a member while the cluster stops. */
 void apply_stop_on_restart(struct meta_state *s, uint32_t node);
 bool apply_stop_forbids(struct meta_state *s, const struct map_pg *g,
                         const struct meta_pg_change *c);
-void apply_client_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_client_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_down(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_failed(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_give_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_node_rename(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* So many more for images, layers and snapshots: they have 32 bits. */
 bool apply_has_numbers(struct meta_state *s, uint64_t count, struct meta_result *r);
-void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pool_settle(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_pg_target(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_fence(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 
-void apply_volume_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_volume_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_export_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* apply_shard.c */
 struct apply_shards {
     uint32_t count;
@@ -397,9 +361,6 @@ void apply_shard_begin(struct meta_state *s, struct map_image *i);
 
 /* False, with the reason: S3 objects in it are under compliance retention (meta/s3.h). */
 bool apply_volume_may_lose_data(struct meta_state *s, uint32_t volume, struct meta_result *r);
-void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_s3_key_seal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_s3_key_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 
 /* apply_s3_user.c. The user that a new key would belong to. The caller stores it. False: refused. */
 bool apply_s3_user_for_key(struct meta_state *s, const char *name, uint64_t made_ms,
@@ -412,20 +373,12 @@ void apply_scope_check_host(struct meta_state *s, uint32_t host);
 void apply_scopes_check(struct meta_state *s);
 void apply_scopes_end(struct meta_state *s, const char *deleted_pool); /* and its join tokens */
 
-void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Without a look at how many there are; its id. */
-uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c);
-void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c,
-                          struct meta_result *r);
-void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
-                           struct meta_result *r);
-void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_restore(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+uint32_t apply_setting_put(struct meta_state *s, const struct meta_setting_set *a,
+                           uint64_t time_ms);
 /* False: r says that it may still have data behind its end. */
 bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i,
                              struct meta_result *r);
-void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Whoever writes connects again, as if the pen had been taken (apply_image.c). */
 bool apply_image_begin_anew(struct map_image *i, struct meta_result *r);
 void apply_claims_end(struct meta_state *s, struct map_note *n);
@@ -451,14 +404,7 @@ void apply_attachments_drop_host(struct meta_state *s, uint32_t host);
 /* apply_scope.c. False: the host that the command is from may not submit it. */
 bool apply_scope_allows(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 
-/* apply_path.c */
-void apply_image_path(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_paths_vacate(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-
 /* apply_attachment.c */
-void apply_image_attach(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_detach(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_close(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Records that `number` takes the pen in the image's epoch. False: it may not. */
 bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32_t number,
                                uint64_t path, struct meta_result *r);
@@ -469,7 +415,7 @@ void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snap
 void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to);
 
 /* What META_IMAGE_PEN does to the image's row and its attachments. */
-void apply_image_grant_pen(struct meta_state *s, const struct meta_command *c,
+void apply_image_grant_pen(struct meta_state *s, const struct meta_image_pen *a,
                            struct meta_result *r);
 void apply_writers_lock_out(struct meta_state *s, uint64_t image, enum writer_loss loss,
                             uint64_t time_ms);
@@ -485,24 +431,6 @@ void apply_writers_of_removed(struct meta_state *s, uint32_t host);
 void apply_writers_move(struct meta_state *s, uint64_t from, uint64_t to);
 void apply_writer_stop_if_locked_out(struct meta_state *s, const struct map_session *t);
 
-void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_purge(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_rollback(struct meta_state *s, const struct meta_command *c,
-                          struct meta_result *r);
-void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_image_flatten(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
-                           struct meta_result *r);
-void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_convert_aim(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_convert_copied(struct meta_state *s, const struct meta_command *c,
-                          struct meta_result *r);
-void apply_convert_freeze(struct meta_state *s, const struct meta_command *c,
-                          struct meta_result *r);
-void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
-                          struct meta_result *r);
 /* Deletes an image with its snapshots, and the copy that a conversion has begun. */
 void apply_image_drop(struct meta_state *s, uint64_t id);
 /* The same for an image that hosts may have open. */
@@ -511,7 +439,6 @@ void apply_image_erase(struct meta_state *s, const struct map_image *i, uint64_t
 void apply_convert_thaw(struct meta_state *s, struct map_image *i);
 /* Of some PG of the pool. If images move there, their copies are no good, and are made anew. */
 void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool);
-void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Deletes the image's copy and the snapshots taken for it, thaws the image, and stores both rows. */
 void apply_convert_discard(struct meta_state *s, struct map_image *i, struct map_note *n);
 /* Cancels the image's move, if it has one. That updates and stores `i`. */
@@ -524,8 +451,6 @@ uint32_t apply_move_count_snapshots(struct meta_state *s, uint64_t image);
 /* True, too, if the image has no move. */
 bool apply_move_may_switch(struct meta_state *s, const struct map_note *note,
                            struct meta_result *r);
-void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 
 /* A new epoch of `g` under this primary, who has to activate it (0: nobody). S stays (apply_pg.c). */
 void apply_pg_give(struct meta_state *s, struct map_pg *g, uint32_t primary);
@@ -538,15 +463,18 @@ void apply_doubts_of_split(struct meta_state *s, const struct meta_pg_change *c,
                            bool (*doubt)(struct meta_state *s, struct map_pg *g,
                                          const struct meta_pg_change *c));
 
-/* Gives `i` a number, epoch 1 and the pool that the command names, and puts it (apply_pool.c). */
-bool apply_image_make(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+/* Creates an empty image with the name, pool, size and policy for writers of `a` (apply_image.c). */
+void apply_image_add(struct meta_state *s, const struct meta_image_provision *a,
+                     struct meta_result *r);
+/* Gives `i` a number, epoch 1 and that pool (0: the default one), and puts it (apply_image.c). */
+bool apply_image_make(struct meta_state *s, uint32_t pool, struct map_image *i,
                       struct meta_result *r);
 
 /* The same for one that begins with a snapshot: apply_layer.c. */
 bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, struct map_image *i,
                          struct meta_result *r);
-/* `from`: the volume that the snapshot is of. */
-void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
+/* `from`: the volume that the snapshot is of, whose limit the clone gets if `bytes_max` is 0. */
+void apply_volume_clone(struct meta_state *s, const char *name, uint64_t bytes_max,
                         const struct map_snapshot *t, uint32_t from, struct meta_result *r);
 /* The block device that clients find under this name: no volume's image, and not in the trash.
  * False: r says that there is none (apply_image.c). */
@@ -554,7 +482,8 @@ bool apply_image_named(struct meta_state *s, const char *name, struct map_image 
                        struct meta_result *r);
 /* The same, or a volume's data: MAP_VOLUME_PREFIX (apply_layer.c). */
 bool apply_image_subject(struct meta_state *s, const char *name, struct map_image *i);
-bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
+/* False: `i` is protected, or is not the `image` (0: any) that the sender knew by this name. */
+bool apply_image_may_go(const char *name, uint64_t image, const struct map_image *i,
                         struct meta_result *r);
 /* No other image has it, or is about to get it. `image`: that would get it, or 0. */
 bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t image,
@@ -605,7 +534,7 @@ bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t ima
 bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *c,
                                struct meta_result *r);
 bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
-                              const struct meta_command *c, struct meta_result *r);
+                              const struct meta_image_change *a, struct meta_result *r);
 bool apply_copy_allows_update(struct meta_state *s, const struct map_image *i,
                               const struct meta_image_update *u, struct meta_result *r);
 bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
@@ -623,7 +552,6 @@ bool apply_layers_may_go(struct meta_state *s, const struct map_image *i,
 void apply_layers_of_deleted(struct meta_state *s, const struct map_image *i);
 
 /* Hidden parents (apply_hidden.c). The last two do nothing to other images. */
-void apply_image_retire(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 bool apply_is_hidden(struct meta_state *s, uint64_t image);
 void apply_hidden_move_head(struct meta_state *s, uint64_t image); /* it has lost a snapshot */
 void apply_hidden_collect(struct meta_state *s, uint64_t image); /* it goes, if nothing needs it */
@@ -634,9 +562,9 @@ void apply_trash_keep_promises(struct meta_state *s);
 
 /* apply_consent.c. False: `r` describes a loss that the command does not accept, with its code as `id`. */
 bool apply_has_consent(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
-/* What it needs from other files: map_config() of the state, and whether a command sets that setting. */
+/* What it needs from other files: map_config() of the state, and whether a record is that setting. */
 uint64_t apply_config(struct meta_state *s, enum setting_id id);
-bool apply_sets_config(const struct meta_command *c, enum setting_id id);
+bool apply_sets_config(const char *setting, enum setting_id id);
 bool apply_backup_target(struct meta_state *s, const char *name, struct map_backup_target *out);
 bool apply_backup_schedule(struct meta_state *s, uint32_t target, struct map_backup_job *out);
 
@@ -647,13 +575,11 @@ void apply_volume_drop(struct meta_state *s,
 void apply_convert_drop_snapshots(struct meta_state *s,
                                   uint64_t image); /* that a conversion took */
 
-void apply_image_provision(struct meta_state *s, const struct meta_command *c,
-                           struct meta_result *r);
-/* The snapshot that the command names, and its image. */
-bool apply_snapshot_find(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
-                         struct map_image *i, struct meta_result *r);
-/* A volume, if `from` is one. t->id is 0 for a live clone. */
-void apply_clone_make(struct meta_state *s, const struct meta_command *c,
+/* A snapshot and its image, which must have this name unless that is NULL or empty. */
+bool apply_snapshot_find(struct meta_state *s, uint64_t snapshot, const char *image_name,
+                         struct map_snapshot *t, struct map_image *i, struct meta_result *r);
+/* A volume with this limit, if `from` is one. t->id is 0 for a live clone. */
+void apply_clone_make(struct meta_state *s, const char *name, uint64_t bytes_max,
                       const struct map_snapshot *t, const struct map_image *from,
                       struct meta_result *r);
 /* The image gets an empty head on that layer, and is stored. The caller knows that a number is left. */
@@ -681,8 +607,10 @@ void apply_primary_found(struct meta_state *s, uint32_t osd);
  */
 void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint32_t heir);
 
-/* Creates a pool with its PGs, or refuses (apply_pool.c). */
+/* The two halves of META_POOL_DEFINE (apply_pool.c). */
 void apply_pool_add(struct meta_state *s, const struct meta_pool_define *c, struct meta_result *r);
+void apply_pool_change(struct meta_state *s, const struct meta_pool_define *c,
+                       struct meta_result *r);
 /* A new cluster's disks may have made the default pool before its level rose. It gets teams (apply_pool.c). */
 void apply_first_pool_is_new(struct meta_state *s);
 /* A node has a new name: the pools that it leads keep it as their lead, unless the old name is
@@ -691,9 +619,9 @@ void apply_pools_follow_rename(struct meta_state *s, const char *was, const char
 
 /* It has no images, and goes with its PGs (apply_pool.c). */
 void apply_pool_drop(struct meta_state *s, const struct map_pool *p);
-/* Of the head as it is, named as the command says. The caller puts `i` (apply_layer.c). */
-bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
-                         struct meta_result *r);
+/* Of the head as it is. The caller puts `i` (apply_layer.c). */
+bool apply_snapshot_take(struct meta_state *s, const char *name, uint64_t made_ms,
+                         bool is_scheduled, struct map_image *i, struct meta_result *r);
 
 /* Makes the pool `default`, unless there was a pool or too few hosts have an OSD that is up
  * (apply_pool.c). */

@@ -40,9 +40,7 @@ static void tell_on_control(struct loop_msg *msg)
     d->call = (struct meta_call){
         .loop = o->node->control.loop,
         .command = {.kind = META_SETTING_SET,
-                    .name = d->name,
-                    .value = d->where,
-                    .until = until_ms},
+                    .setting_set = {.name = d->name, .value = d->where, .until_ms = until_ms}},
         .done = on_told,
     };
     if (is_news(meta_map(o->node->meta), d->name, until_ms))

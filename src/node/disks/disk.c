@@ -477,8 +477,8 @@ static int disk_number(struct disk_job *j)
 {
     struct meta_result result;
     struct meta_command command = {
-        .kind = META_OSD_ADD, .node = j->job.node->identity.node, .size = j->size};
-    memcpy(command.uuid, j->uuid, sizeof(command.uuid));
+        .kind = META_OSD_ADD, .osd_add = {.node = j->job.node->identity.node, .size = j->size}};
+    memcpy(command.osd_add.store_uuid, j->uuid, sizeof(command.osd_add.store_uuid));
     node_command(j->job.node, &command, NODE_COMMAND_MS, &result);
     if (result.code != 0) {
         problem_set(&j->d->problem,
@@ -566,22 +566,22 @@ static int disk_format(struct disk_job *j)
 static void disk_tag(struct disk_job *j)
 {
     struct meta_command command = {.kind = META_OSD_SET,
-                                   .osd = j->osd,
-                                   .held_back = META_KEPT,
-                                   .class = META_TEXT_KEPT,
-                                   .tags = DISK_ENCRYPTED_TAG};
+                                   .osd_set = {.osd = j->osd,
+                                               .held_back = META_KEPT,
+                                               .class = META_TEXT_KEPT,
+                                               .tags = DISK_ENCRYPTED_TAG}};
     struct loop_file_info info;
     struct meta_result result;
 
     loop_file_info(j->file, &info);
     if (info.is_device && !info.is_volatile)
-        command.tags =
+        command.osd_set.tags =
             key_slots_are_used(&j->slots) ? DISK_ENCRYPTED_TAG ",write-through" : "write-through";
     else if (!key_slots_are_used(&j->slots))
         return;
     node_command(j->job.node, &command, NODE_COMMAND_MS, &result);
     if (result.code != 0)
-        log_warn("node", "osd.%u did not get the tag %s: %s", j->osd, command.tags,
+        log_warn("node", "osd.%u did not get the tag %s: %s", j->osd, command.osd_set.tags,
                  result.message[0] != '\0' ? result.message : strerror(-result.code));
 }
 

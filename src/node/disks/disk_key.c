@@ -77,10 +77,9 @@ static int catch_up(struct node *n, struct problem *p)
  * key too, even if it missed a rewrap. Of two nodes that propose one, the first wins. */
 static int wrapper_choose(struct wrapper *w, const char *name, struct problem *p)
 {
-    const struct meta_command create = {.kind = META_SETTING_SET,
-                                        .name = DISK_MASTER_SETTING,
-                                        .value = w->new_master,
-                                        .is_new = true};
+    const struct meta_command create = {
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = DISK_MASTER_SETTING, .value = w->new_master, .is_new = true}};
     struct meta_result result;
 
     if (!w->has_level)

@@ -65,7 +65,8 @@ static void osd_tell_cluster(struct node_osd *o)
     struct meta_access *access = meta_access(o->node->meta);
     o->call_failed = (struct meta_call){
         .loop = o->node->control.loop,
-        .command = {.kind = META_OSD_FAILED, .osd = o->id, .incarnation = o->incarnation},
+        .command = {.kind = META_OSD_FAILED,
+                    .osd_failed = {.osd = o->id, .incarnation = o->incarnation}},
         .done = osd_on_cluster_told,
     };
     access->submit(access, &o->call_failed);
@@ -636,13 +637,13 @@ static int osd_unserve_on_control(void *arg)
 static void osds_tell_down(struct node *n)
 {
     struct meta_osd_state states[NODE_OSDS_MAX];
-    struct meta_command command = {.kind = META_OSD_DOWN, .osds = states};
+    struct meta_command command = {.kind = META_OSD_DOWN, .osd_down = {.osds = states}};
     struct meta_result result;
     for (uint32_t i = 0; i < n->osds_count; i++)
         if (n->osds[i]->outcome == NODE_OSD_SERVING)
-            states[command.list_count++] = (struct meta_osd_state){
+            states[command.osd_down.osds_count++] = (struct meta_osd_state){
                 .osd = n->osds[i]->id, .incarnation = n->osds[i]->incarnation, .dead = true};
-    if (command.list_count > 0)
+    if (command.osd_down.osds_count > 0)
         node_command(n, &command, NODE_STOP_COMMAND_MS, &result);
 }
 

@@ -91,14 +91,12 @@ static void propose(struct node *n, const struct authority_state *was, enum auth
     r->is_proposing = true;
     str_copy(r->was, sizeof(r->was), was->text);
     authority_put(step, print, seconds, r->value);
-    r->call =
-        (struct meta_call){.command = {.kind = META_SETTING_SET,
-                                       .name = AUTHORITY_SETTING,
-                                       .value = r->value,
-                                       .was = r->was},
-                           .loop = n->control.loop,
-                           .deadline_ns = loop_now(n->control.loop) + ROTATE_TELL_MS * NS_PER_MS,
-                           .done = on_proposed};
+    r->call = (struct meta_call){
+        .command = {.kind = META_SETTING_SET,
+                    .setting_set = {.name = AUTHORITY_SETTING, .value = r->value, .was = r->was}},
+        .loop = n->control.loop,
+        .deadline_ns = loop_now(n->control.loop) + ROTATE_TELL_MS * NS_PER_MS,
+        .done = on_proposed};
     access->submit(access, &r->call);
 }
 

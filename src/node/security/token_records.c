@@ -35,7 +35,7 @@ static int submit_on_control(void *arg)
     struct loop *loop = s->node->control.loop;
     struct meta_access *access = meta_access(s->node->meta);
 
-    if (s->call.command.until < loop_wall_ms(loop) ||
+    if (s->call.command.setting_set.until_ms < loop_wall_ms(loop) ||
         map_setting(meta_map(s->node->meta), s->record.name) != NULL)
         return false;
     s->call.loop = loop;

@@ -42,11 +42,12 @@ void coded_shape_pool(const struct run *r, struct meta_command *pool)
 {
     if (r->coded.k == 0)
         return;
-    pool->data_shards = r->coded.k;
-    pool->replicas = r->coded.k + r->coded.m;
-    pool->min_size = map_coded_min_size(pool->data_shards, pool->replicas);
-    pool->domain = coded_spares_a_node(r) ? MAP_DOMAIN_HOST : MAP_DOMAIN_OSD;
-    pool->class = pool->tags = "";
+    pool->pool_create.data_shards = r->coded.k;
+    pool->pool_create.replicas = r->coded.k + r->coded.m;
+    pool->pool_create.min_size =
+        map_coded_min_size(pool->pool_create.data_shards, pool->pool_create.replicas);
+    pool->pool_create.domain = coded_spares_a_node(r) ? MAP_DOMAIN_HOST : MAP_DOMAIN_OSD;
+    pool->pool_create.class = pool->pool_create.tags = "";
 }
 
 bool coded_spares_data(const struct run *r)

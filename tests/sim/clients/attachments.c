@@ -170,21 +170,22 @@ static struct meta_command command_of_stage(const struct attachments *s)
 {
     const bool is_exclusive = s->stage == ATTACH || (s->stage == DETACH && s->takes_over);
     const struct map_host host = host_of(is_exclusive ? 1 - s->victim : s->victim);
-    struct meta_command c = {.kind = META_IMAGE_ATTACH, .name = IMAGE};
+    struct loop_addr addr = {0};
 
     if (s->stage == CREATE)
         return (struct meta_command){.kind = META_IMAGE_CREATE,
-                                     .name = IMAGE,
-                                     .size = (uint64_t)HOSTS * CLUSTER_OBJECT,
-                                     .pool = s->run->pool};
-    if (is_exclusive)
-        c.set = META_OTHERS_DETACH;
-    else if (s->stage == JOIN)
-        c.set = META_OTHERS_KEEP;
-    else
-        c.kind = META_IMAGE_DETACH;
-    memcpy(c.addr.ip, host.ip, sizeof(host.ip));
-    return c;
+                                     .image_create = {.name = IMAGE,
+                                                      .size = (uint64_t)HOSTS * CLUSTER_OBJECT,
+                                                      .pool = s->run->pool}};
+    memcpy(addr.ip, host.ip, sizeof(host.ip));
+    if (!is_exclusive && s->stage != JOIN)
+        return (struct meta_command){.kind = META_IMAGE_DETACH,
+                                     .image_detach = {.name = IMAGE, .host_addr = addr}};
+    return (struct meta_command){
+        .kind = META_IMAGE_ATTACH,
+        .image_attach = {.name = IMAGE,
+                         .host_addr = addr,
+                         .others = is_exclusive ? META_OTHERS_DETACH : META_OTHERS_KEEP}};
 }
 
 static void command_start(struct actor *a)

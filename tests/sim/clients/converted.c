@@ -216,7 +216,7 @@ static void user_delete(struct user *u, struct point *t)
     t->is_doomed = true;
     u->deleting = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = META_SNAPSHOT_DELETE, .image = row->id},
+        .command = {.kind = META_SNAPSHOT_DELETE, .snapshot_delete = {.snapshot = row->id}},
         .deadline_ns = loop_now(n->control_loop) + CALL_S * NS_PER_S,
         .done = user_on_deleted,
     };
@@ -332,7 +332,8 @@ struct converted *converted_create(struct run *r)
 bool converted_setup(struct converted *c, uint32_t pool)
 {
     const struct meta_command image = {
-        .kind = META_IMAGE_CREATE, .name = CONVERTED_IMAGE, .size = SIZE, .pool = pool};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = CONVERTED_IMAGE, .size = SIZE, .pool = pool}};
     struct meta_result result;
 
     if (c == NULL)

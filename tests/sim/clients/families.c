@@ -152,22 +152,29 @@ static void on_snapshot(struct client_snapshot *s)
 
 static struct meta_command command_of(const struct families *f)
 {
-    struct meta_command c = {.kind = META_IMAGE_PROVISION,
-                             .name = f->child.name,
-                             .size = SIZE,
-                             .pool = f->run->pool,
-                             .tags = "kin=yes",
-                             .image = f->action == CREATE ? 0 : f->subject->id,
-                             .request_id = "family"};
+    const uint64_t subject = f->action == CREATE ? 0 : f->subject->id;
+    const uint32_t flags =
+        META_RETIRE_ANY_ORDER | (f->keeps_snapshots ? META_RETIRE_KEEP_SNAPSHOTS : 0);
+    struct meta_command c;
 
-    put_u64(c.request_id + 8, f->actions);
     if (f->action == FLATTEN)
-        c.kind = META_IMAGE_FLATTEN;
-    if (f->action == DELETE) {
-        c.kind = f->subject->image != 0 ? META_SNAPSHOT_DELETE : META_IMAGE_RETIRE;
-        c.name = f->subject->name;
-        c.set = META_RETIRE_ANY_ORDER | (f->keeps_snapshots ? META_RETIRE_KEEP_SNAPSHOTS : 0);
-    }
+        c = (struct meta_command){.kind = META_IMAGE_FLATTEN, .image_flatten = {.image = subject}};
+    else if (f->action == DELETE && f->subject->image != 0)
+        c = (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                  .snapshot_delete = {.snapshot = subject}};
+    else if (f->action == DELETE)
+        c = (struct meta_command){
+            .kind = META_IMAGE_RETIRE,
+            .image_retire = {.name = f->subject->name, .image = subject, .flags = flags}};
+    else
+        c = (struct meta_command){.kind = META_IMAGE_PROVISION,
+                                  .image_provision = {.name = f->child.name,
+                                                      .size = SIZE,
+                                                      .pool = f->run->pool,
+                                                      .labels = "kin=yes",
+                                                      .source = subject}};
+    memcpy(c.request_id, "family", sizeof("family"));
+    put_u64(c.request_id + 8, f->actions);
     return c;
 }
 

@@ -338,7 +338,8 @@ bool files_setup(struct files *f, uint32_t pool)
 {
     struct meta_result result;
     struct meta_command volume = {
-        .kind = META_VOLUME_CREATE, .name = "home", .volume_kind = MAP_VOLUME_FILES, .pool = pool};
+        .kind = META_VOLUME_CREATE,
+        .volume_create = {.name = "home", .kind = MAP_VOLUME_FILES, .pool = pool}};
 
     if (f == NULL)
         return true;

@@ -328,12 +328,13 @@ static bool guest_make_image(struct guest *g, struct cluster_node *n)
     const struct map *map = client_map(n->client);
     const struct map_image *image = map != NULL ? map_image_by_name(map, IMAGE_NAME) : NULL;
     const struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = 1 << 20, .pool = g->run->pool};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = IMAGE_NAME, .size = 1 << 20, .pool = g->run->pool}};
     const struct meta_command set = {.kind = META_IMAGE_SET,
-                                     .name = IMAGE_NAME,
-                                     .set = META_IMAGE_WRITES_BACK,
-                                     .tags = META_TEXT_KEPT,
-                                     .value = META_TEXT_KEPT};
+                                     .image_set = {.name = IMAGE_NAME,
+                                                   .set = META_IMAGE_WRITES_BACK,
+                                                   .labels = META_TEXT_KEPT,
+                                                   .description = META_TEXT_KEPT}};
 
     if (image != NULL && map_note(map, image->id) != NULL)
         return true;

@@ -60,14 +60,18 @@ static void image_on_call(struct meta_call *c)
 
 static void image_ask(struct image *m, struct cluster_node *n, enum meta_kind kind)
 {
+    struct meta_command command = {
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = m->name, .size = IMAGE_BYTES, .pool = m->images->run->pool}};
+
+    if (kind == META_IMAGE_DELETE)
+        command = (struct meta_command){
+            .kind = META_IMAGE_DELETE,
+            .image_delete = {.name = m->name, .image = client_handle_id(m->handle)}};
     m->calling = true;
     m->call = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = kind,
-                    .name = m->name,
-                    .image = kind == META_IMAGE_DELETE ? client_handle_id(m->handle) : 0,
-                    .size = IMAGE_BYTES,
-                    .pool = m->images->run->pool},
+        .command = command,
         .deadline_ns = loop_now(n->control_loop) + CALL_LIMIT_S * NS_PER_S,
         .done = image_on_call,
     };
@@ -216,7 +220,7 @@ void images_lost(struct images *ms, uint32_t node)
         if (m->state == IMAGE_NONE || m->node != node)
             continue;
         m->is_late = m->is_late || (m->calling && m->call.command.kind == META_IMAGE_DELETE &&
-                                    m->call.command.image == 0);
+                                    m->call.command.image_delete.image == 0);
         m->state = IMAGE_NONE;
         m->calling = false;
         m->busy = 0;

@@ -444,12 +444,13 @@ bool machines_setup(struct machines *all)
     if (all == NULL)
         return true;
     const struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = MACHINE_IMAGE, .size = 1 << 20, .pool = all->run->pool};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = MACHINE_IMAGE, .size = 1 << 20, .pool = all->run->pool}};
     const struct meta_command write_back = {.kind = META_IMAGE_SET,
-                                            .name = MACHINE_IMAGE,
-                                            .set = META_IMAGE_WRITES_BACK,
-                                            .tags = META_TEXT_KEPT,
-                                            .value = META_TEXT_KEPT};
+                                            .image_set = {.name = MACHINE_IMAGE,
+                                                          .set = META_IMAGE_WRITES_BACK,
+                                                          .labels = META_TEXT_KEPT,
+                                                          .description = META_TEXT_KEPT}};
     if (!cluster_command(&all->run->cluster, 0, &create, &result) ||
         (all->writes_back && !cluster_command(&all->run->cluster, 0, &write_back, &result)))
         return false;

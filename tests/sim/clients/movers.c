@@ -132,8 +132,9 @@ static void operator_fence(struct mover *m)
     const struct map_image *i = image_of(m, &map);
 
     if (i != NULL)
-        operator_submit(m, (struct meta_command){
-                               .kind = META_IMAGE_FENCE, .image = i->id, .image_epoch = i->epoch});
+        operator_submit(m,
+                        (struct meta_command){.kind = META_IMAGE_FENCE,
+                                              .image_fence = {.image = i->id, .epoch = i->epoch}});
 }
 
 /* Only a host that takes over needs the operator. One that changes gateways does not. */
@@ -467,16 +468,17 @@ struct movers *movers_create(struct run *r)
 
 bool movers_setup(struct movers *ms)
 {
-    const struct meta_command allow = {
-        .kind = META_SETTING_SET, .name = "config.nbd.allow", .value = "all"};
+    const struct meta_command allow = {.kind = META_SETTING_SET,
+                                       .setting_set = {.name = "config.nbd.allow", .value = "all"}};
     struct meta_result result;
 
     for (uint32_t i = 0; ms != NULL && i < MOVERS; i++) {
         ms->all[i].may_be_unnamed = !upgrade_has_reached_gateways(ms->run);
-        struct meta_command image = {.kind = META_IMAGE_CREATE,
-                                     .name = ms->all[i].name,
-                                     .size = ms->sweeps ? SWEPT_BYTES : IMAGE_BYTES,
-                                     .pool = ms->run->pool};
+        struct meta_command image = {
+            .kind = META_IMAGE_CREATE,
+            .image_create = {.name = ms->all[i].name,
+                             .size = ms->sweeps ? SWEPT_BYTES : IMAGE_BYTES,
+                             .pool = ms->run->pool}};
         if (!cluster_command(&ms->run->cluster, 0, &image, &result))
             return false;
     }

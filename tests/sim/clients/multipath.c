@@ -111,11 +111,10 @@ static void path_take_admin(struct multipath *m, struct path *p, const struct ho
 
 static struct meta_command attach_command(uint32_t host)
 {
-    return (struct meta_command){.kind = META_IMAGE_ATTACH,
-                                 .name = IMAGE,
-                                 .by = nqns[host],
-                                 .access = "::/0",
-                                 .set = META_OTHERS_KEEP};
+    return (struct meta_command){
+        .kind = META_IMAGE_ATTACH,
+        .image_attach = {
+            .name = IMAGE, .nqn = nqns[host], .networks = "::/0", .others = META_OTHERS_KEEP}};
 }
 
 static void on_attached(struct meta_call *call)
@@ -258,7 +257,8 @@ bool multipath_setup(struct multipath *m)
         return true;
     struct cluster *c = &m->run->cluster;
     const struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = IMAGE, .size = CLUSTER_OBJECT, .pool = m->run->pool};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = IMAGE, .size = CLUSTER_OBJECT, .pool = m->run->pool}};
     if (!cluster_command(c, 0, &create, &result))
         return false;
     for (uint32_t host = 0; host < HOSTS; host++) {

@@ -258,10 +258,11 @@ static void image_snap(struct residents *all, struct cluster_node *n, const stru
         client_snapshot_start(n->client, &all->snapshot);
         return;
     }
-    all->call = (struct meta_call){.loop = n->control_loop,
-                                   .command = {.kind = META_SNAPSHOT_DELETE, .image = t->id},
-                                   .deadline_ns = loop_now(n->control_loop) + 5 * NS_PER_S,
-                                   .done = on_deleted};
+    all->call = (struct meta_call){
+        .loop = n->control_loop,
+        .command = {.kind = META_SNAPSHOT_DELETE, .snapshot_delete = {.snapshot = t->id}},
+        .deadline_ns = loop_now(n->control_loop) + 5 * NS_PER_S,
+        .done = on_deleted};
     meta_access(n->meta)->submit(meta_access(n->meta), &all->call);
 }
 
@@ -321,7 +322,8 @@ bool residents_setup(struct residents *all)
     if (all == NULL)
         return true;
     const struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = 1 << 20, .pool = all->run->pool};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = IMAGE_NAME, .size = 1 << 20, .pool = all->run->pool}};
     return cluster_command(&all->run->cluster, 0, &create, &result);
 }
 

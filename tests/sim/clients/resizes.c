@@ -123,12 +123,14 @@ static void on_answer(struct meta_call *call)
 static void command_start(struct resizes *s, struct cluster_node *n)
 {
     const struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = IMAGE, .size = SIZE_LARGE, .pool = s->run->pool};
-    const struct meta_command resize = {.kind = META_IMAGE_CHANGE,
-                                        .image = s->image,
-                                        .name = "",
-                                        .size = s->stage == SHRINK ? SIZE_SMALL : SIZE_LARGE,
-                                        .lost = true};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = IMAGE, .size = SIZE_LARGE, .pool = s->run->pool}};
+    const struct meta_command resize = {
+        .kind = META_IMAGE_CHANGE,
+        .image_change = {.image = s->image,
+                         .new_name = "",
+                         .size = s->stage == SHRINK ? SIZE_SMALL : SIZE_LARGE,
+                         .may_shrink = true}};
 
     s->is_busy = true;
     s->call = (struct meta_call){

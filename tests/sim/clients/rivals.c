@@ -76,12 +76,13 @@ static void prepare(struct rival *v)
     struct meta_access *meta = meta_remote_access(v->net.remote);
     const struct map *map = client_map(v->net.client);
     const struct meta_command commands[] = {
-        [SET_TIMEOUT] = {.kind = META_SETTING_SET, .name = "config.session.timeout", .value = "2s"},
+        [SET_TIMEOUT] = {.kind = META_SETTING_SET,
+                         .setting_set = {.name = "config.session.timeout", .value = "2s"}},
         [CREATE] = {.kind = META_IMAGE_CREATE,
-                    .name = IMAGE,
-                    .size = CLUSTER_OBJECT,
-                    .pool = v->all->run->pool,
-                    .set = META_IMAGE_ONE_HOST},
+                    .image_create = {.name = IMAGE,
+                                     .size = CLUSTER_OBJECT,
+                                     .pool = v->all->run->pool,
+                                     .flags = META_IMAGE_ONE_HOST}},
     };
 
     if (map == NULL) {

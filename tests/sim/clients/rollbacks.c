@@ -410,7 +410,8 @@ static void grow(struct rollbacks *b, struct cluster_node *n, const struct map_i
     b->size = least + OBJECT > SIZE_GROWN ? least + OBJECT : SIZE_GROWN;
     ask_for(b, n,
             (struct meta_command){
-                .kind = META_IMAGE_CHANGE, .image = image->id, .name = "", .size = b->size});
+                .kind = META_IMAGE_CHANGE,
+                .image_change = {.image = image->id, .new_name = "", .size = b->size}});
 }
 
 static void choose_about(struct rollbacks *b, struct cluster_node *n, const struct map_image *image)
@@ -423,9 +424,13 @@ static void choose_about(struct rollbacks *b, struct cluster_node *n, const stru
     if (snapshot == NULL)
         rollbacks_wait(b, 500);
     else if (what < 5 && b->eras_count < ERAS)
-        ask_for(b, n, (struct meta_command){.kind = META_IMAGE_ROLLBACK, .image = snapshot->id});
+        ask_for(b, n,
+                (struct meta_command){.kind = META_IMAGE_ROLLBACK,
+                                      .image_rollback = {.snapshot = snapshot->id}});
     else if (what == 5)
-        ask_for(b, n, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = snapshot->id});
+        ask_for(b, n,
+                (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                      .snapshot_delete = {.snapshot = snapshot->id}});
     else
         grow(b, n, image);
 }
@@ -444,7 +449,9 @@ static void go_back(struct rollbacks *b, struct cluster_node *n, const struct ma
         b->state = READING;
         b->read_reg = 0;
     } else if (snapshot != NULL) {
-        ask_for(b, n, (struct meta_command){.kind = META_IMAGE_ROLLBACK, .image = snapshot->id});
+        ask_for(b, n,
+                (struct meta_command){.kind = META_IMAGE_ROLLBACK,
+                                      .image_rollback = {.snapshot = snapshot->id}});
     }
 }
 
@@ -454,10 +461,10 @@ static void choose(struct rollbacks *b, struct cluster_node *n)
     const struct map_image *image = map != NULL ? map_image_by_name(map, IMAGE_NAME) : NULL;
 
     if (!b->made) {
-        ask_for(
-            b, n,
-            (struct meta_command){
-                .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = SIZE, .pool = b->run->pool});
+        ask_for(b, n,
+                (struct meta_command){
+                    .kind = META_IMAGE_CREATE,
+                    .image_create = {.name = IMAGE_NAME, .size = SIZE, .pool = b->run->pool}});
         return;
     }
     if (image == NULL)

@@ -150,9 +150,9 @@ bool scatter_setup(struct scatter *s)
     if (s == NULL)
         return true;
     const struct meta_command create = {.kind = META_IMAGE_CREATE,
-                                        .name = IMAGE_NAME,
-                                        .size = (uint64_t)OBJECTS * CLUSTER_OBJECT,
-                                        .pool = s->run->pool};
+                                        .image_create = {.name = IMAGE_NAME,
+                                                         .size = (uint64_t)OBJECTS * CLUSTER_OBJECT,
+                                                         .pool = s->run->pool}};
     return cluster_command(&s->run->cluster, 0, &create, &result);
 }
 

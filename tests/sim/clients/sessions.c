@@ -326,17 +326,17 @@ void sessions_step(struct sessions *s)
 bool sessions_setup(struct sessions *s)
 {
     struct meta_command export = {.kind = META_EXPORT_SET,
-                                  .name = "home",
-                                  .squash = MAP_SQUASH_NONE,
-                                  .any_port = true,
-                                  .network = {.bits = 128}};
+                                  .export_set = {.volume = "home",
+                                                 .squash = MAP_SQUASH_NONE,
+                                                 .any_port = true,
+                                                 .network = {.bits = 128}}};
     struct meta_result result;
     struct loop_addr addr;
 
     if (s == NULL)
         return true;
     sim_host_addr(s->host, 0, &addr);
-    memcpy(export.network.ip, addr.ip, sizeof(addr.ip));
+    memcpy(export.export_set.network.ip, addr.ip, sizeof(addr.ip));
     if (!cluster_command(&s->run->cluster, 0, &export, &result))
         return false;
     s->current = path_open(s);

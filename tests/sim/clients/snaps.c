@@ -302,6 +302,19 @@ static uint64_t snaps_number(const struct snaps *s, const struct map *map, enum 
     return t != NULL ? t->id : 0;
 }
 
+static struct meta_command snaps_command(const struct snaps *s, enum meta_kind kind,
+                                         uint64_t number, bool gives_up)
+{
+    if (kind == META_SNAPSHOT_DELETE)
+        return (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                     .snapshot_delete = {.snapshot = number}};
+    if (kind == META_IMAGE_CLONE)
+        return (struct meta_command){.kind = META_IMAGE_CLONE,
+                                     .image_clone = {.snapshot = number, .name = s->snap->clone}};
+    return (struct meta_command){.kind = META_IMAGE_FLATTEN,
+                                 .image_flatten = {.image = number, .cancel = gives_up}};
+}
+
 /* The clone is there whatever becomes of the snapshot; and the room of a deleted one is given back,
  * whatever is above or below it. */
 static void snaps_ask(struct snaps *s, struct cluster_node *n, enum meta_kind kind)
@@ -325,7 +338,7 @@ static void snaps_ask(struct snaps *s, struct cluster_node *n, enum meta_kind ki
     s->state = SNAPS_ASKING;
     s->asking = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = kind, .image = number, .name = s->snap->clone, .lost = gives_up},
+        .command = snaps_command(s, kind, number, gives_up),
         .deadline_ns = loop_now(n->control_loop) + ASK_LIMIT_S * NS_PER_S,
         .done = snaps_on_asked,
     };

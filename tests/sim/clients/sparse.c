@@ -214,7 +214,8 @@ static void fence_start(struct sparse *s, struct cluster_node *n, const struct m
 {
     s->fence = (struct meta_call){
         .loop = n->client_loop,
-        .command = {.kind = META_IMAGE_FENCE, .image = image->id, .image_epoch = image->epoch},
+        .command = {.kind = META_IMAGE_FENCE,
+                    .image_fence = {.image = image->id, .epoch = image->epoch}},
         .deadline_ns = loop_now(n->client_loop) + CALL_LIMIT_S * NS_PER_S,
         .done = on_fenced,
     };

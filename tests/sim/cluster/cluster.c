@@ -190,12 +190,8 @@ static void node_disk_lost(struct cluster_osd *o, int error)
     meta_serve_osd(meta, o->id, o->object->incarnation, false);
     o->fail_call = (struct meta_call){
         .loop = o->node->control_loop,
-        .command =
-            {
-                .kind = META_OSD_FAILED,
-                .osd = o->id,
-                .incarnation = o->object->incarnation,
-            },
+        .command = {.kind = META_OSD_FAILED,
+                    .osd_failed = {.osd = o->id, .incarnation = o->object->incarnation}},
         .done = fail_on_done,
     };
     if (error == -EIO)
@@ -581,14 +577,12 @@ static bool setup_first_node(struct cluster *c)
 static bool setup_node_row(struct cluster *c, uint32_t index)
 {
     struct meta_result result;
-    struct meta_command add = {
-        .kind = META_NODE_ADD,
-        .name = c->nodes[index].name,
-        .location = c->nodes[index].location,
-        .join_id = {1, (uint8_t)index},
-    };
+    struct meta_command add = {.kind = META_NODE_ADD,
+                               .node_add = {.name = c->nodes[index].name,
+                                            .location = c->nodes[index].location,
+                                            .join_id = {1, (uint8_t)index}}};
 
-    sim_host_addr(c->nodes[index].host, CLUSTER_PORT, &add.addr);
+    sim_host_addr(c->nodes[index].host, CLUSTER_PORT, &add.node_add.addr);
     return cluster_command(c, 0, &add, &result) && result.id == c->nodes[index].id;
 }
 
@@ -644,15 +638,12 @@ static bool setup_osd(struct cluster *c, uint32_t index)
     struct meta_result result;
     struct meta_command add = {
         .kind = META_OSD_ADD,
-        .node = o->node->id,
-        .uuid = {7, (uint8_t)index},
-        .size = osd_bytes(c),
-    };
+        .osd_add = {.node = o->node->id, .store_uuid = {7, (uint8_t)index}, .size = osd_bytes(c)}};
 
     if (!cluster_command(c, 0, &add, &result))
         return false;
     o->id = (uint32_t)result.id;
-    cluster_make_store(o, add.uuid);
+    cluster_make_store(o, add.osd_add.store_uuid);
     if (o->node->running)
         cluster_open_osd(o);
     return true;
@@ -783,17 +774,14 @@ bool cluster_node_may_start(struct cluster *c, uint32_t index)
     n->join_at = at;
     n->join_call = (struct meta_call){
         .loop = other->control_loop,
-        .command =
-            {
-                .kind = META_NODE_ADD,
-                .name = n->name,
-                .location = n->location,
-                .join_id = {1, (uint8_t)index, (uint8_t)n->wipes},
-            },
+        .command = {.kind = META_NODE_ADD,
+                    .node_add = {.name = n->name,
+                                 .location = n->location,
+                                 .join_id = {1, (uint8_t)index, (uint8_t)n->wipes}}},
         .deadline_ns = loop_now(other->control_loop) + 5 * NS_PER_S,
         .done = join_on_done,
     };
-    sim_host_addr(n->host, CLUSTER_PORT, &n->join_call.command.addr);
+    sim_host_addr(n->host, CLUSTER_PORT, &n->join_call.command.node_add.addr);
     meta_access(other->meta)->submit(meta_access(other->meta), &n->join_call);
     return false;
 }
@@ -1014,7 +1002,8 @@ int cluster_switch_primaries(struct cluster *c, uint32_t index, uint32_t to)
     n->switching = true;
     n->switch_call = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = META_PG_CHANGE, .list_count = count, .changes = n->switches},
+        .command = {.kind = META_PG_CHANGE,
+                    .pg_changes = {.changes_count = count, .changes = n->switches}},
         .deadline_ns = loop_now(n->control_loop) + 5 * NS_PER_S,
         .done = switch_on_done,
     };
@@ -1057,7 +1046,8 @@ bool cluster_declare_dead(struct cluster *c, uint32_t at, uint32_t index, uint64
     n->condemning = true;
     n->dead_call = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = META_OSD_DOWN, .list_count = count, .osds = n->dead_states},
+        .command = {.kind = META_OSD_DOWN,
+                    .osd_down = {.osds_count = count, .osds = n->dead_states}},
         .deadline_ns = loop_now(n->control_loop) + deadline_ns,
         .done = dead_on_done,
     };
@@ -1122,7 +1112,8 @@ int cluster_move_pgs(struct cluster *c, uint32_t index)
     n->moving = true;
     n->move_call = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = META_PG_TARGET, .list_count = count, .targets = n->moves},
+        .command = {.kind = META_PG_TARGET,
+                    .pg_targets = {.targets_count = count, .targets = n->moves}},
         .deadline_ns = loop_now(n->control_loop) + 5 * NS_PER_S,
         .done = move_on_done,
     };

@@ -559,24 +559,23 @@ void disk_swap_step(struct cluster_osd *o)
         return;
     o->swap_call = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = META_OSD_ADD, .node = n->id, .size = CLUSTER_OSD_BYTES},
+        .command = {.kind = META_OSD_ADD, .osd_add = {.node = n->id, .size = CLUSTER_OSD_BYTES}},
         .deadline_ns = loop_now(n->control_loop) + 5 * NS_PER_S,
         .done = swap_on_done,
     };
-    say_uuid(o, o->swap_call.command.uuid);
+    say_uuid(o, o->swap_call.command.osd_add.store_uuid);
     if (o->swap == SWAP_TELL) {
         const struct map_osd *old = map_osd(map, o->gone[o->gone_count - 1]);
         o->swap_call.command = (struct meta_command){
             .kind = META_OSD_FAILED,
-            .osd = o->gone[o->gone_count - 1],
-            .incarnation = old != NULL ? old->incarnation : 0,
-        };
+            .osd_failed = {.osd = o->gone[o->gone_count - 1],
+                           .incarnation = old != NULL ? old->incarnation : 0}};
     }
     if (o->swap == SWAP_REMOVE) /* refused while a program is old: it stays then */
-        o->swap_call.command = (struct meta_command){.kind = META_OSD_REMOVE,
-                                                     .osd = o->gone[o->gone_count - 1],
-                                                     .lost = true,
-                                                     .may_lose = true};
+        o->swap_call.command = (struct meta_command){
+            .kind = META_OSD_REMOVE,
+            .osd_remove = {
+                .osd = o->gone[o->gone_count - 1], .is_lost = true, .may_lose_data = true}};
     o->swap_calling = true;
     meta_access(n->meta)->submit(meta_access(n->meta), &o->swap_call);
 }

@@ -75,7 +75,7 @@ static void tell(struct cluster_node *n)
         return;
     s->call = (struct meta_call){
         .loop = n->control_loop,
-        .command = {.kind = META_OSD_DOWN, .list_count = count, .osds = s->osds},
+        .command = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = count, .osds = s->osds}},
         .deadline_ns = loop_now(n->control_loop) + patience_ms[STOP_TELL] * NS_PER_MS,
         .done = tell_on_done,
     };

@@ -21,11 +21,10 @@ static json_t *list_snapshots(const struct map *m)
 int tools_api_images(struct image_io *io, uint32_t pool, const char *method, const char *path,
                      const json_t *body, json_t **reply, struct problem *p)
 {
+    const uint64_t size = (uint64_t)json_integer_value(json_object_get(body, "size_bytes"));
     struct meta_command command = {
         .kind = META_IMAGE_CREATE,
-        .name = api_text_of(body, "name"),
-        .size = (uint64_t)json_integer_value(json_object_get(body, "size_bytes")),
-        .pool = pool};
+        .image_create = {.name = api_text_of(body, "name"), .size = size, .pool = pool}};
     char name[META_NAME_MAX];
 
     if (strcmp(path, "images") == 0 && strcmp(method, "POST") == 0)
@@ -50,14 +49,19 @@ int tools_api_images(struct image_io *io, uint32_t pool, const char *method, con
         return problem_set(p, PROBLEM_NOT_FOUND, "not_found", "there is no %.100s", subject);
     if (strcmp(method, "GET") == 0)
         return 0;
-    command.image = s != NULL ? s->id : i->id;
-    if (strcmp(method, "PATCH") == 0) {
-        command.kind = META_IMAGE_CHANGE;
-        command.was = name;
-    } else {
-        check(strcmp(method, "DELETE") == 0);
-        command.kind = s != NULL ? META_SNAPSHOT_DELETE : META_IMAGE_DELETE;
-        command.name = name;
-    }
+    if (strcmp(method, "PATCH") == 0)
+        command = (struct meta_command){.kind = META_IMAGE_CHANGE,
+                                        .image_change = {.image = i->id,
+                                                         .old_name = name,
+                                                         .new_name = api_text_of(body, "name"),
+                                                         .size = size}};
+    else if (strcmp(method, "DELETE") != 0)
+        never("a method that no tool uses");
+    else if (s != NULL)
+        command = (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                        .snapshot_delete = {.snapshot = s->id}};
+    else
+        command = (struct meta_command){.kind = META_IMAGE_DELETE,
+                                        .image_delete = {.name = name, .image = i->id}};
     return image_io_command(io, &command, p);
 }

@@ -138,10 +138,11 @@ static uint64_t view_id(const struct absence_images *a, const struct absence_vie
 
 static struct absence_view *image_create(struct absence_images *a, const char *name)
 {
-    command(a, (struct meta_command){.kind = META_IMAGE_CREATE,
-                                     .name = name,
-                                     .size = (uint64_t)ABSENCE_OBJECTS * CLUSTER_OBJECT,
-                                     .pool = a->pool});
+    command(a, (struct meta_command){
+                   .kind = META_IMAGE_CREATE,
+                   .image_create = {.name = name,
+                                    .size = (uint64_t)ABSENCE_OBJECTS * CLUSTER_OBJECT,
+                                    .pool = a->pool}});
     return view_add(a, name, NULL);
 }
 
@@ -179,7 +180,8 @@ static struct absence_view *snapshot_take(struct absence_images *a,
 
 static void snapshot_delete(struct absence_images *a, struct absence_view *v)
 {
-    command(a, (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = view_id(a, v)});
+    command(a, (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                     .snapshot_delete = {.snapshot = view_id(a, v)}});
     v->is_deleted = true;
 }
 
@@ -211,7 +213,8 @@ static void create_clone(struct absence_images *a)
     change_some(a, template, 1);
     const struct absence_view *gold = snapshot_take(a, template, "gold");
     command(a, (struct meta_command){
-                   .kind = META_IMAGE_CLONE, .image = view_id(a, gold), .name = "away.clone"});
+                   .kind = META_IMAGE_CLONE,
+                   .image_clone = {.snapshot = view_id(a, gold), .name = "away.clone"}});
     a->clone = view_add(a, "away.clone", gold);
     a->clone->is_rewritten = true;
     change_some(a, a->clone, 4);
@@ -234,7 +237,8 @@ void absence_images_start_merge(struct absence_images *a)
 
 void absence_images_start_flatten(struct absence_images *a)
 {
-    command(a, (struct meta_command){.kind = META_IMAGE_FLATTEN, .image = view_id(a, a->clone)});
+    command(a, (struct meta_command){.kind = META_IMAGE_FLATTEN,
+                                     .image_flatten = {.image = view_id(a, a->clone)}});
 }
 
 /* ---- What may be lost ---- */

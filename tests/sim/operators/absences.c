@@ -138,15 +138,15 @@ static bool pool_create(struct absence *a)
     struct run *r = a->scene.run;
     const bool is_coded = a->images.is_coded;
     const struct meta_command create = {.kind = META_POOL_CREATE,
-                                        .name = pool_name,
-                                        .replicas = is_coded ? 3 : 2,
-                                        .min_size = is_coded ? 2 : 1,
-                                        .data_shards = is_coded ? 2 : 0,
-                                        .domain = MAP_DOMAIN_HOST,
-                                        .class = "",
-                                        .tags = "",
-                                        .pg_count = POOL_PGS,
-                                        .object_size = CLUSTER_OBJECT};
+                                        .pool_create = {.name = pool_name,
+                                                        .replicas = is_coded ? 3 : 2,
+                                                        .min_size = is_coded ? 2 : 1,
+                                                        .data_shards = is_coded ? 2 : 0,
+                                                        .domain = MAP_DOMAIN_HOST,
+                                                        .class = "",
+                                                        .tags = "",
+                                                        .pg_count = POOL_PGS,
+                                                        .object_size = CLUSTER_OBJECT}};
     struct meta_result result;
 
     if (!cluster_command(&r->cluster, 0, &create, &result))
@@ -217,7 +217,8 @@ static void node_return(struct absence *a)
 static bool absent_disk_is_removed(struct run *r)
 {
     const struct meta_command remove = {
-        .kind = META_OSD_REMOVE, .osd = r->cluster.osds[absence.absent].id, .lost = true};
+        .kind = META_OSD_REMOVE,
+        .osd_remove = {.osd = r->cluster.osds[absence.absent].id, .is_lost = true}};
     struct meta_result result;
 
     return cluster_command(&r->cluster, absence.images.node, &remove, &result);
@@ -288,7 +289,8 @@ static void operator_remove(struct absence *a, uint32_t osd)
     struct run *r = a->scene.run;
     const struct map *map = map_of(r);
     const struct meta_command remove = {
-        .kind = META_OSD_REMOVE, .osd = osd, .lost = true, .may_lose = true};
+        .kind = META_OSD_REMOVE,
+        .osd_remove = {.osd = osd, .is_lost = true, .may_lose_data = true}};
     bool *is_lost = mem_zalloc(map->osds_count);
     struct meta_result result;
     uint32_t count;

@@ -235,15 +235,15 @@ uint32_t converts_setup(struct converts *v)
     struct meta_result result;
     const struct meta_command pool = {
         .kind = META_POOL_CREATE,
-        .name = POOL_NAME,
-        .replicas = CLUSTER_FOUNDERS,
-        .min_size = 2,
-        .pg_count = PGS,
-        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10) << 10,
-        .domain = coded_spares_a_node(r) ? MAP_DOMAIN_HOST : MAP_DOMAIN_OSD,
-        .class = "",
-        .tags = "",
-    };
+        .pool_create = {.name = POOL_NAME,
+                        .replicas = CLUSTER_FOUNDERS,
+                        .min_size = 2,
+                        .pg_count = PGS,
+                        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10)
+                                       << 10,
+                        .domain = coded_spares_a_node(r) ? MAP_DOMAIN_HOST : MAP_DOMAIN_OSD,
+                        .class = "",
+                        .tags = ""}};
 
     snprintf(v->code, sizeof(v->code), "%u+%u", r->coded.k, r->coded.m);
     for (uint32_t i = 0; i < TOOLS; i++)

@@ -97,17 +97,18 @@ static int fill(struct copiers *v, const struct transfer *c, struct problem *p)
     const struct map *m = client_map(v->io.way.net.client);
     const struct map_image *i = map_image_by_name(m, ORIGINAL);
     const uint32_t moment = moments_made(m);
-    const struct meta_command create = {.kind = META_IMAGE_CREATE,
-                                        .name = ORIGINAL,
-                                        .size = (uint64_t)places_of[moment] * PLACE_GAP,
-                                        .pool = v->run->pool};
+    const struct meta_command create = {
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = ORIGINAL,
+                         .size = (uint64_t)places_of[moment] * PLACE_GAP,
+                         .pool = v->run->pool}};
 
     if (i == NULL)
         return image_io_command(&v->io, &create, p);
     if (moment == MOMENTS)
         return 0;
-    if (i->size < create.size)
-        return image_new_grow(c, ORIGINAL, create.size, p);
+    if (i->size < create.image_create.size)
+        return image_new_grow(c, ORIGINAL, create.image_create.size, p);
     return write_moment(v, ORIGINAL, moment, p) < 0
                ? -1
                : image_new_snapshot(c, ORIGINAL, moment_names[moment], p);

@@ -55,11 +55,11 @@ static int write_place(struct program *w, uint32_t place, uint64_t number, struc
 static int create_image(struct exporters *v, struct problem *p)
 {
     const struct meta_command timeout = {
-        .kind = META_SETTING_SET, .name = "config.session.timeout", .value = "4s"};
+        .kind = META_SETTING_SET, .setting_set = {.name = "config.session.timeout", .value = "4s"}};
     const struct meta_command create = {.kind = META_IMAGE_CREATE,
-                                        .name = IMAGE,
-                                        .size = (uint64_t)PLACES * PLACE_GAP,
-                                        .pool = v->run->pool};
+                                        .image_create = {.name = IMAGE,
+                                                         .size = (uint64_t)PLACES * PLACE_GAP,
+                                                         .pool = v->run->pool}};
     struct image_io *io = &v->writer.io;
 
     return image_io_command(io, &timeout, p) < 0 ? -1 : image_io_command(io, &create, p);

@@ -62,10 +62,10 @@ static bool empty_witness(struct cluster *c)
 
     for (uint32_t i = CLUSTER_WITNESS; i < cluster_osds(c); i += CLUSTER_NODES) {
         const struct meta_command out = {.kind = META_OSD_SET,
-                                         .osd = c->osds[i].id,
-                                         .held_back = MAP_OSD_OUT,
-                                         .class = META_TEXT_KEPT,
-                                         .tags = META_TEXT_KEPT};
+                                         .osd_set = {.osd = c->osds[i].id,
+                                                     .held_back = MAP_OSD_OUT,
+                                                     .class = META_TEXT_KEPT,
+                                                     .tags = META_TEXT_KEPT}};
         if (!cluster_command(c, 0, &out, &result))
             return false;
     }
@@ -86,7 +86,7 @@ bool layouts_setup(struct run *r, struct meta_command *pool)
         run_fail(r, "the sites did not come up");
         return false;
     }
-    pool->class = pool->tags = "";
+    pool->pool_create.class = pool->pool_create.tags = "";
     struct meta_pool_define define = meta_pool_define_of(pool);
     define.domain = MAP_DOMAIN_PARTS;
     define.per_domain = LAYOUT_PER_SITE;

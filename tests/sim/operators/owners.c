@@ -10,7 +10,7 @@
 enum { SPARE_VOLUMES = 5, EVEN_LIMIT_S = 100, STAY_S = 5 };
 
 static const struct meta_command every_second = {
-    .kind = META_SETTING_SET, .name = "config.volume.balance", .value = "1s"};
+    .kind = META_SETTING_SET, .setting_set = {.name = "config.volume.balance", .value = "1s"}};
 
 /* ---- Under faults ---- */
 
@@ -19,7 +19,8 @@ bool owners_setup(struct run *r)
     struct meta_result result;
     char name[16];
     const struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = name, .volume_kind = MAP_VOLUME_FILES, .pool = r->pool};
+        .kind = META_VOLUME_CREATE,
+        .volume_create = {.name = name, .kind = MAP_VOLUME_FILES, .pool = r->pool}};
 
     r->owners.is_on = run_knob(r, KNOB_OWNERS, 0) != 0;
     prng_init(&r->owners.prng, mix64(r->result->seed ^ 0x6f776e657273ULL));
@@ -36,7 +37,7 @@ static bool next_command(struct run *r, struct shares *s, const struct map *map,
 {
     const struct map_volume *home = map_volume_by_name(map, "home");
 
-    if (map_setting(map, every_second.name) == NULL) {
+    if (map_setting(map, every_second.setting_set.name) == NULL) {
         *out = every_second;
         return true;
     }
@@ -107,10 +108,9 @@ static void pile_up(struct run *r)
 
     for (uint32_t i = 0; i < cluster_newest_map(&r->cluster)->volumes_count; i++) {
         const struct map_volume *v = &cluster_newest_map(&r->cluster)->volumes[i];
-        const struct meta_command own = {.kind = META_VOLUME_OWN,
-                                         .volume = v->id,
-                                         .owner = v->owner,
-                                         .node = r->cluster.nodes[0].id};
+        const struct meta_command own = {
+            .kind = META_VOLUME_OWN,
+            .volume_own = {.volume = v->id, .was_owner = v->owner, .node = r->cluster.nodes[0].id}};
         cluster_command(&r->cluster, 0, &own, &result);
     }
 }

@@ -36,9 +36,9 @@ uint32_t scene_node_of(struct run *r, uint32_t osd)
 void scene_accept_doubt(struct run *r, const struct map *map, const struct map_pg *pg)
 {
     static struct meta_pg_change changes[META_MEMBERS_MAX];
-    const struct meta_command command = {.kind = META_PG_CHANGE,
-                                         .list_count = doubt_accept_loss(map, pg, changes),
-                                         .changes = changes};
+    const struct meta_command command = {
+        .kind = META_PG_CHANGE,
+        .pg_changes = {.changes_count = doubt_accept_loss(map, pg, changes), .changes = changes}};
     struct meta_result result;
 
     run_note(r, "the operator accepts the loss in pool, pg", pg->id >> 32, (uint32_t)pg->id);
@@ -90,7 +90,8 @@ static bool dead_disks_are_removed(struct run *r)
     for (const struct map_osd *osd = map->osds; osd < map->osds + map->osds_count; osd++) {
         if (osd->up || r->cluster.osds[cluster_find_osd(&r->cluster, osd->id)].id == osd->id)
             continue;
-        const struct meta_command remove = {.kind = META_OSD_REMOVE, .osd = osd->id, .lost = true};
+        const struct meta_command remove = {.kind = META_OSD_REMOVE,
+                                            .osd_remove = {.osd = osd->id, .is_lost = true}};
         cluster_command(&r->cluster, 0, &remove, &result);
         return false;
     }

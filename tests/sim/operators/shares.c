@@ -61,11 +61,10 @@ static struct meta_command share_command(struct run *r, const struct map_osd *os
 {
     MARK_IF(held_back == MAP_OSD_OUT, osd_is_taken_out);
     run_note(r, "the share of an osd is changed: osd, held back", osd->id, held_back);
-    return (struct meta_command){.kind = META_OSD_SET,
-                                 .osd = osd->id,
-                                 .held_back = held_back,
-                                 .class = osd->class,
-                                 .tags = osd->tags};
+    return (struct meta_command){
+        .kind = META_OSD_SET,
+        .osd_set = {
+            .osd = osd->id, .held_back = held_back, .class = osd->class, .tags = osd->tags}};
 }
 
 static bool next_share(struct run *r, struct shares *s, const struct map *map,
@@ -97,22 +96,21 @@ static bool next_class(struct run *r, struct shares *s, const struct map *map,
     if (pool == NULL || (s->is_over && pool->class[0] == '\0' && pool->quota == 0))
         return false;
     if (!s->is_over && prng_chance(&s->prng, 2, 3)) {
-        *out = (struct meta_command){.kind = META_OSD_SET,
-                                     .osd = osd->id,
-                                     .held_back = osd->held_back,
-                                     .class = classes[class]};
+        *out = (struct meta_command){
+            .kind = META_OSD_SET,
+            .osd_set = {.osd = osd->id, .held_back = osd->held_back, .class = classes[class]}};
         run_note(r, "an osd gets another class: osd, class", osd->id, class);
         return true;
     }
     uint32_t min_size = pool->min_size_wanted != 0 ? pool->min_size_wanted : pool->min_size;
     bool has_quota = !s->is_over && prng_chance(&s->prng, 1, 2);
     *out = (struct meta_command){.kind = META_POOL_SET,
-                                 .pool = pool->id,
-                                 .replicas = pool->replicas,
-                                 .min_size = min_size,
-                                 .domain = pool->domain,
-                                 .class = s->is_over ? "" : classes[class],
-                                 .quota = has_quota ? QUOTA : 0};
+                                 .pool_set = {.pool = pool->id,
+                                              .replicas = pool->replicas,
+                                              .min_size = min_size,
+                                              .domain = pool->domain,
+                                              .class = s->is_over ? "" : classes[class],
+                                              .quota = has_quota ? QUOTA : 0}};
     run_note(r, "a pool asks for another class: pool, class", pool->id, class);
     return true;
 }
@@ -156,15 +154,16 @@ static bool next_node(struct run *r, struct shares *s, const struct map *map,
     for (uint32_t i = 0; i < map->nodes_count; i++) {
         if (!shares_node_is_gone(r, map, &map->nodes[i]))
             continue;
-        *out = (struct meta_command){.kind = META_NODE_REMOVE, .node = map->nodes[i].id};
+        *out = (struct meta_command){.kind = META_NODE_REMOVE,
+                                     .node_remove = {.node = map->nodes[i].id}};
         MARK(node_is_removed);
         run_note(r, "a node that is gone is removed: node", map->nodes[i].id, 0);
         return true;
     }
     if (node == NULL || (s->is_over && !node->leaving))
         return false;
-    *out =
-        (struct meta_command){.kind = META_NODE_DRAIN, .node = node->id, .leaving = !node->leaving};
+    *out = (struct meta_command){.kind = META_NODE_DRAIN,
+                                 .node_drain = {.node = node->id, .is_leaving = !node->leaving}};
     MARK_IF(!node->leaving, node_is_drained);
     run_note(r, "a node is drained, or taken back: node, leaving", node->id, !node->leaving);
     return true;

@@ -257,7 +257,8 @@ static void end_with_replacement(struct shutdown *d, uint32_t place)
     struct scene *s = &d->scene;
     struct run *r = s->run;
     struct cluster_osd *dead = &r->cluster.osds[place];
-    const struct meta_command remove = {.kind = META_OSD_REMOVE, .osd = dead->id, .lost = true};
+    const struct meta_command remove = {.kind = META_OSD_REMOVE,
+                                        .osd_remove = {.osd = dead->id, .is_lost = true}};
     struct meta_result result;
 
     run_note(r, "dead at power-on is osd", dead->id, 0);
@@ -268,7 +269,7 @@ static void end_with_replacement(struct shutdown *d, uint32_t place)
         if (scene_is_whole(r) && has_no_records(r))
             break;
         operator_accepts(d, node);
-        if (map_osd(cluster_newest_map(&r->cluster), remove.osd) != NULL)
+        if (map_osd(cluster_newest_map(&r->cluster), remove.osd_remove.osd) != NULL)
             cluster_command(&r->cluster, node, &remove,
                             &result); /* refused while it may hold data */
         pause_ms(s, 1000);
@@ -307,13 +308,13 @@ static void lower_min_size(struct scene *s)
     struct run *r = s->run;
     const struct map_pool *pool = map_pool(cluster_newest_map(&r->cluster), r->pool);
     const struct meta_command set = {.kind = META_POOL_SET,
-                                     .pool = pool->id,
-                                     .replicas = pool->replicas,
-                                     .min_size = pool->data_shards,
-                                     .domain = pool->domain,
-                                     .class = META_TEXT_KEPT,
-                                     .tags = META_TEXT_KEPT,
-                                     .quota = pool->quota};
+                                     .pool_set = {.pool = pool->id,
+                                                  .replicas = pool->replicas,
+                                                  .min_size = pool->data_shards,
+                                                  .domain = pool->domain,
+                                                  .class = META_TEXT_KEPT,
+                                                  .tags = META_TEXT_KEPT,
+                                                  .quota = pool->quota}};
     struct meta_result result;
 
     if (pool->data_shards == 0 || pool->min_size == pool->data_shards)

@@ -312,9 +312,9 @@ void suspension_run(struct run *r)
 {
     static struct suspension s; /* an operation that hangs outlives the scene */
     const struct meta_command create = {.kind = META_IMAGE_CREATE,
-                                        .name = IMAGE_NAME,
-                                        .size = (uint64_t)OBJECTS * CLUSTER_OBJECT,
-                                        .pool = r->pool};
+                                        .image_create = {.name = IMAGE_NAME,
+                                                         .size = (uint64_t)OBJECTS * CLUSTER_OBJECT,
+                                                         .pool = r->pool}};
     struct meta_result result;
 
     memset(&s, 0, sizeof(s));

@@ -42,9 +42,13 @@ static inline struct loop_addr address_of(const char *ip)
 static inline void rules_world_open(struct world *w, uint32_t level)
 {
     world_open_at(w, level);
-    OK(w, META_NODE_SET, .node = 1, .incarnation = 2, .join_id = {1}, .location = "",
-       .addr = address_of("10.0.0.1"));
-    OK(w, META_NODE_ADD, .name = "m", .join_id = {2}, .addr = address_of("10.0.0.2"));
+    OK(w, META_NODE_SET,
+       .node_set = {.node = 1,
+                    .incarnation = 2,
+                    .join_id = {1},
+                    .location = "",
+                    .addr = address_of("10.0.0.1")});
+    OK(w, META_NODE_ADD, .node_add = {.name = "m", .join_id = {2}, .addr = address_of("10.0.0.2")});
     assert_int_equal(image_create(w, "vm"), 0);
 }
 
@@ -77,14 +81,14 @@ static inline void allow(struct world *w, const char *name, const char *who, con
     r.right = (uint8_t)parsed;
     rule_to_setting(&r, &t);
     if (meta_state_level(w->state) < META_LEVEL_GRANTS)
-        OK(w, META_SETTING_SET, .name = t.name, .value = right);
+        OK(w, META_SETTING_SET, .setting_set = {.name = t.name, .value = right});
     else
         OK(w, META_RULE_SET, .rule_set = meta_rule_set_of(&r, right[0] == '\0'));
 }
 
 static inline void set_nbd_allow(struct world *w, const char *value)
 {
-    OK(w, META_SETTING_SET, .name = "config.nbd.allow", .value = value);
+    OK(w, META_SETTING_SET, .setting_set = {.name = "config.nbd.allow", .value = value});
 }
 
 #endif /* TESTS_CLIENT_ACCESS_WORLD_H */

@@ -155,7 +155,7 @@ static void world_submit(struct meta_access *a, struct meta_call *call)
         return;
     }
     if (call->command.kind == META_SETTING_SET)
-        ++*(call->command.value[0] != '\0' ? &w->notices_shown : &w->notices_withdrawn);
+        ++*(call->command.setting_set.value[0] != '\0' ? &w->notices_shown : &w->notices_withdrawn);
     if (call->command.kind == META_LOOK || call->command.kind == META_SETTING_SET) {
         call->result = (struct meta_result){.revision = w->map.revision};
         call->done(call);

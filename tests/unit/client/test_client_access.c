@@ -29,8 +29,11 @@ static enum access_right right_of_mapping(const char *name, bool is_snapshot)
 
 static void attach(const char *name, uint32_t node, const char *ip)
 {
-    OK(w, META_IMAGE_ATTACH, .name = name, .node = node, .addr = address_of(ip),
-       .set = META_OTHERS_DETACH);
+    OK(w, META_IMAGE_ATTACH,
+       .image_attach = {.name = name,
+                        .host_node = node,
+                        .host_addr = address_of(ip),
+                        .others = META_OTHERS_DETACH});
 }
 
 static void a_host_needs_a_grant(void **state)
@@ -125,12 +128,12 @@ static void an_image_without_its_last_rule_stays_restricted(void **state)
     assert_int_equal(right_of(w, "vm", host_at("10.0.1.7")), ACCESS_NONE);
     assert_int_equal(right_of(w, "vm", local_user(0)), ACCESS_NONE);
     assert_int_equal(right_of_mapping("vm", false), ACCESS_NONE);
-    OK(w, META_IMAGE_CLOSE, .name = "vm");
+    OK(w, META_IMAGE_CLOSE, .image_close = {.name = "vm"});
     assert_int_equal(right_of_mapping("vm", true), ACCESS_NONE);
     attach("vm", 1, "10.0.0.1");
     assert_int_equal(right_of_mapping("vm", true), ACCESS_WRITE);
-    OK(w, META_IMAGE_DETACH, .name = "vm", .set = META_OTHERS_DETACH);
-    OK(w, META_IMAGE_CLOSE, .name = "vm", .reopen = true);
+    OK(w, META_IMAGE_DETACH, .image_detach = {.name = "vm", .others = META_OTHERS_DETACH});
+    OK(w, META_IMAGE_CLOSE, .image_close = {.name = "vm", .reopen = true});
     OK(w, META_RULES_CLEAR, .rules_clear = {image(w, "vm").id});
     assert_int_equal(right_of(w, "vm", host_at("10.0.1.7")), ACCESS_WRITE);
 }
@@ -144,11 +147,16 @@ static void a_clone_is_no_more_open_than_its_source(void **state)
        .image_update = {"vm", .set = META_IMAGE_ONE_HOST, .clear = META_IMAGE_MANY_WRITERS});
     const uint32_t snapshot = take(w, "s", "vm");
     assert_int_equal(command(w, META_IMAGE_CLONE, snapshot, "clone"), 0);
-    OK(w, META_IMAGE_PROVISION, .name = "copy", .image = image(w, "vm").id, .size = 512, .pool = 1,
-       .set = META_IMAGE_EMPTY);
-    OK(w, META_IMAGE_RETIRE, .name = "vm",
-       .set = META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS);
-    OK(w, META_IMAGE_PROVISION, .name = "orphan", .image = snapshot, .tags = "a=b");
+    OK(w, META_IMAGE_PROVISION,
+       .image_provision = {.name = "copy",
+                           .source = image(w, "vm").id,
+                           .size = 512,
+                           .pool = 1,
+                           .flags = META_IMAGE_EMPTY});
+    OK(w, META_IMAGE_RETIRE,
+       .image_retire = {.name = "vm", .flags = META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS});
+    OK(w, META_IMAGE_PROVISION,
+       .image_provision = {.name = "orphan", .source = snapshot, .labels = "a=b"});
     static const char *const heirs[] = {"clone", "copy", "orphan"};
     for (size_t n = 0; n < COUNT_OF(heirs); n++) {
         assert_int_equal(right_of(w, heirs[n], host_at("10.0.1.7")), ACCESS_READ);
@@ -157,8 +165,11 @@ static void a_clone_is_no_more_open_than_its_source(void **state)
     }
     assert_int_equal(image(w, "copy").root, image(w, "copy").id);
 
-    OK(w, META_IMAGE_PROVISION, .name = "own", .image = snapshot, .access = "user_1_107 rw ",
-       .set = META_IMAGE_TURNS);
+    OK(w, META_IMAGE_PROVISION,
+       .image_provision = {.name = "own",
+                           .source = snapshot,
+                           .rules = "user_1_107 rw ",
+                           .flags = META_IMAGE_TURNS});
     assert_int_equal(right_of(w, "own", host_at("10.0.1.7")), ACCESS_NONE);
     assert_int_equal(right_of(w, "own", local_user(QEMU)), ACCESS_WRITE);
     assert_false(image(w, "own").one_host);
@@ -171,12 +182,14 @@ static void a_clone_of_a_closed_template_needs_only_its_attachment(void **state)
     OK(w, META_IMAGE_UPDATE, .image_update = {"vm", .set = META_IMAGE_MANY_WRITERS});
     assert_true(image(w, "vm").many_writers);
     const uint32_t snapshot = take(w, "s", "vm");
-    OK(w, META_IMAGE_PROVISION, .name = "template", .image = snapshot, .set = META_IMAGE_CLOSED);
+    OK(w, META_IMAGE_PROVISION,
+       .image_provision = {.name = "template", .source = snapshot, .flags = META_IMAGE_CLOSED});
     assert_false(image(w, "template").many_writers);
     attach("template", 0, "10.0.1.7");
     const uint32_t base = take(w, "s", "template");
     assert_int_equal(
-        TRY(w, META_IMAGE_PROVISION, .name = "disk", .image = base, .set = META_IMAGE_MANY_WRITERS),
+        TRY(w, META_IMAGE_PROVISION,
+            .image_provision = {.name = "disk", .source = base, .flags = META_IMAGE_MANY_WRITERS}),
         -EINVAL);
     assert_int_equal(command(w, META_IMAGE_CLONE, base, "disk"), 0);
     assert_int_equal(right_of(w, "disk", host_at("10.0.1.7")), ACCESS_NONE);
@@ -190,7 +203,7 @@ static void rules_end_with_their_image_or_node(void **state)
     (void)state;
     allow(w, "vm", "user:107@m", "rw");
     allow(w, "vm", "10.0.1.7", "rw");
-    OK(w, META_NODE_REMOVE, .node = 2, .lost = true);
+    OK(w, META_NODE_REMOVE, .node_remove = {.node = 2});
     assert_int_equal(state_count(w->state, META_TABLE_RULE), 1);
     assert_int_equal(image_delete(w, "vm"), 0);
     assert_int_equal(state_count(w->state, META_TABLE_RULE), 0);
@@ -258,8 +271,9 @@ static void settings_become_rows_when_the_level_rises(void **state)
     assert_int_equal(command(w, META_IMAGE_CLONE, take(w, "s", "vm"), "clone"), 0);
     assert_int_equal(right_of(w, "vm", host_at("fd00::1")), ACCESS_READ);
     assert_int_equal(right_of(w, "clone", local_user(NOBODY)), ACCESS_WRITE);
-    OK(w, META_LEVEL_RAISE, .level = META_LEVEL_GRANTS);
-    OK(w, META_SETTING_SET, .name = "allow/1/10.0.1.7", .value = "rw"); /* it was on its way */
+    OK(w, META_LEVEL_RAISE, .level_raise = {.level = META_LEVEL_GRANTS});
+    OK(w, META_SETTING_SET,
+       .setting_set = {.name = "allow/1/10.0.1.7", .value = "rw"}); /* it was on its way */
     assert_int_equal(state_count(w->state, META_TABLE_RULE), 3);
     assert_int_equal(state_settings_like(w->state, "allow/", 0), 0);
     assert_true(image(w, "vm").is_restricted && !image(w, "clone").is_restricted);

@@ -39,8 +39,8 @@ static void fence_answer_bump(struct fence_world *f, int code)
     struct meta_call *call = f->w.fence_call;
 
     assert_non_null(call);
-    assert_int_equal(call->command.image, WORLD_IMAGE);
-    assert_int_equal(call->command.image_epoch, 1);
+    assert_int_equal(call->command.image_fence.image, WORLD_IMAGE);
+    assert_int_equal(call->command.image_fence.epoch, 1);
     f->w.fence_call = NULL;
     call->result = (struct meta_result){.code = code, .id = code == 0 ? 2 : 0};
     call->done(call);
@@ -211,7 +211,7 @@ static void snapshot_answer(struct fence_world *f, enum meta_kind kind, bool los
 
     assert_non_null(call);
     assert_int_equal(call->command.kind, kind);
-    assert_int_equal(call->command.lost, lost);
+    assert_int_equal(kind == META_SNAPSHOT_END && call->command.snapshot_end.cancel, lost);
     f->w.fence_call = NULL;
     call->result = (struct meta_result){.code = code, .id = 8};
     call->done(call);

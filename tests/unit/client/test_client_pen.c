@@ -49,9 +49,9 @@ static void answer_command(struct world *w, int code)
 
     assert_non_null(call);
     assert_int_equal(call->command.kind, META_IMAGE_PEN);
-    assert_int_equal(call->command.client, w->id_last);
+    assert_int_equal(call->command.image_pen.client, w->id_last);
     if (code == 0) {
-        assert_int_equal(call->command.image_epoch, w->image.epoch);
+        assert_int_equal(call->command.image_pen.epoch, w->image.epoch);
         row_take_pen(w, w->id_last);
     }
     w->fence_call = NULL;

@@ -167,10 +167,10 @@ static void on_watch(struct task *task)
 
 static void move_node(uint32_t node, uint8_t address)
 {
-    const struct meta_command set = {.kind = META_NODE_SET,
-                                     .node = node,
-                                     .incarnation = 1,
-                                     .addr = {.ip = {0xfd, [15] = address}, .port = 1}};
+    const struct meta_command set = {
+        .kind = META_NODE_SET,
+        .node_set = {
+            .node = node, .incarnation = 1, .addr = {.ip = {0xfd, [15] = address}, .port = 1}}};
 
     assert_int_equal(apply(&rig.state, &set), 0);
 }
@@ -178,16 +178,18 @@ static void move_node(uint32_t node, uint8_t address)
 /* Program a runs on fd00::1, and b on fd00::2. */
 static void rig_open(uint32_t level, uint32_t flags)
 {
-    const struct meta_command create = {.kind = META_IMAGE_CREATE,
-                                        .name = "vm",
-                                        .size = 1 << 20,
-                                        .pool = 1,
-                                        .set = flags & META_IMAGE_ONE_HOST,
-                                        .many_writers = flags == META_IMAGE_MANY_WRITERS};
+    const struct meta_command create = {
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = "vm",
+                         .size = 1 << 20,
+                         .pool = 1,
+                         .flags = flags & META_IMAGE_ONE_HOST,
+                         .many_writers = flags == META_IMAGE_MANY_WRITERS}};
 
     memset(&rig, 0, sizeof(rig));
     world_open_at(&rig.state, level);
-    apply(&rig.state, &(struct meta_command){.kind = META_NODE_ADD, .name = "m", .join_id = {2}});
+    apply(&rig.state,
+          &(struct meta_command){.kind = META_NODE_ADD, .node_add = {.name = "m", .join_id = {2}}});
     assert_int_equal(apply(&rig.state, &create), 0);
     rig.image = rig.state.result.id;
     rig.sim = sim_create(&(struct sim_config){.seed = 1});
@@ -311,11 +313,13 @@ static void come_back(struct program *p)
 
 static int operate(enum meta_kind kind, uint32_t set)
 {
-    return apply(&rig.state, &(struct meta_command){.kind = kind,
-                                                    .name = "vm",
-                                                    .image = rig.image,
-                                                    .image_epoch = image(&rig.state, "vm").epoch,
-                                                    .set = set});
+    struct meta_command c = {.kind = kind};
+
+    command_put_text(&c, "name", "vm");
+    command_put_number(&c, "image", rig.image);
+    command_put_number(&c, "image_epoch", image(&rig.state, "vm").epoch);
+    command_put_number(&c, "set", set);
+    return apply(&rig.state, &c);
 }
 
 static int try_delete(void)
@@ -325,12 +329,11 @@ static int try_delete(void)
 
 static int try_move(void)
 {
-    apply(&rig.state, &(struct meta_command){.kind = META_CONVERT_BEGIN,
-                                             .pool = 1,
-                                             .replicas = 1,
-                                             .min_size = 1,
-                                             .pg_count = 8,
-                                             .object_size = 131072});
+    apply(&rig.state,
+          &(struct meta_command){
+              .kind = META_CONVERT_BEGIN,
+              .convert_begin = {
+                  .pool = 1, .replicas = 1, .min_size = 1, .pg_count = 8, .object_size = 131072}});
     return operate(META_CONVERT_FREEZE, 0);
 }
 
@@ -430,10 +433,12 @@ static void a_detach_ends_the_sessions_of_a_dead_host(void **state)
 {
     (void)state;
     rig_open(META_LEVEL_LAST, 0);
-    apply(&rig.state, &(struct meta_command){.kind = META_IMAGE_ATTACH, .name = "vm", .node = 1});
+    apply(&rig.state, &(struct meta_command){.kind = META_IMAGE_ATTACH,
+                                             .image_attach = {.name = "vm", .host_node = 1}});
     open_writer(a);
     a->is_cut = true;
-    apply(&rig.state, &(struct meta_command){.kind = META_IMAGE_DETACH, .name = "vm", .node = 1});
+    apply(&rig.state, &(struct meta_command){.kind = META_IMAGE_DETACH,
+                                             .image_detach = {.name = "vm", .host_node = 1}});
     assert_int_equal(try_delete(), 0);
 }
 
@@ -535,14 +540,16 @@ static void a_lock_follows_its_host_to_a_new_address(void **state)
     rig_open(META_LEVEL_LAST, 0);
     set_cache(true);
     apply(&rig.state,
-          &(struct meta_command){.kind = META_IMAGE_LOCK, .image = rig.image, .value = "fd00::1"});
+          &(struct meta_command){.kind = META_IMAGE_LOCK,
+                                 .image_lock = {.image = rig.image, .holder = "fd00::1"}});
     open_writer(a);
     rig.write_error = -EBUSY;
     assert_int_equal(write_block(a), 0);
     move_node(1, 9);
     rig.write_error = -EAGAIN;
     run(500);
-    apply(&rig.state, &(struct meta_command){.kind = META_CLIENT_REMOVE, .client = a->client->id});
+    apply(&rig.state, &(struct meta_command){.kind = META_CLIENT_REMOVE,
+                                             .client_remove = {.client = a->client->id}});
     run(500);
     rig.write_error = 0;
     end_session(&a->session);
@@ -680,11 +687,12 @@ static void a_dirty_record_stays_until_the_image_is_fenced(void **state)
     open_writer(a);
     fall_silent(a);
     assert_int_equal(open_as(b, SESSION_VIA_MAP), -EBUSY);
-    apply(&rig.state, &(struct meta_command){.kind = META_CLIENT_REMOVE, .client = a->client->id});
+    apply(&rig.state, &(struct meta_command){.kind = META_CLIENT_REMOVE,
+                                             .client_remove = {.client = a->client->id}});
     assert_int_equal(try_delete(), -EBUSY);
     assert_int_equal(
-        apply(&rig.state,
-              &(struct meta_command){.kind = META_IMAGE_ATTACH, .name = "vm", .node = 1}),
+        apply(&rig.state, &(struct meta_command){.kind = META_IMAGE_ATTACH,
+                                                 .image_attach = {.name = "vm", .host_node = 1}}),
         -EBUSY);
     assert_int_equal(set_cache(false), -EBUSY);
     assert_non_null(strstr(rig.state.result.message, "skerry image fence"));
@@ -1001,7 +1009,8 @@ static void writers_from_before_the_upgrade_are_recorded(void **state)
     (void)state;
     rig_open(META_LEVEL_LOCKOUT - 1, 0);
     write_from(a, &a->session, 7);
-    apply(&rig.state, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST});
+    apply(&rig.state, &(struct meta_command){.kind = META_LEVEL_RAISE,
+                                             .level_raise = {.level = META_LEVEL_LAST}});
     run(SETTLE_MS);
     write_from(b, &b->session, 8);
     assert_true(is_refused(a, 7));
@@ -1061,7 +1070,8 @@ static void writer_rows_are_bounded(void **state)
 
 static void the_names_of_earlier_deletions_are_forgotten_first(void **state)
 {
-    struct meta_command deletion = {.kind = META_IMAGE_DELETE, .name = "brief", .time_ms = 1};
+    struct meta_command deletion = {
+        .kind = META_IMAGE_DELETE, .image_delete = {.name = "brief"}, .time_ms = 1};
 
     (void)state;
     rig_open(META_LEVEL_LAST, 0);
@@ -1073,7 +1083,7 @@ static void the_names_of_earlier_deletions_are_forgotten_first(void **state)
             lease(image(&rig.state, "brief").id, a->client->id, host, "brief");
         assert_int_equal(apply(&rig.state, &deletion), 0);
     }
-    deletion.name = "vm";
+    deletion.image_delete.name = "vm";
     deletion.time_ms++;
     assert_int_equal(apply(&rig.state, &deletion), 0);
     assert_int_equal(image_create(&rig.state, "vm"), 0);
@@ -1083,7 +1093,8 @@ static void the_names_of_earlier_deletions_are_forgotten_first(void **state)
 static void attach_shared(uint32_t node)
 {
     const struct meta_command attach = {
-        .kind = META_IMAGE_ATTACH, .name = "vm", .node = node, .set = META_OTHERS_KEEP};
+        .kind = META_IMAGE_ATTACH,
+        .image_attach = {.name = "vm", .host_node = node, .others = META_OTHERS_KEEP}};
 
     assert_int_equal(apply(&rig.state, &attach), 0);
 }
@@ -1100,8 +1111,9 @@ static void attaching_a_host_again_lets_it_in(void **state)
     assert_int_equal(open_as(a, SESSION_VIA_MAP), -EACCES);
     attach_shared(1);
     open_writer(a);
-    apply(&rig.state, &(struct meta_command){
-                          .kind = META_IMAGE_DETACH, .name = "vm", .set = META_OTHERS_DETACH});
+    apply(&rig.state,
+          &(struct meta_command){.kind = META_IMAGE_DETACH,
+                                 .image_detach = {.name = "vm", .others = META_OTHERS_DETACH}});
     assert_int_equal(writer_rows(), 0);
 }
 
@@ -1113,9 +1125,9 @@ static void an_import_locks_out_only_other_hosts(void **state)
     end_session(&a->session);
     assert_int_equal(open_as(a, SESSION_VIA_TOOL), 0);
     const struct meta_command pen = {.kind = META_IMAGE_PEN,
-                                     .image = rig.image,
-                                     .image_epoch = image(&rig.state, "vm").epoch,
-                                     .client = a->client->id};
+                                     .image_pen = {.image = rig.image,
+                                                   .epoch = image(&rig.state, "vm").epoch,
+                                                   .client = a->client->id}};
     assert_int_equal(apply(&rig.state, &pen), 0);
     end_session(&a->session);
     open_writer(a);
@@ -1141,16 +1153,16 @@ static void an_old_mapping_that_writes_after_a_takeover_is_replaced(void **state
                                                         .via = SESSION_VIA_MAP,
                                                         .mode = SESSION_WRITING}};
     struct meta_command pen = {.kind = META_IMAGE_PEN,
-                               .image = rig.image,
-                               .image_epoch = image(&rig.state, "vm").epoch,
-                               .client = a->client->id,
-                               .owner = number};
+                               .image_pen = {.image = rig.image,
+                                             .epoch = image(&rig.state, "vm").epoch,
+                                             .client = a->client->id,
+                                             .attachment = number}};
     assert_int_equal(apply(&rig.state, &record), 0);
     assert_int_equal(apply(&rig.state, &pen), 0);
     attach_shared(2);
     open_writer(b);
     assert_false(client_was_replaced(a->client));
-    pen.image_epoch = image(&rig.state, "vm").epoch;
+    pen.image_pen.epoch = image(&rig.state, "vm").epoch;
     assert_int_equal(apply(&rig.state, &pen), -EACCES);
     assert_int_equal(apply(&rig.state, &record), 0);
     run(SETTLE_MS);

@@ -14,8 +14,7 @@ static uint64_t client, serial;
 
 static void add_gateway(uint32_t incarnation)
 {
-    OK(w, META_CLIENT_ADD, .node = 1, .incarnation = incarnation,
-       .join_id = {9, (uint8_t)incarnation});
+    OK(w, META_CLIENT_ADD, .client_add = {.node = 1, .join_id = {9, (uint8_t)incarnation}});
     client = w->result.id;
 }
 
@@ -64,9 +63,14 @@ static void restart_node(void)
 {
     const struct meta_osd_state down = {.osd = 1, .incarnation = 1, .dead = true};
 
-    OK(w, META_OSD_DOWN, .osds = &down, .list_count = 1, .time_ms = STOP);
-    OK(w, META_NODE_SET, .node = 1, .incarnation = 3, .join_id = {1}, .location = "",
-       .addr = address_of("10.0.0.1"), .time_ms = START);
+    OK(w, META_OSD_DOWN, .osd_down = {.osds = &down, .osds_count = 1}, .time_ms = STOP);
+    OK(w, META_NODE_SET,
+       .node_set = {.node = 1,
+                    .incarnation = 3,
+                    .join_id = {1},
+                    .location = "",
+                    .addr = address_of("10.0.0.1")},
+       .time_ms = START);
     add_gateway(3);
 }
 
@@ -93,7 +97,7 @@ static void hand_over(void)
 
 static void finish_upgrade(void)
 {
-    OK(w, META_LEVEL_RAISE, .level = META_LEVEL_GRANTS, .time_ms = RAISE);
+    OK(w, META_LEVEL_RAISE, .level_raise = {.level = META_LEVEL_GRANTS}, .time_ms = RAISE);
     visits_resolve(&visits, map_of(w), 0, RAISE);
     hand_over();
 }
@@ -103,7 +107,7 @@ static void a_gateway_closes_only_after_its_handover(void **state)
     (void)state;
     assert_int_equal(open_as(local_user(QEMU)), ACCESS_WRITE);
     assert_int_equal(open_as(host_at("10.0.1.7")), ACCESS_WRITE);
-    OK(w, META_LEVEL_RAISE, .level = META_LEVEL_GRANTS);
+    OK(w, META_LEVEL_RAISE, .level_raise = {.level = META_LEVEL_GRANTS});
     assert_int_equal(right_of(w, "vm", local_user(QEMU)), ACCESS_WRITE);
     hand_over();
     assert_false(access_awaits_grants(map_of(w), 1));
@@ -241,13 +245,14 @@ static void a_grant_gives_no_more_than_the_rules(void **state)
 static void a_user_keeps_an_attached_image_only_while_it_is_attached(void **state)
 {
     (void)state;
-    OK(w, META_IMAGE_ATTACH, .name = "vm", .node = 1, .addr = address_of("10.0.0.1"));
+    OK(w, META_IMAGE_ATTACH,
+       .image_attach = {.name = "vm", .host_node = 1, .host_addr = address_of("10.0.0.1")});
     open_as(local_user(QEMU));
     finish_upgrade();
     assert_int_equal(right_of(w, "vm", local_user(QEMU)), ACCESS_WRITE);
     assert_int_equal(right_of(w, "vm", local_user(0)), ACCESS_WRITE);
     assert_int_equal(right_of(w, "vm", local_user(NOBODY)), ACCESS_NONE);
-    OK(w, META_IMAGE_DETACH, .name = "vm", .set = META_OTHERS_DETACH);
+    OK(w, META_IMAGE_DETACH, .image_detach = {.name = "vm", .others = META_OTHERS_DETACH});
     assert_int_equal(right_of(w, "vm", local_user(QEMU)), ACCESS_NONE);
 }
 
@@ -264,8 +269,9 @@ static void an_nvme_initiator_in_user_space_keeps_its_image(void **state)
     struct visit claim;
 
     (void)state;
-    OK(w, META_IMAGE_ATTACH, .name = "vm", .by = "nqn.2014-08.org.example:host",
-       .access = "127.0.0.1");
+    OK(w, META_IMAGE_ATTACH,
+       .image_attach = {
+           .name = "vm", .nqn = "nqn.2014-08.org.example:host", .networks = "127.0.0.1"});
     set.attachment = (uint32_t)w->result.id;
     OK(w, META_SESSION_SET, .session_set = set);
     restart_node();

@@ -12,9 +12,11 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "meta/command_codec.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 #include "tests/unit/meta/known_records.h"
+#include "tests/unit/meta/command_keys.h"
 
 struct world {
     struct meta_state *state;
@@ -52,8 +54,9 @@ static inline int apply(struct world *w, const struct meta_command *c)
 
 static inline int image_create(struct world *w, const char *name)
 {
-    return apply(w, &(struct meta_command){
-                        .kind = META_IMAGE_CREATE, .name = name, .size = 1 << 20, .pool = 1});
+    return apply(
+        w, &(struct meta_command){.kind = META_IMAGE_CREATE,
+                                  .image_create = {.name = name, .size = 1 << 20, .pool = 1}});
 }
 
 static inline void world_open_at(struct world *w, uint32_t level)
@@ -63,32 +66,37 @@ static inline void world_open_at(struct world *w, uint32_t level)
     memset(w, 0, sizeof(*w));
     assert_int_equal(meta_state_open(&env, &w->state), 0);
     assert_int_equal(
-        apply(w, &(struct meta_command){.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 1}),
+        apply(w, &(struct meta_command){.kind = META_CLUSTER_INIT,
+                                        .cluster_init = {.uuid = {7}, .default_replicas = 1}}),
         0);
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = level}), 0);
     assert_int_equal(
-        apply(w, &(struct meta_command){.kind = META_NODE_ADD, .name = "n", .join_id = {1}}), 0);
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_NODE_SET,
-                                                     .node = 1,
-                                                     .incarnation = 1,
-                                                     .join_id = {1},
-                                                     .location = ""}),
-                     0);
-    assert_int_equal(apply(w,
-                           &(struct meta_command){
-                               .kind = META_OSD_ADD, .node = 1, .uuid = {1}, .size = 1 << 30}),
+        apply(w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = level}}),
+        0);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_NODE_ADD,
+                                                     .node_add = {.name = "n", .join_id = {1}}}),
                      0);
     assert_int_equal(
         apply(w,
               &(struct meta_command){
-                  .kind = META_OSD_UP, .osd = 1, .node = 1, .incarnation = 1, .size = 1 << 30}),
+                  .kind = META_NODE_SET,
+                  .node_set = {.node = 1, .incarnation = 1, .join_id = {1}, .location = ""}}),
         0);
+    assert_int_equal(
+        apply(w,
+              &(struct meta_command){.kind = META_OSD_ADD,
+                                     .osd_add = {.node = 1, .store_uuid = {1}, .size = 1 << 30}}),
+        0);
+    assert_int_equal(apply(w,
+                           &(struct meta_command){
+                               .kind = META_OSD_UP,
+                               .osd_up = {.osd = 1, .node = 1, .incarnation = 1, .size = 1 << 30}}),
+                     0);
     assert_int_equal(apply(w, &(struct meta_command){.kind = META_POOL_CREATE,
-                                                     .name = "p",
-                                                     .replicas = 1,
-                                                     .min_size = 1,
-                                                     .pg_count = 8,
-                                                     .object_size = 131072}),
+                                                     .pool_create = {.name = "p",
+                                                                     .replicas = 1,
+                                                                     .min_size = 1,
+                                                                     .pg_count = 8,
+                                                                     .object_size = 131072}}),
                      0);
 }
 
@@ -113,14 +121,15 @@ static inline struct map_image image(struct world *w, const char *name)
 
 static inline int begin(struct world *w, const char *name, const char *images)
 {
-    return apply(
-        w, &(struct meta_command){.kind = META_SNAPSHOT_BEGIN, .name = name, .value = images});
+    return apply(w, &(struct meta_command){.kind = META_SNAPSHOT_BEGIN,
+                                           .snapshot_begin = {.name = name, .images = images}});
 }
 
 static inline int end(struct world *w, const char *name, uint64_t attempt, bool lost)
 {
     return apply(w, &(struct meta_command){
-                        .kind = META_SNAPSHOT_END, .name = name, .image = attempt, .lost = lost});
+                        .kind = META_SNAPSHOT_END,
+                        .snapshot_end = {.name = name, .attempt = attempt, .cancel = lost}});
 }
 
 static inline uint32_t take(struct world *w, const char *name, const char *images)
@@ -137,12 +146,17 @@ static inline uint32_t take(struct world *w, const char *name, const char *image
 
 static inline int command(struct world *w, enum meta_kind kind, uint64_t number, const char *name)
 {
-    return apply(w, &(struct meta_command){.kind = kind, .image = number, .name = name});
+    struct meta_command c = {.kind = kind};
+
+    command_put_number(&c, "image", number);
+    command_put_text(&c, "name", name);
+    return apply(w, &c);
 }
 
 static inline int image_delete(struct world *w, const char *name)
 {
-    return apply(w, &(struct meta_command){.kind = META_IMAGE_DELETE, .name = name});
+    return apply(w,
+                 &(struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = name}});
 }
 
 /* Returns whether the step was taken. */

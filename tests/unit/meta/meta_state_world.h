@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "meta/command_codec.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 #include "tests/unit/meta/known_records.h"
@@ -79,57 +80,57 @@ static inline struct meta_result *apply(struct world *w, const struct meta_comma
 
 static inline void raise_level(struct world *w, uint32_t level)
 {
-    struct meta_command c = {.kind = META_LEVEL_RAISE, .level = level};
+    struct meta_command c = {.kind = META_LEVEL_RAISE, .level_raise = {.level = level}};
     assert_int_equal(apply(w, &c)->id, level);
 }
 
 static inline void init(struct world *w, uint32_t replicas)
 {
-    struct meta_command c = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = replicas};
+    struct meta_command c = {.kind = META_CLUSTER_INIT,
+                             .cluster_init = {.uuid = {7}, .default_replicas = replicas}};
     assert_int_equal(apply(w, &c)->code, 0);
     raise_level(w, META_LEVEL_LAST);
 }
 
 static inline uint32_t add_node(struct world *w, const char *name)
 {
-    struct meta_command c = {.kind = META_NODE_ADD, .name = name, .join_id = {(uint8_t)name[0], 9}};
+    struct meta_command c = {.kind = META_NODE_ADD,
+                             .node_add = {.name = name, .join_id = {(uint8_t)name[0], 9}}};
     assert_int_equal(apply(w, &c)->code, 0);
     return (uint32_t)w->result.id;
 }
 
 static inline uint32_t add_osd(struct world *w, uint32_t node, uint8_t uuid)
 {
-    struct meta_command c = {
-        .kind = META_OSD_ADD, .node = node, .uuid = {uuid}, .size = 10ull << 30};
+    struct meta_command c = {.kind = META_OSD_ADD,
+                             .osd_add = {.node = node, .store_uuid = {uuid}, .size = 10ull << 30}};
     assert_int_equal(apply(w, &c)->code, 0);
     return (uint32_t)w->result.id;
 }
 
 static inline int osd_up(struct world *w, uint32_t osd, uint32_t node, uint32_t incarnation)
 {
-    struct meta_command c = {.kind = META_OSD_UP,
-                             .osd = osd,
-                             .node = node,
-                             .incarnation = incarnation,
-                             .size = 10ull << 30};
+    struct meta_command c = {
+        .kind = META_OSD_UP,
+        .osd_up = {.osd = osd, .node = node, .incarnation = incarnation, .size = 10ull << 30}};
     return apply(w, &c)->code;
 }
 
 static inline int osd_down(struct world *w, uint32_t osd, uint32_t incarnation, bool dead)
 {
     struct meta_osd_state down = {osd, incarnation, dead};
-    struct meta_command c = {.kind = META_OSD_DOWN, .list_count = 1, .osds = &down};
+    struct meta_command c = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = 1, .osds = &down}};
     return apply(w, &c)->code;
 }
 
 static inline int create_pool(struct world *w, uint32_t replicas, uint32_t min_size, uint32_t pgs)
 {
     struct meta_command c = {.kind = META_POOL_CREATE,
-                             .name = "default",
-                             .replicas = replicas,
-                             .min_size = min_size,
-                             .pg_count = pgs,
-                             .object_size = 131072};
+                             .pool_create = {.name = "default",
+                                             .replicas = replicas,
+                                             .min_size = min_size,
+                                             .pg_count = pgs,
+                                             .object_size = 131072}};
     return apply(w, &c)->code;
 }
 
@@ -184,7 +185,8 @@ static inline struct meta_pg_change change_of(struct world *w, enum meta_pg_chan
 /* 1 if it fitted. */
 static inline uint64_t send_change(struct world *w, const struct meta_pg_change *change)
 {
-    struct meta_command c = {.kind = META_PG_CHANGE, .list_count = 1, .changes = change};
+    struct meta_command c = {.kind = META_PG_CHANGE,
+                             .pg_changes = {.changes_count = 1, .changes = change}};
     struct map_pg before = pg_now(w);
 
     assert_int_equal(apply(w, &c)->code, 0);

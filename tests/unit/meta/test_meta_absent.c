@@ -26,13 +26,9 @@ static int setup(void **state)
     (void)state;
     world_with_pg(&w);
     assert_true(state_pool_get(w.state, 1, &pool));
-    run((struct meta_command){.kind = META_POOL_SET,
-                              .pool = 1,
-                              .min_size = 1,
-                              .domain = pool.domain,
-                              .name = "",
-                              .class = "",
-                              .tags = ""});
+    run((struct meta_command){
+        .kind = META_POOL_SET,
+        .pool_set = {.pool = 1, .min_size = 1, .domain = pool.domain, .class = "", .tags = ""}});
     if (pg_now(&w).primary != 1) {
         const struct meta_pg_change c = change_of(&w, META_PG_SWITCH, 1, 1, 0, 0);
         assert_int_equal(send_change(&w, &c), 1);
@@ -67,7 +63,8 @@ static void leave(uint32_t osd)
 static void lose(uint32_t osd)
 {
     osd_down(&w, osd, osd_now(&w, osd).incarnation, true);
-    run((struct meta_command){.kind = META_OSD_REMOVE, .osd = osd, .lost = true, .may_lose = true});
+    run((struct meta_command){.kind = META_OSD_REMOVE,
+                              .osd_remove = {.osd = osd, .is_lost = true, .may_lose_data = true}});
 }
 
 static uint32_t awaited(void)
@@ -98,17 +95,19 @@ static struct map_layer head_of(const char *name)
 static uint32_t take(const char *name)
 {
     struct map_snapshot t;
-    const uint64_t attempt =
-        run((struct meta_command){.kind = META_SNAPSHOT_BEGIN, .name = "s", .value = name});
+    const uint64_t attempt = run((struct meta_command){
+        .kind = META_SNAPSHOT_BEGIN, .snapshot_begin = {.name = "s", .images = name}});
 
-    run((struct meta_command){.kind = META_SNAPSHOT_END, .name = "s", .image = attempt});
+    run((struct meta_command){.kind = META_SNAPSHOT_END,
+                              .snapshot_end = {.name = "s", .attempt = attempt}});
     assert_true(state_snapshot_by_name(w.state, image(name).id, "s", &t));
     return t.id;
 }
 
 static uint32_t create_with_snapshot(const char *name)
 {
-    run((struct meta_command){.kind = META_IMAGE_CREATE, .name = name, .size = 1 << 20, .pool = 1});
+    run((struct meta_command){.kind = META_IMAGE_CREATE,
+                              .image_create = {.name = name, .size = 1 << 20, .pool = 1}});
     return take(name);
 }
 
@@ -132,7 +131,8 @@ static int advance(const char *name, enum meta_merge_finding finding, uint64_t a
 
 static void begin_merge(const char *name, uint32_t snapshot)
 {
-    run((struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = snapshot});
+    run((struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                              .snapshot_delete = {.snapshot = snapshot}});
     assert_int_equal(advance(name, META_MERGE_LOWER_USED, departures()), 0);
 }
 
@@ -145,13 +145,15 @@ static void create_and_merge(const char *name)
 
 static int flatten(const char *name)
 {
-    return apply(&w, &(struct meta_command){.kind = META_IMAGE_FLATTEN, .image = image(name).id})
+    return apply(&w, &(struct meta_command){.kind = META_IMAGE_FLATTEN,
+                                            .image_flatten = {.image = image(name).id}})
         ->code;
 }
 
 static void clone_of(uint32_t snapshot, const char *name)
 {
-    run((struct meta_command){.kind = META_IMAGE_CLONE, .image = snapshot, .name = name});
+    run((struct meta_command){.kind = META_IMAGE_CLONE,
+                              .image_clone = {.snapshot = snapshot, .name = name}});
 }
 
 static bool is_damaged(const char *name)

@@ -9,7 +9,8 @@ static int setup(void **arg)
     *arg = &w;
     world_open(&w);
     assert_int_equal(image_create(&w, "vm"), 0);
-    return apply(&w, &(struct meta_command){.kind = META_CLIENT_ADD, .join_id = {2}});
+    return apply(&w,
+                 &(struct meta_command){.kind = META_CLIENT_ADD, .client_add = {.join_id = {2}}});
 }
 
 static int teardown(void **arg)
@@ -21,7 +22,8 @@ static int teardown(void **arg)
 static int attach(struct world *w, const char *name, uint8_t host, enum meta_other_hosts others)
 {
     const struct meta_command c = {
-        .kind = META_IMAGE_ATTACH, .name = name, .addr.ip = {host}, .set = others};
+        .kind = META_IMAGE_ATTACH,
+        .image_attach = {.name = name, .host_addr.ip = {host}, .others = others}};
 
     return apply(w, &c);
 }
@@ -35,7 +37,8 @@ static uint32_t attached(struct world *w, uint8_t host, enum meta_other_hosts ot
 
 static int detach(struct world *w, uint8_t host)
 {
-    const struct meta_command c = {.kind = META_IMAGE_DETACH, .name = "vm", .addr.ip = {host}};
+    const struct meta_command c = {.kind = META_IMAGE_DETACH,
+                                   .image_detach = {.name = "vm", .host_addr.ip = {host}}};
 
     return apply(w, &c);
 }
@@ -44,11 +47,11 @@ static int take_pen(struct world *w, uint32_t attachment)
 {
     const struct map_image i = image(w, "vm");
 
-    return apply(w, &(struct meta_command){.kind = META_IMAGE_PEN,
-                                           .image = i.id,
-                                           .image_epoch = i.epoch,
-                                           .client = 1,
-                                           .owner = attachment});
+    return apply(
+        w,
+        &(struct meta_command){
+            .kind = META_IMAGE_PEN,
+            .image_pen = {.image = i.id, .epoch = i.epoch, .client = 1, .attachment = attachment}});
 }
 
 static void a_detached_host_is_refused_the_pen(void **arg)
@@ -87,7 +90,8 @@ static void a_reader_gets_no_pen_and_keeps_no_writer_out(void **arg)
 {
     struct world *w = *arg;
     const struct meta_command reader = {
-        .kind = META_IMAGE_ATTACH, .name = "vm", .addr.ip = {1}, .read_only = true};
+        .kind = META_IMAGE_ATTACH,
+        .image_attach = {.name = "vm", .host_addr.ip = {1}, .read_only = true}};
 
     assert_int_equal(apply(w, &reader), 0);
     assert_int_equal(take_pen(w, (uint32_t)w->result.id), -EACCES);
@@ -134,14 +138,23 @@ static int by_path(struct world *w, enum meta_kind kind, uint32_t attachment, ui
                    uint64_t predecessor)
 {
     const struct map_image i = image(w, "vm");
+    struct meta_command c = {.kind = META_PATHS_VACATE, .paths_vacate = {.client = 1}};
 
-    return apply(w, &(struct meta_command){.kind = kind,
-                                           .image = i.id,
-                                           .image_epoch = i.epoch,
-                                           .client = 1,
-                                           .owner = attachment,
-                                           .life = path,
-                                           .hash = predecessor});
+    if (kind == META_IMAGE_PATH)
+        c = (struct meta_command){.kind = META_IMAGE_PATH,
+                                  .image_path = {.image = i.id,
+                                                 .client = 1,
+                                                 .attachment = attachment,
+                                                 .path = path,
+                                                 .was_path = predecessor}};
+    else if (kind == META_IMAGE_PEN)
+        c = (struct meta_command){.kind = META_IMAGE_PEN,
+                                  .image_pen = {.image = i.id,
+                                                .epoch = i.epoch,
+                                                .client = 1,
+                                                .attachment = attachment,
+                                                .path = path}};
+    return apply(w, &c);
 }
 
 static void only_the_promoted_path_gets_the_pen(void **arg)
@@ -176,12 +189,12 @@ static void a_promotion_ends_only_its_own_hosts_epoch(void **arg)
 /* Returns the layer that the clone starts from. */
 static uint32_t clone_live(struct world *w, const char *name)
 {
-    struct meta_command c = {
-        .kind = META_IMAGE_PROVISION, .name = name, .image = image(w, "vm").id};
+    struct meta_command c = {.kind = META_IMAGE_PROVISION,
+                             .image_provision = {.name = name, .source = image(w, "vm").id}};
     struct map_layer head;
 
     assert_int_equal(begin(w, name, "vm"), 0);
-    c.life = w->result.id;
+    c.image_provision.attempt = w->result.id;
     assert_int_equal(apply(w, &c), 0);
     assert_true(state_layer_get(w->state, image(w, name).head, &head));
     return head.parent;

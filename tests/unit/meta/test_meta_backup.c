@@ -57,11 +57,12 @@ static uint64_t fill(struct world *w, struct turn t, const char *key, uint32_t p
 
 static int take_snapshot(struct world *w, const char *name)
 {
-    if (apply(w, &(struct meta_command){
-                     .kind = META_SNAPSHOT_BEGIN, .name = name, .value = "vm"}) != 0)
+    if (apply(w, &(struct meta_command){.kind = META_SNAPSHOT_BEGIN,
+                                        .snapshot_begin = {.name = name, .images = "vm"}}) != 0)
         return w->result.code;
-    return apply(w, &(struct meta_command){
-                        .kind = META_SNAPSHOT_END, .name = name, .attempt = w->result.id});
+    return apply(w,
+                 &(struct meta_command){.kind = META_SNAPSHOT_END,
+                                        .snapshot_end = {.name = name, .attempt = w->result.id}});
 }
 
 static void backups_are_refused_below_their_level(void **arg)
@@ -200,7 +201,9 @@ static void only_the_newest_run_takes_snapshots_and_they_block_no_deletion(void 
     assert_int_equal(take_snapshot(w, name), -EINVAL);
     map_backup_snapshot_name(job.target, 2, name);
     assert_int_equal(take_snapshot(w, name), 0);
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"}), 0);
+    assert_int_equal(
+        apply(w, &(struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}}),
+        0);
     assert_int_equal(
         state_count(w->state, META_TABLE_SNAPSHOT) + state_count(w->state, META_TABLE_LAYER), 0);
 }
@@ -245,7 +248,8 @@ static void buckets_come_back_above_their_numbers_and_under_their_guard(void **a
                 state_volume_by_name(w->state, "s3/1", &shard));
     assert_true(catalog.id > 9 && shard.id > catalog.id && shard.first_id == 6);
     assert_true(state_image_get(w->state, catalog.image, &i) && i.epoch > 70);
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_VOLUME_DELETE, .name = "s3"}),
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_VOLUME_DELETE,
+                                                     .volume_delete = {.name = "s3"}}),
                      -EPERM);
 }
 
@@ -291,17 +295,23 @@ static uint32_t begin_run(struct world *w, struct turn t)
 
 static void change_export(struct world *w, enum meta_kind kind, const char *network, bool read_only)
 {
-    struct meta_command c = {
-        .kind = kind, .name = "home", .squash = MAP_SQUASH_ROOT, .read_only = read_only};
+    struct map_network to;
 
-    assert_null(map_network_parse(network, &c.network));
-    assert_int_equal(apply(w, &c), 0);
+    assert_null(map_network_parse(network, &to));
+    const struct meta_command set = {
+        .kind = META_EXPORT_SET,
+        .export_set = {
+            .volume = "home", .network = to, .squash = MAP_SQUASH_ROOT, .read_only = read_only}};
+    const struct meta_command drop = {.kind = META_EXPORT_REMOVE,
+                                      .export_remove = {.volume = "home", .network = to}};
+    assert_int_equal(apply(w, kind == META_EXPORT_SET ? &set : &drop), 0);
 }
 
 static void a_revocation_outlasts_its_image_or_volume(void **arg)
 {
     const struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = "home", .pool = 1, .volume_kind = MAP_VOLUME_FILES};
+        .kind = META_VOLUME_CREATE,
+        .volume_create = {.name = "home", .pool = 1, .kind = MAP_VOLUME_FILES}};
     struct world *w = *arg;
     const struct turn t = order(w, MAP_BACKUP_RUN);
     struct map_volume v;
@@ -322,7 +332,8 @@ static void a_revocation_outlasts_its_image_or_volume(void **arg)
 
     run = begin_run(w, t);
     change_export(w, META_EXPORT_REMOVE, "10.1.0.0/16", false);
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_VOLUME_DELETE, .name = "home"}),
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_VOLUME_DELETE,
+                                                     .volume_delete = {.name = "home"}}),
                      0);
     assert_true(is_revoked(w, v.id, true, run));
     assert_false(is_revoked(w, image(w, "vm").id, false, run));
@@ -362,8 +373,9 @@ static void a_cancelled_restore_leaves_nothing(void **arg)
     const struct turn t = order(w, MAP_BACKUP_RESTORE);
 
     fill(w, t, "a", 1, false);
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_CONVERT_BEGIN, .pool = 1}),
-                     -EBUSY);
+    assert_int_equal(
+        apply(w, &(struct meta_command){.kind = META_CONVERT_BEGIN, .convert_begin = {.pool = 1}}),
+        -EBUSY);
     assert_int_equal(COMMAND(w, JOB_REMOVE, job_remove, t.job), 0);
     assert_int_equal(state_count(w->state, META_TABLE_IMAGE), 1);
 }

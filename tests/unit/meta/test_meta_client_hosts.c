@@ -48,7 +48,7 @@ static uint64_t client_of(uint32_t id)
     static uint32_t count;
     struct meta_command add = {.kind = META_CLIENT_ADD, .origin.host = id};
 
-    put_u32(add.join_id, ++count);
+    put_u32(add.client_add.join_id, ++count);
     assert_int_equal(apply(&w, &add), 0);
     return w.result.id;
 }
@@ -195,9 +195,9 @@ static void furnish(const char *name, const char *text)
 
     take(&w, text, name);
     snprintf(rule, sizeof(rule), "allow/%llu/key_%s", (unsigned long long)id, text);
-    OK(0, META_SETTING_SET, .name = rule, .value = "rw");
+    OK(0, META_SETTING_SET, .setting_set = {.name = rule, .value = "rw"});
     OK(0, META_IMAGE_UPDATE, .image_update = {name, 0, 0, &description, 1});
-    OK(0, META_IMAGE_ATTACH, .name = name, .node = NODE);
+    OK(0, META_IMAGE_ATTACH, .image_attach = {.name = name, .host_node = NODE});
     OK(0, META_SESSION_SET, .session_set = {.client = client, .serial = 1, .image = id});
 }
 
@@ -207,13 +207,16 @@ static void the_watch_sends_no_secret_and_no_foreign_name(void **state)
     furnish("vms/a", "own");
     expect_images(1);
     furnish("foreign", "foreign");
-    OK(0, META_S3_KEY_CREATE, .access = "foreignforeignforeign", .secret = "foreignforeignforeign",
-       .name = "foreign");
-    OK(0, META_SETTING_SET, .name = "user/foreign", .value = "admin foreign");
-    OK(0, META_EVENT_ADD, .name = "foreign", .value = "foreign");
-    OK(0, META_VOLUME_CREATE, .name = "vms/foreign", .volume_kind = MAP_VOLUME_FILES, .pool = 1);
+    OK(0, META_S3_KEY_CREATE,
+       .s3_key_create = {.access_key = "foreignforeignforeign",
+                         .secret = "foreignforeignforeign",
+                         .user = "foreign"});
+    OK(0, META_SETTING_SET, .setting_set = {.name = "user/foreign", .value = "admin foreign"});
+    OK(0, META_EVENT_ADD, .event_add = {.name = "foreign", .text = "foreign"});
+    OK(0, META_VOLUME_CREATE,
+       .volume_create = {.name = "vms/foreign", .kind = MAP_VOLUME_FILES, .pool = 1});
     assert_int_equal(image_create(&w, "foreign2"), 0);
-    OK(0, META_IMAGE_TRASH, .name = "foreign2");
+    OK(0, META_IMAGE_TRASH, .image_trash = {.name = "foreign2"});
     expect_images(1);
     replace(&seen, NULL); /* and from scratch */
     expect_images(1);
@@ -244,9 +247,9 @@ static void rows_enter_and_leave_the_view_with_their_image(void **state)
     (void)state;
     furnish("vms/a", "own");
     expect_images(1);
-    OK(0, META_IMAGE_CHANGE, .image = mine, .name = "foreign-now");
+    OK(0, META_IMAGE_CHANGE, .image_change = {.image = mine, .new_name = "foreign-now"});
     expect_images(0);
-    OK(0, META_IMAGE_CHANGE, .image = mine, .name = "vms/b");
+    OK(0, META_IMAGE_CHANGE, .image_change = {.image = mine, .new_name = "vms/b"});
     expect_images(1);
     OK(0, META_HOST_SET, .host_set = {host, .sets_pool = true, .pool = "p"});
     expect_images(0);
@@ -268,7 +271,7 @@ static void a_host_learns_that_a_pool_has_lost_data(void **state)
     expect_images(1);
     assert_int_equal(pool_loss_count(seen, pool), 0);
     snprintf(acceptance, sizeof(acceptance), INDEX_ACCEPTED_SETTING_PREFIX "%u", pool);
-    OK(0, META_SETTING_SET, .name = acceptance, .value = "1");
+    OK(0, META_SETTING_SET, .setting_set = {.name = acceptance, .value = "1"});
     publish();
     assert_true(ask());
     assert_int_equal(pool_loss_count(full, pool), 1);
@@ -365,31 +368,36 @@ static void expect_changes(uint32_t by, const char *name, int code)
     const uint64_t id = image(&w, name).id, client = client_of(by);
     const uint32_t snapshot = take(&w, "s", name);
 
-    EXPECT(code, by, META_IMAGE_FENCE, .image = id, .image_epoch = image(&w, name).epoch);
-    EXPECT(code, by, META_IMAGE_PEN, .image = id, .image_epoch = image(&w, name).epoch,
-           .client = client);
-    EXPECT(code, by, META_IMAGE_LOCK, .image = id, .client = client, .value = "host");
-    EXPECT(code, by, META_IMAGE_ATTACH, .name = name, .node = by, .read_only = true);
+    EXPECT(code, by, META_IMAGE_FENCE,
+           .image_fence = {.image = id, .epoch = image(&w, name).epoch});
+    EXPECT(code, by, META_IMAGE_PEN,
+           .image_pen = {.image = id, .epoch = image(&w, name).epoch, .client = client});
+    EXPECT(code, by, META_IMAGE_LOCK,
+           .image_lock = {.image = id, .client = client, .holder = "host"});
+    EXPECT(code, by, META_IMAGE_ATTACH,
+           .image_attach = {.name = name, .host_node = by, .read_only = true});
     EXPECT(code, by, META_SESSION_SET,
            .session_set = {client, 1, id, .node = by, .host_node = by, .mode = SESSION_WRITING});
-    EXPECT(code, by, META_SNAPSHOT_DELETE, .image = snapshot);
-    EXPECT(code, by, META_SNAPSHOT_BEGIN, .name = "t", .value = name);
+    EXPECT(code, by, META_SNAPSHOT_DELETE, .snapshot_delete = {.snapshot = snapshot});
+    EXPECT(code, by, META_SNAPSHOT_BEGIN, .snapshot_begin = {.name = "t", .images = name});
     if (code != 0)
         assert_int_equal(begin(&w, "t", name), 0);
-    EXPECT(code, by, META_SNAPSHOT_END, .name = "t", .attempt = w.result.id);
+    EXPECT(code, by, META_SNAPSHOT_END, .snapshot_end = {.name = "t", .attempt = w.result.id});
 }
 
 static void a_host_changes_only_images_in_its_scope(void **state)
 {
     (void)state;
-    EXPECT(-ENOENT, host, META_SNAPSHOT_BEGIN, .name = "t", .value = "vms/a\nforeign");
+    EXPECT(-ENOENT, host, META_SNAPSHOT_BEGIN,
+           .snapshot_begin = {.name = "t", .images = "vms/a\nforeign"});
     EXPECT(-ENOENT, host, META_IMAGE_NOTICE, .image_notice = {foreign});
     expect_changes(host, "vms/a", 0);
     expect_changes(host, "foreign", -ENOENT);
     assert_null(strstr(w.result.message, "foreign"));
 
-    OK(0, META_IMAGE_CHANGE, .image = mine, .name = "moved");
-    EXPECT(-ENOENT, host, META_IMAGE_FENCE, .image = mine, .image_epoch = image(&w, "moved").epoch);
+    OK(0, META_IMAGE_CHANGE, .image_change = {.image = mine, .new_name = "moved"});
+    EXPECT(-ENOENT, host, META_IMAGE_FENCE,
+           .image_fence = {.image = mine, .epoch = image(&w, "moved").epoch});
     assert_int_equal(image_create(&w, "vms/b"), 0);
     OK(0, META_HOST_SET, .host_set = {host, .sets_pool = true, .pool = "p"});
     expect_changes(host, "vms/b", -ENOENT);
@@ -399,13 +407,16 @@ static void a_read_only_host_disturbs_no_writer(void **state)
 {
     (void)state;
     expect_changes(reader, "vms/a", -EACCES);
-    OK(host, META_IMAGE_ATTACH, .name = "vms/a", .node = host);
-    EXPECT(-EACCES, reader, META_IMAGE_ATTACH, .name = "vms/a", .node = reader, .read_only = true,
-           .set = META_OTHERS_DETACH);
-    EXPECT(-EACCES, reader, META_IMAGE_DETACH, .name = "vms/a", .node = reader,
-           .set = META_OTHERS_DETACH);
-    OK(reader, META_IMAGE_ATTACH, .name = "vms/a", .node = reader, .read_only = true);
-    OK(reader, META_IMAGE_DETACH, .name = "vms/a", .node = reader);
+    OK(host, META_IMAGE_ATTACH, .image_attach = {.name = "vms/a", .host_node = host});
+    EXPECT(
+        -EACCES, reader, META_IMAGE_ATTACH,
+        .image_attach = {
+            .name = "vms/a", .host_node = reader, .read_only = true, .others = META_OTHERS_DETACH});
+    EXPECT(-EACCES, reader, META_IMAGE_DETACH,
+           .image_detach = {.name = "vms/a", .host_node = reader, .others = META_OTHERS_DETACH});
+    OK(reader, META_IMAGE_ATTACH,
+       .image_attach = {.name = "vms/a", .host_node = reader, .read_only = true});
+    OK(reader, META_IMAGE_DETACH, .image_detach = {.name = "vms/a", .host_node = reader});
     assert_int_equal(state_attachments_of(w.state, mine, NULL),
                      1); /* though their addresses are equal */
 }
@@ -415,18 +426,21 @@ static void a_host_cannot_act_as_another(void **state)
     const uint64_t own = client_of(host), theirs = client_of(other);
 
     (void)state;
-    EXPECT(-EACCES, host, META_CLIENT_ADD, .node = NODE);
-    OK(other, META_CLIENT_ADD, .join_id = {[15] = 1});
-    EXPECT(-EACCES, host, META_CLIENT_ADD, .join_id = {[15] = 1});
-    EXPECT(-EACCES, host, META_CLIENT_REMOVE, .client = theirs);
-    EXPECT(-EACCES, host, META_IMAGE_PEN, .image = mine, .image_epoch = 1, .client = theirs);
-    EXPECT(-EACCES, host, META_IMAGE_LOCK, .image = mine, .client = own, .value = "reader");
-    EXPECT(-EACCES, host, META_IMAGE_UNLOCK, .image = mine);
-    EXPECT(-EACCES, host, META_IMAGE_ATTACH, .name = "vms/a", .node = other);
-    OK(other, META_IMAGE_ATTACH, .name = "vms/a", .node = other);
-    EXPECT(-EACCES, host, META_IMAGE_PEN, .image = mine, .image_epoch = 2, .client = own,
-           .owner = (uint32_t)w.result.id);
-    EXPECT(-EACCES, host, META_IMAGE_DETACH, .name = "vms/a", .node = other);
+    EXPECT(-EACCES, host, META_CLIENT_ADD, .client_add = {.node = NODE});
+    OK(other, META_CLIENT_ADD, .client_add = {.join_id = {[15] = 1}});
+    EXPECT(-EACCES, host, META_CLIENT_ADD, .client_add = {.join_id = {[15] = 1}});
+    EXPECT(-EACCES, host, META_CLIENT_REMOVE, .client_remove = {.client = theirs});
+    EXPECT(-EACCES, host, META_IMAGE_PEN,
+           .image_pen = {.image = mine, .epoch = 1, .client = theirs});
+    EXPECT(-EACCES, host, META_IMAGE_LOCK,
+           .image_lock = {.image = mine, .client = own, .holder = "reader"});
+    EXPECT(-EACCES, host, META_IMAGE_UNLOCK, .image_unlock = {.image = mine});
+    EXPECT(-EACCES, host, META_IMAGE_ATTACH, .image_attach = {.name = "vms/a", .host_node = other});
+    OK(other, META_IMAGE_ATTACH, .image_attach = {.name = "vms/a", .host_node = other});
+    EXPECT(-EACCES, host, META_IMAGE_PEN,
+           .image_pen = {
+               .image = mine, .epoch = 2, .client = own, .attachment = (uint32_t)w.result.id});
+    EXPECT(-EACCES, host, META_IMAGE_DETACH, .image_detach = {.name = "vms/a", .host_node = other});
     EXPECT(-EACCES, host, META_SESSION_SET,
            .session_set = {own, 1, mine, .node = other, .host_node = other});
     OK(other, META_SESSION_SET,
@@ -462,7 +476,7 @@ static void the_clients_of_a_host_are_limited_and_end_with_it(void **state)
     OK(0, META_HOST_REMOVE, .host_remove = {host});
     assert_int_equal(state_count(w.state, META_TABLE_CLIENT), 1);
     assert_true(state_client_get(w.state, theirs, &row));
-    EXPECT(-EACCES, host, META_CLIENT_ADD, .join_id = {9, 9, 9, 9});
+    EXPECT(-EACCES, host, META_CLIENT_ADD, .client_add = {.join_id = {9, 9, 9, 9}});
 }
 
 static void a_removed_node_submits_nothing_through_a_node_that_lags(void **state)
@@ -470,10 +484,10 @@ static void a_removed_node_submits_nothing_through_a_node_that_lags(void **state
     (void)state;
     OK(0, META_HOST_JOIN, .host_join = {.name = "n2", .key = {7}, .issuer = {1}, .join_id = {6}});
     const uint32_t node = (uint32_t)w.result.id;
-    OK(node, META_SETTING_SET, .name = "user/early", .value = "admin");
-    OK(0, META_NODE_REMOVE, .node = node);
-    EXPECT(-EACCES, node, META_SETTING_SET, .name = "user/late", .value = "admin");
-    EXPECT(-EACCES, node, META_CLIENT_ADD, .join_id = {8, 8, 8, 8});
+    OK(node, META_SETTING_SET, .setting_set = {.name = "user/early", .value = "admin"});
+    OK(0, META_NODE_REMOVE, .node_remove = {.node = node});
+    EXPECT(-EACCES, node, META_SETTING_SET, .setting_set = {.name = "user/late", .value = "admin"});
+    EXPECT(-EACCES, node, META_CLIENT_ADD, .client_add = {.join_id = {8, 8, 8, 8}});
     EXPECT(-EACCES, node, META_HOST_JOIN,
            .host_join = {.name = "n3", .key = {8}, .issuer = {1}, .join_id = {8}});
 }

@@ -16,6 +16,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "io/sim/sim.h"
+#include "meta/command_codec.h"
 #include "meta/internal.h"
 #include "meta/level.h"
 #include "meta/meta_join.h"
@@ -702,8 +703,9 @@ static void a_token_tells_the_secret_to_one_join_only(void **unused)
     /* One that is revoked, or another's, by somebody who knows who joined. */
     net_token_name(tokens[0], name);
     meta_token_setting(name, revoked);
-    struct meta_command revoke = {.kind = META_SETTING_SET, .name = revoked, .value = "revoked"};
-    revoke.until = meta_token_kept_ms(tokens[0]);
+    struct meta_command revoke = {.kind = META_SETTING_SET,
+                                  .setting_set = {.name = revoked, .value = "revoked"}};
+    revoke.setting_set.until_ms = meta_token_kept_ms(tokens[0]);
     assert_int_equal(node_command(&w.nodes[1], &revoke).code, 0);
     assert_int_equal(node_join_as(&w.nodes[3], 1, three, tokens[0], &a), 0);
     assert_int_equal(a.code, -EACCES);
@@ -717,8 +719,8 @@ static void a_token_tells_the_secret_to_one_join_only(void **unused)
     /* A clock that was weeks ahead has made no token new. */
     const int64_t ahead_ms = INT64_C(29) * 86400 * 1000;
     sim_host_upset_clock(w.nodes[1].host, ahead_ms);
-    revoke.name = "mute.NO_POOL";
-    revoke.until = 0;
+    revoke.setting_set.name = "mute.NO_POOL";
+    revoke.setting_set.until_ms = 0;
     assert_int_equal(node_command(&w.nodes[1], &revoke).code, 0);
     sim_host_upset_clock(w.nodes[1].host, -ahead_ms);
     assert_int_equal(node_join_as(&w.nodes[4], 1, four, tokens[0], &a), 0);
@@ -790,7 +792,7 @@ static void a_command_given_to_a_follower_is_carried_out_by_the_leader(void **un
     assert_non_null(map_client(meta_map(follower->meta), 1));
     assert_true(follower->viewer.revision >= r.revision);
 
-    struct meta_command bad = {.kind = META_IMAGE_DELETE, .name = "nothing"};
+    struct meta_command bad = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "nothing"}};
     r = node_command(follower, &bad);
     assert_int_equal(r.code, -ENOENT);
     assert_string_equal(r.message, "there is no image named nothing");
@@ -982,7 +984,8 @@ static void a_command_too_long_for_the_log_is_refused_at_once(void **unused)
     memset(name, 'x', sizeof(name));
     name[sizeof(name) - 1] = '\0';
 
-    struct meta_command create = {.kind = META_IMAGE_CREATE, .name = name, .size = 1};
+    struct meta_command create = {.kind = META_IMAGE_CREATE,
+                                  .image_create = {.name = name, .size = 1}};
     assert_int_equal(node_command(&w.nodes[1], &create).code, -EINVAL);
     world_deinit(&w);
 }
@@ -1801,12 +1804,11 @@ enum { PGS = 64 };
 static void node_add_osd(struct node *n)
 {
     struct meta_command add = {
-        .kind = META_OSD_ADD, .node = n->id, .uuid = {(uint8_t)n->id}, .size = 10ull << 30};
-    struct meta_command up = {.kind = META_OSD_UP,
-                              .osd = n->id,
-                              .node = n->id,
-                              .incarnation = n->starts,
-                              .size = 10ull << 30};
+        .kind = META_OSD_ADD,
+        .osd_add = {.node = n->id, .store_uuid = {(uint8_t)n->id}, .size = 10ull << 30}};
+    struct meta_command up = {
+        .kind = META_OSD_UP,
+        .osd_up = {.osd = n->id, .node = n->id, .incarnation = n->starts, .size = 10ull << 30}};
 
     struct meta_result r = node_command(n, &add);
     assert_int_equal(r.code, 0);
@@ -1826,11 +1828,11 @@ static void activate_pgs(struct world *w)
 {
     static struct meta_pg_change changes[PGS];
     const struct map *map = meta_map(await_leader(w)->meta);
-    struct meta_command c = {.kind = META_PG_CHANGE, .changes = changes};
+    struct meta_command c = {.kind = META_PG_CHANGE, .pg_changes = {.changes = changes}};
 
     for (uint32_t i = 0; i < map->pgs_count; i++) {
         const struct map_pg *g = &map->pgs[i];
-        struct meta_pg_change *change = &changes[c.list_count];
+        struct meta_pg_change *change = &changes[c.pg_changes.changes_count];
         if (g->active || g->primary == 0)
             continue;
         *change = (struct meta_pg_change){
@@ -1838,9 +1840,9 @@ static void activate_pgs(struct world *w)
         change->primary_incarnation = map_osd(map, g->primary)->incarnation;
         change->set_count = g->set_count;
         memcpy(change->set, g->set, sizeof(g->set));
-        c.list_count++;
+        c.pg_changes.changes_count++;
     }
-    assert_int_equal(node_command(a_follower(w), &c).id, c.list_count);
+    assert_int_equal(node_command(a_follower(w), &c).id, c.pg_changes.changes_count);
     await_level(w);
 }
 
@@ -1867,8 +1869,9 @@ static void world_open_on_time(struct world *w, uint64_t seed)
 
 static void trash_an_image(struct node *n)
 {
-    const struct meta_command create = {.kind = META_IMAGE_CREATE, .name = "a", .size = 4096};
-    const struct meta_command delete = {.kind = META_IMAGE_TRASH, .name = "a"};
+    const struct meta_command create = {.kind = META_IMAGE_CREATE,
+                                        .image_create = {.name = "a", .size = 4096}};
+    const struct meta_command delete = {.kind = META_IMAGE_TRASH, .image_trash = {.name = "a"}};
 
     assert_int_equal(node_command(n, &create).code, 0);
     assert_int_equal(node_command(n, &delete).code, 0);
@@ -1912,11 +1915,11 @@ static void a_client_that_missed_more_than_is_remembered_gets_everything(void **
     (void)unused;
     struct world w;
     struct meta_command pool = {.kind = META_POOL_CREATE,
-                                .name = "large",
-                                .replicas = 1,
-                                .min_size = 1,
-                                .pg_count = WATCH_LOG_MAX + 1000,
-                                .object_size = 4096};
+                                .pool_create = {.name = "large",
+                                                .replicas = 1,
+                                                .min_size = 1,
+                                                .pg_count = WATCH_LOG_MAX + 1000,
+                                                .object_size = 4096}};
     world_init(&w, 17, 1);
     world_found(&w);
     client_open(&w);
@@ -1926,10 +1929,10 @@ static void a_client_that_missed_more_than_is_remembered_gets_everything(void **
     sim_net_cut(w.sim, CLIENT_HOST, 1, true);
     node_add_osd(&w.nodes[1]);
     assert_int_equal(node_command(&w.nodes[1], &pool).code, 0);
-    assert_int_equal(meta_map(w.nodes[1].meta)->pgs_count, pool.pg_count);
+    assert_int_equal(meta_map(w.nodes[1].meta)->pgs_count, pool.pool_create.pg_count);
     sim_net_heal_all(w.sim);
     assert_true(within(&w, 20000, client_is_level, &w));
-    assert_int_equal(w.client.viewer.map->pgs_count, pool.pg_count);
+    assert_int_equal(w.client.viewer.map->pgs_count, pool.pool_create.pg_count);
     add_client(&w.nodes[1]);
     assert_true(within(&w, 20000, client_is_level, &w));
     world_deinit(&w);
@@ -2015,11 +2018,10 @@ static void an_osd_that_is_lost(bool silent)
     else
         node_start(lost);
     assert_true(within(&w, 20000, is_registered, lost));
-    struct meta_command up = {.kind = META_OSD_UP,
-                              .osd = lost->id,
-                              .node = lost->id,
-                              .incarnation = lost->starts,
-                              .size = 10ull << 30};
+    struct meta_command up = {
+        .kind = META_OSD_UP,
+        .osd_up = {
+            .osd = lost->id, .node = lost->id, .incarnation = lost->starts, .size = 10ull << 30}};
     assert_int_equal(node_command(lost, &up).code, 0);
     meta_serve_osd(lost->meta, lost->id, lost->starts, true);
     pass_ms(&w, 6000); /* and its heartbeats keep it up */
@@ -2196,7 +2198,7 @@ static void a_client_can_neither_speak_for_a_node_nor_stop_the_cluster(void **un
     assert_int_equal(client_asks(&w, META_RPC_KIND_LAST, &p), -ENOSYS);
 
     struct meta_command hash = {
-        .kind = META_STATE_HASH, .request_id = {1}, .revision = 1, .hash = 1};
+        .kind = META_STATE_HASH, .state_hash = {.index = 1, .hash = 1}, .request_id = {1}};
     pack_init(&p, buf, sizeof(buf));
     meta_command_encode(&p, &hash);
     assert_int_equal(client_asks(&w, META_RPC_SUBMIT, &p), -EPERM);
@@ -2519,16 +2521,16 @@ static void world_open_held(struct world *w, uint32_t level, bool has_snapshots)
     world_bootstrap(w);
     pass_ms(w, 2000);
     for (uint32_t id = 1; id <= 4; id++) {
-        struct meta_command add = {.kind = META_NODE_ADD,
-                                   .name = w->nodes[id].name,
-                                   .location = "",
-                                   .join_id = {5, (uint8_t)id}};
+        struct meta_command add = {
+            .kind = META_NODE_ADD,
+            .node_add = {.name = w->nodes[id].name, .location = "", .join_id = {5, (uint8_t)id}}};
         if (id == 1)
-            memcpy(add.join_id, w->identity.cluster, sizeof(add.join_id));
-        sim_host_addr(w->nodes[id].host, PORT, &add.addr);
+            memcpy(add.node_add.join_id, w->identity.cluster, sizeof(add.node_add.join_id));
+        sim_host_addr(w->nodes[id].host, PORT, &add.node_add.addr);
         old_command(first, add);
     }
-    old_command(first, (struct meta_command){.kind = META_LEVEL_RAISE, .level = level});
+    old_command(first,
+                (struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = level}});
     for (uint32_t id = 2; id <= 4; id++) {
         node_start(&w->nodes[id]);
         assert_true(within(w, 20000, is_registered, &w->nodes[id]));

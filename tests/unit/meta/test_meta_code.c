@@ -7,12 +7,12 @@
 static int create_coded(struct world *w, uint32_t k, uint32_t n, uint32_t min_size)
 {
     struct meta_command c = {.kind = META_POOL_CREATE,
-                             .name = "coded",
-                             .data_shards = k,
-                             .replicas = n,
-                             .min_size = min_size,
-                             .pg_count = 1,
-                             .object_size = 256 << 10};
+                             .pool_create = {.name = "coded",
+                                             .data_shards = k,
+                                             .replicas = n,
+                                             .min_size = min_size,
+                                             .pg_count = 1,
+                                             .object_size = 256 << 10}};
     return apply(w, &c)->code;
 }
 
@@ -140,7 +140,8 @@ static void no_osd_is_given_up_without_which_k_shards_are_not_left(void **unused
     const uint32_t member = world_with_coded_pg(&w), other = member % 3 + 1;
     shrink_by(&w, member);
     assert_int_equal(osd_down(&w, other, 1, true), 0);
-    struct meta_command c = {.kind = META_OSD_REMOVE, .osd = other, .lost = true};
+    struct meta_command c = {.kind = META_OSD_REMOVE,
+                             .osd_remove = {.osd = other, .is_lost = true}};
     assert_int_equal(apply(&w, &c)->code, -ENODATA);
     assert_non_null(strstr(w.result.message, "too few shards of pool coded"));
     assert_null(strstr(w.result.message, "delete")); /* the shard that left is up */
@@ -159,7 +160,7 @@ static void a_member_that_is_down_does_not_count_as_a_shard_that_is_left(void **
     assert_int_equal(osd_down(&w, 1, 1, true), 0);
     assert_int_equal(osd_down(&w, 2, 1, true), 0);
     assert_int_equal(pg_now(&w).set_count, 3);
-    struct meta_command c = {.kind = META_OSD_REMOVE, .osd = 1, .lost = true};
+    struct meta_command c = {.kind = META_OSD_REMOVE, .osd_remove = {.osd = 1, .is_lost = true}};
     assert_int_equal(apply(&w, &c)->code, -ENODATA);
     assert_int_equal(osd_up(&w, 2, 2, 2), 0);
     assert_int_equal(apply(&w, &c)->code, 0);
@@ -170,13 +171,13 @@ static void a_member_that_is_down_does_not_count_as_a_shard_that_is_left(void **
 static void a_code_gets_no_wider_domains_than_it_finds_enough_of(void **unused)
 {
     struct meta_command c = {.kind = META_POOL_CREATE,
-                             .name = "coded",
-                             .data_shards = 2,
-                             .replicas = 3,
-                             .min_size = 2,
-                             .domain = MAP_DOMAIN_OSD,
-                             .pg_count = 1,
-                             .object_size = 256 << 10};
+                             .pool_create = {.name = "coded",
+                                             .data_shards = 2,
+                                             .replicas = 3,
+                                             .min_size = 2,
+                                             .domain = MAP_DOMAIN_OSD,
+                                             .pg_count = 1,
+                                             .object_size = 256 << 10}};
     struct world w;
     (void)unused;
 
@@ -189,11 +190,11 @@ static void a_code_gets_no_wider_domains_than_it_finds_enough_of(void **unused)
     }
     assert_int_equal(apply(&w, &c)->code, 0);
     c = (struct meta_command){.kind = META_POOL_SET,
-                              .pool = (uint32_t)w.result.id,
-                              .replicas = 3,
-                              .min_size = 2,
-                              .domain = MAP_DOMAIN_HOST,
-                              .quota = META_QUOTA_KEPT};
+                              .pool_set = {.pool = (uint32_t)w.result.id,
+                                           .replicas = 3,
+                                           .min_size = 2,
+                                           .domain = MAP_DOMAIN_HOST,
+                                           .quota = META_QUOTA_KEPT}};
     assert_int_equal(apply(&w, &c)->code, -ENODEV);
     world_close(&w);
 }
@@ -232,7 +233,8 @@ static void a_disk_that_may_hold_missed_objects_is_removed_only_with_consent(voi
     assert_int_equal(osd_down(&w, member, 1, true), 0);
     const struct missed_record uncounted = {.id = missed_id(PG, other), .pg = PG, .osd = other};
     struct missed_record counted = uncounted;
-    const struct meta_command c = {.kind = META_OSD_REMOVE, .osd = member, .lost = true};
+    const struct meta_command c = {.kind = META_OSD_REMOVE,
+                                   .osd_remove = {.osd = member, .is_lost = true}};
     put_missed(&w, NULL, &uncounted);
     counted.acceptance = accept_missed(&w);
     assert_int_equal(apply(&w, &c)->code, -ENOTRECOVERABLE);

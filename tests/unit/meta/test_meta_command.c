@@ -1,78 +1,13 @@
-/* Commands and results as bytes, typed commands, properties and reasons. */
+/* Commands and results as bytes, properties and reasons. */
 
 #include "tests/unit/meta/meta_images_world.h"
 
-#include "base/prng.h"
+#include "meta/command_codec.h"
 #include "meta/property.h"
 
 static uint8_t buf[4096];
 
-/* ---- Released commands ---- */
-
-static const struct meta_osd_state osd = {1, 2, true};
-static const struct meta_pg_target target = {3, 2, {4, 5}};
-static const struct meta_pg_change change = {META_PG_GROW, 6,    7, 8,    9,  1, 1,
-                                             {10},         {11}, 1, {12}, 13, 14};
-
-/* clang-format off */
-static const struct meta_command every_field = {
-    .request_id = {1}, .time_ms = 2, .cluster = {3}, .uuid = {4}, .join_id = {5}, .name = "a",
-    .location = "b", .access = "c", .secret = "d", .value = "e", .by = "f", .was = "g",
-    .class = "h", .tags = "i", .addr = {.ip = {6}, .port = 7}, .node = 8, .osd = 9,
-    .incarnation = 10, .pool = 11, .replicas = 12, .min_size = 13, .pg_count = 14,
-    .object_size = 15, .data_shards = 16, .image_epoch = 17, .volume = 18, .volume_kind = 19,
-    .owner = 20, .squash = 21, .level = 22, .held_back = 23, .domain = 24, .set = 25, .clear = 26,
-    .iops = 27, .burst = 28, .every = 29, .keep = 30, .rate = 31, .read_only = true,
-    .many_writers = true, .lost = true, .leaving = true, .lasts = true, .size = 1ULL << 32,
-    .network = {.ip = {33}, .bits = 34}, .image = 35, .client = 36, .revision = 37, .hash = 38,
-    .life = 39, .quota = 40, .files = 41, .uid = 42, .gid = 43, .until = 44, .list_count = 1,
-    .osds = &osd, .changes = &change, .targets = &target};
-/* clang-format on */
-
-/* Covers both versions of a kind, and the levels that they need. */
-static uint32_t encoding_hash(enum meta_kind kind)
-{
-    struct meta_command both[] = {
-        every_field, {.secret = "", .any_port = true, .may_lose = true, .is_new = true}};
-    uint64_t hash = 0;
-    struct pack p;
-
-    pack_init(&p, buf, sizeof(buf));
-    for (size_t i = 0; i < COUNT_OF(both); i++) {
-        both[i].kind = kind;
-        meta_command_encode(&p, &both[i]);
-        pack_u64(&p, meta_command_level(&both[i]));
-    }
-    for (size_t i = 0; i < p.len; i++)
-        hash = mix64(hash ^ buf[i]);
-    return (uint32_t)hash;
-}
-
-static void released_commands_keep_their_bytes(void **arg)
-{
-    /* What encoding_hash() returns with the encoder of release 0.3. */
-    static const uint32_t released[META_KIND_UNTYPED_LAST] = {
-        0x157feea9, 0x5c443f53, 0xa4bb8eb9, 0xf9381fec, 0xa11dd41a, 0x583650f0, 0xec5310ba,
-        0x1870eba2, 0xcbfce52a, 0xd6cfb70c, 0x4ceea914, 0x68d8a752, 0x0cfcd90c, 0x6099bcd2,
-        0xa6559da6, 0xcb1280c2, 0x1e573a1a, 0xd6a7a48b, 0x54460222, 0x7d1177fb, 0x9bd6a79e,
-        0xa26b97b8, 0x47040816, 0xf232d991, 0x148c46b6, 0x8293097d, 0x1b579db0, 0x3e02158a,
-        0xd76f951a, 0xa36af2d6, 0x8304f159, 0x4a8676cf, 0x605af5f3, 0x84a24431, 0xd6ba0aff,
-        0x7b8485a3, 0xb0870f63, 0xe0a7b0a5, 0xf8bdc8d6, 0xa051da17, 0x3cca629c, 0xa3c05ec0,
-        0x967fc962, 0xd60d2ddc, 0x6fe57271, 0x676f867a, 0x14f44ea0, 0x29e1e722, 0x6bee3085,
-        0x5541cb0b, 0x4a530472, 0x4b033c7e, 0xda21d1ba, 0xb9f41f2a, 0x53b49bb0, 0x4bb0d20a,
-        0x5abc73d0, 0x294da555, 0x18bda847, 0x82288a5e, 0xb2464475, 0x34bab176, 0x566bec12,
-        0x5dede92f, 0x671c389b, 0xf0ca40c2, 0x10ef3174, 0x65db202c, 0x1705d9dd, 0x24238bd4,
-        0x0bd7c5bf, 0xbc28e561, 0x3500bfdc, 0x95cf8a8b,
-    };
-
-    (void)arg;
-    for (enum meta_kind kind = META_CLUSTER_INIT; kind <= META_KIND_UNTYPED_LAST; kind++) {
-        if (encoding_hash(kind) != released[kind - 1])
-            fail_msg("%s is encoded differently", meta_kind_name(kind));
-    }
-}
-
-/* ---- Typed commands and properties ---- */
+/* ---- Commands and properties ---- */
 
 static struct meta_command update_of(const char *name, const struct meta_property *p,
                                      uint32_t count)
@@ -102,7 +37,7 @@ static size_t encode(struct meta_command c)
     return p.len;
 }
 
-static void a_typed_command_is_read_whole_or_not_at_all(void **arg)
+static void a_command_is_read_whole_or_not_at_all(void **arg)
 {
     static const char args[] =
         "\244name\242vm\243set\0\245clear\0\252properties\221\223\244iops\7\240";
@@ -124,7 +59,7 @@ static void a_typed_command_is_read_whole_or_not_at_all(void **arg)
 
 static void an_origin_needs_level_4_and_is_read_whole_or_not_at_all(void **arg)
 {
-    struct meta_command c = {.kind = META_IMAGE_DELETE, .name = "vm"};
+    struct meta_command c = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}};
 
     (void)arg;
     assert_int_equal(decode(encode(c), &c), 0);
@@ -140,13 +75,10 @@ static void an_origin_needs_level_4_and_is_read_whole_or_not_at_all(void **arg)
         assert_int_equal(decode(shorter, &c), -EPROTO);
 }
 
-/* As the admin API sends it. */
 static int update(struct world *w, const char *name, const struct meta_property *p, uint32_t count)
 {
-    struct meta_command c = update_of(name, p, count);
+    const struct meta_command c = update_of(name, p, count);
 
-    if (meta_state_level(w->state) < META_LEVEL_PROPERTIES)
-        property_update_to_legacy(&c);
     return apply(w, &c);
 }
 
@@ -180,11 +112,12 @@ static void set_and_clear(struct world *w, const struct column *c)
 static void every_property_is_stored_on_its_own(void **arg)
 {
     const struct meta_command volume = {
-        .kind = META_VOLUME_CREATE, .name = "v", .pool = 1, .volume_kind = MAP_VOLUME_FILES};
+        .kind = META_VOLUME_CREATE,
+        .volume_create = {.name = "v", .pool = 1, .kind = MAP_VOLUME_FILES}};
     struct world w;
 
     (void)arg;
-    for (uint32_t level = META_LEVEL_PROVISION; level <= META_LEVEL_LAST; level++) {
+    for (uint32_t level = META_LEVEL_PROPERTIES; level <= META_LEVEL_LAST; level++) {
         world_open_at(&w, level);
         assert_int_equal(image_create(&w, "a"), 0);
         assert_int_equal(apply(&w, &volume), 0);
@@ -223,29 +156,24 @@ static void an_invalid_update_changes_nothing(void **arg)
 
 /* ---- Reasons ---- */
 
-static void only_receivers_of_level_4_get_the_reason(void **arg)
+static void a_result_carries_its_reason_by_name(void **arg)
 {
     struct meta_result r = {.revision = 1, .id = 2}, read;
     struct pack p;
 
     (void)arg;
-    meta_refuse(&r, -EBUSY, REASON_PROTECTED, "no");
+    meta_result_set(&r, -EBUSY, "no");
     pack_init(&p, buf, sizeof(buf));
-    meta_result_encode(&p, &r, META_LEVEL_REASONS - 1);
+    meta_result_encode(&p, &r);
     assert_int_equal(p.len, 7);
     assert_memory_equal(buf, "\x94\x10\x01\x02\xa2no", 7);
 
     for (r.reason = REASON_NONE; r.reason < REASON_COUNT; r.reason++) {
         pack_init(&p, buf, sizeof(buf));
-        meta_result_encode(&p, &r, META_LEVEL_REASONS);
-        assert_int_equal(meta_result_decode((struct slice){buf, p.len}, &read), 0);
-        assert_int_equal(read.reason, reason_public(r.reason));
-        assert_int_equal(reason_public(read.reason), read.reason);
-
-        pack_init(&p, buf, sizeof(buf));
-        meta_result_encode(&p, &r, META_LEVEL_ADVICE);
+        meta_result_encode(&p, &r);
         assert_int_equal(meta_result_decode((struct slice){buf, p.len}, &read), 0);
         assert_int_equal(read.reason, r.reason);
+        assert_int_equal(reason_public(reason_public(r.reason)), reason_public(r.reason));
     }
     buf[p.len - 1] = '?'; /* a reason of a later release */
     assert_int_equal(meta_result_decode((struct slice){buf, p.len}, &read), 0);
@@ -254,7 +182,8 @@ static void only_receivers_of_level_4_get_the_reason(void **arg)
 
 static enum reason reason_of_delete(struct world *w, uint8_t request)
 {
-    const struct meta_command c = {.kind = META_IMAGE_DELETE, .name = "a", .request_id = {request}};
+    const struct meta_command c = {
+        .kind = META_IMAGE_DELETE, .image_delete = {.name = "a"}, .request_id = {request}};
 
     assert_int_equal(apply(w, &c), -EBUSY);
     return w->result.reason;
@@ -262,8 +191,10 @@ static enum reason reason_of_delete(struct world *w, uint8_t request)
 
 static void a_repeated_request_gets_the_same_reason_after_upgrade_and_restart(void **arg)
 {
-    struct meta_command set = {.kind = META_IMAGE_SET, .name = "a", .set = META_IMAGE_PROTECTED};
-    const struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_REASONS};
+    struct meta_command set = {.kind = META_IMAGE_SET,
+                               .image_set = {.name = "a", .set = META_IMAGE_PROTECTED}};
+    const struct meta_command raise = {.kind = META_LEVEL_RAISE,
+                                       .level_raise = {.level = META_LEVEL_REASONS}};
     struct world w;
     void *snapshot;
     size_t len;
@@ -275,8 +206,8 @@ static void a_repeated_request_gets_the_same_reason_after_upgrade_and_restart(vo
     assert_int_equal(reason_of_delete(&w, 1), REASON_NONE);
     assert_int_equal(apply(&w, &raise), 0);
     assert_int_equal(reason_of_delete(&w, 2), REASON_PROTECTED);
-    set.clear = set.set;
-    set.set = 0;
+    set.image_set.clear = set.image_set.set;
+    set.image_set.set = 0;
     assert_int_equal(apply(&w, &set), 0);
 
     assert_int_equal(meta_state_serialize(w.state, &snapshot, &len), 0);
@@ -289,9 +220,12 @@ static void a_repeated_request_gets_the_same_reason_after_upgrade_and_restart(vo
 
 static void detailed_reasons_are_stored_only_from_level_5(void **arg)
 {
-    const struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_ADVICE};
-    struct meta_command pool = {.kind = META_POOL_DELETE, .name = "default", .request_id = {1}};
-    const struct meta_command missing = {.kind = META_IMAGE_DELETE, .name = "none"};
+    const struct meta_command raise = {.kind = META_LEVEL_RAISE,
+                                       .level_raise = {.level = META_LEVEL_ADVICE}};
+    struct meta_command pool = {
+        .kind = META_POOL_DELETE, .pool_delete = {.name = "default"}, .request_id = {1}};
+    const struct meta_command missing = {.kind = META_IMAGE_DELETE,
+                                         .image_delete = {.name = "none"}};
     struct world w;
 
     (void)arg;
@@ -318,12 +252,11 @@ static void detailed_reasons_are_stored_only_from_level_5(void **arg)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(released_commands_keep_their_bytes),
-        cmocka_unit_test(a_typed_command_is_read_whole_or_not_at_all),
+        cmocka_unit_test(a_command_is_read_whole_or_not_at_all),
         cmocka_unit_test(an_origin_needs_level_4_and_is_read_whole_or_not_at_all),
         cmocka_unit_test(every_property_is_stored_on_its_own),
         cmocka_unit_test(an_invalid_update_changes_nothing),
-        cmocka_unit_test(only_receivers_of_level_4_get_the_reason),
+        cmocka_unit_test(a_result_carries_its_reason_by_name),
         cmocka_unit_test(a_repeated_request_gets_the_same_reason_after_upgrade_and_restart),
         cmocka_unit_test(detailed_reasons_are_stored_only_from_level_5),
     };

@@ -63,11 +63,10 @@ static void take_scheduled(struct world *w, uint32_t hour)
     snprintf(name, sizeof(name), "auto-%u", hour);
     assert_int_equal(begin(w, name, "a"), 0);
     applied(w,
-            (struct meta_command){.kind = META_SNAPSHOT_END,
-                                  .name = name,
-                                  .attempt = w->result.id,
-                                  .by = "schedule",
-                                  .time_ms = (uint64_t)hour * HOUR_MS},
+            (struct meta_command){
+                .kind = META_SNAPSHOT_END,
+                .snapshot_end = {.name = name, .attempt = w->result.id, .taken_by = "schedule"},
+                .time_ms = (uint64_t)hour * HOUR_MS},
             CONSENT_ANY);
 }
 
@@ -159,7 +158,9 @@ static void set_trash_keep(struct world *w, uint64_t days)
 
     setting_key(SETTING_TRASH_KEEP, name, sizeof(name));
     setting_format(&settings[SETTING_TRASH_KEEP], days * DAY_MS * NS_PER_MS, value, sizeof(value));
-    applied(w, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = value},
+    applied(w,
+            (struct meta_command){.kind = META_SETTING_SET,
+                                  .setting_set = {.name = name, .value = value}},
             CONSENT_REQUESTED);
 }
 
@@ -177,8 +178,9 @@ static void an_image_stays_in_the_trash_for_the_longest_time_that_it_was_given(v
         expected_ms[step] = deleted_ms[step] + (uint64_t)days * DAY_MS;
         assert_int_equal(image_create(&w, "a"), 0);
         applied(&w,
-                (struct meta_command){
-                    .kind = META_IMAGE_TRASH, .name = "a", .time_ms = deleted_ms[step]},
+                (struct meta_command){.kind = META_IMAGE_TRASH,
+                                      .image_trash = {.name = "a"},
+                                      .time_ms = deleted_ms[step]},
                 CONSENT_REQUESTED);
         days = (uint32_t)rand_r(&seed) % DAYS_MAX;
         set_trash_keep(&w, days);
@@ -200,14 +202,15 @@ static void an_image_stays_in_the_trash_for_the_longest_time_that_it_was_given(v
 
 static void consent_to_the_trash_is_none_to_a_permanent_deletion(void **arg)
 {
-    const struct meta_command trash = {.kind = META_IMAGE_TRASH, .name = "a"};
+    const struct meta_command trash = {.kind = META_IMAGE_TRASH, .image_trash = {.name = "a"}};
     struct world w;
 
     (void)arg;
     world_open(&w);
     assert_int_equal(image_create(&w, "a"), 0);
     const uint64_t code = refused(&w, trash, CONSENT_PREVIEW);
-    refused(&w, (struct meta_command){.kind = META_IMAGE_DELETE, .name = "a"}, code);
+    refused(&w, (struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "a"}},
+            code);
     set_trash_keep(&w, 0);
     refused(&w, trash, code);
     set_trash_keep(&w, 7);

@@ -12,9 +12,9 @@ struct story {
 
 static int tell(struct story *t, struct meta_command c)
 {
-    c.image = t->id;
-    c.life = t->ticket;
-    c.pool = 1;
+    command_put_number(&c, "image", t->id);
+    command_put_number(&c, "life", t->ticket);
+    command_put_number(&c, "pool", 1);
     return apply(&t->w, &c);
 }
 
@@ -25,10 +25,10 @@ static void story_open(struct story *t)
     assert_int_equal(image_create(&t->w, "a"), 0);
     t->id = t->w.result.id;
     assert_int_equal(tell(t, (struct meta_command){.kind = META_CONVERT_BEGIN,
-                                                   .replicas = 1,
-                                                   .min_size = 1,
-                                                   .pg_count = 8,
-                                                   .object_size = 262144}),
+                                                   .convert_begin = {.replicas = 1,
+                                                                     .min_size = 1,
+                                                                     .pg_count = 8,
+                                                                     .object_size = 262144}}),
                      0);
 }
 
@@ -45,14 +45,16 @@ static struct map_note aim(struct story *t)
 
 static int copied(struct story *t, uint64_t so_far)
 {
-    return tell(t, (struct meta_command){
-                       .kind = META_CONVERT_COPIED, .size = so_far, .lasts = so_far != 0});
+    return tell(
+        t, (struct meta_command){.kind = META_CONVERT_COPIED,
+                                 .convert_copied = {.done = so_far, .is_partial = so_far != 0}});
 }
 
 static int freeze(struct story *t)
 {
-    const int code = tell(t, (struct meta_command){.kind = META_CONVERT_FREEZE,
-                                                   .image_epoch = image(&t->w, "a").epoch});
+    const int code =
+        tell(t, (struct meta_command){.kind = META_CONVERT_FREEZE,
+                                      .convert_freeze = {.epoch = image(&t->w, "a").epoch}});
 
     t->epoch = (uint32_t)t->w.result.id;
     return code;
@@ -60,20 +62,20 @@ static int freeze(struct story *t)
 
 static int swap(struct story *t)
 {
-    return tell(t, (struct meta_command){
-                       .kind = META_CONVERT_SWITCH, .image_epoch = t->epoch, .size = 1 << 20});
+    return tell(t, (struct meta_command){.kind = META_CONVERT_SWITCH,
+                                         .convert_switch = {.epoch = t->epoch, .size = 1 << 20}});
 }
 
 static void set(struct story *t, uint32_t on, uint32_t off)
 {
     assert_int_equal(tell(t, (struct meta_command){.kind = META_IMAGE_SET,
-                                                   .name = "a",
-                                                   .set = on,
-                                                   .clear = off,
-                                                   .tags = META_TEXT_KEPT,
-                                                   .value = META_TEXT_KEPT,
-                                                   .every = 3600,
-                                                   .keep = 2}),
+                                                   .image_set = {.name = "a",
+                                                                 .set = on,
+                                                                 .clear = off,
+                                                                 .labels = META_TEXT_KEPT,
+                                                                 .description = META_TEXT_KEPT,
+                                                                 .snapshot_every_s = 3600,
+                                                                 .snapshots_kept = 2}}),
                      0);
 }
 
@@ -124,16 +126,15 @@ static void what_would_be_lost_at_the_end_is_refused(void **arg)
     (void)arg;
     story_open(&t);
     assert_int_equal(tell(&t, (struct meta_command){.kind = META_POOL_SET,
-                                                    .name = "default",
-                                                    .domain = 1 + MAP_DOMAIN_OSD,
-                                                    .class = META_TEXT_KEPT,
-                                                    .tags = META_TEXT_KEPT}),
+                                                    .pool_set = {.domain = 1 + MAP_DOMAIN_OSD,
+                                                                 .class = META_TEXT_KEPT,
+                                                                 .tags = META_TEXT_KEPT}}),
                      -EINVAL);
     assert_non_null(strstr(t.w.result.message, "being converted"));
-    assert_int_equal(tell(&t, (struct meta_command){.kind = META_SETTING_SET,
-                                                    .name = "allow/999/all",
-                                                    .value = "read"}),
-                     -ENOENT);
+    assert_int_equal(
+        tell(&t, (struct meta_command){.kind = META_SETTING_SET,
+                                       .setting_set = {.name = "allow/999/all", .value = "read"}}),
+        -ENOENT);
     world_close(&t.w);
 }
 
@@ -178,15 +179,17 @@ static void a_copy_that_has_lost_a_disk_is_made_anew(void **arg)
     assert_true(state_pg_get(t.w.state, (uint64_t)2 << 32, &g));
     assert_int_equal(g.set_count, 1);
     assert_true(state_osd_get(t.w.state, g.set[0], &lost));
-    struct meta_command heir = {.kind = META_OSD_ADD, .node = 1, .uuid = {2}, .size = 1 << 30};
+    struct meta_command heir = {.kind = META_OSD_ADD,
+                                .osd_add = {.node = 1, .store_uuid = {2}, .size = 1 << 30}};
     assert_int_equal(apply(&t.w, &heir), 0);
     heir = (struct meta_command){
-        .kind = META_OSD_UP, .osd = 2, .node = 1, .incarnation = 1, .size = 1 << 30};
+        .kind = META_OSD_UP, .osd_up = {.osd = 2, .node = 1, .incarnation = 1, .size = 1 << 30}};
     assert_int_equal(apply(&t.w, &heir), 0);
     lost.up = false;
     state_osd_put(t.w.state, &lost);
     struct meta_command c = {
-        .kind = META_OSD_REMOVE, .osd = lost.id, .lost = true, .may_lose = true};
+        .kind = META_OSD_REMOVE,
+        .osd_remove = {.osd = lost.id, .is_lost = true, .may_lose_data = true}};
     assert_int_equal(apply(&t.w, &c), 0);
     assert_int_not_equal(swap(&t), 0);
     assert_false(image(&t.w, "a").read_only);
@@ -225,30 +228,33 @@ static void a_volume_moves_in_a_later_epoch_and_not_after_a_thaw(void **arg)
 
     (void)arg;
     story_open(&t);
-    assert_int_equal(tell(&t, (struct meta_command){.kind = META_VOLUME_CREATE,
-                                                    .name = "v",
-                                                    .volume_kind = MAP_VOLUME_FILES}),
-                     0);
+    assert_int_equal(
+        tell(&t, (struct meta_command){.kind = META_VOLUME_CREATE,
+                                       .volume_create = {.name = "v", .kind = MAP_VOLUME_FILES}}),
+        0);
     t.id = image(&t.w, "@1").id;
     struct meta_command move = {.kind = META_CONVERT_SWITCH};
     for (uint32_t tries = 0; tries < 9; tries++) {
-        move.image_epoch = image(&t.w, "@1").epoch;
-        assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_FREEZE,
-                                                        .image_epoch = move.image_epoch++}),
-                         0);
+        move.convert_switch.epoch = image(&t.w, "@1").epoch;
+        assert_int_equal(
+            tell(&t,
+                 (struct meta_command){.kind = META_CONVERT_FREEZE,
+                                       .convert_freeze = {.epoch = move.convert_switch.epoch++}}),
+            0);
         const struct map_image held = image(&t.w, "@1");
         assert_true(map_image_is_held(&held));
         aim(&t);
         if (tries == 8)
             break;
-        tell(&t, (struct meta_command){.kind = META_CONVERT_FREEZE, .lost = true});
+        tell(&t,
+             (struct meta_command){.kind = META_CONVERT_FREEZE, .convert_freeze = {.thaw = true}});
         assert_int_equal(tell(&t, move), -ESTALE);
     }
     assert_int_equal(tell(&t, move), 0);
     const struct map_image moved = image(&t.w, "@1");
     assert_true(state_volume_get(t.w.state, 1, &v) && v.image == moved.id);
     assert_true(moved.pool != 1 && moved.volume == 1 && !map_image_is_held(&moved));
-    assert_true(moved.epoch > move.image_epoch);
+    assert_true(moved.epoch > move.convert_switch.epoch);
     world_close(&t.w);
 }
 
@@ -305,7 +311,9 @@ static void a_conversion_that_is_given_up_leaves_nothing(void **arg)
     assert_int_equal(freeze(&t), 0);
     assert_int_equal(freeze(&t), 0); /* the first run was killed */
     assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_END}), -EBUSY);
-    assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_END, .lost = true}), 0);
+    assert_int_equal(
+        tell(&t, (struct meta_command){.kind = META_CONVERT_END, .convert_end = {.cancel = true}}),
+        0);
     assert_false(image(&t.w, "a").read_only);
     assert_int_equal(state_count(t.w.state, META_TABLE_IMAGE), 1);
     assert_int_equal(state_count(t.w.state, META_TABLE_SNAPSHOT), 0);
@@ -336,7 +344,8 @@ static void expect_told_after_a_move(const char *kind)
     story_open(&t);
     snprintf(name, sizeof(name), "%s.%llu", kind, (unsigned long long)t.id);
     assert_int_equal(
-        tell(&t, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = "on n1"}),
+        tell(&t, (struct meta_command){.kind = META_SETTING_SET,
+                                       .setting_set = {.name = name, .value = "on n1"}}),
         0);
     aim(&t);
     assert_int_equal(freeze(&t), 0);
@@ -362,7 +371,9 @@ static void a_late_snapshot_of_a_conversion_is_not_taken(void **arg)
     story_open(&t);
     assert_int_equal(begin(&t.w, CONVERT_SNAPSHOT_PREFIX "1", "a"), 0);
     const uint64_t attempt = t.w.result.id;
-    assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_END, .lost = true}), 0);
+    assert_int_equal(
+        tell(&t, (struct meta_command){.kind = META_CONVERT_END, .convert_end = {.cancel = true}}),
+        0);
     assert_int_equal(end(&t.w, CONVERT_SNAPSHOT_PREFIX "1", attempt, false), -EINVAL);
     assert_int_equal(end(&t.w, CONVERT_SNAPSHOT_PREFIX "1", attempt, true), 0);
     assert_int_equal(begin(&t.w, CONVERT_SNAPSHOT_PREFIX "2", "a"), -EINVAL);
@@ -378,15 +389,16 @@ static void an_image_whose_writer_may_have_a_cache_is_not_frozen(void **arg)
     (void)arg;
     story_open(&t);
     set(&t, META_IMAGE_WRITES_BACK, 0);
+    assert_int_equal(tell(&t, (struct meta_command){.kind = META_CLIENT_ADD,
+                                                    .client_add = {.node = 1, .join_id = {9}}}),
+                     0);
     assert_int_equal(
-        tell(&t, (struct meta_command){.kind = META_CLIENT_ADD, .node = 1, .join_id = {9}}), 0);
-    assert_int_equal(tell(&t, (struct meta_command){.kind = META_IMAGE_PEN,
-                                                    .image_epoch = 1,
-                                                    .client = t.w.result.id}),
-                     0);
+        tell(&t, (struct meta_command){.kind = META_IMAGE_PEN,
+                                       .image_pen = {.epoch = 1, .client = t.w.result.id}}),
+        0);
     assert_int_equal(freeze(&t), -EBUSY);
-    assert_int_equal(tell(&t, (struct meta_command){.kind = META_IMAGE_FENCE, .image_epoch = 2}),
-                     0);
+    assert_int_equal(
+        tell(&t, (struct meta_command){.kind = META_IMAGE_FENCE, .image_fence = {.epoch = 2}}), 0);
     assert_int_equal(freeze(&t), 0);
     world_close(&t.w);
 }

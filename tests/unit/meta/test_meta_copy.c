@@ -11,11 +11,11 @@ enum { SIZE = 1 << 20, GROWN = 2 << 20 };
 static int change(struct world *w, const char *was, const char *name, uint64_t size)
 {
     return apply(w, &(struct meta_command){.kind = META_IMAGE_CHANGE,
-                                           .image = image(w, was).id,
-                                           .was = was,
-                                           .name = name,
-                                           .size = size,
-                                           .lost = true});
+                                           .image_change = {.image = image(w, was).id,
+                                                            .old_name = was,
+                                                            .new_name = name,
+                                                            .size = size,
+                                                            .may_shrink = true}});
 }
 
 static int try_order(struct world *w, uint32_t moment, uint64_t done)
@@ -25,8 +25,8 @@ static int try_order(struct world *w, uint32_t moment, uint64_t done)
     struct map_setting t;
 
     copy_order_write(&o, &t);
-    return apply(
-        w, &(struct meta_command){.kind = META_SETTING_SET, .name = t.name, .value = t.value});
+    return apply(w, &(struct meta_command){.kind = META_SETTING_SET,
+                                           .setting_set = {.name = t.name, .value = t.value}});
 }
 
 static void order(struct world *w, uint32_t moment, uint64_t done)
@@ -114,13 +114,13 @@ static void a_late_cancel_spares_the_complete_copy(void **arg)
     (void)arg;
     copy_begin(&w);
     const struct meta_command cancel = {.kind = META_IMAGE_CHANGE,
-                                        .image = image(&w, UNREADY).id,
-                                        .was = UNREADY,
-                                        .name = "b.dropped.7"};
+                                        .image_change = {.image = image(&w, UNREADY).id,
+                                                         .old_name = UNREADY,
+                                                         .new_name = "b.dropped.7"}};
     order(&w, 0, 0);
     assert_int_equal(change(&w, UNREADY, "b", 0), 0);
     assert_int_equal(apply(&w, &cancel), -ENOENT);
-    assert_int_equal(image(&w, "b").id, cancel.image);
+    assert_int_equal(image(&w, "b").id, cancel.image_change.image);
     world_close(&w);
 }
 

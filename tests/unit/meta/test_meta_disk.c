@@ -33,11 +33,11 @@ static int record_key(struct world *w, const char *key_name)
 
 static int set_tags(struct world *w, const char *tags)
 {
-    return apply(w, &(struct meta_command){.kind = META_OSD_SET,
-                                           .osd = 1,
-                                           .held_back = META_KEPT,
-                                           .class = META_TEXT_KEPT,
-                                           .tags = tags});
+    return apply(
+        w,
+        &(struct meta_command){
+            .kind = META_OSD_SET,
+            .osd_set = {.osd = 1, .held_back = META_KEPT, .class = META_TEXT_KEPT, .tags = tags}});
 }
 
 static const struct map_osd *osd(struct world *w)
@@ -104,8 +104,9 @@ static void a_tag_from_before_the_upgrade_stays_until_a_record_refutes_it(void *
     world_open_at(w, META_LEVEL_DISKS - 1);
     assert_int_equal(record_key(w, "cluster"), -ENOTSUP);
     assert_int_equal(set_tags(w, "encrypted"), 0);
-    assert_int_equal(
-        apply(w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = META_LEVEL_DISKS}), 0);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_LEVEL_RAISE,
+                                                     .level_raise = {.level = META_LEVEL_DISKS}}),
+                     0);
     assert_int_equal(set_tags(w, "old"), 0);
     assert_string_equal(osd(w)->tags, "encrypted,old");
     assert_int_equal(record_key(w, ""), 0);

@@ -9,8 +9,9 @@ static int flatten(struct world *w, const char *name)
 
 static int give_up(struct world *w, const char *name)
 {
-    return apply(w, &(struct meta_command){
-                        .kind = META_IMAGE_FLATTEN, .image = image(w, name).id, .lost = true});
+    return apply(
+        w, &(struct meta_command){.kind = META_IMAGE_FLATTEN,
+                                  .image_flatten = {.image = image(w, name).id, .cancel = true}});
 }
 
 static struct map_layer layer(struct world *w, uint64_t number)
@@ -140,7 +141,9 @@ static void a_deleted_clone_gets_nothing_more(void **arg)
     uint32_t one = take(&w, "one", "a");
     assert_int_equal(command(&w, META_IMAGE_CLONE, one, "c"), 0);
     assert_int_equal(flatten(&w, "c"), 0);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .name = "c"}), 0);
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .image_trash = {.name = "c"}}),
+        0);
     assert_int_equal(flatten_all(&w, image(&w, "a").id), 0);
     world_close(&w);
 }

@@ -10,7 +10,8 @@ enum { ANY = META_RETIRE_ANY_ORDER, KEEP = ANY | META_RETIRE_KEEP_SNAPSHOTS };
 static int retire(struct world *w, const char *name, uint32_t flags)
 {
     return apply(w, &(struct meta_command){
-                        .kind = META_IMAGE_RETIRE, .name = name, .set = flags, .image_epoch = 1});
+                        .kind = META_IMAGE_RETIRE,
+                        .image_retire = {.name = name, .flags = flags, .unused_epoch = 1}});
 }
 
 static void assert_nothing_is_left(struct world *w)
@@ -78,11 +79,12 @@ static void random_step(struct world *w, struct prng *prng, const char *name)
         if (id % 2 == 1) /* its live clones then share a layer */
             command(w, META_IMAGE_CLOSE, 0, i.name);
         assert_int_equal(begin(w, name, i.name), 0);
-        assert_int_equal(apply(w, &(struct meta_command){.kind = META_IMAGE_PROVISION,
-                                                         .name = name,
-                                                         .image = id,
-                                                         .life = w->result.id}),
-                         0);
+        assert_int_equal(
+            apply(w,
+                  &(struct meta_command){
+                      .kind = META_IMAGE_PROVISION,
+                      .image_provision = {.name = name, .source = id, .attempt = w->result.id}}),
+            0);
     } else if (choice == 2) {
         delete_any(w, id, (uint32_t)prng_below(prng, 8) | ANY);
     } else {
@@ -213,9 +215,9 @@ static void a_new_epoch_since_the_question_counts_as_use(void **state)
     world_open(&w);
     assert_int_equal(image_create(&w, "a"), 0);
     assert_int_equal(image_create(&w, "b"), 0);
-    assert_int_equal(
-        apply(&w, &(struct meta_command){.kind = META_IMAGE_FENCE, .image = 1, .image_epoch = 1}),
-        0);
+    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_IMAGE_FENCE,
+                                                      .image_fence = {.image = 1, .epoch = 1}}),
+                     0);
     assert_int_equal(retire(&w, "a", META_RETIRE_IF_UNUSED), -EBUSY);
     assert_int_equal(retire(&w, "b", META_RETIRE_IF_UNUSED), 0);
     world_close(&w);
@@ -224,8 +226,10 @@ static void a_new_epoch_since_the_question_counts_as_use(void **state)
 static void level_2_behaves_as_it_was_released(void **state)
 {
     char label[200] = "";
-    const struct meta_command resize = {.kind = META_IMAGE_CHANGE, .image = 1, .size = 1 << 20};
-    const struct meta_command relabel = {.kind = META_IMAGE_SET, .name = "a", .tags = label};
+    const struct meta_command resize = {.kind = META_IMAGE_CHANGE,
+                                        .image_change = {.image = 1, .size = 1 << 20}};
+    const struct meta_command relabel = {.kind = META_IMAGE_SET,
+                                         .image_set = {.name = "a", .labels = label}};
     struct world w;
 
     (void)state;

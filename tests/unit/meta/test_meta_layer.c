@@ -46,7 +46,9 @@ static void a_leading_underscore_needs_level_3(void **arg)
     world_open_at(&w, 2);
     assert_int_equal(image_create(&w, "a"), 0);
     assert_int_equal(begin(&w, "__base__", "a"), -EINVAL);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = 3}), 0);
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = 3}}),
+        0);
     assert_int_equal(begin(&w, "_a b", "a"), -EINVAL);
     assert_int_equal(begin(&w, "-a", "a"), -EINVAL);
     assert_int_not_equal(take(&w, "__base__", "a"), 0);
@@ -211,7 +213,9 @@ static void a_merge_that_began_at_level_4_ends_at_level_5(void **arg)
     assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[2], NULL), 0);
     assert_int_equal(command(&w, META_SNAPSHOT_DELETE, snapshots[0], NULL), 0);
     assert_int_equal(layer_row(&w, ids[2]).lower, MAP_LOWER_USED);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = 5}), 0);
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = 5}}),
+        0);
     assert_false(merge_step(&w, ids[2], ids[1], META_MERGE_LOWER_EMPTY));
     const struct meta_merge_step steps[] = {{ids[0], 0, META_MERGE_UPPER_EMPTY},
                                             {ids[2], ids[1], META_MERGE_UPPER_EMPTY}};
@@ -269,20 +273,20 @@ static void an_image_grows_and_gets_another_name(void **arg)
     world_open(&w);
     assert_int_equal(image_create(&w, "a"), 0);
     assert_int_equal(image_create(&w, "b"), 0);
-    struct meta_command c = {
-        .kind = META_IMAGE_CHANGE, .image = image(&w, "a").id, .size = 1 << 19};
+    struct meta_command c = {.kind = META_IMAGE_CHANGE,
+                             .image_change = {.image = image(&w, "a").id, .size = 1 << 19}};
     assert_int_equal(apply(&w, &c), -EINVAL);
-    c.size = 1 << 21;
+    c.image_change.size = 1 << 21;
     assert_int_equal(apply(&w, &c), 0);
     assert_int_equal(image(&w, "a").size, 1 << 21);
-    c.size = 0;
-    c.name = "b";
+    c.image_change.size = 0;
+    c.image_change.new_name = "b";
     assert_int_equal(apply(&w, &c), -EEXIST);
-    c.name = "../b";
+    c.image_change.new_name = "../b";
     assert_int_equal(apply(&w, &c), -EINVAL);
-    c.name = "c";
+    c.image_change.new_name = "c";
     assert_int_equal(apply(&w, &c), 0);
-    assert_int_equal(image(&w, "c").id, c.image);
+    assert_int_equal(image(&w, "c").id, c.image_change.image);
     assert_int_equal(image(&w, "c").size, 1 << 21);
     assert_int_equal(image_create(&w, "a"), 0); /* its old name is free */
     world_close(&w);
@@ -295,7 +299,8 @@ static void flatten(struct world *w, const char *name, bool lost)
     struct map_image i;
 
     if (state_image_by_name(w->state, name, &i))
-        apply(w, &(struct meta_command){.kind = META_IMAGE_FLATTEN, .image = i.id, .lost = lost});
+        apply(w, &(struct meta_command){.kind = META_IMAGE_FLATTEN,
+                                        .image_flatten = {.image = i.id, .cancel = lost}});
 }
 
 static void find_lower_layers_empty(struct world *w, uint64_t root)
@@ -402,7 +407,8 @@ static void volumes_have_snapshots(void **state)
 
     world_open(&w);
     const struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = "files", .volume_kind = MAP_VOLUME_FILES, .pool = 1};
+        .kind = META_VOLUME_CREATE,
+        .volume_create = {.name = "files", .kind = MAP_VOLUME_FILES, .pool = 1}};
     assert_int_equal(apply(&w, &create), 0);
     assert_int_equal(image_create(&w, "files"), 0);
     assert_true(state_volume_by_name(w.state, "files", &v));
@@ -418,11 +424,13 @@ static void volumes_have_snapshots(void **state)
     assert_true(state_volume_by_name(w.state, "clone", &clone));
     assert_int_equal(clone.kind, MAP_VOLUME_FILES);
     assert_int_equal(clone.id, w.result.id);
-    const struct meta_command delete = {.kind = META_VOLUME_DELETE, .name = "files"};
+    const struct meta_command delete = {.kind = META_VOLUME_DELETE,
+                                        .volume_delete = {.name = "files"}};
     assert_int_equal(apply(&w, &delete), -EBUSY);
     assert_int_equal(command(&w, META_SNAPSHOT_DELETE, t.id, NULL), 0);
     assert_int_equal(apply(&w, &delete), -EBUSY);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_VOLUME_DELETE, .name = "clone"}),
+    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_VOLUME_DELETE,
+                                                      .volume_delete = {.name = "clone"}}),
                      0);
     assert_int_equal(apply(&w, &delete), 0);
     assert_int_equal(layers(&w, v.image), 0);

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "meta/command_codec.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 
@@ -51,8 +52,10 @@ static int apply(struct world *w, const struct meta_command *c)
 static void world_open(struct world *w)
 {
     struct meta_state_env env = {on_applied, on_fatal, w, 0};
-    struct meta_command c = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 3};
-    struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST};
+    struct meta_command c = {.kind = META_CLUSTER_INIT,
+                             .cluster_init = {.uuid = {7}, .default_replicas = 3}};
+    struct meta_command raise = {.kind = META_LEVEL_RAISE,
+                                 .level_raise = {.level = META_LEVEL_LAST}};
 
     memset(w, 0, sizeof(*w));
     assert_int_equal(meta_state_open(&env, &w->state), 0);
@@ -60,26 +63,27 @@ static void world_open(struct world *w)
     assert_int_equal(apply(w, &raise), 0);
     for (uint8_t i = 1; i <= (uint8_t)NODES; i++) {
         char name[2] = {(char)('a' + i - 1), '\0'};
-        c = (struct meta_command){.kind = META_NODE_ADD, .name = name, .join_id = {i}};
+        c = (struct meta_command){.kind = META_NODE_ADD,
+                                  .node_add = {.name = name, .join_id = {i}}};
         assert_int_equal(apply(w, &c), 0);
         c = (struct meta_command){
-            .kind = META_NODE_SET, .node = i, .incarnation = 1, .join_id = {i}, .location = ""};
+            .kind = META_NODE_SET,
+            .node_set = {.node = i, .incarnation = 1, .join_id = {i}, .location = ""}};
         assert_int_equal(apply(w, &c), 0);
-        c = (struct meta_command){
-            .kind = META_OSD_ADD, .node = i, .uuid = {i}, .size = 10ULL << 30};
+        c = (struct meta_command){.kind = META_OSD_ADD,
+                                  .osd_add = {.node = i, .store_uuid = {i}, .size = 10ULL << 30}};
         assert_int_equal(apply(w, &c), 0);
     }
     for (uint8_t i = 1; i <= (uint8_t)NODES; i++) {
         c = (struct meta_command){
-            .kind = META_OSD_UP, .osd = i, .node = i, .incarnation = 1, .size = 10ULL << 30};
+            .kind = META_OSD_UP,
+            .osd_up = {.osd = i, .node = i, .incarnation = 1, .size = 10ULL << 30}};
         assert_int_equal(apply(w, &c), 0);
     }
-    c = (struct meta_command){.kind = META_POOL_CREATE,
-                              .name = "p",
-                              .replicas = 3,
-                              .min_size = 1,
-                              .pg_count = PGS,
-                              .object_size = 131072};
+    c = (struct meta_command){
+        .kind = META_POOL_CREATE,
+        .pool_create = {
+            .name = "p", .replicas = 3, .min_size = 1, .pg_count = PGS, .object_size = 131072}};
     assert_int_equal(apply(w, &c), 0);
 }
 
@@ -123,19 +127,20 @@ static void osd_down(struct world *w, uint32_t osd)
 {
     struct meta_osd_state down = {osd, 1, true};
     struct meta_command c = {
-        .kind = META_OSD_DOWN, .list_count = 1, .osds = &down, .time_ms = 5000};
+        .kind = META_OSD_DOWN, .osd_down = {.osds_count = 1, .osds = &down}, .time_ms = 5000};
     assert_int_equal(apply(w, &c), 0);
 }
 
 static int osd_remove(struct world *w, uint32_t osd, bool lost)
 {
-    struct meta_command c = {.kind = META_OSD_REMOVE, .osd = osd, .lost = lost};
+    struct meta_command c = {.kind = META_OSD_REMOVE, .osd_remove = {.osd = osd, .is_lost = lost}};
     return apply(w, &c);
 }
 
 static int osd_give_up_for_lost(struct world *w, uint32_t osd)
 {
-    struct meta_command c = {.kind = META_OSD_REMOVE, .osd = osd, .lost = true, .may_lose = true};
+    struct meta_command c = {.kind = META_OSD_REMOVE,
+                             .osd_remove = {.osd = osd, .is_lost = true, .may_lose_data = true}};
     return apply(w, &c);
 }
 
@@ -203,7 +208,8 @@ static struct map *map_next(struct world *w, struct map *old)
 
 static void an_osd_that_was_removed_is_not_taken_for_one_that_is_newer_than_the_map(void **unused)
 {
-    struct meta_command add = {.kind = META_OSD_ADD, .node = 1, .uuid = {99}, .size = 1 << 30};
+    struct meta_command add = {.kind = META_OSD_ADD,
+                               .osd_add = {.node = 1, .store_uuid = {99}, .size = 1 << 30}};
     struct world w;
     (void)unused;
 
@@ -269,8 +275,8 @@ static void a_device_that_has_failed_is_no_other_copy(void **unused)
     state_pg_put(w.state, &g);
     state_commit(w.state);
     assert_true(state_osd_get(w.state, g.set[1], &o));
-    struct meta_command failed = {
-        .kind = META_OSD_FAILED, .osd = o.id, .incarnation = o.incarnation};
+    struct meta_command failed = {.kind = META_OSD_FAILED,
+                                  .osd_failed = {.osd = o.id, .incarnation = o.incarnation}};
     assert_int_equal(apply(&w, &failed), 0);
     osd_down(&w, g.set[0]);
     assert_int_equal(osd_remove(&w, g.set[0], true), -ENOTRECOVERABLE);
@@ -341,7 +347,8 @@ static void who_has_the_newest_copy_goes_on_for_a_lost_one(void **unused)
 static void who_is_given_up_is_wanted_again_when_it_is_back(void **unused)
 {
     struct meta_osd_state gone = {2, 1, false};
-    struct meta_command give_up = {.kind = META_OSD_GIVE_UP, .list_count = 1, .osds = &gone};
+    struct meta_command give_up = {.kind = META_OSD_GIVE_UP,
+                                   .osd_give_up = {.osds_count = 1, .osds = &gone}};
     struct map_osd o;
     struct world w;
     (void)unused;
@@ -357,7 +364,8 @@ static void who_is_given_up_is_wanted_again_when_it_is_back(void **unused)
     assert_int_equal(o.down_since_ms, 5000);
 
     struct meta_command up = {
-        .kind = META_OSD_UP, .osd = 2, .node = 2, .incarnation = 2, .size = 10ULL << 30};
+        .kind = META_OSD_UP,
+        .osd_up = {.osd = 2, .node = 2, .incarnation = 2, .size = 10ULL << 30}};
     assert_int_equal(apply(&w, &up), 0);
     assert_true(state_osd_get(w.state, 2, &o));
     assert_false(o.given_up);
@@ -367,11 +375,13 @@ static void who_is_given_up_is_wanted_again_when_it_is_back(void **unused)
 
 static void a_node_goes_when_its_disks_have_gone(void **unused)
 {
-    struct meta_command remove = {.kind = META_NODE_REMOVE, .node = 2};
-    struct meta_command client = {.kind = META_CLIENT_ADD, .node = 2, .join_id = {1, 2}};
+    struct meta_command remove = {.kind = META_NODE_REMOVE, .node_remove = {.node = 2}};
+    struct meta_command client = {.kind = META_CLIENT_ADD,
+                                  .client_add = {.node = 2, .join_id = {1, 2}}};
     struct meta_command start = {
-        .kind = META_NODE_SET, .node = 2, .incarnation = 2, .join_id = {2}, .location = ""};
-    struct meta_command join = {.kind = META_NODE_ADD, .name = "b", .join_id = {99}};
+        .kind = META_NODE_SET,
+        .node_set = {.node = 2, .incarnation = 2, .join_id = {2}, .location = ""}};
+    struct meta_command join = {.kind = META_NODE_ADD, .node_add = {.name = "b", .join_id = {99}}};
     struct state_client c;
     struct world w;
     (void)unused;
@@ -382,9 +392,9 @@ static void a_node_goes_when_its_disks_have_gone(void **unused)
     assert_int_equal(apply(&w, &remove), -EBUSY);
     empty_osd(&w, 2);
     assert_int_equal(osd_remove(&w, 2, false), 0);
-    remove.keep = NODES; /* counted while there was one more */
+    remove.node_remove.nodes_left = NODES; /* counted while there was one more */
     assert_int_equal(apply(&w, &remove), -ESTALE);
-    remove.keep = NODES - 1;
+    remove.node_remove.nodes_left = NODES - 1;
     assert_int_equal(apply(&w, &remove), 0);
     assert_false(state_client_get(w.state, id, &c)); /* fenced */
     assert_int_equal(apply(&w, &start), -ENOENT);
@@ -397,13 +407,18 @@ static void a_node_goes_when_its_disks_have_gone(void **unused)
 static void the_first_node_keeps_its_number_under_a_new_name(void **unused)
 {
     struct meta_state_env env = {on_applied, on_fatal, NULL, 0};
-    struct meta_command init = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 1};
-    struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST};
-    struct meta_command add = {.kind = META_NODE_ADD, .name = "first", .join_id = {7}};
+    struct meta_command init = {.kind = META_CLUSTER_INIT,
+                                .cluster_init = {.uuid = {7}, .default_replicas = 1}};
+    struct meta_command raise = {.kind = META_LEVEL_RAISE,
+                                 .level_raise = {.level = META_LEVEL_LAST}};
+    struct meta_command add = {.kind = META_NODE_ADD,
+                               .node_add = {.name = "first", .join_id = {7}}};
     struct meta_command start = {
-        .kind = META_NODE_SET, .node = 1, .incarnation = 1, .join_id = {7}, .location = ""};
-    struct meta_command rename = {.kind = META_NODE_RENAME, .node = 1, .name = "other"};
-    struct meta_command remove = {.kind = META_NODE_REMOVE, .node = 1};
+        .kind = META_NODE_SET,
+        .node_set = {.node = 1, .incarnation = 1, .join_id = {7}, .location = ""}};
+    struct meta_command rename = {.kind = META_NODE_RENAME,
+                                  .node_rename = {.node = 1, .name = "other"}};
+    struct meta_command remove = {.kind = META_NODE_REMOVE, .node_remove = {.node = 1}};
     struct state_node n;
     struct world w = {0};
     (void)unused;
@@ -438,11 +453,11 @@ static struct map_pool pool_get(struct world *w)
 static int pool_set(struct world *w, uint32_t replicas, uint32_t min_size, uint32_t domain)
 {
     struct meta_command c = {.kind = META_POOL_SET,
-                             .pool = 2,
-                             .replicas = replicas,
-                             .min_size = min_size,
-                             .domain = domain,
-                             .quota = META_QUOTA_KEPT};
+                             .pool_set = {.pool = 2,
+                                          .replicas = replicas,
+                                          .min_size = min_size,
+                                          .domain = domain,
+                                          .quota = META_QUOTA_KEPT}};
     return apply(w, &c);
 }
 
@@ -463,7 +478,7 @@ static void set_copies(struct world *w, uint32_t copies, bool active)
 
 static void min_size_rises_when_the_copies_are_there(void **unused)
 {
-    struct meta_command settle = {.kind = META_POOL_SETTLE, .pool = 2};
+    struct meta_command settle = {.kind = META_POOL_SETTLE, .pool_settle = {.pool = 2}};
     struct world w;
     (void)unused;
 
@@ -532,9 +547,10 @@ static void copies_need_as_many_domains(void **unused)
 
 static void a_pool_goes_with_its_groups_when_it_is_empty(void **unused)
 {
-    struct meta_command image = {.kind = META_IMAGE_CREATE, .name = "i", .size = 4096, .pool = 2};
-    struct meta_command gone = {.kind = META_IMAGE_DELETE, .name = "i"};
-    struct meta_command remove = {.kind = META_POOL_DELETE, .name = "p"};
+    struct meta_command image = {.kind = META_IMAGE_CREATE,
+                                 .image_create = {.name = "i", .size = 4096, .pool = 2}};
+    struct meta_command gone = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "i"}};
+    struct meta_command remove = {.kind = META_POOL_DELETE, .pool_delete = {.name = "p"}};
     struct map_pool p;
     struct map_pg g;
     struct world w;
@@ -553,31 +569,29 @@ static void a_pool_goes_with_its_groups_when_it_is_empty(void **unused)
 
 static int osd_class(struct world *w, uint32_t osd, const char *class, const char *tags)
 {
-    struct meta_command c = {.kind = META_OSD_SET, .osd = osd, .class = class, .tags = tags};
+    struct meta_command c = {.kind = META_OSD_SET,
+                             .osd_set = {.osd = osd, .class = class, .tags = tags}};
     return apply(w, &c);
 }
 
 static int pool_class(struct world *w, const char *class, const char *tags)
 {
-    struct meta_command c = {.kind = META_POOL_SET,
-                             .pool = 2,
-                             .replicas = 3,
-                             .min_size = 1,
-                             .class = class,
-                             .tags = tags};
+    struct meta_command c = {
+        .kind = META_POOL_SET,
+        .pool_set = {.pool = 2, .replicas = 3, .min_size = 1, .class = class, .tags = tags}};
     return apply(w, &c);
 }
 
 static void a_pool_takes_disks_of_its_class_and_with_its_tags(void **unused)
 {
     struct meta_command c = {.kind = META_POOL_CREATE,
-                             .name = "fast",
-                             .replicas = 3,
-                             .min_size = 2,
-                             .pg_count = PGS,
-                             .object_size = 131072,
-                             .class = "ssd",
-                             .tags = "new"};
+                             .pool_create = {.name = "fast",
+                                             .replicas = 3,
+                                             .min_size = 2,
+                                             .pg_count = PGS,
+                                             .object_size = 131072,
+                                             .class = "ssd",
+                                             .tags = "new"}};
     struct world w;
     (void)unused;
 
@@ -606,11 +620,9 @@ static void a_pool_takes_disks_of_its_class_and_with_its_tags(void **unused)
 
 static void two_changes_of_a_disk_at_once_both_hold(void **unused)
 {
-    struct meta_command share = {.kind = META_OSD_SET,
-                                 .osd = 1,
-                                 .held_back = 500,
-                                 .class = META_TEXT_KEPT,
-                                 .tags = META_TEXT_KEPT};
+    struct meta_command share = {
+        .kind = META_OSD_SET,
+        .osd_set = {.osd = 1, .held_back = 500, .class = META_TEXT_KEPT, .tags = META_TEXT_KEPT}};
     struct meta_command tags = share;
     struct map_osd o;
     struct world w;
@@ -619,8 +631,8 @@ static void two_changes_of_a_disk_at_once_both_hold(void **unused)
     world_open(&w);
     assert_int_equal(osd_class(&w, 1, "ssd", "old"), 0);
     assert_int_equal(apply(&w, &share), 0);
-    tags.held_back = META_KEPT;
-    tags.tags = "new";
+    tags.osd_set.held_back = META_KEPT;
+    tags.osd_set.tags = "new";
     assert_int_equal(apply(&w, &tags), 0);
     assert_true(state_osd_get(w.state, 1, &o));
     assert_int_equal(o.held_back, 500);
@@ -632,7 +644,8 @@ static void two_changes_of_a_disk_at_once_both_hold(void **unused)
 static void a_disk_says_its_class_unless_somebody_did(void **unused)
 {
     struct meta_command up = {
-        .kind = META_OSD_UP, .osd = 1, .node = 1, .incarnation = 1, .size = 1, .class = "hdd"};
+        .kind = META_OSD_UP,
+        .osd_up = {.osd = 1, .node = 1, .incarnation = 1, .size = 1, .class = "hdd"}};
     struct map_osd o;
     struct world w;
     (void)unused;
@@ -642,7 +655,7 @@ static void a_disk_says_its_class_unless_somebody_did(void **unused)
     assert_true(state_osd_get(w.state, 1, &o));
     assert_string_equal(o.class, "hdd");
     assert_int_equal(osd_class(&w, 1, "archive", ""), 0);
-    up.incarnation = 2;
+    up.osd_up.incarnation = 2;
     assert_int_equal(apply(&w, &up), 0);
     assert_true(state_osd_get(w.state, 1, &o));
     assert_string_equal(o.class, "archive");

@@ -17,7 +17,7 @@ static struct reader add_client(struct world *w)
 {
     struct reader r;
 
-    OK(w, META_CLIENT_ADD, .join_id = {9, (uint8_t)w->index});
+    OK(w, META_CLIENT_ADD, .client_add = {.join_id = {9, (uint8_t)w->index}});
     r.client = w->result.id;
     read_snapshot_name(r.client, r.name);
     return r;
@@ -55,7 +55,7 @@ static void a_read_snapshot_ends_with_its_client(void **arg)
     open_with_image(&w, META_LEVEL_LAST);
     const struct reader leaves = add_reader(&w), dies = add_reader(&w);
     const uint32_t first = take(&w, leaves.name, "a"), second = take(&w, dies.name, "a");
-    OK(&w, META_CLIENT_REMOVE, .client = leaves.client);
+    OK(&w, META_CLIENT_REMOVE, .client_remove = {.client = leaves.client});
     assert_false(exists(&w, first));
     assert_true(exists(&w, second));
     OK(&w, META_CLIENT_EXPIRE, .client_expire = {dies.client});
@@ -73,7 +73,7 @@ static void a_read_snapshot_needs_a_live_client_that_can_expire(void **arg)
     open_with_image(&w, META_LEVEL_LINEAGE - 1);
     const struct reader r = add_reader(&w), without_session = add_client(&w);
     assert_int_equal(begin(&w, r.name, "a"), -EINVAL);
-    OK(&w, META_LEVEL_RAISE, .level = META_LEVEL_LINEAGE);
+    OK(&w, META_LEVEL_RAISE, .level_raise = {.level = META_LEVEL_LINEAGE});
     assert_int_equal(begin(&w, without_session.name, "a"), -EINVAL);
     assert_int_equal(begin(&w, READ_SNAPSHOT_PREFIX "99", "a"), -EINVAL);
     assert_int_equal(begin(&w, r.name, "a"), 0);
@@ -144,7 +144,7 @@ static void only_a_snapshot_of_known_origin_refuses_another_lineage(void **arg)
     (void)arg;
     open_with_image(&w, META_LEVEL_LINEAGE - 1);
     const struct map_snapshot old = row_of(&w, take(&w, "old", "a"));
-    OK(&w, META_LEVEL_RAISE, .level = META_LEVEL_LINEAGE);
+    OK(&w, META_LEVEL_RAISE, .level_raise = {.level = META_LEVEL_LINEAGE});
     struct map_snapshot t = row_of(&w, take(&w, "new", "a"));
     const uint64_t foreign = lineage_of(&there, &t);
     assert_int_equal(lineage_compare(&here, &old, lineage_of(&here, &old)), LINEAGE_SAME);

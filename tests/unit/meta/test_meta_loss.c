@@ -10,7 +10,8 @@
 static void set(struct world *w, const char *name, const char *value)
 {
     const struct meta_command c = {
-        .kind = META_SETTING_SET, .name = name, .value = value, .until = INT64_MAX};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = name, .value = value, .until_ms = INT64_MAX}};
 
     assert_int_equal(apply(w, &c)->code, 0);
 }
@@ -24,8 +25,8 @@ static bool is_set(struct world *w, const char *name)
 
 static void create_image(struct world *w, const char *name)
 {
-    const struct meta_command c = {
-        .kind = META_IMAGE_CREATE, .name = name, .pool = 1, .size = 1 << 20};
+    const struct meta_command c = {.kind = META_IMAGE_CREATE,
+                                   .image_create = {.name = name, .pool = 1, .size = 1 << 20}};
     const struct meta_result *r = apply(w, &c);
 
     assert_int_equal(r->code, 0);

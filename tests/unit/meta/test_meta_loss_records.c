@@ -14,14 +14,15 @@ enum { LEVEL_OLD = META_LEVEL_LOSS_TABLES - 1, POOL = 1 };
 static void world_at(struct world *w, uint32_t level, uint32_t pgs)
 {
     static const char *const names[] = {"a", "b", "c", "d"};
-    const struct meta_command begin = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 7};
+    const struct meta_command begin = {.kind = META_CLUSTER_INIT,
+                                       .cluster_init = {.uuid = {7}, .default_replicas = 7}};
     const struct meta_command pool = {.kind = META_POOL_CREATE,
-                                      .name = "coded",
-                                      .data_shards = 2,
-                                      .replicas = 3,
-                                      .min_size = 2,
-                                      .pg_count = pgs,
-                                      .object_size = 256 << 10};
+                                      .pool_create = {.name = "coded",
+                                                      .data_shards = 2,
+                                                      .replicas = 3,
+                                                      .min_size = 2,
+                                                      .pg_count = pgs,
+                                                      .object_size = 256 << 10}};
 
     world_open(w);
     assert_int_equal(apply(w, &begin)->code, 0);
@@ -105,7 +106,8 @@ static bool has_missed(struct world *w, uint64_t pg, uint32_t osd)
 
 static void delete_pool(struct world *w)
 {
-    assert_int_equal(submit(w, (struct meta_command){.kind = META_POOL_DELETE, .name = "coded"}),
+    assert_int_equal(submit(w, (struct meta_command){.kind = META_POOL_DELETE,
+                                                     .pool_delete = {.name = "coded"}}),
                      0);
 }
 
@@ -115,14 +117,14 @@ static const uint64_t PG_1A = 1ULL << 32 | 0x1a;
 
 /* The commands of that release, and below, what they mean. */
 static const struct meta_command released[] = {
-    {.kind = META_SETTING_SET, .name = "doubt.1.1a", .value = "17 6"},
-    {.kind = META_SETTING_SET, .name = "index-lost.1.1a", .value = "12.ff0 2b"},
+    {.kind = META_SETTING_SET, .setting_set = {.name = "doubt.1.1a", .value = "17 6"}},
+    {.kind = META_SETTING_SET, .setting_set = {.name = "index-lost.1.1a", .value = "12.ff0 2b"}},
     {.kind = META_SETTING_SET,
-     .name = "missed.1.1a.3",
-     .value = "11 1000000ab 2c 1f 1000000aa 10 5 a 1b +",
-     .is_new = true},
-    {.kind = META_SETTING_SET, .name = "index-accepted.1", .value = "3d"},
-    {.kind = META_SETTING_SET, .name = "missed-accepted.1", .value = "2c"},
+     .setting_set = {.name = "missed.1.1a.3",
+                     .value = "11 1000000ab 2c 1f 1000000aa 10 5 a 1b +",
+                     .is_new = true}},
+    {.kind = META_SETTING_SET, .setting_set = {.name = "index-accepted.1", .value = "3d"}},
+    {.kind = META_SETTING_SET, .setting_set = {.name = "missed-accepted.1", .value = "2c"}},
 };
 
 static struct missed_record released_missed(void)
@@ -160,7 +162,8 @@ static void expect_released(const struct map *m)
     assert_int_equal(map_acceptance(m, POOL, LOSS_OF_MISSED), 0x2c);
     assert_int_equal(pool_loss_count(m, POOL), 2);
     for (size_t i = 0; i < COUNT_OF(released); i++)
-        assert_int_equal(map_setting(m, released[i].name) != NULL, m->level == LEVEL_OLD);
+        assert_int_equal(map_setting(m, released[i].setting_set.name) != NULL,
+                         m->level == LEVEL_OLD);
 }
 
 static void expect_released_in(struct world *w)
@@ -174,10 +177,11 @@ static void expect_released_in(struct world *w)
 static void expect_command(struct meta_command c, const struct meta_command *expected)
 {
     assert_int_equal(c.kind, expected->kind);
-    assert_string_equal(c.name, expected->name);
-    assert_string_equal(c.value, expected->value);
-    assert_string_equal(c.was, expected->was != NULL ? expected->was : "");
-    assert_int_equal(c.is_new, expected->is_new);
+    assert_string_equal(c.setting_set.name, expected->setting_set.name);
+    assert_string_equal(c.setting_set.value, expected->setting_set.value);
+    assert_string_equal(c.setting_set.was,
+                        expected->setting_set.was != NULL ? expected->setting_set.was : "");
+    assert_int_equal(c.setting_set.is_new, expected->setting_set.is_new);
 }
 
 static void level_5_gets_the_commands_of_the_last_release(void **unused)
@@ -196,10 +200,11 @@ static void level_5_gets_the_commands_of_the_last_release(void **unused)
     m.revision = 0x2c;
     expect_command(loss_command_accept(&m, POOL, LOSS_OF_MISSED, &memory), &released[4]);
 
-    struct meta_command deletion = {.kind = META_SETTING_SET, .name = "doubt.1.1a", .value = ""};
+    struct meta_command deletion = {.kind = META_SETTING_SET,
+                                    .setting_set = {.name = "doubt.1.1a", .value = ""}};
     expect_command(loss_command_doubt(&m, &(struct map_doubt){.id = PG_1A}, &memory), &deletion);
-    deletion.name = released[2].name;
-    deletion.was = released[2].value;
+    deletion.setting_set.name = released[2].setting_set.name;
+    deletion.setting_set.was = released[2].setting_set.value;
     expect_command(loss_command_missed(&m, &missed, NULL, &memory), &deletion);
 }
 
@@ -292,7 +297,7 @@ static void commands_of_level_5_still_work_after_the_level_has_risen(void **unus
         submit(&w, loss_command_index(&old, &(struct map_index_loss){.id = PG_1A}, &memory)), 0);
     expect_rows(&w, 0, 2);
     struct meta_command malformed = released[2];
-    malformed.value = "1 2 x";
+    malformed.setting_set.value = "1 2 x";
     assert_int_equal(submit(&w, malformed), -EINVAL);
     world_close(&w);
 }
@@ -424,7 +429,8 @@ static void records_end_with_their_pool(void **unused)
 
 static void a_split_waits_for_missed_objects_and_gives_the_records_to_both_halves(void **unused)
 {
-    const struct meta_command split = {.kind = META_POOL_SPLIT, .pool = POOL, .pg_count = 1};
+    const struct meta_command split = {.kind = META_POOL_SPLIT,
+                                       .pool_split = {.pool = POOL, .pg_count = 1}};
     struct loss_command_memory memory;
     struct world w;
 
@@ -457,7 +463,7 @@ static void a_split_waits_for_missed_objects_and_gives_the_records_to_both_halve
 static void only_a_hold_outlives_a_removed_osd(void **unused)
 {
     const struct meta_command removal = {
-        .kind = META_OSD_REMOVE, .osd = 2, .lost = true, .may_lose = true};
+        .kind = META_OSD_REMOVE, .osd_remove = {.osd = 2, .is_lost = true, .may_lose_data = true}};
     const struct missed_record plain = missed_by(PG, 2), other = missed_by(PG, 3),
                                released_hold = missed_by(PG + 1, 2), outsider = missed_by(PG, 4);
     struct missed_record held = released_hold;

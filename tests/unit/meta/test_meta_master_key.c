@@ -69,7 +69,7 @@ static void open_with_key(struct world *w, const char *name)
     world_open(w);
     keys_init(&keys, (uint8_t[32]){9});
     seal(name, "first", sealed);
-    assert_int_equal(APPLY(w, META_SETTING_SET, .name = name, .value = sealed), 0);
+    assert_int_equal(APPLY(w, META_SETTING_SET, .setting_set = {.name = name, .value = sealed}), 0);
     assert_int_equal(record_disk(w, DISK_MASTER_NAME), 0);
 }
 
@@ -201,9 +201,9 @@ static void buckets_are_marked_by_each_new_key_until_they_report_it(void **state
 
     (void)state;
     open_with_key(&w, name);
-    assert_int_equal(
-        APPLY(&w, META_VOLUME_CREATE, .name = "s3", .volume_kind = MAP_VOLUME_BUCKETS, .pool = 1),
-        0);
+    assert_int_equal(APPLY(&w, META_VOLUME_CREATE,
+                           .volume_create = {.name = "s3", .kind = MAP_VOLUME_BUCKETS, .pool = 1}),
+                     0);
     const uint32_t volume = (uint32_t)w.result.id;
     for (size_t i = 0; i < COUNT_OF(rotations); i++) {
         const struct map_setting was = current(&w, name);
@@ -237,9 +237,11 @@ static bool is_empty(struct world *w, uint32_t node)
 static void open_with_two_nodes(struct world *w, uint32_t level)
 {
     world_open_at(w, level);
-    assert_int_equal(APPLY(w, META_NODE_ADD, .name = "other", .join_id = {2}), 0);
+    assert_int_equal(APPLY(w, META_NODE_ADD, .node_add = {.name = "other", .join_id = {2}}), 0);
     for (uint8_t osd = 2; osd <= 3; osd++)
-        assert_int_equal(APPLY(w, META_OSD_ADD, .node = 2, .uuid = {osd}, .size = 1 << 30), 0);
+        assert_int_equal(
+            APPLY(w, META_OSD_ADD, .osd_add = {.node = 2, .store_uuid = {osd}, .size = 1 << 30}),
+            0);
 }
 
 static void a_node_is_empty_if_none_of_its_disks_is_needed_or_lost(void **state)
@@ -248,14 +250,14 @@ static void a_node_is_empty_if_none_of_its_disks_is_needed_or_lost(void **state)
 
     (void)state;
     open_with_two_nodes(&w, META_LEVEL_LAST);
-    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 1, .leaving = true), 0);
+    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node_drain = {.node = 1, .is_leaving = true}), 0);
     assert_false(is_empty(&w, 1));
     assert_true(is_empty(&w, 2));
-    assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd = 2), 0);
+    assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd_remove = {.osd = 2}), 0);
     assert_true(is_empty(&w, 2));
-    assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd = 3, .lost = true), 0);
+    assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd_remove = {.osd = 3, .is_lost = true}), 0);
     assert_false(is_empty(&w, 2));
-    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 2, .leaving = true), 0);
+    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node_drain = {.node = 2, .is_leaving = true}), 0);
     assert_true(is_empty(&w, 2));
     world_close(&w);
 }
@@ -267,8 +269,8 @@ static void below_its_level_no_key_is_replaced_and_no_node_is_empty(void **state
     (void)state;
     open_with_two_nodes(&w, META_LEVEL_NEW_KEYS - 1);
     assert_int_equal(put_next(&w, DISK_MASTER_SETTING, "next", "one"), -ENOTSUP);
-    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node = 2, .leaving = true), 0);
-    assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd = 3, .lost = true), 0);
+    assert_int_equal(APPLY(&w, META_NODE_DRAIN, .node_drain = {.node = 2, .is_leaving = true}), 0);
+    assert_int_equal(APPLY(&w, META_OSD_REMOVE, .osd_remove = {.osd = 3, .is_lost = true}), 0);
     assert_false(is_empty(&w, 2));
     world_close(&w);
 }

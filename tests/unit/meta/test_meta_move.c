@@ -10,13 +10,16 @@
 
 static int pool_command(struct world *w, enum meta_kind kind, uint32_t pool, const char *name)
 {
-    return apply(w, &(struct meta_command){.kind = kind,
-                                           .pool = pool,
-                                           .name = name,
-                                           .replicas = 1,
-                                           .min_size = 1,
-                                           .pg_count = 8,
-                                           .object_size = 262144});
+    const struct meta_command create = {
+        .kind = META_POOL_CREATE,
+        .pool_create = {
+            .name = name, .replicas = 1, .min_size = 1, .pg_count = 8, .object_size = 262144}};
+    const struct meta_command convert = {
+        .kind = META_CONVERT_BEGIN,
+        .convert_begin = {
+            .pool = pool, .replicas = 1, .min_size = 1, .pg_count = 8, .object_size = 262144}};
+
+    return apply(w, kind == META_POOL_CREATE ? &create : &convert);
 }
 
 static int setup(void **arg)
@@ -68,8 +71,8 @@ static uint64_t copy_snapshots(struct world *w)
         state_note_get(w->state, ticket >> 32, &copy);
         if (copy.copy_moment == 0)
             return ticket;
-        const struct meta_command copied = {
-            .kind = META_CONVERT_COPIED, .image = id, .ticket = ticket};
+        const struct meta_command copied = {.kind = META_CONVERT_COPIED,
+                                            .convert_copied = {.image = id, .ticket = ticket}};
         assert_int_equal(apply(w, &copied), 0);
     }
 }
@@ -78,19 +81,18 @@ static int freeze(struct world *w)
 {
     const struct map_image i = image(w, "vm");
 
-    return apply(w, &(struct meta_command){
-                        .kind = META_CONVERT_FREEZE, .image = i.id, .image_epoch = i.epoch});
+    return apply(w, &(struct meta_command){.kind = META_CONVERT_FREEZE,
+                                           .convert_freeze = {.image = i.id, .epoch = i.epoch}});
 }
 
 static int switch_over(struct world *w, uint64_t ticket)
 {
     const struct map_image i = image(w, "vm");
 
-    return apply(w, &(struct meta_command){.kind = META_CONVERT_SWITCH,
-                                           .image = i.id,
-                                           .image_epoch = i.epoch,
-                                           .size = i.size,
-                                           .ticket = ticket});
+    return apply(w, &(struct meta_command){
+                        .kind = META_CONVERT_SWITCH,
+                        .convert_switch = {
+                            .image = i.id, .epoch = i.epoch, .size = i.size, .ticket = ticket}});
 }
 
 /* Orders the move to pool 2, and copies a snapshot of its own. */
@@ -192,7 +194,9 @@ static void a_client_that_opens_the_image_in_its_switch_can_write(void **arg)
     struct world *w = *arg;
     const uint64_t ticket = begin_move(w);
 
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_CLIENT_ADD, .join_id = {9}}), 0);
+    assert_int_equal(
+        apply(w, &(struct meta_command){.kind = META_CLIENT_ADD, .client_add = {.join_id = {9}}}),
+        0);
     const uint64_t client = w->result.id;
     assert_int_equal(freeze(w), 0);
     const struct map_image frozen = image(w, "vm");
@@ -241,10 +245,10 @@ static void a_move_ends_when_its_image_goes_to_the_trash(void **arg)
 static void the_snapshots_of_a_move_neither_prevent_nor_survive_a_deletion(void **arg)
 {
     struct world *w = *arg;
-    const struct meta_command keep_snapshots = {.kind = META_IMAGE_RETIRE,
-                                                .name = "vm",
-                                                .set = META_RETIRE_ANY_ORDER |
-                                                       META_RETIRE_KEEP_SNAPSHOTS};
+    const struct meta_command keep_snapshots = {
+        .kind = META_IMAGE_RETIRE,
+        .image_retire = {.name = "vm",
+                         .flags = META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS}};
 
     begin_move(w);
     assert_int_equal(image_delete(w, "vm"), 0);
@@ -303,15 +307,17 @@ static void a_move_starts_over_if_its_destination_loses_data(void **arg)
     struct map_osd lost;
 
     assert_int_equal(freeze(w), 0);
-    struct meta_command c = {.kind = META_OSD_ADD, .node = 1, .uuid = {2}, .size = 1 << 30};
+    struct meta_command c = {.kind = META_OSD_ADD,
+                             .osd_add = {.node = 1, .store_uuid = {2}, .size = 1 << 30}};
     assert_int_equal(apply(w, &c), 0);
-    c = (struct meta_command){
-        .kind = META_OSD_UP, .osd = 2, .node = 1, .incarnation = 1, .size = 1 << 30};
+    c = (struct meta_command){.kind = META_OSD_UP,
+                              .osd_up = {.osd = 2, .node = 1, .incarnation = 1, .size = 1 << 30}};
     assert_int_equal(apply(w, &c), 0);
     assert_true(state_osd_get(w->state, 1, &lost));
     lost.up = false;
     state_osd_put(w->state, &lost);
-    c = (struct meta_command){.kind = META_OSD_REMOVE, .osd = 1, .lost = true, .may_lose = true};
+    c = (struct meta_command){.kind = META_OSD_REMOVE,
+                              .osd_remove = {.osd = 1, .is_lost = true, .may_lose_data = true}};
     assert_int_equal(apply(w, &c), 0);
     assert_int_equal(switch_over(w, ticket), -ECANCELED);
     assert_false(image(w, "vm").read_only);

@@ -15,11 +15,11 @@ static struct map_note note(struct world *w, const char *name)
 static void an_image_keeps_what_is_not_changed(void **arg)
 {
     struct meta_command set = {.kind = META_IMAGE_SET,
-                               .name = "a",
-                               .tags = "team=web,env=test",
-                               .value = "the web server",
-                               .iops = 100,
-                               .set = META_IMAGE_READ_ONLY};
+                               .image_set = {.name = "a",
+                                             .labels = "team=web,env=test",
+                                             .description = "the web server",
+                                             .iops = 100,
+                                             .set = META_IMAGE_READ_ONLY}};
     struct world w;
 
     (void)arg;
@@ -29,22 +29,22 @@ static void an_image_keeps_what_is_not_changed(void **arg)
     assert_true(image(&w, "a").read_only);
     assert_string_equal(note(&w, "a").labels, "env=test,team=web");
     set = (struct meta_command){.kind = META_IMAGE_SET,
-                                .name = "a",
-                                .tags = META_TEXT_KEPT,
-                                .value = META_TEXT_KEPT,
-                                .iops = META_KEPT,
-                                .rate = META_QUOTA_KEPT,
-                                .every = META_KEPT,
-                                .clear = META_IMAGE_READ_ONLY};
+                                .image_set = {.name = "a",
+                                              .labels = META_TEXT_KEPT,
+                                              .description = META_TEXT_KEPT,
+                                              .iops = META_KEPT,
+                                              .bytes_per_second = META_QUOTA_KEPT,
+                                              .snapshot_every_s = META_KEPT,
+                                              .clear = META_IMAGE_READ_ONLY}};
     assert_int_equal(apply(&w, &set), 0);
     assert_false(image(&w, "a").read_only);
     assert_string_equal(note(&w, "a").labels, "env=test,team=web");
     assert_string_equal(note(&w, "a").description, "the web server");
-    set.tags = "a b";
+    set.image_set.labels = "a b";
     assert_int_equal(apply(&w, &set), -EINVAL);
     assert_int_equal(note(&w, "a").iops, 100);
-    set.tags = set.value = "";
-    set.iops = 0;
+    set.image_set.labels = set.image_set.description = "";
+    set.image_set.iops = 0;
     assert_int_equal(apply(&w, &set), 0);
     assert_int_equal(state_count(w.state, META_TABLE_NOTE), 0);
     world_close(&w);
@@ -54,20 +54,22 @@ static void an_image_keeps_what_is_not_changed(void **arg)
 static void scheduled_snapshots_are_kept(void **arg)
 {
     struct meta_command set = {
-        .kind = META_IMAGE_SET, .name = "a", .value = "", .every = 3600, .keep = META_KEPT};
+        .kind = META_IMAGE_SET,
+        .image_set = {
+            .name = "a", .description = "", .snapshot_every_s = 3600, .snapshots_kept = META_KEPT}};
     struct world w;
 
     (void)arg;
     world_open(&w);
     assert_int_equal(image_create(&w, "a"), 0);
     assert_int_equal(apply(&w, &set), -EINVAL);
-    set.keep = 3;
+    set.image_set.snapshots_kept = 3;
     assert_int_equal(apply(&w, &set), 0);
-    set.every = META_KEPT;
-    set.keep = 0;
+    set.image_set.snapshot_every_s = META_KEPT;
+    set.image_set.snapshots_kept = 0;
     assert_int_equal(apply(&w, &set), -EINVAL);
     assert_int_equal(note(&w, "a").keep, 3);
-    set.every = 0;
+    set.image_set.snapshot_every_s = 0;
     assert_int_equal(apply(&w, &set), 0);
     world_close(&w);
 }
@@ -76,20 +78,21 @@ static int resize(struct world *w, uint64_t size, bool lost)
 {
     return apply(
         w, &(struct meta_command){
-               .kind = META_IMAGE_CHANGE, .image = image(w, "a").id, .size = size, .lost = lost});
+               .kind = META_IMAGE_CHANGE,
+               .image_change = {.image = image(w, "a").id, .size = size, .may_shrink = lost}});
 }
 
 static void a_volume_has_a_schedule_and_nothing_else(void **arg)
 {
     struct meta_command set = {.kind = META_IMAGE_SET,
-                               .name = "volume:files",
-                               .tags = META_TEXT_KEPT,
-                               .value = META_TEXT_KEPT,
-                               .iops = META_KEPT,
-                               .rate = META_QUOTA_KEPT,
-                               .burst = META_KEPT,
-                               .every = 3600,
-                               .keep = 2};
+                               .image_set = {.name = "volume:files",
+                                             .labels = META_TEXT_KEPT,
+                                             .description = META_TEXT_KEPT,
+                                             .iops = META_KEPT,
+                                             .bytes_per_second = META_QUOTA_KEPT,
+                                             .burst_s = META_KEPT,
+                                             .snapshot_every_s = 3600,
+                                             .snapshots_kept = 2}};
     struct map_volume v;
     struct map_note n;
     struct world w;
@@ -98,20 +101,21 @@ static void a_volume_has_a_schedule_and_nothing_else(void **arg)
     world_open(&w);
     assert_int_equal(apply(&w, &set), -ENOENT);
     assert_int_equal(apply(&w, &(struct meta_command){.kind = META_VOLUME_CREATE,
-                                                      .name = "files",
-                                                      .volume_kind = MAP_VOLUME_FILES,
-                                                      .pool = 1}),
+                                                      .volume_create = {.name = "files",
+                                                                        .kind = MAP_VOLUME_FILES,
+                                                                        .pool = 1}}),
                      0);
     assert_int_equal(apply(&w, &set), 0);
     assert_true(state_volume_by_name(w.state, "files", &v));
     assert_true(state_note_get(w.state, v.image, &n));
     assert_int_equal(n.every_s, 3600);
-    set.set = META_IMAGE_READ_ONLY;
+    set.image_set.set = META_IMAGE_READ_ONLY;
     assert_int_equal(apply(&w, &set), -EINVAL);
-    set.set = 0;
-    set.iops = 5;
+    set.image_set.set = 0;
+    set.image_set.iops = 5;
     assert_int_equal(apply(&w, &set), -EINVAL);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_VOLUME_DELETE, .name = "files"}),
+    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_VOLUME_DELETE,
+                                                      .volume_delete = {.name = "files"}}),
                      0);
     assert_int_equal(state_count(w.state, META_TABLE_NOTE), 0);
     world_close(&w);
@@ -125,12 +129,14 @@ static void a_snapshot_of_an_image_that_has_another_name_now_is_spared(void **ar
     (void)arg;
     world_open(&w);
     assert_int_equal(image_create(&w, "a"), 0);
-    struct meta_command c = {
-        .kind = META_IMAGE_ROLLBACK, .image = take(&w, "one", "a"), .was = "b"};
+    const uint32_t one = take(&w, "one", "a");
+    struct meta_command c = {.kind = META_IMAGE_ROLLBACK,
+                             .image_rollback = {.snapshot = one, .image_name = "b"}};
     assert_int_equal(apply(&w, &c), -ENOENT);
-    c.kind = META_SNAPSHOT_DELETE;
+    c = (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                              .snapshot_delete = {.snapshot = one, .image_name = "b"}};
     assert_int_equal(apply(&w, &c), -ENOENT);
-    c.was = "a";
+    c.snapshot_delete.image_name = "a";
     assert_int_equal(apply(&w, &c), 0);
     world_close(&w);
 }
@@ -138,7 +144,8 @@ static void a_snapshot_of_an_image_that_has_another_name_now_is_spared(void **ar
 static void a_protected_image_keeps_what_it_has(void **arg)
 {
     struct meta_command set = {
-        .kind = META_IMAGE_SET, .name = "a", .value = "x", .set = META_IMAGE_PROTECTED};
+        .kind = META_IMAGE_SET,
+        .image_set = {.name = "a", .description = "x", .set = META_IMAGE_PROTECTED}};
     struct world w;
 
     (void)arg;
@@ -150,10 +157,11 @@ static void a_protected_image_keeps_what_it_has(void **arg)
     assert_int_equal(command(&w, META_IMAGE_ROLLBACK, one, NULL), -EBUSY);
     assert_int_equal(command(&w, META_SNAPSHOT_DELETE, one, NULL), 0);
     assert_int_equal(image_delete(&w, "a"), -EBUSY);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .name = "a"}),
-                     -EBUSY);
-    set.set = 0;
-    set.clear = META_IMAGE_PROTECTED;
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .image_trash = {.name = "a"}}),
+        -EBUSY);
+    set.image_set.set = 0;
+    set.image_set.clear = META_IMAGE_PROTECTED;
     assert_int_equal(apply(&w, &set), 0);
     assert_int_equal(state_count(w.state, META_TABLE_NOTE), 1);
     assert_int_equal(image_delete(&w, "a"), 0);
@@ -165,22 +173,23 @@ static void a_protected_image_keeps_what_it_has(void **arg)
 
 static int end_cut(struct world *w, uint32_t epoch)
 {
-    return apply(w, &(struct meta_command){
-                        .kind = META_IMAGE_CUT, .image = image(w, "a").id, .image_epoch = epoch});
+    return apply(w,
+                 &(struct meta_command){.kind = META_IMAGE_CUT,
+                                        .image_cut = {.image = image(w, "a").id, .epoch = epoch}});
 }
 
 static int set_flags(struct world *w, uint32_t flags)
 {
     return apply(w, &(struct meta_command){.kind = META_IMAGE_SET,
-                                           .name = "a",
-                                           .tags = META_TEXT_KEPT,
-                                           .value = META_TEXT_KEPT,
-                                           .iops = META_KEPT,
-                                           .rate = META_QUOTA_KEPT,
-                                           .burst = META_KEPT,
-                                           .every = META_KEPT,
-                                           .keep = META_KEPT,
-                                           .set = flags});
+                                           .image_set = {.name = "a",
+                                                         .labels = META_TEXT_KEPT,
+                                                         .description = META_TEXT_KEPT,
+                                                         .iops = META_KEPT,
+                                                         .bytes_per_second = META_QUOTA_KEPT,
+                                                         .burst_s = META_KEPT,
+                                                         .snapshot_every_s = META_KEPT,
+                                                         .snapshots_kept = META_KEPT,
+                                                         .set = flags}});
 }
 
 static void an_image_that_was_cut_grows_when_its_tail_is_gone(void **arg)
@@ -240,30 +249,29 @@ static int lock(struct world *w, const char *host, uint64_t client, uint64_t cla
                 uint64_t time_ms)
 {
     return apply(w, &(struct meta_command){.kind = META_IMAGE_LOCK,
-                                           .image = image(w, "a").id,
-                                           .value = host,
-                                           .client = client,
-                                           .life = claim,
+                                           .image_lock = {.image = image(w, "a").id,
+                                                          .holder = host,
+                                                          .client = client,
+                                                          .claim = claim},
                                            .time_ms = time_ms});
 }
 
 static int unlock(struct world *w, uint64_t client, uint64_t claim)
 {
-    return apply(w, &(struct meta_command){.kind = META_IMAGE_UNLOCK,
-                                           .image = image(w, "a").id,
-                                           .client = client,
-                                           .life = claim});
+    return apply(
+        w, &(struct meta_command){
+               .kind = META_IMAGE_UNLOCK,
+               .image_unlock = {.image = image(w, "a").id, .client = client, .claim = claim}});
 }
 
 static int set_writers(struct world *w, uint32_t flags)
 {
     const uint32_t both = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST;
 
-    return apply(w, &(struct meta_command){.kind = META_IMAGE_SET,
-                                           .name = "a",
-                                           .value = "",
-                                           .set = flags,
-                                           .clear = both & ~flags});
+    return apply(w, &(struct meta_command){
+                        .kind = META_IMAGE_SET,
+                        .image_set = {
+                            .name = "a", .description = "", .set = flags, .clear = both & ~flags}});
 }
 
 static void begin_for_one_host(struct world *w)
@@ -275,7 +283,8 @@ static void begin_for_one_host(struct world *w)
 
 static uint64_t client(struct world *w)
 {
-    assert_int_equal(apply(w, &(struct meta_command){.kind = META_CLIENT_ADD, .node = 1}), 0);
+    assert_int_equal(
+        apply(w, &(struct meta_command){.kind = META_CLIENT_ADD, .client_add = {.node = 1}}), 0);
     return w->result.id;
 }
 
@@ -298,7 +307,8 @@ static void a_second_host_is_refused_until_the_first_has_left(void **arg)
     assert_int_equal(lock(&w, "10.0.0.6", one, 2, 5000), 0);
     assert_int_equal(note(&w, "a").held_ms, 5000);
 
-    struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client = one}; /* its node has died */
+    struct meta_command gone = {.kind = META_CLIENT_REMOVE,
+                                .client_remove = {.client = one}}; /* its node has died */
     assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.5", two, 3, 6000), 0);
     world_close(&w);
@@ -328,7 +338,7 @@ static void a_host_has_an_image_until_its_last_program_ends(void **arg)
         assert_int_equal(lock(&w, "10.0.0.5", i == 0 ? one : two, i + 1, 4000), 0);
     assert_int_equal(lock(&w, "10.0.0.5", other, 1, 4000), -EBUSY);
     assert_string_equal(w.result.message, "10.0.0.5 has a open in 16 programs, which is the limit");
-    gone.client = one;
+    gone.client_remove.client = one;
     assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.5", other, 1, 4000), 0);
     world_close(&w);
@@ -346,7 +356,7 @@ static void who_takes_over_a_lock_begins_another_epoch(void **arg)
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     const struct map_image before = image(&w, "a");
     assert_int_equal(before.epoch, 2);
-    gone.client = one;
+    gone.client_remove.client = one;
     assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.6", two, 1, 2000), 0);
     assert_int_equal(image(&w, "a").epoch, 3);
@@ -369,7 +379,7 @@ static void a_gateway_that_is_gone_keeps_the_lock_until_it_is_taken_over(void **
     uint64_t one = client(&w), two = client(&w), other = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     assert_int_equal(lock(&w, "10.0.0.5", two, 1, 1000), 0);
-    gone.client = one;
+    gone.client_remove.client = one;
     assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.5", two, 2, 1000), 0);
     assert_int_equal(unlock(&w, two, 1), 0);
@@ -390,8 +400,8 @@ static void programs_that_were_killed_do_not_cut_off_a_writer_of_their_host(void
     uint64_t writer = client(&w), other = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", writer, 1, 1000), 0);
     for (uint32_t i = 0; i < 3 * META_CLAIMS_MAX; i++) {
-        gone.client = client(&w);
-        assert_int_equal(lock(&w, "10.0.0.5", gone.client, 1, 1000), 0);
+        gone.client_remove.client = client(&w);
+        assert_int_equal(lock(&w, "10.0.0.5", gone.client_remove.client, 1, 1000), 0);
         assert_int_equal(apply(&w, &gone), 0);
     }
     assert_int_equal(image(&w, "a").epoch, 2);
@@ -417,8 +427,9 @@ static void what_an_operator_locks_stays_locked(void **arg)
     assert_int_equal(unlock(&w, one, 1), 0);
     assert_int_equal(note(&w, "a").claims_count, 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 1, 2000), -EBUSY);
-    struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client = client(&w)};
-    assert_int_equal(lock(&w, "10.0.0.5", gone.client, 1, 2000), 0);
+    struct meta_command gone = {.kind = META_CLIENT_REMOVE,
+                                .client_remove = {.client = client(&w)}};
+    assert_int_equal(lock(&w, "10.0.0.5", gone.client_remove.client, 1, 2000), 0);
     assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 1, 2000), -EBUSY);
     assert_int_equal(unlock(&w, 0, 0), 0);
@@ -467,13 +478,17 @@ static void an_image_from_the_trash_is_nobodys(void **arg)
     begin_for_one_host(&w);
     uint64_t one = client(&w), id = image(&w, "a").id;
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .name = "a"}), 0);
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .image_trash = {.name = "a"}}),
+        0);
     assert_int_equal(command(&w, META_IMAGE_RESTORE, id, ""), 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 2, 2000), 0);
     assert_int_equal(unlock(&w, one, 2), 0);
 
     assert_int_equal(lock(&w, "10.0.0.5", 0, 0, 3000), 0); /* an operator's lock stays */
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .name = "a"}), 0);
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .image_trash = {.name = "a"}}),
+        0);
     assert_int_equal(command(&w, META_IMAGE_RESTORE, id, ""), 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 3, 4000), -EBUSY);
     world_close(&w);

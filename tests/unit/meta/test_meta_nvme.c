@@ -110,17 +110,22 @@ static void portals_are_live_reachable_and_spread(void **arg)
 static void a_node_of_an_upgraded_cluster_publishes_its_portal(void **arg)
 {
     static struct world w;
-    struct meta_command c = {.kind = META_NODE_PORTAL, .node = 1, .incarnation = 1};
+    struct meta_command c = {.kind = META_NODE_PORTAL,
+                             .node_portal = {.node = 1, .incarnation = 1}};
     struct state_node node;
 
     (void)arg;
     world_open_at(&w, 2);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = 3}), 0);
-    c.addr = addr("10.1.0.1");
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level_raise = {.level = 3}}),
+        0);
+    c.node_portal.addr = addr("10.1.0.1");
     assert_int_equal(apply(&w, &c), 0);
-    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_NODE_PORTAL, .node = 1}),
-                     -ESTALE);
-    assert_true(state_node_get(w.state, 1, &node) && loop_addr_equal(&node.map.nvme, &c.addr));
+    assert_int_equal(
+        apply(&w, &(struct meta_command){.kind = META_NODE_PORTAL, .node_portal = {.node = 1}}),
+        -ESTALE);
+    assert_true(state_node_get(w.state, 1, &node) &&
+                loop_addr_equal(&node.map.nvme, &c.node_portal.addr));
     world_close(&w);
 }
 

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
+#include "meta/command_codec.h"
 #include "meta/state/state_internal.h"
 
 enum { OSDS = 5, STEPS = 2000, SEEDS = 20 };
@@ -241,24 +242,27 @@ static void world_open(struct world *w, uint64_t seed)
 {
     static const char *const names[] = {"a", "b", "c", "d", "e"};
     struct meta_state_env env = {on_applied, on_fatal, w, 0};
-    struct meta_command init = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 7};
+    struct meta_command init = {.kind = META_CLUSTER_INIT,
+                                .cluster_init = {.uuid = {7}, .default_replicas = 7}};
     struct meta_command pool = {.kind = META_POOL_CREATE,
-                                .name = "default",
-                                .replicas = 3,
-                                .min_size = 1 + seed % 2,
-                                .pg_count = 1,
-                                .object_size = 131072};
+                                .pool_create = {.name = "default",
+                                                .replicas = 3,
+                                                .min_size = 1 + seed % 2,
+                                                .pg_count = 1,
+                                                .object_size = 131072}};
 
     memset(w, 0, sizeof(*w));
     prng_init(&w->prng, seed);
     assert_int_equal(meta_state_open(&env, &w->state), 0);
     assert_int_equal(apply(w, &init).code, 0);
     for (uint32_t i = 1; i <= OSDS; i++) {
-        struct meta_command node = {.kind = META_NODE_ADD, .name = names[i - 1]};
+        struct meta_command node = {.kind = META_NODE_ADD, .node_add = {.name = names[i - 1]}};
         struct meta_command osd = {
-            .kind = META_OSD_ADD, .node = i, .uuid = {(uint8_t)i}, .size = 1 << 30};
+            .kind = META_OSD_ADD,
+            .osd_add = {.node = i, .store_uuid = {(uint8_t)i}, .size = 1 << 30}};
         struct meta_command up = {
-            .kind = META_OSD_UP, .osd = i, .node = i, .incarnation = 1, .size = 1 << 30};
+            .kind = META_OSD_UP,
+            .osd_up = {.osd = i, .node = i, .incarnation = 1, .size = 1 << 30}};
         assert_int_equal(apply(w, &node).id, i);
         assert_int_equal(apply(w, &osd).id, i);
         assert_int_equal(apply(w, &up).code, 0);
@@ -269,7 +273,7 @@ static void world_open(struct world *w, uint64_t seed)
     w->m.epoch = g.epoch;
     w->m.primary = g.primary;
     w->m.set = bits_of(g.set, g.set_count);
-    w->m.min_size = pool.min_size;
+    w->m.min_size = pool.pool_create.min_size;
     assert_int_equal(__builtin_popcount(w->m.set), 3);
     assert_false(g.active);
 }
@@ -303,20 +307,21 @@ static void step_up(struct world *w)
 {
     uint32_t i = 1 + draw(w, OSDS), inc = w->m.incarnation[i] + draw(w, 3);
     struct meta_command c = {
-        .kind = META_OSD_UP, .osd = i, .node = i, .incarnation = inc - draw(w, 2), .size = 1 << 30};
+        .kind = META_OSD_UP,
+        .osd_up = {.osd = i, .node = i, .incarnation = inc - draw(w, 2), .size = 1 << 30}};
 
-    if (c.incarnation == 0)
+    if (c.osd_up.incarnation == 0)
         return;
     apply(w, &c);
     struct map_pg g = row_now(w);
-    model_register(&w->m, &g, i, c.incarnation);
+    model_register(&w->m, &g, i, c.osd_up.incarnation);
 }
 
 static void step_down(struct world *w)
 {
     uint32_t i = 1 + draw(w, OSDS);
     struct meta_osd_state down = {i, w->m.incarnation[i] - (draw(w, 4) == 0), draw(w, 3) == 0};
-    struct meta_command c = {.kind = META_OSD_DOWN, .list_count = 1, .osds = &down};
+    struct meta_command c = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = 1, .osds = &down}};
 
     assert_int_equal(apply(w, &c).code, 0);
     struct map_pg g = row_now(w);
@@ -345,7 +350,8 @@ static void step_change(struct world *w)
                                .primary = m->primary,
                                .primary_incarnation = m->up[m->primary],
                                .version = (uint64_t)draw(w, m->epoch + 2) << 32 | draw(w, 9)};
-    struct meta_command command = {.kind = META_PG_CHANGE, .list_count = 1, .changes = &c};
+    struct meta_command command = {.kind = META_PG_CHANGE,
+                                   .pg_changes = {.changes_count = 1, .changes = &c}};
 
     if (c.kind == META_PG_ACTIVATE || c.kind == META_PG_SHRINK) {
         c.set_count = draw_set(w, 4, c.set);

@@ -14,10 +14,9 @@ static void open_sites(struct world *w)
         char name[4], location[4];
         snprintf(name, sizeof(name), "%c%u", 'a' + i / 2, i % 2 + 1);
         snprintf(location, sizeof(location), "%c/%u", 'a' + i / 2, i % 2 + 1);
-        const struct meta_command c = {.kind = META_NODE_ADD,
-                                       .name = name,
-                                       .location = location,
-                                       .join_id = {(uint8_t)(i + 1)}};
+        const struct meta_command c = {
+            .kind = META_NODE_ADD,
+            .node_add = {.name = name, .location = location, .join_id = {(uint8_t)(i + 1)}}};
         assert_int_equal(apply(w, &c)->code, 0);
         assert_int_equal(osd_up(w, add_osd(w, i + 1, (uint8_t)(i + 1)), i + 1, 1), 0);
     }
@@ -130,15 +129,18 @@ static void a_lead_needs_a_disk_and_follows_its_node(void **unused)
     assert_int_equal(set_lead(&w, "tag:"), -EINVAL);
     assert_int_equal(set_lead(&w, "a b"), -EINVAL);
 
-    const struct meta_command rename = {.kind = META_NODE_RENAME, .node = 4, .name = "fast"};
+    const struct meta_command rename = {.kind = META_NODE_RENAME,
+                                        .node_rename = {.node = 4, .name = "fast"}};
     assert_int_equal(apply(&w, &rename)->code, 0);
     assert_string_equal(pool_now(&w).lead, "fast");
-    const struct meta_command tag = {.kind = META_OSD_SET, .osd = 1, .tags = "fast"};
+    const struct meta_command tag = {.kind = META_OSD_SET, .osd_set = {.osd = 1, .tags = "fast"}};
     assert_int_equal(apply(&w, &tag)->code, 0);
     assert_int_equal(set_lead(&w, "tag:fast"), 0);
     assert_int_equal(set_lead(&w, "a"), 0);
-    const struct meta_command like_site = {.kind = META_NODE_RENAME, .node = 1, .name = "a"};
-    const struct meta_command back = {.kind = META_NODE_RENAME, .node = 1, .name = "a1"};
+    const struct meta_command like_site = {.kind = META_NODE_RENAME,
+                                           .node_rename = {.node = 1, .name = "a"}};
+    const struct meta_command back = {.kind = META_NODE_RENAME,
+                                      .node_rename = {.node = 1, .name = "a1"}};
     assert_int_equal(apply(&w, &like_site)->code, 0);
     assert_int_equal(apply(&w, &back)->code, 0);
     assert_string_equal(pool_now(&w).lead, "a");
@@ -177,7 +179,8 @@ static uint8_t teams_after_raise_from(uint32_t level)
     struct world w;
 
     world_open(&w);
-    const struct meta_command c = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 1};
+    const struct meta_command c = {.kind = META_CLUSTER_INIT,
+                                   .cluster_init = {.uuid = {7}, .default_replicas = 1}};
     assert_int_equal(apply(&w, &c)->code, 0);
     if (level > META_LEVEL_FIRST)
         raise_level(&w, level);

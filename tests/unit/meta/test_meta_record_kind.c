@@ -56,7 +56,8 @@ static void the_kinds_that_are_backed_up_are_those_that_a_backup_describes(void 
 
 static bool is_value_logged(const char *name)
 {
-    const struct meta_command c = {.kind = META_SETTING_SET, .name = name, .value = "the-value"};
+    const struct meta_command c = {.kind = META_SETTING_SET,
+                                   .setting_set = {.name = name, .value = "the-value"}};
     struct audit_detail detail = {0};
 
     meta_command_describe(&c, &detail);
@@ -91,7 +92,8 @@ static void only_public_kinds_reach_the_audit_log_and_all_client_hosts(void **un
 static void names_of_no_kind_are_stored_under_a_quota_for_each_prefix(void **unused)
 {
     char name[META_NAME_MAX];
-    const struct meta_command c = {.kind = META_SETTING_SET, .name = name, .value = "x"};
+    const struct meta_command c = {.kind = META_SETTING_SET,
+                                   .setting_set = {.name = name, .value = "x"}};
     struct world w;
 
     (void)unused;

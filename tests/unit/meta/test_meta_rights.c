@@ -16,8 +16,9 @@ static struct world w;
 
 static void create_pool(const char *name)
 {
-    OK(META_POOL_CREATE, .name = name, .replicas = 1, .min_size = 1, .pg_count = 1,
-       .object_size = 131072);
+    OK(META_POOL_CREATE,
+       .pool_create = {
+           .name = name, .replicas = 1, .min_size = 1, .pg_count = 1, .object_size = 131072});
 }
 
 static void open_with_pool(uint32_t level)
@@ -63,11 +64,11 @@ static void scopes_end_with_their_pool_only(void **state)
     create_pool("acme2");
     assert_int_equal(join("a", 2, "acme", 0), 0);
     assert_int_equal(join("b", 3, "acme2", 0), 0);
-    OK(META_SETTING_SET, .name = "user/a", .value = "o HASH acme:vms/");
-    OK(META_SETTING_SET, .name = "user/b", .value = "o HASH acme2:");
-    OK(META_SETTING_SET, .name = "user/c", .value = "v HASH :acme");
-    OK(META_POOL_DELETE, .name = "acme");
-    OK(META_SETTING_SET, .name = "user/late", .value = "o HASH acme:");
+    OK(META_SETTING_SET, .setting_set = {.name = "user/a", .value = "o HASH acme:vms/"});
+    OK(META_SETTING_SET, .setting_set = {.name = "user/b", .value = "o HASH acme2:"});
+    OK(META_SETTING_SET, .setting_set = {.name = "user/c", .value = "v HASH :acme"});
+    OK(META_POOL_DELETE, .pool_delete = {.name = "acme"});
+    OK(META_SETTING_SET, .setting_set = {.name = "user/late", .value = "o HASH acme:"});
     create_pool("acme");
     expect_host("a", SCOPE_POOL_DELETED);
     expect_host("b", "acme2");
@@ -82,8 +83,9 @@ static void a_join_token_ends_with_its_pool(void **state)
 {
     (void)state;
     open_with_pool(META_LEVEL_LAST);
-    OK(META_SETTING_SET, .name = META_TOKEN_RECORD_PREFIX TOKEN_ID, .value = "1 client acme:vms/");
-    OK(META_POOL_DELETE, .name = "acme");
+    OK(META_SETTING_SET,
+       .setting_set = {.name = META_TOKEN_RECORD_PREFIX TOKEN_ID, .value = "1 client acme:vms/"});
+    OK(META_POOL_DELETE, .pool_delete = {.name = "acme"});
     create_pool("acme");
     assert_int_equal(join("a", 2, "acme", TOKEN), -EACCES);
     assert_int_equal(join("a", 2, "acme", TOKEN + 1), 0);
@@ -96,7 +98,8 @@ static uint32_t add_key(const char *access, const char *user)
 {
     struct map_s3_key key;
 
-    OK(META_S3_KEY_CREATE, .name = user, .access = access, .secret = "its-secret");
+    OK(META_S3_KEY_CREATE,
+       .s3_key_create = {.user = user, .access_key = access, .secret = "its-secret"});
     assert_true(state_s3_key_by_access(w.state, access, &key));
     return key.generation;
 }
@@ -118,11 +121,11 @@ static void the_upgrade_records_users_and_ends_orphaned_scopes(void **state)
     (void)state;
     open_with_pool(META_LEVEL_RIGHTS - 1);
     assert_int_equal(join("a", 2, "acme", 0), 0);
-    OK(META_POOL_DELETE, .name = "acme");
+    OK(META_POOL_DELETE, .pool_delete = {.name = "acme"});
     add_key("one", "bob");
     add_key("two", "bob");
     expect_host("a", "acme");
-    OK(META_LEVEL_RAISE, .level = META_LEVEL_RIGHTS);
+    OK(META_LEVEL_RAISE, .level_raise = {.level = META_LEVEL_RIGHTS});
     expect_host("a", SCOPE_POOL_DELETED);
     expect_user("bob", 1, false, 2);
     world_close(&w);
@@ -133,7 +136,7 @@ static void a_user_outlives_its_keys_and_its_successor_is_another(void **state)
     (void)state;
     world_open(&w);
     assert_int_equal(add_key("one", "bob"), 1);
-    OK(META_S3_KEY_DELETE, .access = "one");
+    OK(META_S3_KEY_DELETE, .s3_key_delete = {.access_key = "one"});
     assert_int_equal(add_key("two", "bob"), 1);
     add_key("other", "eve");
     OK(META_S3_USER_DELETE, .s3_user_delete = {"bob", 1});
@@ -161,7 +164,8 @@ static void a_name_without_space_for_a_generation_is_not_used_again(void **state
     world_open(&w);
     add_key("one", name);
     OK(META_S3_USER_DELETE, .s3_user_delete = {name, 1});
-    EXPECT(-EINVAL, META_S3_KEY_CREATE, .name = name, .access = "two", .secret = "its-secret");
+    EXPECT(-EINVAL, META_S3_KEY_CREATE,
+           .s3_key_create = {.user = name, .access_key = "two", .secret = "its-secret"});
     world_close(&w);
 }
 

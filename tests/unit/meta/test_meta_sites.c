@@ -47,7 +47,8 @@ static void propose(uint32_t number, enum meta_pg_change_kind kind, uint32_t osd
                                     .primary = g.primary,
                                     .primary_incarnation = 1,
                                     .osd_incarnation = 1};
-    const struct meta_command c = {.kind = META_PG_CHANGE, .list_count = 1, .changes = &change};
+    const struct meta_command c = {.kind = META_PG_CHANGE,
+                                   .pg_changes = {.changes_count = 1, .changes = &change}};
 
     for (uint32_t osd = EAST_1; osd <= WEST_2; osd++) {
         if ((osds >> osd & 1) != 0)
@@ -74,12 +75,9 @@ static void set_lead(const char *lead)
     struct map_pool pool;
 
     assert_true(state_pool_get(w.state, 1, &pool));
-    const struct meta_command set = {.kind = META_POOL_SET,
-                                     .pool = 1,
-                                     .domain = pool.domain,
-                                     .name = "",
-                                     .class = "",
-                                     .tags = ""};
+    const struct meta_command set = {
+        .kind = META_POOL_SET,
+        .pool_set = {.pool = 1, .domain = pool.domain, .class = "", .tags = ""}};
     struct meta_command c = {.kind = META_POOL_DEFINE, .pool_define = meta_pool_define_of(&set)};
     c.pool_define.lead = lead;
     assert_int_equal(apply(&w, &c)->code, 0);
@@ -92,7 +90,8 @@ static void add_hosts(void)
     for (uint32_t id = EAST_1; id <= WITNESS; id++) {
         const char *location = locations[id - 1];
         const struct meta_command set = {
-            .kind = META_NODE_SET, .node = id, .incarnation = 1, .location = location};
+            .kind = META_NODE_SET,
+            .node_set = {.node = id, .incarnation = 1, .location = location}};
         assert_int_equal(add_node(&w, strchr(location, '/') + 1), id);
         assert_int_equal(apply(&w, &set)->code, 0);
         if (id != WITNESS)
@@ -160,7 +159,8 @@ static void reload_state(void)
 static void pgs_from_before_the_upgrade_count_their_turns_across_a_restart(void **state)
 {
     const struct meta_command found = {
-        .kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = META_REPLICAS_MAX};
+        .kind = META_CLUSTER_INIT,
+        .cluster_init = {.uuid = {7}, .default_replicas = META_REPLICAS_MAX}};
     struct meta_command stretch = stretched;
 
     (void)state;
@@ -341,8 +341,10 @@ static void any_other_silence_is_judged_by_the_leader_itself(void **state)
 static void a_volume_leaves_the_witness_for_the_preferred_site(void **state)
 {
     const struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = "home", .pool = 1, .volume_kind = MAP_VOLUME_FILES};
-    const struct meta_command own = {.kind = META_VOLUME_OWN, .volume = 1, .node = WITNESS};
+        .kind = META_VOLUME_CREATE,
+        .volume_create = {.name = "home", .pool = 1, .kind = MAP_VOLUME_FILES}};
+    const struct meta_command own = {.kind = META_VOLUME_OWN,
+                                     .volume_own = {.volume = 1, .node = WITNESS}};
 
     (void)state;
     set_lead("west");

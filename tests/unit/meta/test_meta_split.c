@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "meta/command_codec.h"
 #include "meta/leader/doubling.h"
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
@@ -70,7 +71,8 @@ static void pg_activate(struct world *w, uint32_t n)
                                .primary = g.primary,
                                .primary_incarnation = 1,
                                .set_count = g.set_count};
-    struct meta_command command = {.kind = META_PG_CHANGE, .list_count = 1, .changes = &c};
+    struct meta_command command = {.kind = META_PG_CHANGE,
+                                   .pg_changes = {.changes_count = 1, .changes = &c}};
 
     memcpy(c.set, g.set, sizeof(c.set));
     assert_int_equal(apply(w, &command), 0);
@@ -81,8 +83,10 @@ static void pg_activate(struct world *w, uint32_t n)
 static void world_open_with(struct world *w, uint32_t pgs)
 {
     struct meta_state_env env = {on_applied, on_fatal, w, 0};
-    struct meta_command c = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 7};
-    struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST};
+    struct meta_command c = {.kind = META_CLUSTER_INIT,
+                             .cluster_init = {.uuid = {7}, .default_replicas = 7}};
+    struct meta_command raise = {.kind = META_LEVEL_RAISE,
+                                 .level_raise = {.level = META_LEVEL_LAST}};
 
     memset(w, 0, sizeof(*w));
     assert_int_equal(meta_state_open(&env, &w->state), 0);
@@ -90,24 +94,25 @@ static void world_open_with(struct world *w, uint32_t pgs)
     assert_int_equal(apply(w, &raise), 0);
     for (uint8_t i = 1; i <= 2; i++) {
         char name[2] = {(char)('a' + i - 1), '\0'};
-        c = (struct meta_command){.kind = META_NODE_ADD, .name = name, .join_id = {i}};
+        c = (struct meta_command){.kind = META_NODE_ADD,
+                                  .node_add = {.name = name, .join_id = {i}}};
         assert_int_equal(apply(w, &c), 0);
         c = (struct meta_command){
-            .kind = META_NODE_SET, .node = i, .incarnation = 1, .join_id = {i}, .location = ""};
+            .kind = META_NODE_SET,
+            .node_set = {.node = i, .incarnation = 1, .join_id = {i}, .location = ""}};
+        assert_int_equal(apply(w, &c), 0);
+        c = (struct meta_command){.kind = META_OSD_ADD,
+                                  .osd_add = {.node = i, .store_uuid = {i}, .size = 10ULL << 30}};
         assert_int_equal(apply(w, &c), 0);
         c = (struct meta_command){
-            .kind = META_OSD_ADD, .node = i, .uuid = {i}, .size = 10ULL << 30};
-        assert_int_equal(apply(w, &c), 0);
-        c = (struct meta_command){
-            .kind = META_OSD_UP, .osd = i, .node = i, .incarnation = 1, .size = 10ULL << 30};
+            .kind = META_OSD_UP,
+            .osd_up = {.osd = i, .node = i, .incarnation = 1, .size = 10ULL << 30}};
         assert_int_equal(apply(w, &c), 0);
     }
-    c = (struct meta_command){.kind = META_POOL_CREATE,
-                              .name = "p",
-                              .replicas = 2,
-                              .min_size = 1,
-                              .pg_count = pgs,
-                              .object_size = 131072};
+    c = (struct meta_command){
+        .kind = META_POOL_CREATE,
+        .pool_create = {
+            .name = "p", .replicas = 2, .min_size = 1, .pg_count = pgs, .object_size = 131072}};
     assert_int_equal(apply(w, &c), 0);
     for (uint32_t i = 0; i < pgs; i++)
         pg_activate(w, i);
@@ -121,13 +126,15 @@ static void world_open(struct world *w)
 static int pool_set(struct world *w, uint32_t pg_count)
 {
     struct meta_command c = {
-        .kind = META_POOL_SET, .pool = POOL, .replicas = 2, .min_size = 1, .pg_count = pg_count};
+        .kind = META_POOL_SET,
+        .pool_set = {.pool = POOL, .replicas = 2, .min_size = 1, .pg_count = pg_count}};
     return apply(w, &c);
 }
 
 static int pool_split(struct world *w, uint32_t pg_count)
 {
-    struct meta_command c = {.kind = META_POOL_SPLIT, .pool = POOL, .pg_count = pg_count};
+    struct meta_command c = {.kind = META_POOL_SPLIT,
+                             .pool_split = {.pool = POOL, .pg_count = pg_count}};
     return apply(w, &c);
 }
 
@@ -163,12 +170,10 @@ static void a_doubling_begins_only_if_it_can_end(void **unused)
                              .pg_count = 40000,
                              .pg_turn = META_PGS_MAX - 2 * PGS + 1,
                              .object_size = 131072};
-    struct meta_command create = {.kind = META_POOL_CREATE,
-                                  .name = "third",
-                                  .replicas = 1,
-                                  .min_size = 1,
-                                  .pg_count = PGS,
-                                  .object_size = 131072};
+    struct meta_command create = {
+        .kind = META_POOL_CREATE,
+        .pool_create = {
+            .name = "third", .replicas = 1, .min_size = 1, .pg_count = PGS, .object_size = 131072}};
     struct world w;
     (void)unused;
 
@@ -205,7 +210,7 @@ static void a_pg_is_split_when_all_its_copies_are_there(void **unused)
 
     assert_int_equal(pool_split(&w, 3), -ESTALE); /* the same once more */
     struct meta_osd_state down = {2, 1, true};
-    struct meta_command c = {.kind = META_OSD_DOWN, .list_count = 1, .osds = &down};
+    struct meta_command c = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = 1, .osds = &down}};
     assert_int_equal(apply(&w, &c), 0);
     assert_int_equal(pool_split(&w, 4), -EAGAIN);
     assert_int_equal(pool_get(&w).pg_count, 4);
@@ -259,7 +264,8 @@ static void what_was_dropped_before_a_split_is_a_doubt_of_both(void **unused)
     uint64_t version = (uint64_t)pg_get(&w, 0).epoch << 32 | 9;
     assert_int_equal(pool_split(&w, 3), 0);
     struct meta_pg_change doubt = doubt_of_first(version);
-    struct meta_command c = {.kind = META_PG_CHANGE, .list_count = 1, .changes = &doubt};
+    struct meta_command c = {.kind = META_PG_CHANGE,
+                             .pg_changes = {.changes_count = 1, .changes = &doubt}};
     assert_int_equal(apply(&w, &c), 0);
     struct map_pg old = pg_get(&w, 0), new = pg_get(&w, 3), other = pg_get(&w, 1);
     assert_true(row_of(&old, 2) == version - 1);
@@ -289,7 +295,8 @@ static void what_was_dropped_is_no_doubt_of_pgs_from_the_beginning(void **unused
     for (uint32_t i = 4; i < 8; i++)
         assert_int_equal(pool_split(&w, i), 0);
     struct meta_pg_change doubt = doubt_of_first(version);
-    struct meta_command c = {.kind = META_PG_CHANGE, .list_count = 1, .changes = &doubt};
+    struct meta_command c = {.kind = META_PG_CHANGE,
+                             .pg_changes = {.changes_count = 1, .changes = &doubt}};
     assert_int_equal(apply(&w, &c), 0);
     for (uint32_t i = 0; i < 8; i++) {
         struct map_pg g = pg_get(&w, i);

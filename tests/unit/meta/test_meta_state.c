@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "base/text.h"
+#include "meta/command_codec.h"
 
 /* Images and PGs of three pools, some of them gone: what is there is found, and nothing else. */
 static void a_map_finds_what_is_there(void **unused)
@@ -63,7 +64,7 @@ static void nothing_is_accepted_before_the_cluster_is_initialised(void **unused)
     struct world w;
     world_open(&w);
 
-    struct meta_command c = {.kind = META_NODE_ADD, .name = "a", .request_id = {1}};
+    struct meta_command c = {.kind = META_NODE_ADD, .node_add = {.name = "a"}, .request_id = {1}};
     assert_int_equal(apply(&w, &c)->code, -EAGAIN);
     init(&w, 3);
     assert_int_equal(apply(&w, &c)->code, 0); /* the same request: -EAGAIN is not remembered */
@@ -78,7 +79,8 @@ static void a_cluster_is_initialised_once(void **unused)
     init(&w, 3);
     init(&w, 3);
 
-    struct meta_command other = {.kind = META_CLUSTER_INIT, .cluster = {8}, .replicas = 3};
+    struct meta_command other = {.kind = META_CLUSTER_INIT,
+                                 .cluster_init = {.uuid = {8}, .default_replicas = 3}};
     assert_int_equal(apply(&w, &other)->code, -EEXIST);
     world_close(&w);
 }
@@ -93,20 +95,20 @@ static void a_node_that_joins_twice_gets_the_same_id(void **unused)
     assert_int_equal(add_node(&w, "b"), 2);
     assert_int_equal(add_node(&w, "a"), 1);
 
-    struct meta_command set = {.kind = META_NODE_SET, .node = 1, .incarnation = 1};
+    struct meta_command set = {.kind = META_NODE_SET, .node_set = {.node = 1, .incarnation = 1}};
     assert_int_equal(apply(&w, &set)->code, 0);
-    struct meta_command thief = {.kind = META_NODE_ADD, .name = "a", .join_id = {1}};
+    struct meta_command thief = {.kind = META_NODE_ADD, .node_add = {.name = "a", .join_id = {1}}};
     assert_int_equal(apply(&w, &thief)->code, -EEXIST);
     assert_int_equal(add_node(&w, "a"), 1);
-    struct meta_command bad = {.kind = META_NODE_ADD, .name = "a b"};
+    struct meta_command bad = {.kind = META_NODE_ADD, .node_add = {.name = "a b"}};
     assert_int_equal(apply(&w, &bad)->code, -EINVAL);
     world_close(&w);
 }
 
 static void start_node(struct world *w, uint32_t node, uint8_t join_id, int code)
 {
-    struct meta_command set = {
-        .kind = META_NODE_SET, .node = node, .incarnation = 1, .join_id = {join_id}};
+    struct meta_command set = {.kind = META_NODE_SET,
+                               .node_set = {.node = node, .incarnation = 1, .join_id = {join_id}}};
     assert_int_equal(apply(w, &set)->code, code);
 }
 
@@ -118,9 +120,10 @@ static void a_name_that_never_started_may_be_taken_over(void **unused)
     world_open(&w);
     init(&w, 3);
     assert_int_equal(add_node(&w, "a"), 1);
-    struct meta_command first = {.kind = META_NODE_ADD, .name = "four", .join_id = {4}};
+    struct meta_command first = {.kind = META_NODE_ADD,
+                                 .node_add = {.name = "four", .join_id = {4}}};
     struct meta_command second = {
-        .kind = META_NODE_ADD, .name = "four", .join_id = {5}, .addr = {.port = 7}};
+        .kind = META_NODE_ADD, .node_add = {.name = "four", .join_id = {5}, .addr = {.port = 7}}};
     assert_int_equal(apply(&w, &first)->id, 2);
     assert_int_equal(apply(&w, &second)->id, 2);
     assert_int_equal(apply(&w, &second)->id, 2);
@@ -144,11 +147,12 @@ static void a_join_that_changes_its_name_is_the_same_join(void **unused)
     world_open(&w);
     init(&w, 3);
     assert_int_equal(add_node(&w, "a"), 1);
-    struct meta_command join = {.kind = META_NODE_ADD, .name = "four", .join_id = {4}};
+    struct meta_command join = {.kind = META_NODE_ADD,
+                                .node_add = {.name = "four", .join_id = {4}}};
     assert_int_equal(apply(&w, &join)->id, 2);
-    join.name = "a-longer-name";
+    join.node_add.name = "a-longer-name";
     assert_int_equal(apply(&w, &join)->id, 2);
-    join.name = "five";
+    join.node_add.name = "five";
     assert_int_equal(apply(&w, &join)->id, 2);
     struct map *m = map_now(&w);
     assert_int_equal(m->nodes_count, 2);
@@ -164,8 +168,10 @@ static void the_first_node_is_never_taken_over(void **unused)
     struct world w;
     world_open(&w);
     init(&w, 3);
-    struct meta_command founder = {.kind = META_NODE_ADD, .name = "one", .join_id = {7}};
-    struct meta_command thief = {.kind = META_NODE_ADD, .name = "one", .join_id = {8}};
+    struct meta_command founder = {.kind = META_NODE_ADD,
+                                   .node_add = {.name = "one", .join_id = {7}}};
+    struct meta_command thief = {.kind = META_NODE_ADD,
+                                 .node_add = {.name = "one", .join_id = {8}}};
     assert_int_equal(apply(&w, &founder)->id, 1);
     assert_int_equal(apply(&w, &thief)->code, -EEXIST);
     world_close(&w);
@@ -195,7 +201,8 @@ static void a_refused_request_is_refused_again_with_the_same_words(void **unused
     world_open(&w);
     init(&w, 3);
 
-    struct meta_command c = {.kind = META_IMAGE_DELETE, .name = "x", .request_id = {5}};
+    struct meta_command c = {
+        .kind = META_IMAGE_DELETE, .image_delete = {.name = "x"}, .request_id = {5}};
     assert_int_equal(apply(&w, &c)->code, -ENOENT);
     struct meta_result first = w.result;
     assert_int_equal(apply(&w, &c)->code, -ENOENT);
@@ -210,7 +217,8 @@ static void only_the_last_results_are_kept(void **unused)
     world_open(&w);
     init(&w, 3);
 
-    struct meta_command c = {.kind = META_IMAGE_DELETE, .name = "x", .request_id = {0, 0, 1}};
+    struct meta_command c = {
+        .kind = META_IMAGE_DELETE, .image_delete = {.name = "x"}, .request_id = {0, 0, 1}};
     for (uint32_t i = 0; i < META_REQUESTS_KEPT + 10; i++) {
         c.request_id[0] = (uint8_t)i;
         c.request_id[1] = (uint8_t)(i >> 8);
@@ -232,25 +240,25 @@ static void a_copy_of_a_node_does_not_take_its_place(void **unused)
     world_open(&w);
     init(&w, 3);
     add_node(&w, "a");
-    struct meta_command set = {
-        .kind = META_NODE_SET, .node = 1, .incarnation = 2, .addr = {.port = 7}};
+    struct meta_command set = {.kind = META_NODE_SET,
+                               .node_set = {.node = 1, .incarnation = 2, .addr = {.port = 7}}};
     assert_int_equal(apply(&w, &set)->code, 0);
-    set.life = 11;
+    set.node_set.life = 11;
     assert_int_equal(apply(&w, &set)->code, 0);
 
-    struct meta_command copy = {
-        .kind = META_NODE_SET, .node = 1, .incarnation = 2, .addr = {.port = 8}};
+    struct meta_command copy = {.kind = META_NODE_SET,
+                                .node_set = {.node = 1, .incarnation = 2, .addr = {.port = 8}}};
     assert_int_equal(apply(&w, &copy)->code, -ESTALE);
-    copy.life = 12;
+    copy.node_set.life = 12;
     assert_int_equal(apply(&w, &copy)->code, -ESTALE);
     struct map *m = map_now(&w);
     assert_int_equal(map_node(m, 1)->addr.port, 7);
     map_free(m);
 
-    set.life = 0; /* it starts again, and says that first */
-    set.incarnation = 3;
+    set.node_set.life = 0; /* it starts again, and says that first */
+    set.node_set.incarnation = 3;
     assert_int_equal(apply(&w, &set)->code, 0);
-    set.life = 13;
+    set.node_set.life = 13;
     assert_int_equal(apply(&w, &set)->code, 0);
     world_close(&w);
 }
@@ -262,11 +270,11 @@ static void clients_of_an_older_life_of_a_node_are_fenced(void **unused)
     world_open(&w);
     init(&w, 3);
     add_node(&w, "a");
-    struct meta_command set = {.kind = META_NODE_SET, .node = 1, .incarnation = 1};
+    struct meta_command set = {.kind = META_NODE_SET, .node_set = {.node = 1, .incarnation = 1}};
     assert_int_equal(apply(&w, &set)->code, 0);
-    struct meta_command add = {.kind = META_CLIENT_ADD, .node = 1};
+    struct meta_command add = {.kind = META_CLIENT_ADD, .client_add = {.node = 1}};
     assert_int_equal(apply(&w, &add)->id, 1);
-    add.node = 0;
+    add.client_add.node = 0;
     assert_int_equal(apply(&w, &add)->id, 2);
 
     struct map *m = map_now(&w);
@@ -275,17 +283,17 @@ static void clients_of_an_older_life_of_a_node_are_fenced(void **unused)
     assert_false(map_client_is_fenced(m, 3)); /* not given yet: whoever has it is ahead of us */
     map_free(m);
 
-    set.incarnation = 2;
+    set.node_set.incarnation = 2;
     assert_int_equal(apply(&w, &set)->code, 0);
     m = map_now(&w);
     assert_true(map_client_is_fenced(m, 1));
     assert_false(map_client_is_fenced(m, 2));
     map_free(m);
 
-    set.incarnation = 1;
+    set.node_set.incarnation = 1;
     assert_int_equal(apply(&w, &set)->code, -ESTALE);
 
-    struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client = 2};
+    struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client_remove = {.client = 2}};
     assert_int_equal(apply(&w, &gone)->code, 0);
     m = map_now(&w);
     assert_true(map_client_is_fenced(m, 2));
@@ -300,10 +308,10 @@ static void a_client_that_asks_twice_gets_one_id(void **unused)
     world_open(&w);
     init(&w, 3);
 
-    struct meta_command add = {.kind = META_CLIENT_ADD, .join_id = {3}};
+    struct meta_command add = {.kind = META_CLIENT_ADD, .client_add = {.join_id = {3}}};
     assert_int_equal(apply(&w, &add)->id, 1);
     assert_int_equal(apply(&w, &add)->id, 1);
-    add.join_id[0] = 4;
+    add.client_add.join_id[0] = 4;
     assert_int_equal(apply(&w, &add)->id, 2);
     world_close(&w);
 }
@@ -312,7 +320,7 @@ static void a_client_that_asks_twice_gets_one_id(void **unused)
 static void add_clients(struct world *w, uint32_t node, uint32_t count)
 {
     static uint8_t buf[256 << 10];
-    struct meta_command c = {.kind = META_CLIENT_ADD, .node = node};
+    struct meta_command c = {.kind = META_CLIENT_ADD, .client_add = {.node = node}};
     struct pack p;
 
     while (count > 0) {
@@ -342,7 +350,7 @@ static void the_oldest_tool_makes_room_for_a_new_client_and_no_node_does(void **
     assert_int_equal(w.result.id, META_CLIENTS_MAX);
 
     for (uint32_t i = 1; i <= 2; i++) {
-        struct meta_command add = {.kind = META_CLIENT_ADD, .node = 1};
+        struct meta_command add = {.kind = META_CLIENT_ADD, .client_add = {.node = 1}};
         assert_int_equal(apply(&w, &add)->code, 0);
         assert_int_equal(w.result.id, META_CLIENTS_MAX + i);
         assert_false(state_client_get(w.state, META_CLIENTS_MAX - 2 + i, &client)); /* fenced */
@@ -366,7 +374,8 @@ static void an_incarnation_is_registered_once(void **unused)
     assert_int_equal(meta_state_revision(w.state), revision);
     assert_int_equal(osd_up(&w, 4, 3, 1), -ESTALE); /* the same life on another node: a lie */
     struct meta_command other = {
-        .kind = META_OSD_UP, .osd = 4, .node = 4, .incarnation = 1, .life = 5, .size = 10ull << 30};
+        .kind = META_OSD_UP,
+        .osd_up = {.osd = 4, .node = 4, .incarnation = 1, .life = 5, .size = 10ull << 30}};
     assert_int_equal(apply(&w, &other)->code, -ESTALE); /* a disk that was put back */
     assert_int_equal(osd_up(&w, 4, 4, 0), -ESTALE);
     assert_int_equal(osd_up(&w, 4, 4, 3), 0);
@@ -447,7 +456,8 @@ static void a_primary_that_goes_down_is_replaced_from_S(void **unused)
     struct world w;
     world_with_pg(&w);
     struct meta_pg_target t = {PG, 3, {4, 2, 3}};
-    struct meta_command move = {.kind = META_PG_TARGET, .list_count = 1, .targets = &t};
+    struct meta_command move = {.kind = META_PG_TARGET,
+                                .pg_targets = {.targets_count = 1, .targets = &t}};
     assert_int_equal(apply(&w, &move)->id, 1);
     activate_all(&w);
     struct map_pg g = pg_now(&w);
@@ -477,7 +487,7 @@ static void a_pg_without_a_primary_gets_the_first_member_that_comes_up(void **un
     struct world w;
     world_with_pg(&w);
     struct meta_osd_state all[] = {{1, 1, true}, {2, 1, true}, {3, 1, true}};
-    struct meta_command down = {.kind = META_OSD_DOWN, .list_count = 3, .osds = all};
+    struct meta_command down = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = 3, .osds = all}};
     assert_int_equal(apply(&w, &down)->id, 3);
     struct map_pg g = pg_now(&w);
     assert_int_equal(g.primary, 0);
@@ -497,7 +507,8 @@ static void a_restarted_node_takes_its_osds_down_as_dead(void **unused)
     struct world w;
     world_with_pg(&w);
     struct map_pg g = pg_now(&w);
-    struct meta_command set = {.kind = META_NODE_SET, .node = g.primary, .incarnation = 1};
+    struct meta_command set = {.kind = META_NODE_SET,
+                               .node_set = {.node = g.primary, .incarnation = 1}};
 
     assert_int_equal(apply(&w, &set)->code, 0);
     assert_false(osd_now(&w, g.primary).up);
@@ -520,7 +531,8 @@ static void an_osd_that_was_silent_when_its_node_restarted_is_dead_too(void **un
     uint32_t epoch = pg_now(&w).epoch;
     assert_int_equal(osd_now(&w, primary).dead_incarnation, 0);
 
-    struct meta_command set = {.kind = META_NODE_SET, .node = primary, .incarnation = 1};
+    struct meta_command set = {.kind = META_NODE_SET,
+                               .node_set = {.node = primary, .incarnation = 1}};
     assert_int_equal(apply(&w, &set)->code, 0);
     assert_int_equal(osd_now(&w, primary).dead_incarnation, 1);
     assert_int_equal(pg_now(&w).epoch, epoch);
@@ -533,7 +545,8 @@ static void a_failed_osd_stays_out(void **unused)
     struct world w;
     world_with_pg(&w);
     struct map_pg g = pg_now(&w);
-    struct meta_command failed = {.kind = META_OSD_FAILED, .osd = g.primary, .incarnation = 1};
+    struct meta_command failed = {.kind = META_OSD_FAILED,
+                                  .osd_failed = {.osd = g.primary, .incarnation = 1}};
 
     assert_int_equal(apply(&w, &failed)->code, 0);
     assert_int_not_equal(pg_now(&w).primary, g.primary);
@@ -906,10 +919,13 @@ static void only_written_off_members_are_left_behind_below_min_size(void **unuse
     struct meta_pg_change alone = change_of(&w, META_PG_ACTIVATE, 1, primary, 0, 0);
     struct meta_osd_state others[] = {{primary % 3 + 1, 1, true}, {(primary + 1) % 3 + 1, 1, true}};
 
-    apply(&w, &(struct meta_command){.kind = META_OSD_DOWN, .list_count = 2, .osds = others});
-    apply(&w, &(struct meta_command){.kind = META_OSD_GIVE_UP, .list_count = 1, .osds = others});
+    apply(&w, &(struct meta_command){.kind = META_OSD_DOWN,
+                                     .osd_down = {.osds_count = 2, .osds = others}});
+    apply(&w, &(struct meta_command){.kind = META_OSD_GIVE_UP,
+                                     .osd_give_up = {.osds_count = 1, .osds = others}});
     assert_int_equal(send_change(&w, &alone), 0);
-    apply(&w, &(struct meta_command){.kind = META_OSD_GIVE_UP, .list_count = 2, .osds = others});
+    apply(&w, &(struct meta_command){.kind = META_OSD_GIVE_UP,
+                                     .osd_give_up = {.osds_count = 2, .osds = others}});
     w.state->cluster.feature_level = META_LEVEL_READ_ONLY - 1;
     assert_int_equal(send_change(&w, &alone), 0);
     w.state->cluster.feature_level = META_LEVEL_READ_ONLY;
@@ -958,7 +974,8 @@ static void a_target_is_a_wish_that_changes_no_epoch(void **unused)
     struct world w;
     world_with_pg(&w);
     struct meta_pg_target t = {PG, 3, {4, 2, 3}};
-    struct meta_command c = {.kind = META_PG_TARGET, .list_count = 1, .targets = &t};
+    struct meta_command c = {.kind = META_PG_TARGET,
+                             .pg_targets = {.targets_count = 1, .targets = &t}};
 
     assert_int_equal(apply(&w, &c)->id, 1);
     assert_int_equal(pg_now(&w).target[0], 4);
@@ -1008,7 +1025,8 @@ static void the_default_pool_is_there_with_the_last_osd_that_it_needs(void **unu
     world_open(&w);
     init(&w, 3);
     static const char *const names[] = {"a", "b", "c"};
-    struct meta_command image = {.kind = META_IMAGE_CREATE, .name = "disk", .size = 1 << 20};
+    struct meta_command image = {.kind = META_IMAGE_CREATE,
+                                 .image_create = {.name = "disk", .size = 1 << 20}};
     static const uint32_t nodes[] = {1, 2, 2, 3}; /* two on one host are one host */
     for (uint32_t i = 0; i < 3; i++)
         add_node(&w, names[i]);
@@ -1037,14 +1055,15 @@ static void images_have_names_of_their_own(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command c = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
+    struct meta_command c = {.kind = META_IMAGE_CREATE,
+                             .image_create = {.name = "vm", .size = 1 << 20}};
     assert_int_equal(apply(&w, &c)->id, 1);
     assert_int_equal(apply(&w, &c)->code, -EEXIST);
-    struct meta_command del = {.kind = META_IMAGE_DELETE, .name = "vm"};
+    struct meta_command del = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}};
     assert_int_equal(apply(&w, &del)->code, 0);
     assert_int_equal(apply(&w, &c)->id, 2); /* a number is never used again */
-    c.pool = 9;
-    c.name = "other";
+    c.image_create.pool = 9;
+    c.image_create.name = "other";
     assert_int_equal(apply(&w, &c)->code, -ENOENT);
     world_close(&w);
 }
@@ -1055,18 +1074,19 @@ static void an_image_is_fenced_by_whoever_knows_its_epoch(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command c = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
+    struct meta_command c = {.kind = META_IMAGE_CREATE,
+                             .image_create = {.name = "vm", .size = 1 << 20}};
     assert_int_equal(apply(&w, &c)->id, 1);
-    struct meta_command fence = {.kind = META_IMAGE_FENCE, .image = 1, .image_epoch = 1};
+    struct meta_command fence = {.kind = META_IMAGE_FENCE, .image_fence = {.image = 1, .epoch = 1}};
     assert_int_equal(apply(&w, &fence)->id, 2);
     assert_int_equal(apply(&w, &fence)->code, -ESTALE);
-    fence.image_epoch = 3;
+    fence.image_fence.epoch = 3;
     assert_int_equal(apply(&w, &fence)->code, -ESTALE);
-    fence.image_epoch = 2;
+    fence.image_fence.epoch = 2;
     fence.request_id[0] = 9;
     assert_int_equal(apply(&w, &fence)->id, 3);
     assert_int_equal(apply(&w, &fence)->id, 3); /* the same request: its recorded result */
-    fence.image = 2;
+    fence.image_fence.image = 2;
     fence.request_id[0] = 0;
     assert_int_equal(apply(&w, &fence)->code, -ENOENT);
     struct map_image row;
@@ -1083,33 +1103,34 @@ static void the_pen_ends_an_epoch_for_a_client(void **unused)
     struct world w;
     struct map_image row;
     world_with_pg(&w);
-    struct meta_command c = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
+    struct meta_command c = {.kind = META_IMAGE_CREATE,
+                             .image_create = {.name = "vm", .size = 1 << 20}};
     struct meta_command add = {.kind = META_CLIENT_ADD}, remove = {.kind = META_CLIENT_REMOVE};
     assert_int_equal(apply(&w, &c)->id, 1);
     uint64_t first = apply(&w, &add)->id, second = apply(&w, &add)->id;
 
-    struct meta_command pen = {
-        .kind = META_IMAGE_PEN, .image = 1, .image_epoch = 1, .client = second + 1};
+    struct meta_command pen = {.kind = META_IMAGE_PEN,
+                               .image_pen = {.image = 1, .epoch = 1, .client = second + 1}};
     assert_int_equal(apply(&w, &pen)->code, -EPERM);
-    pen.client = first;
+    pen.image_pen.client = first;
     assert_int_equal(apply(&w, &pen)->id, 2);
-    pen.client = second;
+    pen.image_pen.client = second;
     assert_int_equal(apply(&w, &pen)->code, -ESTALE);
-    pen.image_epoch = 2;
+    pen.image_pen.epoch = 2;
     assert_int_equal(apply(&w, &pen)->id, 3);
     assert_true(state_image_by_name(w.state, "vm", &row));
     assert_int_equal(row.pen, second);
     assert_int_equal(row.pen_since, 1);
 
-    struct meta_command fence = {.kind = META_IMAGE_FENCE, .image = 1, .image_epoch = 3};
+    struct meta_command fence = {.kind = META_IMAGE_FENCE, .image_fence = {.image = 1, .epoch = 3}};
     assert_int_equal(apply(&w, &fence)->id, 4);
     assert_true(state_image_by_name(w.state, "vm", &row));
     assert_int_equal(row.pen, 0);
     assert_int_equal(row.pen_since, 0);
-    remove.client = first;
+    remove.client_remove.client = first;
     assert_int_equal(apply(&w, &remove)->code, 0);
-    pen.image_epoch = 4;
-    pen.client = first;
+    pen.image_pen.epoch = 4;
+    pen.image_pen.client = first;
     assert_int_equal(apply(&w, &pen)->code, -EPERM);
     world_close(&w);
 }
@@ -1121,14 +1142,15 @@ static void a_late_deletion_spares_a_new_image_of_that_name(void **unused)
     struct map_image row;
     world_with_pg(&w);
 
-    struct meta_command make = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
-    struct meta_command drop = {.kind = META_IMAGE_DELETE, .name = "vm"};
-    drop.image = apply(&w, &make)->id;
+    struct meta_command make = {.kind = META_IMAGE_CREATE,
+                                .image_create = {.name = "vm", .size = 1 << 20}};
+    struct meta_command drop = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}};
+    drop.image_delete.image = apply(&w, &make)->id;
     assert_int_equal(apply(&w, &drop)->code, 0);
     uint64_t successor = apply(&w, &make)->id;
     assert_int_equal(apply(&w, &drop)->code, -ENOENT);
     assert_true(state_image_get(w.state, successor, &row));
-    drop.image = 0;
+    drop.image_delete.image = 0;
     assert_int_equal(apply(&w, &drop)->code, 0);
     assert_false(state_image_get(w.state, successor, &row));
     world_close(&w);
@@ -1140,30 +1162,31 @@ static void an_image_may_have_many_writers(void **unused)
     struct world w;
     struct map_image row;
     world_with_pg(&w);
-    struct meta_command c = {
-        .kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20, .many_writers = true};
+    struct meta_command c = {.kind = META_IMAGE_CREATE,
+                             .image_create = {.name = "vm", .size = 1 << 20, .many_writers = true}};
     struct meta_command add = {.kind = META_CLIENT_ADD};
-    struct meta_command set = {
-        .kind = META_IMAGE_SET, .name = "vm", .clear = META_IMAGE_MANY_WRITERS};
+    struct meta_command set = {.kind = META_IMAGE_SET,
+                               .image_set = {.name = "vm", .clear = META_IMAGE_MANY_WRITERS}};
     assert_int_equal(apply(&w, &c)->id, 1);
     struct meta_command pen = {
-        .kind = META_IMAGE_PEN, .image = 1, .image_epoch = 1, .client = apply(&w, &add)->id};
+        .kind = META_IMAGE_PEN,
+        .image_pen = {.image = 1, .epoch = 1, .client = apply(&w, &add)->id}};
     assert_int_equal(apply(&w, &pen)->code, -EINVAL);
     assert_int_equal(apply(&w, &set)->code, 0);
     assert_true(state_image_by_name(w.state, "vm", &row));
     assert_int_equal(row.epoch, 2); /* who has written begins anew */
     assert_int_equal(row.pen_since, 1);
-    pen.image_epoch = 2;
+    pen.image_pen.epoch = 2;
     assert_int_equal(apply(&w, &pen)->id, 3);
-    set.set = META_IMAGE_MANY_WRITERS;
-    set.clear = 0;
+    set.image_set.set = META_IMAGE_MANY_WRITERS;
+    set.image_set.clear = 0;
     assert_int_equal(apply(&w, &set)->code, 0);
     assert_int_equal(apply(&w, &set)->code, 0);
     assert_true(state_image_by_name(w.state, "vm", &row));
     assert_true(row.many_writers);
     assert_int_equal(row.epoch, 3);
     assert_int_equal(row.pen, 0);
-    set.name = "other";
+    set.image_set.name = "other";
     assert_int_equal(apply(&w, &set)->code, -ENOENT);
     world_close(&w);
 }
@@ -1174,8 +1197,9 @@ static void images_may_come_and_go_for_ever(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command make = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
-    struct meta_command drop = {.kind = META_IMAGE_DELETE, .name = "vm"};
+    struct meta_command make = {.kind = META_IMAGE_CREATE,
+                                .image_create = {.name = "vm", .size = 1 << 20}};
+    struct meta_command drop = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}};
     w.state->cluster.image_last = META_IMAGES_MAX + 5;
     assert_int_equal(apply(&w, &make)->id, META_IMAGES_MAX + 6);
     assert_int_equal(apply(&w, &drop)->code, 0);
@@ -1211,19 +1235,20 @@ static void a_volume_has_an_image_that_nobody_sees(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = "home", .volume_kind = MAP_VOLUME_FILES};
-    struct meta_command disk = {.kind = META_IMAGE_CREATE, .name = "home", .size = 1 << 20};
+    struct meta_command create = {.kind = META_VOLUME_CREATE,
+                                  .volume_create = {.name = "home", .kind = MAP_VOLUME_FILES}};
+    struct meta_command disk = {.kind = META_IMAGE_CREATE,
+                                .image_create = {.name = "home", .size = 1 << 20}};
     assert_int_equal(apply(&w, &create)->id, 1);
     assert_int_equal(apply(&w, &disk)->id, 2); /* names are of their kind */
     assert_refused(&w, &create, -EEXIST);
-    create.name = "bad name";
+    create.volume_create.name = "bad name";
     assert_refused(&w, &create, -EINVAL);
-    create.name = "other";
-    create.volume_kind = 3;
+    create.volume_create.name = "other";
+    create.volume_create.kind = 3;
     assert_refused(&w, &create, -EINVAL);
-    create.volume_kind = MAP_VOLUME_BUCKETS;
-    create.pool = 9;
+    create.volume_create.kind = MAP_VOLUME_BUCKETS;
+    create.volume_create.pool = 9;
     assert_refused(&w, &create, -ENOENT);
 
     struct map *m = map_now(&w);
@@ -1237,7 +1262,7 @@ static void a_volume_has_an_image_that_nobody_sees(void **unused)
     assert_int_equal(image->epoch, 1);
     assert_null(map_image_by_name(m, image->name));
     assert_int_equal(map_image_by_name(m, "home")->id, 2);
-    struct meta_command drop = {.kind = META_IMAGE_DELETE, .name = image->name};
+    struct meta_command drop = {.kind = META_IMAGE_DELETE, .image_delete = {.name = image->name}};
     assert_refused(&w, &drop, -ENOENT);
     map_free(m);
     world_close(&w);
@@ -1245,10 +1270,11 @@ static void a_volume_has_an_image_that_nobody_sees(void **unused)
 
 static struct meta_command export_to(const char *volume, uint8_t first, uint8_t bits)
 {
-    return (struct meta_command){.kind = META_EXPORT_SET,
-                                 .name = volume,
-                                 .squash = MAP_SQUASH_ROOT,
-                                 .network = {.ip = {[10] = 0xff, 0xff, first}, .bits = bits}};
+    return (struct meta_command){
+        .kind = META_EXPORT_SET,
+        .export_set = {.volume = volume,
+                       .squash = MAP_SQUASH_ROOT,
+                       .network = {.ip = {[10] = 0xff, 0xff, first}, .bits = bits}}};
 }
 
 static void what_is_deleted_of_a_volume_is_all_of_it(void **unused)
@@ -1259,12 +1285,13 @@ static void what_is_deleted_of_a_volume_is_all_of_it(void **unused)
     static const char *const names[] = {"a", "b"};
     for (uint32_t i = 0; i < 2; i++) {
         struct meta_command create = {
-            .kind = META_VOLUME_CREATE, .name = names[i], .volume_kind = MAP_VOLUME_FILES};
+            .kind = META_VOLUME_CREATE,
+            .volume_create = {.name = names[i], .kind = MAP_VOLUME_FILES}};
         struct meta_command to_ten = export_to(names[i], 10, 104);
         assert_int_equal(apply(&w, &create)->code, 0);
         assert_int_equal(apply(&w, &to_ten)->id, i + 1);
     }
-    struct meta_command drop = {.kind = META_VOLUME_DELETE, .name = "a"};
+    struct meta_command drop = {.kind = META_VOLUME_DELETE, .volume_delete = {.name = "a"}};
     assert_int_equal(apply(&w, &drop)->code, 0);
     assert_refused(&w, &drop, -ENOENT);
     struct map *m = map_now(&w);
@@ -1275,8 +1302,8 @@ static void what_is_deleted_of_a_volume_is_all_of_it(void **unused)
     assert_int_equal(m->images_count, 1); /* and so the OSDs drop the data of the other */
     assert_int_equal(m->images[0].volume, 2);
     map_free(m);
-    struct meta_command again = {
-        .kind = META_VOLUME_CREATE, .name = "a", .volume_kind = MAP_VOLUME_FILES};
+    struct meta_command again = {.kind = META_VOLUME_CREATE,
+                                 .volume_create = {.name = "a", .kind = MAP_VOLUME_FILES}};
     assert_int_equal(apply(&w, &again)->id, 3); /* a number is never used again */
     world_close(&w);
 }
@@ -1287,18 +1314,19 @@ static void a_volume_changes_hands_for_who_knows_its_owner(void **unused)
     struct world w;
     struct map_volume v;
     world_with_pg(&w);
-    struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = "v", .volume_kind = MAP_VOLUME_FILES};
-    struct meta_command own = {.kind = META_VOLUME_OWN, .volume = 1, .owner = 0, .node = 2};
+    struct meta_command create = {.kind = META_VOLUME_CREATE,
+                                  .volume_create = {.name = "v", .kind = MAP_VOLUME_FILES}};
+    struct meta_command own = {.kind = META_VOLUME_OWN,
+                               .volume_own = {.volume = 1, .was_owner = 0, .node = 2}};
     assert_refused(&w, &own, -ENOENT);
     assert_int_equal(apply(&w, &create)->code, 0);
     assert_int_equal(apply(&w, &own)->code, 0);
-    own.node = 3;
+    own.volume_own.node = 3;
     assert_refused(&w, &own, -ESTALE);
-    own.owner = 2;
-    own.node = 9;
+    own.volume_own.was_owner = 2;
+    own.volume_own.node = 9;
     assert_refused(&w, &own, -ENOENT);
-    own.node = 3;
+    own.volume_own.node = 3;
     assert_int_equal(apply(&w, &own)->code, 0);
     assert_true(state_volume_get(w.state, 1, &v));
     assert_int_equal(v.owner, 3);
@@ -1324,20 +1352,20 @@ static void the_narrowest_network_counts(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command create = {
-        .kind = META_VOLUME_CREATE, .name = "v", .volume_kind = MAP_VOLUME_FILES};
+    struct meta_command create = {.kind = META_VOLUME_CREATE,
+                                  .volume_create = {.name = "v", .kind = MAP_VOLUME_FILES}};
     assert_int_equal(apply(&w, &create)->code, 0);
     struct meta_command wide = export_to("v", 10, 104), narrow = export_to("v", 10, 107);
     struct meta_command bad = export_to("v", 10, 100), unsquashed = wide, none = wide;
     assert_refused(&w, &bad, -EINVAL); /* 10 has bits behind the fourth */
-    unsquashed.squash = 0;
+    unsquashed.export_set.squash = 0;
     assert_refused(&w, &unsquashed, -EINVAL);
-    none.name = "u";
+    none.export_set.volume = "u";
     assert_refused(&w, &none, -ENOENT);
     assert_int_equal(apply(&w, &wide)->id, 1);
-    narrow.read_only = true;
+    narrow.export_set.read_only = true;
     assert_int_equal(apply(&w, &narrow)->id, 2);
-    wide.any_port = true;
+    wide.export_set.any_port = true;
     assert_int_equal(apply(&w, &wide)->id, 1); /* the same one, with other options */
 
     struct map *m = map_now(&w);
@@ -1350,9 +1378,11 @@ static void the_narrowest_network_counts(void **unused)
     assert_null(export_for(m, 11, 0));
     map_free(m);
 
-    narrow.kind = META_EXPORT_REMOVE;
-    assert_int_equal(apply(&w, &narrow)->code, 0);
-    assert_refused(&w, &narrow, -ENOENT);
+    const struct meta_command drop = {
+        .kind = META_EXPORT_REMOVE,
+        .export_remove = {.volume = "v", .network = narrow.export_set.network}};
+    assert_int_equal(apply(&w, &drop)->code, 0);
+    assert_refused(&w, &drop, -ENOENT);
     m = map_now(&w);
     assert_int_equal(export_for(m, 10, 31)->id, 1);
     map_free(m);
@@ -1361,11 +1391,10 @@ static void the_narrowest_network_counts(void **unused)
 
 static struct meta_command s3_key(const char *access, const char *user)
 {
-    return (struct meta_command){.kind = META_S3_KEY_CREATE,
-                                 .name = user,
-                                 .access = access,
-                                 .secret = "secret/+secret",
-                                 .time_ms = 1700000000123};
+    return (struct meta_command){
+        .kind = META_S3_KEY_CREATE,
+        .s3_key_create = {.user = user, .access_key = access, .secret = "secret/+secret"},
+        .time_ms = 1700000000123};
 }
 
 static void the_first_key_makes_the_volume_of_buckets(void **unused)
@@ -1374,12 +1403,12 @@ static void the_first_key_makes_the_volume_of_buckets(void **unused)
     struct world w;
     world_with_pg(&w);
     struct meta_command first = s3_key("AKIA1", "ann"), second = s3_key("AKIA2", "bob");
-    struct meta_command bad = s3_key("a/b", "ann"), drop = s3_key("AKIA1", "");
+    struct meta_command bad = s3_key("a/b", "ann");
     assert_refused(&w, &bad, -EINVAL);
     bad = s3_key("AKIA3", "not a name");
     assert_refused(&w, &bad, -EINVAL);
     bad = s3_key("AKIA3", "ann");
-    bad.secret = "short";
+    bad.s3_key_create.secret = "short";
     assert_refused(&w, &bad, -EINVAL);
     assert_int_equal(apply(&w, &first)->id, 1);
     assert_refused(&w, &first, -EEXIST);
@@ -1397,7 +1426,8 @@ static void the_first_key_makes_the_volume_of_buckets(void **unused)
     struct meta_command mount = export_to("s3", 10, 104);
     assert_refused(&w, &mount, -EINVAL);
 
-    drop.kind = META_S3_KEY_DELETE;
+    const struct meta_command drop = {.kind = META_S3_KEY_DELETE,
+                                      .s3_key_delete = {.access_key = "AKIA1"}};
     assert_int_equal(apply(&w, &drop)->code, 0);
     assert_refused(&w, &drop, -ENOENT);
     assert_int_equal(apply(&w, &first)->id, 3);
@@ -1409,9 +1439,9 @@ static void a_sealed_secret_takes_the_place_of_a_plain_one(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command key = s3_key("AKIA1", "ann"), seal = s3_key("AKIA1", "");
-    seal.kind = META_S3_KEY_SEAL;
-    seal.secret = "$c2VhbGVk";
+    struct meta_command key = s3_key("AKIA1", "ann");
+    struct meta_command seal = {.kind = META_S3_KEY_SEAL,
+                                .s3_key_seal = {.access_key = "AKIA1", .sealed = "$c2VhbGVk"}};
     assert_refused(&w, &seal, -ENOENT);
     assert_int_equal(apply(&w, &key)->id, 1);
     assert_int_equal(apply(&w, &seal)->id, 1);
@@ -1419,13 +1449,13 @@ static void a_sealed_secret_takes_the_place_of_a_plain_one(void **unused)
     assert_string_equal(map_s3_key_by_access(m, "AKIA1")->secret, "$c2VhbGVk");
     assert_string_equal(map_s3_key_by_access(m, "AKIA1")->user, "ann");
     map_free(m);
-    seal.secret = "secret/+secret"; /* not back */
+    seal.s3_key_seal.sealed = "secret/+secret"; /* not back */
     assert_refused(&w, &seal, -EINVAL);
-    seal.secret = "$c2Vh bGVk";
+    seal.s3_key_seal.sealed = "$c2Vh bGVk";
     assert_refused(&w, &seal, -EINVAL);
 
     key = s3_key("AKIA2", "bob");
-    key.secret = "$c2VhbGVk";
+    key.s3_key_create.secret = "$c2VhbGVk";
     assert_int_equal(apply(&w, &key)->id, 2);
     world_close(&w);
 }
@@ -1435,9 +1465,9 @@ static void secrets_are_sealed_only_when_every_node_knows_how(void **unused)
     (void)unused;
     struct meta_command key = s3_key("AKIA1", "ann");
     assert_int_equal(meta_command_level(&key), 1);
-    key.secret = "$c2VhbGVk";
+    key.s3_key_create.secret = "$c2VhbGVk";
     assert_int_equal(meta_command_level(&key), META_LEVEL_SEALED);
-    key.kind = META_S3_KEY_SEAL;
+    key = (struct meta_command){.kind = META_S3_KEY_SEAL};
     assert_int_equal(meta_command_level(&key), META_LEVEL_SEALED);
 }
 
@@ -1446,15 +1476,15 @@ static void a_key_needs_room_for_its_buckets(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command files = {
-        .kind = META_VOLUME_CREATE, .name = "s3", .volume_kind = MAP_VOLUME_FILES};
+    struct meta_command files = {.kind = META_VOLUME_CREATE,
+                                 .volume_create = {.name = "s3", .kind = MAP_VOLUME_FILES}};
     struct meta_command key = s3_key("AKIA1", "ann");
     assert_int_equal(apply(&w, &files)->code, 0);
     assert_refused(&w, &key, -EEXIST);
-    files.name = "buckets";
-    files.volume_kind = MAP_VOLUME_BUCKETS;
+    files.volume_create.name = "buckets";
+    files.volume_create.kind = MAP_VOLUME_BUCKETS;
     assert_int_equal(apply(&w, &files)->code, 0);
-    files.name = "more";
+    files.volume_create.name = "more";
     assert_refused(&w, &files, -EINVAL);
     assert_int_equal(apply(&w, &key)->id, 1);
     world_close(&w);
@@ -1629,7 +1659,8 @@ static void the_first_level_has_the_tables_of_release_0_1(void **unused)
     struct world w;
     void *snapshot;
     size_t len;
-    struct meta_command c = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 3};
+    struct meta_command c = {.kind = META_CLUSTER_INIT,
+                             .cluster_init = {.uuid = {7}, .default_replicas = 3}};
 
     world_open(&w);
     apply(&w, &c);
@@ -1645,9 +1676,11 @@ static void the_first_level_makes_and_deletes_all_it_knows(void **unused)
 {
     (void)unused;
     struct world w;
-    struct meta_command c = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 3};
-    struct meta_command make = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
-    struct meta_command drop = {.kind = META_IMAGE_DELETE, .name = "vm"};
+    struct meta_command c = {.kind = META_CLUSTER_INIT,
+                             .cluster_init = {.uuid = {7}, .default_replicas = 3}};
+    struct meta_command make = {.kind = META_IMAGE_CREATE,
+                                .image_create = {.name = "vm", .size = 1 << 20}};
+    struct meta_command drop = {.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}};
 
     world_open(&w);
     apply(&w, &c);
@@ -1659,17 +1692,18 @@ static void the_first_level_makes_and_deletes_all_it_knows(void **unused)
     assert_int_equal(apply(&w, &drop)->code, 0);
 
     struct meta_command others[] = {
-        {.kind = META_VOLUME_CREATE, .name = "v", .volume_kind = MAP_VOLUME_FILES},
-        {.kind = META_VOLUME_OWN, .volume = 1, .node = 1},
-        {.kind = META_IMAGE_FENCE, .image = 2, .image_epoch = 1},
-        {.kind = META_EXPORT_SET, .name = "v", .squash = MAP_SQUASH_ROOT},
-        {.kind = META_EXPORT_REMOVE, .name = "v"},
-        {.kind = META_VOLUME_DELETE, .name = "v"},
-        {.kind = META_S3_KEY_CREATE, .name = "ann", .access = "abc", .secret = "12345678"},
-        {.kind = META_S3_KEY_DELETE, .access = "abc"},
-        {.kind = META_CLIENT_ADD, .node = 1},
-        {.kind = META_CLIENT_REMOVE, .client = 1},
-        {.kind = META_OSD_FAILED, .osd = 1, .incarnation = 1},
+        {.kind = META_VOLUME_CREATE, .volume_create = {.name = "v", .kind = MAP_VOLUME_FILES}},
+        {.kind = META_VOLUME_OWN, .volume_own = {.volume = 1, .node = 1}},
+        {.kind = META_IMAGE_FENCE, .image_fence = {.image = 2, .epoch = 1}},
+        {.kind = META_EXPORT_SET, .export_set = {.volume = "v", .squash = MAP_SQUASH_ROOT}},
+        {.kind = META_EXPORT_REMOVE, .export_remove = {.volume = "v"}},
+        {.kind = META_VOLUME_DELETE, .volume_delete = {.name = "v"}},
+        {.kind = META_S3_KEY_CREATE,
+         .s3_key_create = {.user = "ann", .access_key = "abc", .secret = "12345678"}},
+        {.kind = META_S3_KEY_DELETE, .s3_key_delete = {.access_key = "abc"}},
+        {.kind = META_CLIENT_ADD, .client_add = {.node = 1}},
+        {.kind = META_CLIENT_REMOVE, .client_remove = {.client = 1}},
+        {.kind = META_OSD_FAILED, .osd_failed = {.osd = 1, .incarnation = 1}},
     };
     for (uint32_t i = 0; i < COUNT_OF(others); i++)
         assert_int_equal(apply(&w, &others[i])->code, 0);
@@ -1681,10 +1715,8 @@ static uint64_t set(struct world *w, const char *name, const char *value, uint64
                     uint64_t until_ms)
 {
     struct meta_command c = {.kind = META_SETTING_SET,
-                             .name = name,
-                             .value = value,
-                             .time_ms = time_ms,
-                             .until = until_ms};
+                             .setting_set = {.name = name, .value = value, .until_ms = until_ms},
+                             .time_ms = time_ms};
 
     assert_int_equal(apply(w, &c)->code, 0);
     return w->result.id;
@@ -1698,7 +1730,8 @@ static void a_state_rises_to_the_next_level_on_every_replica(void **unused)
     struct map_image row;
     void *snapshot;
     size_t len;
-    struct meta_command start = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 3};
+    struct meta_command start = {.kind = META_CLUSTER_INIT,
+                                 .cluster_init = {.uuid = {7}, .default_replicas = 3}};
     struct meta_command add = {.kind = META_CLIENT_ADD};
 
     world_open(&a);
@@ -1708,7 +1741,8 @@ static void a_state_rises_to_the_next_level_on_every_replica(void **unused)
     uint32_t osd = add_osd(&a, 1, 1);
     assert_int_equal(osd_up(&a, osd, 1, 1), 0);
     assert_int_equal(create_pool(&a, 1, 1, 1), 0);
-    struct meta_command c = {.kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20};
+    struct meta_command c = {.kind = META_IMAGE_CREATE,
+                             .image_create = {.name = "vm", .size = 1 << 20}};
     assert_int_equal(apply(&a, &c)->id, 1);
     assert_int_equal(meta_state_serialize(a.state, &snapshot, &len), 0);
     assert_int_equal(meta_state_restore(b.state, (struct slice){snapshot, len}), 0);
@@ -1718,15 +1752,16 @@ static void a_state_rises_to_the_next_level_on_every_replica(void **unused)
     raise_level(&a, META_LEVEL_PENS);
     raise_level(&b, META_LEVEL_PENS);
     struct meta_command pen = {
-        .kind = META_IMAGE_PEN, .image = 1, .image_epoch = 1, .client = apply(&a, &add)->id};
-    assert_int_equal(apply(&b, &add)->id, pen.client);
+        .kind = META_IMAGE_PEN,
+        .image_pen = {.image = 1, .epoch = 1, .client = apply(&a, &add)->id}};
+    assert_int_equal(apply(&b, &add)->id, pen.image_pen.client);
     assert_int_equal(apply(&a, &pen)->id, 2);
     assert_int_equal(apply(&b, &pen)->id, 2);
     assert_int_equal(set(&a, "config.x", "1", 1, 0), set(&b, "config.x", "1", 1, 0));
     assert_int_equal(meta_state_hash(a.state), meta_state_hash(b.state));
     assert_true(state_image_by_name(b.state, "vm", &row));
     assert_int_equal(row.size, 1 << 20);
-    assert_int_equal(row.pen, pen.client);
+    assert_int_equal(row.pen, pen.image_pen.client);
     free(snapshot);
 
     assert_int_equal(meta_state_serialize(a.state, &snapshot, &len), 0);
@@ -1743,20 +1778,19 @@ static void what_is_new_takes_nobodys_place(void **unused)
     struct world w;
     world_open(&w);
     init(&w, 3);
-    struct meta_command c = {.kind = META_SETTING_SET,
-                             .name = "user/ann",
-                             .value = "first",
-                             .until = 500,
-                             .time_ms = 100,
-                             .is_new = true};
+    struct meta_command c = {
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = "user/ann", .value = "first", .until_ms = 500, .is_new = true},
+        .time_ms = 100};
     uint64_t id = apply(&w, &c)->id;
     assert_int_not_equal(id, 0);
-    c.value = "second";
+    c.setting_set.value = "second";
     assert_refused(&w, &c, -EEXIST);
     c.time_ms = 500; /* the first one has ended */
-    c.until = 900;
+    c.setting_set.until_ms = 900;
     assert_int_equal(apply(&w, &c)->code, 0);
-    c = (struct meta_command){.kind = META_SETTING_SET, .name = "user/ann", .value = ""};
+    c = (struct meta_command){.kind = META_SETTING_SET,
+                              .setting_set = {.name = "user/ann", .value = ""}};
     assert_int_not_equal(apply(&w, &c)->id, 0);
     assert_int_equal(apply(&w, &c)->id, 0);
     world_close(&w);
@@ -1781,7 +1815,7 @@ static void a_setting_holds_until_it_is_unset_or_its_time_is_over(void **unused)
     set(&w, "config.recovery.rate", "", 200, 0);
     assert_false(state_setting_by_name(w.state, "config.recovery.rate", &t));
     assert_false(state_setting_by_name(w.state, "mute.OSD_DOWN", &t));
-    struct meta_command c = {.kind = META_SETTING_SET, .name = "", .value = "x"};
+    struct meta_command c = {.kind = META_SETTING_SET, .setting_set = {.name = "", .value = "x"}};
     assert_int_equal(apply(&w, &c)->code, -EINVAL);
     world_close(&w);
 }
@@ -1792,7 +1826,8 @@ static void many_rows_of_one_kind_keep_out_no_other(void **unused)
     (void)unused;
     struct world w;
     char name[META_NAME_MAX];
-    struct meta_command c = {.kind = META_SETTING_SET, .name = name, .value = "x", .until = 500};
+    struct meta_command c = {.kind = META_SETTING_SET,
+                             .setting_set = {.name = name, .value = "x", .until_ms = 500}};
 
     world_open(&w);
     init(&w, 3);
@@ -1811,14 +1846,15 @@ static void many_rows_of_one_kind_keep_out_no_other(void **unused)
     strcpy(name, "token/one-more");
     assert_int_equal(apply(&w, &c)->code, -ENOSPC);
     struct meta_command join = {
-        .kind = META_NODE_ADD, .name = "b", .join_id = {2}, .value = "t1", .until = 500};
+        .kind = META_NODE_ADD,
+        .node_add = {.name = "b", .join_id = {2}, .token_name = "t1", .token_kept_ms = 500}};
     assert_int_equal(apply(&w, &join)->code, 0);
-    join.join_id[0] = 3;
-    join.name = "c";
+    join.node_add.join_id[0] = 3;
+    join.node_add.name = "c";
     assert_int_equal(apply(&w, &join)->code, -EACCES); /* the token has been used */
     strcpy(name, "user/later");
     c.time_ms = 500;
-    c.until = 900;
+    c.setting_set.until_ms = 900;
     assert_int_equal(apply(&w, &c)->code, 0);
     world_close(&w);
 }
@@ -1829,14 +1865,16 @@ static void what_lasts_is_noted_once_and_old_events_are_forgotten(void **unused)
     struct world w;
     struct map_event e;
     struct meta_command begin = {.kind = META_EVENT_ADD,
-                                 .name = "OSD_DOWN/osd.1",
-                                 .value = "osd.1 is down",
-                                 .by = "",
-                                 .time_ms = 100,
-                                 .lasts = true};
-    struct meta_command end = {.kind = META_EVENT_END, .name = begin.name, .time_ms = 300};
-    struct meta_command other = {
-        .kind = META_EVENT_ADD, .name = "image", .value = "deleted", .by = "root", .time_ms = 400};
+                                 .event_add = {.name = "OSD_DOWN/osd.1",
+                                               .text = "osd.1 is down",
+                                               .by = "",
+                                               .is_ongoing = true},
+                                 .time_ms = 100};
+    struct meta_command end = {
+        .kind = META_EVENT_END, .event_end = {.name = begin.event_add.name}, .time_ms = 300};
+    struct meta_command other = {.kind = META_EVENT_ADD,
+                                 .event_add = {.name = "image", .text = "deleted", .by = "root"},
+                                 .time_ms = 400};
 
     world_open(&w);
     init(&w, 3);
@@ -1851,7 +1889,7 @@ static void what_lasts_is_noted_once_and_old_events_are_forgotten(void **unused)
     assert_int_equal(m->events[0].ended_ms, 300);
     map_free(m);
     assert_int_equal(apply(&w, &begin)->id, 2);
-    assert_true(state_event_open(w.state, begin.name, &e));
+    assert_true(state_event_open(w.state, begin.event_add.name, &e));
     for (uint32_t i = 0; i < META_EVENTS_KEPT + 10; i++)
         assert_int_equal(apply(&w, &other)->id, 3 + i);
     m = map_now(&w);
@@ -1859,7 +1897,7 @@ static void what_lasts_is_noted_once_and_old_events_are_forgotten(void **unused)
     assert_int_equal(m->events[0].id, 2); /* it still lasts */
     assert_int_equal(m->events[1].id, 13);
     map_free(m);
-    other.name = META_EVENT_EVERYDAY; /* these have room of their own */
+    other.event_add.name = META_EVENT_EVERYDAY; /* these have room of their own */
     for (uint32_t i = 0; i < META_EVENTS_KEPT + 10; i++)
         assert_int_equal(apply(&w, &other)->code, 0);
     m = map_now(&w);
@@ -1873,16 +1911,19 @@ static void what_a_level_brings_is_refused_below_it(void **unused)
 {
     (void)unused;
     struct world w;
-    struct meta_command start = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 3};
+    struct meta_command start = {.kind = META_CLUSTER_INIT,
+                                 .cluster_init = {.uuid = {7}, .default_replicas = 3}};
     struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = "vm", .size = 1 << 20, .many_writers = true};
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = "vm", .size = 1 << 20, .many_writers = true}};
 
     world_open(&w);
     apply(&w, &start);
     assert_int_equal(apply(&w, &create)->code, -ENOTSUP);
     raise_level(&w, META_LEVEL_PENS);
     assert_int_equal(apply(&w, &create)->code, -ENOENT); /* there is no pool */
-    struct meta_command lower = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_FIRST};
+    struct meta_command lower = {.kind = META_LEVEL_RAISE,
+                                 .level_raise = {.level = META_LEVEL_FIRST}};
     assert_int_equal(apply(&w, &lower)->id, META_LEVEL_PENS);
     assert_int_equal(meta_state_level(w.state), META_LEVEL_PENS);
     world_close(&w);
@@ -1903,7 +1944,8 @@ static void an_earlier_program_stops_at_what_it_does_not_know(void **unused)
     memset(&w, 0, sizeof(w));
     assert_int_equal(meta_state_open(&env, &w.state), 0);
     assert_int_equal(meta_state_restore(w.state, (struct slice){snapshot, len}), -ENOTSUP);
-    struct meta_command raise = {.kind = META_LEVEL_RAISE, .level = META_LEVEL_PENS};
+    struct meta_command raise = {.kind = META_LEVEL_RAISE,
+                                 .level_raise = {.level = META_LEVEL_PENS}};
     uint8_t buf[512];
     struct pack p;
     pack_init(&p, buf, sizeof(buf));
@@ -1922,12 +1964,13 @@ static void what_was_asked_first_under_an_id_is_told_ever_after(void **unused)
 {
     (void)unused;
     struct world w;
-    struct meta_command note = {.kind = META_REQUEST_NOTE, .request_id = {1}, .hash = UINT64_MAX};
+    struct meta_command note = {
+        .kind = META_REQUEST_NOTE, .request_note = {.hash = UINT64_MAX}, .request_id = {1}};
 
     world_open(&w);
     init(&w, 3);
     assert_int_equal(apply(&w, &note)->id, UINT64_MAX);
-    note.hash = 7;
+    note.request_note.hash = 7;
     assert_int_equal(apply(&w, &note)->id, UINT64_MAX);
     note.request_id[0] = 2;
     assert_int_equal(apply(&w, &note)->id, 7);
@@ -1967,22 +2010,25 @@ static void replicas_that_differ_stop(void **unused)
     (void)unused;
     struct world w;
     world_with_pg(&w);
-    struct meta_command c = {.kind = META_CLIENT_REMOVE, .client = 99};
+    struct meta_command c = {.kind = META_CLIENT_REMOVE, .client_remove = {.client = 99}};
     uint64_t index, hash;
 
     assert_false(meta_state_hash_last(w.state, &index, &hash));
     for (uint32_t i = 0; i < META_HASH_EVERY; i++)
         apply(&w, &c);
     assert_true(meta_state_hash_last(w.state, &index, &hash));
-    struct meta_command same = {.kind = META_STATE_HASH, .revision = index, .hash = hash};
+    struct meta_command same = {.kind = META_STATE_HASH,
+                                .state_hash = {.index = index, .hash = hash}};
     assert_int_equal(apply(&w, &same)->code, 0);
-    struct meta_command before_us = {.kind = META_STATE_HASH, .revision = 1, .hash = 5};
+    struct meta_command before_us = {.kind = META_STATE_HASH,
+                                     .state_hash = {.index = 1, .hash = 5}};
     assert_int_equal(apply(&w, &before_us)->code, 0);
     assert_int_equal(w.fatals, 0);
 
     uint8_t buf[256];
     struct pack p;
-    struct meta_command differs = {.kind = META_STATE_HASH, .revision = index, .hash = ~hash};
+    struct meta_command differs = {.kind = META_STATE_HASH,
+                                   .state_hash = {.index = index, .hash = ~hash}};
     pack_init(&p, buf, sizeof(buf));
     meta_entry_begin(&p);
     meta_command_encode(&p, &differs);
@@ -2088,26 +2134,31 @@ static void a_map_followed_by_deltas_equals_one_made_from_all_rows(void **unused
 
     for (uint32_t i = 0; i < 200; i++) {
         snprintf(name, sizeof(name), "i%u", i * 7 % 50);
-        struct meta_command create = {.kind = META_IMAGE_CREATE, .name = name, .size = i + 1};
-        struct meta_command drop = {.kind = META_IMAGE_DELETE, .name = name};
+        struct meta_command create = {.kind = META_IMAGE_CREATE,
+                                      .image_create = {.name = name, .size = i + 1}};
+        struct meta_command drop = {.kind = META_IMAGE_DELETE, .image_delete = {.name = name}};
         struct meta_command client = {.kind = META_CLIENT_ADD};
-        struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client = i / 2};
-        struct meta_command volume = {.kind = i % 3 == 0 ? META_VOLUME_DELETE : META_VOLUME_CREATE,
-                                      .name = name,
-                                      .volume_kind = MAP_VOLUME_FILES};
+        struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client_remove = {.client = i / 2}};
+        struct meta_command volume = {.kind = META_VOLUME_CREATE,
+                                      .volume_create = {.name = name, .kind = MAP_VOLUME_FILES}};
         struct meta_command share = export_to(name, 10, 104);
         add_osd(&w, 1, (uint8_t)(i + 5));
         struct meta_command key = s3_key(name, "ann");
-        key.kind = i % 3 == 0 ? META_S3_KEY_DELETE : META_S3_KEY_CREATE;
         char mute[META_NAME_MAX];
         snprintf(mute, sizeof(mute), MUTE_SETTING_PREFIX "%s", name);
         struct meta_command setting = {
-            .kind = META_SETTING_SET, .name = mute, .value = i % 3 == 0 ? "" : "on"};
-        struct meta_command event = {.kind = i % 3 == 0 ? META_EVENT_END : META_EVENT_ADD,
-                                     .name = name,
-                                     .value = "it is down",
-                                     .by = "",
-                                     .lasts = i % 2 == 0};
+            .kind = META_SETTING_SET,
+            .setting_set = {.name = mute, .value = i % 3 == 0 ? "" : "on"}};
+        struct meta_command event = {
+            .kind = META_EVENT_ADD,
+            .event_add = {.name = name, .text = "it is down", .by = "", .is_ongoing = i % 2 == 0}};
+        if (i % 3 == 0) {
+            volume =
+                (struct meta_command){.kind = META_VOLUME_DELETE, .volume_delete = {.name = name}};
+            key = (struct meta_command){.kind = META_S3_KEY_DELETE,
+                                        .s3_key_delete = {.access_key = name}};
+            event = (struct meta_command){.kind = META_EVENT_END, .event_end = {.name = name}};
+        }
         apply(&w, &key);
         apply(&w, &setting);
         apply(&w, &event);
@@ -2137,11 +2188,14 @@ static void large_tables_are_patched_and_a_map_that_is_held_does_not_change(void
 
     for (uint32_t i = 0; i < 600; i++) {
         snprintf(name, sizeof(name), "i%u", i * 7 % 400);
-        apply(&w, &(struct meta_command){.kind = i % 3 == 0 ? META_IMAGE_DELETE : META_IMAGE_CREATE,
-                                         .name = name,
-                                         .size = 1});
+        const struct meta_command create = {.kind = META_IMAGE_CREATE,
+                                            .image_create = {.name = name, .size = 1}};
+        const struct meta_command drop = {.kind = META_IMAGE_DELETE,
+                                          .image_delete = {.name = name}};
+        apply(&w, i % 3 == 0 ? &drop : &create);
         snprintf(name, sizeof(name), "renamed%u", i);
-        apply(&w, &(struct meta_command){.kind = META_IMAGE_CHANGE, .image = i / 4, .name = name});
+        apply(&w, &(struct meta_command){.kind = META_IMAGE_CHANGE,
+                                         .image_change = {.image = i / 4, .new_name = name}});
         if (i < 400 || i % 5 == 0)
             continue;
         followed = map_follow(&w, followed);
@@ -2190,7 +2244,7 @@ static void a_delta_older_than_the_change_log_is_refused(void **unused)
 
     struct meta_command c = {.kind = META_CLIENT_ADD}; /* two rows each */
     for (uint32_t i = 0; i < META_CHANGES_KEPT / 2 + 10; i++) {
-        struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client = i};
+        struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client_remove = {.client = i}};
         apply(&w, &c);
         apply(&w, &gone);
     }
@@ -2248,14 +2302,14 @@ static void an_entry_costs_the_same_when_the_change_log_is_full(void **unused)
     uint32_t empty = 0, full = 0;
     world_with_pg(&w);
     struct meta_osd_state down = {4, 1, false};
-    struct meta_command c = {.kind = META_OSD_DOWN, .list_count = 1, .osds = &down};
+    struct meta_command c = {.kind = META_OSD_DOWN, .osd_down = {.osds_count = 1, .osds = &down}};
 
     sqlite3_progress_handler(w.state->db, 10, count_steps, &empty);
     assert_int_equal(apply(&w, &c)->id, 1);
     sqlite3_progress_handler(w.state->db, 0, NULL, NULL);
     for (uint32_t i = 0; i <= META_CHANGES_KEPT; i++) {
         struct meta_command add = {.kind = META_CLIENT_ADD};
-        struct meta_command remove = {.kind = META_CLIENT_REMOVE, .client = i};
+        struct meta_command remove = {.kind = META_CLIENT_REMOVE, .client_remove = {.client = i}};
         apply(&w, i % 2 == 0 ? &add : &remove);
     }
     assert_int_equal(osd_up(&w, 4, 4, 1), 0);

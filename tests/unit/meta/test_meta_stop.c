@@ -16,7 +16,8 @@ static bool is_running[NODES + 1];
 static void start_node(uint32_t node)
 {
     const struct meta_command set = {
-        .kind = META_NODE_SET, .node = node, .incarnation = ++starts[node], .location = ""};
+        .kind = META_NODE_SET,
+        .node_set = {.node = node, .incarnation = ++starts[node], .location = ""}};
 
     assert_int_equal(apply(&w, &set)->code, 0);
     is_running[node] = true;
@@ -266,7 +267,8 @@ static void only_a_closed_port_confirms_that_a_node_has_stopped(void **state)
 
 static void a_stop_is_refused_until_the_cluster_has_its_level(void **state)
 {
-    const struct meta_command begin = {.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 3};
+    const struct meta_command begin = {.kind = META_CLUSTER_INIT,
+                                       .cluster_init = {.uuid = {7}, .default_replicas = 3}};
 
     (void)state;
     world_close(&w);

@@ -10,8 +10,9 @@
 
 static int trash(struct world *w, const char *name, uint64_t time_ms)
 {
-    return apply(
-        w, &(struct meta_command){.kind = META_IMAGE_TRASH, .name = name, .time_ms = time_ms});
+    return apply(w, &(struct meta_command){.kind = META_IMAGE_TRASH,
+                                           .image_trash = {.name = name},
+                                           .time_ms = time_ms});
 }
 
 static uint64_t trashed_id(struct world *w, const char *name, uint64_t time_ms)

@@ -561,7 +561,7 @@ static inline void world_submit(struct meta_access *a, struct meta_call *c)
     }
     c->result = (struct meta_result){.revision = world->map.revision};
     if (c->command.kind == META_OSD_UP)
-        world->incarnation_to_be_up = c->command.incarnation;
+        world->incarnation_to_be_up = c->command.osd_up.incarnation;
     else if (c->command.kind != META_OSD_DOWN)
         c->result.revision++; /* a report, which the current map cannot show yet */
     c->done(c);
@@ -861,7 +861,7 @@ static inline void answer_peer(uint32_t osd)
 static inline const struct meta_pg_change *proposed(void)
 {
     assert_non_null(world->proposal);
-    return &world->proposal->command.changes[0];
+    return &world->proposal->command.pg_changes.changes[0];
 }
 
 /* Its set has one OSD, or none if `about` is 0. */

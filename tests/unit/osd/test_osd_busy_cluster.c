@@ -184,14 +184,15 @@ static void begin(struct setup setup)
     assert_true(cluster_create(&w.cluster, w.sim, &options));
     run_ms(3000);
     w.pool = command((struct meta_command){.kind = META_POOL_CREATE,
-                                           .name = "pool",
-                                           .replicas = NODES,
-                                           .data_shards = setup.data_shards,
-                                           .min_size = 2,
-                                           .pg_count = setup.pgs,
-                                           .object_size = CLUSTER_OBJECT});
+                                           .pool_create = {.name = "pool",
+                                                           .replicas = NODES,
+                                                           .data_shards = setup.data_shards,
+                                                           .min_size = 2,
+                                                           .pg_count = setup.pgs,
+                                                           .object_size = CLUSTER_OBJECT}});
     w.image_id = command((struct meta_command){
-        .kind = META_IMAGE_CREATE, .name = "vm", .size = 1ull << 30, .pool = (uint32_t)w.pool});
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = "vm", .size = 1ull << 30, .pool = (uint32_t)w.pool}});
     run_ms(1000);
     for (uint32_t i = 0; i < NODES; i++)
         assert_int_equal(client_image_open(w.cluster.nodes[i].client, "vm", &w.images[i]), 0);
@@ -199,7 +200,8 @@ static void begin(struct setup setup)
     for (uint32_t i = setup.has_one_hdd ? VICTIM : 0; i < NODES; i++) {
         sim_disk_rotate_only(w.cluster.nodes[i].host, w.cluster.osds[i].path);
         command((struct meta_command){
-            .kind = META_OSD_SET, .osd = w.cluster.osds[i].id, .class = "hdd", .tags = ""});
+            .kind = META_OSD_SET,
+            .osd_set = {.osd = w.cluster.osds[i].id, .class = "hdd", .tags = ""}});
     }
     run_ms(3000);
     assert_int_equal(pgs_with_victim(), setup.pgs);

@@ -84,21 +84,23 @@ static void begin(struct setup setup)
         sim_create(&(struct sim_config){.seed = 1, .disk_ns_min = disk_ns, .disk_ns_max = disk_ns});
     assert_true(cluster_create(&w.cluster, w.sim, &options));
     run_ms(3000);
-    const uint64_t pool = command((struct meta_command){.kind = META_POOL_CREATE,
-                                                        .name = "pool",
-                                                        .replicas = NODES,
-                                                        .data_shards = setup.data_shards,
-                                                        .min_size = 2,
-                                                        .pg_count = PGS,
-                                                        .object_size = CLUSTER_OBJECT});
+    const uint64_t pool =
+        command((struct meta_command){.kind = META_POOL_CREATE,
+                                      .pool_create = {.name = "pool",
+                                                      .replicas = NODES,
+                                                      .data_shards = setup.data_shards,
+                                                      .min_size = 2,
+                                                      .pg_count = PGS,
+                                                      .object_size = CLUSTER_OBJECT}});
     command((struct meta_command){.kind = META_IMAGE_CREATE,
-                                  .name = "vm",
-                                  .size = (uint64_t)OBJECTS * CLUSTER_OBJECT,
-                                  .pool = (uint32_t)pool});
+                                  .image_create = {.name = "vm",
+                                                   .size = (uint64_t)OBJECTS * CLUSTER_OBJECT,
+                                                   .pool = (uint32_t)pool}});
     for (uint32_t i = 0; i < NODES && setup.has_hdds; i++) {
         sim_disk_rotate_only(w.cluster.nodes[i].host, w.cluster.osds[i].path);
         command((struct meta_command){
-            .kind = META_OSD_SET, .osd = w.cluster.osds[i].id, .class = "hdd", .tags = ""});
+            .kind = META_OSD_SET,
+            .osd_set = {.osd = w.cluster.osds[i].id, .class = "hdd", .tags = ""}});
     }
     run_ms(3000);
     for (uint32_t i = 0; i < NODES; i++)
@@ -152,7 +154,7 @@ static void replace_snapshot(uint32_t number)
     assert_int_equal(w.failures, 0);
     if (number > 0)
         command((struct meta_command){.kind = META_SNAPSHOT_DELETE,
-                                      .image = the_map()->snapshots[0].id});
+                                      .snapshot_delete = {.snapshot = the_map()->snapshots[0].id}});
 }
 
 /* The schedule follows the guest's writes, so slowing it down does not make the layers smaller. */

@@ -95,8 +95,9 @@ static struct client_handle *create_image(const char *name)
 {
     struct client_handle *h;
 
-    command((struct meta_command){
-        .kind = META_IMAGE_CREATE, .name = name, .size = 1ull << 30, .pool = w.pool});
+    command(
+        (struct meta_command){.kind = META_IMAGE_CREATE,
+                              .image_create = {.name = name, .size = 1ull << 30, .pool = w.pool}});
     run_for(1);
     assert_int_equal(client_image_open(w.client, name, &h), 0);
     return h;
@@ -113,12 +114,12 @@ static void begin(uint64_t seed, uint32_t replicas, uint32_t data_shards, bool f
     w.client = w.cluster.nodes[0].client;
     AWAIT(all_are_up);
     w.pool = (uint32_t)command((struct meta_command){.kind = META_POOL_CREATE,
-                                                     .name = "pool",
-                                                     .replicas = replicas,
-                                                     .data_shards = data_shards,
-                                                     .min_size = 2,
-                                                     .pg_count = 16,
-                                                     .object_size = OBJECT});
+                                                     .pool_create = {.name = "pool",
+                                                                     .replicas = replicas,
+                                                                     .data_shards = data_shards,
+                                                                     .min_size = 2,
+                                                                     .pg_count = 16,
+                                                                     .object_size = OBJECT}});
     w.vm = create_image("vm");
     w.other = create_image("other");
     AWAIT(is_whole);
@@ -151,23 +152,22 @@ static void end(void)
 static void lose_disk(uint32_t index)
 {
     cluster_crash_node(&w.cluster, index, false);
-    command((struct meta_command){.kind = META_OSD_SET,
-                                  .osd = w.cluster.osds[index].id,
-                                  .held_back = MAP_OSD_OUT,
-                                  .class = "",
-                                  .tags = ""});
+    command((struct meta_command){
+        .kind = META_OSD_SET,
+        .osd_set = {
+            .osd = w.cluster.osds[index].id, .held_back = MAP_OSD_OUT, .class = "", .tags = ""}});
     run_for(10);
 }
 
 static void set_pool(uint32_t replicas, uint32_t min_size)
 {
     command((struct meta_command){.kind = META_POOL_SET,
-                                  .pool = w.pool,
-                                  .replicas = replicas,
-                                  .min_size = min_size,
-                                  .domain = META_KEPT,
-                                  .class = "",
-                                  .tags = ""});
+                                  .pool_set = {.pool = w.pool,
+                                               .replicas = replicas,
+                                               .min_size = min_size,
+                                               .domain = META_KEPT,
+                                               .class = "",
+                                               .tags = ""}});
 }
 
 /* ---- Its client ---- */
@@ -259,8 +259,9 @@ static void snapshot(const char *name)
 static void delete_snapshots(void)
 {
     for (const struct map *m; (m = client_map(w.client))->snapshots_count > 0; run_for(1))
-        command((struct meta_command){.kind = META_SNAPSHOT_DELETE,
-                                      .image = m->snapshots[m->snapshots_count - 1].id});
+        command((struct meta_command){
+            .kind = META_SNAPSHOT_DELETE,
+            .snapshot_delete = {.snapshot = m->snapshots[m->snapshots_count - 1].id}});
     /* These nodes lack volume/shortage.c, which ends the wait for a lost disk in a full pool (L10). */
     command((struct meta_command){.kind = META_POOL_SHORTAGE, .pool_shortage = {w.pool, true}});
     AWAIT(is_merged);
@@ -302,7 +303,7 @@ static void fill_and_delete(uint64_t seed)
     delete_snapshots();
     assert_data(w.vm, DEPTH);
     if (deletion == DELETE_IMAGE)
-        command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+        command((struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}});
     else
         assert_int_equal(each(trimming(), 0, objects), 0);
     assert_works_again();
@@ -391,7 +392,8 @@ static void a_full_disk_that_returns_without_its_stale_rows_catches_up(void **st
                                    .set_count = 1,
                                    .set = {w.cluster.osds[4].id}};
         if (pg->stale_count > 0)
-            command((struct meta_command){.kind = META_PG_CHANGE, .list_count = 1, .changes = &c});
+            command((struct meta_command){.kind = META_PG_CHANGE,
+                                          .pg_changes = {.changes_count = 1, .changes = &c}});
     }
     assert_false(is_whole(NULL));
     cluster_start_node(&w.cluster, 4);

@@ -24,10 +24,11 @@ static void what_a_start_has_dropped_is_told_before_it_is_registered(void **stat
     for (uint32_t tries = 0; tries < 2; tries++) {
         expect_proposal(META_PG_DOUBT, SELF);
         const struct meta_command *c = &world->proposal->command;
-        assert_int_equal(c->list_count, 1); /* the others are of a life before the last */
-        assert_int_equal(c->changes[0].pg, PG_ID);
-        assert_int_equal(c->changes[0].version, osd_version(4, 7));
-        assert_int_equal(c->changes[0].osd_incarnation, 2);
+        assert_int_equal(c->pg_changes.changes_count,
+                         1); /* the others are of a life before the last */
+        assert_int_equal(c->pg_changes.changes[0].pg, PG_ID);
+        assert_int_equal(c->pg_changes.changes[0].version, osd_version(4, 7));
+        assert_int_equal(c->pg_changes.changes[0].osd_incarnation, 2);
         world_run(600);
         assert_int_equal(world->incarnation_to_be_up, 0);
         struct meta_call *call = world->proposal;
@@ -48,11 +49,11 @@ static void the_state_is_told_in_which_life_each_dropped_write_was_made(void **s
     (void)state;
     expect_proposal(META_PG_DOUBT, SELF);
     const struct meta_command *c = &world->proposal->command;
-    assert_int_equal(c->list_count, COUNT_OF(told));
+    assert_int_equal(c->pg_changes.changes_count, COUNT_OF(told));
     for (uint32_t i = 0; i < COUNT_OF(told); i++) {
-        assert_int_equal(c->changes[i].pg, told[i].pg);
-        assert_int_equal(c->changes[i].version, told[i].version);
-        assert_int_equal(c->changes[i].osd_incarnation, told[i].boot);
+        assert_int_equal(c->pg_changes.changes[i].pg, told[i].pg);
+        assert_int_equal(c->pg_changes.changes[i].version, told[i].version);
+        assert_int_equal(c->pg_changes.changes[i].osd_incarnation, told[i].boot);
     }
 }
 
@@ -75,7 +76,7 @@ static void a_discarded_log_is_reported_before_the_osd_registers(void **state)
     answer_proposal_with(0);
     for (uint32_t tries = 0; tries < 2; tries++) {
         expect_proposal(META_PG_BEHIND, SELF);
-        assert_int_equal(world->proposal->command.changes[0].osd_incarnation, 2);
+        assert_int_equal(world->proposal->command.pg_changes.changes[0].osd_incarnation, 2);
         assert_int_equal(world->incarnation_to_be_up, 0);
         answer_proposal_with(tries == 0 ? -ETIMEDOUT : 0);
     }

@@ -101,11 +101,10 @@ static uint64_t command(struct meta_command c)
 
 static void take_out(uint32_t node)
 {
-    command((struct meta_command){.kind = META_OSD_SET,
-                                  .osd = w.cluster.osds[node].id,
-                                  .held_back = MAP_OSD_OUT,
-                                  .class = "",
-                                  .tags = ""});
+    command((struct meta_command){
+        .kind = META_OSD_SET,
+        .osd_set = {
+            .osd = w.cluster.osds[node].id, .held_back = MAP_OSD_OUT, .class = "", .tags = ""}});
 }
 
 static bool is_member(uint32_t node)
@@ -232,16 +231,18 @@ static void begin_with(struct setup setup)
     cluster_start_node(&w.cluster, NODES - 1);
     take_out(0);
     run_for(3);
-    const uint64_t pool = command((struct meta_command){.kind = META_POOL_CREATE,
-                                                        .name = "pool",
-                                                        .replicas = setup.replicas,
-                                                        .data_shards = setup.data_shards,
-                                                        .min_size = setup.min_size,
-                                                        .pg_count = 1,
-                                                        .object_size = CLUSTER_OBJECT});
+    const uint64_t pool =
+        command((struct meta_command){.kind = META_POOL_CREATE,
+                                      .pool_create = {.name = "pool",
+                                                      .replicas = setup.replicas,
+                                                      .data_shards = setup.data_shards,
+                                                      .min_size = setup.min_size,
+                                                      .pg_count = 1,
+                                                      .object_size = CLUSTER_OBJECT}});
     w.pg = pool << 32;
     w.image_id = command((struct meta_command){
-        .kind = META_IMAGE_CREATE, .name = "vm", .size = 1ull << 30, .pool = (uint32_t)pool});
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = "vm", .size = 1ull << 30, .pool = (uint32_t)pool}});
     run_for(1);
     assert_int_equal(client_image_open(w.cluster.nodes[0].client, "vm", &w.image), 0);
     each(CLIENT_WRITE, 0, OBJECTS, 1);
@@ -459,7 +460,8 @@ static void a_shard_that_has_discarded_its_log_gets_only_the_newer_objects(void 
 static void pause_recovery(const char *value)
 {
     command((struct meta_command){
-        .kind = META_SETTING_SET, .name = PAUSE_SETTING_PREFIX "recovery", .value = value});
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = PAUSE_SETTING_PREFIX "recovery", .value = value}});
 }
 
 /* As if all objects had been moved since the checkpoint, and their slots reused. Scrub meets them before the disk is a member. */
@@ -535,7 +537,8 @@ static void forget_row(uint32_t node)
                                     .set_count = 1,
                                     .set = {w.cluster.osds[node].id}};
     assert_int_equal(
-        command((struct meta_command){.kind = META_PG_CHANGE, .list_count = 1, .changes = &forget}),
+        command((struct meta_command){.kind = META_PG_CHANGE,
+                                      .pg_changes = {.changes_count = 1, .changes = &forget}}),
         1);
 }
 
@@ -1143,8 +1146,8 @@ static void a_pool_that_was_deleted_before_a_start_is_purged(void **state)
     const uint32_t node = secondary();
     page_out(node);
     stop_one(node);
-    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
-    command((struct meta_command){.kind = META_POOL_DELETE, .name = "pool"});
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}});
+    command((struct meta_command){.kind = META_POOL_DELETE, .pool_delete = {.name = "pool"}});
     cluster_start_node(&w.cluster, node);
     sim_loop_hold(w.cluster.osds[node].loop, 3 * NS_PER_S); /* so its first map lacks the pool */
     AWAIT(w.cluster.osds[node].object != NULL && store_of(node) != NULL);
@@ -1235,10 +1238,9 @@ static void switch_to_new_image(const char *name)
 {
     client_handle_close(w.image);
     memset(w.values, 0, sizeof(w.values));
-    w.image_id = command((struct meta_command){.kind = META_IMAGE_CREATE,
-                                               .name = name,
-                                               .size = 1ull << 30,
-                                               .pool = (uint32_t)(w.pg >> 32)});
+    w.image_id = command((struct meta_command){
+        .kind = META_IMAGE_CREATE,
+        .image_create = {.name = name, .size = 1ull << 30, .pool = (uint32_t)(w.pg >> 32)}});
     run_for(1);
     assert_int_equal(client_image_open(w.cluster.nodes[0].client, name, &w.image), 0);
 }
@@ -1276,18 +1278,18 @@ static void a_loss_ends_with_its_images_and_spares_later_ones(void **state)
     each(CLIENT_WRITE, 0, OBJECTS, 1);
     take_snapshot("new");
     each(CLIENT_WRITE, 0, OBJECTS, 1);
-    command(
-        (struct meta_command){.kind = META_SNAPSHOT_DELETE, .image = the_map()->snapshots[0].id});
+    command((struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                  .snapshot_delete = {.snapshot = the_map()->snapshots[0].id}});
     AWAIT(map_image(the_map(), w.image_id)->head == 0);
     assert_int_equal(count_errors(), 0);
     assert_true(loss_is_reported());
 
     lose_leaf(primary(), 3ull * VICTIM); /* a second range, with a higher bound */
     const uint32_t lost = count_errors();
-    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}});
     run_for(20);
     assert_true(lost > 0 && count_errors() == lost && loss_is_reported());
-    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "new"});
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "new"}});
     AWAIT(!loss_is_reported() && store_unknown(store_of(primary()), w.pg) == 0);
 }
 
@@ -1304,7 +1306,7 @@ static void a_loss_on_all_replicas_ends_with_its_image_and_expels_nobody(void **
     }
     assert_true(count_errors() > 0);
     AWAIT(loss_is_reported());
-    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}});
     switch_to_new_image("new");
     each(CLIENT_WRITE, 0, OBJECTS, 1);
     for (uint32_t node = 1; node < NODES; node++) {
@@ -1319,7 +1321,7 @@ static void a_range_is_obsolete_only_by_a_map_that_knew_its_images(void **state)
 {
     (void)state;
     begin(1, 0, 1);
-    command((struct meta_command){.kind = META_IMAGE_DELETE, .name = "vm"});
+    command((struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = "vm"}});
     run_for(2);
     const struct osd_pg *pg = osd_pg_find(w.cluster.osds[primary()].object, w.pg);
     struct store_range range = {.last_root = (uint32_t)the_map()->image_last};

@@ -45,8 +45,8 @@ static void keep_on(uint32_t osd)
 
 static uint64_t create_image(struct world *w, const char *name)
 {
-    const struct meta_command c = {
-        .kind = META_IMAGE_CREATE, .name = name, .size = 1 << 20, .pool = 1};
+    const struct meta_command c = {.kind = META_IMAGE_CREATE,
+                                   .image_create = {.name = name, .size = 1 << 20, .pool = 1}};
 
     assert_int_equal(apply(w, &c)->code, 0);
     return w->result.id;
@@ -136,8 +136,10 @@ static void a_head_has_what_was_added_and_deleted_since_the_base(void **state)
 {
     (void)state;
     create_image(&rig.world, "c");
-    assert_int_equal(
-        apply(&rig.world, &(struct meta_command){.kind = META_IMAGE_DELETE, .name = "a"})->code, 0);
+    assert_int_equal(apply(&rig.world, &(struct meta_command){.kind = META_IMAGE_DELETE,
+                                                              .image_delete = {.name = "a"}})
+                         ->code,
+                     0);
     keep_on(3);
     assert_int_equal(make_plan(), 0);
     assert_true(rig.plan.is_exact);
@@ -283,8 +285,10 @@ static void a_member_that_never_returns_can_be_given_up(void **state)
     struct world *w = rebuild();
     assert_int_equal(osd_up(w, 1, 1, 2), 0);
     assert_int_equal(osd_up(w, 2, 2, 2), 0);
-    assert_int_equal(
-        apply(w, &(struct meta_command){.kind = META_OSD_REMOVE, .osd = 3, .lost = true})->code, 0);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_OSD_REMOVE,
+                                                     .osd_remove = {.osd = 3, .is_lost = true}})
+                         ->code,
+                     0);
     assert_int_not_equal(pg_now(w).primary, 0);
 }
 
@@ -334,11 +338,13 @@ static void writes_to_one_of_several_clones_stand_alone(void **state)
     struct map_snapshot t;
 
     (void)state;
-    command((struct meta_command){.kind = META_SNAPSHOT_BEGIN, .name = "s", .value = "a"});
-    command((struct meta_command){
-        .kind = META_SNAPSHOT_END, .name = "s", .image = rig.world.result.id});
+    command((struct meta_command){.kind = META_SNAPSHOT_BEGIN,
+                                  .snapshot_begin = {.name = "s", .images = "a"}});
+    command((struct meta_command){.kind = META_SNAPSHOT_END,
+                                  .snapshot_end = {.name = "s", .attempt = rig.world.result.id}});
     assert_true(state_snapshot_by_name(rig.world.state, 1, "s", &t));
-    command((struct meta_command){.kind = META_IMAGE_CLONE, .image = t.id, .name = "c"});
+    command((struct meta_command){.kind = META_IMAGE_CLONE,
+                                  .image_clone = {.snapshot = t.id, .name = "c"}});
     keep_on(1);
     add_layer(1, store_layer(1, 50), 1, PG);
     add_layer(2, store_layer(1, 51), 1, PG);
@@ -353,8 +359,10 @@ static void writes_to_one_of_several_clones_stand_alone(void **state)
 static void the_trash_does_not_purge_what_was_kept(void **state)
 {
     (void)state;
-    command((struct meta_command){.kind = META_IMAGE_TRASH, .name = "a", .time_ms = 5});
-    command((struct meta_command){.kind = META_IMAGE_TRASH, .name = "b", .time_ms = 5});
+    command((struct meta_command){
+        .kind = META_IMAGE_TRASH, .image_trash = {.name = "a"}, .time_ms = 5});
+    command((struct meta_command){
+        .kind = META_IMAGE_TRASH, .image_trash = {.name = "b"}, .time_ms = 5});
     keep_on(1);
     add_layer(1, store_layer(1, 9), 1, PG);
     struct map *m = map_now(rebuild());
@@ -378,7 +386,8 @@ static void a_failed_member_does_not_displace_missing_ones(void **state)
 {
     (void)state;
     rig.scan.disks[1].uuid[1] = rig.scan.disks[2].uuid[1] = 9;
-    command((struct meta_command){.kind = META_OSD_FAILED, .osd = 1, .incarnation = 1});
+    command(
+        (struct meta_command){.kind = META_OSD_FAILED, .osd_failed = {.osd = 1, .incarnation = 1}});
     keep_on(1);
     assert_int_equal(pg_now(&rig.world).set_count, 3);
     assert_int_equal(pg_now(rebuild()).set_count, 3);
@@ -390,8 +399,9 @@ static void a_disk_that_an_earlier_recovery_left_out_is_refused(void **state)
 
     (void)state;
     snprintf(origin, sizeof(origin), "%llu", (unsigned long long)rig.scan.disks[0].stamp);
-    command((struct meta_command){
-        .kind = META_SETTING_SET, .name = RECOVERY_ORIGIN_SETTING, .value = origin});
+    command(
+        (struct meta_command){.kind = META_SETTING_SET,
+                              .setting_set = {.name = RECOVERY_ORIGIN_SETTING, .value = origin}});
     keep_on(2);
     assert_int_equal(make_plan(), -1);
     assert_string_equal(rig.problem.code, "left_out");
@@ -414,8 +424,8 @@ static void a_ca_rotation_is_cancelled_or_finished(void **state)
     keys_print(next, print);
     rig.scan.disks[0].path = "disk";
     for (enum authority_step step = AUTHORITY_SPREAD; step <= AUTHORITY_ONLY; step++) {
-        const struct meta_command c = {
-            .kind = META_SETTING_SET, .name = AUTHORITY_SETTING, .value = value};
+        const struct meta_command c = {.kind = META_SETTING_SET,
+                                       .setting_set = {.name = AUTHORITY_SETTING, .value = value}};
         struct founding f = {0};
         authority_put(step, print, 0, value);
         assert_int_equal(apply(&rig.world, &c)->code, 0);

@@ -135,9 +135,9 @@ static void admin_image_allow(struct admin_op *op)
         op->u.call.command = (struct meta_command){.kind = META_RULE_SET,
                                                    .rule_set = meta_rule_set_of(&a->rule, removes)};
     else
-        op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
-                                                   .name = a->setting.name,
-                                                   .value = removes ? "" : a->setting.value};
+        op->u.call.command = (struct meta_command){
+            .kind = META_SETTING_SET,
+            .setting_set = {.name = a->setting.name, .value = removes ? "" : a->setting.value}};
     admin_submit(op);
 }
 

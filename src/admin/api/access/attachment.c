@@ -23,12 +23,15 @@
 
 enum { DRAIN_MS = 20000 };
 
+enum action { ATTACH, DETACH, CLOSE, REOPEN };
+
 struct request {
+    enum action action;
     char image[REF_MAX];
     char nqn[MAP_NQN_MAX], networks[META_NAME_MAX]; /* empty unless it is an NVMe host */
     struct attachment_secrets secrets;
-    struct meta_command command;
-    uint32_t attachment; /* the result of an attach */
+    struct meta_image_attach args; /* the other actions use a part of them */
+    uint32_t attachment;           /* the result of an attach */
 };
 
 /* ---- JSON ---- */
@@ -165,8 +168,8 @@ static const struct map_image *find_subject(struct admin_op *op, struct request 
 
     if (t != NULL) {
         i = map_image(m, t->image);
-        q->command.image = t->id;
-        q->command.read_only = true;
+        q->args.snapshot = t->id;
+        q->args.read_only = true;
     }
     if (i == NULL) {
         admin_answer_not_found(op, names_snapshot(op) ? "snapshot" : "image");
@@ -249,8 +252,8 @@ static bool parse_host(const struct admin_op *op, struct request *q, struct prob
 
     if (!attachment_parse_host(op, &host, q->nqn, p))
         return false;
-    q->command.node = host.node;
-    memcpy(q->command.addr.ip, host.ip, sizeof(host.ip));
+    q->args.host_node = host.node;
+    memcpy(q->args.host_addr.ip, host.ip, sizeof(host.ip));
     return true;
 }
 
@@ -276,14 +279,14 @@ static bool parse_networks(const json_t *body, struct request *q, struct problem
 
 static bool host_fits_subject(const struct admin_op *op, const struct request *q, struct problem *p)
 {
-    if (!names_snapshot(op) || q->nqn[0] != '\0' || q->command.set == META_OTHERS_DETACH)
+    if (!names_snapshot(op) || q->nqn[0] != '\0' || q->args.others == META_OTHERS_DETACH)
         return true;
     problem_set(p, PROBLEM_USAGE, "invalid_host", "only NVMe hosts are attached to snapshots");
     problem_action(p, "give a host NQN; for NBD, attach the image, which includes its snapshots");
     return false;
 }
 
-static bool parse_flags(const json_t *body, struct meta_command *c, struct problem *p)
+static bool parse_flags(const json_t *body, struct meta_image_attach *a, struct problem *p)
 {
     if (body_flag(body, "shared") && body_flag(body, "exclusive")) {
         problem_set(p, PROBLEM_USAGE, "usage", "an attachment cannot be both shared and exclusive");
@@ -293,39 +296,54 @@ static bool parse_flags(const json_t *body, struct meta_command *c, struct probl
         problem_set(p, PROBLEM_USAGE, "usage", "detach either one host or all of them");
         return false;
     }
-    c->read_only = body_flag(body, "read_only");
+    a->read_only = body_flag(body, "read_only");
     if (body_flag(body, "exclusive") || body_flag(body, "all"))
-        c->set = META_OTHERS_DETACH;
+        a->others = META_OTHERS_DETACH;
     else if (body_flag(body, "shared"))
-        c->set = META_OTHERS_KEEP;
+        a->others = META_OTHERS_KEEP;
     return true;
 }
 
 static bool parse_body(struct admin_op *op, struct request *q, struct problem *p)
 {
-    return parse_flags(op->body, &q->command, p) && parse_host(op, q, p) &&
+    return parse_flags(op->body, &q->args, p) && parse_host(op, q, p) &&
            host_fits_subject(op, q, p) &&
-           (q->command.kind != META_IMAGE_ATTACH ||
-            (parse_networks(op->body, q, p) &&
-             attachment_take_secrets(op, q->nqn, &q->secrets, p) == 0));
+           (q->action != ATTACH || (parse_networks(op->body, q, p) &&
+                                    attachment_take_secrets(op, q->nqn, &q->secrets, p) == 0));
+}
+
+static struct meta_command command_of(const struct request *q)
+{
+    const struct meta_image_attach *a = &q->args;
+
+    if (q->action == ATTACH)
+        return attachment_with_secrets(a, &q->secrets);
+    if (q->action == DETACH)
+        return (struct meta_command){.kind = META_IMAGE_DETACH,
+                                     .image_detach = {.name = a->name,
+                                                      .host_node = a->host_node,
+                                                      .host_addr = a->host_addr,
+                                                      .others = a->others,
+                                                      .nqn = a->nqn,
+                                                      .snapshot = a->snapshot}};
+    return (struct meta_command){.kind = META_IMAGE_CLOSE,
+                                 .image_close = {.name = a->name, .reopen = q->action == REOPEN}};
 }
 
 static void submit(struct admin_op *op)
 {
-    const struct request *q = op->memory;
-
-    op->u.call = (struct meta_call){.command = attachment_with_secrets(&q->command, &q->secrets)};
+    op->u.call = (struct meta_call){.command = command_of(op->memory)};
     admin_submit(op);
 }
 
 bool attachment_may_disturb_writer(const struct map *m, const struct map_image *i,
-                                   const struct meta_command *c)
+                                   const struct meta_image_attach *a)
 {
-    return c->kind == META_IMAGE_ATTACH && c->image == 0 && c->set != META_OTHERS_DETACH &&
-           !i->is_closed && i->pen != 0 && !map_client_is_fenced(m, i->pen);
+    return a->snapshot == 0 && a->others != META_OTHERS_DETACH && !i->is_closed && i->pen != 0 &&
+           !map_client_is_fenced(m, i->pen);
 }
 
-static void start(struct admin_op *op, struct meta_command c)
+static void start(struct admin_op *op, enum action action)
 {
     const struct map *m = op->admin->map;
     struct problem p;
@@ -333,7 +351,7 @@ static void start(struct admin_op *op, struct meta_command c)
     if (admin_look_first(op))
         return;
     struct request *q = admin_memory(op, sizeof(*q));
-    *q = (struct request){.command = c};
+    *q = (struct request){.action = action};
     if (op->body != NULL && !parse_body(op, q, &p)) {
         admin_answer_problem(op, &p);
         return;
@@ -342,10 +360,10 @@ static void start(struct admin_op *op, struct meta_command c)
     if (i == NULL)
         return;
     map_image_ref(m, i->id, q->image);
-    q->command.name = q->image;
-    q->command.by = q->nqn;
-    q->command.access = q->networks;
-    if (attachment_may_disturb_writer(m, i, &q->command))
+    q->args.name = q->image;
+    q->args.nqn = q->nqn;
+    q->args.networks = q->networks;
+    if (action == ATTACH && attachment_may_disturb_writer(m, i, &q->args))
         admin_say(op, ADMIN_SAY_CLIENTS);
     else
         submit(op);
@@ -353,22 +371,22 @@ static void start(struct admin_op *op, struct meta_command c)
 
 static void admin_attach(struct admin_op *op)
 {
-    start(op, (struct meta_command){.kind = META_IMAGE_ATTACH});
+    start(op, ATTACH);
 }
 
 static void admin_detach(struct admin_op *op)
 {
-    start(op, (struct meta_command){.kind = META_IMAGE_DETACH});
+    start(op, DETACH);
 }
 
 static void admin_image_close(struct admin_op *op)
 {
-    start(op, (struct meta_command){.kind = META_IMAGE_CLOSE});
+    start(op, CLOSE);
 }
 
 static void admin_image_open(struct admin_op *op)
 {
-    start(op, (struct meta_command){.kind = META_IMAGE_CLOSE, .reopen = true});
+    start(op, REOPEN);
 }
 
 /* ---- After each wait ---- */
@@ -436,10 +454,10 @@ static void drain_on_done(struct admin_fence *f)
 static void step_committed(struct admin_op *op, const struct map_image *i)
 {
     struct request *q = op->memory;
-    const struct meta_command *c = &q->command;
-    const bool locks_out = c->kind == META_IMAGE_ATTACH ? c->set == META_OTHERS_DETACH : !c->reopen;
+    const bool locks_out =
+        q->action == ATTACH ? q->args.others == META_OTHERS_DETACH : q->action != REOPEN;
 
-    if (c->kind == META_IMAGE_ATTACH)
+    if (q->action == ATTACH)
         q->attachment = (uint32_t)op->u.call.result.id;
     if (!admin_shows_result(op)) {
         answer_unfinished(op, "this node lags behind the others");

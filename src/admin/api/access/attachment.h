@@ -17,7 +17,7 @@ bool attachment_parse_host(const struct admin_op *op, struct map_host *host, cha
 
 /* True: this attach would close the image while a client may still be writing to it. */
 bool attachment_may_disturb_writer(const struct map *m, const struct map_image *i,
-                                   const struct meta_command *c);
+                                   const struct meta_image_attach *a);
 
 /* Explains why an attach, detach or close was refused. False: the reason is not specific to them. */
 bool attachment_explain_refusal(const struct meta_result *r, const char *image, struct problem *p);

@@ -49,18 +49,18 @@ int attachment_take_secrets(const struct admin_op *op, const char *nqn,
     return seal(op->admin, nqn, "controller", controller, out->controller, p);
 }
 
-struct meta_command attachment_with_secrets(const struct meta_command *c,
+struct meta_command attachment_with_secrets(const struct meta_image_attach *a,
                                             const struct attachment_secrets *secrets)
 {
     if (!secrets->clears && secrets->host[0] == '\0')
-        return *c;
+        return (struct meta_command){.kind = META_IMAGE_ATTACH, .image_attach = *a};
     return (struct meta_command){.kind = META_NVME_ATTACH,
-                                 .nvme_attach = {.name = c->name,
-                                                 .snapshot = c->image,
-                                                 .nqn = c->by,
-                                                 .networks = c->access,
-                                                 .others = c->set,
-                                                 .read_only = c->read_only,
+                                 .nvme_attach = {.name = a->name,
+                                                 .snapshot = a->snapshot,
+                                                 .nqn = a->nqn,
+                                                 .networks = a->networks,
+                                                 .others = a->others,
+                                                 .read_only = a->read_only,
                                                  .clears_secrets = secrets->clears,
                                                  .host_secret = secrets->host,
                                                  .controller_secret = secrets->controller}};

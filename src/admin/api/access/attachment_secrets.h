@@ -20,8 +20,8 @@ struct attachment_secrets {
 int attachment_take_secrets(const struct admin_op *op, const char *nqn,
                             struct attachment_secrets *out, struct problem *p);
 
-/* The command that does `c` and changes the secrets, if there is anything to change. It points into both. */
-struct meta_command attachment_with_secrets(const struct meta_command *c,
+/* The command that attaches as `a` says, and changes the secrets, if there is anything to change. It points into both. */
+struct meta_command attachment_with_secrets(const struct meta_image_attach *a,
                                             const struct attachment_secrets *secrets);
 
 #endif /* ADMIN_API_ATTACHMENT_SECRETS_H */

@@ -162,7 +162,7 @@ static void host_set(struct admin_op *op)
     const char *kept_pool = strcmp(h->pool, SCOPE_POOL_DELETED) != 0 ? h->pool : "";
     if (admin_check_host_scope(pool != NULL ? pool : kept_pool, prefix != NULL ? prefix : h->prefix,
                                &p) < 0 ||
-        (pool != NULL && pool[0] != '\0' && !admin_take_pool(op, pool, &p))) {
+        (pool != NULL && pool[0] != '\0' && !admin_take_pool(op, pool, &(uint32_t){0}, &p))) {
         admin_answer_problem(op, &p);
         return;
     }
@@ -232,12 +232,12 @@ static void host_remove(struct admin_op *op)
     if (admin_look_first(op))
         return;
     const struct map_host_key *h = map_host_key_by_name(op->admin->map, op->name);
-    op->u.call.command = (struct meta_command){
-        .kind = META_HOST_REMOVE, .host_remove = {h != NULL ? h->id : HOST_CLIENT_BASE}};
     if (h == NULL) {
         admin_say_not_found(op, "host", &p);
-        admin_submit_missing(op, &p);
+        admin_submit_missing(op, META_HOST_REMOVE, &p);
     } else if (!refuse_node(op, h)) {
+        op->u.call.command =
+            (struct meta_command){.kind = META_HOST_REMOVE, .host_remove = {h->id}};
         admin_submit(op);
     }
 }

@@ -175,7 +175,7 @@ static bool take_scope(struct admin_op *op, const json_t *body, enum user_role r
                     SCOPE_TEXT_MAX);
         problem_action(p, "use a prefix such as team-a/");
     } else {
-        return admin_take_pool(op, pool, p);
+        return admin_take_pool(op, pool, &(uint32_t){0}, p);
     }
     return false;
 }
@@ -200,11 +200,10 @@ static void admin_user_create(struct admin_op *op)
     user_hash(u->token, hash);
     snprintf(u->setting, sizeof(u->setting), USER_SETTING_PREFIX "%s", u->name);
     user_record(role, hash, &scope, u->value);
-    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
-                                               .name = u->setting,
-                                               .value = u->value,
-                                               .until = until_ms,
-                                               .is_new = true};
+    op->u.call.command = (struct meta_command){
+        .kind = META_SETTING_SET,
+        .setting_set = {
+            .name = u->setting, .value = u->value, .until_ms = until_ms, .is_new = true}};
     admin_request_id_for(op, "user", op->u.call.command.request_id);
     op->has_request_id = true;
     admin_submit(op);
@@ -245,7 +244,7 @@ static void resolve_token(struct admin_op *op)
 
 /*
  * Deleting nothing would be a commit too, and the unknown name, which may be a secret, would reach the Raft log and
- * the audit log. So a name that no user can have is submitted: it still finds the result of a repeated request.
+ * the audit log. So only the name of a user that exists is submitted.
  */
 static void admin_user_delete(struct admin_op *op)
 {
@@ -256,17 +255,14 @@ static void admin_user_delete(struct admin_op *op)
     resolve_token(op);
     struct user_new *u = admin_memory(op, sizeof(*u));
     snprintf(u->setting, sizeof(u->setting), USER_SETTING_PREFIX "%.100s", op->name);
-    const bool exists = map_setting(op->admin->map, u->setting) != NULL;
-    op->u.call.command =
-        (struct meta_command){.kind = META_SETTING_SET,
-                              .name = exists ? u->setting : USER_SETTING_PREFIX "-",
-                              .value = ""};
-    if (exists) {
+    if (map_setting(op->admin->map, u->setting) != NULL) {
+        op->u.call.command = (struct meta_command){
+            .kind = META_SETTING_SET, .setting_set = {.name = u->setting, .value = ""}};
         admin_submit(op);
         return;
     }
     admin_say_not_found(op, "user", &p);
-    admin_submit_missing(op, &p);
+    admin_submit_missing(op, META_SETTING_SET, &p);
 }
 
 static void admin_user_deleted(struct admin_op *op)

@@ -41,7 +41,8 @@ static void recovery_key_set(struct admin_op *op)
         return;
     }
     op->u.call.command = (struct meta_command){
-        .kind = META_SETTING_SET, .name = RECOVERY_KEY_SETTING, .value = text, .is_new = !has_key};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = RECOVERY_KEY_SETTING, .value = text, .is_new = !has_key}};
     admin_submit(op);
 }
 

@@ -112,11 +112,10 @@ static void admin_authority_rotate(struct admin_op *op)
     if (is_known)
         str_copy(c->was, sizeof(c->was), s.text);
     authority_put(AUTHORITY_WANTED, "-", seconds, c->value);
-    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
-                                               .name = AUTHORITY_SETTING,
-                                               .value = c->value,
-                                               .was = c->was,
-                                               .is_new = !is_known};
+    op->u.call.command = (struct meta_command){
+        .kind = META_SETTING_SET,
+        .setting_set = {
+            .name = AUTHORITY_SETTING, .value = c->value, .was = c->was, .is_new = !is_known}};
     admin_submit(op);
 }
 
@@ -150,7 +149,8 @@ static void admin_authority_cancel(struct admin_op *op)
     str_copy(c->was, sizeof(c->was), s.text);
     authority_put(AUTHORITY_SETTLED, "-", op->admin->config.keys->overlap_s, c->value);
     op->u.call.command = (struct meta_command){
-        .kind = META_SETTING_SET, .name = AUTHORITY_SETTING, .value = c->value, .was = c->was};
+        .kind = META_SETTING_SET,
+        .setting_set = {.name = AUTHORITY_SETTING, .value = c->value, .was = c->was}};
     admin_submit(op);
 }
 

@@ -43,8 +43,8 @@ static void set_paused(struct admin_op *op, bool is_paused)
     job_kind_pause_setting(kind, p->name);
     if (is_paused)
         snprintf(p->value, sizeof(p->value), "%llu", (unsigned long long)since_ms);
-    op->u.call.command =
-        (struct meta_command){.kind = META_SETTING_SET, .name = p->name, .value = p->value};
+    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
+                                               .setting_set = {.name = p->name, .value = p->value}};
     admin_submit(op);
 }
 

@@ -140,8 +140,8 @@ static void submit(struct admin_op *op, const struct setting *s, const char *val
 
     setting_key((enum setting_id)(s - settings), c->name, sizeof(c->name));
     str_copy(c->value, sizeof(c->value), value);
-    op->u.call.command =
-        (struct meta_command){.kind = META_SETTING_SET, .name = c->name, .value = c->value};
+    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
+                                               .setting_set = {.name = c->name, .value = c->value}};
     admin_submit(op);
 }
 

@@ -35,10 +35,11 @@ int token_record_command(const json_t *body, uint32_t node, struct token_record 
         return -1;
     snprintf(record->name, sizeof(record->name), META_TOKEN_RECORD_PREFIX "%s", id);
     snprintf(record->value, sizeof(record->value), "%u %s %s:%s", node, rights, pool, prefix);
-    *out = (struct meta_command){.kind = META_SETTING_SET,
-                                 .name = record->name,
-                                 .value = record->value,
-                                 .until = net_token_until(token) * UINT64_C(1000)};
+    *out =
+        (struct meta_command){.kind = META_SETTING_SET,
+                              .setting_set = {.name = record->name,
+                                              .value = record->value,
+                                              .until_ms = net_token_until(token) * UINT64_C(1000)}};
     return 0;
 }
 
@@ -151,10 +152,11 @@ static void admin_token_revoke(struct admin_op *op)
     const struct map_setting *before = map_setting(op->admin->map, r->name);
     r->was_used = before != NULL && strcmp(before->value, "revoked") != 0;
     r->was_known = r->was_used || map_setting(op->admin->map, record) != NULL;
-    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
-                                               .name = r->name,
-                                               .value = r->was_used ? "used" : "revoked",
-                                               .until = meta_token_kept_ms(token)};
+    op->u.call.command =
+        (struct meta_command){.kind = META_SETTING_SET,
+                              .setting_set = {.name = r->name,
+                                              .value = r->was_used ? "used" : "revoked",
+                                              .until_ms = meta_token_kept_ms(token)}};
     admin_submit(op);
 }
 

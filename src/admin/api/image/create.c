@@ -59,18 +59,24 @@ static bool take_body(struct admin_op *op, const json_t *body, struct problem *p
 {
     const json_t *size = json_object_get(body, "size_bytes");
     struct creation *k = admin_memory(op, sizeof(*k));
-    struct meta_command *c = &op->u.call.command;
+    const uint32_t flags = (body_flag(body, "read_only") ? META_IMAGE_READ_ONLY : 0) |
+                           (body_flag(body, "closed") ? META_IMAGE_CLOSED : 0) |
+                           admin_writers_flag(op);
 
     op->exist_ok = body_flag(body, "exist_ok");
-    c->kind = META_IMAGE_PROVISION;
-    c->size = (uint64_t)json_integer_value(size);
-    c->access = k->rules;
-    c->set = (body_flag(body, "read_only") ? META_IMAGE_READ_ONLY : 0) |
-             (body_flag(body, "closed") ? META_IMAGE_CLOSED : 0);
-    admin_take_writers(op);
+    op->u.call.command =
+        (struct meta_command){.kind = META_IMAGE_PROVISION,
+                              .image_provision = {.name = op->subject,
+                                                  .size = (uint64_t)json_integer_value(size),
+                                                  .flags = flags,
+                                                  .labels = op->tags,
+                                                  .description = op->description,
+                                                  .rules = k->rules}};
     return admin_take_name(op, body_text(body, "name"), p) &&
            (size == NULL || admin_image_size(json_integer_value(size), p)) &&
-           admin_take_pool(op, body_text(body, "pool"), p) && admin_take_note(op, p) &&
+           admin_take_pool(op, body_text(body, "pool"), &op->u.call.command.image_provision.pool,
+                           p) &&
+           admin_take_note(op, p) &&
            take_rules(op->admin->map, json_object_get(body, "allow"), k, p);
 }
 
@@ -94,7 +100,7 @@ static void take_turns(struct admin_op *op)
 
     if (writers != NULL && strcmp(writers, "turns") == 0 && !admin_is_of_volume(op) &&
         op->admin->map->level >= META_LEVEL_GRANTS)
-        op->u.call.command.set |= META_IMAGE_TURNS;
+        op->u.call.command.image_provision.flags |= META_IMAGE_TURNS;
 }
 
 /* False: it is answered, or will be started again. */
@@ -113,17 +119,10 @@ static bool take_access_source(struct admin_op *op)
         admin_answer_problem(op, &p);
         return false;
     }
-    op->u.call.command.image = source->id;
-    op->u.call.command.set |= META_IMAGE_EMPTY;
+    op->u.call.command.image_provision.source = source->id;
+    op->u.call.command.image_provision.flags |= META_IMAGE_EMPTY;
     take_turns(op);
     return true;
-}
-
-/* If not, a command of an earlier release will do, also during an upgrade. */
-static bool has_options(const struct meta_command *c, uint32_t known_flags)
-{
-    return (c->set & ~known_flags) != 0 || c->tags[0] != '\0' || c->value[0] != '\0' ||
-           c->access[0] != '\0';
 }
 
 /* ---- What exists already ---- */
@@ -139,7 +138,7 @@ static bool is_from(const struct map_image *i, const char *source)
 bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *source)
 {
     const struct map *m = op->admin->map;
-    const struct meta_command *c = &op->u.call.command;
+    const struct meta_image_provision *a = &op->u.call.command.image_provision;
 
     if (!op->exist_ok || !op->has_looked)
         return false;
@@ -147,13 +146,13 @@ bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *sour
     const struct map_image *i = !is_volume  ? map_image_by_name(m, op->subject)
                                 : v != NULL ? map_image(m, v->image)
                                             : NULL;
-    const struct map_pool *pool = map_pool(m, c->pool);
+    const struct map_pool *pool = map_pool(m, a->pool);
     if (i == NULL || !scope_has_image(&op->scope, m, i) || !is_from(i, source) ||
-        (c->size != 0 && c->size != (v != NULL ? v->bytes_max : i->size)))
+        (a->size != 0 && a->size != (v != NULL ? v->bytes_max : i->size)))
         return false;
     if (source[0] == '\0' &&
         (pool == NULL || !map_pool_matches(m, i->pool, pool->name) ||
-         (v != NULL && (v->kind != c->volume_kind || v->bytes_max != c->quota))))
+         (v != NULL && (v->kind != a->volume_kind || v->bytes_max != a->bytes_max))))
         return false;
     op->is_unchanged = true;
     admin_answer(op, 200,
@@ -166,16 +165,8 @@ bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *sour
 
 static void admin_image_create(struct admin_op *op)
 {
-    struct meta_command *c = &op->u.call.command;
-
-    if (!take_request(op) || !take_access_source(op) || admin_answer_existing(op, false, ""))
-        return;
-    if (!has_options(c, META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST)) {
-        c->kind = META_IMAGE_CREATE;
-        c->many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
-        c->set &= META_IMAGE_ONE_HOST;
-    }
-    admin_submit(op);
+    if (take_request(op) && take_access_source(op) && !admin_answer_existing(op, false, ""))
+        admin_submit(op);
 }
 
 /* A source that was deleted since can still be compared, if the path has its reference. */
@@ -185,15 +176,13 @@ static void clone_of_missing(struct admin_op *op, const char *noun)
 
     if (admin_answer_existing(op, admin_is_of_volume(op), op->name))
         return;
-    op->u.call.command.kind = META_IMAGE_CLONE;
     admin_say_not_found(op, noun, &p);
-    admin_submit_missing(op, &p);
+    admin_submit_missing(op, META_IMAGE_PROVISION, &p);
 }
 
 static void admin_snapshot_clone(struct admin_op *op)
 {
     const struct map_snapshot *t = admin_find_snapshot(op->admin->map, op->name);
-    struct meta_command *c = &op->u.call.command;
     char source[REF_MAX];
 
     if (!take_request(op))
@@ -205,10 +194,8 @@ static void admin_snapshot_clone(struct admin_op *op)
     map_snapshot_ref(op->admin->map, t, source);
     if (admin_answer_existing(op, admin_is_of_volume(op), source))
         return;
-    c->image = t->id;
+    op->u.call.command.image_provision.source = t->id;
     take_turns(op);
-    if (c->size == 0 && !has_options(c, 0))
-        c->kind = META_IMAGE_CLONE;
     admin_submit(op);
 }
 
@@ -228,7 +215,7 @@ static void admin_image_clone(struct admin_op *op)
         return;
     take_turns(op);
     k->live_clone = op->u.call.command;
-    k->live_clone.image = i->id;
+    k->live_clone.image_provision.source = i->id;
     admin_request_id(op, k->live_clone.request_id);
     admin_snapshot_start(op, "live-clone.pending", k->source, &k->live_clone);
 }

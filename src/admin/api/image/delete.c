@@ -36,15 +36,16 @@ static uint32_t flags_of(const struct map *m, const json_t *body)
 static bool take_request(struct admin_op *op, struct deletion *d, struct problem *p)
 {
     const bool is_volume = route_is_in(op->route, "volumes");
+    const char *ref = admin_take_path(op);
 
     d->command = (struct meta_command){
-        .kind = META_IMAGE_RETIRE, .name = d->subject, .set = flags_of(op->admin->map, op->body)};
-    if (!admin_take_path(op)) {
+        .kind = META_IMAGE_RETIRE,
+        .image_retire = {.name = d->subject, .flags = flags_of(op->admin->map, op->body)}};
+    if (ref == NULL) {
         admin_say_not_found(op, is_volume ? "volume" : "image", p);
         return false;
     }
-    snprintf(d->subject, sizeof(d->subject), "%s%s", is_volume ? MAP_VOLUME_PREFIX : "",
-             op->u.call.command.name);
+    snprintf(d->subject, sizeof(d->subject), "%s%s", is_volume ? MAP_VOLUME_PREFIX : "", ref);
     return true;
 }
 
@@ -123,10 +124,11 @@ static void admin_delete(struct admin_op *op)
         return;
     }
     const struct map_image *i = admin_image_of_subject(op->admin->map, d->subject);
-    const bool must_be_unused = i != NULL && (d->command.set & META_RETIRE_IF_UNUSED) != 0;
+    const bool must_be_unused =
+        i != NULL && (d->command.image_retire.flags & META_RETIRE_IF_UNUSED) != 0;
     if (must_be_unused && i->volume == 0) {
-        d->command.image = i->id;
-        d->command.image_epoch = i->epoch;
+        d->command.image_retire.image = i->id;
+        d->command.image_retire.unused_epoch = i->epoch;
         admin_say(op, ADMIN_SAY_CLIENTS);
     } else if (must_be_unused && is_exported(op, i->volume, why)) {
         refuse_in_use(op, i, REASON_EXPORTED, why);
@@ -144,7 +146,7 @@ static void admin_deleted(struct admin_op *op)
         admin_image_deleted(op);
         return;
     }
-    const struct map_image *i = map_image(op->admin->map, d->command.image);
+    const struct map_image *i = map_image(op->admin->map, d->command.image_retire.image);
     json_t *clients = admin_take_clients(op, true);
     if (i != NULL && is_attached(op, i->id, why))
         refuse_in_use(op, i, REASON_ATTACHED, why);

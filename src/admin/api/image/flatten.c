@@ -24,9 +24,8 @@ static void flatten_command(struct admin_op *op, bool gives_up)
         admin_answer_not_found(op, "image");
         return;
     }
-    op->u.call.command.kind = META_IMAGE_FLATTEN;
-    op->u.call.command.image = i->id;
-    op->u.call.command.cancel = gives_up;
+    op->u.call.command = (struct meta_command){
+        .kind = META_IMAGE_FLATTEN, .image_flatten = {.image = i->id, .cancel = gives_up}};
     admin_submit(op);
 }
 
@@ -42,9 +41,9 @@ static void admin_image_flatten_end(struct admin_op *op)
 
 static void admin_image_flattens(struct admin_op *op)
 {
-    admin_answer(
-        op, 200,
-        json_pack("{s:s, s:b}", "name", op->name, "flattening", !op->u.call.command.cancel));
+    admin_answer(op, 200,
+                 json_pack("{s:s, s:b}", "name", op->name, "flattening",
+                           !op->u.call.command.image_flatten.cancel));
 }
 
 /* ---- What an image shares ---- */

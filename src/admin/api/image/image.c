@@ -80,20 +80,13 @@ static bool image_new_size(const json_t *body, struct problem *p)
     return false;
 }
 
-/* Of the command: in `set`, or else in `clear`. */
-void admin_take_writers(struct admin_op *op)
+uint32_t admin_writers_flag(const struct admin_op *op)
 {
     const char *writers = body_text(op->body, "writers");
-    const uint32_t both = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST;
-    struct meta_command *c = &op->u.call.command;
 
-    if (writers == NULL)
-        return;
-    if (strcmp(writers, "many") == 0)
-        c->set |= META_IMAGE_MANY_WRITERS;
-    else if (strcmp(writers, "one") == 0)
-        c->set |= META_IMAGE_ONE_HOST;
-    c->clear |= both & ~c->set;
+    if (writers != NULL && strcmp(writers, "many") == 0)
+        return META_IMAGE_MANY_WRITERS;
+    return writers != NULL && strcmp(writers, "one") == 0 ? META_IMAGE_ONE_HOST : 0;
 }
 
 /* Of the command. NULL: it was deleted since; it may be in the trash. */
@@ -147,13 +140,11 @@ static void image_change(struct admin_op *op, const json_t *body)
 {
     const struct map_image *i = map_image_by_name(op->admin->map, op->name);
     const json_t *name = json_object_get(body, "name"), *size = json_object_get(body, "size_bytes");
-    struct meta_command *c = &op->u.call.command;
     struct problem p;
 
-    c->kind = META_IMAGE_CHANGE;
     if (i == NULL) {
         admin_say_not_found(op, "image", &p);
-        admin_submit_missing(op, &p);
+        admin_submit_missing(op, META_IMAGE_CHANGE, &p);
     } else if ((name != NULL && !admin_take_name(op, json_string_value(name), &p)) ||
                (size != NULL && !image_new_size(body, &p))) {
         admin_answer_problem(op, &p);
@@ -161,11 +152,14 @@ static void image_change(struct admin_op *op, const json_t *body)
                strcmp(op->subject, i->name) != 0 && image_has_nbd_writer(op->admin->map, i)) {
         admin_say(op, ADMIN_SAY_CLIENTS);
     } else {
-        c->image = i->id;
-        c->was = ref_is_valid(op->name) ? "" : op->name; /* this map may be old */
-        c->name = name != NULL ? op->subject : "";
-        c->size = (uint64_t)json_integer_value(size);
-        c->shrink = body_flag(body, "shrink");
+        const char *old_name = ref_is_valid(op->name) ? "" : op->name; /* this map may be old */
+        op->u.call.command =
+            (struct meta_command){.kind = META_IMAGE_CHANGE,
+                                  .image_change = {.image = i->id,
+                                                   .old_name = old_name,
+                                                   .new_name = name != NULL ? op->subject : "",
+                                                   .size = (uint64_t)json_integer_value(size),
+                                                   .may_shrink = body_flag(body, "shrink")}};
         admin_submit(op);
     }
 }
@@ -173,7 +167,7 @@ static void image_change(struct admin_op *op, const json_t *body)
 static void admin_image_was_set(struct admin_op *op)
 {
     const enum meta_kind kind = op->u.call.command.kind;
-    const struct map_image *i = kind != META_IMAGE_SET && kind != META_IMAGE_UPDATE
+    const struct map_image *i = kind != META_IMAGE_UPDATE
                                     ? image_of_result(op)
                                     : map_image_by_name(op->admin->map, subject_ref(op, op->name));
     if (i == NULL)
@@ -214,21 +208,19 @@ static void image_set_finish(struct admin_op *op)
         admin_image_was_set(op);
 }
 
-static void image_set_flag(struct meta_command *c, const json_t *is_set, enum meta_image_flag flag)
+static void image_set_flag(uint32_t *set, uint32_t *clear, const json_t *is_set,
+                           enum meta_image_flag flag)
 {
     if (is_set != NULL)
-        *(json_is_true(is_set) ? &c->set : &c->clear) |= flag;
+        *(json_is_true(is_set) ? set : clear) |= flag;
 }
 
 bool admin_take_note(struct admin_op *op, struct problem *p)
 {
     const char *labels = body_text(op->body, "labels");
     const char *description = body_text(op->body, "description");
-    struct meta_command *c = &op->u.call.command;
 
     op->tags[0] = op->description[0] = '\0';
-    c->tags = op->tags;
-    c->value = op->description;
     if (labels != NULL && !map_labels_parse(labels, op->admin->map->level, op->tags)) {
         problem_set(p, PROBLEM_USAGE, "invalid_labels", "\"%.80s\" is not a valid list of labels",
                     labels);
@@ -246,17 +238,18 @@ bool admin_take_note(struct admin_op *op, struct problem *p)
 
 static void image_set(struct admin_op *op, const json_t *body, struct problem *p)
 {
-    struct meta_command *c = &op->u.call.command;
+    uint32_t set = admin_writers_flag(op), clear = 0;
 
-    admin_take_writers(op);
+    if (body_text(body, "writers") != NULL)
+        clear = (META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST) & ~set;
     if (!admin_check_properties(op, p)) {
         admin_answer_problem(op, p);
         return;
     }
-    image_set_flag(c, json_object_get(body, "read_only"), META_IMAGE_READ_ONLY);
-    image_set_flag(c, json_object_get(body, "protected"), META_IMAGE_PROTECTED);
-    if (admin_take_path(op))
-        admin_submit_properties(op, "");
+    image_set_flag(&set, &clear, json_object_get(body, "read_only"), META_IMAGE_READ_ONLY);
+    image_set_flag(&set, &clear, json_object_get(body, "protected"), META_IMAGE_PROTECTED);
+    if (admin_take_path(op) != NULL)
+        admin_submit_properties(op, "", set, clear);
     else
         admin_answer_not_found(op, "image");
 }
@@ -288,9 +281,9 @@ static void admin_image_lock(struct admin_op *op)
     if (i == NULL) {
         admin_answer_not_found(op, "image");
     } else if (map_client_host_by_name(op->admin->map, body_text(op->body, "host")) != NULL) {
-        c->kind = META_IMAGE_LOCK;
-        c->image = i->id;
-        c->value = body_text(op->body, "host");
+        *c = (struct meta_command){
+            .kind = META_IMAGE_LOCK,
+            .image_lock = {.image = i->id, .holder = body_text(op->body, "host")}};
         admin_submit(op);
     } else if (map_network_parse(body_text(op->body, "host"), &host) != NULL || host.bits != 128) {
         problem_set(&p, PROBLEM_USAGE, "invalid_host", "the host is not an IP address");
@@ -300,9 +293,8 @@ static void admin_image_lock(struct admin_op *op)
         map_network_format(&host, op->description, sizeof(op->description));
         if (strcmp(op->description, "127.0.0.1") == 0 || strcmp(op->description, "::1") == 0)
             map_host_name(op->admin->map, op->admin->config.node, op->description);
-        c->kind = META_IMAGE_LOCK;
-        c->image = i->id;
-        c->value = op->description;
+        *c = (struct meta_command){.kind = META_IMAGE_LOCK,
+                                   .image_lock = {.image = i->id, .holder = op->description}};
         admin_submit(op);
     }
 }
@@ -313,8 +305,8 @@ static void admin_image_unlock(struct admin_op *op)
 
     if (i == NULL)
         return;
-    op->u.call.command.kind = META_IMAGE_UNLOCK;
-    op->u.call.command.image = i->id;
+    op->u.call.command =
+        (struct meta_command){.kind = META_IMAGE_UNLOCK, .image_unlock = {.image = i->id}};
     admin_submit(op);
 }
 

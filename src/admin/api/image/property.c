@@ -40,14 +40,11 @@ static struct meta_property property_of_body(const struct admin_op *op, const ch
         .text = strcmp(key, "labels") == 0 ? op->tags : body_text(op->body, key)};
 }
 
-void admin_submit_properties(struct admin_op *op, const char *prefix)
+void admin_submit_properties(struct admin_op *op, const char *prefix, uint32_t set, uint32_t clear)
 {
     struct update_memory *memory = admin_memory(op, sizeof(*memory));
-    struct meta_command *command = &op->u.call.command;
-    struct meta_image_update update = {.name = memory->name,
-                                       .set = command->set,
-                                       .clear = command->clear,
-                                       .properties = memory->properties};
+    struct meta_image_update update = {
+        .name = memory->name, .set = set, .clear = clear, .properties = memory->properties};
 
     snprintf(memory->name, sizeof(memory->name), "%s%.128s", prefix, subject_ref(op, op->name));
     for (const struct column *c = property_next(NULL); c != NULL; c = property_next(c)) {
@@ -56,6 +53,6 @@ void admin_submit_properties(struct admin_op *op, const char *prefix)
         check(update.properties_count < META_PROPERTIES_MAX);
         memory->properties[update.properties_count++] = property_of_body(op, c->property);
     }
-    *command = (struct meta_command){.kind = META_IMAGE_UPDATE, .image_update = update};
+    op->u.call.command = (struct meta_command){.kind = META_IMAGE_UPDATE, .image_update = update};
     admin_submit(op);
 }

@@ -259,19 +259,25 @@ static void snapshot_command(struct admin_op *op, enum meta_kind kind)
     const struct map_snapshot *t = admin_find_snapshot(op->admin->map, op->name);
     struct problem p;
 
-    op->u.call.command.kind = kind;
     if (t == NULL) {
         admin_say_not_found(op, "snapshot", &p);
-        admin_submit_missing(op, &p);
+        admin_submit_missing(op, kind, &p);
         return;
     }
-    op->u.call.command.image = t->id;
     op->image = t->image;
     const struct map_image *i = map_image(op->admin->map, t->image);
+    const char *name = "";
     if (i != NULL && map_image_is_device(i)) { /* this map may be old */
         str_copy(op->subject, sizeof(op->subject), i->name);
-        op->u.call.command.was = op->subject;
+        name = op->subject;
     }
+    if (kind == META_SNAPSHOT_DELETE)
+        op->u.call.command =
+            (struct meta_command){.kind = META_SNAPSHOT_DELETE,
+                                  .snapshot_delete = {.snapshot = t->id, .image_name = name}};
+    else
+        op->u.call.command = (struct meta_command){
+            .kind = META_IMAGE_ROLLBACK, .image_rollback = {.snapshot = t->id, .image_name = name}};
     admin_submit(op);
 }
 

@@ -43,11 +43,19 @@ static void admin_trash(struct admin_op *op)
 
 static void image_delete(struct admin_op *op, enum meta_kind kind)
 {
-    op->u.call.command.kind = kind;
-    if (admin_take_path(op))
-        admin_submit(op);
-    else
+    const char *ref = admin_take_path(op);
+
+    if (ref == NULL) {
         admin_answer_not_found(op, "image");
+        return;
+    }
+    if (kind == META_IMAGE_TRASH)
+        op->u.call.command =
+            (struct meta_command){.kind = META_IMAGE_TRASH, .image_trash = {.name = ref}};
+    else
+        op->u.call.command =
+            (struct meta_command){.kind = META_IMAGE_DELETE, .image_delete = {.name = ref}};
+    admin_submit(op);
 }
 
 static void admin_image_delete(struct admin_op *op)
@@ -76,20 +84,19 @@ void admin_image_deleted(struct admin_op *op)
 
 /* ---- What is in it ---- */
 
-static void trashed_command(struct admin_op *op, enum meta_kind kind)
+static void trashed_command(struct admin_op *op, enum meta_kind kind, const char *new_name)
 {
     const struct map_trashed *t = map_trashed_by_name(op->admin->map, op->name);
     struct problem p;
     uint64_t number;
 
-    op->u.call.command.kind = kind;
     if (t == NULL) {
         problem_set(&p, PROBLEM_NOT_FOUND, "image_not_found",
                     "there is no image %.128s in the trash", op->name);
         problem_why(
             &p, "it was never there, or it was purged because it expired or its space was needed");
         problem_action(&p, "see what is there with skerry trash list");
-        admin_submit_missing(op, &p);
+        admin_submit_missing(op, kind, &p);
         return;
     }
     if (str_to_u64(op->name, &number) && number != t->id &&
@@ -102,14 +109,19 @@ static void trashed_command(struct admin_op *op, enum meta_kind kind)
         admin_answer_problem(op, &p);
         return;
     }
-    op->u.call.command.image = t->id;
+    if (kind == META_IMAGE_PURGE)
+        op->u.call.command =
+            (struct meta_command){.kind = META_IMAGE_PURGE, .image_purge = {.image = t->id}};
+    else
+        op->u.call.command = (struct meta_command){
+            .kind = META_IMAGE_RESTORE, .image_restore = {.image = t->id, .new_name = new_name}};
     admin_submit(op);
 }
 
 static void admin_trash_purge(struct admin_op *op)
 {
     if (!admin_look_first(op))
-        trashed_command(op, META_IMAGE_PURGE);
+        trashed_command(op, META_IMAGE_PURGE, NULL);
 }
 
 static void admin_trash_purged(struct admin_op *op)
@@ -124,9 +136,8 @@ static void admin_trash_restore(struct admin_op *op)
 
     if (admin_look_first(op))
         return;
-    op->u.call.command.name = "";
     if (name == NULL || admin_take_name(op, name, &p))
-        trashed_command(op, META_IMAGE_RESTORE);
+        trashed_command(op, META_IMAGE_RESTORE, name);
     else
         admin_answer_problem(op, &p);
 }

@@ -223,27 +223,6 @@ static void key_seal(struct admin *a, struct map_s3_key *k)
     memcpy(k->secret, sealed, sizeof(sealed));
 }
 
-/* The oldest command that can say it, so that plain keys can be created during an upgrade. */
-static struct meta_command create_command(const struct admin_op *op, const struct map_s3_key *k)
-{
-    if (is_import(op) || k->policy[0] != '\0' || k->expires_ms != 0)
-        return (struct meta_command){.kind = META_S3_KEY_ADD,
-                                     .s3_key_add = {.access = k->access,
-                                                    .sealed = k->secret,
-                                                    .user = op->subject,
-                                                    .scope = k->scope,
-                                                    .policy = k->policy,
-                                                    .read_only = k->read_only,
-                                                    .expires_ms = k->expires_ms}};
-    const bool is_limited = k->scope[0] != '\0' || k->read_only;
-    return (struct meta_command){.kind = is_limited ? META_S3_KEY_LIMITED : META_S3_KEY_CREATE,
-                                 .name = op->subject,
-                                 .access = k->access,
-                                 .secret = k->secret,
-                                 .value = k->scope,
-                                 .read_only = k->read_only};
-}
-
 /* A user without keys may have left, and the new key may be meant for somebody else of that name. */
 static bool user_is_meant(const struct admin_op *op, struct problem *p)
 {
@@ -278,13 +257,18 @@ static void admin_s3_key_create(struct admin_op *op)
         return;
     }
     if (!user_is_meant(op, &p)) {
-        /* No key has this ID, so the command only fetches the result of a repeated request. */
-        op->u.call.command = (struct meta_command){.kind = META_S3_KEY_DELETE, .access = "-"};
-        admin_submit_missing(op, &p);
+        admin_submit_missing(op, META_S3_KEY_ADD, &p);
         return;
     }
     key_seal(op->admin, k);
-    op->u.call.command = create_command(op, k);
+    op->u.call.command = (struct meta_command){.kind = META_S3_KEY_ADD,
+                                               .s3_key_add = {.access_key = k->access,
+                                                              .sealed = k->secret,
+                                                              .user = op->subject,
+                                                              .scope = k->scope,
+                                                              .policy = k->policy,
+                                                              .read_only = k->read_only,
+                                                              .expires_ms = k->expires_ms}};
     admin_submit(op);
 }
 
@@ -351,7 +335,7 @@ static void admin_s3_key_set(struct admin_op *op)
     } else if (take_path(op)) {
         op->u.call.command = (struct meta_command){
             .kind = META_S3_KEY_SET,
-            .s3_key_set = {.access = op->subject,
+            .s3_key_set = {.access_key = op->subject,
                            .policy = k->policy,
                            .expires_ms = k->expires_ms,
                            .sets_policy =
@@ -363,8 +347,8 @@ static void admin_s3_key_set(struct admin_op *op)
 
 static void admin_s3_key_delete(struct admin_op *op)
 {
-    op->u.call.command.kind = META_S3_KEY_DELETE;
-    op->u.call.command.access = op->subject;
+    op->u.call.command = (struct meta_command){.kind = META_S3_KEY_DELETE,
+                                               .s3_key_delete = {.access_key = op->subject}};
     if (take_path(op))
         admin_submit(op);
 }

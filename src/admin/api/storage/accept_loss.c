@@ -106,8 +106,9 @@ static void admin_accept_loss(struct admin_op *op)
             loss_command_accept(op->admin->map, pool->id,
                                 a->missed.objects > 0 ? LOSS_OF_MISSED : LOSS_OF_INDEX, &a->memory);
     else
-        op->u.call.command = (struct meta_command){
-            .kind = META_PG_CHANGE, .list_count = a->count, .changes = a->changes};
+        op->u.call.command =
+            (struct meta_command){.kind = META_PG_CHANGE,
+                                  .pg_changes = {.changes_count = a->count, .changes = a->changes}};
     admin_submit(op);
 }
 

@@ -37,26 +37,27 @@ uint32_t admin_osd_number(const char *name)
 /* What is not there may be gone, or renamed, by this very request, which comes again. The state has
  * its result then, and refuses it otherwise. */
 
-static bool take_osd(struct admin_op *op, enum meta_kind kind)
+/* 0: the request is answered. */
+static uint32_t take_osd(struct admin_op *op)
 {
-    op->u.call.command.kind = kind;
-    op->u.call.command.osd = admin_osd_number(op->name);
-    return op->u.call.command.osd != 0;
+    const uint32_t osd = admin_osd_number(op->name);
+
+    if (osd == 0)
+        admin_answer_not_found(op, "osd");
+    return osd;
 }
 
-static void submit_for_node(struct admin_op *op, enum meta_kind kind)
+/* 0: the request is answered, or gets the recorded result of a command of this kind. */
+static uint32_t take_node(struct admin_op *op, enum meta_kind kind)
 {
     const struct map_node *n = admin_find_node(op->admin->map, op->name);
     struct problem p;
 
-    op->u.call.command.kind = kind;
-    if (n == NULL) {
-        admin_say_not_found(op, "node", &p);
-        admin_submit_missing(op, &p);
-        return;
-    }
-    op->u.call.command.node = n->id;
-    admin_submit(op);
+    if (n != NULL)
+        return n->id;
+    admin_say_not_found(op, "node", &p);
+    admin_submit_missing(op, kind, &p);
+    return 0;
 }
 
 /* ---- OSDs ---- */
@@ -75,14 +76,18 @@ static void admin_osd_show(struct admin_op *op)
 static void admin_osd_set(struct admin_op *op)
 {
     const uint32_t percent = (uint32_t)body_number(op->body, "share_percent", META_KEPT);
+    const uint32_t osd = take_osd(op);
     struct problem p;
 
-    if (!take_osd(op, META_OSD_SET)) {
-        admin_answer_not_found(op, "osd");
+    if (osd == 0)
         return;
-    }
-    op->u.call.command.held_back =
-        percent == META_KEPT ? META_KEPT : (100 - percent) * (MAP_OSD_OUT / 100);
+    op->u.call.command = (struct meta_command){
+        .kind = META_OSD_SET,
+        .osd_set = {.osd = osd,
+                    .held_back =
+                        percent == META_KEPT ? META_KEPT : (100 - percent) * (MAP_OSD_OUT / 100),
+                    .class = op->class,
+                    .tags = op->tags}};
     admin_keep_class(op, META_TEXT_KEPT, META_TEXT_KEPT);
     if (admin_take_class(op, op->body, &p))
         admin_submit(op);
@@ -92,13 +97,14 @@ static void admin_osd_set(struct admin_op *op)
 
 static void remove_osd(struct admin_op *op, bool lost, bool may_lose)
 {
-    if (take_osd(op, META_OSD_REMOVE)) {
-        op->u.call.command.lost = lost;
-        op->u.call.command.may_lose = may_lose;
-        admin_submit(op);
-    } else {
-        admin_answer_not_found(op, "osd");
-    }
+    const uint32_t osd = take_osd(op);
+
+    if (osd == 0)
+        return;
+    op->u.call.command = (struct meta_command){
+        .kind = META_OSD_REMOVE,
+        .osd_remove = {.osd = osd, .is_lost = lost, .may_lose_data = may_lose}};
+    admin_submit(op);
 }
 
 static void admin_osd_remove(struct admin_op *op)
@@ -120,6 +126,22 @@ static void admin_osd_removed(struct admin_op *op)
 
 /* ---- Nodes ---- */
 
+static void submit_node_change(struct admin_op *op, const char *new_name)
+{
+    const uint32_t node = take_node(op, new_name != NULL ? META_NODE_RENAME : META_NODE_DRAIN);
+
+    if (node == 0)
+        return;
+    if (new_name != NULL)
+        op->u.call.command = (struct meta_command){.kind = META_NODE_RENAME,
+                                                   .node_rename = {.node = node, .name = new_name}};
+    else
+        op->u.call.command = (struct meta_command){
+            .kind = META_NODE_DRAIN,
+            .node_drain = {.node = node, .is_leaving = body_flag(op->body, "leaving")}};
+    admin_submit(op);
+}
+
 static void admin_node_set(struct admin_op *op)
 {
     const char *name = body_text(op->body, "name");
@@ -131,8 +153,7 @@ static void admin_node_set(struct admin_op *op)
     } else if (name != NULL && !admin_take_name(op, name, &p)) {
         admin_answer_problem(op, &p);
     } else {
-        op->u.call.command.leaving = body_flag(op->body, "leaving");
-        submit_for_node(op, name != NULL ? META_NODE_RENAME : META_NODE_DRAIN);
+        submit_node_change(op, name);
     }
 }
 
@@ -459,7 +480,6 @@ static void admin_node_remove(struct admin_op *op)
     if (n != NULL && !admin_has_surveyed_clients(op, DEPENDENTS_OF_NODES))
         return;
     memset(&op->u, 0, sizeof(op->u));
-    op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;
     if (n != NULL && vote_is_needed(a, n, is_up)) {
         say_vote_is_needed(op->name, is_up, &p);
         admin_answer_problem(op, &p);
@@ -476,7 +496,13 @@ static void admin_node_remove(struct admin_op *op)
         admin_answer_problem(op, &p);
         return;
     }
-    submit_for_node(op, META_NODE_REMOVE);
+    const uint32_t node = take_node(op, META_NODE_REMOVE);
+    if (node == 0)
+        return;
+    op->u.call.command = (struct meta_command){
+        .kind = META_NODE_REMOVE,
+        .node_remove = {.node = node, .nodes_left = is_up ? a->map->nodes_count - 1 : 0}};
+    admin_submit(op);
 }
 
 static void admin_node_removed(struct admin_op *op)

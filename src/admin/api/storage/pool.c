@@ -50,8 +50,6 @@ void admin_keep_class(struct admin_op *op, const char *class, const char *tags)
 {
     str_copy(op->class, sizeof(op->class), class);
     str_copy(op->tags, sizeof(op->tags), tags);
-    op->u.call.command.class = op->class;
-    op->u.call.command.tags = op->tags;
 }
 
 bool admin_take_class(struct admin_op *op, const json_t *body, struct problem *p)
@@ -101,13 +99,11 @@ static bool take_teams(const char *text, uint32_t *teams, struct problem *p)
     return false;
 }
 
-/* Only META_POOL_DEFINE has these three. Requests without them keep their command, which older nodes know. */
-static bool take_placement(struct meta_command *c, const json_t *body, struct problem *p)
+static bool take_placement(struct meta_pool_define *d, const json_t *body, struct problem *p)
 {
     const char *teams = body_text(body, "teams"), *lead = body_text(body, "lead");
-    struct meta_pool_define define = meta_pool_define_of(c);
 
-    if (teams != NULL && !take_teams(teams, &define.teams, p))
+    if (teams != NULL && !take_teams(teams, &d->teams, p))
         return false;
     if (lead != NULL && lead[0] != '\0' &&
         (strlen(lead) >= META_NAME_MAX || !map_lead_is_valid(lead))) {
@@ -117,26 +113,24 @@ static bool take_placement(struct meta_command *c, const json_t *body, struct pr
                           "WORD");
         return false;
     }
-    define.lead = lead != NULL ? lead : define.lead;
-    define.per_domain = (uint32_t)body_number(body, "per_domain", define.per_domain);
-    if (teams != NULL || lead != NULL || define.per_domain != META_KEPT)
-        *c = (struct meta_command){.kind = META_POOL_DEFINE, .pool_define = define};
+    d->lead = lead != NULL ? lead : d->lead;
+    d->per_domain = (uint32_t)body_number(body, "per_domain", d->per_domain);
     return true;
 }
 
 /* ---- Handlers ---- */
 
 /* As many copies of PGs for each OSD of the pool that data is spread well, in a power of two. */
-static uint32_t pgs_for(const struct map *m, const struct meta_command *c)
+static uint32_t pgs_for(const struct map *m, const struct meta_pool_define *d)
 {
     uint32_t pgs = POOL_PGS_MIN, osds = 0;
     struct map_pool pool = {0};
 
-    str_copy(pool.class, sizeof(pool.class), c->class);
-    str_copy(pool.tags, sizeof(pool.tags), c->tags);
+    str_copy(pool.class, sizeof(pool.class), d->class);
+    str_copy(pool.tags, sizeof(pool.tags), d->tags);
     for (uint32_t i = 0; i < m->osds_count; i++)
         osds += map_pool_takes(&pool, &m->osds[i]);
-    while (pgs < POOL_PGS_MAX && pgs * c->replicas < osds * POOL_PGS_OSD)
+    while (pgs < POOL_PGS_MAX && pgs * d->replicas < osds * POOL_PGS_OSD)
         pgs *= 2;
     return pgs;
 }
@@ -145,13 +139,13 @@ static uint32_t pgs_for(const struct map *m, const struct meta_command *c)
 static bool take_quota(struct admin_op *op, const json_t *body, struct problem *p)
 {
     const struct map *m = op->admin->map;
-    struct meta_command *c = &op->u.call.command;
+    struct meta_pool_define *d = &op->u.call.command.pool_define;
     uint32_t others = 0;
 
-    c->quota = body_number(body, "quota_bytes", c->quota);
+    d->quota = body_number(body, "quota_bytes", d->quota);
     for (uint32_t i = 0; i < m->pools_count; i++)
-        others += m->pools[i].quota != 0 && m->pools[i].id != c->pool;
-    if (c->quota == 0 || c->quota == META_QUOTA_KEPT || others < WIRE_ROOM_POOLS_MAX)
+        others += m->pools[i].quota != 0 && m->pools[i].id != d->pool;
+    if (d->quota == 0 || d->quota == META_QUOTA_KEPT || others < WIRE_ROOM_POOLS_MAX)
         return true;
     problem_set(p, PROBLEM_EXISTS, "too_many_quotas", "at most %d pools can have a quota",
                 WIRE_ROOM_POOLS_MAX);
@@ -161,14 +155,14 @@ static bool take_quota(struct admin_op *op, const json_t *body, struct problem *
 static bool take_copies(struct admin_op *op, const json_t *body, struct problem *p)
 {
     const char *domain = body_text(body, "domain");
-    struct meta_command *c = &op->u.call.command;
+    struct meta_pool_define *d = &op->u.call.command.pool_define;
 
-    c->replicas = (uint32_t)body_number(body, "replicas", c->replicas);
-    c->min_size = (uint32_t)body_number(body, "min_size", c->min_size);
-    return domain == NULL || take_domain(domain, &c->domain, p);
+    d->replicas = (uint32_t)body_number(body, "replicas", d->replicas);
+    d->min_size = (uint32_t)body_number(body, "min_size", d->min_size);
+    return domain == NULL || take_domain(domain, &d->domain, p);
 }
 
-bool admin_pool_take_code(struct meta_command *c, const char *text, struct problem *p)
+bool admin_pool_take_code(struct meta_pool_define *d, const char *text, struct problem *p)
 {
     char part[4] = "";
     uint64_t data = 0, parity = 0;
@@ -183,17 +177,17 @@ bool admin_pool_take_code(struct meta_command *c, const char *text, struct probl
         problem_action(p, "give the numbers of data and parity shards, such as 2+1 or 4+2");
         return false;
     }
-    c->data_shards = (uint32_t)data;
-    c->replicas = (uint32_t)(data + parity);
+    d->data_shards = (uint32_t)data;
+    d->replicas = (uint32_t)(data + parity);
     /* A shard is about as large as a whole copy of the usual pool, and costs as much memory (E1). */
-    while (c->object_size < META_OBJECT_SIZE_MAX && c->object_size < data * ADMIN_POOL_OBJECT_SIZE)
-        c->object_size *= 2;
-    if (c->min_size == 0)
-        c->min_size = map_coded_min_size(c->data_shards, c->replicas);
+    while (d->object_size < META_OBJECT_SIZE_MAX && d->object_size < data * ADMIN_POOL_OBJECT_SIZE)
+        d->object_size *= 2;
+    if (d->min_size == 0)
+        d->min_size = map_coded_min_size(d->data_shards, d->replicas);
     return true;
 }
 
-static bool take_code(struct meta_command *c, const json_t *body, struct problem *p)
+static bool take_code(struct meta_pool_define *d, const json_t *body, struct problem *p)
 {
     const char *text = body_text(body, "ec");
 
@@ -204,32 +198,44 @@ static bool take_code(struct meta_command *c, const json_t *body, struct problem
                     "a pool has replicas or erasure coding, not both");
         return false;
     }
-    return admin_pool_take_code(c, text, p);
+    return admin_pool_take_code(d, text, p);
+}
+
+/* The class and the tags are `absent` unless the body names them. */
+static void begin_definition(struct admin_op *op, const char *absent)
+{
+    admin_keep_class(op, absent, absent);
+    op->u.call.command = (struct meta_command){.kind = META_POOL_DEFINE,
+                                               .pool_define = {.class = op->class,
+                                                               .tags = op->tags,
+                                                               .lead = META_TEXT_KEPT,
+                                                               .per_domain = META_KEPT,
+                                                               .teams = META_KEPT}};
 }
 
 static void admin_pool_create(struct admin_op *op)
 {
-    struct meta_command *c = &op->u.call.command;
+    struct meta_pool_define *d = &op->u.call.command.pool_define;
     const struct map *m = op->admin->map;
     struct problem p;
     const json_t *body = op->body;
 
-    *c = (struct meta_command){.kind = META_POOL_CREATE,
-                               .replicas = m->default_replicas,
-                               .object_size = ADMIN_POOL_OBJECT_SIZE};
-    admin_keep_class(op, "", "");
+    begin_definition(op, "");
+    d->name = op->subject;
+    d->replicas = m->default_replicas;
+    d->object_size = ADMIN_POOL_OBJECT_SIZE;
     bool is_right = admin_take_name(op, body_text(body, "name"), &p) && take_copies(op, body, &p) &&
                     admin_take_class(op, body, &p) && take_quota(op, body, &p) &&
-                    take_code(c, body, &p);
+                    take_code(d, body, &p);
     if (!is_right) {
         admin_answer_problem(op, &p);
         return;
     }
-    if (c->min_size == 0)
-        c->min_size = map_usual_min_size(c->replicas);
-    c->pg_count = (uint32_t)body_number(body, "pg_count", pgs_for(m, c));
-    c->object_size = (uint32_t)body_number(body, "object_size_bytes", c->object_size);
-    if (take_placement(c, body, &p))
+    if (d->min_size == 0)
+        d->min_size = map_usual_min_size(d->replicas);
+    d->pg_count = (uint32_t)body_number(body, "pg_count", pgs_for(m, d));
+    d->object_size = (uint32_t)body_number(body, "object_size_bytes", d->object_size);
+    if (take_placement(d, body, &p))
         admin_submit(op);
     else
         admin_answer_problem(op, &p);
@@ -240,14 +246,14 @@ static bool take_pg_count(struct admin_op *op, const json_t *body, const struct 
                           struct problem *p)
 {
     const uint64_t most = map_config(op->admin->map, SETTING_POOL_GROUPS_MAX);
-    struct meta_command *c = &op->u.call.command;
+    struct meta_pool_define *d = &op->u.call.command.pool_define;
 
-    c->pg_count = (uint32_t)body_number(body, "pg_count", 0);
-    if (c->pg_count <= pool->pg_count || c->pg_count <= most)
+    d->pg_count = (uint32_t)body_number(body, "pg_count", 0);
+    if (d->pg_count <= pool->pg_count || d->pg_count <= most)
         return true;
     problem_set(p, PROBLEM_NOT_PERMITTED, "too_many_groups",
                 "the setting pool.groups_max does not allow a pool to get %u placement groups",
-                c->pg_count);
+                d->pg_count);
     problem_action(p, "skerry config explain pool.groups_max");
     return false;
 }
@@ -268,19 +274,20 @@ static bool may_have_copies(const json_t *body, const struct map_pool *pool, str
 static const struct map_pool *take_change(struct admin_op *op, const json_t *values)
 {
     const struct map_pool *pool = admin_find_pool(op->admin->map, op->name);
-    struct meta_command *c = &op->u.call.command;
+    struct meta_pool_define *d = &op->u.call.command.pool_define;
     struct problem p;
 
     if (pool == NULL) {
         admin_answer_not_found(op, "pool");
         return NULL;
     }
-    *c = (struct meta_command){
-        .kind = META_POOL_SET, .pool = pool->id, .domain = META_KEPT, .quota = META_QUOTA_KEPT};
-    admin_keep_class(op, META_TEXT_KEPT, META_TEXT_KEPT);
+    begin_definition(op, META_TEXT_KEPT);
+    d->pool = pool->id;
+    d->domain = META_KEPT;
+    d->quota = META_QUOTA_KEPT;
     if (may_have_copies(values, pool, &p) && take_copies(op, values, &p) &&
         admin_take_class(op, values, &p) && take_quota(op, values, &p) &&
-        take_pg_count(op, values, pool, &p) && take_placement(c, values, &p))
+        take_pg_count(op, values, pool, &p) && take_placement(d, values, &p))
         return pool;
     admin_answer_problem(op, &p);
     return NULL;
@@ -309,14 +316,10 @@ static struct pool_offer offer_in_map(const struct map *m, const struct map_pool
 static bool would_apply(const struct map *m, const struct map_pool *pool, struct meta_call *call,
                         struct map_pool *changed)
 {
-    const struct meta_command *c = &call->command;
-    const struct meta_pool_define define =
-        c->kind == META_POOL_DEFINE ? c->pool_define : meta_pool_define_of(c);
     uint32_t min_size;
 
-    call->result = (struct meta_result){.code = meta_command_level(c) > m->level ? -ENOTSUP : 0};
-    return call->result.code == 0 &&
-           pool_rule_change(&define, pool, changed, &min_size, &call->result) &&
+    call->result = (struct meta_result){0};
+    return pool_rule_change(&call->command.pool_define, pool, changed, &min_size, &call->result) &&
            pool_rule_allows_change(pool, offer_in_map(m, pool), changed, offer_in_map(m, changed),
                                    &call->result);
 }
@@ -367,8 +370,11 @@ static void admin_pool_was_set(struct admin_op *op)
 
 static void admin_pool_delete(struct admin_op *op)
 {
-    op->u.call.command.kind = META_POOL_DELETE;
-    if (admin_take_path(op))
+    const char *ref = admin_take_path(op);
+
+    op->u.call.command =
+        (struct meta_command){.kind = META_POOL_DELETE, .pool_delete = {.name = ref}};
+    if (ref != NULL)
         admin_submit(op);
     else
         admin_answer_not_found(op, "pool");

@@ -145,13 +145,7 @@ static void volume_set_note(struct admin_op *op)
     else if (v == NULL)
         admin_answer_not_found(op, "volume");
     else
-        admin_submit_properties(op, MAP_VOLUME_PREFIX);
-}
-
-static void volume_take_limits(struct meta_command *c, const json_t *body, uint64_t absent)
-{
-    c->quota = body_number(body, "size_bytes", absent);
-    c->files = body_number(body, "max_files", absent);
+        admin_submit_properties(op, MAP_VOLUME_PREFIX, 0, 0);
 }
 
 /* These keys are one command, and all others another. */
@@ -165,7 +159,6 @@ static size_t volume_count_changes(const json_t *body)
 static bool volume_parse_change(struct admin_op *op, json_t *body, struct problem *p)
 {
     const char *name = body_text(body, "name");
-    struct meta_command *c = &op->u.call.command;
 
     if (volume_count_changes(body) < json_object_size(body)) {
         problem_set(p, PROBLEM_USAGE, "invalid_body",
@@ -173,11 +166,23 @@ static bool volume_parse_change(struct admin_op *op, json_t *body, struct proble
         problem_action(p, "send two requests");
         return false;
     }
-    c->kind = META_VOLUME_CHANGE;
-    c->value = op->description;
-    volume_take_limits(c, body, META_QUOTA_KEPT);
-    return name == NULL || (admin_take_name(op, name, p) &&
-                            str_copy(op->description, sizeof(op->description), name));
+    return name == NULL || admin_take_name(op, name, p);
+}
+
+static void volume_submit_change(struct admin_op *op)
+{
+    const char *ref = admin_take_path(op);
+
+    op->u.call.command = (struct meta_command){
+        .kind = META_VOLUME_CHANGE,
+        .volume_change = {.name = ref,
+                          .new_name = body_text(op->body, "name"),
+                          .bytes_max = body_number(op->body, "size_bytes", META_QUOTA_KEPT),
+                          .files_max = body_number(op->body, "max_files", META_QUOTA_KEPT)}};
+    if (ref != NULL)
+        admin_submit(op);
+    else
+        admin_answer_not_found(op, "volume");
 }
 
 static void admin_volume_set(struct admin_op *op)
@@ -188,10 +193,8 @@ static void admin_volume_set(struct admin_op *op)
         volume_set_note(op);
     else if (!volume_parse_change(op, op->body, &p))
         admin_answer_problem(op, &p);
-    else if (!admin_take_path(op))
-        admin_answer_not_found(op, "volume");
     else
-        admin_submit(op);
+        volume_submit_change(op);
 }
 
 static void admin_volume_was_set(struct admin_op *op)
@@ -267,13 +270,18 @@ static void admin_volume_checked(struct admin_op *op)
 static bool volume_parse(struct admin_op *op, json_t *body, struct problem *p)
 {
     op->exist_ok = body_flag(body, "exist_ok");
-    op->u.call.command.kind =
-        json_object_get(body, "labels") != NULL ? META_IMAGE_PROVISION : META_VOLUME_CREATE;
-    op->u.call.command.volume_kind =
-        body_flag(body, "buckets") ? MAP_VOLUME_BUCKETS : MAP_VOLUME_FILES;
-    volume_take_limits(&op->u.call.command, body, 0);
+    op->u.call.command = (struct meta_command){
+        .kind = META_IMAGE_PROVISION,
+        .image_provision = {.name = op->subject,
+                            .labels = op->tags,
+                            .volume_kind =
+                                body_flag(body, "buckets") ? MAP_VOLUME_BUCKETS : MAP_VOLUME_FILES,
+                            .bytes_max = body_number(body, "size_bytes", 0),
+                            .files_max = body_number(body, "max_files", 0)}};
     return admin_take_name(op, body_text(body, "name"), p) &&
-           admin_take_pool(op, body_text(body, "pool"), p) && admin_take_note(op, p);
+           admin_take_pool(op, body_text(body, "pool"), &op->u.call.command.image_provision.pool,
+                           p) &&
+           admin_take_note(op, p);
 }
 
 static void admin_volume_create(struct admin_op *op)
@@ -302,8 +310,11 @@ void admin_volume_created(struct admin_op *op)
 
 static void admin_volume_delete(struct admin_op *op)
 {
-    op->u.call.command.kind = META_VOLUME_DELETE;
-    if (admin_take_path(op))
+    const char *ref = admin_take_path(op);
+
+    op->u.call.command =
+        (struct meta_command){.kind = META_VOLUME_DELETE, .volume_delete = {.name = ref}};
+    if (ref != NULL)
         admin_submit(op);
     else
         admin_answer_not_found(op, "volume");
@@ -326,9 +337,8 @@ static void admin_exports(struct admin_op *op)
     admin_answer(op, 200, list);
 }
 
-static bool export_network(struct admin_op *op, const char *text, struct problem *p)
+static bool export_network(const char *text, struct map_network *n, struct problem *p)
 {
-    struct map_network *n = &op->u.call.command.network;
     const char *why = map_network_parse(text, n);
     char meant[MAP_NETWORK_STR];
 
@@ -352,68 +362,71 @@ static uint32_t export_squash(const char *text)
     return MAP_SQUASH_ROOT;
 }
 
-static bool export_volume(struct admin_op *op, const char *name, struct problem *p)
+static bool export_volume(struct admin_op *op, const char *name, struct meta_export_set *a,
+                          struct problem *p)
 {
     if (ref_is_valid(name))
         str_copy(op->subject, sizeof(op->subject), name);
     else if (!admin_take_name(op, name, p))
         return false;
-    op->u.call.command.name = subject_ref(op, op->subject);
+    a->volume = subject_ref(op, op->subject);
     return true;
 }
 
-static void export_identities(struct meta_command *c, const json_t *body)
+static void export_identities(struct meta_export_set *a, const json_t *body)
 {
-    c->uid = (uint32_t)body_number(body, "anon_uid", MAP_NOBODY);
-    c->gid = (uint32_t)body_number(body, "anon_gid", MAP_NOBODY);
-    if (c->uid != MAP_NOBODY || c->gid != MAP_NOBODY)
-        c->set |= META_EXPORT_ANON;
+    a->anon_uid = (uint32_t)body_number(body, "anon_uid", MAP_NOBODY);
+    a->anon_gid = (uint32_t)body_number(body, "anon_gid", MAP_NOBODY);
+    if (a->anon_uid != MAP_NOBODY || a->anon_gid != MAP_NOBODY)
+        a->flags |= META_EXPORT_ANON;
     if (body_flag(body, "server_groups"))
-        c->set |= META_EXPORT_SERVER_GROUPS;
+        a->flags |= META_EXPORT_SERVER_GROUPS;
 }
 
-static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
+static bool export_parse(struct admin_op *op, json_t *body, struct meta_export_set *a,
+                         struct problem *p)
 {
-    struct meta_command *c = &op->u.call.command;
-
-    c->kind = META_EXPORT_SET;
-    c->read_only = body_flag(body, "read_only");
-    c->any_port = body_flag(body, "any_port");
-    c->squash = export_squash(body_text(body, "squash"));
-    export_identities(c, body);
-    return export_volume(op, body_text(body, "volume"), p) &&
-           export_network(op, body_text(body, "network"), p);
+    a->read_only = body_flag(body, "read_only");
+    a->any_port = body_flag(body, "any_port");
+    a->squash = export_squash(body_text(body, "squash"));
+    export_identities(a, body);
+    return export_volume(op, body_text(body, "volume"), a, p) &&
+           export_network(body_text(body, "network"), &a->network, p);
 }
 
 /* Adding an export again lifts only the restrictions that the request names. */
-static void export_keep_restrictions(struct meta_command *c, const json_t *body)
+static struct meta_command export_keeping_restrictions(const struct meta_export_set *a,
+                                                       const json_t *body)
 {
-    c->kind = META_EXPORT_ADD;
-    c->export_add = (struct meta_export_add){
-        .volume = c->name,
-        .bits = c->network.bits,
-        .squash = c->squash,
-        .anon_uid = c->uid,
-        .anon_gid = c->gid,
-        .read_only = c->read_only,
-        .any_port = c->any_port,
-        .server_groups = body_flag(body, "server_groups"),
-        .keeps_read_only = json_object_get(body, "read_only") == NULL,
-        .keeps_server_groups = json_object_get(body, "server_groups") == NULL,
-        .keeps_squash_all = json_object_get(body, "squash") == NULL};
-    memcpy(c->export_add.ip, c->network.ip, sizeof(c->network.ip));
+    struct meta_export_add add = {.volume = a->volume,
+                                  .bits = a->network.bits,
+                                  .squash = a->squash,
+                                  .anon_uid = a->anon_uid,
+                                  .anon_gid = a->anon_gid,
+                                  .read_only = a->read_only,
+                                  .any_port = a->any_port,
+                                  .server_groups = body_flag(body, "server_groups"),
+                                  .keeps_read_only = json_object_get(body, "read_only") == NULL,
+                                  .keeps_server_groups =
+                                      json_object_get(body, "server_groups") == NULL,
+                                  .keeps_squash_all = json_object_get(body, "squash") == NULL};
+    memcpy(add.ip, a->network.ip, sizeof(add.ip));
+    return (struct meta_command){.kind = META_EXPORT_ADD, .export_add = add};
 }
 
 static void admin_export_add(struct admin_op *op)
 {
+    struct meta_export_set *a = admin_memory(op, sizeof(*a));
     struct problem p;
 
-    if (!export_parse(op, op->body, &p)) {
+    if (!export_parse(op, op->body, a, &p)) {
         admin_answer_problem(op, &p);
         return;
     }
     if (op->admin->map->level >= META_LEVEL_CONSENT)
-        export_keep_restrictions(&op->u.call.command, op->body);
+        op->u.call.command = export_keeping_restrictions(a, op->body);
+    else
+        op->u.call.command = (struct meta_command){.kind = META_EXPORT_SET, .export_set = *a};
     admin_submit(op);
 }
 
@@ -437,15 +450,15 @@ static json_t *json_new_export(const struct admin_op *op, const struct map_expor
 
 static void admin_export_added(struct admin_op *op)
 {
-    const struct meta_command *c = &op->u.call.command;
-    const struct map_export asked = {.network = c->network,
-                                     .squash = (uint8_t)c->squash,
-                                     .read_only = c->read_only,
-                                     .any_port = c->any_port,
-                                     .server_groups = (c->set & META_EXPORT_SERVER_GROUPS) != 0,
+    const struct meta_export_set *a = op->memory;
+    const struct map_export asked = {.network = a->network,
+                                     .squash = (uint8_t)a->squash,
+                                     .read_only = a->read_only,
+                                     .any_port = a->any_port,
+                                     .server_groups = (a->flags & META_EXPORT_SERVER_GROUPS) != 0,
                                      .has_anon = true,
-                                     .anon_uid = c->uid,
-                                     .anon_gid = c->gid};
+                                     .anon_uid = a->anon_uid,
+                                     .anon_gid = a->anon_gid};
     const struct map_export *e = map_export(op->admin->map, (uint32_t)op->u.call.result.id);
 
     if (e == NULL && admin_shows_result(op))
@@ -480,8 +493,8 @@ bool admin_export_parse(struct admin_op *op, char volume[sizeof(op->name)],
     return true;
 }
 
-/* Sets the command's name and network from the path. False: the request has been answered. */
-static bool export_take_path(struct admin_op *op)
+/* Reads the volume's reference and the network from the path. False: the request has been answered. */
+static bool export_take_path(struct admin_op *op, const char **volume, struct map_network *network)
 {
     char *colon = admin_export_colon(op);
     struct problem p;
@@ -491,9 +504,10 @@ static bool export_take_path(struct admin_op *op)
         return false;
     }
     *colon = '\0';
-    if (!admin_take_path(op))
+    *volume = admin_take_path(op);
+    if (*volume == NULL)
         admin_answer_not_found(op, "volume");
-    else if (!export_network(op, colon + 1, &p))
+    else if (!export_network(colon + 1, network, &p))
         admin_answer_problem(op, &p);
     else
         return true;
@@ -503,18 +517,18 @@ static bool export_take_path(struct admin_op *op)
 static void admin_export_hold(struct admin_op *op)
 {
     const char *holders = body_text(op->body, "holders");
-    struct meta_command *c = &op->u.call.command;
+    struct meta_export_hold hold = {.holders = holders};
+    struct map_network network;
     struct problem p;
 
     if (strlen(holders) >= MAP_HOLDERS_MAX) {
         problem_set(&p, PROBLEM_USAGE, "invalid_value",
                     "the names of an export's holders must fit in %d bytes", MAP_HOLDERS_MAX - 1);
         admin_answer_problem(op, &p);
-    } else if (export_take_path(op)) {
-        c->kind = META_EXPORT_HOLD;
-        c->export_hold = (struct meta_export_hold){
-            .volume = c->name, .bits = c->network.bits, .holders = holders};
-        memcpy(c->export_hold.ip, c->network.ip, sizeof(c->network.ip));
+    } else if (export_take_path(op, &hold.volume, &network)) {
+        hold.bits = network.bits;
+        memcpy(hold.ip, network.ip, sizeof(hold.ip));
+        op->u.call.command = (struct meta_command){.kind = META_EXPORT_HOLD, .export_hold = hold};
         admin_submit(op);
     }
 }
@@ -531,8 +545,10 @@ static void admin_export_held(struct admin_op *op)
 
 static void admin_export_remove(struct admin_op *op)
 {
-    op->u.call.command.kind = META_EXPORT_REMOVE;
-    if (export_take_path(op))
+    struct meta_export_remove *a = &op->u.call.command.export_remove;
+
+    op->u.call.command = (struct meta_command){.kind = META_EXPORT_REMOVE};
+    if (export_take_path(op, &a->volume, &a->network))
         admin_submit(op);
 }
 
@@ -540,7 +556,7 @@ static void admin_export_removed(struct admin_op *op)
 {
     char network[MAP_NETWORK_STR];
 
-    map_network_format(&op->u.call.command.network, network, sizeof(network));
+    map_network_format(&op->u.call.command.export_remove.network, network, sizeof(network));
     admin_answer(
         op, 200,
         json_pack("{s:s, s:s, s:b}", "volume", op->subject, "network", network, "deleted", true));

@@ -141,10 +141,10 @@ static void guard_extend(struct s3_volumes_backend *b, struct s3_meta *m)
     b->guard = (struct meta_call){
         .loop = b->loop,
         .command = {.kind = META_SETTING_SET,
-                    .name = S3_GUARD_SETTING,
-                    .value = b->guard_text,
-                    .was = b->guard_was,
-                    .is_new = row == NULL},
+                    .setting_set = {.name = S3_GUARD_SETTING,
+                                    .value = b->guard_text,
+                                    .was = b->guard_was,
+                                    .is_new = row == NULL}},
         .deadline_ns = m->call.deadline_ns,
         .done = guard_on_done,
     };

@@ -1,4 +1,4 @@
-/* The arguments of the typed commands about access rules. args.h says how they are used. */
+/* The arguments of the commands about access rules. */
 
 #ifndef META_ARGS_RULE_H
 #define META_ARGS_RULE_H

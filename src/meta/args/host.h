@@ -1,4 +1,4 @@
-/* The arguments of commands about hosts (meta/args.h). Keys are fingerprints. The result's id is the host's. */
+/* The arguments of commands about hosts. Keys are fingerprints. The result's id is the host's. */
 
 #ifndef META_ARGS_HOST_H
 #define META_ARGS_HOST_H

@@ -1,5 +1,5 @@
 /*
- * The arguments of the typed commands about backups (args.h). Those with `job` and `turn` come from
+ * The arguments of the commands about backups. Those with `job` and `turn` come from
  * a job's worker. `turn` numbers the job's workers, and a command is refused with -ECANCELED unless
  * it comes from the newest.
  */
