@@ -4,8 +4,8 @@
  * rows one after the other, no frame. Tables are numbered by enum meta_table.
  *
  * The fields are the columns after `id`, in order and without internal ones (state/tables.c). The
- * cluster's row is [UUID, default replicas, highest client, highest image], followed from level 2
- * by [level, highest OSD, highest node]. A client or image whose ID was issued but has no row is
+ * cluster's row is [UUID, default replicas, highest client, highest image, level,
+ * highest OSD, highest node]. A client or image whose ID was issued but has no row is
  * fenced or deleted.
  */
 
