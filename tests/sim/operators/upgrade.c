@@ -17,6 +17,8 @@ void upgrade_init(struct run *r)
     u->all_ns = (15 + prng_below(&u->prng, 30)) * NS_PER_S;
     u->level = u->is_on ? UPGRADE_OLD_LEVEL : META_LEVEL_LAST;
     u->regrets = nobody;
+    u->impatient.is_on = u->is_on;
+    prng_init(&u->impatient.prng, mix64(r->result->seed ^ 0x736f6f6eull));
     for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
         u->is_registered[i] = true;
 }
@@ -115,6 +117,17 @@ static uint32_t choose_node(struct run *r)
     return (uint32_t)prng_below(&r->upgrade.prng, CLUSTER_FOUNDERS);
 }
 
+/* The cluster must refuse it: an old program would stop at its entry. */
+static bool next_new_command(struct run *r, struct shares *s, const struct map *map,
+                             struct meta_command *out)
+{
+    (void)s, (void)map;
+    *out = (struct meta_command){.kind = META_IMAGE_ADMIT,
+                                 .image_admit = {.image = 1, .host_ip = {1}}};
+    check(meta_command_level(out) > UPGRADE_OLD_LEVEL);
+    return !upgrade_is_over(r);
+}
+
 void upgrade_step(struct run *r)
 {
     struct upgrade *u = &r->upgrade;
@@ -122,6 +135,7 @@ void upgrade_step(struct run *r)
 
     if (!u->is_on || (upgrade_is_over(r) && upgrade_has_all(r)))
         return;
+    shares_operate(r, &u->impatient, next_new_command);
     if (now < u->next_ns)
         return;
     uint32_t node = choose_node(r);

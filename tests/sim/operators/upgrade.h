@@ -13,6 +13,7 @@
 
 #include "meta/level.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/operators/shares.h"
 
 struct run;
 
@@ -26,6 +27,7 @@ struct upgrade {
     uint64_t all_ns;  /* from then on nobody begins with the old program */
     uint32_t regrets; /* a node that goes back just as the level rises; CLUSTER_NODES: none */
     bool has_regretted;
+    struct shares impatient; /* an operator who tries a command of the new level too soon */
     /* All nodes had the new program at once: the entry that raises the level may be on its way. */
     bool may_rise;
     uint32_t level;                      /* the highest that a node was seen at */
