@@ -237,15 +237,6 @@ int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struc
     return -1;
 }
 
-void kek_prefer_former(struct kek *kek)
-{
-    for (size_t i = 0; kek->has_former && i < KEK_SIZE; i++) {
-        const uint8_t byte = kek->bytes[i];
-        kek->bytes[i] = kek->former[i];
-        kek->former[i] = byte;
-    }
-}
-
 bool kek_master_opens(const struct master_key *master, const struct key_slots *slots)
 {
     struct kek kek = {.name = DISK_MASTER_NAME};

@@ -32,9 +32,6 @@ int kek_source_find(const struct kek_source *s, const char *name, struct kek *ou
 int kek_source_find_for_wrap(const struct kek_source *s, const char *name, struct kek *out,
                              struct problem *p);
 
-/* Makes a wrap with this key one that release 0.4 can open. The key unwraps the same disks as before. */
-void kek_prefer_former(struct kek *kek);
-
 /* False: this master key is unknown, or does not wrap these slots. */
 bool kek_master_opens(const struct master_key *master, const struct key_slots *slots);
 /* The source's master key that wraps these slots. If none does, its current one. */

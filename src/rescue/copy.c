@@ -65,7 +65,7 @@ static int build_map(const struct rescue_key *key, struct slice base, struct sli
     }
     if (result != 0) /* it is authentic, so these are rows of a later release */
         return -ENOTSUP;
-    if (map->level < META_LEVEL_RECOVERY_KEY || map->level > META_LEVEL_LAST) {
+    if (map->level > META_LEVEL_LAST) {
         map_free(map);
         return -ENOTSUP;
     }

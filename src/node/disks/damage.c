@@ -10,7 +10,6 @@
 #include <stdio.h>
 
 #include "base/layer.h"
-#include "meta/level.h"
 
 enum { DAY_MS = 24 * 3600 * 1000, RENEWED_MS = 3600 * 1000 };
 enum { DIFFERS_DAYS = 15 }; /* only scrub finds it again, usually within 14 */
@@ -22,7 +21,7 @@ static void on_told(struct meta_call *call)
 
 static bool is_news(const struct map *m, const char *name, uint64_t until_ms)
 {
-    if (m == NULL || m->level < META_LEVEL_SETTINGS)
+    if (m == NULL)
         return false;
     const struct map_setting *shown = map_setting(m, name);
     return shown == NULL || shown->until_ms + RENEWED_MS < until_ms;

@@ -18,7 +18,7 @@ struct wrapper {
     struct node *node;
     struct kek_source source;
     struct kek kek;
-    bool has_level, may_roll_back, encrypts_by_default, has_recovery_key;
+    bool encrypts_by_default, has_recovery_key;
     uint8_t recovery_key[RECOVERY_KEY_SIZE];
     char new_master[SEAL_TEXT]; /* to propose, if the cluster has none */
     char sealed[SEAL_TEXT];     /* source.master, as it is stored */
@@ -47,8 +47,6 @@ static int wrapper_init_on_control(void *arg)
     const struct map *m = meta_map(n->meta);
 
     node_disk_master(n, &w->source.master);
-    w->has_level = m->level >= META_LEVEL_ENCRYPTED_DISKS;
-    w->may_roll_back = m->level < META_LEVEL_DISKS;
     w->encrypts_by_default = map_config(m, SETTING_DISK_ENCRYPT) != 0;
     w->has_recovery_key = recovery_key_get(m, w->recovery_key);
     if (w->source.master.is_known)
@@ -82,19 +80,13 @@ static int wrapper_choose(struct wrapper *w, const char *name, struct problem *p
         .setting_set = {.name = DISK_MASTER_SETTING, .value = w->new_master, .is_new = true}};
     struct meta_result result;
 
-    if (!w->has_level)
-        return problem_before_upgrade(p);
     if (!w->source.master.is_known) {
         node_command(w->node, &create, NODE_COMMAND_MS, &result);
         if (catch_up(w->node, p) < 0)
             return -1;
         wrapper_init(w, w->node);
     }
-    if (kek_source_find_for_wrap(&w->source, name, &w->kek, p) < 0)
-        return -1;
-    if (w->may_roll_back)
-        kek_prefer_former(&w->kek);
-    return 0;
+    return kek_source_find_for_wrap(&w->source, name, &w->kek, p) < 0 ? -1 : 0;
 }
 
 static void wrapper_wrap(const struct wrapper *w, const struct disk_key *key, struct key_slots *out)

@@ -4,7 +4,6 @@
 
 #include "base/text.h"
 #include "io/wait.h"
-#include "meta/level.h"
 #include "node/internal.h"
 
 enum { WORKED_SLACK_MS = 24 * 3600 * 1000, RETRY_MS = 1000, AWAIT_MS = 3000, AWAIT_POLL_MS = 5 };
@@ -153,7 +152,7 @@ bool node_disk_records_sync(struct node *n)
     const struct map *m = meta_map(n->meta);
     const uint64_t now = loop_now(n->control.loop);
 
-    if (m == NULL || m->level < META_LEVEL_DISKS)
+    if (m == NULL)
         return true;
     /* Compare only with a map that includes this start of the node, and our last write. */
     if (r->is_writing || now < r->retry_ns || !meta_map_shows_start(n->meta, m) ||

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/level.h"
 
 struct known_call {
     struct node *node;
@@ -37,8 +36,7 @@ static int known_on_control(void *arg)
     k->is_removed = m != NULL && map_osd_is_removed(m, c->store->osd);
     const uint32_t self = c->node->identity.node, claimant = c->store->claimant;
     const bool was_ours = k->is_known ? row->node == self : o != NULL;
-    k->needs_claim = (!was_ours && m != NULL && m->level >= META_LEVEL_DISK_CLAIM) ||
-                     (claimant != 0 && claimant != self);
+    k->needs_claim = (!was_ours && m != NULL) || (claimant != 0 && claimant != self);
     if (k->is_known) {
         k->node = row->node;
         k->has_failed = row->failed || (o != NULL && o->outcome == NODE_OSD_BROKEN);
