@@ -171,10 +171,8 @@ static void guest_failed(void *arg, uint32_t osd, int error, const char *why)
 static void guest_format(const struct path_osd *g, const uint8_t uuid[16])
 {
     const struct cluster *c = g->node->cluster;
-    struct store_format format = {.osd = g->id,
-                                  .size = c->options.osd_bytes,
-                                  .object_size = CLUSTER_OBJECT,
-                                  .is_paged = true};
+    struct store_format format = {
+        .osd = g->id, .size = c->options.osd_bytes, .object_size = CLUSTER_OBJECT};
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));

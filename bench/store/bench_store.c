@@ -39,6 +39,7 @@
 #include "base/crc32c.h"
 #include "base/list.h"
 #include "base/pool.h"
+#include "base/place.h"
 #include "base/prng.h"
 #include "store/store.h"
 
@@ -308,7 +309,7 @@ static void slot_on_read(struct store_read *r)
 static void slot_write(struct slot *s, uint64_t object, uint32_t offset, uint32_t len)
 {
     struct bench *b = s->bench;
-    uint64_t pg = object % PGS;
+    uint64_t pg = place_pg(place_of(1, false, 0, object), 0, PGS, PGS);
 
     s->seq = ++b->seq;
     list_push(&b->oldest, &s->link);
@@ -590,6 +591,8 @@ static int bench_open(struct bench *b, const char *path, uint64_t size)
     };
     store_open_start(&b->open);
     loop_run(b->loop);
+    if (b->result == 0)
+        store_set_pool(b->store, 0, PGS, PGS, 0);
     return b->result;
 }
 

@@ -149,8 +149,7 @@ static void open_store(void)
 {
     static struct store_open opening = {
         .config = {.path = "store", .failed = on_failed, .memory = MEMORY}, .done = on_opened};
-    const struct store_format format = {
-        .size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK, .is_paged = true};
+    const struct store_format format = {.size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK};
 
     bench.sim = sim_create(&(struct sim_config){.seed = 1});
     struct sim_host *host = sim_host_create(bench.sim, 1);

@@ -24,6 +24,7 @@
 #include "io/allocator.h"
 #include "store/index/lookup.h"
 #include "store/index/walk.h"
+#include "store/paged/lane_count.h"
 
 enum {
     MB = 1000 * 1000,
@@ -337,10 +338,9 @@ static void phase_walk(void)
 static void phase_count(void)
 {
     start();
-    while (!store_is_upgraded(b.store) || status().is_uncounted) {
-        store_upgrade(b.store);
+    lane_count_start(b.store);
+    while (status().is_uncounted)
         disk_turn();
-    }
     report_hdd_time("counting the sums: time of an HDD");
     load_checkpoint();
 }

@@ -325,7 +325,6 @@ static bool compare_scrub(struct loop_file *raw, bool has_aim)
 {
     struct store_status status;
 
-    store_migrate(bench.store);
     store_set_memory(bench.store, SCRUB_MEMORY);
     sim_run_until(bench.sim, sim_now(bench.sim) + 600 * NS_PER_S);
     const uint64_t begin = sim_now(bench.sim);

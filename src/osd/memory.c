@@ -1,11 +1,10 @@
 /*
  * Sets the store's memory budget, and detects when it is too small for the load. Also starts the
- * store's upgrade, and its migration to the paged index, from which on the budget applies.
+ * migration of an earlier release's disk, from which on the budget applies.
  */
 
 #include "osd/memory.h"
 
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/osd.h"
 
@@ -54,11 +53,7 @@ void osd_migration_step(struct osd *o)
 {
     struct store_status st;
 
-    if (!o->registered || o->failed)
-        return;
-    if (o->map->level >= META_LEVEL_STORE) /* also a disk that cannot migrate, or waits its turn */
-        store_upgrade(o->store);
-    if (o->memory.is_past_migration || o->map->level < META_LEVEL_PAGED || o->config.keeps_format)
+    if (!o->registered || o->failed || o->memory.is_past_migration)
         return;
     store_status(o->store, &st);
     if (!st.is_paged && !lock_migration(o, true))

@@ -47,7 +47,6 @@ struct osd_config {
     uint64_t memory;          /* the budget if that gives none; 0: unlimited */
     enum store_discard discard;
     const struct disk_key *key; /* as of the store */
-    bool keeps_format;          /* tests only: its store never migrates */
     bool checks_pins;           /* tests only: as of the store */
     bool waits;                 /* with the store, for osd_proceed() */
     /* Optional, on the osd's loop: it serves (registered), or it failed for good (error, a

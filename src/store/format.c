@@ -192,7 +192,7 @@ static int superblock_decode_upgraded(const uint8_t block[STORE_BLOCK], struct s
                : -EINVAL;
 }
 
-/* The lowest that can say it, so that older programs read what they can. */
+/* A claim, or a change of the log device, keeps the version of a disk that was not started yet. */
 static uint32_t superblock_version(const struct superblock *sb)
 {
     if (sb->is_upgraded)
@@ -303,7 +303,6 @@ static uint32_t block_crc(const uint8_t block[STORE_BLOCK])
 
 static void block_encode_paged(uint8_t block[STORE_BLOCK], const struct block_head *h)
 {
-    put_u32(block + 4, h->has_runs ? BLOCK_VERSION : BLOCK_VERSION_PAGED);
     put_u32(block + 80, h->flags | h->run_index << RUN_INDEX_SHIFT);
     put_u64(block + 88, h->cut);
     tree_address_put(block + 96, &h->checkpoint);
@@ -313,7 +312,8 @@ static void block_encode_paged(uint8_t block[STORE_BLOCK], const struct block_he
 
 static int block_decode_paged(const uint8_t block[STORE_BLOCK], struct block_head *h)
 {
-    const uint32_t run_length = parity_run_length(h->has_runs);
+    const uint32_t run_length = parity_run_length(h);
+    const uint32_t group_max = block_has_runs(h) ? PARITY_GROUP_MAX : PARITY_OLD_GROUP_MAX;
 
     h->flags = block[80];
     h->run_index = get_u32(block + 80) >> RUN_INDEX_SHIFT;
@@ -322,7 +322,7 @@ static int block_decode_paged(const uint8_t block[STORE_BLOCK], struct block_hea
     h->group_index = get_u32(block + 116);
     h->published = get_u64(block + 120);
     if (h->cut > h->seq || h->published > h->seq || h->run_index >= run_length ||
-        h->group_index > parity_group_max(h->has_runs) + h->run_index || h->group_index >= h->seq)
+        h->group_index > group_max + h->run_index || h->group_index >= h->seq)
         return -EINVAL;
     if (!block_is_parity(h))
         return (h->flags & ~(uint32_t)(BLOCK_COPIES | BLOCK_CONTINUES)) == 0 && h->run_index == 0
@@ -335,15 +335,16 @@ static int block_decode_paged(const uint8_t block[STORE_BLOCK], struct block_hea
 
 void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
 {
-    const uint32_t end = block_header(h->is_paged) + h->used;
+    const uint32_t end = PAGED_BLOCK_HEADER + h->used;
 
-    check(h->used <= block_payload(h->is_paged) && h->tail <= h->seq && h->durable < h->seq);
+    check(block_is_paged(h) && h->used <= PAGED_BLOCK_PAYLOAD && h->tail <= h->seq &&
+          h->durable < h->seq);
     check(h->cut <= h->seq && h->published <= h->seq);
 
     if (!block_is_parity(h)) /* with a bound that it can see, the compiler clears whole words */
         memset(block + end, 0, (STORE_BLOCK - end) % STORE_BLOCK);
     put_u32(block, BLOCK_MAGIC);
-    put_u32(block + 4, h->zeros ? BLOCK_VERSION_ZEROS : BLOCK_VERSION_FIRST);
+    put_u32(block + 4, block_version(h));
     put_u64(block + 8, h->nonce);
     put_u64(block + 16, h->seq);
     put_u32(block + 24, h->boot);
@@ -355,9 +356,7 @@ void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
     put_u64(block + 64, h->scrub_at);
     put_u32(block + 72, h->scrub_since);
     put_u32(block + 76, h->used);
-    put_u32(block + 80, 0);
-    if (h->is_paged)
-        block_encode_paged(block, h);
+    block_encode_paged(block, h);
     h->crc = block_crc(block);
     put_u32(block + BLOCK_CRC_AT, h->crc);
 }
@@ -383,16 +382,13 @@ int block_open(const uint8_t block[STORE_BLOCK], uint64_t nonce, struct block_he
         .scrub_since = get_u32(block + 72),
         .used = get_u32(block + 76),
         .crc = get_u32(block + BLOCK_CRC_AT),
-        .zeros = get_u32(block + 4) >= BLOCK_VERSION_ZEROS,
-        .is_paged = get_u32(block + 4) >= BLOCK_VERSION_PAGED,
-        .has_runs = get_u32(block + 4) == BLOCK_VERSION,
+        .old_version = get_u32(block + 4) < BLOCK_VERSION ? get_u32(block + 4) : 0,
     };
     if (get_u32(block + 4) < BLOCK_VERSION_FIRST || out->seq == 0 || out->tail == 0 ||
-        out->tail > out->seq || out->durable >= out->seq ||
-        out->used > block_payload(out->is_paged) || out->used % PIECE_ALIGN != 0 ||
-        (out->seq | out->mark | out->record) >= BLOCK_NUMBERS_MAX)
+        out->tail > out->seq || out->durable >= out->seq || out->used > block_payload(out) ||
+        out->used % PIECE_ALIGN != 0 || (out->seq | out->mark | out->record) >= BLOCK_NUMBERS_MAX)
         return -EINVAL;
-    return out->is_paged ? block_decode_paged(block, out) : 0;
+    return block_is_paged(out) ? block_decode_paged(block, out) : 0;
 }
 
 void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out)
@@ -410,10 +406,10 @@ void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out)
 
 void piece_put(uint8_t block[STORE_BLOCK], struct block_head *h, const struct piece *p)
 {
-    uint8_t *at = block + block_header(h->is_paged) + h->used;
+    uint8_t *at = block + block_header(h) + h->used;
     uint32_t space = piece_space(p->len);
 
-    check(p->len > 0 && p->len <= BLOCK_ROOM && h->used + space <= block_payload(h->is_paged));
+    check(p->len > 0 && p->len <= BLOCK_ROOM && h->used + space <= block_payload(h));
     check(p->offset + p->len <= p->total && (p->offset == 0 || h->used == 0));
 
     put_u32(at, p->total);
@@ -439,7 +435,7 @@ int piece_next(const uint8_t block[STORE_BLOCK], const struct block_head *h, str
     if (h->used - at->offset < PIECE_HEADER)
         return -EBADMSG;
 
-    const uint8_t *p = block + block_header(h->is_paged) + at->offset;
+    const uint8_t *p = block + block_header(h) + at->offset;
     uint32_t flags = get_u16(p + 6);
     *out = (struct piece){
         .seq = h->record + at->index,

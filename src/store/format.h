@@ -1,7 +1,9 @@
 /*
- * What lies on the device, byte by byte: encoding and decoding, pure. README.md has the tables and
- * the reasons. Everything that comes from a device is checked here, and every length before it is
+ * What lies on the device, byte by byte: encoding and decoding, pure. Everything that comes from a device is checked here, and every length before it is
  * used.
+ *
+ * The device is divided into blocks of 4 KiB. Block 0, the middle one and the last one are superblocks. The ring (the
+ * log) begins at block 1, or behind the disk's own log device. All other blocks are slots. Numbers are little-endian.
  *
  * Memory: a view points into the buffer that it was decoded from.
  */
@@ -20,7 +22,8 @@ enum {
     SUPER_VERSION_LOGDEV = 3, /* of a store with a log device */
     SUPER_VERSION_SELF = 4,   /* … with room for one before its ring */
     SUPER_VERSION_PAGED = 5,
-    SUPER_VERSION = 6, /* of an upgraded store, paged or not */
+    SUPER_VERSION =
+        6, /* the only one that is formatted; 0.5 also gave it to disks that were not paged */
     SUPER_GROWTHS_MAX = STORE_GROWTHS_MAX,
     SUPER_RANGES_MAX = SUPER_GROWTHS_MAX + SUPER_COPIES + 2,
 
@@ -29,15 +32,14 @@ enum {
     BLOCK_VERSION_FIRST = 2,
     BLOCK_VERSION_ZEROS = 3, /* of blocks that have runs of zeros, or follow such a block */
     BLOCK_VERSION_PAGED = 4,
-    BLOCK_VERSION =
-        5, /* of a paged store that is upgraded: groups end with runs of parity blocks */
+    BLOCK_VERSION = 5, /* the only one that is written: groups end with runs of parity blocks */
     BLOCK_HEADER = 88,
     BLOCK_PAYLOAD = STORE_BLOCK - BLOCK_HEADER,
     PIECE_HEADER = 8,
     PIECE_ALIGN = 8,
     /* A block that holds one piece holds this much of a record. */
     BLOCK_ROOM = BLOCK_PAYLOAD - PIECE_HEADER,
-    /* A block of a paged store ends early, so that a parity block has space for its own header. */
+    /* From version 4 on, a block ends early, so that a parity block has space for its own header. */
     PAGED_BLOCK_HEADER = 128,
     PARITY_BYTES = STORE_BLOCK - PAGED_BLOCK_HEADER,
     PAGED_BLOCK_PAYLOAD = PARITY_BYTES - PAGED_BLOCK_HEADER,
@@ -94,7 +96,8 @@ static inline bool block_crc2_matches(const void *data, uint32_t crc2)
     return crc2 == 0 || block_crc2(data) == crc2;
 }
 
-/* Where a page is, and its checksums. Slot 0: no page, or no mirror. */
+/* Where a page is, and its checksums. Slot 0: no page, or no mirror.
+ * Stored as slot (6), crc (4), crc2 (4), mirror (6). */
 struct tree_address {
     uint64_t slot, mirror;
     uint32_t crc, crc2;
@@ -105,7 +108,31 @@ enum { TREE_ADDRESS_BYTES = 20 };
 void tree_address_put(uint8_t *at, const struct tree_address *a);
 struct tree_address tree_address_get(const uint8_t *at);
 
-/* ---- Superblock ---- */
+/* ---- Superblock ----
+ *
+ *       at  bytes
+ *        0      8  "SKERRYST"
+ *        8      4  version
+ *       12      4  which copy, 0 to 2
+ *   16, 32  16,16  cluster; uuid of the store
+ *   48, 52    4,4  OSD; the largest object to expect, a multiple of 4,096
+ *       56      8  blocks of the device when it was formatted, at most 2^45
+ *   64, 72    8,8  the ring's area: its first block, and its blocks (at least 256; it ends before the middle)
+ *   80, 88    8,4  nonce of this formatting; boots so far
+ *   92, 96    4,8  from version 3 on: mark and nonce of its log device
+ *      104    256  … and its path or "self", ended by a zero
+ *      360      4  the node that last claimed the disk (S14), or 0
+ *   Only if it is paged:
+ *      364      4  how often it has grown
+ *      368  8,8,8  the ring's window (T14): its offset, its length, and the ring block that was first at its beginning
+ *      392  8 each the device's blocks after each growth; at most 128
+ *     2048  1,024  the key slots (crypt/README.md)
+ *   Only in version 6:
+ *     1416      4  flags: 1 it is paged; any other counts as a newer version
+ *     1420    4,8  the boot that last discarded a log (S20), and the first block of the new log; or 0
+ *
+ *     4092      4  CRC-32C of all before
+ */
 
 struct superblock {
     uint32_t copy;
@@ -121,7 +148,8 @@ struct superblock {
     uint32_t logdev_mark;  /* J5 (logdev.h) */
     uint32_t claimant;     /* the node that last took the disk over (claim.h); 0: none */
     char logdev[STORE_LOGDEV_PATH_MAX];
-    bool is_upgraded; /* it may hold the formats of feature level 5 */
+    bool
+        is_upgraded; /* version 6. This and is_paged are false only before the first start (legacy/legacy.h) */
 
     /*
      * The rest is zero unless the store is paged. Its ring is a window of `ring_blocks` in an area
@@ -210,7 +238,27 @@ struct block_doubt {
 void superblock_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out);
 void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out); /* of the ring */
 
-/* ---- Ring block ---- */
+/* ---- Ring block: a header, whose fields struct block_head explains, and then pieces ----
+ *
+ *       at  bytes
+ *     0, 4    4,4  "SKRB"; version
+ *    8, 16    8,8  nonce; seq
+ *   24, 28    4,4  boot; prev_crc
+ *       32  8,8,8  mark; tail; durable
+ *       56      8  record
+ *   64, 72    8,4  scrub_at; scrub_since
+ *       76      4  used, a multiple of 8
+ *       80      4  flags, and in bits 8 to 11 run_index. All blocks of a run but the last have BLOCK_CONTINUES
+ *       84      4  CRC-32C of the block without this field
+ *   88, 96   8,20  cut; checkpoint
+ * 116, 120    4,8  group_index; published
+ *      128         the payload, up to byte 3967; in a parity block, the XOR of its members' first 3,968 bytes
+ *
+ * In versions 2 and 3 the flags are zero, and the payload lies from byte 88 to the end.
+ *
+ * A piece has the length of its record (4), its own length (2), flags (2: 1 first, 2 last), its bytes, and zeros to a
+ * multiple of 8. Records are numbered without gaps.
+ */
 
 /* Numbers of blocks and records are smaller than this; no store lives long enough to reach it. */
 #define BLOCK_NUMBERS_MAX ((uint64_t)1 << 63)
@@ -234,11 +282,9 @@ struct block_head {
     uint32_t scrub_since; /* … and when it began this round: seconds since 1970 */
     uint32_t used;        /* bytes of payload */
     uint32_t crc;         /* set by block_seal() */
-    bool zeros;           /* version 3: from the tail to here, records may have runs of zeros */
+    uint32_t old_version; /* 0; or 2 to 4, if an earlier release wrote it */
 
-    bool
-        is_paged; /* version 4, which implies `zeros` and has the rest. Set it before piece_put(). */
-    bool has_runs; /* version 5, if it is paged */
+    /* The rest is zero in versions 2 and 3. */
     uint32_t flags;
     uint32_t group_index; /* blocks of its parity group before it, also those of the run */
     uint32_t run_index;   /* of a parity block: those of its run before it */
@@ -252,32 +298,42 @@ static inline bool block_is_parity(const struct block_head *h)
     return (h->flags & BLOCK_PARITY) != 0;
 }
 
-static inline uint32_t parity_run_length(bool has_runs)
+/* ---- What differs in the blocks of earlier releases ---- */
+
+static inline uint32_t block_version(const struct block_head *h)
 {
-    return has_runs ? PARITY_RUN : 1;
+    return h->old_version != 0 ? h->old_version : BLOCK_VERSION;
 }
 
-static inline uint32_t parity_group_max(bool has_runs)
+static inline bool block_is_paged(const struct block_head *h)
 {
-    return has_runs ? PARITY_GROUP_MAX : PARITY_OLD_GROUP_MAX;
+    return block_version(h) >= BLOCK_VERSION_PAGED;
 }
 
-static inline uint32_t block_header(bool is_paged)
+static inline bool block_has_runs(const struct block_head *h)
 {
-    return is_paged ? PAGED_BLOCK_HEADER : BLOCK_HEADER;
+    return h->old_version == 0;
 }
 
-static inline uint32_t block_payload(bool is_paged)
+static inline uint32_t parity_run_length(const struct block_head *h)
 {
-    return is_paged ? PAGED_BLOCK_PAYLOAD : BLOCK_PAYLOAD;
+    return block_has_runs(h) ? PARITY_RUN : 1;
 }
 
-static inline uint32_t block_room(bool is_paged)
+static inline uint32_t block_header(const struct block_head *h)
 {
-    return block_payload(is_paged) - PIECE_HEADER;
+    return block_is_paged(h) ? PAGED_BLOCK_HEADER : BLOCK_HEADER;
 }
 
-/* Complete the block: the payload lies in place, the header is written, the crc computed. */
+static inline uint32_t block_payload(const struct block_head *h)
+{
+    return block_is_paged(h) ? PAGED_BLOCK_PAYLOAD : BLOCK_PAYLOAD;
+}
+
+/* ---- Sealing and opening ---- */
+
+/* Complete the block: the payload lies in place, the header is written, the crc computed.
+ * Of earlier versions it seals only 4, whose parity blocks a start may have to rebuild. */
 void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h);
 /* 0; -EINVAL: not a block of this formatting, or damaged; -ENOTSUP: of a newer version. */
 int block_open(const uint8_t block[STORE_BLOCK], uint64_t nonce, struct block_head *out);
@@ -308,7 +364,27 @@ struct piece_at {
 int piece_next(const uint8_t block[STORE_BLOCK], const struct block_head *h, struct piece_at *at,
                struct piece *out);
 
-/* ---- Record ---- */
+/* ---- Record ----
+ *
+ * Kind (1), flags (1), the numbers of runs, CRCs and dedup records (2 each), image, object, PG and version (8 each).
+ * A PURGE ends there. Then follow:
+ *
+ *   runs           a word each, rising: first block (bits 0-7), count - 1 (8-15), slot (16-60), zeros (61),
+ *                  prepared (62), settled (63). Holes are only in a DELTA or a prepared part
+ *   CRCs           crc32c_block() of each block that is no hole, padded to a multiple of 8
+ *   second CRCs    with flag 128: block_crc2() of the same blocks, or 0, padded alike
+ *   dedup records  client, seq and version (8 each). The upper 16 bits of the seq say how far the client's floor
+ *                  in this PG was known to be below seq + 2; 0: unknown, or too far
+ *   prepared part  with RECORD_BOTH: version (8), flags (8: 1 all blocks become holes first, 2 a tombstone)
+ *   placement      in a TAKE: pool, modulus, PG count (4 each), run shift and the root's kind (2 each). The
+ *                  published catalog may lack it, and a start has no map (T9)
+ *
+ * The other kinds begin with their kind (4):
+ *
+ *   DROPS   count (4), record numbers (8 each; at most 256)
+ *   STABLE  count (4), history (8), pairs of PG and stable version (8 each)
+ *   LOST    the page's address (20; 0 for none), a catalog row of kind 8 or 9 (paged/catalog_row.h)
+ */
 
 enum record_kind {
     RECORD_FULL = 1,   /* the object is exactly this */

@@ -57,8 +57,8 @@ enum {
      * beyond, one flush for all of them costs less. */
     STORE_FUA_WRITES = 4,
     STORE_IDLE_NS = 50 * 1000 * 1000, /* then an empty block says what the last one could not */
-    RING_LIVE_TENTHS = 4,             /* of the ring that live state may take; README.md says why */
-    /* Of copies in a paged store. Longer groups make up for its shorter blocks and their parity. */
+    RING_LIVE_TENTHS = 4,             /* of the ring that live state may take: below half (T11) */
+    /* Of the copies of a checkpoint, or in haste. Long groups make up for the space that parity takes. */
     PAGED_GROUP_BYTES = 24 * BLOCK_ROOM,
     STORE_TRIM_STEP = 256,
     STORE_LIST_STEP = 4096, /* objects that one listing call looks at */
@@ -79,7 +79,7 @@ static_assert((RECORD_BYTES_MAX + RECORD_BYTES_MAX / 4) / BLOCK_ROOM + 1 < RING_
 
 /* ---- Index ---- */
 
-/* Only a paged store has the last three; paged/changes.h has the diagram. */
+/* paged/changes.h has the diagram. */
 enum object_state {
     OBJECT_RING,   /* the log has it, or is about to */
     OBJECT_FROZEN, /* on its way into the tree (T3) */
@@ -119,7 +119,7 @@ struct object {
     uint8_t ring_dedups;  /* while it has no work: work.ring_dedups and next_dedups */
 };
 
-static_assert(sizeof(struct object) == 64, "published in README.md");
+static_assert(sizeof(struct object) == 64, "a cache line, and what the budget counts");
 
 enum { PG_INDEX_MAX = (1 << 19) - 1 }; /* four times the PGs of the largest cluster */
 
@@ -409,8 +409,7 @@ struct store {
     uint64_t head_durable;
     uint32_t head_crc;
     uint64_t seq_last;
-    uint64_t zeros_block; /* the last one about an object with zeros that take no slot; 0: none */
-    uint64_t tail;        /* of the last composed block */
+    uint64_t tail; /* of the last composed block */
     uint64_t tail_durable;
     uint64_t mark_durable;
     uint64_t durable_said; /* what the last durable block says is durable */
@@ -433,6 +432,7 @@ struct store {
     struct stable *stable;       /* NULL: none was ever set */
     struct geometry *geometry;   /* NULL unless it is changing */
     struct migration *migration; /* NULL unless one is under way */
+    bool is_unmigrated;          /* the ring holds the whole index (legacy/legacy.h) */
 
     struct discard *discard; /* NULL: off */
 
@@ -656,11 +656,8 @@ static inline uint64_t ring_half(uint64_t ring_blocks)
 void ring_init(struct store *s);
 void ring_deinit(struct store *s);
 uint64_t ring_used(const struct store *s); /* blocks that may not be written to */
-/* May a write join the queue whose record has `queued` bytes, and which lets objects grow by
- * `bytes` in the ring? If so, everything queued finds space, at the latest when cleaning has gone
- * through the whole ring. */
-bool ring_has_room(const struct store *s, uint64_t queued, uint64_t bytes);
-/* The same in a paged store (T11), where `taken` more bytes come into the ring from the tree. */
+/* T11: may a write join the queue whose record has `queued` bytes, which lets objects grow by `bytes`
+ * in the ring, and brings `taken` more into it from the tree? If so, everything queued finds space. */
 bool ring_admits(const struct store *s, uint64_t queued, uint64_t bytes, uint64_t taken);
 int64_t ring_slack(const struct store *s); /* blocks that T11 leaves to ordinary records */
 bool ring_fits(const struct store *s, uint64_t ring_blocks); /* T11 would hold in such a ring */
@@ -676,12 +673,10 @@ void ring_release_slots(struct store *s);
 void ring_flush(struct store *s);
 bool ring_wants_empty(struct store *s);
 void ring_begin_group(struct store *s); /* the next batch opens a parity group */
-/* Of the open group, if it ends with a run (S18). True: the next batch with records is to end it. */
+/* True: the next batch with records is to end the open group with its run (S18). */
 bool ring_run_is_due(const struct store *s);
 /* Whether that batch, or an empty one, which has `blocks` so far, gets the run. If so, the run is paid for. */
 bool ring_takes_run(struct store *s, uint32_t blocks, bool has_records);
-/* A block of the log was composed or found. One that is older than the store's version gets replaced. */
-void ring_note_version(struct store *s, const struct block_head *h);
 void ring_watch_idle(struct store *s);
 
 /* compose.c */
@@ -699,11 +694,10 @@ uint64_t clean_reserve(uint64_t bytes);
 /* So many bytes of ordinary records went to the head. */
 void clean_pay(struct store *s, uint64_t bytes);
 uint64_t clean_urgency(const struct store *s); /* in permille; paying begins at half */
-bool clean_is_cheap(
-    const struct store *s); /* copies of all objects take a small part of a paged store's log */
+bool clean_is_cheap(const struct store *s); /* copies of all objects take a small part of the log */
 void clean_gather(struct store *s);
 void clean_abandon(struct store *s); /* the objects that it has gathered */
-/* A paged store lacks the reserve for a checkpoint, and has to clean first. */
+/* The ring lacks the reserve for a checkpoint, and has to clean first. */
 bool clean_must_hurry(const struct store *s);
 
 /* Copies can move the tail (T2). */

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "store/index/lookup.h"
+#include "store/legacy/legacy.h"
 #include "store/paged/stable.h"
 #include "store/paged/geometry.h"
 #include "store/paged/lane_count.h"
@@ -176,8 +177,7 @@ static void store_step(struct task *task)
     compose(s);
     if ((s->queue_blocked || s->copies_blocked) && !s->cleaning && clean_may_hurry(s))
         store_wake(s); /* cleaning begins with the next step */
-    if (s->super.is_paged)
-        checkpoint_step(s);
+    checkpoint_step(s);
     if (!list_empty(&s->page_writes))
         pages_submit(s);
     ring_flush(s);
@@ -247,7 +247,7 @@ void store_opened(struct store *s, int result, const char *error)
         logdev_serve(s->logdev);
     claim_watch(s);
     budget_reset(s);
-    if (s->super.is_paged && space_needs_checkpoint(s))
+    if (space_needs_checkpoint(s))
         checkpoint_want(s); /* T13: the step answers when it is published */
     else
         store_answer_open(s);
@@ -307,10 +307,10 @@ void store_close(struct store *s)
     free(s);
 }
 
-/* How much of `limit` the objects take. For a paged store, the greater share: of the tree's quota, or of the ring. */
+/* How much of `limit` the objects take. It is the greater share: of the tree's quota, or of the ring. */
 static uint64_t store_index_used(const struct store *s, uint64_t limit)
 {
-    if (!s->super.is_paged)
+    if (s->is_unmigrated)
         return s->live_bytes + s->promised_bytes;
     const uint64_t of_tree = s->charge + s->promised_bytes;
     const double share = (double)(s->retained_bytes + s->promised_bytes) / (double)s->live_limit;
@@ -321,7 +321,7 @@ static uint64_t store_index_used(const struct store *s, uint64_t limit)
 struct store_space store_space(const struct store *s)
 {
     const uint64_t slots = s->slots_live + s->promised_slots;
-    const uint64_t whole = s->super.is_paged ? pages_charge_limit(s) : s->live_limit;
+    const uint64_t whole = s->is_unmigrated ? s->live_limit : pages_charge_limit(s);
     const uint64_t records = store_index_used(s, whole), limit = write_log_limit(whole);
 
     return (struct store_space){
@@ -354,14 +354,15 @@ void store_status(struct store *s, struct store_status *out)
     out->log_bytes = space.log_bytes;
     out->log_free_bytes = space.log_free_bytes;
     out->log_reserve_bytes = space.log_reserve_bytes;
-    out->log_small_bytes =
-        s->super.is_paged ? entry_charge(1, 1) : OBJECT_BYTES + OBJECT_BLOCK_BYTES;
+    out->log_small_bytes = s->is_unmigrated
+                               ? OBJECT_BYTES + (1 + blocks_for_crcs2(1)) * OBJECT_BLOCK_BYTES
+                               : entry_charge(1, 1);
     out->ring_blocks = s->super.ring_blocks;
     out->ring_used_blocks = ring_used(s);
     out->objects = s->objects_count;
     out->tombstones = s->tombstones_count;
     out->dedups = s->dedups_count;
-    out->is_paged = s->super.is_paged;
+    out->is_paged = !s->is_unmigrated;
     out->is_checkpointing = s->checkpoint.state != CHECKPOINT_IDLE;
     out->is_uncounted = s->placement->is_uncounted;
     out->page_reads_total += tree_cache_status(s->tree_cache)->reads_total;

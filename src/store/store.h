@@ -1,6 +1,6 @@
 /*
- * Versioned objects on one device (DESIGN.md section 8; README.md has the format and the argument
- * why it survives crashes).
+ * Versioned objects on one device (DESIGN.md section 8; README.md has the argument why it
+ * survives crashes, and format.h the layouts).
  *
  * Promises
  *   - A write whose done() said 0 survives any crash; so do all earlier writes to the same object.
@@ -19,7 +19,7 @@
  * has come. A PREPARE, COMMIT or ROLLBACK that waits shows nothing but its dedup record. A read sees submitted writes only when their data is on the device; the OSD does not
  * read a range with a write in flight (R7).
  *
- * A *paged* store keeps only part of its index in memory. An object must be pinned (store_pin()) when
+ * The store keeps only part of its index in memory. An object must be pinned (store_pin()) when
  * it is looked up, and when a read or write of it starts. The operation then keeps what it needs.
  *
  * Threading: one loop. Memory: ops and what they point to belong to the caller until done().
@@ -74,17 +74,16 @@ struct store_format {
     uint32_t osd;         /* its id in the cluster */
     uint64_t size;        /* of the file or device; at least STORE_SIZE_MIN */
     uint32_t object_size; /* the largest object to expect; sizes the ring with `size` */
-    /* Of the log ring; 0: what fits the size. More lets more objects be smaller
-     * than `object_size` (README.md); STORE_LOG_BLOCKS_MIN to a quarter. */
+    /* Of the log ring's area; 0: what fits the size. More lets more objects be smaller
+     * than `object_size`; STORE_LOG_BLOCKS_MIN to a quarter. */
     uint64_t ring_blocks;
     uint32_t boots;                     /* only of store_probe(): how often it was started */
     uint32_t claimant;                  /* likewise: the node that claimed it last; 0: none */
     char logdev[STORE_LOGDEV_PATH_MAX]; /* where its log device is; empty: it has none */
     uint64_t logdev_nonce;
-    uint64_t self_blocks;       /* that the disk keeps for a log device of its own; 0: none */
-    bool is_paged;              /* needs feature level 4 */
-    bool is_upgraded;           /* needs feature level 5: see store_upgrade() */
-    struct key_slots slots;     /* only a paged store can use them */
+    uint64_t self_blocks; /* that the disk keeps for a log device of its own; 0: none */
+    bool is_legacy; /* only of store_probe(): a start would raise its format (legacy/legacy.h) */
+    struct key_slots slots;     /* unused unless it is encrypted */
     const struct disk_key *key; /* of the slots; store_probe() leaves it NULL */
 };
 
@@ -164,7 +163,7 @@ struct store_config {
     /* Optional: a layer's pool, if known. Otherwise an unknown range of any pool may hide its objects. */
     bool (*pool_of)(void *arg, uint64_t image, uint32_t *pool);
     void (*lost)(void *arg); /* optional: store_unknown() has risen for some PGs */
-    uint64_t memory;         /* the budget of a paged store, in bytes; 0: unlimited */
+    uint64_t memory;         /* the budget of the index, in bytes; 0: unlimited */
     enum store_discard discard;
     bool rebuilds_space;      /* the start recounts slots and objects from the leaves (T13) */
     bool moves_pages;         /* the start rewrites every page */
@@ -193,7 +192,8 @@ struct store_open {
     /* 0; -EBADMSG: the ring is corrupt (S12), and the store must not join as a member of S;
      * -EINVAL: no store, one of another cluster or disk, or too small a device; -ENOTSUP: a newer
      * version; -EBUSY or -EAGAIN: somebody else has it open; -ENOMEM; otherwise an error of the
-     * device. Nothing durable was changed, except perhaps the boot number, or by discards_log. */
+     * device. Nothing durable was changed, except perhaps the boot number and the
+     * superblocks' version, or by discards_log. */
     int result;
     char error[160];      /* a sentence */
     struct store *store;  /* set by store_open_start(): if its loop dies before done(), close it */
@@ -211,7 +211,7 @@ struct store_open {
     void *priv;
 };
 
-/* Lock the device, raise the boot number, read the ring, and write the start block (S3). */
+/* Lock the device, raise the boot number, read the ring, and write the start block (S3). Releases before 0.5 refuse the disk afterwards. */
 void store_open_start(struct store_open *o);
 /* Until this call, checkpoints keep each PG's lowest drops for later starts. */
 void store_drops_reported(struct store *s);
@@ -239,20 +239,12 @@ void store_close(struct store *s);
 /* Changes config.memory. A smaller budget is reached by the next checkpoints. */
 void store_set_memory(struct store *s, uint64_t bytes);
 
-/* Makes it a paged store, in the background. Call it at feature level 4; repeating it is harmless. */
+/* Moves the index of an earlier release's disk into the tree, in the background. Repeating it is harmless. */
 void store_migrate(struct store *s);
 
 /*
- * Raises the superblocks to version 6, which allows the formats of feature level 5 and which earlier
- * releases refuse. It needs no space. Call it again until store_is_upgraded(): it does nothing while
- * the superblocks are being written.
- */
-void store_upgrade(struct store *s);
-bool store_is_upgraded(const struct store *s); /* durably, in every superblock */
-
-/*
- * Extends a store whose device has grown. 0: it has at least this size. -EINPROGRESS: call again. -ENOTSUP: it is
- * not paged. -ERANGE: the device is smaller. -E2BIG: it has grown STORE_GROWTHS_MAX times. -EIO.
+ * Extends a store whose device has grown. 0: it has at least this size. -EINPROGRESS: call again.
+ * -ERANGE: the device is smaller. -E2BIG: it has grown STORE_GROWTHS_MAX times. -EIO.
  */
 enum { STORE_GROWTHS_MAX = 128 };
 int store_grow(struct store *s, uint64_t bytes);
@@ -351,14 +343,14 @@ struct store_resolve {
     uint64_t serial; /* store_resolve_start(): what is missing in ranges up to this one is absent */
     struct store_range range; /* store_inherit_start(): what is missing here becomes unknown */
     void (*done)(struct store_resolve *r);
-    int result; /* 0; -EIO; -ENOTSUP: only a paged store that knows the pool can inherit */
+    int result; /* 0; -EIO; -ENOTSUP: it cannot inherit in a pool that was never set */
 };
 void store_resolve_start(struct store *s, struct store_resolve *r);
 void store_inherit_start(struct store *s, struct store_resolve *r);
 
 /* ---- Stable versions ---- */
 
-/* A paged store logs a PG's stable version within a few seconds; 0 clears it. */
+/* Logs a PG's stable version within a few seconds, unless the disk has yet to migrate; 0 clears it. */
 void store_set_stable(struct store *s, uint64_t history, uint64_t pg, uint64_t version);
 /* As far as it is durable, and of this history; otherwise 0. */
 uint64_t store_stable(struct store *s, uint64_t history, uint64_t pg);
@@ -470,8 +462,8 @@ struct store_write {
 void store_write_start(struct store *s, struct store_write *w);
 
 /*
- * Whether a STORE_ADOPT of the pinned object may start in this turn of the loop. The store must be
- * upgraded, and `from` a live replica. Neither layer may be unknown, have a prepared version, or have
+ * Whether a STORE_ADOPT of the pinned object may start in this turn of the loop. `from` must be
+ * a live replica. Neither layer may be unknown, have a prepared version, or have
  * a write in flight, which includes the store's own copies and moves.
  */
 bool store_can_adopt(struct store *s, const struct store_id *id, uint64_t from);
@@ -669,7 +661,7 @@ void store_cancel_wake(struct store *s, struct task *wake);
 
 /*
  * R14: `pg` was split, and `pg_of` says where each of its objects belongs now. Its dedup records go
- * with it. A paged store asks only about those that it cannot place itself. This changes the index alone, and a restart may find an object where it was: then it is
+ * with it. The store asks only about those that it cannot place itself. This changes the index alone, and a restart may find an object where it was: then it is
  * done again. Nobody may write to these PGs meanwhile. Begin with `place` 0. False: it has looked at
  * as many objects as `looks` said; call it again, in another turn of the loop.
  */
@@ -756,7 +748,8 @@ struct store_status {
     uint64_t unknown_ranges;                /* that are not resolved */
     uint64_t log_repairs_total, scrub_mismatches_total;
     uint64_t bad_rows_total, rebuilds_total; /* of the space map (T13) */
-    bool is_paged, is_migrating, cannot_migrate, is_checkpointing;
+    bool is_paged; /* false: it has yet to migrate, and keeps its whole index in memory */
+    bool is_migrating, cannot_migrate, is_checkpointing;
     bool is_uncounted; /* the lanes of paged-out objects have no sums yet (T17) */
     /* Scrub: 0 where it is off. */
     uint32_t scrub_permille;   /* of this round */

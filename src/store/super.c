@@ -11,11 +11,11 @@
 enum {
     RING_SLOT_BYTES = 32, /* what a slot may cost in the ring, with its part of an object */
     RING_SIZE_MIN = 512,
-    PAGED_RING_PARTS = 4, /* a paged store's ring is one part of its area */
+    PAGED_RING_PARTS = 4, /* the ring is one part of its area, and pages prefer the rest */
     PAGED_RING_MAX = 1 << 20,
 };
 
-/* Ring blocks for a device of this many blocks. */
+/* The blocks of the ring's area, for a device of this many blocks. */
 static uint64_t ring_size(uint64_t blocks, uint32_t object_size)
 {
     uint64_t per_slot =
@@ -42,7 +42,6 @@ struct superblock super_paged(const struct superblock *sb)
 {
     struct superblock paged = *sb;
 
-    paged.is_paged = true;
     paged.ring_blocks = super_paged_ring(sb);
     paged.ring_spare = ring_area(sb) - paged.ring_blocks;
     return paged;
@@ -99,11 +98,7 @@ static int format_write(struct loop_file *file, uint8_t *block, uint64_t place)
 static int format_blocks(struct loop_file *file, struct superblock *sb)
 {
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
-    struct block_head first = {.nonce = sb->nonce,
-                               .seq = 1,
-                               .tail = 1,
-                               .is_paged = sb->is_paged,
-                               .has_runs = sb->is_upgraded};
+    struct block_head first = {.nonce = sb->nonce, .seq = 1, .tail = 1};
 
     block_seal(block, &first);
     int result = format_write(file, block, ring_slot(sb, 1));
@@ -132,7 +127,7 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
         return -EINVAL;
     if (f->self_blocks != 0 && !logdev_fits_into(f->size / STORE_BLOCK, f->self_blocks))
         return -EINVAL;
-    if (key_slots_are_used(&f->slots) && (!f->is_paged || !key_slots_match(&f->slots, f->key)))
+    if (key_slots_are_used(&f->slots) && !key_slots_match(&f->slots, f->key))
         return -EINVAL;
     int found = force ? -EINVAL : super_find(file, &sb);
     if (found != -EINVAL)
@@ -156,15 +151,15 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
         .ring_first = 1 + f->self_blocks,
         .nonce = loop_random_u64(loop),
         .logdev_nonce = with.logdev_nonce,
-        .is_upgraded = f->is_upgraded,
+        .is_paged = true,
+        .is_upgraded = true,
         .slots = f->slots,
     };
     memcpy(sb.logdev, with.logdev, sizeof(sb.logdev));
     memcpy(sb.cluster, f->cluster, sizeof(sb.cluster));
     memcpy(sb.uuid, f->uuid, sizeof(sb.uuid));
     sb.ring_blocks = f->ring_blocks != 0 ? f->ring_blocks : ring_size(sb.blocks, sb.object_size);
-    if (f->is_paged)
-        sb = super_paged(&sb);
+    sb = super_paged(&sb);
     check(xts_stack(loop, &file, &sb.slots, f->key, XTS_DOMAIN_DISK) == 0);
     const int result = format_blocks(file, &sb);
     loop_file_unstack(file);
@@ -195,8 +190,7 @@ int store_probe(struct loop_file *file, struct store_format *out)
         .osd = sb.osd,
         .size = sb.blocks * STORE_BLOCK,
         .object_size = sb.object_size,
-        .is_paged = sb.is_paged,
-        .is_upgraded = sb.is_upgraded,
+        .is_legacy = !sb.is_paged || !sb.is_upgraded,
         .boots = sb.boot,
         .claimant = sb.claimant,
         .logdev_nonce = sb.logdev_nonce,

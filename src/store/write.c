@@ -169,9 +169,8 @@ static uint32_t write_lost_blocks(const struct store_write *w, const struct obje
 static inline uint32_t write_crcs2_blocks(const struct store_write *w, const struct object *o,
                                           uint32_t blocks)
 {
-    if (!w->store->super.is_paged)
-        return 0;
     const bool brings_some = w->data_blocks > 0 || w->kind == STORE_ADOPT;
+
     return blocks_for_crcs2(o != NULL && brings_some && !map_has_crcs2(o->map) ? blocks + o->blocks
                                                                                : blocks);
 }
@@ -227,25 +226,17 @@ static uint32_t write_record_bytes(const struct store *s, const struct store_wri
            (full ? object_bytes(s, o) : 0) + write_takes_bytes(s, w, o);
 }
 
-/* The request's record of a write that pays with blocks stays in ring_bytes until these blocks are
- * gone from there, too. So one such write may exceed the limit by that much, and the next one waits
- * for cleaning. RING_RECORD_BLOCKS has room for it. */
 static bool write_has_ring_room(const struct store *s, const struct store_write *w,
                                 const struct object *o, const struct work *x)
 {
+    const uint32_t taken = write_takes_bytes(s, w, o);
     uint32_t bytes = w->promised_bytes;
 
-    if (s->super.is_paged) {
-        const uint32_t taken = write_takes_bytes(s, w, o);
-        if (w->kind == STORE_ADOPT) /* no checkpoint releases the bases of linked objects */
-            return ring_admits(s, write_record_bytes(s, w, o, x), bytes + taken, 0);
-        if (bytes == 0 && taken != 0) /* a dedup record keeps the base in the ring */
-            bytes = write_dedups(w) * RECORD_DEDUP;
-        return ring_admits(s, write_record_bytes(s, w, o, x), bytes, taken);
-    }
-    if (x->bytes_ring == 0 && bytes == 0) /* purged before it was known */
-        bytes = OBJECT_BYTES;
-    return ring_has_room(s, write_record_bytes(s, w, o, x), bytes);
+    if (w->kind == STORE_ADOPT) /* no checkpoint releases the bases of linked objects */
+        return ring_admits(s, write_record_bytes(s, w, o, x), bytes + taken, 0);
+    if (bytes == 0 && taken != 0) /* a dedup record keeps the base in the ring */
+        bytes = write_dedups(w) * RECORD_DEDUP;
+    return ring_admits(s, write_record_bytes(s, w, o, x), bytes, taken);
 }
 
 /*
@@ -266,12 +257,12 @@ static inline bool write_exceeds(const struct store_write *w, uint64_t bytes, ui
     return w->store->promised_bytes + bytes > (grows ? write_log_limit(limit) : limit);
 }
 
-/* The ring of a paged store limits only what no checkpoint can release. The page quota limits the rest (T10). */
+/* The ring limits only what no checkpoint can release. The page quota limits the rest (T10). */
 static bool write_fits_into_index(const struct store *s, const struct store_write *w,
                                   const struct object *o, const struct work *x, uint32_t new_blocks,
                                   uint32_t bytes)
 {
-    if (!s->super.is_paged)
+    if (s->is_unmigrated)
         return bytes == 0 || !write_exceeds(w, s->live_bytes + bytes, s->live_limit);
     if (bytes > 0 && (new_blocks > 0 || o == NULL || !object_needs_entry(o)) &&
         write_exceeds(w, s->charge + bytes, pages_charge_limit(s)))
@@ -443,13 +434,13 @@ static void write_take_slots(struct store *s, struct store_write *w)
     }
 }
 
-static void write_compute_crcs2(const struct store *s, struct store_write *w)
+static void write_compute_crcs2(struct store_write *w)
 {
     struct room *room = w->room;
     const uint8_t *data = w->data;
 
     for (uint32_t n = 0; w->data_blocks > 0 && n < w->blocks; n++, data += STORE_BLOCK)
-        room->crcs2[n] = s->super.is_paged ? block_crc2(data) : 0;
+        room->crcs2[n] = block_crc2(data);
 }
 
 /* Its data, in order, to the blocks from `first` on. */
@@ -880,7 +871,7 @@ static void write_apply(struct store *s, struct store_write *w, struct object *o
 {
     write_enter(s, w, o, x);
     write_take_slots(s, w);
-    write_compute_crcs2(s, w);
+    write_compute_crcs2(w);
     write_change_object(s, w, o, x);
     write_queue(s, w, o, x);
 }
@@ -965,9 +956,8 @@ static void write_defer(struct store *s, struct store_write *w, struct object *o
 static inline bool write_lacks_resources(const struct store *s, const struct store_write *w)
 {
     return s->writes_count == STORE_WRITES_MAX || slots_for_data(&s->slots) < w->data_blocks ||
-           (s->super.is_paged &&
-            ((s->budget.is_throttled && s->budget.trickle == 0) || !list_empty(&s->notes.urgent) ||
-             s->deferred_blocked || s->writing_blocks + w->data_blocks > BUDGET_WRITING_BLOCKS));
+           (s->budget.is_throttled && s->budget.trickle == 0) || !list_empty(&s->notes.urgent) ||
+           s->deferred_blocked || s->writing_blocks + w->data_blocks > BUDGET_WRITING_BLOCKS;
 }
 
 static bool write_must_wait(struct store *s, const struct store_write *w, const struct object *o,
@@ -1121,7 +1111,7 @@ static void writes_refuse_deferred(struct store *s, struct object *o, struct wor
 }
 
 /* In order; each finds its slots once those that wait have returned, and its room in the ring once
- * cleaning has made some. */
+ * a checkpoint has made some. */
 void writes_run_deferred(struct store *s)
 {
     s->deferred_blocked = false;
@@ -1130,9 +1120,7 @@ void writes_run_deferred(struct store *s)
         struct object *o = w->object;
         struct work *x = object_work(s, o);
         const bool lacks = write_lacks_resources(s, w);
-        /* Slots return by a block of the log, for which a paged store may need a checkpoint. */
-        if (lacks && !s->super.is_paged)
-            return;
+        /* Even if it lacks slots: they return by a block of the log, which may need a checkpoint. */
         const bool has_room = write_has_ring_room(s, w, o, x);
         if (!has_room && checkpoint_is_futile(s)) {
             writes_refuse_deferred(s, o, x);

@@ -16,6 +16,7 @@
 #include "store/internal.h"
 #include "store/inspect/inspect.h"
 #include "store/index/placement.h"
+#include "../unit/store/test_store_legacy.h"
 
 enum {
     SIZE = 64 << 20,
@@ -137,7 +138,7 @@ static void put_made_record(struct world *w, struct block_head *h, uint8_t *bloc
         .pg = c >> 18 & 1,
         .version = c >> 19 & 7,
     };
-    if (h->is_paged && (c >> 50 & 1) != 0) {
+    if (block_is_paged(h) && (c >> 50 & 1) != 0) {
         r.kind = RECORD_TAKE;
         r.flags &= RECORD_DELETED;
     }
@@ -165,7 +166,7 @@ static void put_made_record(struct world *w, struct block_head *h, uint8_t *bloc
     if (r.kind == RECORD_TAKE)
         memcpy(bytes + record_prepared_at(&r), w->placement, sizeof(w->placement));
     uint32_t len = record_length(&r);
-    if (h->used + piece_space(len) <= block_payload(h->is_paged))
+    if (h->used + piece_space(len) <= block_payload(h))
         piece_put(block, h,
                   &(struct piece){.seq = ++w->record, .total = len, .len = len, .bytes = bytes});
 }
@@ -182,8 +183,7 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
         .prev_crc = w->crc,
         .mark = control >> 8 & 0xff,
         .record = w->record + 1,
-        .zeros = (control >> 32 & 1) != 0,
-        .is_paged = w->sb.is_paged,
+        .old_version = w->sb.is_paged ? 0 : BLOCK_VERSION_FIRST + (uint32_t)(control >> 32 & 1),
         .checkpoint = w->checkpoint,
     };
     size_t len = control >> 40 & 0xfff;
@@ -191,7 +191,7 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
     if ((control & 7) == 7)
         h.seq = 1 + where % (BLOCK_NUMBERS_MAX - 1);
     h.tail = 1 + (control >> 16 & 0xff) % h.seq;
-    if (h.is_paged && (control >> 33 & 3) != 3 && w->tail <= h.seq)
+    if (block_is_paged(&h) && (control >> 33 & 3) != 3 && w->tail <= h.seq)
         h.tail = w->tail;
     if ((control >> 35 & 3) == 3)
         w->cut = h.seq;
@@ -206,18 +206,18 @@ static void patch_ring(struct world *w, struct input *in, uint8_t *block)
         len = 0;
     }
     len = len < in->size ? len : in->size;
-    len = len < block_payload(h.is_paged) ? len & ~(size_t)7 : block_payload(h.is_paged);
+    len = len < block_payload(&h) ? len & ~(size_t)7 : block_payload(&h);
     if (h.used == 0 && (control & 0x80) != 0) {
-        take(in, block + block_header(h.is_paged), len);
+        take(in, block + block_header(&h), len);
         h.used = (uint32_t)len;
-    } else if (h.used == 0 && len > 0 && len <= block_room(h.is_paged)) {
+    } else if (h.used == 0 && len > 0 && len <= block_payload(&h) - PIECE_HEADER) {
         struct piece p = {
             .seq = ++w->record, .total = (uint32_t)len, .len = (uint32_t)len, .bytes = in->data};
         piece_put(block, &h, &p);
         in->data += len;
         in->size -= len;
     }
-    block_seal(block, &h);
+    legacy_seal(block, &h);
     w->crc = h.crc;
     w->seq = (control & 7) == 7 ? w->seq : h.seq;
     put(w, ring_slot(&w->sb, h.seq), block);
@@ -437,13 +437,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct input in = {data, size};
     enum inspect_verdict verdict = INSPECT_SOUND;
 
-    f.is_paged = size > 0 && data[0] >= 128;
     w.host = sim_host_create(w.sim, 1);
     w.loop = sim_loop_create(w.host);
     check(store_format(w.loop, PATH, &f, false) == 0);
     check(loop_dir_sync(w.loop, ".") == 0);
-    if (f.is_paged)
+    if (size > 0 && data[0] >= 64)
         world_checkpoint(&w);
+    else
+        legacy_end(legacy_begin(w.loop, PATH, LEGACY_0_3, 1));
     world_patch(&w, &in);
     int looked = world_inspect(&w, &verdict);
     int opened = world_open(&w);

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "io/sim/sim.h"
-#include "store/internal.h"
+#include "../unit/store/test_store_legacy.h"
 
 enum {
     SIZE = 64 << 20,
@@ -125,8 +125,8 @@ static void block_fill(uint8_t *block, struct block_head *h, uint64_t *seq, cons
     if (len == 0)
         return;
     if (control % 4 == 0) {
-        len = len < block_payload(h->is_paged) ? len & ~(size_t)7 : block_payload(h->is_paged);
-        memcpy(block + block_header(h->is_paged), *data, len);
+        len = len < block_payload(h) ? len & ~(size_t)7 : block_payload(h);
+        memcpy(block + block_header(h), *data, len);
         h->record = *seq + 1;
         h->used = (uint32_t)len;
     } else if (control % 4 == 1) {
@@ -135,13 +135,23 @@ static void block_fill(uint8_t *block, struct block_head *h, uint64_t *seq, cons
         piece_put(block, h,
                   &(struct piece){.seq = ++*seq, .total = total, .len = total, .bytes = record});
     } else {
-        uint32_t part =
-            (uint32_t)len < block_room(h->is_paged) ? (uint32_t)len : block_room(h->is_paged);
+        const uint32_t part = (uint32_t)least_of(len, block_payload(h) - PIECE_HEADER);
         struct piece p = {.seq = ++*seq, .total = part, .len = part, .bytes = *data};
         piece_put(block, h, &p);
     }
     *data += len;
     *size -= len;
+}
+
+/* In version 4, a block may pose as the parity of all before it. */
+static void fuzz_seal_legacy(uint8_t *block, struct block_head *h, uint64_t control)
+{
+    h->group_index = (uint32_t)h->seq - 1;
+    if (block_is_paged(h) && (control & 1) != 0) {
+        h->flags = BLOCK_PARITY;
+        h->used = 0;
+    }
+    legacy_seal(block, h);
 }
 
 static void world_put_log(struct world *w, const uint8_t *data, size_t size)
@@ -170,20 +180,23 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
             .mark = control >> 8 & 0xff,
             .tail = 1 + (control >> 16) % n,
             .durable = (control >> 24) % n,
-            .is_paged = sb.is_paged,
-            .has_runs = sb.is_upgraded,
+            .old_version = head.old_version,
             .flags = control >> 32 & (BLOCK_COPIES | BLOCK_CONTINUES),
             .cut = (control >> 40 & 0xff) % (n + 1),
         };
         memset(block, 0, STORE_BLOCK);
         if (parity.count > 0 && (control & 1) != 0) {
-            count = parity_end_group(&parity, block, &head);
+            parity_end_group(&parity, block, &head);
+            count = PARITY_RUN;
         } else {
             block_fill(block, &h, &seq, &data, &size);
-            parity_seal(&parity, block, &h);
+            if (block_has_runs(&h))
+                parity_seal(&parity, block, &h);
+            else
+                fuzz_seal_legacy(block, &h, control);
             head = h;
         }
-        block[STORE_BLOCK / 2] ^= sb.is_paged && (control & 14) == 2;
+        block[STORE_BLOCK / 2] ^= (control & 14) == 2;
         const size_t len = (size_t)count * STORE_BLOCK;
         check(loop_write_now(file, block, len, (1 + n) * STORE_BLOCK) == (int64_t)len);
     }
@@ -195,16 +208,18 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct world w = {.sim = sim_create(&(struct sim_config){.seed = 1})};
-    struct store_format f = {.osd = 1,
-                             .size = SIZE,
-                             .object_size = 128 << 10,
-                             .is_paged = size % 2 != 0,
-                             .is_upgraded = size % 4 >= 2};
+    const struct store_format f = {.osd = 1, .size = SIZE, .object_size = 128 << 10};
+    /* Half of all inputs make the disk of an earlier release. */
+    const enum legacy_kind kind =
+        size % 2 != 0 ? LEGACY_NONE
+                      : (enum legacy_kind)(LEGACY_0_1 + size / 2 % (LEGACY_KINDS - 1));
 
     w.host = sim_host_create(w.sim, 1);
     w.loop = sim_loop_create(w.host);
     check(store_format(w.loop, PATH, &f, false) == 0);
     check(loop_dir_sync(w.loop, ".") == 0);
+    if (kind != LEGACY_NONE)
+        legacy_end(legacy_begin(w.loop, PATH, kind, 1));
     world_put_log(&w, data, size);
     world_open(&w);
     if (w.open.result == 0) {

@@ -350,8 +350,7 @@ static struct tree_root write_catalog(struct writer *w)
 void aged_write(const struct aged *a, void (*put)(uint64_t slot, const uint8_t *block))
 {
     struct writer w = {a, put, .next_slot = a->pages_first + a->leaves};
-    struct block_head head = {
-        .nonce = a->super.nonce, .seq = CUT, .tail = CUT, .published = CUT, .is_paged = true};
+    struct block_head head = {.nonce = a->super.nonce, .seq = CUT, .tail = CUT, .published = CUT};
     struct tree_root roots[TREE_COUNT];
     uint8_t block[STORE_BLOCK];
 

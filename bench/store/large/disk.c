@@ -245,8 +245,8 @@ void disk_turn(void)
 
 struct loop *disk_open(const char *path, uint64_t size)
 {
-    const struct store_format format = {
-        .size = size - size % STORE_BLOCK, .object_size = sizeof(payload), .is_paged = true};
+    const struct store_format format = {.size = size - size % STORE_BLOCK,
+                                        .object_size = sizeof(payload)};
     uint8_t block[STORE_BLOCK];
     struct superblock super;
 

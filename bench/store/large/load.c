@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
+#include "store/index/placement.h"
 #include "store/internal.h"
+#include "store/paged/lane_count.h"
 
 enum { CLIENT = 1 };
 
@@ -40,6 +42,11 @@ static void on_opened(struct store_open *o)
     if (o->result < 0)
         on_failed(NULL, o->result, o->error);
     load.store = o->store;
+    /* A computed disk has no sums of lanes. Counting them would disturb all phases but the one that measures it. */
+    if (load.store->placement->is_uncounted) {
+        lane_count_free(load.store);
+        load.store->checkpoint.is_wanted = false;
+    }
 }
 
 struct store *load_open(struct loop *loop, uint64_t memory, uint32_t depth, uint32_t *incarnation)

@@ -286,7 +286,8 @@ const struct health_code health_codes[] = {
      "After an upgrade, a disk cannot migrate to the paged format. It works as before, but keeps "
      "its whole index in memory.",
      "It has so many small objects that their index pages would not fit.",
-     "Delete data, or add disks so that some of it moves away. The migration resumes by itself."},
+     "Delete data, add disks so that some of it moves away, or enlarge it with `skerry osd grow`. "
+     "The migration resumes by itself."},
     {"INDEX_ON_HDD", STATUS_WARN,
      "An HDD of 2 TB or more keeps its index on itself. Once that outgrows `disk.memory`, each "
      "page read is a seek, and random writes can be over twenty times slower.",

@@ -123,7 +123,7 @@ static void dump_on_block(void *arg, const struct inspect_block *b)
            "  used %u  crc %08x  prev %08x  scrub %" PRIu64 "/%u\n",
            h->boot, h->mark, h->tail, h->durable, h->record, h->used, h->crc, h->prev_crc,
            h->scrub_at, h->scrub_since);
-    if (h->is_paged)
+    if (block_is_paged(h))
         printf("  cut %" PRIu64 "  checkpoint in slot %" PRIu64 "%s\n", h->cut, h->checkpoint.slot,
                block_is_parity(h) ? "  parity" : "");
 }

@@ -51,8 +51,14 @@ int store_rebuild_run(struct store_rebuild *r, struct problem *p)
                    .avoids_logdev_pages = r->empties_logdev},
         .done = rebuild_on_opened,
     };
-    const int result = loop_create(&o.config.loop, LOOP_AUTO, 1);
 
+    /* A start raises the disk's format, which must wait until its node has checked the cluster. */
+    if (r->format->is_legacy) {
+        rebuild_refuse(r->path, "it still has the format of an earlier release", p);
+        problem_action(p, "start its node once, or use the release that last ran it");
+        return -1;
+    }
+    const int result = loop_create(&o.config.loop, LOOP_AUTO, 1);
     if (result < 0)
         return setup_no_loop(LOOP_AUTO, result, p);
     memcpy(o.config.cluster, r->format->cluster, sizeof(o.config.cluster));
@@ -91,9 +97,6 @@ static int rebuild_probe(struct loop *loop, const char *path, struct store_forma
         return rebuild_refuse(path, strerror(-result), p);
     if (store_probe(disk, out) < 0)
         result = rebuild_refuse(path, "it holds no Skerry store that this version reads", p);
-    else if (!out->is_paged)
-        result =
-            rebuild_refuse(path, "it is not migrated yet, so each start rebuilds its index", p);
     else
         result = device_must_be_the_store(disk, path, out, p);
     loop_file_close(disk);

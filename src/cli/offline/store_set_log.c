@@ -173,7 +173,7 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file **disk, co
     if (name != NULL && store_attach_logdev(*disk, &with) < 0)
         return set_log_refuse(c->args[0], "cannot be written to", p);
     set_log_say(c, d->path, of.logdev);
-    if (!c->json && name != NULL && of.is_paged &&
+    if (!c->json && name != NULL && !of.is_legacy &&
         loop_file_size(d->file) / STORE_BLOCK > STORE_LOGDEV_BLOCKS)
         printf("Its index moves there as it changes, or at once with: skerry store rebuild %s\n",
                c->args[0]);

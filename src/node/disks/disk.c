@@ -30,7 +30,6 @@
 #include "host/setup.h"
 #include "io/disks.h"
 #include "io/wait.h"
-#include "meta/level.h"
 #include "store/store.h"
 
 enum {
@@ -523,13 +522,6 @@ static int disk_time_flush(struct disk_job *j)
     return result;
 }
 
-static int disk_level_on_control(void *arg)
-{
-    const struct map *map = meta_map(((struct node *)arg)->meta);
-
-    return map != NULL ? (int)map->level : 0;
-}
-
 static int disk_format(struct disk_job *j)
 {
     struct store_format format = {.osd = j->osd,
@@ -541,9 +533,6 @@ static int disk_format(struct disk_job *j)
     struct loop_file_info info;
     if (store_logdev_is_self(j->d->log))
         format.self_blocks = STORE_LOGDEV_BLOCKS;
-    const int level = node_thread_call(&j->job.node->control, disk_level_on_control, j->job.node);
-    format.is_paged = level >= META_LEVEL_PAGED;
-    format.is_upgraded = level >= META_LEVEL_STORE;
     memcpy(format.cluster, j->job.node->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, j->uuid, sizeof(format.uuid));
     if (j->log.file != NULL && log_device_format(&j->log, j->job.loop, &format, &j->d->problem) < 0)

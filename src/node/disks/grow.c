@@ -15,7 +15,6 @@
 #include "base/text.h"
 #include "io/disks.h"
 #include "io/wait.h"
-#include "meta/level.h"
 
 enum { GROW_WAIT_MS = 10000, GROW_POLL_MS = 20 };
 
@@ -36,11 +35,6 @@ static int grow_refuse(struct admin_disk *d, int error)
         problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "osd.%u has not finished growing", d->osd);
         problem_action(
             p, "it keeps trying; skerry status shows whether the disk or the quorum is missing");
-        break;
-    case -ENOTSUP:
-        problem_set(p, PROBLEM_FAILED, "refused", "osd.%u still has the disk format of release 0.3",
-                    d->osd);
-        problem_action(p, "disks migrate once all nodes are upgraded: see skerry status");
         break;
     case -E2BIG:
         problem_set(p, PROBLEM_FAILED, "refused", "a disk can grow only %d times",
@@ -213,8 +207,7 @@ void node_disk_grow(void *node, struct admin_disk *d)
     struct node *n = node;
     struct node_osd *o = node_osd_serving(n, d->osd, &d->problem);
 
-    if (o == NULL ||
-        (meta_map(n->meta)->level < META_LEVEL_PAGED && grow_refuse(d, -ENOTSUP) < 0)) {
+    if (o == NULL) {
         d->done(d);
         return;
     }

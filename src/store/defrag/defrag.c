@@ -201,10 +201,7 @@ static void defrag_wear(struct defrag *d, uint64_t bytes)
 }
 
 /* Besides its data, a move pays in advance for a block of the log and a leaf of the index. */
-static uint32_t defrag_move_overhead(const struct store *s)
-{
-    return 1u + s->super.is_paged;
-}
+enum { MOVE_OVERHEAD = 2 };
 
 /* While nobody else writes, parity and the other pages of checkpoints are due to moves too. */
 static void defrag_charge_metadata(struct defrag *d)
@@ -226,8 +223,7 @@ static void defrag_charge_metadata(struct defrag *d)
 static bool defrag_can_afford_move(const struct store *s)
 {
     return defrag_is_forced(s) ||
-           defrag_allowance(s) >
-               (uint64_t)(STORE_BLOCKS_MAX + defrag_move_overhead(s)) * STORE_BLOCK;
+           defrag_allowance(s) > (uint64_t)(STORE_BLOCKS_MAX + MOVE_OVERHEAD) * STORE_BLOCK;
 }
 
 /* The second half of the allowance is kept for the objects that gain most. */
@@ -565,8 +561,8 @@ static void defrag_write(struct defrag *d)
         d->state = DEFRAG_WRITING;
         defrag_each_run(d, defrag_write_run);
         if (d->move != MOVE_WALKED) { /* also if the move becomes void */
-            defrag_wear(d, (uint64_t)(d->taken + defrag_move_overhead(d->s)) * STORE_BLOCK);
-            d->prepaid_blocks += defrag_move_overhead(d->s);
+            defrag_wear(d, (uint64_t)(d->taken + MOVE_OVERHEAD) * STORE_BLOCK);
+            d->prepaid_blocks += MOVE_OVERHEAD;
         }
     } else if (d->move == MOVE_WALKED || defrag_is_forced(d->s)) {
         defrag_break_off(d);

@@ -42,7 +42,7 @@ void index_size(struct store *s)
 {
     uint64_t objects = s->super.blocks / (s->super.object_size / STORE_BLOCK), count = BUCKETS_MIN;
 
-    if (s->super.is_paged && s->config.memory != 0 && objects > s->config.memory / OBJECT_MEMORY)
+    if (s->config.memory != 0 && objects > s->config.memory / OBJECT_MEMORY)
         objects = s->config.memory / OBJECT_MEMORY;
     while (count < objects && count < 1 << 28)
         count *= 2;

@@ -1,6 +1,6 @@
 /*
  * Where the blocks of one object lie: runs of slots, and a crc for each block that has one, in one
- * allocation of minimal size (README.md says what an object costs). Pure, except for malloc().
+ * allocation of minimal size: a word for each run, and 4 bytes for each checksum. Pure, except for malloc().
  *
  * Memory: a map belongs to its object; NULL is the empty map. A change that needs another size
  * allocates a new map.

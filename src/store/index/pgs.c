@@ -258,7 +258,7 @@ bool store_split(struct store *s, uint64_t pg_id, uint32_t *place, uint32_t *loo
         struct object *o = split_next(s, pg, place);
         if (o == NULL)
             break;
-        const bool is_known = s->super.is_paged && placement_is_known(s, pg->pool, &o->id);
+        const bool is_known = placement_is_known(s, pg->pool, &o->id);
         object_set_pg(s, o, is_known ? placement_pg(s, &o->id) : pg_of(arg, &o->id, pg_id));
     }
     checkpoint_retry(s);

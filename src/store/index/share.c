@@ -170,7 +170,7 @@ bool store_can_adopt(struct store *s, const struct store_id *id, uint64_t from)
     const struct store_id source_id = {from, id->object};
 
     check(from != id->image && store_layer_root(from) == store_layer_root(id->image));
-    if (!store_is_upgraded(s) || store_is_unknown(s, id) || store_is_unknown(s, &source_id))
+    if (store_is_unknown(s, id) || store_is_unknown(s, &source_id))
         return false;
     const struct object *o = lookup_object(s, id), *source = lookup_object(s, &source_id);
     return source != NULL && !source->deleted && source->shard == 0 &&

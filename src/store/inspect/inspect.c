@@ -8,6 +8,7 @@
 
 #include "store/crypt/xts.h"
 #include "store/inspect/inspect_internal.h"
+#include "store/legacy/legacy.h"
 #include "store/paged/space.h"
 #include "store/paged/stable.h"
 #include "store/log/parity.h"
@@ -643,7 +644,7 @@ static bool check_parity(struct inspect *in)
     struct block_head h;
     char why[160];
 
-    if (last == NULL || !in->report.super.is_paged)
+    if (last == NULL)
         return false;
     for (uint64_t n = last->tail; n <= last->seq; n++) {
         if (inspect_log_block(in, n, &h) != in->rebuilt)
@@ -773,7 +774,7 @@ static int check_record(struct inspect *in, const uint8_t *block, const struct b
             in, INSPECT_RECORD_BAD, place,
             "a record in block %llu of the log, near its byte %llu, has a valid checksum, but "
             "impossible contents. A start refuses the disk; below is the state up to there",
-            (unsigned long long)h->seq, (unsigned long long)(block_header(h->is_paged) + offset));
+            (unsigned long long)h->seq, (unsigned long long)(block_header(h) + offset));
     if (result != 1)
         return result;
     count_record(in);
@@ -1060,7 +1061,8 @@ static int check_state(struct inspect *in, char *error)
     }
     if (replay_end(&in->replay) < 0)
         explain_contradictions(in);
-    if (rep->super.is_paged && rep->verdict != INSPECT_DAMAGED)
+    legacy_note_index(in->s);
+    if (rep->verdict != INSPECT_DAMAGED)
         inspect_check_pages(in);
     sum_state(in);
     check_room(in);

@@ -139,7 +139,7 @@ struct inspect_report {
     uint64_t records_named;       /* dropped by earlier starts */
     uint64_t record_last;
 
-    /* Of a paged store. */
+    /* Of the paged index. */
     uint64_t records_take;
     uint64_t checkpoint_published, checkpoint_cut; /* blocks of the log; 0: none, and none runs */
     uint64_t pages_checked;                        /* of the object tree */

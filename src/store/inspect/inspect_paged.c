@@ -1,5 +1,5 @@
 /*
- * Checks the index pages of a paged store that is inspected offline, and reports their damage. It
+ * Checks the index pages of a store that is inspected offline, and reports their damage. It
  * loads the catalog and the space map as startup does, and then walks the object tree.
  */
 

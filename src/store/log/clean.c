@@ -4,28 +4,27 @@
  * Cleaning makes room at the tail of the ring: it writes the objects whose newest full record lies
  * there again, in full, at the head (S6).
  *
- * Why it never gets stuck (README.md has the whole argument). Writing all objects again takes at
- * most clean_reserve(ring_bytes) blocks, and no other record enters the ring unless that many stay
- * free. Copies are made in the order of age, in groups that fill several blocks. So a whole round
- * costs no more than the reserve, and leaves nothing but copies. A group only waits for records
- * that are already in the ring, and those only wait for the device. A write may join the queue only
- * if its record will find room beside the reserve (ring_has_room()). Writes that are not composed
- * yet do not delay the copy of their object: the copy takes them in, and becomes their record.
+ * Usually, ordinary records pay for the copies. That works while the index fits into memory, and nothing
+ * holds the tail (T2). Otherwise, and whenever a write waits for the ring, a checkpoint moves the tail.
  *
- * A paged store cleans only while its index fits and nothing holds the tail. Instead of hurrying, it
- * makes a checkpoint.
+ * Cleaning *hurries* only if the ring lacks the reserve for a checkpoint (T11), as a disk of 0.3 may that
+ * stopped in the middle of a round. Writing all objects again takes at most clean_reserve(ring_bytes) blocks, and
+ * no other record enters the ring unless that many stay free. Copies are made in the order of age, in groups that
+ * fill several blocks. So a whole round costs no more than the reserve, and leaves nothing but copies. A group only waits for records
+ * that are already in the ring, and those only wait for the device. Writes that are not composed
+ * yet do not delay the copy of their object: the copy takes them in, and becomes their record. Only the blocks of a
+ * torn copy are wasted: in the smallest rings, two crashes in the copy of thousands of dedup records can use up the reserve.
  */
 enum {
     CLEAN_SLACK = STORE_START_RESERVE + 8,
     CLEAN_GROUP_BYTES = 8 * BLOCK_ROOM,
     CLEAN_GROUP_MAX = 2048,  /* objects; there must be records for them */
     CLEAN_FILL_BEGIN = 500,  /* thousandths of the play */
-    CLEAN_FILL_HASTE = 950,  /* from here on without regard to the head */
     CLEAN_PLAY_LIVE = 3,     /* the play is not more than so many times what lives … */
     CLEAN_PLAY_MIN = 524288, /* … or so many blocks */
     CLEAN_STALE_WEIGHT = 2,  /* it grows faster than the log does, so paying begins sooner */
     CLEAN_BATCH_BYTES =
-        768,        /* a paged store does not hurry, so even its shortest batch pays for so many */
+        768,        /* cleaning rarely hurries, so even the shortest batch pays for so many */
     CLEAN_PACE = 8, /* bytes of copies for one of the head's when the play is used up */
 };
 
@@ -62,7 +61,7 @@ static uint64_t clean_fill(const struct store *s, uint64_t play_max)
 
 /*
  * What was deleted or zeroed counts in ring_bytes until its object is copied, and there is a limit to that, too
- * (ring_has_room()). Returns how much of the way there is gone, in thousandths.
+ * (ring_admits()). Returns how much of the way there is gone, in thousandths.
  */
 static uint64_t clean_stale(const struct store *s)
 {
@@ -103,13 +102,13 @@ bool clean_is_cheap(const struct store *s)
  */
 void clean_pay(struct store *s, uint64_t bytes)
 {
-    const uint64_t fill = s->super.is_paged ? s->budget.clean_permille : clean_urgency(s);
+    const uint64_t fill = s->budget.clean_permille;
 
     if (fill <= CLEAN_FILL_BEGIN) {
         s->clean_credit = 0;
         return;
     }
-    if (s->super.is_paged && bytes > 0 && bytes < CLEAN_BATCH_BYTES)
+    if (bytes > 0 && bytes < CLEAN_BATCH_BYTES)
         bytes = CLEAN_BATCH_BYTES;
     s->clean_credit += bytes * CLEAN_PACE * (fill - CLEAN_FILL_BEGIN) / (1000 - CLEAN_FILL_BEGIN);
     if (s->clean_credit > CLEAN_GROUP_BYTES)
@@ -143,7 +142,6 @@ void clean_abandon(struct store *s)
     s->budget.clean_permille = 0;
 }
 
-/* The store may have become a paged one in the middle of a round. */
 bool clean_must_hurry(const struct store *s)
 {
     return clean_may_hurry(s) && (s->queue_blocked || s->copies_blocked ||
@@ -152,16 +150,11 @@ bool clean_must_hurry(const struct store *s)
 
 void clean_gather(struct store *s)
 {
-    if (s->super.is_paged)
-        s->cleaning = clean_must_hurry(s);
-    else
-        s->cleaning = s->queue_blocked || s->deferred_blocked || s->copies_blocked ||
-                      s->tail_durable <= s->clean_past ||
-                      clean_fill(s, UINT32_MAX) >= CLEAN_FILL_HASTE;
+    s->cleaning = clean_must_hurry(s);
     if (!list_empty(&s->wanted))
         return;
     if (s->cleaning) {
-        clean_want(s, s->super.is_paged ? PAGED_GROUP_BYTES : CLEAN_GROUP_BYTES);
+        clean_want(s, PAGED_GROUP_BYTES);
     } else if (s->clean_credit >= BLOCK_ROOM / 4) {
         uint64_t bytes = clean_want(s, s->clean_credit);
         s->clean_credit -= bytes < s->clean_credit ? bytes : s->clean_credit;

@@ -39,8 +39,6 @@ static void compose_seal(struct store *s, uint8_t *block, struct block_head *h)
     h->prev_crc = s->head_crc;
     h->scrub_at = s->scrub_at;
     h->scrub_since = s->scrub_since;
-    h->zeros = s->zeros_block >= h->tail;
-    h->has_runs = s->super.is_upgraded;
     h->cut = s->checkpoint.cut;
     h->published = s->checkpoint.published;
     h->checkpoint = s->checkpoint.address;
@@ -70,13 +68,13 @@ static void composer_open_block(struct composer *c)
     check(c->b->count < STORE_BATCH_BLOCKS);
     c->block = c->b->buf + (size_t)c->b->count * STORE_BLOCK;
     c->b->count++;
-    c->head = (struct block_head){.is_paged = c->s->super.is_paged, .flags = c->flags};
+    c->head = (struct block_head){.flags = c->flags};
 }
 
 /* What fits into the rest of the open block. */
 static uint32_t composer_room(const struct composer *c)
 {
-    uint32_t free = c->block == NULL ? 0 : block_payload(c->head.is_paged) - c->head.used;
+    uint32_t free = c->block == NULL ? 0 : PAGED_BLOCK_PAYLOAD - c->head.used;
 
     return free < PIECE_HEADER + PIECE_ALIGN ? 0 : free - PIECE_HEADER;
 }
@@ -90,15 +88,14 @@ static uint32_t composer_new_blocks(const struct composer *c, uint32_t len)
         return 0;
     if (room >= COMPOSE_PIECE_MIN)
         len -= room;
-    return (len - 1) / block_room(c->s->super.is_paged) + 1;
+    return (len - 1) / PAGED_BLOCK_ROOM + 1;
 }
 
 static bool composer_fits(const struct composer *c, uint32_t len)
 {
     uint64_t blocks = c->b->count + composer_new_blocks(c, len);
 
-    return blocks + c->s->super.is_paged <= STORE_BATCH_BLOCKS /* with parity */ &&
-           blocks <= c->blocks_max;
+    return blocks < STORE_BATCH_BLOCKS && blocks <= c->blocks_max;
 }
 
 /* Returns the block its first piece lies in. */
@@ -539,8 +536,6 @@ static bool compose_record(struct composer *c, struct object *o, bool copy)
     *r = (struct record){.object = o, .seq = ++s->seq_last};
     r->full = d.head.kind == RECORD_FULL;
     r->purge = d.head.kind == RECORD_PURGE;
-    if ((map_has_zeros(o->map) || o->shard != 0) && !MUTANT(store_zeros_unsaid))
-        s->zeros_block = c->b->first + c->b->count + composer_new_blocks(c, len) - 1;
     r->first_block = composer_put(c, r->seq, s->scratch, len);
     c->bytes += len;
     r->last_block = c->b->first + c->b->count - 1;
@@ -668,7 +663,7 @@ static bool compose_copy(struct composer *c, struct object *o)
 static void compose_copies(struct composer *c)
 {
     struct store *s = c->s;
-    const bool is_optional = s->super.is_paged && !s->cleaning;
+    const bool is_optional = !s->cleaning;
 
     if (s->checkpoint.cut != 0 || !clean_is_ready(s) || (!s->cleaning && list_empty(&s->queue)))
         return;
@@ -749,7 +744,7 @@ static void compose_queue(struct composer *c, uint32_t leave)
         struct store_write *w = container_of(s->queue.next, struct store_write, queue_link);
         struct object *o = w->object;
         struct work *x = object_work(s, o);
-        if (c->b->count >= BLOCKS_BEFORE_RUN && s->parity.has_runs && ring_run_is_due(s))
+        if (c->b->count >= BLOCKS_BEFORE_RUN && ring_run_is_due(s))
             break;
         if (compose_must_wait(s, o, x)) {
             list_remove(&w->queue_link);
@@ -813,16 +808,11 @@ static void composer_reopen(struct composer *c, uint64_t first, uint32_t count)
 static bool compose_ends_group(struct composer *c)
 {
     struct store *s = c->s;
+    const bool has_records = c->head.used > 0;
 
-    if (s->parity.has_runs) {
-        const bool has_records = c->head.used > 0;
-        if (s->parity.count <= c->b->count)
-            ring_begin_group(s);
-        return (!has_records || ring_run_is_due(s)) && ring_takes_run(s, c->b->count, has_records);
-    }
-    ring_note_version(s, &c->head);
-    return s->parity.count >= (s->idle_due || s->super.is_upgraded ? 1 : PARITY_OLD_GROUP) &&
-           c->b->count < compose_free(s, PUBLISH_BLOCKS);
+    if (s->parity.count <= c->b->count)
+        ring_begin_group(s);
+    return (!has_records || ring_run_is_due(s)) && ring_takes_run(s, c->b->count, has_records);
 }
 
 /* After the batch's last block is sealed. */
@@ -832,13 +822,12 @@ static void compose_parity(struct composer *c)
 
     if (!compose_ends_group(c))
         return;
-    check(c->b->count + parity_run_length(s->parity.has_runs) <= STORE_BATCH_BLOCKS);
-    const uint32_t length =
-        parity_end_group(&s->parity, c->b->buf + (size_t)c->b->count * STORE_BLOCK, &c->head);
-    c->b->count += length;
+    check(c->b->count + PARITY_RUN <= STORE_BATCH_BLOCKS);
+    parity_end_group(&s->parity, c->b->buf + (size_t)c->b->count * STORE_BLOCK, &c->head);
+    c->b->count += PARITY_RUN;
     s->head_crc = c->head.crc;
-    if (s->copied_last && s->parity.has_runs)
-        budget_copied(s, length, 0);
+    if (s->copied_last)
+        budget_copied(s, PARITY_RUN, 0);
 }
 
 /* True: a batch went to the device. */
@@ -906,7 +895,6 @@ void compose_start_block(struct store *s, uint8_t *block, const uint64_t *drops,
         .seq = ++s->head,
         .tail = s->tail,
         .durable = s->head_durable,
-        .is_paged = s->super.is_paged,
     };
 
     if (count > 0) {

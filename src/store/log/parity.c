@@ -5,14 +5,9 @@
 #include "store/log/scan.h"
 
 /* A start continues a group of at most this size, so that the next batch can still end it. */
-static uint32_t resume_max(bool has_runs)
-{
-    return parity_group_max(has_runs) - STORE_START_RESERVE - 2 * STORE_BATCH_BLOCKS;
-}
+enum { RESUME_MAX = PARITY_GROUP_MAX - STORE_START_RESERVE - 2 * STORE_BATCH_BLOCKS };
 
-static_assert(PARITY_OLD_GROUP + STORE_START_RESERVE + 3 * STORE_BATCH_BLOCKS <=
-                      PARITY_OLD_GROUP_MAX &&
-                  PARITY_GROUP + STORE_START_RESERVE + 3 * STORE_BATCH_BLOCKS <= PARITY_GROUP_MAX,
+static_assert(PARITY_GROUP + STORE_BATCH_BLOCKS <= RESUME_MAX,
               "a start continues the longest group that a torn batch leaves open");
 
 /* `len` is a multiple of 64, which lets the compiler use vectors. */
@@ -28,7 +23,7 @@ static void xor_into(uint8_t *restrict sum, const uint8_t *restrict bytes, uint3
 
 static struct parity_sum *parity_sum_of(struct parity *p, uint64_t n)
 {
-    return &p->sums[p->has_runs ? n % PARITY_RUN : 0];
+    return &p->sums[n % PARITY_RUN];
 }
 
 static void parity_add(struct parity *p, const uint8_t *block, const struct block_head *h)
@@ -56,7 +51,7 @@ static void parity_seal_next(uint8_t block[STORE_BLOCK], struct block_head *h)
 {
     h->run_index = block_is_parity(h) ? h->run_index + 1 : 0;
     h->flags = BLOCK_PARITY;
-    if (h->run_index + 1 < parity_run_length(h->has_runs))
+    if (h->run_index + 1 < parity_run_length(h))
         h->flags |= BLOCK_CONTINUES;
     h->seq++;
     h->prev_crc = h->crc;
@@ -70,27 +65,18 @@ static void parity_seal_next(uint8_t block[STORE_BLOCK], struct block_head *h)
 
 void parity_seal(struct parity *p, uint8_t block[STORE_BLOCK], struct block_head *h)
 {
-    if (!h->is_paged) {
-        block_seal(block, h);
-        return;
-    }
-    if (p->count == parity_group_max(p->has_runs)) /* the ring had no space for its parity */
+    if (p->count == PARITY_GROUP_MAX) /* the ring had no space for its parity */
         parity_forget(p);
-    if (p->count == 0)
-        p->has_runs = h->has_runs;
-    h->has_runs = p->has_runs;
     h->group_index = p->count;
     block_seal(block, h);
     parity_add(p, block, h);
 }
 
-uint32_t parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *h)
+void parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *h)
 {
-    const uint32_t length = parity_run_length(p->has_runs);
+    check(block_has_runs(h) && p->count == h->group_index + 1);
 
-    check(h->is_paged && h->has_runs == p->has_runs && p->count == h->group_index + 1);
-
-    for (uint8_t *block = blocks; block < blocks + (size_t)length * STORE_BLOCK;
+    for (uint8_t *block = blocks; block < blocks + (size_t)PARITY_RUN * STORE_BLOCK;
          block += STORE_BLOCK) {
         const struct parity_sum *sum = parity_sum_of(p, h->seq + 1);
         uint8_t *payload = block + PAGED_BLOCK_HEADER;
@@ -100,21 +86,16 @@ uint32_t parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *
         parity_seal_next(block, h);
     }
     parity_forget(p);
-    return length;
 }
 
 void parity_resume(struct parity *p, const uint8_t block[STORE_BLOCK], const struct block_head *h,
                    uint64_t last)
 {
-    const bool is_member = h->is_paged && !block_is_parity(h) &&
-                           last - h->seq < resume_max(h->has_runs) &&
-                           !MUTANT(store_paged_start_forgets_group);
-
-    if (!is_member || h->has_runs != p->has_runs)
-        parity_forget(p);
-    p->has_runs = h->has_runs;
-    if (is_member)
+    if (block_has_runs(h) && !block_is_parity(h) && last - h->seq < RESUME_MAX &&
+        !MUTANT(store_paged_start_forgets_group))
         parity_add(p, block, h);
+    else
+        parity_forget(p);
 }
 
 /* ---- Rebuilding ---- */
@@ -132,7 +113,8 @@ static bool reader_get(const struct ring_reader *r, uint64_t n, uint8_t *block,
     struct block_head found;
 
     if (!r->read(r->arg, ring_slot(r->super, n), block) ||
-        block_open(block, ring_nonce(r->super), &found) < 0 || found.seq != n || !found.is_paged)
+        block_open(block, ring_nonce(r->super), &found) < 0 || found.seq != n ||
+        !block_is_paged(&found))
         return false;
     *h = found;
     return true;
@@ -145,7 +127,7 @@ static struct group group_of(const struct block_head *h)
     return (struct group){
         .first = h->seq - h->group_index,
         .run = block_is_parity(h) ? h->seq - h->run_index : h->seq + 1,
-        .run_length = parity_run_length(h->has_runs),
+        .run_length = parity_run_length(h),
     };
 }
 
@@ -187,7 +169,7 @@ static void gap_fill(const struct ring_reader *r, const struct group *g, uint64_
     for (uint64_t n = first > g->first ? first : g->first; n < end && g->run_length > 0; n++) {
         uint8_t *block = r->gap->blocks[n % PARITY_RUN];
         if (n >= g->run) {
-            if (h->seq + 1 == n && h->is_paged &&
+            if (h->seq + 1 == n && block_is_paged(h) &&
                 group_sum(r, g, n, block + PAGED_BLOCK_HEADER, scratch))
                 parity_seal_next(block, h);
         } else if (!group_sum(r, g, n, block, scratch) ||
@@ -250,7 +232,7 @@ static bool gap_has(const struct parity_gap *gap, uint64_t n)
 bool parity_rebuild(const struct ring_reader *r, uint64_t n, uint8_t block[STORE_BLOCK],
                     struct block_head *h)
 {
-    if (r->super->is_paged && !gap_has(r->gap, n))
+    if (!gap_has(r->gap, n))
         gap_rebuild(r, n);
     if (!gap_has(r->gap, n))
         return false;

@@ -1,8 +1,7 @@
 /*
- * Parity blocks in the circular log (the *ring*) of a paged store, so that bad log blocks do not lose
- * the whole disk.
+ * Parity blocks in the circular log (the *ring*), so that bad log blocks do not lose the whole disk.
  *
- * A *group* of blocks ends with a *run* of parity blocks: 16 in an upgraded store, and one before that.
+ * A *group* of blocks ends with a *run* of 16 parity blocks. (Release 0.4 wrote runs of one, which are still read.)
  * Parity block p holds the XOR of the group's blocks whose numbers equal p modulo the run's length. The
  * whole run is written however short the group is, so any 16 adjacent blocks can be rebuilt (S18).
  *
@@ -17,8 +16,7 @@
 #include "store/format.h"
 
 enum {
-    PARITY_OLD_GROUP = 32, /* a group with a single parity block ends at this size */
-    PARITY_GROUP = 512,    /* … and one with a run at this size, or at one part of the ring */
+    PARITY_GROUP = 512, /* a group ends at this size, or at one part of the ring */
     PARITY_GROUP_PARTS = 8,
 };
 
@@ -37,18 +35,16 @@ struct parity_sum {
 /* The group that no parity block covers yet. */
 struct parity {
     uint32_t count;
-    bool has_runs; /* as in the headers of its blocks */
     struct parity_sum sums[PARITY_RUN];
 };
 
 /* ---- Writing ---- */
 
-/* block_seal(), which also adds a block of a paged store to the group. `h->has_runs` says whether the
- * store is upgraded; a group that was begun before that keeps its version. */
+/* block_seal(), which also adds the block to the group. */
 void parity_seal(struct parity *p, uint8_t block[STORE_BLOCK], struct block_head *h);
-/* Makes the run in `blocks`, and returns its length. `h` is the header that was sealed last, and
+/* Makes the run in `blocks`. `h` is the header that was sealed last, and
  * becomes that of the run's last block. */
-uint32_t parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *h);
+void parity_end_group(struct parity *p, uint8_t *blocks, struct block_head *h);
 /* A start passes each block of the log, which ends at `last`, so that the open group continues. */
 void parity_resume(struct parity *p, const uint8_t block[STORE_BLOCK], const struct block_head *h,
                    uint64_t last);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "store/crypt/xts.h"
+#include "store/legacy/legacy.h"
 #include "store/log/parity.h"
 #include "store/paged/trees.h"
 #include "store/log/replay.h"
@@ -27,7 +28,7 @@
  *   --> REPLAY <--> VERIFY
  *                      goes from the tail on, block by block; a record beyond the mark waits until
  *                      its slots are read (S2)
- *   --> SPACE          only of a paged store: marks the slots of the tree and its objects
+ *   --> SPACE          marks the slots of the tree and its objects
  *   --> START_BLOCK --> START_FLUSH --> (another START_BLOCK) --> open
  *
  * If the log is damaged and may be discarded (S20), SCAN or REPLAY lead to
@@ -353,6 +354,7 @@ static void recover_raise_boot(struct recovery *r, uint32_t copy)
     if (r->copies > SUPER_COPIES)
         r->copy_first = copy == 0 ? SUPER_COPIES : 0;
     s->super.boot++;
+    legacy_raise_version(&s->super);
     r->state = RECOVER_BOOT_FIRST;
     recover_write_super(r, r->copy_first);
 }
@@ -551,7 +553,8 @@ static void recover_read_log(struct recovery *r)
 
 /*
  * The first block of the new log names the checkpoint, and has no records. Its nonce is one that only the new
- * superblocks give, so until they are written, the disk is as damaged as before.
+ * superblocks give, so until they are written, the disk is as damaged as before. A page of the checkpoint may lie
+ * in a slot that one of its entries names (T5): the next start then rebuilds the space map, and moves all pages.
  */
 static void recover_write_new_log(struct recovery *r)
 {
@@ -570,8 +573,6 @@ static void recover_write_new_log(struct recovery *r)
         .tail = s->super.log_first,
         .scrub_since =
             SCRUB_SINCE_URGENT, /* a moved object has the right version, but may have lost its slots */
-        .is_paged = true,
-        .has_runs = true,
         .published = s->checkpoint.address.slot != 0 ? s->super.log_first : 0,
         .checkpoint = s->checkpoint.address,
     };
@@ -586,7 +587,7 @@ static void recover_checkpoint(struct recovery *r);
 static void recover_log_is_damaged(struct recovery *r, const char *error)
 {
     struct store *s = r->s;
-    const bool can_discard = s->super.is_paged && s->super.is_upgraded && r->scan.newest.seq != 0;
+    const bool can_discard = r->scan.newest.seq != 0;
 
     if (!can_discard || !s->config.discards_log || recover_disk_is_gone(r)) {
         s->open->can_discard_log = can_discard;
@@ -761,7 +762,7 @@ static int recover_note_fresh(struct recovery *r)
             replay_note_drops(&r->replay, block, &h) < 0)
             return -EBADMSG;
         parity_resume(&r->s->parity, block, &h, r->block_last);
-        ring_note_version(r->s, &h);
+        legacy_note_block(r->s, &h);
     }
     return 0;
 }
@@ -819,10 +820,7 @@ static void recover_replayed(struct recovery *r)
               s->super.osd, (unsigned long long)s->objects_count,
               (unsigned long long)(s->head - s->tail + 1),
               (unsigned long long)r->replay.dropped.count, s->super.boot);
-    if (!s->super.is_paged) {
-        recover_start_block(r);
-        return;
-    }
+    legacy_note_index(s);
     r->state = RECOVER_SPACE;
     r->space.done = recover_on_space;
     space_load_start(s, &r->space);
@@ -999,7 +997,7 @@ static void recover_check(const struct recovery *r)
         break;
     case RECOVER_CATALOG:
     case RECOVER_SPACE:
-        check(s->super.is_paged);
+        check(r->renew == NULL && s->head > 0);
         break;
     case RECOVER_START_BLOCK:
     case RECOVER_START_FLUSH:

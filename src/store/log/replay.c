@@ -144,7 +144,7 @@ static int replay_decode(struct replay *r, const struct block_head *h)
 
     if (r->len >= sizeof(uint32_t) && get_u32(s->scratch) == RECORD_DROPS)
         return 0;
-    if (kind >= RECORD_TAKE && !(h->is_paged && s->super.is_paged))
+    if (kind >= RECORD_TAKE && !block_is_paged(h))
         return -EBADMSG;
     if (kind == RECORD_STABLE)
         return stable_replay(s, s->scratch, r->len, r->first_block);
@@ -153,10 +153,8 @@ static int replay_decode(struct replay *r, const struct block_head *h)
         return unknown_replay(s, s->scratch, r->len);
     }
     if (record_decode(s->scratch, r->len, s->super.blocks, &r->head) < 0 ||
-        (r->head.has_zeros && !h->zeros))
+        (r->head.has_zeros && block_version(h) < BLOCK_VERSION_ZEROS))
         return -EBADMSG;
-    if (r->head.has_zeros)
-        s->zeros_block = h->seq;
     return 1;
 }
 

@@ -48,22 +48,10 @@ uint64_t ring_used(const struct store *s)
     return s->head + 1 - tail;
 }
 
-bool ring_has_room(const struct store *s, uint64_t queued, uint64_t bytes)
-{
-    uint64_t used = ring_used(s), least = clean_reserve(s->live_bytes + bytes);
-
-    /* A restart may find so much to be live. */
-    if (clean_reserve(s->ring_bytes + bytes) > ring_half(s->super.ring_blocks))
-        return false;
-    return (used > least ? used : least) + clean_blocks(s->queued_bytes + queued) +
-               clean_reserve(s->ring_bytes + bytes) <=
-           s->super.ring_blocks;
-}
-
-/* ---- The reserve of a paged store (T11) ---- */
+/* ---- The reserve for checkpoints (T11) ---- */
 
 enum {
-    /* Its queue never waits for space, so this is kept for batches that end early, and for parity. */
+    /* The queue never waits for space, so this is kept for batches that end early, and for parity. */
     RING_QUEUE_MARGIN = 6,
     RING_TAKE_BLOCKS = 2, /* the longest TAKE */
 };
@@ -447,7 +435,7 @@ static bool ring_has_said_all(const struct store *s)
 /* Only the run is missing, and an empty block could bring it. */
 static bool ring_awaits_run(const struct store *s)
 {
-    return s->parity.count > 0 && s->parity.has_runs && ring_has_space_for_run(s, 1);
+    return s->parity.count > 0 && ring_has_space_for_run(s, 1);
 }
 
 static bool ring_has_run_credit(const struct store *s)
@@ -483,38 +471,25 @@ void ring_begin_group(struct store *s)
     s->run_due_ns = loop_turn_ns(s->loop) + RUN_PERIOD_NS;
 }
 
-void ring_note_version(struct store *s, const struct block_head *h)
-{
-    if (s->super.is_upgraded && h->is_paged && !h->has_runs)
-        s->clean_past = h->seq;
-}
-
 /* ---- Empty blocks (S11) ---- */
 
 /* What a block composed now could say that no durable one says. */
 static bool ring_has_news(struct store *s)
 {
     /* Passing the last block alone would gain nothing. */
-    const uint64_t limit = s->super.is_paged ? s->head : s->head + 1;
-
     return (s->freed.count > 0 && ring_mark(s) > s->mark_durable) ||
-           ring_tail(s, limit) > s->tail_durable;
+           ring_tail(s, s->head) > s->tail_durable;
 }
 
 static bool ring_has_space_for_empty(const struct store *s)
 {
-    if (ring_tail(s, s->head + 1) != s->tail_durable)
-        return true;
-    if (s->super.is_paged)
-        return ring_spare(s, s->ring_limit, 0) > 0;
-    return ring_used(s) + clean_reserve(s->ring_bytes) < s->super.ring_blocks;
+    return ring_tail(s, s->head + 1) != s->tail_durable || ring_spare(s, s->ring_limit, 0) > 0;
 }
 
-/* Some record is not vouched for, or some block of version 4 has no parity. */
+/* Some record is not vouched for. */
 static bool ring_is_exposed(const struct store *s)
 {
-    return s->durable_said < s->head_records || s->mark_durable < s->seq_last ||
-           (s->parity.count > 0 && !s->parity.has_runs);
+    return s->durable_said < s->head_records || s->mark_durable < s->seq_last;
 }
 
 static bool ring_has_reason_for_empty(struct store *s)

@@ -16,7 +16,7 @@ static bool middle_is_data(const uint8_t *blocks, uint64_t device_blocks)
            superblock_formatted(&sb) < device_blocks;
 }
 
-/* A change of version, geometry or key slots keeps the boot number (T14), and is never undone. */
+/* A change of geometry or key slots keeps the boot number (T14), and is never undone. So did a change of version, up to 0.5. */
 static bool super_is_newer(const struct superblock *a, const struct superblock *b)
 {
     if (a->nonce != b->nonce || superblock_formatted(a) != superblock_formatted(b))

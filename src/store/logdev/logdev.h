@@ -14,7 +14,7 @@
  * written by mistake destroys only one. A clone of such a disk includes its log device, so J4 and
  * J5 do not detect it.
  *
- * A paged store keeps index pages after the ring, if the fast device is larger (paged/pages.h). It
+ * The store keeps index pages after the ring, if the fast device is larger (paged/pages.h). It
  * then needs that device even while the ring is empty.
  *
  * The fast device holds two *checkpoints*, blocks that record the ring's tail and are written in

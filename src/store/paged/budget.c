@@ -16,9 +16,7 @@ enum {
      * A longer log would lower write amplification slightly, but a start could then read more than the budget. */
     LOG_PERCENT = 45,
     BYTES_PER_RECORD = 1000,
-    LOG_BLOCKS_MIN = 32,
-    RUNS_BLOCKS_MIN =
-        4 * PARITY_RUN, /* on top, so that an idle store's parity causes no checkpoint */
+    LOG_BLOCKS_MIN = 32 + 4 * PARITY_RUN, /* so that an idle store's parity causes no checkpoint */
     RECORDS_MIN = 64,
     VARIABLE_PARTS = 4, /* however high the fixed costs are, one part of the budget comes on top */
     CACHE_PARTS = 16,   /* the caches always get one part of the rest */
@@ -85,15 +83,16 @@ uint64_t budget_index_cost(const struct store *s)
     return (uint64_t)s->objects.count * OBJECT_COST + s->maps_bytes + s->maps_bytes / 4;
 }
 
+/* The budget that applies. */
 static uint64_t configured_bytes(const struct store *s)
 {
-    return s->config.memory != 0 && s->config.memory < UNLIMITED ? s->config.memory : UNLIMITED;
+    return s->config.memory != 0 && !s->is_unmigrated ? least_of(s->config.memory, UNLIMITED)
+                                                      : UNLIMITED;
 }
 
-static uint64_t variable_bytes(const struct store *s)
+static uint64_t variable_bytes(const struct store *s, uint64_t budget)
 {
-    return larger(excess(configured_bytes(s), fixed_bytes(s)),
-                  configured_bytes(s) / VARIABLE_PARTS);
+    return larger(excess(budget, fixed_bytes(s)), budget / VARIABLE_PARTS);
 }
 
 /* The caches borrow two thirds of what resident objects do not use. Memory that keeps changing hands
@@ -101,7 +100,8 @@ static uint64_t variable_bytes(const struct store *s)
 static void budget_divide(struct store *s)
 {
     struct budget *b = &s->budget;
-    const uint64_t variable = variable_bytes(s), usable = variable - variable / SPARE_PARTS;
+    const uint64_t variable = variable_bytes(s, configured_bytes(s));
+    const uint64_t usable = variable - variable / SPARE_PARTS;
 
     b->cost_max = (usable - variable / CACHE_PARTS) / 2 + 1;
     b->divided_head = s->head;
@@ -114,7 +114,8 @@ void budget_status(const struct store *s, struct store_status *out)
     out->index_bytes = index_bytes(s) + cache_bytes(s);
     out->memory_min_bytes = fixed_bytes(s);
     out->memory_bytes = out->memory_min_bytes + out->index_bytes;
-    out->budget_bytes = s->config.memory != 0 ? out->memory_min_bytes + variable_bytes(s) : 0;
+    out->budget_bytes =
+        s->config.memory != 0 ? out->memory_min_bytes + variable_bytes(s, s->config.memory) : 0;
     out->retained_bytes = s->retained_bytes;
 }
 
@@ -202,9 +203,8 @@ static void budget_limit_log(struct store *s)
 {
     const uint64_t bytes = configured_bytes(s) * LOG_PERCENT / 100;
     const uint64_t sums = least_of(catalog_sums_bytes(s), bytes / 2);
-    const uint64_t least = LOG_BLOCKS_MIN + (s->super.is_upgraded ? RUNS_BLOCKS_MIN : 0u);
 
-    s->budget.blocks_max = larger((bytes - sums) / STORE_BLOCK / 2, least);
+    s->budget.blocks_max = larger((bytes - sums) / STORE_BLOCK / 2, LOG_BLOCKS_MIN);
 }
 
 void budget_reset(struct store *s)

@@ -1,5 +1,5 @@
 /*
- * The memory budget of a paged store. It decides when a checkpoint is due, how fast writes may go
+ * The memory budget of a store. It decides when a checkpoint is due, how fast writes may go
  * while one runs, and how much memory is left for the caches.
  *
  * A checkpoint moves the changes before its *cut*, a position in the log, into the on-disk tree.

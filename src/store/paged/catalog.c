@@ -217,8 +217,7 @@ static bool sums_may_be_stored(const struct store *s)
 {
     uint64_t bytes = 0;
 
-    if (!store_is_upgraded(s) ||
-        (s->placement->is_uncounted && !MUTANT(store_sum_is_stored_uncounted)))
+    if (s->placement->is_uncounted && !MUTANT(store_sum_is_stored_uncounted))
         return false;
     list_for_each (l, &s->placement->all_pools) {
         const struct pool_use *pool = container_of(l, struct pool_use, in_all);

@@ -1,5 +1,5 @@
 /*
- * Loads and stores the *catalog*, the second B+tree of a paged store. The catalog holds the
+ * Loads and stores the *catalog*, the second B+tree of a store. The catalog holds the
  * placement parameters of pools and images, the usage counters, the sums of lanes, the key ranges of
  * lost index pages (*unknown ranges*), and the writes that a startup has dropped. catalog_row.h has
  * the formats.

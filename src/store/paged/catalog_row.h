@@ -1,5 +1,5 @@
 /*
- * Encodes and decodes the rows of the catalog, the B+tree with a paged store's metadata
+ * Encodes and decodes the rows of the catalog, the B+tree with a store's metadata
  * (catalog.h). Pure. The first byte of a key is its kind (enum key_kind). Sizes are in bytes; keys
  * are big-endian and padded with zeros.
  *
@@ -8,7 +8,7 @@
  *   6, image (8)                                   entries, objects, tombstones, slots (8 each)
  *   7, pool (4), lane / 64 (3)                     bitmap of its lanes that have entries (8), their counts (4 each)
  *   8, serial (8), pool, modulus, remainder (4 each)  first and end key of an unknown range, newest version (8);
- *                                                  on an upgraded store its last root (4), unless that is 0
+ *                                                  its last root (4), unless that is 0
  *   9, likewise                                    none. Only in a LOST record: resolves ranges up to that serial
  *   10, pool (4)                                   turn, PG count, run shift (4 each)
  *   11, PG, version (8 each), boot (4)             none: a dropped write that has not been reported

@@ -64,7 +64,6 @@ void checkpoint_deinit(struct store *s)
 
 void checkpoint_want(struct store *s)
 {
-    check(s->super.is_paged);
     s->checkpoint.is_wanted = true;
     store_wake(s);
 }
@@ -201,8 +200,8 @@ static void checkpoint_cut(struct store *s)
     check(list_empty(&s->queue) && s->durable_said >= c->published);
     clean_abandon(s);
     c->cut = s->head + 1;
-    c->keeps_objects =
-        !c->is_wanted && !s->deferred_blocked && !s->notes_blocked && budget_may_keep_objects(s);
+    c->keeps_objects = s->is_unmigrated || (!c->is_wanted && !s->deferred_blocked &&
+                                            !s->notes_blocked && budget_may_keep_objects(s));
     c->is_wanted = false;
     c->futile = s->deferred_blocked || s->notes_blocked ? c->futile + 1 : 0;
     c->retained_bytes = s->retained_bytes;

@@ -67,7 +67,7 @@ struct checkpoint {
 void checkpoint_init(struct checkpoint *c);
 void checkpoint_deinit(struct store *s);
 
-/* Asks a paged store for a checkpoint whose cut follows this call. */
+/* Asks for a checkpoint whose cut follows this call. */
 void checkpoint_want(struct store *s);
 /* A placement has appeared or the quota has grown, so stranded objects may be frozen now. */
 void checkpoint_retry(struct store *s);
@@ -87,7 +87,7 @@ void checkpoint_copied(struct store *s, uint32_t bytes);
 bool checkpoint_is_futile(const struct store *s);
 /* At the cut: a new one, or the one that replay has reached (T9). */
 void checkpoint_begin(struct store *s);
-/* Part of a paged store's step, after compose(). */
+/* Part of the store's step, after compose(). */
 void checkpoint_step(struct store *s);
 
 #endif /* STORE_PAGED_CHECKPOINT_H */

@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "io/filter.h"
 #include "store/internal.h"
-#include "store/paged/lane_count.h"
 
 static_assert((int)STORE_BATCH_BLOCKS <= RING_PART_MIN, "a batch takes at most two transfers");
 
@@ -34,29 +33,14 @@ bool geometry_holds_head(const struct store *s)
            s->head + STORE_BATCH_BLOCKS >= next->window_base + next->ring_blocks;
 }
 
-/* A checkpoint replaces the log, whose blocks have no parity runs. If a group is open, the batch that ends it asks for that. */
-static void geometry_upgraded(struct store *s)
-{
-    if (!s->super.is_paged)
-        return;
-    if (s->parity.count == 0)
-        s->clean_past = s->head;
-    budget_reset(s);
-}
-
 static void geometry_adopt(struct store *s)
 {
     const struct superblock old = s->super;
 
     check(s->geometry->next.boot == old.boot);
     s->super = s->geometry->next;
-    lane_count_start(s);
     if (s->super.rewraps != old.rewraps)
         return;
-    if (s->super.is_upgraded != old.is_upgraded) {
-        geometry_upgraded(s);
-        return;
-    }
     store_geometry_changed(s, &old);
     log_info("store", "new geometry osd=%u blocks=%llu log_blocks=%llu", old.osd,
              (unsigned long long)s->super.blocks, (unsigned long long)s->super.ring_blocks);
@@ -66,7 +50,7 @@ void geometry_change(struct store *s, const struct superblock *next)
 {
     const uint64_t device_blocks = loop_file_size(s->file) / STORE_BLOCK;
 
-    check(geometry_may_change(s) && (!next->is_paged || superblock_window_is_valid(next)));
+    check(geometry_may_change(s) && superblock_window_is_valid(next));
     check(next->blocks >= s->super.blocks && next->ring_blocks <= s->super.ring_blocks);
     check(ring_slot(next, s->tail_durable) == ring_slot(&s->super, s->tail_durable));
     check(ring_slot(next, s->head) == ring_slot(&s->super, s->head));
@@ -160,25 +144,13 @@ void geometry_step(struct store *s)
     }
 }
 
-/* ---- Version ---- */
-
-bool store_is_upgraded(const struct store *s)
-{
-    return s->super.is_upgraded;
-}
-
-void store_upgrade(struct store *s)
-{
-    if (s->super.is_upgraded || s->failed != 0 || !geometry_may_change(s))
-        return;
-
-    struct superblock next = s->super;
-    next.is_upgraded = true;
-    geometry_change(s, &next);
-}
-
 /* ---- Growth ---- */
 
+/*
+ * Missing space rows mean free slots, so only the superblocks change. The three copies stay where they are, because
+ * claims watch them (S14). The ring keeps its size, so a disk that has grown more than tenfold may make more
+ * checkpoints than a new one.
+ */
 int store_grow(struct store *s, uint64_t bytes)
 {
     const uint64_t blocks = bytes / STORE_BLOCK;
@@ -187,8 +159,6 @@ int store_grow(struct store *s, uint64_t bytes)
         return -EIO;
     if (s->geometry != NULL)
         return -EINPROGRESS;
-    if (!s->super.is_paged)
-        return -ENOTSUP;
     if (blocks <= s->super.blocks)
         return 0;
     if (blocks > loop_file_size(s->file) / STORE_BLOCK || blocks > STORE_SLOTS_MAX)

@@ -1,5 +1,5 @@
 /*
- * Changes the *geometry* of an open store, as its superblocks describe it: the format, the extent
+ * Changes the *geometry* of an open store, as its superblocks describe it: the extent
  * of the log (the *ring*), the size, or the key slots (rule T14 in src/store/paged/README.md).
  *
  * The superblocks are rewritten one at a time. A crash meanwhile may leave either geometry, so
@@ -25,7 +25,7 @@ struct geometry {
     enum geometry_state state;
 };
 
-/* ---- geometry.c: store.geometry is NULL unless a change is under way ---- */
+/* store.geometry is NULL unless a change is under way. */
 
 bool geometry_may_change(const struct store *s);
 void geometry_change(struct store *s, const struct superblock *next);
@@ -34,12 +34,5 @@ bool geometry_holds_head(const struct store *s);
 bool geometry_is_flushing(const struct store *s);
 void geometry_step(struct store *s);
 void geometry_free(struct store *s);
-
-/* ---- migrate.c: store.migration is NULL unless one is under way ---- */
-
-/* Pure. Shortens the ring to `blocks`, so that the blocks tail .. head keep their places. False: no such window exists now. */
-bool migration_find_window(struct superblock *sb, uint64_t blocks, uint64_t tail, uint64_t head);
-void migration_status(const struct store *s, struct store_status *out);
-void migration_free(struct store *s);
 
 #endif /* STORE_PAGED_GEOMETRY_H */

@@ -6,7 +6,14 @@
  * An object's *place* is its placement hash (base/place.h). A PG holds the objects whose place has
  * some remainder modulo m * 2^j, where m is odd and fixed for a pool. A *lane* is the place modulo
  * m, followed by its low bits in reverse order. So a PG is a range of lanes, a split halves that
- * range, and no key ever changes (rule T15 in src/store/paged/README.md).
+ * range, and no key ever changes (rule T15 in src/store/paged/README.md). A pool has the fewest such lanes
+ * that are at least 8,192, on all disks: more would scatter a sequential write over too many leaves. In a
+ * larger pool PGs share lanes, and their listings are filtered.
+ *
+ * Keys are big-endian, so that memcmp() orders them. In bytes:
+ *
+ *     entry   1, pool (4), lane (3), root (4), object (8), layer (4)
+ *     marker  2, root (4), layer (4), lane (3), object (8)
  */
 
 #ifndef STORE_PAGED_KEY_H

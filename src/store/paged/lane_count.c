@@ -204,7 +204,7 @@ void lane_count_checkpoint_ended(struct store *s)
 
 void lane_count_start(struct store *s)
 {
-    if (!store_is_upgraded(s) || !s->placement->is_uncounted || s->placement->count != NULL)
+    if (!s->placement->is_uncounted)
         return;
     struct lane_count *c = mem_zalloc(sizeof(*c));
 

@@ -12,7 +12,7 @@
 
 struct store;
 
-/* Does nothing unless the store is upgraded and uncounted. */
+/* Once, when the store has opened. Does nothing unless it is uncounted. */
 void lane_count_start(struct store *s);
 void lane_count_free(struct store *s);
 

@@ -21,7 +21,6 @@ void note_init(struct note *n)
 
 void note_log(struct store *s, struct note *n)
 {
-    check(s->super.is_paged);
     if (list_empty(&n->in_waiting))
         list_push(n->is_kept ? &s->notes.waiting : &s->notes.urgent, &n->in_waiting);
     store_wake(s);

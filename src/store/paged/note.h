@@ -1,6 +1,6 @@
 /*
  * *Notes* are log records that belong to no object, such as STABLE (stable.h) and LOST (unknown.h).
- * Only paged stores have them. Startup drops a record only if its data is not intact (rule S2 in
+ * Startup drops a record only if its data is not intact (rule S2 in
  * ../README.md). A note has no data, so it is never dropped.
  *
  * The owner embeds the note, and may free it after note_drop() or when the store closes.

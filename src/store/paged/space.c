@@ -76,7 +76,7 @@ void space_set_limits(struct space *sp)
     const struct superblock migrated = super_paged(&s->super);
 
     sp->reserved = shares.reserved;
-    sp->quota = s->super.is_paged && !MUTANT(store_paged_data_takes_quota) ? shares.quota : 0;
+    sp->quota = MUTANT(store_paged_data_takes_quota) ? 0 : shares.quota;
     sp->charge_max = charge_max_of(&s->super);
     sp->charge_limit = charge_max_of(&migrated);
     s->slots_capacity = shares.capacity - least_of(sp->doubtful, shares.capacity);

@@ -49,7 +49,7 @@ void space_published(struct store *s); /* after the trees have their new roots *
 int space_load_row(struct store *s, const struct tree_item *item);
 /* Marks the slots of the ring's objects, in either format. -EBADMSG: one is used twice. */
 int space_mark_ring(struct store *s);
-/* On a paged store, after that: marks all other slots, and may rebuild (T13). 0 or -EBADMSG. */
+/* After that: marks all other slots, and may rebuild (T13). 0 or -EBADMSG. */
 void space_load_start(struct store *s, struct space_op *op);
 /* The same for an inspection, which has no loop. It blocks, and names each row's page that is damaged. */
 int space_load_now(struct store *s, void (*bad_row)(void *arg, uint64_t slot), void *arg);

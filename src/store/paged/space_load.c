@@ -410,7 +410,7 @@ void space_load_start(struct store *s, struct space_op *op)
 {
     struct space_load *l = mem_zalloc(sizeof(*l));
 
-    check(s->super.is_paged && s->space->load == NULL);
+    check(s->space->load == NULL);
     s->space->load = l;
     l->sp = s->space;
     l->op = op;

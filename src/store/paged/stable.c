@@ -140,7 +140,7 @@ static struct stable *stable_enter_history(struct store *s, uint64_t history)
 
 void store_set_stable(struct store *s, uint64_t history, uint64_t pg, uint64_t version)
 {
-    if (!s->super.is_paged || s->failed != 0)
+    if (s->is_unmigrated || s->failed != 0)
         return;
     struct stable *t = stable_enter_history(s, history);
     struct stable_row *row = row_find(t, pg);

@@ -1,5 +1,5 @@
 /*
- * Keeps the stable version of each PG in the log of a paged store, for the OSD
+ * Keeps the stable version of each PG in the store's log, for the OSD
  * (store_set_stable()). Every write up to a PG's *stable version* is permanently on all of its
  * in-sync replicas.
  *

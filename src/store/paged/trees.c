@@ -103,8 +103,6 @@ int trees_load_roots(struct store *s)
 {
     struct checkpoint *c = &s->checkpoint;
 
-    if (!s->super.is_paged && (c->cut != 0 || c->address.slot != 0))
-        return -EBADMSG;
     if (c->address.slot == 0)
         return 0;
     const bool has_first = trees_read_roots(s, c->address.slot);

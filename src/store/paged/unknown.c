@@ -203,6 +203,7 @@ void unknown_published(struct store *s)
 
 /* ---- Questions ---- */
 
+/* By root: new layers and clones of an old root stay unknown, since they depend on the layers below. */
 static bool range_spares(const struct unknown_range *r, uint64_t image)
 {
     return r->last_root != 0 &&
@@ -438,9 +439,8 @@ void store_inherit_start(struct store *s, struct store_resolve *op)
         range_clip(&range, key_import(op->range.first), key_import(op->range.end));
 
     range.newest = op->range.newest;
-    range.last_root = store_is_upgraded(s) ? op->range.last_root : 0;
-    op->result =
-        s->super.is_paged && pool_is_set(s, range.pool) && range.modulus != 0 ? 0 : -ENOTSUP;
+    range.last_root = op->range.last_root;
+    op->result = pool_is_set(s, range.pool) && range.modulus != 0 ? 0 : -ENOTSUP;
     struct report *r = report_create(KEY_UNKNOWN, &range, op);
     if (op->result != 0 || !has_keys) {
         report_finish(s, &r->note);
@@ -509,7 +509,7 @@ static void lose_entries(struct store *s, const struct pool_use *pool,
         const uint64_t pg = (uint64_t)pool->lanes.pool << 32 | i;
         struct unknown_range range = range_of_pg(s, pg);
         range.newest = page->newest;
-        range.last_root = store_is_upgraded(s) ? pool->last_root : 0;
+        range.last_root = pool->last_root;
         if (range_clip(&range, page->first, page->end) && placement_may_have_entries(pool, pg))
             report_log(s, report_create(KEY_UNKNOWN, &range, NULL));
     }

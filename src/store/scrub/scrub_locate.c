@@ -361,7 +361,7 @@ struct locate *locate_new(struct store *s, struct task *wake, uint64_t *groups, 
     l->is_explained = mem_zalloc(count * sizeof(*l->is_explained));
     l->buf = mem_alloc_aligned((size_t)READ_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     object_walk_init(&l->walk, s, locate_on_walked);
-    locate_enter(l, s->super.is_paged ? LOCATE_OBJECT_PAGES : LOCATE_OBJECTS);
+    locate_enter(l, LOCATE_OBJECT_PAGES);
     return l;
 }
 

@@ -39,7 +39,7 @@ refused 2 'not a UUID' "$skerry" store format "$disk" --size 64M --osd 3 --clust
 cluster=6ba7b810-9dad-11d1-80b4-00c04fd430c8
 "$skerry" -o json store format "$disk" --size 256M --osd 3 --cluster $cluster --log-blocks 1000 |
     jq -e --arg c $cluster '.osd == 3 and .cluster == $c and .size_bytes == 268435456' >/dev/null || fail "format -o json"
-check "$disk" | jq -e --arg c $cluster '.verdict == "sound" and .log.blocks == 1000 and .objects == 0 and
+check "$disk" | jq -e --arg c $cluster '.verdict == "sound" and .superblocks[0].paged and .superblocks[0].log_blocks == 1000 and .objects == 0 and
     ([.superblocks[] | select(.whole and .cluster == $c and .osd == 3)] | length) == 3' >/dev/null || fail "check of a new store"
 refused 6 'already holds a Skerry store' "$skerry" store format "$disk" --osd 3
 code 0 "$skerry" store format "$disk" --osd 4 --force

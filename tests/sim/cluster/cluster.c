@@ -605,11 +605,8 @@ static void format_log_device(struct loop *loop, const char *path, uint64_t bloc
 void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, const uint8_t uuid[16])
 {
     const struct cluster *c = o->node->cluster;
-    struct store_format format = {.osd = o->id,
-                                  .size = osd_bytes(c),
-                                  .object_size = CLUSTER_OBJECT,
-                                  .is_paged = true,
-                                  .is_upgraded = true};
+    struct store_format format = {
+        .osd = o->id, .size = osd_bytes(c), .object_size = CLUSTER_OBJECT};
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));

@@ -25,7 +25,7 @@ static struct mock_pages {
     uint32_t wakes_count, loads;
     bool is_cold, is_held, scan_is_loaded, is_migrating;
     bool is_old; /* it has the format of release 0.3, without pages */
-    bool there_is_inexact, is_upgraded;
+    bool there_is_inexact;
     bool can_adopt, has_many_links;
     bool holds_pins; /* unlike is_held, it lets scans go on */
 } pages;
@@ -254,12 +254,6 @@ bool store_seal_log(struct store *s)
 {
     (void)s;
     return true;
-}
-
-void store_upgrade(struct store *s)
-{
-    (void)s;
-    pages.is_upgraded = true;
 }
 
 /* No lane's sum is known, so the mock's lists are whole. */

@@ -98,7 +98,7 @@ static int setup(void **state)
 {
     static const size_t lens[BASES] = {STORE_OBJECT_MAX + 9000, 100, 300000};
     const struct store_format format = {
-        .uuid = {1}, .osd = 1, .size = STORE_SIZE_MIN, .object_size = 128 << 10, .is_paged = true};
+        .uuid = {1}, .osd = 1, .size = STORE_SIZE_MIN, .object_size = 128 << 10};
     uint8_t *noise = mem_zalloc(lens[0]);
     struct rescue_key key;
 

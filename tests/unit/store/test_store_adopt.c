@@ -14,20 +14,17 @@ struct layers {
 #define STEP(x, ...) ledger_step(&(x)->l, &(struct step){.quiet = true, __VA_ARGS__})
 #define RUN(x, ...)  (STEP(x, __VA_ARGS__), assert_true(ledger_wait(&(x)->l)))
 
-/* Two layers of one object, which overlap in two blocks. If it is paged, they are in the tree. */
-static void layers_init(struct layers *x, bool is_paged)
+/* Two layers of one object, which overlap in two blocks. They are in the tree, or in the ring. */
+static void layers_init(struct layers *x, bool is_in_tree)
 {
     world_create(&x->w, &(struct sim_config){.seed = 1});
-    if (is_paged)
-        world_make_paged(&x->w, 0);
-    x->w.is_upgraded = true;
     world_format_store(&x->w);
     assert_int_equal(world_open(&x->w), 0);
     ledger_init(&x->l, &x->w);
     x->l.is_layered = true;
     RUN(x, .kind = STEP_REPLACE, .item = LOWER, .present = LOWER_BLOCKS);
     RUN(x, .kind = STEP_REPLACE, .item = UPPER, .present = UPPER_BLOCKS);
-    if (is_paged)
+    if (is_in_tree)
         world_checkpoint(&x->w);
     world_settle(&x->w);
 }
@@ -95,9 +92,9 @@ static void a_merge_transfers_no_data_and_frees_only_the_hidden_blocks(void **st
 {
     (void)state;
 
-    for (uint32_t is_paged = 0; is_paged < 2; is_paged++) {
+    for (uint32_t is_in_tree = 0; is_in_tree < 2; is_in_tree++) {
         struct layers x;
-        layers_init(&x, is_paged);
+        layers_init(&x, is_in_tree);
         const struct store_status before = world_status(&x.w);
         const uint64_t used = used_slots(&x);
         RUN(&x, .kind = STEP_ADOPT);
@@ -155,27 +152,6 @@ static void only_a_live_source_at_rest_is_adopted(void **state)
     layers_deinit(&x);
 }
 
-static void a_store_of_an_earlier_release_adopts_only_after_its_upgrade(void **state)
-{
-    struct world w;
-    (void)state;
-
-    world_create(&w, &(struct sim_config){.seed = 1});
-    w.is_upgraded = false;
-    world_format_store(&w);
-    assert_int_equal(world_open(&w), 0);
-    struct op *op = op_new(&w);
-    op->layer = 1;
-    op_prepare_range(op, STORE_WRITE, 5, 1, 0, 1, 100);
-    assert_int_equal(op_run(op), 0);
-    op_free(op);
-    assert_int_equal(op_finish(adoption_start(&w, 5, 2)), -EBUSY);
-    store_upgrade(w.store);
-    world_settle(&w);
-    assert_int_equal(op_finish(adoption_start(&w, 5, 2)), 0);
-    world_deinit(&w);
-}
-
 static void a_deferred_adoption_that_is_refused_leaves_both_layers_in_the_tree(void **state)
 {
     enum { BALLAST_BYTES = 720 << 10 }; /* more than any checkpoint could make space for */
@@ -200,8 +176,6 @@ static void links_take_a_small_part_of_the_ring_until_their_sources_are_deleted(
     (void)state;
 
     world_create(&w, &(struct sim_config){.seed = 1});
-    world_make_paged(&w, 0);
-    w.is_upgraded = true;
     world_format_store(&w);
     assert_int_equal(world_open(&w), 0);
     struct op *upper = op_new(&w);
@@ -395,10 +369,10 @@ static void a_flipped_bit_fails_each_layer_that_names_its_slot_and_no_other(void
 {
     (void)state;
 
-    for (uint32_t is_paged = 0; is_paged < 2; is_paged++) {
+    for (uint32_t is_in_tree = 0; is_in_tree < 2; is_in_tree++) {
         struct layers x;
         struct probe p;
-        layers_init(&x, is_paged);
+        layers_init(&x, is_in_tree);
         probe_init(&p, 2);
         RUN(&x, .kind = STEP_ADOPT);
         world_run(&x.w, 5 * NS_PER_S);
@@ -409,7 +383,7 @@ static void a_flipped_bit_fails_each_layer_that_names_its_slot_and_no_other(void
                              1 + (UPPER_BLOCKS >> b & 1));
         for (uint64_t block = s->tail_durable; block <= s->head; block++) {
             const int failed = flip_and_count(&p, &x, image, ring_slot(&s->super, block));
-            assert_true(failed == 0 || (failed < 0 && !s->super.is_paged));
+            assert_int_equal(failed, 0);
         }
         sim_image_free(image);
         probe_deinit(&p);
@@ -439,9 +413,9 @@ static void scrub_names_each_layer_of_a_bad_slot_until_that_layer_is_repaired(vo
 {
     (void)state;
 
-    for (uint32_t is_paged = 0; is_paged < 2; is_paged++) {
+    for (uint32_t is_in_tree = 0; is_in_tree < 2; is_in_tree++) {
         struct layers x;
-        layers_init(&x, is_paged);
+        layers_init(&x, is_in_tree);
         x.w.scrub_period_s = 10;
         x.w.scrub_bad = scrub_note_layer;
         ledger_restart(&x.l, true);
@@ -464,7 +438,6 @@ int main(void)
         cmocka_unit_test(a_merge_transfers_no_data_and_frees_only_the_hidden_blocks),
         cmocka_unit_test(an_adoption_takes_the_space_of_a_copy_but_its_repetition_none),
         cmocka_unit_test(only_a_live_source_at_rest_is_adopted),
-        cmocka_unit_test(a_store_of_an_earlier_release_adopts_only_after_its_upgrade),
         cmocka_unit_test(a_deferred_adoption_that_is_refused_leaves_both_layers_in_the_tree),
         cmocka_unit_test(links_take_a_small_part_of_the_ring_until_their_sources_are_deleted),
         cmocka_unit_test(a_write_waits_until_that_of_a_linked_layer_is_composed),

@@ -2,6 +2,9 @@
 
 #include "test_store_world.h"
 
+/* Where world_pg() puts the objects of image 1. */
+enum { ODD_PG, EVEN_PG };
+
 static struct store_object lookup(struct world *w, uint64_t object)
 {
     struct store_object o = {0};
@@ -37,7 +40,7 @@ static void what_was_written_is_read_and_the_rest_is_holes(void **state)
     for (int pass = 0; pass < 2; pass++) {
         struct store_object o = lookup(&w, 5);
         assert_int_equal(o.version, 10);
-        assert_int_equal(o.pg, 1);
+        assert_int_equal(o.pg, ODD_PG);
         assert_false(o.deleted);
         assert_int_equal(o.present[0], 0x1c);
         expect_block(&w, 5, 1, 0);
@@ -115,7 +118,7 @@ static void a_walk_meets_each_image_once_although_more_come(void **state)
 static void trim(struct world *w, uint64_t floor)
 {
     for (uint32_t i = 0; i < 2 * (1 + 1000 / STORE_TRIM_STEP); i++)
-        store_trim(w->store, 0, floor);
+        store_trim(w->store, EVEN_PG, floor);
 }
 
 static void a_deleted_object_is_a_tombstone_until_it_is_trimmed(void **state)
@@ -159,10 +162,11 @@ static void the_newest_tombstone_says_what_was_seen(void **state)
         assert_int_equal(world_change(&w, STORE_DELETE, 8 - 2 * i, 20 + i, 0, 0), 0);
     for (uint32_t i = 0; i < 2; i++) {
         trim(&w, 21); /* the third may yet be undone */
-        struct store_cursor cursor = {.pg = 0, .is_gone = is_image, .arg = &(uint64_t){1 + i}};
-        assert_int_equal(store_list(w.store, 0, 21, &cursor, &out, 1), 1);
+        struct store_cursor cursor = {
+            .pg = EVEN_PG, .is_gone = is_image, .arg = &(uint64_t){1 + i}};
+        assert_int_equal(store_list(w.store, EVEN_PG, 21, &cursor, &out, 1), 1);
         assert_int_equal(out.version, 22);
-        assert_int_equal(store_list(w.store, 0, 21, &cursor, &out, 1), 0);
+        assert_int_equal(store_list(w.store, EVEN_PG, 21, &cursor, &out, 1), 0);
         assert_int_equal(cursor.below, 21);
         assert_int_equal(cursor.below_image, 1);
         assert_int_equal(cursor.there, i == 0 ? 0 : 21); /* the image is gone, or it is not */
@@ -288,10 +292,10 @@ static void replace_makes_the_object_exactly_this(void **state)
         expect_block(&w, 5, 0, 0);
         assert_int_equal(store_dedup_list(w.store, &(struct store_id){1, 5}, 0, found, 8), 3);
         assert_int_equal(store_dedup_list(w.store, &(struct store_id){1, 5}, 20, found, 1), 2);
-        assert_true(store_dedup_find(w.store, 1, 9, 7, &version) && version == 20);
-        assert_false(store_dedup_find(w.store, 1, 9, 8, &version));
-        assert_true(store_dedup_find(w.store, 1, 9, 2, &version) && version == 31);
-        assert_false(store_dedup_find(w.store, 0, 9, 2, &version));
+        assert_true(store_dedup_find(w.store, ODD_PG, 9, 7, &version) && version == 20);
+        assert_false(store_dedup_find(w.store, ODD_PG, 9, 8, &version));
+        assert_true(store_dedup_find(w.store, ODD_PG, 9, 2, &version) && version == 31);
+        assert_false(store_dedup_find(w.store, EVEN_PG, 9, 2, &version));
         assert_int_equal(world_restart(&w, true), 0);
     }
     world_deinit(&w);
@@ -315,7 +319,7 @@ static void purge_forgets_everything(void **state)
     world_settle(&w);
     for (int pass = 0; pass < 2; pass++) {
         assert_false(exists(&w, 5));
-        assert_false(store_dedup_find(w.store, 1, 9, 7, &version));
+        assert_false(store_dedup_find(w.store, ODD_PG, 9, 7, &version));
         assert_int_equal(world_status(&w).used_bytes, used);
         assert_int_equal(world_status(&w).objects, 0);
         assert_int_equal(w.store->ring_bytes, 0);
@@ -342,17 +346,16 @@ static void dedup_records_live_without_an_object_and_fall_below_the_floor(void *
     assert_int_equal(world_restart(&w, true), 0);
     assert_int_equal(lookup(&w, 5).version, 0);
     assert_int_equal(world_status(&w).dedups, 3);
-    store_dedup_floor(w.store, 1, 9, 5);
-    assert_false(store_dedup_find(w.store, 1, 9, 1, &version));
-    assert_true(store_dedup_find(w.store, 1, 9, 5, &version));
-    store_dedup_floor(w.store, 1, 9, UINT64_MAX);
-    assert_false(store_dedup_find(w.store, 1, 9, 5, &version));
-    assert_true(store_dedup_find(w.store, 1, 8, 5, &version));
+    store_dedup_floor(w.store, ODD_PG, 9, 5);
+    assert_false(store_dedup_find(w.store, ODD_PG, 9, 1, &version));
+    assert_true(store_dedup_find(w.store, ODD_PG, 9, 5, &version));
+    store_dedup_floor(w.store, ODD_PG, 9, UINT64_MAX);
+    assert_false(store_dedup_find(w.store, ODD_PG, 9, 5, &version));
+    assert_true(store_dedup_find(w.store, ODD_PG, 8, 5, &version));
     assert_int_equal(world_status(&w).dedups, 1);
     world_deinit(&w);
 }
 
-/* A floor is not written down: what a restart finds again must still fit into one record. */
 /* R14: a PG is split by writing its objects under another one's number; no data moves. */
 static void an_object_moves_to_another_pg_with_its_dedup_records(void **state)
 {
@@ -360,7 +363,7 @@ static void an_object_moves_to_another_pg_with_its_dedup_records(void **state)
     uint64_t version;
     (void)state;
 
-    world_init(&w, 8);
+    world_init_without_pool(&w, 8);
     struct op *op = op_new(&w);
     op_prepare_range(op, STORE_WRITE, 5, 20, 0, 8, 100);
     op->w.client = 9;
@@ -412,7 +415,7 @@ static void a_pg_is_split_with_the_dedup_records_of_its_objects(void **state)
     uint64_t version;
     (void)state;
 
-    world_init(&w, 8);
+    world_init_without_pool(&w, 8);
     struct op *op = op_new(&w);
     for (uint32_t i = 0; i < OBJECTS; i++) {
         op_prepare_range(op, STORE_WRITE, i, 20 + i, 0, 1, 100);
@@ -440,6 +443,7 @@ static void a_pg_is_split_with_the_dedup_records_of_its_objects(void **state)
     world_deinit(&w);
 }
 
+/* A floor is not written down: what a restart finds again must still fit into one record. */
 static void an_object_never_has_more_dedup_records_than_a_record_holds(void **state)
 {
     struct world w;
@@ -459,7 +463,7 @@ static void an_object_never_has_more_dedup_records_than_a_record_holds(void **st
         op->w.dedups = list;
         op->w.dedups_count = RECORD_DEDUPS_MAX - 4999;
         assert_int_equal(op_run(op), -ENOSPC);
-        store_dedup_floor(w.store, 1, 9, (round + 1) * 5000);
+        store_dedup_floor(w.store, ODD_PG, 9, (round + 1) * 5000);
     }
     assert_int_equal(world_restart(&w, true), 0);
     assert_true(world_status(&w).dedups >= 5000 && world_status(&w).dedups <= RECORD_DEDUPS_MAX);
@@ -480,7 +484,7 @@ static void a_listing_shows_each_object_of_the_pg_once(void **state)
     for (uint64_t object = 1; object <= 60; object++)
         assert_int_equal(world_write(&w, object, object, 0, 1, object), 0);
     bool seen[61] = {false};
-    while ((count = store_list(w.store, 0, 20, &cursor, out, COUNT_OF(out))) > 0) {
+    while ((count = store_list(w.store, EVEN_PG, 20, &cursor, out, COUNT_OF(out))) > 0) {
         for (uint32_t i = 0; i < count; i++) {
             assert_true(out[i].id.object % 2 == 0 && out[i].version > 20);
             assert_false(seen[out[i].id.object]);
@@ -518,7 +522,7 @@ static void no_slots_is_said_before_anything_has_changed(void **state)
     world_deinit(&w);
 }
 
-static void a_full_ring_refuses_new_objects_and_still_deletes(void **state)
+static void a_full_index_refuses_new_objects_and_still_deletes(void **state)
 {
     struct world w;
     uint64_t object = 1;
@@ -649,7 +653,7 @@ static void what_comes_together_goes_to_the_device_together(void **state)
 
 static uint64_t slot_of(struct world *w, uint64_t object, uint32_t block)
 {
-    const struct object *o = object_find(w->store, &(struct store_id){1, object});
+    const struct object *o = world_object(w, object);
     struct layout l;
 
     object_read(o, &l);
@@ -1017,7 +1021,7 @@ static void a_restart_finds_no_records_below_the_floors_of_requests(void **state
     world_init(&w, 44);
     for (uint64_t seq = 1; seq <= 200; seq++) {
         struct op *op = op_new(&w);
-        store_dedup_floor(w.store, 1, 9, seq);
+        store_dedup_floor(w.store, ODD_PG, 9, seq);
         op_prepare_range(op, STORE_WRITE, 1, 10 + seq, 0, 1, seq);
         op->w.client = 9;
         op->w.seq = seq;
@@ -1042,7 +1046,7 @@ static void all_clients_with_records_are_met(void **state)
 {
     struct world w;
     struct store_client clients[64];
-    static uint8_t seen[3001];
+    uint8_t seen[3001] = {0};
     uint64_t cursor = 0;
     (void)state;
 
@@ -1192,7 +1196,7 @@ int main(void)
         cmocka_unit_test(an_object_never_has_more_dedup_records_than_a_record_holds),
         cmocka_unit_test(a_listing_shows_each_object_of_the_pg_once),
         cmocka_unit_test(no_slots_is_said_before_anything_has_changed),
-        cmocka_unit_test(a_full_ring_refuses_new_objects_and_still_deletes),
+        cmocka_unit_test(a_full_index_refuses_new_objects_and_still_deletes),
         cmocka_unit_test(ring_space_returns_with_a_durable_block_only),
         cmocka_unit_test(a_slow_read_keeps_the_slots_it_reads),
         cmocka_unit_test(a_read_waits_for_data_that_is_on_its_way),
@@ -1219,5 +1223,6 @@ int main(void)
         cmocka_unit_test(dedup_records_count_until_what_drops_them_is_durable),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

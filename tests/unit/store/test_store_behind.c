@@ -119,16 +119,6 @@ static void a_log_that_can_be_rebuilt_is_not_discarded(void **state)
     rig_free(r);
 }
 
-static void the_log_of_a_store_that_is_not_upgraded_is_never_discarded(void **state)
-{
-    struct rig *r = rig_with_gap((struct shape){.is_old = true}, 40, GAP);
-    (void)state;
-
-    r->w.discards_log = true;
-    assert_closed(r, false);
-    rig_free(r);
-}
-
 static void a_log_is_kept_if_its_checkpoint_is_lost_too(void **state)
 {
     struct rig *r = rig_with_tree((struct shape){0});
@@ -180,9 +170,7 @@ static void the_checkpoint_is_that_of_the_latest_boot(void **state)
     struct block_head h = {.nonce = ring_nonce(&r->w.store->super),
                            .seq = r->w.store->head + 150,
                            .boot = 1,
-                           .tail = 1,
-                           .is_paged = true,
-                           .has_runs = true};
+                           .tail = 1};
     block_seal(block, &h);
     assert_int_equal(loop_write_now(r->w.store->file, block, STORE_BLOCK,
                                     ring_slot(&r->w.store->super, h.seq) * STORE_BLOCK),
@@ -389,7 +377,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_store_without_its_log_has_the_objects_of_its_checkpoint),
         cmocka_unit_test(a_store_without_a_checkpoint_comes_back_empty),
         cmocka_unit_test(a_log_that_can_be_rebuilt_is_not_discarded),
-        cmocka_unit_test(the_log_of_a_store_that_is_not_upgraded_is_never_discarded),
         cmocka_unit_test(a_log_is_kept_if_its_checkpoint_is_lost_too),
         cmocka_unit_test(a_discarded_log_never_returns),
         cmocka_unit_test(the_checkpoint_is_that_of_the_latest_boot),

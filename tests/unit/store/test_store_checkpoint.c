@@ -93,9 +93,7 @@ static void init_large(struct world *w, const struct sim_config *config, uint64_
     struct store_format f = world_format();
 
     world_create(w, config);
-    world_make_paged(w, memory);
-    f.is_paged = true;
-    f.is_upgraded = w->is_upgraded;
+    w->memory = memory;
     f.size = (uint64_t)4 << 30;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
@@ -128,7 +126,7 @@ static void a_small_working_set_stays_in_the_ring_once_it_is_taken(void **state)
     struct world w;
     (void)state;
 
-    world_init_paged(&w, 1, 64 << 20);
+    world_init_with_memory(&w, 1, 64 << 20);
     run(&w, covers(0, 500, OBJECT_BLOCKS), 0);
     world_checkpoint(&w);
     const uint64_t checkpoints = world_status(&w).checkpoints_total;
@@ -144,7 +142,7 @@ static void an_index_that_fits_needs_no_checkpoint(void **state)
     struct load overwrites = covers(0, 20000, 1);
     (void)state;
 
-    world_init_paged(&w, 1, 64 << 20);
+    world_init_with_memory(&w, 1, 64 << 20);
     run(&w, covers(0, 100, OBJECT_BLOCKS), 0);
     store_set_stable(w.store, 1, 1, 7);
     world_run(&w, 20 * NS_PER_S);
@@ -228,7 +226,7 @@ static void writes_trickle_on_while_a_checkpoint_makes_no_progress(void **state)
     struct world w;
     (void)state;
 
-    world_init_paged(&w, 13, WORLD_TINY_MEMORY);
+    world_init_with_memory(&w, 13, WORLD_TINY_MEMORY);
     checkpoint_want(w.store);
     while (!checkpoint_is_releasing(w.store))
         world_run(&w, 1000);
@@ -248,7 +246,7 @@ static void a_full_disk_takes_overwrites_and_deletions(void **state)
     uint64_t value;
     (void)state;
 
-    world_init_paged(&w, 5, WORLD_TINY_MEMORY);
+    world_init_with_memory(&w, 5, WORLD_TINY_MEMORY);
     const uint64_t count = run(&w, writes, -ENOSPC).written;
     assert_in_range(world_status(&w).free_bytes, 0, (uint64_t)OBJECT_BLOCKS * STORE_BLOCK - 1);
     writes.count = writes.among = count;
@@ -268,7 +266,7 @@ static void a_full_tree_refuses_only_growth(void **state)
     struct world w;
     (void)state;
 
-    world_init_paged(&w, 6, WORLD_TINY_MEMORY);
+    world_init_with_memory(&w, 6, WORLD_TINY_MEMORY);
     const uint64_t count = run(&w, covers(0, UINT32_MAX, OBJECT_BLOCKS), -ENOSPC).written - DEPTH;
     assert_true(world_status(&w).log_free_bytes < world_status(&w).log_bytes / 100);
     run(&w, (struct load){.kind = STORE_WRITE, .count = count, .blocks = 1}, 0);
@@ -283,7 +281,7 @@ static void trimmed_tombstones_return_their_quota_without_further_writes(void **
     struct world w;
     (void)state;
 
-    world_init_paged(&w, 15, 0);
+    world_init(&w, 15);
     run(&w, (struct load){.kind = STORE_DELETE, .count = COUNT}, 0);
     world_checkpoint(&w);
     run(&w, (struct load){.kind = STORE_DELETE, .first = COUNT, .count = COUNT}, 0);
@@ -301,7 +299,7 @@ static void a_commit_takes_no_quota_beyond_that_of_its_prepared_version(void **s
     struct world w;
     (void)state;
 
-    world_init_paged(&w, 16, 0);
+    world_init(&w, 16);
     assert_int_equal(world_write(&w, 3, 1, STORE_BLOCKS_MAX - 1, 1, 100), 0);
     struct op *op = op_new(&w);
     op_prepare_range(op, STORE_WRITE, 3, 2, 0, OBJECT_BLOCKS, 200);
@@ -321,7 +319,7 @@ static void freezing_stops_at_the_quota_and_resumes_when_it_grows(void **state)
     struct world w;
     (void)state;
 
-    world_init_paged(&w, 7, 0);
+    world_init(&w, 7);
     run(&w, covers(0, 400, OBJECT_BLOCKS), 0);
     w.store->space->charge_max -=
         pages_charge_max(w.store) - w.store->charge / 2; /* as during a migration */
@@ -340,9 +338,9 @@ static void objects_without_a_placement_fill_the_ring_until_they_get_one(void **
     (void)state;
 
     world_create(&w, &(struct sim_config){.seed = 8});
-    w.is_paged = true;
+    w.pg_count = 0;
+    w.ring = RING_BLOCKS_MIN;
     world_format_store(&w);
-    world_shrink_ring(&w, RING_BLOCKS_MIN);
     assert_int_equal(world_open(&w), 0);
     const uint64_t count = run(&w, covers(0, UINT32_MAX, STORE_BLOCKS_MAX), -ENOSPC).written;
     assert_int_equal(w.store->objects.count, count);
@@ -379,9 +377,8 @@ static void cold_objects_are_purged_though_dedup_records_fill_the_ring(void **st
     (void)state;
 
     world_create(&w, &(struct sim_config){.seed = 9});
-    world_make_paged(&w, 0);
+    w.ring = RING_BLOCKS_MIN;
     world_format_store(&w);
-    world_shrink_ring(&w, RING_BLOCKS_MIN);
     assert_int_equal(world_open(&w), 0);
     run(&w, covers(0, 60, STORE_BLOCKS_MAX), 0);
     fill_with_retained(&w, 100);
@@ -424,7 +421,7 @@ static void repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring(void **sta
     uint64_t head = 0;
     (void)state;
 
-    world_init_paged(&w, 10, 0);
+    world_init(&w, 10);
     fill_with_retained(&w, 0);
     world_settle(&w);
     for (uint32_t crashes = 0; crashes < 4; crashes++) {
@@ -452,7 +449,7 @@ static void the_old_tree_outlives_a_publication_that_may_yet_be_lost(void **stat
     uint64_t value;
     (void)state;
 
-    world_init_paged(&w, 14, 0);
+    world_init(&w, 14);
     assert_int_equal(world_write(&w, 3, 1, 0, 1, 100), 0);
     world_checkpoint(&w);
     const uint64_t old_page = w.store->checkpoint.address.slot;
@@ -479,7 +476,7 @@ static void a_start_refreezes_an_object_whose_pool_it_never_learns(void **state)
     uint64_t value;
     (void)state;
 
-    world_init_paged(&w, 11, 0);
+    world_init(&w, 11);
     assert_int_equal(world_write(&w, 3, 1, 0, 2, 100), 0);
     checkpoint_want(w.store);
     assert_true(sim_run_until_true(w.sim, has_begun_the_tree, &w, sim_now(w.sim) + NS_PER_S));

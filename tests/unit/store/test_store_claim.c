@@ -108,7 +108,7 @@ static void writes_that_wait_for_encryption_need_the_lease_again(void **state)
         struct world w;
         world_create(&w, &(struct sim_config){.seed = 1});
         w.node = OLD_NODE;
-        w.is_paged = w.is_encrypted = true;
+        w.is_encrypted = true;
         world_format_store(&w);
         assert_int_equal(world_open(&w), 0);
         assert_int_equal(world_write(&w, 1, 1, 0, 16, 10), 0);

@@ -22,21 +22,6 @@ static uint32_t crc_of_zeros(uint64_t object, uint32_t block)
     return crc32c_block(1, object, block, zeros, STORE_BLOCK);
 }
 
-/* The newest block of the log, as it lies there. */
-static bool newest_block_names_zeros(struct world *w)
-{
-    const struct store *s = w->store;
-    uint64_t place = s->super.ring_first + s->head_durable % s->super.ring_blocks;
-    uint8_t block[STORE_BLOCK];
-    struct block_head h;
-
-    assert_int_equal(sim_disk_peek(w->host, WORLD_PATH, place * STORE_BLOCK, block, STORE_BLOCK),
-                     0);
-    assert_int_equal(block_open(block, s->super.nonce, &h), 0);
-    assert_int_equal(get_u32(block + 4), h.zeros ? 3 : 2);
-    return h.zeros;
-}
-
 static void zeros_are_there_like_data_and_take_no_slot(void **state)
 {
     struct world w;
@@ -179,36 +164,6 @@ static void a_full_store_takes_zeros_and_then_data_elsewhere(void **state)
     world_deinit(&w);
 }
 
-/* From the first such record on until it leaves the log, the end of the log tells it: there an older
- * program looks first. */
-static void blocks_of_the_log_say_that_there_are_zeros_in_it(void **state)
-{
-    struct world w;
-    uint64_t version = 10;
-    (void)state;
-
-    world_create(&w, &(struct sim_config){.seed = 6});
-    world_format_store(&w);
-    world_shrink_ring(&w, RING_BLOCKS_MIN);
-    assert_int_equal(world_open(&w), 0);
-    assert_int_equal(world_write(&w, 5, version++, 0, 4, 100), 0);
-    assert_false(newest_block_names_zeros(&w));
-    assert_int_equal(world_change(&w, STORE_COVER, 5, version++, 1, 1), 0);
-    for (uint32_t i = 0; i < 3 * RING_BLOCKS_MIN; i++) { /* copies by cleaning have them, too */
-        assert_true(newest_block_names_zeros(&w));
-        assert_int_equal(world_write(&w, 6, version++, 0, 1, 100), 0);
-    }
-    assert_int_equal(world_restart(&w, true), 0);
-    assert_int_equal(world_change(&w, STORE_ZERO, 5, version++, 1, 1), 0);
-    assert_true(newest_block_names_zeros(&w));
-    for (uint32_t i = 0; i < 3 * RING_BLOCKS_MIN; i++)
-        assert_int_equal(world_write(&w, 6, version++, 0, 1, 100), 0);
-    assert_false(newest_block_names_zeros(&w));
-    assert_int_equal(world_restart(&w, true), 0);
-    assert_int_equal(lookup(&w, 5).present[0], 0xd);
-    world_deinit(&w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,8 +172,8 @@ int main(void)
         cmocka_unit_test(a_copy_keeps_slots_for_zeros_only_if_it_is_told),
         cmocka_unit_test(zeros_hide_what_a_layer_below_has),
         cmocka_unit_test(a_full_store_takes_zeros_and_then_data_elsewhere),
-        cmocka_unit_test(blocks_of_the_log_say_that_there_are_zeros_in_it),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

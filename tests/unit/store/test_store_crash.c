@@ -7,7 +7,7 @@
  * these starts are looked at in the same way while they are at it: the power may go twice.
  *
  * By default a sample, SEED=n another one. SWEEP=sequences: all sequences, of the choices a sample.
- * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. ONLY_PAGED=1: only the paged and the layered stores.
+ * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. ONLY_PAGED=1: only the stores that make checkpoints or have layers.
  */
 
 #include "test_store_ledger.h"
@@ -66,7 +66,8 @@ struct base {
     uint32_t letters_count;
     struct sim_image *image;
     struct ledger ledger;
-    uint32_t pg_count; /* not 0: each sequence has a checkpoint, or a migration */
+    uint64_t head;
+    bool checkpoints; /* each sequence has a checkpoint, or a migration */
 };
 
 struct crash {
@@ -204,7 +205,7 @@ static void sequence_run(struct crash *c, const struct letter *alphabet, const u
 {
     static const uint64_t pauses[] = {0, 60, 300, 700}; /* us */
     struct ledger *l = &c->l;
-    const uint64_t cut_before = c->w.pg_count != 0 ? prng_below(&c->p, len + 1) : UINT64_MAX;
+    const uint64_t cut_before = c->w.memory != 0 ? prng_below(&c->p, len + 1) : UINT64_MAX;
     const struct step checkpoint = {
         .kind = STEP_CHECKPOINT, .quiet = c->sequences % 3 != 0, .pause_ns = 1000};
 
@@ -243,8 +244,7 @@ static void sequence(struct crash *c, const struct base *base, const uint32_t *l
     ledger_copy(l, &base->ledger);
     assert_int_equal(sim_image_put(c->w.host, WORLD_PATH, base->image, NULL, true), 0);
     c->w.discards = c->sequences % 4 == 0; /* many pages are open then, of slots that are free */
-    c->w.pg_count = base->pg_count;
-    c->w.memory = WORLD_TINY_MEMORY;
+    c->w.memory = base->checkpoints ? WORLD_TINY_MEMORY : 0;
     assert_int_equal(world_open(&c->w), 0);
     sequence_run(c, alphabet, letters, len, together);
     if (l->error[0] != 0)
@@ -284,7 +284,7 @@ enum base_kind {
     BASE_TAKEN,
     BASE_LAYERS,        /* in the tree */
     BASE_SHARED,        /* the lower one has adopted the slots of the upper one */
-    BASE_SHARED_CLEANS, /* likewise, in the old format */
+    BASE_SHARED_CLEANS, /* likewise, in the ring */
     BASES
 };
 
@@ -323,13 +323,13 @@ static uint32_t base_make(struct base *base, enum base_kind kind, uint32_t write
     *base = (struct base){.name = base_names[kind],
                           .alphabet = is_layered ? of_layers : of_objects,
                           .letters_count = is_layered ? COUNT_OF(of_layers) : COUNT_OF(of_objects),
-                          .pg_count = is_in_tree || kind == BASE_MIGRATES ? 2 : 0};
+                          .checkpoints = is_in_tree || kind == BASE_MIGRATES};
     world_create(&w, &(struct sim_config){.seed = 90});
-    w.pg_count = base->pg_count;
-    w.is_upgraded = w.is_upgraded || is_layered;
-    w.is_paged = is_in_tree || (w.is_encrypted && kind != BASE_MIGRATES);
+    if (kind == BASE_MIGRATES)
+        w.legacy = LEGACY_0_3;
+    else
+        w.ring = RING_BLOCKS_MIN;
     world_format_store(&w);
-    world_shrink_ring(&w, RING_BLOCKS_MIN);
     ledger_init(l, &w);
     l->is_layered = is_layered;
     assert_int_equal(world_open(&w), 0);
@@ -350,6 +350,7 @@ static uint32_t base_make(struct base *base, enum base_kind kind, uint32_t write
         base_share(l);
     world_settle(&w);
     assert_string_equal(l->error, "");
+    base->head = w.store->head;
     base->image = sim_image_take(w.host, WORLD_PATH);
     ledger_settle(l);
     world_deinit(&w);
@@ -366,8 +367,15 @@ static void base_deinit(struct base *base)
  * at once if that is much. */
 static void base_make_kind(struct base *base, enum base_kind kind)
 {
-    uint32_t writes = kind == BASE_WRAPS ? RING_BLOCKS_MIN - 6 : 0;
+    uint32_t writes = kind == BASE_WRAPS ? RING_BLOCKS_MIN / 2 : 0;
 
+    for (; kind == BASE_WRAPS; writes++) { /* parity runs take blocks too */
+        base_make(base, kind, writes);
+        base_deinit(base);
+        assert_true(base->head < RING_BLOCKS_MIN);
+        if (base->head + PARITY_RUN + 2 >= RING_BLOCKS_MIN)
+            break;
+    }
     if (kind == BASE_CLEANS_SOON || kind == BASE_CLEANS || kind == BASE_SHARED_CLEANS) {
         writes = base_make(base, kind, 4 * RING_BLOCKS_MIN);
         assert_true(writes > 50);

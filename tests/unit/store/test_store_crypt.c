@@ -122,7 +122,7 @@ enum log_kind { LOG_NONE, LOG_SELF, LOG_APART, LOG_KINDS };
 static void store_begin(struct world *w, uint64_t seed, enum log_kind log)
 {
     world_create(w, &(struct sim_config){.seed = seed});
-    world_make_paged(w, WORLD_TINY_MEMORY);
+    w->memory = WORLD_TINY_MEMORY;
     w->is_encrypted = true;
     w->self_blocks = log == LOG_SELF ? LOGDEV : 0;
     world_format_store(w);

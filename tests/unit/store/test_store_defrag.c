@@ -13,7 +13,7 @@ static uint64_t lives_with_moves(uint64_t first_seed)
 
     for (uint64_t i = 0; i < seeds; i++) {
         const uint64_t seed =
-            lives_either_format(first_seed + i + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u));
+            lives_of_any_kind(first_seed + i + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u));
         struct life l;
         lives(&l, seed);
         if (l.error[0] != 0)
@@ -41,7 +41,6 @@ static void begin(struct world *w, uint64_t groups)
 
     f.size = groups * SLOTS_GROUP * STORE_BLOCK;
     world_create(w, &(struct sim_config){.seed = 1});
-    f.is_paged = w->is_paged;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
     sim_disk_set_info(
@@ -65,7 +64,7 @@ static void begin_scattered(struct world *w)
 {
     begin(w, GROUPS_APART + 2);
     write_scattered(w, 1, WIDE);
-    if (w->is_paged)
+    if (w->memory != 0)
         world_checkpoint(w);
     world_settle(w);
 }
@@ -383,7 +382,7 @@ static void begin_crowded(struct world *w, uint32_t each)
 {
     begin(w, CROWDED_GROUPS);
     write_scattered(w, 1, WIDE);
-    if (w->is_paged)
+    if (w->memory != 0)
         world_checkpoint(w);
     world_settle(w);
     store_set_rotating(w->store, false);
@@ -571,5 +570,5 @@ int main(void)
 
     int failed = cmocka_run_group_tests(random_tests, NULL, NULL);
     failed += cmocka_run_group_tests(tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

@@ -32,7 +32,6 @@ static void begin(struct flash *f, uint64_t groups)
     world_create(&f->w, &(struct sim_config){.seed = 1});
     f->w.pins = true;
     format.size = groups * SLOTS_GROUP * STORE_BLOCK;
-    format.is_paged = f->w.is_paged;
     assert_int_equal(store_format(f->w.loop, WORLD_PATH, &format, false), 0);
     assert_int_equal(loop_dir_sync(f->w.loop, "."), 0);
     sim_disk_set_info(
@@ -127,7 +126,7 @@ static void write_used(struct flash *f, uint64_t object, uint32_t blocks, uint32
 
 static void page_out(struct flash *f)
 {
-    if (f->w.is_paged)
+    if (f->w.memory != 0)
         world_checkpoint(&f->w);
     world_settle(&f->w);
 }
@@ -231,8 +230,7 @@ static void an_object_that_a_client_finds_scattered_is_rejoined_once(void **stat
     assert_true(read_object(&f, 1, WIDE, true) > WIDE / 2);
     rest(&f, NS_PER_S);
     assert_in_range(before.defrag_allowance_bytes - world_status(&f.w).defrag_allowance_bytes,
-                    (uint64_t)WIDE / 2 * STORE_BLOCK,
-                    (uint64_t)(WIDE + 1 + f.w.is_paged) * STORE_BLOCK);
+                    (uint64_t)WIDE / 2 * STORE_BLOCK, (uint64_t)(WIDE + 2) * STORE_BLOCK);
     assert_int_equal(read_object(&f, 1, WIDE, true), 1);
     rest(&f, DAY_S * NS_PER_S);
     const struct store_status after = world_status(&f.w);
@@ -375,7 +373,7 @@ static void a_move_reads_only_its_own_part_of_a_paged_index(void **state)
     f.w.store->config.may_defrag = NULL;
     rest(&f, DAY_S * NS_PER_S);
     assert_int_equal(moved_blocks(&f), WIDE);
-    assert_in_range(world_status(&f.w).page_reads_total - before, f.w.is_paged, 3);
+    assert_in_range(world_status(&f.w).page_reads_total - before, f.w.memory != 0, 3);
     end(&f);
 }
 
@@ -476,7 +474,7 @@ static void an_allowance_that_falls_short_for_a_day_is_reported(void **state)
 static uint64_t begin_aged(struct flash *f, uint64_t groups, uint32_t percent)
 {
     begin(f, groups);
-    if (f->w.is_paged)
+    if (f->w.memory != 0)
         store_set_memory(f->w.store, 16 << 20);
     const uint64_t objects = f->w.store->slots_capacity * percent / 100 / WIDE;
     struct prng *p = sim_prng(f->w.sim);
@@ -667,5 +665,5 @@ int main(void)
 
     int failed = cmocka_run_group_tests(once, NULL, NULL);
     failed += cmocka_run_group_tests(tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

@@ -77,7 +77,6 @@ static void a_start_discards_a_large_disk_slowly_and_new_free_space_at_once(void
     world_create(&w, &(struct sim_config){.seed = 9});
     w.discards = true;
     f.size = 18 * gib * STORE_BLOCK;
-    f.is_paged = w.is_paged;
     assert_int_equal(store_format(w.loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(world_open(&w), 0);
     world_run(&w, 50 * NS_PER_S);
@@ -263,5 +262,5 @@ int main(void)
     };
 
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

@@ -182,7 +182,7 @@ static uint64_t block_bit(struct world *w, uint64_t seq, uint64_t bit)
     return (sb->ring_first + seq % sb->ring_blocks) * STORE_BLOCK * 8 + bit;
 }
 
-static void rot_in_any_block_that_was_durable_is_said_and_nothing_is_lost_silently(void **state)
+static void rot_in_a_durable_block_without_parity_keeps_the_disk_closed(void **state)
 {
     struct world w;
     (void)state;
@@ -190,11 +190,11 @@ static void rot_in_any_block_that_was_durable_is_said_and_nothing_is_lost_silent
     world_init(&w, 50);
     for (uint32_t i = 0; i < 24; i++)
         assert_int_equal(world_write(&w, 1 + i % 5, 10 + i, i % 4, 2, 100 * (i + 1)), 0);
-    world_settle(&w);
-    uint64_t tail = w.store->tail_durable, head = w.store->head;
+    world_run(&w, STORE_IDLE_NS * 3 / 2); /* no parity run has followed yet */
+    const uint64_t head = w.store->head, first = head + 1 - w.store->parity.count;
     assert_int_equal(head, w.store->head_records + 1); /* the quiet store's last word */
-    assert_true(head - tail > 20);
-    for (uint64_t seq = tail; seq < head; seq++) {
+    assert_true(head - first > 20);
+    for (uint64_t seq = first; seq < head; seq++) {
         for (uint64_t bit = 3; bit < STORE_BLOCK * 8; bit += 9001) {
             uint64_t at = block_bit(&w, seq, bit);
             world_crash(&w, true);
@@ -300,7 +300,7 @@ static void what_a_start_drops_is_named_by_its_first_version(void **state)
         assert_true(store_lookup(w.store, &(struct store_id){1, 5}, &o));
         assert_int_equal(o.version, 10);
         assert_int_equal(w.open.drops_count, 1);
-        assert_int_equal(w.open.drops[0].pg, 1);
+        assert_int_equal(w.open.drops[0].pg, world_pg(&w, 5));
         assert_int_equal(w.open.drops[0].version, 20);
         assert_int_equal(w.open.drops[0].boot, 1);
     }
@@ -457,13 +457,13 @@ int main(void)
         cmocka_unit_test(a_torn_block_that_cannot_be_read_is_not_taken_for_zeros),
         cmocka_unit_test(a_block_that_is_known_to_be_lost_is_no_torn_write),
     };
-    const struct CMUnitTest unpaged_tests[] = {
-        cmocka_unit_test(rot_in_any_block_that_was_durable_is_said_and_nothing_is_lost_silently),
+    const struct CMUnitTest plain_tests[] = {
+        cmocka_unit_test(rot_in_a_durable_block_without_parity_keeps_the_disk_closed),
         cmocka_unit_test(what_a_start_drops_is_named_by_its_first_version),
         cmocka_unit_test(a_start_cut_off_between_two_blocks_of_drops_revives_nothing),
     };
 
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    failed += cmocka_run_group_tests(unpaged_tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests, world_encrypt_all, NULL);
+    failed += cmocka_run_group_tests(plain_tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_encrypt_all, world_end_group);
 }

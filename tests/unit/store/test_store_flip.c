@@ -1,7 +1,7 @@
 /*
  * What a device may do to a store that is at rest: flip a bit anywhere, lose a write, put it
  * somewhere else, give wrong bytes to one read. Nothing of it is ever returned as data: it does no
- * harm, or the block that it hit is -EBADMSG, or the store does not open and says why.
+ * harm, or parity repairs it, or the block that it hit is -EBADMSG, or the store does not open and says why.
  *
  * The store has been through restarts, its log has gone round, and it had 400 ms of quiet. Before
  * 50 ms are over less is promised (README.md, "What is not promised"), and one test holds it to
@@ -30,7 +30,8 @@ struct rest {
     struct ledger ledger;
     struct sim_image *image, *before; /* … and some operations earlier */
     struct superblock super;
-    uint64_t head, tail;
+    uint64_t head, tail, last_record, vouched; /* blocks of the log */
+    bool has_parity[RING_BLOCKS_MIN];          /* by place */
     struct place places[2 * LEDGER_ITEMS * LEDGER_BLOCKS];
     uint32_t places_count;
 };
@@ -38,7 +39,7 @@ struct rest {
 struct flip {
     struct probe probe;
     struct prng p;
-    uint64_t harmless, refused, bad_blocks;
+    uint64_t harmless, refused, repaired, bad_blocks;
 };
 
 static bool flip_is_full(void)
@@ -108,6 +109,30 @@ static void rest_find_places(struct rest *r, struct world *w)
     }
 }
 
+/* A parity block covers its part of a group until the head overwrites the first of those blocks. */
+static void rest_find_parity(struct rest *r, struct world *w)
+{
+    uint8_t block[STORE_BLOCK];
+    struct block_head h;
+
+    for (uint64_t n = r->tail; n <= r->head; n++) {
+        assert_int_equal(sim_disk_peek(w->host, WORLD_PATH, ring_slot(&r->super, n) * STORE_BLOCK,
+                                       block, STORE_BLOCK),
+                         0);
+        assert_int_equal(block_open(block, ring_nonce(&r->super), &h), 0);
+        const uint64_t first = n - h.group_index + h.group_index % PARITY_RUN;
+        for (uint64_t k = first; block_is_parity(&h) && first + RING_BLOCKS_MIN > r->head && k <= n;
+             k += PARITY_RUN)
+            r->has_parity[k % RING_BLOCKS_MIN] = true;
+    }
+}
+
+/* What a start says if only this block of the log is bad. One that nothing vouches for may as well have been torn. */
+static int rest_expected(const struct rest *r, uint64_t seq)
+{
+    return seq < r->tail || seq > r->vouched || r->has_parity[seq % RING_BLOCKS_MIN] ? 0 : -EBADMSG;
+}
+
 static uint32_t ledger_live_blocks(struct ledger *l)
 {
     uint32_t live = 0;
@@ -130,8 +155,8 @@ static void rest_init(struct rest *r, uint64_t seed, bool settles)
     *r = (struct rest){0};
     prng_init(&p, seed);
     world_create(&w, &(struct sim_config){.seed = seed});
+    w.ring = RING_BLOCKS_MIN;
     world_format_store(&w);
-    world_shrink_ring(&w, RING_BLOCKS_MIN);
     ledger_init(l, &w);
     assert_int_equal(world_open(&w), 0);
     for (uint32_t i = 0; l->error[0] == 0; i++) {
@@ -167,6 +192,9 @@ static void rest_init(struct rest *r, uint64_t seed, bool settles)
     r->super = w.store->super;
     r->head = w.store->head;
     r->tail = w.store->tail_durable;
+    r->last_record = w.store->head_records;
+    r->vouched = w.store->durable_said;
+    rest_find_parity(r, &w);
     assert_true(r->head > r->super.ring_blocks && r->head - r->tail > 10);
     r->image = sim_image_take(w.host, WORLD_PATH);
     rest_find_places(r, &w);
@@ -297,6 +325,7 @@ static int flip_open(struct flip *f, const struct place *bad, const char *what, 
     if (l->error[0] != 0)
         fail_msg("%s of %llu: %s", what, (unsigned long long)where, l->error);
     f->harmless += bad == NULL;
+    f->repaired += world_status(w).log_repairs_total > 0;
     return 0;
 }
 
@@ -340,7 +369,7 @@ static void a_flipped_bit_in_the_log_is_said_or_does_no_harm(void **state)
     for (uint64_t place = 0; place < r.super.ring_blocks; place++) {
         uint64_t seq = rest_ring_seq(&r, place), page = rest_ring_page(&r, seq);
         /* The last one, the last with a record, the first that is needed, one that is not. */
-        bool all = flip_is_full() || seq == r.head || seq == r.head - 1;
+        bool all = flip_is_full() || seq == r.head || seq == r.last_record;
         bool header = seq == r.tail || seq == r.tail - 1;
         uint32_t count = flip_is_full() ? STORE_BLOCK
                          : all          ? NEWEST_BYTES
@@ -349,12 +378,12 @@ static void a_flipped_bit_in_the_log_is_said_or_does_no_harm(void **state)
         for (uint32_t k = 0; k < count; k++) {
             uint64_t byte = all || header ? k : prng_below(&f.p, STORE_BLOCK);
             int result = flip_look(&f, &r, page, byte * 8 + prng_below(&f.p, 8), NULL);
-            /* The last block, which holds no record, may as well have been torn. */
-            assert_int_equal(result, seq < r.tail || seq == r.head ? 0 : -EBADMSG);
+            assert_int_equal(result, rest_expected(&r, seq));
         }
     }
     printf("%llu flips did no harm, %llu were refused\n", (unsigned long long)f.harmless,
            (unsigned long long)f.refused);
+    assert_true(f.repaired > NEWEST_BYTES);
     probe_deinit(&f.probe);
     rest_deinit(&r);
 }
@@ -387,7 +416,7 @@ static void a_flipped_bit_in_data_is_said_for_that_block_only(void **state)
 /*
  * The exception: nobody vouches yet for the last block, nor for the data that its record names.
  * When one of these rots, its record may never have been written: the object is as it was before.
- * Whatever else rots is said.
+ * Whatever else rots is repaired or said.
  */
 static void within_50_ms_only_the_last_record_may_be_taken_for_torn(void **state)
 {
@@ -401,13 +430,13 @@ static void within_50_ms_only_the_last_record_may_be_taken_for_torn(void **state
     struct item *it = &r.ledger.items[3];
     assert_int_equal(it->acked, 1);
     for (uint64_t seq = r.tail; seq <= r.head; seq++) {
-        it->acked = seq == r.head ? 0 : 1;
-        for (uint32_t k = 0; k < (seq == r.head ? 400 : 4); k++) {
+        it->acked = seq >= r.last_record ? 0 : 1;
+        for (uint32_t k = 0; k < (seq == r.last_record ? 400 : 4); k++) {
             uint64_t bit = prng_below(&f.p, STORE_BLOCK * 8);
             int result = flip_look(&f, &r, rest_ring_page(&r, seq), bit, NULL);
             /* The block before it was the last word when it was composed. */
-            assert_int_equal(result, seq >= r.head - 1 ? result : -EBADMSG);
-            lost += result == 0;
+            assert_int_equal(result, seq >= r.last_record - 1 ? result : rest_expected(&r, seq));
+            lost += result == 0 && seq == r.last_record;
         }
     }
     for (uint32_t i = 0; i < r.places_count; i++) {
@@ -459,12 +488,8 @@ static bool page_is_log(const struct rest *r, uint64_t page)
 /* What a lost or overwritten page must lead to. */
 static int lies_expected(const struct rest *r, uint64_t page)
 {
-    uint64_t seq;
-
-    if (!page_is_log(r, page))
-        return 0;
-    seq = rest_ring_seq(r, page - r->super.ring_first);
-    return seq < r->tail || seq == r->head ? 0 : -EBADMSG;
+    return page_is_log(r, page) ? rest_expected(r, rest_ring_seq(r, page - r->super.ring_first))
+                                : 0;
 }
 
 static void a_lost_write_is_noticed_or_does_no_harm(void **state)
@@ -544,10 +569,14 @@ static void a_misdirected_write_is_noticed_or_does_no_harm(void **state)
             int expected = lies_expected(&r, pages[i]);
             if (expected == 0)
                 expected = lies_expected(&r, to);
+            const uint64_t repaired = f.repaired;
             int result = flip_open(&f, from_place != NULL ? from_place : to_place,
                                    "a misdirected write", pages[i]);
-            assert_int_equal(result, expected);
-            noticed += result != 0 || from_place != NULL || to_place != NULL;
+            /* Two blocks of the log may share a parity block, or one may be the other's. */
+            if (expected != 0 || !page_is_log(&r, pages[i]) || !page_is_log(&r, to))
+                assert_int_equal(result, expected);
+            noticed +=
+                result != 0 || f.repaired > repaired || from_place != NULL || to_place != NULL;
         }
         probe_deinit(&f.probe);
         rest_deinit(&r);
@@ -563,7 +592,7 @@ struct lies {
     uint64_t starts, reads;
 };
 
-/* The start is refused, or the block is; and the next start is right. */
+/* The start repairs it or is refused, or the block is refused; and the next start is right. */
 static void lie_to_start(struct flip *f, const struct rest *r, enum sim_disk_lie lie,
                          uint64_t after, struct lies *noticed)
 {
@@ -574,7 +603,7 @@ static void lie_to_start(struct flip *f, const struct rest *r, enum sim_disk_lie
     sim_disk_lie(w->host, WORLD_PATH, lie, after);
     int result = world_open(w);
     assert_true(result == 0 || (result == -EBADMSG && strlen(w->open.error) >= 10));
-    noticed->starts += result != 0;
+    noticed->starts += result != 0 || world_status(w).log_repairs_total > 0;
     for (uint32_t i = 0; result == 0 && i < LEDGER_ITEMS; i++) {
         struct op *op = l->jobs[0].op;
         const struct shape *shape = item_newest(&l->items[i]);
@@ -615,15 +644,15 @@ static void a_read_that_lies_is_noticed_and_nothing_is_built_on_it(void **state)
     rest_init(&r, 30, true);
     flip_init(&f, 31);
     uint64_t start = lie_reads_of_start(&f, &r);
-    for (uint32_t n = 0; n < 300; n++) {
+    for (uint32_t n = 0; n < 500; n++) {
         uint64_t after = n % SUPER_COPIES;
         if (n % 2 != 0)
             after = start + prng_below(&f.p, 12);
         lie_to_start(&f, &r, SIM_LIE_READ_MISDIRECTED, after, &noticed);
         lie_to_start(&f, &r, SIM_LIE_READ_FLIPPED, prng_below(&f.p, start + 12), &noticed);
     }
-    printf("%llu starts refused, %llu reads noticed\n", (unsigned long long)noticed.starts,
-           (unsigned long long)noticed.reads);
+    printf("%llu starts refused or repaired, %llu reads noticed\n",
+           (unsigned long long)noticed.starts, (unsigned long long)noticed.reads);
     assert_true(noticed.starts > 10 && noticed.reads > 30);
     probe_deinit(&f.probe);
     rest_deinit(&r);
@@ -693,6 +722,7 @@ static void lie_life(struct flip *f, const struct rest *r, enum sim_disk_lie lie
     sim_disk_clear_faults(w->host);
     int result = world_open(w);
     f->refused += result != 0;
+    f->repaired += result == 0 && world_status(w).log_repairs_total > 0;
     assert_true(result == 0 || (result == -EBADMSG && strlen(w->open.error) >= 10));
     for (uint32_t i = 0; result == 0 && i < LEDGER_ITEMS; i++) {
         assert_int_equal(ledger_find(l, w->store, i), 0);
@@ -712,9 +742,9 @@ static void a_write_that_lies_to_a_store_at_work_is_noticed_at_the_latest_by_a_s
     flip_init(&f, 41);
     for (uint32_t n = 0; n < 100; n++)
         lie_life(&f, &r, lies[n % 2], n / 2);
-    printf("%llu starts refused, %llu reads noticed\n", (unsigned long long)f.refused,
-           (unsigned long long)f.bad_blocks);
-    assert_true(f.refused > 20 && f.bad_blocks > 20);
+    printf("%llu starts refused or repaired, %llu reads noticed\n",
+           (unsigned long long)(f.refused + f.repaired), (unsigned long long)f.bad_blocks);
+    assert_true(f.refused + f.repaired > 20 && f.bad_blocks > 20);
     probe_deinit(&f.probe);
     rest_deinit(&r);
 }

@@ -168,25 +168,6 @@ static struct model *campaign_open(struct campaign *c, const struct target *dama
     return &c->m;
 }
 
-/* An upgrade makes a checkpoint, which moves pages. Returns the first page of that kind after it. */
-static struct target campaign_upgrade(struct campaign *c, enum target_kind kind)
-{
-    const uint32_t count = c->targets_count;
-    uint32_t i = count;
-
-    while (!store_is_upgraded(c->m.w.store)) {
-        store_upgrade(c->m.w.store);
-        world_settle(&c->m.w);
-    }
-    world_run(&c->m.w, 5 * NS_PER_S);
-    targets_add_tree(c, TREE_OBJECTS);
-    while (i < c->targets_count && c->targets[i].kind != kind)
-        i++;
-    assert_true(i < c->targets_count);
-    c->targets_count = count;
-    return c->targets[i];
-}
-
 /* ---- Repairs ---- */
 
 struct resolution {
@@ -574,7 +555,7 @@ static void the_source_of_a_deferred_adoption_survives_its_page(void **state)
 {
     struct campaign *c = *state;
     struct model *m = campaign_open(c, NULL);
-    const struct target leaf = campaign_upgrade(c, ENTRY_LEAF), *t = &leaf;
+    const struct target *t = target_of(c, ENTRY_LEAF);
     struct expected *e = target_victim(c, t, 0);
     struct store *s = m->w.store;
     struct op op = {.w = {.kind = STORE_ADOPT,
@@ -634,7 +615,7 @@ static void an_inherited_range_hides_only_what_is_missing(void **state)
     const uint64_t pg = model_pg(m, &missing->id);
     struct resolution r = {
         .op = {.pg = pg,
-               .range = {.end = key_export(tree_key_end), .newest = 77, .last_root = 1},
+               .range = {.end = key_export(tree_key_end), .newest = 77, .last_root = MODEL_ROOTS},
                .done = resolution_on_done}};
     struct store_range range;
 
@@ -650,7 +631,7 @@ static void an_inherited_range_hides_only_what_is_missing(void **state)
     resolve(m, pg, store_unknown(m->w.store, pg) - 1);
     assert_int_equal(store_unknown_ranges(m->w.store, pg, &range, 1), 1);
     assert_int_equal(range.newest, 77);
-    assert_int_equal(range.last_root, 0); /* the store is not upgraded */
+    assert_int_equal(range.last_root, MODEL_ROOTS);
     repair_all_and_verify(m);
 }
 
@@ -670,21 +651,21 @@ static uint32_t count_unknown(struct model *m, uint64_t image)
     return count;
 }
 
-static void an_upgraded_store_spares_later_images_but_no_later_layers(void **state)
+static void an_unknown_range_spares_later_images_but_no_later_layers(void **state)
 {
     enum { LOST, REPLAYED, IN_CATALOG, SPLIT, REBUILT, STAGES };
     struct campaign *c = *state;
 
-    for (int upgrades = 0; upgrades <= 1; upgrades++) {
+    for (int has_bound = 0; has_bound <= 1; has_bound++) { /* the ranges of 0.4 have none */
         struct model *m = campaign_open(c, NULL);
-        const struct target page =
-            upgrades ? campaign_upgrade(c, INNER_PAGE) : *target_of(c, INNER_PAGE);
         model_crash(m);
-        target_flip(c, &page);
+        target_flip(c, target_of(c, INNER_PAGE));
         assert_int_equal(model_open(m), 0);
+        if (!has_bound)
+            container_of(m->w.store->placement->all_pools.next, struct pool_use, in_all)
+                ->last_root = 0;
         const uint32_t lost = model_verify_all(m);
         assert_true(lost > 0);
-        store_upgrade(m->w.store); /* too late for these ranges */
         for (int stage = LOST; stage < STAGES; stage++) {
             world_settle(&m->w);
             if (stage == IN_CATALOG)
@@ -697,7 +678,7 @@ static void an_upgraded_store_spares_later_images_but_no_later_layers(void **sta
                 model_restart(m);
             assert_int_equal(model_verify_all(m), lost);
             assert_true(count_unknown(m, store_layer(MODEL_ROOTS, 9)) > 0);
-            assert_int_equal(count_unknown(m, MODEL_ROOTS + 1) == 0, upgrades);
+            assert_int_equal(count_unknown(m, MODEL_ROOTS + 1) == 0, has_bound);
         }
         repair_all_and_verify(m);
     }
@@ -714,7 +695,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_source_of_a_deferred_adoption_survives_its_page),
         cmocka_unit_test(each_half_of_a_split_resolves_for_itself),
         cmocka_unit_test(an_inherited_range_hides_only_what_is_missing),
-        cmocka_unit_test(an_upgraded_store_spares_later_images_but_no_later_layers),
+        cmocka_unit_test(an_unknown_range_spares_later_images_but_no_later_layers),
         cmocka_unit_test(a_listing_that_meets_bad_markers_falls_back_on_entries),
         cmocka_unit_test(a_rebuild_restores_lost_markers),
         cmocka_unit_test(markers_that_a_rebuild_finds_bad_stay_unknown_until_the_next),

@@ -12,6 +12,7 @@
 #include "base/crc32c.h"
 #include "store/format.h"
 #include "store/log/scan.h"
+#include "test_store_legacy.h"
 
 /* ---- Superblock ---- */
 
@@ -189,6 +190,7 @@ static struct block_head any_block(void)
         .scrub_at = 0x0a0b0c0d0e,
         .scrub_since = 0x77665544,
         .used = 16,
+        .old_version = BLOCK_VERSION_FIRST,
     };
 }
 
@@ -197,7 +199,7 @@ static void block_reseal(uint8_t *block)
     put_u32(block + 84, crc32c(crc32c(0, block, 84), block + 88, 4008));
 }
 
-static void a_ring_block_lies_there_byte_by_byte(void **state)
+static void the_first_kind_of_ring_block_lies_there_byte_by_byte(void **state)
 {
     static const uint8_t expected[] = {
         'S',  'K',  'R',  'B',  2,    0,    0,    0,    /* version */
@@ -224,7 +226,7 @@ static void a_ring_block_lies_there_byte_by_byte(void **state)
     h.used = 0;
     h.record = 0;
     piece_put(block, &h, &p);
-    block_seal(block, &h);
+    legacy_seal(block, &h);
     assert_memory_equal(block, expected, sizeof(expected));
     assert_memory_equal(block + 88, piece, sizeof(piece));
     for (uint32_t i = 88 + sizeof(piece); i < STORE_BLOCK; i++)
@@ -240,12 +242,42 @@ static void a_ring_block_lies_there_byte_by_byte(void **state)
     }
 }
 
+/* Its first 88 bytes are as in the first kind, but for version and CRC. */
+static void a_ring_block_lies_there_byte_by_byte(void **state)
+{
+    const struct piece p = {.seq = 5, .total = 3, .len = 3, .bytes = (const uint8_t *)"abc"};
+    struct block_head old = any_block(), h = any_block(), out;
+    uint8_t first[STORE_BLOCK], block[STORE_BLOCK];
+    (void)state;
+
+    memset(block, 0xee, sizeof(block));
+    old.used = h.used = h.old_version = 0;
+    h.cut = 950;
+    h.group_index = 7;
+    h.published = 940;
+    piece_put(first, &old, &p);
+    legacy_seal(first, &old);
+    piece_put(block, &h, &p);
+    block_seal(block, &h);
+    assert_true(get_u32(block) == get_u32(first) && get_u32(block + 4) == 5);
+    assert_memory_equal(block + 8, first + 8, 84 - 8);
+    assert_true(get_u64(block + 88) == 950 && get_u32(block + 116) == 7 &&
+                get_u64(block + 120) == 940);
+    assert_memory_equal(block + 128, first + 88, STORE_BLOCK - 128);
+    for (uint32_t i = 0; i < STORE_BLOCK; i++) {
+        block[i] ^= 4;
+        assert_int_equal(block_open(block, h.nonce, &out), -EINVAL);
+        block[i] ^= 4;
+    }
+    assert_int_equal(block_open(block, h.nonce, &out), 0);
+}
+
 static int block_with(uint32_t at, uint64_t value, bool wide)
 {
     struct block_head h = any_block(), out;
     uint8_t block[STORE_BLOCK] = {0};
 
-    block_seal(block, &h);
+    legacy_seal(block, &h);
     if (wide)
         put_u64(block + at, value);
     else
@@ -309,7 +341,7 @@ static void pieces_come_back_in_order_and_know_their_place(void **state)
 static int piece_with(uint32_t total, uint16_t len, uint16_t flags, uint32_t used)
 {
     uint8_t block[STORE_BLOCK] = {0};
-    struct block_head h = {.record = 1};
+    struct block_head h = {.record = 1, .old_version = BLOCK_VERSION_FIRST};
     struct piece out;
     struct piece_at at = {0};
 
@@ -740,7 +772,11 @@ static void a_paged_block_keeps_every_rule(void **state)
     };
     static const uint8_t address[] = {1, 0, 0, 0, 0, 0x40, 3, 0, 0, 0,
                                       4, 0, 0, 0, 2, 0,    0, 0, 0, 0};
-    struct block_head h = {.seq = 900, .tail = 1, .is_paged = true, .group_index = 1}, out;
+    struct block_head h = {.seq = 900,
+                           .tail = 1,
+                           .old_version = BLOCK_VERSION_PAGED,
+                           .group_index = 1},
+                      out;
     uint8_t block[STORE_BLOCK];
     (void)state;
 
@@ -766,8 +802,6 @@ static void a_block_of_a_parity_run_keeps_every_rule(void **state)
     };
     struct block_head out, h = {.seq = 2000,
                                 .tail = 1,
-                                .is_paged = true,
-                                .has_runs = true,
                                 .flags = BLOCK_PARITY | BLOCK_CONTINUES,
                                 .group_index = 20,
                                 .run_index = 3};
@@ -846,6 +880,7 @@ int main(void)
         cmocka_unit_test(a_superblock_with_any_byte_changed_is_none),
         cmocka_unit_test(a_superblock_keeps_every_rule),
         cmocka_unit_test(room_for_a_log_device_takes_version_4_and_ends_before_the_middle),
+        cmocka_unit_test(the_first_kind_of_ring_block_lies_there_byte_by_byte),
         cmocka_unit_test(a_ring_block_lies_there_byte_by_byte),
         cmocka_unit_test(a_ring_block_keeps_every_rule),
         cmocka_unit_test(data_in_the_middle_of_a_device_that_has_grown_is_no_newer_superblock),

@@ -163,7 +163,8 @@ static void the_log_of_64_tib_starts(void **state)
     huge_create(&w, size, 0);
     assert_int_equal(world_open(&w), 0);
     uint64_t ring = w.store->super.ring_blocks;
-    assert_true(ring * STORE_BLOCK > tib);
+    assert_true(ring * STORE_BLOCK == (uint64_t)4 << 30); /* the longest; pages get the rest */
+    assert_true(ring_area(&w.store->super) * STORE_BLOCK > tib);
     for (uint64_t version = 1; version < 4; version++) {
         for (uint64_t object = 1; object <= OBJECTS; object++)
             huge_write(&w, object, version);

@@ -175,6 +175,7 @@ static void big_init(struct world *w, uint64_t size)
     f.size = size;
     f.ring_blocks = size / STORE_BLOCK / 4;
     world_create(w, &(struct sim_config){.seed = 3});
+    w->pg_count = 0; /* all objects are in one PG, and in memory */
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
     assert_int_equal(world_open(w), 0);
@@ -335,9 +336,9 @@ static void an_object_costs_what_is_published(void **state)
     printf("{\"index_bytes_per_object\": {\"32_blocks_in_a_row\": %llu, \"1_block\": %llu, "
            "\"32_blocks_scattered\": %llu}}\n",
            (unsigned long long)whole, (unsigned long long)one, (unsigned long long)scattered);
-    assert_true(whole <= 240);
+    assert_true(whole <= 368); /* 128 of these are second checksums */
     assert_true(one <= 120);
-    assert_true(scattered <= 480);
+    assert_true(scattered <= 624);
 }
 
 int main(void)

@@ -152,7 +152,8 @@ static void what_is_there_is_counted_and_nothing_is_written(void **state)
     uint32_t seen = 0;
     (void)state;
 
-    world_init(&w, 2);
+    world_init_without_pool(&w,
+                            2); /* a check would not know the lanes that a pool is charged for */
     fill(&w);
     world_settle(&w);
     struct store_status status = world_status(&w);
@@ -211,7 +212,8 @@ static void memory_has_a_limit_and_what_exceeds_it_is_said(void **state)
     world_crash(&w, true);
     assert_int_equal(look_open(&l, &w, 1000), -ENOMEM);
     assert_non_null(strstr(l.error, "memory"));
-    assert_int_equal(look_open(&l, &w, 64 << 10), 0); /* enough to begin with */
+    assert_int_equal(look_open(&l, &w, (1024 + 64) << 10),
+                     0); /* enough to begin with, and for its cache of pages */
     assert_int_equal(inspect_check(l.in, &l.rep, l.error), -ENOMEM);
     assert_non_null(strstr(l.error, "memory"));
     look_end(&l);
@@ -314,10 +316,8 @@ static void a_rotten_block_of_the_log_is_named_and_what_goes_with_it(void **stat
     (void)state;
 
     world_init(&w, 8);
-    for (uint32_t i = 0; i < 20; i++) {
+    for (uint32_t i = 0; i < 20; i++) /* without a pause, so no parity follows */
         assert_int_equal(world_write(&w, 1, 10 + i, 0, 1, 1 + i), 0);
-        world_settle(&w);
-    }
     world_crash(&w, true);
     look(&l, &w);
     uint64_t end = l.rep.end, place = 1 + (end - 10);
@@ -603,7 +603,7 @@ struct life {
     uint64_t page; /* the last of a checkpoint */
     uint32_t damaged, dropped, resumed;
     uint64_t counts[INSPECT_CODES_COUNT];
-    bool is_paged;
+    bool pages_out;
 };
 
 static void life_op(struct life *f, struct op *op)
@@ -619,7 +619,7 @@ static void life_op(struct life *f, struct op *op)
     op_prepare_range(op, kind, object, f->version, first, count, f->version * 100);
     if (kind == STORE_DELETE || kind == STORE_PURGE)
         op->w.offset = op->w.len = 0;
-    if (kind == STORE_WRITE && prng_below(&f->rng, f->is_paged ? 16 : 2) == 0) {
+    if (kind == STORE_WRITE && prng_below(&f->rng, f->pages_out ? 16 : 2) == 0) {
         op->w.client = 1 + prng_below(&f->rng, 3);
         op->w.seq = f->version;
     }
@@ -631,9 +631,9 @@ static void life_run(struct life *f)
     for (uint32_t i = 0; i < LIFE_OPS; i++) {
         f->ops[i] = op_new(&f->w);
         life_op(f, f->ops[i]);
-        if (i == 0 && f->is_paged)
+        if (i == 0 && f->pages_out)
             store_migrate(f->w.store);
-        if (f->w.store->super.is_paged && prng_below(&f->rng, 12) == 0)
+        if (f->pages_out && prng_below(&f->rng, 12) == 0)
             checkpoint_want(f->w.store);
         if (prng_below(&f->rng, 3) == 0)
             world_run(&f->w, prng_below(&f->rng, 2000 * 1000));
@@ -684,10 +684,10 @@ static void life(struct life *f, uint64_t seed)
     bool alive = true;
 
     world_create(&f->w, &(struct sim_config){.seed = seed});
-    if (f->is_paged)
-        world_make_paged(&f->w, WORLD_TINY_MEMORY);
-    f->w.is_paged = f->is_paged && seed % 3 != 0; /* the others migrate */
-    f->w.self_blocks = f->is_paged && seed % 4 == 0 ? 1024 : 0;
+    if (f->pages_out)
+        f->w.memory = WORLD_TINY_MEMORY;
+    f->w.legacy = seed % 3 == 0 ? LEGACY_0_3 : LEGACY_NONE;
+    f->w.self_blocks = f->pages_out && seed % 4 == 0 ? 1024 : 0;
     world_format_store(&f->w);
     assert_int_equal(world_open(&f->w), 0);
     for (uint32_t i = 0; i < LIFE_ROUNDS && alive; i++) {
@@ -730,9 +730,9 @@ static void check_and_a_start_agree_whatever_happened(void **state)
     assert_true(f.damaged > 10 && f.dropped > 10);
 }
 
-static void check_and_a_start_agree_on_paged_stores(void **state)
+static void check_and_a_start_agree_on_paged_out_stores(void **state)
 {
-    struct life f = {.is_paged = true};
+    struct life f = {.pages_out = true};
     (void)state;
 
     for (uint64_t seed = 1; seed <= env_number("SEEDS", 60); seed++) {
@@ -903,7 +903,7 @@ enum { PAGED_OBJECTS = 200 };
 /* All are in the tree, but 0 was then written again, and 1 purged. */
 static void fill_paged(struct world *w)
 {
-    world_init_paged(w, 30, 0);
+    world_init(w, 30);
     for (uint64_t o = 0; o < PAGED_OBJECTS; o++)
         assert_int_equal(world_write(w, o, 10, 100, 1, 1 + o), 0);
     world_checkpoint(w);
@@ -1066,7 +1066,7 @@ int main(void)
         cmocka_unit_test(what_cannot_be_read_at_once_is_read_block_by_block),
         cmocka_unit_test(a_log_that_cannot_be_read_is_no_crash),
         cmocka_unit_test(format_takes_the_log_that_is_asked_for),
-        cmocka_unit_test(check_and_a_start_agree_on_paged_stores),
+        cmocka_unit_test(check_and_a_start_agree_on_paged_out_stores),
         cmocka_unit_test(objects_in_the_tree_are_listed_found_and_verified),
         cmocka_unit_test(the_objects_of_a_bad_leaf_are_unknown_and_never_absent),
         cmocka_unit_test(a_bad_mirror_is_named_and_two_bad_copies_lose_the_catalog),

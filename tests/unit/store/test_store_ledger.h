@@ -411,8 +411,7 @@ static inline void ledger_read(struct ledger *l, struct world *w, uint32_t item,
  */
 static inline bool ledger_check(struct ledger *l, struct world *w, bool adopt)
 {
-    const char *error =
-        w->store->super.is_paged && !l->device_lost ? store_audit(w->store, 0) : NULL;
+    const char *error = !l->device_lost ? store_audit(w->store, 0) : NULL;
 
     if (error != NULL && w->store->failed == 0)
         ledger_fault(l, "%s", error);
@@ -839,7 +838,7 @@ static inline void ledger_checkpoint(struct ledger *l, bool forgets)
         for (uint64_t pg = 0; pg < 2; pg++)
             store_dedup_floor(l->w->store, pg, client, l->floors[client]);
     }
-    if (l->w->store->super.is_paged)
+    if (!l->w->store->is_unmigrated)
         checkpoint_want(l->w->store);
     else
         store_migrate(l->w->store);

@@ -6,8 +6,8 @@
  * Two things are made scarce so that they run out all the time: free slots (most of the device is
  * marked as used), and the ring (long lists of dedup records fill it).
  *
- * Some seeds have a paged store, or one that migrates at a random moment. Their budgets are mostly
- * tiny, and their PGs split and merge. Half of all seeds are upgraded at a random moment.
+ * In half of the seeds, objects are paged out: their budgets are mostly tiny, and their PGs split and
+ * merge. A third of those have the disk of an earlier release, which migrates at a random moment.
  * In some, the objects are layers of a few, and adopt each other's slots.
  */
 
@@ -24,8 +24,7 @@ enum {
     CLIENTS = 5,
     DEDUPS_MAX = 3000, /* in one list; it takes 18 blocks of the ring */
     FREE_SLOTS = OBJECTS * BLOCKS + 100,
-    PAGE_SLOTS = 768, /* the quota that a migration will need */
-    FILLERS = 40,     /* objects without slots, which spread the others over several leaves */
+    FILLERS = 40, /* objects without slots, which spread the others over several leaves */
     FILLER_BLOCKS = 96,
     PGS_MAX = 8,
     LAYERS = 3, /* of an object, with LIVES_LAYERED */
@@ -89,12 +88,11 @@ struct life {
     uint32_t active;     /* that are written to in this life; the others grow old */
     uint32_t big_chance; /* per cent of lists that are long */
     uint32_t list_max;
-    bool flood;   /* most writes are long records that replace each other, all around */
-    bool moves;   /* all objects are defragmented all the time, … */
-    bool queues;  /* … or only those that are read */
-    bool pages;   /* the store is paged, or will be */
-    bool forgets; /* floors follow the requests closely, so most objects can be frozen */
-    uint64_t steps, upgrade_step;
+    bool flood;      /* most writes are long records that replace each other, all around */
+    bool moves;      /* all objects are defragmented all the time, … */
+    bool queues;     /* … or only those that are read */
+    bool pages;      /* objects are paged out */
+    bool forgets;    /* floors follow the requests closely, so most objects can be frozen */
     uint32_t layers; /* of each object; they are neighbours in `models` */
     uint32_t fillers;
     uint32_t turn;
@@ -820,7 +818,7 @@ static inline void life_check_books(struct life *l)
         fault(l, "boot %u: %s", l->boots, error);
 }
 
-/* ---- A paged store ---- */
+/* ---- Paging out ---- */
 
 static inline uint64_t any_memory(struct life *l)
 {
@@ -880,15 +878,15 @@ static inline void life_page(struct life *l)
 
     if (dice < 100)
         life_pin(l);
-    else if (dice < 110 && s->super.is_paged)
+    else if (dice < 110)
         checkpoint_want(s);
-    else if (dice >= 110 && dice < 114)
+    else if (dice < 114)
         store_migrate(s);
-    else if (dice >= 114 && dice < 117)
+    else if (dice < 117)
         life_split(l);
-    else if (dice >= 117 && dice < 120)
+    else if (dice < 120)
         store_set_memory(s, any_memory(l));
-    else if (dice >= 120 && dice < 124)
+    else if (dice < 124)
         life_check_books(l);
     else if (dice >= 800 && l->forgets)
         life_forget(l);
@@ -953,11 +951,10 @@ static inline void life_settle(struct life *l)
 static inline void life_squeeze(struct life *l)
 {
     struct store *s = l->w.store;
-    const uint64_t left = FREE_SLOTS + (l->pages && !s->super.is_paged ? PAGE_SLOTS : 0u);
 
     l->ballast = 0;
     for (uint64_t slot = s->slots.count;
-         slot-- > 0 && slots_for_data(&s->slots) + s->slots_live - s->slots_shared > left;) {
+         slot-- > 0 && slots_for_data(&s->slots) + s->slots_live - s->slots_shared > FREE_SLOTS;) {
         if (slots_is_used(&s->slots, slot))
             continue;
         slots_mark(&s->slots, slot, true);
@@ -1082,8 +1079,6 @@ static inline void life_steps(struct life *l)
 
     life_choose(l);
     for (uint32_t i = 0; i < steps && l->error[0] == 0; i++) {
-        if (l->steps++ >= l->upgrade_step)
-            store_upgrade(l->w.store);
         if (l->pages)
             life_page(l);
         uint64_t dice = prng_below(l->p, 100);
@@ -1114,7 +1109,7 @@ static inline void life_crash(struct life *l)
         l->total.moved += s->counters.defrag_bytes_total;
         l->total.checkpoints += s->counters.checkpoints_total;
         l->total.throttled += s->counters.throttled_total;
-        l->total.migrations = s->super.is_paged && !l->w.is_paged;
+        l->total.migrations = l->w.legacy != LEGACY_NONE && s->super.ring_blocks < l->ring;
         l->total.laps = s->head / l->ring;
     }
     world_crash(&l->w, prng_chance(l->p, 2, 3));
@@ -1146,8 +1141,8 @@ enum { LIVES_PAGED = 1 << 28 };       /* likewise */
 enum { LIVES_QUEUE_MOVES = 1 << 27 }; /* likewise, with LIVES_WITH_MOVES */
 enum { LIVES_LAYERED = 1 << 26 };     /* a bit of the seed */
 
-/* For a series of seeds: about every second one is paged, and every third has layers. */
-static inline uint64_t lives_either_format(uint64_t seed)
+/* For a series of seeds: about every second one pages out, and every third has layers. */
+static inline uint64_t lives_of_any_kind(uint64_t seed)
 {
     return seed | (mix64(seed) % 2 == 0 ? LIVES_PAGED : 0u) |
            (mix64(seed) % 3 == 0 ? LIVES_LAYERED : 0u);
@@ -1157,21 +1152,17 @@ static inline void life_init(struct life *l, uint64_t seed)
 {
     *l = (struct life){.moves = (seed & LIVES_WITH_MOVES) != 0,
                        .queues = (seed & LIVES_QUEUE_MOVES) != 0};
-    l->upgrade_step = mix64(~seed) % 2 == 0 ? mix64(~seed) / 2 % 1000 : UINT64_MAX;
     bool lame = seed % 2 == 0; /* a disk on which much is in flight at once */
     world_create(&l->w, &(struct sim_config){.seed = seed,
                                              .disk_ns_min = lame ? 100 * 1000 : 0,
                                              .disk_ns_max = lame ? 4 * NS_PER_MS : 0});
     l->layers = (seed & LIVES_LAYERED) != 0 ? LAYERS : 1;
-    l->w.is_upgraded = l->w.is_upgraded || (l->layers > 1 && l->upgrade_step == UINT64_MAX);
     l->w.discards = seed / 4 % 2 == 0;
     life_choose_disk(l, seed);
     l->p = sim_prng(l->w.sim);
-    l->pages = (seed & LIVES_PAGED) != 0 || l->w.is_paged;
-    if (l->pages) {
-        world_make_paged(&l->w, 0);
-        l->w.is_paged = prng_chance(l->p, 2, 3);
-    }
+    l->pages = (seed & LIVES_PAGED) != 0;
+    if (l->pages && prng_chance(l->p, 1, 3))
+        l->w.legacy = LEGACY_0_3;
     l->objects = prng_chance(l->p, 1, 2) ? OBJECTS : 1 + (uint32_t)prng_below(l->p, 8);
     l->big_chance = prng_chance(l->p, 1, 2) ? 60 : prng_chance(l->p, 1, 2) ? 8 : 0;
     if (prng_chance(l->p, 2, 3))
@@ -1191,11 +1182,13 @@ static inline void life_init(struct life *l, uint64_t seed)
     l->found = mem_zalloc(RECORD_DEDUPS_MAX * sizeof(*l->found));
     if (seed >= LIVES_WITH_LOGDEV && seed % 5 < 2)
         l->w.self_blocks = 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300);
-    world_format_store(&l->w);
     l->ring = RING_BLOCKS_MIN + prng_below(l->p, seed % 3 == 0 ? 100 : 20);
+    if (l->w.legacy != LEGACY_NONE) /* long enough to be shortened */
+        l->ring += WORLD_RING + 1 - RING_BLOCKS_MIN;
     if (seed % 8 == 5) /* so big that a start does not read all of it */
         l->ring = 2049 + prng_below(l->p, 1000);
-    world_shrink_ring(&l->w, l->ring);
+    l->w.ring = l->ring;
+    world_format_store(&l->w);
     if (seed >= LIVES_WITH_LOGDEV && l->w.self_blocks == 0)
         world_attach_logdev(&l->w, 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300));
 }

@@ -1,4 +1,4 @@
-/* An upgraded store whose log gets damaged, and a model of its objects: each write replaces the one block of an object. */
+/* A store whose log gets damaged, and a model of its objects: each write replaces the one block of an object. */
 
 #ifndef TEST_STORE_LOG_H
 #define TEST_STORE_LOG_H
@@ -13,7 +13,6 @@ struct shape {
     uint64_t ring; /* blocks; 0: as formatted */
     uint64_t memory;
     uint32_t self_blocks;
-    bool is_old; /* not upgraded */
     bool is_encrypted;
 };
 
@@ -29,13 +28,11 @@ static inline struct rig *rig_format(struct shape shape)
 
     r->shape = shape;
     world_create(&r->w, &(struct sim_config){.seed = 1});
-    world_make_paged(&r->w, shape.memory);
-    r->w.is_upgraded = !shape.is_old;
+    r->w.memory = shape.memory;
     r->w.is_encrypted = shape.is_encrypted;
     r->w.self_blocks = shape.self_blocks;
+    r->w.ring = shape.ring;
     world_format_store(&r->w);
-    if (shape.ring != 0)
-        world_shrink_ring(&r->w, shape.ring);
     return r;
 }
 

@@ -14,7 +14,7 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
     (void)state;
 
     for (uint64_t i = 0; i < seeds; i++) {
-        const uint64_t seed = lives_either_format(LIVES_WITH_LOGDEV + i);
+        const uint64_t seed = lives_of_any_kind(LIVES_WITH_LOGDEV + i);
         struct life l;
         lives(&l, seed);
         if (l.error[0] != 0)
@@ -459,5 +459,5 @@ int main(void)
 
     int failed = cmocka_run_group_tests(random_tests, NULL, NULL);
     failed += cmocka_run_group_tests(tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

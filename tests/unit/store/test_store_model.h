@@ -180,8 +180,6 @@ static inline void model_init(struct model *m, uint64_t seed)
     prng_init(&m->prng, seed);
     world_create(&m->w, &(struct sim_config){.seed = seed});
     m->w.pins = true;
-    f.is_paged = true;
-    f.is_upgraded = m->w.is_upgraded;
     f.size *= 1 + m->count / 1000;
     assert_int_equal(store_format(m->w.loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(m->w.loop, "."), 0);

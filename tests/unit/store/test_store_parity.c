@@ -1,4 +1,4 @@
-/* Parity runs in the log of an upgraded store (S18, S19). SWEEP=full damages the log at every position. */
+/* Parity runs in the log (S18, S19). SWEEP=full damages the log at every position. */
 
 #include "test_store_log.h"
 
@@ -290,33 +290,30 @@ static void a_run_never_takes_the_reserve_of_a_checkpoint(void **state)
 }
 
 /* Also if the power fails before the checkpoint that replaces it. */
-static void the_log_of_an_earlier_release_gets_runs_after_the_upgrade(void **state)
+static void the_log_of_release_0_4_gets_runs_by_one_checkpoint(void **state)
 {
     (void)state;
     for (int crashes = 0; crashes < 2; crashes++) {
-        struct rig *r = rig_new((struct shape){.is_old = true});
-        rig_churn(r, 50, 0, 50);
-        store_upgrade(r->w.store);
-        while (!store_is_upgraded(r->w.store))
-            rig_write(r, 60);
+        struct rig *r = rig_format((struct shape){0});
+        struct legacy_writer *old = legacy_begin(r->w.loop, WORLD_PATH, LEGACY_0_4, 1);
+        struct op *op = op_new(&r->w);
+        for (uint32_t i = 0; i < 50; i++) {
+            const struct record_head h = {
+                .id = {1, i}, .pg = world_pg(&r->w, i), .version = ++r->versions[i]};
+            block_fill(op->data, value_of(i, h.version));
+            legacy_put_object(old, h, 1, op->data);
+            legacy_end_block(old);
+        }
+        legacy_end(old);
+        op_free(op);
+        assert_int_equal(world_open(&r->w), 0);
         if (crashes)
             assert_int_equal(world_restart(&r->w, true), 0);
+        rig_churn(r, 40, 0, 40);
+        rig_rest(r);
+        assert_int_equal(world_status(&r->w).checkpoints_total, 1);
         sweep_gaps(r, 7);
     }
-}
-
-static void the_upgrade_of_a_busy_store_takes_one_checkpoint(void **state)
-{
-    struct rig *r = rig_new((struct shape){.ring = 2000, .is_old = true});
-    (void)state;
-
-    rig_churn(r, 40, 0, 40);
-    store_upgrade(r->w.store);
-    rig_churn(r, 100, 0, 40);
-    rig_rest(r);
-    assert_true(store_is_upgraded(r->w.store));
-    assert_int_equal(world_status(&r->w).checkpoints_total, 1);
-    rig_free(r);
 }
 
 int main(int argc, char **argv)
@@ -334,8 +331,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_sealed_log_has_parity_up_to_its_last_record),
         cmocka_unit_test(an_idle_store_stops_writing_and_keeps_its_reserve),
         cmocka_unit_test(a_run_never_takes_the_reserve_of_a_checkpoint),
-        cmocka_unit_test(the_log_of_an_earlier_release_gets_runs_after_the_upgrade),
-        cmocka_unit_test(the_upgrade_of_a_busy_store_takes_one_checkpoint),
+        cmocka_unit_test(the_log_of_release_0_4_gets_runs_by_one_checkpoint),
     };
 
     if (argc > 1)

@@ -25,7 +25,7 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
 
     do {
         struct life l;
-        const uint64_t drawn = only ? seed : lives_either_format(seed);
+        const uint64_t drawn = only ? seed : lives_of_any_kind(seed);
         lives(&l, drawn);
         if (l.error[0] != 0)
             fail_msg("SEED=%llu: %s", (unsigned long long)drawn, l.error);

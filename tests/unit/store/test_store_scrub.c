@@ -46,8 +46,6 @@ static void scrub_world_of(struct world *w, uint64_t seed, uint64_t period_s, ui
     w->scrub_bad = on_bad;
     f.size = size;
     f.ring_blocks = size > WORLD_SIZE ? 2 * WORLD_RING : 0;
-    f.is_paged = w->is_paged;
-    f.is_upgraded = w->is_upgraded;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
     assert_int_equal(world_open(w), 0);
@@ -96,6 +94,19 @@ static void run_round(struct world *w)
     assert_int_equal(world_status(w).scrub_rounds_total, rounds + 1);
 }
 
+/* A round reads so many blocks of data, and each page once. One that a checkpoint moves may be missed, or met twice. */
+static void assert_round_reads(struct world *w, uint64_t data_blocks)
+{
+    const struct store_status before = world_status(w);
+
+    run_round(w);
+    const uint64_t blocks = world_status(w).scrub_blocks_total - before.scrub_blocks_total;
+    if (world_status(w).checkpoints_total == before.checkpoints_total)
+        assert_int_equal(blocks, data_blocks + pages(w));
+    else
+        assert_in_range(blocks, data_blocks, data_blocks + 2 * pages(w));
+}
+
 static uint64_t slot_of(struct world *w, uint64_t object, uint32_t block)
 {
     const struct object *o = world_object(w, object);
@@ -127,9 +138,8 @@ static void all_in_use_is_read_once_within_the_period(void **state)
         world_settle(&w);
         run_round(&w); /* shorter, and things came while it ran */
         for (uint32_t round = 0; round < 3; round++) {
-            uint64_t blocks = world_status(&w).scrub_blocks_total, from = sim_now(w.sim);
-            run_round(&w);
-            assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 49 * 3 - 1 + pages(&w));
+            const uint64_t from = sim_now(w.sim);
+            assert_round_reads(&w, 49 * 3 - 1);
             uint64_t took = (sim_now(w.sim) - from) / NS_PER_S;
             assert_in_range(took, HOUR * 8 / 10, HOUR);
             assert_false(world_status(&w).scrub_late);
@@ -255,7 +265,7 @@ static void a_bad_block_of_the_log_is_gone_before_a_start_meets_it(void **state)
             sim_disk_flip(w.host, WORLD_PATH, 8 * at + 999);
         else
             sim_disk_scratch(w.host, WORLD_PATH, at, 512);
-        run_s(&w, HOUR);
+        run_s(&w, 2ull * HOUR); /* a block that is newer than the running pass waits for the next */
         assert_int_equal(world_status(&w).scrub_bad_total, 1);
         assert_false(w.store->cleaning);
         assert_int_equal(world_restart(&w, true), 0);
@@ -280,9 +290,7 @@ static void a_prepared_version_is_read_too(void **state)
     assert_int_equal(op_run(op), 0);
     world_settle(&w);
     run_round(&w);
-    uint64_t blocks = world_status(&w).scrub_blocks_total;
-    run_round(&w);
-    assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 6 + pages(&w));
+    assert_round_reads(&w, 6);
 
     const struct object *o = object_find(w.store, &(struct store_id){1, 1});
     struct layout l;
@@ -536,7 +544,8 @@ static void a_quiet_store_says_its_position_now_and_then(void **state)
     run_round(&w);
     uint64_t head = w.store->head;
     run_s(&w, 24 * HOUR);
-    assert_in_range(w.store->head - head, 24 * 3, 24 * 6);
+    /* Each has a parity run, which scrub takes for other writes: so it skips every second turn. */
+    assert_in_range((w.store->head - head) / (1 + PARITY_RUN), 24 * 5 / 2, 24 * 3);
     world_deinit(&w);
 }
 
@@ -648,5 +657,5 @@ int main(void)
 
     int failed = cmocka_run_group_tests(pace_tests, NULL, NULL);
     failed += cmocka_run_group_tests(tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

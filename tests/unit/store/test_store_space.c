@@ -41,17 +41,16 @@ static uint64_t below(uint64_t end)
     return prng_below(sim_prng(t.w.sim), end);
 }
 
-static void format_disk(uint64_t seed, uint64_t mib, bool is_paged)
+static void format_disk(uint64_t seed, uint64_t mib)
 {
     struct store_format f = world_format();
 
     memset(&t, 0, sizeof(t));
     world_create(&t.w, &(struct sim_config){.seed = seed});
-    world_make_paged(&t.w, WORLD_TINY_MEMORY);
+    t.w.memory = WORLD_TINY_MEMORY;
     t.w.pins = true;
     t.w.scrub_bad = on_bad;
     f.size = mib << 20;
-    f.is_paged = is_paged;
     assert_int_equal(store_format(t.w.loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(t.w.loop, "."), 0);
     for (uint32_t i = 0; i < DEPTH; i++)
@@ -121,7 +120,7 @@ static void fill(void)
 
 static void begin(uint64_t seed, uint64_t mib, uint64_t logdev_zone)
 {
-    format_disk(seed, mib, true);
+    format_disk(seed, mib);
     if (logdev_zone > 0)
         attach_logdev(logdev_zone);
     assert_int_equal(world_open(&t.w), 0);
@@ -286,7 +285,7 @@ static void live(uint64_t seed)
 {
     static const uint64_t logdev_zones[] = {0, 12, LOGDEV_ZONE};
 
-    format_disk(seed, seed % 2 == 0 ? SMALL_MIB : ZONED_MIB, true);
+    format_disk(seed, seed % 2 == 0 ? SMALL_MIB : ZONED_MIB);
     if (seed % 5 < COUNT_OF(logdev_zones))
         attach_logdev(logdev_zones[seed % 5]);
     t.w.discards = true;
@@ -343,10 +342,12 @@ static void a_paged_disk_holds_as_much_data_as_an_old_one(void **state)
 
     for (uint64_t mib = SMALL_MIB; mib <= LARGE_MIB; mib = mib * 2 + 7) {
         uint64_t bytes[2];
-        for (int is_paged = 0; is_paged <= 1; is_paged++) {
-            format_disk(1, mib, is_paged);
+        for (int is_old = 0; is_old <= 1; is_old++) {
+            format_disk(1, mib);
+            if (is_old)
+                legacy_end(legacy_begin(t.w.loop, WORLD_PATH, LEGACY_0_3, 1));
             assert_int_equal(world_open(&t.w), 0);
-            bytes[is_paged] = status().data_bytes;
+            bytes[is_old] = status().data_bytes;
             assert_true(slots_for_data(&t.w.store->slots) >=
                         t.w.store->slots_capacity + STORE_BLOCKS_MAX);
             assert_true(pages_charge_limit(t.w.store) >
@@ -364,7 +365,7 @@ static void the_smallest_disk_checkpoints_and_deletes_when_it_is_full(void **sta
 
     for (const uint32_t *width = widths; width < widths + COUNT_OF(widths); width++) {
         uint64_t last = OBJECTS;
-        format_disk(1, SMALL_MIB, true);
+        format_disk(1, SMALL_MIB);
         t.w.memory = 1 << 20;
         assert_int_equal(world_open(&t.w), 0);
         while (change(STORE_WRITE, last, *width) == 0)
@@ -732,7 +733,7 @@ static void the_logdev_does_not_overwrite_a_page_with_older_data(void **state)
 {
     (void)state;
 
-    format_disk(1, SMALL_MIB, true);
+    format_disk(1, SMALL_MIB);
     attach_logdev(0);
     assert_int_equal(world_open(&t.w), 0);
     t.w.store->slots.next = 1;

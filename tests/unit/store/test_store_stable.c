@@ -21,7 +21,7 @@ static void a_version_shows_once_it_is_durable(void **state)
     struct world w;
 
     (void)state;
-    world_init_paged(&w, 1, 0);
+    world_init(&w, 1);
     set_all(&w, HISTORY, 10);
     assert_all(&w, HISTORY, 0);
     while (store_stable(w.store, HISTORY, PGS) == 0)
@@ -36,7 +36,7 @@ static void versions_outlive_cleaning_and_checkpoints(void **state)
     struct world w;
 
     (void)state;
-    world_init_paged(&w, 2, 0);
+    world_init(&w, 2);
     set_all(&w, HISTORY, 10);
     for (uint64_t version = 1; w.store->head < 2 * w.store->super.ring_blocks; version++)
         assert_int_equal(world_change(&w, STORE_COVER, 0, version, 0, 1), 0);
@@ -53,7 +53,7 @@ static void cleared_rows_are_reused(void **state)
     struct world w;
 
     (void)state;
-    world_init_paged(&w, 3, 0);
+    world_init(&w, 3);
     set_all(&w, HISTORY, 10);
     world_settle(&w);
     const uint64_t live_bytes = w.store->live_bytes;
@@ -73,7 +73,7 @@ static void another_history_sees_none_of_them(void **state)
     struct world w;
 
     (void)state;
-    world_init_paged(&w, 4, 0);
+    world_init(&w, 4);
     set_all(&w, HISTORY, 10);
     world_settle(&w);
     assert_all(&w, NEXT_HISTORY, 0);

@@ -2,7 +2,7 @@
 
 #include "test_store_world.h"
 
-enum { OBJECT = 5, BLOCKS = 8 };
+enum { OBJECT = 5, PG = 0 /* of that object */, BLOCKS = 8 };
 
 static struct store_object lookup(struct world *w)
 {
@@ -365,11 +365,11 @@ static void dedup_records_share_the_fate_of_the_step(void **state)
         op->w.client = 9;
         op->w.seq = seq;
         assert_int_equal(op_run(op), 0);
-        assert_true(store_dedup_find(w.store, 1, 9, seq, &version) && version == 20 + seq);
+        assert_true(store_dedup_find(w.store, PG, 9, seq, &version) && version == 20 + seq);
         assert_int_equal(step(&w, seq == 1 ? STORE_ROLLBACK : STORE_COMMIT, 20 + seq), 0);
         for (int pass = 0; pass < 2; pass++) {
-            assert_false(store_dedup_find(w.store, 1, 9, 1, &version));
-            assert_int_equal(store_dedup_find(w.store, 1, 9, 2, &version), seq == 2);
+            assert_false(store_dedup_find(w.store, PG, 9, 1, &version));
+            assert_int_equal(store_dedup_find(w.store, PG, 9, 2, &version), seq == 2);
             assert_int_equal(world_restart(&w, true), 0);
         }
     }
@@ -469,8 +469,8 @@ static void cleaning_carries_what_is_prepared(void **state)
     (void)state;
 
     world_create(&w, &(struct sim_config){.seed = 12});
+    w.ring = RING_BLOCKS_MIN;
     world_format_store(&w);
-    world_shrink_ring(&w, RING_BLOCKS_MIN);
     assert_int_equal(world_open(&w), 0);
     uint64_t used = world_status(&w).used_bytes;
     assert_int_equal(world_write(&w, OBJECT, 10, 0, 4, 100), 0);
@@ -520,75 +520,95 @@ static void full_of_data_or_of_records_it_still_commits_and_deletes(void **state
     }
 }
 
-static void fill_log(struct world *w, uint64_t *object, uint64_t *dedups)
+/* Returns the object that was refused. */
+static uint64_t fill_index(struct world *w, uint64_t seed)
 {
-    struct op *op = op_new(w);
-    int result;
+    uint64_t object = 100;
 
-    while (world_write(w, *object, 1, 0, 2, *object) == 0)
-        (*object)++;
-    do { /* what takes no blocks may go on: to the last record */
-        struct store_dedup d = {100, *dedups + 1, 1};
-        op_prepare(op, STORE_DEDUP, OBJECT, 0);
-        op->w.dedups = &d;
-        op->w.dedups_count = 1;
-        result = op_run(op);
-        *dedups += result == 0;
-    } while (result == 0);
-    assert_int_equal(result, -ENOSPC);
-    assert_true(world_status(w).free_bytes > 0); /* the log is what is full */
-    assert_true(world_status(w).log_reserve_bytes < RECORD_DEDUP);
-    op_free(op);
+    world_create(w, &(struct sim_config){.seed = seed});
+    w->ring = RING_BLOCKS_MIN;
+    world_format_store(w);
+    assert_int_equal(world_open(w), 0);
+    while (world_change(w, STORE_COVER, object, 1, 0, 32) == 0)
+        object++;
+    assert_true(object > 1000 && world_status(w).log_free_bytes < 1000);
+    return object;
 }
 
+/* Deletes or zeroes the object, as request `id` of one of a few clients. */
 static void op_prepare_client(struct op *op, uint64_t id)
 {
     bool whole = id % 2 == 0;
 
-    op_prepare_range(op, whole ? STORE_DELETE : STORE_ZERO, id, 2, 0, whole ? 0 : 2, 0);
+    op_prepare_range(op, whole ? STORE_DELETE : STORE_ZERO, id, 2, 0, whole ? 0 : 32, 0);
     op->w.client = 1 + id % 5;
     op->w.seq = id;
 }
 
-/* The record of who asked is paid with what goes: nobody is refused, one after the other or all at
- * once, though no floor ever rises and nothing is left of the log. */
-static void full_of_records_it_deletes_and_zeroes_for_clients(void **state)
+/* R13: nobody is refused, one after the other or all at once, though no floor ever rises. */
+static void a_full_index_deletes_and_zeroes_for_clients(void **state)
 {
-    enum { CROWD = 64 };
+    enum { CROWD = 64, REQUESTS = 4 * CROWD };
     struct world w;
     struct op *ops[CROWD];
     (void)state;
 
     for (uint32_t crowd = 1; crowd <= CROWD; crowd += CROWD - 1) {
-        uint64_t end = 100, dedups = 0;
-        world_create(&w, &(struct sim_config){.seed = 16 + crowd});
-        world_format_store(&w);
-        world_shrink_ring(&w, RING_BLOCKS_MIN);
-        assert_int_equal(world_open(&w), 0);
-        assert_int_equal(world_write(&w, OBJECT, 10, 0, 4, 100), 0);
-        fill_log(&w, &end, &dedups);
-        assert_true(end - 100 > 1000);
+        const uint64_t end = fill_index(&w, 16 + crowd);
         for (uint32_t i = 0; i < crowd; i++)
             ops[i] = op_new(&w);
-        for (uint64_t id = 100; id < end; id += crowd) {
-            uint64_t count = end - id < crowd ? end - id : crowd;
-            for (uint64_t i = 0; i < count; i++) {
+        for (uint64_t id = 100; id < 100 + REQUESTS; id += crowd) {
+            for (uint64_t i = 0; i < crowd; i++) {
                 op_prepare_client(ops[i], id + i);
                 store_write_start(w.store, &ops[i]->w);
             }
-            for (uint64_t i = 0; i < count; i++) {
+            for (uint64_t i = 0; i < crowd; i++) {
                 assert_true(world_wait(&w, &ops[i]->done, 60 * NS_PER_S));
                 assert_int_equal(ops[i]->w.result, 0);
             }
         }
         for (uint32_t i = 0; i < crowd; i++)
             op_free(ops[i]);
-        dedups += end - 100;
-        assert_int_equal(world_status(&w).dedups, dedups);
+        assert_int_equal(world_status(&w).dedups, REQUESTS);
         assert_int_equal(world_restart(&w, true), 0);
-        assert_int_equal(world_status(&w).dedups, dedups);
+        assert_int_equal(world_status(&w).dedups, REQUESTS);
+        assert_int_equal(world_change(&w, STORE_COVER, end, 1, 0, 32), 0);
         world_deinit(&w);
     }
+}
+
+/* Dedup records stay in the ring. Deleting an object of the tree frees nothing there, so it cannot pay for one more. */
+static void a_ring_full_of_dedup_records_takes_requests_again_when_a_floor_rises(void **state)
+{
+    struct store_dedup list[64];
+    struct world w;
+    uint64_t seq = 0;
+    (void)state;
+
+    fill_index(&w, 18);
+    assert_int_equal(world_change(&w, STORE_PURGE, 110, 0, 0, 0), 0);
+    assert_int_equal(world_write(&w, OBJECT, 10, 0, 4, 100), 0);
+    world_checkpoint(&w);
+    struct op *op = op_new(&w);
+    for (uint32_t count = COUNT_OF(list); count > 0;) {
+        for (uint32_t i = 0; i < count; i++)
+            list[i] = (struct store_dedup){100, ++seq, 1};
+        op_prepare(op, STORE_DEDUP, OBJECT, 0);
+        op->w.dedups = list;
+        op->w.dedups_count = count;
+        count = op_run(op) == 0 ? count : count / 2;
+    }
+    assert_true(op->w.result == -ENOSPC && world_status(&w).log_reserve_bytes < 200);
+    op_prepare_client(op, 100);
+    assert_int_equal(op_run(op), -ENOSPC);
+    assert_int_equal(world_object(&w, 100)->version, 1);
+    assert_int_equal(world_change(&w, STORE_DELETE, 102, 2, 0, 0), 0); /* without a client */
+    assert_int_equal(world_change(&w, STORE_PURGE, 104, 0, 0, 0), 0);
+    store_dedup_floor(w.store, PG, 100, seq + 1);
+    op_prepare_client(op, 100);
+    assert_int_equal(op_run(op), 0);
+    op_free(op);
+    world_deinit(&w);
 }
 
 static void full_it_still_rolls_back(void **state)
@@ -646,12 +666,12 @@ static void a_request_that_comes_again_and_waits_keeps_its_record(void **state)
         assert_int_equal(op_run(op), pass == 0 ? 0 : -ESTALE);
         op_prepare(op, STORE_COMMIT, 5, 5);
         assert_int_equal(op_run(op), 0);
-        assert_true(store_dedup_find(w.store, 1, 3, 9, &version));
+        assert_true(store_dedup_find(w.store, PG, 3, 9, &version));
         assert_int_equal(version, 5);
     }
     crowd_wait(&w, crowd);
     assert_int_equal(world_restart(&w, true), 0);
-    assert_true(store_dedup_find(w.store, 1, 3, 9, &version));
+    assert_true(store_dedup_find(w.store, PG, 3, 9, &version));
     for (uint32_t i = 0; i < STORE_WRITES_MAX; i++)
         free(crowd[i]);
     op_free(op);
@@ -703,12 +723,12 @@ static void what_was_answered_shows_though_others_wait(void **state)
     world_deinit(&w);
 }
 
-/* As if others had all slots that are free. */
+/* As if others had all slots that data may take. The quota of pages stays free (T10). */
 static void slots_squeeze(struct world *w)
 {
     struct slots *sl = &w->store->slots;
 
-    for (uint64_t i = 0; i < sl->count; i++) {
+    for (uint64_t i = sl->count; i-- > 0 && slots_for_data(sl) > 0;) {
         if (!slots_is_used(sl, i))
             slots_mark(sl, i, true);
     }
@@ -738,19 +758,19 @@ static void a_request_that_waits_is_known_whatever_becomes_of_its_object(void **
         store_write_start(w.store, &first->w);
         store_write_start(w.store, &second->w);
         store_write_start(w.store, &third->w);
-        assert_true(store_dedup_find(w.store, 1, 3, 9, &version) && version == 7);
+        assert_true(store_dedup_find(w.store, PG, 3, 9, &version) && version == 7);
 
         slots_mark(&w.store->slots, slot, false); /* the first two go on */
         store_wake(w.store);
-        while (w.store->slots.free > 0)
+        while (slots_for_data(&w.store->slots) > 0)
             world_run(&w, 1000);
         assert_false(third->done);
-        assert_true(store_dedup_find(w.store, 1, 3, 9, &version) && version == 7);
+        assert_true(store_dedup_find(w.store, PG, 3, 9, &version) && version == 7);
         assert_true(world_wait(&w, &third->done, NS_PER_S));
         assert_int_equal(first->w.result | second->w.result | third->w.result, 0);
-        assert_true(store_dedup_find(w.store, 1, 3, 9, &version) && version == 7);
+        assert_true(store_dedup_find(w.store, PG, 3, 9, &version) && version == 7);
         assert_int_equal(world_restart(&w, true), 0);
-        assert_true(store_dedup_find(w.store, 1, 3, 9, &version) && version == 7);
+        assert_true(store_dedup_find(w.store, PG, 3, 9, &version) && version == 7);
         op_free(first);
         op_free(second);
         op_free(third);
@@ -824,7 +844,8 @@ int main(void)
         cmocka_unit_test(whenever_the_power_goes_it_is_before_between_or_after),
         cmocka_unit_test(cleaning_carries_what_is_prepared),
         cmocka_unit_test(full_of_data_or_of_records_it_still_commits_and_deletes),
-        cmocka_unit_test(full_of_records_it_deletes_and_zeroes_for_clients),
+        cmocka_unit_test(a_full_index_deletes_and_zeroes_for_clients),
+        cmocka_unit_test(a_ring_full_of_dedup_records_takes_requests_again_when_a_floor_rises),
         cmocka_unit_test(full_it_still_rolls_back),
         cmocka_unit_test(a_request_that_comes_again_and_waits_keeps_its_record),
         cmocka_unit_test(what_was_answered_shows_though_others_wait),
@@ -832,5 +853,6 @@ int main(void)
         cmocka_unit_test(what_is_read_is_of_the_version_that_comes_with_it),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, world_end_group);
 }

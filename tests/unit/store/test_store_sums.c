@@ -24,14 +24,6 @@ static bool is_counted(void *arg)
     return !world_status(&((struct model *)arg)->w).is_uncounted;
 }
 
-static void upgrade(struct model *m)
-{
-    while (!store_is_upgraded(m->w.store)) {
-        store_upgrade(m->w.store);
-        world_run(&m->w, NS_PER_MS / 10);
-    }
-}
-
 static bool await_count(struct model *m)
 {
     return sim_run_until_true(m->w.sim, is_counted, m, sim_now(m->w.sim) + 60 * NS_PER_S);
@@ -47,10 +39,11 @@ static void change_some(struct model *m, uint32_t count)
     model_drain(m);
 }
 
-/* A disk as the last release leaves it. */
+/* A disk as 0.4 leaves it: its catalog has no sums. The restart begins to count them. */
 static void init_uncounted(struct model *m, uint64_t seed)
 {
     model_init(m, seed);
+    m->w.store->placement->is_uncounted = true;
     model_fill(m, STORE_COVER);
     model_restart(m);
     assert_false(is_counted(m));
@@ -138,7 +131,6 @@ static void sums_follow_writes_checkpoints_splits_and_crashes(void **state)
     (void)state;
 
     model_init(&m, 1);
-    upgrade(&m);
     model_fill(&m, STORE_WRITE);
     for (uint32_t round = 0; round < 24; round++) {
         change_some(&m, 20);
@@ -179,7 +171,6 @@ static void pgs_that_share_a_lane_have_sums(void **state)
     (void)state;
 
     model_init(&m, 10);
-    upgrade(&m);
     model_fill(&m, STORE_WRITE);
     for (uint32_t round = 0; round < 3; round++) {
         change_some(&m, 20);
@@ -201,7 +192,6 @@ static void lanes_that_lost_entries_have_no_sums_until_a_rebuild(void **state)
     (void)state;
 
     model_init(&m, 3);
-    upgrade(&m);
     model_fill(&m, STORE_WRITE);
     lose_page(&m, 0);
     for (uint32_t i = 0; i < 3; i++) {
@@ -270,7 +260,6 @@ static void a_count_is_exact_beside_checkpoints_and_crashes(void **state)
     for (uint64_t seed = 0; seed < (getenv("SWEEP") != NULL ? 60 : 6); seed++) {
         struct model m = {.count = 2400, .turn = 2, .memory = TINY};
         init_uncounted(&m, seed);
-        upgrade(&m);
         for (uint32_t round = 0; !is_counted(&m); round++) {
             assert_true(round < 100);
             while (m.w.store->space->sweep_bytes == 0)
@@ -300,16 +289,14 @@ static void a_count_is_exact_beside_checkpoints_and_crashes(void **state)
     assert_true(overlaps > 0);
 }
 
-static void an_idle_disk_is_counted_once_and_only_when_upgraded(void **state)
+static void an_idle_disk_is_counted_once(void **state)
 {
     struct model m = {.count = 600, .turn = 2, .memory = TINY};
     (void)state;
 
     init_uncounted(&m, 5);
-    assert_false(await_count(&m));
     assert_true(known_lanes(&m) < LANES);
     assert_int_equal(catalog_sums_bytes(m.w.store), 0);
-    upgrade(&m);
     assert_true(await_count(&m));
     world_run(&m.w, NS_PER_S);
     model_restart(&m);
@@ -327,7 +314,6 @@ static void orphans_of_a_lost_inner_page_are_not_counted(void **state)
     lose_page(&m, 1);
     model_checkpoint(&m);
     model_restart(&m);
-    upgrade(&m);
     assert_false(await_count(&m));
     known_lanes(&m);
     rebuild(&m);
@@ -343,7 +329,6 @@ static void a_count_that_met_a_damaged_leaf_is_repeated(void **state)
     init_uncounted(&m, 7);
     const uint64_t slot = first_page(&m, 0).address.slot;
     flip_page(&m, slot);
-    upgrade(&m);
     assert_false(await_count(&m));
     flip_page(&m, slot);
     world_run(&m.w, 3600 * NS_PER_S);
@@ -423,7 +408,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(lanes_that_lost_entries_have_no_sums_until_a_rebuild),
         cmocka_unit_test(an_equal_lane_lists_only_tombstones_and_dedup_records),
         cmocka_unit_test(a_count_is_exact_beside_checkpoints_and_crashes),
-        cmocka_unit_test(an_idle_disk_is_counted_once_and_only_when_upgraded),
+        cmocka_unit_test(an_idle_disk_is_counted_once),
         cmocka_unit_test(orphans_of_a_lost_inner_page_are_not_counted),
         cmocka_unit_test(a_count_that_met_a_damaged_leaf_is_repeated),
         cmocka_unit_test(a_walk_of_an_hdd_meets_every_object_without_a_seek),

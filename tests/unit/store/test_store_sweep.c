@@ -24,7 +24,7 @@ enum {
 struct plan {
     uint64_t seed;
     uint32_t count;
-    bool is_paged, is_layered;
+    bool pages_out, is_layered;
     struct step steps[STEPS];
 };
 
@@ -58,15 +58,15 @@ static enum step_kind plan_kind(struct prng *p, uint32_t i)
     return shares[k].kind;
 }
 
-static void plan_make(struct plan *plan, uint64_t seed, bool is_paged)
+static void plan_make(struct plan *plan, uint64_t seed, bool pages_out)
 {
     struct prng p;
 
     prng_init(&p, seed);
     plan->seed = seed;
-    plan->is_paged = is_paged;
+    plan->pages_out = pages_out;
     plan->is_layered = false;
-    plan->count = is_paged && !sweep_is_full() ? PAGED_STEPS : STEPS;
+    plan->count = pages_out && !sweep_is_full() ? PAGED_STEPS : STEPS;
     for (uint32_t i = 0; i < STEPS; i++) {
         struct step *st = &plan->steps[i];
         uint32_t first = (uint32_t)prng_below(&p, LEDGER_BLOCKS);
@@ -84,7 +84,7 @@ static void plan_make(struct plan *plan, uint64_t seed, bool is_paged)
             .deletes = prng_chance(&p, 1, 6),
             .pause_ns = prng_chance(&p, 1, 2) ? 0 : (uint32_t)prng_below(&p, 900 * 1000),
         };
-        if (is_paged && i % CHECKPOINT_EVERY == 0) {
+        if (pages_out && i % CHECKPOINT_EVERY == 0) {
             st->kind = STEP_CHECKPOINT;
             st->quiet = !st->lower;
         }
@@ -120,17 +120,16 @@ static void sweep_init(struct world *w, struct ledger *l, const struct plan *pla
 {
     world_create(w, &(struct sim_config){.seed = 77});
     w->discards = true;
-    w->is_upgraded = w->is_upgraded || plan->is_layered;
-    if (plan->is_paged) {
-        w->memory = WORLD_TINY_MEMORY;
-        w->pg_count = 2;
-    }
+    w->memory = plan->pages_out ? WORLD_TINY_MEMORY : 0;
+    if (plan->pages_out && !plan->is_layered) /* its first checkpoint migrates it */
+        w->legacy = LEGACY_0_3;
+    else
+        w->ring = RING_BLOCKS_MIN;
     world_format_store(w);
-    world_shrink_ring(w, RING_BLOCKS_MIN);
     ledger_init(l, w);
     l->is_layered = plan->is_layered;
     assert_int_equal(world_open(w), 0);
-    for (uint32_t i = 0; i < (plan->is_paged && !sweep_is_full() ? 1 : FILLS); i++) {
+    for (uint32_t i = 0; i < (plan->pages_out && !sweep_is_full() ? 1 : FILLS); i++) {
         ledger_step(
             l, &(struct step){.kind = STEP_REPLACE, .item = 3, .present = 1, .list = LIST_MAX});
         assert_true(ledger_wait(l));
@@ -286,7 +285,7 @@ static uint64_t sweep_count(const struct plan *plan, uint64_t *laps, uint64_t *c
     }
     ledger_wait(&l);
     *copies += world_status(&w).cleaned_total;
-    assert_true(!plan->is_paged || w.store->checkpoint.roots[TREE_OBJECTS].height > 0);
+    assert_true(!plan->pages_out || w.store->checkpoint.roots[TREE_OBJECTS].height > 0);
     assert_true(!plan->is_layered || l.adoptions > 2);
     *laps = w.store->head / w.store->super.ring_blocks;
     if (l.error[0] != 0)
@@ -306,7 +305,7 @@ static void whichever_device_call_fails_nothing_answered_is_lost(void **state)
         struct plan plan;
         plan_make_nth(&plan, k);
         uint64_t count = sweep_count(&plan, &laps, &copies);
-        assert_true((laps > 0 || plan.is_paged) && copies > 0);
+        assert_true((laps > 0 || plan.pages_out) && copies > 0);
         for (uint64_t i = 0; i < count * COUNT_OF(meanings); i++) {
             uint64_t n = i / COUNT_OF(meanings), m = i % COUNT_OF(meanings);
             if (sweep_is_full() || mix64(n) % COUNT_OF(meanings) == m)

@@ -90,10 +90,7 @@ static void wear_out(uint64_t memory, uint64_t writes)
     struct wear x = {0};
     uint64_t cleaned = 0;
 
-    if (memory > 0)
-        world_init_paged(&x.w, 70, memory);
-    else
-        world_init(&x.w, 70);
+    world_init_with_memory(&x.w, 70, memory);
     x.values = mem_zalloc((uint64_t)WORLD_BLOCKS * 2 * sizeof(*x.values));
     wear_fill(&x);
     assert_true(world_status(&x.w).free_bytes < OBJECT_BLOCKS * STORE_BLOCK);
@@ -118,7 +115,7 @@ static void wear_out(uint64_t memory, uint64_t writes)
            (unsigned long long)x.objects, (unsigned long long)(x.w.store->head / WORLD_RING),
            (unsigned long long)cleaned, (unsigned long long)(x.longest / 1000));
     assert_true(x.w.store->head / WORLD_RING > 100 * writes / WRITES);
-    assert_int_equal(world_status(&x.w).page_bytes > 0, x.w.is_paged);
+    assert_true(memory == 0 || world_status(&x.w).page_bytes > 0);
     assert_true(x.longest < 20 * NS_PER_MS);
     for (uint32_t i = 0; i < DEPTH; i++)
         op_free(x.ops[i]);

@@ -18,6 +18,7 @@
 #include "io/sim/sim.h"
 #include "store/index/lookup.h"
 #include "test_store_audit.h"
+#include "test_store_legacy.h"
 
 #define WORLD_PATH   "osd"
 #define WORLD_LOGDEV "logdev"
@@ -25,7 +26,7 @@
 enum {
     WORLD_SIZE = 64 << 20,
     WORLD_BLOCKS = WORLD_SIZE / STORE_BLOCK,
-    WORLD_RING = 563, /* blocks; what store_format() gives such a store */
+    WORLD_RING = 512, /* blocks; what store_format() gives such a store */
     WORLD_OSD = 7,
     WORLD_TINY_MEMORY = 64 << 10, /* a few dozen objects cause a checkpoint */
 };
@@ -36,12 +37,12 @@ struct world {
     struct loop *loop;
     struct store_open open;
     struct store *store;
-    bool opened;       /* the open came back */
-    uint64_t memory;   /* 0: unlimited */
-    uint32_t pg_count; /* of pool 0, which is set when the store opens; 0: it is not */
-    bool is_paged;     /* it is formatted so */
-    bool is_upgraded;  /* likewise */
-    bool is_encrypted; /* likewise, if it is paged */
+    bool opened;             /* the open came back */
+    uint64_t memory;         /* 0: unlimited */
+    uint32_t pg_count;       /* of pool 0, which is set when the store opens; 0: it is not */
+    uint64_t ring;           /* its blocks, when it is formatted; 0: what suits its size */
+    enum legacy_kind legacy; /* it is formatted as by an earlier release, and never encrypted */
+    bool is_encrypted;
     const struct disk_key *key;
     bool pins; /* the test pins for itself; otherwise misses block */
     bool discards, discards_log;
@@ -80,14 +81,6 @@ static inline uint64_t env_number(const char *name, uint64_t otherwise)
     return text != NULL ? strtoull(text, NULL, 0) : otherwise;
 }
 
-/* Before the store is formatted. */
-static inline void world_make_paged(struct world *w, uint64_t memory)
-{
-    w->is_paged = true;
-    w->memory = memory;
-    w->pg_count = 2;
-}
-
 static inline uint32_t world_turn(const struct world *w)
 {
     uint32_t turn = 1;
@@ -97,7 +90,7 @@ static inline uint32_t world_turn(const struct world *w)
     return turn;
 }
 
-/* Of an object of image 1. With two PGs or more, even and odd objects never share one. */
+/* Of an object of image 1, or without a pool its parity. With two PGs or more, even and odd objects never share one. */
 static inline uint64_t world_pg(const struct world *w, uint64_t object)
 {
     if (w == NULL || w->pg_count == 0)
@@ -121,46 +114,65 @@ static inline void world_set_pgs(struct world *w, uint32_t pg_count)
     }
 }
 
-/* STORE_PAGED=bytes makes all stores paged ones with that budget. STORE_ENCRYPTED=1 encrypts the paged ones.
- * STORE_UPGRADED=1 formats all with version 6. */
+/* What the setup of a group of tests has chosen for its stores. */
+static struct {
+    uint64_t memory;
+    bool is_encrypted;
+} world_group;
+
+/* STORE_ENCRYPTED=1 encrypts all stores. */
 static inline void world_create(struct world *w, const struct sim_config *config)
 {
-    *w = (struct world){.sim = sim_create(config), .key = &world_key};
-    w->is_encrypted = env_number("STORE_ENCRYPTED", 0) != 0;
-    w->is_upgraded = env_number("STORE_UPGRADED", 0) != 0;
-    if (getenv("STORE_PAGED") != NULL)
-        world_make_paged(w, env_number("STORE_PAGED", 0));
+    *w = (struct world){.sim = sim_create(config), .key = &world_key, .pg_count = 2};
+    w->memory = world_group.memory;
+    w->is_encrypted = world_group.is_encrypted || env_number("STORE_ENCRYPTED", 0) != 0;
     w->host = sim_host_create(w->sim, 1);
     w->loop = sim_loop_create(w->host);
 }
 
-/* A group's setup, to repeat its tests on paged stores with a tiny budget. */
+/* A group's setup, to repeat its tests with a budget so tiny that objects are paged out. */
 static inline int world_page_all(void **state)
 {
-    char memory[24];
     (void)state;
-
-    snprintf(memory, sizeof(memory), "%d", WORLD_TINY_MEMORY);
-    return setenv("STORE_PAGED", memory, 0);
+    world_group.memory = WORLD_TINY_MEMORY;
+    return 0;
 }
 
 static inline int world_encrypt_all(void **state)
 {
-    return world_page_all(state) < 0 ? -1 : setenv("STORE_ENCRYPTED", "1", 1);
+    world_group.is_encrypted = true;
+    return world_page_all(state);
 }
 
-static inline void world_format_store(struct world *w)
+static inline int world_end_group(void **state)
 {
-    struct store_format f = world_format();
+    (void)state;
+    memset(&world_group, 0, sizeof(world_group));
+    return 0;
+}
 
+static inline void world_format_as(struct world *w, struct store_format f)
+{
     f.self_blocks = w->self_blocks;
-    f.is_paged = w->is_paged;
-    f.is_upgraded = w->is_upgraded;
     f.key = w->key;
-    if (w->is_paged && w->is_encrypted)
+    if (w->is_encrypted && w->legacy == LEGACY_NONE)
         f.slots = world_slots("a");
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
+}
+
+/* A ring longer than WORLD_RING is a quarter of its area, and that at most a quarter of the disk. Up to 0.3, it was the whole area. */
+static inline void world_format_store(struct world *w)
+{
+    const bool fills_area = w->legacy != LEGACY_NONE && w->legacy != LEGACY_0_4;
+    struct store_format f = world_format();
+
+    f.ring_blocks = w->ring <= WORLD_RING || fills_area ? w->ring : 4 * w->ring;
+    if (f.ring_blocks > WORLD_BLOCKS / 4)
+        f.size = 4 * f.ring_blocks * STORE_BLOCK;
+    world_format_as(w, f);
+    if (w->legacy != LEGACY_NONE)
+        legacy_end(legacy_begin(w->loop, WORLD_PATH, w->legacy, 1));
 }
 
 static inline int world_probe(struct world *w, struct store_format *out)
@@ -171,28 +183,6 @@ static inline int world_probe(struct world *w, struct store_format *out)
     int result = store_probe(file, out);
     loop_file_close(file);
     return result;
-}
-
-/* A smaller ring than store_format() makes: it fills and wraps sooner. Only of a new store. */
-static inline void world_shrink_ring(struct world *w, uint64_t ring_blocks)
-{
-    struct loop_file *file;
-    struct superblock sb;
-    uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
-
-    assert_int_equal(loop_file_open(w->loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
-    for (uint32_t i = 0; i < SUPER_COPIES; i++) {
-        uint64_t at = superblock_place(WORLD_BLOCKS, i) * STORE_BLOCK;
-        assert_int_equal(loop_read_now(file, block, STORE_BLOCK, at), STORE_BLOCK);
-        assert_int_equal(superblock_decode(block, &sb), 0);
-        sb.ring_blocks = ring_blocks;
-        sb.ring_spare = 0;
-        superblock_encode(&sb, block);
-        assert_int_equal(loop_write_now(file, block, STORE_BLOCK, at), STORE_BLOCK);
-    }
-    assert_int_equal(loop_flush_now(file), 0);
-    loop_file_close(file);
-    free(block);
 }
 
 /* Of a store that is not open. */
@@ -310,6 +300,15 @@ static inline void world_deinit(struct world *w)
 static inline void world_init(struct world *w, uint64_t seed)
 {
     world_create(w, &(struct sim_config){.seed = seed});
+    world_format_store(w);
+    assert_int_equal(world_open(w), 0);
+}
+
+/* The store cannot place its objects then. They stay in its ring, in the PGs that their writes name. */
+static inline void world_init_without_pool(struct world *w, uint64_t seed)
+{
+    world_create(w, &(struct sim_config){.seed = seed});
+    w->pg_count = 0;
     world_format_store(w);
     assert_int_equal(world_open(w), 0);
 }
@@ -522,10 +521,10 @@ static inline void world_settle(struct world *w)
     world_run(w, 400 * NS_PER_MS);
 }
 
-static inline void world_init_paged(struct world *w, uint64_t seed, uint64_t memory)
+static inline void world_init_with_memory(struct world *w, uint64_t seed, uint64_t memory)
 {
     world_create(w, &(struct sim_config){.seed = seed});
-    world_make_paged(w, memory);
+    w->memory = memory;
     world_format_store(w);
     assert_int_equal(world_open(w), 0);
 }

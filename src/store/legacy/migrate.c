@@ -1,15 +1,20 @@
 /*
- * Converts the store of an earlier release, whose whole index is in its log (the *ring*), into a
- * paged store, which keeps most of it in an on-disk tree. The store serves I/O meanwhile.
+ * Migrates the disk of an earlier release (legacy.h), whose whole index is in its log (the *ring*):
+ * it moves the index into the tree, and gives most of the ring to pages. The store serves I/O meanwhile.
  *
- *     raise the version --> checkpoint --> shorten the ring --> done
- *                               ^                 |
- *                               +-----------------+  the ring is still too long
+ *     wait until the tree would fit --> checkpoint --> shorten the ring --> done
+ *                                           ^                 |
+ *                                           +-----------------+  the ring is still too long
  *
- * The first checkpoint of a full disk may exhaust the quota of index pages (rule T10 in
- * src/store/paged/README.md). Each shortening of the ring adds to that quota. The migration stores
- * no progress of its own: after a restart, the superblock shows what remains to be done.
+ * The first checkpoint of a disk that is over two thirds full may exhaust the quota of index pages (rule T10
+ * in src/store/paged/README.md). Each shortening of the ring adds to that quota. The migration stores
+ * no progress of its own: after a restart, the superblock and the tree show what remains to be done.
+ *
+ * That checkpoint freezes all objects before it releases any, which takes about a fifth more memory than the old
+ * index. So it waits for store_migrate(), and a node's disks can take turns.
  */
+
+#include "store/legacy/legacy.h"
 
 #include <stdlib.h>
 
@@ -39,8 +44,7 @@ bool migration_find_window(struct superblock *sb, uint64_t blocks, uint64_t tail
 {
     struct superblock next = *sb;
     /* The window also holds the tail's parity group. */
-    const uint64_t lead =
-        (sb->is_upgraded ? parity_group_size(blocks) : PARITY_OLD_GROUP) + STORE_BATCH_BLOCKS;
+    const uint64_t lead = parity_group_size(blocks) + STORE_BATCH_BLOCKS;
     uint64_t lowest = 0, base = tail > lead ? tail - lead : 0;
 
     check(blocks < sb->ring_blocks && sb->window_base <= tail && tail <= head);
@@ -85,12 +89,12 @@ static bool migration_shorten_ring(struct store *s)
 
 static bool store_is_migrated(const struct store *s)
 {
-    return s->super.is_paged && s->super.ring_blocks <= super_paged_ring(&s->super);
+    return !s->is_unmigrated && !legacy_has_long_ring(&s->super);
 }
 
 static bool migration_is_possible(const struct store *s)
 {
-    return s->super.is_paged ||
+    return !s->is_unmigrated ||
            s->charge + s->promised_bytes <= write_log_limit(pages_charge_limit(s));
 }
 
@@ -103,14 +107,12 @@ static uint64_t migration_step(struct migration *m)
         return POLL_MS;
     if (!migration_is_possible(s))
         return REFUSED_POLL_MS;
-    if (!s->super.is_paged) {
-        struct superblock next = s->super;
-        next.is_paged = true;
-        geometry_change(s, &next);
-        return POLL_MS;
+    if (s->is_unmigrated) {
+        s->is_unmigrated = false;
+        budget_reset(s);
+        store_wake(s);
     }
-    /* Even if the ring is short enough: blocks of the old format have no parity. */
-    if (store_is_migrated(s) && s->checkpoint.published != 0)
+    if (store_is_migrated(s))
         return 0;
     if (m->head == 0) {
         m->head = s->head;
