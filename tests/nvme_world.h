@@ -11,7 +11,9 @@
 #include "base/crc32c.h"
 #include "gw/nvme/nvme.h"
 #include "io/sim/sim.h"
+#include "meta/level.h"
 #include "meta/map/map_nvme.h"
+#include "meta/map/map_writer.h"
 #include "net/wire_osd.h"
 #include "tests/nvme_host.h"
 
@@ -44,6 +46,8 @@ struct world {
     struct map_pg pg;
     struct map_image image;
     struct map_attachment attachment;
+    struct map_session sessions[WORLD_QUEUES];
+    struct map_writer writer;
 
     struct rpc_call *calls[WORLD_CALLS];
     uint32_t calls_count;
@@ -123,6 +127,53 @@ static void world_publish(void)
     world.feed->on_map(world.feed, &world.map);
 }
 
+/* Returns the ID of the session's row, which is added if there is none. Ended rows are reused. */
+static uint64_t world_session_id(uint64_t client, uint64_t serial)
+{
+    uint32_t at = world.map.sessions_count;
+
+    for (uint32_t i = 0; i < world.map.sessions_count; i++) {
+        if (world.sessions[i].serial == serial)
+            return world.sessions[i].id;
+        if (world.sessions[i].serial == 0)
+            at = i;
+    }
+    check(at < WORLD_QUEUES);
+    world.map.sessions_count += at == world.map.sessions_count;
+    world.sessions[at] =
+        (struct map_session){.id = world.image.id << 32 | at, .client = client, .serial = serial};
+    return world.sessions[at].id;
+}
+
+/* The one host keeps its row from its first write on, until it leaves. Nobody is locked out. */
+static void world_set_writer(uint64_t client, uint32_t attachment, bool has_left)
+{
+    world.writer = (struct map_writer){.id = world.image.id << 32,
+                                       .key.attachment = attachment,
+                                       .client = client,
+                                       .has_written = true};
+    world.map.writers_count = !has_left;
+}
+
+/* A client repeats these commands until its map shows their effect. */
+static void world_apply_records(const struct meta_command *c, struct meta_result *result)
+{
+    if (c->kind == META_SESSION_SET) {
+        result->id = world_session_id(c->session_set.client, c->session_set.serial);
+    } else if (c->kind == META_SESSION_END) {
+        const uint64_t id = world_session_id(c->session_end.client, c->session_end.serial);
+        world.sessions[(uint32_t)id] = (struct map_session){.id = id};
+    } else if (c->kind == META_WRITER_REPORT) {
+        world_set_writer(c->writer_report.client, c->writer_report.attachment,
+                         c->writer_report.news == META_WRITER_LEFT);
+    } else if (c->kind == META_IMAGE_LEASE) {
+        world_set_writer(c->image_lease.client, c->image_lease.attachment, false);
+        world.image.pen = c->image_lease.client;
+        world.image.pen_attachment = c->image_lease.attachment;
+        result->id = ++world.image.epoch;
+    }
+}
+
 static void world_apply(struct loop_msg *msg)
 {
     struct meta_call *call = container_of(msg, struct meta_call, msg);
@@ -139,6 +190,7 @@ static void world_apply(struct loop_msg *msg)
         world.attachment.path = path->path;
         world.attachment.path_client = path->client;
     }
+    world_apply_records(c, &call->result);
     world_publish();
     call->done(call);
 }
@@ -177,7 +229,9 @@ static void world_make_map(struct world *w)
                           .pgs = &w->pg,
                           .images = &w->image,
                           .attachments = &w->attachment,
-                          .level = 3};
+                          .sessions = w->sessions,
+                          .writers = &w->writer,
+                          .level = META_LEVEL_LAST};
     w->map.nodes_count = w->map.osds_count = w->map.pools_count = w->map.pgs_count = 1;
     w->map.images_count = w->map.attachments_count = 1;
     map_subsystem_nqn(w->map.cluster, map_subsystem_of(&w->map, &w->attachment), w->subsystem);

@@ -139,6 +139,7 @@ static void a_vacated_path_serves_until_another_is_promoted(void **arg)
 /* From META_LEVEL_LOCKOUT on, the cluster would refuse it too, so no seed notices. */
 static void a_controller_does_not_retake_a_lost_write_lease(void **arg)
 {
+    world.map.level = META_LEVEL_LOCKOUT - 1;
     assert_int_equal(call(*arg, NVME_WRITE, 512), NVME_OK);
     const uint32_t successor = world.image.pen_attachment + 1;
 
@@ -215,13 +216,11 @@ static uint16_t connect_on_the_node(uint32_t uid)
 
 static void an_unprivileged_user_of_the_node_is_not_its_host(void **arg)
 {
-    const uint32_t level = world.map.level;
-
     (void)arg;
+    world.map.level = META_LEVEL_GRANTS - 1;
     assert_int_equal(connect_on_the_node(1000), NVME_OK);
     world.map.level = META_LEVEL_GRANTS;
     assert_int_equal(connect_on_the_node(1000), NVME_CONNECT_INVALID_HOST);
-    world.map.level = level;
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
