@@ -14,6 +14,4 @@
 
 #define DISK_ENCRYPTED_TAG "encrypted" /* of an OSD */
 
-enum { META_LEVEL_ENCRYPTED_DISKS = 4 };
-
 #endif /* META_DISK_KEY_H */

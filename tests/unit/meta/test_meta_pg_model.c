@@ -16,6 +16,7 @@
 
 #include "base/prng.h"
 #include "meta/command_codec.h"
+#include "meta/level.h"
 #include "meta/state/state_internal.h"
 
 enum { OSDS = 5, STEPS = 2000, SEEDS = 20 };
@@ -134,12 +135,14 @@ static bool model_change(struct model *m, const struct map_pg *row, const struct
                 m->up[m->primary] == c->primary_incarnation;
     bool sound = set != 0 && (set & bit(m->primary)) != 0 &&
                  (uint32_t)__builtin_popcount(set) >= m->min_size;
+    /* R13, which the Python model lacks. No OSD is written off here, so nobody may leave. */
+    bool is_for_reads = set == m->set && c->joiners_count == 0;
 
     switch (c->kind) {
     case META_PG_ACTIVATE:
-        if (!mine || m->active || !sound || (c->joiners_count > 0 && joiners == 0) ||
-            (joiners & ~set) != 0 || (joiners & bit(m->primary)) != 0 ||
-            (set & ~joiners & ~m->set) != 0)
+        if (!mine || m->active || !(sound || is_for_reads) ||
+            (c->joiners_count > 0 && joiners == 0) || (joiners & ~set) != 0 ||
+            (joiners & bit(m->primary)) != 0 || (set & ~joiners & ~m->set) != 0)
             return false;
         model_set(m, set, c->version);
         for (uint32_t i = 1; i <= OSDS; i++)
@@ -242,6 +245,7 @@ static void world_open(struct world *w, uint64_t seed)
 {
     static const char *const names[] = {"a", "b", "c", "d", "e"};
     struct meta_state_env env = {on_applied, on_fatal, w, 0};
+    struct meta_command raise = {.kind = META_LEVEL_RAISE, .level_raise = {META_LEVEL_LAST}};
     struct meta_command init = {.kind = META_CLUSTER_INIT,
                                 .cluster_init = {.uuid = {7}, .default_replicas = 7}};
     struct meta_command pool = {.kind = META_POOL_CREATE,
@@ -255,6 +259,7 @@ static void world_open(struct world *w, uint64_t seed)
     prng_init(&w->prng, seed);
     assert_int_equal(meta_state_open(&env, &w->state), 0);
     assert_int_equal(apply(w, &init).code, 0);
+    assert_int_equal(apply(w, &raise).code, 0);
     for (uint32_t i = 1; i <= OSDS; i++) {
         struct meta_command node = {.kind = META_NODE_ADD, .node_add = {.name = names[i - 1]}};
         struct meta_command osd = {
