@@ -5,12 +5,20 @@ import os
 
 from world import SKERRY, Controller, Node, run_tests, start_cluster, until, write_endpoints
 
-A = "a@127.0.0.1"
-nodes = [Node(f"n{k}", program=os.environ["OLD_SKERRY"]) for k in (1, 2, 3)]
+A, OLD = "a@127.0.0.1", os.environ["OLD_SKERRY"]
+
+
+class OldController(Controller):
+    argv = [OLD, *Controller.argv[1:]]
+
+
+nodes = [Node(f"n{k}", program=OLD) for k in (1, 2, 3)]
 start_cluster(nodes)
-csi = Controller()
-shared = csi.create("files", "shared")
-csi.attach(shared, A, "shared")
+old = OldController()
+shared = old.create("files", "shared")
+old.attach(shared, A, "shared")
+old.process.terminate()
+old.process.wait()
 
 
 def restart(stopped):
@@ -30,6 +38,7 @@ def exports(node):
 
 def test_an_old_export_is_adopted_and_then_follows_its_worker():
     restart(nodes)
+    csi = Controller()
     until(lambda: all(exports(node) == [("127.0.0.1", "")] for node in nodes))
     assert csi.published()[shared] == []
     csi.attach(shared, A, "shared")

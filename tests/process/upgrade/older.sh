@@ -20,7 +20,7 @@ skerry=$old
 
 cli() { "$skerry" --dir "$(of 0 dir)" --admin "$(of 0 admin)" -o json "$@"; }
 has_level() { cli status | jq -e ".level == $1 and .writable"; }
-leads_groups() { cli meta dump | jq -e "[.pg[] | select(.primary == $1)] | length >= 16"; } # OSD
+has_planned_primaries() { cli meta dump | jq -e '.pg | all(.active and .primary == .target[0])'; }
 await_whole() { until_true 60 is_whole "$1" || fail "node $1 does not serve"; }
 
 start_mapping() { # NODE
@@ -122,7 +122,7 @@ client() {
 }
 
 a_later_mapping_is_refused() { # NODE
-    "$old" --dir "$(of "$1" dir)" map vm --read-only --foreground --socket "$dir/later.sock" >"$dir/later.out" 2>&1 &
+    "$old" --dir "$(of "$1" dir)" map vm --foreground --socket "$dir/later.sock" >"$dir/later.out" 2>&1 &
     pids+=($!)
     until_true 30 grep -q 'release 0\.4.*install' "$dir/demo/n$(($1 + 1)).log" || fail "the node does not say what to do"
     until_true 30 grep -q 'no protocol version in common' "$dir/later.out" || fail "the mapping does not learn why"
@@ -162,7 +162,7 @@ mixed() {
     node_stop 2
     node_restart 2 "$new"
     await_whole 2
-    until_true 60 leads_groups 3 || fail "the new node is no primary"
+    until_true 60 has_planned_primaries || fail "the new node is no primary"
     a_later_reader_does_not_stop 2
 }
 
