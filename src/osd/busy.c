@@ -1,7 +1,6 @@
 #include "osd/busy.h"
 
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/wire.h"
 
@@ -50,7 +49,7 @@ void osd_busy_report_make(const struct osd *o, struct wire_load_report *out)
 
     out->busy_age = 0;
     out->hangs = false;
-    if (o->map->level < META_LEVEL_BUSY || !o->opened)
+    if (!o->opened)
         return;
     const uint64_t hung_ns = store_activity(o->store).hung_ns;
     if (hung_ns >= o->subwrite_ns / 2) {

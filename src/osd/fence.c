@@ -111,12 +111,10 @@ static bool fence_is_done(const struct osd_pg *pg, const struct wire_osd_fence *
     return true;
 }
 
-/* The question is whether anything is left of a layer that folds (fold.c), or missing in one that is
- * flattened (flatten.c). */
-static void fence_answer_job(struct osd *o, struct rpc_request *req, const struct wire_osd_fence *f,
-                             uint32_t pool)
+/* The question is whether a layer that is being flattened still lacks anything (layers/flatten.c). */
+static void fence_answer_flatten(struct osd *o, struct rpc_request *req,
+                                 const struct wire_osd_fence *f, uint32_t pool)
 {
-    const bool flattens = (f->image_epoch & WIRE_FENCE_FLATTENS) != 0;
     uint8_t bits[WIRE_FENCE_PGS_MAX / 8] = {0};
     const struct map_pool *p = map_pool(o->map, pool);
 
@@ -127,8 +125,7 @@ static void fence_answer_job(struct osd *o, struct rpc_request *req, const struc
     }
     for (uint32_t i = 0; i < f->count; i++) {
         const struct osd_pg *pg = osd_pg_find(o, (uint64_t)pool << 32 | (f->first + i));
-        if (pg != NULL &&
-            (flattens ? osd_pg_has_flattened(pg, f->attempt) : osd_pg_has_folded(pg, f->attempt)))
+        if (pg != NULL && osd_pg_has_flattened(pg, f->attempt))
             bits[i / 8] |= (uint8_t)(1u << (i % 8));
     }
     req->status = 0;
@@ -136,14 +133,11 @@ static void fence_answer_job(struct osd *o, struct rpc_request *req, const struc
     rpc_reply(req);
 }
 
-/* A layer that was to be flattened may fold by now: then the answer is to another question. */
-static bool is_about_job(const struct osd *o, const struct wire_osd_fence *f)
+static bool is_about_flatten(const struct osd *o, const struct wire_osd_fence *f)
 {
     const struct map_layer *l = f->attempt != 0 ? map_layer(o->map, f->attempt) : NULL;
 
-    if (l == NULL)
-        return false;
-    return (f->image_epoch & WIRE_FENCE_FLATTENS) != 0 ? l->flattens != 0 : l->folds;
+    return (f->image_epoch & WIRE_FENCE_FLATTENS) != 0 && l != NULL && l->flattens != 0;
 }
 
 void osd_fence_handle(struct osd *o, struct rpc_request *req)
@@ -165,8 +159,8 @@ void osd_fence_handle(struct osd *o, struct rpc_request *req)
         rpc_reply_status(req, osd_image_is_gone(o, f.image) ? -ENOENT : -EAGAIN);
         return;
     }
-    if (is_about_job(o, &f)) {
-        fence_answer_job(o, req, &f, image->pool);
+    if (is_about_flatten(o, &f)) {
+        fence_answer_flatten(o, req, &f, image->pool);
         return;
     }
     bool is_known = f.attempt != 0 ? image->pending == f.attempt || MUTANT(attempt_unchecked)

@@ -4,7 +4,6 @@
 
 #include "base/bitmap.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/pg.h"
 #include "osd/recovery/session.h"
@@ -17,17 +16,12 @@
 
 enum { ROUNDS = 8, ROUND_PAUSE_MS = 100 }; /* of OSD_MATCH_EVER */
 
-bool osd_has_sums(const struct osd_pg *pg)
-{
-    return pg->osd->map->level >= META_LEVEL_LANE_SUMS && store_has_sums(pg->osd->store, pg->id);
-}
-
 bool osd_sums_pay(const struct osd_pg *pg)
 {
     struct osd *o = pg->osd;
 
-    return osd_has_sums(pg) && (store_has_paged_out(o->store, pg->id) ||
-                                store_count(o->store, pg->id) > window_size(o));
+    return store_has_sums(o->store, pg->id) && (store_has_paged_out(o->store, pg->id) ||
+                                                store_count(o->store, pg->id) > window_size(o));
 }
 
 static uint16_t shard_at(const struct osd_pg *pg, uint32_t position)

@@ -48,7 +48,6 @@ enum osd_match_next {
     OSD_MATCH_DONE,
 };
 
-bool osd_has_sums(const struct osd_pg *pg); /* and the feature level that sends them */
 /* Listing the PG would read pages, or is long. */
 bool osd_sums_pay(const struct osd_pg *pg);
 

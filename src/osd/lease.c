@@ -505,8 +505,11 @@ void osd_lease_handle(struct osd *o, struct rpc_request *req)
         const struct wire_lease_item item = wire_lease_item_decode(req->body.base, i);
         reply.grants[i] = lease_grant(o, req, item, end_ns) ? yes : WIRE_LEASE_REFUSED;
     }
-    reply.has_reports = wire_lease_reports_fit(m.count) && osd_disk_report_make(o, &reply.space) &&
-                        osd_load_report_make(o, &reply.load);
+    reply.has_reports = wire_lease_reports_fit(m.count);
+    if (reply.has_reports) {
+        reply.space = osd_disk_report_make(o);
+        reply.load = osd_load_report_make(o);
+    }
     req->status = 0;
     req->reply_body = wire_lease_reply_encode(&reply, body);
     rpc_reply(req);

@@ -102,10 +102,9 @@ static void sub_step(struct task *task)
         MARK(sub_write_is_fenced_behind_the_store);
         s->osd->counters.epochs_refused_total++;
     }
-    struct wire_space_report report;
     uint8_t body[WIRE_SPACE_SIZE]; /* a body this short is copied by rpc_reply() */
-    if (osd_disk_report_is_due(s->osd, s->req->data_len) && osd_disk_report_make(s->osd, &report))
-        s->req->reply_body = wire_space_report_encode(report, body);
+    if (osd_disk_report_is_due(s->osd, s->req->data_len))
+        s->req->reply_body = wire_space_report_encode(osd_disk_report_make(s->osd), body);
     sub_finish(s, fenced ? -EAGAIN : s->sw.result);
 }
 

@@ -11,7 +11,6 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "io/allocator.h"
-#include "meta/level.h"
 #include "meta/map/needs.h"
 #include "net/wire_osd.h"
 #include "osd/account.h"
@@ -315,7 +314,7 @@ static void osd_register(struct osd *o)
     struct store_status st;
     store_status(o->store, &st);
     o->register_call.command.osd_up.size = st.data_bytes;
-    if (o->map != NULL && o->map->level >= META_LEVEL_CLASSES)
+    if (o->map != NULL)
         o->register_call.command.osd_up.class = o->config.class;
     o->config.meta->submit(o->config.meta, &o->register_call);
 }
@@ -954,17 +953,15 @@ static void osd_on_tick(struct loop_timer *t)
     loop_wake(o->loop, &o->task);
 }
 
-/* It came up when the cluster was at level 1, or somebody wants its own word again. */
+/* It was registered without a class, or an operator has reset that to what the device says. */
 static bool osd_lacks_class(const struct osd *o, const struct map_osd *self)
 {
-    return self->class[0] == '\0' && o->config.class != NULL && o->config.class[0] != '\0' &&
-           o->map->level >= META_LEVEL_CLASSES;
+    return self->class[0] == '\0' && o->config.class != NULL && o->config.class[0] != '\0';
 }
 
 static bool osd_outgrew_map(const struct osd *o, const struct map_osd *self)
 {
-    return o->has_grown && o->map->level >= META_LEVEL_PAGED &&
-           self->size < store_space(o->store).data_bytes;
+    return o->has_grown && self->size < store_space(o->store).data_bytes;
 }
 
 int osd_grow(struct osd *o, uint64_t bytes)

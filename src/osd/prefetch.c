@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/pg.h"
 #include "osd/pin.h"
@@ -62,7 +61,7 @@ void osd_prefetch_send(struct osd *o, uint64_t pg_id, const struct store_id *id)
     struct osd_pg *pg = osd_pg_find(o, pg_id);
     uint32_t members[OSD_MEMBERS_MAX];
 
-    if (o->map->level < META_LEVEL_PREFETCH || pg == NULL || !osd_pg_acting(pg))
+    if (pg == NULL || !osd_pg_acting(pg))
         return;
     const uint32_t count = osd_pg_need(pg, NULL, members);
     for (uint32_t i = 0; i < count; i++)

@@ -12,7 +12,6 @@
 
 #include <errno.h>
 
-#include "meta/level.h"
 #include "meta/map/needs.h"
 #include "net/wire_osd.h"
 #include "osd/internal.h"
@@ -121,20 +120,17 @@ bool osd_disk_report_is_due(struct osd *o, uint32_t write_bytes)
 }
 
 /* All other OSDs together may have half of our free space in flight. */
-bool osd_disk_report_make(struct osd *o, struct wire_space_report *out)
+struct wire_space_report osd_disk_report_make(struct osd *o)
 {
-    if (o->map->level < META_LEVEL_ALLOCATION)
-        return false;
     const struct osd_tiers tiers = osd_disk_tiers_now(o);
     const uint32_t others = o->map->osds_count > 1 ? o->map->osds_count - 1 : 1;
     const uint64_t mib = (store_space(o->store).free_bytes / 2 / others) >> 20;
 
-    *out = (struct wire_space_report){
+    return (struct wire_space_report){
         .blocks_tier = tiers.blocks,
         .log_tier = tiers.log,
         .window_mib = (uint16_t)(mib < WINDOW_MIB_MAX ? mib : WINDOW_MIB_MAX),
     };
-    return true;
 }
 
 void osd_disk_report_take(struct osd *o, uint32_t from, struct wire_space_report report)
@@ -229,8 +225,6 @@ static void take_quotas(struct osd *o, const struct rpc_request *req)
 
 static uint32_t flags_of(const struct osd *o)
 {
-    if (o->map->level < META_LEVEL_PLACEMENT)
-        return 0;
     return (loop_now(o->loop) < o->refuses_moves_ns ? WIRE_ROOM_REFUSES_MOVES : 0) |
            (o->purges_moved ? WIRE_ROOM_PURGES_MOVED : 0);
 }

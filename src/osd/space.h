@@ -84,8 +84,7 @@ bool osd_disk_has_space(struct osd *o, enum osd_tier tier);
 uint64_t osd_disk_floor(const struct osd *o, const struct store_space *space, enum osd_tier tier);
 /* A queue of writes of this size would fill it, so primaries cannot wait for the next lease to hear. */
 bool osd_disk_report_is_due(struct osd *o, uint32_t write_bytes);
-/* Returns false below the feature level that has such reports. */
-bool osd_disk_report_make(struct osd *o, struct wire_space_report *out);
+struct wire_space_report osd_disk_report_make(struct osd *o);
 void osd_disk_report_take(struct osd *o, uint32_t from, struct wire_space_report report);
 void osd_room_handle(struct osd *o, struct rpc_request *req);
 void osd_usage_handle(struct osd *o, struct rpc_request *req);

@@ -3,7 +3,6 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
-#include "meta/level.h"
 #include "osd/ec/shards.h"
 #include "osd/internal.h"
 #include "osd/local_pgs.h"
@@ -95,7 +94,7 @@ static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
  */
 static bool commits_wait_for_missed(const struct osd_pg *pg)
 {
-    if (!pg->view.active && pg->osd->map->level >= META_LEVEL_RETURNS)
+    if (!pg->view.active)
         return true;
     return !osd_pg_in_set(pg, pg->osd->config.id) && osd_missed_is_open(pg) &&
            RULE(commits_await_missed);

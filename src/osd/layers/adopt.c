@@ -16,7 +16,6 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/blocks.h"
 #include "osd/internal.h"
 #include "osd/pg.h"
@@ -29,7 +28,7 @@ enum { WORDS = STORE_BLOCKS_MAX / 64 };
 
 bool osd_pg_adopts(const struct osd_pg *pg)
 {
-    return pg->code.k == 0 && pg->osd->map->level >= META_LEVEL_ADOPT;
+    return pg->code.k == 0;
 }
 
 /* ---- The primary ---- */

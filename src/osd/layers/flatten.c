@@ -37,7 +37,7 @@
  * that the walk has yet to visit into those that it has passed.
  *
  * A PG that has finished stays so, since nothing removes a block that hides one below. When all PGs
- * have finished, the cluster state detaches the layer from its parent (client/fold.c).
+ * have finished, the cluster state detaches the layer from its parent (client/flatten.c).
  */
 
 enum {

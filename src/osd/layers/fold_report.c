@@ -1,6 +1,6 @@
 /*
  * Answers OSD_MERGES (net/wire_osd.h): reports on a batch of merges, for the PGs that the question
- * names. client/fold_batch.c combines the reports of all primaries, and commits them.
+ * names. client/merge.c combines the reports of all primaries, and commits them.
  *
  * Both reports that end a merge stay true, so it does not matter how late they are committed (L9 in
  * docs/design/DESIGN.md):

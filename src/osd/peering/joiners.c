@@ -13,7 +13,6 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mark.h"
-#include "meta/level.h"
 #include "meta/space.h"
 #include "osd/ec/shards.h"
 #include "osd/group.h"
@@ -93,7 +92,7 @@ bool joiners_allow_read_only(const struct osd_peering *p)
         if (!osd_peering_has(p->pg, peer->osd) && (osd == NULL || !space_osd_is_written_off(osd)))
             return false;
     }
-    return map->level >= META_LEVEL_READ_ONLY && peering_count_listed(p) < p->pg->min_size;
+    return peering_count_listed(p) < p->pg->min_size;
 }
 
 /* ---- Choosing ---- */

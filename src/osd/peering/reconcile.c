@@ -54,7 +54,7 @@ static bool reconcile_without_data(struct osd_peering *p, struct decision_object
         p->unreadable_peer = last + 1;
         return false;
     }
-    if (object->copies_only_dedups || !osd_salvage_is_known(p->pg))
+    if (object->copies_only_dedups || !osd_can_salvage(p->pg))
         return false;
     MARK(activation_does_without_a_block);
     object->copies_only_dedups = true;

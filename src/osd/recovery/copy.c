@@ -212,10 +212,9 @@ static void copy_finish(struct osd_copy *c, int result)
         return;
     }
     struct rpc_request *req = c->req;
-    struct wire_load_report report;
     uint8_t body[WIRE_LOAD_SIZE]; /* a body this short is copied by rpc_reply() */
-    if (c->kind == OSD_COPY_PUSH && result == 0 && osd_load_report_make(c->osd, &report))
-        req->reply_body = wire_load_report_encode(report, body);
+    if (c->kind == OSD_COPY_PUSH && result == 0)
+        req->reply_body = wire_load_report_encode(osd_load_report_make(c->osd), body);
     osd_copy_put(c);
     rpc_reply_status(req, result);
 }

@@ -19,7 +19,6 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/peering/peering.h"
 #include "osd/pg.h"
@@ -90,9 +89,7 @@ bool inherit_step(struct osd_recovery *r)
     if (u->sent == u->ranges.count || u->is_older || u->is_accepted || !RULE(inheritance))
         return true;
     if (!r->in_flight) {
-        struct wire_inherit m = {.range = u->ranges.items[u->sent]};
-        if (r->pg->osd->map->level < META_LEVEL_LOSS_BOUND)
-            m.range.last_root = 0;
+        const struct wire_inherit m = {.range = u->ranges.items[u->sent]};
         recovery_ask(r, r->member, WIRE_INHERIT, wire_inherit_encode(m, r->body));
     }
     return false;

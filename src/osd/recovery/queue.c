@@ -14,7 +14,6 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/pg.h"
 #include "osd/pin.h"
@@ -45,14 +44,14 @@ static uint64_t queue_objects_max(const struct osd *o)
     return fit < QUEUE_WINDOWS * window_size(o) ? fit : QUEUE_WINDOWS * window_size(o);
 }
 
-/* A joiner without a stale row has nothing to keep equal. Earlier releases allow no limit on a table. */
+/* A joiner without a stale row has nothing to keep equal. */
 bool queue_admits(const struct osd_pg *pg, uint32_t joiner)
 {
     const struct osd *o = pg->osd;
     const struct osd_recovery_queue *q = &o->recovery_queue;
 
-    if (osd_pg_stale_of(pg, joiner) == 0 || o->map->level < META_LEVEL_PAGED ||
-        o->recovery_is_paused || pg->unqueued_epoch == pg->view.epoch || !RULE(queued_sessions))
+    if (osd_pg_stale_of(pg, joiner) == 0 || o->recovery_is_paused ||
+        pg->unqueued_epoch == pg->view.epoch || !RULE(queued_sessions))
         return false;
     return q->sessions < queue_sessions_max(o) && q->opening < o->sessions_max &&
            q->objects < queue_objects_max(o) / 2;

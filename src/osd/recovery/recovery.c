@@ -9,7 +9,6 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/state.h"
-#include "meta/level.h"
 #include "osd/blocks.h"
 #include "osd/ec/shards.h"
 #include "osd/internal.h"
@@ -512,7 +511,7 @@ void recovery_ask_theirs(struct osd_recovery *r)
 
     q.joins = true;
     osd_list_question_skip(&q, r->window.match.lanes, &r->window.match.equal);
-    if (q.above == 0 && r->bound != 0 && r->pg->osd->map->level >= META_LEVEL_PAGED)
+    if (q.above == 0 && r->bound != 0)
         q.above = 1; /* 0 promises it all that it lacks */
     if (!q.goes_on) {
         q.number = osd_pg_push_number(r->pg);
@@ -956,13 +955,11 @@ static bool recovery_reserve(struct osd_recovery *r)
     const struct osd *o = r->pg->osd;
     const uint64_t age_ns = r->reserved_ns != 0 ? loop_now(o->loop) - r->reserved_ns : UINT64_MAX;
     const bool is_move = !r->activating && recovery_is_move(r->pg);
-    const bool has_priority = o->map->level >= META_LEVEL_ALLOCATION;
 
-    if (is_move ? o->map->level < META_LEVEL_RESERVE : !has_priority || recovery_is_return(r))
+    if (!is_move && recovery_is_return(r))
         return true;
     if (age_ns >= RECOVERY_RENEW_MS * NS_PER_MS && !r->in_flight) {
-        const struct wire_reserve m = {
-            .bytes = r->bytes_left, .has_priority = has_priority, .priority = recovery_priority(r)};
+        const struct wire_reserve m = {.bytes = r->bytes_left, .priority = recovery_priority(r)};
         recovery_ask(r, r->member, WIRE_RESERVE, wire_reserve_encode(m, r->body));
     }
     return age_ns < OSD_RESERVATION_S * NS_PER_S / 2;
@@ -1050,7 +1047,7 @@ static void recovery_copy_some(struct osd_recovery *r)
         c->shard = r->pg->code.k != 0 ? (uint8_t)(r->position + 1) : 0;
         c->locked = true;
         c->gives_up = osd_stuck_is_due(r->pg);
-        c->salvages = c->gives_up && osd_salvage_is_known(r->pg);
+        c->salvages = c->gives_up && osd_can_salvage(r->pg);
         c->returns = osd_peering_is_short(r->pg) && r->pg->view.holders[r->position] == r->member &&
                      !recovery_refutes(r, object);
         c->done = recovery_on_copy;

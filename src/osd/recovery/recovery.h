@@ -41,8 +41,7 @@ uint32_t osd_recovery_candidate(const struct osd_pg *pg); /* who is to join; 0: 
 
 /* ---- yield.c ---- */
 
-/* Returns false below the feature level that has such reports. */
-bool osd_load_report_make(const struct osd *o, struct wire_load_report *out);
+struct wire_load_report osd_load_report_make(const struct osd *o);
 void osd_load_report_take(struct osd *o, uint32_t from, struct wire_load_report report);
 
 /* ---- returns.c ---- */

@@ -20,7 +20,6 @@
 #include <errno.h>
 
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "meta/missed.h"
 #include "osd/ec/shards.h"
 #include "osd/group.h"
@@ -52,8 +51,7 @@ struct osd_group osd_returners(const struct osd_pg *pg)
 {
     struct osd_group g = {0};
 
-    if (pg->osd->map->level < META_LEVEL_RETURNS || !members_are_down_for(pg, RETURN_S) ||
-        !RULE(return_of_shards))
+    if (!members_are_down_for(pg, RETURN_S) || !RULE(return_of_shards))
         return g;
     for (uint32_t left = missed_returners(pg->osd->map, &pg->view); left != 0; left &= left - 1)
         osd_group_add(&g, pg->view.holders[__builtin_ctz(left)]);

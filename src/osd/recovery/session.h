@@ -80,7 +80,7 @@ struct osd_recovery {
     struct osd_pg *pg;
     struct list link; /* in osd.recoveries, or .recoveries_leaving */
     bool given_up, in_flight, failed;
-    bool has_copied;      /* so the lists are compared, and even a member of 0.1 keeps I6 */
+    bool has_copied;      /* so the lists are compared, and no earlier push can arrive (I6) */
     int lapse;            /* not 0: we may have lost something that another one of S has */
     bool awaits_stand_in; /* it has failed, as a returner may not get one yet */
     bool activating;      /* R6e: before the PG is active, for an activation; there is no GROW */

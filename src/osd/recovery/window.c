@@ -33,7 +33,6 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/lane_match.h"
 #include "osd/listed.h"
@@ -110,8 +109,7 @@ void window_prune(struct osd_recovery *r, uint64_t keep)
 
 void window_limit(struct osd_recovery *r)
 {
-    /* Earlier releases list in no particular order. */
-    if (r->objects.count <= window_size(r->pg->osd) || r->pg->osd->map->level < META_LEVEL_PAGED)
+    if (r->objects.count <= window_size(r->pg->osd))
         return;
     if (r->state < RECOVERY_COPYING) {
         MARK(recovery_needs_a_window);
@@ -259,7 +257,7 @@ bool window_matches_first(struct osd_recovery *r)
     struct recovery_window *w = &r->window;
 
     if (w->is_on && w->match.lanes == 0 && w->their_count > window_size(r->pg->osd) &&
-        r->bound != 0 && r->newest > r->bound && osd_has_sums(r->pg)) {
+        r->bound != 0 && r->newest > r->bound && store_has_sums(r->pg->osd->store, r->pg->id)) {
         w->their_count = 0;
         window_begin_matching(r);
     }

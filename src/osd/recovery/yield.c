@@ -13,7 +13,6 @@
 
 #include "osd/recovery/session.h"
 
-#include "meta/level.h"
 #include "osd/busy.h"
 #include "osd/internal.h"
 #include "osd/pg.h"
@@ -21,13 +20,12 @@
 #include "osd/recovery/recovery.h"
 #include "osd/wire.h"
 
-bool osd_load_report_make(const struct osd *o, struct wire_load_report *out)
+struct wire_load_report osd_load_report_make(const struct osd *o)
 {
-    if (o->map->level < META_LEVEL_ALLOCATION) /* as the space report, which it follows */
-        return false;
-    out->has_clients = pace_has_clients(&o->pace);
-    osd_busy_report_make(o, out);
-    return true;
+    struct wire_load_report report = {.has_clients = pace_has_clients(&o->pace)};
+
+    osd_busy_report_make(o, &report);
+    return report;
 }
 
 void osd_load_report_take(struct osd *o, uint32_t from, struct wire_load_report report)

@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/internal.h"
 #include "osd/object_id.h"
 #include "osd/pg.h"
@@ -367,7 +366,7 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
     else
         c->from = from;
     c->locked = c->replace = c->repair = true;
-    c->salvages = osd_salvage_is_known(pg);
+    c->salvages = osd_can_salvage(pg);
     c->done = repair_on_done;
     osd_copy_start(c);
     return true;
@@ -417,8 +416,7 @@ void osd_repair_retry(struct osd_pg *pg, const struct store_id *id)
 /* False: not now. */
 static bool rotten_try(struct osd_pg *pg, const struct osd_rotten *r)
 {
-    if (r->is_overtaken && !pg->mine && pg->view.active &&
-        pg->osd->map->level >= META_LEVEL_COVERAGE)
+    if (r->is_overtaken && !pg->mine && pg->view.active)
         return !osd_repair_is_under_way(pg, &r->id) && osd_hold_and_repair(pg, &r->id);
     return repair_begin(pg, &r->id, true);
 }

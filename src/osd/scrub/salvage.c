@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/mark.h"
 #include "base/mutant.h"
-#include "meta/level.h"
 #include "osd/blocks.h"
 #include "osd/internal.h"
 #include "osd/pg.h"
@@ -33,9 +32,9 @@
  * replace it.
  */
 
-bool osd_salvage_is_known(const struct osd_pg *pg)
+bool osd_can_salvage(const struct osd_pg *pg)
 {
-    return pg->code.k == 0 && pg->osd->map->level >= META_LEVEL_SALVAGE && RULE(salvage);
+    return pg->code.k == 0 && RULE(salvage);
 }
 
 /* ---- Asking for one block ---- */

@@ -33,7 +33,7 @@ void osd_hold_handle(struct osd_pg *pg, struct rpc_request *req);
 
 /* ---- salvage.c ---- */
 
-bool osd_salvage_is_known(const struct osd_pg *pg); /* to all that it would ask */
+bool osd_can_salvage(const struct osd_pg *pg); /* only replicas, not shards */
 /* Does for c->sr what the store did not. -EINPROGRESS: the copy is woken, for the next step. */
 int osd_salvage_start(struct osd_copy *c);
 int osd_salvage_step(struct osd_copy *c);

@@ -149,20 +149,18 @@ bool wire_push_peek(struct slice body, struct wire_state_name *name)
 WIRE_INLINE void reserve_layout(struct wire_codec c, struct wire_reserve *m)
 {
     wire_u64(c, 0, &m->bytes);
-    if (m->has_priority)
-        wire_u8(c, 8, &m->priority);
+    wire_u8(c, 8, &m->priority);
 }
 
-struct slice wire_reserve_encode(struct wire_reserve m, uint8_t out[WIRE_RESERVE_SIZE + 1])
+struct slice wire_reserve_encode(struct wire_reserve m, uint8_t out[WIRE_RESERVE_SIZE])
 {
     reserve_layout(wire_encoder(out), &m);
-    return (struct slice){out, (size_t)WIRE_RESERVE_SIZE + m.has_priority};
+    return (struct slice){out, WIRE_RESERVE_SIZE};
 }
 
 bool wire_reserve_decode(struct slice body, struct wire_reserve *m)
 {
-    *m = (struct wire_reserve){.has_priority = body.len == WIRE_RESERVE_SIZE + 1};
-    if (body.len != WIRE_RESERVE_SIZE && !m->has_priority)
+    if (body.len != WIRE_RESERVE_SIZE)
         return false;
     reserve_layout(wire_decoder(body.base), m);
     return m->priority <= WIRE_RESERVE_BLOCKED;

@@ -4,7 +4,7 @@
  *   FETCH    send me one object. The reply's body is its state, and the data its blocks
  *   PUSH     store this object. The data is its blocks. A successful reply has a load report
  *            (report.h)
- *   RESERVE  primary -> joiner, from feature level 3: keep space for this PG's copies. The reply is
+ *   RESERVE  primary -> joiner: keep space for this PG's copies. The reply is
  *            empty: -ENOSPC if they do not fit, -EBUSY if too many copies are under way
  *
  * Decoders return false if the body is malformed.
@@ -21,7 +21,7 @@ enum {
     WIRE_FETCH_SIZE = 24,
     WIRE_FETCH_BLOCK_SIZE = 32,
     WIRE_PUSH_HEAD = 24,
-    WIRE_RESERVE_SIZE = 8, /* without the priority */
+    WIRE_RESERVE_SIZE = 9,
     OSD_DEDUPS_MAX = 4096, /* dedup records of one object in one message */
 };
 
@@ -53,14 +53,14 @@ bool wire_state_peek(struct slice body, struct wire_state_name *name); /* checks
 
 /* ---- FETCH ---- */
 
-/* From feature level 4, as the block: all blocks, with stand-ins for unreadable ones (store/lost.h). */
+/* As the block: all blocks, with stand-ins for unreadable ones (store/lost.h). */
 #define WIRE_FETCH_STAND_INS UINT64_MAX
 
 struct wire_fetch {
     struct store_id id;
     uint64_t dedup_above; /* dedup records above this version are wanted */
-    bool has_block;       /* from feature level 2 */
-    uint64_t block;       /* the only one that is wanted, or WIRE_FETCH_STAND_INS */
+    bool has_block;
+    uint64_t block; /* the only one that is wanted, or WIRE_FETCH_STAND_INS */
 };
 
 struct slice wire_fetch_encode(struct wire_fetch m, uint8_t out[WIRE_FETCH_BLOCK_SIZE]);
@@ -72,13 +72,13 @@ enum {
     WIRE_PUSH_ACTIVATION = 1,
     WIRE_PUSH_RECOVERY = 2,
     WIRE_PUSH_MEND = 3,    /* a member of S repairs a replica that has the expected digest */
-    WIRE_PUSH_PREPARE = 4, /* from level 5: a held version, on top of the last push */
+    WIRE_PUSH_PREPARE = 4, /* a held version, on top of the last push */
 };
 
 struct wire_push {
     uint64_t number; /* the pushes of a PG only count up */
     uint32_t how;    /* WIRE_PUSH_* */
-    /* From feature level 2: the state has no blocks, and is only for a receiver that has its version. */
+    /* The state has no blocks, and is only for a receiver that has its version. */
     bool is_of_records;
     uint64_t expect; /* of MEND: the digest of the replica that it replaces */
     /* Of PREPARE: the rows that the version changes. The state has them, or none if they become holes. */
@@ -99,12 +99,11 @@ enum {
 };
 
 struct wire_reserve {
-    uint64_t bytes;    /* that are still to come; this replaces the PG's last reservation */
-    bool has_priority; /* from feature level 4; without one, it is decoded as ROUTINE */
-    uint8_t priority;  /* WIRE_RESERVE_* */
+    uint64_t bytes;   /* that are still to come; this replaces the PG's last reservation */
+    uint8_t priority; /* WIRE_RESERVE_* */
 };
 
-struct slice wire_reserve_encode(struct wire_reserve m, uint8_t out[WIRE_RESERVE_SIZE + 1]);
+struct slice wire_reserve_encode(struct wire_reserve m, uint8_t out[WIRE_RESERVE_SIZE]);
 bool wire_reserve_decode(struct slice body, struct wire_reserve *m);
 
 #endif /* OSD_WIRE_COPY_H */

@@ -4,9 +4,9 @@
  *   QUERY    candidate -> member: promise this epoch, and tell your W (R6b)
  *   LIST     candidate or primary -> member or joiner: list your objects above a version. The reply
  *            is one chunk of the list
- *   INHERIT  primary -> joiner, from feature level 4: whatever you lack in this range of keys is
- *            unknown, not absent. The reply is empty, and comes once that is durable. From
- *            level 5, the range's last root (4 bytes) follows it, unless that is 0
+ *   INHERIT  primary -> joiner: whatever you lack in this range of keys is unknown, not absent. The
+ *            range's last root (4 bytes) follows it, unless that is 0. The reply is empty, and comes
+ *            once that is durable
  *
  * A *joiner* is an OSD that is being recovered into S. An *unknown range* has the keys of a lost
  * index page. Decoders return false if the body is malformed.
@@ -31,7 +31,7 @@ enum {
 };
 static_assert(WIRE_INHERIT_MAX <= WIRE_LIST_SIZE_MAX, "a recovery has one buffer for both");
 
-/* The flags of a chunk, of which only MORE is sent below feature level 4, and those of an item. */
+/* The flags of a chunk, and those of an item. */
 enum {
     WIRE_LIST_MORE = 1,
     WIRE_LIST_UNKNOWN = 2,
@@ -76,11 +76,11 @@ struct osd_list_question {
      * that its list stays true. */
     uint64_t number;
     uint64_t stable; /* W, or 0 */
-    /* From feature level 4, between members: only keys in the range are listed, and only by a
+    /* Between members: only keys in the range are listed, and only by a
      * member whose replica is complete in this epoch. It needs `goes_on`, and excludes `joins`. */
     bool has_range;
     struct store_range range;
-    /* From feature level 5, without a range: the live objects of the lanes in `equal` are left out, as
+    /* Without a range: the live objects of the lanes in `equal` are left out, as
      * by store_cursor.equal_lanes. -EAGAIN unless the receiver's PG has `lanes` lanes. 0: none is. */
     uint16_t lanes;
     const struct store_lanes *equal; /* only to encode; see osd_list_question_lanes() */

@@ -1,5 +1,5 @@
 /*
- * Reports about an OSD's disk, which it adds to replies from feature level 4 on: a space report to
+ * Reports about an OSD's disk, which it adds to replies: a space report to
  * those of SUB_WRITE and LEASE, and a load report to those of PUSH and LEASE.
  */
 
@@ -43,7 +43,7 @@ static inline bool wire_space_report_decode(struct slice body, struct wire_space
 
 struct wire_load_report {
     bool has_clients; /* clients have used this disk lately, so recovery yields */
-    /* From level 5: the disk was busy (osd/busy.h) at most so many WIRE_LOAD_AGE_MS ago. 0: it was not. */
+    /* The disk was busy (osd/busy.h) at most so many WIRE_LOAD_AGE_MS ago. 0: it was not. */
     uint8_t busy_age;
     bool hangs; /* then `busy_age` is that of its last completion, or WIRE_LOAD_AGE_MAX */
 };

@@ -2,7 +2,7 @@
  * The messages that find and repair divergent replicas (osd/scrub/).
  *
  *   COMPARE  primary -> member, or member -> primary: here are some of my objects; which differ?
- *   HOLD     member -> primary, from feature level 4: hold back this object's writes while I repair
+ *   HOLD     member -> primary: hold back this object's writes while I repair
  *            it. The reply is empty, and comes once no write is in flight: -EBUSY if another member
  *            has a hold
  *

@@ -1,7 +1,7 @@
 /*
  * The message by which two OSDs find the lanes of a PG in which they are equal (osd/lane_match.h).
  *
- *   SUMS  any OSD -> member or joiner, from feature level 5: here are the sums of some of my lanes;
+ *   SUMS  any OSD -> member or joiner: here are the sums of some of my lanes;
  *         which are equal to yours? -EAGAIN if the receiver's PG has another number of lanes
  *
  * Decoders return false if the body is malformed.

@@ -6,10 +6,10 @@
  * reply is empty, or a space report (report.h) if the disk is nearly full. Its status is -EUCLEAN if
  * the member's index has lost the object.
  *
- * The kind ADOPT, from feature level 5, has no data, and its body ends with a struct wire_adoption. Its
+ * The kind ADOPT has no data, and its body ends with a struct wire_adoption. Its
  * range spans the source's blocks. Its status is -EALREADY if the member has a newer source.
  *
- * PREFETCH, from a primary to a member, from feature level 5: a write of this object is about to
+ * PREFETCH, from a primary to a member: a write of this object is about to
  * come, so load its index entry (osd/prefetch.h). It has no reply.
  */
 

@@ -49,14 +49,12 @@ static void read_ends(struct store_read *r)
     world_run(1);
 }
 
-/* Does the layer have everything? Or: is nothing left of it? */
-static bool layer_is_done(bool flattens)
+/* Does the layer have everything? */
+static bool layer_is_done(void)
 {
     struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
-    struct wire_osd_fence f = {.image = IMAGE,
-                               .image_epoch = 1 | (flattens ? WIRE_FENCE_FLATTENS : 0),
-                               .count = 1,
-                               .attempt = HEAD};
+    struct wire_osd_fence f = {
+        .image = IMAGE, .image_epoch = 1 | WIRE_FENCE_FLATTENS, .count = 1, .attempt = HEAD};
 
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
@@ -71,7 +69,7 @@ static void what_shows_through_is_copied_but_for_zeros(void **state)
     struct store_read *r = flatten_reads();
     size_t before = world->writes_count;
 
-    assert_false(layer_is_done(true));
+    assert_false(layer_is_done());
     read_ends(r);
     assert_int_equal(world->writes_count, before + 1);
     const struct store_write *w = world->writes[before];
@@ -80,11 +78,10 @@ static void what_shows_through_is_copied_but_for_zeros(void **state)
     assert_int_equal(w->offset, STORE_BLOCK);
     assert_int_equal(w->len, STORE_BLOCK);
     world_run(30);
-    assert_false(layer_is_done(true)); /* it is on no disk yet */
+    assert_false(layer_is_done()); /* it is on no disk yet */
     answer_write(before);
     world_run(30);
-    assert_true(layer_is_done(true));
-    assert_false(layer_is_done(false));
+    assert_true(layer_is_done());
 }
 
 static void what_no_copy_gives_back_keeps_the_layer(void **state)
@@ -95,7 +92,7 @@ static void what_no_copy_gives_back_keeps_the_layer(void **state)
     r->result = -EBADMSG;
     r->done(r);
     world_run(30);
-    assert_false(layer_is_done(true));
+    assert_false(layer_is_done());
     struct osd_status status;
     osd_status(world->osd, &status);
     assert_true(
@@ -148,7 +145,7 @@ static void no_finished_layer_is_forgotten_however_many_are_pending(void **state
                 answer_lease(osd, 1);
         }
         if (i % 10 == 9)
-            assert_true(layer_is_done(true));
+            assert_true(layer_is_done());
     }
     struct osd_status status;
     osd_status(world->osd, &status);
@@ -165,10 +162,10 @@ static void what_is_being_written_is_waited_for(void **state)
     size_t written = world->writes_count - 1;
     world->present = 1; /* in every layer */
     flatten();
-    assert_false(layer_is_done(true));
+    assert_false(layer_is_done());
     answer_write(written);
     world_run(1200);
-    assert_true(layer_is_done(true));
+    assert_true(layer_is_done());
 }
 
 static void a_layer_is_not_cut_off_from_unknown_objects(void **state)
@@ -179,10 +176,10 @@ static void a_layer_is_not_cut_off_from_unknown_objects(void **state)
     pages.unknown = 1;
     flatten();
     keep_leases(1500);
-    assert_false(layer_is_done(true));
+    assert_false(layer_is_done());
     pages.unknown = 0;
     keep_leases(1500);
-    assert_true(layer_is_done(true));
+    assert_true(layer_is_done());
 }
 
 int main(void)

@@ -22,9 +22,7 @@ static int reserve_as(uint32_t pg, uint64_t mib, uint8_t priority)
     struct request *r = request(WIRE_RESERVE, net_endpoint_make(NET_OSD, 2), 6);
 
     r->req.pg += pg;
-    put_u64(r->body, mib << 20);
-    r->body[WIRE_RESERVE_SIZE] = priority;
-    r->req.body.len = priority != 0 ? WIRE_RESERVE_SIZE + 1 : WIRE_RESERVE_SIZE;
+    r->req.body.len = wire_reserve_encode((struct wire_reserve){mib << 20, priority}, r->body).len;
     world_handle(&r->req);
     assert_true(r->answered);
     return r->status;

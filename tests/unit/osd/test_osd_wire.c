@@ -747,21 +747,15 @@ static void push_keeps_its_bytes(void **state)
 static void reserve_keeps_its_bytes(void **state)
 {
     const struct slice body = load("0010000000000000 00");
-    struct wire_reserve reserve = {.bytes = 4096, .has_priority = true};
+    const struct wire_reserve reserve = {.bytes = 4096};
     struct wire_reserve m;
 
     (void)state;
     assert_is_recorded(wire_reserve_encode(reserve, encoded));
     assert_true(wire_reserve_decode(body, &m));
     assert_is_recorded(wire_reserve_encode(m, encoded));
-    assert_lengths(wire_reserve_decode(cut, &m), 8);
+    assert_only_its_length(wire_reserve_decode(cut, &m));
     assert_refused_with(8, 3, wire_reserve_decode(body, &m));
-
-    recorded_len--; /* as at feature level 3 */
-    reserve.has_priority = false;
-    assert_is_recorded(wire_reserve_encode(reserve, encoded));
-    assert_true(wire_reserve_decode((struct slice){recorded, recorded_len}, &m));
-    assert_int_equal(m.priority, WIRE_RESERVE_ROUTINE);
 }
 
 /* ---- COMPARE and HOLD ---- */
