@@ -1,5 +1,11 @@
 /*
- * Tells a busy disk from one that has stopped ("Busy disks" in README.md).
+ * Tells a busy disk from one that has stopped. A late write may be stuck on a hung disk, or queued at
+ * one that is working as fast as it can. Dropping a busy disk costs redundancy, and adds its recovery to
+ * the load. So a member leaves only if it has also made no progress for the write timeout, or if the
+ * write has waited for OSD_BUSY_WRITE_S. This only decides when R5 is used, so no guarantee depends on it.
+ *
+ * A sub-write is not resent to a member that makes progress, since the duplicate would only take its
+ * memory. A lease request to it gets more time, since it waits behind the writes in the socket.
  *
  * A primary sees a member's *progress* in two ways: the member acknowledges some write, or it
  * reports that its HDD is *busy*, that is, working through a queue at the pace of a sound disk. The

@@ -1,7 +1,16 @@
 /*
  * The OSD's internal interface for nearly full disks (R13 in docs/design/DESIGN.md). A disk keeps a
  * reserve, which is divided into *tiers*, and an operation's tier says how much of the reserve it
- * may use. "Full disks" in README.md has the argument.
+ * may use.
+ *
+ * Blocks and the log each have a reserve. Of each, a write takes nothing, *borrows* or *allocates*. Only
+ * allocation depends on who asks, and only a client's counts against a quota. Nobody allocates from the
+ * last tier, so merges, trims and EC overwrites can always borrow it. Volume metadata may grow slightly
+ * beyond a quota, so that deletions always succeed.
+ *
+ * Members report their tiers, and a window that bounds each primary's bytes in flight. So a burst cannot
+ * overrun the reserve before the primaries hear of it. If an indispensable shard has no space for a write
+ * all the same, an activation rolls the write back, and the retry gets -ENOSPC.
  */
 
 #ifndef OSD_SPACE_H

@@ -5,7 +5,8 @@
 
 #include <stdint.h>
 
-/* No version may be used twice, and a busy PG uses up an epoch's in weeks (osd_pg_has_versions()). */
+/* No version may be used twice, because anything up to W counts as acknowledged. A busy PG uses up an
+ * epoch's versions in weeks, so its primary requests a new epoch in time (osd_pg_has_versions()). */
 static inline uint64_t osd_version(uint32_t epoch, uint32_t seq)
 {
     return (uint64_t)epoch << 32 | seq;

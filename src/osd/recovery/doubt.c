@@ -20,6 +20,7 @@
  *
  * A store that has discarded a damaged log may lack any write (S20). That is reported in the same way,
  * for all PGs at once (META_PG_BEHIND), so each of our replicas is compared in full before it counts.
+ * The superblock remembers the discard, so the report survives any crash.
  */
 
 static void doubts_on_told(struct meta_call *c)

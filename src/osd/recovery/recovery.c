@@ -49,6 +49,11 @@
  *
  * An OSD outside S counts for nothing: our state replaces what differs, newer or older.
  *
+ * In a move, S gains the new member, and then the unwanted one leaves; an unwanted primary first hands
+ * over. map_coverage() says which members may leave, so a move within a host ends even while another
+ * host is down. S cannot hold eight replicas, so with seven the old member leaves first. A PG recovers
+ * one joiner at a time. Repairs go before moves, and interrupt them.
+ *
  * window.c takes over the lists if they are long or sums can replace them, and inherit.c decides what our index has lost.
  * A session that has no copy slot yet stops after its first copy (queue.c).
  */

@@ -42,6 +42,16 @@
  *
  * A mending push names what it replaces and changes nothing else: however late it comes, it does
  * not touch what clients wrote meanwhile (copy.c).
+ *
+ * A write can expose a stale primary sooner (write.c), because members report having a newer version
+ * than the write's predecessor, or no object. One newer version is proof. If either side lacks the
+ * object it takes two members, and with EC it takes k. If no member has accepted the write, the primary
+ * then reports itself in doubt and hands over, and the next activation expels it. If it is deposed
+ * before the report is recorded, its version is the newest and wins.
+ *
+ * After a restart, the comparison begins at a random position, and damage that was not yet repaired must
+ * be found again. If a disk finds differences in several images while the cluster has no leader, some
+ * are only logged.
  */
 
 enum {

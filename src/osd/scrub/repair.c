@@ -23,6 +23,9 @@
  * error of a device may pass, so they are asked more than once; and one that has just left is waited for.
  * If the other copy is bad too, the object is put together from single blocks (salvage.c).
  *
+ * An unplugged device fails reads too, but has lost nothing. The store probes other blocks, and if none
+ * is readable, the OSD stops, so that clients wait for the device instead of being told of a loss.
+ *
  * The copy is taken only if it is of our own version: while it is under way nothing writes to the
  * object (OSD_USE_COPY), and what is not in flight is the same on every member.
  *
