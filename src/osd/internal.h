@@ -72,6 +72,7 @@ struct osd_peer {
     bool has_clients;   /* by its last load report */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): its fields are grouped by subject. */
 struct osd {
     struct osd_config config;
     struct loop *loop;

@@ -47,6 +47,7 @@ struct osd_departure {
     uint32_t osd, successor; /* that takes its shard; 0: none */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): its fields are grouped by subject. */
 struct osd_pg {
     struct osd *osd;
     struct hash_link by_id;
