@@ -8,8 +8,9 @@
  *
  * The *level* of a database says what may be stored in it. It follows the cluster's feature level,
  * and is kept in PRAGMA user_version, so programs that do not know it refuse the database. Level 2
- * is stored as 1. A database is raised to the cluster's level before its first change, so the levels
- * below 5 are only read: in old snapshots, and while a volume has no space for that commit.
+ * is stored as 1. A database is raised to the cluster's level before a request that is marked as a
+ * change. So the levels below 5 remain in old snapshots, and while a volume has no space for that
+ * commit. Cleaning and unmarked requests run there too, and must not assume the later tables.
  *
  * Functions return 0, an -errno where they say so, or an error of SQLite (> 0).
  */

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "volume/fs/internal.h"
+#include "volume/schema.h"
 
 enum { RESULT_MAX = FS_LOCK_SIZE + 2 * FS_LOCK_TEXT_KEPT };
 
@@ -408,6 +409,8 @@ int fs_lock_observe(struct fs_call *c)
     struct lock_counts counts = {0};
     uint64_t confirmed = 0;
 
+    if (c->fs->level < SCHEMA_LEVEL_OPENS)
+        return -ENOLCK;
     if (l->client == 0 || l->boot == 0)
         return -EINVAL;
     int rc = lock_statd_get(&c->fs->locks, l->client, c->req->cookie, &confirmed);

@@ -37,7 +37,7 @@
  * that names a client renews its lease.
  *
  * FS_REVOKED: the named holder does not exist, or belongs to another client or file.
- * -ENOLCK: a limit is reached.
+ * -ENOLCK: a limit is reached, or FS_LOCK_OBSERVE has met a database that is not upgraded yet.
  */
 
 #ifndef VOLUME_FS_LOCK_H

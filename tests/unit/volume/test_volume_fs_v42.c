@@ -181,6 +181,16 @@ static void a_snapshot_of_level_4_has_no_attributes(void **state)
     world_close(w);
 }
 
+/* A poll does not count as a change, so it reaches a volume that has no space for its upgrade. */
+static void a_full_volume_of_level_4_refuses_the_poll_of_a_lock_monitor(void **state)
+{
+    struct world *w = world_open_at(SCHEMA_LEVEL_OPENS - 1);
+
+    (void)state;
+    assert_int_equal(ASK(w, .op = FS_LOCK_OBSERVE, .lock = {.client = 1, .boot = 5}), -ENOLCK);
+    world_close(w);
+}
+
 /* ---- Holes ---- */
 
 static int allocate(struct world *w, uint64_t offset, uint64_t len)
@@ -301,6 +311,7 @@ int main(void)
         cmocka_unit_test(a_full_volume_takes_only_attributes_that_add_nothing),
         cmocka_unit_test(a_listing_shows_each_name_once_while_others_are_removed),
         cmocka_unit_test(a_snapshot_of_level_4_has_no_attributes),
+        cmocka_unit_test(a_full_volume_of_level_4_refuses_the_poll_of_a_lock_monitor),
         cmocka_unit_test(holes_are_where_nothing_was_written_or_allocated_since),
         cmocka_unit_test(allocating_is_charged_and_punching_needs_no_space),
         cmocka_unit_test(an_inline_file_is_spilled_to_be_punched_or_to_outgrow_its_row),
