@@ -36,7 +36,8 @@ static bool index_needs_update(const struct osd_pg *pg, struct map_index_loss *o
     return map_index_loss(m, pg->id) != NULL && osd_pg_unknown(pg) == 0;
 }
 
-static bool find_update(struct osd *o, struct meta_command *out)
+/* Finds a report to delete if `deletes`, or else one to write. */
+static bool find_update(struct osd *o, bool deletes, struct meta_command *out)
 {
     struct loss_command_memory *memory = &o->doubts.memory;
     struct map_index_loss index;
@@ -46,9 +47,9 @@ static bool find_update(struct osd *o, struct meta_command *out)
         const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         if (!pg->mine)
             continue;
-        if (index_needs_update(pg, &index))
+        if (index_needs_update(pg, &index) && (index.serial == 0) == deletes)
             *out = loss_command_index(o->map, &index, memory);
-        else if (doubt_needs_update(pg, &doubt))
+        else if (doubt_needs_update(pg, &doubt) && (doubt.awaited == 0) == deletes)
             *out = loss_command_doubt(o->map, &doubt, memory);
         else
             continue;
@@ -76,7 +77,9 @@ void osd_doubt_reports_step(struct osd *o, uint64_t now)
     if (now < o->doubts.next_ns || o->proposing || o->map->revision < o->doubts.revision)
         return;
     o->doubts.next_ns = now + REPORT_PERIOD_S * NS_PER_S;
-    if (!loss_command_for_orphan(o->map, &o->doubts.memory, &command) && !find_update(o, &command))
+    /* Deletions come first: at level 5, a new report may be refused until they free its quota. */
+    if (!loss_command_for_orphan(o->map, &o->doubts.memory, &command) &&
+        !find_update(o, true, &command) && !find_update(o, false, &command))
         return;
     o->proposing = true;
     o->propose_call = (struct meta_call){

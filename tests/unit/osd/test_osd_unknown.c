@@ -243,6 +243,37 @@ static void a_range_is_lost_only_when_all_members_have_answered(void **state)
     assert_int_equal(osd_pg_meets_unknown(the_pg(), &id), -ENODATA);
 }
 
+/* As at level 5, when the quota of reports is used up. A deletion succeeds. */
+static void refuse_new_reports(struct meta_access *a, struct meta_call *c)
+{
+    if (c->command.kind == META_DOUBT_SET && c->command.doubt_set.awaited == 0)
+        world->map.doubts_count = 0;
+    if (c->command.kind != META_INDEX_LOSS_SET) {
+        world_submit(a, c);
+        return;
+    }
+    c->result = (struct meta_result){.code = -ENOSPC};
+    c->done(c);
+}
+
+static void a_refused_report_does_not_keep_an_outdated_one_from_being_deleted(void **state)
+{
+    static struct map_doubt outdated = {.id = PG_ID, .epoch = 4, .awaited = 2};
+
+    (void)state;
+    world->access.submit = refuse_new_reports;
+    activate();
+    lose_a_page();
+    answer_empty_list(2, WIRE_LIST_UNKNOWN);
+    answer_empty_list(3, WIRE_LIST_UNKNOWN);
+    assert_true(osd_unknown_is_lost(the_pg()));
+    world->map.doubts = &outdated;
+    world->map.doubts_count = 1;
+    world_publish();
+    keep_leases(2500);
+    assert_int_equal(world->map.doubts_count, 0);
+}
+
 static void a_list_from_an_earlier_epoch_resolves_nothing(void **state)
 {
     (void)state;
@@ -421,6 +452,7 @@ int main(void)
         TEST(a_write_that_a_needed_member_cannot_apply_is_left_to_an_activation),
         TEST(a_range_is_resolved_only_by_a_source_that_knows_all_of_it),
         TEST(a_range_is_lost_only_when_all_members_have_answered),
+        TEST(a_refused_report_does_not_keep_an_outdated_one_from_being_deleted),
         TEST(a_list_from_an_earlier_epoch_resolves_nothing),
         TEST(a_page_that_is_lost_during_a_recovery_ends_it),
         TEST(a_copied_object_needs_the_joiner_until_its_write_ends),
