@@ -143,6 +143,31 @@ static void an_acl_is_what_its_grants_come_to(void **state)
     }
 }
 
+static void only_the_acls_private_and_public_read_are_simple(void **state)
+{
+    static const struct {
+        const char *name;
+        bool is_simple, is_public;
+    } all[] = {
+        {"private", true, false},
+        {"public-read", true, true},
+        {"public-read-write", false, false},
+        {"authenticated-read", false, false},
+        {"bucket-owner-full-control", false, false},
+    };
+    uint8_t bytes[BUCKET_ACL_MAX];
+    bool is_public;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(all); i++) {
+        const struct s3_pairs headers = {1, {{text_slice("x-amz-acl"), text_slice(all[i].name)}}};
+        struct pairs acl = {bytes, 0, sizeof(bytes)};
+        assert_int_equal(s3_grants_from_headers(&headers, &acl), S3_OK);
+        assert_int_equal(s3_grants_are_simple(pairs_slice(&acl), &is_public), all[i].is_simple);
+        assert_true(!all[i].is_simple || is_public == all[i].is_public);
+    }
+}
+
 static void bits_of_a_bucket_have_names(void **state)
 {
     (void)state;
@@ -398,6 +423,7 @@ int main(void)
         cmocka_unit_test_teardown(parts_are_read_in_any_pieces, forget),
         cmocka_unit_test_teardown(keys_are_taken_literally, forget),
         cmocka_unit_test_teardown(an_acl_is_what_its_grants_come_to, forget),
+        cmocka_unit_test(only_the_acls_private_and_public_read_are_simple),
         cmocka_unit_test_teardown(bits_of_a_bucket_have_names, forget),
         cmocka_unit_test_teardown(a_document_becomes_a_tree, forget),
         cmocka_unit_test_teardown(errors_have_their_codes, forget),

@@ -17,6 +17,7 @@ struct file {
     bool live, exclusive;
     struct fs_attr a;
     uint64_t parent, verifier, cuts, trim_from, trim_end;
+    uint64_t holes; /* a bit for each block that was never written */
     char text[8];
 };
 
@@ -156,8 +157,20 @@ static bool cut_leftovers(struct file *f)
     return true;
 }
 
+/* A bit for each block that begins before `end`. */
+static uint64_t blocks_below(uint64_t end)
+{
+    return (UINT64_C(1) << (end + 4095) / 4096) - 1;
+}
+
+static void fill_holes(struct file *f, const struct fs_request *r)
+{
+    f->holes &= blocks_below(r->offset / 4096 * 4096) | ~blocks_below(r->offset + r->len);
+}
+
 static void resize(struct file *f, uint64_t size)
 {
+    f->holes = (f->holes | ~blocks_below(f->a.size)) & blocks_below(size);
     if (size < f->a.size) {
         f->trim_from = !is_cut(f) || size < f->trim_from ? size : f->trim_from;
         f->trim_end = f->a.size > f->trim_end ? f->a.size : f->trim_end;
@@ -411,6 +424,7 @@ static int do_written(struct file *f, const struct fs_request *r)
         return -EAGAIN;
     if (r->offset + r->len > f->a.size)
         resize(f, r->offset + r->len);
+    fill_holes(f, r);
     if (r->cred.uid != 0)
         lose_setuid(f);
     change(f, r->now_ns, true);
@@ -425,6 +439,7 @@ static int do_not_written(struct file *f, const struct fs_request *r)
     if (f->a.type != FS_FILE)
         return 0;
     if (r->len > 0 && r->offset < f->a.size) {
+        fill_holes(f, r);
         if (r->cred.uid != 0)
             lose_setuid(f);
         change(f, r->now_ns, false);
@@ -540,13 +555,15 @@ static void compare_attr(struct model *m, const struct fs_attr *got)
     struct fs_attr want = m->files[got->file].a;
 
     assert_true(got->file <= m->file_last);
+    const uint64_t blocks = blocks_below(want.size) & ~m->files[got->file].holes;
+    want.used = 4096 * (uint64_t)__builtin_popcountll(blocks);
     assert_int_equal(got->type, want.type);
     assert_int_equal(got->mode, want.mode);
     assert_int_equal(got->links, want.links);
     assert_int_equal(got->uid, want.uid);
     assert_int_equal(got->gid, want.gid);
     assert_int_equal(got->size, want.size);
-    assert_in_range(got->used, 0, (want.size + 4095) / 4096 * 4096); /* the model has no holes */
+    assert_int_equal(got->used, want.used);
     assert_int_equal(got->atime_ns, want.atime_ns);
     assert_int_equal(got->mtime_ns, want.mtime_ns);
     assert_int_equal(got->ctime_ns, want.ctime_ns);

@@ -1284,6 +1284,19 @@ static struct world *world_create_at(uint32_t level)
     return w;
 }
 
+static void look_ups_share_one_read(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    assert_int_equal(make_folder(w, "one"), 0);
+    world_pass(w, 100);
+    w->reads = 0;
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(root_links(w), 3);
+    assert_int_equal(w->reads, 1);
+    world_free(w);
+}
+
 static void the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt(void **state)
 {
     (void)state;
@@ -1631,6 +1644,7 @@ static void busy_volumes_get_more_of_the_cache(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(look_ups_share_one_read),
         cmocka_unit_test(the_lease_does_not_serve_a_gateway_whose_map_is_in_doubt),
         cmocka_unit_test(a_lease_ends_before_the_next_owner_serves),
         cmocka_unit_test(late_inline_bytes_undo_nothing),
