@@ -1,8 +1,7 @@
 /*
  * Answers a request whose command has failed. The error's code and status follow from the errno,
  * and never change. Its advice follows from the reason: meta/advice.c has the texts, and this file
- * adds what only the map can tell. A cluster below feature level 5 gives fewer reasons, and gets
- * plainer advice.
+ * adds what only the map can tell.
  */
 
 #include "admin/internal.h"

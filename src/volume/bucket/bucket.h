@@ -140,7 +140,7 @@ enum bucket_op {
     BUCKET_FORGET,
     BUCKET_TOTALS, /* number: objects that there are; object.size: their bytes */
     /* As TOTALS; and does it all fit together? An entry for each fault (BUCKET_FAULTS_MAX), whose
-     * name says what, and `more`. -EFBIG: too much to be checked. Reads everything. */
+     * name says what, and `more`. Reads everything. */
     BUCKET_CHECK,
     /* What a gateway keeps with `bucket`, in its own form: `setting`. */
     BUCKET_SETTING_SET, /* object.headers; empty: none */
