@@ -31,8 +31,8 @@
 #include "osd/wire.h"
 
 enum {
-    GATHERING_PATIENCE_MS =
-        1000,               /* then silent members are left out, if enough others have listed */
+    /* After this time, silent members are left out if enough others have listed. */
+    GATHERING_PATIENCE_MS = 1000,
     GATHERING_SLOWER = 4,   /* a growing list may take so many times as long as enough others */
     GATHERING_BUSY_S = 120, /* for so long, a member may be busy with the lists of other PGs */
     GATHERING_STALLED_ROUNDS = 2, /* then a stalled member is not asked for a while */
