@@ -1067,9 +1067,10 @@ static void control_on_result(void *arg, const struct job_result *j)
            (unsigned long long)fate->seed, j->run.why);
 }
 
-/* A seed that has newly caught a mutant must hold when nothing is left out. */
+/* A seed that has caught a mutant must hold when nothing is left out. A plain campaign trusts the
+ * known seeds, but a table trusts none. */
 static void run_controls(struct mutant_fate *fates, uint32_t count, struct run_options *options,
-                         uint32_t processes)
+                         uint32_t processes, bool table)
 {
     struct mutant_fate **of = mem_zalloc((count + 1) * sizeof(struct mutant_fate *));
     struct job *jobs = mem_zalloc((count + 1) * sizeof(*jobs));
@@ -1077,7 +1078,7 @@ static void run_controls(struct mutant_fate *fates, uint32_t count, struct run_o
 
     for (uint32_t i = 0; i < count; i++) {
         uint32_t m = fates[i].mutant;
-        if (!fates[i].caught || fates[i].seed == cases[m].seed)
+        if (!fates[i].caught || (!table && fates[i].seed == cases[m].seed))
             continue;
         options[m].mutant = 0;
         of[jobs_count] = &fates[i];
@@ -1115,7 +1116,7 @@ int mutants_run(const struct run_options *o, uint64_t from, uint64_t count, uint
         }
     }
     jobs_run(jobs, jobs_count, processes, mutants_on_result, fates);
-    run_controls(fates, jobs_count, options, processes);
+    run_controls(fates, jobs_count, options, processes, table);
     clock_gettime(CLOCK_MONOTONIC, &end);
     for (uint32_t i = 0; i < jobs_count; i++)
         caught += fates[i].caught;

@@ -3,7 +3,7 @@
  * one of the previous level: it says so in handshakes, and stops at an entry or a snapshot that needs
  * more. Whoever starts again may have been upgraded meanwhile, or gone back, and the operator restarts
  * nodes for that alone. From some time on he restarts those that are left, one by one. Then the level
- * rises by itself. Every workload and operator runs meanwhile.
+ * rises by itself. Every workload runs meanwhile, but the endings after healing come later.
  *
  * The old program is today's code, limited to that level. Clients on other hosts have the new one.
  */
