@@ -39,6 +39,8 @@ BELOW = {
     "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
+# Only replay and the offline readers of old states may ask about the feature levels of earlier releases.
+OLD_LEVELS, OLD_LEVELS_USERS = "meta/level_replay.h", ("src/meta/", "src/cli/offline/")
 # Their subfolders may include each other.
 ONE_MODULE = ("store/", "osd/", "meta/", "admin/", "gw/s3/", "backup/", "node/", "cli/")
 FUNCTION_LINES_MAX = 70
@@ -81,6 +83,8 @@ def check_includes(path, lines):
         other = os.path.dirname(target)
         if target in PRIVATE and part != "io":
             yield f'{where}: "{target}" is private to io/ and to tests'
+        if target == OLD_LEVELS and not path.startswith(OLD_LEVELS_USERS):
+            yield f'{where}: "{target}" is only for replay: every map that serves has those levels'
         inside = f"{folder}/".startswith(f"{other}/") or any(
             f"{folder}/".startswith(module) and target.startswith(module) for module in ONE_MODULE)
         if target.endswith("internal.h") and not inside:

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "net/token.h"
 #include "net/grant.h"
 

@@ -1,7 +1,7 @@
 #include "meta/command.h"
 
 #include "meta/command_type.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 
 #define KIND(kind, name, level) [kind] = {&meta_##name##_type, level},
 

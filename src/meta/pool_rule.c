@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 
 enum { OBJECT_SIZE_MIN = 4096, CODED_OBJECT_SIZE_MIN = 128 << 10, CHUNK_SIZE = 16 << 10 };
 

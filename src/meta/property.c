@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "meta/level_replay.h"
 
 const struct column *property_next(const struct column *previous)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 
 #define PUBLIC(constant, name)          [constant] = {(name), (constant)},
 #define DETAILED(constant, name, shown) [constant] = {(name), (shown)},

@@ -7,7 +7,7 @@
 #include "meta/command.h"
 #include "meta/copy.h"
 #include "meta/disk_key.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/recovery_key.h"
 #include "meta/s3.h"
 #include "meta/state/state.h"

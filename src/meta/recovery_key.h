@@ -19,7 +19,7 @@
 /* As an OSD's `life`: its disk was scanned, and has not started since. Its PGs wait for it. */
 #define RECOVERY_LIFE_AWAITED ((uint64_t)INT64_MAX)
 
-enum { META_LEVEL_RECOVERY_KEY = 4, RECOVERY_KEY_SIZE = 32 };
+enum { RECOVERY_KEY_SIZE = 32 };
 
 /* False: the cluster has none. */
 static inline bool recovery_key_get(const struct map *m, uint8_t public_key[RECOVERY_KEY_SIZE])

@@ -5,7 +5,7 @@
 #define META_SNAPSHOT_NAME_H
 
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/map/map.h"
 
 /* Is it valid in a cluster at that feature level? */

@@ -24,8 +24,7 @@
  * The answer has a bit for each PG, lowest first. It is set if the PG is served here, nothing of an
  * older epoch of the image is in flight, and nothing of one will be started. With the number of an
  * attempt at a snapshot: … nothing of the image at all, until that has ended. With the number of a
- * layer that folds, and how many PGs there are as the epoch: … nothing is left of it. With
- * WIRE_FENCE_FLATTENS beside how many there are: … the layer has all that is below it.
+ * layer, and WIRE_FENCE_FLATTENS beside the number of PGs as the epoch: … the layer has all that is below it.
  *
  * A READ of a snapshot has its number as seq. READ or ROWS with the flag WIRE_OSD_NEAR is
  * for a member that does not lead (C17). It answers if its copy is complete, by a map that is at least of

@@ -16,7 +16,7 @@
 #include "meta/command_codec.h"
 #include "meta/command_type.h"
 #include "meta/convert.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/property.h"
 #include "meta/state/state_internal.h"
 #include "tests/unit/meta/command_keys.h"

@@ -16,7 +16,7 @@
 #include "meta/map/map_absent.h"
 
 enum {
-    COMMIT_MS = 400,           /* of a layer that is committed by itself (client/fold.c) */
+    COMMIT_MS = 400,           /* of a layer that is committed by itself (client/flatten.c) */
     BEHIND_MS_MIN = 5 * 60000, /* a burst of deletions may take this long */
 };
 

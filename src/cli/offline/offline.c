@@ -16,7 +16,7 @@
 #include "host/history.h"
 #include "host/nodedir.h"
 #include "meta/command_codec.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/pack.h"
 #include "meta/state/state.h"
 

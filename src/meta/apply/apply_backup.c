@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/state/state_internal.h"
 
 enum { RETRY_FIRST_S = 5, RETRY_DOUBLINGS_MAX = 7 };

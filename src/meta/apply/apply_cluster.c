@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "meta/host_gate.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/state/state_internal.h"
 
 static bool is_zero16(const uint8_t id[16])

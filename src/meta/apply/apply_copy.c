@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/copy.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/loss.h"
 #include "meta/state/state_internal.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/text.h"
 #include "meta/disk_key.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 
 static bool has_encrypted_tag(const struct map_osd *o)
 {

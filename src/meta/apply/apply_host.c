@@ -12,7 +12,7 @@
 
 #include "base/text.h"
 #include "meta/apply/apply_rule.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/state/state_internal.h"
 #include "net/token.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/mutant.h"
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/property.h"
 #include "meta/state/state_internal.h"
 

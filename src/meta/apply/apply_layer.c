@@ -26,7 +26,7 @@
 #include "meta/apply/apply_absent.h"
 #include "meta/apply/apply_rule.h"
 #include "meta/convert.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/s3.h"
 #include "meta/snapshot_name.h"
 #include "meta/state/state_internal.h"

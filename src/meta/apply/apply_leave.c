@@ -20,7 +20,7 @@
 #include "meta/apply/apply_absent.h"
 #include "meta/apply/apply_disk.h"
 #include "meta/apply/apply_loss_record.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/map/map_absent.h"
 #include "meta/pool_rule.h"
 #include "meta/state/state_internal.h"

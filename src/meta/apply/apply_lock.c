@@ -22,7 +22,7 @@
 
 #include "base/mutant.h"
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/state/state_internal.h"
 
 static bool image_of_lock(struct meta_state *s, uint64_t image, struct map_image *i,

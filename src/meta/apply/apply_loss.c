@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "meta/apply/apply_loss_record.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/loss.h"
 #include "meta/missed.h"
 #include "meta/record_kind.h"

@@ -19,7 +19,7 @@
 #include "base/mutant.h"
 #include "meta/apply/apply_absent.h"
 #include "meta/apply/apply_sites.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/map/map_absent.h"
 #include "meta/space.h"
 #include "meta/state/state_internal.h"

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "meta/apply/apply_loss_record.h"
 #include "meta/leader/withhold.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/pool_rule.h"
 #include "meta/state/state_internal.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "meta/convert.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/state/state_internal.h"
 
 /* The catalog is first. Returns how many there are. */

@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/s3.h"
 #include "meta/state/state_internal.h"
 

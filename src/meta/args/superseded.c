@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "meta/args/table.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "net/seal.h"
 
 static const struct meta_arg pool_create_fields[] = {

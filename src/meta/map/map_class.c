@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/map/map.h"
 
 enum { TAGS_MAX = 32, LEVEL_2_LABEL_MAX = 64 };

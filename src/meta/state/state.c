@@ -10,7 +10,7 @@
 #include "meta/audit.h"
 #include "meta/command_codec.h"
 #include "meta/command_type.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/level5_records.h"
 #include "meta/state/state_internal.h"
 #include "meta/state/tables.h"

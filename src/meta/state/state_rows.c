@@ -10,6 +10,7 @@
 #include "meta/recovery_key.h"
 #include "meta/ref.h"
 #include "meta/visits.h"
+#include "meta/level_replay.h"
 
 /* ---- Rows of any table: `row` is the struct that the table's columns name ---- */
 

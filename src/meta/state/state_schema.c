@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "meta/level_replay.h"
 
 enum { DEFINITION_MAX = 1024 };
 

@@ -4,6 +4,7 @@
 #include "meta/leader/withhold.h"
 #include "meta/map/map_session.h"
 #include "meta/state/state_internal.h"
+#include "meta/level_replay.h"
 
 /* A member `m` of the row's struct. */
 #define MEMBER(type, m) .offset = offsetof(type, m), .size = sizeof(((type *)0)->m)

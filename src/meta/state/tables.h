@@ -11,7 +11,7 @@
 #ifndef META_STATE_TABLES_H
 #define META_STATE_TABLES_H
 
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/map/rows.h"
 
 enum column_type {

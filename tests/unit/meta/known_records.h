@@ -3,7 +3,7 @@
 #ifndef TESTS_META_KNOWN_RECORDS_H
 #define TESTS_META_KNOWN_RECORDS_H
 
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/record_kind.h"
 #include "meta/state/state.h"
 

@@ -2,6 +2,8 @@
 
 #include "tests/unit/meta/meta_images_world.h"
 
+#include "meta/level_replay.h"
+
 static int setup(void **arg)
 {
     static struct world w;

@@ -18,7 +18,7 @@
 #include "io/sim/sim.h"
 #include "meta/command_codec.h"
 #include "meta/internal.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/meta_join.h"
 #include "net/tls.h"
 #include "net/token.h"

@@ -4,6 +4,7 @@
 
 #include "meta/command_codec.h"
 #include "meta/property.h"
+#include "meta/level_replay.h"
 
 static uint8_t buf[4096];
 

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "meta/level_replay.h"
+
 static int setup(void **arg)
 {
     static struct world w;

@@ -3,7 +3,7 @@
 #include "tests/unit/meta/meta_state_world.h"
 
 #include "meta/copy.h"
-#include "meta/level.h"
+#include "meta/level_replay.h"
 #include "meta/loss.h"
 #include "meta/loss_command.h"
 

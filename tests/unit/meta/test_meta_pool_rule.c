@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+#include "meta/level_replay.h"
+
 /* Nodes a1, a2, b1 and b2 in the sites a and b, with OSDs 1 to 4. No pool is made by itself. */
 static void open_sites(struct world *w)
 {

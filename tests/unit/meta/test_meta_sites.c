@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "meta/leader/duties.h"
+#include "meta/level_replay.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 

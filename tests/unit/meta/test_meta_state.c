@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "base/text.h"
 #include "meta/command_codec.h"
+#include "meta/level_replay.h"
 
 /* Images and PGs of three pools, some of them gone: what is there is found, and nothing else. */
 static void a_map_finds_what_is_there(void **unused)

@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "meta/stop.h"
+#include "meta/level_replay.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
