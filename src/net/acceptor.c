@@ -197,12 +197,13 @@ static bool slot_encrypts_alone(const struct slot *s)
            kind != NET_JOINER && kind != NET_CLIENT;
 }
 
+/* A joiner is no member, and whether its token still counts is only judged with its request. */
 static void slot_report_older(const struct slot *s)
 {
     const struct net_acceptor_config *c = &s->acceptor->config;
     const struct hello *h = &s->shake.hello;
 
-    if (c->older != NULL)
+    if (c->older != NULL && net_endpoint_kind(h->from) != NET_JOINER)
         c->older(c->arg, &(struct net_older){h->peer_version, h->node, h->from, h->target, h->life,
                                              s->peer});
 }

@@ -56,6 +56,7 @@ struct node {
     uint32_t held_count, handling_most;
     uint32_t handled, replied;
     uint32_t up, lost;
+    uint32_t older; /* programs that its acceptor has reported */
     int lost_why;
     uint32_t lost_incarnation;
 };
@@ -274,6 +275,14 @@ static void world_init(struct world *w, uint64_t seed)
     w->identity.tls = tls_of_tests;
 }
 
+static void on_older(void *arg, const struct net_older *older)
+{
+    struct node *node = arg;
+
+    assert_true(older->version < NET_VERSION_OLDEST);
+    node->older++;
+}
+
 static void node_listen(struct node *node)
 {
     struct net_acceptor_config config = {
@@ -281,6 +290,7 @@ static void node_listen(struct node *node)
         .identity = node->w->identity,
         .listen = node->addr,
         .route = on_route,
+        .older = on_older,
         .arg = node,
     };
 
@@ -302,7 +312,8 @@ static void node_start(struct node *node, enum net_kind kind, uint32_t incarnati
     config.identity.node = node->number;
     node->rdma = rdma_of_tests ? sim_verbs_create(node->w->fabric, node->host) : NULL;
     config.identity.rdma = node->rdma;
-    config.self = net_endpoint_make(kind, node->number);
+    if (config.self == 0)
+        config.self = net_endpoint_make(kind, node->number);
     config.incarnation = incarnation;
     config.resolve = on_resolve;
     config.handle = on_request;
@@ -930,6 +941,32 @@ static void a_program_older_than_the_previous_release_is_refused_in_both_roles(v
         assert_int_equal(current->handled + old->handled, status == 0 ? 2 : 0);
         assert_int_equal(current->lost_why, status);
         assert_int_equal(old->lost_why, status);
+        world_deinit(w);
+    }
+}
+
+/* A report can stop a node, and a joiner may have nothing but an expired token. */
+static void only_members_are_reported_as_older_programs(void **state)
+{
+    const struct {
+        net_endpoint self;
+        bool knows_secret, is_reported;
+    } callers[] = {{net_endpoint_make(NET_CLIENT, 2), true, true},
+                   {net_endpoint_make(NET_CLIENT, 2), false, false},
+                   {net_endpoint_make(NET_JOINER, 0), true, false}};
+    struct world *w = &world;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(callers); i++) {
+        world_init(w, 19);
+        struct node *current = node_create(w, 1, NET_OSD);
+        w->identity.version = NET_VERSION_OLDEST - 1;
+        w->identity.secret[0] ^= !callers[i].knows_secret;
+        w->config.self = callers[i].self;
+        struct node *old = node_create(w, 2, NET_CLIENT);
+        assert_int_equal(call(old, (struct spec){.to = 1, .kind = KIND_ECHO})->status,
+                         callers[i].knows_secret ? -EPROTONOSUPPORT : -EACCES);
+        assert_int_equal(current->older > 0, callers[i].is_reported);
         world_deinit(w);
     }
 }
@@ -2078,6 +2115,7 @@ int main(void)
         cmocka_unit_test(another_incarnation_is_told_so_without_being_handled),
         cmocka_unit_test(an_answer_that_does_not_fit_hurts_only_its_call),
         cmocka_unit_test(another_secret_or_cluster_gets_nobody_in),
+        cmocka_unit_test(only_members_are_reported_as_older_programs),
         cmocka_unit_test(old_programs_that_take_turns_do_not_fill_the_log),
         cmocka_unit_test(a_program_older_than_the_previous_release_is_refused_in_both_roles),
         cmocka_unit_test(an_endpoint_that_is_not_served_there_is_lost_until_it_is),
