@@ -113,6 +113,35 @@ static void the_parity_of_0_4_rebuilds_one_block_of_each_group(void **state)
     assert_int_equal(start_with_bad_blocks(1, 3), -EBADMSG);
 }
 
+/* The disk must admit that it is behind (S20), since all its objects were in that log. */
+static void a_damaged_old_log_is_discarded_only_on_request(void **state)
+{
+    (void)state;
+    for (enum legacy_kind kind = LEGACY_0_1; kind < LEGACY_KINDS; kind++) {
+        struct rig *r = rig_format((struct shape){.legacy = kind, .blocks = 2});
+        rig_write_legacy(r, 300, 1, 100);
+        for (uint64_t slot = 3; slot <= 4; slot++)
+            assert_int_equal(sim_disk_flip(r->w.host, WORLD_PATH, slot * STORE_BLOCK * 8 + 2000),
+                             0);
+        assert_int_equal(rig_open(r), -EBADMSG);
+        assert_true(r->w.open.can_discard_log);
+
+        r->w.discards_log = true;
+        assert_int_equal(rig_open(r), 0);
+        r->w.discards_log = false;
+        assert_true(r->w.open.behind_boot != 0 && world_status(&r->w).objects == 0);
+        memset(r->model, 0, sizeof(r->model));
+        r->count = 0;
+        rig_fill(r, 100);
+        rig_migrate(r);
+        assert_migrated(r->w.store);
+        assert_true(rig_survives_restart(r) && r->w.open.behind_boot != 0);
+        world_crash(&r->w, true);
+        assert_sound(r);
+        rig_free(r);
+    }
+}
+
 /* ---- Migration ---- */
 
 static void a_shorter_ring_keeps_the_places_of_the_live_blocks(void **state)
@@ -396,6 +425,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_first_start_survives_a_crash_at_any_point),
         cmocka_unit_test(a_log_of_0_1_that_names_zeros_is_damaged),
         cmocka_unit_test(the_parity_of_0_4_rebuilds_one_block_of_each_group),
+        cmocka_unit_test(a_damaged_old_log_is_discarded_only_on_request),
         cmocka_unit_test(a_shorter_ring_keeps_the_places_of_the_live_blocks),
         cmocka_unit_test(a_disk_pages_nothing_out_until_it_is_told_to_migrate),
         cmocka_unit_test(a_disk_that_has_logged_a_stable_version_stays_paged),
