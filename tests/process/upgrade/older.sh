@@ -33,6 +33,7 @@ start_mapping() { # NODE
 # The guest keeps one connection to the mapping, and is idle between calls of guest_io.
 start_guest() {
     mkfifo "$dir/guest.in"
+    : >"$dir/guest.out" # the shell opens it only once the pipe has a writer
     qemu-io -f raw "nbd+unix:///vm?socket=$dir/map.sock" <"$dir/guest.in" >"$dir/guest.out" 2>&1 &
     pids+=($!)
     exec 8>"$dir/guest.in"
