@@ -684,7 +684,7 @@ static void own_done(struct meta_call *call)
     else if (code == -EEXIST || code == -EINVAL)
         meta_fatal(m, call->result.message, code);
     if (code == 0 && m->own_step == META_OWN_DONE)
-        m->own_life_told |= call->command.node_set.life != 0;
+        m->own_life_told |= call->command.kind == META_NODE_SET && call->command.node_set.life != 0;
     else if (code == 0)
         m->own_step++;
     if (code == 0)
