@@ -429,11 +429,16 @@ static void the_allowance_ends_is_kept_for_the_worst_objects_and_refills(void **
     assert_true(spent.defrag_queued == 1 && !spent.is_defragmenting);
     assert_in_range(spent.defrag_bytes_total >> 20, DAILY_MIB - 4, DAILY_MIB);
 
+    const uint64_t spent_ns = loop_now(f.w.loop); /* the host's clock drifts */
     rest(&f, DAY_S / 4 * NS_PER_S);
     assert_int_equal(world_status(&f.w).defrag_bytes_total,
                      spent.defrag_bytes_total + STORE_OBJECT_MAX);
-    assert_in_range(world_status(&f.w).defrag_allowance_bytes >> 20, DAILY_MIB / 4 - 1,
-                    DAILY_MIB / 4 + 1);
+    const uint64_t rested_ms = (loop_now(f.w.loop) - spent_ns) / NS_PER_MS;
+    const uint64_t refill = ((uint64_t)64 << 30) / 100 * rested_ms / DAY_S / 1000;
+    const uint64_t left = spent.defrag_allowance_bytes + refill - STORE_OBJECT_MAX;
+    /* The log's blocks are charged too, with two parity runs. */
+    assert_in_range(world_status(&f.w).defrag_allowance_bytes,
+                    left - (uint64_t)3 * PARITY_RUN * STORE_BLOCK, left);
     end(&f);
 }
 
