@@ -176,8 +176,8 @@ static inline uint32_t write_crcs2_blocks(const struct store_write *w, const str
 }
 
 /* By how much the object's full record grows at most. A write that removes blocks pays for the
- * record of its request with the space that these took in the log: it is never refused for lack of
- * it (R13). */
+ * record of its request with the space that these took in the index (R13). An object of the tree
+ * frees nothing in the ring, so write_fits_into_index() may still refuse that record. */
 static uint32_t write_new_bytes(const struct store_write *w, const struct object *o,
                                 const struct work *x, uint32_t new_blocks)
 {

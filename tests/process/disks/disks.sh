@@ -581,7 +581,7 @@ step_grow() {
     truncate -s 128M "$dir/grown"
     attach 0 "$dir/grown"
     "$skerry" disk add "$(device 0)" >/dev/null
-    until_true 20 "$skerry" osd grow osd.1 || fail "the disk has not migrated"
+    until_true 20 "$skerry" osd grow osd.1 || fail "the new disk does not serve"
     refused 2 'enlarge the device first' "$skerry" osd grow osd.1 --size 256M
     truncate -s 256M "$dir/grown"
     losetup --set-capacity "$(device 0)"

@@ -17,7 +17,7 @@ until_true 60 has_voters 0 3 || fail "the cluster has fewer than three voters"
 cli 0 config set disk.memory 1M >/dev/null
 cli 0 image create load 16M >/dev/null
 cli 0 image create big 128M >/dev/null
-for i in 0 1 2; do until_true 30 grow $i || fail "the disk of node $i has not migrated"; done
+for i in 0 1 2; do until_true 30 grow $i || fail "the disk of node $i does not serve"; done
 before=$(osds)
 
 ask=("$skerry" --admin "$(of 0 admin)" osd grow)

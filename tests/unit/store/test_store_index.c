@@ -294,7 +294,7 @@ static void a_cursor_is_stable_while_objects_come_and_go(void **state)
     world_deinit(&w);
 }
 
-/* ---- What README.md publishes ---- */
+/* ---- What an object costs in memory ---- */
 
 /* Objects in a chunk of a slab: of so many, none hides in room that was there. */
 enum { CHUNK = SLAB_CHUNK / sizeof(struct object) - 1 };
@@ -327,7 +327,7 @@ static uint64_t cost_of(uint32_t blocks, bool scattered, uint32_t count)
     return each;
 }
 
-static void an_object_costs_what_is_published(void **state)
+static void the_memory_of_an_object_is_bounded(void **state)
 {
     (void)state;
 
@@ -349,7 +349,7 @@ int main(void)
         cmocka_unit_test(slab_items_are_zeroed_named_by_handles_and_used_again),
         cmocka_unit_test(a_listing_takes_bounded_steps),
         cmocka_unit_test(a_cursor_is_stable_while_objects_come_and_go),
-        cmocka_unit_test(an_object_costs_what_is_published),
+        cmocka_unit_test(the_memory_of_an_object_is_bounded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
