@@ -49,7 +49,7 @@ bool seal_has_id(const char *text, const struct seal_id *id);
 /* False, and an empty `dst`: the secret is too long. */
 bool seal_close(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
                 const char *plain, char dst[SEAL_TEXT]);
-/* The same for longer secrets, from feature level 4 on. */
+/* The same for longer secrets. */
 bool seal_close_long(const uint8_t secret[32], const char *name, const uint8_t nonce[SEAL_NONCE],
                      const char *plain, char dst[SEAL_LONG_TEXT]);
 

@@ -59,6 +59,7 @@ struct osd_adoption {
     uint32_t new_bytes; /* by which the lower object grows */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): its fields are grouped by subject. */
 struct osd_write {
     struct osd *osd;
     struct osd_pg *pg;

@@ -53,6 +53,7 @@ enum meta_pg_change_kind {
     META_PG_CHANGE_LAST = META_PG_BEHIND
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): each count stands before its list. */
 struct meta_pg_change {
     enum meta_pg_change_kind kind;
     uint64_t pg;

@@ -112,7 +112,7 @@ enum fs_op {
     FS_LOCK_BREAK,
     FS_LOCK_CLIENTS,
     FS_LOCK_OBSERVE,
-    /* From level 5. Both name an open by lock.client and the upper half of lock.open. */
+    /* Both name an open by lock.client and the upper half of lock.open. */
     FS_OPEN,  /* as FS_ACCESS, and the file is open if `cred` may have it for all that `count` says.
                  cookie: stands for the open's owner. -ESTALE: it has no name, and count is not 0 */
     FS_CLOSE, /* as FS_GETATTR, and the open ends */
@@ -140,7 +140,7 @@ enum fs_set {
     FS_SET_MTIME = 32,
     FS_SET_ATIME_NOW = 64, /* … or to the request's time */
     FS_SET_MTIME_NOW = 128,
-    /* From level 5, in a SETATTR with only FS_SET_SIZE besides: the range from `offset` to set.size
+    /* In a SETATTR with only FS_SET_SIZE besides: the range from `offset` to set.size
      * counts as written, and the file does not shrink. */
     FS_SET_ALLOCATED = 256,
 };
@@ -171,7 +171,7 @@ struct fs_request {
     bool plus;       /* READDIR: attributes too. STATFS of the root: bytes_freeing too */
     uint32_t access; /* ACCESS3_* bits */
     uint64_t offset, len;
-    /* From level 5: the WRITE is of any length, and punches a hole. It zeroes only within the file's
+    /* The WRITE is of any length, and punches a hole. It zeroes only within the file's
      * blocks. FS_WRITTEN says in set.size up to where, and has the epoch as for inline data. */
     bool zeroes;
     /* WRITTEN: what WRITE_CHECK's reply had; 0: not looked at. Status -EAGAIN: the file was cut

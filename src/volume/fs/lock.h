@@ -19,12 +19,12 @@
  *   FS_LOCK_RENEW   client or 0; text: more clients, as little-endian u64. files_total: how many
  *                   holders `client` has here.
  *   FS_LOCK_REVOKE * client, boot: deletes its holders of all other boots, or with boot 0 all of
- *                   them. With `plus`, from level 5, later boots are spared. files_total: how many
+ *                   them. With `plus`, later boots are spared. files_total: how many
  *                   ranges went.
  *   FS_LOCK_LIST    cookie and offset: holder and `last` of the previous result, or 0; count: bytes
  *                   at most. Results: locks; `end`.
  *   FS_LOCK_CLOSE   file, client, open: deletes the holders of that open, up to its seqid.
- *                   From level 5 it also ends the open, as FS_CLOSE does.
+ *                   It also ends the open, as FS_CLOSE does.
  *   FS_LOCK_BREAK * cookie: revokes this holder, if it exists. files_total: how many ranges went.
  *   FS_LOCK_CLIENTS cookie: the client of the previous result, or 0; count: bytes at most. Results:
  *                   for each client without a lease, a holder of its latest boot; `end`. Level 5.

@@ -150,7 +150,8 @@ class DriversTest < Minitest::Test
   def test_running_mapping_learns_to_wait_for_space
     skerry('pool', 'create', 'small', '--pgs', '4')
     image = deploy(75, mib: 16, pool: 'small')
-    on "root@#{A}", "skerry unmap #{image}; skerry map #{image} --attach --persist" # without the options that the driver adds
+    # without the options that the driver adds
+    on "root@#{A}", "skerry unmap #{image}; skerry map #{image} --attach --persist"
     on A, "dd if=/dev/urandom of=#{disk} bs=1M seek=14 count=2 oflag=direct; vm start #{disk} 2048"
     disk_action('resize', A, 17)
     on A, 'vm progress'
