@@ -412,6 +412,7 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
             uint64_t step = c->full || len == 1 ? 1 : len == 2 ? 11 * SPARSE : 180 * SPARSE;
             step = kind >= BASE_LAYERS ? (step + 3) / 4 : step; /* its alphabet is half as long */
             step *= is_long && !c->full ? 3 + SPARSE / 2 : 1;
+            step = kind >= BASE_LAYERS && len == 1 ? 1 : step; /* a sample may miss the adoptions */
             sequences(c, &base, len, false, step);
             sequences(c, &base, len, true, step);
         }

@@ -915,6 +915,17 @@ static inline void life_open_paged(struct life *l)
 
 /* ---- From start to crash ---- */
 
+/* A freed slot returns with the next block of the log. A ring that is full writes no empty one for it. */
+static inline uint64_t life_slots_awaiting_a_block(const struct store *s)
+{
+    const struct freed_queue *q = &s->freed;
+    uint64_t count = 0;
+
+    for (uint64_t i = 0; i < q->count && ring_slack(s) <= 0; i++)
+        count += slot_run_count(q->items[(q->first + i) % q->capacity].slots);
+    return count;
+}
+
 /* All comes to an end, and then exactly what lives takes slots. */
 static inline void life_settle(struct life *l)
 {
@@ -928,8 +939,9 @@ static inline void life_settle(struct life *l)
         fault(l, "checkpoints do not end");
     struct store_status st = world_status(&l->w);
     uint64_t live = model_live_blocks(l);
-    const uint64_t used =
-        live - l->w.store->slots_shared + l->ballast; /* the audit recounts those */
+    const uint64_t used = live - l->w.store->slots_shared +
+                          l->ballast + /* the audit recounts those */
+                          life_slots_awaiting_a_block(l->w.store);
     if (l->error[0] == 0 && st.used_bytes / STORE_BLOCK != used)
         fault(l, "%llu slots are in use, %llu live",
               (unsigned long long)st.used_bytes / STORE_BLOCK, (unsigned long long)used);
