@@ -220,6 +220,7 @@ bool level5_command_for_orphan(const struct map *m, struct loss_command_memory *
 
 struct level5_rows {
     void *items; /* each begins with its key */
+    size_t item_size;
     uint32_t count;
 };
 
@@ -235,36 +236,49 @@ static int compare_keys(const void *a, const void *b)
     return *x < *y ? -1 : *x > *y;
 }
 
-static struct level5_rows rows_decode(const struct map *m, enum meta_table table, size_t item_size)
+static struct level5_rows *rows_of(struct level5_view *v, enum meta_table table)
 {
-    struct level5_rows rows = {.items = NULL};
+    return table == META_TABLE_DOUBT        ? &v->doubts
+           : table == META_TABLE_INDEX_LOSS ? &v->index_losses
+           : table == META_TABLE_MISSED     ? &v->missed
+                                            : &v->acceptances;
+}
+
+static void rows_sort(struct level5_rows *rows)
+{
+    if (rows->items != NULL)
+        qsort(rows->items, rows->count, rows->item_size, compare_keys);
+}
+
+static struct level5_view *view_decode(const struct map *m)
+{
+    struct level5_view *v = mem_zalloc(sizeof(*v));
     struct meta_row row;
 
+    v->doubts.item_size = sizeof(*m->doubts);
+    v->index_losses.item_size = sizeof(*m->index_losses);
+    v->missed.item_size = sizeof(*m->missed);
+    v->acceptances.item_size = sizeof(*m->acceptances);
     for (uint32_t i = 0; i < m->settings_count; i++) {
-        const struct map_setting *t = &m->settings[i];
-        if (!level5_decode(t->name, t->value, &row) || row.table != table || !row.present)
+        if (!level5_decode(m->settings[i].name, m->settings[i].value, &row) || !row.present)
             continue;
-        if (rows.items == NULL)
-            rows.items = mem_realloc(NULL, (m->settings_count - i) * item_size);
+        struct level5_rows *rows = rows_of(v, row.table);
+        if (rows->items == NULL)
+            rows->items = mem_realloc(NULL, (m->settings_count - i) * rows->item_size);
         /* Each member of the row's union begins at the same address. */
-        memcpy((char *)rows.items + rows.count++ * item_size, &row.node, item_size);
+        memcpy((char *)rows->items + rows->count++ * rows->item_size, &row.node, rows->item_size);
     }
-    if (rows.items != NULL)
-        qsort(rows.items, rows.count, item_size, compare_keys);
-    return rows;
+    rows_sort(&v->doubts);
+    rows_sort(&v->index_losses);
+    rows_sort(&v->missed);
+    rows_sort(&v->acceptances);
+    return v;
 }
 
 struct level5_view *level5_view_attach(struct map *m, struct level5_view *same)
 {
-    struct level5_view *v = same;
+    struct level5_view *v = same != NULL ? same : view_decode(m);
 
-    if (v == NULL) {
-        v = mem_zalloc(sizeof(*v));
-        v->doubts = rows_decode(m, META_TABLE_DOUBT, sizeof(*m->doubts));
-        v->index_losses = rows_decode(m, META_TABLE_INDEX_LOSS, sizeof(*m->index_losses));
-        v->missed = rows_decode(m, META_TABLE_MISSED, sizeof(*m->missed));
-        v->acceptances = rows_decode(m, META_TABLE_ACCEPTANCE, sizeof(*m->acceptances));
-    }
     v->refs++;
     m->doubts = v->doubts.items;
     m->doubts_count = v->doubts.count;
