@@ -117,15 +117,10 @@ static void conn_batch_reply(struct conn *c, struct batch *b, struct request *r)
         .body_crc =
             req->reply_body.len > 0 ? crc32c(0, req->reply_body.base, req->reply_body.len) : 0,
     };
-    const bool is_in_ring = reply_ring_put(c, &f, req->reply_data);
-    f.ring = c->ring.name;
     frame_encode(&f, r->header);
     batch_add(b, r->header, FRAME_HEADER);
     batch_add(b, req->reply_body.base, req->reply_body.len);
-    if (is_in_ring)
-        b->bytes += req->reply_data_len / CONN_RING_DISCOUNT;
-    else
-        batch_add(b, req->reply_data, req->reply_data_len);
+    batch_add(b, req->reply_data, req->reply_data_len);
 
     list_push(&c->sending, &r->link);
     request_sending(r);
@@ -136,7 +131,6 @@ static void conn_batch_ping(struct conn *c, struct batch *b)
     struct frame f = {
         .type = FRAME_PING,
         .from_incarnation = c->net->config.incarnation,
-        .ring = c->is_client ? 0 : c->ring.name,
     };
     frame_encode(&f, c->ping_header);
     batch_add(b, c->ping_header, FRAME_HEADER);
@@ -367,8 +361,6 @@ static bool rx_header(struct conn *c)
     c->rx_begin += FRAME_HEADER;
     if (error == 0 && !rx_type_is_fine(c, c->rx_frame.type))
         error = -EPROTO;
-    if (error == 0 && c->is_client && !reply_ring_follow(c, &c->rx_frame))
-        error = -EPROTO;
     if (error != 0) {
         conn_lose(c, -EPIPE,
                   error == -EMSGSIZE          ? "received an oversized frame"
@@ -415,10 +407,6 @@ static bool rx_body(struct conn *c)
         rx_part(c, RX_DATA, c->rx_request->pub.data, f->data_len);
     else
         rx_part(c, RX_DATA, c->rx_call != NULL ? c->rx_call->data_buf : NULL, f->data_len);
-    if (f->ring_end != 0) {
-        reply_ring_take(c, f, c->rx_dst);
-        c->rx_left = 0;
-    }
     return true;
 }
 
@@ -434,12 +422,8 @@ static bool rx_data(struct conn *c)
     return true;
 }
 
-/*
- * Takes the frames that are there; handlers run in here. One receive may announce megabytes in the
- * reply ring. So it pauses after each reply from there, and the caller verifies the data while the
- * CPU's cache still has it. Returns false if it has paused with frames left.
- */
-static bool conn_parse(struct conn *c)
+/* Takes the frames that are there; handlers run in here. */
+static void conn_parse(struct conn *c)
 {
     bool more = true;
 
@@ -456,12 +440,9 @@ static bool conn_parse(struct conn *c)
             break;
         case RX_DATA:
             more = rx_data(c);
-            if (c->rx_frame.ring_end != 0 && c->rx_begin < c->rx_end)
-                return false;
             break;
         }
     }
-    return true;
 }
 
 /*
@@ -473,7 +454,7 @@ static bool conn_parse(struct conn *c)
 static uint32_t rx_buf_wanted(const struct conn *c)
 {
     uint32_t room = c->rx_buf.size - c->rx_end, wanted = room;
-    const bool is_large = c->rx_frame.data_len >= CONN_RX_SIZE && c->rx_frame.ring_end == 0;
+    const bool is_large = c->rx_frame.data_len >= CONN_RX_SIZE;
 
     if (is_large && c->rx == RX_HEADER)
         wanted = FRAME_HEADER + c->rx_frame.body_len - c->rx_end;
@@ -614,8 +595,6 @@ static void conn_check_life(struct conn *c)
         c->used_ns = now;
     if (now - c->sent_ns >= NET_PING_NS)
         c->ping = true;
-    if (!c->is_client)
-        reply_ring_review(c, now);
 
     conn_next_tick(c);
     const char *distrust = trust_review(c);
@@ -717,16 +696,13 @@ static void conn_step(struct task *task)
         conn_received(c);
     if (c->state == CONN_OPEN && c->tick)
         conn_check_life(c);
-    const bool is_parsed = conn_parse(c);
+    conn_parse(c);
     if (c->state == CONN_CLOSING) {
         conn_step_closing(c);
         return;
     }
     conn_send_batch(c);
-    if (is_parsed)
-        conn_receive(c);
-    else
-        loop_wake(conn_loop(c), &c->task);
+    conn_receive(c);
 }
 
 struct conn *conn_create(struct net *n, const struct shake *s, struct peer *to_peer)
@@ -772,7 +748,6 @@ struct conn *conn_create(struct net *n, const struct shake *s, struct peer *to_p
 
 void conn_destroy(struct conn *c)
 {
-    reply_ring_close(c);
     elastic_deinit(&c->rx_buf);
     free(c);
 }

@@ -21,8 +21,8 @@ enum {
     AT_STATUS = 48,
     AT_BODY_LEN = 52,
     AT_DATA_LEN = 56,
-    AT_RING = 60,
-    AT_RING_END = 68,
+    AT_IGNORED = 60,
+    AT_ZERO = 68,
     AT_BODY_CRC = 72,
     AT_CRC = 76,
 };
@@ -48,8 +48,8 @@ void frame_encode(const struct frame *f, uint8_t header[FRAME_HEADER])
     put_u32(header + AT_STATUS, (uint32_t)f->status);
     put_u32(header + AT_BODY_LEN, f->body_len);
     put_u32(header + AT_DATA_LEN, f->data_len);
-    put_u64(header + AT_RING, f->ring);
-    put_u32(header + AT_RING_END, f->ring_end);
+    put_u64(header + AT_IGNORED, 0);
+    put_u32(header + AT_ZERO, 0);
     put_u32(header + AT_BODY_CRC, f->body_crc);
     put_u32(header + AT_CRC, crc32c(0, header, AT_CRC));
 }
@@ -60,7 +60,7 @@ static bool frame_type_allows(const struct frame *f)
     switch (f->type) {
     case FRAME_REQUEST:
     case FRAME_ONEWAY:
-        return f->id != 0 && f->status == 0 && f->ring == 0;
+        return f->id != 0 && f->status == 0;
     case FRAME_REPLY:
         return f->id != 0 && f->status <= 0 && f->status > -4096;
     case FRAME_PING:
@@ -94,15 +94,10 @@ int frame_decode(const uint8_t header[FRAME_HEADER], struct frame *out)
         .body_len = get_u32(header + AT_BODY_LEN),
         .data_len = get_u32(header + AT_DATA_LEN),
         .body_crc = get_u32(header + AT_BODY_CRC),
-        .ring_end = get_u32(header + AT_RING_END),
-        .ring = get_u64(header + AT_RING),
     };
     if (out->body_len > NET_BODY_MAX || out->data_len > NET_DATA_MAX)
         return -EMSGSIZE;
-    if (out->ring_end != 0 &&
-        (out->ring == 0 || out->data_len == 0 || out->data_len > out->ring_end))
-        return -EPROTO;
-    return frame_type_allows(out) ? 0 : -EPROTO;
+    return get_u32(header + AT_ZERO) == 0 && frame_type_allows(out) ? 0 : -EPROTO;
 }
 
 int frame_check_body(const struct frame *f, const void *body)

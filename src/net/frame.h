@@ -6,12 +6,12 @@
  *    8 u32 type              12 u32 epoch            16 u64 id (an answer echoes it)
  *   24 u64 pg                32 u64 revision         40 u32 sender's incarnation
  *   44 u32 receiver's incarnation, 0: any            48 i32 status, of answers, <= 0
- *   52 u32 body_len          56 u32 data_len         60 u64 ring
- *   68 u32 ring_end          72 u32 crc32c of the body
+ *   52 u32 body_len          56 u32 data_len         60 u64 ignored
+ *   68 u32 0                 72 u32 crc32c of the body
  *   76 u32 crc32c of bytes 0..75
  *
- * From protocol version 4, a server's frames may name a ring in shared memory (reply_ring.h). If
- * ring_end is not 0, the data of an answer ends at that offset there, and does not follow its body.
+ * At 60, a node of release 0.5 offers shared memory to a client on its host. It uses that only once
+ * the client has attached it, which we never do.
  *
  * The data has no checksum here. Storage messages carry one for each block in their body, made
  * where the data was made and checked where it is used.
@@ -53,8 +53,6 @@ struct frame {
     uint32_t body_len;
     uint32_t data_len;
     uint32_t body_crc;
-    uint32_t ring_end;
-    uint64_t ring;
 };
 
 void frame_encode(const struct frame *f, uint8_t header[FRAME_HEADER]);

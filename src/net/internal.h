@@ -25,7 +25,6 @@
 #include "net/hello.h"
 #include "net/rdma.h"
 #include "net/removed.h"
-#include "net/reply_ring.h"
 #include "net/rpc.h"
 #include "net/stage.h"
 #include "net/tls.h"
@@ -58,7 +57,6 @@ enum {
     CONN_RX_DIRECT = 4096, /* a rest at least this long is received where it belongs */
     CONN_IOV_MAX = 256,
     CONN_BATCH_BYTES = 256 << 10, /* a send takes no further frame beyond this */
-    CONN_RING_DISCOUNT = 4,       /* a ring takes so much more before the client is told */
 
     REQUEST_BODY_INLINE = 1536,
 };
@@ -205,7 +203,6 @@ struct conn {
     uint16_t version;
     uint32_t requests;    /* server role: admitted and not freed */
     uint32_t reply_pages; /* that these have */
-    struct reply_ring ring;
 
     struct loop_timer timer;
     bool tick;
@@ -418,9 +415,7 @@ struct net {
     struct arena replies;
     struct rdma rdma;
     uint64_t sent[2], received[2]; /* bytes; the second: over an RDMA device */
-    uint64_t shared;               /* bytes sent through rings */
-    uint32_t rings_count;          /* of connections in the server role */
-    uint32_t rings_bytes;          /* the memory that those rings have used */
+    uint64_t shared;               /* bytes sent through shared memory */
     struct relays *relays;         /* NULL: it lends no calls */
     uint64_t lent;                 /* calls that they have made */
     atomic_bool withdrawn;         /* whoever is linked with it reads this */

@@ -123,7 +123,7 @@ static void what_is_over_a_limit_or_of_no_meaning_is_refused(void **state)
     assert_int_equal(decode_with(16, 0, 8), -EPROTO);
     assert_int_equal(decode_with(48, 1, 4), -EPROTO);
     assert_int_equal(decode_with(48, (uint32_t)-5, 4), -EPROTO); /* a request has no status */
-    assert_int_equal(decode_with(60, 1, 8), -EPROTO);
+    assert_int_equal(decode_with(60, 1, 8), 0); /* release 0.5 offers shared memory there */
     assert_int_equal(decode_with(68, 1, 4), -EPROTO);
 }
 
