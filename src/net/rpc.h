@@ -2,11 +2,11 @@
  * Messages between endpoints: requests and answers with deadlines, over one TCP port per node, or
  * in memory within a process.
  *
- * An *endpoint* is a party that owns a loop: a node's control loop, an OSD, a client. Each loop has
- * one struct net. A connection leads from one endpoint to one other. The hello names both, so a
- * frame arrives on the loop that must handle it, and crosses no other thread. The node's acceptor
- * (struct net_acceptor, on the control loop) does the handshake and moves the connection to that
- * loop.
+ * An *endpoint* is a party that runs on a loop: a node's control loop, an OSD, a client. Each has one
+ * struct net. A connection leads from one loop to another, so a frame arrives on the loop that must
+ * handle it, and crosses no other thread. The node's acceptor (struct net_acceptor, on the control
+ * loop) does the handshake and moves the connection to that loop. The OSDs of a loop share their
+ * connections, but to each endpoint it looks as if it had one of its own to each peer.
  *
  * Delivery. Each rpc_call_start() sends its call at most once. The call ends exactly once, with
  *
@@ -27,7 +27,7 @@
  *
  * Memory: a call and all that it points to belong to the caller until done(). A request belongs to
  * the net until its replied(). Limits: NET_BODY_MAX, NET_DATA_MAX, requests in flight per
- * connection and in all (the rest waits in the socket), calls per peer (-EBUSY), and connections
+ * connection and in all (the rest waits at its sender), calls per peer (-EBUSY), and connections
  * per net.
  *
  * frame.h has the format on the wire.
@@ -51,6 +51,7 @@ enum {
     NET_IOVS_MAX = 64,        /* iovecs of a call's data */
     NET_BODY_INLINE = 512,    /* the body of an answer up to this size needs no buffer of the
                                * caller */
+    NET_SIBLINGS_MAX = 256,   /* nets that share their connections */
     /* Of the protocols: what calls and answers may say. Connections use the highest that both sides
      * know. Version N is that of release 0.N, and the handshake refuses those before the previous one. */
     NET_VERSION_OLDEST = 5,
@@ -82,7 +83,7 @@ static inline uint64_t net_endpoint_id(net_endpoint e)
     return e & ((1ull << 56) - 1);
 }
 
-/* ---- One net per loop ---- */
+/* ---- One net per endpoint ---- */
 
 struct net;
 struct rpc_request;
@@ -134,9 +135,16 @@ struct net_config {
     uint32_t requests_max; /* requests that are handled at once, for all peers together; 0: 1024 */
     uint32_t data_buffers; /* page-aligned NET_DATA_MAX is cut from these 128 KiB buffers; 0: 256 */
 
+    /* Optional, for an OSD: any net of an OSD on the same loop, whose connections this one shares.
+     * net_create() is then called on that loop. */
+    struct net *sibling;
+
     /* Where an endpoint is now: 0, or -ENOENT if that is not known yet. Then the call waits for
      * net_kick() or its deadline. */
     int (*resolve)(void *arg, net_endpoint peer, struct loop_addr *out);
+
+    /* Optional: the node that has this OSD, or 0 if that is not known. No other may speak for it. */
+    uint32_t (*node_of)(void *arg, net_endpoint osd);
 
     /* Called on this loop for each request that has arrived complete and intact. */
     void (*handle)(void *arg, struct rpc_request *req);
