@@ -12,6 +12,7 @@
 #include "io/filter.h"
 #include "io/loop_child.h"
 #include "io/loop_internal.h"
+#include "io/loop_last.h"
 
 /*
  * All calls of loop.h come through here. Arguments are checked once for all back ends, and a dead
@@ -23,6 +24,7 @@ void loop_base_init(struct loop *l, const struct loop_backend *backend)
     l->backend = backend;
     l->dead = false;
     runq_init(&l->runq);
+    runq_init(&l->last);
     heap_init(&l->timers);
     list_init(&l->lookouts);
 }
@@ -36,7 +38,8 @@ void loop_base_deinit(struct loop *l)
 void loop_base_kill(struct loop *l)
 {
     l->dead = true;
-    while (list_pop(&l->runq.ready) != NULL || list_pop(&l->lookouts) != NULL)
+    while (list_pop(&l->runq.ready) != NULL || list_pop(&l->last.ready) != NULL ||
+           list_pop(&l->lookouts) != NULL)
         ;
     for (uint32_t i = 0; i < l->timers.count; i++)
         l->timers.nodes[i]->slot = 0;
@@ -154,6 +157,25 @@ void loop_wake(struct loop *l, struct task *task)
     runq_wake(&l->runq, task);
     if (first)
         l->backend->woken(l);
+}
+
+void loop_wake_last(struct loop *l, struct task *task)
+{
+    if (l->dead || !list_empty(&task->link))
+        return;
+    runq_wake(&l->last, task);
+    l->backend->woken(l);
+}
+
+/* A loop that dies meanwhile has no tasks left. */
+void loop_tasks_run(struct loop *l, int max)
+{
+    for (int i = 0; i < max; i++) {
+        if (!runq_run_one(&l->runq) && !runq_run_one(&l->last))
+            return;
+    }
+    while (runq_run_one(&l->last))
+        ;
 }
 
 uint64_t loop_now(struct loop *l)

@@ -91,6 +91,7 @@ struct loop_backend {
 struct loop {
     const struct loop_backend *backend;
     struct runq runq;
+    struct runq last;   /* io/loop_last.h */
     struct heap timers; /* struct loop_timer.node, keyed by loop_now() */
     struct busy_poll busy_poll;
     struct list lookouts;
@@ -108,6 +109,14 @@ int loop_uv_create(struct loop **out, uint32_t entries);
 
 void loop_base_init(struct loop *l, const struct loop_backend *backend);
 void loop_base_deinit(struct loop *l);
+
+/* Runs up to `max` tasks, and then those that must end the turn. */
+void loop_tasks_run(struct loop *l, int max);
+
+static inline bool loop_has_tasks(const struct loop *l)
+{
+    return !list_empty(&l->runq.ready) || !list_empty(&l->last.ready);
+}
 
 /* From here on the loop is dead: it forgets its tasks and timers, so that their owners may free
  * them in any order. */

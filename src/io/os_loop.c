@@ -133,14 +133,6 @@ static void deliver(struct os_loop *l)
     }
 }
 
-static void tasks_run(struct os_loop *l)
-{
-    for (int i = 0; i < TASKS_PER_TURN; i++) {
-        if (!runq_run_one(&l->base.runq))
-            return;
-    }
-}
-
 void os_turn(struct os_loop *l)
 {
     l->base.turns++;
@@ -148,13 +140,13 @@ void os_turn(struct os_loop *l)
     inbox_run(l);
     loop_timers_fire(&l->base, l->base.turn_ns);
     deliver(l);
-    tasks_run(l);
+    loop_tasks_run(&l->base, TASKS_PER_TURN);
     l->base.turn_ns = 0;
 }
 
 bool os_is_idle(const struct os_loop *l)
 {
-    return list_empty(&l->base.runq.ready) && list_empty(&l->finished) && !l->is_stopping &&
+    return !loop_has_tasks(&l->base) && list_empty(&l->finished) && !l->is_stopping &&
            atomic_load_explicit(&l->inbox, memory_order_relaxed) == NULL;
 }
 

@@ -230,7 +230,7 @@ static void turn_schedule(struct sim_loop *l, uint64_t at)
 
 bool sim_turn_has_work(const struct sim_loop *l)
 {
-    return l->inbox_count > 0 || l->completed_count > 0 || !list_empty(&l->base.runq.ready);
+    return l->inbox_count > 0 || l->completed_count > 0 || loop_has_tasks(&l->base);
 }
 
 static void turn_schedule_next(struct sim_loop *l)
@@ -326,10 +326,7 @@ static void turn_run(struct sim_event *e)
     turn_run_completed(l);
     if (!l->base.dead)
         loop_timers_fire(&l->base, local);
-    for (int i = 0; i < SIM_TURN_TASKS_MAX && !l->base.dead; i++) {
-        if (!runq_run_one(&l->base.runq))
-            break;
-    }
+    loop_tasks_run(&l->base, SIM_TURN_TASKS_MAX);
     loop_lookouts_look(&l->base);
     l->in_turn = false;
     s->turning = 0;

@@ -18,6 +18,7 @@
 
 #include "base/prng.h"
 #include "io/loop.h"
+#include "io/loop_last.h"
 #include "io/worker.h"
 
 struct contract_env {
@@ -209,6 +210,21 @@ static void a_task_woken_twice_runs_once_and_not_at_once(void **state)
     contract_wait_true(env, contract_has_run, &t);
     contract_rest(env, NS_PER_MS);
     assert_int_equal(t.runs, 1);
+}
+
+static void a_last_task_runs_after_the_others_even_if_they_never_rest(void **state)
+{
+    struct contract_env *env = *state;
+    struct contract_task last = {.loop = env->loop}, busy = {.loop = env->loop, .again = true};
+
+    task_init(&last.task, contract_task_step);
+    task_init(&busy.task, contract_task_step);
+    loop_wake_last(env->loop, &last.task);
+    loop_wake(env->loop, &busy.task);
+    contract_wait_true(env, contract_has_run, &last);
+    assert_true(busy.runs > 1);
+    assert_int_equal(last.runs, 1);
+    task_cancel(&busy.task);
 }
 
 struct contract_timer {
@@ -1461,6 +1477,7 @@ static void a_halted_loop_calls_nobody_and_lets_nothing_through(void **state)
 
 #define CONTRACT_TESTS(s, t)                                                                     \
     CONTRACT_TEST(a_task_woken_twice_runs_once_and_not_at_once, s, t),                           \
+        CONTRACT_TEST(a_last_task_runs_after_the_others_even_if_they_never_rest, s, t),          \
         CONTRACT_TEST(timers_fire_in_order_of_time_then_of_start_and_never_early, s, t),         \
         CONTRACT_TEST(a_stopped_timer_stays_silent_and_a_moved_one_fires_once, s, t),            \
         CONTRACT_TEST(tasks_that_never_rest_do_not_starve_ops_and_timers, s, t),                 \

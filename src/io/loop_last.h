@@ -1,0 +1,12 @@
+/* Tasks that run at the end of a turn, to do at once what the turn's other tasks have asked for. */
+
+#ifndef IO_LOOP_LAST_H
+#define IO_LOOP_LAST_H
+
+#include "io/loop.h"
+
+/* As loop_wake(), but `task` runs when no other is ready, and in this turn even if some always are.
+ * It must not wake itself this way. */
+void loop_wake_last(struct loop *l, struct task *task);
+
+#endif /* IO_LOOP_LAST_H */
