@@ -12,8 +12,9 @@
  *
  * (To write.c, QUEUED and LOGGED are one state: WRITE_APPLIED.)
  *
- * Completions of the device record and wake the one task of the store. store_step() in store.c
- * takes all decisions, in a fixed order.
+ * Completions of the device only record what has happened, and wake the store. Two tasks in store.c
+ * take all decisions, in a fixed order, and each for all writes at once: store_step() acknowledges
+ * what is durable, and store_submit() gives the device what the loop's turn has brought.
  */
 
 #ifndef STORE_INTERNAL_H
@@ -308,7 +309,7 @@ struct store {
     struct loop_file_info info;
     enum store_sync sync;
     struct superblock super;
-    struct task task;
+    struct task task, submit_task;
     struct loop_timer idle_timer;
     bool idle_due;
     bool is_started; /* the log has been read, or the start has failed */
@@ -759,6 +760,7 @@ uint64_t discard_held(const struct store *s); /* slots that are free but for a m
 /* store.c */
 void store_fail(struct store *s, int error, const char *what);
 void store_wake(struct store *s);
+void store_wake_submit(struct store *s); /* enough if only the queue has grown */
 void store_opened(struct store *s, int result, const char *error);
 void store_renewed(struct store *s, struct store_renew *n, int result);
 void store_limits(struct store *s); /* slots and ring, from the superblock */

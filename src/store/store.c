@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "io/loop_last.h"
 #include "store/index/lookup.h"
 #include "store/legacy/legacy.h"
 #include "store/paged/stable.h"
@@ -15,7 +16,7 @@
 #include "store/paged/space.h"
 #include "store/log/scan.h"
 
-/* Opening and closing a store, and the one step that takes all decisions. */
+/* Opening and closing a store, and the two tasks that take all decisions. */
 
 /* ---- What fits ---- */
 
@@ -68,6 +69,16 @@ void store_wake(struct store *s)
 {
     if (s->is_started)
         loop_wake(s->loop, &s->task);
+}
+
+/* The task runs last, so the writes of one turn share their transfers and log blocks. That delays none of them:
+ * the kernel gets them at the end of the turn anyway. */
+void store_wake_submit(struct store *s)
+{
+    if (MUTANT(store_submit_early))
+        loop_wake(s->loop, &s->submit_task);
+    else
+        loop_wake_last(s->loop, &s->submit_task);
 }
 
 /* A completion: what follows is the step's. */
@@ -150,6 +161,7 @@ static void store_check(const struct store *s)
     check(ring_used(s) <= s->super.ring_blocks);
 }
 
+/* This task does not run last, so its acknowledgements leave with the turn's other messages. */
 static void store_step(struct task *task)
 {
     struct store *s = container_of(task, struct store, task);
@@ -167,12 +179,24 @@ static void store_step(struct task *task)
     ring_ack(s);
     ring_release_slots(s);
     writes_run_deferred(s);
-    if (!list_empty(&s->unsent))
-        writes_submit(s);
     if (!list_empty(&s->reads_blocked))
         reads_unblock(s);
     if (!list_empty(&s->reads_starved))
         reads_submit_starved(s);
+    store_wake_submit(s);
+    if (s->open == NULL)
+        writes_finish(s);
+}
+
+/* After a failure, or once the lease is renewed, store_step() takes over. */
+static void store_submit(struct task *task)
+{
+    struct store *s = container_of(task, struct store, submit_task);
+
+    if (s->failed != 0 || !claim_allows_writes(s))
+        return;
+    if (!list_empty(&s->unsent))
+        writes_submit(s);
     clean_gather(s);
     compose(s);
     if ((s->queue_blocked || s->copies_blocked) && !s->cleaning && clean_may_hurry(s))
@@ -182,9 +206,7 @@ static void store_step(struct task *task)
         pages_submit(s);
     ring_flush(s);
     ring_watch_idle(s);
-    if (s->open == NULL)
-        writes_finish(s);
-    else if (s->counters.checkpoints_total > 0 && s->failed == 0)
+    if (s->open != NULL && s->counters.checkpoints_total > 0 && s->failed == 0)
         store_answer_open(s);
 }
 
@@ -209,6 +231,7 @@ void store_open_start(struct store_open *o)
     o->store = s;
     o->can_discard_log = false;
     task_init(&s->task, store_step);
+    task_init(&s->submit_task, store_submit);
     loop_timer_init(&s->idle_timer, store_on_idle);
     index_init(s);
     list_init(&s->writes);
@@ -293,6 +316,7 @@ void store_close(struct store *s)
     geometry_free(s);
     loop_timer_stop(s->loop, &s->idle_timer);
     task_cancel(&s->task);
+    task_cancel(&s->submit_task);
     index_deinit(s);
     space_free(s);
     free(s->freed.items);

@@ -764,7 +764,7 @@ static bool transfer_add_run(struct store *s, struct transfer *t, uint64_t *end)
 }
 
 /*
- * All that came since the last step, in order. What lies in a row on the device goes as one write;
+ * All that came in this turn, in order. What lies in a row on the device goes as one write;
  * but what is durable by itself goes alone.
  */
 void writes_submit(struct store *s)
@@ -992,7 +992,7 @@ static void adopt_link(struct store *s, const struct store_write *w, struct obje
     share_link(s, o);
 }
 
-void store_write_start(struct store *s, struct store_write *w)
+static void write_begin(struct store *s, struct store_write *w)
 {
     int result = s->may_miss ? cache_admit(s, w) : 0;
     struct object *o = object_find(s, &w->id);
@@ -1000,7 +1000,6 @@ void store_write_start(struct store *s, struct store_write *w)
     write_init(s, w);
     write_check(w);
     s->counters.writes_total++;
-    store_wake(s);
 
     if (result == 0 && w->kind == STORE_ADOPT)
         result = adopt_admit(s, w);
@@ -1029,6 +1028,15 @@ void store_write_start(struct store *s, struct store_write *w)
         write_defer(s, w, o, x);
     else
         write_apply(s, w, o, x);
+}
+
+void store_write_start(struct store *s, struct store_write *w)
+{
+    write_begin(s, w);
+    if (w->state == WRITE_APPLIED)
+        store_wake_submit(s);
+    else
+        store_wake(s);
 }
 
 /* To the log it is a copy, whose data is written and waits for a flush. */

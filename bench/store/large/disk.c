@@ -229,7 +229,7 @@ void disk_turn(void)
     const uint64_t timer = loop_timers_next(&disk.loop);
 
     disk.now += LATENCY_NS;
-    if (list_empty(&disk.in_flight) && list_empty(&disk.loop.runq.ready) && timer > disk.now) {
+    if (list_empty(&disk.in_flight) && !loop_has_tasks(&disk.loop) && timer > disk.now) {
         check(timer != UINT64_MAX);
         disk.now = timer;
     }
@@ -239,8 +239,7 @@ void disk_turn(void)
         op->done(op);
     }
     loop_timers_fire(&disk.loop, disk.now);
-    for (uint32_t i = 0; i < TASKS_PER_TURN && runq_run_one(&disk.loop.runq); i++)
-        continue;
+    loop_tasks_run(&disk.loop, TASKS_PER_TURN);
 }
 
 struct loop *disk_open(const char *path, uint64_t size)

@@ -260,19 +260,13 @@ static bool ring_is_durable(const struct store *s, uint64_t last)
 
 void ring_flush(struct store *s)
 {
-    uint64_t last = ring_flushable(s);
+    const uint64_t last = s->flush_running || s->flush_done ? 0 : ring_flushable(s);
 
-    if (last == 0 || s->flush_running || s->flush_done)
+    if (last == 0 || ring_is_durable(s, last))
         return;
     s->flush_head = last;
-    bool is_durable = ring_is_durable(s, last);
-    while ((!is_durable || s->sync == SYNC_NONE) && !list_empty(&s->written))
+    while (!list_empty(&s->written))
         list_push(&s->flushing, list_pop(&s->written));
-    if (is_durable) {
-        s->flush_done = true;
-        store_wake(s);
-        return;
-    }
     s->flush_running = true;
     s->counters.flushes_total++;
     device_asked(s, DEVICE_WRITES, 1);
@@ -282,27 +276,22 @@ void ring_flush(struct store *s)
 
 /* ---- What has become durable ---- */
 
-void ring_take_durable(struct store *s)
+static void ring_take_data(struct list *writes)
 {
-    if (!s->flush_done)
-        return;
-    s->flush_done = false;
-    if (MUTANT(store_flush_race)) {
-        s->flush_head = ring_flushable(s);
-        while (!list_empty(&s->written))
-            list_push(&s->flushing, list_pop(&s->written));
-    }
-    while (!list_empty(&s->flushing)) {
-        struct list *l = list_pop(&s->flushing);
-        struct store_write *w = container_of(l, struct store_write, flush_link);
+    while (!list_empty(writes)) {
+        struct store_write *w = container_of(list_pop(writes), struct store_write, flush_link);
         struct record *r = w->record;
         w->data_durable = true;
         if (r != NULL)
             record_write_durable(r);
     }
+}
+
+static void ring_take_batches(struct store *s, uint64_t last)
+{
     while (!list_empty(&s->batches)) {
         struct batch *b = container_of(s->batches.next, struct batch, link);
-        if (b->first + b->count - 1 > s->flush_head)
+        if (b->first + b->count - 1 > last)
             break;
         check(b->state == BATCH_WRITTEN && b->first == s->head_durable + 1);
         s->head_durable = b->first + b->count - 1;
@@ -313,6 +302,26 @@ void ring_take_durable(struct store *s)
         list_remove(&b->link);
     }
     notes_acknowledge(s);
+}
+
+/* First what a flush has covered, and then what needs none. */
+void ring_take_durable(struct store *s)
+{
+    if (s->flush_done) {
+        s->flush_done = false;
+        if (MUTANT(store_flush_race)) {
+            s->flush_head = ring_flushable(s);
+            ring_take_data(&s->written);
+        }
+        ring_take_data(&s->flushing);
+        ring_take_batches(s, s->flush_head);
+    }
+    const uint64_t last = s->flush_running ? 0 : ring_flushable(s);
+    if (last == 0 || !ring_is_durable(s, last))
+        return;
+    if (s->sync == SYNC_NONE)
+        ring_take_data(&s->written);
+    ring_take_batches(s, last);
 }
 
 /* The tail stays behind this one now (S6); what came before it is found no more. */

@@ -623,11 +623,29 @@ static void a_read_waits_for_data_that_is_on_its_way(void **state)
     world_deinit(&w);
 }
 
+/* Starts one write in each step, so the store could run between any two. */
+struct writer {
+    struct task task;
+    struct op **ops;
+    uint32_t left;
+};
+
+static void writer_step(struct task *task)
+{
+    struct writer *writer = container_of(task, struct writer, task);
+    struct op *op = *writer->ops++;
+
+    store_write_start(op->world->store, &op->w);
+    if (--writer->left > 0)
+        loop_wake(op->world->loop, task);
+}
+
 /* One write for the data, one for the log: a third would fail. */
-static void what_comes_together_goes_to_the_device_together(void **state)
+static void the_writes_of_one_turn_go_to_the_device_together(void **state)
 {
     struct world w;
     struct op *ops[7];
+    struct writer writer = {.ops = ops, .left = COUNT_OF(ops)};
     (void)state;
 
     world_init(&w, 15);
@@ -636,8 +654,9 @@ static void what_comes_together_goes_to_the_device_together(void **state)
     for (uint32_t i = 0; i < COUNT_OF(ops); i++) {
         ops[i] = op_new(&w);
         op_prepare_range(ops[i], STORE_WRITE, 1 + i, 1 + i, 0, 1, 100 * i + 1);
-        store_write_start(w.store, &ops[i]->w);
     }
+    task_init(&writer.task, writer_step);
+    loop_wake(w.loop, &writer.task);
     for (uint32_t i = 0; i < COUNT_OF(ops); i++) {
         assert_true(world_wait(&w, &ops[i]->done, NS_PER_S));
         assert_int_equal(ops[i]->w.result, 0);
@@ -646,6 +665,33 @@ static void what_comes_together_goes_to_the_device_together(void **state)
     assert_int_equal(world_restart(&w, true), 0);
     for (uint32_t i = 0; i < COUNT_OF(ops); i++)
         expect_block(&w, 1 + i, 0, 100 * i + 1);
+    world_deinit(&w);
+}
+
+static bool has_asked_device(void *store)
+{
+    return store_activity(store).queued > 0;
+}
+
+static void a_lone_write_goes_to_the_device_in_its_own_turn(void **state)
+{
+    struct world w;
+    struct loop_usage before, after;
+    (void)state;
+
+    world_init(&w, 15);
+    world_settle(&w);
+    struct op *op = op_new(&w);
+    op_prepare_range(op, STORE_WRITE, 1, 1, 0, 1, 100);
+    const uint64_t begin = sim_now(w.sim);
+    loop_usage(w.loop, &before);
+    store_write_start(w.store, &op->w);
+    assert_true(sim_run_until_true(w.sim, has_asked_device, w.store, begin + NS_PER_S));
+    loop_usage(w.loop, &after);
+    assert_int_equal(after.turns, before.turns + 1);
+    assert_int_equal(store_activity(w.store).queued, 2);
+    assert_true(world_wait(&w, &op->done, NS_PER_S));
+    op_free(op);
     world_deinit(&w);
 }
 
@@ -1200,7 +1246,8 @@ int main(void)
         cmocka_unit_test(ring_space_returns_with_a_durable_block_only),
         cmocka_unit_test(a_slow_read_keeps_the_slots_it_reads),
         cmocka_unit_test(a_read_waits_for_data_that_is_on_its_way),
-        cmocka_unit_test(what_comes_together_goes_to_the_device_together),
+        cmocka_unit_test(the_writes_of_one_turn_go_to_the_device_together),
+        cmocka_unit_test(a_lone_write_goes_to_the_device_in_its_own_turn),
         cmocka_unit_test(a_flipped_bit_is_named_and_never_returned),
         cmocka_unit_test(a_misdirected_write_is_found_by_the_next_read),
         cmocka_unit_test(a_failed_read_is_an_error_of_that_read),

@@ -146,6 +146,8 @@ static const struct left_out {
     {"store_dedups_grow", "limit",
      "no full record is written when the dedup records reach their limit",
      .program = "test_store_basic"},
+    {"store_submit_early", "turn", "the writes of one turn get a log block each",
+     .program = "test_store_basic"},
     {"store_no_crc", "read", "reads are not verified", .program = "test_store_basic"},
     {"store_read_ahead", "read", "a read does not wait for data in flight", .is_in_lives = true},
     {"store_read_version", "read", "a read reports the version of writes that still wait for space",
