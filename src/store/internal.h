@@ -176,7 +176,6 @@ enum { WORK_SIZE = 256 };
 static_assert(sizeof(struct work) <= WORK_SIZE, "a power of two for the slab");
 
 struct dedup {
-    struct hash_link by_request;
     struct list in_object, in_client;
     struct object *object;
     struct dedup_client *client;
@@ -325,7 +324,7 @@ struct store {
     uint32_t *buckets; /* of objects; those from buckets_count up to the mask are empty */
     uint64_t buckets_count;
     uint64_t buckets_mask;
-    struct hash dedups, clients;
+    struct hash clients;
     uint32_t age_first, age_last; /* oldest first: what cleaning takes next */
     struct heap held;             /* struct work: where else the tail stays (S6) */
     struct list wanted;

@@ -4,15 +4,10 @@
 #include "store/internal.h"
 
 /*
- * Dedup records (R10) are found in three ways: by request, when it is retried; by object, for the
- * record that carries them; and by client and PG, to drop those below the client's floor, which
- * nobody asks for any more.
+ * Dedup records (R10) are found in two ways: by object, for the log record that carries them; and by
+ * client and PG, to recognize a retry, and to drop those below the client's floor, which nobody asks
+ * for any more. A client's list is short, since its requests stay within a window above its floor.
  */
-
-static uint64_t request_key(uint64_t pg, uint64_t client, uint64_t seq)
-{
-    return mix64(mix64(pg) ^ client) ^ seq;
-}
 
 static uint64_t client_key(uint64_t pg, uint64_t id)
 {
@@ -35,9 +30,8 @@ static struct dedup_client *client_get(struct store *s, uint64_t pg, uint64_t id
     struct dedup_client *c = client_find(s, pg, id);
 
     if (c == NULL) {
-        c = mem_zalloc(sizeof(*c));
-        c->pg = pg;
-        c->id = id;
+        c = mem_realloc(NULL, sizeof(*c));
+        *c = (struct dedup_client){.pg = pg, .id = id};
         list_init(&c->dedups);
         hash_insert(&s->clients, &c->by_id, client_key(pg, id));
     }
@@ -57,58 +51,74 @@ void dedup_free_clients(struct store *s)
     check(s->dedups_count == 0 && s->clients.count == 0);
 }
 
-/* Requests come nearly in order, so the right place is near the end of the list. Somebody who
- * copies an object may send its records with the newest first; then the place is the first one. */
-static void dedup_link(struct store *s, struct dedup *d, uint64_t pg, uint64_t client)
+static struct dedup *dedup_at(struct list *in_client)
 {
-    struct dedup_client *c = client_get(s, pg, client);
-    struct list *after = c->dedups.prev;
+    return container_of(in_client, struct dedup, in_client);
+}
 
-    if (after != &c->dedups && container_of(c->dedups.next, struct dedup, in_client)->seq > d->seq)
-        after = &c->dedups;
-    while (after != &c->dedups && container_of(after, struct dedup, in_client)->seq > d->seq)
-        after = after->prev;
+/*
+ * The link that a new record with this `seq` would follow. Requests come nearly in order, so that is near the end of the
+ * list. Somebody who copies an object may send its records with the newest first; then it is the list's head.
+ */
+static struct list *client_place(struct dedup_client *c, uint64_t seq)
+{
+    struct list *last = c->dedups.prev;
+
+    if (last == &c->dedups || dedup_at(last)->seq <= seq)
+        return last;
+    if (dedup_at(c->dedups.next)->seq > seq)
+        return &c->dedups;
+    while (dedup_at(last)->seq > seq)
+        last = last->prev;
+    return last;
+}
+
+/* The record of this request in `o`, or in any object if that is NULL. `c` may be NULL too. */
+static struct dedup *client_record(struct dedup_client *c, uint64_t seq, const struct object *o)
+{
+    if (c == NULL)
+        return NULL;
+    for (struct list *l = client_place(c, seq); l != &c->dedups && dedup_at(l)->seq == seq;
+         l = l->prev) {
+        if (o == NULL || dedup_at(l)->object == o)
+            return dedup_at(l);
+    }
+    return NULL;
+}
+
+static void dedup_link(struct dedup *d, struct dedup_client *c)
+{
     d->client = c;
-    list_push_front(after, &d->in_client);
-    hash_insert(&s->dedups, &d->by_request, request_key(pg, client, d->seq));
+    list_push_front(client_place(c, d->seq), &d->in_client);
 }
 
 static void dedup_unlink(struct store *s, struct dedup *d)
 {
-    hash_remove(&s->dedups, &d->by_request);
     list_remove(&d->in_client);
     client_put(s, d->client);
 }
 
 struct dedup *dedup_find_in(struct store *s, const struct object *o, uint64_t client, uint64_t seq)
 {
-    struct hash_link *l = hash_find(&s->dedups, request_key(object_pg(s, o), client, seq));
-
-    for (; l != NULL; l = hash_next(l)) {
-        struct dedup *d = container_of(l, struct dedup, by_request);
-        if (d->object == o && d->seq == seq && d->client->id == client)
-            return d;
-    }
-    return NULL;
+    return client_record(client_find(s, object_pg(s, o), client), seq, o);
 }
 
 struct dedup *dedup_add(struct store *s, struct object *o, const struct store_dedup *add)
 {
-    struct dedup *d = dedup_find_in(s, o, add->client, add->seq);
+    struct dedup_client *c = client_get(s, object_pg(s, o), add->client);
+    struct dedup *d = client_record(c, add->seq, o);
 
     if (d != NULL) {
         d->version = add->version;
         return d;
     }
-    d = mem_zalloc(sizeof(*d));
-    d->object = o;
-    d->seq = add->seq;
-    d->version = add->version;
+    d = mem_realloc(NULL, sizeof(*d));
+    *d = (struct dedup){.object = o, .seq = add->seq, .version = add->version};
     list_init(&d->in_object);
     list_init(&d->in_client);
     struct work *x = object_work_make(s, o);
     list_push(&x->dedups, &d->in_object);
-    dedup_link(s, d, object_pg(s, o), add->client);
+    dedup_link(d, c);
     x->dedups_count++;
     s->dedups_count++;
     return d;
@@ -189,7 +199,7 @@ void dedup_rekey(struct store *s, struct object *o, uint64_t pg)
         struct dedup *d = container_of(l, struct dedup, in_object);
         uint64_t client = d->client->id;
         dedup_unlink(s, d);
-        dedup_link(s, d, pg, client);
+        dedup_link(d, client_get(s, pg, client));
     }
 }
 
@@ -216,16 +226,11 @@ uint32_t store_dedup_list(struct store *s, const struct store_id *id, uint64_t a
 bool store_dedup_find(struct store *s, uint64_t pg, uint64_t client, uint64_t seq,
                       uint64_t *version)
 {
-    struct hash_link *l = hash_find(&s->dedups, request_key(pg, client, seq));
+    const struct dedup *d = client_record(client_find(s, pg, client), seq, NULL);
 
-    for (; l != NULL; l = hash_next(l)) {
-        const struct dedup *d = container_of(l, struct dedup, by_request);
-        if (d->seq == seq && d->client->id == client && d->client->pg == pg) {
-            *version = d->version;
-            return true;
-        }
-    }
-    return false;
+    if (d != NULL)
+        *version = d->version;
+    return d != NULL;
 }
 
 uint64_t dedup_floor_of(struct store *s, uint64_t pg, uint64_t client, uint64_t seq)
@@ -240,7 +245,7 @@ uint64_t dedup_floor_of(struct store *s, uint64_t pg, uint64_t client, uint64_t 
 static void client_drop_below(struct store *s, struct dedup_client *c, uint64_t floor, bool replay)
 {
     for (struct list *l = c->dedups.next, *next; l != NULL; l = next) {
-        struct dedup *d = container_of(l, struct dedup, in_client);
+        struct dedup *d = dedup_at(l);
         struct object *o = d->object;
         bool last = l->next == &c->dedups;
         next = last ? NULL : l->next;

@@ -25,7 +25,6 @@ void index_init(struct store *s)
 {
     slab_init(&s->objects, sizeof(struct object));
     slab_init(&s->works, WORK_SIZE);
-    hash_init(&s->dedups, 1024);
     hash_init(&s->clients, 64);
     lookup_init(s);
     heap_init(&s->held);
@@ -631,7 +630,6 @@ void index_deinit(struct store *s)
     heap_deinit(&s->held);
     slab_deinit(&s->objects);
     slab_deinit(&s->works);
-    hash_deinit(&s->dedups);
     hash_deinit(&s->clients);
     trees_close(s);
     lookup_deinit(s);

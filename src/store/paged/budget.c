@@ -73,8 +73,7 @@ static uint64_t index_bytes(const struct store *s)
            (s->buckets_mask + 1) * sizeof(*s->buckets) + lookup_bytes(s) +
            s->dedups_count * (sizeof(struct dedup) + MALLOC_OVERHEAD) +
            s->clients.count * (sizeof(struct dedup_client) + MALLOC_OVERHEAD) +
-           (s->dedups.mask + s->clients.mask) * sizeof(void *) + changes_bytes(&s->changes) +
-           space_delta_bytes(s);
+           s->clients.mask * sizeof(void *) + changes_bytes(&s->changes) + space_delta_bytes(s);
 }
 
 /* The changes to the space rows take about a quarter as much as the maps. */

@@ -357,6 +357,34 @@ static void dedup_records_live_without_an_object_and_fall_below_the_floor(void *
 }
 
 /* R14: a PG is split by writing its objects under another one's number; no data moves. */
+/* Odd objects share a PG. A request that has two of them leaves a record in each. */
+static void dedup_records_are_found_in_whatever_order_they_came(void **state)
+{
+    struct world w;
+    static const struct store_dedup given[] = {{9, 6, 36}, {9, 2, 32}, {9, 8, 38}, {9, 4, 34}};
+    static const uint64_t objects[] = {5, 7, 5};
+    uint64_t version;
+    (void)state;
+
+    world_init(&w, 7);
+    struct op *op = op_new(&w);
+    for (uint32_t i = 0; i < COUNT_OF(objects); i++) {
+        op_prepare(op, STORE_DEDUP, objects[i], 0);
+        op->w.dedups = given;
+        op->w.dedups_count = COUNT_OF(given);
+        assert_int_equal(op_run(op), 0);
+    }
+    op_free(op);
+    assert_int_equal(world_status(&w).dedups, 2 * COUNT_OF(given));
+    for (uint64_t seq = 1; seq <= 9; seq++) {
+        assert_int_equal(store_dedup_find(w.store, ODD_PG, 9, seq, &version), seq % 2 == 0);
+        assert_true(seq % 2 != 0 || version == 30 + seq);
+    }
+    store_dedup_floor(w.store, ODD_PG, 9, 5);
+    assert_int_equal(world_status(&w).dedups, COUNT_OF(given));
+    world_deinit(&w);
+}
+
 static void an_object_moves_to_another_pg_with_its_dedup_records(void **state)
 {
     struct world w;
@@ -1237,6 +1265,7 @@ int main(void)
         cmocka_unit_test(replace_makes_the_object_exactly_this),
         cmocka_unit_test(purge_forgets_everything),
         cmocka_unit_test(dedup_records_live_without_an_object_and_fall_below_the_floor),
+        cmocka_unit_test(dedup_records_are_found_in_whatever_order_they_came),
         cmocka_unit_test(an_object_moves_to_another_pg_with_its_dedup_records),
         cmocka_unit_test(a_pg_is_split_with_the_dedup_records_of_its_objects),
         cmocka_unit_test(an_object_never_has_more_dedup_records_than_a_record_holds),
