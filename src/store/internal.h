@@ -197,13 +197,20 @@ struct slot_run {
     uint64_t word;
 };
 
-/* Of a write, from when it is applied until it is answered. */
+/* Of a write, from when it is applied until it is answered. The three arrays follow each other without gaps, so that a small
+ * write touches one cache line. */
 struct room {
-    uint32_t seed;                               /* sums_object_seed() */
-    bool is_linked;                              /* its object was, when it was applied */
-    struct slot_run slots[STORE_BLOCKS_MAX];     /* where its data goes */
-    struct slot_run freed[2 * STORE_BLOCKS_MAX]; /* what it replaces */
-    uint32_t crcs2[STORE_BLOCKS_MAX];            /* of its data */
+    uint32_t seed;           /* sums_object_seed() */
+    bool is_linked;          /* its object was, when it was applied */
+    struct slot_run *freed;  /* what it replaces; follows `crcs2` */
+    uint32_t *crcs2;         /* of its data; follows `slots` */
+    struct slot_run slots[]; /* where its data goes */
+};
+
+/* A write may replace the blocks of both versions. */
+enum {
+    ROOM_SIZE =
+        sizeof(struct room) + STORE_BLOCKS_MAX * (3 * sizeof(struct slot_run) + sizeof(uint32_t)),
 };
 
 /* Slots that wait: for a durable mark >= seq, and for the reads that began before it (S1). */

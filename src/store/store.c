@@ -244,7 +244,7 @@ void store_open_start(struct store_open *o)
     list_init(&s->reads);
     list_init(&s->reads_starved);
     list_init(&s->reads_blocked);
-    pool_init(&s->rooms_pool, STORE_WRITES_MAX, sizeof(struct room), 64);
+    pool_init(&s->rooms_pool, STORE_WRITES_MAX, ROOM_SIZE, 64);
     pool_init(&s->transfers_pool, STORE_TRANSFERS_MAX, sizeof(struct transfer), 64);
     pool_init(&s->gaps_pool, STORE_GAPS_MAX, (size_t)STORE_GAP_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     ring_init(s);

@@ -827,6 +827,17 @@ static inline void write_take(struct store *s, struct object *o)
     changes_take(s, o);
 }
 
+static inline void write_take_room(struct store *s, struct store_write *w, const struct object *o,
+                                   const struct work *x)
+{
+    struct room *room = w->room = pool_get(&s->rooms_pool);
+
+    room->seed = sums_object_seed(&o->id);
+    room->is_linked = x->is_linked;
+    room->crcs2 = (uint32_t *)(room->slots + w->data_blocks);
+    room->freed = room->slots + w->data_blocks + (w->blocks + 1) / 2;
+}
+
 /* Before the index changes … */
 static inline void write_enter(struct store *s, struct store_write *w, struct object *o,
                                struct work *x)
@@ -834,9 +845,7 @@ static inline void write_enter(struct store *s, struct store_write *w, struct ob
     list_push(&s->writes, &w->link);
     s->writes_count++;
     s->queued_count++;
-    struct room *room = w->room = pool_get(&s->rooms_pool);
-    room->seed = sums_object_seed(&o->id);
-    room->is_linked = x->is_linked;
+    write_take_room(s, w, o, x);
     w->queued_bytes = write_record_bytes(s, w, o, x);
     s->queued_bytes += w->queued_bytes;
     s->writing_blocks += w->data_blocks;
