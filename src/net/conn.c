@@ -229,7 +229,7 @@ static void conn_sent(struct conn *c)
 
     c->send_came = false;
     c->send_busy = false;
-    c->net->sent[c->stage.rdma != NULL] += result > 0 ? (uint64_t)result : 0;
+    c->net->sent[stage_medium(&c->stage)] += result > 0 ? (uint64_t)result : 0;
     while ((link = list_pop(&c->sending)) != NULL) {
         if (c->is_client)
             conn_call_sent(c, container_of(link, struct rpc_call, link), result >= 0);
@@ -516,7 +516,7 @@ static void conn_received(struct conn *c)
     c->recv_busy = false;
     if (result > 0) {
         c->heard_ns = c->received_ns = loop_turn_ns(conn_loop(c));
-        c->net->received[c->stage.rdma != NULL] += (uint64_t)result;
+        c->net->received[stage_medium(&c->stage)] += (uint64_t)result;
         if (c->recv_direct) {
             check(result <= (int64_t)c->rx_left);
             c->rx_dst += result;

@@ -70,6 +70,7 @@ enum hello_state {
 enum hello_feature {
     HELLO_RDMA = 1,  /* net/rdma.h */
     HELLO_PLAIN = 2, /* TLS only authenticates, and ends after PROOF */
+    HELLO_SHARED = 8, /* net/shm.h; RDMA takes precedence */
 };
 
 struct hello_config {

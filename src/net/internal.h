@@ -26,6 +26,7 @@
 #include "net/rdma.h"
 #include "net/removed.h"
 #include "net/rpc.h"
+#include "net/shm.h"
 #include "net/stage.h"
 #include "net/tls.h"
 
@@ -414,8 +415,8 @@ struct net {
     struct intake intakes[INTAKE_COUNT];
     struct arena replies;
     struct rdma rdma;
-    uint64_t sent[2], received[2]; /* bytes; the second: over an RDMA device */
-    uint64_t shared;               /* bytes sent through shared memory */
+    struct shm shm;
+    uint64_t sent[STAGE_MEDIA], received[STAGE_MEDIA]; /* bytes */
     struct relays *relays;         /* NULL: it lends no calls */
     uint64_t lent;                 /* calls that they have made */
     atomic_bool withdrawn;         /* whoever is linked with it reads this */

@@ -59,6 +59,8 @@ static void net_take_arrival(struct net *n, struct arrival *a)
         hello_decide(&s->hello, HELLO_OK, n->config.identity.node, n->config.incarnation);
         if (s->hello.features & HELLO_RDMA)
             stage_rdma_start(&s->stage, &n->rdma, true, NULL);
+        else if (s->hello.features & HELLO_SHARED)
+            stage_shm_start(&s->stage, &n->shm, &s->hello);
         conn_create(n, s, NULL);
     }
     a->msg.run = a->returned;
@@ -115,6 +117,7 @@ int net_create(const struct net_config *config, struct net **out)
     hash_init(&n->peers_by_endpoint, PEERS_EXPECTED);
     hash_init(&n->calls_by_id, CALLS_EXPECTED);
     net_init_limits(n);
+    shm_init(&n->shm);
     rdma_init(&n->rdma, config->loop, rdma_permitted_device(&config->identity));
     for (int i = 0; i < INTAKE_COUNT; i++)
         net_add_arena(n, &n->intakes[i].arena);
@@ -141,6 +144,7 @@ void net_destroy(struct net *n)
         peer_destroy(container_of(link, struct peer, link));
     local_deinit(n);
     relays_close(n);
+    shm_deinit(&n->shm);
     rdma_deinit(&n->rdma);
     for (int i = 0; i < INTAKE_COUNT; i++) {
         pool_deinit(&n->intakes[i].requests);
@@ -201,7 +205,7 @@ void net_figures(const struct net *n, struct net_figures *out)
                                 .received_tcp = n->received[0],
                                 .received_rdma = n->received[1],
                                 .placed = r->fetched - r->fetched_spare,
-                                .shared = n->shared,
+                                .shared = n->sent[STAGE_SHARED],
                                 .lent = n->lent};
     list_for_each (pos, &n->conns) {
         const struct conn *c = container_of(pos, struct conn, link);

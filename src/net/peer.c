@@ -206,6 +206,8 @@ static void attempt_shake(struct attempt *a)
     const bool proves_key = net_tls_proves_key(h.identity.tls);
     if (proves_key && !encrypts)
         h.features |= HELLO_PLAIN;
+    if (net_endpoint_kind(a->endpoint) == NET_OSD && shm_is_wanted(&a->shake.stage, &h.identity))
+        h.features |= HELLO_SHARED;
     if (encrypts || proves_key)
         a->shake.error = stage_tls_start(&a->shake.stage, n->config.identity.tls, false);
     hello_client_init(&a->shake.hello, &h);
@@ -376,6 +378,8 @@ static struct conn *attempt_into_conn(struct attempt *a)
 
     if (h->features & HELLO_RDMA)
         stage_rdma_start(&a->shake.stage, &a->net->rdma, false, &a->peer->no_rdma_until_ns);
+    else if (h->features & HELLO_SHARED)
+        stage_shm_start(&a->shake.stage, &a->net->shm, &a->shake.hello);
     struct conn *c = conn_create(a->net, &a->shake, a->peer);
     attempt_free(a);
     return c;

@@ -45,15 +45,6 @@ static const uint32_t rdma_moves[RDMA_STATES] = {
     [RDMA_DECISION] = TO(RDMA_OPEN) | TO(RDMA_PLAIN),
 };
 
-/* What the owner waits for; op NULL: nothing. */
-struct rdma_wanted {
-    struct loop_op *op;
-    void *buf;
-    size_t len;
-    const struct iovec *iov;
-    int iov_count;
-};
-
 struct rdma_conn {
     struct rdma *home;
     struct list link; /* home->conns */
@@ -81,24 +72,13 @@ struct rdma_conn {
     struct iovec said_iov[2];
     uint8_t proof[RDMA_MESSAGE_BYTES]; /* as received: our secret, and padding */
 
-    struct rdma_wanted receive, send;
+    struct stage_wanted receive, send;
 };
 
 static void rdma_move(struct rdma_conn *c, enum rdma_state next)
 {
     check(state_may_move(rdma_moves, c->state, next));
     c->state = next;
-}
-
-static void wanted_end(struct rdma_wanted *w, int64_t result)
-{
-    struct loop_op *op = w->op;
-
-    w->op = NULL;
-    if (op == NULL)
-        return;
-    op->result = result;
-    op->done(op);
 }
 
 /* ---- Bytes on `under` ---- */
@@ -162,7 +142,7 @@ static void under_take(struct rdma_conn *c)
             c->error = (int)c->tx.result;
         if (c->is_welcome) {
             c->is_welcome = false;
-            wanted_end(&c->send, c->tx.result);
+            stage_wanted_end(&c->send, c->tx.result);
         }
     }
 }
@@ -471,8 +451,8 @@ static void end_all(struct rdma_conn *c, int64_t received, int64_t sent)
         c->receive.op = receive;
     if (send != NULL && send != &c->said)
         c->send.op = send;
-    wanted_end(&c->receive, received);
-    wanted_end(&c->send, sent);
+    stage_wanted_end(&c->receive, received);
+    stage_wanted_end(&c->send, sent);
 }
 
 static void step_by_state(struct rdma_conn *c)
@@ -544,7 +524,7 @@ static void rdma_recv(struct stage *s, struct loop_op *op, void *buf, size_t len
         return;
     }
     check(s->rdma->receive.op == NULL);
-    s->rdma->receive = (struct rdma_wanted){.op = op, .buf = buf, .len = len};
+    s->rdma->receive = (struct stage_wanted){.op = op, .buf = buf, .len = len};
     loop_wake(s->loop, &s->rdma->task);
 }
 
@@ -557,7 +537,7 @@ static void rdma_send(struct stage *s, struct loop_op *op, const struct iovec *i
         return;
     }
     check(c->send.op == NULL);
-    c->send = (struct rdma_wanted){.op = op, .iov = iov, .iov_count = iov_count};
+    c->send = (struct stage_wanted){.op = op, .iov = iov, .iov_count = iov_count};
     if (c->is_welcome) {
         c->tx_busy = true;
         stage_send(&c->under, &c->tx, iov, iov_count);

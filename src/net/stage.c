@@ -26,3 +26,14 @@ void stage_plain_init(struct stage *s, struct loop *loop, struct loop_conn *conn
 {
     *s = (struct stage){.ops = &stage_plain, .loop = loop, .conn = conn};
 }
+
+void stage_wanted_end(struct stage_wanted *w, int64_t result)
+{
+    struct loop_op *op = w->op;
+
+    w->op = NULL;
+    if (op == NULL)
+        return;
+    op->result = result;
+    op->done(op);
+}

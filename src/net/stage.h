@@ -1,6 +1,6 @@
 /*
  * The stage lies between the socket and the framing. The plain stage passes bytes on; another one
- * encrypts them (tls.h), and a third one has them go over an RDMA device (rdma.h).
+ * encrypts them (tls.h), and others have them go over an RDMA device (rdma.h) or through shared memory (shm.h).
  *
  * recv and send keep the contract of loop_recv() and loop_send(): one of each at a time, done()
  * exactly once and never before the call has returned, and the same results. close() ends both with
@@ -19,6 +19,7 @@
 
 struct net_tls;
 struct rdma_conn;
+struct shm_conn;
 struct stage;
 struct tls_conn;
 
@@ -35,7 +36,29 @@ struct stage {
     struct loop_conn *conn; /* NULL once closed */
     struct tls_conn *tls;   /* NULL: plain */
     struct rdma_conn *rdma; /* NULL: nothing goes over an RDMA device (net/rdma.h) */
+    struct shm_conn *shm;   /* NULL: nothing goes through shared memory (net/shm.h) */
 };
+
+/* An op of the stage's user, which the stage keeps until it can do it. */
+struct stage_wanted {
+    struct loop_op *op; /* NULL: none */
+    void *buf;
+    size_t len;
+    const struct iovec *iov;
+    int iov_count;
+};
+
+void stage_wanted_end(struct stage_wanted *w, int64_t result); /* harmless if there is none */
+
+bool stage_is_shared(const struct stage *s);
+
+/* What carries its bytes, for statistics. */
+enum stage_medium { STAGE_TCP, STAGE_RDMA, STAGE_SHARED, STAGE_MEDIA };
+
+static inline enum stage_medium stage_medium(const struct stage *s)
+{
+    return s->rdma != NULL ? STAGE_RDMA : stage_is_shared(s) ? STAGE_SHARED : STAGE_TCP;
+}
 
 /* Bytes as they are. */
 void stage_plain_init(struct stage *s, struct loop *loop, struct loop_conn *conn);

@@ -14,6 +14,13 @@ unset UV_THREADPOOL_SIZE
 "$library" all "$(of 0 dir)" disk
 python3 "$(dirname "$0")/../common/no_io_uring.py" "$library" try "$(of 0 dir)" disk || [ $? = 77 ] || fail "without io_uring"
 
+# Large reads on a node's host come through shared memory.
+head -c 32M /dev/urandom >"$dir/random"
+cli --dir "$(of 0 dir)" image import "$dir/random" random >/dev/null
+cli --dir "$(of 0 dir)" image export random - | cmp - "$dir/random" || fail "large reads differ"
+has_shared() { curl -sS "$(of 0 metrics)" | grep '^skerry_net_shared_memory_bytes_total.* [1-9]' >/dev/null; }
+until_true 10 has_shared || fail "nothing went through shared memory"
+
 # What an image allows this host: its rules, who has it, and how much may be done in a second.
 # tries CODE: what opening the image and writing to it ends with.
 tries() {

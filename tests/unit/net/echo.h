@@ -81,6 +81,7 @@ static inline void world_open(struct world *w, bool encrypts)
                                 .arg = w};
     assert_int_equal(net_create(&config, &w->server), 0);
     config.self = net_endpoint_make(NET_CLIENT, 1);
+    config.identity.advertise.port = 1; /* nodes share no memory */
     assert_int_equal(net_create(&config, &w->client), 0);
     struct net_acceptor_config acceptor = {
         .loop = w->loop, .identity = id, .route = on_route, .arg = w};

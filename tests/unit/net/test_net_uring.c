@@ -20,8 +20,8 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "io/verbs.h"
+#include "net/internal.h"
 #include "net/relay.h"
-#include "net/rpc.h"
 #include "net/tls.h"
 
 enum {
@@ -251,9 +251,28 @@ static void calls_over_tcp_are_all_answered(void **state)
 
     (void)state;
     world_init(&w, NULL);
+    w.client_net->config.identity.advertise.port = 1; /* nodes share no memory */
     world_run(&w);
     assert_int_equal(w.ok, CALLS);
     assert_int_equal(w.ended, CALLS);
+    assert_int_equal(w.server_figures.shared, 0);
+}
+
+/* Either side may poll, or ask for its bell at once. */
+static void calls_through_shared_memory_are_all_answered(void **state)
+{
+    static struct world w;
+
+    (void)state;
+    for (uint32_t i = 0; i < 4; i++) {
+        world_init_with(&w, NULL, i == 0 ? LOOP_UV : LOOP_AUTO, NULL, NULL);
+        loop_busy_poll(w.server, i >= 2 ? LOOP_BUSY_POLL_NS : 0);
+        loop_busy_poll(w.client, i % 2 == 1 ? LOOP_BUSY_POLL_NS : 0);
+        world_run(&w);
+        assert_int_equal(w.ok, CALLS);
+        assert_true(w.server_figures.shared > (uint64_t)CALLS * sizeof(w.calls[0].body));
+        assert_int_equal(w.server_figures.sent_tcp + w.server_figures.received_tcp, 0);
+    }
 }
 
 static void calls_over_rdma_are_all_answered(void **state)
@@ -421,6 +440,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_over_rdma_are_all_answered),
         cmocka_unit_test(calls_over_tcp_are_all_answered),
+        cmocka_unit_test(calls_through_shared_memory_are_all_answered),
         cmocka_unit_test(calls_between_threads_are_all_answered),
         cmocka_unit_test(a_closed_listener_is_refused),
         cmocka_unit_test(calls_over_tls_are_all_answered),
