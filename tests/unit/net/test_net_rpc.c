@@ -23,6 +23,7 @@
 #include "io/sim/sim.h"
 #include "io/sim/verbs.h"
 #include "net/internal.h"
+#include "tests/unit/net/one_host.h"
 
 enum {
     NODES_MAX = 4,
@@ -270,6 +271,7 @@ static void world_init(struct world *w, uint64_t seed)
     memset(w, 0, sizeof(*w));
     w->sim = sim_create(&config);
     w->fabric = sim_fabric_create(w->sim);
+    sim_use_descriptors(w->sim, &one_host);
     memset(w->identity.cluster, 0xc1, 16);
     memset(w->identity.secret, 0x5e, 32);
     w->identity.tls = tls_of_tests;
@@ -2067,6 +2069,13 @@ static int use_no_tls(void **state)
     return 0;
 }
 
+static int toggle_one_host(void **state)
+{
+    (void)state;
+    is_one_host = !is_one_host;
+    return 0;
+}
+
 static int use_rdma(void **state)
 {
     (void)state;
@@ -2185,7 +2194,24 @@ int main(void)
         cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
     };
 
+    /* What needs no partition. */
+    const struct CMUnitTest tests_shared[] = {
+        cmocka_unit_test(bodies_and_data_of_every_size_arrive_whole),
+        cmocka_unit_test(many_calls_at_once_are_all_answered),
+        cmocka_unit_test(a_call_ends_at_its_deadline_and_the_answer_is_dropped),
+        cmocka_unit_test(a_cancelled_call_ends_once_whatever_state_it_is_in),
+        cmocka_unit_test(a_crashed_peer_is_lost_at_once_and_refused_after),
+        cmocka_unit_test(a_paused_process_does_not_take_its_own_pause_for_silence),
+        cmocka_unit_test(a_message_without_answer_is_done_when_sent),
+        cmocka_unit_test(clients_that_fill_everything_do_not_stop_nodes),
+        cmocka_unit_test(a_client_that_does_not_read_its_answers_is_cut_off),
+        cmocka_unit_test(requests_of_a_lost_connection_get_their_replied_too),
+        cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
+    };
+
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    failed += cmocka_run_group_tests_name("through shared memory", tests_shared, toggle_one_host,
+                                          toggle_one_host);
     failed += cmocka_run_group_tests_name("over TLS", tests_tls, use_tls, use_no_tls);
     return failed + cmocka_run_group_tests_name("over RDMA", tests_tls, use_rdma, NULL);
 }
