@@ -151,7 +151,7 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
           test_osd_split test_osd_salvage test_osd_layers test_osd_fold test_osd_absent test_meta_absent test_osd_adopt test_osd_flatten test_osd_shards test_osd_code test_meta_code test_meta_convert test_meta_move test_meta_layer test_meta_sites test_meta_split test_meta_state test_meta_duties test_client_ops test_client_join test_client_fence test_client_fold test_client_pen test_client_near test_osd_near test_client_cache test_raft_snapshot test_volume_vfs test_volume_db
           test_client_offer test_net_rdma test_net_relay test_net_shm test_net_shm_ring test_client_session test_meta_attachment test_osd_unknown test_osd_paged_cluster test_osd_busy test_osd_busy_cluster test_osd_domains test_gw_nvme test_volume_fs test_volume_owner test_volume_reclaim test_volume_scale
           test_meta_rights test_volume_bucket_names test_meta_lineage test_client_access test_client_visits test_meta_consent test_meta_backup test_meta_follow
-          test_meta_master_key test_volume_bucket_rewrap)
+          test_meta_master_key test_volume_bucket_rewrap test_osd_batch)
     file(GLOB source tests/unit/*/${name}.c)
     add_executable(${name}_mutants ${source} tests/unit/leave_out.c)
     add_dependencies(rule_tests ${name}_mutants)

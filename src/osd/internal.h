@@ -17,6 +17,7 @@
 #include "meta/meta.h"
 #include "net/wire_osd.h"
 #include "osd/account.h"
+#include "osd/batch.h"
 #include "osd/busy.h"
 #include "osd/fresh.h"
 #include "osd/gate.h"
@@ -69,7 +70,8 @@ struct osd_peer {
     uint64_t acked_ns, busy_ns; /* its last progress of each kind (busy.h); 0: none */
     uint64_t hung_ns;   /* since when its disk completes nothing, by its last report; 0: it does */
     uint32_t acks_owed; /* for our writes */
-    bool has_clients;   /* by its last load report */
+    uint32_t late_batches; /* ours, that it has answered only in part */
+    bool has_clients;      /* by its last load report */
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): its fields are grouped by subject. */
@@ -136,6 +138,7 @@ struct osd {
     uint32_t peers_count;
     uint64_t slow_next_ns;
     struct osd_busy busy;
+    struct osd_batches batches;
     struct task task;
     struct loop_timer tick;
     uint64_t tick_ns;    /* when the next tick is due */

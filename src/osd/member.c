@@ -8,6 +8,7 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "osd/batch.h"
 #include "osd/blocks.h"
 #include "osd/ec/commit.h"
 #include "osd/ec/ec.h"
@@ -77,7 +78,7 @@ static void sub_finish(struct osd_sub *s, int status)
     list_remove(&s->link);
     task_cancel(&s->task);
     pool_put(&s->osd->subs_pool, s);
-    rpc_reply_status(req, status);
+    osd_reply(req, status);
 }
 
 static void sub_on_store(struct store_write *sw)
@@ -103,7 +104,7 @@ static void sub_step(struct task *task)
         s->osd->counters.epochs_refused_total++;
     }
     uint8_t body[WIRE_SPACE_SIZE]; /* a body this short is copied by rpc_reply() */
-    if (osd_disk_report_is_due(s->osd, s->req->data_len))
+    if (!osd_is_batch_part(s->req) && osd_disk_report_is_due(s->osd, s->req->data_len))
         s->req->reply_body = wire_space_report_encode(osd_disk_report_make(s->osd), body);
     sub_finish(s, fenced ? -EAGAIN : s->sw.result);
 }
@@ -291,7 +292,7 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     struct osd_sub *s = sub_get(pg, req);
 
     if (s == NULL) {
-        rpc_reply_status(req, -EBUSY);
+        osd_reply(req, -EBUSY);
         return;
     }
     int result = sub_parse(pg, req, s);

@@ -14,6 +14,7 @@
 #include "meta/map/needs.h"
 #include "net/wire_osd.h"
 #include "osd/account.h"
+#include "osd/batch.h"
 #include "osd/busy.h"
 #include "osd/ec/commit.h"
 #include "osd/ec/ec.h"
@@ -556,11 +557,11 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
     if (!osd_pg_promise(pg, req->epoch) && RULE(fence)) {
         mark_late(req->kind);
         o->counters.epochs_refused_total++;
-        rpc_reply_status(req, -EAGAIN);
+        osd_reply(req, -EAGAIN);
         return;
     }
     if (o->unsorted > 0 && !osd_pg_is_sorted(pg)) {
-        rpc_reply_status(req, -EAGAIN);
+        osd_reply(req, -EAGAIN);
         return;
     }
     switch (req->kind) {
@@ -609,10 +610,14 @@ static void osd_handle_osd(struct osd *o, struct rpc_request *req)
     if (net_endpoint_kind(req->from) == NET_OSD && req->revision > o->revision_heard)
         o->revision_heard = req->revision;
     if (net_endpoint_kind(req->from) != NET_OSD) {
-        rpc_reply_status(req, -EPERM);
+        osd_reply(req, -EPERM);
     } else if (osd_sender_is_old(o, req)) {
         MARK(sender_has_a_newer_life);
-        rpc_reply_status(req, -ESTALE);
+        osd_reply(req, -ESTALE);
+    } else if (req->kind == WIRE_BATCH) {
+        osd_batch_handle(o, req);
+    } else if (req->kind == WIRE_RESULTS) {
+        osd_results_handle(o, req);
     } else if (req->kind == WIRE_LEASE) {
         osd_lease_handle(o, req);
     } else if (req->kind == WIRE_RELEASE) {
@@ -622,7 +627,7 @@ static void osd_handle_osd(struct osd *o, struct rpc_request *req)
     } else {
         struct osd_pg *pg = osd_pg_find(o, req->pg);
         if (pg == NULL)
-            rpc_reply_status(req, -EAGAIN);
+            osd_reply(req, -EAGAIN);
         else
             osd_handle_member(o, pg, req);
     }
@@ -669,7 +674,7 @@ static bool osd_refuses_host(struct osd *o, struct rpc_request *req)
         return false;
     const int refusal = osd_gate_judge(&o->gate, o->map, req);
     if (refusal != 0)
-        rpc_reply_status(req, refusal);
+        osd_reply(req, refusal);
     return refusal != 0;
 }
 
@@ -692,7 +697,7 @@ void osd_handle(void *osd, struct rpc_request *req)
     if (req->kind != WIRE_LEASE && req->kind != WIRE_OSD_ROOM) /* an idle cluster sends these */
         osd_tick_soon(o);
     if (!o->registered || o->failed || o->stopping || o->map == NULL)
-        rpc_reply_status(req, -EAGAIN);
+        osd_reply(req, -EAGAIN);
     else if ((host_is_client(req->from_host) && osd_refuses_host(o, req)) ||
              osd_defers_look(o, req) ||
              (store_may_miss(o->store) && o->resumed == NULL && osd_park(o, req)))
@@ -1262,6 +1267,8 @@ int osd_open(const struct osd_config *config, struct osd **out)
     osd_read_queue_init(o);
     osd_fresh_init(o);
     osd_prefetch_open(o);
+    osd_batch_send_open(o);
+    osd_batch_serve_open(o);
     loop_timer_init(&o->walk, osd_on_walk);
     osd_accounts_init(o);
     osd_compare_open(o);
@@ -1346,6 +1353,8 @@ void osd_close(struct osd *o)
     }
     osd_parking_close(o);
     osd_prefetch_close(o);
+    osd_batch_send_close(o);
+    osd_batch_serve_close(o);
     osd_peerings_free(o);
     osd_recoveries_free(o);
     osd_leases_free(o);

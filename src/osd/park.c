@@ -5,6 +5,7 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "net/wire_osd.h"
+#include "osd/batch.h"
 #include "osd/internal.h"
 #include "osd/object_id.h"
 #include "osd/osd.h"
@@ -270,7 +271,7 @@ static void parked_refuse(struct osd_parked *p, int status)
 {
     parked_dequeue(p);
     p->req->reply_revision = p->osd->map->revision;
-    rpc_reply_status(p->req, status);
+    osd_reply(p->req, status);
     parked_free(p);
 }
 
@@ -323,7 +324,7 @@ static void parked_start(struct osd *o, struct rpc_request *req, const struct st
     struct osd_parked *p = pool_get(&o->parking->pool);
 
     if (p == NULL) {
-        rpc_reply_status(req, -EAGAIN); /* -EBUSY would tell a retry that it was not executed */
+        osd_reply(req, -EAGAIN); /* -EBUSY would tell a retry that it was not executed */
         return;
     }
     *p = (struct osd_parked){.arrival_ns = loop_turn_ns(o->loop), .osd = o, .req = req};

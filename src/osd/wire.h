@@ -13,6 +13,7 @@
 #ifndef OSD_WIRE_H
 #define OSD_WIRE_H
 
+#include "osd/wire/batch.h"
 #include "osd/wire/client.h"
 #include "osd/wire/copy.h"
 #include "osd/wire/lease.h"
@@ -34,6 +35,8 @@ enum {
     WIRE_SHARD_READ = 28, /* wire/shard.h */
     WIRE_SHARD_SUM = 29,  /* wire/shard.h */
     WIRE_RESERVE = 30,    /* wire/copy.h */
+    WIRE_BATCH = 31,      /* wire/batch.h */
+    WIRE_RESULTS = 32,    /* wire/batch.h */
     WIRE_HOLD = 35,       /* wire/scrub.h */
     WIRE_INHERIT = 36,    /* wire/list.h */
     WIRE_PREFETCH = 37,   /* wire/write.h */

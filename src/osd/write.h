@@ -25,6 +25,7 @@ enum {
     OSD_BUSY_WRITE_S = 10, /* for which a write waits for a member that makes progress */
 };
 
+struct osd_batch;
 struct osd_stripe;
 
 /* What a write waits for. */
@@ -37,8 +38,11 @@ enum osd_write_state {
 
 struct osd_leg {
     struct osd_write *write;
+    struct list link;        /* in osd_batches.queue, until it is sent */
+    struct osd_batch *batch; /* that carries it in place of `call` */
+    uint8_t part;            /* its index there */
     uint32_t osd;
-    bool acked, in_flight, refused, is_full;
+    bool acked, in_flight, is_resent, refused, is_full;
     bool is_owed; /* it counts in osd_peer.acks_owed */
     /* Why the member has refused it. */
     bool lacks_rows;       /* to add a change of parity to */

@@ -455,7 +455,7 @@ static const uint16_t kinds[] = {
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
     WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,   WIRE_PREFETCH,    WIRE_OSD_MERGES,
-    WIRE_SUMS,
+    WIRE_SUMS,        WIRE_BATCH,      WIRE_RESULTS,
 };
 
 static bool is_near(uint16_t kind)
@@ -508,6 +508,21 @@ static uint32_t make_sub_write(uint8_t *p, uint32_t *data_len)
     }
     put_u32(p + 88, crc32c_block(IMAGE, 0, 0, page, STORE_BLOCK));
     return WIRE_SUB_WRITE_SIZE + 4;
+}
+
+/* Its second part repeats the first. */
+static uint32_t make_batch(uint16_t kind, uint8_t *p, uint32_t *data_len)
+{
+    uint8_t body[WIRE_SUB_WRITE_SIZE + WIRE_ADOPTION_SIZE] = {0};
+    uint32_t part_len = STORE_BLOCK;
+
+    if (kind == WIRE_RESULTS)
+        return (uint32_t)wire_results_encode(&(struct wire_results){.count = 2}, p).len;
+    const uint32_t body_len = make_sub_write(body, &part_len);
+    const struct wire_batch_part part = {PG_MEMBER, PG_EPOCH, (uint16_t)body_len,
+                                         (uint16_t)(part_len / STORE_BLOCK), body};
+    *data_len = 2 * part_len;
+    return (uint32_t)wire_batch_encode(&(struct wire_batch){1, 2, {part, part}}, p).len;
 }
 
 static uint32_t make_push(uint8_t *p)
@@ -617,6 +632,8 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return kind == WIRE_OSD_MERGES ? make_merges(p) : make_client(kind, p);
     if (kind == WIRE_SUB_WRITE)
         return make_sub_write(p, data_len);
+    if (kind == WIRE_BATCH || kind == WIRE_RESULTS)
+        return make_batch(kind, p, data_len);
     if (kind == WIRE_PUSH)
         return make_push(p);
     if (kind == WIRE_SHARD_READ)

@@ -79,7 +79,7 @@ bool osd_is_quiet(struct osd *o)
            list_empty(&o->recoveries_leaving) && osd_leases_are_quiet(o) &&
            osd_compare_is_quiet(o) && osd_coder_is_quiet(o) && osd_folds_are_quiet(o) &&
            osd_flattens_are_quiet(o) && osd_holds_are_quiet(o) && osd_restore_is_quiet(o) &&
-           osd_prefetch_is_quiet(o);
+           osd_prefetch_is_quiet(o) && osd_batches_are_quiet(&o->batches);
 }
 
 static void rejoin_on_renewed(struct store_renew *n)

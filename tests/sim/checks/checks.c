@@ -623,7 +623,7 @@ static uint32_t held_by_operations(const struct osd *o)
 {
     return o->charged.requests + o->writes_pool.used + o->reads_pool.used + o->subs_pool.used +
            o->objects_pool.used + o->copies_pool.used + o->merges_pool.used +
-           !osd_coder_is_quiet(o);
+           !osd_coder_is_quiet(o) + !osd_batches_are_quiet(&o->batches);
 }
 
 static bool is_on_its_way_out(const struct osd *o)

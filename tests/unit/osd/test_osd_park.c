@@ -136,7 +136,7 @@ static void the_first_parked_write_of_an_object_tells_each_member(void **state)
         assert_true(id.image == IMAGE && id.object == 0);
     }
     release_pages();
-    assert_non_null(call_to(WIRE_SUB_WRITE, 2)); /* although no PREFETCH has left yet */
+    assert_non_null(call_to(WIRE_BATCH, 2)); /* although no PREFETCH has left yet */
 }
 
 static void a_parked_read_tells_no_member(void **state)

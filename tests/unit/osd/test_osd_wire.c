@@ -958,6 +958,49 @@ static void the_reply_to_shard_read_keeps_its_bytes(void **state)
     assert_only_its_length(wire_shard_reply_decode(cut, &m));
 }
 
+/* ---- BATCH and RESULTS ---- */
+
+static void batch_keeps_its_bytes(void **state)
+{
+    const struct slice body = load("0807060504030201 0300000001000000 0500000003000200 aabbcc"
+                                   "0400000002000000 0600000001000000 dd");
+    struct wire_batch out, m = {0x0102030405060708,
+                                2,
+                                {{1ull << 32 | 3, 5, 3, 2, (const uint8_t[]){0xaa, 0xbb, 0xcc}},
+                                 {2ull << 32 | 4, 6, 1, 0, (const uint8_t[]){0xdd}}}};
+
+    (void)state;
+    assert_is_recorded(wire_batch_encode(&m, encoded));
+    assert_true(wire_batch_decode(body, 2 * STORE_BLOCK, &out));
+    assert_is_recorded(wire_batch_encode(&out, encoded));
+    assert_false(wire_batch_decode(body, STORE_BLOCK, &out));
+    assert_false(wire_batch_decode(body, 2 * STORE_BLOCK + 1, &out));
+    assert_refused_with(21, 0xff, wire_batch_decode(body, 2 * STORE_BLOCK, &out));
+    /* Zeros are further parts, with empty bodies. */
+    for (struct slice cut = {recorded, 0}; cut.len < BODY_MAX; cut.len++) {
+        const size_t more = cut.len - body.len;
+        assert_int_equal(wire_batch_decode(cut, 2 * STORE_BLOCK, &out),
+                         cut.len >= body.len && more % WIRE_BATCH_PART_HEAD == 0 &&
+                             2 + more / WIRE_BATCH_PART_HEAD <= WIRE_BATCH_MAX);
+    }
+}
+
+static void results_keep_their_bytes(void **state)
+{
+    const struct slice body = load("0807060504030201 0300010001020400 00000b00ffff");
+    struct wire_results out,
+        m = {0x0102030405060708, 3, true, {1, 2, 4}, {0, 11, WIRE_RESULT_PENDING}};
+
+    (void)state;
+    assert_is_recorded(wire_results_encode(&m, encoded));
+    assert_true(wire_results_decode(body, &out));
+    assert_is_recorded(wire_results_encode(&out, encoded));
+    assert_only_its_length(wire_results_decode(cut, &out));
+    assert_refused_with(10, 2, wire_results_decode(body, &out));
+    assert_refused_with(19, 0x10, wire_results_decode(body, &out));
+    assert_refused_with(8, 17, wire_results_decode((struct slice){recorded, 50}, &out));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -990,6 +1033,8 @@ int main(void)
         cmocka_unit_test(shard_read_and_shard_sum_keep_their_bytes),
         cmocka_unit_test(a_shard_read_needs_rows_of_one_object_and_descending_layers),
         cmocka_unit_test(the_reply_to_shard_read_keeps_its_bytes),
+        cmocka_unit_test(batch_keeps_its_bytes),
+        cmocka_unit_test(results_keep_their_bytes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
