@@ -3,6 +3,7 @@
 # the simulator under callgrind (bench/instructions/bench_osd_path.c), of a plain build with gcc, compared with
 # bench/instructions/gate.baseline. Fails when a kind of operation takes over 5 % more.
 # The disks are paged, with their whole index in memory. Their second checksum, "crc2", is not in the totals.
+# The kinds "9x-*" run on nine OSDs, three to a node, at three times the depth.
 #
 #   bench/gate.sh BUILD_DIR [--accept]     --accept: this is the baseline from now on
 #   bench/gate.sh BUILD_DIR KIND...        only these, "write-4k-1" for instance: takes less long
@@ -23,17 +24,30 @@ grep -qE '^CMAKE_BUILD_TYPE:[A-Z]*=(RelWithDebInfo)?$' "$build/CMakeCache.txt" &
 dir=$(mktemp -d "${TMPDIR:-/tmp}/skerry-gate-XXXXXX")
 trap 'rm -rf "$dir"' EXIT
 trap 'exit 130' INT TERM
-valgrind --tool=callgrind --toggle-collect=path_measured --dump-after=path_measured \
-    --callgrind-out-file="$dir/out" "$build/bench/bench_osd_path" "$@" >"$dir/kinds" 2>"$dir/log" ||
-    { tail -n 20 "$dir/log" >&2; exit 1; }
 
-# One file a kind, in order: "KIND FOLDER INSTRUCTIONS".
-number=0
-while read -r kind count _; do
-    number=$((number + 1))
-    python3 layers.py "$dir/out.$number" "$count" | sed "s/^/$kind /"
-done <"$dir/kinds" >"$dir/now"
-[ "$number" -gt 0 ] || { echo "nothing was measured" >&2; exit 1; }
+# Prints "PREFIX+KIND FOLDER INSTRUCTIONS" lines. Callgrind writes one file a kind, in order.
+measure() { # PREFIX ARGUMENT...
+    local prefix=$1 number=0 kind count
+    shift
+    valgrind --tool=callgrind --toggle-collect=path_measured --dump-after=path_measured \
+        --callgrind-out-file="$dir/out" "$build/bench/bench_osd_path" "$@" >"$dir/kinds" 2>"$dir/log" ||
+        { tail -n 20 "$dir/log" >&2; exit 1; }
+    while read -r kind count _ && [ "$kind" != index ]; do
+        number=$((number + 1))
+        python3 layers.py "$dir/out.$number" "$count" | sed "s/^/$prefix$kind /"
+    done <"$dir/kinds"
+}
+
+plain=() nine=()
+for kind; do
+    if [[ $kind = 9x-* ]]; then nine+=("${kind#9x-}"); else plain+=("$kind"); fi
+done
+[ $# != 0 ] || nine=(write-4k-32 read-4k-32)
+{
+    [[ $# != 0 && ${#plain[@]} = 0 ]] || measure "" "${plain[@]}"
+    [ ${#nine[@]} = 0 ] || measure 9x- --osds 3 --pgs 64 --objects 256 "${nine[@]}"
+} >"$dir/now"
+[ -s "$dir/now" ] || { echo "nothing was measured" >&2; exit 1; }
 
 if [ -n "$accept" ]; then
     cp "$dir/now" $baseline
