@@ -100,6 +100,8 @@ struct osd_write {
     uint64_t started_ns, sent_ns;
     uint64_t turn_ns, local_ns; /* when it got its version; what our own store took */
     uint32_t legs_count;
+    uint32_t
+        awaited; /* needed members that had not acknowledged at its last step, less those since */
     struct iovec iov;
     struct store_read edge[2];
     struct store_write sw;
